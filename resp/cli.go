@@ -2,10 +2,9 @@ package resp
 
 import "strconv"
 
-// FormatCLI renders a reply as redis-cli shows it on a terminal (or with
-// --no-raw), without the newline at the end. The script corpus compares these
-// texts. Only pushes look different from there: they are numbered 1> and not 1), so that one
-// can tell them from replies. Source: redis/src/redis-cli.c:cliFormatReplyTTY (7.0).
+// FormatCLI renders a reply as redis-cli does on a terminal, without the trailing newline. The
+// script corpus compares this text. Unlike redis-cli, it numbers push elements "1>" rather than
+// "1)", to distinguish pushes from replies. Source: redis/src/redis-cli.c:cliFormatReplyTTY (7.0).
 func FormatCLI(v Value) string { return string(appendCLI(nil, v, "")) }
 
 func appendCLI(b []byte, v Value, prefix string) []byte {
@@ -31,14 +30,14 @@ func appendCLI(b []byte, v Value, prefix string) []byte {
 	return append(b, v.Str...) // simple and verbatim strings, big numbers
 }
 
-// emptyCLI is what redis-cli shows for an aggregate without elements.
+// emptyCLI is how redis-cli prints each kind of empty aggregate.
 var emptyCLI = map[Kind]string{
 	KindArray: "(empty array)", KindMap: "(empty hash)", KindSet: "(empty set)", KindPush: "(empty push)",
 }
 
-// appendAggregate numbers the elements, right-aligned, and indents nested ones by the
-// width of the number before them. The first element goes on the line that the parent
-// began. Only a map's value of several elements begins a line of its own.
+// appendAggregate prints elements with right-aligned numbers and indents nested elements by the
+// width of the number. The first element continues the parent's line, except that a map value with
+// several elements starts a new line.
 func appendAggregate(b []byte, v Value, prefix string) []byte {
 	if len(v.Elems) == 0 {
 		return append(b, emptyCLI[v.Kind]...)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The texts are what redis-cli 7.0.15 --no-raw prints for these replies.
+// The expected texts come from redis-cli 7.0.15 --no-raw.
 func TestFormatCLI(t *testing.T) {
 	tests := []struct{ wire, want string }{
 		{"+OK\r\n", "OK"},
@@ -45,7 +45,7 @@ func TestFormatCLI(t *testing.T) {
 				" 4) (integer) 4\n 5) (integer) 5\n 6) (integer) 6\n 7) (integer) 7\n 8) (integer) 8\n 9) (integer) 9\n" +
 				"10) (integer) 10\n11) 1) (integer) 1\n    2) (integer) 2",
 		},
-		// redis-cli cannot show these two. The form is our own.
+		// redis-cli cannot print these two, so the format is ours.
 		{"(12345678901234567890\r\n", "12345678901234567890"},
 		{"!5\r\nERR x\r\n", "(error) ERR x"},
 		{">0\r\n", "(empty push)"},

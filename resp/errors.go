@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Error is an error reply as the client sees it, code word first, without the
-// leading "-". Handlers return it as a Go error.
+// Error is the text of an error reply, starting with the error code and without the leading "-".
+// Handlers return it as a Go error.
 type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// The texts are Redis's own (7.0 and 7.2).
+// General errors, with the texts of Redis 7.0 and 7.2.
 const (
 	ErrSyntax           Error = "ERR syntax error"
 	ErrNotInteger       Error = "ERR value is not an integer or out of range"
@@ -44,34 +44,32 @@ const (
 	ErrLoading          Error = "LOADING Redis is loading the dataset in memory"
 )
 
-// The errors that Redis does not have, because it is not replicated like this. Some make
-// clients send the command again by themselves: CLUSTERDOWN, TRYAGAIN and MOVED. They are
-// only given if the command was certainly not done.
+// Errors specific to RaftKV. Clients automatically retry after CLUSTERDOWN, TRYAGAIN and MOVED, so
+// those are sent only if the command was definitely not executed.
 const (
 	ErrClusterDown Error = "CLUSTERDOWN The cluster has no leader"
-	// ErrDiskFull says that nothing was done. Redis also refuses writes with MISCONF
-	// while it cannot write to its disk.
+	// ErrDiskFull means the command was not executed. Redis also uses MISCONF when it cannot write
+	// to disk.
 	ErrDiskFull Error = "MISCONF No space is left on the disks of the cluster: writes are refused until there is, reads go on"
-	// ErrReplyTooLong refuses a reply that Redis would keep building until it runs out of
-	// memory.
+	// ErrReplyTooLong replaces a reply that Redis would keep building until it ran out of memory.
 	ErrReplyTooLong Error = "ERR the reply would be longer than 512 MB"
-	// ErrUnknown says that the command may or may not take effect. No client
-	// resends it by itself.
+	// ErrUnknown means the command may or may not take effect. Clients do not retry it
+	// automatically.
 	ErrUnknown Error = "UNKNOWN the outcome of this command is not known: it may or may not have been applied"
 )
 
-// ExecAbort is the reply to an EXEC that is rejected as a whole because of an error.
+// ExecAbort returns the error for an EXEC that is rejected because of err.
 func ExecAbort(err error) Error {
 	return Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
 }
 
-// WrongArity returns the error for a wrong number of arguments. name is the
-// command's name in any case, "container|sub" for a subcommand.
+// WrongArity returns the error for a wrong number of arguments. name is the command name in any
+// case, or "container|sub" for a subcommand.
 func WrongArity(name string) Error {
 	return Error("ERR wrong number of arguments for '" + strings.ToLower(name) + "' command")
 }
 
-// The error texts of single data commands.
+// Errors of individual data commands.
 const (
 	ErrExpireNX        Error = "ERR NX and XX, GT or LT options at the same time are not compatible"
 	ErrExpireGTLT      Error = "ERR GT and LT options at the same time are not compatible"
@@ -128,7 +126,7 @@ const (
 	ErrDebugDB           Error = "ERR Out of range database"
 )
 
-// The error texts of sorted sets.
+// Sorted set errors.
 const (
 	ErrScoreRange    Error = "ERR min or max is not a float"
 	ErrLexRange      Error = "ERR min or max not valid string range item"
@@ -146,7 +144,7 @@ const (
 	ErrTimeoutRange  Error = "ERR timeout is out of range"
 )
 
-// The error texts of geo commands.
+// Geo errors.
 const (
 	ErrGeoMember   Error = "ERR could not decode requested zset member"
 	ErrGeoRadius   Error = "ERR need numeric radius"
@@ -156,28 +154,26 @@ const (
 	ErrGeoBox      Error = "ERR height or width cannot be negative"
 	ErrGeoUnit     Error = "ERR unsupported unit provided. please use M, KM, FT, MI"
 	ErrGeoCount    Error = "ERR COUNT must be > 0"
-	// For the WITH… options together with a stored result, in GEOSEARCHSTORE and in
-	// GEORADIUS.
+	// These two reject a WITH option combined with storing the result.
 	ErrGeoSearchStoreWith Error = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 	ErrGeoStoreWith       Error = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 
 	ErrGeoAny Error = "ERR the ANY argument requires COUNT argument"
 )
 
-// NoInputKeys returns the error for a number of keys below one. name is the command's
-// name in any case.
+// NoInputKeys returns the error for a key count below one. name is the command name in any case.
 func NoInputKeys(name string) Error {
 	return Error("ERR at least 1 input key is needed for '" + strings.ToLower(name) + "' command")
 }
 
-// ExactlyOne returns the error of GEOSEARCH and GEOSEARCHSTORE for an area that is
-// incomplete. name is the command's name as the client wrote it.
+// ExactlyOne returns the GEOSEARCH and GEOSEARCHSTORE error for an incomplete search area. name is
+// the command name as the client sent it.
 func ExactlyOne(what string, name []byte) Error {
 	text, _, _ := strings.Cut(string(name), "\x00")
 	return Error("ERR exactly one of " + what + " can be specified for " + text)
 }
 
-// The error texts of lists, and of SORT.
+// List and SORT errors.
 const (
 	ErrRankZero     Error = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 	ErrCountBelow0  Error = "ERR COUNT can't be negative"
@@ -185,13 +181,12 @@ const (
 	ErrSortScores   Error = "ERR One or more scores can't be converted into double"
 )
 
-// SortDenied returns SORT's error for a user who may not read all keys and gives an
-// option that names keys by a pattern. option is BY or GET.
+// SortDenied returns the SORT error for a BY or GET pattern from a user who may not read all keys.
 func SortDenied(option string) Error {
 	return Error("ERR " + option + " option of SORT denied due to insufficient ACL permissions.")
 }
 
-// The error texts of streams.
+// Stream errors.
 const (
 	ErrStreamID          Error = "ERR Invalid stream ID specified as stream command argument"
 	ErrStreamIDZero      Error = "ERR The ID specified in XADD must be greater than 0-0"
@@ -231,52 +226,52 @@ const (
 	ErrAutoClaimTooLarge Error = "ERR Insufficient memory, failed allocating transient memory, COUNT too high."
 )
 
-// NoGroup returns the error for a consumer group that does not exist, or whose key does
-// not. XREADGROUP and XINFO have texts of their own.
+// NoGroup returns the error for a missing consumer group or key. XREADGROUP and XINFO use different
+// texts.
 func NoGroup(key, group []byte) Error {
 	return Error("NOGROUP No such key '" + untilNUL(key) + "' or consumer group '" + untilNUL(group) + "'")
 }
 
-// NoGroupToRead returns NoGroup's error for XREADGROUP.
+// NoGroupToRead returns the XREADGROUP variant of NoGroup.
 func NoGroupToRead(key, group []byte) Error {
 	return NoGroup(key, group) + " in XREADGROUP with GROUP option"
 }
 
-// NoGroupInKey returns the error for a consumer group that a stream doesn't have.
+// NoGroupInKey returns the error for a missing consumer group in an existing stream.
 func NoGroupInKey(key, group []byte) Error {
 	return Error("NOGROUP No such consumer group '" + untilNUL(group) + "' for key name '" + untilNUL(key) + "'")
 }
 
-// UnknownClaimOption returns XCLAIM's error for a word that is not an option.
+// UnknownClaimOption returns the XCLAIM error for an unknown option.
 func UnknownClaimOption(word []byte) Error {
 	return Error("ERR Unrecognized XCLAIM option '" + untilNUL(word) + "'")
 }
 
-// UnknownArgument is FUNCTION LIST's error for a word that it does not know.
+// UnknownArgument returns the FUNCTION LIST error for an unknown argument.
 func UnknownArgument(word []byte) Error { return Error("ERR Unknown argument " + untilNUL(word)) }
 
-// UnknownFieldOption is the error of HGETEX and HSETEX for a word that they do not know.
+// UnknownFieldOption returns the HGETEX and HSETEX error for an unknown option.
 func UnknownFieldOption(word []byte) Error { return Error("ERR unknown argument: " + untilNUL(word)) }
 
-// UnknownLoadOption is FUNCTION LOAD's error for an option that it does not know.
+// UnknownLoadOption returns the FUNCTION LOAD error for an unknown option.
 func UnknownLoadOption(word []byte) Error {
 	return Error("ERR Unknown option given: " + untilNUL(word))
 }
 
-// untilNUL returns what C's "%s" prints of a word.
+// untilNUL returns word up to the first NUL, like C's "%s".
 func untilNUL(word []byte) string { return clip(word, len(word)) }
 
-// InvalidExpire returns the error for an expiry time that overflows, or that must be
-// positive and is not. name is the command's name in any case.
+// InvalidExpire returns the error for an out-of-range expiry time. name is the command name in any
+// case.
 func InvalidExpire(name string) Error {
 	return Error("ERR invalid expire time in '" + strings.ToLower(name) + "' command")
 }
 
-// Errorf formats an error reply. format begins with the code word.
+// Errorf formats an error reply. format must start with the error code.
 func Errorf(format string, args ...any) Error { return Error(fmt.Sprintf(format, args...)) }
 
-// longestQuote is how much of a client's words Redis repeats in an error.
-const longestQuote = 128
+// maxQuote is how many bytes of client input Redis quotes in an error.
+const maxQuote = 128
 
 // UnknownCommand returns the error for an unknown command. It quotes the name and as many
 // arguments as fit in 128 bytes, each followed by a space. Source:
@@ -284,21 +279,21 @@ const longestQuote = 128
 func UnknownCommand(args [][]byte) Error {
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
-		if quoted.Len() >= longestQuote {
+		if quoted.Len() >= maxQuote {
 			break
 		}
-		quoted.WriteString("'" + clip(arg, longestQuote-quoted.Len()) + "' ")
+		quoted.WriteString("'" + clip(arg, maxQuote-quoted.Len()) + "' ")
 	}
-	return Error("ERR unknown command '" + clip(args[0], longestQuote) + "', with args beginning with: " + quoted.String())
+	return Error("ERR unknown command '" + clip(args[0], maxQuote) + "', with args beginning with: " + quoted.String())
 }
 
-// UnknownSubcommand returns the error for an unknown subcommand. Both words are as the
-// client wrote them.
+// UnknownSubcommand returns the error for an unknown subcommand. Both names are as the client sent
+// them.
 func UnknownSubcommand(container, sub []byte) Error {
-	return Error("ERR unknown subcommand '" + clip(sub, longestQuote) + "'. Try " + strings.ToUpper(clip(container, longestQuote)) + " HELP.")
+	return Error("ERR unknown subcommand '" + clip(sub, maxQuote) + "'. Try " + strings.ToUpper(clip(container, maxQuote)) + " HELP.")
 }
 
-// UnknownPFDebug returns the error for a word that PFDEBUG does not know.
+// UnknownPFDebug returns the error for an unknown PFDEBUG subcommand.
 func UnknownPFDebug(word []byte) Error {
 	return Error("ERR Unknown PFDEBUG subcommand '" + clip(word, len(word)) + "'")
 }
@@ -306,11 +301,11 @@ func UnknownPFDebug(word []byte) Error {
 // SubcommandSyntax returns the error for a subcommand with wrong arguments. Source:
 // redis/src/networking.c:addReplySubcommandSyntaxError.
 func SubcommandSyntax(container, sub []byte) Error {
-	return Error("ERR unknown subcommand or wrong number of arguments for '" + clip(sub, longestQuote) + "'. Try " +
-		strings.ToUpper(clip(container, longestQuote)) + " HELP.")
+	return Error("ERR unknown subcommand or wrong number of arguments for '" + clip(sub, maxQuote) + "'. Try " +
+		strings.ToUpper(clip(container, maxQuote)) + " HELP.")
 }
 
-// clip returns at most n bytes of a word and stops at a zero byte, as C's "%.*s" does.
+// clip returns at most n bytes of word and stops at a NUL, like C's "%.*s".
 func clip(word []byte, n int) string {
 	if len(word) > n {
 		word = word[:n]
@@ -319,12 +314,11 @@ func clip(word []byte, n int) string {
 	return text
 }
 
-// Moved returns the redirection of a slot to addr, "host:port".
 func Moved(slot int, addr string) Error {
 	return Error("MOVED " + strconv.Itoa(slot) + " " + addr)
 }
 
-// The errors of sessions and idempotency keys. Redis has none like them.
+// Session and idempotency key errors, which are specific to RaftKV.
 const (
 	ErrNoSession    Error = "NOSESSION The session has expired, was closed, or is another user's; the command was not run now"
 	ErrSeqTooOld    Error = "SEQTOOOLD The session no longer knows whether this number was used; the command was not run now"
@@ -336,7 +330,7 @@ const (
 	ErrTooManyIdempotencyKeys Error = "TRYAGAIN Too many idempotency keys are in use; nothing was done"
 )
 
-// The errors of imports.
+// Import errors.
 const (
 	ErrImporting   Error = "READONLY This cluster takes no writes until its import is cut over, or given up with raftkv import --abort"
 	ErrNotEmpty    Error = "NOTEMPTY This cluster has keys or functions"
@@ -344,5 +338,6 @@ const (
 	ErrImportTaken Error = "ERR Another process has taken this import over"
 )
 
-// Idempotent is the prefix by which HTTP has a command run once for an Idempotency-Key.
+// Idempotent is the prefix command that the HTTP API uses to execute a command at most once per
+// Idempotency-Key.
 const Idempotent = "RAFT.IDEMPOTENT"

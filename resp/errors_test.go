@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The texts are what redis-server 7.0.15 replies.
+// The expected texts come from redis-server 7.0.15.
 func TestErrorTexts(t *testing.T) {
 	words := func(s string) [][]byte {
 		var b [][]byte

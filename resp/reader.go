@@ -10,31 +10,29 @@ import (
 	"strconv"
 )
 
-// The limits of a Reader. A well-behaved server stays far below them.
+// Reader limits. A well-behaved server stays far below them.
 const (
-	// MaxDepth is how deeply aggregates may be nested.
+	// MaxDepth limits the nesting of aggregates.
 	MaxDepth = 32
-	// MaxBulk is the longest bulk string that is read, in bytes.
+	// MaxBulk limits the length of a bulk string, in bytes.
 	MaxBulk = 512 << 20
-	// MaxLine is the longest simple string, error or number, in bytes.
+	// MaxLine limits the length of a simple string, error or number, in bytes.
 	MaxLine = 1 << 20
-	// MaxElems is the largest number of elements of one aggregate.
+	// MaxElems limits the number of elements in an aggregate.
 	MaxElems = 1 << 28
 )
 
-// ErrProtocol is wrapped by every error for input that is not RESP. The rest of the
-// stream cannot be trusted.
+// ErrProtocol is wrapped by all errors for malformed input. The stream is unusable afterwards.
 var ErrProtocol = errors.New("resp: malformed reply")
 
-// Reader reads replies in RESP2 and RESP3 from a stream. Whatever lengths the stream
-// announces, it allocates only in proportion to the bytes that have arrived: about 100
-// bytes for each element, and the length of each bulk string.
+// Reader reads RESP2 and RESP3 replies from a stream. Regardless of the lengths that the stream
+// declares, it allocates only in proportion to the data received: about 100 bytes per element, plus
+// the bulk strings.
 type Reader struct {
 	r *bufio.Reader
 }
 
-// NewReader returns a Reader that reads from r. If r is not a *bufio.Reader, it gets a
-// buffer.
+// NewReader returns a Reader for r, which it buffers unless r is a *bufio.Reader.
 func NewReader(r io.Reader) *Reader {
 	if b, ok := r.(*bufio.Reader); ok {
 		return &Reader{r: b}
@@ -42,7 +40,7 @@ func NewReader(r io.Reader) *Reader {
 	return &Reader{r: bufio.NewReader(r)}
 }
 
-// Parse reads b, which must be exactly one reply.
+// Parse decodes b, which must hold exactly one reply.
 func Parse(b []byte) (Value, error) {
 	r := Reader{r: bufio.NewReaderSize(bytes.NewReader(b), min(len(b)+1, 4096))}
 	v, err := r.Read()
@@ -55,16 +53,15 @@ func Parse(b []byte) (Value, error) {
 	return v, nil
 }
 
-// Buffered returns the number of bytes that have arrived but have not been read.
+// Buffered returns the number of bytes received but not yet read.
 func (r *Reader) Buffered() int { return r.r.Buffered() }
 
-// Read reads one reply. It returns io.EOF if the stream ends before the reply,
-// io.ErrUnexpectedEOF if it ends inside, and an error that wraps ErrProtocol if this is
-// not RESP. Attributes are skipped.
+// Read reads one reply, skipping attributes. It returns io.EOF if the stream ends between replies,
+// io.ErrUnexpectedEOF if it ends within one, and an error wrapping ErrProtocol for malformed input.
 func (r *Reader) Read() (Value, error) {
 	v, err := r.value(0)
 	switch err {
-	case errStart:
+	case errCleanEOF:
 		err = io.EOF
 	case io.EOF:
 		err = io.ErrUnexpectedEOF
@@ -72,8 +69,8 @@ func (r *Reader) Read() (Value, error) {
 	return v, err
 }
 
-// errStart marks a stream that ends where a reply could begin.
-var errStart = errors.New("end of stream")
+// errCleanEOF means the stream ended between replies.
+var errCleanEOF = errors.New("end of stream")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrProtocol, fmt.Sprintf(format, args...))
@@ -86,7 +83,7 @@ func (r *Reader) value(depth int) (Value, error) {
 	for {
 		if _, err := r.r.Peek(1); err != nil {
 			if depth == 0 && err == io.EOF {
-				err = errStart
+				err = errCleanEOF
 			}
 			return Value{}, err
 		}
@@ -97,11 +94,11 @@ func (r *Reader) value(depth int) (Value, error) {
 		if line[0] != '|' {
 			return r.body(Kind(line[0]), line[1:], depth)
 		}
-		// An attribute is a map that comes before the reply it describes.
+		// An attribute is a map that precedes the reply it describes.
 		if _, err := r.aggregate(KindMap, line[1:], depth); err != nil {
 			return Value{}, err
 		}
-		depth++ // limits how many can come in a row; and the stream must not end here
+		depth++ // bounds consecutive attributes, and makes EOF here unexpected
 		if depth > MaxDepth {
 			return Value{}, malformed("too many attributes")
 		}
@@ -199,7 +196,7 @@ func (r *Reader) aggregate(kind Kind, text []byte, depth int) (Value, error) {
 	return v, nil
 }
 
-// line reads up to CR LF and returns a copy of what comes before it, at least one byte.
+// line returns a copy of the next line without its CRLF. An empty line is an error.
 func (r *Reader) line() ([]byte, error) {
 	var line []byte
 	for {
@@ -222,8 +219,7 @@ func (r *Reader) line() ([]byte, error) {
 	return line[:n:n], nil
 }
 
-// take reads n bytes. Its buffer grows as they arrive, so an announced length alone costs
-// nothing.
+// take reads n bytes. The buffer grows as data arrives, so a bogus length cannot exhaust memory.
 func (r *Reader) take(n int) ([]byte, error) {
 	const step = 64 << 10
 	data := make([]byte, min(n, step))
@@ -241,8 +237,7 @@ func (r *Reader) take(n int) ([]byte, error) {
 	}
 }
 
-// parseInt reads a 64-bit integer as RESP writes it: digits, perhaps with "-" or "+"
-// before them.
+// parseInt parses a RESP integer: digits with an optional sign.
 func parseInt(text []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {

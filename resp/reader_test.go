@@ -51,7 +51,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	malformed := []string{
 		"\r\n", "x\r\n", "+OK\n", "+O\rK\r\n", ":\r\n", ":1x\r\n", ":9223372036854775808\r\n", "$-2\r\n", "$1\r\nabc\r\n",
 		"$99999999999\r\n", "*-2\r\n", "*9999999999\r\n", "%-1\r\n", "~-1\r\n", "!-1\r\n", "#x\r\n", "#\r\n", "_x\r\n", ",\r\n",
@@ -75,7 +75,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-func TestReaderReadsOneAfterTheOther(t *testing.T) {
+func TestReaderSequence(t *testing.T) {
 	r := NewReader(strings.NewReader("+a\r\n$100000\r\n" + strings.Repeat("x", 100000) + "\r\n:7\r\n"))
 	var got []string
 	for {
@@ -109,8 +109,8 @@ func TestValueHelpers(t *testing.T) {
 	}
 }
 
-// FuzzReader shows that no input makes the reader panic or read what it cannot
-// write again: what was read, written and read again is the same.
+// FuzzReader checks that no input panics the reader and that every parsed reply survives a round
+// trip.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
 		"+OK\r\n", "-ERR\r\n", ":1\r\n", "$3\r\nabc\r\n", "$-1\r\n", "*-1\r\n", "*2\r\n:1\r\n*1\r\n$0\r\n\r\n", "%1\r\n+a\r\n_\r\n",

@@ -5,26 +5,27 @@ import (
 	"strconv"
 )
 
-// A recording is a reply from which both protocols can be made. It is RESP3, with two additions: a
-// null array is "*-1", and a header that only one protocol has comes behind that protocol's digit.
-// Recordings are stored, so their form must stay.
+// A recording is a protocol-independent reply that can be replayed as RESP2 or RESP3. It is RESP3
+// with two extensions: a null array is "*-1", and a header that exists in only one protocol is
+// prefixed with that protocol's digit. Recordings are persisted, so the format must not change.
 
-// Record empties the Writer and has it make a recording, which is too long above limit bytes. Then
-// it is only completed if whole is set. The Writer is never Over: what a handler does must not
-// depend on who wants the whole reply.
+// Record resets w to make a recording. Beyond limit bytes the recording is TooLong, and further
+// output is dropped unless whole is set. A recording Writer never reports Over, because a handler's
+// behavior must not depend on whether this node wants the whole reply.
 func (w *Writer) Record(limit int, whole bool) {
-	*w = Writer{buf: w.buf[:0], proto: 3, limit: limit, records: true, whole: whole}
+	*w = Writer{buf: w.buf[:0], proto: 3, limit: limit, recording: true, whole: whole}
 }
 
-// TooLong says whether a recording has passed its limit. That does not depend on whole.
+// TooLong reports whether a recording has exceeded its limit, regardless of whole.
 func (w *Writer) TooLong() bool { return w.over || len(w.buf) > w.limit }
 
-// In returns the Writer for one header that only this protocol has: nil in the other protocol.
+// In returns w for writing one header that exists only in protocol proto. If w uses the other
+// protocol, it returns nil, which discards the header.
 func (w *Writer) In(proto int) *Writer {
 	switch {
-	case w == nil, !w.records && w.Proto() != proto:
+	case w == nil, !w.recording && w.Proto() != proto:
 		return nil
-	case w.records && w.takes(0):
+	case w.recording && w.admit(0):
 		w.buf = append(w.buf, '0'+byte(proto))
 	}
 	return w

@@ -35,7 +35,7 @@ func TestRecordingGivesBothProtocols(t *testing.T) {
 	}
 }
 
-// A recording that nobody wants whole stops growing at its limit, whatever is written.
+// Unless whole is set, a recording stops growing at its limit, for every reply type.
 func TestRecordingStopsAtItsLimit(t *testing.T) {
 	for name, write := range map[string]func(*Writer){
 		"simple":     func(w *Writer) { w.Simple("text") },

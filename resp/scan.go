@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// ParseInPlace is like Parse, but does not copy a large value: the text of a bulk string
-// stays in b, which the caller must not use again.
+// ParseInPlace is like Parse, but a top-level bulk string aliases b instead of being copied. The
+// caller must not reuse b.
 func ParseInPlace(b []byte) (Value, error) {
 	line, rest, ok := bytes.Cut(b, []byte("\r\n"))
 	if ok && len(line) > 1 && line[0] == byte(KindBulk) {
@@ -18,8 +18,8 @@ func ParseInPlace(b []byte) (Value, error) {
 	return Parse(b)
 }
 
-// ArrayHeader reads "*<n>\r\n" at the beginning of a reply and returns the rest. ok is
-// false if the reply is not an array, or is a null array.
+// ArrayHeader parses the leading "*<n>\r\n" of a reply and returns the rest. ok is false unless the
+// reply is a non-null array.
 func ArrayHeader(reply []byte) (n int, elements []byte, ok bool) {
 	line, elements, found := bytes.Cut(reply, []byte("\r\n"))
 	if !found || len(line) < 2 || line[0] != byte(KindArray) {
@@ -29,8 +29,8 @@ func ArrayHeader(reply []byte) (n int, elements []byte, ok bool) {
 	return n, elements, err == nil && n >= 0
 }
 
-// Len returns the length of the first reply in b, nested replies included. The replies
-// must come from a Writer: nothing is checked.
+// Len returns the length in bytes of the first reply in b, including nested replies. It does not
+// validate b, which must come from a Writer.
 func Len(b []byte) int {
 	pos := 0
 	for left := 1; left > 0; left-- {
@@ -38,14 +38,14 @@ func Len(b []byte) int {
 		kind := b[pos]
 		switch kind {
 		case '$', '=', '!', '*', '~', '>', '%', '|':
-		default: // the whole reply is this line
+		default: // a single-line reply
 			pos = end
 			continue
 		}
 		n, _ := strconv.Atoi(string(b[pos+1 : end-2]))
 		pos = end
 		switch {
-		case n < 0: // a null of RESP2
+		case n < 0: // RESP2 null
 		case kind == '$' || kind == '=' || kind == '!':
 			pos += n + 2
 		case kind == '%':

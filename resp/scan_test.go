@@ -17,7 +17,7 @@ func TestLen(t *testing.T) {
 	}
 }
 
-// TestParseInPlace: it reads what Parse reads, and refuses what Parse refuses.
+// ParseInPlace accepts and rejects the same input as Parse.
 func TestParseInPlace(t *testing.T) {
 	for _, raw := range []string{
 		"$3\r\nabc\r\n", "$0\r\n\r\n", "$-1\r\n", "_\r\n", "+OK\r\n", "-ERR x\r\n", ":1\r\n", "*1\r\n$1\r\na\r\n",

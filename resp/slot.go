@@ -1,10 +1,10 @@
 package resp
 
-// Slots is the number of hash slots of a Redis cluster.
+// Slots is the number of hash slots in Redis Cluster.
 const Slots = 16384
 
-// Slot returns the hash slot of a key, 0 to 16383: CRC16 (XMODEM) of the key, or of the
-// text between the first "{" and the next "}" if there is any. Source: the Redis cluster
+// Slot returns the hash slot of a key: the CRC16 (XMODEM) modulo Slots of the key, or of its hash
+// tag, the non-empty text between the first "{" and the next "}". Source: the Redis Cluster
 // specification, "Key distribution model".
 func Slot[T ~string | ~[]byte](key T) int {
 	for i := 0; i < len(key); i++ {
@@ -24,8 +24,8 @@ func Slot[T ~string | ~[]byte](key T) int {
 	return int(crc16(key) % Slots)
 }
 
-// crc16 takes eight bytes at a time, because byte by byte each step has to wait for the
-// one before. Speed matters: every command of a client needs the slot of its key.
+// crc16 uses slicing-by-8, which shortens the dependency chain of the bytewise algorithm. It runs
+// for every client command.
 func crc16[T ~string | ~[]byte](data T) (crc uint16) {
 	i := 0
 	for ; i+8 <= len(data); i += 8 {
@@ -40,8 +40,7 @@ func crc16[T ~string | ~[]byte](data T) (crc uint16) {
 	return crc
 }
 
-// crcTables are for the polynomial 0x1021. Table n is for a byte with n more bytes after
-// it.
+// crcTables holds the tables for polynomial 0x1021. Table n is for a byte followed by n more bytes.
 var crcTables = func() (t [8][256]uint16) {
 	for i := range t[0] {
 		crc := uint16(i) << 8

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestSlot has the check value of CRC16/XMODEM and what the real Redis answers to
-// CLUSTER KEYSLOT.
+// The expected slots are the CRC16/XMODEM check value and Redis's replies to CLUSTER KEYSLOT.
 func TestSlot(t *testing.T) {
 	for _, tt := range []struct {
 		key  string
@@ -25,8 +24,7 @@ func TestSlot(t *testing.T) {
 	}
 }
 
-// TestCRC16 compares with the definition, a bit at a time, for every length around
-// the steps of eight bytes.
+// TestCRC16 compares crc16 with the bitwise definition for lengths around the 8-byte stride.
 func TestCRC16(t *testing.T) {
 	data := bytes.Repeat([]byte("a\x00\xffz\x80{1}\x07"), 5)
 	for n := range len(data) {

@@ -2,5 +2,5 @@ package resp
 
 import "github.com/raftkv/raftkv/resp/bigcopy"
 
-// AppendInSteps is append for data of perhaps hundreds of megabytes. See package bigcopy.
+// AppendInSteps is bigcopy.Append for byte slices.
 func AppendInSteps(dst, src []byte) []byte { return bigcopy.Append(dst, src) }

@@ -3,8 +3,7 @@ package resp
 // Kind is the first byte of a reply on the wire.
 type Kind byte
 
-// The kinds of RESP2 and RESP3 replies. RESP2's null bulk string and null array are read
-// as KindNull, so both protocols look the same.
+// Reply kinds. RESP2's null bulk string and null array are both read as KindNull.
 const (
 	KindSimple    Kind = '+'
 	KindError     Kind = '-'
@@ -22,26 +21,24 @@ const (
 	KindPush      Kind = '>'
 )
 
-// Value is one reply that has been read.
+// Value is a decoded reply.
 type Value struct {
 	Kind Kind
-	// Str holds the text of simple strings, errors (without "-"), bulk strings, verbatim
-	// strings (without the format) and big numbers, and of doubles as the server wrote
-	// them.
+	// Str is the text of a simple string, error (without "-"), bulk string, verbatim string
+	// (without the format), big number or double.
 	Str []byte
-	// Format is a verbatim string's format ("txt").
+	// Format is the format of a verbatim string, such as "txt".
 	Format string
-	Int    int64   // of an integer; 1 or 0 of a boolean
-	Double float64 // of a double
-	// Elems are the elements of an array, set or push. Those of a map are key, value,
-	// key, value …
+	Int    int64   // value of an integer; 1 or 0 for a boolean
+	Double float64 // value of a double
+	// Elems holds the elements of an array, set or push. For a map, keys and values alternate.
 	Elems []Value
 }
 
-// IsNull says whether the reply is a null of either protocol.
+// IsNull reports whether v is a null of either protocol.
 func (v Value) IsNull() bool { return v.Kind == KindNull }
 
-// Err returns an error reply as an Error and nil for any other reply.
+// Err returns v as an Error if it is an error reply, and nil otherwise.
 func (v Value) Err() error {
 	if v.Kind == KindError || v.Kind == KindBulkError {
 		return Error(v.Str)
@@ -49,11 +46,10 @@ func (v Value) Err() error {
 	return nil
 }
 
-// Text returns Str as a string: the text of the reply, if it has one.
+// Text returns v.Str as a string.
 func (v Value) Text() string { return string(v.Str) }
 
-// Lookup returns the value of a text key in a map, or in an array of pairs, which is
-// RESP2's map.
+// Lookup returns the value for key in a map, or in RESP2's flat array of pairs.
 func (v Value) Lookup(key string) (Value, bool) {
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if string(v.Elems[i].Str) == key {
@@ -63,8 +59,7 @@ func (v Value) Lookup(key string) (Value, bool) {
 	return Value{}, false
 }
 
-// Append appends the reply to b in the form in which it arrived. A null gets RESP3's
-// form.
+// Append appends the wire form of v to b. Nulls are encoded as in RESP3.
 func (v Value) Append(b []byte) []byte {
 	w := Writer{buf: b, proto: 3}
 	v.write(&w)
@@ -94,14 +89,14 @@ func (v Value) write(w *Writer) {
 		for i := range v.Elems {
 			v.Elems[i].write(w)
 		}
-	default: // a line: simple string, error, double, big number
+	default: // simple string, error, double or big number
 		w.buf = append(w.buf, byte(v.Kind))
 		w.Raw(v.Str)
 		w.Raw([]byte("\r\n"))
 	}
 }
 
-// isBigNumber says whether text is a decimal number of any size.
+// isBigNumber reports whether text is a decimal integer of any size.
 func isBigNumber(text []byte) bool {
 	if len(text) == 0 || text[0] == '+' {
 		return false

@@ -1,6 +1,6 @@
-// Package resp is the Redis serialization protocol on the wire: a Writer for
-// RESP2 and RESP3 replies, a Reader for them, every error text that a client
-// can see, and the hash slot of a key. It knows no sockets and no commands.
+// Package resp implements the Redis serialization protocol: a Writer and a Reader for RESP2 and
+// RESP3 replies, the error texts that clients see, and key hash slots. It knows nothing about
+// sockets or commands.
 package resp
 
 import (
@@ -10,20 +10,20 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Writer appends replies to a buffer in RESP2 or RESP3 form. A nil *Writer discards
-// everything. So followers and replays run the same handlers and pay nothing for replies.
-// The zero Writer writes RESP2.
+// Writer appends RESP2 or RESP3 replies to a buffer. The zero Writer writes RESP2. A nil *Writer
+// discards everything, so followers and log replay can run the same handlers without paying for
+// replies.
 type Writer struct {
 	buf   []byte
-	proto int  // 3, or anything else for 2
+	proto int  // 3 for RESP3; anything else means RESP2
 	long  bool // see LongDoubles
 	limit int  // see Limit
-	over  bool // the limit was reached
-	// records says that it makes a recording, whole that this goes on past the limit (see Record).
-	records, whole bool
+	over  bool // the limit was exceeded
+	// See Record.
+	recording, whole bool
 }
 
-// NewWriter returns a Writer of protocol 2 or 3 that appends to buf[:0].
+// NewWriter returns a Writer for protocol 2 or 3 that appends to buf[:0].
 func NewWriter(proto int, buf []byte) *Writer {
 	return &Writer{buf: buf[:0], proto: proto}
 }
@@ -43,15 +43,15 @@ func (w *Writer) Reset(proto int) {
 	}
 }
 
-// Limit lets the Writer hold about n bytes, 0 for any number. Once more were written, it is Over:
-// what it holds is of no use, and it takes nothing long until Reset.
+// Limit caps the output at about n bytes; 0 means no limit. Once the limit is exceeded, Over
+// reports true, the contents are invalid, and large writes are dropped until Reset.
 func (w *Writer) Limit(n int) { w.limit = n }
 
-// Over says that more was written than the limit allows.
-func (w *Writer) Over() bool { return w != nil && w.over && !w.records }
+// Over reports whether the limit was exceeded.
+func (w *Writer) Over() bool { return w != nil && w.over && !w.recording }
 
-// takes says whether n more bytes are to be written.
-func (w *Writer) takes(n int) bool {
+// admit checks n more bytes against the limit and reports whether to write them.
+func (w *Writer) admit(n int) bool {
 	if w == nil {
 		return false
 	}
@@ -61,18 +61,20 @@ func (w *Writer) takes(n int) bool {
 	return !w.over || w.whole
 }
 
-// drops says that nobody will read what is written. It is for what has no limit outside a recording.
-func (w *Writer) drops() bool { return w == nil || w.records && !w.whole && len(w.buf) > w.limit }
+// drops reports whether output is being discarded. It guards the writes that are limited only in a
+// recording.
+func (w *Writer) drops() bool { return w == nil || w.recording && !w.whole && len(w.buf) > w.limit }
 
-// Part returns a Writer for elements whose number is only known at their end. Join appends them.
+// Part returns a scratch Writer for elements whose count is not known in advance. Use Join to
+// append them to w.
 func (w *Writer) Part() *Writer {
 	if w == nil {
 		return nil
 	}
-	return &Writer{proto: w.proto, long: w.long, limit: w.limit, records: w.records, whole: w.whole}
+	return &Writer{proto: w.proto, long: w.long, limit: w.limit, recording: w.recording, whole: w.whole}
 }
 
-// Join appends what was written to a Part.
+// Join appends the contents of a Writer returned by Part.
 func (w *Writer) Join(part *Writer) {
 	if part != nil && part.over {
 		w.over = true
@@ -80,8 +82,8 @@ func (w *Writer) Join(part *Writer) {
 	w.Raw(part.Bytes())
 }
 
-// Proto returns the protocol, 2 or 3. A handler whose replies differ in shape must use In, or its
-// recording would only be right for RESP3.
+// Proto returns the protocol, 2 or 3. A handler whose reply shape depends on the protocol must use
+// In instead, or its recording would be valid only for RESP3.
 func (w *Writer) Proto() int {
 	if w != nil && w.proto == 3 {
 		return 3
@@ -89,7 +91,7 @@ func (w *Writer) Proto() int {
 	return 2
 }
 
-// SetProto switches to RESP2 or RESP3 from here on.
+// SetProto sets the protocol for subsequent writes.
 func (w *Writer) SetProto(proto int) {
 	if w != nil {
 		w.proto = proto
@@ -111,22 +113,21 @@ func (w *Writer) Truncate(mark int) {
 	}
 }
 
-// Grow makes room for n more bytes, so that data written in pieces is not copied again
-// and again.
+// Grow reserves capacity for n more bytes.
 func (w *Writer) Grow(n int) {
-	if w.takes(n) {
+	if w.admit(n) {
 		w.buf = bigcopy.Grow(w.buf, n)
 	}
 }
 
-// Raw appends bytes that are already in RESP form.
+// Raw appends bytes that are already RESP-encoded.
 func (w *Writer) Raw(b []byte) {
-	if w.takes(len(b)) {
+	if w.admit(len(b)) {
 		w.buf = bigcopy.Append(w.buf, b)
 	}
 }
 
-// Simple writes a simple string; s holds no CR and no LF.
+// Simple writes a simple string. s must not contain CR or LF.
 func (w *Writer) Simple(s string) {
 	if !w.drops() {
 		w.buf = appendLine(append(w.buf, '+'), s)
@@ -136,8 +137,8 @@ func (w *Writer) Simple(s string) {
 // OK writes +OK.
 func (w *Writer) OK() { w.Simple("OK") }
 
-// Error writes an error reply. As in Redis, CR and LF become spaces, and are dropped at
-// the end.
+// Error writes an error reply. As in Redis, trailing CR and LF are dropped and the others become
+// spaces.
 func (w *Writer) Error(e Error) {
 	if w.drops() {
 		return
@@ -159,8 +160,8 @@ func (w *Writer) Error(e Error) {
 // Int writes an integer.
 func (w *Writer) Int(n int64) { w.header(':', n) }
 
-// Bool writes 1 or 0 in RESP2 and #t or #f in RESP3. Few replies of Redis 7 are booleans:
-// most yes-or-no answers are integers.
+// Bool writes 1 or 0 in RESP2, and #t or #f in RESP3. Most yes-or-no replies in Redis 7 are
+// integers instead.
 func (w *Writer) Bool(b bool) {
 	switch {
 	case w.drops():
@@ -177,7 +178,7 @@ func (w *Writer) Bool(b bool) {
 
 // Bulk writes a bulk string.
 func (w *Writer) Bulk(b []byte) {
-	if w.takes(len(b)) {
+	if w.admit(len(b)) {
 		w.header('$', int64(len(b)))
 		w.buf = appendLine(w.buf, b)
 	}
@@ -189,7 +190,7 @@ func (w *Writer) BulkParts(parts [][]byte) {
 	for _, part := range parts {
 		n += len(part)
 	}
-	if !w.takes(n) {
+	if !w.admit(n) {
 		return
 	}
 	w.header('$', int64(n))
@@ -202,7 +203,7 @@ func (w *Writer) BulkParts(parts [][]byte) {
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
-	if w.takes(len(s)) {
+	if w.admit(len(s)) {
 		w.header('$', int64(len(s)))
 		w.buf = appendLine(w.buf, s)
 	}
@@ -216,8 +217,8 @@ func (w *Writer) BulkInt(n int64) {
 	}
 }
 
-// Verbatim writes a text with a three-letter format ("txt", "mkd"): a verbatim
-// string in RESP3, a bulk string in RESP2.
+// Verbatim writes text with a three-letter format, such as "txt": a verbatim string in RESP3, a
+// bulk string in RESP2.
 func (w *Writer) Verbatim(format, s string) {
 	if w.drops() {
 		return
@@ -230,10 +231,9 @@ func (w *Writer) Verbatim(format, s string) {
 	w.buf = append(append(append(append(w.buf, format...), ':'), s...), '\r', '\n')
 }
 
-// Double writes a double: ",3.1\r\n" in RESP3, a bulk string in RESP2, both in
-// Redis's own text form.
+// Double writes f, formatted as Redis does: a double in RESP3, a bulk string in RESP2.
 func (w *Writer) Double(f float64) {
-	if !w.takes(0) {
+	if !w.admit(0) {
 		return
 	}
 	var tmp [32]byte
@@ -250,7 +250,7 @@ func (w *Writer) Double(f float64) {
 	w.buf = append(append(append(w.buf, ','), text...), '\r', '\n')
 }
 
-// LongDoubles turns on or off that Double writes 17 digits, as Redis before 7.2 does.
+// LongDoubles controls whether Double writes 17 digits, as Redis did before 7.2.
 func (w *Writer) LongDoubles(on bool) {
 	if w != nil {
 		w.long = on
@@ -275,7 +275,7 @@ func (w *Writer) Null() { w.null("$-1\r\n") }
 
 // NullArray writes a null: "_" in RESP3, the null array ("*-1") in RESP2.
 func (w *Writer) NullArray() {
-	if w != nil && w.records {
+	if w != nil && w.recording {
 		w.header('*', -1)
 	} else {
 		w.null("*-1\r\n")
@@ -292,21 +292,21 @@ func (w *Writer) null(resp2 string) {
 	}
 }
 
-// Array announces n elements, which the caller writes next.
+// Array writes the header of an array. The caller then writes n elements.
 func (w *Writer) Array(n int) { w.header('*', int64(n)) }
 
-// Map announces n pairs: a map in RESP3, an array of 2n in RESP2.
+// Map writes the header for n pairs: a map in RESP3, an array of 2n elements in RESP2.
 func (w *Writer) Map(n int) { w.aggregate('%', n, 2*n) }
 
-// Set announces n members: a set in RESP3, an array in RESP2.
+// Set writes the header for n members: a set in RESP3, an array in RESP2.
 func (w *Writer) Set(n int) { w.aggregate('~', n, n) }
 
-// Push announces an out-of-band message of n elements: a push in RESP3, an
-// array in RESP2.
+// Push writes the header for an out-of-band message of n elements: a push in RESP3, an array in
+// RESP2.
 func (w *Writer) Push(n int) { w.aggregate('>', n, n) }
 
-// Attribute announces n pairs that describe the reply after them. RESP2 has no
-// attributes: write them in RESP3 only.
+// Attribute writes the header for n pairs that describe the following reply. It must be used only
+// in RESP3.
 func (w *Writer) Attribute(n int) { w.header('|', int64(n)) }
 
 func (w *Writer) aggregate(kind byte, n, flat int) {
@@ -320,7 +320,7 @@ func (w *Writer) aggregate(kind byte, n, flat int) {
 	}
 }
 
-// appendLine appends text and a line end.
+// appendLine appends text and CRLF.
 func appendLine[T bigcopy.Text](buf []byte, text T) []byte {
 	if len(buf)+len(text) <= bigcopy.Chunk {
 		return append(append(buf, text...), '\r', '\n')
@@ -329,7 +329,7 @@ func appendLine[T bigcopy.Text](buf []byte, text T) []byte {
 }
 
 func (w *Writer) header(kind byte, n int64) {
-	if !w.takes(0) {
+	if !w.admit(0) {
 		return
 	}
 	if len(w.buf) > bigcopy.Chunk {

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// TestEverythingWithTLS runs the other tests once more with TLS. Everything must work as
-// it does in plaintext.
+// TestEverythingWithTLS reruns the package's tests with TLS enabled.
 func TestEverythingWithTLS(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.timeout=5m", "-test.skip=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), tlsEnv+"=1")

@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-const kindQuick Kind = 40 // answers what it got, backwards
+const kindInline Kind = 40 // responds with the request reversed
 
-// told is what Ask's callback got.
-type told struct {
+// asyncResult holds the arguments of a CallAsync callback.
+type asyncResult struct {
 	body []byte
 	err  error
 }
 
-// ask asks and waits for the callback; a second one fails the test.
-func ask(t *testing.T, n *Transport, id string, k Kind, req []byte) told {
+// callAsync calls CallAsync and waits for the callback. A second callback fails the test.
+func callAsync(t *testing.T, n *Transport, id string, k Kind, req []byte) asyncResult {
 	t.Helper()
-	answers := make(chan told, 2)
-	n.Ask(Question{id, k, req, never}, func(body []byte, err error) { answers <- told{body, err} })
+	answers := make(chan asyncResult, 2)
+	n.Ask(Question{id, k, req, hangTimeout}, func(body []byte, err error) { answers <- asyncResult{body, err} })
 	select {
 	case a := <-answers:
 		t.Cleanup(func() {
@@ -32,51 +32,51 @@ func ask(t *testing.T, n *Transport, id string, k Kind, req []byte) told {
 			}
 		})
 		return a
-	case <-time.After(never):
+	case <-time.After(hangTimeout):
 		t.Fatal("never told")
-		return told{}
+		return asyncResult{}
 	}
 }
 
-func TestAsk(t *testing.T) {
+func TestCallAsync(t *testing.T) {
 	_, n1, n2 := pair(t)
-	n2.HandleQuick(kindQuick, func(req []byte) []byte {
+	n2.HandleQuick(kindInline, func(req []byte) []byte {
 		return []byte{req[2], req[1], req[0]}
 	})
-	for range 3 { // the first dials
-		if a := ask(t, n1, "node2", kindQuick, []byte("abc")); a.err != nil || string(a.body) != "cba" {
+	for range 3 { // the first call dials
+		if a := callAsync(t, n1, "node2", kindInline, []byte("abc")); a.err != nil || string(a.body) != "cba" {
 			t.Errorf("got %q, %v", a.body, a.err)
 		}
-		if a := ask(t, n1, "node2", kindEcho, []byte("abc")); a.err != nil || string(a.body) != "abc" {
+		if a := callAsync(t, n1, "node2", kindEcho, []byte("abc")); a.err != nil || string(a.body) != "abc" {
 			t.Errorf("got %q, %v", a.body, a.err)
 		}
-		if a := ask(t, n1, "node2", kindError, nil); a.err == nil {
+		if a := callAsync(t, n1, "node2", kindError, nil); a.err == nil {
 			t.Error("the handler's error was not told")
 		}
 	}
-	if got, err := n1.Call(soon(t), "node2", kindQuick, []byte("xyz")); err != nil || string(got) != "zyx" {
+	if got, err := n1.Call(callCtx(t), "node2", kindInline, []byte("xyz")); err != nil || string(got) != "zyx" {
 		t.Errorf("a quick kind by Call: %q, %v", got, err)
 	}
-	if a := ask(t, n1, "node9", kindQuick, nil); !errors.Is(a.err, ErrUnknownPeer) || !errors.Is(a.err, ErrNotSent) {
+	if a := callAsync(t, n1, "node9", kindInline, nil); !errors.Is(a.err, ErrUnknownPeer) || !errors.Is(a.err, ErrNotSent) {
 		t.Errorf("unknown node: %v", a.err)
 	}
-	if a := ask(t, n1, "node2", kindEcho, make([]byte, MaxMessage+1)); !errors.Is(a.err, ErrTooLarge) {
+	if a := callAsync(t, n1, "node2", kindEcho, make([]byte, MaxMessage+1)); !errors.Is(a.err, ErrTooLarge) {
 		t.Errorf("too large: %v", a.err)
 	}
 	lost := make(chan error, 1)
-	n1.Ask(Question{"node2", kindWait, nil, never}, func(_ []byte, err error) { lost <- err })
+	n1.Ask(Question{"node2", kindWait, nil, hangTimeout}, func(_ []byte, err error) { lost <- err })
 	n2.Close()
 	if err := <-lost; err == nil {
 		t.Error("no error though the node is gone")
 	}
 	n1.Close()
-	if a := ask(t, n1, "node2", kindEcho, nil); !errors.Is(a.err, ErrClosed) {
+	if a := callAsync(t, n1, "node2", kindEcho, nil); !errors.Is(a.err, ErrClosed) {
 		t.Errorf("after Close: %v", a.err)
 	}
 }
 
-// TestOutbox: frames arrive whole and in order, whether put or run sends them. Nobody waits
-// for the other side, which does not read for a while.
+// Frames arrive whole and in order whether put or run writes them, and put does not block on a slow
+// reader.
 func TestOutbox(t *testing.T) {
 	for name, connect := range map[string]func(t *testing.T) (a, b net.Conn){"tcp": tcpPair, "no socket": pipePair} {
 		t.Run(name, func(t *testing.T) {
@@ -86,10 +86,10 @@ func TestOutbox(t *testing.T) {
 				t.Fatal("the connection cannot be written to without waiting")
 			}
 			var running sync.WaitGroup
-			running.Go(func() { o.run(a, never, func() {}) })
+			running.Go(func() { o.run(a, hangTimeout, func() {}) })
 			defer running.Wait()
 			defer o.close()
-			const frames = 20_000 // more than sockets hold
+			const frames = 20_000 // more than the socket buffers hold
 			body := bytes.Repeat([]byte("x"), 999)
 			for i := range frames {
 				if err := o.put(header{typ: frameRequest, id: uint64(i)}, body[:i%1000]); err != nil {
@@ -110,12 +110,12 @@ func TestOutbox(t *testing.T) {
 	}
 }
 
-// TestOutboxAtOnce: many goroutines call put while the other side reads.
-func TestOutboxAtOnce(t *testing.T) {
+// Many goroutines call put while the peer reads.
+func TestOutboxConcurrent(t *testing.T) {
 	a, b := tcpPair(t)
 	o := newOutbox(a)
 	var running, putting sync.WaitGroup
-	running.Go(func() { o.run(a, never, func() {}) })
+	running.Go(func() { o.run(a, hangTimeout, func() {}) })
 	const putters, each = 8, 3000
 	for p := range putters {
 		putting.Go(func() {

@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// Call sends a request to the member with this id and returns its handler's answer. All
-// calls to a member share one connection. If an error matches ErrNotSent, the request
-// certainly reached no handler. A *RemoteError comes from the handler. After any other
-// error, nobody knows whether a handler ran.
+// Call sends a request to member id and returns the handler's response. All calls to a member share
+// one connection.
+//
+// An error that matches ErrNotSent means no handler ran, and a *RemoteError comes from the handler.
+// After any other error the outcome is unknown.
 func (t *Transport) Call(ctx context.Context, id string, k Kind, req []byte) ([]byte, error) {
 	if len(req) > MaxMessage {
 		return nil, notSent{ErrTooLarge}
@@ -26,13 +27,13 @@ func (t *Transport) Call(ctx context.Context, id string, k Kind, req []byte) ([]
 		}
 		resp, err := c.call(ctx, k, req)
 		if try < tries && errors.Is(err, errNeverQueued) {
-			continue // the connection ended before it could be used
+			continue // the connection closed before the request was queued
 		}
 		return resp, err
 	}
 }
 
-// Question is a call for Ask. Timeout limits the dialling and the handler's work.
+// Request holds the arguments of CallAsync. Timeout covers both dialing and the handler.
 type Question struct {
 	ID      string
 	Kind    Kind
@@ -40,37 +41,37 @@ type Question struct {
 	Timeout time.Duration
 }
 
-// Ask is Call without waiting. It calls got once, from any goroutine, with what Call would
-// have returned. got must not wait. If the peer hangs, got is called when the connection is
+// CallAsync is like Call but returns immediately. It passes the result to done exactly once, on an
+// arbitrary goroutine; done must not block. If the peer hangs, done runs when the connection is
 // closed, which may be after the timeout.
-func (t *Transport) Ask(q Question, got func([]byte, error)) {
-	if c := t.callerNow(q.ID); c != nil && len(q.Req) <= MaxMessage {
+func (t *Transport) Ask(q Question, done func([]byte, error)) {
+	if c := t.openCaller(q.ID); c != nil && len(q.Req) <= MaxMessage {
 		h := header{typ: frameRequest, code: uint8(q.Kind), timeout: millis(q.Timeout)}
-		if _, err := c.send(h, q.Req, func(r reply) { got(r.result()) }); err == nil {
+		if _, err := c.send(h, q.Req, func(r reply) { done(r.result()) }); err == nil {
 			return
 		}
 	}
 	call := func() {
 		ctx, cancel := context.WithTimeout(t.ctx, q.Timeout)
 		defer cancel()
-		got(t.Call(ctx, q.ID, q.Kind, q.Req))
+		done(t.Call(ctx, q.ID, q.Kind, q.Req))
 	}
 	if !t.spawn(call) {
-		got(nil, notSent{ErrClosed})
+		done(nil, notSent{ErrClosed})
 	}
 }
 
-// CallAddr calls the node at addr (host:port), whichever it is, over a new connection. The
-// kind must be open to strangers. Errors are as for Call. The Peer is set once the handshake
-// is done, even if the call fails.
+// CallAddr calls whichever node listens at addr (host:port), over a new connection. The handler
+// must accept non-members. Errors are as for Call. The returned Peer is valid if the handshake
+// completed, even if the call failed.
 func (t *Transport) CallAddr(ctx context.Context, addr string, k Kind, req []byte) (Peer, []byte, error) {
-	if len(req) > maxStranger {
+	if len(req) > maxIntroRequest {
 		return Peer{}, nil, notSent{ErrTooLarge}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	l, peer, err := t.meet(ctx, addr)
+	l, peer, err := t.dialIntro(ctx, addr)
 	if err != nil {
 		return peer, nil, err
 	}
@@ -78,22 +79,22 @@ func (t *Transport) CallAddr(ctx context.Context, addr string, k Kind, req []byt
 	if err != nil {
 		return l.peer, nil, err
 	}
-	defer c.end()
+	defer c.close()
 	resp, err := c.call(ctx, k, req)
 	return l.peer, resp, err
 }
 
-// Meet returns who answers at addr (host:port). An error may come with a Peer, too: one
-// that refused the handshake and said who it is.
+// Identify returns the identity of the node at addr (host:port). If that node refuses the
+// handshake, Identify may return both a Peer and an error.
 func (t *Transport) Meet(ctx context.Context, addr string) (Peer, error) {
-	l, peer, err := t.meet(ctx, addr)
+	l, peer, err := t.dialIntro(ctx, addr)
 	if err == nil {
 		l.Close()
 	}
 	return peer, err
 }
 
-func (t *Transport) meet(ctx context.Context, addr string) (l *link, peer Peer, err error) {
+func (t *Transport) dialIntro(ctx context.Context, addr string) (l *link, peer Peer, err error) {
 	if l, err = t.dial(ctx, addr, streamIntro, ""); err == nil {
 		return l, l.peer, nil
 	}
@@ -104,17 +105,17 @@ func (t *Transport) meet(ctx context.Context, addr string) (l *link, peer Peer, 
 	return nil, peer, err
 }
 
-// caller is the asking end of a call stream.
+// caller is the client side of a call stream.
 type caller struct {
-	link  *link
-	out   *outbox
-	born  time.Time
-	heard atomic.Int64 // nanoseconds from born to the last sign of life
+	link       *link
+	out        *outbox
+	created    time.Time
+	lastActive atomic.Int64 // time of the last activity, in nanoseconds since created
 
-	mu      sync.Mutex
-	waiting map[uint64]func(reply) // guarded by mu; nil once the connection has ended
-	last    uint64                 // guarded by mu; the last id given out
-	since   time.Duration          // guarded by mu; when waiting last became non-empty, counted from born
+	mu           sync.Mutex
+	pending      map[uint64]func(reply) // callbacks by call ID; nil once closed
+	lastID       uint64                 // last call ID issued
+	pendingSince time.Duration          // when pending last became non-empty, relative to created
 }
 
 type reply struct {
@@ -123,15 +124,15 @@ type reply struct {
 	lost   bool
 }
 
-// errNeverQueued: the connection ended before the request was queued.
+// errNeverQueued means the connection closed before the request was queued, so a retry is safe.
 var errNeverQueued = fmt.Errorf("%w before the request was sent", ErrConnLost)
 
-// newCaller starts the goroutines of a call stream. After an error the link is closed.
+// newCaller starts the goroutines of a call stream. It closes l on error.
 func (t *Transport) newCaller(l *link) (*caller, error) {
-	c := &caller{link: l, out: newOutbox(l.Conn), born: time.Now(), waiting: map[uint64]func(reply){}}
-	ok := t.spawn(c.read) && t.spawn(func() { c.out.run(l, t.limits.stuck, c.hear) }) && t.spawn(c.watch)
+	c := &caller{link: l, out: newOutbox(l.Conn), created: time.Now(), pending: map[uint64]func(reply){}}
+	ok := t.spawn(c.read) && t.spawn(func() { c.out.run(l, t.limits.stuck, c.touch) }) && t.spawn(c.watch)
 	if !ok {
-		c.end()
+		c.close()
 		return nil, notSent{ErrClosed}
 	}
 	return c, nil
@@ -155,21 +156,21 @@ func (c *caller) call(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 		return r.result()
 	case <-ctx.Done():
 	}
-	if !c.forget(id) { // the answer came just now
+	if !c.unregister(id) { // the response raced with the cancellation
 		return (<-answer).result()
 	}
 	c.out.put(header{typ: frameCancel, id: id}, nil)
 	return nil, ctx.Err()
 }
 
-// send queues a request. got is called once, with the answer or with a lost reply. It must
-// not wait. If send returns an error, got is not called.
-func (c *caller) send(h header, req []byte, got func(reply)) (id uint64, err error) {
-	if h.id = c.expect(got); h.id == 0 {
+// send queues a request. Unless send returns an error, done is called exactly once, with the
+// response or a lost reply. done must not block.
+func (c *caller) send(h header, req []byte, done func(reply)) (id uint64, err error) {
+	if h.id = c.register(done); h.id == 0 {
 		return 0, notSent{errNeverQueued}
 	}
 	if err := c.out.put(h, req); err != nil {
-		if !c.forget(h.id) { // the connection ended, and got was called
+		if !c.unregister(h.id) { // close has already called done
 			return h.id, nil
 		}
 		if errors.Is(err, ErrConnLost) {
@@ -196,42 +197,40 @@ func (r reply) result() ([]byte, error) {
 	return nil, &RemoteError{Text: string(r.body)}
 }
 
-// expect returns the id for a new call, whose answer goes to got. It returns 0 if the
-// connection has ended.
-func (c *caller) expect(got func(reply)) uint64 {
+// register records the callback of a new call and returns the call ID, or 0 if c is closed.
+func (c *caller) register(done func(reply)) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.waiting == nil {
+	if c.pending == nil {
 		return 0
 	}
-	if len(c.waiting) == 0 {
-		c.since = time.Since(c.born)
+	if len(c.pending) == 0 {
+		c.pendingSince = time.Since(c.created)
 	}
-	c.last++
-	c.waiting[c.last] = got
-	return c.last
+	c.lastID++
+	c.pending[c.lastID] = done
+	return c.lastID
 }
 
-// forget stops waiting for an answer. It returns false if the answer was delivered already.
-func (c *caller) forget(id uint64) bool {
+// unregister abandons a call. It returns false if the callback was already taken for delivery.
+func (c *caller) unregister(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, ok := c.waiting[id]
-	delete(c.waiting, id)
+	_, ok := c.pending[id]
+	delete(c.pending, id)
 	return ok
 }
 
-// ended reports whether the connection no longer takes calls.
-func (c *caller) ended() bool {
+func (c *caller) closed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.waiting == nil || c.link.dead.Load()
+	return c.pending == nil || c.link.dead.Load()
 }
 
-// read delivers answers until the connection ends.
+// read dispatches responses until the connection closes.
 func (c *caller) read() {
-	defer c.end()
-	r := bufio.NewReaderSize(hearing{c}, 32<<10)
+	defer c.close()
+	r := bufio.NewReaderSize(activityReader{c}, 32<<10)
 	head := make([]byte, headerSize)
 	for {
 		h, err := readHeader(r, head)
@@ -243,32 +242,32 @@ func (c *caller) read() {
 			return
 		}
 		c.mu.Lock()
-		got := c.waiting[h.id]
-		delete(c.waiting, h.id)
+		done := c.pending[h.id]
+		delete(c.pending, h.id)
 		c.mu.Unlock()
-		if got != nil {
-			got(reply{status: h.code, body: body})
+		if done != nil {
+			done(reply{status: h.code, body: body})
 		}
 	}
 }
 
-// hearing reads from the connection and notes when data arrives.
-type hearing struct{ c *caller }
+// activityReader reads from a caller's connection and records when data arrives.
+type activityReader struct{ c *caller }
 
-func (r hearing) Read(b []byte) (int, error) {
+func (r activityReader) Read(b []byte) (int, error) {
 	n, err := r.c.link.Read(b)
 	if n > 0 {
-		r.c.hear()
+		r.c.touch()
 	}
 	return n, err
 }
 
-// hear notes a sign of life: data arrived, or a long write made progress. A ping would have
-// to wait for that write.
-func (c *caller) hear() { c.heard.Store(int64(time.Since(c.born))) }
+// touch records that the peer is alive: data arrived, or a large write made progress. Writes count
+// because a ping would queue behind them.
+func (c *caller) touch() { c.lastActive.Store(int64(time.Since(c.created))) }
 
-// watch pings the other side if calls are waiting and nothing arrives. If there is still no
-// sign of life, it ends the connection. A handler may be slow, but a ping must be answered.
+// watch pings the peer when calls are pending and the connection is silent, and closes the
+// connection if the silence lasts. A handler may be slow, but a ping must be answered.
 func (c *caller) watch() {
 	lim := c.link.t.limits
 	for {
@@ -278,14 +277,14 @@ func (c *caller) watch() {
 			return
 		}
 		c.mu.Lock()
-		waiting, since := len(c.waiting) > 0, c.since
+		waiting, since := len(c.pending) > 0, c.pendingSince
 		c.mu.Unlock()
-		silent := time.Since(c.born) - max(since, time.Duration(c.heard.Load()))
+		silent := time.Since(c.created) - max(since, time.Duration(c.lastActive.Load()))
 		switch {
 		case !waiting || silent < lim.ping:
 		case silent > lim.stuck:
-			c.link.t.log.Warn("closing a stuck connection", "node", c.link.peer.ID, "address", c.link.dialled)
-			c.end()
+			c.link.t.log.Warn("closing a stuck connection", "node", c.link.peer.ID, "address", c.link.dialed)
+			c.close()
 			return
 		default:
 			c.out.put(header{typ: framePing}, nil)
@@ -293,15 +292,15 @@ func (c *caller) watch() {
 	}
 }
 
-// end closes the connection and fails all waiting calls.
-func (c *caller) end() {
+// close closes the connection and fails all pending calls.
+func (c *caller) close() {
 	c.link.Close()
 	c.out.close()
 	c.mu.Lock()
-	waiting := c.waiting
-	c.waiting = nil
+	waiting := c.pending
+	c.pending = nil
 	c.mu.Unlock()
-	for _, got := range waiting {
-		got(reply{lost: true})
+	for _, done := range waiting {
+		done(reply{lost: true})
 	}
 }

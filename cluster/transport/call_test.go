@@ -55,7 +55,7 @@ func TestCallOutcomes(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.ctx == nil {
-				tt.ctx = soon(t)
+				tt.ctx = callCtx(t)
 			}
 			got, err := n1.Call(tt.ctx, tt.id, tt.kind, tt.req)
 			if tt.err == nil && tt.text == "" {
@@ -83,28 +83,28 @@ func TestCallAddr(t *testing.T) {
 	n1 := start(t, b, Identity{"node1", "X"}, "")
 	n2 := start(t, b, Identity{"node2", ""}, "")
 	who := Peer{"node1", "X", n1.Addr()}
-	peer, got, err := n2.CallAddr(soon(t), n1.Addr(), kindIntro, []byte("may I"))
+	peer, got, err := n2.CallAddr(callCtx(t), n1.Addr(), kindIntro, []byte("may I"))
 	if want := "node2  " + n2.Addr() + " may I"; err != nil || string(got) != want || peer != who {
 		t.Errorf("got %+v, %q, %v, want %+v, %q", peer, got, err, who, want)
 	}
-	for _, k := range []Kind{kindEcho, 99} { // a stranger is not told what kinds there are
-		peer, _, err = n2.CallAddr(soon(t), n1.Addr(), k, nil)
+	for _, k := range []Kind{kindEcho, 99} { // a non-member cannot discover which kinds exist
+		peer, _, err = n2.CallAddr(callCtx(t), n1.Addr(), k, nil)
 		if !errors.Is(err, ErrMembersOnly) || !errors.Is(err, ErrNotSent) || peer != who {
 			t.Errorf("kind %d: %+v, %v, want ErrMembersOnly", k, peer, err)
 		}
 	}
-	if _, _, err = n2.CallAddr(soon(t), n1.Addr(), kindIntro, make([]byte, maxStranger+1)); !errors.Is(err, ErrTooLarge) {
+	if _, _, err = n2.CallAddr(callCtx(t), n1.Addr(), kindIntro, make([]byte, maxIntroRequest+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("large request: %v, want ErrTooLarge", err)
 	}
-	if _, _, err = n1.CallAddr(soon(t), n1.Addr(), kindIntro, nil); !errors.Is(err, ErrSelf) || !errors.Is(err, ErrNotSent) {
+	if _, _, err = n1.CallAddr(callCtx(t), n1.Addr(), kindIntro, nil); !errors.Is(err, ErrSelf) || !errors.Is(err, ErrNotSent) {
 		t.Errorf("its own address: %v, want ErrSelf", err)
 	}
-	wait(t, "introductions are closed", func() bool { return linked(n1, func(*link) bool { return true }) == 0 })
+	wait(t, "introductions are closed", func() bool { return countLinks(n1, func(*link) bool { return true }) == 0 })
 }
 
-// TestCallsAtOnce: many calls of all sizes share one connection, and some callers give up.
-// No call gets another one's answer.
-func TestCallsAtOnce(t *testing.T) {
+// Concurrent calls of all sizes, some of them canceled, share one connection and never get another
+// call's response.
+func TestConcurrentCalls(t *testing.T) {
 	_, n1, _ := pair(t)
 	const callers, calls = 40, 25
 	var wg sync.WaitGroup
@@ -120,7 +120,7 @@ func TestCallsAtOnce(t *testing.T) {
 					continue
 				}
 				req := bytes.Repeat(fmt.Appendf(nil, "%d.%d ", i, j), 1+(i*j*j)%5000)
-				got, err := n1.Call(soon(t), "node2", kindEcho, req)
+				got, err := n1.Call(callCtx(t), "node2", kindEcho, req)
 				if err != nil || !bytes.Equal(got, req) {
 					t.Errorf("call %d.%d: %d bytes, %v, want %d", i, j, len(got), err, len(req))
 				}
@@ -128,7 +128,7 @@ func TestCallsAtOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := linked(n1, func(*link) bool { return true }); n != 1 {
+	if n := countLinks(n1, func(*link) bool { return true }); n != 1 {
 		t.Errorf("%d connections, want 1", n)
 	}
 }
@@ -136,14 +136,13 @@ func TestCallsAtOnce(t *testing.T) {
 func TestLargestMessage(t *testing.T) {
 	_, n1, _ := pair(t)
 	req := bytes.Repeat([]byte("0123456789abcdef"), MaxMessage/16)
-	got, err := n1.Call(soon(t), "node2", kindEcho, req)
+	got, err := n1.Call(callCtx(t), "node2", kindEcho, req)
 	if err != nil || !bytes.Equal(got, req) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }
 
-// TestHandlerContext: a handler's context ends at the caller's deadline, when the caller
-// gives up, and when the connection ends.
+// A handler's context is canceled by the caller's deadline, by cancellation and by a disconnect.
 func TestHandlerContext(t *testing.T) {
 	_, n1, n2 := pair(t)
 	started, ended := make(chan bool, 1), make(chan error, 1)
@@ -196,27 +195,26 @@ func TestTooManyHandlers(t *testing.T) {
 	release := make(chan struct{})
 	n.Handle(5, true, func(context.Context, Peer, []byte) ([]byte, error) { <-release; return nil, nil })
 	c, _ := dialRaw(t, n, hello{version: protocolVersion, stream: streamIntro, peer: Peer{"s", "", ""}})
-	for id := range strangerBounds.handlers + 1 {
+	for id := range introBounds.handlers + 1 {
 		c.Write(append(header{size: 3, typ: frameRequest, code: 5, id: uint64(id + 1)}.append(nil), "abc"...))
 	}
 	h, err := readHeader(c, make([]byte, headerSize))
-	if err != nil || h.code != statusBusy || h.id != uint64(strangerBounds.handlers+1) {
+	if err != nil || h.code != statusBusy || h.id != uint64(introBounds.handlers+1) {
 		t.Errorf("first answer %+v, %v, want busy for the last", h, err)
 	}
 	close(release)
-	for range strangerBounds.handlers {
+	for range introBounds.handlers {
 		if h, err := readHeader(c, make([]byte, headerSize)); err != nil || h.code != statusOK {
 			t.Errorf("answer %+v, %v", h, err)
 		}
 	}
-	c.Write(header{typ: frameRequest, code: 5, id: 1}.append(nil)) // room again
+	c.Write(header{typ: frameRequest, code: 5, id: 1}.append(nil)) // a slot is free again
 	if h, err := readHeader(c, make([]byte, headerSize)); err != nil || h.code != statusOK || h.id != 1 {
 		t.Errorf("answer %+v, %v", h, err)
 	}
 }
 
-// TestSlowHandlerIsNotStuck: a handler may take far longer than the limit for silence. Its
-// connection stays open, because pings are answered meanwhile.
+// A handler may run far longer than the silence timeout, because pings keep the connection open.
 func TestSlowHandlerIsNotStuck(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		_, n1, n2 := pair(t, func(n *Transport) { n.limits.ping, n.limits.stuck = 20*time.Millisecond, 300*time.Millisecond })
@@ -227,14 +225,14 @@ func TestSlowHandlerIsNotStuck(t *testing.T) {
 			}
 			return []byte("at last"), ctx.Err()
 		})
-		if got, err := n1.Call(soon(t), "node2", 5, nil); err != nil || string(got) != "at last" {
+		if got, err := n1.Call(callCtx(t), "node2", 5, nil); err != nil || string(got) != "at last" {
 			t.Errorf("slow call: %q, %v", got, err)
 		}
 	})
 }
 
-// TestStuckConnection: if nothing comes back, the connection is closed. Its calls fail
-// with an unknown outcome, long before their deadlines. Nothing else is affected.
+// A silent connection is closed, and its calls fail with an unknown outcome long before their
+// deadlines. Other connections are unaffected.
 func TestStuckConnection(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := newBook()
@@ -242,26 +240,25 @@ func TestStuckConnection(t *testing.T) {
 		start(t, b, Identity{"node3", "X"}, "")
 		b.set("node2", fake(t, func(c net.Conn) {
 			readHello(c)
-			msg, _ := (&answer{version: protocolVersion, peer: Peer{"node2", "X", ""}}).append(nil)
+			msg, _ := (&helloReply{version: protocolVersion, peer: Peer{"node2", "X", ""}}).append(nil)
 			c.Write(msg)
-			for err := error(nil); err == nil; { // reads everything, answers nothing
+			for err := error(nil); err == nil; { // read everything, never respond
 				_, err = c.Read(make([]byte, 4096))
 			}
 		}))
 		mustEcho(t, n, "node3")
-		_, err := n.Call(soon(t), "node2", kindEcho, []byte("x"))
+		_, err := n.Call(callCtx(t), "node2", kindEcho, []byte("x"))
 		if !errors.Is(err, ErrConnLost) || errors.Is(err, ErrNotSent) {
 			t.Errorf("call on a stuck connection: %v, want ErrConnLost and not ErrNotSent", err)
 		}
-		if k := linked(n, func(l *link) bool { return l.peer.ID == "node2" }); k != 0 {
+		if k := countLinks(n, func(l *link) bool { return l.peer.ID == "node2" }); k != 0 {
 			t.Errorf("%d stuck connections are left", k)
 		}
 		mustEcho(t, n, "node3")
 	})
 }
 
-// TestPeerRestart: pending calls fail at once, and the first call after the restart
-// succeeds.
+// Pending calls fail immediately, and the first call after the restart succeeds.
 func TestPeerRestart(t *testing.T) {
 	b, n1, n2 := pair(t)
 	mustEcho(t, n1, "node2")
@@ -277,38 +274,37 @@ func TestPeerRestart(t *testing.T) {
 		defer p.mu.Unlock()
 		p.conn.mu.Lock()
 		defer p.conn.mu.Unlock()
-		return len(p.conn.waiting) == 1
+		return len(p.conn.pending) == 1
 	})
 	n2.Close()
 	if err := <-result; err == nil || errors.Is(err, ErrNotSent) {
 		t.Errorf("call that was out: %v, want an error that leaves the outcome open", err)
 	}
-	// The call's error may have come over the connection, just before its end.
-	wait(t, "the end is noticed", func() bool { return linked(n1, func(l *link) bool { return l.dialled != "" }) == 0 })
+	// The call's error may have arrived just before the connection closed.
+	wait(t, "the end is noticed", func() bool { return countLinks(n1, func(l *link) bool { return l.dialed != "" }) == 0 })
 	start(t, b, Identity{"node2", "X"}, addr)
 	mustEcho(t, n1, "node2")
 }
 
-// TestNewInstance: a handshake with a peer's new process closes the connections to the old
-// one. After a power loss, TCP may think that those are still alive.
+// A handshake with a peer's new process closes connections to the old one, which TCP may consider
+// alive after a power loss.
 func TestNewInstance(t *testing.T) {
 	_, n1, n2 := pair(t)
 	mustEcho(t, n1, "node2")
-	to2 := func(l *link) bool { return l.peer.ID == "node2" && l.dialled != "" }
+	to2 := func(l *link) bool { return l.peer.ID == "node2" && l.dialed != "" }
 	same := hello{version: protocolVersion, stream: streamCall, receiver: "node1", instance: n2.instance, peer: Peer{"node2", "X", n2.Addr()}}
 	dialRaw(t, n1, same)
 	mustEcho(t, n1, "node2")
-	if linked(n1, to2) != 1 {
+	if countLinks(n1, to2) != 1 {
 		t.Error("a second connection of the same process ended the first")
 	}
 	other := same
 	other.instance++
 	dialRaw(t, n1, other)
-	wait(t, "the old connection is closed", func() bool { return linked(n1, to2) == 0 })
+	wait(t, "the old connection is closed", func() bool { return countLinks(n1, to2) == 0 })
 }
 
-// TestAddressChange: a call goes to the peer's new address, even if the connection to the
-// old one still works.
+// Calls go to a peer's new address even if the old connection still works.
 func TestAddressChange(t *testing.T) {
 	b, n1, old := pair(t)
 	mustEcho(t, n1, "node2")
@@ -318,20 +314,20 @@ func TestAddressChange(t *testing.T) {
 	if moved.Addr() == old.Addr() {
 		t.Fatal("same address")
 	}
-	if got, err := n1.Call(soon(t), "node2", kindEcho, []byte("hi")); err != nil || string(got) != "moved" {
+	if got, err := n1.Call(callCtx(t), "node2", kindEcho, []byte("hi")); err != nil || string(got) != "moved" {
 		t.Errorf("got %q, %v, want the answer from the new address", got, err)
 	}
 	wait(t, "the old connection is closed", func() bool {
-		return linked(n1, func(l *link) bool { return l.dialled == old.Addr() }) == 0
+		return countLinks(n1, func(l *link) bool { return l.dialed == old.Addr() }) == 0
 	})
 }
 
-// TestWrongNodeAtAddress: another node took over the address.
+// Another node has taken over the address.
 func TestWrongNodeAtAddress(t *testing.T) {
 	b, n1, n2 := pair(t)
 	n3 := start(t, b, Identity{"node3", "X"}, "")
 	b.set("node2", n3.Addr())
-	_, err := n1.Call(soon(t), "node2", kindEcho, nil)
+	_, err := n1.Call(callCtx(t), "node2", kindEcho, nil)
 	h := wantRefusal(t, err, RefusedReceiver)
 	if h.Peer.ID != "node3" {
 		t.Errorf("answered by %+v, want node3", h.Peer)
@@ -340,7 +336,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 	mustEcho(t, n1, "node2")
 }
 
-func TestCallerDeadlineWhileDialling(t *testing.T) {
+func TestCallerDeadlineWhileDialing(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
 		b := newBook()
@@ -377,10 +373,10 @@ func TestCloseEndsCalls(t *testing.T) {
 	if err := <-result; !errors.Is(err, ErrConnLost) {
 		t.Errorf("call at Close: %v, want ErrConnLost", err)
 	}
-	if _, err := n1.Call(soon(t), "node2", kindEcho, nil); !errors.Is(err, ErrClosed) || !errors.Is(err, ErrNotSent) {
+	if _, err := n1.Call(callCtx(t), "node2", kindEcho, nil); !errors.Is(err, ErrClosed) || !errors.Is(err, ErrNotSent) {
 		t.Errorf("call after Close: %v, want ErrClosed", err)
 	}
-	if _, _, err := n1.CallAddr(soon(t), n2.Addr(), kindIntro, nil); !errors.Is(err, ErrNotSent) {
+	if _, _, err := n1.CallAddr(callCtx(t), n2.Addr(), kindIntro, nil); !errors.Is(err, ErrNotSent) {
 		t.Errorf("CallAddr after Close: %v, want ErrNotSent", err)
 	}
 	if err := n1.Close(); err != nil {
@@ -388,7 +384,7 @@ func TestCloseEndsCalls(t *testing.T) {
 	}
 }
 
-// FuzzSession: whatever a stranger sends, the session ends when the stream does.
+// FuzzSession checks that, for any input from a non-member, the session ends when the stream does.
 func FuzzSession(f *testing.F) {
 	request := append(header{size: 3, typ: frameRequest, code: uint8(kindIntro), id: 1, timeout: 1}.append(nil), "abc"...)
 	f.Add(request)
@@ -400,13 +396,13 @@ func FuzzSession(f *testing.F) {
 		for _, s := range []stream{streamIntro, streamCall} {
 			near, far := net.Pipe()
 			l := &link{Conn: far, t: n, stream: s, peer: Peer{"s", "", ""}, self: n.Identity()}
-			if n.adopt(l) != 0 {
+			if n.addLink(l) != 0 {
 				t.Fatal("not adopted")
 			}
 			var wg sync.WaitGroup
 			wg.Go(func() { n.serveCalls(l) })
 			wg.Go(func() { io.Copy(io.Discard, near) })
-			near.SetDeadline(time.Now().Add(never))
+			near.SetDeadline(time.Now().Add(hangTimeout))
 			near.Write(data)
 			near.Close()
 			wg.Wait()
@@ -421,7 +417,7 @@ func BenchmarkCall(b *testing.B) {
 				_, n1, _ := pair(b)
 				mustEcho(b, n1, "node2")
 				req := make([]byte, size)
-				ctx := soon(b)
+				ctx := callCtx(b)
 				b.ReportAllocs()
 				b.SetParallelism(parallel)
 				if parallel == 1 {

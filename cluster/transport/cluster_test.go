@@ -11,30 +11,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// journal is a state machine that keeps every command.
-type journal struct {
+// recordingFSM records every command applied.
+type recordingFSM struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (j *journal) Apply(l *raft.Log) any {
+func (j *recordingFSM) Apply(l *raft.Log) any {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lines = append(j.lines, string(l.Data))
 	return nil
 }
 
-func (j *journal) read() []string {
+func (j *recordingFSM) read() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.Clone(j.lines)
 }
 
-func (j *journal) Snapshot() (raft.FSMSnapshot, error) { return nil, fmt.Errorf("not asked for") }
-func (j *journal) Restore(io.ReadCloser) error         { return fmt.Errorf("not asked for") }
+func (j *recordingFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, fmt.Errorf("not asked for") }
+func (j *recordingFSM) Restore(io.ReadCloser) error         { return fmt.Errorf("not asked for") }
 
-// member is a Raft node in memory. It can be stopped, and started again with the same
-// stores, like a process that restarts.
+// member is an in-memory Raft node that can be restarted with the same stores.
 type member struct {
 	id    string
 	book  *book
@@ -42,14 +41,14 @@ type member struct {
 	store *raft.InmemStore
 	trans *Transport
 	raft  *raft.Raft
-	log   *journal
+	log   *recordingFSM
 }
 
 func (m *member) start(t *testing.T) {
 	t.Helper()
 	m.trans = start(t, m.book, Identity{m.id, "X"}, m.addr)
 	m.addr = m.trans.Addr()
-	m.log = &journal{}
+	m.log = &recordingFSM{}
 	cfg := raft.DefaultConfig()
 	cfg.LocalID = raft.ServerID(m.id)
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout = 300*time.Millisecond, 300*time.Millisecond
@@ -82,9 +81,8 @@ func leaderOf(t *testing.T, ms []*member) (leader *member) {
 	return leader
 }
 
-// TestCluster: three nodes, whose Raft addresses are their ids, elect a leader. They
-// replicate entries that must be shortened, and hand over the leadership. A member
-// restarts twice: first at the same address, then at another.
+// Three nodes addressed by ID elect a leader, replicate batches that need truncating, and transfer
+// leadership. One member restarts twice: at the same address, then at a new one.
 func TestCluster(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := newBook()
@@ -112,7 +110,7 @@ func TestCluster(t *testing.T) {
 			for range n {
 				line := fmt.Sprintf("%d %0*d", len(want), size, 0)
 				want = append(want, line)
-				futures = append(futures, leader.raft.Apply([]byte(line), never))
+				futures = append(futures, leader.raft.Apply([]byte(line), hangTimeout))
 			}
 			for _, f := range futures {
 				if err := f.Error(); err != nil {
@@ -134,7 +132,7 @@ func TestCluster(t *testing.T) {
 			victim := ms[round]
 			victim.stop()
 			if round == 2 {
-				victim.addr = "" // comes back elsewhere
+				victim.addr = "" // restart at a new address
 			}
 			victim.start(t)
 			apply(10, 1)

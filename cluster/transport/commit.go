@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commits tells the library of a follower what its leader has committed, as soon as the follower
-// hears of it in another way. The leader's library says so only with its next entries, or after
-// CommitTimeout, and clients of the follower would wait for that.
-type commits struct {
-	mu   sync.Mutex
-	next raft.AppendEntriesRequest // guarded by mu; an empty one that follows the last entries that were stored
-	term uint64                    // guarded by mu; that of the newest leader that has told an index
-	told uint64                    // guarded by mu; that index
+// commitTracker passes the commit index to a follower's Raft instance when the follower learns it
+// out of band. hashicorp/raft sends the index only with the next entries or after CommitTimeout,
+// which would delay the follower's clients.
+type commitTracker struct {
+	mu    sync.Mutex
+	next  raft.AppendEntriesRequest // an empty request that follows the last stored entries
+	term  uint64                    // newest term passed to Committed
+	index uint64                    // highest commit index reported for term
 }
 
-// Committed says that the leader of a term has committed the log up to an index. The library
-// applies as much of that as this node has from that leader, and the rest as it comes. Committed
-// waits while the library's main loop is busy.
+// Committed reports that the leader of term has committed the log up to index. Raft applies the
+// entries this node already has from that leader, and the rest as they arrive. Committed blocks
+// while Raft's main loop is busy.
 func (t *Transport) Committed(ctx context.Context, term, index uint64) {
 	t.mu.Lock()
 	r := t.raft
@@ -29,15 +29,15 @@ func (t *Transport) Committed(ctx context.Context, term, index uint64) {
 	}
 	c := &r.commits
 	c.mu.Lock()
-	if term > c.term || term == c.term && index > c.told {
-		c.term, c.told = term, index
+	if term > c.term || term == c.term && index > c.index {
+		c.term, c.index = term, index
 	}
 	c.mu.Unlock()
 	r.commit(ctx.Done())
 }
 
-// stored notes a request that the library has taken.
-func (c *commits) stored(req *raft.AppendEntriesRequest) {
+// stored records a request that Raft accepted.
+func (c *commitTracker) stored(req *raft.AppendEntriesRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if req.Term > c.next.Term {
@@ -52,11 +52,12 @@ func (c *commits) stored(req *raft.AppendEntriesRequest) {
 	c.next.LeaderCommitIndex = max(c.next.LeaderCommitIndex, min(req.LeaderCommitIndex, c.next.PrevLogEntry))
 }
 
-// commit hands the library the request that the leader would send next, if it has news.
-func (r *raftTransport) commit(giveUp <-chan struct{}) {
+// commit injects the empty AppendEntries that the leader would send next, if it advances the commit
+// index.
+func (r *raftTransport) commit(cancel <-chan struct{}) {
 	c := &r.commits
 	c.mu.Lock()
-	index := min(c.told, c.next.PrevLogEntry)
+	index := min(c.index, c.next.PrevLogEntry)
 	if c.term != c.next.Term || index <= c.next.LeaderCommitIndex {
 		c.mu.Unlock()
 		return
@@ -64,12 +65,12 @@ func (r *raftTransport) commit(giveUp <-chan struct{}) {
 	c.next.LeaderCommitIndex = index
 	req := c.next
 	c.mu.Unlock()
-	if !r.t.Linked(string(req.ID)) { // the library would take it for a sign of life
+	if !r.t.Linked(string(req.ID)) { // Raft would count the request as contact from a dead leader
 		return
 	}
 	select {
 	case r.inbox.out <- raft.RPC{Command: &req, RespChan: make(chan raft.RPCResponse, 1)}:
-	case <-giveUp:
+	case <-cancel:
 	case <-r.done:
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// library plays the main loop of node2, which follows node1.
-type library struct {
+// fakeRaft plays the Raft main loop of node2, which follows node1.
+type fakeRaft struct {
 	t            *testing.T
 	leader, here *Transport
 }
 
-// append has node1 send entries of a term, up to an index. stores says whether node2 takes them.
-func (l library) append(term, last, commit uint64, stores bool) {
+// append makes node1 send entries of term up to index last. node2 accepts them if stores is set.
+func (l fakeRaft) append(term, last, commit uint64, stores bool) {
 	l.t.Helper()
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: l.leader.header(), Term: term, LeaderCommitIndex: commit,
@@ -33,8 +33,8 @@ func (l library) append(term, last, commit uint64, stores bool) {
 	}
 }
 
-// has waits until the stream has noted what was stored.
-func (l library) has(term, last uint64) {
+// awaitStored waits until the commit tracker has seen the entries.
+func (l fakeRaft) awaitStored(term, last uint64) {
 	l.t.Helper()
 	c := &l.here.Raft().(*raftTransport).commits
 	wait(l.t, "the entry is noted", func() bool {
@@ -49,15 +49,15 @@ func describe(rpc raft.RPC) string {
 	return fmt.Sprintf("%s in %d: %d after %d of %d", r.ID, r.Term, r.LeaderCommitIndex, r.PrevLogEntry, r.PrevLogTerm)
 }
 
-// tell calls Committed, and checks what the library gets; "" is nothing.
-func (l library) tell(term, index uint64, want string) {
+// committed calls Committed and checks the RPC that Raft receives; "" means none.
+func (l fakeRaft) committed(term, index uint64, want string) {
 	l.t.Helper()
-	ctx, done, got := soon(l.t), make(chan struct{}), ""
+	ctx, done, got := callCtx(l.t), make(chan struct{}), ""
 	go func() {
 		defer close(done)
 		l.here.Committed(ctx, term, index)
 	}()
-	if want != "" { // the stream may be the one that tells
+	if want != "" { // the stream's goroutine may be the sender
 		got = l.next()
 	}
 	select {
@@ -70,24 +70,24 @@ func (l library) tell(term, index uint64, want string) {
 	}
 }
 
-func (l library) next() string {
+func (l fakeRaft) next() string {
 	select {
 	case rpc := <-l.here.Raft().Consumer():
 		return describe(rpc)
-	case <-soon(l.t).Done():
+	case <-callCtx(l.t).Done():
 		return ""
 	}
 }
 
 func TestCommitted(t *testing.T) {
 	_, n1, n2 := pair(t)
-	l := library{t, n1, n2}
-	l.tell(2, 4, "") // nothing has come from that leader
+	l := fakeRaft{t, n1, n2}
+	l.committed(2, 4, "") // no entries from that leader yet
 	l.append(2, 5, 4, true)
-	l.has(2, 5)
-	l.tell(2, 4, "") // no news
-	l.tell(2, 7, "node1 in 2: 5 after 5 of 2")
-	l.tell(2, 7, "")
+	l.awaitStored(2, 5)
+	l.committed(2, 4, "") // no change
+	l.committed(2, 7, "node1 in 2: 5 after 5 of 2")
+	l.committed(2, 7, "")
 
 	l.append(2, 6, 5, false)
 	l.append(2, 8, 5, true)
@@ -95,32 +95,32 @@ func TestCommitted(t *testing.T) {
 		t.Fatalf("with the entry the library is told %q, want %q", got, want)
 	}
 
-	// The next leader may have another entry at 8.
-	l.tell(3, 8, "")
+	// The next leader may have a different entry at 8.
+	l.committed(3, 8, "")
 	l.append(3, 6, 6, true)
-	l.has(3, 6)
-	l.tell(2, 20, "")
+	l.awaitStored(3, 6)
+	l.committed(2, 20, "")
 	l.append(3, 9, 6, true)
 	if got, want := l.next(), "node1 in 3: 8 after 9 of 3"; got != want {
 		t.Fatalf("in the next term the library is told %q, want %q", got, want)
 	}
 }
 
-// What a leader has committed says nothing of the entries of a later one.
-func TestCommittedOfAnEarlierTerm(t *testing.T) {
+// One leader's commit index does not apply to a later leader's entries.
+func TestCommittedIgnoresEarlierTerm(t *testing.T) {
 	_, n1, n2 := pair(t)
-	l := library{t, n1, n2}
+	l := fakeRaft{t, n1, n2}
 	l.append(3, 5, 4, true)
-	l.has(3, 5)
-	l.tell(2, 5, "")
+	l.awaitStored(3, 5)
+	l.committed(2, 5, "")
 }
 
-func TestCommittedIsNoSignOfLife(t *testing.T) {
+func TestCommittedRequiresLiveLeader(t *testing.T) {
 	_, n1, n2 := pair(t)
-	l := library{t, n1, n2}
+	l := fakeRaft{t, n1, n2}
 	l.append(2, 5, 4, true)
-	l.has(2, 5)
+	l.awaitStored(2, 5)
 	n1.Close()
 	wait(t, "the leader is missed", func() bool { return !n2.Linked("node1") })
-	l.tell(2, 5, "")
+	l.committed(2, 5, "")
 }

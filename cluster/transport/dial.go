@@ -13,11 +13,11 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// Pinned returns an address that is dialled at one of the IP addresses of addr's host. A
-// certificate is still checked against the host's name.
+// Pinned returns a form of addr that dials ip instead of resolving the host. Certificates are still
+// verified against the host name.
 func Pinned(addr string, ip netip.Addr) string { return addr + "@" + ip.String() }
 
-// unpin returns the host:port of an address, and where to connect.
+// unpin splits a possibly pinned address into its host:port and the address to dial.
 func unpin(addr string) (name, target string) {
 	name, ip, pinned := strings.Cut(addr, "@")
 	_, port, err := net.SplitHostPort(name)
@@ -27,14 +27,14 @@ func unpin(addr string) (name, target string) {
 	return name, net.JoinHostPort(ip, port)
 }
 
-// dial connects to addr and does the dialling side's handshake. receiver is the id of the
-// node that must answer, or "" for any. All its errors match ErrNotSent.
+// dial connects to addr and performs the client handshake. receiver is the expected node ID, or ""
+// for any node. All errors match ErrNotSent.
 func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver string) (*link, error) {
 	return t.dialWith(ctx, dialRequest{addr: addr, stream: s, receiver: receiver})
 }
 
-// Probe opens a new connection to a member, does the handshake, and closes it. Unless secure is
-// nil, it replaces TLS.Dial for this connection.
+// Probe checks that a handshake with member id succeeds on a new connection. A non-nil secure
+// overrides TLS.Dial for this connection.
 func (t *Transport) Probe(ctx context.Context, id string, secure func(host string) *tls.Config) error {
 	addr, ok := t.cfg.Resolve(id)
 	if !ok {
@@ -47,7 +47,7 @@ func (t *Transport) Probe(ctx context.Context, id string, secure func(host strin
 	return err
 }
 
-// dialRequest has the arguments of dial, and a replacement for TLS.Dial that may be nil.
+// dialRequest holds the arguments of dial and an optional override of TLS.Dial.
 type dialRequest struct {
 	addr, receiver string
 	stream         stream
@@ -56,7 +56,7 @@ type dialRequest struct {
 
 func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) {
 	addr, s, receiver := r.addr, r.stream, r.receiver
-	if s == streamRaft && !t.pass(ctx, nil) {
+	if s == streamRaft && !t.awaitAdmission(ctx, nil) {
 		return nil, errNotAdmitted
 	}
 	name, target := unpin(addr)
@@ -65,13 +65,13 @@ func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) 
 		return nil, notSent{err}
 	}
 	c = rawconn.Wrap(c)
-	tune(c, t.limits.unacked)
+	setSocketOptions(c, t.limits.unacked)
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	var l *link
-	secured, err := t.secureDialled(c, name, receiver, r.secure)
+	secured, err := t.clientTLS(c, name, receiver, r.secure)
 	if err == nil {
-		l, err = t.introduce(secured, addr, s, receiver)
+		l, err = t.clientHandshake(secured, addr, s, receiver)
 	}
 	if !stop() && err == nil {
 		l.Close()
@@ -85,19 +85,19 @@ func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) 
 		return nil, notSent{err}
 	}
 	c.SetDeadline(time.Time{})
-	t.met(l)
+	t.noteHandshake(l)
 	return l, nil
 }
 
-// connect opens a connection to host:port within the dial timeout.
+// connect opens a TCP connection to addr within the dial timeout.
 func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.limits.dial)
 	defer cancel()
 	return t.cfg.Dial(ctx, "tcp", addr)
 }
 
-// introduce does the handshake on a new connection.
-func (t *Transport) introduce(c net.Conn, addr string, s stream, receiver string) (*link, error) {
+// clientHandshake sends the hello on a new connection and validates the reply.
+func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver string) (*link, error) {
 	self := t.Identity()
 	h := hello{version: protocolVersion, stream: s, group: raftGroup, receiver: receiver,
 		instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.dir()}
@@ -105,14 +105,14 @@ func (t *Transport) introduce(c net.Conn, addr string, s stream, receiver string
 	if err != nil {
 		return nil, err
 	}
-	refused := &HandshakeError{Addr: addr, Meant: receiver, Self: self}
+	refused := &HandshakeError{Addr: addr, WantID: receiver, Self: self}
 	if _, err := c.Write(msg); err != nil {
 		return nil, fmt.Errorf("no handshake from %s: %w", addr, err)
 	}
-	a, err := readAnswer(c)
-	if remote := refusedByTLS(err); remote != nil {
-		// With TLS 1.3 the dialling side is done before the other has checked its
-		// certificate.
+	a, err := readHelloReply(c)
+	if remote := remoteTLSAlert(err); remote != nil {
+		// In TLS 1.3 the client finishes its handshake before the server verifies the client
+		// certificate, so a rejection surfaces only now.
 		refused.Reason, refused.Cause = RefusedOurs, remote
 		return nil, refused
 	}
@@ -128,17 +128,17 @@ func (t *Transport) introduce(c net.Conn, addr string, s stream, receiver string
 	}
 	refused.Peer, refused.Reason = a.peer, a.refusal
 	if refused.Reason == 0 {
-		refused.Reason = judgeAnswer(a, h)
+		refused.Reason = checkReply(a, h)
 	}
-	if refused.Reason == 0 && !t.certifies(c, a.peer.ID) {
+	if refused.Reason == 0 && !t.certAllows(c, a.peer.ID) {
 		refused.Reason = RefusedName
 	}
-	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialled: addr, dir: a.dir}
-	if l.odd = !t.fits(a.peer.ID, a.dir); l.odd && refused.Reason == 0 && s != streamIntro {
+	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir}
+	if l.wrongDir = !t.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s != streamIntro {
 		refused.Reason = RefusedDir
 	}
 	if refused.Reason == 0 {
-		refused.Reason = t.adopt(l)
+		refused.Reason = t.addLink(l)
 	}
 	if refused.Reason != 0 {
 		return nil, refused
@@ -149,8 +149,9 @@ func (t *Transport) introduce(c net.Conn, addr string, s stream, receiver string
 	return l, nil
 }
 
-// judgeAnswer is the dialling side's decision. It does not rely on the other side's alone.
-func judgeAnswer(a answer, h hello) Refusal {
+// checkReply validates the server's reply, so that the client does not depend on the server's
+// checks.
+func checkReply(a helloReply, h hello) Refusal {
 	switch {
 	case a.version != protocolVersion:
 		return RefusedVersion

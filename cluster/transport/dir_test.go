@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestDirBelongsToID: a node that uses another node's id gets none of that node's
-// traffic, and its address is ignored.
+// A node that uses another node's ID gets none of that node's traffic, and its address is ignored.
 func TestDirBelongsToID(t *testing.T) {
 	var mu sync.Mutex
 	learned := map[string]string{}
@@ -26,12 +25,12 @@ func TestDirBelongsToID(t *testing.T) {
 	has := func(id string) bool { mu.Lock(); defer mu.Unlock(); return learned[id] != "" }
 	stray := start(t, b, Identity{"node2", "X"}, "", func(n *Transport) { n.cfg.Dir = func() string { return "d9" } })
 
-	_, err := n.Call(soon(t), "node2", kindEcho, nil)
+	_, err := n.Call(callCtx(t), "node2", kindEcho, nil)
 	wantRefusal(t, err, RefusedDir)
-	if _, _, err := n.CallAddr(soon(t), stray.Addr(), kindIntro, nil); err != nil {
+	if _, _, err := n.CallAddr(callCtx(t), stray.Addr(), kindIntro, nil); err != nil {
 		t.Errorf("introduction to it: %v", err)
 	}
-	mustEcho(t, stray, "node1") // its calls pass, so that it can be told what is wrong
+	mustEcho(t, stray, "node1") // its calls are served, so that it can learn what is wrong
 	if has("node2") || n.Linked("node2") {
 		t.Error("the stray's address was believed, or its connection counted")
 	}
@@ -48,7 +47,7 @@ func TestDirBelongsToID(t *testing.T) {
 		{"raft from an older program", hello{stream: streamRaft, peer: Peer{"node2", "X", ""}}, 0},
 	} {
 		tt.h.version, tt.h.receiver = protocolVersion, "node1"
-		tt.h.instance = right.instance // word of another process would end the call below, if it is heeded late
+		tt.h.instance = right.instance // a different instance, if processed late, would abort the call below
 		_, a := dialRaw(t, n, tt.h)
 		if a.refusal != tt.want || a.dir != "d1" {
 			t.Errorf("%s: refusal %d by %q, want %d", tt.name, a.refusal, a.dir, tt.want)
@@ -60,8 +59,8 @@ func TestDirBelongsToID(t *testing.T) {
 	}
 }
 
-// TestGreetingsOfOlderPrograms: their bodies end before the data directory.
-func TestGreetingsOfOlderPrograms(t *testing.T) {
+// Older versions omit the data directory from the handshake.
+func TestHandshakeWithOlderVersion(t *testing.T) {
 	h := hello{version: protocolVersion, stream: streamCall, receiver: "node1", instance: 7, peer: Peer{"node2", "X", "h:1"}, dir: "d"}
 	msg, err := h.append(nil)
 	if err != nil {
@@ -70,7 +69,7 @@ func TestGreetingsOfOlderPrograms(t *testing.T) {
 	if got, err := readHello(bytes.NewReader(msg)); err != nil || got != h {
 		t.Errorf("%+v came back as %+v, %v", h, got, err)
 	}
-	old := msg[:len(msg)-2] // without "d" and its length
+	old := msg[:len(msg)-2] // drop "d" and its length
 	size := old[len(magic)+1:]
 	binary.LittleEndian.PutUint16(size, binary.LittleEndian.Uint16(size)-2)
 	h.dir = ""

@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// No follower hears of a commit beyond what the leader's disk has, with or without a pipeline.
+// The commit index sent to followers never exceeds the leader's durable index, with or without a
+// pipeline.
 func TestCommitIndexIsLoweredToWhatIsDurable(t *testing.T) {
 	_, n1, n2 := pair(t, func(n *Transport) { n.cfg.Durable = func(index uint64) uint64 { return min(index, 1) } })
 	f := follow(t, n2)

@@ -6,79 +6,62 @@ import (
 )
 
 var (
-	// ErrNotSent matches (errors.Is) every error after which the request certainly reached
-	// no handler.
+	// ErrNotSent is matched by every error that guarantees no handler ran.
 	ErrNotSent = errors.New("request not sent")
-	// ErrUnknownPeer: Resolve knows no address for this id.
+	// ErrUnknownPeer means Config.Resolve has no address for the node.
 	ErrUnknownPeer = errors.New("no address known")
-	// ErrSelf: the call would go to this node itself.
+	// ErrSelf means the call is addressed to this node.
 	ErrSelf = errors.New("a node cannot call itself")
-	// ErrConnLost: the connection ended, or was closed as stuck, before the answer came.
+	// ErrConnLost means the connection closed or timed out before the response arrived.
 	ErrConnLost = errors.New("connection lost")
-	// ErrTooLarge: the request is larger than MaxMessage.
+	// ErrTooLarge means a message exceeds its size limit.
 	ErrTooLarge = errors.New("message too large")
-	// ErrBusy: too many calls or bytes are pending on the connection, on either side.
+	// ErrBusy means either side has too many calls or bytes pending on the connection.
 	ErrBusy = errors.New("too many pending calls")
-	// ErrUnknownKind: the other side has no handler for this kind.
+	// ErrUnknownKind means the peer has no handler for the Kind.
 	ErrUnknownKind = errors.New("no handler for this kind of call")
-	// ErrMembersOnly: nodes outside the cluster may not make this kind of call.
+	// ErrMembersOnly means the Kind is not open to non-members.
 	ErrMembersOnly = errors.New("only members may make this call")
-	// ErrClosed: this Transport is closed.
+	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("transport closed")
 )
 
-// RemoteError is an error that the other side's handler returned.
+// RemoteError is an error returned by the peer's handler.
 type RemoteError struct{ Text string }
 
 func (e *RemoteError) Error() string { return e.Text }
 
-// Refusal is why a handshake failed. The values are part of the wire format.
+// Refusal is the reason a handshake failed. The values are part of the wire format.
 type Refusal uint8
 
 const (
-	// RefusedVersion: the nodes use different versions of the protocol.
 	RefusedVersion Refusal = iota + 1
-	// RefusedCluster: the nodes belong to different clusters.
 	RefusedCluster
-	// RefusedReceiver: the node at this address is not the one that was meant.
 	RefusedReceiver
-	// RefusedSender: the sender gave no id, or the id of the node that it called.
 	RefusedSender
-	// RefusedGroup: the node has no such Raft group.
 	RefusedGroup
-	// RefusedRaft: the node does not take part in a Raft cluster yet, or not any more.
 	RefusedRaft
-	// RefusedStream: the node does not know this kind of stream.
 	RefusedStream
-	// RefusedFull: the node has too many connections.
 	RefusedFull
-	// RefusedForeign: what answers there is not the Raft port of a RaftKV node.
 	RefusedForeign
-	// RefusedDir: the node has the right id, but the wrong data directory.
 	RefusedDir
-	// RefusedNoTLS: the node uses TLS, but this one does not.
 	RefusedNoTLS
-	// RefusedTLS: the node does not use TLS, but this one does.
 	RefusedTLS
-	// RefusedName: a node showed the certificate of another node.
 	RefusedName
-	// RefusedTheirs: this node does not accept the other's certificate. Never sent.
 	RefusedTheirs
-	// RefusedOurs: the other node does not accept this one's certificate. Never sent.
 	RefusedOurs
-	// RefusedStart: one of the two processes is not known to be the only one of its node.
-	RefusedStart
+	RefusedInstance
 )
 
-// HandshakeError says why a handshake failed after the connection was made. It always comes
-// with ErrNotSent.
+// HandshakeError describes a handshake that failed on an established connection. It is always
+// wrapped so that it matches ErrNotSent.
 type HandshakeError struct {
-	Addr   string   // the address that was dialled
-	Meant  string   // the id of the node that should answer; "" for any
-	Reason Refusal  // why it failed
-	Peer   Peer     // who answered, as far as it said
-	Self   Identity // who this node said it was
-	Cause  error    // TLS's error; nil if our own handshake failed
+	Addr   string // address dialed
+	WantID string // expected node ID; "" for any
+	Reason Refusal
+	Peer   Peer     // the peer's identity, if it sent one
+	Self   Identity // the identity this node sent
+	Cause  error    // underlying TLS error, if any
 }
 
 func (e *HandshakeError) Error() string {
@@ -88,7 +71,7 @@ func (e *HandshakeError) Error() string {
 	case RefusedCluster:
 		return fmt.Sprintf("%s is node %s of cluster %q, not of %q", e.Addr, e.Peer.ID, e.Peer.Cluster, e.Self.Cluster)
 	case RefusedReceiver:
-		return fmt.Sprintf("%s is node %s, not %s", e.Addr, e.Peer.ID, e.Meant)
+		return fmt.Sprintf("%s is node %s, not %s", e.Addr, e.Peer.ID, e.WantID)
 	case RefusedSender:
 		return fmt.Sprintf("%s (node %s) does not accept %q as the id of another node", e.Addr, e.Peer.ID, e.Self.ID)
 	case RefusedGroup:
@@ -111,7 +94,7 @@ func (e *HandshakeError) Error() string {
 		return fmt.Sprintf("the certificate of %s is not accepted: %v", e.Addr, e.Cause)
 	case RefusedOurs:
 		return fmt.Sprintf("%s does not accept this node's certificate: %v", e.Addr, e.Cause)
-	case RefusedStart:
+	case RefusedInstance:
 		return fmt.Sprintf("%s (node %s) or this process (node %s) is not yet known to be the only process of its node", e.Addr, e.Peer.ID, e.Self.ID)
 	case RefusedForeign:
 		return fmt.Sprintf("%s is not the Raft address of a RaftKV node", e.Addr)
@@ -119,10 +102,10 @@ func (e *HandshakeError) Error() string {
 	return fmt.Sprintf("%s (node %s) refused the connection (%d)", e.Addr, e.Peer.ID, e.Reason)
 }
 
-// Unwrap returns TLS's error.
+// Unwrap returns the underlying TLS error, if any.
 func (e *HandshakeError) Unwrap() error { return e.Cause }
 
-// notSent adds ErrNotSent to an error without changing its text.
+// notSent makes an error match ErrNotSent without changing its text.
 type notSent struct{ err error }
 
 func (e notSent) Error() string   { return e.err.Error() }

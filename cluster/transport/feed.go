@@ -10,35 +10,34 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// Feed is a connection between two members on which both sides send messages whenever they
-// have one. They arrive in order and whole, or not at all. A feed shares its connection with
-// nothing else, so large messages do not hold up calls.
+// Feed is a bidirectional message stream between two members. Messages arrive whole and in order,
+// or not at all. Each feed has a dedicated connection, so large messages do not delay calls.
 type Feed struct {
 	link *link
 	out  *outbox
 	in   *bufio.Reader
 	head []byte
-	body []byte // memory for the next message
+	body []byte // reused by Receive
 }
 
-// Topic is what a feed is for.
+// Topic identifies the purpose of a feed.
 type Topic stream
 
 const (
-	// Messages are those that clients publish. Many in one write matter more than a quick first one.
+	// Messages carries pub/sub messages. Writes are coalesced, favoring throughput over latency.
 	Messages = Topic(streamFeed)
-	// Proposals are what a follower wants to have logged. Clients wait for each one.
-	Proposals = Topic(streamRelay)
+	// Proposals carries writes forwarded to the leader. Clients are waiting, so it favors latency.
+	Proposals = Topic(streamForward)
 )
 
-// maxFeedMessage is the largest message of a feed, in bytes.
+// maxFeedMessage limits the size of a feed message, in bytes.
 const maxFeedMessage = 1 << 30
 
-// keptBody is the largest memory that a feed keeps for the next message.
-const keptBody = 64 << 10
+// maxReusedBody is the largest message that Receive reads into its reusable buffer.
+const maxReusedBody = 64 << 10
 
-// OpenFeed opens a feed to the member with this id. All its errors match ErrNotSent. An older
-// program refuses with RefusedStream.
+// OpenFeed opens a feed to member id. All errors match ErrNotSent. Versions that predate the topic
+// refuse it with RefusedStream.
 func (t *Transport) OpenFeed(ctx context.Context, id string, topic Topic) (*Feed, error) {
 	addr, ok := t.cfg.Resolve(id)
 	if !ok {
@@ -56,11 +55,10 @@ func (t *Transport) OpenFeed(ctx context.Context, id string, topic Topic) (*Feed
 	return f, nil
 }
 
-// HandleFeeds sets the function that serves the feeds that other members open. It has a feed
-// for itself, which ends when it returns. Close waits for it: Receive fails then.
+// HandleFeeds registers the handler for incoming feeds of a topic. The feed is closed when serve
+// returns. Close makes Receive fail and then waits for serve.
 func (t *Transport) HandleFeeds(topic Topic, serve func(f *Feed)) { t.feeds[topic].Store(&serve) }
 
-// serveFeed serves an accepted feed until its handler returns.
 func (t *Transport) serveFeed(l *link) {
 	f := newFeed(l)
 	defer f.Close()
@@ -73,23 +71,22 @@ func (t *Transport) serveFeed(l *link) {
 func newFeed(l *link) *Feed {
 	out := newOutbox(l.Conn)
 	if Topic(l.stream) == Messages {
-		out.direct, out.gathers = nil, true
+		out.direct, out.coalesce = nil, true
 	}
 	return &Feed{link: l, out: out, in: bufio.NewReaderSize(l, 32<<10), head: make([]byte, headerSize)}
 }
 
 func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stuck, func() {}) }
 
-// ID is the id of the member on the other side.
+// ID returns the peer's node ID.
 func (f *Feed) ID() string { return f.link.peer.ID }
 
-// Send sends a message with a code. It copies the message and never waits. ErrBusy means that
-// the other side reads too slowly, and ErrConnLost that the feed has ended. In both cases
-// the message was not sent.
+// Send queues a copy of the message and never blocks. It fails with ErrBusy if the peer reads too
+// slowly and with ErrConnLost if the feed is closed; in both cases the message is not sent.
 func (f *Feed) Send(code uint8, body []byte) error { return f.out.put(header{code: code}, body) }
 
-// Receive waits for the next message. The body is valid until the next call. Only one
-// goroutine may call it.
+// Receive blocks until the next message arrives. The body is valid until the next call. Receive is
+// not safe for concurrent use.
 func (f *Feed) Receive() (code uint8, body []byte, err error) {
 	h, err := readHeader(f.in, f.head)
 	if err != nil {
@@ -99,7 +96,7 @@ func (f *Feed) Receive() (code uint8, body []byte, err error) {
 		return 0, nil, errors.New("malformed message")
 	}
 	n := int(h.size)
-	if n > keptBody {
+	if n > maxReusedBody {
 		body, err = readBody(f.in, n, firstChunk)
 		return h.code, body, err
 	}
@@ -111,16 +108,16 @@ func (f *Feed) Receive() (code uint8, body []byte, err error) {
 	return h.code, body, err
 }
 
-// Abort ends the feed like Close, and the kernel does not go on sending what it has.
+// Abort is like Close but also discards data still buffered in the kernel.
 func (f *Feed) Abort() {
 	if c, ok := socket(f.link.Conn).(*rawconn.Conn); ok {
 		_ = c.SetLinger(0)
-		_ = c.Close() // first, since TLS says goodbye and would wait for that
+		_ = c.Close() // close the socket first, so that TLS cannot block on close_notify
 	}
 	f.Close()
 }
 
-// Close ends the feed at once. What was not written yet is lost.
+// Close closes the feed immediately, dropping queued messages.
 func (f *Feed) Close() {
 	f.link.Close()
 	f.out.close()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Both sides of a feed send whenever they want. Messages come whole and in order.
+// Both sides of a feed can send at any time, and messages arrive whole and in order.
 func TestFeed(t *testing.T) {
 	b := newBook()
 	a, c := start(t, b, Identity{"a", "X"}, ""), start(t, b, Identity{"c", "X"}, "")
@@ -19,12 +19,12 @@ func TestFeed(t *testing.T) {
 			}
 		}
 	})
-	f, err := a.OpenFeed(soon(t), "c", Messages)
+	f, err := a.OpenFeed(callCtx(t), "c", Messages)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	sizes := []int{0, 1, 100, keptBody, keptBody + 1, 3 << 20, 5}
+	sizes := []int{0, 1, 100, maxReusedBody, maxReusedBody + 1, 3 << 20, 5}
 	for i, n := range sizes {
 		if err := f.Send(uint8(i), bytes.Repeat([]byte{byte(i)}, n)); err != nil {
 			t.Fatal(err)
@@ -43,12 +43,12 @@ func TestFeed(t *testing.T) {
 	if _, _, err := f.Receive(); err == nil {
 		t.Error("the feed did not end")
 	}
-	if _, err := a.OpenFeed(soon(t), "c", Messages); err == nil {
+	if _, err := a.OpenFeed(callCtx(t), "c", Messages); err == nil {
 		t.Error("a feed to a node that is gone")
 	}
 }
 
-// An aborted feed has nothing more for the other side.
+// Aborting a feed discards its buffered data.
 func TestAbortedFeed(t *testing.T) {
 	b := newBook()
 	a, c := start(t, b, Identity{"a", "X"}, ""), start(t, b, Identity{"c", "X"}, "")
@@ -59,7 +59,7 @@ func TestAbortedFeed(t *testing.T) {
 		_, _, err = f.Receive()
 		ended <- err
 	})
-	f, err := a.OpenFeed(soon(t), "c", Messages)
+	f, err := a.OpenFeed(callCtx(t), "c", Messages)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestAbortedFeed(t *testing.T) {
 		t.Fatal("the feed does not work", err)
 	}
 	f.Abort()
-	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) { // after an orderly end, the kernel goes on sending
+	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) { // after a graceful close the kernel would keep sending
 		t.Errorf("the feed ended with %v, want a reset", err)
 	}
 	if err := f.Send(1, nil); err == nil {
@@ -75,12 +75,12 @@ func TestAbortedFeed(t *testing.T) {
 	}
 }
 
-// A node that does not take feeds ends them.
+// A node without a feed handler closes incoming feeds.
 func TestFeedWithoutHandler(t *testing.T) {
 	b := newBook()
 	a := start(t, b, Identity{"a", "X"}, "")
 	start(t, b, Identity{"c", "X"}, "")
-	f, err := a.OpenFeed(soon(t), "c", Messages)
+	f, err := a.OpenFeed(callCtx(t), "c", Messages)
 	if err == nil {
 		defer f.Close()
 		_, _, err = f.Receive()

@@ -6,36 +6,39 @@ import (
 	"time"
 )
 
-// MaxMessage is the largest request or answer of a call, in bytes.
+// MaxMessage limits the size of a call's request or response, in bytes.
 const MaxMessage = 32 << 20
 
 const (
-	maxStranger = 64 << 10 // bytes of a request on an introduction stream
-	maxQueued   = 64 << 20 // bytes that may wait to be written on one connection
-	headerSize  = 20
-	firstChunk  = 64 << 10 // bytes that are allocated for a frame before any of it has arrived
+	maxIntroRequest = 64 << 10 // request size limit on an introduction stream
+	maxQueued       = 64 << 20 // bytes queued for writing per connection
+	headerSize      = 20
+	firstChunk      = 64 << 10 // initial allocation for a frame body
 )
 
-// The types of frame on a call or introduction stream.
+// Frame types on call and introduction streams.
 const (
-	frameRequest  = iota + 1 // code: the kind
-	frameResponse            // code: a status
-	frameCancel              // the caller no longer waits for call id
+	frameRequest  = iota + 1 // code is the Kind
+	frameResponse            // code is a status
+	frameCancel              // the caller has abandoned the call
 	framePing
 	framePong
 )
 
-// The status of a response.
+// Response statuses.
 const (
 	statusOK          = iota
-	statusError       // the handler's; the body is its text
-	statusUnknownKind // with this status and those below, no handler ran
+	statusError       // the body is the handler's error text
+	statusUnknownKind // from here on, no handler ran
 	statusMembersOnly
 	statusBusy
 )
 
-// header begins every frame: length of the body, type, code, two zero bytes, id of the
-// call, and the milliseconds that the caller will wait (0 means no limit).
+// header precedes every frame:
+//
+//	size:4 type:1 code:1 zero:2 id:8 timeout:4
+//
+// size is the body length. timeout is the caller's remaining time in milliseconds, or 0 for none.
 type header struct {
 	size    uint32
 	typ     uint8
@@ -51,7 +54,7 @@ func (h header) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, h.timeout)
 }
 
-// readHeader reads a header. buf has headerSize bytes and saves an allocation.
+// readHeader reads a header using buf, which must be headerSize bytes long.
 func readHeader(r io.Reader, buf []byte) (header, error) {
 	if _, err := io.ReadFull(r, buf); err != nil {
 		return header{}, err
@@ -62,7 +65,8 @@ func readHeader(r io.Reader, buf []byte) (header, error) {
 	}, nil
 }
 
-// readBody reads n bytes. It allocates first bytes at once, and more only as data arrives.
+// readBody reads n bytes. It allocates at most first bytes up front and grows the buffer as data
+// arrives, so a bogus length cannot exhaust memory.
 func readBody(r io.Reader, n, first int) ([]byte, error) {
 	buf := make([]byte, min(n, first))
 	for got := 0; ; {
@@ -76,8 +80,8 @@ func readBody(r io.Reader, n, first int) ([]byte, error) {
 	}
 }
 
-// millis converts a duration for a header. It is at least 1, because 0 means no limit.
+// millis converts d to a header timeout. The result is at least 1, because 0 means no timeout.
 func millis(d time.Duration) uint32 {
-	const most = 1<<32 - 1
-	return uint32(min(max(d.Milliseconds(), 1), most))
+	const maxMillis = 1<<32 - 1
+	return uint32(min(max(d.Milliseconds(), 1), maxMillis))
 }

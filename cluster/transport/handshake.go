@@ -8,39 +8,39 @@ import (
 	"strings"
 )
 
-// magic begins both directions of every connection. It ends with a line break, so that a
-// Redis or HTTP server that was dialled by mistake answers at once.
+// magic opens a connection in both directions. It ends in CRLF so that a Redis or HTTP server
+// dialed by mistake replies immediately.
 const magic = "RAFTKV\r\n"
 
 const (
-	protocolVersion = 2    // in version 1, Raft's messages had another format
+	protocolVersion = 2    // version 1 encoded Raft messages with msgpack
 	raftGroup       = 0    // the only Raft group
-	maxGreeting     = 2048 // largest body of a hello or an answer, in bytes
+	maxHelloBody    = 2048 // size limit of a hello or reply body
 )
 
-// stream is what a connection is for.
+// stream is the type of traffic a connection carries.
 type stream uint8
 
 const (
-	streamRaft  stream = iota + 1 // hashicorp/raft's messages
-	streamCall                    // calls between members
-	streamIntro                   // calls between nodes that do not share a cluster yet
-	streamFeed                    // messages between members, see Feed; older programs refuse it
-	streamRelay                   // the same, for proposals
+	streamRaft    stream = iota + 1 // hashicorp/raft RPCs
+	streamCall                      // calls between members
+	streamIntro                     // calls between nodes that do not share a cluster yet
+	streamFeed                      // pub/sub Feed; older versions refuse it
+	streamForward                   // Feed of forwarded proposals
 )
 
-// hello is the dialling side's part of the handshake, which comes first.
+// hello is the client's handshake message.
 type hello struct {
 	version  uint8
 	stream   stream
 	group    uint64
-	receiver string // the id of the node that should answer; "" for any
+	receiver string // expected node ID; "" for any
 	instance uint64
 	peer     Peer
-	dir      string // the UUID of the sender's data directory
+	dir      string // UUID of the sender's data directory
 }
 
-// checkID refuses a node id that the handshake cannot carry.
+// checkID rejects a node ID that the handshake cannot encode.
 func checkID(id string) error {
 	if id == "" || len(id) > 255 || strings.ContainsRune(id, 0) {
 		return fmt.Errorf("bad node id %q", id)
@@ -75,9 +75,9 @@ func readHello(r io.Reader) (h hello, err error) {
 		return h, errForeign
 	}
 	h.version = head[len(magic)]
-	body, err := readGreeting(r, head[len(magic)+1:])
+	body, err := readHelloBody(r, head[len(magic)+1:])
 	if err != nil || h.version != protocolVersion {
-		return h, err // only its own version can read a body
+		return h, err // the body format depends on the version
 	}
 	d := fields{b: body}
 	h.stream = stream(d.byte())
@@ -85,23 +85,23 @@ func readHello(r io.Reader) (h hello, err error) {
 	h.instance = d.uint64()
 	h.receiver = d.string()
 	h.peer = d.peer()
-	h.dir = d.last()
+	h.dir = d.optionalString()
 	if d.bad {
 		return h, errForeign
 	}
 	return h, nil
 }
 
-// answer is the accepting side's part of the handshake.
-type answer struct {
+// helloReply is the server's handshake message.
+type helloReply struct {
 	version  uint8
-	refusal  Refusal // 0 for accepted
+	refusal  Refusal // 0 if accepted
 	instance uint64
 	peer     Peer
-	dir      string // as in hello
+	dir      string // UUID of the sender's data directory
 }
 
-func (a *answer) append(b []byte) ([]byte, error) {
+func (a *helloReply) append(b []byte) ([]byte, error) {
 	body := binary.LittleEndian.AppendUint64(make([]byte, 0, 256), a.instance)
 	body, err := appendPeer(body, a.peer)
 	body, err = appendDir(body, a.dir, err)
@@ -113,7 +113,7 @@ func (a *answer) append(b []byte) ([]byte, error) {
 	return append(b, body...), nil
 }
 
-func readAnswer(r io.Reader) (a answer, err error) {
+func readHelloReply(r io.Reader) (a helloReply, err error) {
 	var head [len(magic) + 4]byte
 	n, err := io.ReadFull(r, head[:])
 	if k := min(n, len(magic)); string(head[:k]) != magic[:k] {
@@ -123,14 +123,14 @@ func readAnswer(r io.Reader) (a answer, err error) {
 		return a, err
 	}
 	a.version, a.refusal = head[len(magic)], Refusal(head[len(magic)+1])
-	body, err := readGreeting(r, head[len(magic)+2:])
+	body, err := readHelloBody(r, head[len(magic)+2:])
 	if err != nil || a.version != protocolVersion {
 		return a, err
 	}
 	d := fields{b: body}
 	a.instance = d.uint64()
 	a.peer = d.peer()
-	a.dir = d.last()
+	a.dir = d.optionalString()
 	if d.bad {
 		return a, errForeign
 	}
@@ -143,10 +143,10 @@ var (
 	errTooLong = errors.New("identity or address too long for a handshake")
 )
 
-// readGreeting reads a body of the length in size, which may be at most maxGreeting.
-func readGreeting(r io.Reader, size []byte) ([]byte, error) {
+// readHelloBody reads a handshake body whose length is encoded in size.
+func readHelloBody(r io.Reader, size []byte) ([]byte, error) {
 	n := binary.LittleEndian.Uint16(size)
-	if n > maxGreeting {
+	if n > maxHelloBody {
 		return nil, errForeign
 	}
 	body := make([]byte, n)
@@ -164,7 +164,6 @@ func appendPeer(b []byte, p Peer) ([]byte, error) {
 	return b, nil
 }
 
-// appendDir appends the last field of a body. Older programs stop reading before it.
 func appendDir(b []byte, dir string, err error) ([]byte, error) {
 	if err == nil && len(dir) > 255 {
 		err = errTooLong
@@ -175,7 +174,7 @@ func appendDir(b []byte, dir string, err error) ([]byte, error) {
 	return append(append(b, byte(len(dir))), dir...), nil
 }
 
-// fields reads a body field by field. bad is set once it was too short.
+// fields decodes a body field by field. A short read sets bad and returns zeros.
 type fields struct {
 	b   []byte
 	bad bool
@@ -196,8 +195,8 @@ func (f *fields) uint64() uint64 { return binary.LittleEndian.Uint64(f.take(8)) 
 func (f *fields) string() string { return string(f.take(int(f.byte()))) }
 func (f *fields) peer() Peer     { return Peer{ID: f.string(), Cluster: f.string(), Addr: f.string()} }
 
-// last reads the last string, which is missing if the sender is an older program.
-func (f *fields) last() string {
+// optionalString reads a trailing string that older versions omit.
+func (f *fields) optionalString() string {
 	if len(f.b) == 0 {
 		return ""
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// TestAcceptedHandshakes lists what the accepting side lets in.
+// TestAcceptedHandshakes checks which hellos the server accepts.
 func TestAcceptedHandshakes(t *testing.T) {
 	b := newBook()
 	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.Raft() })
@@ -85,10 +85,9 @@ func TestRaftRefusedUntilEnabled(t *testing.T) {
 	}
 }
 
-// TestDialledHandshakes: the dialling side gets a typed error, and checks the other side
-// itself.
-func TestDialledHandshakes(t *testing.T) {
-	lying := func(a answer) func(net.Conn) {
+// The client gets a typed error, and validates the server independently.
+func TestDialedHandshakes(t *testing.T) {
+	lying := func(a helloReply) func(net.Conn) {
 		return func(c net.Conn) {
 			readHello(c)
 			msg, _ := a.append(nil)
@@ -102,11 +101,11 @@ func TestDialledHandshakes(t *testing.T) {
 		want Refusal
 		text string
 	}{
-		{"another cluster", lying(answer{version: protocolVersion, peer: Peer{"node2", "Y", ""}}), RefusedCluster, `node node2 of cluster "Y", not of "X"`},
-		{"another node", lying(answer{version: protocolVersion, peer: Peer{"node3", "X", ""}}), RefusedReceiver, "is node node3, not node2"},
-		{"another version", lying(answer{version: 7, peer: Peer{"node2", "X", ""}}), RefusedVersion, "another version"},
-		{"refused", lying(answer{version: protocolVersion, refusal: RefusedFull, peer: Peer{"node2", "X", ""}}), RefusedFull, "too many connections"},
-		{"unknown refusal", lying(answer{version: protocolVersion, refusal: 99, peer: Peer{"node2", "X", ""}}), 99, "refused the connection (99)"},
+		{"another cluster", lying(helloReply{version: protocolVersion, peer: Peer{"node2", "Y", ""}}), RefusedCluster, `node node2 of cluster "Y", not of "X"`},
+		{"another node", lying(helloReply{version: protocolVersion, peer: Peer{"node3", "X", ""}}), RefusedReceiver, "is node node3, not node2"},
+		{"another version", lying(helloReply{version: 7, peer: Peer{"node2", "X", ""}}), RefusedVersion, "another version"},
+		{"refused", lying(helloReply{version: protocolVersion, refusal: RefusedFull, peer: Peer{"node2", "X", ""}}), RefusedFull, "too many connections"},
+		{"unknown refusal", lying(helloReply{version: protocolVersion, refusal: 99, peer: Peer{"node2", "X", ""}}), 99, "refused the connection (99)"},
 		{"a Redis server", says("-ERR unknown command\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
 		{"short foreign answer", says("-E\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
 	}
@@ -115,19 +114,19 @@ func TestDialledHandshakes(t *testing.T) {
 			b := newBook()
 			n := start(t, b, Identity{"node1", "X"}, "")
 			b.set("node2", fake(t, tt.peer))
-			_, err := n.Call(soon(t), "node2", kindEcho, nil)
+			_, err := n.Call(callCtx(t), "node2", kindEcho, nil)
 			h := wantRefusal(t, err, tt.want)
 			if !strings.Contains(err.Error(), tt.text) {
 				t.Errorf("error %q, want %q in it", err, tt.text)
 			}
-			if h.Meant != "node2" || h.Self != (Identity{"node1", "X"}) {
+			if h.WantID != "node2" || h.Self != (Identity{"node1", "X"}) {
 				t.Errorf("HandshakeError %+v", h)
 			}
 		})
 	}
 }
 
-// fake is a listener that passes each connection to a function and then closes it.
+// fake starts a listener that passes each connection to f and then closes it.
 func fake(t testing.TB, f func(net.Conn)) (addr string) {
 	t.Helper()
 	ln, err := testListen("tcp", "127.0.0.1:0")
@@ -143,7 +142,7 @@ func fake(t testing.TB, f func(net.Conn)) (addr string) {
 			}
 			wg.Go(func() {
 				defer c.Close()
-				c.SetDeadline(time.Now().Add(never))
+				c.SetDeadline(time.Now().Add(hangTimeout))
 				if secret := testTLS(t); secret != nil {
 					c = secureConn{tls.Server(c, secret.Accept())}
 				}
@@ -177,21 +176,21 @@ func TestHandshakeDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.handshake = 50 * time.Millisecond })
 		c := raw(t, n)
-		c.Write([]byte(magic[:3])) // and nothing more
+		c.Write([]byte(magic[:3])) // then stall
 		wantClosed(t, c)
 
 		silent := fake(t, func(c net.Conn) { c.Read(make([]byte, 4096)); c.Read(make([]byte, 1)) })
-		_, _, err := n.CallAddr(soon(t), silent, kindIntro, nil)
+		_, _, err := n.CallAddr(callCtx(t), silent, kindIntro, nil)
 		if !errors.Is(err, ErrNotSent) || err == nil || !strings.Contains(err.Error(), "no handshake from "+silent) {
 			t.Errorf("CallAddr to a silent listener: %v", err)
 		}
 	})
 }
 
-// TestLorisMakesWay: strangers that connect and send nothing do not keep members out.
-func TestLorisMakesWay(t *testing.T) {
+// Peers that connect and send nothing cannot lock members out.
+func TestIdleHandshakesAreEvicted(t *testing.T) {
 	b := newBook()
-	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.greeting, n.limits.handshake = 4, time.Minute })
+	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.handshakes, n.limits.handshake = 4, time.Minute })
 	m := start(t, b, Identity{"node2", "X"}, "")
 	var loris []net.Conn
 	for range 20 {
@@ -204,13 +203,13 @@ func TestLorisMakesWay(t *testing.T) {
 	wantClosed(t, loris[16])
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.greeting) > 4 {
-		t.Errorf("%d connections in their handshake, want at most 4", len(n.greeting))
+	if len(n.handshaking) > 4 {
+		t.Errorf("%d connections in their handshake, want at most 4", len(n.handshaking))
 	}
 }
 
 func TestInboundCaps(t *testing.T) {
-	n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.accepted, n.limits.strangers = 3, 1 })
+	n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.accepted, n.limits.intros = 3, 1 })
 	intro := hello{version: protocolVersion, stream: streamIntro, peer: Peer{"s", "", ""}}
 	call := hello{version: protocolVersion, stream: streamCall, receiver: "node1", peer: Peer{"node2", "X", ""}}
 	for i, step := range []struct {
@@ -223,8 +222,7 @@ func TestInboundCaps(t *testing.T) {
 	}
 }
 
-// TestOversizedFrame: a length above the limit ends the connection, and no memory is
-// allocated for it.
+// An oversized length closes the connection without allocating for it.
 func TestOversizedFrame(t *testing.T) {
 	n := start(t, newBook(), Identity{"node1", "X"}, "")
 	tests := []struct {
@@ -233,7 +231,7 @@ func TestOversizedFrame(t *testing.T) {
 		head header
 	}{
 		{"stranger, 2 GiB", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: 1 << 31, typ: frameRequest, code: uint8(kindIntro), id: 1}},
-		{"stranger, over its bound", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: maxStranger + 1, typ: frameRequest, code: uint8(kindIntro), id: 1}},
+		{"stranger, over its bound", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: maxIntroRequest + 1, typ: frameRequest, code: uint8(kindIntro), id: 1}},
 		{"member", hello{stream: streamCall, receiver: "node1", peer: Peer{"node2", "X", ""}}, header{size: MaxMessage + 1, typ: frameRequest, code: uint8(kindEcho), id: 1}},
 		{"unknown frame", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{typ: 99}},
 		{"cancel with a body", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: 5, typ: frameCancel}},
@@ -254,9 +252,8 @@ func TestOversizedFrame(t *testing.T) {
 	}
 }
 
-// TestAnnouncedIsNotAllocated: if a member announces 32 MiB and sends ten bytes, little
-// memory is allocated.
-func TestAnnouncedIsNotAllocated(t *testing.T) {
+// A frame that declares 32 MiB but delivers ten bytes allocates little memory.
+func TestDeclaredSizeIsNotAllocated(t *testing.T) {
 	r := bytes.NewReader(make([]byte, 100<<10))
 	if got, err := readBody(r, MaxMessage, firstChunk); err == nil || len(got) > 256<<10 {
 		t.Errorf("readBody: %d bytes, %v", len(got), err)
@@ -306,9 +303,8 @@ func TestNewErrors(t *testing.T) {
 	}
 }
 
-// TestLearned: a node's address is learned only if it belongs to the same cluster, whichever
-// side dialled.
-func TestLearned(t *testing.T) {
+// A peer's address is learned only if the peer is in the same cluster, whichever side dialed.
+func TestOnAddress(t *testing.T) {
 	type fact struct{ at, id, addr string }
 	var mu sync.Mutex
 	facts := map[fact]bool{}
@@ -328,10 +324,10 @@ func TestLearned(t *testing.T) {
 	pristine := start(t, b, Identity{"node4", ""}, "", learn("node4"))
 	mustEcho(t, n1, "node2")
 	for _, n := range []*Transport{n3, pristine} {
-		if _, _, err := n.CallAddr(soon(t), n1.Addr(), kindIntro, nil); err != nil {
+		if _, _, err := n.CallAddr(callCtx(t), n1.Addr(), kindIntro, nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Call(soon(t), "node1", kindEcho, nil); err == nil {
+		if _, err := n.Call(callCtx(t), "node1", kindEcho, nil); err == nil {
 			t.Fatal("call between clusters got through")
 		}
 	}
@@ -348,9 +344,8 @@ func TestLearned(t *testing.T) {
 	}
 }
 
-// TestSetIdentity: a pristine node pledges itself while it answers an introduction. The
-// answer still gets out. Connections made under the old identity are closed, and the new
-// cluster can connect.
+// An uninitialized node changes identity while serving an introduction. The response is still
+// delivered, connections under the old identity are closed, and the new cluster can connect.
 func TestSetIdentity(t *testing.T) {
 	b := newBook()
 	old := start(t, b, Identity{"node2", "own"}, "")
@@ -363,35 +358,35 @@ func TestSetIdentity(t *testing.T) {
 	inviter := start(t, b, Identity{"node3", "X"}, "")
 	mustEcho(t, old, "node1")
 	mustEcho(t, fresh, "node2")
-	_, err := inviter.Call(soon(t), "node1", kindEcho, nil)
+	_, err := inviter.Call(callCtx(t), "node1", kindEcho, nil)
 	wantRefusal(t, err, RefusedCluster)
 
-	peer, got, err := inviter.CallAddr(soon(t), fresh.Addr(), 5, []byte("X"))
+	peer, got, err := inviter.CallAddr(callCtx(t), fresh.Addr(), 5, []byte("X"))
 	if err != nil || string(got) != "pledged" || peer != (Peer{"node1", "own", fresh.Addr()}) {
 		t.Fatalf("pledge: %+v, %q, %v", peer, got, err)
 	}
 	mustEcho(t, fresh, "node3")
 	wait(t, "the inviter gets in", func() bool {
-		_, err := inviter.Call(soon(t), "node1", kindEcho, nil)
+		_, err := inviter.Call(callCtx(t), "node1", kindEcho, nil)
 		return err == nil
 	})
-	if n := linked(fresh, func(l *link) bool { return l.peer.ID == "node2" }); n != 0 {
+	if n := countLinks(fresh, func(l *link) bool { return l.peer.ID == "node2" }); n != 0 {
 		t.Errorf("%d connections of the old cluster are left", n)
 	}
-	_, err = old.Call(soon(t), "node1", kindEcho, nil)
+	_, err = old.Call(callCtx(t), "node1", kindEcho, nil)
 	h := wantRefusal(t, err, RefusedCluster)
 	if h.Peer.Cluster != "X" {
 		t.Errorf("refused by %+v, want cluster X named", h.Peer)
 	}
-	_, err = fresh.Call(soon(t), "node2", kindEcho, nil)
+	_, err = fresh.Call(callCtx(t), "node2", kindEcho, nil)
 	wantRefusal(t, err, RefusedCluster)
 }
 
-func FuzzGreetings(f *testing.F) {
+func FuzzHandshake(f *testing.F) {
 	h := hello{version: protocolVersion, stream: streamCall, receiver: "node1", instance: 7, peer: Peer{"node2", "X", "127.0.0.1:1"}}
 	msg, _ := h.append(nil)
 	f.Add(msg)
-	a := answer{version: protocolVersion, refusal: RefusedFull, peer: h.peer}
+	a := helloReply{version: protocolVersion, refusal: RefusedFull, peer: h.peer}
 	msg, _ = a.append(nil)
 	f.Add(msg)
 	f.Add([]byte(magic))
@@ -405,12 +400,12 @@ func FuzzGreetings(f *testing.F) {
 				t.Fatalf("%+v came back as %+v, %v", h, again, err)
 			}
 		}
-		if a, err := readAnswer(bytes.NewReader(data)); err == nil && a.version == protocolVersion {
+		if a, err := readHelloReply(bytes.NewReader(data)); err == nil && a.version == protocolVersion {
 			msg, err := a.append(nil)
 			if err != nil {
 				t.Fatalf("%+v was read but cannot be written: %v", a, err)
 			}
-			if again, err := readAnswer(bytes.NewReader(msg)); err != nil || again != a {
+			if again, err := readHelloReply(bytes.NewReader(msg)); err != nil || again != a {
 				t.Fatalf("%+v came back as %+v, %v", a, again, err)
 			}
 		}

@@ -18,11 +18,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// never is how long a test waits before it reports a hang.
-const never = 30 * time.Second
+// hangTimeout is how long a test waits before reporting a hang.
+const hangTimeout = 30 * time.Second
 
-// simulated is the network of the test that runs in simulate, or nil. Tests of this package
-// are not parallel.
+// simulated is the current network while simulate is running, and nil otherwise. This package's
+// tests are not parallel.
 var simulated *memnet.Network
 
 // simulate runs f with a simulated clock and network, so that a timeout fires only when every
@@ -59,7 +59,7 @@ func testDial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// book is the address book that the nodes of a test share.
+// book is the address book shared by a test's nodes.
 type book struct {
 	mu    sync.Mutex
 	addrs map[string]string
@@ -81,14 +81,14 @@ func (b *book) resolve(id string) (string, bool) {
 }
 
 const (
-	kindEcho  Kind = 1 // answers what it got
-	kindWait  Kind = 2 // answers when its context ends
-	kindIntro Kind = 3 // open to strangers; answers the caller's id and cluster
-	kindError Kind = 4 // always an error
+	kindEcho  Kind = 1 // echoes the request
+	kindWait  Kind = 2 // responds when its context is done
+	kindIntro Kind = 3 // open to non-members; responds with the caller's ID and cluster
+	kindError Kind = 4 // always fails
 )
 
-// start makes a node with the test kinds, on a port that the kernel picks or on addr, and
-// adds it to the book. tweak may change it before it accepts connections.
+// start starts a node with the test handlers on addr, or on an ephemeral port, and adds it to b.
+// Each tweak runs before the node accepts connections.
 func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Transport)) *Transport {
 	t.Helper()
 	if addr == "" {
@@ -104,7 +104,7 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 	}
 	if simulated == nil { // a busy machine must not trigger these timeouts
 		l := &n.limits
-		l.dial, l.handshake, l.rpc, l.stuck, l.unacked = 2*never, 2*never, 2*never, 2*never, 2*never
+		l.dial, l.handshake, l.rpc, l.stuck, l.unacked = 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout
 	}
 	t.Cleanup(func() { n.Close() })
 	b.set(self.ID, n.Addr())
@@ -126,33 +126,33 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 	return n
 }
 
-// soon is a context for one call of a test.
-func soon(t testing.TB) context.Context {
+// callCtx returns a context for one call in a test.
+func callCtx(t testing.TB) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), never)
+	ctx, cancel := context.WithTimeout(context.Background(), hangTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// wait returns once cond holds.
+// wait blocks until cond returns true.
 func wait(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(never); !cond(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(hangTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("still not so after %v: %s", never, what)
+			t.Fatalf("still not so after %v: %s", hangTimeout, what)
 		}
 	}
 }
 
 func mustEcho(t testing.TB, from *Transport, id string) {
 	t.Helper()
-	got, err := from.Call(soon(t), id, kindEcho, []byte("hi"))
+	got, err := from.Call(callCtx(t), id, kindEcho, []byte("hi"))
 	if err != nil || string(got) != "hi" {
 		t.Fatalf("Call(%s) = %q, %v, want hi", id, got, err)
 	}
 }
 
-// wantRefusal checks that an error is a HandshakeError with that reason, and ErrNotSent.
+// wantRefusal checks that err is a HandshakeError with the given reason and matches ErrNotSent.
 func wantRefusal(t testing.TB, err error, want Refusal) *HandshakeError {
 	t.Helper()
 	var h *HandshakeError
@@ -176,15 +176,15 @@ func raw(t testing.TB, n *Transport) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(never))
+	c.SetDeadline(time.Now().Add(hangTimeout))
 	if s := testTLS(t); s != nil {
 		return secureConn{tls.Client(c, s.Dial("127.0.0.1"))}
 	}
 	return c
 }
 
-// dialRaw opens a connection and does the dialling side's handshake with it.
-func dialRaw(t testing.TB, n *Transport, h hello) (net.Conn, answer) {
+// dialRaw opens a connection and sends h as its handshake.
+func dialRaw(t testing.TB, n *Transport, h hello) (net.Conn, helloReply) {
 	t.Helper()
 	c := raw(t, n)
 	msg, err := h.append(nil)
@@ -194,14 +194,14 @@ func dialRaw(t testing.TB, n *Transport, h hello) (net.Conn, answer) {
 	if _, err := c.Write(msg); err != nil {
 		t.Fatal(err)
 	}
-	a, err := readAnswer(c)
+	a, err := readHelloReply(c)
 	if err != nil {
 		t.Fatalf("no answer to %+v: %v", h, err)
 	}
 	return c, a
 }
 
-// wantClosed waits for the other side to close.
+// wantClosed waits for the peer to close c.
 func wantClosed(t testing.TB, c net.Conn) {
 	t.Helper()
 	var b [1]byte
@@ -212,8 +212,8 @@ func wantClosed(t testing.TB, c net.Conn) {
 	}
 }
 
-// linked counts the connections of a node that match.
-func linked(n *Transport, match func(*link) bool) int {
+// countLinks counts n's links that match.
+func countLinks(n *Transport, match func(*link) bool) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	count := 0

@@ -7,37 +7,35 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inbox passes requests from the connections to the library's main loop. The loop takes
-// them one by one, and takes none while it waits for the disk. Each connection has at most
-// one request here, so its requests stay in order. Requests of different connections may
-// come in any order, as they do over the network.
+// inbox passes incoming RPCs to Raft's main loop, which handles one at a time and none while it
+// waits for the disk. A connection has at most one RPC outstanding here, so order is preserved
+// within a connection but not across connections.
 type inbox struct {
 	t      *Transport
-	out    chan raft.RPC // unbuffered, so a request that was sent has reached the main loop
+	out    chan raft.RPC // unbuffered: a completed send means the main loop has the RPC
 	done   <-chan struct{}
-	screen Screen // may be nil
+	filter Screen // may be nil
 }
 
-// Screen checks Raft's requests from other nodes, except heartbeats, before the main loop
-// gets them. It also checks this node's own requests for pre-votes before they are sent. It
-// may change a request, or return an answer to it. It must be quick, and is called from any
-// goroutine.
+// Filter intercepts incoming Raft RPCs other than heartbeats, and this node's outgoing pre-vote
+// requests. It may modify the request, or return a response to short-circuit it. It is called
+// concurrently and must not block.
 type Screen func(req any) (answer any)
 
-// screened returns the screen's answer, or nil if it has none.
-func (b *inbox) screened(req any) any {
-	if b.screen == nil {
+// intercept returns the filter's response to req, or nil to let req through.
+func (b *inbox) intercept(req any) any {
+	if b.filter == nil {
 		return nil
 	}
-	return b.screen(req)
+	return b.filter(req)
 }
 
-// deliver passes a request to the main loop, or answers it. It returns false once Raft has
-// ended.
+// deliver passes rpc to the main loop or responds to it directly. It returns false if Raft has shut
+// down.
 func (b *inbox) deliver(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || !isHeartbeat(req) {
-		if answer := b.screened(rpc.Command); answer != nil {
+		if answer := b.intercept(rpc.Command); answer != nil {
 			rpc.Respond(answer, nil)
 			return true
 		}
@@ -52,17 +50,17 @@ func (b *inbox) deliver(rpc raft.RPC) bool {
 	case b.out <- rpc:
 		return true
 	default:
-		return b.beat(rpc, req)
+		return b.deliverHeartbeat(rpc, req)
 	}
 }
 
-// beat is deliver for a heartbeat that finds the main loop busy.
-func (b *inbox) beat(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
-	const look = 10 * time.Millisecond // how often to check whether the main loop is writing to disk
-	again := time.NewTicker(look)
+// deliverHeartbeat handles a heartbeat that arrives while the main loop is busy.
+func (b *inbox) deliverHeartbeat(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
+	const pollInterval = 10 * time.Millisecond
+	again := time.NewTicker(pollInterval)
 	defer again.Stop()
 	for {
-		if b.stores(req) {
+		if b.isStoring(req) {
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: b.t.header(), Term: req.Term, Success: true}, nil)
 			return true
 		}
@@ -76,15 +74,14 @@ func (b *inbox) beat(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
 	}
 }
 
-// stores reports whether the main loop is storing entries from the leader and the term of
-// this heartbeat. If so, the heartbeat may be answered here. Otherwise a follower whose disk
-// is slow for a moment would look dead to its leader, and with two such followers the leader
-// would step down.
+// isStoring reports whether the main loop is storing entries from the heartbeat's leader and term,
+// in which case the transport may acknowledge the heartbeat itself. Otherwise a briefly slow disk
+// would make a follower look dead, and two such followers would make the leader step down.
 //
-// The answer is true: while the main loop writes entries that this leader sent in this term,
-// neither the term nor the leader can change. The library's leader uses the answer only as a
-// sign of life (replication.go, heartbeat). Reads do not depend on it (cluster/DESIGN.md).
-func (b *inbox) stores(req *raft.AppendEntriesRequest) bool {
+// This is safe because neither the term nor the leader can change during that write, and
+// hashicorp/raft uses the response only for liveness (replication.go, heartbeat). Reads do not
+// depend on it; see cluster/DESIGN.md.
+func (b *inbox) isStoring(req *raft.AppendEntriesRequest) bool {
 	if b.t.cfg.Storing == nil {
 		return false
 	}
@@ -92,18 +89,19 @@ func (b *inbox) stores(req *raft.AppendEntriesRequest) bool {
 	return storing && req.Term == term && string(req.ID) == leader
 }
 
-// header identifies this node in messages that it sends in the library's place.
+// header returns the RPC header for messages that the transport generates on Raft's behalf.
 func (t *Transport) header() raft.RPCHeader {
 	id := []byte(t.Identity().ID)
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}
 }
 
-// Stand makes the library start an election at once, like a node that leadership is handed
-// over to: without a pre-vote, and the others vote even if they know a leader. This could
-// depose a healthy leader, so Stand calls may right before the main loop takes the message.
-// The message is passed only if the loop is waiting for one, so the loop cannot be busy with
-// something that may did not see. Stand returns false if may does, or if ctx ends first.
-func (t *Transport) Stand(ctx context.Context, may func() bool) bool {
+// Campaign starts an election immediately by injecting a TimeoutNow RPC, as in a leadership
+// transfer: there is no pre-vote, and peers vote even if they have a leader.
+//
+// That could depose a healthy leader, so Campaign calls allowed right before each attempt and
+// delivers the RPC only to an idle main loop, which cannot be processing an event that allowed
+// missed. It returns false if allowed does or if ctx is done first.
+func (t *Transport) Stand(ctx context.Context, allowed func() bool) bool {
 	const again = time.Millisecond
 	t.mu.Lock()
 	r := t.raft
@@ -112,7 +110,7 @@ func (t *Transport) Stand(ctx context.Context, may func() bool) bool {
 		return false
 	}
 	rpc := raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)}
-	for may() {
+	for allowed() {
 		select {
 		case r.inbox.out <- rpc:
 			return true

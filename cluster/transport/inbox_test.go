@@ -11,9 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// behind is a node that gets Raft's requests from node1. storing is what its main loop seems
-// to be doing.
-func behind(t *testing.T, storing func() (string, uint64, bool)) (leader, f *Transport) {
+// storingPair returns a leader, node1, and a follower whose Config.Storing is storing.
+func storingPair(t *testing.T, storing func() (string, uint64, bool)) (leader, f *Transport) {
 	t.Helper()
 	b := newBook()
 	leader = start(t, b, Identity{"node1", "X"}, "")
@@ -21,7 +20,7 @@ func behind(t *testing.T, storing func() (string, uint64, bool)) (leader, f *Tra
 	return leader, f
 }
 
-// heartbeatOf sends a heartbeat of a leader in a term, and returns the result.
+// heartbeatOf sends a heartbeat as leader id in term, and returns a channel for the result.
 func heartbeatOf(from *Transport, id string, term uint64) <-chan error {
 	header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 	done := make(chan error, 1)
@@ -37,15 +36,15 @@ func heartbeatOf(from *Transport, id string, term uint64) <-chan error {
 	return done
 }
 
-// While the main loop stores the leader's entries, the leader's heartbeats are answered. All
+// While the main loop is storing the leader's entries, that leader's heartbeats are answered. All
 // other requests wait for the loop, in order.
 func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 	var busy atomic.Bool
-	leader, f := behind(t, func() (string, uint64, bool) { return "node1", 7, busy.Load() })
+	leader, f := storingPair(t, func() (string, uint64, bool) { return "node1", 7, busy.Load() })
 	requests := f.Raft().Consumer()
 
-	early := heartbeatOf(leader, "node1", 7) // it arrives before the main loop begins to store
-	wait(t, "it waits for the main loop", func() bool { return linked(f, func(l *link) bool { return l.stream == streamRaft }) == 1 })
+	early := heartbeatOf(leader, "node1", 7) // arrives before the main loop starts storing
+	wait(t, "it waits for the main loop", func() bool { return countLinks(f, func(l *link) bool { return l.stream == streamRaft }) == 1 })
 	entries := make(chan error, 1)
 	r := leader.Raft()
 	go func() {
@@ -53,7 +52,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 		req.RPCHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("node1"), Addr: []byte("node1")}
 		entries <- r.AppendEntries("node2", "node2", req, &raft.AppendEntriesResponse{})
 	}()
-	wait(t, "the entries wait, too", func() bool { return linked(f, func(l *link) bool { return l.stream == streamRaft }) == 2 })
+	wait(t, "the entries wait, too", func() bool { return countLinks(f, func(l *link) bool { return l.stream == streamRaft }) == 2 })
 	select {
 	case err := <-early:
 		t.Fatalf("a heartbeat was answered though nothing is stored: %v", err)
@@ -69,7 +68,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", what, err)
 			}
-		case <-time.After(never):
+		case <-time.After(hangTimeout):
 			t.Fatalf("%s was not answered", what)
 		}
 	}
@@ -99,12 +98,11 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 	}
 }
 
-// Stand starts an election only while the main loop waits for requests, and only if may
-// still allows it then.
-func TestStand(t *testing.T) {
-	_, f := behind(t, nil)
+// Campaign starts an election only when the main loop is idle and the callback still allows it.
+func TestCampaign(t *testing.T) {
+	_, f := storingPair(t, nil)
 	yes := func() bool { return true }
-	if f.Stand(soon(t), yes) {
+	if f.Stand(callCtx(t), yes) {
 		t.Error("it stands without Raft")
 	}
 	requests := f.Raft().Consumer()
@@ -114,11 +112,11 @@ func TestStand(t *testing.T) {
 		t.Error("a busy main loop took it")
 	}
 	asked := 0
-	if f.Stand(soon(t), func() bool { asked++; return asked < 5 }) || asked != 5 {
+	if f.Stand(callCtx(t), func() bool { asked++; return asked < 5 }) || asked != 5 {
 		t.Errorf("it stands although may no longer allows it, or may was called %d times, want 5", asked)
 	}
 	done := make(chan bool, 1)
-	go func() { done <- f.Stand(soon(t), yes) }()
+	go func() { done <- f.Stand(callCtx(t), yes) }()
 	rpc := <-requests
 	req, ok := rpc.Command.(*raft.TimeoutNowRequest)
 	if !ok || req.ProtocolVersion != raft.ProtocolVersionMax || string(req.ID) != "node2" {
@@ -130,9 +128,9 @@ func TestStand(t *testing.T) {
 	}
 }
 
-// Lost is called once, when a node's last connection ends. Connections that this node
-// dialled do not count, and neither do strangers.
-func TestLost(t *testing.T) {
+// OnDisconnect is called once, when a member's last inbound connection closes. Outbound connections
+// and introductions do not count.
+func TestOnDisconnect(t *testing.T) {
 	var mu sync.Mutex
 	var lost []string
 	told := func() []string {
@@ -149,15 +147,15 @@ func TestLost(t *testing.T) {
 		}
 	})
 	peer := start(t, b, Identity{"node2", "X"}, "")
-	mustEcho(t, a, "node2") // dialled here
-	if _, _, err := peer.CallAddr(soon(t), a.Addr(), kindIntro, nil); err != nil {
+	mustEcho(t, a, "node2") // outbound
+	if _, _, err := peer.CallAddr(callCtx(t), a.Addr(), kindIntro, nil); err != nil {
 		t.Fatal(err)
 	}
 	call, _ := dialRaw(t, a, hello{version: protocolVersion, stream: streamCall, receiver: "node1", peer: Peer{ID: "node2", Cluster: "X"}})
 	second, _ := dialRaw(t, a, hello{version: protocolVersion, stream: streamCall, receiver: "node1", peer: Peer{ID: "node2", Cluster: "X"}})
-	wait(t, "both count", func() bool { return linked(a, (*link).fromMember) == 2 })
+	wait(t, "both count", func() bool { return countLinks(a, (*link).fromMember) == 2 })
 	call.Close()
-	wait(t, "one ended", func() bool { return linked(a, (*link).fromMember) == 1 })
+	wait(t, "one ended", func() bool { return countLinks(a, (*link).fromMember) == 1 })
 	if got := told(); len(got) > 0 || !a.Linked("node2") {
 		t.Errorf("told of %v with a connection left", got)
 	}
@@ -169,12 +167,11 @@ func TestLost(t *testing.T) {
 	}
 }
 
-// Only a closed port refuses connections. A node that is slow to accept, accepts none or
-// cannot be reached does not.
+// Only a closed port counts as refusing; a slow, stuck or unreachable node does not.
 func TestRefuses(t *testing.T) {
 	b := newBook()
 	a := start(t, b, Identity{"node1", "X"}, "")
-	full, err := net.Listen("tcp", "127.0.0.1:0") // nobody accepts
+	full, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,15 +181,14 @@ func TestRefuses(t *testing.T) {
 	_, port, _ := net.SplitHostPort(gone.Addr())
 	b.set("full", full.Addr().String())
 	b.set("named", "localhost:"+port)
-	b.set("nameless", "no..such..host:1") // malformed, so no name server is asked
+	b.set("nameless", "no..such..host:1") // malformed, so there is no DNS query
 	b.set("self", a.Addr())
 	for id, want := range map[string]bool{"gone": true, "named": true, "self": false, "full": false, "nameless": false, "unknown": false} {
-		if got := a.Refuses(soon(t), id); got != want {
+		if got := a.Refuses(callCtx(t), id); got != want {
 			t.Errorf("%s: %v, want %v", id, got, want)
 		}
 	}
-	// Its queue fills up, and then the kernel drops new connections. Silence is not a
-	// refusal.
+	// Once the backlog is full, the kernel drops new connections, which is not a refusal.
 	for range 8192 {
 		c, err := net.DialTimeout("tcp", full.Addr().String(), 50*time.Millisecond)
 		if err != nil {
@@ -201,7 +197,7 @@ func TestRefuses(t *testing.T) {
 		defer c.Close()
 	}
 	a.limits.dial = 200 * time.Millisecond
-	if a.Refuses(soon(t), "full") {
+	if a.Refuses(callCtx(t), "full") {
 		t.Error("a node whose queue is full was taken for gone")
 	}
 }

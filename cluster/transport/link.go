@@ -8,17 +8,17 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// link is a connection whose handshake is done. Close also removes it from the Transport.
+// link is a connection that has completed its handshake. Close unregisters it from the Transport.
 type link struct {
 	net.Conn
 	t        *Transport
 	stream   stream
 	peer     Peer
-	instance uint64   // the random number of the peer's process
-	dir      string   // the UUID of the peer's data directory; "" if it did not say
-	odd      bool     // dir does not belong to the peer's id
-	self     Identity // what this side said it was
-	dialled  string   // the address that was dialled; "" for an accepted connection
+	instance uint64   // random ID of the peer's process
+	dir      string   // UUID of the peer's data directory; "" if not sent
+	wrongDir bool     // dir does not belong to the peer's node ID
+	self     Identity // the identity this node sent
+	dialed   string   // address dialed; "" for an inbound connection
 	dead     atomic.Bool
 }
 
@@ -27,9 +27,9 @@ func (l *link) Close() error {
 		return nil
 	}
 	l.t.mu.Lock()
-	_, entered := l.t.links[l]
+	_, registered := l.t.links[l]
 	delete(l.t.links, l)
-	last := entered && l.fromMember() && !l.t.linkedLocked(l.peer.ID)
+	last := registered && l.fromMember() && !l.t.hasInboundLocked(l.peer.ID)
 	l.t.mu.Unlock()
 	err := l.Conn.Close()
 	if last && l.t.cfg.Lost != nil {
@@ -38,25 +38,25 @@ func (l *link) Close() error {
 	return err
 }
 
-// fromMember reports whether another node of the cluster holds this connection open.
+// fromMember reports whether l is an inbound connection from a cluster member.
 func (l *link) fromMember() bool {
-	return l.dialled == "" && l.stream != streamIntro && !l.odd && l.t.counts(l)
+	return l.dialed == "" && l.stream != streamIntro && !l.wrongDir && l.t.isCurrent(l)
 }
 
-// adopt adds a link to the Transport. If the handshake is out of date by now, it returns the
-// reason and adds nothing. If the Transport is closed, it closes the link and returns 0.
-func (t *Transport) adopt(l *link) Refusal {
+// addLink registers l, or returns a refusal if its handshake has become stale. If the Transport is
+// closed, addLink closes l and returns 0.
+func (t *Transport) addLink(l *link) Refusal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if l.stream != streamIntro && t.self != l.self {
 		return RefusedCluster
 	}
-	if l.stream == streamRaft && !t.counts(l) {
-		return RefusedStart
+	if l.stream == streamRaft && !t.isCurrent(l) {
+		return RefusedInstance
 	}
-	if l.dialled == "" {
-		if why := t.admitLocked(l); why != 0 {
-			return why
+	if l.dialed == "" {
+		if reason := t.admitLocked(l); reason != 0 {
+			return reason
 		}
 	}
 	if t.closed {
@@ -68,73 +68,71 @@ func (t *Transport) adopt(l *link) Refusal {
 	return 0
 }
 
-// admitLocked is the part of adopt for an accepted connection.
+// admitLocked applies the checks specific to inbound connections. t.mu must be held.
 func (t *Transport) admitLocked(l *link) Refusal {
 	if l.stream == streamRaft && (t.raft == nil || t.raft.closed()) {
 		return RefusedRaft
 	}
-	accepted, strangers := 0, 0
+	accepted, intros := 0, 0
 	for other := range t.links {
-		if other.dialled == "" {
+		if other.dialed == "" {
 			accepted++
 			if other.stream == streamIntro {
-				strangers++
+				intros++
 			}
 		}
 	}
-	// Strangers have their own limit, so that they cannot take the members' places.
-	if accepted >= t.limits.accepted || l.stream == streamIntro && strangers >= t.limits.strangers {
+	// Non-members have a separate limit so that they cannot crowd out members.
+	if accepted >= t.limits.accepted || l.stream == streamIntro && intros >= t.limits.intros {
 		return RefusedFull
 	}
 	return 0
 }
 
-// met uses what a handshake says about a node of the same cluster. It reports the node's
-// address. If the node's process is a new one, it closes our connections to the old one,
-// which are dead even if TCP has not noticed.
-func (t *Transport) met(l *link) {
+// noteHandshake reports the address of a peer in the same cluster. If the peer has restarted, it
+// also closes connections to the old process, which TCP may still consider alive.
+func (t *Transport) noteHandshake(l *link) {
 	if l.self.Cluster == "" || l.peer.Cluster != l.self.Cluster || l.peer.ID == l.self.ID {
 		return
 	}
-	if l.odd {
-		t.complain(l)
+	if l.wrongDir {
+		t.warnDuplicateID(l)
 		return
 	}
 	t.mu.Lock()
 	if p := t.peers[l.peer.ID]; p != nil {
-		p.arrive()
+		p.markReachable()
 	}
 	t.mu.Unlock()
-	if !t.counts(l) {
+	if !t.isCurrent(l) {
 		if t.cfg.Newcomer != nil {
 			t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance)
 		}
 		return
 	}
 	t.closeLinks(func(o *link) bool {
-		return o.dialled != "" && o.peer.ID == l.peer.ID && o.stream != streamIntro && o.instance != l.instance
+		return o.dialed != "" && o.peer.ID == l.peer.ID && o.stream != streamIntro && o.instance != l.instance
 	})
 	if t.cfg.Learned != nil && l.peer.Addr != "" {
 		t.cfg.Learned(l.peer.ID, l.peer.Addr)
 	}
 }
 
-// complain warns once of a node that uses another node's id.
-func (t *Transport) complain(l *link) {
-	const most = 64
+// warnDuplicateID logs, once per data directory, that a peer uses another node's ID.
+func (t *Transport) warnDuplicateID(l *link) {
+	const maxWarnings = 64
 	t.mu.Lock()
-	again := t.odd[l.dir] || len(t.odd) == most
-	if !again {
-		t.odd[l.dir] = true
+	skip := t.warnedDirs[l.dir] || len(t.warnedDirs) == maxWarnings
+	if !skip {
+		t.warnedDirs[l.dir] = true
 	}
 	t.mu.Unlock()
-	if !again {
+	if !skip {
 		t.log.Warn("a node uses the id of another node; stop it, and start it with a new --node-id and an empty --data-dir",
 			"node", l.peer.ID, "address", l.peer.Addr)
 	}
 }
 
-// closeLinks closes all links that match.
 func (t *Transport) closeLinks(match func(*link) bool) {
 	var found []*link
 	t.mu.Lock()
@@ -149,12 +147,13 @@ func (t *Transport) closeLinks(match func(*link) bool) {
 	}
 }
 
-// tune sets the socket options of every connection between nodes: no Nagle delay (net's
-// default), and a dead peer or path is noticed within seconds. Idle is so short because a
-// path may lose only one direction. Then the side that answers gives up, but the other side
-// never hears of it. That side waits for the answer and has sent nothing that could remain
-// unacknowledged, so only a keep-alive probe tells it.
-func tune(c net.Conn, unacked time.Duration) {
+// setSocketOptions disables Nagle's algorithm and arranges for a dead peer or path to be detected
+// within seconds.
+//
+// The keep-alive idle time is short because a path can fail in one direction only. The server then
+// times out, but the client, waiting for a response with no unacknowledged data, finds out only
+// through a keep-alive probe.
+func setSocketOptions(c net.Conn, unacked time.Duration) {
 	tcp, ok := socket(c).(*rawconn.Conn)
 	if !ok {
 		return

@@ -9,121 +9,120 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (t *Transport) accept() {
-	const most = time.Second
-	pause := 5 * time.Millisecond
+	const maxBackoff = time.Second
+	backoff := 5 * time.Millisecond
 	for {
 		c, err := t.listener.Accept()
 		if err == nil {
-			pause = 5 * time.Millisecond
-			t.greet(rawconn.Wrap(c))
+			backoff = 5 * time.Millisecond
+			t.startHandshake(rawconn.Wrap(c))
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		// Most likely there are no file descriptors left. Trying again at once would not
-		// help.
+		// Probably out of file descriptors, so back off.
 		t.log.Error("accept", "error", err)
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-time.After(pause):
-			pause = min(2*pause, most)
+		case <-time.After(backoff):
+			backoff = min(2*backoff, maxBackoff)
 		}
 	}
 }
 
-// greet starts the handshake of an accepted connection. If too many handshakes are under
-// way, it closes the oldest. A member needs only milliseconds, so the oldest is a stranger.
-func (t *Transport) greet(c net.Conn) {
+// startHandshake starts serving an accepted connection. If too many handshakes are in flight, it
+// closes the oldest, which is unlikely to be a member: members finish in milliseconds.
+func (t *Transport) startHandshake(c net.Conn) {
 	t.mu.Lock()
 	var oldest net.Conn
-	if len(t.greeting) >= t.limits.greeting {
+	if len(t.handshaking) >= t.limits.handshakes {
 		age := uint64(math.MaxUint64)
-		for other, n := range t.greeting {
+		for other, n := range t.handshaking {
 			if n < age {
 				oldest, age = other, n
 			}
 		}
-		delete(t.greeting, oldest)
+		delete(t.handshaking, oldest)
 	}
-	t.greeted++
-	t.greeting[c] = t.greeted
+	t.handshakeSeq++
+	t.handshaking[c] = t.handshakeSeq
 	t.mu.Unlock()
 	if oldest != nil {
 		oldest.Close()
 	}
-	if !t.spawn(func() { t.receive(c) }) {
+	if !t.spawn(func() { t.serveConn(c) }) {
 		c.Close()
 	}
 }
 
-// receive does the accepting side's handshake and then serves the connection.
-func (t *Transport) receive(c net.Conn) {
-	tune(c, t.limits.unacked)
+// serveConn performs the server handshake and then serves c.
+func (t *Transport) serveConn(c net.Conn) {
+	setSocketOptions(c, t.limits.unacked)
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	accepted := c
-	c, err := t.secureAccepted(c)
+	c, err := t.serverTLS(c)
 	var h hello
 	if err == nil {
 		h, err = readHello(c)
 	}
 	if err != nil {
-		// Strangers get no answer, and no log line, so that they cannot fill the disk. While
-		// explainTLS answers one, the connection still counts as in its handshake.
+		// Log at debug level so that unauthenticated peers cannot fill the disk. The connection
+		// counts against the handshake limit until reportTLSFailure returns.
 		t.log.Debug("handshake", "remote", c.RemoteAddr(), "error", err)
-		t.explainTLS(c, err)
+		t.reportTLSFailure(c, err)
 	}
 	t.mu.Lock()
-	_, kept := t.greeting[accepted]
-	delete(t.greeting, accepted)
+	_, kept := t.handshaking[accepted]
+	delete(t.handshaking, accepted)
 	self := t.self
 	t.mu.Unlock()
 	if err != nil || !kept {
 		c.Close()
 		return
 	}
-	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, odd: !t.fits(h.peer.ID, h.dir)}
-	why := judge(h, self)
-	if why == 0 && !t.certifies(c, h.peer.ID) {
-		why = RefusedName
+	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, wrongDir: !t.ownsDir(h.peer.ID, h.dir)}
+	reason := checkHello(h, self)
+	if reason == 0 && !t.certAllows(c, h.peer.ID) {
+		reason = RefusedName
 		t.warn(&t.warned.name, "a node shows the certificate of another node", c, "node", h.peer.ID)
 	}
-	if why == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.certifies(c, h.peer.ID) {
+	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.certAllows(c, h.peer.ID) {
 		t.cfg.Claimed(h.peer)
 	}
-	if why == 0 && l.odd && l.stream == streamRaft {
-		why = RefusedDir
+	if reason == 0 && l.wrongDir && l.stream == streamRaft {
+		reason = RefusedDir
 	}
-	if why == 0 && l.stream == streamRaft && t.cfg.Newcomer != nil && !t.Admitted() {
-		t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance) // that node may have to confirm first that this process counts
+	if reason == 0 && l.stream == streamRaft && t.cfg.Newcomer != nil && !t.Admitted() {
+		t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance) // this process may need that peer's confirmation to be admitted
 	}
-	if why == 0 && l.stream == streamRaft && !t.pass(t.ctx, func() bool { return t.counts(l) }) {
-		why = RefusedStart
+	if reason == 0 && l.stream == streamRaft && !t.awaitAdmission(t.ctx, func() bool { return t.isCurrent(l) }) {
+		reason = RefusedInstance
 	}
-	if why == 0 {
-		why = t.adopt(l)
+	if reason == 0 {
+		reason = t.addLink(l)
 	}
-	a := answer{version: protocolVersion, refusal: why, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.dir()}
+	a := helloReply{version: protocolVersion, refusal: reason, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.dir()}
 	msg, err := a.append(nil)
 	if err == nil {
 		_, err = c.Write(msg)
 	}
-	if why != 0 || err != nil {
-		t.log.Debug("connection refused", "remote", c.RemoteAddr(), "node", h.peer.ID, "cluster", h.peer.Cluster, "reason", why)
+	if reason != 0 || err != nil {
+		t.log.Debug("connection refused", "remote", c.RemoteAddr(), "node", h.peer.ID, "cluster", h.peer.Cluster, "reason", reason)
 		l.Close()
 		return
 	}
 	c.SetDeadline(time.Time{})
-	t.met(l)
+	t.noteHandshake(l)
 	t.serve(l)
 }
 
-// judge is the accepting side's decision. It compares the hello with this node's identity.
-func judge(h hello, self Identity) Refusal {
-	member := h.stream == streamRaft || h.stream == streamCall || h.stream == streamFeed || h.stream == streamRelay
+// checkHello validates a client's hello against this node's identity.
+func checkHello(h hello, self Identity) Refusal {
+	member := h.stream == streamRaft || h.stream == streamCall || h.stream == streamFeed || h.stream == streamForward
 	switch {
 	case h.version != protocolVersion:
 		return RefusedVersion
@@ -143,7 +142,7 @@ func judge(h hello, self Identity) Refusal {
 	return 0
 }
 
-// serve serves an accepted connection until it ends.
+// serve dispatches an inbound connection by stream type.
 func (t *Transport) serve(l *link) {
 	switch l.stream {
 	case streamRaft:
@@ -151,7 +150,7 @@ func (t *Transport) serve(l *link) {
 		r := t.raft
 		t.mu.Unlock()
 		r.serve(l)
-	case streamFeed, streamRelay:
+	case streamFeed, streamForward:
 		t.serveFeed(l)
 	default:
 		t.serveCalls(l)

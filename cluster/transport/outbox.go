@@ -10,27 +10,25 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// outbox holds the frames that wait to be written to a connection. Frames that are added
-// during a write are sent together in the next one. If the outbox is empty, put sends its
-// frame itself, as far as the socket accepts it without waiting. To wake run's goroutine
-// would cost more than the write.
+// outbox queues frames for a connection and coalesces the frames queued during one write into the
+// next. When the outbox is idle, put attempts a non-blocking write itself, which is cheaper than
+// waking the writer goroutine (run).
 type outbox struct {
-	direct syscall.RawConn // nil if the connection cannot be written to without waiting
-	// gathers has run let others go first that are about to add frames, so that they share a
-	// write.
-	gathers bool
-	wake    chan struct{} // capacity 1: there is something in buf
-	done    chan struct{} // closed by close
+	direct syscall.RawConn // nil if non-blocking writes are unavailable
+	// coalesce makes run yield before writing, so that more frames share the write.
+	coalesce bool
+	wake     chan struct{} // capacity 1; signals that buf is non-empty
+	done     chan struct{} // closed by close
 
 	mu      sync.Mutex
-	buf     []byte // guarded by mu
-	spare   []byte // guarded by mu; the next buf, while this one is being written
-	writing bool   // guarded by mu; a write is under way, and its writer will check buf again
-	closed  bool   // guarded by mu
+	buf     []byte
+	spare   []byte // swapped with buf during a write
+	writing bool   // a write is in flight, and its writer will recheck buf
+	closed  bool
 }
 
-// directMost is the most that put sends itself.
-const directMost = 16 << 10
+// maxDirectWrite is the largest write that put attempts inline.
+const maxDirectWrite = 16 << 10
 
 func newOutbox(c net.Conn) *outbox {
 	o := &outbox{wake: make(chan struct{}, 1), done: make(chan struct{})}
@@ -42,9 +40,8 @@ func newOutbox(c net.Conn) *outbox {
 	return o
 }
 
-// put adds a copy of a frame, so the caller may change the body afterwards. It never
-// waits for the other side. It returns ErrConnLost after close, and ErrBusy if the other
-// side reads too slowly.
+// put queues a copy of a frame and never blocks on the peer. It returns ErrConnLost after close,
+// and ErrBusy if the peer reads too slowly.
 func (o *outbox) put(h header, body []byte) error {
 	h.size = uint32(len(body))
 	o.mu.Lock()
@@ -62,7 +59,7 @@ func (o *outbox) put(h header, body []byte) error {
 		return nil
 	}
 	left := true
-	if o.direct != nil && len(o.buf) <= directMost {
+	if o.direct != nil && len(o.buf) <= maxDirectWrite {
 		left = o.sendLocked()
 	}
 	o.mu.Unlock()
@@ -72,13 +69,13 @@ func (o *outbox) put(h header, body []byte) error {
 	return nil
 }
 
-// sendLocked writes what the socket accepts without waiting. left is true if something
-// remains for run. The caller holds o.mu, which is released during the write.
+// sendLocked writes as much as the socket accepts without blocking, and reports whether data
+// remains for run. o.mu must be held; it is released during the write.
 func (o *outbox) sendLocked() (left bool) {
 	out := o.takeLocked()
 	o.mu.Unlock()
 	sent := 0
-	_ = o.direct.Write(func(fd uintptr) bool { // run meets the same error again and closes the connection
+	_ = o.direct.Write(func(fd uintptr) bool { // on error, run retries, fails and closes the connection
 		sent, _ = rawconn.Write(fd, out)
 		return true
 	})
@@ -91,19 +88,19 @@ func (o *outbox) sendLocked() (left bool) {
 	return len(o.buf) > 0 && !o.closed
 }
 
-// takeLocked returns what must be written now. The caller holds o.mu, and is the only writer
-// until it calls doneLocked.
+// takeLocked returns the queued bytes and makes the caller the sole writer until doneLocked. o.mu
+// must be held.
 func (o *outbox) takeLocked() []byte {
 	out := o.buf
 	o.buf, o.spare, o.writing = o.spare[:0], nil, true
 	return out
 }
 
-// doneLocked ends a write and keeps its buffer for later. The caller holds o.mu.
+// doneLocked finishes a write and recycles its buffer. o.mu must be held.
 func (o *outbox) doneLocked(out []byte) {
-	const keep = 1 << 20 // a larger buffer is not kept
+	const maxSpare = 1 << 20
 	o.writing = false
-	if cap(out) <= keep && !o.closed {
+	if cap(out) <= maxSpare && !o.closed {
 		o.spare = out
 	}
 }
@@ -115,7 +112,7 @@ func (o *outbox) wakeRun() {
 	}
 }
 
-// close ends run, and makes all later calls of put fail.
+// close stops run and makes put fail.
 func (o *outbox) close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -125,9 +122,9 @@ func (o *outbox) close() {
 	}
 }
 
-// run writes until close is called, the connection fails, or a write makes no progress for
-// the time stall. Then it closes the connection, so that its reader ends too. During a large
-// write it calls progress.
+// run writes queued frames until the outbox is closed, a write fails, or a write makes no progress
+// for the duration stall. It then closes c to stop the reader. It calls progress between the chunks
+// of a large write.
 func (o *outbox) run(c net.Conn, stall time.Duration, progress func()) {
 	defer c.Close()
 	for {
@@ -136,7 +133,7 @@ func (o *outbox) run(c net.Conn, stall time.Duration, progress func()) {
 		case <-o.done:
 			return
 		}
-		if o.gathers {
+		if o.coalesce {
 			runtime.Gosched()
 		}
 		for out := o.take(); len(out) > 0; out = o.next(out) {
@@ -147,8 +144,8 @@ func (o *outbox) run(c net.Conn, stall time.Duration, progress func()) {
 	}
 }
 
-// take returns what run must write. It returns nothing while put is writing; put wakes
-// run if anything is left.
+// take returns the next bytes for run to write. It returns nil while put is writing; put wakes run
+// if data remains.
 func (o *outbox) take() []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -158,7 +155,7 @@ func (o *outbox) take() []byte {
 	return o.takeLocked()
 }
 
-// next returns what was added while out was being written.
+// next finishes the write of out and returns the bytes queued meanwhile.
 func (o *outbox) next(out []byte) []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -169,15 +166,15 @@ func (o *outbox) next(out []byte) []byte {
 	return o.takeLocked()
 }
 
-// writeAll writes b in pieces. Each piece may take up to stall, so stall limits the time
-// without progress, not the size of a message.
+// writeAll writes b in chunks, each with its own deadline, so that stall bounds the time without
+// progress rather than the message size.
 func writeAll(c net.Conn, b []byte, stall time.Duration, progress func()) error {
-	const piece = 256 << 10
+	const chunkSize = 256 << 10
 	for first := true; len(b) > 0; first = false {
 		if !first {
 			progress()
 		}
-		n := min(len(b), piece)
+		n := min(len(b), chunkSize)
 		c.SetWriteDeadline(time.Now().Add(stall))
 		if _, err := c.Write(b[:n]); err != nil {
 			return err

@@ -8,46 +8,46 @@ import (
 	"time"
 )
 
-// peer is the call connection to one member, and the attempts to dial it.
+// peer holds the call connection to a member and the state of dialing it.
 type peer struct {
-	mu      sync.Mutex // locked after Transport.mu, if both are needed
-	conn    *caller    // guarded by mu; nil before the first dial
-	dialing *attempt   // guarded by mu; nil if none is under way
-	failed  *attempt   // guarded by mu; the last one, if it failed
-	again   time.Time  // guarded by mu; until then, calls to the same address get the error of failed
+	mu      sync.Mutex   // guards the fields below; acquired after Transport.mu
+	conn    *caller      // nil before the first dial
+	dialing *dialAttempt // dial in flight, or nil
+	failed  *dialAttempt // last dial, if it failed
+	retryAt time.Time    // until then, calls to the same address reuse failed's error
 
-	back chan struct{} // guarded by mu; the next handshake closes it; nil while nobody waits for one
+	reachable chan struct{} // closed by the next handshake; nil if there are no waiters
 
-	installed atomic.Uint64 // the instance that was sent a snapshot, and has no pipeline since; 0: none
+	installed atomic.Uint64 // instance that was sent a snapshot and has had no pipeline since, or 0
 }
 
-// attempt is one dial. Any number of calls can wait for it.
-type attempt struct {
+// dialAttempt is a single dial shared by all calls that wait for it.
+type dialAttempt struct {
 	addr string
-	done chan struct{} // closed when conn or err is set
+	done chan struct{} // closed once conn or err is set
 	conn *caller
 	err  error
 }
 
-// forgive lets the next call dial at once, even if a dial has just failed.
-func (p *peer) forgive() {
+// resetBackoff lets the next call dial immediately.
+func (p *peer) resetBackoff() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failed = nil
 }
 
-// arrive does the same, and wakes everything that waits for the node to come back.
-func (p *peer) arrive() {
+// markReachable resets the backoff and wakes goroutines waiting for the peer.
+func (p *peer) markReachable() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failed = nil
-	if p.back != nil {
-		close(p.back)
-		p.back = nil
+	if p.reachable != nil {
+		close(p.reachable)
+		p.reachable = nil
 	}
 }
 
-// callerTo returns an open call connection to a member at its current address.
+// callerTo returns an open call connection to the member's current address, dialing if needed.
 func (t *Transport) callerTo(ctx context.Context, id string) (*caller, error) {
 	p, err := t.peer(id)
 	if err != nil {
@@ -57,7 +57,7 @@ func (t *Transport) callerTo(ctx context.Context, id string) (*caller, error) {
 	if !ok {
 		return nil, notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
 	}
-	c, a := t.approach(p, id, addr)
+	c, a := t.connOrDial(p, id, addr)
 	if c != nil {
 		return c, nil
 	}
@@ -72,8 +72,8 @@ func (t *Transport) callerTo(ctx context.Context, id string) (*caller, error) {
 	}
 }
 
-// callerNow returns the connection that callerTo would return without waiting, or nil.
-func (t *Transport) callerNow(id string) *caller {
+// openCaller is like callerTo but returns nil instead of dialing.
+func (t *Transport) openCaller(id string) *caller {
 	p, err := t.peer(id)
 	if err != nil {
 		return nil
@@ -84,16 +84,16 @@ func (t *Transport) callerNow(id string) *caller {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.conn; c != nil && c.link.dialled == addr && !c.ended() {
+	if c := p.conn; c != nil && c.link.dialed == addr && !c.closed() {
 		return c
 	}
 	return nil
 }
 
-// Connected reports whether a call to a member would find an open connection.
-func (t *Transport) Connected(id string) bool { return t.callerNow(id) != nil }
+// Connected reports whether a call connection to member id is open.
+func (t *Transport) Connected(id string) bool { return t.openCaller(id) != nil }
 
-// peer returns the state for a member, and creates it if necessary.
+// peer returns the state for member id, creating it if needed.
 func (t *Transport) peer(id string) (*peer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,11 +111,11 @@ func (t *Transport) peer(id string) (*peer, error) {
 	return p, nil
 }
 
-// approach returns the open connection, or the attempt to wait for.
-func (t *Transport) approach(p *peer, id, addr string) (*caller, *attempt) {
+// connOrDial returns either the open connection or a dial to wait for.
+func (t *Transport) connOrDial(p *peer, id, addr string) (*caller, *dialAttempt) {
 	p.mu.Lock()
 	old := p.conn
-	if old != nil && old.link.dialled == addr && !old.ended() {
+	if old != nil && old.link.dialed == addr && !old.closed() {
 		p.mu.Unlock()
 		return old, nil
 	}
@@ -123,53 +123,52 @@ func (t *Transport) approach(p *peer, id, addr string) (*caller, *attempt) {
 	a, fresh := p.attemptLocked(addr)
 	p.mu.Unlock()
 	if old != nil {
-		old.end()
+		old.close()
 	}
-	if fresh && !t.spawn(func() { t.attempt(p, id, a) }) {
+	if fresh && !t.spawn(func() { t.runDial(p, id, a) }) {
 		p.finish(a, nil, notSent{ErrClosed}, 0)
 	}
 	return nil, a
 }
 
-// attemptLocked returns the current attempt, or the one that has just failed. Otherwise it
-// returns a new one (fresh), which the caller must start.
-func (p *peer) attemptLocked(addr string) (a *attempt, fresh bool) {
+// attemptLocked returns the dial in flight, a dial that failed recently, or a fresh one that the
+// caller must start. p.mu must be held.
+func (p *peer) attemptLocked(addr string) (a *dialAttempt, fresh bool) {
 	if a := p.dialing; a != nil && a.addr == addr {
 		return a, false
 	}
-	if a := p.failed; a != nil && a.addr == addr && time.Now().Before(p.again) {
+	if a := p.failed; a != nil && a.addr == addr && time.Now().Before(p.retryAt) {
 		return a, false
 	}
-	p.dialing = &attempt{addr: addr, done: make(chan struct{})}
+	p.dialing = &dialAttempt{addr: addr, done: make(chan struct{})}
 	return p.dialing, true
 }
 
-// attempt dials. It has its own goroutine, so that one caller's deadline does not affect
-// the others.
-func (t *Transport) attempt(p *peer, id string, a *attempt) {
+// runDial runs on its own goroutine so that one caller's deadline does not affect the others.
+func (t *Transport) runDial(p *peer, id string, a *dialAttempt) {
 	l, err := t.dial(t.ctx, a.addr, streamCall, id)
 	if err != nil {
-		p.finish(a, nil, err, t.limits.retry)
+		p.finish(a, nil, err, t.limits.dialBackoff)
 		return
 	}
 	c, err := t.newCaller(l)
 	p.finish(a, c, err, 0)
 }
 
-// finish publishes the result of an attempt. If the address has changed meanwhile, it closes
-// the connection, and those who waited get an error.
-func (p *peer) finish(a *attempt, c *caller, err error, pause time.Duration) {
+// finish publishes the result of a dial. If the address changed meanwhile, it closes the connection
+// and fails the waiters.
+func (p *peer) finish(a *dialAttempt, c *caller, err error, backoff time.Duration) {
 	p.mu.Lock()
 	wanted := p.dialing == a
 	if wanted {
 		p.dialing, p.conn, p.failed = nil, c, nil
 		if err != nil {
-			p.failed, p.again = a, time.Now().Add(pause)
+			p.failed, p.retryAt = a, time.Now().Add(backoff)
 		}
 	}
 	p.mu.Unlock()
 	if !wanted && c != nil {
-		c.end()
+		c.close()
 		c, err = nil, notSent{fmt.Errorf("%s: the address has changed", a.addr)}
 	}
 	a.conn, a.err = c, err

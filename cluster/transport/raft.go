@@ -10,29 +10,27 @@ import (
 )
 
 const (
-	// maxAppend is the largest total size of the entries in one AppendEntries, which always
-	// carries at least one entry. hashicorp/raft limits only their number. A message that is
-	// too large for its deadline would stall replication for good.
+	// maxAppend limits the total size of the entries in one AppendEntries, which always carries at
+	// least one entry. hashicorp/raft limits only their number, and a message too large to meet its
+	// deadline would stall replication permanently.
 	maxAppend = 4 << 20
-	// entryOverhead is the size counted for an entry's index, term, type, time and lengths.
+	// entryOverhead approximates the size of an entry's index, term, type, time and lengths.
 	entryOverhead = 64
-	// snapshotShare is the part of a snapshot that gets as much time as one request.
-	snapshotShare = 256 << 10
+	// snapshotBytesPerTimeout scales the snapshot deadline: one RPC timeout per this many bytes.
+	snapshotBytesPerTimeout = 256 << 10
 )
 
-// Raft returns the transport for raft.NewRaft, and opens this node for Raft streams. Before
-// the first call they are refused. In this transport, a raft.ServerAddress is a node id.
-// Every call returns the same transport, until Raft is shut down, which closes it. The next
-// call returns a new one. Calls between members do not depend on any of this.
+// Raft returns the transport for raft.NewRaft and starts accepting Raft streams. Its
+// raft.ServerAddress values are node IDs. Raft returns the same transport until a Raft shutdown
+// closes it, and a new one after that. Calls between members are unaffected.
 func (t *Transport) Raft() raft.Transport { return t.ScreenedRaft(nil) }
 
-// ScreenedRaft is Raft with a screen. The screen is used only if this call creates the
-// transport.
-func (t *Transport) ScreenedRaft(s Screen) raft.Transport {
+// FilteredRaft is like Raft but installs f if it creates a new transport.
+func (t *Transport) ScreenedRaft(f Screen) raft.Transport {
 	t.mu.Lock()
 	if t.raft == nil || t.raft.closed() && !t.closed {
 		done := make(chan struct{})
-		t.raft = &raftTransport{t: t, done: done, inbox: &inbox{t: t, out: make(chan raft.RPC), done: done, screen: s}}
+		t.raft = &raftTransport{t: t, done: done, inbox: &inbox{t: t, out: make(chan raft.RPC), done: done, filter: f}}
 	}
 	r, closed := t.raft, t.closed
 	t.mu.Unlock()
@@ -42,19 +40,18 @@ func (t *Transport) ScreenedRaft(s Screen) raft.Transport {
 	return r
 }
 
-// raftTransport sends the library's requests to other nodes (raftconn.go, and raftpipe.go
-// for a pipeline), and passes their requests to the library (raftserve.go). It has its own
-// wire format (raftcodec.go, raftframe.go).
+// raftTransport implements raft.Transport with a custom wire format (raftcodec.go, raftframe.go).
+// The client side is in raftconn.go and raftpipe.go, the server side in raftserve.go.
 type raftTransport struct {
 	t       *Transport
 	inbox   *inbox
 	pool    raftPool
-	commits commits
+	commits commitTracker
 	done    chan struct{} // closed by Close
 	once    sync.Once
 
-	// The last results of EncodePeer and DecodePeer. The library calls both for every
-	// request, and never changes the results.
+	// Cached results of EncodePeer and DecodePeer, which Raft calls for every request. Raft never
+	// modifies them.
 	encoded atomic.Pointer[[]byte]
 	decoded atomic.Pointer[raft.ServerAddress]
 }
@@ -65,53 +62,52 @@ var (
 	_ raft.WithClose   = (*raftTransport)(nil)
 )
 
-// Consumer is where the library gets its requests from.
+// Consumer implements raft.Transport.
 func (r *raftTransport) Consumer() <-chan raft.RPC { return r.inbox.out }
 
-// LocalAddr is this node's id.
+// LocalAddr returns this node's ID.
 func (r *raftTransport) LocalAddr() raft.ServerAddress {
 	return raft.ServerAddress(r.t.Identity().ID)
 }
 
-// AppendEntries sends at most maxAppend bytes of entries. It removes the others from
-// req.Entries, and the library sends them next (replication.go, updateLastAppended). If the
-// node cannot be reached, AppendEntries waits for it (reach.go).
+// AppendEntries truncates req.Entries to maxAppend bytes and sends the request; Raft sends the
+// remaining entries next (replication.go, updateLastAppended). If the peer is unreachable,
+// AppendEntries waits for it; see awaitPeer.
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	r.outgoing(req)
+	r.prepare(req)
 	if isHeartbeat(req) {
 		if err := r.t.holdHeartbeat(string(id), req.Term); err != nil {
 			return err
 		}
 	}
 	for !r.t.muted.Load() {
-		back := r.t.arrival(string(id))
-		err := r.exchange(string(id), req, resp)
+		reachable := r.t.nextHandshake(string(id))
+		err := r.roundTrip(string(id), req, resp)
 		if err == nil {
 			r.appended(string(id), req, resp)
 		}
-		if err == nil || isHeartbeat(req) || !r.awaitPeer(absence{string(id), req.Term, err, back}) {
+		if err == nil || isHeartbeat(req) || !r.awaitPeer(failedAppend{string(id), req.Term, err, reachable}) {
 			return err
 		}
 	}
 	return errMuted
 }
 
-// AppendEntriesPipeline returns a pipeline with its own connection. Its requests are
-// shortened too, because the library looks at a request again after it was sent, and again
-// after the answer.
+// AppendEntriesPipeline returns a pipeline on a dedicated connection. Pipelined requests can be
+// truncated too, because Raft rereads a request after sending it and again after the response.
 func (r *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
-	c, err := r.take(string(id))
+	c, err := r.getConn(string(id))
 	if err != nil {
 		return nil, err
 	}
 	if p, err := r.t.peer(string(id)); err == nil && p.installed.Swap(0) != c.link.instance {
-		r.t.partial.Add(1)
+		r.t.partialSyncs.Add(1)
 	}
 	return r.newPipeline(c)
 }
 
-// InstallSnapshot always uses a new connection, which may be silent for longer. Its deadline
-// depends on the size of the snapshot.
+// InstallSnapshot sends a snapshot on a new connection, with a longer TCP user timeout and a
+// deadline proportional to the size.
 func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if r.t.muted.Load() {
 		return errMuted
@@ -121,12 +117,12 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 		return err
 	}
 	defer c.link.Close()
-	tune(c.link.Conn, r.t.limits.unackedBulk)
-	c.link.SetDeadline(time.Now().Add(r.t.limits.rpc * time.Duration(max(req.Size/snapshotShare, 1))))
+	setSocketOptions(c.link.Conn, r.t.limits.unackedBulk)
+	c.link.SetDeadline(time.Now().Add(r.t.limits.rpc * time.Duration(max(req.Size/snapshotBytesPerTimeout, 1))))
 	if err := c.send(req); err != nil {
 		return err
 	}
-	if err := c.stream(data, req.Size); err != nil {
+	if err := c.sendSnapshot(data, req.Size); err != nil {
 		return err
 	}
 	remote, err := c.receive(resp)
@@ -137,13 +133,13 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 		r.stored(string(id), req.Term, req.LastLogIndex)
 		if p, err := r.t.peer(string(id)); err == nil {
 			p.installed.Store(c.link.instance)
-			r.t.full.Add(1)
+			r.t.fullSyncs.Add(1)
 		}
 	}
 	return remote
 }
 
-// appended tells what a node has on its disk after it has answered a request.
+// appended reports a successful append to Config.OnStored.
 func (r *raftTransport) appended(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
 	if resp.Success {
 		r.stored(id, req.Term, req.PrevLogEntry+uint64(len(req.Entries)))
@@ -156,11 +152,11 @@ func (r *raftTransport) stored(id string, term, index uint64) {
 	}
 }
 
-// Syncs returns how many snapshots the library has sent to followers, and how often one began
-// to follow that needed none: the library then sends its entries through a new pipeline.
-func (t *Transport) Syncs() (full, partial int64) { return t.full.Load(), t.partial.Load() }
+// Syncs returns the number of snapshots sent to followers (full) and the number of replication
+// pipelines started without a snapshot (partial).
+func (t *Transport) Syncs() (full, partial int64) { return t.fullSyncs.Load(), t.partialSyncs.Load() }
 
-// EncodePeer encodes a node as its id.
+// EncodePeer encodes a node as its ID.
 func (r *raftTransport) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte {
 	if last := r.encoded.Load(); last != nil && string(*last) == string(id) {
 		return *last
@@ -170,7 +166,7 @@ func (r *raftTransport) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byt
 	return b
 }
 
-// DecodePeer reverses EncodePeer.
+// DecodePeer is the inverse of EncodePeer.
 func (r *raftTransport) DecodePeer(b []byte) raft.ServerAddress {
 	if last := r.decoded.Load(); last != nil && string(*last) == string(b) {
 		return *last
@@ -180,11 +176,11 @@ func (r *raftTransport) DecodePeer(b []byte) raft.ServerAddress {
 	return a
 }
 
-// SetHeartbeatHandler does nothing. With the library's fast path for heartbeats, a race with
-// the main loop could make logs diverge (hashicorp/raft#695).
+// SetHeartbeatHandler is a no-op. Raft's heartbeat fast path races with its main loop and can make
+// logs diverge (hashicorp/raft#695).
 func (r *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Close ends Raft's traffic. raft.Raft calls it after it has shut down.
+// Close stops all Raft traffic. raft.Raft calls it on shutdown.
 func (r *raftTransport) Close() error {
 	r.once.Do(func() { close(r.done) })
 	r.pool.close()
@@ -201,17 +197,18 @@ func (r *raftTransport) closed() bool {
 	}
 }
 
-// outgoing prepares a request for its way. Every AppendEntries that leaves this node passes here.
-func (r *raftTransport) outgoing(req *raft.AppendEntriesRequest) {
-	shorten(req)
+// prepare truncates req and caps its commit index at the last durable index. Every outgoing
+// AppendEntries goes through it.
+func (r *raftTransport) prepare(req *raft.AppendEntriesRequest) {
+	truncateEntries(req)
 	if durable := r.t.cfg.Durable; durable != nil {
 		req.LeaderCommitIndex = durable(req.LeaderCommitIndex)
 	}
 }
 
-// shorten cuts req.Entries down to maxAppend bytes, but keeps at least the first entry. That
-// one truncates a follower's conflicting tail.
-func shorten(req *raft.AppendEntriesRequest) {
+// truncateEntries limits req.Entries to maxAppend bytes. It always keeps the first entry, which
+// makes a follower discard a conflicting log tail.
+func truncateEntries(req *raft.AppendEntriesRequest) {
 	size := 0
 	for i, e := range req.Entries {
 		size += len(e.Data) + len(e.Extensions) + entryOverhead

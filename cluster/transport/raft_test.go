@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// follower answers all requests on a node's Raft transport like a follower, and keeps them.
+// follower answers and records all RPCs on a node's Raft transport.
 type follower struct {
 	mu   sync.Mutex
 	got  []any
-	data []byte // of the last snapshot
+	data []byte // contents of the last snapshot
 }
 
 func follow(t testing.TB, n *Transport) *follower {
@@ -107,7 +107,7 @@ func TestRaftRequestsPassThrough(t *testing.T) {
 	}
 }
 
-// TestHeartbeatHandlerIsIgnored: heartbeats go to the main loop like all requests.
+// Heartbeats go to the main loop like any other RPC.
 func TestHeartbeatHandlerIsIgnored(t *testing.T) {
 	_, n1, n2 := pair(t)
 	f := follow(t, n2)
@@ -119,9 +119,9 @@ func TestHeartbeatHandlerIsIgnored(t *testing.T) {
 	}
 }
 
-// TestAppendEntriesIsShortened: with and without a pipeline, exactly those entries are sent
-// that are in the request afterwards. The library continues after them.
-func TestAppendEntriesIsShortened(t *testing.T) {
+// With or without a pipeline, the entries left in the request are exactly those sent, so Raft
+// resumes at the right index.
+func TestAppendEntriesIsTruncated(t *testing.T) {
 	const mib = 1 << 20
 	tests := []struct {
 		name  string
@@ -178,7 +178,7 @@ func TestAppendEntriesIsShortened(t *testing.T) {
 	}
 }
 
-// pool leaves several idle connections in the library's pool.
+// pool fills the connection pool with idle connections.
 func pool(t testing.TB, trans raft.Transport) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -195,7 +195,7 @@ func pool(t testing.TB, trans raft.Transport) {
 	wg.Wait()
 }
 
-// mustVote sends one request, which must succeed; on the simulated clock, at once.
+// mustVote sends a vote request that must succeed, without delay on the simulated clock.
 func mustVote(t testing.TB, trans raft.Transport) {
 	t.Helper()
 	begin := time.Now()
@@ -205,15 +205,14 @@ func mustVote(t testing.TB, trans raft.Transport) {
 	}
 }
 
-// TestRaftPoolAfterRestart: pooled connections to a peer's former process cause no
-// timeout and no failed request.
+// Pooled connections to a restarted peer cause no timeouts or failed requests.
 func TestRaftPoolAfterRestart(t *testing.T) {
 	onBothNetworks(t, func(t *testing.T) {
 		b, n1, n2 := pair(t)
 		follow(t, n2)
 		trans := n1.Raft()
 		pool(t, trans)
-		pooled := linked(n1, func(l *link) bool { return true })
+		pooled := countLinks(n1, func(l *link) bool { return true })
 		if pooled < 2 {
 			t.Fatalf("%d pooled connections: nothing to test", pooled)
 		}
@@ -229,8 +228,8 @@ func TestRaftPoolAfterRestart(t *testing.T) {
 	})
 }
 
-// TestRaftPoolAfterMove: the same if the peer has a new address, even if something still
-// answers at the old one. A pipeline to the old address ends.
+// Pooled connections are discarded and pipelines closed when a peer moves, even if the old address
+// still responds.
 func TestRaftPoolAfterMove(t *testing.T) {
 	onBothNetworks(t, func(t *testing.T) {
 		b, n1, old := pair(t)
@@ -256,7 +255,7 @@ func TestRaftPoolAfterMove(t *testing.T) {
 	})
 }
 
-// TestRaftAfterIdentityChange: pooled streams of the former cluster are not used again.
+// Pooled connections are not reused after the cluster UUID changes.
 func TestRaftAfterIdentityChange(t *testing.T) {
 	_, n1, n2 := pair(t)
 	f := follow(t, n2)
@@ -271,7 +270,7 @@ func TestRaftAfterIdentityChange(t *testing.T) {
 	}
 }
 
-// TestRaftCloseLeavesCalls: Raft's shutdown ends its own streams only.
+// A Raft shutdown closes only Raft streams.
 func TestRaftCloseLeavesCalls(t *testing.T) {
 	_, n1, n2 := pair(t)
 	follow(t, n2)
@@ -281,7 +280,7 @@ func TestRaftCloseLeavesCalls(t *testing.T) {
 	if err := trans.(raft.WithClose).Close(); err != nil {
 		t.Fatal(err)
 	}
-	if k := linked(n1, func(l *link) bool { return l.stream == streamRaft }); k != 0 {
+	if k := countLinks(n1, func(l *link) bool { return l.stream == streamRaft }); k != 0 {
 		t.Errorf("%d Raft streams are left", k)
 	}
 	if err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse)); !errors.Is(err, ErrClosed) {
@@ -294,7 +293,7 @@ func TestRaftCloseLeavesCalls(t *testing.T) {
 func TestRaftAfterClose(t *testing.T) {
 	n := start(t, newBook(), Identity{"node1", "X"}, "")
 	n.Close()
-	trans := n.Raft() // must leave no goroutine behind
+	trans := n.Raft() // must not leak a goroutine
 	if err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse)); err == nil {
 		t.Error("a vote after Close")
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// answerAll answers entries like a main loop that has nothing else to do.
+// answerAll acknowledges appends like an idle main loop.
 func answerAll(t testing.TB, trans raft.Transport) {
 	done := make(chan struct{})
 	t.Cleanup(func() { close(done) })
@@ -26,7 +26,7 @@ func answerAll(t testing.TB, trans raft.Transport) {
 	}()
 }
 
-// benchAppend sends entries one by one: each after the last answer, or in a pipeline.
+// benchAppend sends one entry per request, both sequentially and pipelined.
 func benchAppend(b *testing.B, from raft.Transport, to raft.ServerAddress) {
 	for _, size := range []int{200, 64 << 10} {
 		request := func() *raft.AppendEntriesRequest {
@@ -50,7 +50,7 @@ func benchAppend(b *testing.B, from raft.Transport, to raft.ServerAddress) {
 	}
 }
 
-// benchPipeline keeps depth requests unanswered.
+// benchPipeline keeps depth requests in flight.
 func benchPipeline(b *testing.B, from raft.Transport, to raft.ServerAddress, req *raft.AppendEntriesRequest, depth int) {
 	p, err := from.AppendEntriesPipeline("node2", to)
 	if err != nil {
@@ -82,7 +82,7 @@ func benchPipeline(b *testing.B, from raft.Transport, to raft.ServerAddress, req
 	}
 }
 
-// BenchmarkAppend compares this package's way of sending entries with the library's own.
+// BenchmarkAppend compares this transport with raft.NetworkTransport.
 func BenchmarkAppend(b *testing.B) {
 	b.Run("ours", func(b *testing.B) {
 		book := newBook()

@@ -8,41 +8,40 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The kinds of message on a Raft stream. An answer has the request's kind plus
-// kindAnswer. If the library returned only an error, it is kindAnswer alone.
+// Message kinds on a Raft stream. A response has the request's kind with kindResponse set, or
+// kindResponse alone if it carries only an error.
 const (
 	kindAppend uint8 = iota + 1
 	kindVote
 	kindPreVote
 	kindTimeoutNow
-	kindSnapshot // the snapshot's bytes follow the message, which contains their number
+	kindSnapshot // followed by Size bytes of snapshot data
 
-	kindAnswer uint8 = 0x80
+	kindResponse uint8 = 0x80
 )
 
-// logSize is the smallest size of an entry: index, term, type, time, and two lengths.
-const logSize = 8 + 8 + 1 + 8 + 4 + 4
+// minEntrySize is the encoded size of an empty entry: index, term, type, time and two lengths.
+const minEntrySize = 8 + 8 + 1 + 8 + 4 + 4
 
-// maxErrorText is how much of an error's text is sent.
+// maxErrorText limits the error text in a response, in bytes.
 const maxErrorText = 1024
 
-// message is an encoded Raft message. Integers are little-endian. Byte strings follow their
-// length, which has four bytes. Large byte strings are not copied into buf: large refers to
-// them, and they are sent from where they are.
+// message encodes a Raft message. Integers are little-endian, and byte strings have a 4-byte length
+// prefix. Large byte strings are referenced from large instead of being copied into buf.
 type message struct {
 	buf   []byte
-	large []piece
-	copy  bool // copy large pieces too, so that buf has the whole message
+	large []chunk
+	copy  bool // copy large strings too, so that buf holds the whole message
 }
 
-// piece belongs between buf[:at] and buf[at:].
-type piece struct {
+// chunk is a byte string to be sent between buf[:at] and buf[at:].
+type chunk struct {
 	at int
 	b  []byte
 }
 
-// inPlace is the size from which a copy costs more than another segment for the kernel.
-const inPlace = 8 << 10
+// minZeroCopy is the size at which a copy costs more than an extra iovec.
+const minZeroCopy = 8 << 10
 
 func (m *message) byte(v uint8)    { m.buf = append(m.buf, v) }
 func (m *message) uint32(v uint32) { m.buf = binary.LittleEndian.AppendUint32(m.buf, v) }
@@ -58,8 +57,8 @@ func (m *message) bool(v bool) {
 
 func (m *message) bytes(b []byte) {
 	m.uint32(uint32(len(b)))
-	if len(b) >= inPlace && !m.copy {
-		m.large = append(m.large, piece{len(m.buf), b})
+	if len(b) >= minZeroCopy && !m.copy {
+		m.large = append(m.large, chunk{len(m.buf), b})
 		return
 	}
 	m.buf = append(m.buf, b...)
@@ -71,8 +70,7 @@ func (m *message) header(h raft.RPCHeader) {
 	m.bytes(h.Addr)
 }
 
-// entries writes log entries. The library does not need AppendedAt, except to show how old
-// the log is.
+// entries encodes log entries. Raft uses AppendedAt only to report the age of the log.
 func (m *message) entries(logs []*raft.Log) {
 	m.uint32(uint32(len(logs)))
 	for _, l := range logs {
@@ -89,9 +87,9 @@ func (m *message) entries(logs []*raft.Log) {
 	}
 }
 
-// request writes one of the library's requests and returns its kind, or 0 for another type.
-// It leaves out the deprecated fields Leader and Candidate. The library reads them only if
-// the header has no Addr, and it always sets Addr.
+// request encodes req and returns its kind, or 0 for an unknown type. It omits the deprecated
+// Leader and Candidate fields: Raft reads them only if the header's Addr is empty, and it always
+// sets Addr.
 func (m *message) request(req any) uint8 {
 	switch r := req.(type) {
 	case *raft.AppendEntriesRequest:
@@ -138,8 +136,8 @@ func (m *message) snapshot(r *raft.InstallSnapshotRequest) {
 	m.uint64(uint64(r.Size))
 }
 
-// answer writes the library's answer and error, and returns the kind. Both may be nil.
-func (m *message) answer(resp any, err error) uint8 {
+// response encodes resp and err, either of which may be nil, and returns the kind.
+func (m *message) response(resp any, err error) uint8 {
 	text := ""
 	if err != nil {
 		text = err.Error()
@@ -156,65 +154,65 @@ func (m *message) answer(resp any, err error) uint8 {
 		m.uint64(r.LastLog)
 		m.bool(r.Success)
 		m.bool(r.NoRetryBackoff)
-		return kindAppend | kindAnswer
+		return kindAppend | kindResponse
 	case *raft.RequestVoteResponse:
 		m.header(r.RPCHeader)
 		m.uint64(r.Term)
 		m.bytes(r.Peers)
 		m.bool(r.Granted)
-		return kindVote | kindAnswer
+		return kindVote | kindResponse
 	case *raft.RequestPreVoteResponse:
 		m.header(r.RPCHeader)
 		m.uint64(r.Term)
 		m.bool(r.Granted)
-		return kindPreVote | kindAnswer
+		return kindPreVote | kindResponse
 	case *raft.TimeoutNowResponse:
 		m.header(r.RPCHeader)
-		return kindTimeoutNow | kindAnswer
+		return kindTimeoutNow | kindResponse
 	case *raft.InstallSnapshotResponse:
 		m.header(r.RPCHeader)
 		m.uint64(r.Term)
 		m.bool(r.Success)
-		return kindSnapshot | kindAnswer
+		return kindSnapshot | kindResponse
 	}
-	return kindAnswer
+	return kindResponse
 }
 
-// reading decodes a Raft message. Whatever the message contains, the result takes at most a
-// small multiple of its size.
-type reading struct {
+// decoder decodes a Raft message. For any input it allocates at most a small multiple of the input
+// size.
+type decoder struct {
 	fields
-	// own says that nothing else uses the message's bytes. Then a single entry refers to
-	// them. Several entries are copied, so that one that lives long does not keep the
-	// memory of all.
+	// own is set if the decoder owns the message's bytes, so that a single entry may alias them.
+	// Multiple entries are always copied, so that a long-lived entry does not pin the whole
+	// message.
 	own bool
-	// name is the last node id that was read. The next one is nearly always the same, and
-	// nobody changes it, so it is shared.
-	name []byte
+	// lastID caches the last node ID decoded. The next is nearly always the same, and IDs are never
+	// modified.
+	lastID []byte
 }
 
-func (d *reading) of(body []byte, own bool) {
+func (d *decoder) reset(body []byte, own bool) {
 	d.fields, d.own = fields{b: body}, own
 }
 
-// end returns an error unless exactly the whole message was read.
-func (d *reading) end() error {
+// end returns an error unless the message was valid and fully consumed.
+func (d *decoder) end() error {
 	if d.bad || len(d.b) > 0 {
 		return errMalformed
 	}
 	return nil
 }
 
-func (d *reading) uint32() uint32 { return binary.LittleEndian.Uint32(d.take(4)) }
+func (d *decoder) uint32() uint32 { return binary.LittleEndian.Uint32(d.take(4)) }
 
-func (d *reading) bool() bool {
+func (d *decoder) bool() bool {
 	v := d.byte()
 	d.bad = d.bad || v > 1
 	return v == 1
 }
 
-// bytes returns a byte string of the message, or nil if it is empty.
-func (d *reading) bytes() []byte {
+// bytes returns the next byte string without copying it, or nil if it is empty.
+func (d *decoder) bytes() []byte {
 	n := d.uint32()
 	if n == 0 || uint64(n) > uint64(len(d.b)) {
 		d.bad = d.bad || n > 0
@@ -223,25 +221,24 @@ func (d *reading) bytes() []byte {
 	return d.take(int(n))[:n:n]
 }
 
-func (d *reading) id() []byte {
+func (d *decoder) id() []byte {
 	b := d.bytes()
 	if len(b) == 0 {
 		return nil
 	}
-	if string(b) != string(d.name) {
-		d.name = slices.Clone(b)
+	if string(b) != string(d.lastID) {
+		d.lastID = slices.Clone(b)
 	}
-	return d.name
+	return d.lastID
 }
 
-func (d *reading) header() raft.RPCHeader {
+func (d *decoder) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersion(d.uint32()), ID: d.id(), Addr: d.id()}
 }
 
-// entries reads what message.entries wrote.
-func (d *reading) entries() []*raft.Log {
+func (d *decoder) entries() []*raft.Log {
 	n := int64(d.uint32())
-	if n == 0 || n > int64(len(d.b)/logSize) {
+	if n == 0 || n > int64(len(d.b)/minEntrySize) {
 		d.bad = d.bad || n > 0
 		return nil
 	}
@@ -261,8 +258,7 @@ func (d *reading) entries() []*raft.Log {
 	return list
 }
 
-// request reads a request of that kind.
-func (d *reading) request(kind uint8) (any, error) {
+func (d *decoder) request(kind uint8) (any, error) {
 	switch kind {
 	case kindAppend:
 		r := &raft.AppendEntriesRequest{RPCHeader: d.header(), Term: d.uint64(),
@@ -286,7 +282,7 @@ func (d *reading) request(kind uint8) (any, error) {
 	return nil, errMalformed
 }
 
-func (d *reading) snapshot() *raft.InstallSnapshotRequest {
+func (d *decoder) snapshot() *raft.InstallSnapshotRequest {
 	r := &raft.InstallSnapshotRequest{RPCHeader: d.header(), SnapshotVersion: raft.SnapshotVersion(d.uint32()),
 		Term: d.uint64(), Leader: d.id(), LastLogIndex: d.uint64(), LastLogTerm: d.uint64(),
 		Peers: slices.Clone(d.bytes()), Configuration: slices.Clone(d.bytes()), ConfigurationIndex: d.uint64(),
@@ -295,39 +291,39 @@ func (d *reading) snapshot() *raft.InstallSnapshotRequest {
 	return r
 }
 
-// answer reads an answer of that kind into resp. If that fails, or if there is no answer,
-// resp stays as it is. remote is the other side's error.
-func (d *reading) answer(kind uint8, resp any) (remote, err error) {
+// response decodes a response into resp, leaving resp unchanged if the message is malformed or
+// carries only an error. remote is the error sent by the peer.
+func (d *decoder) response(kind uint8, resp any) (remote, err error) {
 	if text := d.bytes(); len(text) > 0 {
 		remote = &RemoteError{Text: string(text)}
 	}
-	if kind == kindAnswer && remote != nil {
+	if kind == kindResponse && remote != nil {
 		return remote, d.end()
 	}
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:
 		v := raft.AppendEntriesResponse{RPCHeader: d.header(), Term: d.uint64(), LastLog: d.uint64(), Success: d.bool(), NoRetryBackoff: d.bool()}
-		err = settle(d, kind == kindAppend|kindAnswer, r, v)
+		err = assignIfValid(d, kind == kindAppend|kindResponse, r, v)
 	case *raft.RequestVoteResponse:
 		v := raft.RequestVoteResponse{RPCHeader: d.header(), Term: d.uint64(), Peers: slices.Clone(d.bytes()), Granted: d.bool()}
-		err = settle(d, kind == kindVote|kindAnswer, r, v)
+		err = assignIfValid(d, kind == kindVote|kindResponse, r, v)
 	case *raft.RequestPreVoteResponse:
 		v := raft.RequestPreVoteResponse{RPCHeader: d.header(), Term: d.uint64(), Granted: d.bool()}
-		err = settle(d, kind == kindPreVote|kindAnswer, r, v)
+		err = assignIfValid(d, kind == kindPreVote|kindResponse, r, v)
 	case *raft.TimeoutNowResponse:
-		err = settle(d, kind == kindTimeoutNow|kindAnswer, r, raft.TimeoutNowResponse{RPCHeader: d.header()})
+		err = assignIfValid(d, kind == kindTimeoutNow|kindResponse, r, raft.TimeoutNowResponse{RPCHeader: d.header()})
 	case *raft.InstallSnapshotResponse:
 		v := raft.InstallSnapshotResponse{RPCHeader: d.header(), Term: d.uint64(), Success: d.bool()}
-		err = settle(d, kind == kindSnapshot|kindAnswer, r, v)
+		err = assignIfValid(d, kind == kindSnapshot|kindResponse, r, v)
 	default:
 		err = errMalformed
 	}
 	return remote, err
 }
 
-// settle stores a decoded answer if its kind is right and the message was valid.
-func settle[T any](d *reading, right bool, to *T, v T) error {
-	if err := d.end(); err != nil || !right {
+// assignIfValid sets *to to v if the message was well formed and of the expected kind.
+func assignIfValid[T any](d *decoder, kindOK bool, to *T, v T) error {
+	if err := d.end(); err != nil || !kindOK {
 		return errMalformed
 	}
 	*to = v

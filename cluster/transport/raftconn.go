@@ -11,25 +11,23 @@ import (
 	"time"
 )
 
-// idleConns is how many idle connections to a node are kept: one each for heartbeats,
-// entries and votes.
-const idleConns = 3
+// maxIdleConns limits idle connections per peer: one each for heartbeats, entries and votes.
+const maxIdleConns = 3
 
-// errMoved ends a pipeline whose node has a new address or another data directory.
+// errMoved closes a pipeline whose peer has a new address or data directory.
 var errMoved = errors.New("the connection leads to a former address of the node")
 
-// raftConn is a dialled Raft stream. It has one user at a time. Only in a pipeline does one
-// goroutine send while another receives.
+// raftConn is an outbound Raft stream. It is not safe for concurrent use, except that a pipeline
+// sends on one goroutine and receives on another.
 type raftConn struct {
-	r     *raftTransport
-	id    string
-	link  *link
-	in    raftReader
-	out   raftWriter
-	rearm time.Time // when to set the next deadline: for sending, and outside a pipeline also for receiving
+	r       *raftTransport
+	id      string
+	link    *link
+	in      raftReader
+	out     raftWriter
+	renewAt time.Time // when to renew the deadline (in a pipeline, only the write deadline)
 }
 
-// dial opens a new connection to a node.
 func (r *raftTransport) dial(id string) (*raftConn, error) {
 	if r.closed() {
 		return nil, ErrClosed
@@ -44,20 +42,20 @@ func (r *raftTransport) dial(id string) (*raftConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.closed() { // Close may have closed all links before this one was added
+	if r.closed() { // Close may have run before l was registered
 		l.Close()
 		return nil, ErrClosed
 	}
 	c := &raftConn{r: r, id: id, link: l}
-	c.in.r = bufio.NewReaderSize(l, answerBuffer)
+	c.in.r = bufio.NewReaderSize(l, responseBuffer)
 	c.out.conn = l.Conn
 	return c, nil
 }
 
-// take returns an idle connection, or a new one. It first checks whether an idle connection
-// still leads to the node's current process, address and identity. No request is pending on
-// it then, so none is lost.
-func (r *raftTransport) take(id string) (*raftConn, error) {
+// getConn returns an idle connection or dials a new one. It discards idle connections that no
+// longer lead to the peer's current process, address and identity, so that no request is lost on
+// them.
+func (r *raftTransport) getConn(id string) (*raftConn, error) {
 	if r.closed() {
 		return nil, ErrClosed
 	}
@@ -66,29 +64,29 @@ func (r *raftTransport) take(id string) (*raftConn, error) {
 		if c == nil {
 			return r.dial(id)
 		}
-		if c.fits() && c.in.r.Buffered() == 0 && quiet(c.link.Conn) {
+		if c.usable() && c.in.r.Buffered() == 0 && isIdle(c.link.Conn) {
 			return c, nil
 		}
 		c.link.Close()
 	}
 }
 
-// fits reports whether a connection is open and still leads to the peer.
-func (c *raftConn) fits() bool {
+// usable reports whether c is open and still leads to the peer.
+func (c *raftConn) usable() bool {
 	t := c.r.t
 	addr, ok := t.cfg.Resolve(c.id)
-	return ok && addr == c.link.dialled && !c.link.dead.Load() && t.fits(c.id, c.link.dir)
+	return ok && addr == c.link.dialed && !c.link.dead.Load() && t.ownsDir(c.id, c.link.dir)
 }
 
-// exchange sends a request and receives the answer.
-func (r *raftTransport) exchange(id string, req, resp any) error {
-	c, err := r.take(id)
+// roundTrip sends req and decodes the response into resp.
+func (r *raftTransport) roundTrip(id string, req, resp any) error {
+	c, err := r.getConn(id)
 	if err != nil {
 		return err
 	}
-	if now := time.Now(); now.After(c.rearm) { // setting it costs a lock and a timer
+	if now := time.Now(); now.After(c.renewAt) { // setting a deadline costs a lock and a timer update
 		c.link.SetDeadline(now.Add(r.t.limits.rpc))
-		c.rearm = now.Add(r.t.limits.rpc / 4)
+		c.renewAt = now.Add(r.t.limits.rpc / 4)
 	}
 	if err := c.send(req); err != nil {
 		c.link.Close()
@@ -114,19 +112,19 @@ func (c *raftConn) send(req any) error {
 	return c.out.send(kind)
 }
 
-// receive reads the next answer. remote is the other side's error.
+// receive reads the next response. remote is the error sent by the peer.
 func (c *raftConn) receive(resp any) (remote, err error) {
-	kind, err := c.in.next(answerBuffer - raftHead)
+	kind, err := c.in.next(responseBuffer - raftHeaderSize)
 	if err != nil {
 		return nil, err
 	}
-	remote, err = c.in.reading.answer(kind, resp)
+	remote, err = c.in.dec.response(kind, resp)
 	c.in.release()
 	return remote, err
 }
 
-// stream sends a snapshot. It fails if data has fewer than size bytes.
-func (c *raftConn) stream(data io.Reader, size int64) error {
+// sendSnapshot copies size bytes from data to the connection, and fails if data is shorter.
+func (c *raftConn) sendSnapshot(data io.Reader, size int64) error {
 	n, err := io.CopyBuffer(struct{ io.Writer }{c.link.Conn}, struct{ io.Reader }{io.LimitReader(data, size)}, make([]byte, 256<<10))
 	if err == nil && n < size {
 		err = fmt.Errorf("snapshot ends after %d of %d bytes: %w", n, size, io.ErrUnexpectedEOF)
@@ -134,14 +132,14 @@ func (c *raftConn) stream(data io.Reader, size int64) error {
 	return err
 }
 
-// raftPool keeps idle connections by node id.
+// raftPool holds idle connections by node ID.
 type raftPool struct {
 	mu     sync.Mutex
-	idle   map[string][]*raftConn // guarded by mu
-	closed bool                   // guarded by mu
+	idle   map[string][]*raftConn
+	closed bool
 }
 
-// get returns the connection that was used last, or nil if there is none.
+// get removes and returns the most recently used connection, or nil.
 func (p *raftPool) get(id string) *raftConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,11 +153,11 @@ func (p *raftPool) get(id string) *raftConn {
 	return c
 }
 
-// put adds a connection without a pending request. It returns false if there is no place.
+// put adds an idle connection. It returns false if the pool is full or closed.
 func (p *raftPool) put(c *raftConn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || len(p.idle[c.id]) >= idleConns {
+	if p.closed || len(p.idle[c.id]) >= maxIdleConns {
 		return false
 	}
 	if p.idle == nil {
@@ -169,7 +167,7 @@ func (p *raftPool) put(c *raftConn) bool {
 	return true
 }
 
-// close forgets all connections. The Transport still has them, and closes them.
+// close empties the pool. The Transport closes the connections.
 func (p *raftPool) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

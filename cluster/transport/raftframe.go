@@ -11,65 +11,63 @@ import (
 )
 
 const (
-	// raftHead is the size of the head of every message on a Raft stream: four bytes for the
-	// length of the body, and one for the kind.
-	raftHead = 4 + 1
-	// maxRaft is the largest message, in bytes. The library's are much smaller: they have at
+	// raftHeaderSize is the size of a Raft message header: a 4-byte body length and a 1-byte kind.
+	raftHeaderSize = 4 + 1
+	// maxRaftMessage limits the size of a message. Real messages are much smaller: they hold at
 	// most maxAppend bytes of entries, or a single entry.
-	maxRaft = 1 << 30
-	// keepBuffer is the largest buffer that is kept for the next message.
-	keepBuffer = 1 << 20
-	// firstBody is how much memory is allocated for a body before any of it has arrived. The
-	// largest usual entry fits.
-	firstBody = 1<<20 + 64<<10
+	maxRaftMessage = 1 << 30
+	// maxReusedBuffer is the largest write buffer kept for reuse.
+	maxReusedBuffer = 1 << 20
+	// initialBodySize is the initial allocation for a body. It fits the largest typical entry.
+	initialBodySize = 1<<20 + 64<<10
 
-	requestBuffer = 64 << 10 // buffer for reading requests; larger ones get their own
-	answerBuffer  = 4 << 10  // buffer for reading answers; none is larger
+	requestBuffer  = 64 << 10 // read buffer for requests; larger requests are allocated
+	responseBuffer = 4 << 10  // read buffer for responses, which always fit
 )
 
 var errMalformed = errors.New("malformed Raft message")
 
-// raftWriter writes messages to a Raft stream, each with a single system call.
+// raftWriter writes each message to a Raft stream with a single system call.
 type raftWriter struct {
 	msg  message
-	vec  net.Buffers // the memory of out, to be used again
+	vec  net.Buffers // backing array of out, kept for reuse
 	out  net.Buffers
 	conn net.Conn
 }
 
-// begin returns an empty message to write into.
+// begin resets and returns the message to encode into.
 func (w *raftWriter) begin() *message {
-	w.msg.buf = append(w.msg.buf[:0], make([]byte, raftHead)...)
+	w.msg.buf = append(w.msg.buf[:0], make([]byte, raftHeaderSize)...)
 	w.msg.large = w.msg.large[:0]
 	return &w.msg
 }
 
-// send sends what was written since begin.
+// send writes the message encoded since begin.
 func (w *raftWriter) send(kind uint8) error {
 	m := &w.msg
-	size := len(m.buf) - raftHead
+	size := len(m.buf) - raftHeaderSize
 	for _, p := range m.large {
 		size += len(p.b)
 	}
-	if size > maxRaft {
+	if size > maxRaftMessage {
 		return fmt.Errorf("a Raft message of %d bytes: %w", size, ErrTooLarge)
 	}
 	binary.LittleEndian.PutUint32(m.buf, uint32(size))
-	m.buf[raftHead-1] = kind
+	m.buf[raftHeaderSize-1] = kind
 	var err error
 	if len(m.large) == 0 {
 		_, err = w.conn.Write(m.buf)
 	} else {
-		err = w.gather()
+		err = w.writev()
 	}
-	if cap(m.buf) > keepBuffer {
+	if cap(m.buf) > maxReusedBuffer {
 		m.buf = nil
 	}
 	return err
 }
 
-// gather sends the message and its large pieces without copying them.
-func (w *raftWriter) gather() error {
+// writev sends the message without copying its large chunks.
+func (w *raftWriter) writev() error {
 	w.out = w.vec[:0]
 	from := 0
 	for _, p := range w.msg.large {
@@ -81,50 +79,50 @@ func (w *raftWriter) gather() error {
 	}
 	w.vec = w.out // WriteAll advances w.out
 	err := rawconn.WriteAll(w.conn, &w.out)
-	clear(w.vec) // so that the pieces can be freed
+	clear(w.vec) // let the chunks be garbage collected
 	clear(w.msg.large)
 	return err
 }
 
 // raftReader reads messages from a Raft stream.
 type raftReader struct {
-	r       *bufio.Reader
-	reading reading
-	lent    int // bytes at the front of r that the last message still uses
+	r     *bufio.Reader
+	dec   decoder
+	inUse int // bytes at the front of r still used by the last message
 }
 
-// next reads the next message into reading and returns its kind. The message is valid
-// until the next call. After a timeout next may be called again. Nothing is lost, unless
-// the message is larger than r's buffer.
-func (f *raftReader) next(most int) (kind uint8, err error) {
+// next loads the next message into dec and returns its kind. The message is valid until the next
+// call. next can be retried after a timeout without losing data, provided the message fits in r's
+// buffer.
+func (f *raftReader) next(maxSize int) (kind uint8, err error) {
 	f.release()
-	head, err := f.r.Peek(raftHead)
+	head, err := f.r.Peek(raftHeaderSize)
 	if err != nil {
 		return 0, err
 	}
-	size, kind := binary.LittleEndian.Uint32(head), head[raftHead-1]
-	if int64(size) > int64(most) {
+	size, kind := binary.LittleEndian.Uint32(head), head[raftHeaderSize-1]
+	if int64(size) > int64(maxSize) {
 		return 0, errMalformed
 	}
-	if whole := raftHead + int(size); whole <= f.r.Size() {
+	if whole := raftHeaderSize + int(size); whole <= f.r.Size() {
 		b, err := f.r.Peek(whole)
 		if err != nil {
 			return 0, err
 		}
-		f.lent = whole
-		f.reading.of(b[raftHead:], false)
+		f.inUse = whole
+		f.dec.reset(b[raftHeaderSize:], false)
 		return kind, nil
 	}
-	f.lent = raftHead
+	f.inUse = raftHeaderSize
 	f.release()
-	body, err := readBody(f.r, int(size), firstBody)
-	f.reading.of(body, true)
+	body, err := readBody(f.r, int(size), initialBodySize)
+	f.dec.reset(body, true)
 	return kind, err
 }
 
-// release drops the last message, so that r continues after it.
+// release advances r past the last message.
 func (f *raftReader) release() {
-	f.r.Discard(f.lent) // it is in the buffer, so this cannot fail
-	f.lent = 0
-	f.reading.of(nil, false)
+	f.r.Discard(f.inUse) // buffered, so it cannot fail
+	f.inUse = 0
+	f.dec.reset(nil, false)
 }

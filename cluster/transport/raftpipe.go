@@ -10,35 +10,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// inFlight is how many requests of a pipeline may wait for an answer. With two, the next one
-// is already on its way when one is answered. With more, the library would send requests
-// earlier, with fewer entries in each (hashicorp/raft#541).
-const inFlight = 2
+// maxInFlight limits a pipeline's unanswered requests. With two, the next request is already on the
+// wire when a response arrives. With more, Raft would send smaller batches (hashicorp/raft#541).
+const maxInFlight = 2
 
-// errUntaken ends a pipeline if the library no longer takes its answers.
-var errUntaken = errors.New("the library no longer takes the answers to its replication requests")
+// errNotConsumed closes a pipeline whose responses Raft has stopped consuming.
+var errNotConsumed = errors.New("the library no longer takes the answers to its replication requests")
 
-// pipeline sends requests without waiting for the answer to each. The library calls
-// AppendEntries in one goroutine and takes the answers in another.
+// pipeline implements raft.AppendPipeline. Raft calls AppendEntries on one goroutine and consumes
+// the responses on another.
 type pipeline struct {
-	c     *raftConn
-	ready chan raft.AppendFuture // has room for all unanswered requests, so that receive need not wait for the library
-	done  chan struct{}          // closed by Close
-	once  sync.Once
-	ended chan struct{} // closed when err is set
-	last  *appendFuture // the newest request, as it was sent; only the sender uses it
+	c      *raftConn
+	ready  chan raft.AppendFuture // capacity maxInFlight, so that receive normally does not block
+	done   chan struct{}          // closed by Close
+	once   sync.Once
+	failed chan struct{} // closed when err is set
+	last   *appendFuture // last request sent; used only by the sending goroutine
 
-	mu     sync.Mutex
-	freed  sync.Cond       // uses mu; signals that an answer came, or that the pipeline has ended
-	queue  []*appendFuture // guarded by mu; unanswered requests, the oldest first; only receive removes any
-	answer time.Time       // guarded by mu; when the last answer came
-	err    error           // guarded by mu; why the pipeline has ended
+	mu           sync.Mutex
+	freed        sync.Cond       // signaled when queue shrinks or err is set
+	queue        []*appendFuture // unanswered requests, oldest first; only receive removes them
+	lastResponse time.Time       // when the last response arrived
+	err          error           // why the pipeline closed
 }
 
 func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
-	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, inFlight), done: make(chan struct{}), ended: make(chan struct{}), answer: time.Now()}
+	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, maxInFlight), done: make(chan struct{}), failed: make(chan struct{}), lastResponse: time.Now()}
 	p.freed.L = &p.mu
-	c.link.SetReadDeadline(p.answer.Add(r.t.limits.rpc))
+	c.link.SetReadDeadline(p.lastResponse.Add(r.t.limits.rpc))
 	if !r.t.spawn(p.receive) {
 		c.link.Close()
 		return nil, ErrClosed
@@ -46,42 +45,40 @@ func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
 	return p, nil
 }
 
-// Consumer returns the requests of AppendEntries in order, each once it is answered or has
-// failed. It includes those that were sent only in part.
+// Consumer yields each request, in order, once it has been answered or has failed. This includes
+// partially sent requests.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
-// send sends a request, and shortens it like raftTransport.AppendEntries. It
-// returns once fewer than inFlight requests are unanswered. So the library's next request
-// has all entries that have come until then.
+// send truncates and sends req, then blocks until fewer than maxInFlight requests are unanswered.
+// Blocking afterwards lets Raft's next request include all entries that arrive meanwhile.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	t := p.c.r.t
 	if t.muted.Load() {
 		return nil, errMuted
 	}
-	if !p.c.fits() {
-		p.c.link.Close() // answers may still be coming, so we do not replace the connection: the library falls back to single requests
+	if !p.c.usable() {
+		p.c.link.Close() // responses may be pending, so do not redial; Raft falls back to single requests
 		return nil, errMoved
 	}
-	p.c.r.outgoing(req)
+	p.c.r.prepare(req)
 	f := &appendFuture{start: time.Now(), req: req, resp: resp}
 	f.answered.Add(1)
-	if f.start.After(p.c.rearm) {
+	if f.start.After(p.c.renewAt) {
 		p.c.link.SetWriteDeadline(f.start.Add(t.limits.rpc))
-		p.c.rearm = f.start.Add(t.limits.rpc / 4)
+		p.c.renewAt = f.start.Add(t.limits.rpc / 4)
 	}
 	if err := p.push(f); err != nil {
 		return nil, err
 	}
 	if err := p.c.send(req); err != nil {
-		p.end(err) // receive returns it to the library, like all that fail
+		p.fail(err) // receive delivers the failed future to Raft
 		return nil, err
 	}
 	p.last = f
-	return f, p.room()
+	return f, p.waitForSlot()
 }
 
-// push adds a request to the queue. That must happen before it is sent, so that its answer
-// finds it.
+// push queues f. It must precede the send, so that receive can match the response.
 func (p *pipeline) push(f *appendFuture) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,52 +88,51 @@ func (p *pipeline) push(f *appendFuture) error {
 	return p.err
 }
 
-// room waits until another request may be sent. It returns an error once the pipeline has
-// ended.
-func (p *pipeline) room() error {
+// waitForSlot blocks until another request may be sent or the pipeline fails.
+func (p *pipeline) waitForSlot() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.queue) >= inFlight && p.err == nil {
+	for len(p.queue) >= maxInFlight && p.err == nil {
 		p.freed.Wait()
 	}
 	return p.err
 }
 
-// Close ends the pipeline. Unanswered requests fail.
+// Close closes the pipeline and fails unanswered requests.
 func (p *pipeline) Close() error {
 	p.once.Do(func() { close(p.done) })
-	p.end(raft.ErrPipelineShutdown)
+	p.fail(raft.ErrPipelineShutdown)
 	return nil
 }
 
-// end closes the connection. Only the first reason is kept.
-func (p *pipeline) end(why error) {
+// fail closes the connection and records the first error.
+func (p *pipeline) fail(reason error) {
 	p.mu.Lock()
 	if p.err == nil {
-		p.err = why
-		close(p.ended)
+		p.err = reason
+		close(p.failed)
 	}
 	p.mu.Unlock()
 	p.freed.Broadcast()
 	p.c.link.Close()
 }
 
-// receive matches answers to requests. After the first failure all remaining requests fail.
+// receive matches responses to requests. After the first error it fails all remaining requests.
 func (p *pipeline) receive() {
 	for {
-		kind, err := p.c.in.next(answerBuffer - raftHead)
-		if err != nil && p.patient(err) {
+		kind, err := p.c.in.next(responseBuffer - raftHeaderSize)
+		if err != nil && p.extendDeadline(err) {
 			continue
 		}
 		f := p.oldest()
 		if err == nil && f == nil {
-			err = errMalformed // an answer without a request
+			err = errMalformed // unsolicited response
 		}
 		if err == nil {
-			f.err, err = p.c.in.reading.answer(kind, f.resp)
+			f.err, err = p.c.in.dec.response(kind, f.resp)
 		}
 		if err != nil {
-			p.end(err)
+			p.fail(err)
 			p.failAll()
 			return
 		}
@@ -145,17 +141,16 @@ func (p *pipeline) receive() {
 		}
 		f.answered.Done()
 		if !p.deliver(f) {
-			p.end(errUntaken)
+			p.fail(errNotConsumed)
 			p.failAll()
 			return
 		}
 	}
 }
 
-// patient handles a timeout while reading. The deadline is not set for every request, but
-// only after it has passed. If no answer is late, patient sets a new one and returns
-// true.
-func (p *pipeline) patient(err error) bool {
+// extendDeadline reports whether err is a read timeout with no response overdue, and if so sets a
+// new deadline. Renewing lazily avoids setting a deadline for every request.
+func (p *pipeline) extendDeadline(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}
@@ -165,8 +160,8 @@ func (p *pipeline) patient(err error) bool {
 	since := now
 	if len(p.queue) > 0 {
 		since = p.queue[0].start
-		if p.answer.After(since) {
-			since = p.answer
+		if p.lastResponse.After(since) {
+			since = p.lastResponse
 		}
 	}
 	due := since.Add(p.c.r.t.limits.rpc)
@@ -185,41 +180,40 @@ func (p *pipeline) oldest() *appendFuture {
 	return p.queue[0]
 }
 
-// deliver returns the oldest request to the library, then makes room for another one. The
-// order matters, because a commit waits for the answer. It returns false if the library no
-// longer takes answers.
+// deliver hands the oldest request, f, to Raft and then frees its slot, in that order because a
+// commit is waiting for the response. It returns false if Raft has stopped consuming.
 func (p *pipeline) deliver(f *appendFuture) bool {
-	wanted := true
+	consumed := true
 	select {
 	case p.ready <- f:
 	default:
-		wanted = p.press(f)
+		consumed = p.deliverSlow(f)
 	}
 	p.mu.Lock()
 	p.queue = slices.Delete(p.queue, 0, 1)
-	p.answer = time.Now()
+	p.lastResponse = time.Now()
 	p.mu.Unlock()
 	p.freed.Signal()
-	return wanted
+	return consumed
 }
 
-// press delivers a request if the channel is full. After a refusal the library takes no more
-// answers, but may still send some requests (replication.go, pipelineReplicate). Without the
-// time limit here, it would wait in room for ever and never close the pipeline.
-func (p *pipeline) press(f *appendFuture) bool {
-	late := time.NewTimer(p.c.r.t.limits.rpc)
-	defer late.Stop()
+// deliverSlow is the path of deliver for a full channel. After a rejected append, Raft stops
+// consuming but may send a few more requests (replication.go, pipelineReplicate). Without a timeout
+// here, Raft would block in waitForSlot forever and never close the pipeline.
+func (p *pipeline) deliverSlow(f *appendFuture) bool {
+	timeout := time.NewTimer(p.c.r.t.limits.rpc)
+	defer timeout.Stop()
 	select {
 	case p.ready <- f:
 		return true
-	case <-late.C:
+	case <-timeout.C:
 	case <-p.done:
 	case <-p.c.r.done:
 	}
 	return false
 }
 
-// failAll fails all remaining requests, after end.
+// failAll fails the remaining requests. p.err must be set.
 func (p *pipeline) failAll() {
 	for f := p.oldest(); f != nil; f = p.oldest() {
 		p.mu.Lock()
@@ -230,26 +224,26 @@ func (p *pipeline) failAll() {
 	}
 }
 
-// appendFuture is a request in a pipeline.
+// appendFuture implements raft.AppendFuture.
 type appendFuture struct {
 	start    time.Time
 	req      *raft.AppendEntriesRequest
 	resp     *raft.AppendEntriesResponse
 	answered sync.WaitGroup
-	err      error // set before answered is done
+	err      error // set before answered.Done
 }
 
-// Error waits for the answer.
+// Error blocks until the request is answered or fails.
 func (f *appendFuture) Error() error {
 	f.answered.Wait()
 	return f.err
 }
 
-// Start returns when the request was made.
+// Start returns the time the request was made.
 func (f *appendFuture) Start() time.Time { return f.start }
 
-// Request returns what was sent: the library's request, shortened.
+// Request returns the request as sent, after truncation.
 func (f *appendFuture) Request() *raft.AppendEntriesRequest { return f.req }
 
-// Response returns the answer. It is empty until Error returns nil.
+// Response returns the response. It is valid once Error has returned nil.
 func (f *appendFuture) Response() *raft.AppendEntriesResponse { return f.resp }

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// halfConn is what a net.Conn needs besides reading and writing.
+// halfConn supplies the net.Conn methods other than Read and Write.
 type halfConn struct{ net.Conn }
 
 // pipe opens a pipeline from n1 to node2.
@@ -26,7 +26,7 @@ func pipe(t testing.TB, n1 *Transport) raft.AppendPipeline {
 	return p
 }
 
-// sendAll sends count requests, with terms from 1 on, and returns the result.
+// sendAll sends count requests with terms 1, 2, ..., and returns a channel for the result.
 func sendAll(p raft.AppendPipeline, count int) <-chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -48,15 +48,15 @@ func next(t testing.TB, p raft.AppendPipeline) raft.AppendFuture {
 	select {
 	case f := <-p.Consumer():
 		return f
-	case <-time.After(never):
+	case <-time.After(hangTimeout):
 		t.Fatal("no answer")
 		return nil
 	}
 }
 
-// Requests reach the other node's main loop in order, even if it was busy. They come back in
-// order too, each with its own answer.
-func TestPipelineKeepsTheOrder(t *testing.T) {
+// Requests reach a busy main loop in order, and their futures complete in order with the matching
+// responses.
+func TestPipelinePreservesOrder(t *testing.T) {
 	const count = 200
 	_, n1, n2 := pair(t)
 	requests := n2.Raft().Consumer()
@@ -72,7 +72,7 @@ func TestPipelineKeepsTheOrder(t *testing.T) {
 				t.Errorf("request %d came as %d", i+1, req.Term)
 			}
 			if i%50 == 0 {
-				time.Sleep(20 * time.Millisecond) // the main loop writes to disk
+				time.Sleep(20 * time.Millisecond) // simulate a disk write
 			}
 			if i%3 == 0 {
 				rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term}, errors.New("not now"))
@@ -95,8 +95,7 @@ func TestPipelineKeepsTheOrder(t *testing.T) {
 	}
 }
 
-// A second request is sent while the first is unanswered. A third has to wait for the first
-// answer.
+// Two requests can be in flight; a third waits for the first response.
 func TestPipelineInFlight(t *testing.T) {
 	_, n1, n2 := pair(t)
 	requests := n2.Raft().Consumer()
@@ -128,8 +127,8 @@ func TestPipelineInFlight(t *testing.T) {
 	}
 }
 
-// If a pipeline breaks, answered requests keep their answers. The others fail in order,
-// with an empty answer, and no more requests are accepted.
+// When a pipeline breaks, answered requests keep their responses, the others fail in order, and new
+// requests are rejected.
 func TestPipelineBreaks(t *testing.T) {
 	for name, breaks := range map[string]func(n1, n2 *Transport, p raft.AppendPipeline){
 		"the other side goes":   func(_, n2 *Transport, _ raft.AppendPipeline) { n2.Close() },
@@ -145,7 +144,7 @@ func TestPipelineBreaks(t *testing.T) {
 			sent := sendAll(p, 3)
 			rpc := <-requests
 			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
-			<-requests // the second gets no answer, and the third waits for it
+			<-requests // the second is never answered, which blocks the third
 			if f := next(t, p); f.Error() != nil || !f.Response().Success {
 				t.Errorf("the first: %v, %+v", f.Error(), f.Response())
 			}
@@ -155,7 +154,7 @@ func TestPipelineBreaks(t *testing.T) {
 				defer q.mu.Unlock()
 				return len(q.queue)
 			}
-			wait(t, "the third is on its way", func() bool { return queued() == inFlight && q.oldest().req.Term == 2 })
+			wait(t, "the third is on its way", func() bool { return queued() == maxInFlight && q.oldest().req.Term == 2 })
 			second := q.oldest()
 			breaks(n1, n2, p)
 			if err := <-sent; err == nil {
@@ -177,24 +176,23 @@ func TestPipelineBreaks(t *testing.T) {
 	}
 }
 
-// A pipeline still works after it was idle for longer than an answer may take. It fails
-// if an answer does not come in time.
+// A pipeline survives being idle for longer than the RPC timeout, but fails if a response is late.
 func TestPipelineDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		const patience = 150 * time.Millisecond
+		const timeout = 150 * time.Millisecond
 		_, n1, n2 := pair(t)
-		n1.limits.rpc = patience
+		n1.limits.rpc = timeout
 		requests := n2.Raft().Consumer()
 		p := pipe(t, n1)
 		begin := time.Now()
-		for time.Since(begin) < 3*patience {
+		for time.Since(begin) < 3*timeout {
 			sent := sendAll(p, 1)
 			rpc := <-requests
 			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 			if f := next(t, p); f.Error() != nil || <-sent != nil {
 				t.Fatalf("after %v: %v", time.Since(begin), f.Error())
 			}
-			idle := time.NewTimer(patience * 3 / 2)
+			idle := time.NewTimer(timeout * 3 / 2)
 			<-idle.C
 		}
 		sendAll(p, 1)
@@ -203,22 +201,22 @@ func TestPipelineDeadline(t *testing.T) {
 		if err := f.Error(); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("no answer: %v, want a timeout", err)
 		}
-		if took := time.Since(f.Start()); took < patience || took > 10*patience {
-			t.Errorf("it took %v, want %v", took, patience)
+		if took := time.Since(f.Start()); took < timeout || took > 10*timeout {
+			t.Errorf("it took %v, want %v", took, timeout)
 		}
 	})
 }
 
-// A single request times out as well, and its connection is not used again.
-func TestExchangeDeadline(t *testing.T) {
+// A single request also times out, and its connection is not reused.
+func TestRoundTripDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		const patience = 200 * time.Millisecond
+		const timeout = 200 * time.Millisecond
 		_, n1, n2 := pair(t)
-		n1.limits.rpc = patience
+		n1.limits.rpc = timeout
 		requests := n2.Raft().Consumer()
 		begin := time.Now()
 		err := n1.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, new(raft.RequestVoteResponse))
-		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took < patience*3/4 {
+		if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took < timeout*3/4 {
 			t.Errorf("%v after %v, want a timeout", err, took)
 		}
 		late := <-requests
@@ -237,10 +235,10 @@ func TestExchangeDeadline(t *testing.T) {
 	})
 }
 
-// After a refusal the library takes no more answers. But it may still send requests,
-// because its select picks at random. Nobody takes the answers to those, and the library
-// must not wait for them for ever, or it would never close the pipeline.
-func TestPipelineNobodyTakesTheAnswers(t *testing.T) {
+// After a rejected append, Raft stops consuming responses but may still send requests, because its
+// select picks at random. Those sends must not block forever, or Raft would never close the
+// pipeline.
+func TestPipelineUnconsumedResponses(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		_, n1, n2 := pair(t)
 		n1.limits.rpc = 200 * time.Millisecond
@@ -261,20 +259,20 @@ func TestPipelineNobodyTakesTheAnswers(t *testing.T) {
 		})
 		p := pipe(t, n1)
 		sent := sendAll(p, 1000)
-		next(t, p) // the refusal is the last answer that is taken
+		next(t, p) // the rejection is the last response consumed
 		select {
 		case err := <-sent:
 			if err == nil {
 				t.Error("all was taken")
 			}
-		case <-time.After(never):
+		case <-time.After(hangTimeout):
 			t.Fatal("the library still waits to send")
 		}
 	})
 }
 
-// breakingConn breaks its connection during a write. The write returns once the request has
-// failed.
+// breakingConn breaks its connection during a write, and returns from the write once the request
+// has failed.
 type breakingConn struct {
 	net.Conn
 	p *pipeline
@@ -287,14 +285,14 @@ func (c breakingConn) Write([]byte) (int, error) {
 	return 0, net.ErrClosed
 }
 
-// If a connection ends while a request is being written, both the sender and the reader of
-// answers see the failure. Only one of them may remove the request from the queue.
-func TestPipelineBreaksInTheMiddleOfAWrite(t *testing.T) {
+// If the connection closes during a write, both the sender and the receiver see the failure. Only
+// one of them may dequeue the request.
+func TestPipelineBreaksMidWrite(t *testing.T) {
 	_, n1, n2 := pair(t)
 	requests := n2.Raft().Consumer()
 	p := pipe(t, n1)
-	sent := sendAll(p, inFlight)
-	for range inFlight { // fills the channel for returned requests
+	sent := sendAll(p, maxInFlight)
+	for range maxInFlight { // fill the ready channel
 		rpc := <-requests
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 	}
@@ -308,12 +306,12 @@ func TestPipelineBreaksInTheMiddleOfAWrite(t *testing.T) {
 		t.Error("what could not be sent was taken")
 	}
 	p.Close()
-	for i := range inFlight {
+	for i := range maxInFlight {
 		if f := next(t, p); f.Error() != nil || f.Request().Term != uint64(i+1) {
 			t.Errorf("request %d came as %d, with %v", i+1, f.Request().Term, f.Error())
 		}
 	}
-	if err := n1.Close(); err != nil { // waits for the reader of answers
+	if err := n1.Close(); err != nil { // waits for the receive goroutine
 		t.Error(err)
 	}
 	if f := q.oldest(); f != nil {

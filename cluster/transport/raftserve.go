@@ -9,21 +9,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// serve answers the requests of an accepted Raft stream, one by one, until it ends. Later
-// requests wait in the socket.
+// serve handles the requests of an inbound Raft stream one at a time, until it closes.
 func (r *raftTransport) serve(l *link) {
 	defer l.Close()
 	in := raftReader{r: bufio.NewReaderSize(l, requestBuffer)}
 	out := raftWriter{conn: l.Conn}
 	for {
-		kind, err := in.next(maxRaft)
+		kind, err := in.next(maxRaftMessage)
 		if err != nil {
-			r.giveUp(l, err)
+			r.logProtocolError(l, err)
 			return
 		}
-		req, err := in.reading.request(kind)
+		req, err := in.dec.request(kind)
 		if err != nil {
-			r.giveUp(l, err)
+			r.logProtocolError(l, err)
 			return
 		}
 		in.release()
@@ -38,7 +37,7 @@ func (r *raftTransport) serve(l *link) {
 		}
 		select {
 		case a := <-answers:
-			if err := out.send(out.begin().answer(a.Response, a.Error)); err != nil {
+			if err := out.send(out.begin().response(a.Response, a.Error)); err != nil {
 				return
 			}
 			if stored, ok := a.Response.(*raft.AppendEntriesResponse); ok && stored.Success {
@@ -55,40 +54,38 @@ func (r *raftTransport) serve(l *link) {
 	}
 }
 
-// giveUp logs an error if a peer broke the protocol. If the peer has only left, it logs
-// nothing.
-func (r *raftTransport) giveUp(l *link, err error) {
+// logProtocolError logs err if it is a protocol violation rather than a disconnect.
+func (r *raftTransport) logProtocolError(l *link, err error) {
 	if errors.Is(err, errMalformed) {
 		r.t.log.Error("closing a Raft stream", "node", l.peer.ID, "remote", l.RemoteAddr(), "error", err)
 	}
 }
 
-// drain reads and drops the rest of a snapshot that was answered early, until the sender
-// closes the connection. If we closed it first, the answer could be lost.
+// drain discards the rest of a snapshot until the sender closes the connection. Closing with unread
+// data could lose an early response.
 func drain(l *link) {
 	l.SetReadDeadline(time.Now().Add(l.t.limits.unackedBulk))
 	io.Copy(io.Discard, l.Conn)
 }
 
-// snapshotReader is what the library reads a snapshot from, in its main loop. It does not
-// wait long for a silent sender, because the node takes part in no election meanwhile.
+// snapshotReader streams a snapshot to Raft's main loop. It times out on a silent sender, because
+// the node cannot vote while the main loop is reading.
 type snapshotReader struct {
-	r     io.Reader
-	link  *link
-	left  int64
-	rearm time.Time // when to set the next deadline
+	r       io.Reader
+	link    *link
+	left    int64
+	renewAt time.Time // when to renew the deadline
 }
 
-// Read returns io.EOF at the end of the snapshot, and io.ErrUnexpectedEOF if the stream ends
-// before that.
+// Read returns io.EOF at the end of the snapshot, and io.ErrUnexpectedEOF if the stream ends early.
 func (s *snapshotReader) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		return 0, io.EOF
 	}
-	patience := s.link.t.limits.unackedBulk
-	if now := time.Now(); now.After(s.rearm) {
-		s.link.SetReadDeadline(now.Add(patience))
-		s.rearm = now.Add(patience / 4)
+	timeout := s.link.t.limits.unackedBulk
+	if now := time.Now(); now.After(s.renewAt) {
+		s.link.SetReadDeadline(now.Add(timeout))
+		s.renewAt = now.Add(timeout / 4)
 	}
 	n, err := s.r.Read(b[:min(int64(len(b)), s.left)])
 	s.left -= int64(n)

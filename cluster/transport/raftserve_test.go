@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// rawRaft opens a Raft stream to node n from outside.
+// rawRaft opens a raw Raft stream to n.
 func rawRaft(t *testing.T, n *Transport) io.ReadWriteCloser {
 	t.Helper()
 	c, a := dialRaw(t, n, hello{version: protocolVersion, stream: streamRaft, receiver: n.Identity().ID, peer: Peer{ID: "node9", Cluster: "X"}})
@@ -23,7 +23,7 @@ func rawRaft(t *testing.T, n *Transport) io.ReadWriteCloser {
 	return c
 }
 
-// write sends requests on a stream like a node does.
+// write encodes requests onto a stream.
 func write(t *testing.T, c io.Writer, reqs ...any) {
 	t.Helper()
 	var wire bytes.Buffer
@@ -39,9 +39,9 @@ func write(t *testing.T, c io.Writer, reqs ...any) {
 	}
 }
 
-// If a snapshot is cut short, by the end of the connection or by silence, its reader gets an
-// error and not io.EOF.
-func TestSnapshotCut(t *testing.T) {
+// If a snapshot is truncated by a disconnect or a timeout, its reader gets an error other than
+// io.EOF.
+func TestSnapshotTruncated(t *testing.T) {
 	for name, c := range map[string]struct {
 		cut  func(io.Closer)
 		want error
@@ -71,9 +71,9 @@ func TestSnapshotCut(t *testing.T) {
 	}
 }
 
-// If a snapshot has too few bytes, sending it fails. If it has too many, only the
-// announced ones are sent. If it is refused unread, the sender still gets the answer.
-func TestSnapshotOfAnotherSize(t *testing.T) {
+// Sending fails if the snapshot is shorter than declared, and stops at the declared size if it is
+// longer. The sender gets the response even if the snapshot is rejected unread.
+func TestSnapshotSizeMismatch(t *testing.T) {
 	_, n1, n2 := pair(t)
 	requests := n2.Raft().Consumer()
 	send := func(size int64, data string) <-chan error {
@@ -108,11 +108,11 @@ func TestSnapshotOfAnotherSize(t *testing.T) {
 	if err := <-done; err == nil || err.Error() != "not now" {
 		t.Errorf("refused unread: %v", err)
 	}
-	wait(t, "no connection is left", func() bool { return linked(n2, func(l *link) bool { return l.stream == streamRaft }) == 0 })
+	wait(t, "no connection is left", func() bool { return countLinks(n2, func(l *link) bool { return l.stream == streamRaft }) == 0 })
 }
 
-// A malformed message ends the stream, also after a valid one.
-func TestRaftStreamThatIsNone(t *testing.T) {
+// A malformed message closes the stream, even after a valid message.
+func TestMalformedRaftStream(t *testing.T) {
 	n := start(t, newBook(), Identity{"node1", "X"}, "")
 	follow(t, n)
 	for name, junk := range map[string]string{
@@ -120,7 +120,7 @@ func TestRaftStreamThatIsNone(t *testing.T) {
 		"an answer":  "\x00\x00\x00\x00\x81",
 		"no request": "\x01\x00\x00\x00\x01\x00",
 		"too large":  "\xff\xff\xff\xff\x01",
-		// What NetworkTransport would send: the kind, and a map of msgpack's.
+		// What NetworkTransport would send: the RPC type and a msgpack map.
 		"the old form": "\x00\x88\xa4Addr\xa5node1\xa7Entries\xc0\xa2ID\xa5node1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,16 +128,15 @@ func TestRaftStreamThatIsNone(t *testing.T) {
 			write(t, c, &raft.TimeoutNowRequest{})
 			io.WriteString(c, junk)
 			got, err := io.ReadAll(c)
-			if len(got) < raftHead || got[raftHead-1] != kindTimeoutNow|kindAnswer || len(got) != raftHead+int(got[0]) {
+			if len(got) < raftHeaderSize || got[raftHeaderSize-1] != kindTimeoutNow|kindResponse || len(got) != raftHeaderSize+int(got[0]) {
 				t.Errorf("%d bytes, %v, want one answer and the end", len(got), err)
 			}
 		})
 	}
 }
 
-// Nodes with the former format of Raft's messages are refused in both directions, with a
-// clear reason.
-func TestOldForm(t *testing.T) {
+// Nodes that speak protocol version 1 are refused in both directions, with a clear reason.
+func TestOldProtocolVersion(t *testing.T) {
 	onBothNetworks(t, func(t *testing.T) {
 		_, n1, n2 := pair(t)
 		follow(t, n2)
@@ -149,7 +148,7 @@ func TestOldForm(t *testing.T) {
 		n := start(t, b, Identity{"node1", "X"}, "")
 		b.set("node2", fake(t, func(c net.Conn) {
 			readHello(c)
-			msg, _ := (&answer{version: 1, refusal: RefusedVersion, peer: Peer{"node2", "X", ""}}).append(nil)
+			msg, _ := (&helloReply{version: 1, refusal: RefusedVersion, peer: Peer{"node2", "X", ""}}).append(nil)
 			c.Write(msg)
 		}))
 		err := n.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))

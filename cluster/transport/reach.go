@@ -7,53 +7,52 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// If a node cannot be reached, hashicorp/raft pauses before it sends entries again. It
-// doubles the pause each time, up to 10 s, and nothing cuts it short (replication.go:211).
-// A node that came back would get no entries and no commit index for that long. So we hide
-// these failures from the library. Its request waits here, and is sent as soon as there is a
-// handshake with the node: because a heartbeat got through (those have short pauses), or
-// because the node connected to us.
+// When a peer is unreachable, hashicorp/raft backs off exponentially, up to 10 s, and nothing
+// interrupts the backoff (replication.go, replicateTo). A returning peer would get no entries or
+// commit index for that long. So the transport hides these failures from Raft: the request blocks
+// here and is resent after the next handshake with the peer. A handshake happens when the peer
+// dials us or a heartbeat, whose backoff is short, gets through.
 
-// absence is a request that did not reach its node.
-type absence struct {
-	id   string
-	term uint64
-	err  error
-	back <-chan struct{} // closed by the first handshake with the node after the request began
+// failedAppend describes an AppendEntries that failed.
+type failedAppend struct {
+	id        string
+	term      uint64
+	err       error
+	reachable <-chan struct{} // closed by the first handshake with the peer after the request began
 }
 
-// arrival returns a channel that the next handshake with a node closes. It returns nil if
-// there can be none.
-func (t *Transport) arrival(id string) <-chan struct{} {
+// nextHandshake returns a channel that is closed by the next handshake with node id. It returns nil
+// if id is this node or the Transport is closed.
+func (t *Transport) nextHandshake(id string) <-chan struct{} {
 	p, err := t.peer(id)
 	if err != nil {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.back == nil {
-		p.back = make(chan struct{})
+	if p.reachable == nil {
+		p.reachable = make(chan struct{})
 	}
-	return p.back
+	return p.reachable
 }
 
-// awaitPeer waits until it is worth sending the request again. It returns false if the
-// request must not be sent again: the failure is of another kind, or this node no longer
-// leads in that term, is muted or shutting down, or has removed the other node.
-func (r *raftTransport) awaitPeer(a absence) bool {
-	const look = 50 * time.Millisecond
+// awaitPeer blocks until the request should be retried. It returns false if the request may have
+// been sent, or if this node has lost leadership, is muted, is shutting down or has removed the
+// peer.
+func (r *raftTransport) awaitPeer(a failedAppend) bool {
+	const pollInterval = 50 * time.Millisecond
 	if !errors.Is(a.err, ErrNotSent) && !errors.Is(a.err, ErrUnknownPeer) || r.t.cfg.Replicates == nil {
 		return false
 	}
-	again := time.NewTimer(r.t.limits.again)
-	defer again.Stop()
-	tick := time.NewTicker(look)
+	retry := time.NewTimer(r.t.limits.appendRetry)
+	defer retry.Stop()
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for !r.closed() && !r.t.muted.Load() && r.t.cfg.Replicates(a.id, a.term) {
 		select {
-		case <-a.back:
+		case <-a.reachable:
 			return true
-		case <-again.C:
+		case <-retry.C:
 			return true
 		case <-r.done:
 		case <-tick.C:
@@ -62,9 +61,8 @@ func (r *raftTransport) awaitPeer(a absence) bool {
 	return false
 }
 
-// isHeartbeat reports whether a request is one of the library's heartbeats, in the same way
-// as the library's own transport (net_transport.go, handleCommand). Heartbeats must not
-// wait, because they are what finds a node that has come back.
+// isHeartbeat recognizes a heartbeat the same way as hashicorp/raft (net_transport.go,
+// handleCommand). Heartbeats never wait in awaitPeer, because they detect the peer's return.
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }

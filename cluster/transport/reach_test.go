@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// absentPeer is a node with entries for another one that does not run. leads says whether it
-// still wants to send them.
+// absentPeer returns a node whose peer is down. leads controls its Config.Replicates.
 func absentPeer(t *testing.T, leads *atomic.Bool) (b *book, a *Transport, addr string) {
 	t.Helper()
 	b = newBook()
@@ -27,11 +26,11 @@ func absentPeer(t *testing.T, leads *atomic.Bool) (b *book, a *Transport, addr s
 	a.Handle(kindIntro, true, func(_ context.Context, _ Peer, req []byte) ([]byte, error) { return req, nil })
 	b.set("node1", a.Addr())
 	a.Start()
-	a.limits.again = time.Hour // only the test itself may wake it
+	a.limits.appendRetry = time.Hour // disable periodic retries
 	return b, a, addr
 }
 
-// appendTo sends an entry and returns the result.
+// appendTo sends req and returns a channel for the result.
 func appendTo(a *Transport, req *raft.AppendEntriesRequest) <-chan error {
 	req.RPCHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("node1"), Addr: []byte("node1")}
 	r, done := a.Raft(), make(chan error, 1)
@@ -43,9 +42,9 @@ func entry(term uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 3, PrevLogTerm: 6, Entries: []*raft.Log{{Index: 4, Term: term}}}
 }
 
-// Entries for a node that cannot be reached wait, and are sent as soon as there is a
-// handshake with it. So the library never begins to pause for seconds.
-func TestEntriesWaitForTheirNode(t *testing.T) {
+// An append to an unreachable node blocks and is sent right after the next handshake, so Raft never
+// backs off.
+func TestAppendWaitsForPeer(t *testing.T) {
 	var leads atomic.Bool
 	leads.Store(true)
 	b, a, addr := absentPeer(t, &leads)
@@ -63,7 +62,7 @@ func TestEntriesWaitForTheirNode(t *testing.T) {
 			return
 		}
 	}()
-	if _, _, err := peer.CallAddr(soon(t), a.Addr(), kindIntro, nil); err != nil { // the peer connects
+	if _, _, err := peer.CallAddr(callCtx(t), a.Addr(), kindIntro, nil); err != nil { // the peer dials in
 		t.Fatal(err)
 	}
 	select {
@@ -71,15 +70,14 @@ func TestEntriesWaitForTheirNode(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(never):
+	case <-time.After(hangTimeout):
 		t.Fatal("the entries were not sent when the node came back")
 	}
 	serve.(*raftTransport).Close()
 }
 
-// Requests that are no longer wanted do not wait. Neither do heartbeats, which find the node
-// again.
-func TestEntriesThatDoNotWait(t *testing.T) {
+// Obsolete appends do not wait for the peer, nor do heartbeats, which detect its return.
+func TestAppendFailsFast(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		req  *raft.AppendEntriesRequest
@@ -103,7 +101,7 @@ func TestEntriesThatDoNotWait(t *testing.T) {
 				if err == nil {
 					t.Error("no error of a node that is not there")
 				}
-			case <-time.After(never):
+			case <-time.After(hangTimeout):
 				t.Fatal("it still waits")
 			}
 		})

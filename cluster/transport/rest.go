@@ -8,111 +8,111 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The library sends each follower an empty request after every CommitTimeout, and heartbeats
-// besides, each with a timer of its own. Once a follower has the whole log and knows that it is
-// committed, its pipeline rests: both of the library's goroutines are held here, and the last
-// request is sent again at each beat. Its answer is the sign of life that the library needs.
-// DESIGN.md says why CommitTimeout cannot simply be long.
+// hashicorp/raft sends each follower an empty AppendEntries every CommitTimeout, plus heartbeats on
+// a separate timer. To save these wakeups, a pipeline quiesces once its follower has the whole log
+// and knows it is committed: both Raft goroutines block here, and the last request is resent every
+// Config.IdleInterval. The responses keep the leader's lease alive. DESIGN.md explains why
+// CommitTimeout cannot simply be raised.
 
-// errDeposed is for a heartbeat that was held while its term ended. A follower that got it would
-// put off the election.
+// errDeposed fails a heartbeat whose term ended while it was held. Sending the heartbeat would
+// delay the election.
 var errDeposed = errors.New("this node no longer leads that node")
 
-// rests are the pipelines that rest.
-type rests struct {
-	last  atomic.Uint64 // see Appending
-	count atomic.Int32  // len(of), so that an append need not lock
-	awake atomic.Int32  // calls of KeepAwake that are not released
+// quiesceSet tracks the quiesced pipelines.
+type quiesceSet struct {
+	last  atomic.Uint64 // last log index; see Appending
+	count atomic.Int32  // len(wake), so that Appending need not lock
+	awake atomic.Int32  // unreleased KeepAwake calls
 
-	mu sync.Mutex
-	of map[string]chan struct{} // guarded by mu; by node id; closed and removed when the rest ends
+	mu   sync.Mutex
+	wake map[string]chan struct{} // by node ID; closed and removed when the pipeline wakes
 }
 
-// Appending must be called before the library stores entries, with the last one's index. It ends
-// all rests, so that the library's goroutines are free when the entries are to be sent.
+// Appending must be called with the last entry's index before Raft stores entries. It wakes all
+// pipelines so that they are ready to send the entries.
 func (t *Transport) Appending(last uint64) {
-	t.rests.last.Store(last)
-	if t.rests.count.Load() > 0 {
+	t.quiesced.last.Store(last)
+	if t.quiesced.count.Load() > 0 {
 		t.Rouse()
 	}
 }
 
-// Rouse ends all rests. It should be called when this node no longer leads: the library's shutdown
-// waits for its goroutines, and they would notice only at the next beat.
+// Wake wakes all quiesced pipelines. Call it on losing leadership: Raft's shutdown waits for the
+// replication goroutines, which would otherwise not notice until the next idle interval.
 func (t *Transport) Rouse() {
-	s := &t.rests
+	s := &t.quiesced
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, over := range s.of {
-		close(over)
+	for _, wake := range s.wake {
+		close(wake)
 	}
-	clear(s.of)
+	clear(s.wake)
 	s.count.Store(0)
 }
 
-// KeepAwake lets no pipeline rest until release is called. A handover needs that: the library may
-// still ask a pipeline to send when the follower has just caught up, and waits until it has.
+// KeepAwake disables quiescing until release is called. A leadership transfer needs this, because
+// Raft may ask the pipeline of a caught-up follower to send, and waits until it does.
 func (t *Transport) KeepAwake() (release func()) {
-	t.rests.awake.Add(1)
+	t.quiesced.awake.Add(1)
 	t.Rouse()
-	return func() { t.rests.awake.Add(-1) }
+	return func() { t.quiesced.awake.Add(-1) }
 }
 
-// begin returns a channel that is closed when the node's rest is over. It returns nil if a
-// pipeline of an earlier term still rests.
-func (s *rests) begin(id string) chan struct{} {
+// begin marks the pipeline to node id as quiesced and returns its wake channel. It returns nil if a
+// pipeline from an earlier term is still quiesced.
+func (s *quiesceSet) begin(id string) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of[id] != nil {
+	if s.wake[id] != nil {
 		return nil
 	}
-	if s.of == nil {
-		s.of = make(map[string]chan struct{})
+	if s.wake == nil {
+		s.wake = make(map[string]chan struct{})
 	}
-	s.of[id] = make(chan struct{})
+	s.wake[id] = make(chan struct{})
 	s.count.Add(1)
-	return s.of[id]
+	return s.wake[id]
 }
 
-// end ends the rest that begin returned over for, if it still lasts.
-func (s *rests) end(id string, over chan struct{}) {
+// end undoes the begin that returned wake, unless Wake already has.
+func (s *quiesceSet) end(id string, wake chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if over != nil && s.of[id] == over {
-		close(over)
-		delete(s.of, id)
+	if wake != nil && s.wake[id] == wake {
+		close(wake)
+		delete(s.wake, id)
 		s.count.Add(-1)
 	}
 }
 
-// holdHeartbeat waits while the pipeline to a node rests.
+// holdHeartbeat blocks while the pipeline to node id is quiesced.
 func (t *Transport) holdHeartbeat(id string, term uint64) error {
-	t.rests.mu.Lock()
-	over := t.rests.of[id]
-	t.rests.mu.Unlock()
-	if over == nil {
+	t.quiesced.mu.Lock()
+	wake := t.quiesced.wake[id]
+	t.quiesced.mu.Unlock()
+	if wake == nil {
 		return nil
 	}
-	if <-over; !t.cfg.Replicates(id, term) {
+	if <-wake; !t.cfg.Replicates(id, term) {
 		return errDeposed
 	}
 	return nil
 }
 
-// AppendEntries sends a request (see send). If that would tell the follower nothing new, the
-// pipeline rests instead, and the future is that of an earlier request with the same content.
+// AppendEntries sends req, or quiesces if req has nothing new for the follower. After quiescing it
+// returns the future of an earlier, identical request.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if len(req.Entries) == 0 && p.knows(req) {
-		return p.rest(req)
+	if len(req.Entries) == 0 && p.upToDate(req) {
+		return p.quiesce(req)
 	}
 	return p.send(req, resp)
 }
 
-// knows reports whether the follower has confirmed the last request, and that one said that the
-// log ends and is committed where req begins. The library must have taken the answer, too.
-func (p *pipeline) knows(req *raft.AppendEntriesRequest) bool {
+// upToDate reports whether req is redundant: the follower has acknowledged an empty request that
+// marked the end of the log as committed, and Raft has consumed that response.
+func (p *pipeline) upToDate(req *raft.AppendEntriesRequest) bool {
 	t, f := p.c.r.t, p.last
-	if f == nil || t.cfg.Beat == nil || t.cfg.Replicates == nil || t.rests.awake.Load() > 0 {
+	if f == nil || t.cfg.Beat == nil || t.cfg.Replicates == nil || t.quiesced.awake.Load() > 0 {
 		return false
 	}
 	p.mu.Lock()
@@ -121,27 +121,27 @@ func (p *pipeline) knows(req *raft.AppendEntriesRequest) bool {
 	end := req.PrevLogEntry
 	return answered && f.err == nil && f.resp.Success && len(f.req.Entries) == 0 &&
 		f.req.PrevLogEntry == end && f.req.LeaderCommitIndex == end &&
-		t.rests.last.Load() == end && t.cfg.Replicates(p.c.id, req.Term)
+		t.quiesced.last.Load() == end && t.cfg.Replicates(p.c.id, req.Term)
 }
 
-// rest sends req at each beat. It returns when there are new entries, when an answer has not come
-// by the next beat, or when the pipeline or the term has ended.
-func (p *pipeline) rest(req *raft.AppendEntriesRequest) (raft.AppendFuture, error) {
+// quiesce resends req every idle interval. It returns when there are new entries, a response takes
+// longer than the interval, the pipeline closes or the term ends.
+func (p *pipeline) quiesce(req *raft.AppendEntriesRequest) (raft.AppendFuture, error) {
 	t := p.c.r.t
-	over := t.rests.begin(p.c.id)
-	defer t.rests.end(p.c.id, over)
-	if over == nil || !p.knows(req) { // an append before begin has roused nobody
+	wake := t.quiesced.begin(p.c.id)
+	defer t.quiesced.end(p.c.id, wake)
+	if wake == nil || !p.upToDate(req) { // recheck: an append before begin would not have woken us
 		return p.last, nil
 	}
 	for {
 		select {
 		case <-t.cfg.Ticker.Next(t.cfg.Beat()):
-		case <-over:
+		case <-wake:
 			return p.last, nil
-		case <-p.ended:
-			return nil, p.room()
+		case <-p.failed:
+			return nil, p.waitForSlot()
 		}
-		if !p.knows(req) {
+		if !p.upToDate(req) {
 			return p.last, nil
 		}
 		again := *req

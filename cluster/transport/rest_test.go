@@ -9,19 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// resting is a pipeline of a leader of term 7, whose log ends at 5.
-type resting struct {
+// quiesceRig is the pipeline of a leader in term 7 whose log ends at index 5.
+type quiesceRig struct {
 	raft.AppendPipeline
 	from, to *Transport
 	leads    atomic.Bool
 }
 
-// noBeat is a beat that no test waits for.
-const noBeat = 1000 * time.Hour
+// longInterval is an idle interval that never elapses in a test.
+const longInterval = 1000 * time.Hour
 
-func newResting(t *testing.T, beat time.Duration) *resting {
+func newQuiesceRig(t *testing.T, beat time.Duration) *quiesceRig {
 	t.Helper()
-	b, r := newBook(), &resting{}
+	b, r := newBook(), &quiesceRig{}
 	r.leads.Store(true)
 	r.from = start(t, b, Identity{"node1", "X"}, "", func(n *Transport) {
 		n.cfg.Beat = func() time.Duration { return beat }
@@ -34,8 +34,8 @@ func newResting(t *testing.T, beat time.Duration) *resting {
 	return r
 }
 
-// offer hands the pipeline an empty request, as the library does after CommitTimeout.
-func (r *resting) offer(prev, commit uint64) <-chan error {
+// offer passes an empty request to the pipeline, as Raft does after CommitTimeout.
+func (r *quiesceRig) offer(prev, commit uint64) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		req := &raft.AppendEntriesRequest{Term: 7, PrevLogEntry: prev, PrevLogTerm: 7, LeaderCommitIndex: commit}
@@ -45,8 +45,8 @@ func (r *resting) offer(prev, commit uint64) <-chan error {
 	return done
 }
 
-// tell fails unless an empty request is sent and answered.
-func (r *resting) tell(t *testing.T, prev, commit uint64) {
+// mustSend fails the test unless an empty request is sent and answered.
+func (r *quiesceRig) mustSend(t *testing.T, prev, commit uint64) {
 	t.Helper()
 	if err := returned(t, r.offer(prev, commit)); err != nil {
 		t.Fatal(err)
@@ -58,12 +58,12 @@ func (r *resting) tell(t *testing.T, prev, commit uint64) {
 	wait(t, "an empty queue", func() bool { return p.oldest() == nil })
 }
 
-// rest brings the pipeline to rest, and returns the result of the request that is held.
-func (r *resting) rest(t *testing.T) <-chan error {
+// quiesce makes the pipeline quiesce, and returns a channel for the held request's result.
+func (r *quiesceRig) quiesce(t *testing.T) <-chan error {
 	t.Helper()
-	r.tell(t, 5, 5)
+	r.mustSend(t, 5, 5)
 	held := r.offer(5, 5)
-	wait(t, "a rest", func() bool { return r.from.rests.count.Load() == 1 })
+	wait(t, "a rest", func() bool { return r.from.quiesced.count.Load() == 1 })
 	return held
 }
 
@@ -72,37 +72,37 @@ func returned(t *testing.T, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(never):
+	case <-time.After(hangTimeout):
 		t.Fatal("the request is held")
 		return nil
 	}
 }
 
-// Nothing is held while the follower lacks entries or the commit index.
-func TestNoRestWhileThereIsNews(t *testing.T) {
-	r := newResting(t, noBeat)
+// A pipeline does not quiesce while the follower lacks entries or the commit index.
+func TestNoQuiesceWhileFollowerLags(t *testing.T) {
+	r := newQuiesceRig(t, longInterval)
 	follow(t, r.to)
 	for _, at := range [][2]uint64{{4, 4}, {4, 4}, {5, 4}, {5, 4}, {5, 5}} {
-		r.tell(t, at[0], at[1])
+		r.mustSend(t, at[0], at[1])
 	}
-	r.from.Appending(6) // the leader's disk is slow, so the library does not know the entry yet
-	r.tell(t, 5, 5)
+	r.from.Appending(6) // the leader's disk is slow, so Raft has not seen the entry yet
+	r.mustSend(t, 5, 5)
 }
 
-func TestWhatEndsARest(t *testing.T) {
+func TestQuiescedPipelineWakes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		end   func(r *resting)
+		end   func(r *quiesceRig)
 		fails bool
 	}{
-		{"an entry", func(r *resting) { r.from.Appending(6) }, false},
-		{"the end of the term", func(r *resting) { r.leads.Store(false); r.from.Rouse() }, false},
-		{"the end of the follower", func(r *resting) { r.to.Close() }, true},
+		{"an entry", func(r *quiesceRig) { r.from.Appending(6) }, false},
+		{"the end of the term", func(r *quiesceRig) { r.leads.Store(false); r.from.Rouse() }, false},
+		{"the end of the follower", func(r *quiesceRig) { r.to.Close() }, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newResting(t, noBeat)
+			r := newQuiesceRig(t, longInterval)
 			follow(t, r.to)
-			held := r.rest(t)
+			held := r.quiesce(t)
 			c.end(r)
 			if err := returned(t, held); (err != nil) != c.fails {
 				t.Errorf("the held request returns %v", err)
@@ -111,28 +111,28 @@ func TestWhatEndsARest(t *testing.T) {
 	}
 }
 
-// During a handover the library waits for requests that tell nothing new.
-func TestNoRestWhileKeptAwake(t *testing.T) {
-	r := newResting(t, noBeat)
+// During a leadership transfer, Raft waits for redundant requests to be sent.
+func TestKeepAwake(t *testing.T) {
+	r := newQuiesceRig(t, longInterval)
 	follow(t, r.to)
-	held := r.rest(t)
+	held := r.quiesce(t)
 	release := r.from.KeepAwake()
 	if err := returned(t, held); err != nil {
 		t.Fatal(err)
 	}
-	r.tell(t, 5, 5)
+	r.mustSend(t, 5, 5)
 	release()
 	r.offer(5, 5)
-	wait(t, "a rest", func() bool { return r.from.rests.count.Load() == 1 })
+	wait(t, "a rest", func() bool { return r.from.quiesced.count.Load() == 1 })
 	r.from.Rouse()
 }
 
-// A heartbeat waits for the end of the rest. It is not sent if the term has ended by then.
-func TestHeartbeatsAtRest(t *testing.T) {
+// A heartbeat is held until the pipeline wakes, and dropped if the term has ended by then.
+func TestHeartbeatsHeldWhileQuiesced(t *testing.T) {
 	for _, leads := range []bool{true, false} {
-		r := newResting(t, noBeat)
+		r := newQuiesceRig(t, longInterval)
 		f := follow(t, r.to)
-		r.rest(t)
+		r.quiesce(t)
 		beat := appendTo(r.from, &raft.AppendEntriesRequest{Term: 7})
 		select {
 		case <-beat:
@@ -149,26 +149,26 @@ func TestHeartbeatsAtRest(t *testing.T) {
 	}
 }
 
-// The library gets an answer at each beat. If none comes, it gets its goroutines back.
-func TestBeatsAtRest(t *testing.T) {
+// Raft gets a response every idle interval. If one is missed, its goroutines are released.
+func TestIdleIntervalWhileQuiesced(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		r := newResting(t, time.Millisecond)
+		r := newQuiesceRig(t, time.Millisecond)
 		go func() {
 			for range 4 {
 				rpc := <-r.to.Raft().Consumer()
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
 			}
 		}()
-		r.tell(t, 5, 5)
+		r.mustSend(t, 5, 5)
 		held := r.offer(5, 5)
 		for answers := 1; answers < 4; {
 			select {
 			case <-r.Consumer():
 				answers++
-			case <-held: // on a busy machine an answer may miss its beat
+			case <-held: // on a busy machine a response may miss its interval
 				wait(t, "the late answer", func() bool { return r.AppendPipeline.(*pipeline).oldest() == nil })
 				held = r.offer(5, 5)
-			case <-time.After(never):
+			case <-time.After(hangTimeout):
 				t.Fatal("no request at the beat")
 			}
 		}

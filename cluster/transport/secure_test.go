@@ -22,10 +22,10 @@ import (
 	"github.com/raftkv/raftkv/server/certs"
 )
 
-// tlsEnv, if set, makes all tests of this package use TLS.
+// tlsEnv, if set, makes all of this package's tests use TLS.
 const tlsEnv = "RAFTKV_TEST_TRANSPORT_TLS"
 
-// shared are the certificates for such a run, whose nodes have many names.
+// shared holds the certificates for a run with tlsEnv set.
 var shared struct {
 	once sync.Once
 	tls  *TLS
@@ -49,7 +49,7 @@ func testTLS(t testing.TB) *TLS {
 		}
 		shared.tls, shared.err = tlsOf(dir, "any")
 		if shared.err == nil {
-			// All nodes share one certificate. Other tests check the name in a certificate.
+			// All nodes share one certificate; other tests cover name checks.
 			shared.tls.NodeOf = func(*x509.Certificate) string { return "" }
 		}
 	})
@@ -69,8 +69,8 @@ func tlsOf(dir, name string) (*TLS, error) {
 	return &TLS{Accept: s.AcceptNode, Dial: s.DialNode, NodeOf: certs.NodeOf}, nil
 }
 
-// made makes a directory with certificates for node1 and node2 and a client.
-func made(t *testing.T) string {
+// makeCerts creates a directory with certificates for node1, node2 and a client.
+func makeCerts(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if _, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1"}, Clients: []string{"app"}, Days: 1}); err != nil {
@@ -97,8 +97,8 @@ func (b *syncBuffer) String() string {
 	return b.buf.String()
 }
 
-// secured makes a node with the certificate for a name, or without TLS if the name is "".
-func secured(t *testing.T, b *book, self Identity, dir, name string) (*Transport, *syncBuffer) {
+// startTLS starts a node with the certificate for name, or without TLS if name is "".
+func startTLS(t *testing.T, b *book, self Identity, dir, name string) (*Transport, *syncBuffer) {
 	t.Helper()
 	log := &syncBuffer{}
 	cfg := Config{Addr: "127.0.0.1:0", Self: self, Resolve: b.resolve, Logger: hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Info})}
@@ -120,9 +120,9 @@ func secured(t *testing.T, b *book, self Identity, dir, name string) (*Transport
 	return n, log
 }
 
-// TestSecureHandshakes: which nodes can connect, and which reasons the others get.
+// TestSecureHandshakes checks which peers can connect and why the others are refused.
 func TestSecureHandshakes(t *testing.T) {
-	dir, foreign := made(t), made(t)
+	dir, foreign := makeCerts(t), makeCerts(t)
 	mixed := t.TempDir() // a certificate from another CA, on a node that trusts this CA
 	for from, to := range map[string]string{filepath.Join(foreign, "node2.crt"): "node2.crt", filepath.Join(foreign, "node2.key"): "node2.key", filepath.Join(dir, "ca.crt"): "ca.crt"} {
 		text, err := os.ReadFile(from)
@@ -135,10 +135,10 @@ func TestSecureHandshakes(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name          string
-		dir, own      string // of the other node, which says that it is node2 of cluster X
+		dir, own      string // certificate of the peer, which claims to be node2 of cluster X
 		cluster       string
-		dials, answer Refusal // what it meets when it dials node1, and node1 when it dials it
-		warning       string  // in node1's log
+		dials, answer Refusal // result when the peer dials node1, and when node1 dials it
+		warning       string  // expected in node1's log
 	}{
 		{"its own certificate", dir, "node2", "X", 0, 0, ""},
 		{"another node's", dir, "node1", "X", RefusedName, RefusedName, "shows the certificate of another node"},
@@ -150,14 +150,14 @@ func TestSecureHandshakes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBook()
-			n1, log := secured(t, b, Identity{"node1", "X"}, dir, "node1")
-			n2, _ := secured(t, b, Identity{"node2", c.cluster}, c.dir, c.own)
+			n1, log := startTLS(t, b, Identity{"node1", "X"}, dir, "node1")
+			n2, _ := startTLS(t, b, Identity{"node2", c.cluster}, c.dir, c.own)
 			for _, try := range []struct {
 				from *Transport
 				to   string
 				want Refusal
 			}{{n2, "node1", c.dials}, {n1, "node2", c.answer}} {
-				_, err := try.from.Call(soon(t), try.to, kindEcho, []byte("x"))
+				_, err := try.from.Call(callCtx(t), try.to, kindEcho, []byte("x"))
 				if try.want == 0 && err == nil {
 					continue
 				}
@@ -167,30 +167,29 @@ func TestSecureHandshakes(t *testing.T) {
 			if got := log.String(); c.warning == "" && got != "" {
 				t.Errorf("node1's log says %q, want nothing", got)
 			}
-			if c.dials == 0 && linked(n1, func(*link) bool { return true }) == 0 {
+			if c.dials == 0 && countLinks(n1, func(*link) bool { return true }) == 0 {
 				t.Error("nothing was kept open")
 			}
 		})
 	}
 }
 
-// TestSecureTellsAPlaintextNode: TLS on a plaintext port gets an answer that the dialler
-// understands, and causes a warning.
-func TestSecureTellsAPlaintextNode(t *testing.T) {
-	dir, b := made(t), newBook()
-	plain, log := secured(t, b, Identity{"node1", "X"}, dir, "")
-	n2, _ := secured(t, b, Identity{"node2", "X"}, dir, "node2")
-	_, _, err := n2.CallAddr(soon(t), plain.Addr(), kindIntro, nil)
+// A TLS client on a plaintext port gets a refusal it understands, and the server logs a warning.
+func TestTLSClientOnPlaintextPort(t *testing.T) {
+	dir, b := makeCerts(t), newBook()
+	plain, log := startTLS(t, b, Identity{"node1", "X"}, dir, "")
+	n2, _ := startTLS(t, b, Identity{"node2", "X"}, dir, "node2")
+	_, _, err := n2.CallAddr(callCtx(t), plain.Addr(), kindIntro, nil)
 	wantRefusal(t, err, RefusedTLS)
 	wait(t, "it is warned of", func() bool {
 		return strings.Contains(log.String(), "a TLS client tried to connect to the Raft port")
 	})
 }
 
-// countedListener counts the connections that are open on the accepting side.
+// countedListener counts the server's open connections.
 type countedListener struct {
 	net.Listener
-	open, most atomic.Int64
+	open, peak atomic.Int64
 }
 
 type countedConn struct {
@@ -204,7 +203,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.most.Store(max(l.most.Load(), l.open.Add(1)))
+	l.peak.Store(max(l.peak.Load(), l.open.Add(1)))
 	return &countedConn{TCPConn: c.(*net.TCPConn), l: l}, nil
 }
 
@@ -213,11 +212,11 @@ func (c *countedConn) Close() error {
 	return c.TCPConn.Close()
 }
 
-// TestSecureToldAreBounded: clients that use the wrong protocol and are told so count as
-// being in their handshake. So they cannot use up the file descriptors.
-func TestSecureToldAreBounded(t *testing.T) {
-	const most = 4
-	dir, b := made(t), newBook()
+// Connections that are being refused count against the handshake limit, so they cannot exhaust file
+// descriptors.
+func TestTLSRefusalsAreBounded(t *testing.T) {
+	const limit = 4
+	dir, b := makeCerts(t), newBook()
 	secret, err := tlsOf(dir, "node1")
 	if err != nil {
 		t.Fatal(err)
@@ -235,32 +234,31 @@ func TestSecureToldAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.limits.greeting = most
+		n.limits.handshakes = limit
 		n.Start()
-		for range 10 * most {
+		for range 10 * limit {
 			conn, err := net.Dial("tcp", ln.Addr().String())
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			conn.SetDeadline(time.Now().Add(never))
+			conn.SetDeadline(time.Now().Add(hangTimeout))
 			conn.Write([]byte(c.say))
 			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), magic) {
 				t.Fatalf("%s: told %q, want an answer", what, got)
 			}
 		}
 		n.Close()
-		if got := counted.most.Load(); got > most+1 { // a new one is accepted before the oldest is closed
-			t.Errorf("%s: %d connections were open at once, want at most %d", what, got, most+1)
+		if got := counted.peak.Load(); got > limit+1 { // a new one is accepted before the oldest is closed
+			t.Errorf("%s: %d connections were open at once, want at most %d", what, got, limit+1)
 		}
 	}
 }
 
-// TestSecureStrangersAreDropped: raw bytes on a TLS port reach nothing, and are logged
-// once, not for every connection.
-func TestSecureStrangersAreDropped(t *testing.T) {
-	dir, b := made(t), newBook()
-	n, log := secured(t, b, Identity{"node1", "X"}, dir, "node1")
+// Plaintext sent to a TLS port reaches no handler and is logged once, not per connection.
+func TestPlaintextOnTLSPort(t *testing.T) {
+	dir, b := makeCerts(t), newBook()
+	n, log := startTLS(t, b, Identity{"node1", "X"}, dir, "node1")
 	forged := (&hello{version: protocolVersion, stream: streamRaft, receiver: "node1", peer: Peer{"node2", "X", ""}})
 	hi, err := forged.append(nil)
 	if err != nil {
@@ -272,15 +270,15 @@ func TestSecureStrangersAreDropped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.SetDeadline(time.Now().Add(never))
+		c.SetDeadline(time.Now().Add(hangTimeout))
 		c.Write([]byte(say))
-		got, _ := io.ReadAll(c) // until the end, which may be a reset
+		got, _ := io.ReadAll(c) // until EOF or a reset
 		if strings.Contains(string(got), "node1") || strings.Contains(string(got), "X") {
 			t.Errorf("%.12q was told %q", say, got)
 		}
 		c.Close()
 	}
-	if k := linked(n, func(*link) bool { return true }); k != 0 {
+	if k := countLinks(n, func(*link) bool { return true }); k != 0 {
 		t.Errorf("%d connections got through", k)
 	}
 	if lines := strings.Count(log.String(), "\n"); lines == 0 || lines > 3 {
@@ -288,11 +286,10 @@ func TestSecureStrangersAreDropped(t *testing.T) {
 	}
 }
 
-// TestSecureForgedEntriesNeedACertificate: with a client's certificate from the right CA,
-// and a perfect handshake, one still cannot reach Raft.
-func TestSecureForgedEntriesNeedACertificate(t *testing.T) {
-	dir, b := made(t), newBook()
-	n, _ := secured(t, b, Identity{"node1", "X"}, dir, "node1")
+// A client certificate from the right CA cannot reach Raft, even with a valid hello.
+func TestClientCertCannotReachRaft(t *testing.T) {
+	dir, b := makeCerts(t), newBook()
+	n, _ := startTLS(t, b, Identity{"node1", "X"}, dir, "node1")
 	f := follow(t, n)
 	attacker, err := tlsOf(dir, "client-app")
 	if err != nil {
@@ -303,7 +300,7 @@ func TestSecureForgedEntriesNeedACertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(never))
+	c.SetDeadline(time.Now().Add(hangTimeout))
 	s := tls.Client(c, attacker.Dial("127.0.0.1"))
 	msg, err := (&hello{version: protocolVersion, stream: streamRaft, receiver: "node1", peer: Peer{"node2", "X", ""}}).append(nil)
 	if err != nil {
@@ -312,7 +309,7 @@ func TestSecureForgedEntriesNeedACertificate(t *testing.T) {
 	entry := bufferConn{Buffer: &bytes.Buffer{}}
 	w := raftWriter{conn: entry}
 	w.send(w.begin().request(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("node2"), Addr: []byte("node2")}, Term: 99, Entries: []*raft.Log{{Index: 1, Term: 99, Data: []byte("forged")}}}))
-	s.Write(append(msg, entry.Bytes()...)) // TLS 1.3 sends it before the other side has checked the certificate
+	s.Write(append(msg, entry.Bytes()...)) // in TLS 1.3 this is sent before the server checks the certificate
 	if got, err := io.ReadAll(s); len(got) > 0 || err == nil {
 		t.Errorf("it was answered %q, %v", got, err)
 	}

@@ -9,58 +9,57 @@ import (
 	"time"
 )
 
-// registration is the handler of a kind.
+// registration is the handler registered for a Kind.
 type registration struct {
-	intro bool
-	fn    Handler
-	quick func(req []byte) []byte // used instead of fn, if it is set
+	intro  bool
+	fn     Handler
+	inline func(req []byte) []byte // if set, used instead of fn
 }
 
-// Handle sets the handler of a kind of call. With intro, strangers may call it too, through
-// CallAddr. They may belong to any cluster or none, so the handler must check from, and
-// cannot trust it.
+// Handle registers the handler for k. If intro is true, non-members may call it through CallAddr.
+// They may belong to any cluster or none, so the handler must check from and cannot trust it.
 func (t *Transport) Handle(k Kind, intro bool, fn Handler) {
 	t.handlers[k].Store(&registration{intro: intro, fn: fn})
 }
 
-// HandleQuick sets a handler that runs in the goroutine that reads the connection, so it
-// must not wait for anything. Only members may call it. It must not keep req.
+// HandleInline registers a members-only handler that runs on the connection's read goroutine. fn
+// must not block or retain req.
 func (t *Transport) HandleQuick(k Kind, fn func(req []byte) []byte) {
-	t.handlers[k].Store(&registration{quick: fn})
+	t.handlers[k].Store(&registration{inline: fn})
 }
 
-// session is the answering end of a call or introduction stream.
+// session is the server side of a call or introduction stream.
 type session struct {
 	t      *Transport
 	link   *link
 	out    *outbox
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // canceled when the connection closes
 	bounds bounds
-	wg     sync.WaitGroup // the handlers
+	wg     sync.WaitGroup // running handlers and the outbox
 
 	mu      sync.Mutex
-	running map[uint64]context.CancelFunc // guarded by mu; by the caller's id
-	bytes   int                           // guarded by mu; of the requests that run
+	running map[uint64]context.CancelFunc // by call ID
+	bytes   int                           // total size of the running requests
 }
 
-// bounds limit what one connection can make this node hold.
+// bounds limits the resources that one connection can hold.
 type bounds struct {
-	frame    int // bytes of a request
-	handlers int // handlers that run at the same time
-	bytes    int // bytes of their requests; a single request may always run
+	frame    int // request size
+	handlers int // concurrent handlers
+	bytes    int // total size of running requests; a single request is always allowed
 }
 
 var (
-	memberBounds   = bounds{frame: MaxMessage, handlers: 4096, bytes: 64 << 20}
-	strangerBounds = bounds{frame: maxStranger, handlers: 16, bytes: 16 * maxStranger}
+	memberBounds = bounds{frame: MaxMessage, handlers: 4096, bytes: 64 << 20}
+	introBounds  = bounds{frame: maxIntroRequest, handlers: 16, bytes: 16 * maxIntroRequest}
 )
 
-// serveCalls answers calls until the connection ends and its handlers have returned.
+// serveCalls serves calls until the connection closes, then waits for the handlers.
 func (t *Transport) serveCalls(l *link) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	s := &session{t: t, link: l, out: newOutbox(l.Conn), ctx: ctx, bounds: memberBounds, running: map[uint64]context.CancelFunc{}}
 	if l.stream == streamIntro {
-		s.bounds = strangerBounds
+		s.bounds = introBounds
 	}
 	s.wg.Go(func() { s.out.run(l, t.limits.stuck, func() {}) })
 	s.read()
@@ -70,7 +69,7 @@ func (t *Transport) serveCalls(l *link) {
 	s.wg.Wait()
 }
 
-// read handles frames until the connection ends or breaks the protocol.
+// read handles frames until a disconnect or protocol error.
 func (s *session) read() {
 	r := bufio.NewReaderSize(s.link, 32<<10)
 	head := make([]byte, headerSize)
@@ -100,8 +99,7 @@ func (s *session) read() {
 	}
 }
 
-// request starts a handler. If it cannot, it answers with the reason and does not read the
-// body into memory.
+// request starts a handler, or discards the body and responds with an error status.
 func (s *session) request(h header, r *bufio.Reader) error {
 	reg := s.t.handlers[h.code].Load()
 	status := uint8(statusOK)
@@ -110,7 +108,7 @@ func (s *session) request(h header, r *bufio.Reader) error {
 		status = statusMembersOnly
 	case reg == nil:
 		status = statusUnknownKind
-	case !s.begin(int(h.size)):
+	case !s.reserve(int(h.size)):
 		status = statusBusy
 	}
 	if status != statusOK {
@@ -123,9 +121,9 @@ func (s *session) request(h header, r *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	if reg.quick != nil {
+	if reg.inline != nil {
 		s.release(int(h.size))
-		return s.out.put(header{typ: frameResponse, code: statusOK, id: h.id}, reg.quick(body))
+		return s.out.put(header{typ: frameResponse, code: statusOK, id: h.id}, reg.inline(body))
 	}
 	ctx, err := s.enter(h)
 	if err != nil {
@@ -146,12 +144,12 @@ func (s *session) handle(ctx context.Context, id uint64, fn Handler, body []byte
 		h.code, resp = statusError, []byte(err.Error())
 	}
 	if s.out.put(h, resp) != nil {
-		s.link.Close() // the answer cannot be sent, and its caller must not wait for it
+		s.link.Close() // do not leave the caller waiting for a dropped response
 	}
 }
 
-// begin reports whether another request of n bytes may run, and if so counts its bytes.
-func (s *session) begin(n int) bool {
+// reserve accounts for a request of n bytes and reports whether it is within bounds.
+func (s *session) reserve(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running) >= s.bounds.handlers || s.bytes > 0 && s.bytes+n > s.bounds.bytes {
@@ -161,14 +159,14 @@ func (s *session) begin(n int) bool {
 	return true
 }
 
-// release subtracts what begin counted, for a request that runs without a goroutine.
+// release undoes reserve for an inline handler.
 func (s *session) release(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bytes -= n
 }
 
-// enter makes the context of a request and stores its cancel function under the call's id.
+// enter creates the context for a request and registers its cancel function.
 func (s *session) enter(h header) (context.Context, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,24 +11,23 @@ import (
 // tcpUserTimeout is TCP_USER_TIMEOUT from linux/tcp.h, which package syscall lacks.
 const tcpUserTimeout = 0x12
 
-// setUserTimeout limits how long sent bytes may stay unacknowledged. Without it, a
-// connection survives a partition, but its retransmissions are then so far apart that the
-// peer stays cut off long after the partition has healed.
+// setUserTimeout limits how long sent data may remain unacknowledged. Without it, a connection
+// survives a partition, but retransmission backoff keeps the peer cut off long after the partition
+// heals.
 func setUserTimeout(c *net.TCPConn, d time.Duration) {
 	raw, err := c.SyscallConn()
 	if err != nil {
-		return // it is closed, and the next use will fail
+		return // closed; the next use will fail
 	}
 	raw.Control(func(fd uintptr) {
 		syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(d.Milliseconds()))
 	})
 }
 
-// quiet reports whether an idle connection is still open and has nothing to read. Both must
-// be true before a request is sent on it.
-func quiet(c net.Conn) bool {
+// isIdle reports whether c is open and has no unread data.
+func isIdle(c net.Conn) bool {
 	sc, ok := socket(c).(syscall.Conn)
-	if !ok { // a connection from Config.Dial may have its own way to check
+	if !ok { // a connection from Config.Dial may provide its own check
 		idler, ok := socket(c).(interface{ Idle() bool })
 		return !ok || idler.Idle()
 	}

@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// setUserTimeout does nothing: only Linux can limit how long sent bytes stay unacknowledged.
-// Here keep-alive finds a dead path.
+// setUserTimeout is a no-op without TCP_USER_TIMEOUT. Keep-alive still detects a dead path.
 func setUserTimeout(*net.TCPConn, time.Duration) {}
 
-// quiet cannot check a socket here. If the peer has closed the connection, the next request
-// on it fails.
-func quiet(net.Conn) bool { return true }
+// isIdle cannot inspect the socket on this platform. If the peer has closed the connection, the
+// next request fails.
+func isIdle(net.Conn) bool { return true }

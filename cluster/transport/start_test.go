@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft's traffic passes only between processes that count, in both directions. A stream
-// that comes too early waits. Calls always pass, because they decide who counts.
-func TestRaftWaitsForWhoCounts(t *testing.T) {
+// Raft traffic flows only between admitted instances, in both directions, and an early stream
+// waits. Calls are always allowed, because admission depends on them.
+func TestRaftWaitsForAdmission(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := newBook()
-		var counts atomic.Uint64 // the word of node1's process that counts
+		var counts atomic.Uint64 // the current instance of node1
 		var knocked atomic.Uint64
-		gated := func(n *Transport) { n.gate, n.limits.hold = newGate(false), 200*time.Millisecond }
+		gated := func(n *Transport) { n.gate, n.limits.admission = newGate(false), 200*time.Millisecond }
 		n1 := start(t, b, Identity{"node1", "X"}, "", gated)
 		n2 := start(t, b, Identity{"node2", "X"}, "", gated, func(n *Transport) {
 			n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == counts.Load() }
@@ -29,10 +29,10 @@ func TestRaftWaitsForWhoCounts(t *testing.T) {
 			var resp raft.RequestVoteResponse
 			return trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 1}, &resp)
 		}
-		refused := func(why string) {
+		refused := func(reason string) {
 			t.Helper()
 			if vote() == nil {
-				t.Errorf("a request for votes passed though %s", why)
+				t.Errorf("a request for votes passed though %s", reason)
 			}
 		}
 		refused("neither was admitted")
@@ -43,12 +43,12 @@ func TestRaftWaitsForWhoCounts(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- vote() }()
 		counts.Store(n1.Word())
-		n2.Recount("node1")
+		n2.InstanceChanged("node1")
 		if err := <-done; err != nil {
 			t.Errorf("it does not pass once node1's process counts: %v", err)
 		}
 		counts.Store(0)
-		n2.Recount("node1")
+		n2.InstanceChanged("node1")
 		refused("another start counts by now")
 	})
 }

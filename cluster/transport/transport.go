@@ -1,12 +1,11 @@
-// Package transport carries all traffic between nodes over one TCP port: Raft's own
-// streams, calls between members, and introductions, which are calls between nodes that
-// do not share a cluster yet. It knows node ids, cluster UUIDs and addresses. It does not
-// know commands, the log or the membership.
+// Package transport carries all node-to-node traffic over one TCP port: Raft RPCs, calls and feeds
+// between members, and introductions, which are calls between nodes that do not share a cluster
+// yet. It knows about node IDs, cluster UUIDs and addresses, but not about commands, the log or
+// membership.
 //
-// Everywhere else, a node is named by its id. Only this package turns an id into
-// host:port: it asks Config.Resolve each time it dials. Every connection begins with a
-// handshake in both directions (handshake.go). It keeps out other clusters, and traffic
-// that is meant for another node.
+// Other packages name a node by its ID; only this package maps an ID to host:port, through
+// Config.Resolve. Every connection starts with a handshake that rejects other clusters and traffic
+// meant for another node.
 package transport
 
 import (
@@ -26,156 +25,150 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// Kind says which handler a call is for. Kinds are part of the wire format.
+// Kind selects the handler of a call. The values are part of the wire format.
 type Kind uint8
 
-// Identity is a node's own id, and the UUID of its cluster. A pristine node has the UUID
-// of the cluster that it would found.
+// Identity is a node's ID and cluster UUID. An uninitialized node uses the UUID of the cluster it
+// would bootstrap.
 type Identity struct{ ID, Cluster string }
 
-// Peer is what the other side of a connection said about itself in its handshake.
-// Addr is the Raft address that it advertises.
+// Peer is the identity that the other side sent in its handshake. Addr is its advertised Raft
+// address.
 type Peer struct{ ID, Cluster, Addr string }
 
-// Handler answers a call. It owns req. ctx ends when the caller's deadline passes, the
-// caller gives up, or the connection is lost. Close waits for handlers, so they must stop
-// when ctx ends. The caller gets only an error's text, as a *RemoteError.
+// Handler serves a call and may retain req. ctx is canceled when the caller's deadline passes, the
+// caller cancels or the connection is lost. Handlers must then return, because Close waits for
+// them. The caller receives only the text of an error, as a *RemoteError.
 type Handler func(ctx context.Context, from Peer, req []byte) ([]byte, error)
 
-// Config is what New needs. Self.ID, Resolve and one of Listener and Addr are required.
+// Config configures a Transport. Self.ID, Resolve and either Listener or Addr are required; all
+// other fields are optional. Callbacks may be called concurrently and must not block.
 type Config struct {
-	// Listener accepts connections; if it is nil, New listens on Addr (host:port). The
-	// Transport owns it and closes it.
+	// Listener accepts connections and is closed by the Transport. If it is nil, New listens on
+	// Addr (host:port).
 	Listener net.Listener
 	Addr     string
-	// Listen binds Addr if there is no Listener; nil means net.Listen.
+	// Listen binds Addr. It defaults to net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
-	// Dial opens every outgoing connection; nil means net.Dialer's DialContext. If nothing
-	// listens at addr, its error must match syscall.ECONNREFUSED (see Refuses).
+	// Dial opens outbound connections. It defaults to net.Dialer's DialContext. If nothing listens
+	// at addr, the error must match syscall.ECONNREFUSED; see Refuses.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Ticker schedules pings and idle heartbeats; nil means the process-wide ticker.
+	// Ticker schedules pings and idle heartbeats. It defaults to the process-wide ticker.
 	Ticker *ticker.Ticker
-	// Advertise is the Raft address that others are told; the listener's own if empty.
+	// Advertise is the Raft address sent to peers. It defaults to the listener's address.
 	Advertise string
-	// Self is who this node is at the start; see SetIdentity.
+	// Self is the initial identity; see SetIdentity.
 	Self Identity
-	// Resolve returns the address (host:port) of a node. It is called before every call
-	// and every Raft message, so it must be quick. It must not call the Transport.
-	Resolve func(id string) (addr string, ok bool)
-	// Learned, if set, gets the address that a node of the same cluster advertises in a
-	// handshake. It is called for every connection, from any goroutine, and must be quick.
-	// It may call Drop and SetIdentity.
-	Learned func(id, addr string)
-	// Replicates, if set, reports whether this node leads in that term and has the other
-	// node in its configuration. If so, entries for a node that cannot be reached wait in
-	// the transport until it comes back. It must be quick.
-	Replicates func(id string, term uint64) bool
-	// Beat, if set beside Replicates, lets pipelines rest (rest.go). It returns the longest time
-	// between two requests to a follower then, and must be quick. See Appending.
-	Beat func() time.Duration
-	// Dir, if set, returns the UUID of this node's data directory. Other nodes are told it.
-	Dir func() string
-	// Fits, if set, reports whether that data directory belongs to the node with that id,
-	// as far as this node knows. If not, the other node gets no Raft traffic and no calls
-	// for the id, and its address is ignored. It must be quick.
-	Fits func(id, dir string) bool
-	// Claimed, if set, is called when a node of another cluster takes this one for a member
-	// of its cluster. It is called before that node gets its answer, from any goroutine.
-	Claimed func(by Peer)
-	// Counts, if set, decides which process is a node, if several use its identity. start
-	// is the number that the process drew when it started (see start.go). It must be quick,
+	// Resolve returns a node's address (host:port). It is called before every call and Raft RPC,
 	// and must not call the Transport.
+	Resolve func(id string) (addr string, ok bool)
+	// OnAddress is called after every handshake with a node of the same cluster, with the address
+	// that the node advertises. It may call Drop and SetIdentity.
+	Learned func(id, addr string)
+	// Replicates reports whether this node is the leader of term and has node id in its
+	// configuration. While that holds, appends to an unreachable node wait in the transport.
+	Replicates func(id string, term uint64) bool
+	// IdleInterval returns the maximum interval between requests to an up-to-date follower. Setting
+	// it along with Replicates enables quiescing; see Appending.
+	Beat func() time.Duration
+	// Dir returns the UUID of this node's data directory, which is sent in handshakes.
+	Dir func() string
+	// OwnsDir reports whether data directory dir belongs to node id, as far as this node knows. If
+	// not, the peer is sent no Raft traffic or calls, and its address is ignored.
+	Fits func(id, dir string) bool
+	// OnClaimed is called when a node of another cluster addresses this node as one of its members,
+	// before the refusal is sent.
+	Claimed func(by Peer)
+	// IsCurrent reports whether instance is the legitimate process of node id, in case several
+	// share that identity; see gate.go. It must not call the Transport.
 	Counts func(id, dir string, start uint64) bool
-	// Newcomer, if set, is called instead of Learned for a process that does not count.
+	// OnNewInstance is called instead of OnAddress for a process that IsCurrent rejects.
 	Newcomer func(id, addr string, start uint64)
-	// Gated holds Raft's traffic back until Admit.
+	// Gated blocks Raft traffic until Admit is called.
 	Gated bool
-	// Storing, if set, returns the leader and the term whose entries Raft's main loop is
-	// writing to the log. ok is false if it writes none, or has been writing for too long.
-	// Meanwhile the transport answers that leader's heartbeats. It must be quick.
+	// Storing returns the leader and term of the entries that Raft's main loop is writing to the
+	// log. ok is false if there is no such write or it has taken too long. While ok is true, the
+	// transport answers that leader's heartbeats.
 	Storing func() (leader string, term uint64, ok bool)
-	// Durable, if set, lowers an index of the log to the last one that is on this node's disk. No
-	// higher one is told as committed. It must be quick.
+	// Durable caps a log index at the last index on this node's disk. No higher index is sent as
+	// committed.
 	Durable func(index uint64) uint64
-	// Stored, if set, is called when another node has answered that it has this node's log
-	// of that term on its disk, up to an index. It must be quick, and is called from any
-	// goroutine.
+	// OnStored is called when a follower acknowledges that it has durably stored this leader's log
+	// up to index.
 	Stored func(id string, term, index uint64)
-	// Lost, if set, is called when the last connection that another node held open to this
-	// one has ended (see Linked). It must be quick, and is called from any goroutine.
+	// OnDisconnect is called when the last inbound connection from a member closes; see HasInbound.
 	Lost func(id string)
-	// TLS, if set, is used for every connection, in both directions. Without it, anyone who
-	// can reach the port and knows the cluster's UUID can act as a member.
+	// TLS secures all connections. Without it, anyone who can reach the port and knows the cluster
+	// UUID can act as a member.
 	TLS *TLS
-	// Logger may be nil; then nothing is logged.
+	// Logger defaults to discarding all output.
 	Logger hclog.Logger
 }
 
-// Transport is one node's end of all node-to-node traffic. All methods may be
-// called from any goroutine.
+// Transport is a node's endpoint for all node-to-node traffic. It is safe for concurrent use.
 type Transport struct {
-	cfg       Config
-	log       hclog.Logger
-	listener  net.Listener
-	advertise string
-	instance  uint64 // a random number drawn at start, so that others notice a restart
-	limits    limits
-	handlers  [256]atomic.Pointer[registration]
-	feeds     [streamRelay + 1]atomic.Pointer[func(*Feed)]
-	gate      *gate       // see Admit
-	muted     atomic.Bool // see Mute
-	abstains  atomic.Bool // see Abstain
-	warned    warnings
-	rests     rests
-	full      atomic.Int64 // see Syncs
-	partial   atomic.Int64
+	cfg          Config
+	log          hclog.Logger
+	listener     net.Listener
+	advertise    string
+	instance     uint64 // random per process, so that peers notice a restart
+	limits       limits
+	handlers     [256]atomic.Pointer[registration]
+	feeds        [streamForward + 1]atomic.Pointer[func(*Feed)]
+	gate         *gate       // see Admit
+	muted        atomic.Bool // see Mute
+	abstains     atomic.Bool // see Abstain
+	warned       warnings
+	quiesced     quiesceSet
+	fullSyncs    atomic.Int64 // see Syncs
+	partialSyncs atomic.Int64
 
-	ctx    context.Context // ends at Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // all goroutines of this Transport; start them with spawn
+	wg     sync.WaitGroup // goroutines started by spawn
 
-	mu       sync.Mutex
-	self     Identity            // guarded by mu
-	closed   bool                // guarded by mu
-	started  bool                // guarded by mu
-	links    map[*link]struct{}  // guarded by mu; connections past their handshake
-	greeting map[net.Conn]uint64 // guarded by mu; accepted connections in their handshake, numbered by age
-	greeted  uint64              // guarded by mu; the last number in greeting
-	peers    map[string]*peer    // guarded by mu; by node id
-	odd      map[string]bool     // guarded by mu; data directories that use another node's id, and were warned of
-	raft     *raftTransport      // guarded by mu; nil until Raft
+	mu           sync.Mutex
+	self         Identity
+	closed       bool
+	started      bool
+	links        map[*link]struct{}  // established connections
+	handshaking  map[net.Conn]uint64 // inbound connections in their handshake, with sequence numbers
+	handshakeSeq uint64              // last sequence number issued
+	peers        map[string]*peer    // by node ID
+	warnedDirs   map[string]bool     // data directories already reported by warnDuplicateID
+	raft         *raftTransport      // nil until Raft is called
 }
 
-// limits are the limits in time and number. Tests make them smaller.
+// limits holds timeouts and connection limits. Tests lower them.
 type limits struct {
-	dial        time.Duration // TCP connect
-	handshake   time.Duration // from the connect to the answer
-	rpc         time.Duration // deadline of a Raft request
-	ping        time.Duration // silence on a call connection before it is pinged
-	stuck       time.Duration // silence before it is closed
-	retry       time.Duration // pause after a failed dial
-	idle        time.Duration // how long a stranger may wait between frames
-	again       time.Duration // between two attempts to send entries to a node that cannot be reached
-	unacked     time.Duration // how long sent bytes may stay unacknowledged
-	unackedBulk time.Duration // the same for a snapshot stream, whose reader may wait for its disk
-	hold        time.Duration // how long a Raft stream waits until both processes count (start.go)
-	greeting    int           // accepted connections in their handshake
-	strangers   int           // accepted introduction streams
-	accepted    int           // all accepted connections past their handshake
+	dial        time.Duration // TCP connect timeout
+	handshake   time.Duration // handshake timeout, including TLS
+	rpc         time.Duration // Raft RPC timeout
+	ping        time.Duration // silence on a call connection before a ping
+	stuck       time.Duration // silence before the connection is closed
+	dialBackoff time.Duration // backoff after a failed dial
+	idle        time.Duration // idle timeout of an introduction stream
+	appendRetry time.Duration // retry interval for appends to an unreachable peer
+	unacked     time.Duration // TCP user timeout
+	unackedBulk time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
+	admission   time.Duration // how long a Raft stream waits for admission (gate.go)
+	handshakes  int           // concurrent inbound handshakes
+	intros      int           // inbound introduction streams
+	accepted    int           // established inbound connections
 }
 
 func defaultLimits() limits {
 	return limits{
 		dial: 2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
-		ping: time.Second, stuck: 4 * time.Second, retry: 20 * time.Millisecond, idle: 30 * time.Second, again: 500 * time.Millisecond,
-		unacked: 3 * time.Second, unackedBulk: 30 * time.Second, hold: time.Second,
-		greeting: 128, strangers: 64, accepted: 1024,
+		ping: time.Second, stuck: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
+		unacked: 3 * time.Second, unackedBulk: 30 * time.Second, admission: time.Second,
+		handshakes: 128, intros: 64, accepted: 1024,
 	}
 }
 
-// New binds the port, or takes over the listener. It accepts no connection before Start,
-// so that the handlers can be set first. Calls can be made at once. If the port is in use,
-// the error says so in one line and matches syscall.EADDRINUSE.
+// New binds the port or takes ownership of cfg.Listener. Outbound calls work immediately, but no
+// connection is accepted until Start, so that handlers can be registered first. If the port is in
+// use, the error matches syscall.EADDRINUSE.
 func New(cfg Config) (*Transport, error) {
 	if err := checkID(cfg.Self.ID); err != nil {
 		return nil, err
@@ -201,7 +194,7 @@ func New(cfg Config) (*Transport, error) {
 	}
 	t := &Transport{
 		cfg: cfg, log: cfg.Logger, gate: newGate(!cfg.Gated), listener: ln, advertise: cfg.Advertise, limits: defaultLimits(), self: cfg.Self,
-		links: map[*link]struct{}{}, greeting: map[net.Conn]uint64{}, peers: map[string]*peer{}, odd: map[string]bool{},
+		links: map[*link]struct{}{}, handshaking: map[net.Conn]uint64{}, peers: map[string]*peer{}, warnedDirs: map[string]bool{},
 	}
 	if t.log == nil {
 		t.log = hclog.NewNullLogger()
@@ -216,7 +209,7 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listen binds a port. Its errors are written for the person who chose it.
+// listen binds cfg.Addr and words its errors for the operator.
 func listen(cfg Config) (net.Listener, error) {
 	ln, err := cfg.Listen("tcp", cfg.Addr)
 	switch {
@@ -228,7 +221,7 @@ func listen(cfg Config) (net.Listener, error) {
 	return ln, nil
 }
 
-// Start begins to accept connections.
+// Start starts accepting connections.
 func (t *Transport) Start() {
 	t.mu.Lock()
 	again := t.started
@@ -239,7 +232,6 @@ func (t *Transport) Start() {
 	}
 }
 
-// dir calls Config.Dir.
 func (t *Transport) dir() string {
 	if t.cfg.Dir == nil {
 		return ""
@@ -247,45 +239,42 @@ func (t *Transport) dir() string {
 	return t.cfg.Dir()
 }
 
-// fits calls Config.Fits. An older program does not tell its data directory, and is
-// accepted.
-func (t *Transport) fits(id, dir string) bool {
+// ownsDir calls Config.OwnsDir. Older versions send no directory and are accepted.
+func (t *Transport) ownsDir(id, dir string) bool {
 	return t.cfg.Fits == nil || dir == "" || t.cfg.Fits(id, dir)
 }
 
-// Addr is the address that this node advertises.
+// Addr returns this node's advertised address.
 func (t *Transport) Addr() string { return t.advertise }
 
-// Identity returns who this node says it is.
+// Identity returns this node's current identity.
 func (t *Transport) Identity() Identity {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.self
 }
 
-// SetIdentity changes who this node says it is. A pristine node calls it when it pledges
-// itself to another cluster. Connections between members that were made under the old
-// identity are closed; introductions stay open.
+// SetIdentity changes this node's identity, as when an uninitialized node starts to join a cluster.
+// It closes member connections made under the old identity but leaves introductions open.
 func (t *Transport) SetIdentity(self Identity) {
 	t.mu.Lock()
 	t.self = self
 	for _, p := range t.peers {
-		p.forgive()
+		p.resetBackoff()
 	}
 	t.mu.Unlock()
 	t.closeLinks(func(l *link) bool { return l.stream != streamIntro && l.self != self })
 }
 
-// Linked reports whether another node of the cluster holds a connection open to this one.
-// A leader holds one to every node that it replicates to. When its process dies, the
-// connection ends at once, long before any timeout.
+// HasInbound reports whether member id has a connection open to this node. A leader keeps one open
+// to each follower, and it closes as soon as the leader's process dies, long before any timeout.
 func (t *Transport) Linked(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.linkedLocked(id)
+	return t.hasInboundLocked(id)
 }
 
-func (t *Transport) linkedLocked(id string) bool {
+func (t *Transport) hasInboundLocked(id string) bool {
 	for l := range t.links {
 		if l.peer.ID == id && l.fromMember() {
 			return true
@@ -294,11 +283,10 @@ func (t *Transport) linkedLocked(id string) bool {
 	return false
 }
 
-// Refuses reports whether a node's machine refuses connections at the node's address, for
-// every IP address of its host name. That does not happen while the node's process runs:
-// if it hangs, has no file descriptors left or too many connections waiting, the connection
-// succeeds or gets no answer. But Refuses alone proves nothing, because a firewall may
-// reject connections, or the name may point elsewhere now.
+// Refuses reports whether every IP address of node id refuses connections. That cannot happen while
+// the node's process is running: if the process hangs, runs out of file descriptors or has a full
+// backlog, the connection succeeds or times out. A refusal alone does not prove that the node is
+// down, because a firewall may reject connections or the name may have moved.
 func (t *Transport) Refuses(ctx context.Context, id string) bool {
 	addr, ok := t.cfg.Resolve(id)
 	if !ok {
@@ -324,19 +312,19 @@ func (t *Transport) Refuses(ctx context.Context, id string) bool {
 	return len(ips) > 0
 }
 
-// Drop closes the connections that were dialled to a node, so that the next message dials
-// again. It is not needed when Resolve returns a new address.
+// Drop closes the outbound connections to node id, so that the next message redials. It is not
+// needed when Resolve returns a new address.
 func (t *Transport) Drop(id string) {
 	t.mu.Lock()
 	if p := t.peers[id]; p != nil {
-		p.forgive()
+		p.resetBackoff()
 	}
 	t.mu.Unlock()
-	t.closeLinks(func(l *link) bool { return l.dialled != "" && l.peer.ID == id && l.stream != streamIntro })
+	t.closeLinks(func(l *link) bool { return l.dialed != "" && l.peer.ID == id && l.stream != streamIntro })
 }
 
-// Close closes the listener, all connections and Raft's transport. It returns when all
-// goroutines have ended. Handlers must not call it.
+// Close closes the listener, all connections and the Raft transport, and waits for all goroutines
+// to exit. Handlers must not call it.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	if t.closed {
@@ -346,7 +334,7 @@ func (t *Transport) Close() error {
 	}
 	t.closed = true
 	r := t.raft
-	for c := range t.greeting {
+	for c := range t.handshaking {
 		c.Close()
 	}
 	t.mu.Unlock()
@@ -360,8 +348,7 @@ func (t *Transport) Close() error {
 	return err
 }
 
-// spawn runs f in a goroutine that Close waits for. After Close it does nothing and
-// returns false.
+// spawn runs f on a goroutine that Close waits for. After Close it returns false without running f.
 func (t *Transport) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,9 +1,10 @@
-// Package bigcopy copies and compares data of perhaps hundreds of megabytes in chunks.
+// Package bigcopy copies and compares large data, up to hundreds of megabytes, in preemptible
+// chunks.
 //
-// The Go runtime cannot preempt copy, append or a comparison, nor the clearing of the memory that append
-// allocates. If the garbage collector needs to stop the world meanwhile, every other goroutine waits
-// until the copy ends, and a leader misses its heartbeats. Short data costs one comparison more here
-// than with the built-in functions.
+// The Go runtime cannot preempt copy, append, a comparison, or the zeroing of memory that append
+// allocates. If the garbage collector stops the world meanwhile, every other goroutine waits for
+// the copy, and a leader misses its heartbeats. For short data these functions cost one more
+// comparison than the builtins.
 package bigcopy
 
 import (
@@ -11,13 +12,13 @@ import (
 	"strings"
 )
 
-// Chunk is how many bytes are copied without a chance for preemption.
+// Chunk is the number of bytes copied between preemption points.
 const Chunk = 256 << 10
 
-// Text is a string or its bytes.
+// Text is a string or byte slice.
 type Text interface{ ~string | ~[]byte }
 
-// Copy is copy. If the slices overlap, dst must not begin after src.
+// Copy is like the builtin copy. If the slices overlap, dst must not start after src.
 func Copy(dst, src []byte) int {
 	if len(src) <= Chunk {
 		return copy(dst, src)
@@ -43,7 +44,7 @@ func copyLong[T Text](dst []byte, src T) (n int) {
 //go:noinline
 func copyChunk[T Text](dst []byte, src T) int { return copy(dst, src) }
 
-// Append is append.
+// Append is like the builtin append.
 func Append[T Text](dst []byte, src T) []byte {
 	if len(src)+len(dst) <= Chunk {
 		return append(dst, src...)
@@ -54,7 +55,7 @@ func Append[T Text](dst []byte, src T) []byte {
 	return dst
 }
 
-// Clone returns a copy of b, which is nil if b is empty.
+// Clone returns a copy of b, or nil if b is empty.
 func Clone(b []byte) []byte {
 	if len(b) <= Chunk {
 		return append([]byte(nil), b...)
@@ -64,7 +65,8 @@ func Clone(b []byte) []byte {
 	return clone
 }
 
-// Grow makes room for n more bytes, and some to spare, so that a short append does not copy it all again.
+// Grow ensures capacity for n more bytes. It over-allocates so that a subsequent short append does
+// not copy b again.
 func Grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -75,7 +77,7 @@ func Grow(b []byte, n int) []byte {
 	return grown
 }
 
-// Equal is bytes.Equal.
+// Equal is like bytes.Equal.
 func Equal(a, b []byte) bool {
 	if len(a) <= Chunk {
 		return string(a) == string(b)
@@ -86,7 +88,7 @@ func Equal(a, b []byte) bool {
 //go:noinline
 func equalLong(a, b []byte) bool { return len(a) == len(b) && Compare(a, b) == 0 }
 
-// Compare is bytes.Compare.
+// Compare is like bytes.Compare.
 func Compare(a, b []byte) int {
 	for len(a) > Chunk && len(b) > Chunk {
 		if c := compareChunk(a[:Chunk], b[:Chunk]); c != 0 {
@@ -110,7 +112,7 @@ func String(b []byte) string {
 	return CloneString(b)
 }
 
-// CloneString returns a string in new memory.
+// CloneString returns a newly allocated string with the contents of b.
 func CloneString[T Text](b T) string {
 	var s strings.Builder
 	s.Grow(len(b))
@@ -118,7 +120,7 @@ func CloneString[T Text](b T) string {
 	return s.String()
 }
 
-// Repeat is strings.Repeat.
+// Repeat is like strings.Repeat.
 func Repeat(text string, n int) string {
 	size := len(text) * n
 	if size <= Chunk {
@@ -133,7 +135,7 @@ func Repeat(text string, n int) string {
 	return s.String()
 }
 
-// Write adds text to a Builder that has room for it.
+// Write appends text to s, which must have enough capacity.
 func Write[T Text](s *strings.Builder, text T) {
 	for len(text) > Chunk {
 		writeChunk(s, text[:Chunk])

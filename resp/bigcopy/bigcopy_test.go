@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestResultsAreThoseOfTheBuiltins(t *testing.T) {
+func TestMatchesBuiltins(t *testing.T) {
 	data := make([]byte, 8*Chunk)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	sizes := []int{0, 1, Chunk - 1, Chunk, Chunk + 1, 3*Chunk + 5}

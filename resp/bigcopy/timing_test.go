@@ -8,12 +8,11 @@ import (
 	"testing"
 )
 
-// The garbage collector has to stop all goroutines for a moment. It can do so again and
-// again while much is copied; if the copy could not be interrupted, it would run only
-// once or twice.
-func TestLargeCopyIsInterrupted(t *testing.T) {
+// The garbage collector must be able to stop the world repeatedly during a large copy. If the copy
+// were not preemptible, it would run only once or twice.
+func TestLargeCopyIsPreemptible(t *testing.T) {
 	src := make([]byte, 256<<20)
-	for range 20 { // the machine may have had no time for it
+	for range 20 { // retry, in case the machine is busy
 		dst := make([]byte, 0, len(src))
 		if collections(func() { Append(dst, src) }) > 4 {
 			return
@@ -22,7 +21,7 @@ func TestLargeCopyIsInterrupted(t *testing.T) {
 	t.Error("the garbage collector waits for the copy")
 }
 
-// collections returns how often the garbage collector runs while fn does.
+// collections returns the number of GC cycles that run during fn.
 func collections(fn func()) (n int) {
 	var collecting sync.WaitGroup
 	done := make(chan struct{})

@@ -7,12 +7,12 @@ import (
 	"strconv"
 )
 
-// AppendDouble appends f as Redis 7.2 prints a double in replies: integers up to 2^62
-// without a point, other numbers with the fewest digits that read back as f, and inf,
-// -inf, nan. One number in a thousand gets a digit more than it needs, because Redis uses
-// Grisu2. Source: redis/src/util.c:d2string, double2ll.
+// AppendDouble appends f as Redis 7.2 formats a double in replies: integers up to 2^62 without a
+// decimal point, other numbers in the shortest form that round-trips, and inf, -inf or nan. Redis
+// uses Grisu2, so about one number in a thousand gets an extra digit. Source:
+// redis/src/util.c:d2string, double2ll.
 func AppendDouble(b []byte, f float64) []byte {
-	const most = 1 << 62
+	const maxInt = 1 << 62
 	switch {
 	case math.IsInf(f, 1):
 		return append(b, "inf"...)
@@ -22,14 +22,14 @@ func AppendDouble(b []byte, f float64) []byte {
 		return append(b, "nan"...)
 	case f == 0 && math.Signbit(f):
 		return append(b, "-0"...)
-	case -most <= f && f <= most && f == math.Trunc(f):
+	case -maxInt <= f && f <= maxInt && f == math.Trunc(f):
 		return strconv.AppendInt(b, int64(f), 10)
 	}
 	return AppendShortest(b, f)
 }
 
-// AppendShortest is AppendDouble, but large whole numbers may have an exponent. Redis uses it for what
-// is not a score in a reply. Source: redis/deps/fpconv/fpconv_dtoa.c.
+// AppendShortest is like AppendDouble, but large integers may get an exponent. Redis uses this form
+// for doubles other than scores in replies. Source: redis/deps/fpconv/fpconv_dtoa.c.
 func AppendShortest(b []byte, f float64) []byte {
 	if f == 0 || math.IsInf(f, 0) || math.IsNaN(f) {
 		return AppendDouble(b, f)
@@ -42,8 +42,8 @@ func AppendShortest(b []byte, f float64) []byte {
 	return appendDigits(b, digits[:n], exp)
 }
 
-// AppendLongDouble appends f as Redis before 7.2 prints a double in replies: C's "%.17g",
-// and inf, -inf, nan.
+// AppendLongDouble appends f as Redis before 7.2 formats a double in replies: C's "%.17g", or inf,
+// -inf or nan.
 func AppendLongDouble(b []byte, f float64) []byte {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return AppendDouble(b, f)
@@ -78,7 +78,6 @@ func AppendLongDouble(b []byte, f float64) []byte {
 	return append(b, trimZeros(strconv.AppendFloat(tmp[:0], f, 'f', 16-exp, 64))...)
 }
 
-// trimZeros drops the zeros after a decimal point, and a bare point.
 func trimZeros(text []byte) []byte {
 	point := false
 	for _, c := range text {
@@ -96,9 +95,9 @@ func trimZeros(text []byte) []byte {
 	return text
 }
 
-// appendDigits appends digits × 10^exp, without an exponent if that takes few zeros.
+// appendDigits appends digits × 10^exp, in plain notation unless that needs many zeros.
 func appendDigits(b, digits []byte, exp int) []byte {
-	scientific := exp + len(digits) - 1 // the exponent after one digit and a point
+	scientific := exp + len(digits) - 1 // exponent in scientific notation
 	switch {
 	case exp >= 0 && scientific < len(digits)+7:
 		b = append(b, digits...)
@@ -130,26 +129,25 @@ func appendZeros(b []byte, n int) []byte {
 	return b
 }
 
-// binary is frac × 2^exp.
-type binary struct {
+// diyFloat is the number frac × 2^exp, the "diy_fp" of the Grisu paper.
+type diyFloat struct {
 	frac uint64
 	exp  int
 }
 
 // times returns the product, rounded to 64 bits.
-func (a binary) times(b binary) binary {
+func (a diyFloat) times(b diyFloat) diyFloat {
 	hi, lo := bits.Mul64(a.frac, b.frac)
-	return binary{hi + lo>>63, a.exp + b.exp + 64}
+	return diyFloat{hi + lo>>63, a.exp + b.exp + 64}
 }
 
-// shortest finds digits and an exponent of ten with which f, positive and finite, reads
-// back as itself, by Florian Loitsch's Grisu2 ("Printing Floating-Point Numbers Quickly
-// and Accurately with Integers", 2010). Redis uses it. Other algorithms for the shortest
-// text sometimes find another one.
+// shortest computes decimal digits and an exponent that round-trip to f, which must be positive and
+// finite. It uses Grisu2 (Florian Loitsch, "Printing Floating-Point Numbers Quickly and Accurately
+// with Integers", 2010) to match Redis; other algorithms sometimes pick different digits.
 func shortest(digits *[20]byte, f float64) (n, exp int) {
 	const fraction, bias = 52, 1075
 	word := math.Float64bits(f)
-	w := binary{word & (1<<fraction - 1), int(word >> fraction)}
+	w := diyFloat{word & (1<<fraction - 1), int(word >> fraction)}
 	if w.exp == 0 {
 		w.exp = 1 // subnormal
 	} else {
@@ -157,31 +155,31 @@ func shortest(digits *[20]byte, f float64) (n, exp int) {
 	}
 	w.exp -= bias
 
-	// Every number between the halfway points to both neighbours reads back as f.
-	upper := binary{w.frac<<1 + 1, w.exp - 1}
+	// Every number between the midpoints to f's neighbors parses back as f.
+	upper := diyFloat{w.frac<<1 + 1, w.exp - 1}
 	down := 1
 	if w.frac == 1<<fraction {
-		down = 2 // the neighbour below is half as far away
+		down = 2 // the lower neighbor is half as far away
 	}
-	lower := binary{w.frac<<down - 1, w.exp - down}
+	lower := diyFloat{w.frac<<down - 1, w.exp - down}
 	shift := bits.LeadingZeros64(upper.frac)
-	upper = binary{upper.frac << shift, upper.exp - shift}
+	upper = diyFloat{upper.frac << shift, upper.exp - shift}
 	lower.frac <<= lower.exp - upper.exp
 	w.frac <<= w.exp - upper.exp
 
 	ten, k := powerFor(upper.exp)
-	w = binary{w.frac, upper.exp}.times(ten)
-	lower = binary{lower.frac, upper.exp}.times(ten)
+	w = diyFloat{w.frac, upper.exp}.times(ten)
+	lower = diyFloat{lower.frac, upper.exp}.times(ten)
 	upper = upper.times(ten)
-	lower.frac++ // products are one off at most
+	lower.frac++ // the products may be off by one
 	upper.frac--
-	n, exp = cut(digits, upper, upper.frac-lower.frac, upper.frac-w.frac)
+	n, exp = generateDigits(digits, upper, upper.frac-lower.frac, upper.frac-w.frac)
 	return n, exp - k
 }
 
-// cut writes digits of upper until the rest is less than room. Then it brings the last
-// digit close to the number itself, which is upper - below.
-func cut(digits *[20]byte, upper binary, room, below uint64) (n, exp int) {
+// generateDigits emits digits of upper until the remainder is within delta. It then rounds the last
+// digit toward the exact value, which is upper - below.
+func generateDigits(digits *[20]byte, upper diyFloat, delta, below uint64) (n, exp int) {
 	point := -upper.exp
 	whole, rest := upper.frac>>point, upper.frac&(1<<point-1)
 	unit := uint64(1_000_000_000)
@@ -191,68 +189,68 @@ func cut(digits *[20]byte, upper binary, room, below uint64) (n, exp int) {
 			n++
 		}
 		whole %= unit
-		if left := whole<<point + rest; left <= room {
-			approach(&digits[n-1], approaching{left, room, below, unit << point})
+		if left := whole<<point + rest; left <= delta {
+			roundLastDigit(&digits[n-1], roundState{left, delta, below, unit << point})
 			return n, exp
 		}
 		unit /= 10
 	}
 	for ; ; exp-- {
-		rest, room, below = rest*10, room*10, below*10
+		rest, delta, below = rest*10, delta*10, below*10
 		if digit := rest >> point; digit > 0 || n > 0 {
 			digits[n] = '0' + byte(digit)
 			n++
 		}
 		rest &= 1<<point - 1
-		if rest < room {
-			approach(&digits[n-1], approaching{rest, room, below, 1 << point})
+		if rest < delta {
+			roundLastDigit(&digits[n-1], roundState{rest, delta, below, 1 << point})
 			return n, exp
 		}
 	}
 }
 
-// approaching says how much was cut off (left), how much may be (room), how much it would
-// be for the number itself (below), and what 1 in the last digit is worth (unit).
-type approaching struct{ left, room, below, unit uint64 }
+// roundState holds the inputs of roundLastDigit: the remainder cut off (left), its allowed maximum
+// (delta), the remainder of the exact value (below), and the weight of the last digit (unit).
+type roundState struct{ left, delta, below, unit uint64 }
 
-func approach(last *byte, a approaching) {
-	for a.left < a.below && a.room-a.left >= a.unit &&
+func roundLastDigit(last *byte, a roundState) {
+	for a.left < a.below && a.delta-a.left >= a.unit &&
 		(a.left+a.unit < a.below || a.below-a.left > a.left+a.unit-a.below) {
 		*last--
 		a.left += a.unit
 	}
 }
 
-// Powers of ten in steps of eight.
+// The cached powers of ten are 10^(firstPower + i*powerStep).
 const (
 	firstPower = -348
 	powerStep  = 8
 )
 
-var powers = func() (all [87]binary) {
+var powers = func() (all [87]diyFloat) {
 	one := big.NewInt(1)
 	for i := range all {
 		k := firstPower + i*powerStep
 		ten := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(k, -k))), nil)
 		exp := 0
-		if k < 0 { // 2^exp / 10^-k has a few more than 64 bits
+		if k < 0 { // scale so that the quotient has slightly more than 64 bits
 			exp = ten.BitLen() + 70
 			ten.Div(new(big.Int).Lsh(one, uint(exp)), ten)
 		}
 		more := ten.BitLen() - 64
 		if more > 0 {
-			ten.Rsh(ten, uint(more-1)).Add(ten, one).Rsh(ten, 1) // rounded
+			ten.Rsh(ten, uint(more-1)).Add(ten, one).Rsh(ten, 1) // round to nearest
 		} else {
 			ten.Lsh(ten, uint(-more))
 		}
-		all[i] = binary{ten.Uint64(), more - exp}
+		all[i] = diyFloat{ten.Uint64(), more - exp}
 	}
 	return all
 }()
 
-// powerFor finds the power of ten, 10^k, that brings a number with this exponent to an
-// exponent between -60 and -32.
-func powerFor(exp int) (ten binary, k int) {
+// powerFor returns the cached power 10^k that scales a number with binary exponent exp into the
+// exponent range [-60, -32].
+func powerFor(exp int) (ten diyFloat, k int) {
 	const log2 = 0.30102999566398114
 	i := (int(-float64(exp+len(powers))*log2) - firstPower) / powerStep
 	for {

@@ -13,8 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// TestDoublesAsRedis: for numbers of all kinds, the text is the one that Redis writes,
-// and reads back as the same number.
+// For a wide range of numbers, the text matches Redis's and parses back to the same value.
 func TestDoublesAsRedis(t *testing.T) {
 	c := realredis.Followed.Run(t).Client(t)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -46,7 +45,7 @@ func TestDoublesAsRedis(t *testing.T) {
 	}
 }
 
-// anyDouble returns a number of random bits, or one such as people use.
+// anyDouble returns either random bits or a typical hand-written number.
 func anyDouble(r *rand.Rand) float64 {
 	for {
 		var f float64

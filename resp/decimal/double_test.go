@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The texts are what Valkey 8.0.1, as Redis 7.2.4, replies to ZSCORE.
+// The expected texts are ZSCORE replies from Valkey 8.0.1, which reports itself as Redis 7.2.4.
 func TestAppendDouble(t *testing.T) {
 	tests := []struct {
 		f    float64
@@ -31,7 +31,7 @@ func TestAppendDouble(t *testing.T) {
 	}
 }
 
-// The texts are what redis-server 7.0.15 replies to ZSCORE.
+// The expected texts are ZSCORE replies from redis-server 7.0.15.
 func TestAppendLongDouble(t *testing.T) {
 	tests := []struct {
 		f    float64

@@ -1,10 +1,10 @@
-// Package decimal reads and writes numbers as text, as Redis does.
+// Package decimal parses and formats numbers exactly as Redis does.
 package decimal
 
 import "math"
 
-// ParseInt reads a signed integer. It is as strict as Redis: no plus, no space, no
-// leading zero, no "-0". If ok is false, n is 0. Source: redis/src/util.c:string2ll.
+// ParseInt parses a signed integer as strictly as Redis: no plus sign, spaces, leading zeros or
+// "-0". If ok is false, n is 0. Source: redis/src/util.c:string2ll.
 func ParseInt(text []byte) (n int64, ok bool) {
 	digits, negative := text, len(text) > 1 && text[0] == '-'
 	if negative {
@@ -20,7 +20,7 @@ func ParseInt(text []byte) (n int64, ok bool) {
 		n = n*10 + int64(c-'0')
 	}
 	if n < 0 && (!negative || n != math.MinInt64) {
-		return 0, false // 19 digits always fit 64 bits, but not always 63
+		return 0, false // 19 digits fit in a uint64 but may overflow an int64
 	}
 	if negative {
 		return -n, true

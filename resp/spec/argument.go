@@ -5,11 +5,10 @@ import (
 	"strings"
 )
 
-// ArgumentType is what COMMAND DOCS calls an argument's type.
+// ArgumentType is an argument's type in COMMAND DOCS.
 type ArgumentType string
 
-// The types of arguments. Block is a sequence, OneOf a choice; both hold
-// arguments of their own.
+// Argument types. Block is a sequence and OneOf a choice of nested arguments.
 const (
 	Str       ArgumentType = "string"
 	Integer   ArgumentType = "integer"
@@ -26,20 +25,19 @@ const (
 type Argument struct {
 	Name string
 	Type ArgumentType
-	// Token is the word before the value, or the whole of a PureToken.
+	// Token is the keyword that precedes the value, or the keyword itself for a PureToken.
 	Token string
-	// KeySpec is set for a Key only: 1 + the index in Command.Keys of the specification
-	// that finds it.
+	// KeySpec is the 1-based index in Command.Keys of the key's specification, or 0.
 	KeySpec  int
 	Optional bool
-	// Multiple says that the value may be given several times, MultipleToken that the
-	// token is repeated with it.
+	// Multiple means the value may be repeated, and MultipleToken that the token is repeated with
+	// it.
 	Multiple, MultipleToken bool
-	Arguments               []Argument // of a Block or OneOf
+	Arguments               []Argument // children of a Block or OneOf
 }
 
-// Arguments returns the argument tree that follows from Syntax, and marks the keys that
-// Keys finds. It returns nil if Syntax is malformed; Resolve refuses such a command.
+// Arguments returns the argument tree derived from Syntax, with keys marked according to Keys. It
+// returns nil if Syntax is malformed, which Resolve rejects.
 func (c *Command) Arguments() []Argument {
 	args, err := ParseSyntax(c.Syntax)
 	if err != nil {
@@ -62,10 +60,10 @@ func (c *Command) Arguments() []Argument {
 	case SortedSet:
 		c.retypeSortedSet(args)
 	case Stream:
-		retype(args, "start", Str) // IDs
+		retype(args, "start", Str) // stream IDs
 		retype(args, "end", Str)
 		if c.Name != "XPENDING" {
-			retype(args, "min-idle-time", Str) // as in Redis's own table
+			retype(args, "min-idle-time", Str) // as in Redis's command table
 		}
 	}
 	for _, pair := range c.BlockNames {
@@ -74,8 +72,7 @@ func (c *Command) Arguments() []Argument {
 	return args
 }
 
-// retypeSortedSet gives the arguments of sorted set commands the types of Redis's own
-// table.
+// retypeSortedSet adjusts the argument types of sorted set commands to match Redis's command table.
 func (c *Command) retypeSortedSet(args []Argument) {
 	retype(args, "weight", Integer)
 	if strings.HasSuffix(c.Name, "BYSCORE") || c.Name == "ZCOUNT" {
@@ -88,7 +85,7 @@ func (c *Command) retypeSortedSet(args []Argument) {
 	}
 }
 
-// rename renames the blocks and tokens that are called from.
+// rename renames all blocks and pure tokens named from.
 func rename(args []Argument, from, to string) {
 	for i := range args {
 		if args[i].Name == from && (args[i].Type == Block || args[i].Type == PureToken) {
@@ -98,12 +95,12 @@ func rename(args []Argument, from, to string) {
 	}
 }
 
-// keyMarker walks an argument tree in the order of the command line. It finds the leaves
-// where the range of a key specification begins and ends.
+// keyMarker walks an argument tree in command-line order and marks the leaves that key
+// specifications cover.
 type keyMarker struct {
 	command *Command
-	pos     int  // the argument number of the next leaf
-	known   bool // false after the first argument that may be missing or repeated
+	pos     int  // position of the next leaf
+	known   bool // pos is exact: no optional or repeated argument so far
 }
 
 func (m *keyMarker) mark(args []Argument, keyword string) {
@@ -127,15 +124,15 @@ func (m *keyMarker) mark(args []Argument, keyword string) {
 			}
 			m.pos++
 		}
-		keyword = "" // a token only finds the argument right after it
+		keyword = "" // a keyword applies only to the next argument
 		if a.Multiple || a.Optional {
 			m.known = false
 		}
 	}
 }
 
-// markChoice marks each alternative from the same position. After the choice, the
-// position is known only if every alternative takes one word. No command needs more.
+// markChoice marks each alternative starting at the same position. The position stays known only if
+// every alternative is one word long, which suffices for all commands.
 func (m *keyMarker) markChoice(alts []Argument, keyword string) {
 	start, known := m.pos, m.known
 	for i := range alts {
@@ -146,9 +143,8 @@ func (m *keyMarker) markChoice(alts []Argument, keyword string) {
 	m.known = known
 }
 
-// specAt returns 1 + the index of the key specification for the current position, 0 if
-// there is none. It is the one whose first key is here or right after keyword, or whose
-// range ends here, at an argument with a fixed number.
+// specAt returns the 1-based index of the key specification that matches keyword or covers the
+// current position, or 0 if there is none.
 func (m *keyMarker) specAt(keyword string) int {
 	for i, k := range m.command.Keys {
 		first := k.Index
@@ -171,7 +167,7 @@ func (m *keyMarker) specAt(keyword string) int {
 	return 0
 }
 
-// retype changes the type of the values called name.
+// retype sets the type of all scalar arguments with the given name.
 func retype(args []Argument, name string, t ArgumentType) {
 	for i := range args {
 		if a := &args[i]; a.Name == name && (a.Type == Integer || a.Type == Double || a.Type == Str) {

@@ -2,9 +2,9 @@ package spec
 
 import "fmt"
 
-// Arity returns the number of arguments as Redis counts them, with the name, and with
-// both words of a subcommand. A positive number is exact, a negative one the minimum. It
-// follows from Syntax unless the declaration overrides it.
+// Arity returns the command's arity as Redis defines it, counting the command and subcommand names.
+// A positive arity is exact and a negative one is a minimum. It is derived from Syntax unless
+// c.Arity is set.
 func Arity(c *Command) int {
 	if c.Arity != 0 {
 		return c.Arity
@@ -27,15 +27,15 @@ func Arity(c *Command) int {
 	return -(base + n)
 }
 
-// Accepts says whether a command line of argc words, with the name, has the right number
-// of arguments. It is fast once the command is resolved.
+// Accepts reports whether argc, which includes the name, satisfies the command's arity. It is cheap
+// after Resolve.
 func (c *Command) Accepts(argc int) bool {
 	arity := Arity(c)
 	return argc == arity || arity < 0 && argc >= -arity
 }
 
-// Resolve checks the declaration and fills in fields that follow from others and are read
-// often: Arity, ID, and in subcommands Container. Resolving twice changes nothing.
+// Resolve validates the declaration and fills in the derived fields Arity, ID and each subcommand's
+// Container. It is idempotent.
 func (c *Command) Resolve() error {
 	if c.Name == "" || len(c.Name) > maxName {
 		return fmt.Errorf("a name must have 1 to %d characters", maxName)
@@ -54,7 +54,7 @@ func (c *Command) Resolve() error {
 	return nil
 }
 
-// id is a hash (FNV-1a) of the full name.
+// id returns the FNV-1a hash of the full name.
 func (c *Command) id() uint32 {
 	h := uint32(2166136261)
 	for _, b := range []byte(c.FullName()) {
@@ -63,8 +63,8 @@ func (c *Command) id() uint32 {
 	return h
 }
 
-// FullName returns the name as COMMAND and error texts show it: in lower case, for a
-// subcommand with its container ("client|kill").
+// FullName returns the lower-case name used by COMMAND and in errors, such as "get" or
+// "client|kill".
 func (c *Command) FullName() string {
 	if c.Container == "" {
 		return lower(c.Name)
@@ -72,8 +72,7 @@ func (c *Command) FullName() string {
 	return lower(c.Container) + "|" + lower(c.Name)
 }
 
-// count returns the smallest number of words that a sequence of arguments takes, and
-// whether it always takes that many.
+// count returns the minimum number of words that args take, and whether that number is exact.
 func count(args []Argument) (n int, exact bool) {
 	exact = true
 	for i := range args {

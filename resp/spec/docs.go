@@ -2,8 +2,8 @@ package spec
 
 import "strings"
 
-// WriteDocs writes the map of the command's entry in COMMAND DOCS. The caller writes the
-// name before it. Source: redis/src/server.c:addReplyCommandDocs (7.0).
+// WriteDocs writes the command's COMMAND DOCS entry, without the name that precedes it. Source:
+// redis/src/server.c:addReplyCommandDocs (7.0).
 func WriteDocs(w Reply, c *Command) {
 	args := c.Arguments()
 	texts := [][2]string{{"summary", c.Summary}, {"since", c.Since}, {"group", string(c.Group)}, {"complexity", c.Cost}}
@@ -53,7 +53,7 @@ func WriteDocs(w Reply, c *Command) {
 	}
 }
 
-// docFlags are Redis's: a syscmd is not for programs that use Redis.
+// docFlags returns Redis's doc_flags. "syscmd" marks commands not meant for applications.
 func (c *Command) docFlags(deprecated bool) (flags []string) {
 	if deprecated {
 		flags = append(flags, "deprecated")
@@ -65,7 +65,7 @@ func (c *Command) docFlags(deprecated bool) (flags []string) {
 	return flags
 }
 
-// deprecation splits Deprecated, "since version; replacement".
+// deprecation parses c.Deprecated.
 func (c *Command) deprecation() (since, replacement string, ok bool) {
 	if c.Deprecated == "" {
 		return "", "", false
@@ -75,7 +75,7 @@ func (c *Command) deprecation() (since, replacement string, ok bool) {
 	return since, strings.TrimSpace(replacement), true
 }
 
-// writePair writes a name and a text, or nothing if the text is empty.
+// writePair writes name and text, unless text is empty.
 func writePair(w Reply, name, text string) {
 	if text != "" {
 		w.BulkString(name)

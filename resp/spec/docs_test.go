@@ -9,8 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// wire is what write writes, without the length before each bulk string and
-// with spaces for the ends of lines.
+// wire returns the output of write, with bulk lengths removed and line ends replaced by spaces.
 func wire(proto int, write func(spec.Reply)) string {
 	w := resp.NewWriter(proto, nil)
 	write(w)
@@ -19,7 +18,7 @@ func wire(proto int, write func(spec.Reply)) string {
 	return strings.Join(lines, " ")
 }
 
-// zadd and the texts wanted for it are what redis-server 7.0.15 replies.
+// zadd and its expected replies come from redis-server 7.0.15.
 var zadd = spec.Command{
 	Name: "ZADD", Syntax: "key [NX | XX] [CH] score member [score member ...]", Kind: spec.Write, Group: spec.SortedSet,
 	Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast, Since: "1.2.0", Cost: "O(log(N))", Summary: "Adds.",
@@ -39,8 +38,8 @@ func TestWriteInfo(t *testing.T) {
 	}
 }
 
-// object is a container; only its own entry and the form of its subcommands
-// come from Redis.
+// object returns a container command. Only its own entry and the shape of its subcommands come from
+// Redis.
 func object() *spec.Command {
 	c := &spec.Command{
 		Name: "OBJECT", Group: spec.Generic, Since: "2.2.3", Summary: "Looks inside.", Cost: "O(1)",
@@ -105,7 +104,7 @@ func TestWriteDocsOfDeprecatedAndContainer(t *testing.T) {
 	}
 }
 
-// TestDocsAreWellFormed wants a reply of one map from each syntax.
+// Every syntax must produce exactly one well-formed map.
 func TestDocsAreWellFormed(t *testing.T) {
 	for _, syntax := range []string{
 		"", "key", `<key | ""> [A b c [d ...]]`, "[A <B | C>] [D e [D e ...]]", "STREAMS key [key ...] id [id ...]", "<A b | [C d] e f>",

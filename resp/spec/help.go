@@ -2,12 +2,12 @@ package spec
 
 import "strings"
 
-// helpWidth is the longest line of a summary, without the four spaces before it.
+// helpWidth is the line width for summaries, excluding their indentation.
 const helpWidth = 76
 
-// WriteHelp writes the reply of a container's HELP subcommand: an array of simple strings
-// in Redis's form. Each subcommand has a usage line and an indented summary, in the order
-// of declaration. Source: redis/src/networking.c:addReplyHelp.
+// WriteHelp writes the reply to a container's HELP subcommand, in Redis's format: a usage line and
+// an indented summary for each subcommand, in declaration order. Source:
+// redis/src/networking.c:addReplyHelp.
 func WriteHelp(w Reply, c *Command) {
 	lines := HelpLines(c)
 	w.Array(len(lines))
@@ -22,7 +22,7 @@ func HelpLines(c *Command) []string {
 	for i := range c.Subcommands {
 		sub := &c.Subcommands[i]
 		if strings.EqualFold(sub.Name, "HELP") {
-			continue // comes last, in Redis's own words
+			continue // appended last, with Redis's wording
 		}
 		lines = append(lines, helpUsage(sub))
 		for _, line := range wrap(sub.Summary, helpWidth) {
@@ -32,8 +32,7 @@ func HelpLines(c *Command) []string {
 	return append(lines, "HELP", "    Print this help.")
 }
 
-// helpUsage is a subcommand's name and syntax with <> around the names of values, as in
-// Redis's help texts.
+// helpUsage returns a subcommand's usage line in the style of Redis's help.
 func helpUsage(c *Command) string {
 	usage := strings.ToUpper(c.Name)
 	args, _ := ParseSyntax(c.Syntax)
@@ -43,8 +42,7 @@ func helpUsage(c *Command) string {
 	return usage
 }
 
-// usage renders an argument for a help text: values in <>, choices in () unless they are
-// in a square bracket.
+// usage formats an argument for help output, with values in <> and mandatory choices in ().
 func (a *Argument) usage() string {
 	text := a.usageInner()
 	if a.Multiple {

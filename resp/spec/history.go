@@ -2,10 +2,10 @@ package spec
 
 import "strings"
 
-// Change is what a version of Redis has changed about a command.
+// Change describes how a Redis version changed a command.
 type Change struct{ Version, Text string }
 
-// History returns what has changed since the command exists, for COMMAND DOCS.
+// History returns the command's change history for COMMAND DOCS.
 func (c *Command) History() (all []Change) {
 	text := history[strings.ToLower(c.FullName())]
 	for part := range strings.SplitSeq(text, " | ") {
@@ -30,8 +30,8 @@ const (
 	bitsOrBytes = "7.0.0 BYTE and BIT."
 )
 
-// history has the changes of each command, by its name in lower case: a version, what is new in
-// it, and a bar before the next. The versions are those of Redis 7.2's command table.
+// history maps each lower-case command name to its changes, written as "version text" and separated
+// by " | ". The versions come from Redis 7.2's command table.
 var history = map[string]string{
 	"acl|getuser":          "6.2.0 Shows channels. | 7.0.0 Shows selectors, and keys and channels as rules.",
 	"acl|log":              "7.2.0 Shows each entry's id, and when it was made and last changed.",

@@ -1,7 +1,6 @@
 package spec
 
-// Reply is what this package writes replies to. *resp.Writer is one. Map, Set and Array
-// announce what the caller writes next.
+// Reply is the subset of *resp.Writer that this package writes to.
 type Reply interface {
 	Array(n int)
 	Map(n int)
@@ -11,8 +10,8 @@ type Reply interface {
 	BulkString(s string)
 }
 
-// WriteInfo writes the command's entry of COMMAND INFO: an array of ten.
-// Source: redis/src/server.c:addReplyCommandInfo (7.0).
+// WriteInfo writes the command's COMMAND INFO entry, an array of ten elements. Source:
+// redis/src/server.c:addReplyCommandInfo (7.0).
 func WriteInfo(w Reply, c *Command) {
 	first, last, step := c.LegacyKeys()
 	w.Array(10)
@@ -51,7 +50,6 @@ func writeStatusSet(w Reply, prefix string, names []string) {
 	}
 }
 
-// write writes one key specification.
 func (k *KeySpec) write(w Reply) {
 	n := 3
 	if k.Notes != "" {
@@ -93,8 +91,8 @@ func (k *KeySpec) writeFind(w Reply) {
 	}
 }
 
-// field is one pair of a search's specification: the text, or if that is empty, the
-// number.
+// field is a name and value in a key search specification. The value is text, or number if text is
+// empty.
 type field struct {
 	name   string
 	number int

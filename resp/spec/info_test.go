@@ -11,9 +11,9 @@ import (
 	"github.com/raftkv/raftkv/tests/scripts/golden"
 )
 
-// TestInfoOfEveryRedisCommand turns Redis's own table into declarations and
-// wants the same table back: this shows the derived key triple, "movablekeys",
-// the implied ACL categories, and the order and spelling of every name.
+// TestInfoOfEveryRedisCommand converts Redis's command table to declarations and expects the same
+// table back. This covers the legacy key range, "movablekeys", implied ACL categories, and the
+// order and spelling of names.
 func TestInfoOfEveryRedisCommand(t *testing.T) {
 	want := redisCommands(t)
 	var got []golden.Command
@@ -51,7 +51,7 @@ func redisCommands(t *testing.T) []golden.Command {
 	return all
 }
 
-// declare is the declaration of a Redis command without what follows from the rest.
+// declare returns the declaration of a Redis command, omitting all derived fields.
 func declare(t *testing.T, c golden.Command) spec.Command {
 	t.Helper()
 	d := spec.Command{Name: strings.ToUpper(c.Name), Arity: int(c.Arity), Tips: c.Tips}

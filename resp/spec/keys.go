@@ -2,20 +2,20 @@ package spec
 
 import "math"
 
-// KeyPos is the position of one key in a command line (the name is word 0) and what the
-// command does with the key.
+// KeyPos is the position of a key in a command line, where the name is 0, and how the command uses
+// the key.
 type KeyPos struct {
 	Pos   int
 	Flags KeyFlags
 }
 
-// Keys appends to dst the positions of the keys in one command line of command c. args[0]
-// is the command's name; for a subcommand, args[1] is its second word. It returns false
-// for what Redis calls "Invalid arguments": a key count that is not a number or is too
-// large, keys missing at the end, keys that the notation cannot find, or no keys. A
-// command with NoMandatoryKeys may have no keys and returns true. Arity is not checked.
-// Keys allocates nothing if dst has room. Source: redis/src/db.c:getKeysUsingKeySpecs,
-// getKeysSubcommandImpl (7.0).
+// Keys appends the key positions of one call of c to dst. args starts with the command name,
+// followed by the subcommand name if any. Keys does not check the arity, and does not allocate if
+// dst has enough capacity.
+//
+// It returns false for what Redis calls "Invalid arguments": a bad key count, missing keys, or keys
+// that the specifications cannot locate. A command with NoMandatoryKeys returns true instead.
+// Source: redis/src/db.c:getKeysUsingKeySpecs, getKeysSubcommandImpl (7.0).
 func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	if c.Inner != nil {
 		return prefixedKeys(dst, c, args)
@@ -46,7 +46,7 @@ func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	return dst, len(dst) > start || !c.HasKeys() || c.Flags&NoMandatoryKeys != 0
 }
 
-// HasKeys says whether any call of the command can name keys.
+// HasKeys reports whether the command can take keys.
 func (c *Command) HasKeys() bool {
 	for i := range c.Keys {
 		if c.Keys[i].Flags&NotKey == 0 {
@@ -56,8 +56,8 @@ func (c *Command) HasKeys() bool {
 	return false
 }
 
-// FirstKey returns the first key of a command line, which decides the line's slot, and
-// false if there is no key. It allocates only if CallKeys does.
+// FirstKey returns the first key of a call, which determines its slot, or false if there is none.
+// It allocates only if CallKeys does.
 func FirstKey(c *Command, args [][]byte) ([]byte, bool) {
 	c, skip := c.Bare()
 	args = args[skip:]
@@ -90,7 +90,7 @@ func (k *KeySpec) find(args [][]byte) (span, bool) {
 	first := k.Index
 	if k.Keyword != "" {
 		if first = k.afterKeyword(args); first == 0 {
-			return noKeys, true // no keyword means no keys, and is not an error
+			return noKeys, true // an absent keyword is not an error
 		}
 	}
 	r := span{first: first, step: max(k.Step, 1)}
@@ -121,8 +121,8 @@ func (k *KeySpec) find(args [][]byte) (span, bool) {
 	return r, true
 }
 
-// afterKeyword returns the position after the keyword, 0 if the keyword is missing. A
-// negative StartFrom counts from the end, and searches backwards.
+// afterKeyword returns the position after the keyword, or 0 if it is absent. A negative StartFrom
+// searches backward from the end.
 func (k *KeySpec) afterKeyword(args [][]byte) int {
 	if k.StartFrom >= 0 {
 		for i := max(k.StartFrom, 1); i < len(args)-1; i++ {
@@ -140,7 +140,7 @@ func (k *KeySpec) afterKeyword(args [][]byte) int {
 	return 0
 }
 
-// keyCount reads the number of keys at args[at].
+// keyCount parses the key count at args[at].
 func keyCount(args [][]byte, at int) (int, bool) {
 	if at >= len(args) || len(args[at]) == 0 || len(args[at]) > 10 {
 		return 0, false
@@ -155,8 +155,8 @@ func keyCount(args [][]byte, at int) (int, bool) {
 	return n, n <= math.MaxInt32
 }
 
-// foldEqual compares ASCII, ignores case, and ignores b from a NUL on: handlers accept
-// such an argument as the word, as Redis does.
+// foldEqual reports whether b equals s, ignoring ASCII case and anything in b after a NUL. Handlers
+// match keywords the same way, as does Redis.
 func foldEqual(b []byte, s string) bool {
 	if len(b) < len(s) || len(b) > len(s) && b[len(s)] != 0 {
 		return false
@@ -176,16 +176,15 @@ func lowerByte(c byte) byte {
 	return c
 }
 
-// LegacyKeys returns the first key, last key and step that COMMAND INFO shows beside the
-// key specifications. All are 0 if the command's keys are not one range. Source:
-// redis/src/server.c:populateCommandLegacyRangeSpec (7.0).
+// LegacyKeys returns the first key, last key and step fields of COMMAND INFO. All are 0 if no key
+// specification is a simple range. Source: redis/src/server.c:populateCommandLegacyRangeSpec (7.0).
 func (c *Command) LegacyKeys() (first, last, step int) {
 	first, last, step, _ = c.legacyKeys()
 	return first, last, step
 }
 
-// MovableKeys is the "movablekeys" flag: LegacyKeys does not find all keys of the
-// command. It is derived, never declared.
+// MovableKeys reports whether the command has keys outside LegacyKeys, which COMMAND INFO shows as
+// the "movablekeys" flag.
 func (c *Command) MovableKeys() bool {
 	_, _, _, movable := c.legacyKeys()
 	return movable
@@ -207,7 +206,7 @@ func (c *Command) legacyKeys() (first, last, step int, movable bool) {
 		if first == 0 || k.Index < first {
 			first = k.Index
 		}
-		// A negative last is counted from the end, so it comes after any other.
+		// A negative last counts from the end, so it is the greatest.
 		if l := k.absoluteLast(); l < 0 || last >= 0 && l > last {
 			last = l
 		}
@@ -221,7 +220,7 @@ func (c *Command) legacyKeys() (first, last, step int, movable bool) {
 
 func (k *KeySpec) isRange() bool { return !k.Unknown && !k.KeyCount && k.Keyword == "" }
 
-// absoluteLast is Last counted from the name, or from the end if it is negative.
+// absoluteLast returns the position of the last key. A negative result counts from the end.
 func (k *KeySpec) absoluteLast() int {
 	if k.Last >= 0 {
 		return k.Index + k.Last

@@ -9,8 +9,8 @@ import (
 
 func split(line string) [][]byte { return bytes.Fields([]byte(line)) }
 
-// The answers are what COMMAND GETKEYS of redis-server 7.0.15 replies; "!" is
-// "Invalid arguments specified for command".
+// The expected keys come from COMMAND GETKEYS on redis-server 7.0.15. "!" stands for "Invalid
+// arguments specified for command".
 func TestKeys(t *testing.T) {
 	keynum := func(index int, f KeyFlags) []KeySpec {
 		return []KeySpec{{Index: index, Flags: f, KeyCount: true, FirstKey: 1, Step: 1}}

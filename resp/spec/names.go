@@ -1,7 +1,6 @@
 package spec
 
-// flagNames are the names that COMMAND INFO shows, in its order. A flag's index here is
-// its bit.
+// flagNames holds the COMMAND INFO name of each Flags bit, in Redis's order.
 var flagNames = [...]string{
 	"denyoom", "admin", "pubsub", "noscript", "blocking", "loading", "stale", "skip_monitor", "skip_slowlog",
 	"asking", "fast", "no_auth", "may_replicate", "no_mandatory_keys", "no_async_loading", "no_multi", "allow_busy",
@@ -16,8 +15,8 @@ var categoryNames = [...]string{
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
 }
 
-// groupCategories are the ACL categories that follow from a group. The other groups
-// (server, cluster, raft) have none.
+// groupCategories maps a group to its implied ACL category. The server, cluster and raft groups
+// have none.
 var groupCategories = map[Group]Categories{
 	Bitmap: CatBitmap, Connection: CatConnection, Generic: CatKeyspace, Geo: CatGeo, Hash: CatHash,
 	HyperLogLog: CatHyperLogLog, List: CatList, PubSubGroup: CatPubSub, Scripting: CatScripting, SetGroup: CatSet,
@@ -49,7 +48,7 @@ func (f KeyFlags) Names() []string { return appendBits(nil, uint64(f), keyFlagNa
 // Names returns the names of the categories without "@", in Redis's order.
 func (c Categories) Names() []string { return appendBits(nil, uint64(c), categoryNames[:]) }
 
-// CategoryByName returns the category with this name, in lower case and without "@".
+// CategoryByName looks up a category by its lower-case name, without "@".
 func CategoryByName(name string) (Categories, bool) {
 	for i, n := range categoryNames {
 		if n == name {
@@ -59,9 +58,8 @@ func CategoryByName(name string) (Categories, bool) {
 	return 0, false
 }
 
-// ACL returns all ACL categories of the command: the declared ones, the one of its group,
-// and those that its flags imply. Source: redis/src/acl.c, setImplicitACLCategories
-// (7.0).
+// ACL returns the command's ACL categories: those declared, plus those implied by its group and
+// flags. Source: redis/src/acl.c:setImplicitACLCategories (7.0).
 func (c *Command) ACL() Categories {
 	cats := c.Categories
 	if !c.isContainer() {
@@ -92,8 +90,8 @@ func (c *Command) ACL() Categories {
 	return cats
 }
 
-// isContainer says that the command only holds subcommands. It gets no flags or
-// categories from its group and kind.
+// isContainer reports whether c has subcommands. A container derives no flags or categories from
+// its group and kind.
 func (c *Command) isContainer() bool { return len(c.Subcommands) > 0 }
 
 func appendBits(names []string, bits uint64, table []string) []string {

@@ -2,15 +2,15 @@ package spec
 
 import "sync"
 
-// A prefix is a command that runs another one, which follows its own arguments:
-// RAFT.ONCE session seq INCR n.
+// A prefix is a command that executes the command following its own arguments, as in RAFT.ONCE
+// session seq INCR n.
 
-// prefixed has what Prefixed has returned. Counters know a declaration by its address.
-var prefixed sync.Map // [2]*Command to *Command
+// prefixed caches the results of Prefixed, because statistics identify a declaration by its
+// address.
+var prefixed sync.Map // [2]*Command -> *Command
 
-// Prefixed returns the declaration of a call of inner behind a prefix. It has inner's name, flags
-// and keys, so it is treated like inner. But it always writes, and never waits. Functions that take
-// a call's arguments take them with the prefix.
+// Prefixed returns the declaration for inner called through prefix. It has inner's name, flags and
+// keys, but is always a write and never blocks. Argument lists used with it include the prefix.
 func Prefixed(prefix, inner *Command) *Command {
 	key := [2]*Command{prefix, inner}
 	if c, ok := prefixed.Load(key); ok {
@@ -27,7 +27,7 @@ func Prefixed(prefix, inner *Command) *Command {
 	return first.(*Command)
 }
 
-// Bare returns the command without its prefixes, and how many words these take.
+// Bare returns the command without its prefixes, and the number of words they occupy.
 func (c *Command) Bare() (bare *Command, skip int) {
 	for ; c.Inner != nil; c = c.Inner {
 		skip += c.Prefix.Words
@@ -35,7 +35,7 @@ func (c *Command) Bare() (bare *Command, skip int) {
 	return c, skip
 }
 
-// prefixedKeys is Keys for a call with a prefix.
+// prefixedKeys implements Keys for a prefixed call.
 func prefixedKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	bare, skip := c.Bare()
 	start := len(dst)

@@ -8,7 +8,6 @@ import (
 //go:embed redis72.txt
 var redis72 string
 
-// Redis72 returns the names of all commands in the documentation of Redis 7.2,
-// "client|kill" for a subcommand: 242, or 392 with subcommands. They include SENTINEL's,
-// which only a sentinel knows.
+// Redis72 returns the names of the 242 commands and 150 subcommands (such as "client|kill")
+// documented for Redis 7.2, including the Sentinel-only ones.
 func Redis72() []string { return strings.Fields(redis72) }

@@ -1,82 +1,73 @@
-// Package spec says what a command is: its name, syntax, keys, flags and docs.
-// Arity, COMMAND's replies, key extraction, ACL categories and wrong-arity
-// errors are derived from that and written nowhere else. It knows no handlers.
+// Package spec declares commands: their names, syntax, keys, flags and documentation. Arity,
+// COMMAND replies, key extraction and ACL categories are all derived from the declaration. The
+// package knows nothing about handlers.
 package spec
 
 // Command declares one command or subcommand.
 type Command struct {
-	// Name is the upper-case name, for a subcommand only its own word ("KILL").
+	// Name is the upper-case name. For a subcommand it omits the container, as in "KILL".
 	Name string
-	// Syntax is the argument part of the command's usage line in the notation of
-	// Redis's documentation: words in capitals are tokens, others are values,
-	// [x] is optional, "x [x ...]" repeats, | separates alternatives. The arity
-	// and the arguments of COMMAND DOCS are derived from it.
+	// Syntax is the usage line after the name, in the notation of the Redis documentation:
+	// upper-case words are tokens and others are values, [x] is optional, "x [x ...]" repeats, and
+	// | separates alternatives. The arity and the COMMAND DOCS arguments are derived from it.
 	Syntax string
-	// Arity overrides the arity derived from Syntax, for commands whose arity in Redis's
-	// table is different. 0 means: derive it.
+	// Arity, if non-zero, overrides the arity derived from Syntax to match Redis.
 	Arity int
 	Group Group
 	Keys  []KeySpec
 	Flags Flags
-	// Categories are ACL categories besides those that follow from Group, Flags and the
-	// kind of handler.
+	// Categories lists ACL categories beyond those implied by Group, Flags and Kind.
 	Categories Categories
-	// Tips are COMMAND INFO's tips ("request_policy:all_shards").
+	// Tips holds the COMMAND INFO tips, such as "request_policy:all_shards".
 	Tips []string
-	// Since is the Redis version that introduced the command ("1.0.0"). Cost is its
-	// complexity ("O(1)"), Summary one sentence in our own words.
+	// Since is the Redis version that introduced the command, Cost its time complexity, and Summary
+	// a one-sentence description that is not copied from Redis.
 	Since, Cost, Summary string
 	// Deprecated, if not empty, is "since version; replacement" for COMMAND DOCS.
 	Deprecated string
-	// Unavailable marks a command that is declared only to return an error that names an
-	// alternative.
+	// Unavailable marks a command that only returns an error suggesting an alternative.
 	Unavailable bool
-	// Differs marks a command whose behaviour differs from Redis's in a way that an application
-	// may notice. raftkv import --check reports these.
+	// Differs marks a command that behaves observably differently from Redis. raftkv import --check
+	// reports these commands.
 	Differs bool
-	// NoGroupCategory says that the ACL category of Group does not apply. Redis's own
-	// table leaves it out for a few commands.
+	// NoGroupCategory omits the ACL category implied by Group, as Redis does for a few commands.
 	NoGroupCategory bool
-	// Unmarked says that COMMAND calls it neither "write" nor "readonly", whatever its Kind:
-	// what a script does is not known before.
+	// Unmarked omits the "write" and "readonly" flags regardless of Kind. It is for scripts, whose
+	// effects are not known in advance.
 	Unmarked bool
-	// BlockNames are pairs of names for a block or a token: the one that follows from
-	// Syntax, and the one in Redis's own table, which COMMAND DOCS shows.
+	// BlockNames renames blocks and tokens in COMMAND DOCS. Each pair is the name derived from
+	// Syntax and the name that Redis uses.
 	BlockNames [][2]string
-	// CallFlags is for a command that has a key with VariableFlags. It returns the flags
-	// of this key in one call. args are the words of the call.
+	// CallFlags returns, for one call, the flags of a key declared with VariableFlags.
 	CallFlags func(args [][]byte) KeyFlags
-	// CallKeys is for a command whose key specifications do not find all keys: they are
-	// Unknown, or the Keyword may also be another argument or be given twice. It returns
-	// all keys of one call, or none if the specifications do. args are the words of the
-	// call. These must be the keys that the handler uses, because the ACL checks them.
+	// CallKeys locates the keys of one call when the specifications cannot: they are Unknown, or
+	// Keyword is ambiguous or may repeat. An empty result falls back to the specifications. The
+	// keys must be exactly those that the handler uses, because ACL checks rely on them.
 	CallKeys func(args [][]byte) []KeyPos
-	// CallPattern returns the position of the first option that makes a call read keys
-	// whose names come from the data (SORT's BY and GET), 0 if there is none. nil means
-	// that the command has no such option.
+	// CallPattern, if set, returns the position of the first option that makes a call read keys
+	// named by the data (SORT's BY and GET), or 0 if there is none.
 	CallPattern func(args [][]byte) int
-	// Words is set for a prefix: so many words, with its name, come before the command that it runs.
+	// Words is set for a prefix command. It is the number of words, including the name, that
+	// precede the inner command.
 	Words int
-	// Prefix and Inner are set in the declaration of such a call (see Prefixed).
+	// Prefix and Inner are set in declarations returned by Prefixed.
 	Prefix, Inner *Command
-	// Kind says whether the command reads or writes keys. The table that joins
-	// declarations and handlers sets it.
+	// Kind is set by the table that pairs declarations with handlers.
 	Kind Kind
-	// Container is the parent's name if this is a subcommand.
+	// Container is the parent's name, for a subcommand.
 	Container string
-	// ID is a number that follows from the full name, so it is the same in every program.
-	// Resolve sets it. No two commands have the same one.
+	// ID is a unique hash of the full name, stable across versions. Resolve sets it.
 	ID uint32
-	// Subcommands are those of a container (CLIENT, CONFIG, COMMAND ...).
+	// Subcommands is set for a container command, such as CLIENT or CONFIG.
 	Subcommands []Command
 }
 
-// Kind says what a command does with keys. It follows from the field of the declaration
-// that holds the handler.
+// Kind classifies a command by its access to the keyspace. It is derived from the type of the
+// command's handler.
 type Kind uint8
 
 const (
-	// Session commands touch no keys: they belong to the connection or the server.
+	// Session commands act on the connection or the server, not on keys.
 	Session Kind = iota
 	// Read commands do not change the keyspace ("readonly" in COMMAND).
 	Read
@@ -84,10 +75,10 @@ const (
 	Write
 )
 
-// Group is Redis's command group; COMMAND DOCS shows it.
+// Group is a command's group in COMMAND DOCS.
 type Group string
 
-// The groups: Redis's and one of our own.
+// Command groups.
 const (
 	Bitmap       Group = "bitmap"
 	Cluster      Group = "cluster"
@@ -105,7 +96,7 @@ const (
 	Stream       Group = "stream"
 	String       Group = "string"
 	Transactions Group = "transactions"
-	// RaftGroup holds what Redis does not have: RAFT.*.
+	// RaftGroup holds the RAFT.* commands, which Redis does not have.
 	RaftGroup Group = "raft"
 )
 
@@ -113,7 +104,7 @@ const (
 // "movablekeys", which are derived.
 type Flags uint32
 
-// The flags, each with the name that COMMAND INFO gives it in lower case.
+// Command flags; flagNames has their COMMAND INFO names.
 const (
 	DenyOOM Flags = 1 << iota
 	Admin
@@ -134,13 +125,13 @@ const (
 	AllowBusy
 )
 
-// KeyFlags say what a command does with a key: Redis's key specification flags.
+// KeyFlags are Redis's key specification flags, which describe how a command uses a key.
 type KeyFlags uint16
 
-// Each key has one of RW (read and write), RO (read only), OW (overwrite) and RM
-// (remove). Access, Update, Insert and Delete say what happens to the user's data. NotKey
-// is not a key but is routed like one. Incomplete finds only some of the keys.
-// VariableFlags depend on the arguments (see Command.CallFlags).
+// Each key has exactly one of RW (read-write), RO (read-only), OW (overwrite) and RM (remove).
+// Access, Update, Insert and Delete describe the effect on user data. NotKey marks an argument that
+// is only routed like a key. Incomplete marks a specification that may miss keys. VariableFlags
+// means the flags depend on the arguments; see Command.CallFlags.
 const (
 	RW KeyFlags = 1 << iota
 	RO
@@ -155,41 +146,40 @@ const (
 	VariableFlags
 )
 
-// KeySpec says where the keys are among the arguments, as Redis's key specifications do.
-// The search begins at Index, or after Keyword, which is searched from StartFrom. From
-// there the keys are a range (Last, Step, Limit), or with KeyCount their number is given
-// by the argument at CountAt.
+// KeySpec is a Redis key specification, which locates keys among the arguments. The search begins
+// at Index, or after Keyword. From there the keys are either a range (Last, Step, Limit) or, with
+// KeyCount, counted by the argument at CountAt.
 type KeySpec struct {
 	Flags     KeyFlags
 	Notes     string
-	Index     int    // begin search: this argument (the command's name is 0)
-	Keyword   string // begin search: the argument after this word, if not empty
-	StartFrom int    // where the search for Keyword starts; if negative, from the end backwards
-	Last      int    // range: last key, relative to the first; -1: the last argument, -2: the last but one
+	Index     int    // begin search: position, where the command name is 0
+	Keyword   string // begin search: if set, start after this keyword
+	StartFrom int    // where to start looking for Keyword; if negative, search backward from the end
+	Last      int    // range: last key relative to the first; if negative, relative to the end
 	Step      int    // range: distance between keys
-	Limit     int    // range with Last -1: 2 means the first half of the rest, and so on; 0: no limit
-	KeyCount  bool   // find keys by count
-	CountAt   int    // with KeyCount: the position of the count, relative to the beginning
-	FirstKey  int    // with KeyCount: the position of the first key, relative to the beginning
-	Unknown   bool   // this notation cannot say where the keys are
-	// Options, with Unknown, are the words that come before such keys or key patterns,
-	// for COMMAND DOCS.
+	Limit     int    // range with Last == -1: use only 1/Limit of the remaining arguments; 0 for all
+	KeyCount  bool   // an argument gives the number of keys
+	CountAt   int    // with KeyCount: offset of the count from the search start
+	FirstKey  int    // with KeyCount: offset of the first key from the search start
+	Unknown   bool   // the keys cannot be described in this notation
+	// Options lists, for an Unknown specification, the keywords that precede its keys or key
+	// patterns in COMMAND DOCS.
 	Options []string
 }
 
-// OneKey is a single key as first argument.
+// OneKey declares that the first argument is the only key.
 func OneKey(f KeyFlags) []KeySpec { return []KeySpec{KeyAt(1, f)} }
 
-// AllKeys are keys from the first argument to the last.
+// AllKeys declares that all arguments are keys.
 func AllKeys(f KeyFlags) []KeySpec { return []KeySpec{{Flags: f, Index: 1, Last: -1, Step: 1}} }
 
-// KeyAt is a single key at one position, for commands whose keys differ in flags.
+// KeyAt declares a single key at the given position.
 func KeyAt(index int, f KeyFlags) KeySpec { return KeySpec{Flags: f, Index: index, Step: 1} }
 
-// Categories are ACL categories.
+// Categories is a set of ACL categories.
 type Categories uint32
 
-// The categories, in the order in which COMMAND INFO lists them.
+// ACL categories, in COMMAND INFO order.
 const (
 	CatKeyspace Categories = 1 << iota
 	CatRead

@@ -6,14 +6,13 @@ import (
 	"strings"
 )
 
-// The notation of syntax lines, as a grammar:
+// Syntax lines follow this grammar:
 //
 //	alternatives = sequence { "|" sequence }
 //	sequence     = { word | "[" alternatives "]" | "<" alternatives ">" } [ "..." ]
 //
-// A word without a lower-case letter is a token, written as it is. Any other word is the
-// name of a value. "..." comes last in a bracket, and the bracket repeats what comes
-// before it: "key value [key value ...]".
+// A word without lower-case letters is a literal token; any other word names a value. A bracket
+// that ends in "..." repeats what precedes it, as in "key value [key value ...]".
 
 // maxSyntaxDepth bounds the nesting of brackets.
 const maxSyntaxDepth = 16
@@ -25,8 +24,8 @@ var (
 	errDepth      = errors.New("brackets are nested too deeply")
 )
 
-// ParseSyntax returns the arguments that a syntax line describes, in order. It takes keys
-// for strings: only Command.Arguments can tell them apart.
+// ParseSyntax returns the arguments described by a syntax line. Keys are typed as strings;
+// Command.Arguments marks them as keys.
 func ParseSyntax(syntax string) ([]Argument, error) {
 	p := parser{words: splitSyntax(syntax)}
 	top, err := p.alternatives("", 0)
@@ -39,7 +38,7 @@ func ParseSyntax(syntax string) ([]Argument, error) {
 	return []Argument{choice(top.alts)}, nil
 }
 
-// splitSyntax cuts a syntax line into brackets, bars, "..." and words.
+// splitSyntax tokenizes a syntax line into brackets, bars, "..." and words.
 func splitSyntax(s string) []string {
 	var words []string
 	for i := 0; i < len(s); {
@@ -64,11 +63,11 @@ func isPunct(c byte) bool { return strings.IndexByte("[]<>|", c) >= 0 }
 
 // node is a word or a bracket of a syntax line.
 type node struct {
-	word     string   // a word, if not empty
+	word     string   // empty for a bracket
 	optional bool     // a square bracket
 	dots     bool     // the bracket ends with "..."
-	repeated bool     // the bracket's content may be given several times
-	alts     [][]node // what the bracket holds
+	repeated bool     // the contents may be repeated
+	alts     [][]node // the bracket's alternatives
 }
 
 type parser struct {
@@ -76,7 +75,7 @@ type parser struct {
 	next  int
 }
 
-// alternatives reads up to the closing bracket, or to the end if closing is "".
+// alternatives parses up to the closing bracket, or to the end if closing is "".
 func (p *parser) alternatives(closing string, depth int) (node, error) {
 	if depth > maxSyntaxDepth {
 		return node{}, errDepth
@@ -117,13 +116,13 @@ func (p *parser) alternatives(closing string, depth int) (node, error) {
 		return node{}, errUnbalanced
 	}
 	if len(n.alts) == 1 && len(n.alts[0]) == 0 {
-		return n, nil // no arguments at all
+		return n, nil // no arguments
 	}
 	return n, n.finish()
 }
 
-// finish checks a complete bracket. If its last alternative ends with a repetition of all
-// alternatives, the bracket itself can be repeated.
+// finish validates a complete bracket. If its last alternative ends by repeating all the
+// alternatives, it marks the whole bracket as repeated.
 func (n *node) finish() error {
 	for _, alt := range n.alts {
 		if len(alt) == 0 {
@@ -145,8 +144,8 @@ func (n *node) finish() error {
 	return nil
 }
 
-// appendNode adds a bracket to a sequence. x and "[x ...]" after it become one repeated
-// x. After anything else, "[x ...]" is an optional repeated x.
+// appendNode appends a bracket to a sequence. It merges "x [x ...]" into a repeated x; on its own,
+// "[x ...]" is an optional repeated x.
 func appendNode(seq []node, n node) []node {
 	if !n.dots {
 		return append(seq, n)
@@ -163,7 +162,7 @@ func appendNode(seq []node, n node) []node {
 		seq[k].repeated = true // <a | b> [<a | b> ...] written as [a | b ...]
 		return seq
 	}
-	n.dots = true // finish may still find that it repeats its whole bracket
+	n.dots = true // finish may yet find that it repeats the enclosing bracket
 	return append(seq, n)
 }
 
@@ -191,9 +190,8 @@ func equalNodes(a, b []node) bool {
 	return true
 }
 
-// sequence turns nodes into arguments. A token takes the values after it. If there is one
-// value, the value carries the token; if there are several, they become a block that
-// carries it.
+// sequence converts nodes to arguments. A token attaches to the value that follows it, or to a
+// block if several values follow.
 func sequence(nodes []node) []Argument {
 	args := make([]Argument, 0, len(nodes))
 	for i := 0; i < len(nodes); {
@@ -228,8 +226,8 @@ func (n *node) isToken() bool {
 	return n.word != "" && strings.ToUpper(n.word) == n.word
 }
 
-// isValue says whether a token may take n: a value, or a bracket that is not optional. It
-// does not take a repetition that has a token of its own.
+// isValue reports whether a preceding token can attach to n: n is a value or a mandatory bracket,
+// other than a repetition with its own token.
 func (n *node) isValue() bool {
 	if n.word != "" {
 		return !n.isToken()
@@ -237,7 +235,7 @@ func (n *node) isValue() bool {
 	return !n.optional && !(n.repeated && n.alts[0][0].isToken())
 }
 
-// argument turns a node that is not a token into an argument.
+// argument converts a non-token node to an argument.
 func (n *node) argument() Argument {
 	if n.word != "" {
 		return Argument{Name: n.word, Type: valueType(n.word)}
@@ -251,7 +249,7 @@ func (n *node) argument() Argument {
 	return a
 }
 
-// choice turns alternatives into one argument.
+// choice converts alternatives to a single argument.
 func choice(alts [][]node) Argument {
 	if len(alts) == 1 {
 		return single(sequence(alts[0]))
@@ -264,25 +262,25 @@ func choice(alts [][]node) Argument {
 	return a
 }
 
-// single returns the arguments as one, a block if they are several.
+// single returns the only argument, or wraps several in a block.
 func single(args []Argument) Argument {
 	if len(args) == 1 {
 		return args[0]
 	}
 	b := Argument{Name: joinNames(args, "_"), Type: Block, Arguments: args}
 	if args[0].Type == PureToken && !args[0].Optional {
-		// "TOKEN [value]": the block carries the token, as in Redis's own table.
+		// In "TOKEN [value]" the block carries the token, as in Redis.
 		b.Token, b.Arguments = args[0].Token, args[1:]
 	}
 	return b
 }
 
-// joinNames names a block or choice after its parts.
+// joinNames derives the name of a block or choice from its parts.
 func joinNames(args []Argument, sep string) string {
-	const most = 48
+	const maxLen = 48
 	name := ""
 	for i := range args {
-		if i > 0 && len(name)+len(args[i].Name) > most {
+		if i > 0 && len(name)+len(args[i].Name) > maxLen {
 			break
 		}
 		if i > 0 {
@@ -293,7 +291,7 @@ func joinNames(args []Argument, sep string) string {
 	return name
 }
 
-// tokenName names a pure token: its own word, unless Redis uses another name.
+// tokenName returns Redis's argument name for a pure token.
 func tokenName(token string) string {
 	switch token {
 	case "*":
@@ -305,14 +303,14 @@ func tokenName(token string) string {
 	case "$":
 		return "new_id"
 	case "ALPHA":
-		return "sorting" // as Redis calls it
+		return "sorting"
 	case `""`:
 		return "empty_string"
 	}
 	return lower(token)
 }
 
-// valueType finds a value's type by its name.
+// valueType infers a value's type from its name.
 func valueType(name string) ArgumentType {
 	switch name {
 	case "pattern":
@@ -332,7 +330,7 @@ func valueType(name string) ArgumentType {
 	return Str
 }
 
-// String writes an argument tree in the notation of syntax lines.
+// String formats an argument tree as a syntax line.
 func (a Argument) String() string {
 	inner := a.inner()
 	if a.Multiple {

@@ -67,7 +67,7 @@ func TestParseSyntax(t *testing.T) {
 	}
 }
 
-func TestParseSyntaxRefuses(t *testing.T) {
+func TestParseSyntaxErrors(t *testing.T) {
 	tests := map[string]error{
 		"[": errUnbalanced, "]": errUnbalanced, "<a]": errUnbalanced, "[a": errUnbalanced, "a >": errUnbalanced,
 		"[]": errEmpty, "<a |>": errEmpty, "| a": errEmpty, "a |": errEmpty, "[...]": errEmpty,
@@ -118,8 +118,8 @@ func TestArgumentsFindKeys(t *testing.T) {
 	}
 }
 
-// FuzzParseSyntax shows that the parser never panics, and that what it
-// understood, written back in the same notation, means the same.
+// FuzzParseSyntax checks that the parser never panics and that formatting and reparsing preserves
+// the meaning.
 func FuzzParseSyntax(f *testing.F) {
 	for _, seed := range []string{
 		"key value [NX | XX] [GET] [EX seconds | PX milliseconds | KEEPTTL]", "key [key ...]", "[a [a ...]]", "<a | b c>",
@@ -148,7 +148,7 @@ func FuzzParseSyntax(f *testing.F) {
 	})
 }
 
-// Redis's own names for blocks, of which a syntax line knows nothing.
+// BlockNames supplies Redis's block names, which a syntax line cannot express.
 func TestBlockNames(t *testing.T) {
 	c := Command{
 		Name: "X", Syntax: "key [start end [BYTE | BIT]]", Group: Bitmap, Keys: OneKey(RO),

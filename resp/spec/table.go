@@ -2,16 +2,15 @@ package spec
 
 import "fmt"
 
-// Table finds commands by name, in any case, and keeps them in the order in
-// which they were declared. It is read-only once built, so it needs no lock.
+// Table is a case-insensitive index of commands that preserves declaration order. It is immutable
+// and safe for concurrent use.
 type Table[T any] struct {
 	items  []T
-	byName map[string]int // lower-case name → index in items
+	byName map[string]int // lower-case name -> index in items
 }
 
-// NewTable resolves each declaration (see Command.Resolve) and indexes it by name. decl
-// returns an item's declaration. NewTable panics on a duplicate name and on an invalid
-// declaration: both are mistakes in the program, and are found when it starts.
+// NewTable resolves and indexes the declaration that decl returns for each item. It panics on a
+// duplicate name or an invalid declaration, so that these bugs surface at startup.
 func NewTable[T any](items []T, decl func(*T) *Command) *Table[T] {
 	t := &Table[T]{items: items, byName: make(map[string]int, len(items))}
 	for i := range items {
@@ -28,10 +27,10 @@ func NewTable[T any](items []T, decl func(*T) *Command) *Table[T] {
 	return t
 }
 
-// maxName is the longest name that a command may have, and that Get looks for.
+// maxName limits the length of a command name.
 const maxName = 64
 
-// Get returns the item with this name, in any case. It allocates nothing.
+// Get looks up an item by name, ignoring case. It does not allocate.
 func (t *Table[T]) Get(name []byte) (*T, bool) {
 	if len(name) > maxName {
 		return nil, false
@@ -50,14 +49,12 @@ func (t *Table[T]) Get(name []byte) (*T, bool) {
 	return &t.items[i], true
 }
 
-// All returns the items in the order of their declaration. The caller must not
-// change them.
+// All returns the items in declaration order. The caller must not modify them.
 func (t *Table[T]) All() []T { return t.items }
 
 // Len returns the number of items.
 func (t *Table[T]) Len() int { return len(t.items) }
 
-// lower is strings.ToLower for ASCII: names have nothing else.
 func lower(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -68,7 +65,7 @@ func lower(s string) string {
 	return string(b)
 }
 
-// Upper returns an ASCII word in upper case.
+// Upper returns word with its ASCII letters in upper case.
 func Upper(word []byte) string {
 	b := make([]byte, len(word))
 	for i, c := range word {

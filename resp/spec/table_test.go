@@ -114,7 +114,7 @@ func TestAccepts(t *testing.T) {
 	}
 }
 
-// TestIDs: the commands that Redis has and that may come here do not share an ID either.
+// No two Redis commands share an ID, including those not implemented yet.
 func TestIDs(t *testing.T) {
 	ids := map[uint32]string{}
 	for _, name := range Redis72() {

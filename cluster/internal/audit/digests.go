@@ -1,7 +1,6 @@
-// Package audit finds out whose state is wrong. It makes digests of a node's state at
-// certain places in the log, and compares the digests of all members. It does not call
-// other nodes, and does not decide what happens to one that differs: package cluster does
-// both.
+// Package audit detects diverged replicas. It computes digests of a node's state at given log
+// indexes and compares the digests of all members. Collecting the digests and acting on a mismatch
+// is up to the caller.
 package audit
 
 import (
@@ -15,48 +14,47 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// digestsKept is how many places are remembered.
-const digestsKept = 8
+// maxDigests is how many recent digests are kept.
+const maxDigests = 8
 
-// ErrNoDigest says that there is no digest for a place in the log, and that there will be
-// none.
+// ErrNoDigest means that no digest exists, or ever will, for the requested log index.
 var ErrNoDigest = errors.New("this node has no digest of that place in the log")
 
-// Digests makes the digests of one node's state, one at a time.
+// Digests computes digests of one node's state, one at a time.
 type Digests struct {
-	ctx   context.Context // ends with the node
-	spawn func(func())    // runs a function that the node waits for when it stops
+	ctx   context.Context // canceled when the node stops
+	spawn func(func())    // starts a goroutine that the node waits for on shutdown
 
 	mu      sync.Mutex
-	latest  []*Digest // guarded by mu; the newest last
-	waiting *Digest   // guarded by mu; the next to be made
-	busy    bool      // guarded by mu; one is being made
+	latest  []*Digest // oldest first
+	waiting *Digest   // next to be computed
+	busy    bool      // the worker is running
 }
 
-// NewDigests returns a Digests without any. Its work runs by spawn and is given up when ctx ends.
+// NewDigests returns an empty Digests. It computes on a goroutine started by spawn, until ctx is
+// done.
 func NewDigests(ctx context.Context, spawn func(func())) *Digests {
 	return &Digests{ctx: ctx, spawn: spawn}
 }
 
-// Digest is the digest of the state at one place in the log.
+// Digest is a hash of the state at one log index.
 type Digest struct {
-	Nonce string // of the entry that marks the place
+	Nonce string // identifies the marker entry
 	Index uint64
 
-	// state is kept until the digest is made. At most two states are kept, because data
-	// that is replaced in the Machine meanwhile cannot be freed.
+	// state is held until the digest is computed. At most two are held at a time, because each pins
+	// data that the state machine has since replaced.
 	state *fsm.Snapshot
-	done  chan struct{} // closed once sum is set, or will never be
-	sum   string        // in hexadecimal; empty if it could not be made
+	done  chan struct{} // closed once sum is final
+	sum   string        // hex; empty on failure
 }
 
-// Take starts a digest of a state. If an older one still waits, it is dropped: only the
-// newest is useful.
+// Take starts computing the digest of state. It supersedes any digest that is still queued.
 func (ds *Digests) Take(nonce string, state *fsm.Snapshot) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	d := &Digest{Nonce: nonce, Index: state.Position().Index, state: state, done: make(chan struct{})}
-	ds.latest = append(ds.latest[max(0, len(ds.latest)-digestsKept+1):], d)
+	ds.latest = append(ds.latest[max(0, len(ds.latest)-maxDigests+1):], d)
 	if ds.waiting != nil {
 		ds.waiting.finish("")
 	}
@@ -67,7 +65,7 @@ func (ds *Digests) Take(nonce string, state *fsm.Snapshot) {
 	}
 }
 
-// work makes the digests that wait.
+// work computes queued digests until none is left.
 func (ds *Digests) work() {
 	for {
 		ds.mu.Lock()
@@ -79,22 +77,21 @@ func (ds *Digests) work() {
 		}
 		h, sum := sha256.New(), ""
 		d.state.Once()
-		if _, err := d.state.WriteTo(until{ds.ctx, h}); err == nil {
+		if _, err := d.state.WriteTo(ctxWriter{ds.ctx, h}); err == nil {
 			sum = hex.EncodeToString(h.Sum(nil))
 		}
 		d.finish(sum)
 	}
 }
 
-// finish releases the state and wakes those who wait for the digest.
+// finish releases the state and wakes the digest's waiters.
 func (d *Digest) finish(sum string) {
 	d.state.Release()
 	d.state, d.sum = nil, sum
 	close(d.done)
 }
 
-// Find returns the digest of the place that an entry with this nonce marks, or nil if there is
-// none.
+// Find returns the digest for the marker entry with the given nonce, or nil.
 func (ds *Digests) Find(nonce string) *Digest {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -106,7 +103,7 @@ func (ds *Digests) Find(nonce string) *Digest {
 	return nil
 }
 
-// Await waits until the digest is made, and returns it in hexadecimal.
+// Await blocks until the digest is computed and returns it in hex.
 func (d *Digest) Await(ctx context.Context) (sum string, err error) {
 	select {
 	case <-d.done:
@@ -119,13 +116,13 @@ func (d *Digest) Await(ctx context.Context) (sum string, err error) {
 	return d.sum, nil
 }
 
-// until is a writer that fails once ctx has ended.
-type until struct {
+// ctxWriter fails writes once ctx is done.
+type ctxWriter struct {
 	ctx context.Context
 	w   io.Writer
 }
 
-func (u until) Write(b []byte) (int, error) {
+func (u ctxWriter) Write(b []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}

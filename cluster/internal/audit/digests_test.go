@@ -8,9 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Only the newest of the waiting digests is made. Those who wait for an older one get an
-// error.
-func TestOnlyTheNewestDigestIsMade(t *testing.T) {
+// Only the newest queued digest is computed; waiters for older ones get an error.
+func TestOnlyNewestDigestIsComputed(t *testing.T) {
 	m := fsm.New()
 	var work func()
 	ds := NewDigests(t.Context(), func(run func()) { work = run })
@@ -35,7 +34,7 @@ func TestOnlyTheNewestDigestIsMade(t *testing.T) {
 	}
 }
 
-// A node that is stopping makes no digests.
+// A stopping node computes no digests.
 func TestDigestEndsWithTheNode(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ds := NewDigests(ctx, func(run func()) {

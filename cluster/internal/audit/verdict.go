@@ -7,23 +7,23 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Answer is one member's digest, if the leader got it.
+// Answer is one member's response to an audit.
 type Answer struct {
 	ID    string
 	Voter bool
-	Sum   string // empty if unknown
+	Sum   string // the digest; empty if unknown
 }
 
-// Ruling tells a node how an audit ended. It is sent as JSON.
+// Result is the outcome of an audit. It is sent as JSON.
 type Ruling struct {
 	Report   api.AuditReport
-	Majority bool // most voters have the digest that is called right
+	Majority bool // a majority of voters has the reference digest
 }
 
-// Judge says who differs. The right digest is the one that a majority of the voters has. If
-// there is none although all voters answered, the leader's digest counts, because clients have
-// seen its replies. If a voter that did not answer could make a majority against the leader,
-// the audit is undecided: then nobody differs.
+// Judge determines which members have diverged. The reference digest is the one held by a majority
+// of voters. If all voters responded and there is no majority, it is the leader's, because clients
+// have seen the leader's replies. If a missing voter could form a majority against the leader, the
+// audit is undecided and no member is marked as diverged.
 func Judge(leader string, answers []Answer) Ruling {
 	held, voters := map[string]int{}, 0
 	for _, a := range answers {
@@ -48,7 +48,7 @@ func Judge(leader string, answers []Answer) Ruling {
 	return r
 }
 
-// compare sets the verdict for each node and for the cluster.
+// compare sets the verdicts of each node and of the cluster.
 func compare(r *api.AuditReport, answers []Answer) {
 	r.Verdict = api.AuditOK
 	for _, a := range answers {
@@ -67,7 +67,7 @@ func compare(r *api.AuditReport, answers []Answer) {
 	slices.SortFunc(r.Nodes, func(a, b api.NodeDigest) int { return strings.Compare(a.ID, b.ID) })
 }
 
-// undecided replaces the verdicts on all nodes that answered.
+// undecided marks the report and every node that responded as undecided.
 func undecided(r api.AuditReport) api.AuditReport {
 	r.Digest, r.Verdict = "", api.AuditUndecided
 	for i := range r.Nodes {

@@ -16,7 +16,7 @@ func TestJudge(t *testing.T) {
 	)
 	tests := []struct {
 		name    string
-		sums    string // of n1, the leader, n2, …; "-" is unknown, a capital a learner's
+		sums    string // digests of n1 (the leader), n2, ...; "-" is unknown, upper case is a learner
 		verdict api.Verdict
 		right   string
 		nodes   []api.Verdict

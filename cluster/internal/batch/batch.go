@@ -1,6 +1,6 @@
-// Package batch collects proposals for the next log entry. Proposals that arrive while one
-// entry is being replicated go into the next one together, whatever connection they come
-// from. The package knows the size and the age of a proposal, and nothing of Raft.
+// Package batch implements group commit. Proposals that arrive while one log entry is being
+// replicated are combined into the next, whichever connections they come from. The package knows
+// each proposal's size and age, but nothing about Raft.
 package batch
 
 import (
@@ -13,120 +13,119 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Item is a waiting proposal.
+// Item is a queued proposal.
 type Item struct {
 	api.Proposal
-	// Size is roughly how many bytes the proposal takes in an entry.
+	// Size is the approximate size of the proposal in a log entry.
 	Size int
-	cost int // how many microseconds its scripts are expected to take
-	// Deadline is when the proposal expires, if it was not proposed by then.
+	cost int // estimated script time, in microseconds
+	// Deadline is when the item expires if it has not been proposed.
 	Deadline time.Time
 	group    *group
-	taken    uint64 // the last Take that returned it; guarded by Queue.mu
-	// Pieces cuts a proposal that is too large for one entry. The proposer sets it with the
-	// first piece.
+	taken    uint64 // the last Take that returned the item; guarded by Queue.mu
+	// Chunks splits a proposal that is too large for one entry. The proposer sets it when it logs
+	// the first chunk.
 	Pieces *chunk.Cutter
 }
 
-// large reports whether the proposal gets its own entries.
+// large reports whether the proposal is logged in entries of its own.
 func (it *Item) large() bool { return it.Size > largeItem }
 
-// group is the proposals that one connection submitted together. If one of them is refused,
-// all later ones are too. Its fields are guarded by Queue.mu.
+// group is the state shared by proposals that one connection submitted together. If one is refused,
+// so are all that follow. Its fields are guarded by Queue.mu.
 type group struct {
 	refused error
-	large   bool   // one proposal is large, so the others may have to wait for its pieces
-	looked  uint64 // the last Take in which nextLarge looked at this group
-	take    uint64 // the Take that used and held are about
-	used    int    // bytes that the group has in this entry
-	held    held   // why the group gets no more into this entry
+	large   bool       // has a large proposal, whose chunks may delay the others
+	visited uint64     // the last Take in which nextLarge visited the group
+	take    uint64     // the Take for which used and held are valid
+	used    int        // the group's bytes in the current entry
+	held    holdReason // why the group is being skipped
 }
 
-// held says why a group's next proposal was passed over.
-type held uint8
+// holdReason is why a group is skipped while an entry is filled.
+type holdReason uint8
 
 const (
-	heldBack    held = iota + 1 // the other groups come first
-	heldForGood                 // it does not fit into this entry
+	heldForTurn  holdReason = iota + 1 // until the other groups have had their turn
+	heldForEntry                       // its next proposal does not fit in this entry
 )
 
-// Queue holds the waiting proposals in the order of their arrival. All methods may be called
-// from any goroutine.
+// Queue holds pending proposals in arrival order. It is safe for concurrent use.
 type Queue struct {
-	maxBytes int
-	maxItem  func() int
-	ready    chan struct{}
-	counted  func(added int)
-	underway atomic.Int64 // bytes of the unanswered proposals above Whole
+	maxBytes   int
+	maxItem    func() int
+	ready      chan struct{}
+	onAdd      func(added int)
+	largeBytes atomic.Int64 // total size of unanswered proposals above MaxUnchunked
 
-	mu     sync.Mutex
-	items  []*Item   // guarded by mu
-	bytes  int       // guarded by mu; size of the items, without those above Whole
-	larges int       // guarded by mu; how many of the items are large
-	turn   turn      // guarded by mu
-	until  time.Time // guarded by mu; no group with a large proposal expires before this
-	others time.Time // guarded by mu; when small proposals were last taken while a large one waited
-	rest   time.Time // guarded by mu; see Rest
-	takes  uint64    // guarded by mu; how often Take was called
-	busy   bool      // guarded by mu; an entry is being applied
-	led    time.Time // guarded by mu; nothing expires before this
-	closed error     // guarded by mu; why the queue is closed; nil while it is open
+	mu            sync.Mutex
+	items         []*Item
+	bytes         int // total size of items, excluding those above MaxUnchunked
+	numLarge      int // number of large items
+	turn          turn
+	largeDeadline time.Time // no group with a large proposal expires before this
+	lastSmall     time.Time // when small proposals were last taken while a large one waited
+	nextChunkAt   time.Time // see NextChunkAt
+	takes         uint64    // number of Take calls
+	busy          bool      // an entry is being applied
+	graceUntil    time.Time // nothing expires before this
+	closed        error     // error for new proposals after Close
 
-	// scriptsLast is set when a script has used up the previous entry's budget. The next entry then
-	// has the proposals without scripts first, so that they do not wait for every slow script in the
-	// queue. It is guarded by mu.
+	// scriptsLast is set when a script exhausted the previous entry's budget. The next entry then
+	// puts proposals without scripts first, so that they do not wait behind every slow script in
+	// the queue.
 	scriptsLast bool
 }
 
-// Whole is the size of the largest proposal that is always logged in one piece.
+// MaxUnchunked is the size of the largest proposal that is never split into chunks.
 const Whole = 1 << 20
 
-// MaxLarge is how many bytes all unanswered proposals above Whole may have together. It is a
-// little less than the Machine has room for. Otherwise two of them could make it drop the
-// other's pieces again and again.
+// MaxLarge limits the total size of unanswered proposals above MaxUnchunked. It is slightly below
+// the capacity of the state machine's reassembly buffer; otherwise two proposals could evict each
+// other's chunks indefinitely.
 const MaxLarge = chunk.Most - 1<<20
 
-// New returns an empty queue. It holds at most maxBytes, and besides that MaxLarge for
-// proposals above Whole. No single proposal may be larger than maxItem returns at that time.
-// If counted is set, it is called after each Add with the number of proposals that it added.
-func New(maxBytes int, maxItem func() int, counted func(added int)) *Queue {
-	return &Queue{maxBytes: maxBytes, maxItem: maxItem, ready: make(chan struct{}, 1), counted: counted}
+// New returns an empty queue with a capacity of maxBytes, plus MaxLarge for proposals above
+// MaxUnchunked. maxItem returns the current size limit of a single proposal. If onAdd is non-nil,
+// it is called after each Add with the number of proposals added.
+func New(maxBytes int, maxItem func() int, onAdd func(added int)) *Queue {
+	return &Queue{maxBytes: maxBytes, maxItem: maxItem, ready: make(chan struct{}, 1), onAdd: onAdd}
 }
 
-// Ready receives a value after something was added. It may receive one too many.
+// Ready returns a channel that signals added proposals. Spurious signals are possible.
 func (q *Queue) Ready() <-chan struct{} { return q.ready }
 
-// Add queues proposals that were submitted together. If one is too large, or the queue is
-// full or closed, that one and all later ones are answered with the error.
-func (q *Queue) Add(ps []api.Proposal, deadline time.Time) { q.tell(q.add(ps, deadline)) }
+// Add queues proposals that were submitted together. If a proposal is too large, or the queue is
+// full or closed, it and all that follow are refused.
+func (q *Queue) Add(ps []api.Proposal, deadline time.Time) { q.notify(q.add(ps, deadline)) }
 
-// AddAll is Add for several connections. They get into the same entry if they fit.
+// AddAll is like Add for several connections. The groups share an entry if they fit.
 func (q *Queue) AddAll(groups [][]api.Proposal, deadline time.Time) {
 	added := 0
 	for _, ps := range groups {
 		added += q.add(ps, deadline)
 	}
-	q.tell(added)
+	q.notify(added)
 }
 
 func (q *Queue) add(ps []api.Proposal, deadline time.Time) (added int) {
 	g := &group{}
 	refused, maxItem := len(ps), q.maxItem()
-	var why error
+	var reason error
 	q.mu.Lock()
 	for i := range ps {
 		size := Size(&ps[i].Proposal)
 		if q.closed != nil {
-			refused, why = i, q.closed
+			refused, reason = i, q.closed
 			break
 		}
 		if size > maxItem {
-			refused, why = i, api.ErrTooLarge
+			refused, reason = i, api.ErrTooLarge
 			break
 		}
 		it := &Item{Proposal: ps[i], Size: size, cost: ps[i].Cost(), Deadline: deadline, group: g}
-		if !q.fits(it) {
-			refused, why = i, api.ErrOverloaded
+		if !q.reserve(it) {
+			refused, reason = i, api.ErrOverloaded
 			break
 		}
 		g.large = g.large || it.large()
@@ -135,14 +134,14 @@ func (q *Queue) add(ps []api.Proposal, deadline time.Time) (added int) {
 	}
 	q.mu.Unlock()
 	for _, p := range ps[refused:] {
-		p.Done(nil, why)
+		p.Done(nil, reason)
 	}
 	return refused
 }
 
-func (q *Queue) tell(added int) {
-	if q.counted != nil {
-		q.counted(added)
+func (q *Queue) notify(added int) {
+	if q.onAdd != nil {
+		q.onAdd(added)
 	}
 	select {
 	case q.ready <- struct{}{}:
@@ -150,70 +149,70 @@ func (q *Queue) tell(added int) {
 	}
 }
 
-// fits reports whether there is room for another proposal. One above Whole is counted
-// until it is answered, because it stays in memory while its pieces are logged. The
-// caller holds q.mu.
-func (q *Queue) fits(it *Item) bool {
+// reserve reports whether the queue has capacity for it. A proposal above MaxUnchunked is accounted
+// for until it is answered, because it stays in memory while its chunks are logged. q.mu must be
+// held.
+func (q *Queue) reserve(it *Item) bool {
 	if it.Size <= Whole {
 		return q.bytes == 0 || q.bytes+it.Size <= q.maxBytes
 	}
 	size, done := int64(it.Size), it.Done
-	if before := q.underway.Load(); before > 0 && before+size > MaxLarge {
+	if before := q.largeBytes.Load(); before > 0 && before+size > MaxLarge {
 		return false
 	}
-	q.underway.Add(size)
+	q.largeBytes.Add(size)
 	it.Done = func(reply []byte, err error) {
-		q.underway.Add(-size)
+		q.largeBytes.Add(-size)
 		done(reply, err)
 	}
 	return true
 }
 
-// tally counts an item that was added (n = 1) or removed (n = -1). The caller holds q.mu.
+// tally updates the totals for an added (n = 1) or removed (n = -1) item. q.mu must be held.
 func (q *Queue) tally(it *Item, n int) {
 	if it.Size <= Whole {
 		q.bytes += n * it.Size
 	}
 	if it.large() {
-		q.larges += n
+		q.numLarge += n
 	}
 }
 
-// The limits of one entry.
+// Limits per entry.
 const (
-	// largeItem is the size above which a proposal gets its own entry, so that no other one
-	// waits until its megabytes are written and sent.
+	// largeItem is the size above which a proposal gets its own entry, so that small proposals do
+	// not wait for it to be written and replicated.
 	largeItem = 256 << 10
-	// maxCommands is how many commands one entry has at most, because readers wait while
-	// it is applied.
+	// maxCommands limits the commands in an entry, because reads wait while it is applied.
 	maxCommands = 16 << 10
-	// maxCost is how many microseconds its scripts may take, for the same reason. One that takes
-	// longer comes with others that don't.
+	// maxCost limits an entry's estimated script time, in microseconds, for the same reason. A more
+	// expensive proposal shares its entry only with proposals that have no scripts.
 	maxCost = 50_000
 )
 
-// Take removes and returns the proposals for the next entry: the oldest ones, as many as
-// fit into maxBytes and maxCommands, but at least one. If not all fit, no group gets more
-// than a quarter of the entry before all others had their turn. A large proposal comes
-// alone. Large and small ones take turns, so that nobody waits for more than one piece of
-// a large one. The large ones take turns among themselves too. If a part of a group was
-// refused, Take also answers the rest of that group.
+// Take dequeues the proposals for the next entry: the oldest that fit within maxBytes and
+// maxCommands, and at least one. If not all fit, no group gets more than a quarter of the entry
+// until every other group has had a turn.
+//
+// A large proposal is returned alone. Large proposals alternate with each other and with batches of
+// small ones, so a small proposal waits for at most one chunk. Take also fails the remaining
+// proposals of refused groups.
 func (q *Queue) Take(maxBytes int) []*Item {
 	q.mu.Lock()
-	refused := q.sortOut()
+	refused := q.removeRefused()
 	q.takes++
 	p := picker{take: q.takes, left: maxBytes, commands: maxCommands, cost: maxCost, share: maxBytes}
 	large := q.nextLarge()
-	if large == nil || !q.turn.ofLarge(large == q.items[0]) {
+	if large == nil || !q.turn.largeIsNext(large == q.items[0]) {
 		q.pickSmall(&p, maxBytes)
 	}
-	q.turn = turn{passed: large != nil}
+	q.turn = turn{skippedLarge: large != nil}
 	if large != nil && len(p.taken) > 0 {
-		q.others = time.Now()
+		q.lastSmall = time.Now()
 	}
 	if large != nil && len(p.taken) == 0 {
 		large.taken, p.taken = p.take, []*Item{large}
-		q.turn = turn{had: true}
+		q.turn = turn{tookLarge: true}
 	}
 	q.keep(func(it *Item) bool { return it.taken != p.take })
 	q.mu.Unlock()
@@ -223,27 +222,27 @@ func (q *Queue) Take(maxBytes int) []*Item {
 	return p.taken
 }
 
-// turn says whether a large or a small proposal is next, if both are waiting.
+// turn alternates between large and small proposals when both are queued.
 type turn struct {
-	had    bool // a large one was taken last
-	passed bool // a large one had to wait for small ones
+	tookLarge    bool // the last Take returned a large proposal
+	skippedLarge bool // the last Take skipped a large proposal
 }
 
-// ofLarge reports whether a large proposal is next. first says that it is the oldest of all.
-func (t turn) ofLarge(first bool) bool { return t.passed || first && !t.had }
+// largeIsNext reports whether a large proposal should be taken. first means it is at the head of
+// the queue.
+func (t turn) largeIsNext(first bool) bool { return t.skippedLarge || first && !t.tookLarge }
 
-// nextLarge returns the large proposal whose turn it is. It looks only at the first
-// waiting proposal of each group, and picks the one that was taken longest ago. The
-// caller holds q.mu.
+// nextLarge returns the least recently taken large proposal that is first in its group. q.mu must
+// be held.
 func (q *Queue) nextLarge() (next *Item) {
-	if q.larges == 0 {
+	if q.numLarge == 0 {
 		return nil
 	}
 	for _, it := range q.items {
-		if it.group.looked == q.takes {
+		if it.group.visited == q.takes {
 			continue
 		}
-		it.group.looked = q.takes
+		it.group.visited = q.takes
 		if it.large() && (next == nil || it.taken < next.taken) {
 			next = it
 		}
@@ -251,7 +250,7 @@ func (q *Queue) nextLarge() (next *Item) {
 	return next
 }
 
-// pickSmall picks as many small proposals as fit. The caller holds q.mu.
+// pickSmall picks as many small proposals as fit. q.mu must be held.
 func (q *Queue) pickSmall(p *picker, maxBytes int) {
 	if q.bytes > maxBytes {
 		p.share = maxBytes / 4
@@ -259,13 +258,13 @@ func (q *Queue) pickSmall(p *picker, maxBytes int) {
 	p.scriptsLast, q.scriptsLast = q.scriptsLast, false
 	p.pick(q.items)
 	if p.share < maxBytes || p.scriptsLast {
-		p.share, p.again = maxBytes, true
+		p.share, p.secondPass = maxBytes, true
 		p.pick(q.items)
 	}
 }
 
-// sortOut removes and returns the proposals whose group was refused. The caller holds q.mu.
-func (q *Queue) sortOut() (refused []*Item) {
+// removeRefused dequeues the proposals of refused groups. q.mu must be held.
+func (q *Queue) removeRefused() (refused []*Item) {
 	for _, it := range q.items {
 		if it.group.refused != nil {
 			refused = append(refused, it)
@@ -277,7 +276,7 @@ func (q *Queue) sortOut() (refused []*Item) {
 	return refused
 }
 
-// keep removes all items that are not wanted. The caller holds q.mu.
+// keep removes the items for which wanted returns false. q.mu must be held.
 func (q *Queue) keep(wanted func(*Item) bool) {
 	rest := q.items[:0]
 	for _, it := range q.items {
@@ -291,18 +290,18 @@ func (q *Queue) keep(wanted func(*Item) bool) {
 	q.items = rest
 }
 
-// picker chooses which small proposals go into one entry.
+// picker selects the small proposals for one entry.
 type picker struct {
-	take                  uint64 // the number of this Take
+	take                  uint64 // sequence number of this Take
 	taken                 []*Item
-	left, commands, share int  // bytes and commands that still fit, and bytes that one group may have
-	cost                  int  // microseconds of scripts that still fit
-	again                 bool // the second pass
-	scriptsLast           bool // proposals with scripts wait for the second pass
+	left, commands, share int // remaining bytes, remaining commands, byte limit per group
+	cost                  int // remaining script time, in microseconds
+	secondPass            bool
+	scriptsLast           bool // defer proposals with scripts to the second pass
 }
 
-// pick takes what fits, in order. If a group's next proposal does not fit, the group gets
-// nothing more, so that a connection's commands keep their order.
+// pick takes the items that fit, in order. Once it skips a proposal it skips the rest of that
+// group, to preserve each connection's order.
 func (p *picker) pick(items []*Item) {
 	if cap(p.taken) == 0 {
 		p.taken = make([]*Item, 0, len(items))
@@ -316,20 +315,20 @@ func (p *picker) pick(items []*Item) {
 			g.take, g.used, g.held = p.take, 0, 0
 		}
 		switch {
-		case g.held == heldForGood || g.held == heldBack && !p.again:
+		case g.held == heldForEntry || g.held == heldForTurn && !p.secondPass:
 			continue
 		case it.large():
-			g.held = heldForGood
+			g.held = heldForEntry
 			continue
-		case p.scriptsLast && !p.again && it.cost > 0:
-			g.held = heldBack
+		case p.scriptsLast && !p.secondPass && it.cost > 0:
+			g.held = heldForTurn
 			continue
 		case len(p.taken) == 0:
 		case it.Size > p.left || len(it.Commands) > p.commands || it.cost > max(p.cost, 0):
-			g.held = heldForGood
+			g.held = heldForEntry
 			continue
 		case g.used+it.Size > p.share:
-			g.held = heldBack
+			g.held = heldForTurn
 			continue
 		}
 		it.taken = p.take
@@ -341,8 +340,8 @@ func (p *picker) pick(items []*Item) {
 	}
 }
 
-// PutBack puts items from Take back to the front, in the same order. Nothing of them may
-// have been logged.
+// PutBack returns items from Take to the front of the queue, in order. No part of them may have
+// been logged.
 func (q *Queue) PutBack(items []*Item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -356,36 +355,35 @@ func (q *Queue) putBackLocked(items []*Item) {
 	}
 }
 
-// Continue puts a large proposal back after one of its pieces was logged. took is how
-// long that took, and deadline is for the next piece. Until then no large proposal
-// expires, because they take turns, and neither do the proposals that wait behind one on
-// the same connection.
+// Continue requeues a large proposal after one of its chunks was logged. took is how long that
+// chunk took, and deadline applies to the next chunk. Because large proposals take turns, no group
+// that has one expires before deadline.
 func (q *Queue) Continue(it *Item, took time.Duration, deadline time.Time) {
 	it.Deadline = deadline
 	q.PutBack([]*Item{it})
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.until, q.rest = deadline, time.Time{}
-	if now := time.Now(); now.Sub(q.others) < took+recently {
-		q.rest = now.Add(min(took, longestRest))
+	q.largeDeadline, q.nextChunkAt = deadline, time.Time{}
+	if now := time.Now(); now.Sub(q.lastSmall) < took+throttleWindow {
+		q.nextChunkAt = now.Add(min(took, maxChunkDelay))
 	}
 }
 
-// Rest returns until when the next piece must wait. While others have small proposals
-// logged, they get half of the time, with the disks and processors to themselves.
+// NextChunkAt returns the earliest time for the next chunk. While small proposals are also being
+// logged, chunks are throttled to half the time, leaving the disks and CPUs free for the other
+// half.
 func (q *Queue) Rest() time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.rest
+	return q.nextChunkAt
 }
 
 const (
-	recently    = 10 * time.Millisecond // how long others still count after something of theirs was logged
-	longestRest = 50 * time.Millisecond
+	throttleWindow = 10 * time.Millisecond // how long after a small batch chunks are still throttled
+	maxChunkDelay  = 50 * time.Millisecond
 )
 
-// Refuse answers items with an error. Everything that was submitted together with them, but
-// later, is refused too.
+// Refuse fails items with err, along with all later proposals in their groups.
 func (q *Queue) Refuse(items []*Item, err error) {
 	q.mu.Lock()
 	for _, it := range items {
@@ -397,49 +395,48 @@ func (q *Queue) Refuse(items []*Item, err error) {
 	}
 }
 
-// TakeAll removes and returns all items.
+// TakeAll dequeues all items.
 func (q *Queue) TakeAll() []*Item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all := q.items
-	q.items, q.bytes, q.larges = nil, 0, 0
+	q.items, q.bytes, q.numLarge = nil, 0, 0
 	return all
 }
 
-// Close refuses all waiting proposals, and all that are added later, with the error why. A
-// proposal that is added at the same moment is answered too. PutBack must not be called any
-// more.
-func (q *Queue) Close(why error) {
+// Close fails all queued and future proposals with reason, including any added concurrently.
+// PutBack must not be called afterwards.
+func (q *Queue) Close(reason error) {
 	q.mu.Lock()
-	q.closed = why
+	q.closed = reason
 	q.mu.Unlock()
-	q.Refuse(q.TakeAll(), why)
+	q.Refuse(q.TakeAll(), reason)
 }
 
-// Busy says that an entry is being applied. Scripts may take seconds, and nothing expires
-// meanwhile: there is a leader.
+// Busy suspends expiry while an entry is being applied. A script may run for seconds, and the delay
+// does not mean that the leader is gone.
 func (q *Queue) Busy() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.busy = true
 }
 
-// Idle is called after Busy. Nothing expires before a time, because there was a leader until now.
+// Idle undoes Busy. Nothing expires before until, because there was a leader up to now.
 func (q *Queue) Idle(until time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.busy, q.led = false, until
+	q.busy, q.graceUntil = false, until
 }
 
-// TakeExpired removes and returns the items whose deadline has passed.
+// TakeExpired dequeues the items whose deadline has passed.
 func (q *Queue) TakeExpired(now time.Time) []*Item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	var expired []*Item
 	late := func(it *Item) bool {
-		return it.Deadline.Before(now) && !(it.group.large && q.until.After(now))
+		return it.Deadline.Before(now) && !(it.group.large && q.largeDeadline.After(now))
 	}
-	if len(q.items) == 0 || q.busy || q.led.After(now) || !late(q.items[0]) && q.larges == 0 { // small ones are in the order of their deadlines
+	if len(q.items) == 0 || q.busy || q.graceUntil.After(now) || !late(q.items[0]) && q.numLarge == 0 { // small items are ordered by deadline
 		return nil
 	}
 	q.keep(func(it *Item) bool {
@@ -451,15 +448,15 @@ func (q *Queue) TakeExpired(now time.Time) []*Item {
 	return expired
 }
 
-// Len returns how many proposals wait.
+// Len returns the number of queued proposals.
 func (q *Queue) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items)
 }
 
-// Size returns roughly how many bytes a proposal takes in an entry. A proposal that only
-// reads is not logged, and neither are its watches.
+// Size returns the approximate size of p in a log entry. Read-only commands are not logged, nor are
+// the watches of a read-only proposal.
 func Size(p *entry.Proposal) int {
 	const head = 8
 	size := head

@@ -15,7 +15,7 @@ import (
 
 func upTo(n int) func() int { return func() int { return n } }
 
-// one is a proposal whose answer goes to done.
+// one returns a single proposal that reports its error to done.
 func one(done func(error)) []api.Proposal {
 	return []api.Proposal{{
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}},
@@ -23,7 +23,7 @@ func one(done func(error)) []api.Proposal {
 	}}
 }
 
-// A proposal that is added while the queue is being closed is answered exactly once.
+// A proposal added concurrently with Close is answered exactly once.
 func TestCloseAnswersAll(t *testing.T) {
 	const adders, each = 4, 50
 	var answered, wrong atomic.Int64
@@ -81,7 +81,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// sized is a proposal with n commands and roughly that many bytes.
+// sized returns a proposal with n commands and roughly size bytes.
 func sized(size, n int) api.Proposal {
 	p := api.Proposal{Done: func([]byte, error) {}}
 	for range n {
@@ -97,20 +97,20 @@ func many(n int, p api.Proposal) (ps []api.Proposal) {
 	return ps
 }
 
-// A proposal above 256 KiB gets its own entry when its turn comes.
+// A proposal above 256 KiB gets its own entry.
 func TestLargeGoesAlone(t *testing.T) {
 	q := New(1<<30, upTo(1<<30), nil)
 	q.Add([]api.Proposal{sized(100, 1), sized(largeItem+1, 1), sized(100, 1)}, time.Now())
 	q.Add(many(2, sized(100, 1)), time.Now())
-	for i, want := range []int{3, 1, 1} { // the third of the first group waits behind the large one
+	for i, want := range []int{3, 1, 1} { // the first group's third proposal waits behind the large one
 		if got := q.Take(1 << 20); len(got) != want {
 			t.Fatalf("entry %d has %d proposals, want %d", i, len(got), want)
 		}
 	}
 }
 
-// If not everything fits, a connection that sent a great deal gets a quarter of the
-// entry, and whatever the others leave.
+// When not everything fits, a heavy connection gets a quarter of the entry plus whatever the others
+// leave.
 func TestShare(t *testing.T) {
 	const entrySize = 1 << 20
 	q := New(1<<30, upTo(1<<30), nil)
@@ -133,7 +133,7 @@ func TestShare(t *testing.T) {
 	}
 }
 
-func TestCommandsOfAnEntry(t *testing.T) {
+func TestMaxCommandsPerEntry(t *testing.T) {
 	q := New(1<<30, upTo(1<<30), nil)
 	q.Add(many(3, sized(maxCommands/2, maxCommands/2)), time.Now())
 	if got := q.Take(1 << 30); len(got) != 2 {
@@ -141,8 +141,7 @@ func TestCommandsOfAnEntry(t *testing.T) {
 	}
 }
 
-// Whatever Take chooses, nothing is lost or taken twice. Proposals that were submitted
-// together keep their order, even if some are put back.
+// Take never loses or duplicates a proposal, and a group keeps its order even across PutBack.
 func TestTakeKeepsOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -189,9 +188,8 @@ func TestTakeKeepsOrder(t *testing.T) {
 	}
 }
 
-// Proposals behind a large one on the same connection wait for all its pieces, and do not
-// expire before that.
-func TestBehindALargeOne(t *testing.T) {
+// Proposals behind a large one on the same connection wait for all its chunks without expiring.
+func TestNoExpiryBehindLargeProposal(t *testing.T) {
 	q := New(1<<20, upTo(64<<20), nil)
 	begin := time.Now()
 	ps := append(one(func(error) {}), one(func(error) {})...)
@@ -210,8 +208,7 @@ func TestBehindALargeOne(t *testing.T) {
 	}
 }
 
-// Nothing expires while entries are applied: there is a leader, and slow scripts may hold up all
-// others.
+// Nothing expires while an entry is being applied, however slow its scripts.
 func TestBusy(t *testing.T) {
 	q := New(1<<20, upTo(1<<20), nil)
 	begin := time.Now()
@@ -230,7 +227,7 @@ func TestBusy(t *testing.T) {
 	}
 }
 
-// An entry takes slow scripts one by one, and the others go on beside them.
+// Slow scripts are taken one per entry, alongside cheap proposals.
 func TestSlowScripts(t *testing.T) {
 	q := New(1<<20, upTo(1<<20), nil)
 	add := func(cost uint32) {
@@ -254,7 +251,7 @@ func TestSlowScripts(t *testing.T) {
 	}
 }
 
-// A proposal that only reads is not logged, and neither are the keys that it watches.
+// A read-only proposal is not logged, nor are its watched keys.
 func TestSizeOfReads(t *testing.T) {
 	p := entry.Proposal{
 		Commands: []entry.Command{{Read: true, Args: [][]byte{[]byte("GET"), []byte("k")}}},

@@ -2,11 +2,11 @@ package batch
 
 import "slices"
 
-// Defer returns to the queue the items that did not fit into their entry's budget, in their order.
-// last is the item whose commands used up the budget, which may be the first of them, or nil.
+// Defer requeues, in order, items that did not fit in their entry's budget. last is the item that
+// exhausted the budget; it may be items[0], or nil.
 //
-// The deferred items go to the front, so each makes progress eventually. The connection of last
-// goes to the back, so a long pipeline of expensive commands takes turns with other clients.
+// Deferred items go to the front, so each makes progress eventually. The group of last goes to the
+// back, so that a long pipeline of expensive commands takes turns with other clients.
 func (q *Queue) Defer(items []*Item, last *Item) {
 	scripted := last != nil && last.cost > 0
 	for _, it := range items {

@@ -6,116 +6,117 @@ import (
 	"time"
 )
 
-// Linger keeps clients together that wait for an answer before they send again. A log entry
-// costs about the same however many clients share it. Without a Linger, the
-// clients fall into two groups that take turns, and each waits for the other's entry.
-// So after a shared one, the next waits until as many clients have come as were just
-// answered, but not for long, and not at all if only one was answered. Clients that send at
-// their own times gain nothing by that. Either they do not come back in time, or others keep
-// coming while all should be waiting for their answer. Then it soon waits only now and then.
-// One goroutine calls Await; any may call the other methods.
+// Linger briefly delays a batch so that closed-loop clients, which wait for a reply before sending
+// again, stay in one batch. An entry costs about the same however many clients share it, but
+// without lingering the clients split into two cohorts that wait for each other's entries.
+//
+// After a batch that served several clients, Await waits a bounded time for as many to return. That
+// does not help open-loop clients, which either return too late or keep arriving while a batch is
+// in flight, so Await backs off exponentially when it sees either.
+//
+// Only one goroutine may call Await. The other methods are safe for concurrent use.
 type Linger struct {
-	// Only the goroutine that calls Await uses these:
+	// Used only by Await.
 	skip, misses int
-	gathered     bool // the last Await waited, and as many came as it expected
+	filled       bool // the last Await waited and all expected clients arrived
 
 	full chan struct{}
 
 	mu       sync.Mutex
-	answered int  // guarded by mu: clients that got the last answer
-	missing  int  // guarded by mu: those of them that have not come yet
-	came     int  // guarded by mu: clients that came since Await returned
-	stray    int  // guarded by mu: those of them that came before the answer
-	waits    bool // guarded by mu: Await waits for a value from full
+	answered int  // clients served by the last batch
+	missing  int  // how many of them have not returned yet
+	arrived  int  // arrivals since Await returned
+	stray    int  // arrivals between Await and Expect
+	waiting  bool // Await is waiting on full
 }
 
 const (
-	most       = time.Millisecond // the longest wait
-	mostTimes  = 8                // nor does it wait longer than this many times what the last answer took
-	mostAgain  = 3                // how often it waits once more, if a quarter of the missing have come meanwhile
-	missesMost = 8                // after this many waits in vain in a row, it waits every 256th time
+	maxLinger        = time.Millisecond // upper bound on one wait
+	maxLatencyFactor = 8                // a wait is also at most this multiple of the last batch's latency
+	maxExtensions    = 3                // extensions of a wait, each granted if a quarter of the missing clients arrived
+	maxMisses        = 8                // after this many consecutive misses, wait only every 256th time
 )
 
-// NewLinger returns an empty Linger.
+// NewLinger returns a new Linger.
 func NewLinger() *Linger { return &Linger{full: make(chan struct{}, 1)} }
 
-// Expect says that n clients are about to be answered. It comes before the answer, because the
-// first of them may be back before the last has it.
-func (g *Linger) Expect(n int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.answered, g.missing, g.stray = n, n, g.came
+// Expect announces that n clients are about to get replies. Call it before replying, because the
+// first client may return before the last has its reply.
+func (l *Linger) Expect(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.answered, l.missing, l.stray = n, n, l.arrived
 }
 
-// Come says that n clients have come.
-func (g *Linger) Come(n int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.missing, g.came = max(g.missing-n, 0), g.came+n
-	if g.waits && g.missing == 0 {
-		g.waits = false
-		g.full <- struct{}{}
+// Arrive records the arrival of n clients.
+func (l *Linger) Come(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.missing, l.arrived = max(l.missing-n, 0), l.arrived+n
+	if l.waiting && l.missing == 0 {
+		l.waiting = false
+		l.full <- struct{}{}
 	}
 }
 
-// Await waits for the expected clients. Their answer took that long.
-func (g *Linger) Await(ctx context.Context, took time.Duration) {
-	g.mu.Lock()
-	answered, missing := g.answered, g.missing
-	vain := g.gathered && 4*g.stray > answered
-	g.answered = 0
-	g.waits = answered > 1 && g.skip == 0 && missing > 0 && !vain
-	waits := g.waits
-	g.mu.Unlock()
-	if g.gathered && !vain {
-		g.misses = 0
+// Await waits for the expected clients. took is the latency of their last batch.
+func (l *Linger) Await(ctx context.Context, took time.Duration) {
+	l.mu.Lock()
+	answered, missing := l.answered, l.missing
+	openLoop := l.filled && 4*l.stray > answered
+	l.answered = 0
+	l.waiting = answered > 1 && l.skip == 0 && missing > 0 && !openLoop
+	waits := l.waiting
+	l.mu.Unlock()
+	if l.filled && !openLoop {
+		l.misses = 0
 	}
-	g.gathered = false
+	l.filled = false
 	switch {
 	case answered < 2:
-	case vain:
-		g.miss()
-	case g.skip > 0:
-		g.skip--
+	case openLoop:
+		l.miss()
+	case l.skip > 0:
+		l.skip--
 	case !waits:
-		g.misses = 0
-	case g.wait(ctx, min(mostTimes*took, most), missing):
-		g.gathered = true
+		l.misses = 0
+	case l.wait(ctx, min(maxLatencyFactor*took, maxLinger), missing):
+		l.filled = true
 	default:
-		g.miss()
+		l.miss()
 	}
-	g.mu.Lock()
-	g.came = 0
-	g.mu.Unlock()
+	l.mu.Lock()
+	l.arrived = 0
+	l.mu.Unlock()
 }
 
-// miss notes a wait in vain.
-func (g *Linger) miss() {
-	g.misses = min(g.misses+1, missesMost)
-	g.skip = 1<<g.misses - 1
+// miss backs off after a wait that did not pay off.
+func (l *Linger) miss() {
+	l.misses = min(l.misses+1, maxMisses)
+	l.skip = 1<<l.misses - 1
 }
 
-// wait reports whether the missing clients have come.
-func (g *Linger) wait(ctx context.Context, limit time.Duration, missing int) bool {
+// wait reports whether the missing clients arrived in time.
+func (l *Linger) wait(ctx context.Context, limit time.Duration, missing int) bool {
 	t := time.NewTimer(limit)
 	defer t.Stop()
-	for again := mostAgain; ; again-- {
+	for extensions := maxExtensions; ; extensions-- {
 		select {
-		case <-g.full:
+		case <-l.full:
 			return true
 		case <-t.C:
 		case <-ctx.Done():
 		}
-		g.mu.Lock()
-		came, left := !g.waits, g.missing
-		g.waits = !came && again > 0 && left <= missing*3/4
-		more := g.waits
-		g.mu.Unlock()
-		if came {
-			<-g.full
+		l.mu.Lock()
+		arrived, left := !l.waiting, l.missing
+		l.waiting = !arrived && extensions > 0 && left <= missing*3/4
+		more := l.waiting
+		l.mu.Unlock()
+		if arrived {
+			<-l.full
 		}
 		if !more {
-			return came
+			return arrived
 		}
 		missing = left
 		t.Reset(limit)

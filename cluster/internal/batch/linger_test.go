@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// crowdTest is a Linger in a bubble with fake time.
-type crowdTest struct {
+// lingerTest drives a Linger on a fake clock.
+type lingerTest struct {
 	t *testing.T
 	g *Linger
 }
 
-// after lets that many clients come after that time.
-func (c *crowdTest) after(d time.Duration, n int) {
+// after schedules n clients to arrive after d.
+func (c *lingerTest) after(d time.Duration, n int) {
 	time.AfterFunc(d, func() { c.g.Come(n) })
 }
 
-// await answers that many clients, and takes want of fake time.
-func (c *crowdTest) await(last int, took, want time.Duration) {
+// await replies to last clients and checks that Await then takes want.
+func (c *lingerTest) await(last int, took, want time.Duration) {
 	c.t.Helper()
 	c.g.Expect(last)
 	c.takes(took, want)
 }
 
-func (c *crowdTest) takes(took, want time.Duration) {
+func (c *lingerTest) takes(took, want time.Duration) {
 	c.t.Helper()
 	start := time.Now()
 	c.g.Await(c.t.Context(), took)
@@ -35,42 +35,42 @@ func (c *crowdTest) takes(took, want time.Duration) {
 }
 
 func TestAwait(t *testing.T) {
-	for name, run := range map[string]func(c *crowdTest){
-		"one alone is not delayed": func(c *crowdTest) { c.await(1, time.Second, 0) },
-		"until all are back": func(c *crowdTest) {
+	for name, run := range map[string]func(c *lingerTest){
+		"one alone is not delayed": func(c *lingerTest) { c.await(1, time.Second, 0) },
+		"until all are back": func(c *lingerTest) {
 			c.after(100*time.Microsecond, 2)
 			c.after(200*time.Microsecond, 3)
 			c.await(5, 500*time.Microsecond, 200*time.Microsecond)
-			c.takes(time.Second, 0) // nobody was answered since
+			c.takes(time.Second, 0) // no replies since the last Await
 		},
-		"beside those that wait already": func(c *crowdTest) {
+		"beside those that wait already": func(c *lingerTest) {
 			c.g.Come(4)
 			c.after(100*time.Microsecond, 3)
 			c.await(3, 500*time.Microsecond, 100*time.Microsecond)
 		},
-		"not for those that are back before the wait": func(c *crowdTest) {
+		"not for those that are back before the wait": func(c *lingerTest) {
 			c.g.Expect(5)
 			c.g.Come(2)
 			c.after(100*time.Microsecond, 3)
 			c.takes(time.Second, 100*time.Microsecond)
 		},
-		"not long where the last one was quick": func(c *crowdTest) {
+		"not long where the last one was quick": func(c *lingerTest) {
 			c.after(100*time.Microsecond, 1)
-			c.await(5, 50*time.Microsecond, mostTimes*50*time.Microsecond)
+			c.await(5, 50*time.Microsecond, maxLatencyFactor*50*time.Microsecond)
 		},
-		"longer while they keep coming": func(c *crowdTest) {
-			c.after(most/2, 50)
-			c.after(most*3/2, 50)
-			c.await(100, time.Second, most*3/2)
+		"longer while they keep coming": func(c *lingerTest) {
+			c.after(maxLinger/2, 50)
+			c.after(maxLinger*3/2, 50)
+			c.await(100, time.Second, maxLinger*3/2)
 		},
-		"but not for ever": func(c *crowdTest) {
+		"but not for ever": func(c *lingerTest) {
 			for i := range 6 {
-				c.after(most/2+time.Duration(i)*most, 64>>i)
+				c.after(maxLinger/2+time.Duration(i)*maxLinger, 64>>i)
 			}
-			c.await(128, time.Second, (1+mostAgain)*most)
+			c.await(128, time.Second, (1+maxExtensions)*maxLinger)
 		},
-		"never longer than the most": func(c *crowdTest) { c.await(5, time.Minute, most) },
-		"seldom where they do not come back": func(c *crowdTest) {
+		"never longer than the most": func(c *lingerTest) { c.await(5, time.Minute, maxLinger) },
+		"seldom where they do not come back": func(c *lingerTest) {
 			const rounds = 1000
 			waits := 0
 			for range rounds {
@@ -85,11 +85,11 @@ func TestAwait(t *testing.T) {
 				c.t.Errorf("waited %d times of %d", waits, rounds)
 			}
 		},
-		"seldom where clients come at an even pace": func(c *crowdTest) {
+		"seldom where clients come at an even pace": func(c *lingerTest) {
 			const rounds, took, each = 1000, 500 * time.Microsecond, 5
 			waited, waiting := time.Duration(0), each
 			for range rounds {
-				c.g.Come(each) // while the answer is made
+				c.g.Come(each) // while the batch is in flight
 				c.g.Expect(waiting)
 				var next []*time.Timer
 				for i := range waiting {
@@ -106,7 +106,7 @@ func TestAwait(t *testing.T) {
 				c.t.Errorf("waited for %s in each round", waited/rounds)
 			}
 		},
-		"again once they do": func(c *crowdTest) {
+		"again once they do": func(c *lingerTest) {
 			c.await(5, time.Millisecond, time.Millisecond)
 			c.await(5, time.Millisecond, 0) // skipped
 			c.after(100*time.Microsecond, 5)
@@ -116,7 +116,7 @@ func TestAwait(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { run(&crowdTest{t: t, g: NewLinger()}) })
+			synctest.Test(t, func(t *testing.T) { run(&lingerTest{t: t, g: NewLinger()}) })
 		})
 	}
 }

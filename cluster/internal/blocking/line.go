@@ -2,53 +2,53 @@ package blocking
 
 import "bytes"
 
-// spot has those that wait for a key.
-type spot struct {
-	id    id
-	lines []*line // one, unless there are groups, or waiters for different types
-	due   bool    // it is in List.due
+// keyWaiters holds the waiters for one key.
+type keyWaiters struct {
+	id     dbKey
+	queues []*queue // usually one; more for consumer groups or different value types
+	ready  bool     // the key is in List.ready
 }
 
-// line has those of them that can be served by the same things: for a list all, for a
-// stream its readers, or the consumers of a group. The longest waiting is first.
-type line struct {
-	spot        *spot
-	first, last *place
+// queue is a FIFO of a key's waiters that compete for the same data: all waiters on a list, the
+// readers of a stream, or the consumers of one group.
+type queue struct {
+	owner       *keyWaiters
+	first, last *node
 
-	// next is where Pick goes on if it takes more than once from the line.
-	next *place
-	pick uint64 // the Pick that next is about
+	// next is the cursor of the current Pick.
+	next *node
+	pick uint64 // the Pick for which next is valid
 }
 
-// place is a waiter's place in a line.
-type place struct {
+// node is a waiter's element in a queue.
+type node struct {
 	w          *Waiter
-	key        int // number of the key in w.want.Keys
-	line       *line
-	prev, next *place
+	key        int // index into w.want.Keys
+	queue      *queue
+	prev, next *node
 }
 
-// add puts a place at the end of its line.
-func (s *spot) add(p *place) {
-	for _, l := range s.lines {
-		if l.takes(p.w) {
+// add appends p to the matching queue, creating it if needed.
+func (s *keyWaiters) add(p *node) {
+	for _, l := range s.queues {
+		if l.accepts(p.w) {
 			l.add(p)
 			return
 		}
 	}
-	l := &line{spot: s}
-	s.lines = append(s.lines, l)
+	l := &queue{owner: s}
+	s.queues = append(s.queues, l)
 	l.add(p)
 }
 
-// takes reports whether a waiter belongs into the line.
-func (l *line) takes(w *Waiter) bool {
+// accepts reports whether w belongs in the queue.
+func (l *queue) accepts(w *Waiter) bool {
 	first := l.first.w
-	return first.want.For == w.want.For && first.reads() == w.reads() && bytes.Equal(first.want.Group, w.want.Group)
+	return first.want.For == w.want.For && first.readOnly() == w.readOnly() && bytes.Equal(first.want.Group, w.want.Group)
 }
 
-func (l *line) add(p *place) {
-	p.line, p.prev = l, l.last
+func (l *queue) add(p *node) {
+	p.queue, p.prev = l, l.last
 	if l.last == nil {
 		l.first = p
 	} else {
@@ -57,9 +57,10 @@ func (l *line) add(p *place) {
 	l.last = p
 }
 
-// leave takes a place out of its line, and the line out of its spot if that was the last.
-func (p *place) leave() *spot {
-	l := p.line
+// unlink removes p from its queue, drops the queue if it is now empty, and returns the key's
+// waiters.
+func (p *node) unlink() *keyWaiters {
+	l := p.queue
 	if p.prev == nil {
 		l.first = p.next
 	} else {
@@ -73,10 +74,10 @@ func (p *place) leave() *spot {
 	if l.next == p {
 		l.next = p.next
 	}
-	s := l.spot
-	for i := range s.lines {
-		if l.first == nil && s.lines[i] == l {
-			s.lines = append(s.lines[:i], s.lines[i+1:]...)
+	s := l.owner
+	for i := range s.queues {
+		if l.first == nil && s.queues[i] == l {
+			s.queues = append(s.queues[:i], s.queues[i+1:]...)
 			break
 		}
 	}

@@ -1,6 +1,5 @@
-// Package blocking has the clients that wait for keys, on the node that leads. It knows who
-// has waited longest, and decides who goes into the next log entry. It knows nothing of
-// Raft.
+// Package blocking tracks blocked clients on the leader and picks, in FIFO order, which of their
+// commands to retry in the next log entry. It does not depend on Raft.
 package blocking
 
 import (
@@ -13,83 +12,80 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// List has all waiters. Any goroutine may call its methods. None of them calls a Done while
-// it holds the lock.
+// List holds all waiters. It is safe for concurrent use, and never calls a waiter's Done while
+// holding its lock.
 type List struct {
 	maxBytes int
 	wake     chan struct{}
-	count    atomic.Int64 // waiters in the list
-	work     atomic.Int64 // len(urgent) + len(due)
+	count    atomic.Int64 // number of waiters
+	work     atomic.Int64 // len(urgent) + len(ready)
 
-	mu     sync.Mutex
-	spots  map[id]*spot // guarded by mu; those with a line
-	urgent []*Waiter    // guarded by mu; they must run with the next entry
-	due    []*spot      // guarded by mu; something may have come for them, in this order
-	bytes  int          // guarded by mu; size of all waiters
-	last   uint64       // guarded by mu; the order of the newest waiter
-	picks  uint64       // guarded by mu; how often Pick was called
-	closed error        // guarded by mu; why the list is closed; nil while it is open
+	mu      sync.Mutex
+	byKey   map[dbKey]*keyWaiters // keys that have waiters
+	urgent  []*Waiter             // waiters that must run in the next entry
+	ready   []*keyWaiters         // keys that may have new data, in signal order
+	bytes   int                   // total size of the waiters
+	lastSeq uint64                // sequence number of the newest waiter
+	picks   uint64                // number of Pick calls
+	closed  error                 // error for new waiters after Close
 }
 
-// Waiter is a blocking command that has found nothing yet.
+// Waiter is a blocking command that has not been served yet.
 type Waiter struct {
 	api.Proposal
-	// Size is roughly how many bytes the command takes in an entry.
-	Size int
-	want fsm.Wait
-	came time.Time // when it began to wait
+	// Size is the approximate size of the command in a log entry.
+	Size  int
+	want  fsm.Wait
+	since time.Time // when the wait began
 
-	// List.mu guards the rest.
+	// The remaining fields are guarded by List.mu.
 
 	state    state
-	recalled bool    // it was taken back while it was underway
-	urgent   bool    // it must run, whether something comes or not
-	order    uint64  // the longest waiting has the lowest
-	places   []place // one for each key
+	canceled bool   // canceled while in flight
+	urgent   bool   // must run even without new data
+	seq      uint64 // arrival order
+	nodes    []node // one per key
 }
 
-// state is where a Waiter is.
 type state uint8
 
 const (
-	outside  state = iota // not in the list: it is still coming, or its wait has ended
-	waits                 // in the list
-	underway              // in the list, and in an entry whose outcome is not known
+	detached state = iota // not added yet, or finished
+	waiting               // in the list
+	inFlight              // in the list and in an entry whose outcome is pending
 )
 
-// reads reports whether the waiter changes nothing: it is an XREAD.
-func (w *Waiter) reads() bool { return w.Commands[0].Read }
+// readOnly reports whether the command consumes nothing, like XREAD.
+func (w *Waiter) readOnly() bool { return w.Commands[0].Read }
 
-// id names a key.
-type id struct {
+type dbKey struct {
 	db  int
 	key string
 }
 
-// New returns an empty list for waiters of at most maxBytes together.
+// New returns an empty List whose waiters may total maxBytes.
 func New(maxBytes int) *List {
-	return &List{maxBytes: maxBytes, wake: make(chan struct{}, 1), spots: map[id]*spot{}}
+	return &List{maxBytes: maxBytes, wake: make(chan struct{}, 1), byKey: map[dbKey]*keyWaiters{}}
 }
 
-// NewWaiter returns a waiter of that size. Nobody knows it before Add.
+// NewWaiter returns a waiter for p, to be passed to Add.
 func NewWaiter(p api.Proposal, size int) *Waiter {
 	p.Waits = true
-	return &Waiter{Proposal: p, Size: size, came: time.Now()}
+	return &Waiter{Proposal: p, Size: size, since: time.Now()}
 }
 
-// Wake receives a value after something came that Pick should look at. It may receive one
-// too many.
+// Wake returns a channel that signals work for Pick. Spurious signals are possible.
 func (l *List) Wake() <-chan struct{} { return l.wake }
 
-// Any reports whether somebody waits.
+// Any reports whether there are any waiters.
 func (l *List) Any() bool { return l.count.Load() > 0 }
 
-// Due reports whether Pick may find somebody, even without proposals. What has come for those
-// who have gone since is still counted until the next Pick.
+// Due reports whether Pick may return waiters even for an entry without proposals. Signals for
+// departed waiters count until the next Pick.
 func (l *List) Due() bool { return l.work.Load() > 0 && l.Any() }
 
-// Add puts a waiter behind all others. urgent says that it must run with the next entry,
-// whether something comes or not. If there is an error, the waiter was not added.
+// Add appends w to the list. An urgent waiter runs in the next entry even without new data. On
+// error w is not added.
 func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,43 +95,43 @@ func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 	case l.bytes > 0 && l.bytes+w.Size > l.maxBytes:
 		return api.ErrOverloaded
 	}
-	l.last++
-	w.want, w.order, w.state, w.urgent = *want, l.last, waits, urgent
-	w.places = make([]place, len(want.Keys))
-	for i := range w.places {
-		w.places[i] = place{w: w, key: i}
-		l.spotOf(id{w.DB, string(want.Keys[i])}).add(&w.places[i])
+	l.lastSeq++
+	w.want, w.seq, w.state, w.urgent = *want, l.lastSeq, waiting, urgent
+	w.nodes = make([]node, len(want.Keys))
+	for i := range w.nodes {
+		w.nodes[i] = node{w: w, key: i}
+		l.waitersFor(dbKey{w.DB, string(want.Keys[i])}).add(&w.nodes[i])
 	}
 	l.bytes += w.Size
 	l.count.Add(1)
 	if urgent {
 		if len(l.urgent) > 2*int(l.count.Load()) {
-			l.forget()
+			l.pruneUrgent()
 		}
 		l.urgent = append(l.urgent, w)
-		l.note()
+		l.notify()
 	}
 	return nil
 }
 
-// forget drops from urgent who has gone. Pick does so too, but only while this node leads. The
-// caller holds l.mu.
-func (l *List) forget() {
-	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state == outside })
+// pruneUrgent drops finished waiters from l.urgent. Pick does too, but runs only on the leader.
+// l.mu must be held.
+func (l *List) pruneUrgent() {
+	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state == detached })
 }
 
-func (l *List) spotOf(key id) *spot {
-	s := l.spots[key]
+func (l *List) waitersFor(key dbKey) *keyWaiters {
+	s := l.byKey[key]
 	if s == nil {
-		s = &spot{id: key}
-		l.spots[key] = s
+		s = &keyWaiters{id: key}
+		l.byKey[key] = s
 	}
 	return s
 }
 
-// note counts the work, and wakes who does it. The caller holds l.mu.
-func (l *List) note() {
-	n := len(l.urgent) + len(l.due)
+// notify updates l.work and signals Wake if there is work. l.mu must be held.
+func (l *List) notify() {
+	n := len(l.urgent) + len(l.ready)
 	l.work.Store(int64(n))
 	if n == 0 {
 		return
@@ -146,135 +142,134 @@ func (l *List) note() {
 	}
 }
 
-// remove takes a waiter out of the list. The caller holds l.mu.
+// remove unlinks w. l.mu must be held.
 func (l *List) remove(w *Waiter) {
-	for i := range w.places {
-		if s := w.places[i].leave(); len(s.lines) == 0 {
-			delete(l.spots, s.id)
+	for i := range w.nodes {
+		if s := w.nodes[i].unlink(); len(s.queues) == 0 {
+			delete(l.byKey, s.id)
 		}
 	}
-	w.state, w.places = outside, nil
+	w.state, w.nodes = detached, nil
 	l.bytes -= w.Size
 	l.count.Add(-1)
 }
 
-// TakeBack ends a wait. After it has returned, the waiter is in no entry that is composed
-// later. If it is in one already, the outcome of that entry decides.
+// Cancel ends a wait. Once it returns, w will not be picked again. If w is already in flight, the
+// outcome of its entry decides.
 func (l *List) TakeBack(w *Waiter) {
 	l.mu.Lock()
-	waited := w.state == waits
+	waited := w.state == waiting
 	if waited {
 		l.remove(w)
 	}
-	w.recalled = true
+	w.canceled = true
 	l.mu.Unlock()
 	if waited {
 		w.Done(nil, nil)
 	}
 }
 
-// Signal notes that something may have come for those who wait for these keys. It is for
-// fsm.Machine.OnSignals.
+// Signal marks keys that may have new data. It is the callback for fsm.Machine.OnSignals.
 func (l *List) Signal(signals []fsm.Signal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, signal := range signals {
 		if signal.Key != nil {
-			if s := l.spots[id{signal.DB, string(signal.Key)}]; s != nil {
-				l.expect(s)
+			if s := l.byKey[dbKey{signal.DB, string(signal.Key)}]; s != nil {
+				l.markReady(s)
 			}
 			continue
 		}
-		for key, s := range l.spots {
+		for key, s := range l.byKey {
 			if key.db == signal.DB {
-				l.expect(s)
+				l.markReady(s)
 			}
 		}
 	}
-	l.note()
+	l.notify()
 }
 
-// expect has Pick look at a spot. The caller holds l.mu.
-func (l *List) expect(s *spot) {
-	if !s.due {
-		s.due = true
-		l.due = append(l.due, s)
+// markReady schedules a key for the next Pick. l.mu must be held.
+func (l *List) markReady(s *keyWaiters) {
+	if !s.ready {
+		s.ready = true
+		l.ready = append(l.ready, s)
 	}
 }
 
-// ended is a waiter that was removed, with what its Done must be told.
-type ended struct {
+// result is a removed waiter and the arguments for its Done.
+type result struct {
 	w     *Waiter
 	reply []byte
 	err   error
 }
 
-func tell(all []ended) {
+func complete(all []result) {
 	for _, e := range all {
 		e.w.Done(e.reply, e.err)
 	}
 }
 
-// Finish tells what became of waiters whose entry was applied. One without a reply got
-// nothing, and waits on at its old place.
+// Finish completes the waiters of an applied entry. A waiter with an empty reply was not served and
+// keeps its position.
 func (l *List) Finish(ws []*Waiter, reply func(i int) []byte) {
-	l.conclude(ws, func(i int, w *Waiter) (done bool, _ ended) {
+	l.resolve(ws, func(i int, w *Waiter) (done bool, _ result) {
 		w.urgent = false
 		r := reply(i)
-		return len(r) > 0, ended{w, r, nil}
+		return len(r) > 0, result{w, r, nil}
 	})
 }
 
-// PutBack says that the entry of these waiters was certainly not logged.
+// PutBack returns waiters to the list after their entry was definitely not logged.
 func (l *List) PutBack(ws []*Waiter) {
-	l.conclude(ws, func(int, *Waiter) (bool, ended) { return false, ended{} })
+	l.resolve(ws, func(int, *Waiter) (bool, result) { return false, result{} })
 }
 
-// Abandon says that the outcome of these waiters' entry is not known. Those that only read
-// have taken nothing in any case, and wait on.
+// Abandon fails the waiters of an entry whose outcome is unknown. Read-only waiters cannot have
+// consumed anything, so they keep waiting.
 func (l *List) Abandon(ws []*Waiter, err error) {
-	l.conclude(ws, func(_ int, w *Waiter) (bool, ended) { return !w.reads(), ended{w, nil, err} })
+	l.resolve(ws, func(_ int, w *Waiter) (bool, result) { return !w.readOnly(), result{w, nil, err} })
 }
 
-// conclude ends the waits that are done and those that were taken back meanwhile. The
-// others wait on, at their old places.
-func (l *List) conclude(ws []*Waiter, outcome func(i int, w *Waiter) (done bool, how ended)) {
+// resolve removes the waiters that are done or were canceled in flight. The others keep their
+// positions.
+func (l *List) resolve(ws []*Waiter, outcome func(i int, w *Waiter) (done bool, res result)) {
 	if len(ws) == 0 {
 		return
 	}
-	var all []ended
+	var all []result
 	l.mu.Lock()
 	for i, w := range ws {
-		switch done, how := outcome(i, w); {
+		switch done, res := outcome(i, w); {
 		case done:
 			l.remove(w)
-			all = append(all, how)
-		case w.recalled:
+			all = append(all, res)
+		case w.canceled:
 			l.remove(w)
-			all = append(all, ended{w: w})
+			all = append(all, result{w: w})
 		default:
-			w.state = waits
+			w.state = waiting
 			if w.urgent {
 				l.urgent = append(l.urgent, w)
 			}
 		}
 	}
-	l.note()
+	l.notify()
 	l.mu.Unlock()
-	tell(all)
+	complete(all)
 }
 
-// Refuse ends the waits that have lasted at least that long, with an error. None of them
-// has taken anything. Those in an entry whose outcome is not known yet are left out.
-func (l *List) Refuse(err error, long time.Duration) {
-	var all []ended
+// Refuse fails with err all waiters that have waited at least minAge, except those in flight. None
+// of the failed commands has had an effect.
+func (l *List) Refuse(err error, minAge time.Duration) {
+	var all []result
 	now := time.Now()
 	l.mu.Lock()
-	for _, s := range l.spots {
-		for _, line := range s.lines {
-			for p := line.first; p != nil; p = p.next {
-				if w := p.w; w.state == waits && now.Sub(w.came) >= long && p == &w.places[0] {
-					all = append(all, ended{w, nil, err})
+	for _, s := range l.byKey {
+		for _, q := range s.queues {
+			for p := q.first; p != nil; p = p.next {
+				if w := p.w; w.state == waiting && now.Sub(w.since) >= minAge && p == &w.nodes[0] {
+					all = append(all, result{w, nil, err})
 				}
 			}
 		}
@@ -282,16 +277,15 @@ func (l *List) Refuse(err error, long time.Duration) {
 	for _, e := range all {
 		l.remove(e.w)
 	}
-	l.forget()
+	l.pruneUrgent()
 	l.mu.Unlock()
-	tell(all)
+	complete(all)
 }
 
-// Close refuses all waiters with the error why, now and later. None may be in an entry any
-// more.
-func (l *List) Close(why error) {
+// Close fails all current and future waiters with reason. No waiter may be in flight.
+func (l *List) Close(reason error) {
 	l.mu.Lock()
-	l.closed = why
+	l.closed = reason
 	l.mu.Unlock()
-	l.Refuse(why, 0)
+	l.Refuse(reason, 0)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// rig is a List whose waiters only need a Machine to read their arguments.
+// rig is a List with a Machine that only parses the waiters' arguments.
 type rig struct {
 	t testing.TB
 	m *fsm.Machine
@@ -36,7 +36,7 @@ func (r *rig) wait(calls ...string) {
 	}
 }
 
-// pick returns the calls that go into an entry with this command, and ends their waits.
+// pick returns and finishes the waiters picked for an entry with the given command.
 func (r *rig) pick(line string) (calls []string) {
 	p := proposal(line)
 	nothing := func(int, *fsm.Wait, int) int { return 0 }
@@ -72,7 +72,7 @@ func TestPick(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t)
 			r.wait(tt.waiting...)
-			r.l.urgent = nil // no group exists, so each would get an error at once
+			r.l.urgent = nil // the groups do not exist, so every waiter would be urgent
 			if got := r.pick(tt.command); fmt.Sprint(got) != fmt.Sprint(tt.want) {
 				t.Errorf("picked %q, want %q", got, tt.want)
 			}
@@ -80,25 +80,25 @@ func TestPick(t *testing.T) {
 	}
 }
 
-// TestPickIsBounded: an entry has room for so many, and the others follow.
+// An entry holds a limited number of waiters; the rest go into the next.
 func TestPickIsBounded(t *testing.T) {
 	r := newRig(t)
-	for range 2 * mostPicked {
+	for range 2 * maxPicked {
 		r.wait("BLPOP k 0")
 	}
-	if got := len(r.pick("RPUSH k" + strings.Repeat(" v", 3*mostPicked))); got != mostPicked {
-		t.Errorf("picked %d at once, want %d", got, mostPicked)
+	if got := len(r.pick("RPUSH k" + strings.Repeat(" v", 3*maxPicked))); got != maxPicked {
+		t.Errorf("picked %d at once, want %d", got, maxPicked)
 	}
 	r.l.Refuse(nil, 0)
-	long := "BLPOP k " + strings.Repeat("x", mostBytes/2) + " 0"
+	long := "BLPOP k " + strings.Repeat("x", maxPickedBytes/2) + " 0"
 	r.wait(long, long, long)
 	if got := len(r.pick("RPUSH k 1 2 3")); got != 1 {
 		t.Errorf("picked %d long ones, want 1", got)
 	}
 }
 
-// TestNothingIsDueForNobody: what is left after the last one was served has no entry made.
-func TestNothingIsDueForNobody(t *testing.T) {
+// Leftover data does not trigger an entry once the last waiter is served.
+func TestNotDueWithoutWaiters(t *testing.T) {
 	left := []fsm.Signal{{DB: 0, Key: []byte("k")}}
 	r := newRig(t)
 	r.wait("BLPOP k 0")
@@ -123,11 +123,11 @@ func TestNothingIsDueForNobody(t *testing.T) {
 	}
 }
 
-// TestWhoHasGoneIsForgotten: without a leader nobody calls Pick, and clients come again and again.
-func TestWhoHasGoneIsForgotten(t *testing.T) {
+// Without a leader Pick is never called, so departed waiters must be pruned elsewhere.
+func TestDepartedWaitersArePruned(t *testing.T) {
 	r := newRig(t)
 	for range 1000 {
-		w, err := r.add("XREADGROUP GROUP none c BLOCK 1 STREAMS s >") // it gets an error as soon as there is a leader
+		w, err := r.add("XREADGROUP GROUP none c BLOCK 1 STREAMS s >") // urgent: it fails as soon as there is a leader
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,8 +157,7 @@ func TestListIsBounded(t *testing.T) {
 	r.wait(long)
 }
 
-// BenchmarkPick is the work for a push of one element, with that many clients waiting for
-// the key.
+// BenchmarkPick measures a single-element push with n clients blocked on the key.
 func BenchmarkPick(b *testing.B) {
 	for _, n := range []int{1, 10_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -7,30 +7,30 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// The limits of one entry. The others follow in the next.
+// Limits per entry. Remaining waiters go into the next entry.
 const (
-	mostPicked = 1024
-	mostBytes  = 256 << 10
+	maxPicked      = 1024
+	maxPickedBytes = 256 << 10
 )
 
-// Serves says how many calls like one that waits can be answered now because of its key i.
+// Serves returns how many commands like w the current value of w.Keys[i] can satisfy.
 type Serves func(db int, w *fsm.Wait, i int) int
 
-// Pick returns those that go into the next entry, the longest waiting first:
-//   - those that must run anyway;
-//   - those for whom something is there already;
-//   - those that may be served by what the entry brings, which fills tells.
+// Pick returns the waiters to run in the next entry, oldest first:
+//   - urgent waiters;
+//   - waiters whose keys already have data;
+//   - waiters that the entry's own writes, as listed by fills, may satisfy.
 //
-// Each of them must then be given to Finish, PutBack or Abandon.
+// Each must later be passed to Finish, PutBack or Abandon.
 func (l *List) Pick(serves Serves, fills func(func(fsm.Fill))) []*Waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.picks++
-	p := picker{l: l, bytes: mostBytes}
-	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state != waits || p.take(w, false) })
-	l.due = slices.DeleteFunc(l.due, func(s *spot) bool {
-		s.due = p.look(s, serves)
-		return !s.due
+	p := picker{l: l, bytes: maxPickedBytes}
+	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state != waiting || p.take(w, false) })
+	l.ready = slices.DeleteFunc(l.ready, func(s *keyWaiters) bool {
+		s.ready = p.scan(s, serves)
+		return !s.ready
 	})
 	fills(p.fill)
 	for len(p.moved) > 0 {
@@ -38,26 +38,26 @@ func (l *List) Pick(serves Serves, fills func(func(fsm.Fill))) []*Waiter {
 		p.moved = p.moved[1:]
 		p.fill(next)
 	}
-	l.work.Store(int64(len(l.urgent) + len(l.due)))
-	slices.SortFunc(p.taken, func(a, b *Waiter) int { return cmp.Compare(a.order, b.order) })
+	l.work.Store(int64(len(l.urgent) + len(l.ready)))
+	slices.SortFunc(p.taken, func(a, b *Waiter) int { return cmp.Compare(a.seq, b.seq) })
 	return p.taken
 }
 
-// picker is one call of Pick.
+// picker holds the state of one Pick call.
 type picker struct {
 	l     *List
 	taken []*Waiter
-	bytes int        // that still fit
-	moved []fsm.Fill // what those that were taken may bring for others
+	bytes int        // remaining capacity of the entry
+	moved []fsm.Fill // data that picked waiters may move to other keys
 }
 
-// take takes a waiter into the entry, if there is room. later says that nothing is there for it
-// yet.
+// take adds w to the entry and reports whether it fit. later means that w depends on the entry's
+// own writes.
 func (p *picker) take(w *Waiter, later bool) bool {
-	if len(p.taken) == mostPicked || len(p.taken) > 0 && w.Size > p.bytes {
+	if len(p.taken) == maxPicked || len(p.taken) > 0 && w.Size > p.bytes {
 		return false
 	}
-	w.state, w.Later = underway, later
+	w.state, w.Later = inFlight, later
 	p.taken = append(p.taken, w)
 	p.bytes -= w.Size
 	if w.want.To != nil {
@@ -66,14 +66,14 @@ func (p *picker) take(w *Waiter, later bool) bool {
 	return true
 }
 
-// look takes those who can be served by what is there for a key. It reports whether there
-// was anything. Then Pick must look again after the entry.
-func (p *picker) look(s *spot, serves Serves) (found bool) {
-	for _, l := range s.lines {
+// scan takes the waiters that a key's current value can satisfy. It reports whether there were any,
+// in which case the key must be scanned again after the entry.
+func (p *picker) scan(s *keyWaiters, serves Serves) (found bool) {
+	for _, l := range s.queues {
 		for at := p.nextOf(l); at != nil; at = p.nextOf(l) {
 			n := serves(s.id.db, &at.w.want, at.key)
 			found = found || n > 0
-			if at.w.reads() { // each reads from an ID of its own
+			if at.w.readOnly() { // each reader has its own start ID
 				l.next = at.next
 				if n > 0 && !p.take(at.w, false) {
 					return true
@@ -83,39 +83,39 @@ func (p *picker) look(s *spot, serves Serves) (found bool) {
 			p.serve(l, n, false)
 			break
 		}
-		l.next = l.first // a command may bring more for those who were passed over
+		l.next = l.first // rewind: the entry's writes may satisfy skipped waiters
 	}
 	return found
 }
 
-// fill takes those who may be served by what a command brings.
+// fill takes the waiters that a write in the entry may satisfy.
 func (p *picker) fill(f fsm.Fill) {
-	s := p.l.spots[id{f.DB, string(f.Key)}]
+	s := p.l.byKey[dbKey{f.DB, string(f.Key)}]
 	if s == nil {
 		return
 	}
-	for _, l := range s.lines {
-		if l.first.w.reads() {
-			p.serve(l, mostPicked, true)
+	for _, l := range s.queues {
+		if l.first.w.readOnly() {
+			p.serve(l, maxPicked, true)
 		} else {
 			p.serve(l, f.Most, true)
 		}
 	}
 }
 
-// serve takes up to n waiters of a line.
-func (p *picker) serve(l *line, n int, later bool) {
+// serve takes up to n waiters from a queue.
+func (p *picker) serve(l *queue, n int, later bool) {
 	for at := p.nextOf(l); at != nil && n > 0 && p.take(at.w, later); at = p.nextOf(l) {
 		n--
 	}
 }
 
-// nextOf returns the first in a line that was not taken yet.
-func (p *picker) nextOf(l *line) *place {
+// nextOf returns the first node of a queue whose waiter is not in flight.
+func (p *picker) nextOf(l *queue) *node {
 	if l.pick != p.l.picks {
 		l.pick, l.next = p.l.picks, l.first
 	}
-	for l.next != nil && l.next.w.state != waits {
+	for l.next != nil && l.next.w.state != waiting {
 		l.next = l.next.next
 	}
 	return l.next

@@ -16,8 +16,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// sim is a leader without Raft: a Machine, a List, and entries whose outcome is up to
-// chance. Every element that is pushed is a number of its own, with an "e" before it.
+// sim is a leader without Raft: a Machine, a List, and entries with random outcomes. Each pushed
+// element is "e" plus a unique number.
 type sim struct {
 	*rand.Rand
 	t       *testing.T
@@ -25,10 +25,10 @@ type sim struct {
 	l       *List
 	index   uint64
 	next    int
-	pushed  []string // by entries that were applied
-	taken   []string // by clients that got a reply, or whose outcome is unknown
+	pushed  []string // elements pushed by applied entries
+	taken   []string // elements taken by clients with a reply or an unknown outcome
 	waiting []*Waiter
-	done    map[*Waiter]int // how often Done was called
+	done    map[*Waiter]int // number of Done calls
 	entries int
 }
 
@@ -48,7 +48,7 @@ func proposal(line string) entry.Proposal {
 	return p
 }
 
-// elements returns those in a reply.
+// elements returns the elements in a reply.
 func elements(reply []byte) (all []string) {
 	for word := range strings.SplitSeq(string(reply), "\r\n") {
 		if strings.HasPrefix(word, "e") {
@@ -58,7 +58,7 @@ func elements(reply []byte) (all []string) {
 	return all
 }
 
-// element returns a new one.
+// element returns a new unique element.
 func (s *sim) element() string {
 	s.next++
 	return fmt.Sprintf("e%d", s.next)
@@ -66,8 +66,8 @@ func (s *sim) element() string {
 
 func (s *sim) key() string { return string("abcd"[s.IntN(4)]) }
 
-// come has a client wait.
-func (s *sim) come() {
+// block adds a blocked client.
+func (s *sim) block() {
 	call := [...]string{
 		"BLPOP " + s.key() + " 0", "BRPOP " + s.key() + " " + s.key() + " 0", "BLMPOP 0 2 " + s.key() + " " + s.key() + " LEFT COUNT 2",
 		"BLMOVE " + s.key() + " " + s.key() + " LEFT RIGHT 0", "BZPOPMIN z" + s.key() + " 0", "BZMPOP 0 1 z" + s.key() + " MAX",
@@ -90,7 +90,7 @@ func (s *sim) come() {
 	s.waiting = append(s.waiting, w)
 }
 
-// command returns what another client sends.
+// command returns a random non-blocking command.
 func (s *sim) command() string {
 	push := func(key string) string {
 		line := "RPUSH " + key
@@ -106,18 +106,18 @@ func (s *sim) command() string {
 		return "ZADD z" + s.key() + " 1 " + s.element() + " 2 " + s.element()
 	case 3:
 		return push(s.key()) + "; " + push(s.key())
-	case 4: // where nobody waits, and then to where they do
+	case 4: // push to a key without waiters, then move it to one with
 		return push("x") + "; RENAMENX x " + s.key()
 	case 5:
 		return "SWAPDB 0 1"
 	case 6:
 		key := s.key()
-		return "1> " + push(key) + "; MOVE " + key + " 0" // nobody expects it there
+		return "1> " + push(key) + "; MOVE " + key + " 0" // the key appears without a push
 	}
 	return push(s.key())
 }
 
-// entry logs one entry, whose outcome is up to chance if it may fail.
+// entry logs one entry, with a random outcome if mayFail is set.
 func (s *sim) entry(lines []string, mayFail bool) {
 	ps := make([]entry.Proposal, 0, 8)
 	var ws []*Waiter
@@ -133,7 +133,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 		return
 	}
 	s.entries++
-	if !slices.IsSortedFunc(ws, func(a, b *Waiter) int { return int(a.order) - int(b.order) }) {
+	if !slices.IsSortedFunc(ws, func(a, b *Waiter) int { return int(a.seq) - int(b.seq) }) {
 		s.t.Fatal("not the longest waiting first")
 	}
 	for _, w := range ws {
@@ -157,10 +157,10 @@ func (s *sim) entry(lines []string, mayFail bool) {
 		case 0, 1:
 			s.l.PutBack(ws)
 			return
-		case 2: // unknown, and not done
+		case 2: // unknown outcome, not applied
 			s.l.Abandon(ws, api.ErrUnknownOutcome)
 			return
-		case 3: // unknown, but done
+		case 3: // unknown outcome, applied
 			known = false
 			s.l.Abandon(ws, api.ErrUnknownOutcome)
 		}
@@ -177,7 +177,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 		s.l.Finish(ws, func(i int) []byte { return replies[i].Bytes() })
 		return
 	}
-	for i, w := range ws { // the test sees what these clients do not
+	for i, w := range ws { // record the replies that these clients never see
 		if w.want.To == nil {
 			s.taken = append(s.taken, elements(replies[i].Bytes())...)
 		}
@@ -194,7 +194,7 @@ func (s *sim) apply(ps []entry.Proposal) []*resp.Writer {
 	return replies
 }
 
-// left returns the elements that nobody has taken.
+// left returns the elements not yet taken.
 func (s *sim) left() (all []string) {
 	for db := range 2 {
 		for _, key := range []string{"a", "b", "c", "d", "x", "za", "zb", "zc", "zd"} {
@@ -212,9 +212,8 @@ func (s *sim) left() (all []string) {
 	return all
 }
 
-// calm logs entries until nothing is due, and makes sure that nobody waits for something
-// that is there.
-func (s *sim) calm() {
+// drain logs entries until nothing is due, and checks that no waiter is blocked on available data.
+func (s *sim) drain() {
 	for i := 0; s.l.Due(); i++ {
 		if i > 1000 {
 			s.t.Fatal("one entry after the other, though nothing happens")
@@ -232,8 +231,8 @@ func (s *sim) calm() {
 	})
 }
 
-// TestEachElementOnce: whatever becomes of the entries, each element is delivered once or
-// is still there, each client is answered once, and nobody is forgotten.
+// Whatever happens to the entries, each element is delivered once or remains, and each client is
+// answered exactly once.
 func TestEachElementOnce(t *testing.T) {
 	for seed := range tier.Size[uint64](40, 300) {
 		s := &sim{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: fsm.New(), l: New(1 << 20), done: map[*Waiter]int{}}
@@ -241,13 +240,13 @@ func TestEachElementOnce(t *testing.T) {
 		for range 200 {
 			switch s.IntN(8) {
 			case 0, 1, 2:
-				s.come()
+				s.block()
 			case 3:
 				if len(s.waiting) > 0 {
 					s.l.TakeBack(s.waiting[s.IntN(len(s.waiting))])
 				}
 			case 4:
-				s.calm()
+				s.drain()
 			default:
 				var lines []string
 				for range s.IntN(4) {
@@ -256,7 +255,7 @@ func TestEachElementOnce(t *testing.T) {
 				s.entry(lines, true)
 			}
 		}
-		s.calm()
+		s.drain()
 		found := append(s.left(), s.taken...)
 		slices.Sort(found)
 		slices.Sort(s.pushed)
@@ -269,8 +268,8 @@ func TestEachElementOnce(t *testing.T) {
 				t.Fatalf("seed %d: %s was answered %d times", seed, w.Commands[0].Args, s.done[w])
 			}
 		}
-		if len(s.l.spots) > 0 || s.l.bytes != 0 || s.l.Any() {
-			t.Fatalf("seed %d: %d keys and %d bytes are left in an empty list", seed, len(s.l.spots), s.l.bytes)
+		if len(s.l.byKey) > 0 || s.l.bytes != 0 || s.l.Any() {
+			t.Fatalf("seed %d: %d keys and %d bytes are left in an empty list", seed, len(s.l.byKey), s.l.bytes)
 		}
 	}
 }

@@ -1,7 +1,9 @@
-// Package broadcast brings published messages to all nodes in one order. The leader decides
-// the order, and sends each message to the other nodes over a feed for each. Every node hands
-// what comes to its clients. Nothing is stored, and nothing is sent twice. The package knows
-// no Raft: it is told who leads. The rules are in "Published messages" of cluster/DESIGN.md.
+// Package broadcast delivers pub/sub messages to all nodes in a total order. The leader sequences
+// the messages and sends them to each follower over a feed, and every node delivers them to its
+// subscribers. Delivery is at most once, and nothing is stored.
+//
+// The package does not depend on Raft: the caller reports who the leader is. See "Published
+// messages" in cluster/DESIGN.md.
 package broadcast
 
 import (
@@ -14,76 +16,75 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Feed is a connection to another node; see transport.Feed.
+// Feed is a message stream to another node; see transport.Feed.
 type Feed interface {
 	ID() string
 	Send(code uint8, body []byte) error
 	Receive() (code uint8, body []byte, err error)
 	Close()
-	// Abort closes the feed, and nothing that was sent arrives after that.
+	// Abort closes the feed and discards messages that are still buffered.
 	Abort()
 }
 
-// Options are what a Hub needs.
+// Options configures a Hub.
 type Options struct {
-	// Deliver hands messages to this node's clients, and sets Receivers. It must not wait, nor
-	// call the Hub.
+	// Deliver passes messages to local subscribers and sets Receivers. It must not block or call
+	// the Hub.
 	Deliver func(ms []api.Message)
-	// Listening says whether any of them listens to anything. It must be quick.
+	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
-	// Patience is how long a message waits for a leader.
+	// Timeout is how long a message waits for a leader.
 	Patience time.Duration
 	Log      *slog.Logger
 }
 
-// Hub is a node's place in the broadcast: it leads, follows the leader, or waits for one. Any
-// goroutine may call its methods.
+// Hub is a node's broadcast endpoint. At any time it is leading, following or waiting for a leader.
+// It is safe for concurrent use.
 type Hub struct {
 	Options
 
-	mu   sync.Mutex
-	lead *lead         // guarded by mu: nil unless this node leads
-	up   *uplink       // guarded by mu: nil unless this node follows
-	news chan struct{} // guarded by mu: closed when lead, up or fed changes; nil while nobody waits
-	held []*posting    // guarded by mu: those that wait for a leader, in order
-	size int           // guarded by mu: the bytes that were copied for held
-	body []byte        // guarded by mu: memory for encoding
-	fed  int           // guarded by mu: the followers that have joined, in any term, and not closed their feed
+	mu        sync.Mutex
+	lead      *leaderState   // nil unless leading
+	up        *uplink        // nil unless following
+	changed   chan struct{}  // closed when lead, up or followers changes; nil without waiters
+	held      []*publication // publications waiting for a leader, in order
+	size      int            // bytes copied for held
+	body      []byte         // encoding buffer
+	followers int            // open feeds of followers that joined in any term
 }
 
-// New returns a Hub that waits for a leader.
+// New returns a Hub that is waiting for a leader.
 func New(o Options) *Hub { return &Hub{Options: o} }
 
-// posting is messages that one client has published at once.
-type posting struct {
-	ms   []api.Message
-	next int           // the first that has not come back in its place
-	done chan struct{} // closed when all have, or with err; nil if nobody waits
-	err  error
-	gone bool // nobody waits any longer, and ms is empty
-	from Feed // the follower that sent it to this node; nil for this node's own
-	size int  // the bytes that were copied for it
+// publication holds messages that one client published together.
+type publication struct {
+	ms        []api.Message
+	next      int           // index of the first message not yet sequenced
+	done      chan struct{} // closed on completion or error; nil without a waiter
+	err       error
+	abandoned bool // the publisher gave up, and ms is zeroed
+	from      Feed // the follower it came from; nil if local
+	size      int  // bytes copied for it
 }
 
-func (p *posting) finish(err error) {
+func (p *publication) finish(err error) {
 	if p.err, p.next = err, len(p.ms); p.done != nil {
 		close(p.done)
 	}
 }
 
-// Publish sends messages to the clients of all nodes, one right behind the other unless the
-// leader changes. It returns once this node's clients have them, and sets Receivers. If the
-// leader was lost meanwhile, nobody knows whether the other nodes have them, and Receivers
-// is 0. After an error they were certainly not sent.
+// Publish sends messages to subscribers on all nodes, contiguously unless the leader changes. It
+// returns after local delivery and sets Receivers. If the leader is lost meanwhile, delivery on
+// other nodes is unknown and Receivers is 0. An error means that nothing was sent.
 func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	h.mu.Lock()
 	if h.readyLocked() {
-		h.orderLocked(ms, nil)
+		h.sequenceLocked(ms, nil)
 		h.mu.Unlock()
 		return nil
 	}
-	p := &posting{ms: ms, done: make(chan struct{})}
-	h.passLocked(p)
+	p := &publication{ms: ms, done: make(chan struct{})}
+	h.forwardLocked(p)
 	h.mu.Unlock()
 	t := time.NewTimer(h.Patience)
 	defer t.Stop()
@@ -91,45 +92,45 @@ func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	case <-p.done:
 		return p.err
 	case <-t.C:
-		return h.late(p)
+		return h.expire(p)
 	case <-ctx.Done():
 	}
 	return h.abandon(p)
 }
 
-// Post does the same without waiting for anything. The message is lost if there is no leader
-// in time, or if too much waits.
+// Post is like Publish but does not block. The message is dropped if no leader appears in time or
+// too many messages are waiting.
 func (h *Hub) Post(m api.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.readyLocked() {
-		h.orderLocked([]api.Message{m}, nil)
+		h.sequenceLocked([]api.Message{m}, nil)
 		return
 	}
-	p := copied(m)
-	time.AfterFunc(h.Patience, func() { _ = h.late(p) })
-	h.passLocked(p)
+	p := copyMessage(m)
+	time.AfterFunc(h.Patience, func() { _ = h.expire(p) })
+	h.forwardLocked(p)
 }
 
-// copied returns a posting that has the message's memory to itself.
-func copied(m api.Message) *posting {
+// copyMessage returns a publication that owns a copy of m.
+func copyMessage(m api.Message) *publication {
 	n := len(m.Channel)
 	both := append(append(make([]byte, 0, n+len(m.Payload)), m.Channel...), m.Payload...)
 	m.Channel, m.Payload = both[:n:n], both[n:]
-	return &posting{ms: []api.Message{m}, size: len(both)}
+	return &publication{ms: []api.Message{m}, size: len(both)}
 }
 
 const (
-	mostHeld  = 1 << 16  // postings that may wait for a leader
-	mostBytes = 64 << 20 // and the bytes that were copied for them
+	maxHeld      = 1 << 16  // publications that may wait for a leader
+	maxHeldBytes = 64 << 20 // total bytes copied for them
 )
 
-// passLocked sends messages to the leader, or holds them until there is one.
-func (h *Hub) passLocked(p *posting) {
+// forwardLocked sends p to the leader, or holds it until there is one.
+func (h *Hub) forwardLocked(p *publication) {
 	switch {
 	case h.up != nil && len(h.held) == 0:
 		h.up.send(p)
-	case len(h.held) >= mostHeld || p.size > 0 && h.size+p.size > mostBytes:
+	case len(h.held) >= maxHeld || p.size > 0 && h.size+p.size > maxHeldBytes:
 		p.finish(api.ErrOverloaded)
 	default:
 		h.held = append(h.held, p)
@@ -137,7 +138,8 @@ func (h *Hub) passLocked(p *posting) {
 	}
 }
 
-// readyLocked says whether this node decides the order now, and nothing waits to go first.
+// readyLocked flushes held publications and reports whether this node can sequence a new message
+// immediately.
 func (h *Hub) readyLocked() bool {
 	if !h.leadsLocked() {
 		return false
@@ -148,23 +150,23 @@ func (h *Hub) readyLocked() bool {
 	return len(h.held) == 0
 }
 
-// releaseLocked passes on what was held.
+// releaseLocked sequences or forwards the held publications.
 func (h *Hub) releaseLocked() {
 	held := h.held
 	h.held, h.size = nil, 0
 	for _, p := range held {
 		if h.leadsLocked() {
-			h.orderLocked(p.ms[p.next:], p.from)
+			h.sequenceLocked(p.ms[p.next:], p.from)
 			p.finish(nil)
 		} else {
-			h.passLocked(p)
+			h.forwardLocked(p)
 		}
 	}
 }
 
-// late abandons messages because the leader did not send them back in time. Its publisher goes on,
-// and may publish the next ones elsewhere. So these must not arrive after them.
-func (h *Hub) late(p *posting) error {
+// expire abandons p after a timeout. The publisher may now send later messages through another
+// node, so expire aborts the feed to keep p from arriving after them.
+func (h *Hub) expire(p *publication) error {
 	err := h.abandon(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -175,16 +177,16 @@ func (h *Hub) late(p *posting) error {
 	return err
 }
 
-// abandon returns what is known of messages for which nobody waits any longer. Their memory
-// is not used any more.
-func (h *Hub) abandon(p *posting) error {
+// abandon stops waiting for p and releases the caller's memory. It returns an error only if p was
+// definitely not sent.
+func (h *Hub) abandon(p *publication) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p.next == len(p.ms) {
 		return p.err
 	}
 	untouched := p.next == 0
-	p.gone, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // they may still come back
+	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
 	for i, one := range h.held {
 		if one == p {
 			h.held = append(h.held[:i:i], h.held[i+1:]...)

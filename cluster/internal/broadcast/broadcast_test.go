@@ -16,11 +16,11 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// end is one side of a feed in memory.
+// end is one end of an in-memory feed.
 type end struct {
-	id      string // of the other side
+	id      string // the peer's ID
 	out, in chan frame
-	closed  chan struct{} // both sides share it
+	closed  chan struct{} // shared by both ends
 	once    *sync.Once
 }
 
@@ -70,14 +70,13 @@ func (e *end) Receive() (uint8, []byte, error) {
 	}
 }
 
-// node is a Hub with its clients.
+// node is a Hub with its subscribers.
 type node struct {
 	*Hub
 	t  *testing.T
 	id string
 	mu sync.Mutex
-	// got is what its clients got: channel, payload, and the number of the client that comes
-	// after its own reply.
+	// got records each delivered message: channel, payload and publishing client.
 	got []string // guarded by mu
 }
 
@@ -95,7 +94,7 @@ func newNode(t *testing.T, id string) *node {
 	return n
 }
 
-// follow has a node join another one.
+// follow makes n join leader.
 func (n *node) follow(leader *node, term uint64) (f *end, ended <-chan error) {
 	ours, theirs := feed(n.id, leader.id)
 	n.t.Cleanup(ours.Close)
@@ -113,7 +112,7 @@ func (n *node) publish(payload string) (int, error) {
 	return ms[0].Receivers, err
 }
 
-// holds returns how many messages wait for a leader.
+// holds returns the number of messages waiting for a leader.
 func (n *node) holds() int {
 	n.Hub.mu.Lock()
 	defer n.Hub.mu.Unlock()
@@ -142,9 +141,9 @@ func (n *node) mustPublish(t *testing.T, payload string) {
 	}
 }
 
-// What one node publishes reaches all. Only there the publisher is known, and it gets the number
-// of its own node's receivers.
-func TestEverybodyGetsEverything(t *testing.T) {
+// A message reaches every node. Only the originating node knows the publisher, which gets that
+// node's receiver count.
+func TestAllNodesReceive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := newNode(t, "a"), newNode(t, "b"), newNode(t, "c")
 		a.Lead(1, always, []string{"b", "c"})
@@ -160,7 +159,7 @@ func TestEverybodyGetsEverything(t *testing.T) {
 	})
 }
 
-// A leader that ends in order has said so. What it did not take goes to the next one, once.
+// After a clean step-down, messages that were not sequenced go to the next leader exactly once.
 func TestNothingIsLostWhenLeadersChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -168,7 +167,7 @@ func TestNothingIsLostWhenLeadersChange(t *testing.T) {
 		a.Lead(1, func() bool { return !deposed.Load() }, []string{"b"})
 		_, ended := b.follow(a, 1)
 		b.mustPublish(t, "1")
-		deposed.Store(true) // and its hub does not know yet
+		deposed.Store(true) // the Hub has not been notified yet
 		var work sync.WaitGroup
 		work.Go(func() { b.mustPublish(t, "2") })
 		work.Go(func() { a.mustPublish(t, "33") })
@@ -187,7 +186,7 @@ func TestNothingIsLostWhenLeadersChange(t *testing.T) {
 	})
 }
 
-// A leader that stops lasts until its followers have read all, but not for one that never does.
+// Leave waits for followers to read everything, but not forever.
 func TestLeaveWaitsForFollowers(t *testing.T) {
 	for _, closes := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -198,7 +197,7 @@ func TestLeaveWaitsForFollowers(t *testing.T) {
 			go a.Accept(theirs)
 			_ = ours.Send(codeJoin, []byte{1, 0, 0, 0, 0, 0, 0, 0, 1})
 			synctest.Wait()
-			began, want := time.Now(), joinTime
+			began, want := time.Now(), joinTimeout
 			if closes {
 				want /= 3
 				time.AfterFunc(want, ours.Close)
@@ -215,7 +214,7 @@ func TestLeaveWaitsForFollowers(t *testing.T) {
 	}
 }
 
-// If a leader is lost, nobody knows what it has sent. So nothing is sent again.
+// After a leader is lost, it is unknown what it delivered, so nothing is resent.
 func TestNothingIsSentTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -248,7 +247,7 @@ func TestNothingIsSentTwice(t *testing.T) {
 	})
 }
 
-// Without a leader a message waits for a while. Then it is certain that nobody gets it.
+// Without a leader, a message times out and is never delivered.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newNode(t, "a")
@@ -264,7 +263,7 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// A message that its publisher has given up does not arrive later, when the network works again.
+// A timed-out message does not arrive later, when the network recovers.
 func TestLateMessageDoesNotArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newNode(t, "b")
@@ -287,16 +286,16 @@ func TestLateMessageDoesNotArrive(t *testing.T) {
 	})
 }
 
-// A leader that has no room for a message ends the feed. Otherwise its publisher would get the
-// number of receivers of the next one.
-func TestNoRoomAtTheLeader(t *testing.T) {
+// A leader with no capacity for a message closes the feed. Otherwise the publisher would get the
+// next message's receiver count.
+func TestLeaderOverloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
-		var serves atomic.Bool // until then, a holds what comes
+		var serves atomic.Bool // until set, node a holds incoming messages
 		a.Lead(1, serves.Load, nil)
 		b.follow(a, 1)
 		b.Listen(context.Background())
-		ms := []api.Message{{Payload: make([]byte, mostBytes+1)}, {Payload: []byte("22")}}
+		ms := []api.Message{{Payload: make([]byte, maxHeldBytes+1)}, {Payload: []byte("22")}}
 		published := make(chan error, 1)
 		go func() { published <- b.Publish(context.Background(), ms) }()
 		for len(published) == 0 && a.holds() == 0 {
@@ -310,7 +309,7 @@ func TestNoRoomAtTheLeader(t *testing.T) {
 	})
 }
 
-// What comes back from a leader that has ended counts as held again.
+// Messages returned by a leader that stepped down count toward the held size again.
 func TestHeldAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -330,7 +329,7 @@ func TestHeldAgain(t *testing.T) {
 	})
 }
 
-// A node that leads in another term takes nobody, and one that does not read is left behind.
+// A leader rejects followers from other terms and drops followers that do not read.
 func TestRefusedAndSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -353,7 +352,7 @@ func TestRefusedAndSlow(t *testing.T) {
 	})
 }
 
-// FuzzMessage: what can be read is written in the same way again.
+// FuzzMessage checks that every decodable message survives a round trip.
 func FuzzMessage(f *testing.F) {
 	f.Add([]byte("\x00\x01cpayload"))
 	f.Add([]byte("\x01\x00"))
@@ -370,8 +369,7 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// A node where nobody listens gets nothing but what it has published. It gets everything again
-// once Listen has returned.
+// A node without subscribers receives only its own messages, until Listen returns.
 func TestOnlyListenersGetMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -386,7 +384,7 @@ func TestOnlyListenersGetMessages(t *testing.T) {
 		a.mustPublish(t, "3")
 		b.want(t, "c=2/7", "c=3/0")
 		listens.Store(false)
-		for range mostVain + 1 {
+		for range maxUnwanted + 1 {
 			a.mustPublish(t, "4")
 		}
 		got := func() int {
@@ -394,18 +392,18 @@ func TestOnlyListenersGetMessages(t *testing.T) {
 			defer b.mu.Unlock()
 			return len(b.got)
 		}
-		for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(5 * time.Second); got() < 2+maxUnwanted+1 && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		}
-		b.mustPublish(t, "5") // after it, the leader knows
+		b.mustPublish(t, "5") // once this returns, the leader has processed the unsubscribe
 		a.mustPublish(t, "6")
 		b.mustPublish(t, "7")
-		if n := got(); n != 2+mostVain+1+2 {
+		if n := got(); n != 2+maxUnwanted+1+2 {
 			t.Errorf("%d messages came", n)
 		}
 		listens.Store(true)
 		b.Listen(context.Background())
 		a.mustPublish(t, "8")
-		for deadline := time.Now().Add(5 * time.Second); got() < 2+mostVain+1+3; time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(5 * time.Second); got() < 2+maxUnwanted+1+3; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("nothing comes again")
 			}
@@ -413,14 +411,14 @@ func TestOnlyListenersGetMessages(t *testing.T) {
 
 		start := time.Now()
 		newNode(t, "c").Listen(context.Background())
-		if time.Since(start) < joinTime {
+		if time.Since(start) < joinTimeout {
 			t.Error("Listen did not wait for a leader")
 		}
 	})
 }
 
-// A follower that was dropped gets no more messages. What it publishes before it knows that is
-// delivered once, after it has joined again.
+// A dropped follower receives no more messages. Anything it publishes before noticing is delivered
+// once, after it rejoins.
 func TestDrop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")

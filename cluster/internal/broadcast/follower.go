@@ -9,23 +9,23 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// uplink is a follower's feed from the leader. Hub.mu guards what is in it.
+// uplink is a follower's feed to the leader. Its fields are guarded by Hub.mu.
 type uplink struct {
-	h      *Hub
-	feed   Feed
-	asked  bool       // the leader was told that somebody listens here
-	hears  bool       // and sends everything since
-	vain   int        // messages in a row that came although nobody listens
-	broken bool       // it takes nothing more
-	sent   []*posting // what was sent to the leader and has not come back, in order
-	unsent []*posting // what came after it was broken
+	h          *Hub
+	feed       Feed
+	requested  bool           // the leader was asked to send all messages
+	subscribed bool           // the leader has acknowledged that request
+	unwanted   int            // consecutive messages received without a local subscriber
+	broken     bool           // no further sends are possible
+	sent       []*publication // sent to the leader but not yet echoed, in order
+	unsent     []*publication // published after the feed broke
 }
 
-// send sends messages to the leader.
-func (u *uplink) send(p *posting) {
+// send forwards p to the leader.
+func (u *uplink) send(p *publication) {
 	for i := p.next; i < len(p.ms) && !u.broken; i++ {
 		u.h.body = appendMessage(u.h.body[:0], &p.ms[i])
-		if u.feed.Send(codePublish, u.h.body) != nil { // the leader is gone, or does not read
+		if u.feed.Send(codePublish, u.h.body) != nil { // the leader is gone or not reading
 			u.broken = true
 			u.feed.Close()
 		} else if i == p.next {
@@ -37,11 +37,12 @@ func (u *uplink) send(p *posting) {
 	}
 }
 
-// ErrNotLeading says that a node did not take a follower: it does not lead, or not in its term.
+// ErrNotLeading means the peer rejected a follower because it is not the leader of the follower's
+// term.
 var ErrNotLeading = errors.New("the node does not lead")
 
-// Follow joins a leader in its term, and hands out all that comes until the feed ends. It
-// closes the feed. The error says why this node did not join.
+// Follow joins the leader of term and delivers its messages until the feed closes. It closes the
+// feed, and returns an error only if the join fails.
 func (h *Hub) Follow(f Feed, term uint64) error {
 	defer f.Close()
 	listens := h.Listening()
@@ -55,24 +56,24 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	if code, _, err := f.Receive(); err != nil || code != codeWelcome {
 		return ErrNotLeading
 	}
-	u := &uplink{h: h, feed: f, asked: listens, hears: listens}
+	u := &uplink{h: h, feed: f, requested: listens, subscribed: listens}
 	h.mu.Lock()
 	h.up = u
 	h.releaseLocked()
-	h.tellLocked()
+	h.notifyLocked()
 	h.mu.Unlock()
-	last := u.receive()
+	clean := u.receive()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.up = nil
-	if last { // what has not come back was not put into the order
+	if clean { // messages that were not echoed were never sequenced
 		u.unsent = append(u.sent, u.unsent...)
 	} else {
 		for _, p := range u.sent {
 			p.finish(nil)
 		}
 	}
-	u.unsent = slices.DeleteFunc(u.unsent, func(p *posting) bool { return p.gone })
+	u.unsent = slices.DeleteFunc(u.unsent, func(p *publication) bool { return p.abandoned })
 	for _, p := range u.unsent {
 		h.size += p.size
 	}
@@ -80,33 +81,33 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	return nil
 }
 
-// receive hands out messages until the feed ends. last says whether the leader has ended it
-// after its last message, so that none was lost.
-func (u *uplink) receive() (last bool) {
+// receive delivers messages until the feed closes. It reports whether the leader closed it cleanly,
+// in which case no message was lost.
+func (u *uplink) receive() (clean bool) {
 	for {
 		code, body, err := u.feed.Receive()
-		if err == nil && code == codeHeard {
-			u.heard()
+		if err == nil && code == codeSubscribed {
+			u.onSubscribed()
 			continue
 		}
-		if err != nil || code != codeMessage && code != codeYours {
+		if err != nil || code != codeMessage && code != codeEcho {
 			return err == nil && code == codeEnd
 		}
 		m, err := readMessage(body)
-		if err != nil || !u.deliver(m, code == codeYours) {
+		if err != nil || !u.deliver(m, code == codeEcho) {
 			return false
 		}
 	}
 }
 
-// deliver hands a message to this node's clients. yours says that it is the first of those that
-// were sent; it returns false if there is none.
-func (u *uplink) deliver(m api.Message, yours bool) bool {
+// deliver passes m to local subscribers. echo means that m is this node's oldest outstanding
+// message; deliver returns false if there is none.
+func (u *uplink) deliver(m api.Message, echo bool) bool {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
-	if !yours {
+	if !echo {
 		u.h.Deliver([]api.Message{m})
-		u.rest()
+		u.unsubscribeIfIdle()
 		return true
 	}
 	if len(u.sent) == 0 {
@@ -124,48 +125,49 @@ func (u *uplink) deliver(m api.Message, yours bool) bool {
 	return true
 }
 
-// Listen returns when this node gets all messages that are published from now on, or after a
-// moment if there is no leader. Call it when somebody has begun to listen.
+// Listen blocks until this node will receive all future messages, or briefly if there is no leader.
+// Call it after adding a subscriber.
 func (h *Hub) Listen(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.awaitLocked(ctx, h.hearsLocked)
+	h.awaitLocked(ctx, h.subscribeLocked)
 }
 
-// hearsLocked says whether this node gets all messages. If it does not, it asks for them.
-func (h *Hub) hearsLocked() bool {
+// subscribeLocked asks the leader for all messages if needed, and reports whether this node is
+// receiving them.
+func (h *Hub) subscribeLocked() bool {
 	if h.up != nil {
-		h.up.listen()
-		return h.up.hears
+		h.up.subscribe()
+		return h.up.subscribed
 	}
 	return h.lead != nil && h.lead.open
 }
 
-// listen tells the leader that somebody listens here.
-func (u *uplink) listen() {
-	if !u.asked {
-		u.asked = u.feed.Send(codeListen, nil) == nil
+// subscribe asks the leader to send all messages.
+func (u *uplink) subscribe() {
+	if !u.requested {
+		u.requested = u.feed.Send(codeSubscribe, nil) == nil
 	}
 }
 
-func (u *uplink) heard() {
+func (u *uplink) onSubscribed() {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
-	u.hears = u.asked
-	u.h.tellLocked()
+	u.subscribed = u.requested
+	u.h.notifyLocked()
 }
 
-// mostVain is how many messages may come in a row although nobody listens.
-const mostVain = 1000
+// maxUnwanted is how many consecutive messages a node without subscribers receives before it
+// unsubscribes.
+const maxUnwanted = 1000
 
-// rest tells the leader to send no more, if nobody has listened for a while.
-func (u *uplink) rest() {
-	if u.vain++; u.h.Listening() {
-		u.vain = 0
-	} else if u.vain > mostVain && u.hears {
-		u.asked, u.hears, u.vain = false, false, 0
-		_ = u.feed.Send(codeDeaf, nil)
+func (u *uplink) unsubscribeIfIdle() {
+	if u.unwanted++; u.h.Listening() {
+		u.unwanted = 0
+	} else if u.unwanted > maxUnwanted && u.subscribed {
+		u.requested, u.subscribed, u.unwanted = false, false, 0
+		_ = u.feed.Send(codeUnsubscribe, nil)
 	}
 }

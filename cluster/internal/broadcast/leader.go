@@ -9,81 +9,81 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// lead is what a leader has. Hub.mu guards it.
-type lead struct {
-	term    uint64
-	still   func() bool   // says whether this node still leads in that term
-	open    bool          // the others had time to join: what is sent before is lost to them
-	awaited []string      // those that have not joined yet
-	feeds   map[Feed]bool // of the followers, and whether anybody listens there
+// leaderState is the Hub's state while leading. Its fields are guarded by Hub.mu.
+type leaderState struct {
+	term     uint64
+	isLeader func() bool   // reports whether this node still leads in term
+	open     bool          // followers have had time to join; they would miss earlier messages
+	awaited  []string      // followers that have not joined yet
+	feeds    map[Feed]bool // follower feeds; true if the follower has subscribers
 }
 
-// joinTime is how long a new leader waits for the others. They come within milliseconds, if they
-// come at all.
-const joinTime = 300 * time.Millisecond
+// joinTimeout is how long a new leader waits for followers. Live followers join within
+// milliseconds.
+const joinTimeout = 300 * time.Millisecond
 
-// Lead has this node decide the order in a term, for as long as still says so. others are the
-// nodes that are expected to join.
-func (h *Hub) Lead(term uint64, still func() bool, others []string) {
+// Lead makes this node the sequencer for term while isLeader returns true. others lists the nodes
+// expected to join.
+func (h *Hub) Lead(term uint64, isLeader func() bool, others []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.restLocked()
-	l := &lead{term: term, still: still, awaited: slices.Clone(others), feeds: make(map[Feed]bool)}
+	h.stepDownLocked()
+	l := &leaderState{term: term, isLeader: isLeader, awaited: slices.Clone(others), feeds: make(map[Feed]bool)}
 	h.lead = l
-	h.tellLocked()
+	h.notifyLocked()
 	if len(others) == 0 {
 		h.openLocked(l)
 		return
 	}
-	time.AfterFunc(joinTime, func() {
+	time.AfterFunc(joinTimeout, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.openLocked(l)
 	})
 }
 
-// openLocked begins to take messages.
-func (h *Hub) openLocked(l *lead) {
+// openLocked starts sequencing messages.
+func (h *Hub) openLocked(l *leaderState) {
 	if h.lead == l && !l.open {
 		l.open = true
 		h.releaseLocked()
-		h.tellLocked()
+		h.notifyLocked()
 	}
 }
 
-// Rest ends Lead. The followers learn that nothing comes any more.
+// StepDown undoes Lead and notifies the followers.
 func (h *Hub) Rest() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.restLocked()
+	h.stepDownLocked()
 }
 
-// Leave is Rest for a node that stops. It waits a moment until the followers have closed their
-// feeds, and so have all that was sent. What is still on its way would be lost with the process.
+// Leave is StepDown for a node that is shutting down. It waits briefly for the followers to close
+// their feeds, because messages still in flight would be lost when the process exits.
 func (h *Hub) Leave() {
-	ctx, cancel := context.WithTimeout(context.Background(), joinTime)
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.restLocked()
-	h.awaitLocked(ctx, func() bool { return h.fed == 0 })
+	h.stepDownLocked()
+	h.awaitLocked(ctx, func() bool { return h.followers == 0 })
 }
 
-func (h *Hub) restLocked() {
+func (h *Hub) stepDownLocked() {
 	if h.lead == nil {
 		return
 	}
-	for f := range h.lead.feeds { // they close it
+	for f := range h.lead.feeds { // each follower closes its feed in response
 		_ = f.Send(codeEnd, nil)
 	}
 	h.lead = nil
 	h.discardLocked(func(from Feed) bool { return from != nil })
-	h.tellLocked()
+	h.notifyLocked()
 }
 
-// Drop ends the subscriptions of the followers for which gone returns true. They get codeEnd, as if
-// this node no longer led. So a follower that resumes joins again, and sends again what its clients
-// have published since. gone must not call the Hub.
+// Drop disconnects the followers for which gone returns true. They get codeEnd, as on a step-down,
+// so a follower that resumes rejoins and resends its outstanding messages. gone must not call the
+// Hub.
 func (h *Hub) Drop(gone func(id string) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,9 +102,9 @@ func (h *Hub) Drop(gone func(id string) bool) {
 	}
 }
 
-// discardLocked removes the held messages of followers that got codeEnd and will send them again.
+// discardLocked removes the held messages of followers that got codeEnd and will resend them.
 func (h *Hub) discardLocked(ended func(from Feed) bool) {
-	h.held = slices.DeleteFunc(h.held, func(p *posting) bool {
+	h.held = slices.DeleteFunc(h.held, func(p *publication) bool {
 		if !ended(p.from) {
 			return false
 		}
@@ -113,23 +113,23 @@ func (h *Hub) discardLocked(ended func(from Feed) bool) {
 	})
 }
 
-// leadsLocked says whether this node decides the order now.
-func (h *Hub) leadsLocked() bool { return h.lead != nil && h.lead.open && h.lead.still() }
+// leadsLocked reports whether this node is currently the sequencer.
+func (h *Hub) leadsLocked() bool { return h.lead != nil && h.lead.open && h.lead.isLeader() }
 
-// awaitLocked waits until done says so, and reports whether that was before ctx ended. It asks
-// again when lead, up or fed changes, and releases mu in between.
+// awaitLocked blocks until done returns true or ctx is done, and reports whether done did. It
+// releases h.mu while waiting and rechecks after each notifyLocked.
 func (h *Hub) awaitLocked(ctx context.Context, done func() bool) bool {
 	for !done() {
 		if ctx.Err() != nil {
 			return false
 		}
-		if h.news == nil {
-			h.news = make(chan struct{})
+		if h.changed == nil {
+			h.changed = make(chan struct{})
 		}
-		news := h.news
+		changed := h.changed
 		h.mu.Unlock()
 		select {
-		case <-news:
+		case <-changed:
 		case <-ctx.Done():
 		}
 		h.mu.Lock()
@@ -137,19 +137,19 @@ func (h *Hub) awaitLocked(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-func (h *Hub) tellLocked() {
-	if h.news != nil {
-		close(h.news)
-		h.news = nil
+func (h *Hub) notifyLocked() {
+	if h.changed != nil {
+		close(h.changed)
+		h.changed = nil
 	}
 }
 
-// keptBody is the largest memory that is kept for encoding.
-const keptBody = 64 << 10
+// maxReusedBody is the largest encoding buffer kept for reuse.
+const maxReusedBody = 64 << 10
 
-// orderLocked puts messages into the order: it sends them to all nodes. from is the follower
-// that they came from, or nil.
-func (h *Hub) orderLocked(ms []api.Message, from Feed) {
+// sequenceLocked appends messages to the total order by sending them to all nodes. from is the
+// originating follower, or nil.
+func (h *Hub) sequenceLocked(ms []api.Message, from Feed) {
 	if len(h.lead.feeds) > 0 {
 		for i := range ms {
 			h.sendLocked(&ms[i], from)
@@ -163,25 +163,25 @@ func (h *Hub) sendLocked(m *api.Message, from Feed) {
 	for f, listens := range h.lead.feeds {
 		code := codeMessage
 		if f == from {
-			code = codeYours
+			code = codeEcho
 		} else if !listens {
 			continue
 		}
 		if len(body) == 0 {
 			body = appendMessage(body, m)
 		}
-		if err := f.Send(code, body); err != nil { // its process is gone, or it does not read
+		if err := f.Send(code, body); err != nil { // the follower is gone or not reading
 			h.Log.Warn("a node misses published messages until it joins again", "member", f.ID(), "error", err)
 			delete(h.lead.feeds, f)
 			f.Close()
 		}
 	}
-	if h.body = body; cap(body) > keptBody {
+	if h.body = body; cap(body) > maxReusedBody {
 		h.body = nil
 	}
 }
 
-// Accept serves a feed that a follower has opened, until it ends.
+// Accept serves a feed opened by a follower until it closes.
 func (h *Hub) Accept(f Feed) {
 	defer f.Close()
 	code, body, err := f.Receive()
@@ -194,20 +194,20 @@ func (h *Hub) Accept(f Feed) {
 	}
 	for err == nil {
 		if code, body, err = f.Receive(); err == nil {
-			err = h.heed(l, f, code, body)
+			err = h.handle(l, f, code, body)
 		}
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(l.feeds, f)
-	h.fed--
-	h.tellLocked()
+	h.followers--
+	h.notifyLocked()
 }
 
-// join has a follower get all messages from now on. It waits until this node leads in the
-// follower's term, and returns nil if that does not happen.
-func (h *Hub) join(f Feed, term uint64, listens bool) *lead {
-	ctx, cancel := context.WithTimeout(context.Background(), joinTime)
+// join registers a follower. It waits briefly for this node to lead in the follower's term, and
+// returns nil if it does not.
+func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -219,50 +219,50 @@ func (h *Hub) join(f Feed, term uint64, listens bool) *lead {
 		return nil
 	}
 	l.feeds[f] = listens
-	h.fed++
+	h.followers++
 	if l.awaited = slices.DeleteFunc(l.awaited, func(id string) bool { return id == f.ID() }); len(l.awaited) == 0 {
 		h.openLocked(l)
 	}
 	return l
 }
 
-// heed does what a follower says.
-func (h *Hub) heed(l *lead, f Feed, code uint8, body []byte) error {
+// handle processes one message from a follower.
+func (h *Hub) handle(l *leaderState, f Feed, code uint8, body []byte) error {
 	switch code {
 	case codePublish:
 		m, err := readMessage(body)
 		if err == nil {
-			err = h.take(l, f, m)
+			err = h.handlePublish(l, f, m)
 		}
 		return err
-	case codeListen, codeDeaf:
+	case codeSubscribe, codeUnsubscribe:
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if _, joined := l.feeds[f]; !joined {
 			return nil
 		}
-		if l.feeds[f] = code == codeListen; code == codeListen {
-			return f.Send(codeHeard, nil)
+		if l.feeds[f] = code == codeSubscribe; code == codeSubscribe {
+			return f.Send(codeSubscribed, nil)
 		}
 		return nil
 	}
 	return errMalformed
 }
 
-// take puts a follower's message into the order. If this node no longer leads or has dropped the
-// follower, codeEnd has the follower send it again. An error ends the feed: a follower that goes on
-// waiting for this message would take its next one for it.
-func (h *Hub) take(l *lead, from Feed, m api.Message) error {
+// handlePublish sequences a follower's message. If this node has stepped down or dropped the
+// follower, the message is ignored; codeEnd makes the follower resend it. An error must close the
+// feed, or the follower would mistake the next echo for this message's.
+func (h *Hub) handlePublish(l *leaderState, from Feed, m api.Message) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch _, joined := l.feeds[from]; {
 	case h.lead != l, !joined:
 	case h.leadsLocked():
-		h.orderLocked([]api.Message{m}, from)
+		h.sequenceLocked([]api.Message{m}, from)
 	default:
-		p := copied(m)
+		p := copyMessage(m)
 		p.from = from
-		h.passLocked(p)
+		h.forwardLocked(p)
 		return p.err
 	}
 	return nil

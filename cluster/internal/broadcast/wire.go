@@ -7,24 +7,24 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// The codes of what goes over a feed. They are part of the wire format.
+// Message codes. They are part of the wire format.
 const (
-	codeJoin    uint8 = iota + 1 // a follower begins with it: the term in which it follows, and 1 if somebody listens there
-	codeWelcome                  // the leader's answer: what is put into the order from here on, the follower gets
-	codeListen                   // from a follower: somebody listens there now
-	codeHeard                    // the leader's answer: the same as codeWelcome
-	codeDeaf                     // from a follower: nobody listens there any more
-	codePublish                  // from a follower: to be put into the order
-	codeMessage                  // from the leader: the next message
-	codeYours                    // the same, and it is the first of the follower's own that had not come back
-	codeEnd                      // from a leader that no longer leads, or drops the follower: nothing comes after it
+	codeJoin        uint8 = iota + 1 // follower: first message; the term, and 1 if it has subscribers
+	codeWelcome                      // leader: join accepted, effective from the next message
+	codeSubscribe                    // follower: it now has subscribers
+	codeSubscribed                   // leader: acknowledges codeSubscribe
+	codeUnsubscribe                  // follower: it no longer has subscribers
+	codePublish                      // follower: a message to sequence
+	codeMessage                      // leader: the next message
+	codeEcho                         // leader: the next message, which is the follower's oldest outstanding one
+	codeEnd                          // leader: last message, on stepping down or dropping the follower
 )
 
-// flagShard marks a message to a shard channel.
+// flagShard marks a message for a shard channel.
 const flagShard = 1
 
-// appendMessage writes a message: a byte of flags, the channel's length, the channel, and the
-// rest is the payload.
+// appendMessage encodes m as a flags byte, the channel length (uvarint), the channel and the
+// payload.
 func appendMessage(b []byte, m *api.Message) []byte {
 	flags := byte(0)
 	if m.Shard {
@@ -36,7 +36,7 @@ func appendMessage(b []byte, m *api.Message) []byte {
 
 var errMalformed = errors.New("malformed message")
 
-// readMessage is the reverse. The message lies in b.
+// readMessage is the inverse of appendMessage. The result aliases b.
 func readMessage(b []byte) (m api.Message, err error) {
 	if len(b) == 0 || b[0]&^flagShard != 0 {
 		return m, errMalformed

@@ -7,40 +7,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SinceBoot returns a clock that does not depend on the wall clock, and that continues
-// while the machine is suspended. Go's own monotonic clock stops then, but keys on a
-// laptop must expire even if its lid is closed.
+// SinceBoot returns a monotonic clock that keeps running while the machine is suspended. Go's
+// monotonic clock stops, but keys must expire even while a laptop's lid is closed.
 func SinceBoot() func() time.Duration {
-	return awakeOrNot(Monotonic(), func() time.Duration {
+	return withSuspend(Monotonic(), func() time.Duration {
 		var t unix.Timespec
 		if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-			panic(err) // cannot happen: every Linux that Go supports has this clock
+			panic(err) // unreachable: every kernel that Go supports has this clock
 		}
 		return time.Duration(t.Nano())
 	})
 }
 
-// awakeOrNot adds the time that the machine was suspended to a clock that starts at 0.
-// Reading the boot clock takes a system call, so this happens at most ten times a second.
-// It must be read first, because a pause between the two readings would look like sleep.
-func awakeOrNot(mono, boot func() time.Duration) func() time.Duration {
-	const seldom = 100 * time.Millisecond
+// withSuspend returns mono, which must start at 0, plus the time spent suspended. Reading boot
+// takes a system call, so it is polled at most ten times a second. It is read before mono, or a
+// delay between the two reads would count as suspension.
+func withSuspend(mono, boot func() time.Duration) func() time.Duration {
+	const pollInterval = 100 * time.Millisecond
 	start := boot()
-	var slept, asked atomic.Int64 // nanoseconds
+	var slept, polled atomic.Int64 // nanoseconds
 	return func() time.Duration {
 		t := mono()
-		if t-time.Duration(asked.Load()) > seldom {
+		if t-time.Duration(polled.Load()) > pollInterval {
 			since := boot() - start
 			t = mono()
-			asked.Store(int64(t))
-			raise(&slept, int64(since-t))
+			polled.Store(int64(t))
+			storeMax(&slept, int64(since-t))
 		}
 		return t + time.Duration(slept.Load())
 	}
 }
 
-// raise sets v to at least x.
-func raise(v *atomic.Int64, x int64) {
+// storeMax atomically sets v to max(v, x).
+func storeMax(v *atomic.Int64, x int64) {
 	for old := v.Load(); old < x && !v.CompareAndSwap(old, x); old = v.Load() {
 	}
 }

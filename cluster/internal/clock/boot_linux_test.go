@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Time continues while the machine sleeps, and a pause of the process does not count as
-// sleep.
+// The clock keeps running during suspend, and a process pause is not counted twice.
 func TestClockCountsSleep(t *testing.T) {
 	var mono, boot, pause time.Duration
-	now := awakeOrNot(func() time.Duration { return mono }, func() time.Duration {
+	now := withSuspend(func() time.Duration { return mono }, func() time.Duration {
 		defer func() { mono, boot, pause = mono+pause, boot+pause, 0 }()
 		return boot
 	})

@@ -4,5 +4,5 @@ package clock
 
 import "time"
 
-// SinceBoot returns a clock that does not depend on the wall clock.
+// SinceBoot returns a monotonic clock.
 func SinceBoot() func() time.Duration { return Monotonic() }

@@ -1,7 +1,7 @@
-// Package clock is the clock of a cluster. It continues from the logged time, also when
-// the leader changes, and does not jump when somebody sets a machine's clock. It compares
-// the clocks of all voters, so that one wrong machine does no harm. The package itself
-// asks no other node: the caller does that and passes on the answers.
+// Package clock provides the cluster's time. It continues from the last logged time across leader
+// changes, does not jump when a machine's clock is set, and compares the voters' wall clocks so
+// that one wrong machine does no harm. It does no I/O; the caller polls the other nodes and reports
+// their times.
 package clock
 
 import (
@@ -13,62 +13,59 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Clock is the time for log entries. Each entry gets the time of the log's clock, and how
-// far the wall clock is ahead of it.
+// Clock supplies the timestamps of log entries. Each entry carries the log time and the wall
+// clock's offset from it.
 //
-// The log's clock continues from the last logged time with the monotonic clock, also when
-// the leader changes. Nobody can set it, so times to live do not jump. Only after a cold
-// start of the whole cluster does it advance by the time that has passed on the wall
-// clock since the last entry.
+// Log time advances with the monotonic clock and cannot be set, so TTLs never jump. Only after a
+// cold start of the whole cluster does it advance by the wall time elapsed since the last entry.
 //
-// Below feature.WallClock the log has only one clock, and times named by clients are
-// compared with it too. So the leader slews it towards the wall clock.
+// Before feature.WallClock, entries carry a single time that also serves for absolute timestamps
+// from clients, so the leader slews it toward the wall clock.
 type Clock struct {
-	wall func() time.Time     // may be set at any time, in any direction
-	mono func() time.Duration // since some start; only differences matter
+	wall func() time.Time     // may jump in either direction
+	mono func() time.Duration // arbitrary origin
 
-	mu      sync.Mutex
-	now     float64       // guarded by mu; the log's clock at the time read, in Unix milliseconds
-	read    time.Duration // guarded by mu; when now was updated, by mono
-	floor   float64       // guarded by mu; the least that the leader's clock shows at the time read
-	ahead   int64         // guarded by mu; how far the wall clock is ahead of now, as last logged, in milliseconds
-	steady  bool          // guarded by mu; the log has the wall clock too, so now is not slewed
-	leading bool          // guarded by mu; this node leads, so now is the cluster's time and not an estimate
-	synced  bool          // guarded by mu; now comes from a running leader, not from an old log
-	voters  int           // guarded by mu; how many voters there are, including this node
-	others  otherClocks   // guarded by mu; the clocks of the other voters that have answered
+	mu        sync.Mutex
+	now       float64       // log time as of updated, in Unix milliseconds
+	updated   time.Duration // monotonic time at which now was computed
+	floor     float64       // lower bound on the leader's log time as of updated
+	ahead     int64         // last logged offset of the wall clock from now, in milliseconds
+	hasOffset bool          // entries carry the offset, so now is not slewed
+	leading   bool          // now is authoritative, not an estimate
+	synced    bool          // now came from a live leader, not from an old log
+	voters    int           // number of voters, including this node
+	others    peerClocks    // wall clocks of the other voters that have responded
 }
 
-// New returns the clock of a node that has seen no entry yet.
+// New returns a Clock that has not observed any entry.
 func New(wall func() time.Time, mono func() time.Duration) *Clock {
-	return &Clock{wall: wall, mono: mono, read: mono(), others: otherClocks{}}
+	return &Clock{wall: wall, mono: mono, updated: mono(), others: peerClocks{}}
 }
 
-// Own returns the time of this machine's wall clock, whether it is right or wrong.
+// Local returns this machine's wall clock time, uncorrected.
 func (c *Clock) Own() time.Time { return c.wall() }
 
-// Elapsed returns the time since some start. It does not depend on the wall clock.
+// Elapsed returns the monotonic time since an arbitrary origin.
 func (c *Clock) Elapsed() time.Duration { return c.mono() }
 
-// Monotonic returns a clock that does not depend on the wall clock.
+// Monotonic returns a monotonic clock that starts at 0.
 func Monotonic() func() time.Duration {
 	start := time.Now()
 	return func() time.Duration { return time.Since(start) }
 }
 
-// Observe tells the clock the times in a log entry.
+// Observe updates the clock from the times in a log entry.
 func (c *Clock) Observe(logged fsm.Clocks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead, c.steady = logged.Ahead, logged.Version >= feature.WallClock
-	c.see(logged.Now)
+	c.ahead, c.hasOffset = logged.Ahead, logged.Version >= feature.WallClock
+	c.adopt(logged.Now)
 }
 
-// see takes over a leader's time. A follower continues from the latest one. If it kept
-// its own highest estimate, it would run ahead of a leader with a slower clock. But it
-// ignores a time that the leader has passed long ago: that comes from an old entry, which
-// is applied here only now. The caller holds mu.
-func (c *Clock) see(leader int64) {
+// adopt takes over a time reported by the leader. A follower adopts it even if its own estimate is
+// higher; otherwise it would run ahead of a leader with a slower clock. Times below floor come from
+// old entries applied late and are ignored. c.mu must be held.
+func (c *Clock) adopt(leader int64) {
 	c.advance()
 	if t := float64(leader); t >= c.floor {
 		c.floor = t
@@ -78,51 +75,48 @@ func (c *Clock) see(leader int64) {
 	}
 }
 
-// Sync tells the clock the current time of the running leader.
+// Sync updates the clock from the live leader's current log time.
 func (c *Clock) Sync(leader int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.see(leader)
+	c.adopt(leader)
 	c.synced = true
 }
 
-// Synced reports whether the time comes from a running leader, or this node has led.
+// Synced reports whether Sync or Lead has been called.
 func (c *Clock) Synced() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.synced
 }
 
-// Lead begins a leadership. All entries of earlier leaders must have been observed. After
-// a cold start the clock knows only the time of the last entry, so the wall clock shows
-// how much time has passed since. If it was set back meanwhile, no time has passed.
+// Lead makes this clock authoritative. All entries of earlier leaders must have been observed.
 //
-// Otherwise the clock is late by the time that the last entry took until it was applied
-// here. The log also says how far the wall clock was ahead, which corrects that. So a
-// change of leaders changes neither clock.
+// After a cold start, log time advances by the wall time since the last entry, or not at all if the
+// wall clock was set back. Otherwise the clock lags by the last entry's replication delay, which
+// Lead corrects using the logged offset. A leader change therefore shifts neither clock.
 func (c *Clock) Lead() {
-	// late is how many milliseconds an entry may take. If the clocks of two machines
-	// differ, locks may end early by as much, so it must be small.
-	const late = 100
+	// maxLag is the largest delay that is corrected, in milliseconds. It must be small, because
+	// clock skew between machines can expire locks early by this much.
+	const maxLag = 100
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
 	wall, _ := c.trueWall()
-	if now := wall - float64(c.ahead); !c.synced || c.steady && now <= c.now+late {
+	if now := wall - float64(c.ahead); !c.synced || c.hasOffset && now <= c.now+maxLag {
 		c.now = max(c.now, now)
 	}
 	c.synced, c.leading = true, true
 }
 
-// Follow ends a leadership.
+// Follow undoes Lead.
 func (c *Clock) Follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leading = false
 }
 
-// Now returns the leader's time by the log's clock, in Unix milliseconds. If another node
-// leads, it is an estimate.
+// Now returns the log time in Unix milliseconds. On a follower it is an estimate.
 func (c *Clock) Now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,16 +124,16 @@ func (c *Clock) Now() int64 {
 	return int64(c.now)
 }
 
-// Stamp returns the times for a new entry: the log's clock, and how far the wall clock is
-// ahead of it. again means that ahead differs from that in the last entry.
-func (c *Clock) Stamp() (now, ahead int64, again bool) {
-	// aheadSlack is how many milliseconds the two clocks may drift before ahead changes.
-	// Each change also changes the EXPIRETIME of keys that have a time to live.
+// Stamp returns the times for a new entry: the log time and the wall clock's offset from it.
+// changed reports whether the offset differs from the last entry's.
+func (c *Clock) Stamp() (now, ahead int64, changed bool) {
+	// aheadSlack is the drift, in milliseconds, tolerated before the offset is updated. Every
+	// update changes the EXPIRETIME of keys with a TTL.
 	const aheadSlack = 10
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	if c.steady {
+	if c.hasOffset {
 		wall, _ := c.trueWall()
 		if off := wall - c.now; math.Abs(off-float64(c.ahead)) > aheadSlack {
 			return int64(c.now), int64(math.Round(off)), true
@@ -148,14 +142,14 @@ func (c *Clock) Stamp() (now, ahead int64, again bool) {
 	return int64(c.now), c.ahead, false
 }
 
-// advance updates now to the current moment. The caller holds mu.
+// advance brings c.now up to date. c.mu must be held.
 func (c *Clock) advance() {
 	t := c.mono()
-	elapsed := ms(t - c.read)
-	c.read = t
+	elapsed := ms(t - c.updated)
+	c.updated = t
 	c.now += elapsed
-	if c.steady {
-		c.floor += elapsed * 0.999 // no machine's clock is slower than this
+	if c.hasOffset {
+		c.floor += elapsed * 0.999 // assume clock rates differ by at most 0.1%
 		return
 	}
 	limit := elapsed / 10
@@ -166,7 +160,7 @@ func (c *Clock) advance() {
 	}
 }
 
-// wallMS returns t in Unix milliseconds, with a fraction.
+// wallMS returns t in fractional Unix milliseconds.
 func wallMS(t time.Time) float64 { return float64(t.UnixMicro()) / 1000 }
 
 // ms returns d in milliseconds.

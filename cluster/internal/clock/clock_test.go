@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// fakeWall is a wall clock and a monotonic one that tests move.
+// fakeWall provides manually advanced wall and monotonic clocks.
 type fakeWall struct {
 	t      time.Time
 	passed time.Duration
@@ -79,8 +79,7 @@ func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
 	}
 }
 
-// A busy leader applies its own entries all the time. Its clock must still approach the
-// wall clock.
+// A busy leader constantly observes its own entries, but must still converge on the wall clock.
 func TestClockSlewsUnderLoad(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
@@ -102,7 +101,7 @@ func TestClockSlewsUnderLoad(t *testing.T) {
 	}
 }
 
-// When somebody sets the wall clock, no time has passed.
+// Setting the wall clock does not advance log time.
 func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		w := at(10_000_000)
@@ -121,9 +120,8 @@ func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 	}
 }
 
-// A leader whose wall clock is slow slows down the log's clock. Its successor must
-// continue from there. With its own estimate it would be ahead by a tenth of the time
-// that the other one led, and locks would end that much too early.
+// A leader with a slow wall clock slows log time, and its successor must continue from there. Its
+// own estimate would be ahead by a tenth of the previous term, expiring locks that much too early.
 func TestClockTakesOverFromASlowLeader(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
@@ -140,8 +138,8 @@ func TestClockTakesOverFromASlowLeader(t *testing.T) {
 	}
 }
 
-// A follower does not slew its clock towards its own wall clock. When it leads later, it
-// does not catch up on the time in which another node led.
+// A follower does not slew toward its own wall clock, and does not make up for that when it becomes
+// leader.
 func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 	for _, off := range []time.Duration{time.Hour, -time.Hour} {
 		w := at(10_000_000)
@@ -167,8 +165,8 @@ func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 	}
 }
 
-// The time of a running leader counts more than old entries that are applied only now. A
-// node that catches up after a long time may lead right after that.
+// The live leader's time takes precedence over old entries applied late. A node may become leader
+// right after catching up.
 func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
@@ -181,8 +179,8 @@ func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 	}
 }
 
-// After a long time without entries, an old entry does not set the clock back.
-func TestClockTakesOverAfterALongRest(t *testing.T) {
+// After a long idle period, an old entry does not set the clock back.
+func TestClockTakesOverAfterLongIdle(t *testing.T) {
 	w := at(1_000_000_000)
 	c := New(w.now, w.mono)
 	logged := fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock}
@@ -196,8 +194,8 @@ func TestClockTakesOverAfterALongRest(t *testing.T) {
 	}
 }
 
-// A follower's clock is late by the time that entries take until they are applied there.
-// When it leads, its times still continue those of the last leader.
+// A follower's clock lags by the replication delay, but as leader it must continue the previous
+// leader's times.
 func TestClockTransfersKeepBothClocks(t *testing.T) {
 	const ahead = 100_000_000
 	w := at(1_000_000_000)
@@ -223,7 +221,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 			if now, _, _ = leader.Stamp(); !near(now, w.t.UnixMilli()-ahead, 1) {
 				t.Fatalf("leader %d went to %d by its own entry", i, now)
 			}
-			w.pass(time.Minute) // after this time, a late entry would be accepted
+			w.pass(time.Minute) // long enough for a late entry to be accepted
 		}
 		now, got, _ := leader.Stamp()
 		w.pass(20 * time.Millisecond)
@@ -234,8 +232,8 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 	}
 }
 
-// If a machine's clock is further ahead than an entry can take, locks do not end early.
-func TestClockOfAnotherMachineMovesNoTimeToLive(t *testing.T) {
+// Clock skew beyond the plausible replication delay does not expire locks early.
+func TestClockSkewDoesNotShiftTTLs(t *testing.T) {
 	w := at(1_000_000_500)
 	c := New(w.now, w.mono)
 	c.Observe(fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock})

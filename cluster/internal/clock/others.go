@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// tolerance is the largest difference between two clocks that count as equal, in
-// milliseconds. Synchronised machines differ by much less, even if one smears a leap
-// second and another steps. Clients that name times in seconds do not notice it.
+// tolerance is the largest difference, in milliseconds, at which two clocks still agree.
+// Synchronized machines differ by much less, even if one smears a leap second and another steps,
+// and clients that use whole seconds barely notice it.
 const tolerance = 2000
 
-// otherClocks are the wall clocks of the other voters, by id. Each is stored as how far
-// it is ahead of this node's monotonic clock, in milliseconds. That stays the same until
-// somebody sets the clock.
-type otherClocks map[string]float64
+// peerClocks maps voter IDs to the offset of their wall clock from this node's monotonic clock, in
+// milliseconds. An offset is constant until the voter's clock is set.
+type peerClocks map[string]float64
 
 func sameClock(a, b float64) bool { return math.Abs(a-b) <= tolerance }
 
-// at returns what they show, in a slice with room for two more.
-func (o otherClocks) at(mono float64) []float64 {
+// at returns the peers' wall times at monotonic time mono. The slice has spare capacity for two
+// more.
+func (o peerClocks) at(mono float64) []float64 {
 	all := make([]float64, 0, len(o)+2)
 	for _, ahead := range o {
 		all = append(all, mono+ahead)
@@ -28,76 +28,74 @@ func (o otherClocks) at(mono float64) []float64 {
 	return all
 }
 
-// middle returns the median of some clocks. If their number is even, it returns the value
-// between the two middle ones that is nearest to own.
-func middle(own float64, clocks []float64) float64 {
+// median returns the median of clocks. For an even count, it returns the point between the two
+// middle values that is closest to own.
+func median(own float64, clocks []float64) float64 {
 	slices.Sort(clocks)
 	n := len(clocks)
 	return min(max(own, clocks[(n-1)/2]), clocks[n/2])
 }
 
-// confirmed reports whether a majority of the voters, including this node, has the same
-// time as this node. The caller holds mu.
+// confirmed reports whether a majority of voters, including this node, agrees with the time own.
+// c.mu must be held.
 func (c *Clock) confirmed(own float64) bool {
 	same := 1
 	for _, ahead := range c.others {
-		if sameClock(own, ms(c.read)+ahead) {
+		if sameClock(own, ms(c.updated)+ahead) {
 			same++
 		}
 	}
 	return 2*same > c.voters
 }
 
-// trueWall returns the right wall clock time in Unix milliseconds. That is this
-// machine's, unless it differs from the median of all voters. With only two voters,
-// nobody can tell which clock is wrong. The caller holds mu.
+// trueWall returns the best estimate of wall time in Unix milliseconds. That is the local time,
+// unless it disagrees with the median of at least three voters. c.mu must be held.
 func (c *Clock) trueWall() (wall float64, own bool) {
 	wall = wallMS(c.wall())
 	if c.voters < 3 || c.confirmed(wall) {
 		return wall, true
 	}
-	all := append(c.others.at(ms(c.read)), wall)
-	if len(all) < c.voters { // a member has not answered since a cold start, so the log's time counts too
+	all := append(c.others.at(ms(c.updated)), wall)
+	if len(all) < c.voters { // a voter has been silent since a cold start, so the logged time stands in
 		all = append(all, c.now+float64(c.ahead))
 	}
-	right := middle(wall, all)
+	right := median(wall, all)
 	if sameClock(wall, right) {
 		return wall, true
 	}
-	// The log's clock stood still while the cluster was down. So take the voter's clock
-	// that is nearest to the median.
-	return slices.MinFunc(c.others.at(ms(c.read)), func(a, b float64) int {
+	// Log time stopped while the cluster was down, so use the peer clock closest to the median.
+	return slices.MinFunc(c.others.at(ms(c.updated)), func(a, b float64) int {
 		return int(math.Abs(a-right) - math.Abs(b-right))
 	}), false
 }
 
-// Compare returns how far this machine's wall clock is ahead of most others, or 0 if it
-// agrees with them. counts is false if this machine's clock is wrong and not used.
-func (c *Clock) Compare() (ahead time.Duration, counts bool) {
+// Compare returns how far the local wall clock is ahead of the peers' median, or 0 if they agree.
+// used is false if the local clock is being overridden.
+func (c *Clock) Compare() (ahead time.Duration, used bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	_, counts = c.trueWall()
+	_, used = c.trueWall()
 	if own := wallMS(c.wall()); len(c.others) > 0 {
-		if most := middle(own, c.others.at(ms(c.read))); !sameClock(own, most) {
-			ahead = time.Duration(own-most) * time.Millisecond
+		if mid := median(own, c.others.at(ms(c.updated))); !sameClock(own, mid) {
+			ahead = time.Duration(own-mid) * time.Millisecond
 		}
 	}
-	return ahead, counts
+	return ahead, used
 }
 
-// IsRight reports whether another voter's clock is right.
+// IsRight reports whether the wall clock of voter id agrees with the cluster's.
 func (c *Clock) IsRight(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
 	ahead, ok := c.others[id]
 	wall, _ := c.trueWall()
-	return ok && sameClock(wall, ms(c.read)+ahead)
+	return ok && sameClock(wall, ms(c.updated)+ahead)
 }
 
-// Count sets the other voters. It returns true if enough of their clocks are known: a
-// majority has the same time as this node.
+// SetVoters sets the other voters and reports whether a majority is known to agree with the local
+// wall clock.
 func (c *Clock) Count(others []string) (known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,23 +105,22 @@ func (c *Clock) Count(others []string) (known bool) {
 	return c.confirmed(wallMS(c.wall()))
 }
 
-// Hear notes the time of another voter's wall clock. It was read at some moment between
-// the question and the answer, whose times are from Elapsed.
-func (c *Clock) Hear(id string, wall time.Time, asked, answered time.Duration) {
-	c.hear(id, wallMS(wall)-ms(asked+answered)/2, ms(answered-asked))
+// RecordPeer records a voter's wall time. sent and received are the Elapsed times of the request
+// and the response.
+func (c *Clock) Hear(id string, wall time.Time, sent, received time.Duration) {
+	c.recordOffset(id, wallMS(wall)-ms(sent+received)/2, ms(received-sent))
 }
 
-// hear notes how far another voter's clock is ahead, with an uncertainty. The old value
-// stays if the new one agrees with it.
-func (c *Clock) hear(id string, ahead, uncertain float64) {
+// recordOffset stores a voter's offset, unless it is within uncertainty of the previous value.
+func (c *Clock) recordOffset(id string, ahead, uncertainty float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if old, ok := c.others[id]; !ok || math.Abs(ahead-old) > uncertain {
+	if old, ok := c.others[id]; !ok || math.Abs(ahead-old) > uncertainty {
 		c.others[id] = ahead
 	}
 }
 
-// Wall returns the time for clients.
+// Wall returns the wall time to report to clients.
 func (c *Clock) Wall() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Which clock a node uses, and whether it logs that its own differs. All clocks are hours
-// ahead of the right time, and so is the logged one.
-func TestMostClocksCount(t *testing.T) {
+// TestMajorityClockWins checks which clock a node uses and whether it reports skew. Clocks,
+// including the logged time, are given in hours ahead of the true time.
+func TestMajorityClockWins(t *testing.T) {
 	const hour = 3600_000
 	for _, tt := range []struct {
 		name       string
@@ -40,7 +40,7 @@ func TestMostClocksCount(t *testing.T) {
 			ids := []string{"a", "b", "c", "d"}[:tt.voters-1]
 			c.Count(ids)
 			for i, o := range tt.others {
-				c.hear(ids[i], float64(right+o*hour), 1)
+				c.recordOffset(ids[i], float64(right+o*hour), 1)
 			}
 			c.mu.Lock()
 			got, own := c.trueWall()
@@ -55,12 +55,12 @@ func TestMostClocksCount(t *testing.T) {
 	}
 }
 
-// After a cold start, times to live continue by as much as the wall clock has moved, and
-// the logged time is the wall clock's.
+// After a cold start, log time advances by the elapsed wall time, and the offset matches the wall
+// clock.
 func TestClockColdStartWithWallClock(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
-		passed       int64 // by the wall clock
+		passed       int64 // wall time
 		now, ahead   int64
 		wantsTelling bool
 	}{

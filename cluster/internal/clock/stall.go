@@ -8,72 +8,72 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// StallDetector tells whether this process stood still. That happens when its machine is moved,
-// saved or starved; afterwards every timer is late.
+// StallDetector detects that the process was paused, for example by VM migration, suspension or CPU
+// starvation. After a stall every timer fires late.
 type StallDetector struct {
-	clock func() time.Duration // monotonic
-	still time.Duration        // a look that is later by more than this shows a standstill
+	clock     func() time.Duration // monotonic
+	threshold time.Duration        // a check later than this indicates a stall
 
-	mu    sync.Mutex
-	every time.Duration // guarded by mu; the longest pause of Watch; 0 if it does not run, and a gap means nothing
-	last  time.Duration // guarded by mu; the time of the last look
-	woke  time.Duration // guarded by mu; when the last standstill ended
-	late  time.Duration // guarded by mu; when a look last was half as late as after a standstill
-	lost  time.Duration // guarded by mu; the total length of all standstills
+	mu       sync.Mutex
+	interval time.Duration // Watch's current interval; 0 disables detection
+	last     time.Duration // time of the last check
+	woke     time.Duration // when the last stall ended
+	late     time.Duration // when a check was last late by half the threshold
+	lost     time.Duration // total duration of all stalls
 }
 
-// NewStallDetector returns a StallDetector that uses a monotonic clock. If a look is late by more than still,
-// the process stood still.
-func NewStallDetector(clock func() time.Duration, still time.Duration) *StallDetector {
-	return &StallDetector{clock: clock, still: still, woke: -time.Hour, late: -time.Hour}
+// NewStallDetector returns a StallDetector that reads a monotonic clock and treats a check that is
+// more than threshold late as a stall.
+func NewStallDetector(clock func() time.Duration, threshold time.Duration) *StallDetector {
+	return &StallDetector{clock: clock, threshold: threshold, woke: -time.Hour, late: -time.Hour}
 }
 
-// Watch calls Look at each of the ticker's beats, until ctx ends. It asks for the period each time.
-func (p *StallDetector) Watch(ctx context.Context, t *ticker.Ticker, period func() time.Duration) {
-	defer p.expect(0)
+// Watch calls Check periodically until ctx is done. It calls period before each wait.
+func (d *StallDetector) Watch(ctx context.Context, t *ticker.Ticker, period func() time.Duration) {
+	defer d.setInterval(0)
 	for ctx.Err() == nil {
-		every := ticker.Period(period())
-		p.expect(every)
-		t.Await(ctx, every)
+		interval := ticker.Period(period())
+		d.setInterval(interval)
+		t.Await(ctx, interval)
 	}
 }
 
-// expect looks, and says when the next look comes at the latest.
-func (p *StallDetector) expect(every time.Duration) {
-	p.Look()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.every = every
+// setInterval runs a check and sets the maximum time until the next.
+func (d *StallDetector) setInterval(interval time.Duration) {
+	d.Look()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.interval = interval
 }
 
-// Look returns the time without standstills, and how long the process has been running
-// since the last one. The first call after a standstill notices it.
-func (p *StallDetector) Look() (now, since time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now = p.clock()
-	gap := now - p.last
-	if p.every > 0 && gap > p.every+p.still/2 {
-		p.late = now
+// Check returns the elapsed time excluding stalls, and the time since the last stall. The first
+// call after a stall detects it.
+func (d *StallDetector) Look() (now, since time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now = d.clock()
+	gap := now - d.last
+	if d.interval > 0 && gap > d.interval+d.threshold/2 {
+		d.late = now
 	}
-	if p.every > 0 && gap > p.every+p.still {
-		p.woke = now
-		p.lost += gap
+	if d.interval > 0 && gap > d.interval+d.threshold {
+		d.woke = now
+		d.lost += gap
 	}
-	p.last = now
-	return now - p.lost, now - p.woke
+	d.last = now
+	return now - d.lost, now - d.woke
 }
 
-// Steady reports whether nothing has come near a standstill for some minutes.
-func (p *StallDetector) Steady() bool {
+// Steady reports whether the last ten minutes were free of stalls and near-stalls.
+func (d *StallDetector) Steady() bool {
 	const memory = 10 * time.Minute
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.last-p.late > memory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.last-d.late > memory
 }
 
-// Awake is a clock that stands still when this process does.
-func (p *StallDetector) Awake() time.Duration {
-	now, _ := p.Look()
+// Awake returns the elapsed time excluding stalls.
+func (d *StallDetector) Awake() time.Duration {
+	now, _ := d.Look()
 	return now
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A gap between two looks is a standstill while somebody looks often, and only then.
-func TestPulse(t *testing.T) {
+// A gap between checks is a stall only while Watch is running.
+func TestStallDetector(t *testing.T) {
 	const ms = time.Millisecond
 	var clock time.Duration
 	p := NewStallDetector(func() time.Duration { return clock }, 110*ms)
@@ -24,7 +24,7 @@ func TestPulse(t *testing.T) {
 	} {
 		clock = tt.at
 		if tt.begin {
-			p.expect(40 * ms)
+			p.setInterval(40 * ms)
 		}
 		if now, awake := p.Look(); now != tt.now || awake != tt.awake {
 			t.Errorf("at %s: look() = %s, %s; want %s, %s", tt.at, now, awake, tt.now, tt.awake)
@@ -32,12 +32,12 @@ func TestPulse(t *testing.T) {
 	}
 }
 
-// A look that is late, but no standstill yet, is remembered for some minutes.
+// A late check that is not quite a stall is remembered for ten minutes.
 func TestSteady(t *testing.T) {
 	const ms = time.Millisecond
 	var clock time.Duration
 	p := NewStallDetector(func() time.Duration { return clock }, 90*ms)
-	p.expect(120 * ms)
+	p.setInterval(120 * ms)
 	after := func(looks int, gap time.Duration) bool {
 		for range looks {
 			clock += gap

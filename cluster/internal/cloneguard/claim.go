@@ -8,64 +8,62 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// This file has the messages between the two sides. claimant.go is the side that claims,
-// starts.go the one that judges. DESIGN.md says why that is enough, and why it never
-// shuts out a node for good.
+// This file defines the messages between the claimant (claimant.go) and the arbiter (arbiter.go).
+// DESIGN.md explains why the protocol is safe and never locks a node out permanently. The JSON
+// field names are part of the wire format.
 
-// The kinds of calls about starts. package cluster has the kinds below 64.
+// Call kinds. Package cluster uses those below 64.
 const (
 	kindClaim transport.Kind = 64 + iota
-	kindWho                  // open to strangers: which process answers at an address
+	kindWho                  // identifies the process at an address; open to non-members
 )
 
-// claimWait is how long an answer may take: the other side may have to look for a rival.
-const claimWait = 2 * time.Second
+// claimTimeout bounds a claim call, including the arbiter's search for a rival.
+const claimTimeout = 2 * time.Second
 
-// Process is one start of a node.
+// Process describes one run of a node.
 type Process struct {
-	Word     uint64 // a random number, drawn at the start
-	Dir      string // the name of its data directory
+	Instance uint64 `json:"Word"` // random, chosen at startup
+	Dir      string // name of its data directory
 	Addr     string
-	Admitted bool // it takes part in Raft's traffic
+	Admitted bool // it exchanges Raft traffic
 	Left     bool `json:",omitempty"` // it was removed from its cluster
 }
 
-// claim is what a process tells another member: that it is the node, and how much of the
-// log it has.
+// claim is a process's assertion that it is the node, with the extent of its log.
 type claim struct {
 	Process
-	Starts uint64   // how many there were on its data directory, with this one
-	Words  []uint64 // of the last of them, this one's at the end
-	Term   uint64
-	Last   uint64 // the last index of its log
-	Commit uint64 // the last index that it knows to be committed
-	// Take asks for the claim to be written down. From then on no other start counts.
-	Take bool
-	// Asks says that it can only be let in if a leader says how much is committed
-	// (verdict.UpTo).
-	Asks bool
-	// Owes is the index that a leader has answered. It is 0 once the node has everything
-	// up to it.
-	Owes uint64
-	// Anew says that what was known of the node is gone from all members, and counts no more
-	// (heir.go).
-	Anew bool
+	Starts    uint64   // starts on this data directory, including this one
+	Instances []uint64 `json:"Words"` // the most recent instances, ending with this one
+	Term      uint64
+	Last      uint64 // last log index
+	Commit    uint64 // last index known to be committed
+	// Persist asks the arbiter to record the claim, which invalidates all other instances.
+	Persist bool `json:"Take"`
+	// NeedsLeader means the process can be admitted only once a leader has reported its commit
+	// index in verdict.LeaderCommit.
+	NeedsLeader bool `json:"Asks"`
+	// CatchUpTo is the commit index reported by a leader, or 0 once the node has reached it.
+	CatchUpTo uint64 `json:"Owes"`
+	// Reset tells the arbiter to discard the progress it recorded for the node, because that data
+	// is gone from every member (restore.go).
+	Reset bool `json:"Anew"`
 }
 
-// verdict is the answer.
+// verdict is the response to a claim.
 type verdict struct {
-	Other  *Process // another process of that node, which answers
-	Behind bool     // the node once had more than the claimant has
-	Starts uint64   // how many starts it had had then
-	Kept   bool     // the claim is written down
-	Commit uint64   // the last index that the answering node knows to be committed
-	// UpTo is that index if the answering node leads, as a majority without the claimant has
-	// just confirmed. Otherwise it is 0.
-	UpTo   uint64
-	Estate *estate // told to one without a vote
+	Rival     *Process `json:"Other"` // another live process of the same node
+	Behind    bool     // the claimant lacks data that the node once had
+	Starts    uint64   // if Behind, the node's recorded start count
+	Persisted bool     `json:"Kept"` // the claim was recorded
+	Commit    uint64   // last index the arbiter knows to be committed
+	// LeaderCommit is the arbiter's commit index if it is the leader, as just confirmed by a quorum
+	// that excludes the claimant. Otherwise it is 0.
+	LeaderCommit uint64        `json:"UpTo"`
+	Status       *memberStatus `json:"Estate"` // sent only to a claimant that cannot vote
 }
 
-// Who asks which process answers at an address.
+// Who returns the identity of the process listening at addr.
 func Who(ctx context.Context, t *transport.Transport, addr string) (peer transport.Peer, p Process, err error) {
 	peer, text, err := t.CallAddr(ctx, addr, kindWho, nil)
 	if err == nil {

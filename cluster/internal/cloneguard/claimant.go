@@ -19,82 +19,82 @@ import (
 )
 
 const (
-	claimPause = 500 * time.Millisecond // between two claims
-	sameAgain  = 2 * time.Second        // between two claims that say the same
-	claimAgain = 20 * time.Millisecond  // between the first ones of a process that was not let in
-	// rivalPatience is how long another process must be in the way before this one ends. The
-	// other one may be about to end itself.
-	rivalPatience = time.Second
+	claimInterval  = 500 * time.Millisecond // steady-state interval between claims
+	repeatInterval = 2 * time.Second        // interval between identical claims
+	minBackoff     = 20 * time.Millisecond  // initial backoff while not admitted
+	// rivalGrace is how long a conflict with another process must last before this process exits.
+	// The other process may be about to exit itself.
+	rivalGrace = time.Second
 )
 
-// claimant claims this node's place for this process. Only watch uses the fields that have no
-// other guard.
+// claimant claims this node's identity for this process. Fields above mu belong to the watch
+// goroutine, except for the channel.
 type claimant struct {
 	*shared
-	starts *starts
+	arbiter *arbiter
 
-	reachable time.Time     // since when others can call this process
-	call      chan struct{} // signals that another member has connected
-	asks      bool          // see claim.Asks
-	rivalry   time.Time     // since when another process is in the way
-	warned    logadapter.OnceAMinute
+	reachable     time.Time     // when peers could first reach this process
+	connected     chan struct{} // signals that a member has connected
+	needsLeader   bool          // see claim.NeedsLeader
+	conflictSince time.Time     // when the current conflict was first seen
+	warned        logadapter.OnceAMinute
 
-	granted grant // the last claim, if all members have written it down
+	granted grant // the last claim, if all members recorded it
 
-	leaderless time.Time // since when there could be an heir; see inherit
+	stuckSince time.Time // when a restore candidate first appeared
 
 	mu      sync.Mutex
-	callers map[string]time.Time // guarded by mu; members that have connected, and when
+	callers map[string]time.Time // guarded by mu; when each member last connected
 }
 
-// grant is a claim that some members have written down. It need not be repeated for a while.
+// grant is a claim that members have recorded. It need not be repeated until stale fires.
 type grant struct {
 	claim claim
 	by    []string
 	stale <-chan struct{}
 }
 
-func newClaimant(s *shared, judge *starts) *claimant {
-	return &claimant{shared: s, starts: judge, call: make(chan struct{}, 1), callers: map[string]time.Time{}}
+func newClaimant(s *shared, a *arbiter) *claimant {
+	return &claimant{shared: s, arbiter: a, connected: make(chan struct{}, 1), callers: map[string]time.Time{}}
 }
 
-// watch claims this node's place. After that it regularly tells the others how far its
-// log is.
+// watch gets this process admitted, then periodically reports its log position to the other
+// members.
 func (c *claimant) watch() {
 	c.reachable = time.Now()
-	wait := claimAgain
+	wait := minBackoff
 	for c.Ctx.Err() == nil {
 		changed := c.Changed.C()
-		r := c.Node.Raft()                                       // loaded once: it becomes nil again if a pending join is abandoned
-		if r == nil || c.Node.Identity().State == datadir.Left { // it is not a member of a cluster
+		r := c.Node.Raft()                                       // loaded once: it reverts to nil if a pending join is abandoned
+		if r == nil || c.Node.Identity().State == datadir.Left { // not a member
 			select {
 			case <-changed:
 			case <-c.Ctx.Done():
 			}
 			continue
 		}
-		c.starts.begin()
+		c.arbiter.begin()
 		if !c.trans.Admitted() {
-			c.enter(r)
+			c.seekAdmission(r)
 		}
 		if c.trans.Admitted() {
-			c.tell(r)
-			wait = claimPause
+			c.report(r)
+			wait = claimInterval
 		}
 		var soon <-chan time.Time
-		if wait < claimPause {
+		if wait < claimInterval {
 			soon = time.After(wait)
 		}
-		call := c.call
-		if c.owes.Load() == math.MaxUint64 {
-			// A voter that refuses the claim first connects to this address to check for a rival.
-			// Claiming again on that connection would loop without pause.
+		call := c.connected
+		if c.catchUp.Load() == math.MaxUint64 {
+			// A voter that refuses the claim first connects here to check for a rival. Claiming
+			// again in response would busy-loop.
 			call = nil
 		}
 		select {
 		case <-soon:
-			wait = min(2*wait, claimPause)
-		case <-c.Ticker.Next(claimPause):
+			wait = min(2*wait, claimInterval)
+		case <-c.Ticker.Next(claimInterval):
 		case <-call:
 			c.granted = grant{}
 		case <-c.Ctx.Done():
@@ -102,59 +102,58 @@ func (c *claimant) watch() {
 	}
 }
 
-// meet notes that another member has connected. It may not know this start yet.
-func (c *claimant) meet(id string) {
+// noteCaller records that a member has connected. It may not know this instance yet.
+func (c *claimant) noteCaller(id string) {
 	c.mu.Lock()
 	c.callers[id] = time.Now()
 	c.mu.Unlock()
 	select {
-	case c.call <- struct{}{}:
+	case c.connected <- struct{}{}:
 	default:
 	}
 }
 
-// witnesses returns how many other voters must agree. Any two groups of that size share a
-// voter, and each group shares one with every majority that this node was part of.
-func witnesses(voters int) int { return voters - voters/2 }
+// claimQuorum returns how many other voters must accept a claim. Any two sets of that size
+// intersect, and each intersects every majority that included this node.
+func claimQuorum(voters int) int { return voters - voters/2 }
 
-// enter asks the other voters to let this process in. Enough of them must say that it is
-// the only process of its node and has everything that the node ever had, and must have
-// saved that. If not enough of them answer, but nobody objects, a majority together with
-// this node is enough: otherwise they could elect nobody. The leader's confirmation is
-// enough, too.
-func (c *claimant) enter(r *raft.Raft) {
+// seekAdmission asks the other voters to admit this process. A claim quorum must confirm, and
+// record, that it is the node's only process and has all the data the node ever had. If fewer
+// voters respond and none objects, a majority including this node suffices, since they could not
+// otherwise elect a leader. A leader's confirmation also suffices.
+func (c *claimant) seekAdmission(r *raft.Raft) {
 	voters := c.otherVoters()
 	if len(voters) == 0 && c.Node.HadLog() {
-		c.listen()
+		c.awaitCallers()
 	}
-	enough, least := min(witnesses(len(voters)+1), len(voters)), (len(voters)+1)/2
+	enough, minimum := min(claimQuorum(len(voters)+1), len(voters)), (len(voters)+1)/2
 	me := c.claim(r)
-	said := c.claimFrom(me, c.andCallers(voters), func(said map[string]verdict) bool {
-		if _, upTo := aLeader(said); c.owes.Load() > 0 {
-			return upTo > 0
+	verdicts := c.sendClaims(me, c.withCallers(voters), func(verdicts map[string]verdict) bool {
+		if _, commit := leaderVerdict(verdicts); c.catchUp.Load() > 0 {
+			return commit > 0
 		}
-		return enough > 0 && len(agreeing(said, voters)) >= enough
+		return enough > 0 && len(agreeing(verdicts, voters)) >= enough
 	})
-	if !c.heed(r, me.Process, said) {
+	if !c.handleVerdicts(r, me.Process, verdicts) {
 		return
 	}
-	c.inherit(said)
-	yes := agreeing(said, voters)
-	if me.Anew = c.heir.Load() != nil; me.Anew {
+	c.updateCandidate(verdicts)
+	yes := agreeing(verdicts, voters)
+	if me.Reset = c.candidate.Load() != nil; me.Reset {
 		yes = voters
 	}
-	if c.asks = c.owes.Load() == math.MaxUint64 || len(yes) < least; c.asks {
-		leader, upTo := aLeader(said)
-		if upTo == 0 {
+	if c.needsLeader = c.catchUp.Load() == math.MaxUint64 || len(yes) < minimum; c.needsLeader {
+		leader, commit := leaderVerdict(verdicts)
+		if commit == 0 {
 			return
 		}
 		yes = []string{leader}
-		c.owe(upTo)
+		c.setCatchUp(commit)
 	}
-	me.Take, me.Owes = true, c.owes.Load()
-	said = c.claimFrom(me, yes, nil)
+	me.Persist, me.CatchUpTo = true, c.catchUp.Load()
+	verdicts = c.sendClaims(me, yes, nil)
 	for _, id := range yes {
-		if !said[id].Kept {
+		if !verdicts[id].Persisted {
 			return
 		}
 	}
@@ -162,61 +161,61 @@ func (c *claimant) enter(r *raft.Raft) {
 	c.Changed.Broadcast()
 }
 
-// listen gives others time to call. A node that believes it is the only voter may have a
-// copy from before others joined. Then it would lead a second cluster.
-func (c *claimant) listen() {
+// awaitCallers gives other members time to connect. A node that believes it is the only voter may
+// be running on a copy made before others joined, and would otherwise lead a second cluster.
+func (c *claimant) awaitCallers() {
 	t := time.NewTimer(time.Until(c.reachable.Add(c.Heartbeat / 4)))
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-c.call:
+	case <-c.connected:
 	case <-c.Ctx.Done():
 	}
 }
 
-// tell tells the other members how much of the log this node has. Members that were away
-// when it was let in save its start.
-func (c *claimant) tell(r *raft.Raft) {
+// report sends this node's log position to the other members. It also lets members that missed the
+// admission record this instance.
+func (c *claimant) report(r *raft.Raft) {
 	var members []string
 	for _, s := range c.Node.Servers() {
 		if string(s.ID) != c.NodeID {
 			members = append(members, string(s.ID))
 		}
 	}
-	c.starts.keep()
+	c.arbiter.flush()
 	me := c.claim(r)
-	me.Take = true
-	members = c.andCallers(members)
-	if c.known(me, members) {
+	me.Persist = true
+	members = c.withCallers(members)
+	if c.alreadyGranted(me, members) {
 		return
 	}
-	said := c.claimFrom(me, members, nil)
+	verdicts := c.sendClaims(me, members, nil)
 	c.granted = grant{}
-	if !slices.ContainsFunc(members, func(id string) bool { return !said[id].Kept }) {
-		c.granted = grant{me, members, c.Ticker.Next(sameAgain)}
+	if !slices.ContainsFunc(members, func(id string) bool { return !verdicts[id].Persisted }) {
+		c.granted = grant{me, members, c.Ticker.Next(repeatInterval)}
 	}
-	if c.heed(r, me.Process, said) {
-		c.inherit(said)
+	if c.handleVerdicts(r, me.Process, verdicts) {
+		c.updateCandidate(verdicts)
 	}
-	if _, upTo := aLeader(said); upTo > 0 {
-		c.owe(upTo)
+	if _, commit := leaderVerdict(verdicts); commit > 0 {
+		c.setCatchUp(commit)
 	}
-	if owes := c.owes.Load(); c.Node.Serves() || owes > 0 && c.Node.CommitIndex() >= owes {
-		c.owe(0)
+	if target := c.catchUp.Load(); c.Node.Serves() || target > 0 && c.Node.CommitIndex() >= target {
+		c.setCatchUp(0)
 	}
-	c.asks = c.owes.Load() == math.MaxUint64
+	c.needsLeader = c.catchUp.Load() == math.MaxUint64
 }
 
-// known reports whether these members have just written the same claim down. One that has let
-// another process in since, or was restarted, has closed its connection.
-func (c *claimant) known(me claim, members []string) bool {
+// alreadyGranted reports whether members recently recorded this same claim and are still connected.
+// A member that has since restarted or admitted another process would have closed its connection.
+func (c *claimant) alreadyGranted(me claim, members []string) bool {
 	g := &c.granted
 	select {
 	case <-g.stale:
 		return false
 	default:
 	}
-	return c.owes.Load() == 0 && reflect.DeepEqual(me, g.claim) && slices.Equal(members, g.by) &&
+	return c.catchUp.Load() == 0 && reflect.DeepEqual(me, g.claim) && slices.Equal(members, g.by) &&
 		!slices.ContainsFunc(members, func(id string) bool { return !c.trans.Connected(id) })
 }
 
@@ -224,62 +223,62 @@ func (c *claimant) known(me claim, members []string) bool {
 func (c *claimant) claim(r *raft.Raft) claim {
 	last := r.LastIndex()
 	me := claim{
-		Process: c.starts.self(), Term: r.CurrentTerm(), Last: last, Commit: min(c.Node.CommitIndex(), last),
-		Asks: c.asks, Owes: c.owes.Load(), Anew: c.heir.Load() != nil,
+		Process: c.arbiter.self(), Term: r.CurrentTerm(), Last: last, Commit: min(c.Node.CommitIndex(), last),
+		NeedsLeader: c.needsLeader, CatchUpTo: c.catchUp.Load(), Reset: c.candidate.Load() != nil,
 	}
-	if me.Owes == math.MaxUint64 {
-		me.Owes = 0
+	if me.CatchUpTo == math.MaxUint64 {
+		me.CatchUpTo = 0
 	}
-	me.Starts, me.Words = c.starts.own()
+	me.Starts, me.Instances = c.arbiter.own()
 	return me
 }
 
-// claimFrom makes a claim to some members at once. It returns the answers as soon as they are
-// enough, or when there will be no more.
-func (c *claimant) claimFrom(me claim, ids []string, enough func(map[string]verdict) bool) map[string]verdict {
+// sendClaims sends a claim to several members concurrently. It returns the verdicts once enough, if
+// non-nil, accepts them or all calls have finished.
+func (c *claimant) sendClaims(me claim, ids []string, enough func(map[string]verdict) bool) map[string]verdict {
 	type reply struct {
 		id  string
 		v   verdict
 		err error
 	}
-	ctx, cancel := context.WithTimeout(c.Ctx, claimWait)
+	ctx, cancel := context.WithTimeout(c.Ctx, claimTimeout)
 	defer cancel()
 	replies := make(chan reply, len(ids))
 	for _, id := range ids {
 		go func() {
-			v, err := c.claimFromOne(ctx, id, me)
+			v, err := c.sendClaim(ctx, id, me)
 			replies <- reply{id, v, err}
 		}()
 	}
-	said := map[string]verdict{}
+	verdicts := map[string]verdict{}
 	for range ids {
 		r := <-replies
 		if r.err == nil {
-			said[r.id] = r.v
+			verdicts[r.id] = r.v
 		}
-		if enough != nil && enough(said) {
+		if enough != nil && enough(verdicts) {
 			break
 		}
 	}
-	return said
+	return verdicts
 }
 
-// claimFromOne makes a claim to one member. A member that takes no connection within a heartbeat
-// timeout is away. One that does gets the time to answer.
-func (c *claimant) claimFromOne(ctx context.Context, id string, me claim) (v verdict, err error) {
+// sendClaim sends a claim to one member. Connecting is limited to one heartbeat timeout, so that an
+// absent member does not use up the whole claim timeout.
+func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdict, err error) {
 	text, err := json.Marshal(me)
 	if err != nil {
 		return v, err
 	}
-	near, cancel := context.WithTimeout(ctx, c.Heartbeat)
-	err = c.trans.Reach(near, id)
+	dialCtx, cancel := context.WithTimeout(ctx, c.Heartbeat)
+	err = c.trans.Connect(dialCtx, id)
 	cancel()
 	if err != nil {
 		return v, err
 	}
 	text, err = c.trans.Call(ctx, id, kindClaim, text)
-	if errors.Is(err, transport.ErrUnknownKind) { // an older program, which does not object
-		return verdict{Kept: true}, nil
+	if errors.Is(err, transport.ErrUnknownKind) { // older versions do not check claims
+		return verdict{Persisted: true}, nil
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &v)
@@ -287,13 +286,14 @@ func (c *claimant) claimFromOne(ctx context.Context, id string, me claim) (v ver
 	return v, err
 }
 
-// andCallers adds the members that called just now, because this node's configuration may be old.
-func (c *claimant) andCallers(ids []string) []string {
+// withCallers returns ids plus the members that connected recently, because this node's
+// configuration may be stale.
+func (c *claimant) withCallers(ids []string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := slices.Clone(ids)
 	for id, at := range c.callers {
-		if time.Since(at) > claimWait {
+		if time.Since(at) > claimTimeout {
 			delete(c.callers, id)
 		} else if !slices.Contains(ids, id) {
 			all = append(all, id)
@@ -302,59 +302,58 @@ func (c *claimant) andCallers(ids []string) []string {
 	return all
 }
 
-// agreeing returns the voters that do not object to a claim.
-func agreeing(said map[string]verdict, voters []string) (yes []string) {
+// agreeing returns the voters that responded without objecting.
+func agreeing(verdicts map[string]verdict, voters []string) (yes []string) {
 	for _, id := range voters {
-		if v, ok := said[id]; ok && v.Other == nil && !v.Behind {
+		if v, ok := verdicts[id]; ok && v.Rival == nil && !v.Behind {
 			yes = append(yes, id)
 		}
 	}
 	return yes
 }
 
-// aLeader returns the member that answered as the leader, and how much it had committed.
-func aLeader(said map[string]verdict) (id string, upTo uint64) {
-	for from, v := range said {
-		if v.UpTo > upTo {
-			id, upTo = from, v.UpTo
+// leaderVerdict returns the member that responded as leader, and its commit index.
+func leaderVerdict(verdicts map[string]verdict) (id string, commit uint64) {
+	for from, v := range verdicts {
+		if v.LeaderCommit > commit {
+			id, commit = from, v.LeaderCommit
 		}
 	}
-	return id, upTo
+	return id, commit
 }
 
-// heed acts on the answers to a claim, and reports whether this process is the only one
-// of its node.
-func (c *claimant) heed(r *raft.Raft, me Process, said map[string]verdict) bool {
+// handleVerdicts acts on the responses to a claim and reports whether this process may proceed.
+func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]verdict) bool {
 	var other *Process
 	behind, alone, last := false, c.isOnlyVoter(), r.LastIndex()
-	for _, v := range said {
-		if v.Other != nil {
-			other = v.Other
+	for _, v := range verdicts {
+		if v.Rival != nil {
+			other = v.Rival
 		}
 		behind = behind || v.Behind || alone && v.Commit > last
-		c.starts.outlive(v.Starts)
+		c.arbiter.raiseStarts(v.Starts)
 	}
 	switch {
 	case other != nil:
 		c.yield(me, *other)
 		return false
-	case behind && alone && !c.catchesUp():
+	case behind && alone && !c.isJoining():
 		c.Fail(fmt.Errorf("data dir %s is an older copy of what node %s had, from before other members joined, and cannot be brought up to date: run RAFT.LEAVE %s at one of them, and start this node with a fresh --data-dir and --join",
 			c.Dir.Path(), c.NodeID, c.NodeID))
 		return false
 	case behind:
-		c.owe(math.MaxUint64)
+		c.setCatchUp(math.MaxUint64)
 		if c.warned.Due() {
 			c.Log.Warn("this data directory is an older copy of what this node had: it has no vote until a leader has brought it up to date; if none can be elected, start the other members")
 		}
 	}
-	c.rivalry = time.Time{}
+	c.conflictSince = time.Time{}
 	return true
 }
 
-// catchesUp says that this process gets all of its log from a leader. If it has the id of the cluster's
-// founder, it is the only voter at the log's beginning, but will not stay so.
-func (c *claimant) catchesUp() bool {
+// isJoining reports whether this process started empty and is receiving its log from a leader. If
+// it reuses the ID of the bootstrap node, it appears as the only voter early in the log.
+func (c *claimant) isJoining() bool {
 	return !c.Node.HadLog() && c.Node.Identity().State == datadir.Pledged
 }
 
@@ -363,27 +362,27 @@ func (c *claimant) isOnlyVoter() bool {
 	return len(voters) == 1 && voters[0] == c.NodeID
 }
 
-// yield ends this process if the other one is the node: that is the one that was let in, or else
-// the one with the smaller word.
+// yield exits this process if other wins the conflict. An admitted process beats one that is not
+// admitted; otherwise the lower instance ID wins.
 func (c *claimant) yield(me, other Process) {
-	if c.rivalry.IsZero() {
-		c.rivalry = time.Now()
+	if c.conflictSince.IsZero() {
+		c.conflictSince = time.Now()
 	}
-	stays := me.Word < other.Word
+	wins := me.Instance < other.Instance
 	if me.Admitted != other.Admitted {
-		stays = me.Admitted
+		wins = me.Admitted
 	}
-	if !stays && time.Since(c.rivalry) > rivalPatience {
+	if !wins && time.Since(c.conflictSince) > rivalGrace {
 		c.Fail(fmt.Errorf("another process runs as node %s of this cluster, at %s, from a copy of this data dir or the original of it: only one of them can; remove this one's data dir %s, or stop the other and start this one again",
 			c.NodeID, other.Addr, c.Dir.Path()))
 	}
 }
 
-// owe takes away this node's vote until it knows that this index is committed. 0 gives
-// the vote back. The highest number means that only a leader can say which index.
-func (c *claimant) owe(index uint64) {
-	if c.owes.Swap(index) != index {
-		c.starts.owe(index)
+// setCatchUp suspends this node's vote until it knows that index is committed. Zero restores the
+// vote, and unknownIndex means that a leader has yet to supply the index.
+func (c *claimant) setCatchUp(index uint64) {
+	if c.catchUp.Swap(index) != index {
+		c.arbiter.saveCatchUp(index)
 		c.Behind(index > 0)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// vanishingRaft is a node whose Raft instance is gone after the first call of Raft. That happens
-// when a pending join is abandoned.
+// vanishingRaft loses its Raft instance after the first call to Raft, as when a pending join is
+// abandoned.
 type vanishingRaft struct {
 	voters
 	next *raft.Raft
@@ -23,7 +23,7 @@ func (n *vanishingRaft) Raft() *raft.Raft {
 }
 
 func TestWatchSurvivesAnAbandonedJoin(t *testing.T) {
-	c, _ := judgeOf(t, "n1")
+	c, _ := newTestGuard(t, "n1")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	c.Ctx, c.Node = ctx, &vanishingRaft{voters: voters{"n1"}, next: new(raft.Raft), stop: cancel}

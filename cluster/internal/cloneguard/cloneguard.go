@@ -1,9 +1,10 @@
-// Package cloneguard makes sure that a node is one process, and not one with older data. A
-// data directory can be copied, and both copies started; or it can be restored from an
-// old backup. So before a process takes part in Raft's traffic, it claims to be the node,
-// and the other voters judge the claim. The package knows which start of each member
-// counts, and whether this node may vote. It does not know how members join, or what Raft
-// stores.
+// Package cloneguard protects Raft from cloned and restored data directories. Running two copies of
+// a directory gives one node two votes, and restoring an old backup makes a node forget entries it
+// acknowledged. So before a process exchanges Raft traffic, it claims the node's identity and the
+// other voters arbitrate.
+//
+// The package tracks the current instance of each member and whether this node may vote. It does
+// not know how members join or what Raft stores.
 package cloneguard
 
 import (
@@ -21,35 +22,34 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Node is what this package needs from the rest of the node.
+// Node is the part of the cluster node that the package depends on.
 type Node interface {
 	Identity() datadir.Identity
-	// Raft is the library's node, or nil while this one is fresh.
+	// Raft returns the Raft instance, or nil while the node is uninitialized.
 	Raft() *raft.Raft
-	// CommitIndex is how far the log is known to be committed. The library's own may be too high.
+	// CommitIndex returns the last index known to be committed. Raft's own may be too high.
 	CommitIndex() uint64
-	// LastEntry is the end of the log, or of the newest snapshot if that is further.
+	// LastEntry returns the end of the log, or of the latest snapshot if that is later.
 	LastEntry() (term, index uint64)
-	// HadLog reports whether the log held entries when the process started.
+	// HadLog reports whether the log had entries at startup.
 	HadLog() bool
-	// Servers is the latest configuration, committed or not.
+	// Servers returns the latest configuration, committed or not.
 	Servers() []raft.Server
-	// Member returns what is known of a member.
+	// Member returns the replicated record of a member.
 	Member(id string) (system.Member, bool)
-	// Serves reports whether this node leads and may serve.
+	// Serves reports whether this node is the leader and ready to serve.
 	Serves() bool
-	// Committed is how much is committed, if this node leads and a majority has just confirmed
-	// that; otherwise 0.
+	// Committed confirms leadership with a quorum and returns the commit index, or 0 on failure.
 	Committed(ctx context.Context) uint64
 }
 
-// Signal wakes all who hold its channel.
+// Signal is a broadcast notification. Broadcast wakes all holders of a channel returned by C.
 type Signal interface {
 	C() <-chan struct{}
 	Broadcast()
 }
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Node    Node
 	NodeID  string
@@ -58,86 +58,86 @@ type Config struct {
 	Machine *fsm.Machine
 	Log     *slog.Logger
 	Ticker  *ticker.Ticker // nil means the process-wide ticker
-	// Heartbeat is Raft's heartbeat timeout. Leaderless is how long there must be no leader before
-	// an heir is looked for.
+	// Heartbeat is Raft's heartbeat timeout. Leaderless is how long the cluster must lack a leader
+	// before a restore candidate is chosen.
 	Heartbeat, Leaderless time.Duration
-	Ctx                   context.Context // ends with the node
-	Changed               Signal          // who leads, or whether this process is let in
-	Fail                  func(error)     // ends the process
-	// Behind says whether this node must not ask for votes, because it lacks data that it
-	// once had.
+	Ctx                   context.Context // canceled when the node stops
+	Changed               Signal          // fires when the leader or this process's admission changes
+	Fail                  func(error)     // exits the process
+	// Behind is called with true while this node must not campaign because it has lost data.
 	Behind func(bool)
 }
 
-// Claims is this process's claim to be its node, and its judgement of the others' claims.
+// Guard claims this node's identity and arbitrates the claims of other members.
 type Claims struct {
 	*shared
 	claimant *claimant
-	starts   *starts
+	arbiter  *arbiter
 }
 
-// shared is what both sides need.
+// shared is the state common to claimant and arbiter.
 type shared struct {
 	Config
-	trans *transport.Transport
-	owes  atomic.Uint64          // this node has no vote until it knows that this index is committed
-	heir  atomic.Pointer[string] // the member that this node votes for although it owes
+	trans     *transport.Transport
+	catchUp   atomic.Uint64          // if non-zero, this node cannot vote until that index is committed
+	candidate atomic.Pointer[string] // the member this node may vote for despite catchUp (restore.go)
 }
 
-// New reads what the data directory knows of starts.
+// New returns a Guard initialized from the data directory's starts file.
 func New(cfg Config) *Claims {
 	s := &shared{Config: cfg}
-	starts := newStarts(s)
-	return &Claims{shared: s, starts: starts, claimant: newClaimant(s, starts)}
+	starts := newArbiter(s)
+	return &Claims{shared: s, arbiter: starts, claimant: newClaimant(s, starts)}
 }
 
-// Attach sets the transport to the other nodes, and begins to answer their calls. Call it
-// before all other methods.
+// Attach sets the transport and registers the call handlers. It must be called before any other
+// method.
 func (c *Claims) Attach(t *transport.Transport) {
 	c.trans = t
-	c.starts.handleCalls()
+	c.arbiter.handleCalls()
 }
 
-// Watch claims this node's place. Then it keeps telling the others how much of the log it
-// has, until the node stops.
+// Watch gets this process admitted, then reports its log position to the other members until the
+// node stops.
 func (c *Claims) Watch() { c.claimant.watch() }
 
-// Votes reports whether this node may vote, and confirm that a leader still leads.
-func (s *shared) Votes() bool { return s.trans.Admitted() && s.owes.Load() == 0 }
+// Votes reports whether this node may vote and confirm a leader.
+func (s *shared) Votes() bool { return s.trans.Admitted() && s.catchUp.Load() == 0 }
 
-// VotesFor reports whether this node may vote for a member.
+// VotesFor reports whether this node may vote for member id.
 func (s *shared) VotesFor(id string) bool {
-	heir := s.heir.Load()
-	return s.Votes() || s.trans.Admitted() && heir != nil && *heir == id
+	candidate := s.candidate.Load()
+	return s.Votes() || s.trans.Admitted() && candidate != nil && *candidate == id
 }
 
-// Counts reports whether a start of a member is the one that counts, as far as this node
-// knows. It does not check whether the directory is the member's; Fits does.
-func (c *Claims) Counts(id, dir string, word uint64) bool { return c.starts.counts(id, dir, word) }
+// IsCurrent reports whether instance is the admitted process of member id, as far as this node
+// knows. It does not check that dir belongs to the member; see OwnsDir.
+func (c *Claims) Counts(id, dir string, instance uint64) bool {
+	return c.arbiter.isCurrent(id, dir, instance)
+}
 
-// Fits reports whether that data directory belongs to the node with that id, as far as
-// this node knows.
-func (c *Claims) Fits(id, dir string) bool { return c.starts.fits(id, dir) }
+// OwnsDir reports whether data directory dir belongs to node id, as far as this node knows.
+func (c *Claims) Fits(id, dir string) bool { return c.arbiter.ownsDir(id, dir) }
 
-// Learned notes the address of a member whose start counts.
+// OnAddress records the address of a member's current instance.
 func (c *Claims) Learned(id, addr string) {
 	c.Book.Learn(id, addr)
-	c.claimant.meet(id)
+	c.claimant.noteCaller(id)
 }
 
-// Newcomer notes a process that does not count yet.
-func (c *Claims) Newcomer(id, addr string, word uint64) {
-	c.claimant.meet(id)
-	c.starts.newcomer(id, addr, word)
+// OnNewInstance handles a connection from a process that is not admitted yet.
+func (c *Claims) Newcomer(id, addr string, instance uint64) {
+	c.claimant.noteCaller(id)
+	c.arbiter.onNewInstance(id, addr, instance)
 }
 
-// Known returns the start of each other member that counts, by node id.
-func (c *Claims) Known() map[string]datadir.Start { return *c.starts.others.Load() }
+// Known returns the current instance of each other member, by node ID.
+func (c *Claims) Known() map[string]datadir.Start { return *c.arbiter.others.Load() }
 
-// Close waits until no newcomer is being judged. The transport must have been closed.
-func (c *Claims) Close() { c.starts.close() }
+// Close waits for background checks and closes the starts file. The transport must be closed first.
+func (c *Claims) Close() { c.arbiter.close() }
 
-// voters returns the ids of all voters.
+// voters returns the IDs of all voters.
 func (s *shared) voters() (ids []string) {
 	for _, server := range s.Node.Servers() {
 		if server.Suffrage == raft.Voter {
@@ -147,7 +147,7 @@ func (s *shared) voters() (ids []string) {
 	return ids
 }
 
-// otherVoters returns the ids of the voters except this node.
+// otherVoters returns the IDs of all voters except this node.
 func (s *shared) otherVoters() (ids []string) {
 	for _, id := range s.voters() {
 		if id != s.NodeID {

@@ -15,11 +15,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Any two groups of witnesses share a member, so two processes cannot both have one. Each
-// group also shares a member with every majority that the node was part of.
-func TestWitnesses(t *testing.T) {
+// Any two claim quorums intersect, so two processes cannot both get one. Each also intersects every
+// majority that included the node.
+func TestClaimQuorum(t *testing.T) {
 	for voters := 2; voters < 12; voters++ {
-		w, quorum := witnesses(voters), voters/2+1
+		w, quorum := claimQuorum(voters), voters/2+1
 		if 2*w <= voters-1 {
 			t.Errorf("%d voters: two sets of %d can be apart", voters, w)
 		}
@@ -32,7 +32,7 @@ func TestWitnesses(t *testing.T) {
 	}
 }
 
-// voters is a node of a cluster whose voters are these, and of which it leads.
+// voters is a Node that leads a cluster with the listed voters.
 type voters []string
 
 func (v voters) Identity() datadir.Identity {
@@ -57,8 +57,8 @@ type silent struct{}
 func (silent) C() <-chan struct{} { return nil }
 func (silent) Broadcast()         {}
 
-// judgeOf returns the claims of n1, which leads and knows a start of n3.
-func judgeOf(t *testing.T, ids ...string) (*Claims, datadir.Start) {
+// newTestGuard returns the Guard of n1, which is the leader and knows an instance of n3.
+func newTestGuard(t *testing.T, ids ...string) (*Claims, datadir.Start) {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), "n1")
 	if err != nil {
@@ -86,17 +86,16 @@ func judgeOf(t *testing.T, ids ...string) (*Claims, datadir.Start) {
 		c.Book.Close()
 		dir.Close()
 	})
-	known := claim{Process: Process{Word: 7, Dir: "d"}, Starts: 2, Words: []uint64{6, 7}, Term: 3, Last: 30, Commit: 20, Take: true}
-	if v := c.starts.judge(t.Context(), "n3", known); !v.Kept {
+	known := claim{Process: Process{Instance: 7, Dir: "d"}, Starts: 2, Instances: []uint64{6, 7}, Term: 3, Last: 30, Commit: 20, Persist: true}
+	if v := c.arbiter.judge(t.Context(), "n3", known); !v.Persisted {
 		t.Fatalf("the first claim: %+v", v)
 	}
 	return c, c.Known()["n3"]
 }
 
-// A start counts once it is saved. If a later process has less than its node had, or
-// comes from a directory that does not know that start, it is told so, unless the number
-// of voters is even.
-func TestJudgeOfClaims(t *testing.T) {
+// An instance is current once it is persisted. A later process is reported as behind if its log is
+// shorter or its directory does not know that instance, unless the number of voters is even.
+func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		voters []string
@@ -106,18 +105,18 @@ func TestJudgeOfClaims(t *testing.T) {
 		{"the next start", []string{"n1", "n2", "n3"}, func(*claim) {}, false},
 		{"an earlier term", []string{"n1", "n2", "n3"}, func(c *claim) { c.Term = 2 }, true},
 		{"a shorter log", []string{"n1", "n2", "n3"}, func(c *claim) { c.Last = 19 }, true},
-		{"from before the start that counts", []string{"n1", "n2", "n3"}, func(c *claim) { c.Words = []uint64{6, 8} }, true},
+		{"from before the start that counts", []string{"n1", "n2", "n3"}, func(c *claim) { c.Instances = []uint64{6, 8} }, true},
 		{"a shorter log of one of two", []string{"n1", "n3"}, func(c *claim) { c.Last = 19 }, false},
-		// It may have asked for a leader's word before anybody told it that it is an older copy. With the
-		// word alone it would be let in with its vote.
-		{"an older copy that asks", []string{"n1", "n2", "n3"}, func(c *claim) { c.Term, c.Asks = 2, true }, true},
+		// A process may ask for the leader's commit index before learning that it is an older copy.
+		// That index alone would admit it with a vote.
+		{"an older copy that asks", []string{"n1", "n2", "n3"}, func(c *claim) { c.Term, c.NeedsLeader = 2, true }, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			judge, known := judgeOf(t, c.voters...)
-			next := claim{Process: Process{Word: 8, Dir: known.Dir}, Starts: 3, Words: []uint64{6, 7, 8}, Term: 3, Last: 30, Commit: 20}
+			judge, known := newTestGuard(t, c.voters...)
+			next := claim{Process: Process{Instance: 8, Dir: known.Dir}, Starts: 3, Instances: []uint64{6, 7, 8}, Term: 3, Last: 30, Commit: 20}
 			c.change(&next)
-			v := judge.starts.judge(t.Context(), "n3", next)
-			if v.Behind != c.behind || v.Kept || next.Asks != (v.UpTo == 30) {
+			v := judge.arbiter.judge(t.Context(), "n3", next)
+			if v.Behind != c.behind || v.Persisted || next.NeedsLeader != (v.LeaderCommit == 30) {
 				t.Errorf("judged %+v, want behind %v", v, c.behind)
 			}
 			if !judge.Counts("n3", known.Dir, 7) || judge.Counts("n3", known.Dir, 8) {
@@ -127,7 +126,7 @@ func TestJudgeOfClaims(t *testing.T) {
 	}
 }
 
-// joined is a node that has joined a cluster, and whose log names it as the only voter.
+// joined is a joining node whose log so far lists it as the only voter.
 type joined struct {
 	voters
 	hadLog bool
@@ -137,16 +136,17 @@ func (j joined) Identity() datadir.Identity { return datadir.Identity{State: dat
 func (j joined) Raft() *raft.Raft           { return new(raft.Raft) }
 func (j joined) HadLog() bool               { return j.hadLog }
 
-// A founder that was removed and joins again with a fresh directory gets the log from its first entry. So
-// for a moment it looks like an old copy. It must only abstain, and an old copy must still end.
-func TestFounderThatJoinsAgainIsNoOldCopy(t *testing.T) {
+// A bootstrap node that was removed and rejoins with an empty directory replays the log from the
+// start, so it briefly looks like an old copy. It must only abstain, whereas a real old copy must
+// exit.
+func TestRejoiningBootstrapNodeIsNotAnOldCopy(t *testing.T) {
 	for _, hadLog := range []bool{false, true} {
-		c, _ := judgeOf(t, "n1", "n2", "n3")
+		c, _ := newTestGuard(t, "n1", "n2", "n3")
 		var failed error
 		c.Node, c.Fail = joined{voters{"n1"}, hadLog}, func(err error) { failed = err }
-		goesOn := c.claimant.heed(c.Node.Raft(), Process{}, map[string]verdict{"n2": {Commit: 6000}})
-		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.owes.Load() == 0 {
-			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.owes.Load(), failed)
+		goesOn := c.claimant.handleVerdicts(c.Node.Raft(), Process{}, map[string]verdict{"n2": {Commit: 6000}})
+		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.catchUp.Load() == 0 {
+			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.catchUp.Load(), failed)
 		}
 	}
 }

@@ -6,38 +6,37 @@ import (
 	"time"
 )
 
-// All members may have been restored from copies made at different times. Members with an
-// older copy then have no vote until they hear from a leader, and the others are too few
-// to elect one. But if every voter answers, there is no more data than what they have.
-// Then the members without a vote vote for the heir, the voter with the longest log, and
-// for nobody else.
+// If the members were restored from backups taken at different times, those with older copies
+// cannot vote until they hear from a leader, and the rest may be too few to elect one. But if every
+// voter responds, no newer data exists anywhere. The suspended members then vote for the restore
+// candidate, the voter with the most up-to-date log, and for no other node.
 
-// estate is what a member says about itself to members that look for an heir.
-type estate struct {
-	Led        bool // it knows a leader
-	Owes       bool // it has no vote
+// memberStatus is what a member reports for choosing a restore candidate.
+type memberStatus struct {
+	HasLeader  bool `json:"Led"`
+	CatchingUp bool `json:"Owes"` // it cannot vote
 	Term, Last uint64
-	Voters     []string // according to its log
+	Voters     []string // according to its own log
 }
 
-func (s *shared) estate() *estate {
+func (s *shared) status() *memberStatus {
 	r := s.Node.Raft()
 	if r == nil {
 		return nil
 	}
 	_, leader := r.LeaderWithID()
-	e := &estate{Led: leader != "", Owes: s.owes.Load() > 0, Voters: s.voters()}
+	e := &memberStatus{HasLeader: leader != "", CatchingUp: s.catchUp.Load() > 0, Voters: s.voters()}
 	e.Term, e.Last = s.Node.LastEntry()
 	return e
 }
 
-// heirOf returns the voter with the longest log. There is no heir if a leader is known,
-// if a voter did not answer, or if a majority may vote. The members' configurations may
-// differ: a node counts as a voter if it is one in any of them.
-func heirOf(all map[string]*estate) (heir string) {
+// pickCandidate returns the voter with the most up-to-date log. It returns "" if any member knows a
+// leader, a voter did not respond, or a majority can vote. Configurations may differ, so a node
+// counts as a voter if any member lists it as one.
+func pickCandidate(all map[string]*memberStatus) (candidate string) {
 	var voters []string
 	for _, e := range all {
-		if e.Led {
+		if e.HasLeader {
 			return ""
 		}
 		voters = append(voters, e.Voters...)
@@ -50,47 +49,47 @@ func heirOf(all map[string]*estate) (heir string) {
 		if e == nil {
 			return ""
 		}
-		if !e.Owes {
+		if !e.CatchingUp {
 			able++
 		}
-		if heir == "" || cmp.Or(cmp.Compare(e.Term, all[heir].Term), cmp.Compare(e.Last, all[heir].Last)) > 0 {
-			heir = id
+		if candidate == "" || cmp.Or(cmp.Compare(e.Term, all[candidate].Term), cmp.Compare(e.Last, all[candidate].Last)) > 0 {
+			candidate = id
 		}
 	}
 	if able > len(voters)/2 {
 		return ""
 	}
-	return heir
+	return candidate
 }
 
-// inherit finds the heir, if there has been one for long enough. This node then owes no more than
-// the heir has.
-func (c *claimant) inherit(said map[string]verdict) {
-	heir, all := "", map[string]*estate{}
-	if c.owes.Load() > 0 {
-		for id, v := range said {
-			if v.Estate != nil {
-				all[id] = v.Estate
+// updateCandidate chooses a restore candidate once the cluster has been stuck for
+// Config.Leaderless. This node then only needs to catch up to the candidate's log.
+func (c *claimant) updateCandidate(verdicts map[string]verdict) {
+	candidate, all := "", map[string]*memberStatus{}
+	if c.catchUp.Load() > 0 {
+		for id, v := range verdicts {
+			if v.Status != nil {
+				all[id] = v.Status
 			}
 		}
-		if all[c.NodeID] = c.estate(); all[c.NodeID] != nil {
-			heir = heirOf(all)
+		if all[c.NodeID] = c.status(); all[c.NodeID] != nil {
+			candidate = pickCandidate(all)
 		}
 	}
 	switch {
-	case heir == "":
-		c.leaderless = time.Time{}
-	case c.leaderless.IsZero():
-		c.leaderless = time.Now()
+	case candidate == "":
+		c.stuckSince = time.Time{}
+	case c.stuckSince.IsZero():
+		c.stuckSince = time.Now()
 	}
-	if heir == "" || time.Since(c.leaderless) < c.Leaderless {
-		c.heir.Store(nil)
-		c.Behind(c.owes.Load() > 0)
+	if candidate == "" || time.Since(c.stuckSince) < c.Leaderless {
+		c.candidate.Store(nil)
+		c.Behind(c.catchUp.Load() > 0)
 		return
 	}
-	if c.heir.Swap(&heir) == nil {
-		c.Log.Warn("most members seem to have been restored from older copies: the one with the most data will lead; data that none of them has is lost", "leader", heir)
+	if c.candidate.Swap(&candidate) == nil {
+		c.Log.Warn("most members seem to have been restored from older copies: the one with the most data will lead; data that none of them has is lost", "leader", candidate)
 	}
-	c.owe(all[heir].Last)
-	c.Behind(heir != c.NodeID)
+	c.setCatchUp(all[candidate].Last)
+	c.Behind(candidate != c.NodeID)
 }

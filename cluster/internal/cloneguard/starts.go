@@ -17,50 +17,49 @@ import (
 )
 
 const (
-	rivalWait  = time.Second      // how long to wait for an answer from another process of a node
-	knownSyncs = 10 * time.Second // how often this node's knowledge about the others is made durable
-	// maxOwnStarts is how many of its own starts a node remembers by their words.
-	maxOwnStarts = 128
+	rivalTimeout = time.Second      // timeout for probing a rival process
+	syncInterval = 10 * time.Second // interval between syncs of the starts file
+	// maxOwnInstances is how many of its own instance IDs a node remembers.
+	maxOwnInstances = 128
 )
 
-// starts knows, for each other member, which start (process) of it counts, and how much
-// of the log that one had. It judges the claims of new processes.
-type starts struct {
+// arbiter tracks the current instance and log position of every other member, and decides on claims
+// by new processes.
+type arbiter struct {
 	*shared
 
 	file *datadir.StartsFile
 
-	// judging is a semaphore, held while a new start is judged; it guards first. Its holder waits
-	// for peers, and a goroutine blocked on a mutex would stop the clock of testing/synctest.
-	judging chan struct{}
-	first   map[string]Process // by node id: the last process that claimed to be it and was not refused
-	meeting sync.WaitGroup     // newcomers that are being judged; close waits for them
+	// sem serializes decisions on new instances and guards reserved. It is a channel because its
+	// holder waits for peers, and blocking on a mutex would stop the clock of testing/synctest.
+	sem      chan struct{}
+	reserved map[string]Process // by node ID: the last claimant that was not refused
+	wg       sync.WaitGroup     // onNewInstance goroutines
 
 	mu    sync.Mutex
-	kept  datadir.Starts // guarded by mu
-	dirty bool           // guarded by mu; kept is newer than the file
+	state datadir.Starts // guarded by mu
+	dirty bool           // guarded by mu; state is newer than the file
 
-	others atomic.Pointer[map[string]datadir.Start] // kept.Others, for callers that must not wait
+	others atomic.Pointer[map[string]datadir.Start] // state.Others, for lock-free reads
 }
 
-func newStarts(sh *shared) *starts {
-	s := &starts{shared: sh, judging: make(chan struct{}, 1), first: map[string]Process{}}
+func newArbiter(sh *shared) *arbiter {
+	s := &arbiter{shared: sh, sem: make(chan struct{}, 1), reserved: map[string]Process{}}
 	var err error
-	if s.file, s.kept, err = s.Dir.OpenStarts(); err != nil {
+	if s.file, s.state, err = s.Dir.OpenStarts(); err != nil {
 		s.Log.Warn("cannot read or keep on disk which processes of the members count", "error", err)
 	}
 	s.publishLocked()
 	return s
 }
 
-// handleCalls sets the handlers.
-func (s *starts) handleCalls() {
+func (s *arbiter) handleCalls() {
 	s.trans.Handle(kindClaim, false, func(ctx context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		var c claim
 		if err := json.Unmarshal(text, &c); err != nil {
 			return nil, err
 		}
-		if s.Node.Identity().State == datadir.Left || !s.fits(from.ID, c.Dir) {
+		if s.Node.Identity().State == datadir.Left || !s.ownsDir(from.ID, c.Dir) {
 			return nil, fmt.Errorf("this node does not know %s as a member", from.ID)
 		}
 		return json.Marshal(s.judge(ctx, from.ID, c))
@@ -71,49 +70,48 @@ func (s *starts) handleCalls() {
 }
 
 // self describes this process.
-func (s *starts) self() Process {
+func (s *arbiter) self() Process {
 	t, id := s.trans, s.Node.Identity()
-	return Process{Word: t.Word(), Dir: id.DirName(), Addr: t.Addr(), Admitted: t.Admitted(), Left: id.State == datadir.Left}
+	return Process{Instance: t.Word(), Dir: id.DirName(), Addr: t.Addr(), Admitted: t.Admitted(), Left: id.State == datadir.Left}
 }
 
-// judge answers another process's claim to be a member. Two processes of one node that claim its
-// place at the same time are heard one after the other. So the second one finds the first.
-func (s *starts) judge(ctx context.Context, id string, c claim) (v verdict) {
+// judge decides on a process's claim to be member id. Claims by new instances are serialized, so
+// the second of two concurrent claimants finds the first.
+func (s *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
 	if r := s.Node.Raft(); r != nil {
 		v.Commit = min(s.Node.CommitIndex(), r.LastIndex())
 	}
-	if c.Asks {
-		v.UpTo = s.Node.Committed(ctx)
+	if c.NeedsLeader {
+		v.LeaderCommit = s.Node.Committed(ctx)
 	}
-	if c.Asks || c.Owes > 0 {
-		v.Estate = s.estate()
+	if c.NeedsLeader || c.CatchUpTo > 0 {
+		v.Status = s.status()
 	}
-	if s.counted(id, c) {
-		v.Kept = true
+	if s.refresh(id, c) {
+		v.Persisted = true
 		return v
 	}
-	s.judging <- struct{}{}
-	defer func() { <-s.judging }()
-	if s.first[id].Word != c.Word {
-		if v.Other = s.rivalOf(id, c.Word); v.Other != nil {
+	s.sem <- struct{}{}
+	defer func() { <-s.sem }()
+	if s.reserved[id].Instance != c.Instance {
+		if v.Rival = s.rivalOf(id, c.Instance); v.Rival != nil {
 			return v
 		}
-		if v.Behind = c.Owes == 0 && s.lacks(id, c); v.Behind {
+		if v.Behind = c.CatchUpTo == 0 && s.lostData(id, c); v.Behind {
 			v.Starts = (*s.others.Load())[id].Starts
 			return v
 		}
-		s.first[id] = c.Process
+		s.reserved[id] = c.Process
 	}
-	if v.Kept = c.Take; v.Kept {
-		s.take(id, c)
+	if v.Persisted = c.Persist; v.Persisted {
+		s.accept(id, c)
 	}
 	return v
 }
 
-// fits reports whether, as far as this node knows, that data directory belongs to the
-// node with that id. It does if it is the known one, or that of a later incarnation,
-// which was admitted while this node was away.
-func (s *starts) fits(id, dir string) bool {
+// ownsDir reports whether dir belongs to node id: either it is the known directory, or it belongs
+// to a later incarnation that was admitted while this node was down.
+func (s *arbiter) ownsDir(id, dir string) bool {
 	m, ok := s.Node.Member(id)
 	known := m.Dir
 	if !ok {
@@ -124,142 +122,139 @@ func (s *starts) fits(id, dir string) bool {
 	return (known == "" || known == dir || later) && !s.replaced(id, dir)
 }
 
-// counts is Claims.Counts.
-func (s *starts) counts(id, dir string, word uint64) bool {
+func (s *arbiter) isCurrent(id, dir string, instance uint64) bool {
 	k, ok := (*s.others.Load())[id]
-	return !ok || k.Dir != dir || k.Word == word
+	return !ok || k.Dir != dir || k.Word == instance
 }
 
-// replaced reports whether this node has let in a later incarnation of a member than the one with
-// this data directory.
-func (s *starts) replaced(id, dir string) bool {
+// replaced reports whether this node has admitted a later incarnation of member id than dir.
+func (s *arbiter) replaced(id, dir string) bool {
 	return system.Incarnation((*s.others.Load())[id].Dir) > system.Incarnation(dir)
 }
 
-// counted reports whether a claim is that of the start that counts, and notes how far that start
-// is. It also returns true if the cluster's version is too low for starts to count.
-func (s *starts) counted(id string, c claim) bool {
+// refresh reports whether c comes from the current instance, and if so records its progress. It
+// also returns true if the cluster version predates the clone guard.
+func (s *arbiter) refresh(id string, c claim) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := s.kept.Others[id]
-	if now.Dir != c.Dir || now.Word != c.Word {
-		// After a restart the version is not known until the log is replayed, but then the
-		// file is not empty.
-		return len(s.kept.Others) == 0 && s.Machine.Version() < feature.CloneGuard
+	now := s.state.Others[id]
+	if now.Dir != c.Dir || now.Word != c.Instance {
+		// After a restart the version is unknown until the log is replayed, but then the file is
+		// not empty.
+		return len(s.state.Others) == 0 && s.Machine.Version() < feature.CloneGuard
 	}
 	s.noteLocked(id, now, c)
 	return true
 }
 
-// take makes a start the one that counts.
-func (s *starts) take(id string, c claim) {
+// accept makes the claimant the current instance of member id.
+func (s *arbiter) accept(id string, c claim) {
 	s.mu.Lock()
-	now := s.kept.Others[id]
-	if now.Dir != c.Dir { // another incarnation
+	now := s.state.Others[id]
+	if now.Dir != c.Dir { // a new incarnation
 		now = datadir.Start{}
 	}
 	s.noteLocked(id, now, c)
 	s.saveLocked(true)
 	s.mu.Unlock()
-	delete(s.first, id)
+	delete(s.reserved, id)
 	s.Book.Learn(id, c.Addr)
-	s.trans.Recount(id)
+	s.trans.InstanceChanged(id)
 }
 
-// noteLocked notes a start, and how far its node was at least.
-func (s *starts) noteLocked(id string, now datadir.Start, c claim) {
-	if c.Anew {
+// noteLocked records the claimant's instance and a lower bound on its progress. s.mu must be held.
+func (s *arbiter) noteLocked(id string, now datadir.Start, c claim) {
+	if c.Reset {
 		now = datadir.Start{}
 	}
-	next := datadir.Start{Dir: c.Dir, Word: c.Word, Addr: c.Addr, Starts: c.Starts, Term: max(now.Term, c.Term), Commit: max(now.Commit, c.Commit, c.Owes)}
+	next := datadir.Start{Dir: c.Dir, Word: c.Instance, Addr: c.Addr, Starts: c.Starts, Term: max(now.Term, c.Term), Commit: max(now.Commit, c.Commit, c.CatchUpTo)}
 	if next == now {
 		return
 	}
-	others := maps.Clone(s.kept.Others)
+	others := maps.Clone(s.state.Others)
 	if others == nil {
 		others = map[string]datadir.Start{}
 	}
 	others[id] = next
-	s.kept.Others, s.dirty = others, true
+	s.state.Others, s.dirty = others, true
 	s.publishLocked()
 }
 
-func (s *starts) publishLocked() {
-	others := s.kept.Others
+func (s *arbiter) publishLocked() {
+	others := s.state.Others
 	s.others.Store(&others)
 }
 
-// newcomer learns the address of a process that does not count yet. The address may be
-// new. It is accepted unless another process answers as that node.
-func (s *starts) newcomer(id, addr string, word uint64) {
+// onNewInstance learns the address of a process that is not admitted yet, unless another process
+// still responds as that node.
+func (s *arbiter) onNewInstance(id, addr string, instance uint64) {
 	if now, ok := s.Book.Address(id); ok && now == addr || addr == "" {
 		return
 	}
-	s.meeting.Go(func() {
+	s.wg.Go(func() {
 		select {
-		case s.judging <- struct{}{}:
-		default: // it comes again
+		case s.sem <- struct{}{}:
+		default: // busy; the peer will reconnect
 			return
 		}
-		defer func() { <-s.judging }()
-		if s.rivalOf(id, word) == nil {
+		defer func() { <-s.sem }()
+		if s.rivalOf(id, instance) == nil {
 			s.Book.Learn(id, addr)
 		}
 	})
 }
 
-// rivalOf looks for another process of a member than the one with this word. It asks at the address
-// of the start that counts, and of the one that claimed the place last. It does so even if the
-// newcomer names the same address: a cloned machine does that, and only the original is reached
-// there. s.judging is held.
-func (s *starts) rivalOf(id string, word uint64) *Process {
+// rivalOf returns a live process of member id other than instance, or nil. It probes the addresses
+// of the current instance and of the last claimant. It does so even if the claimant advertises the
+// same address: a cloned machine does, and the address reaches only the original. s.sem must be
+// held.
+func (s *arbiter) rivalOf(id string, instance uint64) *Process {
 	known := (*s.others.Load())[id]
-	for _, p := range []Process{{Word: known.Word, Addr: known.Addr}, s.first[id]} {
-		if p.Addr == "" || p.Word == word {
+	for _, p := range []Process{{Instance: known.Word, Addr: known.Addr}, s.reserved[id]} {
+		if p.Addr == "" || p.Instance == instance {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(s.Ctx, rivalWait)
+		ctx, cancel := context.WithTimeout(s.Ctx, rivalTimeout)
 		peer, other, err := Who(ctx, s.trans, p.Addr)
 		cancel()
-		if err == nil && peer.ID == id && peer.Cluster == s.Node.Identity().Cluster && other.Word != word && s.fits(id, other.Dir) {
+		if err == nil && peer.ID == id && peer.Cluster == s.Node.Identity().Cluster && other.Instance != instance && s.ownsDir(id, other.Dir) {
 			return &other
 		}
 	}
 	return nil
 }
 
-// lacks reports whether a voter has less of the log than it once had. Then its vote could
-// elect a leader without entries that it acknowledged. With an even number of voters, any
-// two majorities share two voters, so one that has lost entries does no harm.
-func (s *starts) lacks(id string, c claim) bool {
+// lostData reports whether a voter's log is shorter than it once was, in which case its vote could
+// elect a leader that lacks entries it acknowledged. With an even number of voters this is
+// harmless, because any two majorities share two voters.
+func (s *arbiter) lostData(id string, c claim) bool {
 	voters := s.voters()
-	if !slices.Contains(voters, id) { // the change that makes it a voter may not be committed yet
+	if !slices.Contains(voters, id) { // its promotion may not be committed yet
 		voters = append(voters, id)
 	}
 	known := (*s.others.Load())[id]
 	if len(voters)%2 == 0 || known.Dir != c.Dir {
 		return false
 	}
-	// A directory that remembers the starts of that time, but not the one that counted, lacks what
-	// that one did. One that remembers nothing may be of an older program.
-	remembers := len(c.Words) > 1 && known.Starts+uint64(len(c.Words)) > c.Starts
-	return remembers && !slices.Contains(c.Words, known.Word) || c.Term < known.Term || c.Last < known.Commit
+	// If the directory's history covers the last admitted instance but does not include it, the
+	// directory lacks that instance's writes. An empty history may come from an older version.
+	remembers := len(c.Instances) > 1 && known.Starts+uint64(len(c.Instances)) > c.Starts
+	return remembers && !slices.Contains(c.Instances, known.Word) || c.Term < known.Term || c.Last < known.Commit
 }
 
-// own returns how often a node was started on this data directory, and the words of the last
-// starts.
-func (s *starts) own() (count uint64, words []uint64) {
+// own returns this data directory's start count and its most recent instance IDs.
+func (s *arbiter) own() (count uint64, instances []uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.kept.Starts, s.kept.Words
+	return s.state.Starts, s.state.Words
 }
 
-// begin saves this start, before any other node hears of it.
-func (s *starts) begin() {
+// begin persists this instance before any peer learns of it.
+func (s *arbiter) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k, cluster, word := &s.kept, s.Node.Identity().Cluster, s.trans.Word()
-	if k.Cluster == cluster && slices.Contains(k.Words, word) {
+	k, cluster, instance := &s.state, s.Node.Identity().Cluster, s.trans.Word()
+	if k.Cluster == cluster && slices.Contains(k.Words, instance) {
 		return
 	}
 	if k.Cluster != cluster {
@@ -267,66 +262,62 @@ func (s *starts) begin() {
 		s.publishLocked()
 	}
 	k.Starts++
-	k.Words = append(slices.Clone(k.Words), word)
-	k.Words = k.Words[max(0, len(k.Words)-maxOwnStarts):]
+	k.Words = append(slices.Clone(k.Words), instance)
+	k.Words = k.Words[max(0, len(k.Words)-maxOwnInstances):]
 	s.saveLocked(true)
-	s.owes.Store(k.Owes)
+	s.catchUp.Store(k.Owes)
 	s.Behind(k.Owes > 0)
 }
 
-// owe saves shared.owes.
-func (s *starts) owe(index uint64) {
+// saveCatchUp persists shared.catchUp.
+func (s *arbiter) saveCatchUp(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := &s.kept
+	k := &s.state
 	if k.Owes = index; index == 0 {
-		// This node has everything again that it ever had. So it no longer matters if this
-		// directory does not remember a start. Members that were away meanwhile will ask for
-		// that one.
-		k.Starts, k.Words = k.Starts+maxOwnStarts, []uint64{s.trans.Word()}
+		// The node has caught up, so a missing instance no longer indicates lost data. Advance the
+		// count past the history window, for members that were down and still expect that instance.
+		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{s.trans.Word()}
 	}
 	s.saveLocked(true)
 }
 
-// outlive continues the count of starts from that of another directory, which was the node
-// meanwhile.
-func (s *starts) outlive(count uint64) {
+// raiseStarts advances the start count to that of another copy that ran as this node meanwhile.
+func (s *arbiter) raiseStarts(count uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.kept.Starts = max(s.kept.Starts, count)
+	s.state.Starts = max(s.state.Starts, count)
 }
 
-// keep saves what this node has learned about the others, and forgets members that have
-// left.
-func (s *starts) keep() {
+// flush forgets departed members and saves any changes.
+func (s *arbiter) flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	left := func(id string, k datadir.Start) bool {
 		gone, ok := s.Machine.Departure(id)
 		return ok && gone.Dir == k.Dir
 	}
-	others := maps.Clone(s.kept.Others)
+	others := maps.Clone(s.state.Others)
 	maps.DeleteFunc(others, left)
-	if len(others) < len(s.kept.Others) {
-		s.kept.Others, s.dirty = others, true
+	if len(others) < len(s.state.Others) {
+		s.state.Others, s.dirty = others, true
 		s.publishLocked()
 	}
 	if s.dirty {
-		s.saveLocked(s.file.Stale(knownSyncs))
+		s.saveLocked(s.file.Stale(syncInterval))
 	}
 }
 
-func (s *starts) saveLocked(sync bool) {
-	if err := s.file.Save(s.kept, sync); err != nil {
+func (s *arbiter) saveLocked(sync bool) {
+	if err := s.file.Save(s.state, sync); err != nil {
 		s.Log.Warn("cannot save which processes of the members count", "error", err)
 		return
 	}
 	s.dirty = false
 }
 
-// close waits until no newcomer is being judged, and closes the file. No newcomer may
-// come after this.
-func (s *starts) close() {
-	s.meeting.Wait()
+// close waits for onNewInstance goroutines and closes the file. No new ones may start.
+func (s *arbiter) close() {
+	s.wg.Wait()
 	s.file.Close()
 }

@@ -18,15 +18,15 @@ type message struct {
 	body []byte
 }
 
-// pipe is one end of a feed in memory.
+// pipe is one end of an in-memory feed.
 type pipe struct {
 	other  *pipe
 	in     chan message
 	closed chan struct{}
 	close  func()
-	left   atomic.Int64 // the feed breaks at the message that makes this 0
-	deaf   bool         // this end does not notice that the other one is closed
-	body   []byte       // of the last message
+	left   atomic.Int64 // messages until the feed breaks
+	deaf   bool         // this end does not notice when the other closes
+	body   []byte       // body of the last message
 }
 
 func newPipe() (follower, leader *pipe) {
@@ -56,7 +56,7 @@ func (p *pipe) isClosed() bool {
 func (p *pipe) Send(code uint8, body []byte) error {
 	if p.left.Add(-1) == 0 {
 		p.Close()
-		return nil // it is lost on its way
+		return nil // lost in transit
 	}
 	if p.isClosed() {
 		return io.ErrClosedPipe
@@ -69,7 +69,7 @@ func (p *pipe) Send(code uint8, body []byte) error {
 	}
 }
 
-// Receive spoils the last body, as a real feed may.
+// Receive overwrites the previous body, as a real feed may.
 func (p *pipe) Receive() (uint8, []byte, error) {
 	clear(p.body)
 	gone := p.other.closed

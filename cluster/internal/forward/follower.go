@@ -16,71 +16,71 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Follower has the proposals of this node that another node is to log. Any goroutine may call its
-// methods. None of them calls a Done while it holds the lock.
+// Follower holds this node's proposals while they are forwarded to the leader. It is safe for
+// concurrent use, and never calls a proposal's Done while holding its lock.
 type Follower struct {
-	o     Options
-	wake  chan struct{} // there is something to send
-	crowd *batch.Linger
-	out   atomic.Int64 // len(sent), so that entries cost nothing while it is 0
+	o       Options
+	wake    chan struct{} // signals that there is something to send
+	linger  *batch.Linger
+	numSent atomic.Int64 // len(sent); lets Claim skip the lock when nothing is in flight
 
-	mu      sync.Mutex
-	free    sync.Cond         // with mu; no group is being applied any more
-	last    uint64            // guarded by mu; the number of the last ticket
-	order   uint64            // guarded by mu; that of the last group
-	queue   []*group          // guarded by mu; not sent, in the order of their arrival
-	sent    map[uint64]*group // guarded by mu; by the numbers of their tickets
-	bytes   int               // guarded by mu; of all groups that are neither large nor wait
-	owed    int               // guarded by mu; how many groups should get an outcome soon
-	recalls []byte            // guarded by mu; the body of the next codeRecall
-	used    []byte            // guarded by mu; the body of the next codeUsed
-	link    *link             // guarded by mu; nil while nothing can be sent
-	lost    time.Time         // guarded by mu; when the last link ended
-	applied uint64            // guarded by mu; the applied index at the last Sweep
-	moved   time.Time         // guarded by mu; when that changed
-	closed  error             // guarded by mu; why no more is taken; nil while it is open
+	mu          sync.Mutex
+	applyDone   sync.Cond         // signaled when an entry has been applied
+	lastTicket  uint64            // last ticket number issued
+	lastSeq     uint64            // last group sequence number issued
+	queue       []*group          // unsent groups in arrival order
+	sent        map[uint64]*group // by ticket number
+	bytes       int               // total size of the groups that are not large
+	numDue      int               // groups that expect a prompt outcome, i.e. are not blocked
+	cancels     []byte            // body of the next codeCancel
+	used        []byte            // body of the next codeUsed
+	link        *link             // nil while there is no feed to send on
+	linkChanged time.Time         // when link last changed
+	applied     uint64            // applied index at the last Sweep
+	appliedAt   time.Time         // when applied last changed
+	closed      error             // error for new proposals after Close
 }
 
-// Options are what a Follower needs.
+// Options configures a Follower.
 type Options struct {
-	// Committed tells this node that the leader of a term has committed an index.
+	// Committed reports that the leader of term has committed the log up to index.
 	Committed func(ctx context.Context, term, index uint64)
-	// Await returns once this node has applied an index.
+	// Await blocks until this node has applied index.
 	Await func(ctx context.Context, index uint64) error
 	// Version returns the cluster version.
 	Version func() uint64
-	// LeaderWait is how long a proposal waits for a leader, and OutcomeWait how long for its
-	// outcome once it was sent and something has gone wrong.
+	// LeaderWait is how long an unsent proposal waits for a leader. OutcomeWait is how long a sent
+	// proposal waits for its outcome after the link fails or the log stalls.
 	LeaderWait, OutcomeWait time.Duration
 }
 
-// group is what one connection has submitted together. Follower.mu guards its fields.
+// group holds the proposals that one connection submitted together. Its fields are guarded by
+// Follower.mu.
 type group struct {
-	ps       []api.Proposal // those without an outcome
-	order    uint64
+	ps       []api.Proposal // proposals without an outcome yet
+	seq      uint64
 	size     int
-	since    time.Time // when it came, or was sent
+	since    time.Time // when the group was queued or sent
 	sent     bool
-	waits    bool // it is a blocking command
-	recalled bool // which is to wait no longer
-	applying bool // it is in the entry that is being applied
+	blocking bool // the group is a single blocking command
+	canceled bool // the blocking command was canceled after it was sent
+	applying bool // the group is in the entry being applied
 }
 
 func (g *group) large() bool { return g.size > batch.Whole }
 
-// mostBytes limits the proposals without an outcome. It is half of what a feed holds back for a
-// slow reader.
-const mostBytes = 32 << 20
+// maxPendingBytes limits the total size of pending proposals. It is half of a feed's send buffer.
+const maxPendingBytes = 32 << 20
 
-// NewFollower returns a Follower without proposals.
+// NewFollower returns an empty Follower.
 func NewFollower(o Options) *Follower {
-	f := &Follower{o: o, wake: make(chan struct{}, 1), crowd: batch.NewLinger(), last: rand.Uint64(), sent: map[uint64]*group{}}
-	f.free.L = &f.mu
+	f := &Follower{o: o, wake: make(chan struct{}, 1), linger: batch.NewLinger(), lastTicket: rand.Uint64(), sent: map[uint64]*group{}}
+	f.applyDone.L = &f.mu
 	return f
 }
 
-// Submit takes proposals, to be logged in this order. If one is refused, all later ones are too.
-// They must not change until each has its outcome.
+// Submit queues proposals to be logged in order. If one is refused, so are all that follow. The
+// caller must not modify a proposal until its Done is called.
 func (f *Follower) Submit(ps []api.Proposal) {
 	n, size := 0, 0
 	for ; n < len(ps) && size <= batch.Whole; n++ {
@@ -91,7 +91,7 @@ func (f *Follower) Submit(ps []api.Proposal) {
 		size += next
 	}
 	g := &group{ps: slices.Clone(ps[:n]), size: size}
-	if rest := ps[n:]; len(rest) > 0 { // others' groups go in between
+	if rest := ps[n:]; len(rest) > 0 { // submit the rest later, so that other clients get a turn
 		done := ps[n-1].Done
 		g.ps[n-1].Done = func(reply []byte, err error) {
 			done(reply, err)
@@ -101,57 +101,57 @@ func (f *Follower) Submit(ps []api.Proposal) {
 			if err == nil {
 				f.Submit(rest)
 			} else {
-				outcomes{{rest, err}}.tell()
+				failures{{rest, err}}.notify()
 			}
 		}
 	}
 	f.add(g)
 }
 
-// Wait takes a blocking command; see cluster.Node.Wait. After takeBack it may still be served,
-// until the leader has heard of that.
-func (f *Follower) Wait(p api.Proposal) (takeBack func()) {
-	g := &group{ps: []api.Proposal{p}, waits: true}
+// Wait queues a blocking command; see cluster.Node.Wait. The command may still be served after
+// cancel, until the cancellation reaches the leader.
+func (f *Follower) Wait(p api.Proposal) (cancel func()) {
+	g := &group{ps: []api.Proposal{p}, blocking: true}
 	if batch.Size(&p.Proposal) > batch.Whole {
 		p.Done(nil, api.ErrTooLarge)
 		return func() {}
 	}
 	f.add(g)
-	return func() { f.recall(g) }
+	return func() { f.cancelWait(g) }
 }
 
 func (f *Follower) add(g *group) {
 	g.since = time.Now()
 	f.mu.Lock()
 	err := f.closed
-	if err == nil && !g.large() && f.bytes+g.size > mostBytes {
+	if err == nil && !g.large() && f.bytes+g.size > maxPendingBytes {
 		err = api.ErrOverloaded
 	}
 	if err != nil {
 		f.mu.Unlock()
-		outcomes{{g.ps, err}}.tell()
+		failures{{g.ps, err}}.notify()
 		return
 	}
 	for i := range g.ps {
-		f.last++
-		g.ps[i].Ticket.Number = f.last
+		f.lastTicket++
+		g.ps[i].Ticket.Number = f.lastTicket
 	}
-	f.order++
-	g.order = f.order
+	f.lastSeq++
+	g.seq = f.lastSeq
 	f.countLocked(g, 1)
 	f.queue = append(f.queue, g)
 	f.mu.Unlock()
-	f.crowd.Come(1)
+	f.linger.Come(1)
 	f.signal()
 }
 
-// countLocked counts a group that has come (n = 1) or is gone (n = -1).
+// countLocked updates the totals for an added (n = 1) or removed (n = -1) group.
 func (f *Follower) countLocked(g *group, n int) {
 	if !g.large() {
 		f.bytes += n * g.size
 	}
-	if !g.waits || g.recalled {
-		f.owed += n
+	if !g.blocking || g.canceled {
+		f.numDue += n
 	}
 }
 
@@ -162,31 +162,31 @@ func (f *Follower) signal() {
 	}
 }
 
-// recall ends the wait of a blocking command.
-func (f *Follower) recall(g *group) {
-	var ended outcomes
+// cancelWait cancels a blocking command.
+func (f *Follower) cancelWait(g *group) {
+	var failed failures
 	f.mu.Lock()
 	switch {
-	case len(g.ps) == 0 || g.recalled:
+	case len(g.ps) == 0 || g.canceled:
 	case g.sent:
-		g.recalled, g.since = true, time.Now()
-		f.owed++
-		f.recalls = append(f.recalls, numbers(g.ps[0].Ticket.Number)...)
+		g.canceled, g.since = true, time.Now()
+		f.numDue++
+		f.cancels = append(f.cancels, uvarints(g.ps[0].Ticket.Number)...)
 	default:
-		ended = f.endLocked(ended, g, 0, nil)
+		failed = f.failLocked(failed, g, 0, nil)
 	}
 	f.mu.Unlock()
-	ended.tell()
+	failed.notify()
 	f.signal()
 }
 
-// outcomes are proposals without a reply, and what they are to be told.
-type outcomes []struct {
+// failures collects proposals that end without a reply, so that Done can be called after unlocking.
+type failures []struct {
 	ps  []api.Proposal
 	err error
 }
 
-func (all outcomes) tell() {
+func (all failures) notify() {
 	for _, o := range all {
 		for i := range o.ps {
 			o.ps[i].Done(nil, o.err)
@@ -194,29 +194,30 @@ func (all outcomes) tell() {
 	}
 }
 
-// endLocked removes a group's proposals from one on, and adds them to ended. An empty group stays
-// in the queue until somebody takes it.
-func (f *Follower) endLocked(ended outcomes, g *group, from int, err error) outcomes {
+// failLocked removes g.ps[from:] and appends those proposals to failed. An emptied group stays in
+// the queue until it is dequeued.
+func (f *Follower) failLocked(failed failures, g *group, from int, err error) failures {
 	ps := g.ps[from:]
 	if len(ps) == 0 {
-		return ended
+		return failed
 	}
 	f.forgetLocked(ps)
 	if g.ps = g.ps[:from]; from == 0 {
 		f.countLocked(g, -1)
 	}
-	return append(ended, outcomes{{ps, err}}...)
+	return append(failed, failures{{ps, err}}...)
 }
 
-// forgetLocked takes proposals out of those that were sent.
+// forgetLocked removes ps from f.sent.
 func (f *Follower) forgetLocked(ps []api.Proposal) {
 	for i := range ps {
 		delete(f.sent, ps[i].Ticket.Number)
 	}
-	f.out.Store(int64(len(f.sent)))
+	f.numSent.Store(int64(len(f.sent)))
 }
 
-// findLocked returns the group that was sent with a ticket, and the proposal's place in it.
+// findLocked returns the sent group that holds a ticket number, and the proposal's index in the
+// group.
 func (f *Follower) findLocked(number uint64) (g *group, i int) {
 	if g = f.sent[number]; g == nil {
 		return nil, 0
@@ -224,11 +225,11 @@ func (f *Follower) findLocked(number uint64) (g *group, i int) {
 	return g, int(number - g.ps[0].Ticket.Number)
 }
 
-// Claim looks for this node's proposals in an entry of a term, before it is applied. It puts them
-// there as they were submitted, with their reads. It returns the writers for the replies, or nil
-// if there are no such proposals. Otherwise Answer must follow.
+// Claim finds this node's proposals in an entry of the given term that is about to be applied, and
+// replaces them with the originals, which include the reads. It returns a reply writer for each
+// claimed proposal, or nil if there are none. A non-nil result must be passed to Complete.
 func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
-	if f.out.Load() == 0 {
+	if f.numSent.Load() == 0 {
 		return nil
 	}
 	f.mu.Lock()
@@ -244,7 +245,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 		}
 		own := g.ps[i].Proposal
 		g.applying, writers[k] = true, resp.NewWriter(g.ps[i].Proto, nil)
-		if logged.System { // its last piece
+		if logged.System { // last chunk of a large proposal
 			logged.Whole, logged.Client = &g.ps[i].Proposal, own.Client
 		} else {
 			own.Waits, own.Later = logged.Waits, logged.Later
@@ -254,9 +255,9 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 	return writers
 }
 
-// Answer gives the claimed proposals their replies, once the entry is applied; or else the error,
-// if there is one. The leader still has the commands from the cut on, and any proposal without a
-// reply.
+// Complete delivers the replies, or err if it is non-nil, to the claimed proposals once the entry
+// has been applied. Commands from cut onward and proposals without a reply remain pending at the
+// leader.
 func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
@@ -280,9 +281,9 @@ func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer,
 			groups++
 		}
 	}
-	f.free.Broadcast()
+	f.applyDone.Broadcast()
 	f.mu.Unlock()
-	f.crowd.Expect(groups)
+	f.linger.Expect(groups)
 	for k, done := range dones {
 		if done != nil && err != nil {
 			done(nil, err)
@@ -292,116 +293,116 @@ func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer,
 	}
 }
 
-// Settle says that whatever was sent and has not been applied will never be. It goes back into the
-// queue. There must be no link.
+// Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they
+// will never be applied, and there must be no link.
 func (f *Follower) Settle() {
-	var ended outcomes
+	var failed failures
 	f.mu.Lock()
 	for _, g := range f.sent {
 		f.forgetLocked(g.ps)
-		if g.sent, g.since = false, time.Now(); g.recalled {
-			ended = f.endLocked(ended, g, 0, nil)
+		if g.sent, g.since = false, time.Now(); g.canceled {
+			failed = f.failLocked(failed, g, 0, nil)
 		} else {
 			f.queue = append(f.queue, g)
 		}
 	}
-	slices.SortFunc(f.queue, func(a, b *group) int { return cmp.Compare(a.order, b.order) })
-	f.recalls = nil
+	slices.SortFunc(f.queue, func(a, b *group) int { return cmp.Compare(a.seq, b.seq) })
+	f.cancels = nil
 	f.mu.Unlock()
-	ended.tell()
+	failed.notify()
 }
 
-// Abandon says that this node will not see what became of the proposals that were sent.
+// Abandon fails all sent proposals with ErrUnknownOutcome.
 func (f *Follower) Abandon() {
-	f.end(func(g *group) bool { return g.sent }, api.ErrUnknownOutcome)
+	f.failIf(func(g *group) bool { return g.sent }, api.ErrUnknownOutcome)
 }
 
-// Refuse refuses the proposals that were not sent, and forgets the uses of keys.
+// Refuse fails all unsent proposals with err and drops the pending key accesses.
 func (f *Follower) Refuse(err error) {
 	f.mu.Lock()
 	f.used = nil
 	f.mu.Unlock()
-	f.end(func(g *group) bool { return !g.sent }, err)
+	f.failIf(func(g *group) bool { return !g.sent }, err)
 }
 
-// Close ends all proposals, and refuses later ones with the error why.
-func (f *Follower) Close(why error) {
+// Close fails all pending proposals and refuses later ones with reason.
+func (f *Follower) Close(reason error) {
 	f.mu.Lock()
-	f.closed = why
+	f.closed = reason
 	f.mu.Unlock()
 	f.Abandon()
-	f.Refuse(why)
+	f.Refuse(reason)
 }
 
-// end ends the groups that are chosen, with an error. If one was sent, the link ends too: the
-// leader must not go on serving a blocking command that nobody waits for.
-func (f *Follower) end(chosen func(*group) bool, err error) {
-	var ended outcomes
+// failIf fails the matching groups with err. If any of them was sent, it also closes the link, so
+// that the leader does not serve a blocking command whose client is gone.
+func (f *Follower) failIf(match func(*group) bool, err error) {
+	var failed failures
 	f.mu.Lock()
 	for _, g := range f.sent {
-		if !g.applying && chosen(g) {
-			ended = f.endLocked(ended, g, 0, err)
+		if !g.applying && match(g) {
+			failed = f.failLocked(failed, g, 0, err)
 		}
 	}
-	if len(ended) > 0 && f.link != nil {
-		f.link.end()
+	if len(failed) > 0 && f.link != nil {
+		f.link.close()
 	}
 	f.queue = slices.DeleteFunc(f.queue, func(g *group) bool {
-		if chosen(g) {
-			ended = f.endLocked(ended, g, 0, err)
+		if match(g) {
+			failed = f.failLocked(failed, g, 0, err)
 		}
 		return len(g.ps) == 0
 	})
 	f.mu.Unlock()
-	ended.tell()
+	failed.notify()
 }
 
-// Sweep ends the proposals that have waited too long, and has uses of keys sent. Call it several
-// times a second, with the applied index.
+// Sweep times out proposals and flushes key accesses. Call it several times a second with the
+// applied index.
 func (f *Follower) Sweep(now time.Time, applied uint64) {
 	f.mu.Lock()
 	if applied != f.applied {
-		f.applied, f.moved = applied, now
+		f.applied, f.appliedAt = applied, now
 	}
-	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.lost, len(f.used) > 0
-	stalled := f.owed > 0 && now.Sub(f.moved) > f.o.OutcomeWait
+	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.used) > 0
+	stalled := f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
 	f.mu.Unlock()
 	if uses {
 		f.signal()
 	}
 	if unlinked && now.Sub(lost) > f.o.LeaderWait {
-		f.end(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > f.o.LeaderWait }, api.ErrNoLeader)
+		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > f.o.LeaderWait }, api.ErrNoLeader)
 	}
 	if unlinked && now.Sub(lost) > f.o.OutcomeWait {
-		f.end(func(g *group) bool { return f.link == nil && g.sent }, api.ErrUnknownOutcome)
+		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, api.ErrUnknownOutcome)
 	}
 	if stalled {
-		f.end(func(g *group) bool {
-			return g.sent && (!g.waits || g.recalled) && now.Sub(g.since) > f.o.OutcomeWait
+		f.failIf(func(g *group) bool {
+			return g.sent && (!g.blocking || g.canceled) && now.Sub(g.since) > f.o.OutcomeWait
 		}, api.ErrUnknownOutcome)
 	}
 }
 
-// mostUsed is how many bytes of keys wait to be sent at most. More are dropped: eviction works by
-// samples anyway.
-const mostUsed = 256 << 10
+// maxUsedBytes limits the buffered key accesses. Dropping the excess is harmless, because eviction
+// is approximate.
+const maxUsedBytes = 256 << 10
 
-// Used tells the leader that a client has used a key, unless there is too much to tell.
+// Used records a key access for the leader's eviction policy, on a best-effort basis.
 func (f *Follower) Used(db int, key []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.used)+len(key) < mostUsed {
+	if len(f.used)+len(key) < maxUsedBytes {
 		f.used = appendUse(f.used, db, key)
 	}
 }
 
-// Wanted reports whether there is anything to send or to find out. Wake receives a value after
-// that has become true.
+// HasWork reports whether there is anything to send or any outcome to learn. Wake signals when this
+// becomes true.
 func (f *Follower) Wanted() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.queue)+len(f.sent)+len(f.used) > 0
 }
 
-// Wake is for the goroutine that calls Follow, while it does not.
+// Wake returns a channel that signals new work. Receive from it only while Follow is not running.
 func (f *Follower) Wake() <-chan struct{} { return f.wake }

@@ -15,7 +15,7 @@ import (
 
 const leaderWait, outcomeWait = time.Hour, 3 * time.Hour
 
-// newFollower returns one that has applied everything, if await is nil.
+// newFollower returns a Follower. If await is nil, every index counts as applied.
 func newFollower(await func(context.Context, uint64) error) *Follower {
 	if await == nil {
 		await = func(context.Context, uint64) error { return nil }
@@ -26,8 +26,8 @@ func newFollower(await func(context.Context, uint64) error) *Follower {
 	})
 }
 
-// connect has f follow a leader of term 1, whose part the test plays.
-func connect(t *testing.T, f *Follower) (leader *pipe, ended <-chan struct{}) {
+// connect makes f follow a leader of term 1, played by the test.
+func connect(t *testing.T, f *Follower) (leader *pipe, failed <-chan struct{}) {
 	here, leader := newPipe()
 	done := make(chan struct{})
 	go func() {
@@ -36,11 +36,11 @@ func connect(t *testing.T, f *Follower) (leader *pipe, ended <-chan struct{}) {
 	}()
 	t.Cleanup(func() { leader.Close(); <-done })
 	leader.expect(t, codeHello)
-	_ = leader.Send(codeFence, numbers(1))
+	_ = leader.Send(codeFence, uvarints(1))
 	return leader, done
 }
 
-// proposal returns one with a value of that size, and where its error comes.
+// proposal returns a proposal with a value of the given size, and a channel for its error.
 func proposal(size int) (api.Proposal, chan error) {
 	outcome := make(chan error, 2)
 	return api.Proposal{
@@ -51,8 +51,8 @@ func proposal(size int) (api.Proposal, chan error) {
 
 func wantEmpty(t *testing.T, f *Follower) {
 	t.Helper()
-	if f.bytes != 0 || f.owed != 0 || len(f.sent) != 0 || f.out.Load() != 0 {
-		t.Errorf("left are %d bytes, %d owed, %d sent, %d out", f.bytes, f.owed, len(f.sent), f.out.Load())
+	if f.bytes != 0 || f.numDue != 0 || len(f.sent) != 0 || f.numSent.Load() != 0 {
+		t.Errorf("left are %d bytes, %d owed, %d sent, %d out", f.bytes, f.numDue, len(f.sent), f.numSent.Load())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestSweep(t *testing.T) {
 		waits, recalled, sent, unlinks bool
 		applies                        bool
 		after                          time.Duration
-		want                           error // nil: it waits on
+		want                           error // nil if it keeps waiting
 	}{
 		{name: "no leader", after: leaderWait, want: api.ErrNoLeader},
 		{name: "no leader to wait at", waits: true, after: leaderWait, want: api.ErrNoLeader},
@@ -76,23 +76,23 @@ func TestSweep(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newFollower(nil)
 			p, outcome := proposal(1)
-			code, takeBack := codeGroups, func() {}
+			code, cancel := codeGroups, func() {}
 			if tt.waits {
-				code, takeBack = codeWait, f.Wait(p)
+				code, cancel = codeWait, f.Wait(p)
 			} else {
 				f.Submit([]api.Proposal{p})
 			}
-			var ended <-chan struct{}
+			var failed <-chan struct{}
 			if tt.sent {
 				var leader *pipe
-				leader, ended = connect(t, f)
+				leader, failed = connect(t, f)
 				if leader.expect(t, code); tt.recalled {
-					takeBack()
-					leader.expect(t, codeRecall)
+					cancel()
+					leader.expect(t, codeCancel)
 				}
 				if tt.unlinks {
 					leader.Close()
-					<-ended
+					<-failed
 				}
 			}
 			applied := uint64(1)
@@ -113,23 +113,23 @@ func TestSweep(t *testing.T) {
 			if len(outcome) != 1 || !errors.Is(<-outcome, tt.want) {
 				t.Fatalf("want %v, once", tt.want)
 			}
-			if tt.sent { // or the leader would go on serving it
-				await(t, "the end of the feed", ended)
+			if tt.sent { // otherwise the leader would keep serving it
+				await(t, "the end of the feed", failed)
 			}
 			wantEmpty(t, f)
 		})
 	}
 }
 
-func TestLimitsOfAFollower(t *testing.T) {
+func TestFollowerLimits(t *testing.T) {
 	f := newFollower(nil)
 	var first chan error
-	for i := range mostBytes/batch.Whole + 1 {
+	for i := range maxPendingBytes/batch.Whole + 1 {
 		p, outcome := proposal(batch.Whole - 100)
 		if f.Submit([]api.Proposal{p}); i == 0 {
 			first = outcome
 		}
-		if full := i == mostBytes/batch.Whole; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
+		if full := i == maxPendingBytes/batch.Whole; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
 			t.Fatalf("megabyte %d has the wrong outcome", i+1)
 		}
 	}
@@ -140,7 +140,7 @@ func TestLimitsOfAFollower(t *testing.T) {
 	for range 1000 {
 		f.Used(0, filling[:1000])
 	}
-	if n := len(f.used); n < mostUsed/2 || n > mostUsed+16 {
+	if n := len(f.used); n < maxUsedBytes/2 || n > maxUsedBytes+16 {
 		t.Errorf("%d bytes of used keys", n)
 	}
 	f.Close(api.ErrShutdown)
@@ -151,9 +151,9 @@ func TestLimitsOfAFollower(t *testing.T) {
 	wantEmpty(t, f)
 }
 
-// A waiter that got nothing in an entry may be taken back at the leader while this node still
-// applies that entry. The Machine has the client's own command until then.
-func TestNoOutcomeWhileApplied(t *testing.T) {
+// The leader may cancel an unserved waiter while this node is still applying the waiter's entry.
+// Done must wait, because the state machine is using the client's command.
+func TestNoOutcomeWhileApplying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFollower(nil)
 		p, outcome := proposal(1)
@@ -165,7 +165,7 @@ func TestNoOutcomeWhileApplied(t *testing.T) {
 		}
 		b := &entry.Batch{Proposals: []entry.Proposal{groups[0][0].Proposal}}
 		writers := f.Claim(b, 1)
-		_ = leader.Send(codeRecalled, numbers(b.Proposals[0].Ticket.Number))
+		_ = leader.Send(codeCanceled, uvarints(b.Proposals[0].Ticket.Number))
 		synctest.Wait()
 		if f.Abandon(); len(outcome) > 0 {
 			t.Error("the client has its command back while it is applied")

@@ -1,7 +1,9 @@
-// Package forward takes proposals from a follower to the leader. The leader only logs them. The
-// follower recognizes them by their tickets when it applies the log, and makes the replies
-// itself. So it knows their outcome even if the leader dies. The package knows no Raft: it is
-// told who leads, and what is applied. DESIGN.md has the rules.
+// Package forward forwards proposals from a follower to the leader. The leader only logs them; the
+// follower recognizes them by their tickets as it applies the log and generates the replies itself,
+// so it learns the outcome even if the leader dies.
+//
+// The package does not depend on Raft: the caller reports the leader and the applied index. See
+// DESIGN.md for the protocol.
 package forward
 
 import (
@@ -13,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Feed is a connection to another node; see transport.Feed.
+// Feed is a message stream to another node; see transport.Feed.
 type Feed interface {
 	ID() string
 	Send(code uint8, body []byte) error
@@ -21,39 +23,39 @@ type Feed interface {
 	Close()
 }
 
-// The codes of messages. Numbers are varints.
+// Message codes, each with its body. Integers are uvarints.
 const (
-	// From the follower:
-	codeHello  uint8 = iota + 1 // the term; the first message
-	codeGroups                  // the number of groups, for each its head, and a batch of their proposals
-	codeWait                    // the same, for one blocking command
-	codePiece                   // a group's head, the size of its only proposal, a place in that, and a piece from there on
-	codeRecall                  // the tickets of blocking commands that are to wait no longer
-	codeUsed                    // keys that clients have used: for each its database, length and bytes
+	// Follower to leader.
+	codeHello  uint8 = iota + 1 // term; always the first message
+	codeGroups                  // group count, group heads, then a batch of all proposals
+	codeWait                    // like codeGroups, for a single blocking command
+	codeChunk                   // group head, proposal size, offset, data
+	codeCancel                  // tickets of the blocking commands to cancel
+	codeUsed                    // key accesses, each as database, length, key
 
-	// From the leader:
-	codeFence     // the index after which nothing is logged that came over earlier feeds
-	codeCommitted // the index of an entry that has tickets
-	codeRefused   // a ticket and the reason; the rest of its group is refused, too
-	codeRecalled  // the ticket of a blocking command that has taken nothing, and waits no longer
-	codeMore      // asks for the next piece
+	// Leader to follower.
+	codeFence     // index after which nothing from earlier feeds is logged
+	codeCommitted // index of a committed entry that has tickets
+	codeRefused   // ticket and reason; also refuses the rest of the group
+	codeCanceled  // ticket of a blocking command canceled without effect
+	codeMore      // request for the next chunk
 )
 
-// refusals are the errors that the leader passes on, by their numbers. After any other error it
-// closes the feed, and the follower finds the outcome in the log.
+// refusals lists the errors that codeRefused can carry, by index. On any other error the leader
+// closes the feed, and the follower learns the outcome from the log.
 var refusals = []error{api.ErrNoLeader, api.ErrTooLarge, api.ErrOverloaded, api.ErrDiskFull, api.ErrOutdated}
 
 var errMalformed = errors.New("malformed message")
 
-func numbers(ns ...uint64) (b []byte) {
+func uvarints(ns ...uint64) (b []byte) {
 	for _, n := range ns {
 		b = binary.AppendUvarint(b, n)
 	}
 	return b
 }
 
-// appendHead appends what the leader must know of a group besides what goes into the log: the
-// revision of the users, and for each proposal how long its scripts are expected to take.
+// appendHead appends the group metadata that is not logged: the ACL revision and each proposal's
+// estimated script cost.
 func appendHead(b []byte, ps []api.Proposal) []byte {
 	b = binary.AppendUvarint(b, ps[0].Users)
 	b = binary.AppendUvarint(b, uint64(len(ps)))
@@ -81,55 +83,55 @@ func appendUse(b []byte, db int, key []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(key))), key...)
 }
 
-// reading reads a message. After the first error it reads only zeros.
-type reading struct {
-	rest   []byte
-	broken bool
+// decoder reads a message body. After the first error it returns only zeros.
+type decoder struct {
+	rest []byte
+	bad  bool
 }
 
-func (r *reading) number() uint64 {
+func (r *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
-		r.rest, r.broken = nil, true
+		r.rest, r.bad = nil, true
 		return 0
 	}
 	r.rest = r.rest[n:]
 	return v
 }
 
-// count reads how many things follow. Each takes at least one byte.
-func (r *reading) count() int {
-	n := r.number()
+// count reads the length of a sequence whose elements take at least one byte each.
+func (r *decoder) count() int {
+	n := r.uvarint()
 	if n > uint64(len(r.rest)) {
-		r.rest, r.broken = nil, true
+		r.rest, r.bad = nil, true
 		return 0
 	}
 	return int(n)
 }
 
-func (r *reading) bytes() []byte {
+func (r *decoder) bytes() []byte {
 	n := r.count()
 	b := r.rest[:n]
 	r.rest = r.rest[n:]
 	return b
 }
 
-// head is what appendHead wrote.
+// head is the group metadata written by appendHead.
 type head struct {
-	users uint64
-	costs []uint32
+	aclRevision uint64
+	costs       []uint32
 }
 
-func (r *reading) head() head {
-	h := head{users: r.number(), costs: make([]uint32, r.count())}
+func (r *decoder) head() head {
+	h := head{aclRevision: r.uvarint(), costs: make([]uint32, r.count())}
 	for i := range h.costs {
-		h.costs[i] = uint32(r.number())
+		h.costs[i] = uint32(r.uvarint())
 	}
-	r.broken = r.broken || len(h.costs) == 0
+	r.bad = r.bad || len(h.costs) == 0
 	return h
 }
 
-// proposals makes a group of what was decoded, without the functions Done.
+// proposals combines h with decoded proposals into a group. The caller must set each Done.
 func (h head) proposals(decoded []entry.Proposal) ([]api.Proposal, error) {
 	ps := make([]api.Proposal, len(h.costs))
 	for i := range ps {
@@ -143,20 +145,20 @@ func (h head) proposals(decoded []entry.Proposal) ([]api.Proposal, error) {
 			}
 			p.Commands[0].Caller.Cost = h.costs[i]
 		}
-		ps[i] = api.Proposal{Proposal: p, Proto: 2, Users: h.users}
+		ps[i] = api.Proposal{Proposal: p, Proto: 2, Users: h.aclRevision}
 	}
 	return ps, nil
 }
 
-// readGroups is the reverse of appendGroups. The proposals point into body.
+// readGroups is the inverse of appendGroups. The proposals alias body.
 func readGroups(body []byte) ([][]api.Proposal, error) {
-	r := reading{rest: body}
+	r := decoder{rest: body}
 	heads := make([]head, r.count())
 	for i := range heads {
 		heads[i] = r.head()
 	}
 	all, err := entry.Decode(r.rest)
-	if r.broken || err != nil {
+	if r.bad || err != nil {
 		return nil, errMalformed
 	}
 	groups, left := make([][]api.Proposal, len(heads)), all.Proposals
@@ -175,25 +177,25 @@ func readGroups(body []byte) ([][]api.Proposal, error) {
 	return groups, nil
 }
 
-// readPiece adds the body of codePiece to what has come of a large proposal. With the last piece
-// it returns the group.
-func readPiece(body []byte, whole *[]byte) ([]api.Proposal, error) {
-	r := reading{rest: body}
-	h, size, at := r.head(), r.number(), r.number()
-	if r.broken || len(h.costs) != 1 || size > chunk.Most || at+uint64(len(r.rest)) > size {
+// readChunk appends the data of a codeChunk body to *buf. It returns the group after the last
+// chunk, and nil before.
+func readChunk(body []byte, buf *[]byte) ([]api.Proposal, error) {
+	r := decoder{rest: body}
+	h, size, at := r.head(), r.uvarint(), r.uvarint()
+	if r.bad || len(h.costs) != 1 || size > chunk.Most || at+uint64(len(r.rest)) > size {
 		return nil, errMalformed
 	}
 	if at == 0 {
-		*whole = make([]byte, 0, size)
+		*buf = make([]byte, 0, size)
 	}
-	if at != uint64(len(*whole)) || size != uint64(cap(*whole)) {
+	if at != uint64(len(*buf)) || size != uint64(cap(*buf)) {
 		return nil, errMalformed
 	}
-	if *whole = append(*whole, r.rest...); len(*whole) < cap(*whole) {
+	if *buf = append(*buf, r.rest...); len(*buf) < cap(*buf) {
 		return nil, nil
 	}
-	p, err := chunk.Join(*whole)
-	if *whole = nil; err != nil {
+	p, err := chunk.Join(*buf)
+	if *buf = nil; err != nil {
 		return nil, errMalformed
 	}
 	return h.proposals([]entry.Proposal{*p})

@@ -13,137 +13,136 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Log is the leader's way into the log.
+// Log is the leader's interface to the replicated log.
 type Log interface {
-	// Submit takes groups of proposals, each as cluster.Node.Submit takes one.
+	// Submit submits each group as cluster.Node.Submit does.
 	Submit(groups [][]api.Proposal)
-	// Wait is cluster.Node.Wait.
-	Wait(p api.Proposal) (takeBack func())
-	// Timeout returns how long a blocking command may wait; 0 means forever.
+	// Wait submits a blocking command as cluster.Node.Wait does.
+	Wait(p api.Proposal) (cancel func())
+	// Timeout returns the timeout of a blocking command, or 0 for none.
 	Timeout(args [][]byte) time.Duration
-	// Lead waits while this node gets ready to lead a term. The context ends when it does not, or
-	// no longer does.
+	// Lead blocks while this node prepares to lead term. The returned context is canceled if it
+	// fails to become leader or loses leadership.
 	Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc)
-	// Fence logs an entry in that term, and returns an index that is not before it.
+	// Fence logs an entry in term and returns an index at or after that entry.
 	Fence(ctx context.Context, term uint64) (index uint64, err error)
-	// Used is told that a follower's client has used a key.
+	// Used records a key access by a follower's client.
 	Used(db int, key []byte)
 }
 
-// Leader takes the proposals of followers. Any goroutine may call its methods.
+// Leader receives proposals from followers. It is safe for concurrent use.
 type Leader struct {
-	log   Log
-	users atomic.Uint64 // the revision of the users that are applied here
+	log         Log
+	aclRevision atomic.Uint64 // ACL revision applied on this node
 
-	mu    sync.Mutex
-	feeds map[string]*intake // guarded by mu; the newest of each follower
+	mu       sync.Mutex
+	sessions map[string]*session // guarded by mu; latest session by follower ID
 }
 
-// intake is the leader's end of a feed.
-type intake struct {
+// session is the leader's end of a feed.
+type session struct {
 	*Leader
-	feed  Feed
-	term  uint64
-	whole []byte         // what has come of a large proposal
-	open  atomic.Int64   // proposals without an outcome
-	work  sync.WaitGroup // those, and Serve
+	feed    Feed
+	term    uint64
+	partial []byte         // reassembly buffer for a large proposal
+	pending atomic.Int64   // proposals without an outcome
+	wg      sync.WaitGroup // counts pending proposals, plus one for Serve
 
-	waiting sync.Mutex
-	waiters map[uint64]*waiter // guarded by waiting; by the numbers of their tickets
+	waitersMu sync.Mutex
+	waiters   map[uint64]*waiter // guarded by waitersMu; by ticket number
 }
 
-// waiter is a follower's blocking command.
+// waiter is a follower's blocking command. Its fields are guarded by session.waitersMu.
 type waiter struct {
-	// intake.waiting guards all fields.
-
-	takeBack func()      // nil until the Log has the command
+	cancel   func()      // nil until Log.Wait returns
 	timer    *time.Timer // nil if the command has no timeout
-	outdated bool        // the leader took it back, because it timed out or the users have changed
+	outdated bool        // canceled by the leader because of a timeout or an ACL change
 }
 
-// NewLeader returns a Leader without followers.
-func NewLeader(log Log) *Leader { return &Leader{log: log, feeds: map[string]*intake{}} }
+// NewLeader returns a Leader that submits proposals to log.
+func NewLeader(log Log) *Leader { return &Leader{log: log, sessions: map[string]*session{}} }
 
-// Serve takes a follower's proposals until the feed, ctx or the term ends. It closes the feed.
+// Serve receives a follower's proposals until the feed closes, ctx is done or the term ends. It
+// closes the feed.
 func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	defer feed.Close()
 	code, body, err := feed.Receive()
-	r := reading{rest: body}
-	term := r.number()
-	if err != nil || r.broken || code != codeHello {
+	r := decoder{rest: body}
+	term := r.uvarint()
+	if err != nil || r.bad || code != codeHello {
 		return
 	}
-	in := &intake{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
-	in.work.Add(1)
-	defer in.work.Done()
+	in := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
+	in.wg.Add(1)
+	defer in.wg.Done()
 	l.replace(in)
 	ctx, cancel := l.log.Lead(ctx, term)
 	defer cancel()
 	context.AfterFunc(ctx, feed.Close)
 	fence, err := l.log.Fence(ctx, term)
-	if err != nil || feed.Send(codeFence, numbers(fence)) != nil {
+	if err != nil || feed.Send(codeFence, uvarints(fence)) != nil {
 		return
 	}
 	for err == nil {
 		if code, body, err = feed.Receive(); err == nil {
-			err = in.heed(code, body)
+			err = in.handle(code, body)
 		}
 	}
 	feed.Close()
-	in.recallAll(false)
-	in.whole = nil // the intake stays until its follower's next feed
+	in.cancelAll(false)
+	in.partial = nil // the session is retained until the follower reconnects
 }
 
-// replace makes a feed its follower's only one. It returns when all that came over earlier ones has
-// left the queue: then a later entry is a fence.
-func (l *Leader) replace(in *intake) {
+// replace makes in the follower's only session. It waits until all proposals from earlier feeds
+// have left the queue, so that any later entry is a fence.
+func (l *Leader) replace(in *session) {
 	l.mu.Lock()
-	old := l.feeds[in.feed.ID()]
-	l.feeds[in.feed.ID()] = in
+	old := l.sessions[in.feed.ID()]
+	l.sessions[in.feed.ID()] = in
 	l.mu.Unlock()
 	if old != nil {
 		old.feed.Close()
-		old.work.Wait()
+		old.wg.Wait()
 	}
 }
 
-// busy returns the feeds whose proposals wait.
-func (l *Leader) busy() (all []*intake) {
+// busy returns the sessions that have pending proposals.
+func (l *Leader) busy() (all []*session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, in := range l.feeds {
-		if in.open.Load() > 0 {
+	for _, in := range l.sessions {
+		if in.pending.Load() > 0 {
 			all = append(all, in)
 		}
 	}
 	return all
 }
 
-// Committed tells the followers of an entry of a term that has tickets. Raft would tell them only
-// with the next one, or after some milliseconds.
+// Committed notifies followers that an entry with tickets is committed. Raft would notify them only
+// with the next entry or after CommitTimeout.
 func (l *Leader) Committed(term, index uint64) {
 	for _, in := range l.busy() {
-		if in.term == term { // a follower of an earlier term may have another entry there
+		if in.term == term { // a follower in an earlier term may have a different entry at index
 			in.send(codeCommitted, index)
 		}
 	}
 }
 
-// Users says that the users have a new revision. A follower's blocking commands were permitted by
-// older ones. They take nothing from now on, and it has to judge them again.
+// SetACLRevision records an ACL change. It cancels all forwarded blocking commands, so that their
+// followers authorize them again.
 func (l *Leader) Users(revision uint64) {
-	l.users.Store(revision)
+	l.aclRevision.Store(revision)
 	for _, in := range l.busy() {
-		in.recallAll(true)
+		in.cancelAll(true)
 	}
 }
 
-// Drop closes the feeds of the followers for which gone returns true. Their blocking commands take
-// nothing from then on, and their partial proposals are freed. A follower that resumes opens a new
-// feed, and learns from the fence what to send again.
+// Drop closes the feeds of the followers for which gone returns true, which cancels their blocking
+// commands and frees partly received proposals. A follower that resumes opens a new feed and learns
+// from the fence what to resend.
 func (l *Leader) Drop(gone func(id string) bool) {
 	l.mu.Lock()
-	feeds := maps.Clone(l.feeds)
+	feeds := maps.Clone(l.sessions)
 	l.mu.Unlock()
 	for id, in := range feeds {
 		if gone(id) {
@@ -152,16 +151,17 @@ func (l *Leader) Drop(gone func(id string) bool) {
 	}
 }
 
-// send closes the feed if a message is lost: the follower must not wait for it.
-func (in *intake) send(code uint8, ns ...uint64) {
-	if in.feed.Send(code, numbers(ns...)) != nil {
+// send sends a message. If that fails it closes the feed, so that the follower does not wait
+// forever.
+func (in *session) send(code uint8, ns ...uint64) {
+	if in.feed.Send(code, uvarints(ns...)) != nil {
 		in.feed.Close()
 	}
 }
 
-// heed does what a message asks for.
-func (in *intake) heed(code uint8, body []byte) error {
-	r := reading{rest: body}
+// handle processes one message from the follower.
+func (in *session) handle(code uint8, body []byte) error {
+	r := decoder{rest: body}
 	switch code {
 	case codeGroups, codeWait:
 		groups, err := readGroups(bytes.Clone(body))
@@ -175,37 +175,37 @@ func (in *intake) heed(code uint8, body []byte) error {
 		default:
 			return errMalformed
 		}
-	case codePiece:
-		ps, err := readPiece(body, &in.whole)
+	case codeChunk:
+		ps, err := readChunk(body, &in.partial)
 		if err != nil {
 			return err
 		}
 		if in.send(codeMore, 0); ps != nil {
 			in.submit([][]api.Proposal{ps})
 		}
-	case codeRecall:
+	case codeCancel:
 		for len(r.rest) > 0 {
-			in.recall(r.number())
+			in.cancelWait(r.uvarint())
 		}
 	case codeUsed:
 		for len(r.rest) > 0 {
-			if db, key := r.number(), r.bytes(); !r.broken {
+			if db, key := r.uvarint(), r.bytes(); !r.bad {
 				in.log.Used(int(db), key)
 			}
 		}
 	default:
 		return errMalformed
 	}
-	if r.broken {
+	if r.bad {
 		return errMalformed
 	}
 	return nil
 }
 
-// submit hands groups to the log, unless the follower has permitted them by users that have changed
-// since.
-func (in *intake) submit(groups [][]api.Proposal) {
-	users := in.users.Load()
+// submit passes groups to the log, refusing any that were authorized under an outdated ACL
+// revision.
+func (in *session) submit(groups [][]api.Proposal) {
+	users := in.aclRevision.Load()
 	groups = slices.DeleteFunc(groups, func(ps []api.Proposal) bool {
 		if ps[0].Users < users {
 			in.refuse(ps[0].Ticket.Number, api.ErrOutdated)
@@ -221,110 +221,110 @@ func (in *intake) submit(groups [][]api.Proposal) {
 	in.log.Submit(groups)
 }
 
-func (in *intake) begin(proposals int) {
-	in.open.Add(int64(proposals))
-	in.work.Add(proposals)
+func (in *session) begin(proposals int) {
+	in.pending.Add(int64(proposals))
+	in.wg.Add(proposals)
 }
 
-// done is the end of a proposal. If it was logged, the follower sees that for itself.
-func (in *intake) done(number uint64, err error) {
+// done completes a proposal. Only errors are reported; the follower sees successes in the log.
+func (in *session) done(number uint64, err error) {
 	if err != nil {
 		in.refuse(number, err)
 	}
-	in.open.Add(-1)
-	in.work.Done()
+	in.pending.Add(-1)
+	in.wg.Done()
 }
 
-func (in *intake) refuse(number uint64, err error) {
-	if why := slices.IndexFunc(refusals, func(known error) bool { return errors.Is(err, known) }); why >= 0 {
-		in.send(codeRefused, number, uint64(why))
+func (in *session) refuse(number uint64, err error) {
+	if reason := slices.IndexFunc(refusals, func(known error) bool { return errors.Is(err, known) }); reason >= 0 {
+		in.send(codeRefused, number, uint64(reason))
 	} else {
 		in.feed.Close()
 	}
 }
 
-// wait hands a blocking command to the log.
-func (in *intake) wait(p api.Proposal) error {
+// wait submits a blocking command.
+func (in *session) wait(p api.Proposal) error {
 	number, w := p.Ticket.Number, new(waiter)
-	if in.find(number) != nil { // nobody could take the first one back
+	if in.find(number) != nil { // a duplicate ticket would make the first command impossible to cancel
 		return errMalformed
 	}
-	p.Waits = true // so it has a reply here, even if it is logged like any other command
+	p.Waits = true // forces a reply here, even if the command is logged without blocking
 	p.Done = func(reply []byte, err error) {
-		in.waiting.Lock()
+		in.waitersMu.Lock()
 		delete(in.waiters, number)
 		outdated := w.outdated
 		if w.timer != nil {
 			w.timer.Stop()
 		}
-		in.waiting.Unlock()
+		in.waitersMu.Unlock()
 		switch {
 		case err != nil || len(reply) > 0:
 		case outdated:
 			err = api.ErrOutdated
 		default:
-			in.send(codeRecalled, number)
+			in.send(codeCanceled, number)
 		}
 		in.done(number, err)
 	}
 	in.begin(1)
-	in.waiting.Lock()
+	in.waitersMu.Lock()
 	in.waiters[number] = w
-	in.waiting.Unlock()
-	if p.Users < in.users.Load() {
+	in.waitersMu.Unlock()
+	if p.Users < in.aclRevision.Load() {
 		p.Done(nil, api.ErrOutdated)
 		return nil
 	}
 	timeout := in.log.Timeout(p.Commands[0].Args)
-	takeBack := in.log.Wait(p)
-	in.waiting.Lock()
-	w.takeBack = takeBack
+	cancel := in.log.Wait(p)
+	in.waitersMu.Lock()
+	w.cancel = cancel
 	if timeout > 0 && in.waiters[number] == w {
 		w.timer = time.AfterFunc(timeout, func() { in.expire(w) })
 	}
 	outdated := w.outdated
-	in.waiting.Unlock()
+	in.waitersMu.Unlock()
 	if outdated {
-		takeBack()
+		cancel()
 	}
 	return nil
 }
 
-// expire takes a blocking command back at its timeout, in case its follower hangs and cannot. The
-// follower gets ErrOutdated rather than codeRecalled, which it expects only after its own recall.
-// Its session then answers the client, or waits again if its own clock leaves time.
-func (in *intake) expire(w *waiter) {
-	in.waiting.Lock()
+// expire cancels a blocking command at its timeout, in case the follower is hung. The follower gets
+// ErrOutdated, because it expects codeCanceled only after its own codeCancel. It then replies to
+// the client, or waits again if its own clock shows time left.
+func (in *session) expire(w *waiter) {
+	in.waitersMu.Lock()
 	w.outdated = true
-	takeBack := w.takeBack
-	in.waiting.Unlock()
-	takeBack()
+	cancel := w.cancel
+	in.waitersMu.Unlock()
+	cancel()
 }
 
-func (in *intake) find(number uint64) *waiter {
-	in.waiting.Lock()
-	defer in.waiting.Unlock()
+func (in *session) find(number uint64) *waiter {
+	in.waitersMu.Lock()
+	defer in.waitersMu.Unlock()
 	return in.waiters[number]
 }
 
-// recall takes a blocking command back. Only Serve calls it, as it does wait.
-func (in *intake) recall(number uint64) {
+// cancelWait cancels a blocking command. It runs on the same goroutine as wait, so w.cancel is set.
+func (in *session) cancelWait(number uint64) {
 	if w := in.find(number); w != nil {
-		w.takeBack()
+		w.cancel()
 	}
 }
 
-// recallAll takes all blocking commands back.
-func (in *intake) recallAll(outdated bool) {
+// cancelAll cancels all of the session's blocking commands.
+func (in *session) cancelAll(outdated bool) {
 	var all []func()
-	in.waiting.Lock()
+	in.waitersMu.Lock()
 	for _, w := range in.waiters {
-		if w.outdated = w.outdated || outdated; w.takeBack != nil {
-			all = append(all, w.takeBack)
+		if w.outdated = w.outdated || outdated; w.cancel != nil {
+			all = append(all, w.cancel)
 		}
 	}
-	in.waiting.Unlock()
-	for _, takeBack := range all {
-		takeBack()
+	in.waitersMu.Unlock()
+	for _, cancel := range all {
+		cancel()
 	}
 }

@@ -11,37 +11,38 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 )
 
-// link is a follower's end of a feed to the leader of a term.
+// link is a follower's end of a feed to the leader of one term.
 type link struct {
 	*Follower
-	feed Feed
-	term uint64
-	end  context.CancelFunc
+	feed  Feed
+	term  uint64
+	close context.CancelFunc
 
-	large  *group        // guarded by mu; the group whose pieces are being sent
-	cutter *chunk.Cutter // guarded by mu; of that group
-	asked  bool          // guarded by mu; the leader has not asked for the next piece yet
-	body   []byte        // memory for the next message; only send uses it
+	large        *group        // guarded by mu; the group being sent in chunks
+	cutter       *chunk.Cutter // guarded by mu; splits large
+	awaitingMore bool          // guarded by mu; the next chunk must wait for codeMore
+	body         []byte        // encoding buffer, used only by send
 }
 
-// pieceSize is how much of a large proposal is sent at a time. Others wait for no more than that.
-const pieceSize = 256 << 10
+// chunkSize is how much of a large proposal is sent at a time. It bounds the delay for other
+// proposals.
+const chunkSize = 256 << 10
 
-// Follow sends proposals to the leader of a term, until the feed or ctx ends. It closes the feed.
-// Before it sends any, it finds out what became of those that were sent earlier. One goroutine at a
-// time may call it.
+// Follow forwards proposals to the leader of term until the feed closes or ctx is done. It first
+// resolves the proposals sent on earlier feeds. Follow closes the feed, and must not be called
+// concurrently.
 func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var reading sync.WaitGroup
-	defer reading.Wait()
+	var receiver sync.WaitGroup
+	defer receiver.Wait()
 	defer cancel()
 	context.AfterFunc(ctx, feed.Close)
-	l := &link{Follower: f, feed: feed, term: term, end: cancel}
-	fence, err := l.greet()
+	l := &link{Follower: f, feed: feed, term: term, close: cancel}
+	fence, err := l.handshake()
 	if err != nil {
 		return err
 	}
-	reading.Go(func() {
+	receiver.Go(func() {
 		defer cancel()
 		l.receive(ctx)
 	})
@@ -58,7 +59,7 @@ func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 	for l.send() == nil {
 		select {
 		case <-f.wake:
-			f.crowd.Await(ctx, time.Millisecond)
+			f.linger.Await(ctx, time.Millisecond)
 		case <-ctx.Done():
 			return nil
 		}
@@ -69,39 +70,39 @@ func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 func (f *Follower) setLink(l *link) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.link, f.lost = l, time.Now()
+	f.link, f.linkChanged = l, time.Now()
 }
 
-// greet returns the leader's fence.
-func (l *link) greet() (fence uint64, err error) {
-	if err := l.feed.Send(codeHello, numbers(l.term)); err != nil {
+// handshake sends the term and returns the leader's fence index.
+func (l *link) handshake() (fence uint64, err error) {
+	if err := l.feed.Send(codeHello, uvarints(l.term)); err != nil {
 		return 0, err
 	}
 	code, body, err := l.feed.Receive()
 	if err != nil {
 		return 0, err
 	}
-	r := reading{rest: body}
-	if fence = r.number(); r.broken || code != codeFence {
+	r := decoder{rest: body}
+	if fence = r.uvarint(); r.bad || code != codeFence {
 		return 0, errMalformed
 	}
 	return fence, nil
 }
 
-// send sends all that can be sent now. Uses of keys come first, so that a key that is written is
-// not evicted as one that nobody uses.
+// send flushes everything that is ready. Key accesses go first, so that a write does not evict a
+// key that was just used.
 func (l *link) send() error {
 	l.mu.Lock()
-	used, recalls := l.used, l.recalls
-	l.used, l.recalls = nil, nil
+	used, cancels := l.used, l.cancels
+	l.used, l.cancels = nil, nil
 	l.mu.Unlock()
 	if len(used) > 0 {
 		if err := l.feed.Send(codeUsed, used); err != nil {
 			return err
 		}
 	}
-	if len(recalls) > 0 {
-		if err := l.feed.Send(codeRecall, recalls); err != nil {
+	if len(cancels) > 0 {
+		if err := l.feed.Send(codeCancel, cancels); err != nil {
 			return err
 		}
 	}
@@ -113,18 +114,18 @@ func (l *link) send() error {
 	return nil
 }
 
-// next makes the next message with proposals in l.body and returns its code, or 0 if there is
-// none. It reads their arguments under the lock: once they have an outcome, those may change.
+// next encodes the next proposal message into l.body and returns its code, or 0 if there is none.
+// It encodes under the lock, because a proposal's arguments may change once it has an outcome.
 func (l *link) next() (code uint8) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var groups []*group
-	size, looked, kept := 0, 0, 0
+	size, scanned, kept := 0, 0, 0
 	for _, g := range l.queue {
-		if len(groups) > 0 && (g.waits || groups[0].waits || size > batch.Whole) {
+		if len(groups) > 0 && (g.blocking || groups[0].blocking || size > batch.Whole) {
 			break
 		}
-		switch looked++; {
+		switch scanned++; {
 		case len(g.ps) == 0:
 		case g.large():
 			l.queue[kept] = g
@@ -133,39 +134,38 @@ func (l *link) next() (code uint8) {
 			groups, size = append(groups, g), size+g.size
 		}
 	}
-	copy(l.queue[looked-kept:], l.queue[:kept])
-	clear(l.queue[:looked-kept])
-	l.queue = l.queue[looked-kept:]
+	copy(l.queue[scanned-kept:], l.queue[:kept])
+	clear(l.queue[:scanned-kept])
+	l.queue = l.queue[scanned-kept:]
 	if len(groups) == 0 {
-		return l.nextPieceLocked()
+		return l.nextChunkLocked()
 	}
 	now := time.Now()
 	for _, g := range groups {
-		l.leaveLocked(g, now)
+		l.markSentLocked(g, now)
 	}
-	if l.body = appendGroups(l.body[:0], groups, uint16(l.o.Version())); groups[0].waits {
-		return codeWait // alone, because the leader keeps the message for as long as it waits
+	if l.body = appendGroups(l.body[:0], groups, uint16(l.o.Version())); groups[0].blocking {
+		return codeWait // sent alone, because the leader retains the message while the command blocks
 	}
 	return codeGroups
 }
 
-// leaveLocked counts a group as sent.
-func (l *link) leaveLocked(g *group, now time.Time) {
+func (l *link) markSentLocked(g *group, now time.Time) {
 	g.sent, g.since = true, now
 	for i := range g.ps {
 		g.ps[i].Ticket.Term = l.term
 		l.sent[g.ps[i].Ticket.Number] = g
 	}
-	l.out.Store(int64(len(l.sent)))
+	l.numSent.Store(int64(len(l.sent)))
 }
 
-// nextPieceLocked is next for a queue that has only large groups. The first one stays there until
-// its last piece is made.
-func (l *link) nextPieceLocked() (code uint8) {
+// nextChunkLocked implements next for a queue that holds only large groups. A group stays at the
+// head of the queue until its last chunk is encoded.
+func (l *link) nextChunkLocked() (code uint8) {
 	if len(l.queue) == 0 {
 		l.large, l.cutter = nil, nil
 	}
-	if len(l.queue) == 0 || l.asked {
+	if len(l.queue) == 0 || l.awaitingMore {
 		return 0
 	}
 	g := l.queue[0]
@@ -173,41 +173,41 @@ func (l *link) nextPieceLocked() (code uint8) {
 		g.ps[0].Ticket.Term = l.term
 		l.large, l.cutter = g, chunk.Cut(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
 	}
-	piece := l.cutter.Next(pieceSize)
+	part := l.cutter.Next(chunkSize)
 	l.cutter.Advance()
-	l.body = append(appendHead(l.body[:0], g.ps), numbers(uint64(piece.Size), uint64(piece.At))...)
-	l.body, l.asked = append(l.body, piece.Data...), true
-	if piece.Last() {
+	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.At))...)
+	l.body, l.awaitingMore = append(l.body, part.Data...), true
+	if part.Last() {
 		l.queue, l.large, l.cutter = slices.Delete(l.queue, 0, 1), nil, nil
-		l.leaveLocked(g, time.Now())
+		l.markSentLocked(g, time.Now())
 	}
-	return codePiece
+	return codeChunk
 }
 
-// receive heeds the leader's messages until the feed ends.
+// receive handles the leader's messages until the feed closes.
 func (l *link) receive(ctx context.Context) {
 	for {
 		code, body, err := l.feed.Receive()
 		if err != nil {
 			return
 		}
-		r := reading{rest: body}
-		switch n := r.number(); {
-		case r.broken:
+		r := decoder{rest: body}
+		switch n := r.uvarint(); {
+		case r.bad:
 			return
 		case code == codeCommitted:
 			l.o.Committed(ctx, l.term, n)
-		case code == codeRecalled:
+		case code == codeCanceled:
 			l.refused(n, nil)
 		case code == codeRefused:
-			why := r.number()
-			if r.broken || why >= uint64(len(refusals)) {
+			reason := r.uvarint()
+			if r.bad || reason >= uint64(len(refusals)) {
 				return
 			}
-			l.refused(n, refusals[why])
+			l.refused(n, refusals[reason])
 		case code == codeMore:
 			l.mu.Lock()
-			l.asked = false
+			l.awaitingMore = false
 			l.mu.Unlock()
 			l.signal()
 		default:
@@ -216,17 +216,17 @@ func (l *link) receive(ctx context.Context) {
 	}
 }
 
-// refused ends a proposal that the leader has not done, and those behind it in its group.
+// refused fails a proposal that the leader did not execute, along with the rest of its group.
 func (l *link) refused(number uint64, err error) {
-	var ended outcomes
+	var failed failures
 	l.mu.Lock()
 	g, i := l.findLocked(number)
-	for ; g != nil && g.applying; g, i = l.findLocked(number) { // the Machine has the client's commands
-		l.free.Wait()
+	for ; g != nil && g.applying; g, i = l.findLocked(number) { // the state machine is still using the commands
+		l.applyDone.Wait()
 	}
 	if g != nil {
-		ended = l.endLocked(ended, g, i, err)
+		failed = l.failLocked(failed, g, i, err)
 	}
 	l.mu.Unlock()
-	ended.tell()
+	failed.notify()
 }

@@ -16,35 +16,35 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// world is a log, two nodes that take turns in leading, and a follower that applies the log. A
-// proposal's name is the second word of its first command.
+// world models a log, two nodes that take turns as leader, and a follower that applies the log. A
+// proposal is named by the second word of its first command.
 type world struct {
 	t        *testing.T
 	follower *Follower
 	nodes    [2]*node
-	rand     *rand.Rand // only step uses it
+	rand     *rand.Rand // used only by step
 
 	mu      sync.Mutex
-	moved   *sync.Cond         // anything has changed
+	changed *sync.Cond         // signaled on any change
 	term    uint64             // guarded by mu
 	leader  *node              // guarded by mu
-	reign   context.Context    // guarded by mu; ends with the term
+	termCtx context.Context    // guarded by mu; canceled when the term ends
 	depose  context.CancelFunc // guarded by mu
 	log     []logged           // guarded by mu
-	applied uint64             // guarded by mu; by the follower
-	effects []string           // guarded by mu; the proposals that were done, in their order
-	came    map[string]int     // guarded by mu; how often each has reached a leader
+	applied uint64             // guarded by mu; the follower's applied index
+	effects []string           // guarded by mu; executed proposals, in order
+	came    map[string]int     // guarded by mu; how often each proposal reached a leader
 	over    bool               // guarded by mu
 }
 
-// logged is an entry.
+// logged is a log entry.
 type logged struct {
 	term    uint64
 	data    []byte
-	replies []string // for each proposal; empty if it does nothing
+	replies []string // one per proposal; empty if it had no effect
 }
 
-// node is a Log. world.mu guards its fields. Its queue outlasts its terms.
+// node implements Log. Its queue persists across terms. world.mu guards its fields.
 type node struct {
 	*world
 	relay   *Leader
@@ -60,19 +60,19 @@ type queued struct {
 
 func name(p *entry.Proposal) string { return string(p.Commands[0].Args[1]) }
 
-// tells are calls of Done that wait until the lock is free.
-type tells []func()
+// callbacks collects Done calls to run after unlocking.
+type callbacks []func()
 
-func (ts *tells) add(q *queued, reply string, err error) {
+func (ts *callbacks) add(q *queued, reply string, err error) {
 	*ts = append(*ts, func() { q.Done([]byte(reply), err) })
 }
 
-// change runs fn under the lock, and then what it wants to tell.
-func (w *world) change(fn func(ts *tells)) {
-	var ts tells
+// change runs fn under the lock and then runs its callbacks.
+func (w *world) change(fn func(ts *callbacks)) {
+	var ts callbacks
 	w.mu.Lock()
 	fn(&ts)
-	w.moved.Broadcast()
+	w.changed.Broadcast()
 	w.mu.Unlock()
 	for _, tell := range ts {
 		tell()
@@ -80,7 +80,7 @@ func (w *world) change(fn func(ts *tells)) {
 }
 
 func (n *node) Submit(groups [][]api.Proposal) {
-	n.change(func(*tells) {
+	n.change(func(*callbacks) {
 		for _, ps := range groups {
 			group := new(int)
 			for _, p := range ps {
@@ -93,11 +93,11 @@ func (n *node) Submit(groups [][]api.Proposal) {
 	})
 }
 
-func (n *node) Wait(p api.Proposal) (takeBack func()) {
+func (n *node) Wait(p api.Proposal) (cancel func()) {
 	q := &queued{Proposal: p}
-	n.change(func(*tells) { n.waiters = append(n.waiters, q) })
+	n.change(func(*callbacks) { n.waiters = append(n.waiters, q) })
 	return func() {
-		n.change(func(ts *tells) {
+		n.change(func(ts *callbacks) {
 			if i := slices.Index(n.waiters, q); i >= 0 {
 				n.waiters = slices.Delete(n.waiters, i, i+1)
 				ts.add(q, "", nil)
@@ -113,7 +113,7 @@ func (n *node) Lead(ctx context.Context, term uint64) (context.Context, context.
 	if n.leader != n || n.term != term {
 		cancel()
 	}
-	context.AfterFunc(n.reign, cancel)
+	context.AfterFunc(n.termCtx, cancel)
 	return ctx, cancel
 }
 
@@ -137,17 +137,17 @@ func (n *node) Used(int, []byte) {}
 
 func (n *node) Timeout([][]byte) time.Duration { return 0 }
 
-// electLocked begins a term, with an entry.
+// electLocked starts a term and logs its first entry.
 func (w *world) electLocked(leader *node) {
 	if w.depose != nil {
 		w.depose()
 	}
 	w.term, w.leader = w.term+1, leader
-	w.reign, w.depose = context.WithCancel(context.Background())
+	w.termCtx, w.depose = context.WithCancel(context.Background())
 	w.appendLocked(nil)
 }
 
-// appendLocked commits an entry, and returns the reply of each that is in it.
+// appendLocked commits an entry and returns the replies of its proposals.
 func (w *world) appendLocked(qs []*queued) (replies []string) {
 	b, e := entry.Batch{Version: feature.Newest}, logged{term: w.term}
 	for _, q := range qs {
@@ -169,9 +169,9 @@ func (w *world) appendLocked(qs []*queued) (replies []string) {
 	return replies
 }
 
-// proposeLocked makes an entry of some waiters, which may get nothing, and the first of the queue. If
-// the outcome is not known, it may be lost.
-func (n *node) proposeLocked(ts *tells, known bool) {
+// proposeLocked builds an entry from some waiters, which may go unserved, and the head of the
+// queue. Unless known is set, the entry may be lost.
+func (n *node) proposeLocked(ts *callbacks, known bool) {
 	var qs []*queued
 	n.waiters = slices.DeleteFunc(n.waiters, func(q *queued) bool {
 		if n.rand.IntN(2) == 0 {
@@ -197,8 +197,8 @@ func (n *node) proposeLocked(ts *tells, known bool) {
 	}
 }
 
-// refuseLocked refuses proposals, and what the queue has of their groups.
-func (n *node) refuseLocked(ts *tells, qs []*queued, err error) {
+// refuseLocked refuses proposals and the queued remainder of their groups.
+func (n *node) refuseLocked(ts *callbacks, qs []*queued, err error) {
 	for _, q := range qs {
 		ts.add(q, "", err)
 	}
@@ -211,8 +211,8 @@ func (n *node) refuseLocked(ts *tells, qs []*queued, err error) {
 	})
 }
 
-// cutLocked refuses one proposal of the queue, and those behind it in its group.
-func (n *node) cutLocked(ts *tells, err error) {
+// cutLocked refuses one queued proposal and the rest of its group.
+func (n *node) cutLocked(ts *callbacks, err error) {
 	if len(n.queue) == 0 {
 		return
 	}
@@ -223,11 +223,11 @@ func (n *node) cutLocked(ts *tells, err error) {
 	n.queue = append(before, n.queue...)
 }
 
-// step waits until there is something to do, and does what chance says. It returns false at the end.
+// step waits for work and performs a random action. It returns false when the run is over.
 func (w *world) step() (more bool) {
-	w.change(func(ts *tells) {
+	w.change(func(ts *callbacks) {
 		for !w.over && w.applied == uint64(len(w.log)) && len(w.nodes[0].queue)+len(w.nodes[1].queue)+len(w.leader.waiters) == 0 {
-			w.moved.Wait()
+			w.changed.Wait()
 		}
 		more = !w.over
 		other := w.nodes[1-slices.Index(w.nodes[:], w.leader)]
@@ -253,9 +253,9 @@ func (w *world) step() (more bool) {
 	return more
 }
 
-func (w *world) reach(index uint64) { w.change(func(*tells) { w.applied = index }) }
+func (w *world) reach(index uint64) { w.change(func(*callbacks) { w.applied = index }) }
 
-// apply applies an entry on the follower. A client's own form of a proposal ends with a read.
+// apply applies an entry on the follower. The client's original proposal ends with a read.
 func (w *world) apply(e logged) {
 	b, err := entry.Decode(e.data)
 	if err != nil {
@@ -282,11 +282,11 @@ func (w *world) apply(e logged) {
 }
 
 func (w *world) awaitApplied(ctx context.Context, index uint64) error {
-	defer context.AfterFunc(ctx, func() { w.change(func(*tells) {}) })()
+	defer context.AfterFunc(ctx, func() { w.change(func(*callbacks) {}) })()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.applied < index && ctx.Err() == nil {
-		w.moved.Wait()
+		w.changed.Wait()
 	}
 	return ctx.Err()
 }

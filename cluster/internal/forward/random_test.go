@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// TestEachProposalOnce has clients propose while feeds break, terms change, leaders refuse or lose
-// track, and snapshots come. The seed decides what happens, and the scheduler when.
+// TestEachProposalOnce runs clients while feeds break, terms change, leaders refuse or lose
+// proposals, and snapshots are installed. The seed picks the events and the scheduler their timing.
 func TestEachProposalOnce(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(20) {
@@ -34,7 +34,7 @@ func TestEachProposalOnce(t *testing.T) {
 
 func play(t *testing.T, seed uint64, seen map[string]int) {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), came: map[string]int{}}
-	w.moved = sync.NewCond(&w.mu)
+	w.changed = sync.NewCond(&w.mu)
 	w.follower = newFollower(w.awaitApplied)
 	for i := range w.nodes {
 		w.nodes[i] = &node{world: w}
@@ -57,7 +57,7 @@ func play(t *testing.T, seed uint64, seen map[string]int) {
 	asking.Wait()
 	cancel()
 	following.Wait()
-	w.change(func(*tells) { w.over = true })
+	w.change(func(*callbacks) { w.over = true })
 	stepping.Wait()
 	w.depose()
 	for i := range clients {
@@ -66,14 +66,14 @@ func play(t *testing.T, seed uint64, seen map[string]int) {
 	wantEmpty(t, w.follower)
 }
 
-// follow does what cluster's relayer does, over feeds that break.
+// follow keeps the follower connected, as the node does, over unreliable feeds.
 func (w *world) follow(ctx context.Context, chance *rand.Rand) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	for ctx.Err() == nil {
 		if chance.IntN(10) == 0 { // the follower leads for a term
 			var opened uint64
-			w.change(func(*tells) { w.electLocked(w.leader); opened = uint64(len(w.log)) })
+			w.change(func(*callbacks) { w.electLocked(w.leader); opened = uint64(len(w.log)) })
 			if w.awaitApplied(ctx, opened) == nil {
 				w.follower.Settle()
 				w.follower.Refuse(api.ErrOutdated)
@@ -86,29 +86,29 @@ func (w *world) follow(ctx context.Context, chance *rand.Rand) {
 		here.left.Store(chance.Int64N(30))
 		there.left.Store(chance.Int64N(10))
 		there.deaf = chance.IntN(2) == 0
-		context.AfterFunc(ctx, there.Close) // as the transport does at its end
+		context.AfterFunc(ctx, there.Close) // as the transport does on Close
 		serving.Go(func() { leader.relay.Serve(ctx, there) })
 		_ = w.follower.Follow(ctx, here, term)
 	}
 }
 
-// client submits one group after the other, as a connection does.
+// client submits groups sequentially, like a connection.
 type client struct {
 	*world
 	id     int
 	chance *rand.Rand
-	asked  []*asked
+	asked  []*submission
 }
 
-// asked is a proposal with its outcome.
-type asked struct {
+// submission is a proposal and its outcome.
+type submission struct {
 	name, reply string
 	err         error
 	waits       bool
 	outcomes    int
 }
 
-var filling = make([]byte, batch.Whole+pieceSize)
+var filling = make([]byte, batch.Whole+chunkSize)
 
 func (c *client) run() {
 	for range 20 {
@@ -123,11 +123,11 @@ func (c *client) run() {
 		}
 		if !waits {
 			c.follower.Submit(ps)
-		} else if takeBack := c.follower.Wait(ps[0]); c.chance.IntN(2) == 0 {
+		} else if cancel := c.follower.Wait(ps[0]); c.chance.IntN(2) == 0 {
 			for range c.chance.IntN(20) {
 				runtime.Gosched()
 			}
-			takeBack()
+			cancel()
 		}
 		for range ps {
 			select {
@@ -138,7 +138,7 @@ func (c *client) run() {
 			}
 		}
 		for i, a := range c.asked[first:] {
-			clear(ps[i].Commands[0].Args[1]) // a session uses the memory again
+			clear(ps[i].Commands[0].Args[1]) // sessions reuse this memory
 			if i > 0 && a.err == nil && c.asked[first+i-1].err != nil {
 				c.t.Errorf("%s was done after a refusal in its group", a.name)
 			}
@@ -147,13 +147,13 @@ func (c *client) run() {
 }
 
 func (c *client) propose(waits bool, done chan<- struct{}) api.Proposal {
-	a := &asked{name: fmt.Sprintf("%d.%d", c.id, len(c.asked)), waits: waits}
+	a := &submission{name: fmt.Sprintf("%d.%d", c.id, len(c.asked)), waits: waits}
 	c.asked = append(c.asked, a)
 	size := 1
 	if n := c.chance.IntN(100); n < 2 && !waits {
 		size = len(filling)
 	} else if n < 8 && !waits {
-		size = batch.Whole / 2 // two of them do not share a group
+		size = batch.Whole / 2 // two of these do not fit in one group
 	}
 	commands := []entry.Command{{Args: [][]byte{[]byte("SET"), []byte(a.name), filling[:size]}}, {Read: true}}
 	return api.Proposal{Proposal: entry.Proposal{Commands: commands}, Proto: 2, Done: func(reply []byte, err error) {

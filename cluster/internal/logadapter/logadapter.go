@@ -1,5 +1,5 @@
-// Package logadapter passes the log lines of hashicorp/raft and the transport to slog, at
-// suitable levels. It also keeps repeated warnings from filling the log.
+// Package logadapter routes hclog output from hashicorp/raft and the transport to slog. It adjusts
+// log levels and rate-limits repeated warnings.
 package logadapter
 
 import (
@@ -16,21 +16,20 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Verbose is Redis's verbose, between debug and info: Raft's everyday business.
+// Verbose is Redis's "verbose" level, between debug and info. Routine Raft events are logged at it.
 const Verbose = slog.LevelInfo - 2
 
-// adapter passes the log lines of the library and the transport to slog. The library's
-// lines about ordinary events are Verbose, whatever level it gives them: if a member is
-// gone, or another one leads, the node itself logs that, once. A warning or an error is
-// logged at most once a minute, because it comes back with each attempt.
+// adapter implements hclog.Logger on top of slog. It demotes routine Raft messages to Verbose,
+// because the node logs lost members and leader changes itself. Other warnings and errors recur on
+// every retry, so each is logged at most once a minute.
 type adapter struct {
-	log  *slog.Logger
-	name string
-	args []any
-	told sync.Map // by message: *OnceAMinute
+	log      *slog.Logger
+	name     string
+	args     []any
+	limiters sync.Map // message -> *rate.Sometimes
 }
 
-// New returns a logger for the library that writes to log.
+// New returns an hclog.Logger that writes to log.
 func New(log *slog.Logger) hclog.Logger { return &adapter{log: log} }
 
 var slogLevels = map[hclog.Level]slog.Level{
@@ -38,9 +37,9 @@ var slogLevels = map[hclog.Level]slog.Level{
 	hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelError,
 }
 
-// ordinary are warnings and errors of the library that need no action: they come with
-// elections, joins, restarts, and members that are gone.
-var ordinary = map[string]bool{
+// routine lists the hashicorp/raft warnings and errors that need no action. They accompany
+// elections, joins, restarts and unreachable members.
+var routine = map[string]bool{
 	"Election timeout reached, restarting election":       true,
 	"appendEntries rejected, sending older logs":          true,
 	"clearing log suffix":                                 true,
@@ -48,7 +47,7 @@ var ordinary = map[string]bool{
 	"failed to appendEntries to":                          true,
 	"failed to contact":                                   true,
 	"failed to contact quorum of nodes, stepping down":    true,
-	"failed to get log":                                   true, // it was replaced by a snapshot, which is sent instead; damage ends the process
+	"failed to get log":                                   true, // compacted, so a snapshot is sent instead; corruption is fatal elsewhere
 	"failed to get previous log":                          true,
 	"failed to heartbeat to":                              true,
 	"failed to make requestVote RPC":                      true,
@@ -78,26 +77,26 @@ var ordinary = map[string]bool{
 }
 
 func (l *adapter) Log(level hclog.Level, msg string, args ...any) {
-	if ordinary[msg] {
+	if routine[msg] {
 		level = hclog.Info
 	}
 	if !l.enabled(level) {
 		return
 	}
 	if level >= hclog.Warn {
-		told, _ := l.told.LoadOrStore(msg, new(OnceAMinute))
+		told, _ := l.limiters.LoadOrStore(msg, new(OnceAMinute))
 		if !told.(*OnceAMinute).Due() {
 			return
 		}
 	}
-	l.log.Log(context.Background(), slogLevels[level], msg, expanded(args)...)
+	l.log.Log(context.Background(), slogLevels[level], msg, formatArgs(args)...)
 }
 
-// expanded returns args with the library's own types, including formats, turned into
-// text. In JSON they would be objects, and empty if all their fields are private. The key
-// node becomes member, because node already says who logs.
-func expanded(args []any) []any {
-	all := slices.Clone(args) // the caller's slice stays unchanged
+// formatArgs returns a copy of args with hclog.Format values, structs and pointers rendered as
+// text; the JSON handler would print a struct with only private fields as {}. It renames the key
+// "node" to "member", because "node" identifies the logging node.
+func formatArgs(args []any) []any {
+	all := slices.Clone(args)
 	for i, a := range all {
 		switch a := a.(type) {
 		case hclog.Format:
@@ -138,7 +137,7 @@ func (l *adapter) ImpliedArgs() []any { return l.args }
 func (l *adapter) Name() string       { return l.name }
 
 func (l *adapter) With(args ...any) hclog.Logger {
-	return &adapter{log: l.log.With(expanded(args)...), name: l.name, args: append(l.args[:len(l.args):len(l.args)], args...)}
+	return &adapter{log: l.log.With(formatArgs(args)...), name: l.name, args: append(l.args[:len(l.args):len(l.args)], args...)}
 }
 
 func (l *adapter) Named(name string) hclog.Logger {
@@ -152,7 +151,7 @@ func (l *adapter) ResetNamed(name string) hclog.Logger {
 	return &adapter{log: l.log, name: name, args: l.args}
 }
 
-// SetLevel does nothing: the level is the slog handler's.
+// SetLevel is a no-op; the slog handler controls the level.
 func (l *adapter) SetLevel(hclog.Level) {}
 
 func (l *adapter) GetLevel() hclog.Level {

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What the library formats with hclog.Fmt comes out as text.
+// hclog.Fmt values are rendered as text.
 func TestLoggerExpandsFormats(t *testing.T) {
 	var out bytes.Buffer
 	var l hclog.Logger = &adapter{log: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: Verbose}))}
@@ -31,9 +31,9 @@ func TestLoggerExpandsFormats(t *testing.T) {
 	}
 }
 
-// The library's own types are text in JSON too, and its node is not the one that logs.
-// Repeated warnings are logged once a minute, and ordinary events at the verbose level.
-func TestLoggerOfTheLibrary(t *testing.T) {
+// Raft's types are rendered as text in JSON, and its "node" key is renamed. Repeated warnings are
+// logged once a minute, and routine events at the verbose level.
+func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
 	options := &slog.HandlerOptions{Level: slog.LevelInfo}
 	l := &adapter{log: slog.New(slog.NewJSONHandler(&out, options)).With("node", "n1")}
@@ -55,9 +55,9 @@ func TestLoggerOfTheLibrary(t *testing.T) {
 	}
 }
 
-// What is taken for ordinary is something that the library still says: a new version of it
-// may say it in other words, which would be warnings again.
-func TestOrdinaryLinesAreTheLibrarys(t *testing.T) {
+// Every routine message must still appear in hashicorp/raft's source. If an upgrade rewords one, it
+// becomes a warning again.
+func TestRoutineMessagesExistInRaft(t *testing.T) {
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/hashicorp/raft").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestOrdinaryLinesAreTheLibrarys(t *testing.T) {
 		}
 		source.Write(text)
 	}
-	for msg := range ordinary {
+	for msg := range routine {
 		if !strings.Contains(source.String(), `("`+msg+`"`) {
 			t.Errorf("the library does not say %q", msg)
 		}

@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// OnceAMinute limits how often a warning is logged that strangers can cause.
+// OnceAMinute rate-limits a warning that unauthenticated peers can trigger.
 type OnceAMinute struct{ last atomic.Int64 }
 
-// Due reports whether it may be logged now.
+// Due reports whether the warning should be logged now.
 func (o *OnceAMinute) Due() bool {
 	now, last := time.Now().UnixNano(), o.last.Load()
 	return (last == 0 || now-last >= int64(time.Minute)) && o.last.CompareAndSwap(last, now)
 }
 
-// Complaint is a warning that is logged again only if its text changes, or after a minute.
+// Dedup suppresses a repeated warning until its text changes or a minute has passed.
 type Complaint struct {
-	began, said time.Time
-	text        string
+	start, logged time.Time
+	text          string
 }
 
-// Due reports whether to log it now. Nothing is logged in the first second: nodes that are
-// started together wait for each other.
+// Due reports whether text should be logged now. It returns false during the first second, because
+// nodes that start together briefly wait for each other.
 func (c *Complaint) Due(text string, now time.Time) bool {
-	const patience, repeat = time.Second, time.Minute
-	if c.began.IsZero() {
-		c.began = now
+	const grace, repeat = time.Second, time.Minute
+	if c.start.IsZero() {
+		c.start = now
 	}
-	if now.Sub(c.began) < patience || text == c.text && now.Sub(c.said) < repeat {
+	if now.Sub(c.start) < grace || text == c.text && now.Sub(c.logged) < repeat {
 		return false
 	}
-	c.text, c.said = text, now
+	c.text, c.logged = text, now
 	return true
 }

@@ -1,5 +1,5 @@
-// Package quorum decides whether a set of voters could elect a leader and commit entries. It works
-// on a description of the voters, and does not know how that was gathered.
+// Package quorum decides whether a set of voters can elect a leader and commit entries. It works
+// from a description of the voters, which the caller gathers.
 package quorum
 
 import (
@@ -11,8 +11,8 @@ import (
 // Voter describes one voter of a configuration.
 type Voter struct {
 	ID string
-	// Unavailable completes a sentence that begins with the ID, such as "does not answer". It is
-	// empty if the voter counts towards a quorum.
+	// Unavailable is the reason the voter does not count toward a quorum, phrased to follow its ID,
+	// such as "does not answer". It is empty if the voter counts.
 	Unavailable string
 	// CannotLead is like Unavailable, for a voter that counts but should not be the leader.
 	CannotLead string
@@ -20,11 +20,11 @@ type Voter struct {
 	Unreachable []string
 }
 
-// Size returns how many of n voters make a quorum.
+// Size returns the quorum size for n voters.
 func Size(n int) int { return n/2 + 1 }
 
 // Check returns nil if some voter can lead and is connected to a quorum. Otherwise the error names
-// the voters that are in the way.
+// the voters responsible.
 func Check(voters []Voter) error {
 	need := Size(len(voters))
 	var reasons []string

@@ -1,6 +1,5 @@
-// Package rebuild copies a node's state to a file in its data directory, so that another
-// node can read it part by part. It does not know how the parts are sent, or who may ask
-// for them.
+// Package rebuild spools a copy of a node's state to a file in its data directory, so that another
+// node can fetch it in parts. It does not know how the parts are sent or who may request them.
 package rebuild
 
 import (
@@ -26,43 +25,43 @@ import (
 )
 
 const (
-	// Pattern matches the names of the files in the data directory.
+	// Pattern matches the names of spool files in the data directory.
 	Pattern = "rebuild-*.tmp"
-	// MaxPart is how many bytes can be read at once.
+	// MaxPart is the size limit of one Read.
 	MaxPart = 1 << 20
-	// lasts is how long a copy is kept while nobody reads it.
-	lasts = 5 * time.Minute
+	// idleTimeout is how long an unread copy is kept.
+	idleTimeout = 5 * time.Minute
 )
 
-// Why there is no copy.
+// Errors for an unavailable copy.
 var (
-	ErrGone   = errors.New("the copy of the state is gone")
-	ErrNoRoom = errors.New("the disk has no room for it above the reserve")
+	ErrGone    = errors.New("the copy of the state is gone")
+	ErrNoSpace = errors.New("the disk has no room for it above the reserve")
 )
 
-// Config is what Open needs.
+// Config holds the arguments of Open.
 type Config struct {
-	Node    string // this node's id
+	Node    string // this node's ID
 	Dir     *datadir.Dir
 	Reserve int64                 // bytes that must stay free on the disk
-	Free    func() (int64, error) // the disk's free bytes
+	Free    func() (int64, error) // returns the free bytes on the disk
 	Log     *slog.Logger
-	// Ctx ends with the node. Spawn runs a function that the node waits for before it closes
-	// the Spools.
+	// Ctx is canceled when the node stops. Spawn starts a goroutine that the node waits for before
+	// calling Close.
 	Ctx   context.Context
 	Spawn func(func())
 }
 
-// Spools has the copies, at most one for each node.
+// Spools holds at most one copy per requesting node.
 type Spools struct {
 	cfg Config
 
 	mu     sync.Mutex
-	byNode map[string]*Spool // guarded by mu
-	closed bool              // guarded by mu
+	byNode map[string]*Spool
+	closed bool
 }
 
-// Spool is a copy for one node. It may not be complete yet.
+// Spool is a copy of the state for one node. It may still be incomplete.
 type Spool struct {
 	nonce   string
 	reached atomic.Bool
@@ -73,7 +72,7 @@ type Spool struct {
 	idle    *time.Timer // guarded by Spools.mu
 }
 
-// Open removes files that a crash left behind.
+// Open returns an empty Spools, after removing any files left by a crash.
 func Open(cfg Config) (*Spools, error) {
 	found, err := filepath.Glob(cfg.Dir.File(Pattern))
 	if err != nil {
@@ -87,17 +86,17 @@ func Open(cfg Config) (*Spools, error) {
 	return &Spools{cfg: cfg, byNode: map[string]*Spool{}}, nil
 }
 
-// Room returns an error unless the disk has room for that many bytes above the reserve.
+// CheckSpace returns an error unless size bytes fit on the disk without using the reserve.
 func (sp *Spools) Room(size int64) error {
 	free, err := sp.cfg.Free()
 	if err == nil && free < size+sp.cfg.Reserve {
-		err = ErrNoRoom
+		err = ErrNoSpace
 	}
 	return err
 }
 
-// Expect prepares a spool for a node: the state at the place in the log that an entry
-// with this nonce marks. It replaces an older spool for the same node.
+// Expect creates a spool for node, replacing any previous one. The spool is filled when the log
+// entry marked with nonce is applied.
 func (sp *Spools) Expect(node, nonce string) *Spool {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -109,8 +108,8 @@ func (sp *Spools) Expect(node, nonce string) *Spool {
 	return s
 }
 
-// Reach is called at the place that a nonce marks. If a spool waits for it, the state is
-// written to its file.
+// Capture must be called when the entry marked with nonce is applied. If a spool expects that
+// nonce, Capture starts writing the state to it.
 func (sp *Spools) Reach(nonce string, state func() *fsm.Snapshot) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -120,14 +119,14 @@ func (sp *Spools) Reach(nonce string, state func() *fsm.Snapshot) {
 	}
 }
 
-// fill writes the state to the spool's file.
+// fill writes state to the spool's file.
 func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
 	file, err := sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	sum := sha256.New()
 	var size int64
 	if err == nil {
-		b := bufio.NewWriterSize(frugal{sp, file}, MaxPart)
+		b := bufio.NewWriterSize(spoolWriter{sp, file}, MaxPart)
 		state.Once()
 		if size, err = state.WriteTo(io.MultiWriter(b, sum)); err == nil {
 			err = b.Flush()
@@ -138,21 +137,21 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	defer sp.mu.Unlock()
 	s.file, s.err = file, err
 	s.offer = Offer{From: sp.cfg.Node, Index: state.Position().Index, Size: size, Sum: hex.EncodeToString(sum.Sum(nil))}
-	s.idle = time.AfterFunc(lasts, func() { sp.Drop(s.nonce) })
+	s.idle = time.AfterFunc(idleTimeout, func() { sp.Drop(s.nonce) })
 	close(s.ready)
-	if sp.find(s.nonce) != s || sp.closed { // nobody needs it any more
+	if sp.find(s.nonce) != s || sp.closed { // dropped or replaced meanwhile
 		sp.discard(s)
 	}
 }
 
-// frugal writes to a spool's file but never uses the reserve, because others write to the
-// disk at the same time. It fails when the node stops.
-type frugal struct {
+// spoolWriter writes to a spool file. It checks free space before every write, because the disk has
+// other writers, and fails once the node stops.
+type spoolWriter struct {
 	sp   *Spools
 	file *os.File
 }
 
-func (f frugal) Write(b []byte) (int, error) {
+func (f spoolWriter) Write(b []byte) (int, error) {
 	if err := f.sp.cfg.Ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -162,10 +161,10 @@ func (f frugal) Write(b []byte) (int, error) {
 	return f.file.Write(b)
 }
 
-// Reached reports whether the place of this spool in the log was reached.
+// Reached reports whether the spool's log entry has been applied.
 func (s *Spool) Reached() bool { return s.reached.Load() }
 
-// Await waits until the copy is complete, and describes it.
+// Await blocks until the copy is complete and returns its Offer.
 func (s *Spool) Await(ctx context.Context) (Offer, error) {
 	select {
 	case <-s.ready:
@@ -175,7 +174,7 @@ func (s *Spool) Await(ctx context.Context) (Offer, error) {
 	}
 }
 
-// Read returns a part of a copy.
+// Read returns size bytes at offset of the copy identified by nonce.
 func (sp *Spools) Read(nonce string, offset, size int64) ([]byte, error) {
 	file := sp.open(nonce)
 	if file == nil || offset < 0 || size < 0 || size > MaxPart {
@@ -188,7 +187,7 @@ func (sp *Spools) Read(nonce string, offset, size int64) ([]byte, error) {
 	return part, nil
 }
 
-// open returns the file of a spool that somebody reads, or nil if there is none.
+// open returns the file of a complete spool, or nil, and resets its idle timer.
 func (sp *Spools) open(nonce string) *os.File {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -196,11 +195,11 @@ func (sp *Spools) open(nonce string) *os.File {
 	if s == nil || s.file == nil || s.err != nil {
 		return nil
 	}
-	s.idle.Reset(lasts)
+	s.idle.Reset(idleTimeout)
 	return s.file
 }
 
-// find returns the spool with that nonce. The caller holds mu.
+// find returns the spool for nonce, or nil. sp.mu must be held.
 func (sp *Spools) find(nonce string) *Spool {
 	for _, s := range sp.byNode {
 		if s.nonce == nonce {
@@ -210,7 +209,7 @@ func (sp *Spools) find(nonce string) *Spool {
 	return nil
 }
 
-// Drop removes a copy that nobody needs any more.
+// Drop deletes the copy identified by nonce.
 func (sp *Spools) Drop(nonce string) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -222,7 +221,7 @@ func (sp *Spools) Drop(nonce string) {
 	}
 }
 
-// discard removes a spool's file, if there is one. The caller holds mu.
+// discard deletes the spool's file, if any. sp.mu must be held.
 func (sp *Spools) discard(s *Spool) {
 	if s.idle != nil {
 		s.idle.Stop()
@@ -237,7 +236,7 @@ func (sp *Spools) discard(s *Spool) {
 	s.file = nil
 }
 
-// Close removes all copies.
+// Close deletes all copies.
 func (sp *Spools) Close() {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()

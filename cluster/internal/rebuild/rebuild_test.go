@@ -21,8 +21,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// open returns the spools of a node. free returns the free bytes of its disk; the reserve
-// is 1,000.
+// open returns a Spools with a reserve of 1,000 bytes. free returns the free disk space.
 func open(t *testing.T, free func() int64) (sp *Spools, files func() []string) {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), "n1")
@@ -48,7 +47,7 @@ func open(t *testing.T, free func() int64) (sp *Spools, files func() []string) {
 	return sp, files
 }
 
-// state is a Machine with some data.
+// state returns a Machine with some data.
 func state(t *testing.T) *fsm.Machine {
 	t.Helper()
 	m := fsm.New()
@@ -57,7 +56,7 @@ func state(t *testing.T) *fsm.Machine {
 	return m
 }
 
-// Another node reads the copy part by part, and gets it complete or not at all.
+// A copy read in parts arrives either intact or with an error.
 func TestStateIsReadWhole(t *testing.T) {
 	m := state(t)
 	sp, files := open(t, func() int64 { return 1 << 40 })
@@ -103,15 +102,15 @@ func TestStateIsReadWhole(t *testing.T) {
 	}
 }
 
-// The leader needs its disk for other things than the copy for another node.
+// Spooling must not consume the disk reserve.
 func TestSpoolLeavesTheReserve(t *testing.T) {
 	m := state(t)
 	left := int64(2 * MaxPart)
-	sp, files := open(t, func() int64 { left -= MaxPart; return left }) // others write too
+	sp, files := open(t, func() int64 { left -= MaxPart; return left }) // simulate other writers
 	must(t, sp.Room(MaxPart))
 	s := sp.Expect("n2", "nonce")
 	sp.Reach("nonce", m.Snapshot)
-	if _, err := s.Await(t.Context()); !errors.Is(err, ErrNoRoom) {
+	if _, err := s.Await(t.Context()); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("room goes while the file is written: %v, want that there is none", err)
 	}
 	sp.Drop("nonce")
