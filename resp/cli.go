@@ -1,6 +1,9 @@
 package resp
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // FormatCLI renders a reply as redis-cli does on a terminal, without the trailing newline. The
 // script corpus compares this text. Unlike redis-cli, it numbers push elements "1>" rather than
@@ -52,13 +55,13 @@ func appendAggregate(b []byte, v Value, prefix string) []byte {
 		mark = "> "
 	}
 	width := len(strconv.Itoa(n))
-	inner := prefix + spaces(width+2)
+	inner := prefix + strings.Repeat(" ", width+2)
 	for i := 0; i < len(v.Elems); i += stride {
 		if i > 0 {
 			b = append(append(b, '\n'), prefix...)
 		}
 		number := strconv.Itoa(i/stride + 1)
-		b = append(b, spaces(width-len(number))...)
+		b = append(b, strings.Repeat(" ", width-len(number))...)
 		b = append(append(b, number...), mark...)
 		b = appendCLI(b, v.Elems[i], inner)
 		if stride == 2 && i+1 < len(v.Elems) {
@@ -70,14 +73,6 @@ func appendAggregate(b []byte, v Value, prefix string) []byte {
 		}
 	}
 	return b
-}
-
-func spaces(n int) string {
-	b := make([]byte, n)
-	for i := range b {
-		b[i] = ' '
-	}
-	return string(b)
 }
 
 // AppendQuoted appends s in double quotes with Redis's escapes (sdscatrepr), as

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -169,8 +168,7 @@ func NoInputKeys(name string) Error {
 // ExactlyOne returns the GEOSEARCH and GEOSEARCHSTORE error for an incomplete search area. name is
 // the command name as the client sent it.
 func ExactlyOne(what string, name []byte) Error {
-	text, _, _ := strings.Cut(string(name), "\x00")
-	return Error("ERR exactly one of " + what + " can be specified for " + text)
+	return Error("ERR exactly one of " + what + " can be specified for " + untilNUL(name))
 }
 
 // List and SORT errors.
@@ -295,7 +293,7 @@ func UnknownSubcommand(container, sub []byte) Error {
 
 // UnknownPFDebug returns the error for an unknown PFDEBUG subcommand.
 func UnknownPFDebug(word []byte) Error {
-	return Error("ERR Unknown PFDEBUG subcommand '" + clip(word, len(word)) + "'")
+	return Error("ERR Unknown PFDEBUG subcommand '" + untilNUL(word) + "'")
 }
 
 // SubcommandSyntax returns the error for a subcommand with wrong arguments. Source:
@@ -307,15 +305,8 @@ func SubcommandSyntax(container, sub []byte) Error {
 
 // clip returns at most n bytes of word and stops at a NUL, like C's "%.*s".
 func clip(word []byte, n int) string {
-	if len(word) > n {
-		word = word[:n]
-	}
-	text, _, _ := strings.Cut(string(word), "\x00")
+	text, _, _ := strings.Cut(string(word[:min(len(word), n)]), "\x00")
 	return text
-}
-
-func Moved(slot int, addr string) Error {
-	return Error("MOVED " + strconv.Itoa(slot) + " " + addr)
 }
 
 // Session and idempotency key errors, which are specific to RaftKV.

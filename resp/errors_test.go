@@ -31,7 +31,6 @@ func TestErrorTexts(t *testing.T) {
 		{SubcommandSyntax([]byte("object"), []byte("FREQ")), "ERR unknown subcommand or wrong number of arguments for 'FREQ'. Try OBJECT HELP."},
 		{WrongArity("CLIENT|NO-EVICT"), "ERR wrong number of arguments for 'client|no-evict' command"},
 		{InvalidExpire("SET"), "ERR invalid expire time in 'set' command"},
-		{Moved(12182, "127.0.0.1:6380"), "MOVED 12182 127.0.0.1:6380"},
 		{Errorf("ERR %d of %s", 3, "x"), "ERR 3 of x"},
 	}
 	for _, tt := range tests {

@@ -48,7 +48,7 @@ func Parse(b []byte) (Value, error) {
 		return Value{}, err
 	}
 	if _, err := r.r.ReadByte(); err == nil {
-		return Value{}, malformed("bytes behind the reply")
+		return Value{}, malformed("trailing data after the reply")
 	}
 	return v, nil
 }
@@ -159,7 +159,7 @@ func (r *Reader) bulk(kind Kind, text []byte) (Value, error) {
 		return Value{}, err
 	}
 	if data[n] != '\r' || data[n+1] != '\n' {
-		return Value{}, malformed("no CR LF behind %d bytes", n)
+		return Value{}, malformed("missing CRLF after %d bytes", n)
 	}
 	v := Value{Kind: kind, Str: data[:n:n]}
 	if kind == KindVerbatim {

@@ -1,5 +1,7 @@
 package resp
 
+import "bytes"
+
 // Kind is the first byte of a reply on the wire.
 type Kind byte
 
@@ -98,13 +100,6 @@ func (v Value) write(w *Writer) {
 
 // isBigNumber reports whether text is a decimal integer of any size.
 func isBigNumber(text []byte) bool {
-	if len(text) == 0 || text[0] == '+' {
-		return false
-	}
-	for i, c := range text {
-		if (c < '0' || c > '9') && !(i == 0 && c == '-' && len(text) > 1) {
-			return false
-		}
-	}
-	return true
+	digits := bytes.TrimPrefix(text, []byte("-"))
+	return len(digits) > 0 && !bytes.ContainsFunc(digits, func(r rune) bool { return r < '0' || r > '9' })
 }

@@ -112,7 +112,7 @@ type caller struct {
 	created    time.Time
 	lastActive atomic.Int64 // time of the last activity, in nanoseconds since created
 
-	mu           sync.Mutex
+	mu           sync.Mutex             // guards the fields below
 	pending      map[uint64]func(reply) // callbacks by call ID; nil once closed
 	lastID       uint64                 // last call ID issued
 	pendingSince time.Duration          // when pending last became non-empty, relative to created
@@ -283,7 +283,7 @@ func (c *caller) watch() {
 		switch {
 		case !waiting || silent < lim.ping:
 		case silent > lim.stuck:
-			c.link.t.log.Warn("closing a stuck connection", "node", c.link.peer.ID, "address", c.link.dialed)
+			c.link.t.log.Warn("closing unresponsive peer connection", "node", c.link.peer.ID, "address", c.link.dialed)
 			c.close()
 			return
 		default:

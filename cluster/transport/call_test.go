@@ -278,7 +278,7 @@ func TestPeerRestart(t *testing.T) {
 	})
 	n2.Close()
 	if err := <-result; err == nil || errors.Is(err, ErrNotSent) {
-		t.Errorf("call that was out: %v, want an error that leaves the outcome open", err)
+		t.Errorf("in-flight call: %v, want an unknown outcome", err)
 	}
 	// The call's error may have arrived just before the connection closed.
 	wait(t, "the end is noticed", func() bool { return countLinks(n1, func(l *link) bool { return l.dialed != "" }) == 0 })
@@ -350,7 +350,7 @@ func TestCallerDeadlineWhileDialing(t *testing.T) {
 		begin := time.Now()
 		n.Close()
 		if took := time.Since(begin); took > n.limits.handshake/2 {
-			t.Errorf("Close took %v: it waits for the handshake that goes on", took)
+			t.Errorf("Close took %v: it waited for the pending handshake", took)
 		}
 	})
 }
@@ -397,7 +397,7 @@ func FuzzSession(f *testing.F) {
 			near, far := net.Pipe()
 			l := &link{Conn: far, t: n, stream: s, peer: Peer{"s", "", ""}, self: n.Identity()}
 			if n.addLink(l) != 0 {
-				t.Fatal("not adopted")
+				t.Fatal("addLink refused the link")
 			}
 			var wg sync.WaitGroup
 			wg.Go(func() { n.serveCalls(l) })

@@ -11,7 +11,7 @@ import (
 // out of band. hashicorp/raft sends the index only with the next entries or after CommitTimeout,
 // which would delay the follower's clients.
 type commitTracker struct {
-	mu    sync.Mutex
+	mu    sync.Mutex                // guards the fields below
 	next  raft.AppendEntriesRequest // an empty request that follows the last stored entries
 	term  uint64                    // newest term passed to Committed
 	index uint64                    // highest commit index reported for term
@@ -21,9 +21,7 @@ type commitTracker struct {
 // entries this node already has from that leader, and the rest as they arrive. Committed blocks
 // while Raft's main loop is busy.
 func (t *Transport) Committed(ctx context.Context, term, index uint64) {
-	t.mu.Lock()
-	r := t.raft
-	t.mu.Unlock()
+	r := t.currentRaft()
 	if r == nil {
 		return
 	}

@@ -25,7 +25,7 @@ func (l fakeRaft) append(term, last, commit uint64, stores bool) {
 	go func() { done <- l.leader.Raft().AppendEntries("node2", "node2", req, new(raft.AppendEntriesResponse)) }()
 	rpc := <-requests
 	if got := rpc.Command.(*raft.AppendEntriesRequest); len(got.Entries) == 0 {
-		l.t.Fatalf("the library is told %s", describe(rpc))
+		l.t.Fatalf("Raft got %s", describe(rpc))
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{Success: stores}, nil)
 	if err := <-done; err != nil {
@@ -66,7 +66,7 @@ func (l fakeRaft) committed(term, index uint64, want string) {
 	case <-done:
 	}
 	if got != want {
-		l.t.Fatalf("index %d of term %d: the library is told %q, want %q", index, term, got, want)
+		l.t.Fatalf("index %d of term %d: Raft got %q, want %q", index, term, got, want)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestCommitted(t *testing.T) {
 	l.append(2, 6, 5, false)
 	l.append(2, 8, 5, true)
 	if got, want := l.next(), "node1 in 2: 7 after 8 of 2"; got != want {
-		t.Fatalf("with the entry the library is told %q, want %q", got, want)
+		t.Fatalf("with the entry Raft got %q, want %q", got, want)
 	}
 
 	// The next leader may have a different entry at 8.
@@ -102,7 +102,7 @@ func TestCommitted(t *testing.T) {
 	l.committed(2, 20, "")
 	l.append(3, 9, 6, true)
 	if got, want := l.next(), "node1 in 3: 8 after 9 of 3"; got != want {
-		t.Fatalf("in the next term the library is told %q, want %q", got, want)
+		t.Fatalf("in the next term Raft got %q, want %q", got, want)
 	}
 }
 

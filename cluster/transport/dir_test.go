@@ -32,7 +32,7 @@ func TestDirBelongsToID(t *testing.T) {
 	}
 	mustEcho(t, stray, "node1") // its calls are served, so that it can learn what is wrong
 	if has("node2") || n.Linked("node2") {
-		t.Error("the stray's address was believed, or its connection counted")
+		t.Error("the impostor's address was learned, or its connection counted as a member's")
 	}
 	right := start(t, b, Identity{"node2", "X"}, "", func(n *Transport) { n.cfg.Dir = func() string { return "d2" } })
 	for _, tt := range []struct {
@@ -44,7 +44,7 @@ func TestDirBelongsToID(t *testing.T) {
 		{"call from the stray", hello{stream: streamCall, peer: Peer{"node2", "X", ""}, dir: "d9"}, 0},
 		{"raft from the right one", hello{stream: streamRaft, peer: Peer{"node2", "X", ""}, dir: "d2"}, 0},
 		{"raft from one that is not known", hello{stream: streamRaft, peer: Peer{"node3", "X", ""}, dir: "d3"}, 0},
-		{"raft from an older program", hello{stream: streamRaft, peer: Peer{"node2", "X", ""}}, 0},
+		{"raft from an older version", hello{stream: streamRaft, peer: Peer{"node2", "X", ""}}, 0},
 	} {
 		tt.h.version, tt.h.receiver = protocolVersion, "node1"
 		tt.h.instance = right.instance // a different instance, if processed late, would abort the call below

@@ -34,23 +34,24 @@ func (e *RemoteError) Error() string { return e.Text }
 // Refusal is the reason a handshake failed. The values are part of the wire format.
 type Refusal uint8
 
+// Reasons for refusing a handshake.
 const (
-	RefusedVersion Refusal = iota + 1
-	RefusedCluster
-	RefusedReceiver
-	RefusedSender
-	RefusedGroup
-	RefusedRaft
-	RefusedStream
-	RefusedFull
-	RefusedForeign
-	RefusedDir
-	RefusedNoTLS
-	RefusedTLS
-	RefusedName
-	RefusedTheirs
-	RefusedOurs
-	RefusedInstance
+	RefusedVersion  Refusal = iota + 1 // different protocol versions
+	RefusedCluster                     // different clusters
+	RefusedReceiver                    // a different node answers at the address
+	RefusedSender                      // the sender's ID is invalid or equals the receiver's
+	RefusedGroup                       // unknown Raft group
+	RefusedRaft                        // Raft is not running on the peer
+	RefusedStream                      // unknown stream type
+	RefusedFull                        // too many connections
+	RefusedForeign                     // the address is not a RaftKV Raft port
+	RefusedDir                         // right node ID, wrong data directory
+	RefusedNoTLS                       // the peer uses TLS but this node does not
+	RefusedTLS                         // this node uses TLS but the peer does not
+	RefusedName                        // one side presented another node's certificate
+	RefusedTheirs                      // this node rejects the peer's certificate; never sent
+	RefusedOurs                        // the peer rejects this node's certificate; never sent
+	RefusedInstance                    // one of the two processes is not admitted
 )
 
 // HandshakeError describes a handshake that failed on an established connection. It is always

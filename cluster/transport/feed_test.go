@@ -44,7 +44,7 @@ func TestFeed(t *testing.T) {
 		t.Error("the feed did not end")
 	}
 	if _, err := a.OpenFeed(callCtx(t), "c", Messages); err == nil {
-		t.Error("a feed to a node that is gone")
+		t.Error("opened a feed to a stopped node")
 	}
 }
 
@@ -71,7 +71,7 @@ func TestAbortedFeed(t *testing.T) {
 		t.Errorf("the feed ended with %v, want a reset", err)
 	}
 	if err := f.Send(1, nil); err == nil {
-		t.Error("an aborted feed takes messages")
+		t.Error("an aborted feed accepted a message")
 	}
 }
 
@@ -86,6 +86,6 @@ func TestFeedWithoutHandler(t *testing.T) {
 		_, _, err = f.Receive()
 	}
 	if err == nil {
-		t.Error("a feed that nobody handles is open")
+		t.Error("a feed without a handler stayed open")
 	}
 }

@@ -51,12 +51,10 @@ func checkID(id string) error {
 func (h *hello) append(b []byte) ([]byte, error) {
 	body := append(make([]byte, 0, 256), byte(h.stream))
 	body = binary.AppendUvarint(body, h.group)
-	body = append(binary.LittleEndian.AppendUint64(body, h.instance), byte(len(h.receiver)))
-	body = append(body, h.receiver...)
-	body, err := appendPeer(body, h.peer)
-	body, err = appendDir(body, h.dir, err)
-	if err != nil || len(h.receiver) > 255 {
-		return nil, errTooLong
+	body = binary.LittleEndian.AppendUint64(body, h.instance)
+	body, err := appendStrings(body, h.receiver, h.peer.ID, h.peer.Cluster, h.peer.Addr, h.dir)
+	if err != nil {
+		return nil, err
 	}
 	b = append(append(b, magic...), h.version)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(body)))
@@ -103,8 +101,7 @@ type helloReply struct {
 
 func (a *helloReply) append(b []byte) ([]byte, error) {
 	body := binary.LittleEndian.AppendUint64(make([]byte, 0, 256), a.instance)
-	body, err := appendPeer(body, a.peer)
-	body, err = appendDir(body, a.dir, err)
+	body, err := appendStrings(body, a.peer.ID, a.peer.Cluster, a.peer.Addr, a.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +136,7 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 
 var (
 	errForeign = errors.New("not the node-to-node protocol")
-	errTLS     = errors.New("TLS, which this node does not use")
+	errTLS     = errors.New("unexpected TLS handshake")
 	errTooLong = errors.New("identity or address too long for a handshake")
 )
 
@@ -154,24 +151,15 @@ func readHelloBody(r io.Reader, size []byte) ([]byte, error) {
 	return body, err
 }
 
-func appendPeer(b []byte, p Peer) ([]byte, error) {
-	for _, s := range []string{p.ID, p.Cluster, p.Addr} {
+// appendStrings appends each string with a one-byte length prefix.
+func appendStrings(b []byte, strs ...string) ([]byte, error) {
+	for _, s := range strs {
 		if len(s) > 255 {
 			return nil, errTooLong
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
 	return b, nil
-}
-
-func appendDir(b []byte, dir string, err error) ([]byte, error) {
-	if err == nil && len(dir) > 255 {
-		err = errTooLong
-	}
-	if err != nil {
-		return b, err
-	}
-	return append(append(b, byte(len(dir))), dir...), nil
 }
 
 // fields decodes a body field by field. A short read sets bad and returns zeros.

@@ -94,7 +94,7 @@ func TestDialedHandshakes(t *testing.T) {
 			c.Write(msg)
 		}
 	}
-	says := func(text string) func(net.Conn) { return func(c net.Conn) { readHello(c); c.Write([]byte(text)) } }
+	replies := func(text string) func(net.Conn) { return func(c net.Conn) { readHello(c); c.Write([]byte(text)) } }
 	tests := []struct {
 		name string
 		peer func(net.Conn)
@@ -106,8 +106,8 @@ func TestDialedHandshakes(t *testing.T) {
 		{"another version", lying(helloReply{version: 7, peer: Peer{"node2", "X", ""}}), RefusedVersion, "another version"},
 		{"refused", lying(helloReply{version: protocolVersion, refusal: RefusedFull, peer: Peer{"node2", "X", ""}}), RefusedFull, "too many connections"},
 		{"unknown refusal", lying(helloReply{version: protocolVersion, refusal: 99, peer: Peer{"node2", "X", ""}}), 99, "refused the connection (99)"},
-		{"a Redis server", says("-ERR unknown command\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
-		{"short foreign answer", says("-E\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
+		{"a Redis server", replies("-ERR unknown command\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
+		{"short foreign answer", replies("-E\r\n"), RefusedForeign, "is not the Raft address of a RaftKV node"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -230,8 +230,8 @@ func TestOversizedFrame(t *testing.T) {
 		h    hello
 		head header
 	}{
-		{"stranger, 2 GiB", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: 1 << 31, typ: frameRequest, code: uint8(kindIntro), id: 1}},
-		{"stranger, over its bound", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: maxIntroRequest + 1, typ: frameRequest, code: uint8(kindIntro), id: 1}},
+		{"non-member, 2 GiB", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: 1 << 31, typ: frameRequest, code: uint8(kindIntro), id: 1}},
+		{"non-member, over its bound", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: maxIntroRequest + 1, typ: frameRequest, code: uint8(kindIntro), id: 1}},
 		{"member", hello{stream: streamCall, receiver: "node1", peer: Peer{"node2", "X", ""}}, header{size: MaxMessage + 1, typ: frameRequest, code: uint8(kindEcho), id: 1}},
 		{"unknown frame", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{typ: 99}},
 		{"cancel with a body", hello{stream: streamIntro, peer: Peer{"s", "", ""}}, header{size: 5, typ: frameCancel}},
@@ -340,7 +340,7 @@ func TestOnAddress(t *testing.T) {
 		delete(facts, want)
 	}
 	if len(facts) > 0 {
-		t.Errorf("learned of strangers: %v", facts)
+		t.Errorf("learned addresses of non-members: %v", facts)
 	}
 }
 
@@ -363,7 +363,7 @@ func TestSetIdentity(t *testing.T) {
 
 	peer, got, err := inviter.CallAddr(callCtx(t), fresh.Addr(), 5, []byte("X"))
 	if err != nil || string(got) != "pledged" || peer != (Peer{"node1", "own", fresh.Addr()}) {
-		t.Fatalf("pledge: %+v, %q, %v", peer, got, err)
+		t.Fatalf("join: %+v, %q, %v", peer, got, err)
 	}
 	mustEcho(t, fresh, "node3")
 	wait(t, "the inviter gets in", func() bool {

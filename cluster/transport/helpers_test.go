@@ -139,7 +139,7 @@ func wait(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(hangTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("still not so after %v: %s", hangTimeout, what)
+			t.Fatalf("timed out after %v waiting until %s", hangTimeout, what)
 		}
 	}
 }

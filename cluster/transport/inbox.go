@@ -103,9 +103,7 @@ func (t *Transport) header() raft.RPCHeader {
 // missed. It returns false if allowed does or if ctx is done first.
 func (t *Transport) Stand(ctx context.Context, allowed func() bool) bool {
 	const again = time.Millisecond
-	t.mu.Lock()
-	r := t.raft
-	t.mu.Unlock()
+	r := t.currentRaft()
 	if r == nil {
 		return false
 	}

@@ -57,7 +57,7 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 	case err := <-early:
 		t.Fatalf("a heartbeat was answered though nothing is stored: %v", err)
 	case err := <-entries:
-		t.Fatalf("entries were answered by nobody: %v", err)
+		t.Fatalf("append returned before the main loop handled it: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 
@@ -103,17 +103,17 @@ func TestCampaign(t *testing.T) {
 	_, f := storingPair(t, nil)
 	yes := func() bool { return true }
 	if f.Stand(callCtx(t), yes) {
-		t.Error("it stands without Raft")
+		t.Error("campaigned without Raft")
 	}
 	requests := f.Raft().Consumer()
 	brief, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 	defer cancel()
 	if f.Stand(brief, yes) {
-		t.Error("a busy main loop took it")
+		t.Error("campaigned while the main loop was busy")
 	}
 	asked := 0
 	if f.Stand(callCtx(t), func() bool { asked++; return asked < 5 }) || asked != 5 {
-		t.Errorf("it stands although may no longer allows it, or may was called %d times, want 5", asked)
+		t.Errorf("campaigned although disallowed, or the callback ran %d times, want 5", asked)
 	}
 	done := make(chan bool, 1)
 	go func() { done <- f.Stand(callCtx(t), yes) }()
@@ -124,7 +124,7 @@ func TestCampaign(t *testing.T) {
 	}
 	rpc.Respond(&raft.TimeoutNowResponse{}, nil)
 	if !<-done {
-		t.Error("it says that it does not stand")
+		t.Error("Campaign returned false")
 	}
 }
 
@@ -133,7 +133,7 @@ func TestCampaign(t *testing.T) {
 func TestOnDisconnect(t *testing.T) {
 	var mu sync.Mutex
 	var lost []string
-	told := func() []string {
+	reported := func() []string {
 		mu.Lock()
 		defer mu.Unlock()
 		return append([]string(nil), lost...)
@@ -156,14 +156,14 @@ func TestOnDisconnect(t *testing.T) {
 	wait(t, "both count", func() bool { return countLinks(a, (*link).fromMember) == 2 })
 	call.Close()
 	wait(t, "one ended", func() bool { return countLinks(a, (*link).fromMember) == 1 })
-	if got := told(); len(got) > 0 || !a.Linked("node2") {
-		t.Errorf("told of %v with a connection left", got)
+	if got := reported(); len(got) > 0 || !a.Linked("node2") {
+		t.Errorf("OnDisconnect got %v with a connection left", got)
 	}
 	second.Close()
-	wait(t, "the other ended, too", func() bool { return len(told()) > 0 })
+	wait(t, "the other ended, too", func() bool { return len(reported()) > 0 })
 	a.Drop("node2")
-	if got := told(); len(got) != 1 || got[0] != "node2" || a.Linked("node2") {
-		t.Errorf("told of %v, want node2 once", got)
+	if got := reported(); len(got) != 1 || got[0] != "node2" || a.Linked("node2") {
+		t.Errorf("OnDisconnect got %v, want node2 once", got)
 	}
 }
 
@@ -198,6 +198,6 @@ func TestRefuses(t *testing.T) {
 	}
 	a.limits.dial = 200 * time.Millisecond
 	if a.Refuses(callCtx(t), "full") {
-		t.Error("a node whose queue is full was taken for gone")
+		t.Error("a node with a full backlog was reported as refusing")
 	}
 }

@@ -128,7 +128,7 @@ func (t *Transport) warnDuplicateID(l *link) {
 	}
 	t.mu.Unlock()
 	if !skip {
-		t.log.Warn("a node uses the id of another node; stop it, and start it with a new --node-id and an empty --data-dir",
+		t.log.Warn("a peer uses another node's ID; restart it with a new --node-id and an empty --data-dir",
 			"node", l.peer.ID, "address", l.peer.Addr)
 	}
 }

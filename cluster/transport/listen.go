@@ -24,7 +24,7 @@ func (t *Transport) accept() {
 			return
 		}
 		// Probably out of file descriptors, so back off.
-		t.log.Error("accept", "error", err)
+		t.log.Error("cannot accept a connection on the Raft port", "error", err)
 		select {
 		case <-t.ctx.Done():
 			return
@@ -72,7 +72,7 @@ func (t *Transport) serveConn(c net.Conn) {
 	if err != nil {
 		// Log at debug level so that unauthenticated peers cannot fill the disk. The connection
 		// counts against the handshake limit until reportTLSFailure returns.
-		t.log.Debug("handshake", "remote", c.RemoteAddr(), "error", err)
+		t.log.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 		t.reportTLSFailure(c, err)
 	}
 	t.mu.Lock()
@@ -88,7 +88,7 @@ func (t *Transport) serveConn(c net.Conn) {
 	reason := checkHello(h, self)
 	if reason == 0 && !t.certAllows(c, h.peer.ID) {
 		reason = RefusedName
-		t.warn(&t.warned.name, "a node shows the certificate of another node", c, "node", h.peer.ID)
+		t.warn("rejected a peer that shows the certificate of another node", c, "node", h.peer.ID)
 	}
 	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.certAllows(c, h.peer.ID) {
 		t.cfg.Claimed(h.peer)
@@ -146,10 +146,7 @@ func checkHello(h hello, self Identity) Refusal {
 func (t *Transport) serve(l *link) {
 	switch l.stream {
 	case streamRaft:
-		t.mu.Lock()
-		r := t.raft
-		t.mu.Unlock()
-		r.serve(l)
+		t.currentRaft().serve(l)
 	case streamFeed, streamForward:
 		t.serveFeed(l)
 	default:

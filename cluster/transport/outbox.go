@@ -20,7 +20,7 @@ type outbox struct {
 	wake     chan struct{} // capacity 1; signals that buf is non-empty
 	done     chan struct{} // closed by close
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below
 	buf     []byte
 	spare   []byte // swapped with buf during a write
 	writing bool   // a write is in flight, and its writer will recheck buf

@@ -40,6 +40,13 @@ func (t *Transport) ScreenedRaft(f Screen) raft.Transport {
 	return r
 }
 
+// currentRaft returns the latest Raft transport, or nil before the first call to Raft.
+func (t *Transport) currentRaft() *raftTransport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.raft
+}
+
 // raftTransport implements raft.Transport with a custom wire format (raftcodec.go, raftframe.go).
 // The client side is in raftconn.go and raftpipe.go, the server side in raftserve.go.
 type raftTransport struct {

@@ -219,7 +219,7 @@ func TestRaftPoolAfterRestart(t *testing.T) {
 		n2.Close()
 		err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{Term: 2}, new(raft.RequestVoteResponse))
 		if err == nil {
-			t.Error("a vote without a voter")
+			t.Error("vote request to a stopped node succeeded")
 		}
 		follow(t, start(t, b, Identity{"node2", "X"}, n2.Addr()))
 		for range 2 * pooled {
@@ -295,6 +295,6 @@ func TestRaftAfterClose(t *testing.T) {
 	n.Close()
 	trans := n.Raft() // must not leak a goroutine
 	if err := trans.RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse)); err == nil {
-		t.Error("a vote after Close")
+		t.Error("vote request succeeded after Close")
 	}
 }

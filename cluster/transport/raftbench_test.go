@@ -90,7 +90,7 @@ func BenchmarkAppend(b *testing.B) {
 		answerAll(b, n2.Raft())
 		benchAppend(b, n1.Raft(), "node2")
 	})
-	b.Run("library", func(b *testing.B) {
+	b.Run("hashicorp", func(b *testing.B) {
 		var ts [2]*raft.NetworkTransport
 		for i := range ts {
 			var err error

@@ -117,7 +117,7 @@ func TestRaftErrorResponses(t *testing.T) {
 	kind = m.response(&raft.RequestVoteResponse{Term: 3, Granted: true}, nil)
 	d.reset(m.buf, false)
 	if _, err := d.response(kind, &resp); !errors.Is(err, errMalformed) || resp.Term != 9 {
-		t.Errorf("a vote for an answer to entries: %v, %+v", err, resp)
+		t.Errorf("vote response to an append: %v, %+v", err, resp)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestRaftMessagesTruncated(t *testing.T) {
 			var d decoder
 			d.reset(append(bytes.Clone(body), 0)[:n], true)
 			if got, err := d.request(kind); !errors.Is(err, errMalformed) {
-				t.Errorf("%T of %d bytes in place of %d was read as %+v", req, n, len(body), got)
+				t.Errorf("%T of %d bytes instead of %d was read as %+v", req, n, len(body), got)
 			}
 		}
 	}

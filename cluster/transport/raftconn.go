@@ -15,7 +15,7 @@ import (
 const maxIdleConns = 3
 
 // errMoved closes a pipeline whose peer has a new address or data directory.
-var errMoved = errors.New("the connection leads to a former address of the node")
+var errMoved = errors.New("peer address or data directory changed")
 
 // raftConn is an outbound Raft stream. It is not safe for concurrent use, except that a pipeline
 // sends on one goroutine and receives on another.
@@ -134,7 +134,7 @@ func (c *raftConn) sendSnapshot(data io.Reader, size int64) error {
 
 // raftPool holds idle connections by node ID.
 type raftPool struct {
-	mu     sync.Mutex
+	mu     sync.Mutex // guards the fields below
 	idle   map[string][]*raftConn
 	closed bool
 }

@@ -15,7 +15,7 @@ import (
 const maxInFlight = 2
 
 // errNotConsumed closes a pipeline whose responses Raft has stopped consuming.
-var errNotConsumed = errors.New("the library no longer takes the answers to its replication requests")
+var errNotConsumed = errors.New("raft stopped consuming pipeline responses")
 
 // pipeline implements raft.AppendPipeline. Raft calls AppendEntries on one goroutine and consumes
 // the responses on another.
@@ -27,7 +27,7 @@ type pipeline struct {
 	failed chan struct{} // closed when err is set
 	last   *appendFuture // last request sent; used only by the sending goroutine
 
-	mu           sync.Mutex
+	mu           sync.Mutex      // guards the fields below
 	freed        sync.Cond       // signaled when queue shrinks or err is set
 	queue        []*appendFuture // unanswered requests, oldest first; only receive removes them
 	lastResponse time.Time       // when the last response arrived

@@ -158,7 +158,7 @@ func TestPipelineBreaks(t *testing.T) {
 			second := q.oldest()
 			breaks(n1, n2, p)
 			if err := <-sent; err == nil {
-				t.Error("the third was taken")
+				t.Error("the third request was accepted")
 			}
 			if second.Error() == nil || !reflect.DeepEqual(*second.Response(), raft.AppendEntriesResponse{}) {
 				t.Errorf("the second: %v, %+v", second.Error(), second.Response())
@@ -166,7 +166,7 @@ func TestPipelineBreaks(t *testing.T) {
 			wait(t, "nothing is waited for", func() bool { return queued() == 0 })
 			for want := uint64(2); len(p.Consumer()) > 0; want++ {
 				if f := next(t, p); f.Error() == nil || f.Request().Term != want {
-					t.Errorf("the request of term %d came in place of %d, with %v", f.Request().Term, want, f.Error())
+					t.Errorf("the request of term %d came instead of %d, with %v", f.Request().Term, want, f.Error())
 				}
 			}
 			if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 4}, new(raft.AppendEntriesResponse)); err == nil {
@@ -263,10 +263,10 @@ func TestPipelineUnconsumedResponses(t *testing.T) {
 		select {
 		case err := <-sent:
 			if err == nil {
-				t.Error("all was taken")
+				t.Error("all requests were accepted")
 			}
 		case <-time.After(hangTimeout):
-			t.Fatal("the library still waits to send")
+			t.Fatal("the sender is still blocked")
 		}
 	})
 }
@@ -303,7 +303,7 @@ func TestPipelineBreaksMidWrite(t *testing.T) {
 	wait(t, "all is answered", func() bool { return q.oldest() == nil })
 	q.c.out.conn = breakingConn{q.c.link.Conn, q}
 	if err := <-sendAll(p, 1); err == nil {
-		t.Error("what could not be sent was taken")
+		t.Error("a failed send reported success")
 	}
 	p.Close()
 	for i := range maxInFlight {

@@ -15,14 +15,15 @@ func (r *raftTransport) serve(l *link) {
 	in := raftReader{r: bufio.NewReaderSize(l, requestBuffer)}
 	out := raftWriter{conn: l.Conn}
 	for {
+		var req any
 		kind, err := in.next(maxRaftMessage)
-		if err != nil {
-			r.logProtocolError(l, err)
-			return
+		if err == nil {
+			req, err = in.dec.request(kind)
 		}
-		req, err := in.dec.request(kind)
 		if err != nil {
-			r.logProtocolError(l, err)
+			if errors.Is(err, errMalformed) {
+				r.t.log.Error("closing Raft stream after a protocol error", "node", l.peer.ID, "remote", l.RemoteAddr(), "error", err)
+			}
 			return
 		}
 		in.release()
@@ -51,13 +52,6 @@ func (r *raftTransport) serve(l *link) {
 			drain(l)
 			return
 		}
-	}
-}
-
-// logProtocolError logs err if it is a protocol violation rather than a disconnect.
-func (r *raftTransport) logProtocolError(l *link, err error) {
-	if errors.Is(err, errMalformed) {
-		r.t.log.Error("closing a Raft stream", "node", l.peer.ID, "remote", l.RemoteAddr(), "error", err)
 	}
 }
 

@@ -153,7 +153,7 @@ func TestOldProtocolVersion(t *testing.T) {
 		}))
 		err := n.Raft().RequestVote("node2", "node2", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))
 		if h := wantRefusal(t, err, RefusedVersion); !strings.Contains(h.Error(), "another version of the node-to-node protocol than 2") {
-			t.Errorf("it says %q", h.Error())
+			t.Errorf("got error %q", h.Error())
 		}
 		mustVote(t, n1.Raft())
 	})

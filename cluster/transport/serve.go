@@ -37,7 +37,7 @@ type session struct {
 	bounds bounds
 	wg     sync.WaitGroup // running handlers and the outbox
 
-	mu      sync.Mutex
+	mu      sync.Mutex                    // guards the fields below
 	running map[uint64]context.CancelFunc // by call ID
 	bytes   int                           // total size of the running requests
 }

@@ -118,7 +118,8 @@ type Transport struct {
 	gate         *gate       // see Admit
 	muted        atomic.Bool // see Mute
 	abstains     atomic.Bool // see Abstain
-	warned       warnings
+	warned       sync.Map    // message -> *rate.Sometimes; see warn
+	start        sync.Once
 	quiesced     quiesceSet
 	fullSyncs    atomic.Int64 // see Syncs
 	partialSyncs atomic.Int64
@@ -127,10 +128,9 @@ type Transport struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // goroutines started by spawn
 
-	mu           sync.Mutex
+	mu           sync.Mutex // guards the fields below
 	self         Identity
 	closed       bool
-	started      bool
 	links        map[*link]struct{}  // established connections
 	handshaking  map[net.Conn]uint64 // inbound connections in their handshake, with sequence numbers
 	handshakeSeq uint64              // last sequence number issued
@@ -177,7 +177,7 @@ func New(cfg Config) (*Transport, error) {
 		return nil, fmt.Errorf("bad node-to-node address %q to advertise", cfg.Advertise)
 	}
 	if cfg.Resolve == nil {
-		return nil, errors.New("transport needs Resolve")
+		return nil, errors.New("transport: Config.Resolve is required")
 	}
 	if cfg.Listen == nil {
 		cfg.Listen = net.Listen
@@ -222,15 +222,7 @@ func listen(cfg Config) (net.Listener, error) {
 }
 
 // Start starts accepting connections.
-func (t *Transport) Start() {
-	t.mu.Lock()
-	again := t.started
-	t.started = true
-	t.mu.Unlock()
-	if !again {
-		t.spawn(t.accept)
-	}
-}
+func (t *Transport) Start() { t.start.Do(func() { t.spawn(t.accept) }) }
 
 func (t *Transport) dir() string {
 	if t.cfg.Dir == nil {

@@ -48,51 +48,7 @@ func AppendLongDouble(b []byte, f float64) []byte {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return AppendDouble(b, f)
 	}
-	var tmp [32]byte
-	text := strconv.AppendFloat(tmp[:0], f, 'e', 16, 64) // d.dddddddddddddddde±XX
-	e := len(text) - 1
-	for text[e] != 'e' {
-		e--
-	}
-	exp := 0
-	for _, c := range text[e+2:] {
-		exp = exp*10 + int(c-'0')
-	}
-	if text[e+1] == '-' {
-		exp = -exp
-	}
-	if exp < -4 || exp >= 17 {
-		mantissa := trimZeros(text[:e])
-		b = append(b, mantissa...)
-		b = append(b, 'e')
-		if exp < 0 {
-			b, exp = append(b, '-'), -exp
-		} else {
-			b = append(b, '+')
-		}
-		if exp < 10 {
-			b = append(b, '0')
-		}
-		return strconv.AppendInt(b, int64(exp), 10)
-	}
-	return append(b, trimZeros(strconv.AppendFloat(tmp[:0], f, 'f', 16-exp, 64))...)
-}
-
-func trimZeros(text []byte) []byte {
-	point := false
-	for _, c := range text {
-		point = point || c == '.'
-	}
-	if !point {
-		return text
-	}
-	for text[len(text)-1] == '0' {
-		text = text[:len(text)-1]
-	}
-	if text[len(text)-1] == '.' {
-		text = text[:len(text)-1]
-	}
-	return text
+	return strconv.AppendFloat(b, f, 'g', 17, 64)
 }
 
 // appendDigits appends digits × 10^exp, in plain notation unless that needs many zeros.

@@ -1,6 +1,9 @@
 package spec
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Arity returns the command's arity as Redis defines it, counting the command and subcommand names.
 // A positive arity is exact and a negative one is a minimum. It is derived from Syntax unless
@@ -67,9 +70,9 @@ func (c *Command) id() uint32 {
 // "client|kill".
 func (c *Command) FullName() string {
 	if c.Container == "" {
-		return lower(c.Name)
+		return strings.ToLower(c.Name)
 	}
-	return lower(c.Container) + "|" + lower(c.Name)
+	return strings.ToLower(c.Container) + "|" + strings.ToLower(c.Name)
 }
 
 // count returns the minimum number of words that args take, and whether that number is exact.

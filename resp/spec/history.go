@@ -7,7 +7,7 @@ type Change struct{ Version, Text string }
 
 // History returns the command's change history for COMMAND DOCS.
 func (c *Command) History() (all []Change) {
-	text := history[strings.ToLower(c.FullName())]
+	text := history[c.FullName()]
 	for part := range strings.SplitSeq(text, " | ") {
 		if version, change, ok := strings.Cut(part, " "); ok {
 			all = append(all, Change{version, change})

@@ -1,5 +1,7 @@
 package spec
 
+import "slices"
+
 // flagNames holds the COMMAND INFO name of each Flags bit, in Redis's order.
 var flagNames = [...]string{
 	"denyoom", "admin", "pubsub", "noscript", "blocking", "loading", "stale", "skip_monitor", "skip_slowlog",
@@ -50,10 +52,8 @@ func (c Categories) Names() []string { return appendBits(nil, uint64(c), categor
 
 // CategoryByName looks up a category by its lower-case name, without "@".
 func CategoryByName(name string) (Categories, bool) {
-	for i, n := range categoryNames {
-		if n == name {
-			return 1 << i, true
-		}
+	if i := slices.Index(categoryNames[:], name); i >= 0 {
+		return 1 << i, true
 	}
 	return 0, false
 }

@@ -3,6 +3,7 @@ package spec
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -20,7 +21,7 @@ const maxSyntaxDepth = 16
 var (
 	errUnbalanced = errors.New("brackets do not match")
 	errEmpty      = errors.New("an alternative or bracket is empty")
-	errDots       = errors.New(`"..." must stand last in a square bracket`)
+	errDots       = errors.New(`"..." must come last in a square bracket`)
 	errDepth      = errors.New("brackets are nested too deeply")
 )
 
@@ -166,28 +167,12 @@ func appendNode(seq []node, n node) []node {
 	return append(seq, n)
 }
 
-func equalAlts(a, b [][]node) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if !equalNodes(a[i], b[i]) {
-			return false
-		}
-	}
-	return true
-}
+func equalAlts(a, b [][]node) bool { return slices.EqualFunc(a, b, equalNodes) }
 
 func equalNodes(a, b []node) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i].word != b[i].word || a[i].optional != b[i].optional || !equalAlts(a[i].alts, b[i].alts) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a, b, func(x, y node) bool {
+		return x.word == y.word && x.optional == y.optional && equalAlts(x.alts, y.alts)
+	})
 }
 
 // sequence converts nodes to arguments. A token attaches to the value that follows it, or to a
@@ -307,7 +292,7 @@ func tokenName(token string) string {
 	case `""`:
 		return "empty_string"
 	}
-	return lower(token)
+	return strings.ToLower(token)
 }
 
 // valueType infers a value's type from its name.

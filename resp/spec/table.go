@@ -1,6 +1,9 @@
 package spec
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Table is a case-insensitive index of commands that preserves declaration order. It is immutable
 // and safe for concurrent use.
@@ -18,7 +21,7 @@ func NewTable[T any](items []T, decl func(*T) *Command) *Table[T] {
 		if err := c.Resolve(); err != nil {
 			panic(fmt.Sprintf("spec: command %s: %v", c.Name, err))
 		}
-		name := lower(c.Name)
+		name := strings.ToLower(c.Name)
 		if _, dup := t.byName[name]; dup {
 			panic("spec: command " + c.Name + " is declared twice")
 		}
@@ -37,10 +40,7 @@ func (t *Table[T]) Get(name []byte) (*T, bool) {
 	}
 	var buf [maxName]byte
 	for i, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		buf[i] = c
+		buf[i] = lowerByte(c)
 	}
 	i, ok := t.byName[string(buf[:len(name)])]
 	if !ok {
@@ -54,16 +54,6 @@ func (t *Table[T]) All() []T { return t.items }
 
 // Len returns the number of items.
 func (t *Table[T]) Len() int { return len(t.items) }
-
-func lower(s string) string {
-	b := []byte(s)
-	for i, c := range b {
-		if 'A' <= c && c <= 'Z' {
-			b[i] = c + 'a' - 'A'
-		}
-	}
-	return string(b)
-}
 
 // Upper returns word with its ASCII letters in upper case.
 func Upper(word []byte) string {

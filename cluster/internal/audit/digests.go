@@ -25,10 +25,10 @@ type Digests struct {
 	ctx   context.Context // canceled when the node stops
 	spawn func(func())    // starts a goroutine that the node waits for on shutdown
 
-	mu      sync.Mutex
-	latest  []*Digest // oldest first
-	waiting *Digest   // next to be computed
-	busy    bool      // the worker is running
+	mu      sync.Mutex // guards the fields below
+	latest  []*Digest  // oldest first
+	waiting *Digest    // next to be computed
+	busy    bool       // the worker is running
 }
 
 // NewDigests returns an empty Digests. It computes on a goroutine started by spawn, until ctx is

@@ -30,7 +30,7 @@ func TestOnlyNewestDigestIsComputed(t *testing.T) {
 		t.Errorf("the same state again: %q, %v, want %q", again, err, first)
 	}
 	if ds.Find("never") != nil {
-		t.Error("there is a digest of a place that was not marked")
+		t.Error("found a digest for an unknown nonce")
 	}
 }
 

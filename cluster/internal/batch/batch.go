@@ -4,6 +4,7 @@
 package batch
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +59,7 @@ type Queue struct {
 	onAdd      func(added int)
 	largeBytes atomic.Int64 // total size of unanswered proposals above MaxUnchunked
 
-	mu            sync.Mutex
+	mu            sync.Mutex // guards the fields below
 	items         []*Item
 	bytes         int // total size of items, excluding those above MaxUnchunked
 	numLarge      int // number of large items
@@ -349,7 +350,7 @@ func (q *Queue) PutBack(items []*Item) {
 }
 
 func (q *Queue) putBackLocked(items []*Item) {
-	q.items = append(append(make([]*Item, 0, len(items)+len(q.items)), items...), q.items...)
+	q.items = slices.Concat(items, q.items)
 	for _, it := range items {
 		q.tally(it, 1)
 	}

@@ -129,7 +129,7 @@ func TestShare(t *testing.T) {
 		t.Errorf("the other's proposals end at place %d, after %d bytes from the first connection", small, mine)
 	}
 	if len(got) != 3+entrySize/(100<<10) {
-		t.Errorf("%d proposals in the entry, which has room for more", len(got))
+		t.Errorf("%d proposals in the entry, which is not full", len(got))
 	}
 }
 

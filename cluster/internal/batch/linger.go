@@ -22,12 +22,12 @@ type Linger struct {
 
 	full chan struct{}
 
-	mu       sync.Mutex
-	answered int  // clients served by the last batch
-	missing  int  // how many of them have not returned yet
-	arrived  int  // arrivals since Await returned
-	stray    int  // arrivals between Await and Expect
-	waiting  bool // Await is waiting on full
+	mu       sync.Mutex // guards the fields below
+	answered int        // clients served by the last batch
+	missing  int        // how many of them have not returned yet
+	arrived  int        // arrivals since Await returned
+	stray    int        // arrivals between Await and Expect
+	waiting  bool       // Await is waiting on full
 }
 
 const (

@@ -20,7 +20,7 @@ type List struct {
 	count    atomic.Int64 // number of waiters
 	work     atomic.Int64 // len(urgent) + len(ready)
 
-	mu      sync.Mutex
+	mu      sync.Mutex            // guards the fields below
 	byKey   map[dbKey]*keyWaiters // keys that have waiters
 	urgent  []*Waiter             // waiters that must run in the next entry
 	ready   []*keyWaiters         // keys that may have new data, in signal order

@@ -106,7 +106,7 @@ func TestNotDueWithoutWaiters(t *testing.T) {
 	ws := r.l.Pick(nil, func(fill func(fsm.Fill)) { fsm.Fills(&push, fill) })
 	r.l.Signal(left) // as when the entry is applied
 	if !r.l.Due() {
-		t.Error("nothing is due for the one who waits")
+		t.Error("Due is false with a ready waiter")
 	}
 	r.l.Finish(ws, func(int) []byte { return []byte("+") })
 	if len(ws) != 1 || r.l.Due() {
@@ -119,7 +119,7 @@ func TestNotDueWithoutWaiters(t *testing.T) {
 	r.l.Signal(left)
 	r.l.TakeBack(w)
 	if r.l.Due() {
-		t.Error("something is due for one who was taken back")
+		t.Error("Due is true after the waiter was canceled")
 	}
 }
 
@@ -168,7 +168,7 @@ func BenchmarkPick(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if len(r.pick("RPUSH k v")) != 1 {
-					b.Fatal("not one")
+					b.Fatal("want exactly one waiter")
 				}
 				r.wait("BLPOP k 0")
 			}

@@ -134,7 +134,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 	}
 	s.entries++
 	if !slices.IsSortedFunc(ws, func(a, b *Waiter) int { return int(a.seq) - int(b.seq) }) {
-		s.t.Fatal("not the longest waiting first")
+		s.t.Fatal("waiters were not picked oldest first")
 	}
 	for _, w := range ws {
 		ps = append(ps, w.Proposal.Proposal)
@@ -147,7 +147,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 		s.l.TakeBack(w)
 		defer func() {
 			if s.done[w] != 1 {
-				s.t.Fatalf("%s was taken back during its entry, and then answered %d times", w.Commands[0].Args, s.done[w])
+				s.t.Fatalf("%s was canceled during its entry, and then answered %d times", w.Commands[0].Args, s.done[w])
 			}
 		}()
 	}
@@ -216,7 +216,7 @@ func (s *sim) left() (all []string) {
 func (s *sim) drain() {
 	for i := 0; s.l.Due(); i++ {
 		if i > 1000 {
-			s.t.Fatal("one entry after the other, though nothing happens")
+			s.t.Fatal("entries keep being due without progress")
 		}
 		s.entry(nil, false)
 	}
@@ -224,7 +224,7 @@ func (s *sim) drain() {
 		for _, w := range s.waiting {
 			for i, key := range w.want.Keys {
 				if n := serves(0, &w.want, i); s.done[w] == 0 && n > 0 {
-					s.t.Fatalf("%s waits, and %d are there for it at %s", w.Commands[0].Args, n, key)
+					s.t.Fatalf("%s is blocked with %d elements available at %s", w.Commands[0].Args, n, key)
 				}
 			}
 		}

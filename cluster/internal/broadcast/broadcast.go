@@ -43,7 +43,7 @@ type Options struct {
 type Hub struct {
 	Options
 
-	mu        sync.Mutex
+	mu        sync.Mutex     // guards the fields below
 	lead      *leaderState   // nil unless leading
 	up        *uplink        // nil unless following
 	changed   chan struct{}  // closed when lead, up or followers changes; nil without waiters
@@ -187,13 +187,11 @@ func (h *Hub) abandon(p *publication) error {
 	}
 	untouched := p.next == 0
 	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
-	for i, one := range h.held {
-		if one == p {
-			h.held = append(h.held[:i:i], h.held[i+1:]...)
-			h.size -= p.size
-			if untouched {
-				return api.ErrNoLeader
-			}
+	if i := slices.Index(h.held, p); i >= 0 {
+		h.held = append(h.held[:i:i], h.held[i+1:]...)
+		h.size -= p.size
+		if untouched {
+			return api.ErrNoLeader
 		}
 	}
 	return nil

@@ -405,7 +405,7 @@ func TestOnlyListenersGetMessages(t *testing.T) {
 		a.mustPublish(t, "8")
 		for deadline := time.Now().Add(5 * time.Second); got() < 2+maxUnwanted+1+3; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatal("nothing comes again")
+				t.Fatal("delivery did not resume")
 			}
 		}
 

@@ -39,7 +39,7 @@ func (u *uplink) send(p *publication) {
 
 // ErrNotLeading means the peer rejected a follower because it is not the leader of the follower's
 // term.
-var ErrNotLeading = errors.New("the node does not lead")
+var ErrNotLeading = errors.New("peer is not the leader")
 
 // Follow joins the leader of term and delivers its messages until the feed closes. It closes the
 // feed, and returns an error only if the join fails.

@@ -171,7 +171,7 @@ func (h *Hub) sendLocked(m *api.Message, from Feed) {
 			body = appendMessage(body, m)
 		}
 		if err := f.Send(code, body); err != nil { // the follower is gone or not reading
-			h.Log.Warn("a node misses published messages until it joins again", "member", f.ID(), "error", err)
+			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", f.ID(), "error", err)
 			delete(h.lead.feeds, f)
 			f.Close()
 		}

@@ -25,7 +25,7 @@ type Clock struct {
 	wall func() time.Time     // may jump in either direction
 	mono func() time.Duration // arbitrary origin
 
-	mu        sync.Mutex
+	mu        sync.Mutex    // guards the fields below
 	now       float64       // log time as of updated, in Unix milliseconds
 	updated   time.Duration // monotonic time at which now was computed
 	floor     float64       // lower bound on the leader's log time as of updated

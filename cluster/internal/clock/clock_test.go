@@ -175,7 +175,7 @@ func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 	c.Observe(fsm.Clocks{Now: 7_000_000})
 	c.Lead()
 	if got := c.Now(); got < 10_000_900 {
-		t.Errorf("%d: it took an entry of an hour ago for the time of now", got)
+		t.Errorf("%d: adopted the time of an hour-old entry", got)
 	}
 }
 

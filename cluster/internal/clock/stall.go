@@ -14,7 +14,7 @@ type StallDetector struct {
 	clock     func() time.Duration // monotonic
 	threshold time.Duration        // a check later than this indicates a stall
 
-	mu       sync.Mutex
+	mu       sync.Mutex    // guards the fields below
 	interval time.Duration // Watch's current interval; 0 disables detection
 	last     time.Duration // time of the last check
 	woke     time.Duration // when the last stall ended

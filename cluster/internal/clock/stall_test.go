@@ -27,7 +27,7 @@ func TestStallDetector(t *testing.T) {
 			p.setInterval(40 * ms)
 		}
 		if now, awake := p.Look(); now != tt.now || awake != tt.awake {
-			t.Errorf("at %s: look() = %s, %s; want %s, %s", tt.at, now, awake, tt.now, tt.awake)
+			t.Errorf("at %s: Check() = %s, %s; want %s, %s", tt.at, now, awake, tt.now, tt.awake)
 		}
 	}
 }
@@ -46,10 +46,10 @@ func TestSteady(t *testing.T) {
 		return p.Steady()
 	}
 	if !after(10, 130*ms) {
-		t.Error("not steady although every look came in time")
+		t.Error("not steady although every check was on time")
 	}
 	if after(1, 180*ms) || after(1000, 120*ms) {
-		t.Error("steady soon after a late look")
+		t.Error("steady soon after a late check")
 	}
 	if !after(5000, 120*ms) {
 		t.Error("not steady again after ten minutes")

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -27,6 +27,9 @@ const (
 	rivalGrace = time.Second
 )
 
+// unknownIndex is the catch-up index of a node that is behind and has not heard from a leader.
+const unknownIndex = math.MaxUint64
+
 // claimant claims this node's identity for this process. Fields above mu belong to the watch
 // goroutine, except for the channel.
 type claimant struct {
@@ -37,7 +40,7 @@ type claimant struct {
 	connected     chan struct{} // signals that a member has connected
 	needsLeader   bool          // see claim.NeedsLeader
 	conflictSince time.Time     // when the current conflict was first seen
-	warned        logadapter.OnceAMinute
+	warned        rate.Sometimes
 
 	granted grant // the last claim, if all members recorded it
 
@@ -55,7 +58,8 @@ type grant struct {
 }
 
 func newClaimant(s *shared, a *arbiter) *claimant {
-	return &claimant{shared: s, arbiter: a, connected: make(chan struct{}, 1), callers: map[string]time.Time{}}
+	return &claimant{shared: s, arbiter: a, connected: make(chan struct{}, 1), callers: map[string]time.Time{},
+		warned: rate.Sometimes{Interval: time.Minute}}
 }
 
 // watch gets this process admitted, then periodically reports its log position to the other
@@ -86,7 +90,7 @@ func (c *claimant) watch() {
 			soon = time.After(wait)
 		}
 		call := c.connected
-		if c.catchUp.Load() == math.MaxUint64 {
+		if c.catchUp.Load() == unknownIndex {
 			// A voter that refuses the claim first connects here to check for a rival. Claiming
 			// again in response would busy-loop.
 			call = nil
@@ -142,7 +146,7 @@ func (c *claimant) seekAdmission(r *raft.Raft) {
 	if me.Reset = c.candidate.Load() != nil; me.Reset {
 		yes = voters
 	}
-	if c.needsLeader = c.catchUp.Load() == math.MaxUint64 || len(yes) < minimum; c.needsLeader {
+	if c.needsLeader = c.catchUp.Load() == unknownIndex || len(yes) < minimum; c.needsLeader {
 		leader, commit := leaderVerdict(verdicts)
 		if commit == 0 {
 			return
@@ -203,7 +207,7 @@ func (c *claimant) report(r *raft.Raft) {
 	if target := c.catchUp.Load(); c.Node.Serves() || target > 0 && c.Node.CommitIndex() >= target {
 		c.setCatchUp(0)
 	}
-	c.needsLeader = c.catchUp.Load() == math.MaxUint64
+	c.needsLeader = c.catchUp.Load() == unknownIndex
 }
 
 // alreadyGranted reports whether members recently recorded this same claim and are still connected.
@@ -226,7 +230,7 @@ func (c *claimant) claim(r *raft.Raft) claim {
 		Process: c.arbiter.self(), Term: r.CurrentTerm(), Last: last, Commit: min(c.Node.CommitIndex(), last),
 		NeedsLeader: c.needsLeader, CatchUpTo: c.catchUp.Load(), Reset: c.candidate.Load() != nil,
 	}
-	if me.CatchUpTo == math.MaxUint64 {
+	if me.CatchUpTo == unknownIndex {
 		me.CatchUpTo = 0
 	}
 	me.Starts, me.Instances = c.arbiter.own()
@@ -338,14 +342,14 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 		c.yield(me, *other)
 		return false
 	case behind && alone && !c.isJoining():
-		c.Fail(fmt.Errorf("data dir %s is an older copy of what node %s had, from before other members joined, and cannot be brought up to date: run RAFT.LEAVE %s at one of them, and start this node with a fresh --data-dir and --join",
+		c.Fail(fmt.Errorf("data dir %s is an older copy of node %s from before other members joined and cannot catch up; run RAFT.LEAVE %s on another member, then restart this node with an empty --data-dir and --join",
 			c.Dir.Path(), c.NodeID, c.NodeID))
 		return false
 	case behind:
-		c.setCatchUp(math.MaxUint64)
-		if c.warned.Due() {
-			c.Log.Warn("this data directory is an older copy of what this node had: it has no vote until a leader has brought it up to date; if none can be elected, start the other members")
-		}
+		c.setCatchUp(unknownIndex)
+		c.warned.Do(func() {
+			c.Log.Warn("data directory is an older copy; this node will not vote until it has caught up with a leader; if no leader is elected, start the other members")
+		})
 	}
 	c.conflictSince = time.Time{}
 	return true
@@ -373,7 +377,7 @@ func (c *claimant) yield(me, other Process) {
 		wins = me.Admitted
 	}
 	if !wins && time.Since(c.conflictSince) > rivalGrace {
-		c.Fail(fmt.Errorf("another process runs as node %s of this cluster, at %s, from a copy of this data dir or the original of it: only one of them can; remove this one's data dir %s, or stop the other and start this one again",
+		c.Fail(fmt.Errorf("another process runs as node %s of this cluster, at %s, on a duplicate of this data dir; delete %s, or stop the other process and restart this one",
 			c.NodeID, other.Addr, c.Dir.Path()))
 	}
 }

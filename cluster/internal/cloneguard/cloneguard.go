@@ -10,6 +10,7 @@ package cloneguard
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -148,11 +149,6 @@ func (s *shared) voters() (ids []string) {
 }
 
 // otherVoters returns the IDs of all voters except this node.
-func (s *shared) otherVoters() (ids []string) {
-	for _, id := range s.voters() {
-		if id != s.NodeID {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+func (s *shared) otherVoters() []string {
+	return slices.DeleteFunc(s.voters(), func(id string) bool { return id == s.NodeID })
 }

@@ -21,7 +21,7 @@ func TestClaimQuorum(t *testing.T) {
 	for voters := 2; voters < 12; voters++ {
 		w, quorum := claimQuorum(voters), voters/2+1
 		if 2*w <= voters-1 {
-			t.Errorf("%d voters: two sets of %d can be apart", voters, w)
+			t.Errorf("%d voters: two sets of %d can be disjoint", voters, w)
 		}
 		if w+quorum-1 <= voters-1 {
 			t.Errorf("%d voters: %d can miss a majority's others", voters, w)
@@ -120,7 +120,7 @@ func TestJudge(t *testing.T) {
 				t.Errorf("judged %+v, want behind %v", v, c.behind)
 			}
 			if !judge.Counts("n3", known.Dir, 7) || judge.Counts("n3", known.Dir, 8) {
-				t.Error("a start counts that was not written down")
+				t.Error("an unpersisted instance is current")
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func TestRejoiningBootstrapNodeIsNotAnOldCopy(t *testing.T) {
 		c.Node, c.Fail = joined{voters{"n1"}, hadLog}, func(err error) { failed = err }
 		goesOn := c.claimant.handleVerdicts(c.Node.Raft(), Process{}, map[string]verdict{"n2": {Commit: 6000}})
 		if goesOn == hadLog || (failed != nil) != hadLog || goesOn && c.catchUp.Load() == 0 {
-			t.Errorf("with a log at its start: %v; it goes on: %v, owes %d, error %v", hadLog, goesOn, c.catchUp.Load(), failed)
+			t.Errorf("hadLog %v: proceeds %v, catchUp %d, error %v", hadLog, goesOn, c.catchUp.Load(), failed)
 		}
 	}
 }

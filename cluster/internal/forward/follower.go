@@ -24,7 +24,7 @@ type Follower struct {
 	linger  *batch.Linger
 	numSent atomic.Int64 // len(sent); lets Claim skip the lock when nothing is in flight
 
-	mu          sync.Mutex
+	mu          sync.Mutex        // guards the fields below
 	applyDone   sync.Cond         // signaled when an entry has been applied
 	lastTicket  uint64            // last ticket number issued
 	lastSeq     uint64            // last group sequence number issued

@@ -52,14 +52,14 @@ func proposal(size int) (api.Proposal, chan error) {
 func wantEmpty(t *testing.T, f *Follower) {
 	t.Helper()
 	if f.bytes != 0 || f.numDue != 0 || len(f.sent) != 0 || f.numSent.Load() != 0 {
-		t.Errorf("left are %d bytes, %d owed, %d sent, %d out", f.bytes, f.numDue, len(f.sent), f.numSent.Load())
+		t.Errorf("not empty: %d bytes, %d due, %d sent, numSent %d", f.bytes, f.numDue, len(f.sent), f.numSent.Load())
 	}
 }
 
 func TestSweep(t *testing.T) {
 	for _, tt := range []struct {
 		name                           string
-		waits, recalled, sent, unlinks bool
+		waits, canceled, sent, unlinks bool
 		applies                        bool
 		after                          time.Duration
 		want                           error // nil if it keeps waiting
@@ -69,7 +69,7 @@ func TestSweep(t *testing.T) {
 		{name: "no fence", sent: true, unlinks: true, applies: true, after: outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "no fence for a waiter", waits: true, sent: true, unlinks: true, after: outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "nothing is applied", sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
-		{name: "a recall has no answer", waits: true, recalled: true, sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
+		{name: "unanswered cancellation", waits: true, canceled: true, sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "this node catches up", sent: true, applies: true, after: outcomeWait},
 		{name: "a waiter in an idle cluster", waits: true, sent: true, after: outcomeWait},
 	} {
@@ -86,7 +86,7 @@ func TestSweep(t *testing.T) {
 			if tt.sent {
 				var leader *pipe
 				leader, failed = connect(t, f)
-				if leader.expect(t, code); tt.recalled {
+				if leader.expect(t, code); tt.canceled {
 					cancel()
 					leader.expect(t, codeCancel)
 				}
@@ -135,7 +135,7 @@ func TestFollowerLimits(t *testing.T) {
 	}
 	p, outcome := proposal(batch.Whole)
 	if f.Wait(p); await(t, "a refusal", outcome) != api.ErrTooLarge {
-		t.Error("a large command may wait")
+		t.Error("a large blocking command was accepted")
 	}
 	for range 1000 {
 		f.Used(0, filling[:1000])
@@ -168,11 +168,11 @@ func TestNoOutcomeWhileApplying(t *testing.T) {
 		_ = leader.Send(codeCanceled, uvarints(b.Proposals[0].Ticket.Number))
 		synctest.Wait()
 		if f.Abandon(); len(outcome) > 0 {
-			t.Error("the client has its command back while it is applied")
+			t.Error("Done was called while the entry was being applied")
 		}
 		f.Answer(b, entry.Cut{}, writers, nil)
 		if synctest.Wait(); len(outcome) != 1 || <-outcome != nil {
-			t.Error("it was not taken back")
+			t.Error("the waiter was not canceled")
 		}
 		wantEmpty(t, f)
 	})

@@ -73,9 +73,9 @@ func chunkBodies(size, maxChunk int) (bodies [][]byte) {
 	p, _ := proposal(size)
 	p.Ticket = entry.Ticket{Term: 1, Number: 1}
 	for c := chunk.Cut(&p.Proposal, 0, feature.Newest); ; c.Advance() {
-		piece := c.Next(maxChunk)
-		bodies = append(bodies, slices.Concat(appendHead(nil, []api.Proposal{p}), uvarints(uint64(piece.Size), uint64(piece.At)), piece.Data))
-		if piece.Last() {
+		part := c.Next(maxChunk)
+		bodies = append(bodies, slices.Concat(appendHead(nil, []api.Proposal{p}), uvarints(uint64(part.Size), uint64(part.At)), part.Data))
+		if part.Last() {
 			return bodies
 		}
 	}
@@ -92,7 +92,7 @@ func TestFenceWaitsForEarlierFeeds(t *testing.T) {
 		synctest.Wait()
 		third, _ := openFeed(t, l)
 		if synctest.Wait(); len(second.in)+len(third.in) > 0 || !first.other.isClosed() {
-			t.Error("there is a fence while the first feed has something in the queue")
+			t.Error("fence sent while the first feed had queued proposals")
 		}
 		p.Done(nil, nil)
 		third.expect(t, codeFence)
@@ -120,7 +120,7 @@ func TestACLChange(t *testing.T) {
 	outdated(3)
 	_ = follower.Send(codeGroups, ticketed(4, 5))
 	if p := await(t, "a proposal", d.got); p.Ticket.Number != 4 {
-		t.Errorf("%d has got into the log", p.Ticket.Number)
+		t.Errorf("ticket %d reached the log", p.Ticket.Number)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestCommittedIsForOneTerm(t *testing.T) {
 	l.Committed(3, 9)
 	l.Committed(1, 8)
 	if got := follower.expect(t, codeCommitted); !bytes.Equal(got, uvarints(8)) {
-		t.Errorf("told %v", got)
+		t.Errorf("got commit index %v", got)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestWaiterIsMarked(t *testing.T) {
 	follower, _ := openFeed(t, l)
 	_ = follower.Send(codeWait, ticketed(1, 0))
 	if p := await(t, "the command", d.got); !p.Waits {
-		t.Error("it has no Waits")
+		t.Error("Waits is not set")
 	}
 }
 
@@ -208,7 +208,7 @@ func (j checkingLog) Submit(groups [][]api.Proposal) {
 
 func (j checkingLog) Wait(p api.Proposal) (cancel func()) {
 	if j.check(p); len(p.Commands) != 1 || len(p.Commands[0].Args) == 0 {
-		j.t.Errorf("this waits: %+v", p)
+		j.t.Errorf("invalid blocking command: %+v", p)
 	}
 	return sync.OnceFunc(func() { p.Done(nil, nil) })
 }
@@ -216,7 +216,7 @@ func (j checkingLog) Wait(p api.Proposal) (cancel func()) {
 func (j checkingLog) check(p api.Proposal) {
 	b, err := entry.Decode(entry.Append(nil, &entry.Batch{Version: feature.Newest, Proposals: []entry.Proposal{p.Proposal}}))
 	if err != nil || len(b.Proposals) != 1 || b.Proposals[0].System || b.Proposals[0].Ticket.Term == 0 {
-		j.t.Errorf("this gets into the log: %+v, %v", p, err)
+		j.t.Errorf("invalid proposal reached the log: %+v, %v", p, err)
 	}
 }
 

@@ -74,8 +74,8 @@ func (w *world) change(fn func(ts *callbacks)) {
 	fn(&ts)
 	w.changed.Broadcast()
 	w.mu.Unlock()
-	for _, tell := range ts {
-		tell()
+	for _, call := range ts {
+		call()
 	}
 }
 

@@ -24,7 +24,7 @@ func TestEachProposalOnce(t *testing.T) {
 			return
 		}
 	}
-	for _, what := range []string{"done", "sent again", "refused", "taken back", "unknown"} {
+	for _, what := range []string{"done", "sent again", "refused", "canceled", "unknown"} {
 		if seen[what] == 0 {
 			t.Errorf("no proposal was %s: %v", what, seen)
 		}
@@ -177,7 +177,7 @@ func (c *client) check(seen map[string]int) {
 		case errors.Is(a.err, api.ErrUnknownOutcome):
 			what, right = "unknown", len(at) <= 1
 		case a.err == nil && a.waits && a.reply == "":
-			what = "taken back"
+			what = "canceled"
 		case a.err == nil:
 			if what, right = "done", len(at) == 1 && a.reply == a.name && at[0] > last; right {
 				last = at[0]

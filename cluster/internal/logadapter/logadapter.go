@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 )
 
 // Verbose is Redis's "verbose" level, between debug and info. Routine Raft events are logged at it.
@@ -83,13 +84,13 @@ func (l *adapter) Log(level hclog.Level, msg string, args ...any) {
 	if !l.enabled(level) {
 		return
 	}
-	if level >= hclog.Warn {
-		told, _ := l.limiters.LoadOrStore(msg, new(OnceAMinute))
-		if !told.(*OnceAMinute).Due() {
-			return
-		}
+	write := func() { l.log.Log(context.Background(), slogLevels[level], msg, formatArgs(args)...) }
+	if level < hclog.Warn {
+		write()
+		return
 	}
-	l.log.Log(context.Background(), slogLevels[level], msg, formatArgs(args)...)
+	limiter, _ := l.limiters.LoadOrStore(msg, &rate.Sometimes{Interval: time.Minute})
+	limiter.(*rate.Sometimes).Do(write)
 }
 
 // formatArgs returns a copy of args with hclog.Format values, structs and pointers rendered as
@@ -137,7 +138,7 @@ func (l *adapter) ImpliedArgs() []any { return l.args }
 func (l *adapter) Name() string       { return l.name }
 
 func (l *adapter) With(args ...any) hclog.Logger {
-	return &adapter{log: l.log.With(formatArgs(args)...), name: l.name, args: append(l.args[:len(l.args):len(l.args)], args...)}
+	return &adapter{log: l.log.With(formatArgs(args)...), name: l.name, args: slices.Concat(l.args, args)}
 }
 
 func (l *adapter) Named(name string) hclog.Logger {

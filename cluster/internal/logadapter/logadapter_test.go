@@ -51,7 +51,7 @@ func TestRaftLogger(t *testing.T) {
 	l = &adapter{log: slog.New(slog.NewJSONHandler(&out, options))}
 	l.Error("failed to heartbeat to", "peer", "n2")
 	if !strings.Contains(out.String(), "failed to heartbeat to") {
-		t.Error("verbose does not tell the course of things")
+		t.Error("routine messages are missing at the verbose level")
 	}
 }
 
@@ -76,7 +76,7 @@ func TestRoutineMessagesExistInRaft(t *testing.T) {
 	}
 	for msg := range routine {
 		if !strings.Contains(source.String(), `("`+msg+`"`) {
-			t.Errorf("the library does not say %q", msg)
+			t.Errorf("hashicorp/raft does not log %q", msg)
 		}
 	}
 }

@@ -56,7 +56,7 @@ type Config struct {
 type Spools struct {
 	cfg Config
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards the fields below
 	byNode map[string]*Spool
 	closed bool
 }
@@ -231,7 +231,7 @@ func (sp *Spools) discard(s *Spool) {
 	}
 	s.file.Close()
 	if err := sp.cfg.Dir.Root().Remove(filepath.Base(s.file.Name())); err != nil {
-		sp.cfg.Log.Warn("a file of a rebuild was not removed", "file", s.file.Name(), "error", err)
+		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", s.file.Name(), "error", err)
 	}
 	s.file = nil
 }

@@ -42,7 +42,7 @@ func open(t *testing.T, free func() int64) (sp *Spools, files func() []string) {
 		return found
 	}
 	if left := files(); len(left) > 0 {
-		t.Errorf("what a crash left is still there: %q", left)
+		t.Errorf("leftover files were not removed: %q", left)
 	}
 	return sp, files
 }
@@ -63,7 +63,7 @@ func TestStateIsReadWhole(t *testing.T) {
 	s := sp.Expect("n2", "nonce")
 	sp.Reach("another", m.Snapshot)
 	if s.Reached() {
-		t.Error("another place is taken for the one that was expected")
+		t.Error("spool reached by a different nonce")
 	}
 	sp.Reach("nonce", m.Snapshot)
 	offer, err := s.Await(t.Context())
@@ -88,7 +88,7 @@ func TestStateIsReadWhole(t *testing.T) {
 		other := offer
 		change(&other)
 		if _, err := io.Copy(io.Discard, other.Reader(1000, fetch)); err == nil {
-			t.Errorf("%s: taken for whole", name)
+			t.Errorf("%s: damaged copy was accepted", name)
 		}
 	}
 	for _, c := range []struct{ offset, size int64 }{{-1, 1}, {0, -1}, {0, MaxPart + 1}} {
@@ -98,7 +98,7 @@ func TestStateIsReadWhole(t *testing.T) {
 	}
 	sp.Drop("nonce")
 	if _, err := fetch(0, 1); !errors.Is(err, ErrGone) || len(files()) > 0 {
-		t.Errorf("what was let go still lies ready: %v, %q", err, files())
+		t.Errorf("dropped copy is still available: %v, %q", err, files())
 	}
 }
 
@@ -111,10 +111,10 @@ func TestSpoolLeavesTheReserve(t *testing.T) {
 	s := sp.Expect("n2", "nonce")
 	sp.Reach("nonce", m.Snapshot)
 	if _, err := s.Await(t.Context()); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("room goes while the file is written: %v, want that there is none", err)
+		t.Errorf("disk fills during the write: got %v, want ErrNoSpace", err)
 	}
 	sp.Drop("nonce")
 	if found := files(); len(found) > 0 {
-		t.Errorf("left lying: %q", found)
+		t.Errorf("leftover files: %q", found)
 	}
 }

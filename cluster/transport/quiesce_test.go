@@ -63,7 +63,7 @@ func (r *quiesceRig) quiesce(t *testing.T) <-chan error {
 	t.Helper()
 	r.mustSend(t, 5, 5)
 	held := r.offer(5, 5)
-	wait(t, "a rest", func() bool { return r.from.quiesced.count.Load() == 1 })
+	wait(t, "the pipeline quiesces", func() bool { return r.from.quiesced.count.Load() == 1 })
 	return held
 }
 
@@ -123,7 +123,7 @@ func TestKeepAwake(t *testing.T) {
 	r.mustSend(t, 5, 5)
 	release()
 	r.offer(5, 5)
-	wait(t, "a rest", func() bool { return r.from.quiesced.count.Load() == 1 })
+	wait(t, "the pipeline quiesces", func() bool { return r.from.quiesced.count.Load() == 1 })
 	r.from.Rouse()
 }
 
@@ -136,7 +136,7 @@ func TestHeartbeatsHeldWhileQuiesced(t *testing.T) {
 		beat := appendTo(r.from, &raft.AppendEntriesRequest{Term: 7})
 		select {
 		case <-beat:
-			t.Fatal("a heartbeat is sent at rest")
+			t.Fatal("heartbeat sent while quiesced")
 		case <-time.After(100 * time.Millisecond):
 		}
 		r.leads.Store(leads)
@@ -169,7 +169,7 @@ func TestIdleIntervalWhileQuiesced(t *testing.T) {
 				wait(t, "the late answer", func() bool { return r.AppendPipeline.(*pipeline).oldest() == nil })
 				held = r.offer(5, 5)
 			case <-time.After(hangTimeout):
-				t.Fatal("no request at the beat")
+				t.Fatal("no request within the idle interval")
 			}
 		}
 		if err := returned(t, held); err != nil {

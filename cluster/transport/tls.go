@@ -8,9 +8,10 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // TLS configures TLS between nodes. Its functions are called for each connection, so certificates
@@ -124,15 +125,15 @@ func (t *Transport) reportTLSFailure(c net.Conn, err error) {
 	var failed tlsError
 	switch {
 	case errors.Is(err, errTLS):
-		t.warn(&t.warned.tls, "a TLS client tried to connect to the Raft port, but this node does not use TLS there: give all nodes --tls-cert-file, or none", c)
+		t.warn("a TLS client tried to connect to the Raft port, but this node does not use TLS; set --tls-cert-file on all nodes or on none", c)
 		t.refuseInPlaintext(c, RefusedTLS)
 	case errors.As(err, &header) && strings.HasPrefix(magic, string(header.RecordHeader[:])):
-		t.warn(&t.warned.plain, "a node without TLS tried to connect to the Raft port, but this node requires TLS there: give all nodes --tls-cert-file, or none", c)
+		t.warn("a node without TLS tried to connect to the Raft port, but this node requires TLS; set --tls-cert-file on all nodes or on none", c)
 		t.refuseInPlaintext(c, RefusedNoTLS)
 	case errors.As(err, &header):
-		t.warn(&t.warned.foreign, "something that is not a node connected to the Raft port in plaintext", c)
+		t.warn("rejected a plaintext connection with an unknown protocol on the Raft port", c)
 	case errors.As(err, &failed) && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !isTimeout(err) && t.ctx.Err() == nil:
-		t.warn(&t.warned.cert, "a TLS handshake on the Raft port failed", c, "error", err)
+		t.warn("a TLS handshake on the Raft port failed", c, "error", err)
 	}
 }
 
@@ -159,14 +160,8 @@ func (t *Transport) refuseInPlaintext(c net.Conn, reason Refusal) {
 	}
 }
 
-// warnings holds a rate limiter for each kind of warning that unauthenticated peers can trigger.
-type warnings struct{ tls, plain, foreign, cert, name atomic.Int64 }
-
-// warn logs msg at most once a minute per kind.
-func (t *Transport) warn(kind *atomic.Int64, msg string, c net.Conn, args ...any) {
-	const every = int64(time.Minute)
-	now, last := time.Now().UnixNano(), kind.Load()
-	if (last == 0 || now-last >= every) && kind.CompareAndSwap(last, now) {
-		t.log.Warn(msg, append([]any{"remote", c.RemoteAddr()}, args...)...)
-	}
+// warn logs msg at most once a minute, because unauthenticated peers can trigger it.
+func (t *Transport) warn(msg string, c net.Conn, args ...any) {
+	limiter, _ := t.warned.LoadOrStore(msg, &rate.Sometimes{Interval: time.Minute})
+	limiter.(*rate.Sometimes).Do(func() { t.log.Warn(msg, append([]any{"remote", c.RemoteAddr()}, args...)...) })
 }

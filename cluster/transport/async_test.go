@@ -28,12 +28,12 @@ func callAsync(t *testing.T, n *Transport, id string, k Kind, req []byte) asyncR
 	case a := <-answers:
 		t.Cleanup(func() {
 			if len(answers) > 0 {
-				t.Error("told twice")
+				t.Error("callback ran twice")
 			}
 		})
 		return a
 	case <-time.After(hangTimeout):
-		t.Fatal("never told")
+		t.Fatal("callback never ran")
 		return asyncResult{}
 	}
 }
@@ -51,11 +51,11 @@ func TestCallAsync(t *testing.T) {
 			t.Errorf("got %q, %v", a.body, a.err)
 		}
 		if a := callAsync(t, n1, "node2", kindError, nil); a.err == nil {
-			t.Error("the handler's error was not told")
+			t.Error("the handler's error was not reported")
 		}
 	}
 	if got, err := n1.Call(callCtx(t), "node2", kindInline, []byte("xyz")); err != nil || string(got) != "zyx" {
-		t.Errorf("a quick kind by Call: %q, %v", got, err)
+		t.Errorf("inline kind via Call: %q, %v", got, err)
 	}
 	if a := callAsync(t, n1, "node9", kindInline, nil); !errors.Is(a.err, ErrUnknownPeer) || !errors.Is(a.err, ErrNotSent) {
 		t.Errorf("unknown node: %v", a.err)
@@ -83,7 +83,7 @@ func TestOutbox(t *testing.T) {
 			a, b := connect(t)
 			o := newOutbox(a)
 			if (o.direct != nil) != (name == "tcp") {
-				t.Fatal("the connection cannot be written to without waiting")
+				t.Fatal("the connection does not support non-blocking writes")
 			}
 			var running sync.WaitGroup
 			running.Go(func() { o.run(a, hangTimeout, func() {}) })
@@ -135,7 +135,7 @@ func TestOutboxConcurrent(t *testing.T) {
 		}
 		p := binary.LittleEndian.Uint64(frame[8:])
 		if got := binary.LittleEndian.Uint32(frame[headerSize:]); got != next[p] {
-			t.Fatalf("of putter %d came frame %d, want %d", p, got, next[p])
+			t.Fatalf("writer %d: got frame %d, want %d", p, got, next[p])
 		}
 		next[p]++
 	}

@@ -5,8 +5,8 @@ import "testing"
 // There is a candidate only if all voters respond and no majority can vote.
 func TestPickCandidate(t *testing.T) {
 	voters := []string{"a", "b", "c"}
-	has := func(owes bool, term, last uint64) *memberStatus {
-		return &memberStatus{CatchingUp: owes, Term: term, Last: last, Voters: voters}
+	has := func(catchingUp bool, term, last uint64) *memberStatus {
+		return &memberStatus{CatchingUp: catchingUp, Term: term, Last: last, Voters: voters}
 	}
 	led, wider := has(true, 1, 9), has(true, 1, 9)
 	led.HasLeader, wider.Voters = true, []string{"a", "b", "c", "d"}
@@ -19,7 +19,7 @@ func TestPickCandidate(t *testing.T) {
 		{"the smallest id of those that are equal", map[string]*memberStatus{"a": has(true, 1, 9), "b": has(true, 1, 9), "c": has(true, 1, 9)}, "a"},
 		{"who is no voter does not count", map[string]*memberStatus{"a": has(true, 1, 9), "b": has(true, 1, 9), "c": has(true, 1, 9), "d": has(false, 3, 99)}, "a"},
 		{"one is silent", map[string]*memberStatus{"a": has(true, 1, 9), "b": has(true, 1, 9)}, ""},
-		{"one that only another's log tells of is silent", map[string]*memberStatus{"a": has(true, 1, 9), "b": wider, "c": has(true, 1, 9)}, ""},
+		{"a voter known only from another log is silent", map[string]*memberStatus{"a": has(true, 1, 9), "b": wider, "c": has(true, 1, 9)}, ""},
 		{"a minority was put back", map[string]*memberStatus{"a": has(true, 1, 9), "b": has(false, 1, 9), "c": has(false, 1, 9)}, ""},
 		{"one knows a leader", map[string]*memberStatus{"a": has(true, 1, 9), "b": led, "c": has(true, 1, 9)}, ""},
 	} {

@@ -46,7 +46,7 @@ func TestMajorityClockWins(t *testing.T) {
 			got, own := c.trueWall()
 			c.mu.Unlock()
 			if int64(got) != right+tt.want*hour {
-				t.Errorf("it goes by a clock that is %v hours ahead, want %d", (got-right)/hour, tt.want)
+				t.Errorf("uses a clock that is %v hours ahead, want %d", (got-right)/hour, tt.want)
 			}
 			if ahead, counts := c.Compare(); counts != own || own != (tt.want == tt.own) || (ahead != 0) != tt.complaints {
 				t.Errorf("its clock is ahead by %v, and counts: %t; it was used: %t", ahead, counts, own)

@@ -99,10 +99,10 @@ func TestAppendFailsFast(t *testing.T) {
 			select {
 			case err := <-done:
 				if err == nil {
-					t.Error("no error of a node that is not there")
+					t.Error("no error for an unreachable node")
 				}
 			case <-time.After(hangTimeout):
-				t.Fatal("it still waits")
+				t.Fatal("the request is still blocked")
 			}
 		})
 	}

@@ -8,7 +8,7 @@ import (
 
 var (
 	errMuted   = errors.New("this node sends no Raft messages, because its disk hangs")
-	errAbstain = errors.New("this node does not ask for votes: its disk is nearly full, its state differs from the others', or its data directory is an older copy")
+	errAbstain = errors.New("not campaigning: disk is nearly full, state has diverged, or data directory is an older copy")
 )
 
 // Mute controls whether outgoing Raft RPCs are dropped. A muted leader sends no heartbeats, so the

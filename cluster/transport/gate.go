@@ -15,7 +15,7 @@ import (
 // refusal would make Raft back off.
 
 // errNotAdmitted is returned for Raft streams dialed before Admit.
-var errNotAdmitted = notSent{errors.New("this process takes no part in Raft's traffic yet: the other members have not confirmed that it is the only process of its node")}
+var errNotAdmitted = notSent{errors.New("not admitted yet: waiting for peers to confirm that this is the node's only process")}
 
 // gate blocks Raft streams until this process is admitted.
 type gate struct {

@@ -44,126 +44,126 @@ type arbiter struct {
 }
 
 func newArbiter(sh *shared) *arbiter {
-	s := &arbiter{shared: sh, sem: make(chan struct{}, 1), reserved: map[string]Process{}}
+	a := &arbiter{shared: sh, sem: make(chan struct{}, 1), reserved: map[string]Process{}}
 	var err error
-	if s.file, s.state, err = s.Dir.OpenStarts(); err != nil {
-		s.Log.Warn("cannot read or keep on disk which processes of the members count", "error", err)
+	if a.file, a.state, err = a.Dir.OpenStarts(); err != nil {
+		a.Log.Warn("cannot open the starts file used to detect cloned members", "error", err)
 	}
-	s.publishLocked()
-	return s
+	a.publishLocked()
+	return a
 }
 
-func (s *arbiter) handleCalls() {
-	s.trans.Handle(kindClaim, false, func(ctx context.Context, from transport.Peer, text []byte) ([]byte, error) {
+func (a *arbiter) handleCalls() {
+	a.trans.Handle(kindClaim, false, func(ctx context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		var c claim
 		if err := json.Unmarshal(text, &c); err != nil {
 			return nil, err
 		}
-		if s.Node.Identity().State == datadir.Left || !s.ownsDir(from.ID, c.Dir) {
+		if a.Node.Identity().State == datadir.Left || !a.ownsDir(from.ID, c.Dir) {
 			return nil, fmt.Errorf("this node does not know %s as a member", from.ID)
 		}
-		return json.Marshal(s.judge(ctx, from.ID, c))
+		return json.Marshal(a.judge(ctx, from.ID, c))
 	})
-	s.trans.Handle(kindWho, true, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-		return json.Marshal(s.self())
+	a.trans.Handle(kindWho, true, func(context.Context, transport.Peer, []byte) ([]byte, error) {
+		return json.Marshal(a.self())
 	})
 }
 
 // self describes this process.
-func (s *arbiter) self() Process {
-	t, id := s.trans, s.Node.Identity()
+func (a *arbiter) self() Process {
+	t, id := a.trans, a.Node.Identity()
 	return Process{Instance: t.Word(), Dir: id.DirName(), Addr: t.Addr(), Admitted: t.Admitted(), Left: id.State == datadir.Left}
 }
 
 // judge decides on a process's claim to be member id. Claims by new instances are serialized, so
 // the second of two concurrent claimants finds the first.
-func (s *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
-	if r := s.Node.Raft(); r != nil {
-		v.Commit = min(s.Node.CommitIndex(), r.LastIndex())
+func (a *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
+	if r := a.Node.Raft(); r != nil {
+		v.Commit = min(a.Node.CommitIndex(), r.LastIndex())
 	}
 	if c.NeedsLeader {
-		v.LeaderCommit = s.Node.Committed(ctx)
+		v.LeaderCommit = a.Node.Committed(ctx)
 	}
 	if c.NeedsLeader || c.CatchUpTo > 0 {
-		v.Status = s.status()
+		v.Status = a.status()
 	}
-	if s.refresh(id, c) {
+	if a.refresh(id, c) {
 		v.Persisted = true
 		return v
 	}
-	s.sem <- struct{}{}
-	defer func() { <-s.sem }()
-	if s.reserved[id].Instance != c.Instance {
-		if v.Rival = s.rivalOf(id, c.Instance); v.Rival != nil {
+	a.sem <- struct{}{}
+	defer func() { <-a.sem }()
+	if a.reserved[id].Instance != c.Instance {
+		if v.Rival = a.rivalOf(id, c.Instance); v.Rival != nil {
 			return v
 		}
-		if v.Behind = c.CatchUpTo == 0 && s.lostData(id, c); v.Behind {
-			v.Starts = (*s.others.Load())[id].Starts
+		if v.Behind = c.CatchUpTo == 0 && a.lostData(id, c); v.Behind {
+			v.Starts = (*a.others.Load())[id].Starts
 			return v
 		}
-		s.reserved[id] = c.Process
+		a.reserved[id] = c.Process
 	}
 	if v.Persisted = c.Persist; v.Persisted {
-		s.accept(id, c)
+		a.accept(id, c)
 	}
 	return v
 }
 
 // ownsDir reports whether dir belongs to node id: either it is the known directory, or it belongs
 // to a later incarnation that was admitted while this node was down.
-func (s *arbiter) ownsDir(id, dir string) bool {
-	m, ok := s.Node.Member(id)
+func (a *arbiter) ownsDir(id, dir string) bool {
+	m, ok := a.Node.Member(id)
 	known := m.Dir
 	if !ok {
-		gone, _ := s.Machine.Departure(id)
+		gone, _ := a.Machine.Departure(id)
 		known = gone.Dir
 	}
 	later := system.Incarnation(dir) > system.Incarnation(known)
-	return (known == "" || known == dir || later) && !s.replaced(id, dir)
+	return (known == "" || known == dir || later) && !a.replaced(id, dir)
 }
 
-func (s *arbiter) isCurrent(id, dir string, instance uint64) bool {
-	k, ok := (*s.others.Load())[id]
+func (a *arbiter) isCurrent(id, dir string, instance uint64) bool {
+	k, ok := (*a.others.Load())[id]
 	return !ok || k.Dir != dir || k.Word == instance
 }
 
 // replaced reports whether this node has admitted a later incarnation of member id than dir.
-func (s *arbiter) replaced(id, dir string) bool {
-	return system.Incarnation((*s.others.Load())[id].Dir) > system.Incarnation(dir)
+func (a *arbiter) replaced(id, dir string) bool {
+	return system.Incarnation((*a.others.Load())[id].Dir) > system.Incarnation(dir)
 }
 
 // refresh reports whether c comes from the current instance, and if so records its progress. It
 // also returns true if the cluster version predates the clone guard.
-func (s *arbiter) refresh(id string, c claim) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.state.Others[id]
+func (a *arbiter) refresh(id string, c claim) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := a.state.Others[id]
 	if now.Dir != c.Dir || now.Word != c.Instance {
 		// After a restart the version is unknown until the log is replayed, but then the file is
 		// not empty.
-		return len(s.state.Others) == 0 && s.Machine.Version() < feature.CloneGuard
+		return len(a.state.Others) == 0 && a.Machine.Version() < feature.CloneGuard
 	}
-	s.noteLocked(id, now, c)
+	a.noteLocked(id, now, c)
 	return true
 }
 
 // accept makes the claimant the current instance of member id.
-func (s *arbiter) accept(id string, c claim) {
-	s.mu.Lock()
-	now := s.state.Others[id]
+func (a *arbiter) accept(id string, c claim) {
+	a.mu.Lock()
+	now := a.state.Others[id]
 	if now.Dir != c.Dir { // a new incarnation
 		now = datadir.Start{}
 	}
-	s.noteLocked(id, now, c)
-	s.saveLocked(true)
-	s.mu.Unlock()
-	delete(s.reserved, id)
-	s.Book.Learn(id, c.Addr)
-	s.trans.InstanceChanged(id)
+	a.noteLocked(id, now, c)
+	a.saveLocked(true)
+	a.mu.Unlock()
+	delete(a.reserved, id)
+	a.Book.Learn(id, c.Addr)
+	a.trans.InstanceChanged(id)
 }
 
-// noteLocked records the claimant's instance and a lower bound on its progress. s.mu must be held.
-func (s *arbiter) noteLocked(id string, now datadir.Start, c claim) {
+// noteLocked records the claimant's instance and a lower bound on its progress. a.mu must be held.
+func (a *arbiter) noteLocked(id string, now datadir.Start, c claim) {
 	if c.Reset {
 		now = datadir.Start{}
 	}
@@ -171,53 +171,53 @@ func (s *arbiter) noteLocked(id string, now datadir.Start, c claim) {
 	if next == now {
 		return
 	}
-	others := maps.Clone(s.state.Others)
+	others := maps.Clone(a.state.Others)
 	if others == nil {
 		others = map[string]datadir.Start{}
 	}
 	others[id] = next
-	s.state.Others, s.dirty = others, true
-	s.publishLocked()
+	a.state.Others, a.dirty = others, true
+	a.publishLocked()
 }
 
-func (s *arbiter) publishLocked() {
-	others := s.state.Others
-	s.others.Store(&others)
+func (a *arbiter) publishLocked() {
+	others := a.state.Others
+	a.others.Store(&others)
 }
 
 // onNewInstance learns the address of a process that is not admitted yet, unless another process
 // still responds as that node.
-func (s *arbiter) onNewInstance(id, addr string, instance uint64) {
-	if now, ok := s.Book.Address(id); ok && now == addr || addr == "" {
+func (a *arbiter) onNewInstance(id, addr string, instance uint64) {
+	if now, ok := a.Book.Address(id); ok && now == addr || addr == "" {
 		return
 	}
-	s.wg.Go(func() {
+	a.wg.Go(func() {
 		select {
-		case s.sem <- struct{}{}:
+		case a.sem <- struct{}{}:
 		default: // busy; the peer will reconnect
 			return
 		}
-		defer func() { <-s.sem }()
-		if s.rivalOf(id, instance) == nil {
-			s.Book.Learn(id, addr)
+		defer func() { <-a.sem }()
+		if a.rivalOf(id, instance) == nil {
+			a.Book.Learn(id, addr)
 		}
 	})
 }
 
 // rivalOf returns a live process of member id other than instance, or nil. It probes the addresses
 // of the current instance and of the last claimant. It does so even if the claimant advertises the
-// same address: a cloned machine does, and the address reaches only the original. s.sem must be
+// same address: a cloned machine does, and the address reaches only the original. a.sem must be
 // held.
-func (s *arbiter) rivalOf(id string, instance uint64) *Process {
-	known := (*s.others.Load())[id]
-	for _, p := range []Process{{Instance: known.Word, Addr: known.Addr}, s.reserved[id]} {
+func (a *arbiter) rivalOf(id string, instance uint64) *Process {
+	known := (*a.others.Load())[id]
+	for _, p := range []Process{{Instance: known.Word, Addr: known.Addr}, a.reserved[id]} {
 		if p.Addr == "" || p.Instance == instance {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(s.Ctx, rivalTimeout)
-		peer, other, err := Who(ctx, s.trans, p.Addr)
+		ctx, cancel := context.WithTimeout(a.Ctx, rivalTimeout)
+		peer, other, err := Who(ctx, a.trans, p.Addr)
 		cancel()
-		if err == nil && peer.ID == id && peer.Cluster == s.Node.Identity().Cluster && other.Instance != instance && s.ownsDir(id, other.Dir) {
+		if err == nil && peer.ID == id && peer.Cluster == a.Node.Identity().Cluster && other.Instance != instance && a.ownsDir(id, other.Dir) {
 			return &other
 		}
 	}
@@ -227,12 +227,12 @@ func (s *arbiter) rivalOf(id string, instance uint64) *Process {
 // lostData reports whether a voter's log is shorter than it once was, in which case its vote could
 // elect a leader that lacks entries it acknowledged. With an even number of voters this is
 // harmless, because any two majorities share two voters.
-func (s *arbiter) lostData(id string, c claim) bool {
-	voters := s.voters()
+func (a *arbiter) lostData(id string, c claim) bool {
+	voters := a.voters()
 	if !slices.Contains(voters, id) { // its promotion may not be committed yet
 		voters = append(voters, id)
 	}
-	known := (*s.others.Load())[id]
+	known := (*a.others.Load())[id]
 	if len(voters)%2 == 0 || known.Dir != c.Dir {
 		return false
 	}
@@ -243,81 +243,81 @@ func (s *arbiter) lostData(id string, c claim) bool {
 }
 
 // own returns this data directory's start count and its most recent instance IDs.
-func (s *arbiter) own() (count uint64, instances []uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state.Starts, s.state.Words
+func (a *arbiter) own() (count uint64, instances []uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.state.Starts, a.state.Words
 }
 
 // begin persists this instance before any peer learns of it.
-func (s *arbiter) begin() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k, cluster, instance := &s.state, s.Node.Identity().Cluster, s.trans.Word()
+func (a *arbiter) begin() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	k, cluster, instance := &a.state, a.Node.Identity().Cluster, a.trans.Word()
 	if k.Cluster == cluster && slices.Contains(k.Words, instance) {
 		return
 	}
 	if k.Cluster != cluster {
 		*k = datadir.Starts{Cluster: cluster}
-		s.publishLocked()
+		a.publishLocked()
 	}
 	k.Starts++
 	k.Words = append(slices.Clone(k.Words), instance)
 	k.Words = k.Words[max(0, len(k.Words)-maxOwnInstances):]
-	s.saveLocked(true)
-	s.catchUp.Store(k.Owes)
-	s.Behind(k.Owes > 0)
+	a.saveLocked(true)
+	a.catchUp.Store(k.Owes)
+	a.Behind(k.Owes > 0)
 }
 
 // saveCatchUp persists shared.catchUp.
-func (s *arbiter) saveCatchUp(index uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k := &s.state
+func (a *arbiter) saveCatchUp(index uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	k := &a.state
 	if k.Owes = index; index == 0 {
 		// The node has caught up, so a missing instance no longer indicates lost data. Advance the
 		// count past the history window, for members that were down and still expect that instance.
-		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{s.trans.Word()}
+		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{a.trans.Word()}
 	}
-	s.saveLocked(true)
+	a.saveLocked(true)
 }
 
 // raiseStarts advances the start count to that of another copy that ran as this node meanwhile.
-func (s *arbiter) raiseStarts(count uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.state.Starts = max(s.state.Starts, count)
+func (a *arbiter) raiseStarts(count uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.state.Starts = max(a.state.Starts, count)
 }
 
 // flush forgets departed members and saves any changes.
-func (s *arbiter) flush() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (a *arbiter) flush() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	left := func(id string, k datadir.Start) bool {
-		gone, ok := s.Machine.Departure(id)
+		gone, ok := a.Machine.Departure(id)
 		return ok && gone.Dir == k.Dir
 	}
-	others := maps.Clone(s.state.Others)
+	others := maps.Clone(a.state.Others)
 	maps.DeleteFunc(others, left)
-	if len(others) < len(s.state.Others) {
-		s.state.Others, s.dirty = others, true
-		s.publishLocked()
+	if len(others) < len(a.state.Others) {
+		a.state.Others, a.dirty = others, true
+		a.publishLocked()
 	}
-	if s.dirty {
-		s.saveLocked(s.file.Stale(syncInterval))
+	if a.dirty {
+		a.saveLocked(a.file.Stale(syncInterval))
 	}
 }
 
-func (s *arbiter) saveLocked(sync bool) {
-	if err := s.file.Save(s.state, sync); err != nil {
-		s.Log.Warn("cannot save which processes of the members count", "error", err)
+func (a *arbiter) saveLocked(sync bool) {
+	if err := a.file.Save(a.state, sync); err != nil {
+		a.Log.Warn("cannot save the starts file used to detect cloned members", "error", err)
 		return
 	}
-	s.dirty = false
+	a.dirty = false
 }
 
 // close waits for onNewInstance goroutines and closes the file. No new ones may start.
-func (s *arbiter) close() {
-	s.wg.Wait()
-	s.file.Close()
+func (a *arbiter) close() {
+	a.wg.Wait()
+	a.file.Close()
 }

@@ -245,7 +245,7 @@ func TestTLSRefusalsAreBounded(t *testing.T) {
 			conn.SetDeadline(time.Now().Add(hangTimeout))
 			conn.Write([]byte(c.say))
 			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), magic) {
-				t.Fatalf("%s: told %q, want an answer", what, got)
+				t.Fatalf("%s: got %q, want an answer", what, got)
 			}
 		}
 		n.Close()
@@ -274,7 +274,7 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 		c.Write([]byte(say))
 		got, _ := io.ReadAll(c) // until EOF or a reset
 		if strings.Contains(string(got), "node1") || strings.Contains(string(got), "X") {
-			t.Errorf("%.12q was told %q", say, got)
+			t.Errorf("%.12q got reply %q", say, got)
 		}
 		c.Close()
 	}

@@ -88,7 +88,7 @@ func (c *claimant) updateCandidate(verdicts map[string]verdict) {
 		return
 	}
 	if c.candidate.Swap(&candidate) == nil {
-		c.Log.Warn("most members seem to have been restored from older copies: the one with the most data will lead; data that none of them has is lost", "leader", candidate)
+		c.Log.Warn("most members appear to be restored from older copies; electing the member with the most recent log; any later writes are lost", "leader", candidate)
 	}
 	c.setCatchUp(all[candidate].Last)
 	c.Behind(candidate != c.NodeID)

@@ -1,6 +1,9 @@
 package blocking
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // keyWaiters holds the waiters for one key.
 type keyWaiters struct {
@@ -75,11 +78,8 @@ func (p *node) unlink() *keyWaiters {
 		l.next = p.next
 	}
 	s := l.owner
-	for i := range s.queues {
-		if l.first == nil && s.queues[i] == l {
-			s.queues = append(s.queues[:i], s.queues[i+1:]...)
-			break
-		}
+	if l.first == nil {
+		s.queues = slices.DeleteFunc(s.queues, func(q *queue) bool { return q == l })
 	}
 	return s
 }

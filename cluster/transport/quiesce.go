@@ -16,7 +16,7 @@ import (
 
 // errDeposed fails a heartbeat whose term ended while it was held. Sending the heartbeat would
 // delay the election.
-var errDeposed = errors.New("this node no longer leads that node")
+var errDeposed = errors.New("no longer replicating to this peer")
 
 // quiesceSet tracks the quiesced pipelines.
 type quiesceSet struct {
@@ -24,7 +24,7 @@ type quiesceSet struct {
 	count atomic.Int32  // len(wake), so that Appending need not lock
 	awake atomic.Int32  // unreleased KeepAwake calls
 
-	mu   sync.Mutex
+	mu   sync.Mutex               // guards the fields below
 	wake map[string]chan struct{} // by node ID; closed and removed when the pipeline wakes
 }
 

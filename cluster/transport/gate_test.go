@@ -13,17 +13,17 @@ import (
 func TestRaftWaitsForAdmission(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := newBook()
-		var counts atomic.Uint64 // the current instance of node1
-		var knocked atomic.Uint64
+		var current atomic.Uint64 // the current instance of node1
+		var seen atomic.Uint64
 		gated := func(n *Transport) { n.gate, n.limits.admission = newGate(false), 200*time.Millisecond }
 		n1 := start(t, b, Identity{"node1", "X"}, "", gated)
 		n2 := start(t, b, Identity{"node2", "X"}, "", gated, func(n *Transport) {
-			n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == counts.Load() }
-			n.cfg.Newcomer = func(_, _ string, start uint64) { knocked.Store(start) }
+			n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == current.Load() }
+			n.cfg.Newcomer = func(_, _ string, start uint64) { seen.Store(start) }
 			follow(t, n)
 		})
 		mustEcho(t, n1, "node2")
-		wait(t, "node2 is told of a process that does not count", func() bool { return knocked.Load() == n1.Word() })
+		wait(t, "node2 sees an unadmitted instance", func() bool { return seen.Load() == n1.Word() })
 		trans := n1.Raft()
 		vote := func() error {
 			var resp raft.RequestVoteResponse
@@ -42,13 +42,13 @@ func TestRaftWaitsForAdmission(t *testing.T) {
 		refused("node1's start does not count")
 		done := make(chan error, 1)
 		go func() { done <- vote() }()
-		counts.Store(n1.Word())
+		current.Store(n1.Word())
 		n2.InstanceChanged("node1")
 		if err := <-done; err != nil {
-			t.Errorf("it does not pass once node1's process counts: %v", err)
+			t.Errorf("vote request failed after node1 was admitted: %v", err)
 		}
-		counts.Store(0)
+		current.Store(0)
 		n2.InstanceChanged("node1")
-		refused("another start counts by now")
+		refused("another instance is current")
 	})
 }
