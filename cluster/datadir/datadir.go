@@ -164,7 +164,7 @@ func (d *Dir) Root() *os.Root { return d.root }
 // CheckPath returns an error if the directory's path no longer leads to the directory that
 // was opened: what is written there is lost.
 func (d *Dir) CheckPath() error {
-	return logstore.LeadsTo(d.path, func() (os.FileInfo, error) { return d.root.Stat(".") })
+	return logstore.CheckSameFile(d.path, func() (os.FileInfo, error) { return d.root.Stat(".") })
 }
 
 // CheckIdentity returns an error if identity.json was removed. Save makes it anew.
@@ -177,7 +177,7 @@ func (d *Dir) CheckIdentity() error {
 
 // CheckLock returns an error if the lock file is no longer the one that this process has
 // locked. TakeLock makes it anew.
-func (d *Dir) CheckLock() error { return logstore.LeadsTo(d.File(LockFile), d.lock.Stat) }
+func (d *Dir) CheckLock() error { return logstore.CheckSameFile(d.File(LockFile), d.lock.Stat) }
 
 // Close lets the directory go.
 func (d *Dir) Close() {

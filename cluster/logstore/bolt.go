@@ -40,7 +40,7 @@ func msgpackHandle() *codec.MsgpackHandle {
 
 // view runs fn, which reads the file.
 func (f *boltFile) view(fn func(logs, conf *bbolt.Bucket) error) error {
-	return guarded(f.path, func() error {
+	return catchPanic(f.path, func() error {
 		return f.db.View(func(tx *bbolt.Tx) error { return fn(tx.Bucket(bucketLogs), tx.Bucket(bucketConf)) })
 	})
 }

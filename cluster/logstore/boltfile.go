@@ -45,8 +45,8 @@ func boltOptions(mmap int) *bbolt.Options {
 	}
 }
 
-// sealed says how a file of one kind is made and recognised.
-type sealed struct {
+// fileSpec says how a file of one kind is made and recognised.
+type fileSpec struct {
 	kind     string // "log" or "vote"
 	uuid     string // of the cluster; "" for any
 	mmap     int    // address space to reserve, in bytes
@@ -58,12 +58,12 @@ type sealed struct {
 
 const formatVersion = "1"
 
-func (k sealed) sentinel() string { return k.kind + "/" + formatVersion + "/" + k.uuid }
+func (k fileSpec) sentinel() string { return k.kind + "/" + formatVersion + "/" + k.uuid }
 
 // createFile makes a file in one step, so a crash leaves either nothing or a complete
 // file. An existing file without state comes from such a crash. It is replaced, whatever
 // its cluster.
-func createFile(path string, k sealed) error {
+func createFile(path string, k fileSpec) error {
 	if err := replaceable(path, k); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func createFile(path string, k sealed) error {
 	return syncDir(filepath.Dir(path))
 }
 
-func writeFresh(path string, k sealed) error {
+func writeFresh(path string, k fileSpec) error {
 	db, err := bbolt.Open(path, fileMode, boltOptions(0))
 	if err != nil {
 		return openError(path, err)
@@ -117,9 +117,9 @@ func takeRoom(path string, room int) error {
 }
 
 // replaceable returns nil if there is no file, or one of this kind without state.
-func replaceable(path string, k sealed) error {
-	there, err := Exists(path)
-	if err != nil || !there {
+func replaceable(path string, k fileSpec) error {
+	exists, err := Exists(path)
+	if err != nil || !exists {
 		return err
 	}
 	k.uuid = "" // any
@@ -137,7 +137,7 @@ func replaceable(path string, k sealed) error {
 // openFile opens a file. It must exist, be undamaged and not in use, and be of this kind and
 // cluster. All pages are checked before bbolt opens the file for writing, because bbolt then
 // reads them in its own goroutine, where we could not recover a panic.
-func openFile(path string, k sealed) (*boltFile, error) {
+func openFile(path string, k fileSpec) (*boltFile, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -159,7 +159,7 @@ func openFile(path string, k sealed) (*boltFile, error) {
 		f.held, err = os.OpenFile(name, flag, mode)
 		return f.held, err
 	}
-	err = guarded(path, func() (err error) {
+	err = catchPanic(path, func() (err error) {
 		f.db, err = bbolt.Open(path, fileMode, opts)
 		return err
 	})
@@ -181,7 +181,7 @@ func (f *boltFile) Close() error { return f.db.Close() }
 
 // inspect checks pages and sentinel under bbolt's own shared lock. It does not change the
 // file.
-func inspect(path string, k sealed) error {
+func inspect(path string, k fileSpec) error {
 	var file *os.File
 	opts := boltOptions(0)
 	opts.ReadOnly = true
@@ -189,7 +189,7 @@ func inspect(path string, k sealed) error {
 		file, err = os.OpenFile(name, flag, mode)
 		return file, err
 	}
-	return guarded(path, func() error {
+	return catchPanic(path, func() error {
 		whole := false
 		defer func() {
 			if !whole && file != nil {
@@ -228,7 +228,7 @@ func openError(path string, err error) error {
 }
 
 // checkSentinel checks that both buckets exist, and compares the sentinel.
-func checkSentinel(db *bbolt.DB, path string, k sealed) error {
+func checkSentinel(db *bbolt.DB, path string, k fileSpec) error {
 	return db.View(func(tx *bbolt.Tx) error {
 		logs, conf := tx.Bucket(bucketLogs), tx.Bucket(bucketConf)
 		if logs == nil && conf == nil || conf != nil && conf.Get(sentinelKey) == nil {
@@ -242,7 +242,7 @@ func checkSentinel(db *bbolt.DB, path string, k sealed) error {
 }
 
 // compare returns an error that says how the sentinel differs from the expected one.
-func (k sealed) compare(path, found string) error {
+func (k fileSpec) compare(path, found string) error {
 	part := strings.SplitN(found, "/", 3)
 	switch {
 	case len(part) != 3:
@@ -252,7 +252,7 @@ func (k sealed) compare(path, found string) error {
 	case part[1] != formatVersion:
 		return foreign(path, fmt.Sprintf("has format %.20q, and this raftkv knows %q; use the version that wrote it", part[1], formatVersion))
 	case k.uuid != "" && part[2] != k.uuid:
-		return ofCluster(path, part[2], k.uuid)
+		return wrongCluster(path, part[2], k.uuid)
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (f *boltFile) write(fn func() error) error {
 	if f.failed != nil {
 		return fmt.Errorf("%s: %w: %v", f.path, ErrWriteFailed, f.failed)
 	}
-	err := guarded(f.path, fn)
+	err := catchPanic(f.path, fn)
 	if err == nil {
 		return nil
 	}
@@ -287,9 +287,9 @@ func noSpace(err error) bool {
 		(errors.Is(write.Err, syscall.ENOSPC) || errors.Is(write.Err, syscall.EDQUOT))
 }
 
-// guarded turns a panic in bbolt into an error, and also a fault in its memory map, as a
+// catchPanic turns a panic in bbolt into an error, and also a fault in its memory map, as a
 // truncated file or an unreadable sector causes.
-func guarded(path string, fn func() error) (err error) {
+func catchPanic(path string, fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {

@@ -6,27 +6,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The limits of the cache. Only the newest entry may be larger by itself. A follower that
-// keeps up is at most two requests behind. Followers that are further behind than the cache
-// reaches are served from disk.
+// Cache limits. Only the newest entry may exceed them on its own. A healthy follower is at most two
+// requests behind; followers that lag beyond the cache are served from disk.
 const (
 	cacheEntries = 4096
 	cacheBytes   = 16 << 20
-	// Only a few large entries may take that much. More than cacheFew take at most
-	// cacheUsual, which is a tenth of a second of the heaviest load of small writes.
-	cacheFew   = 16
-	cacheUsual = 4 << 20
+	// A cache of more than cacheMinEntries entries is held to cacheSoftBytes, about 100 ms of small
+	// writes at peak load.
+	cacheMinEntries = 16
+	cacheSoftBytes  = 4 << 20
 )
 
-// cache keeps the newest entries of the log in memory, because replication and Apply read
-// them next.
+// cache holds the newest log entries, which replication and Apply read next.
 type cache struct {
 	mu sync.RWMutex
-	// ring holds the entries of the indexes [first, next), each at index modulo
-	// its length. guarded by mu
+	// ring holds entries [first, next), each at its index modulo len(ring). Guarded by mu.
 	ring        []raft.Log
 	first, next uint64
-	bytes       int // memory that the entries use; guarded by mu
+	bytes       int // memory held by the entries; guarded by mu
 }
 
 func newCache() *cache { return &cache{ring: make([]raft.Log, cacheEntries)} }
@@ -41,8 +38,7 @@ func (c *cache) get(index uint64, log *raft.Log) bool {
 	return true
 }
 
-// add appends entries, which must be on disk. If they do not follow the last one, the
-// cache drops what it had.
+// add appends entries that are already durable. A gap before them clears the cache.
 func (c *cache) add(logs []*raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,18 +53,17 @@ func (c *cache) add(logs []*raft.Log) {
 		*c.at(log.Index) = *log
 		c.next++
 		c.bytes += entryBytes(log)
-		for c.bytes > cacheBytes && c.next-c.first > 1 || c.bytes > cacheUsual && c.next-c.first > cacheFew {
+		for c.bytes > cacheBytes && c.next-c.first > 1 || c.bytes > cacheSoftBytes && c.next-c.first > cacheMinEntries {
 			c.dropFirst()
 		}
 	}
 }
 
-// remove drops the entries from min to max. If that would leave a hole, it also drops
-// those before it.
+// remove drops entries min through max, and any earlier entries if that would leave a hole.
 func (c *cache) remove(min, max uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if max >= c.next && min < c.next { // the tail is removed
+	if max >= c.next && min < c.next { // tail truncation
 		for c.next > c.first && c.next > min {
 			c.next--
 			c.bytes -= entryBytes(c.at(c.next))
@@ -84,7 +79,7 @@ func (c *cache) at(index uint64) *raft.Log { return &c.ring[index%cacheEntries] 
 
 func (c *cache) dropFirst() {
 	c.bytes -= entryBytes(c.at(c.first))
-	*c.at(c.first) = raft.Log{} // so that its data can be freed
+	*c.at(c.first) = raft.Log{} // release the data
 	c.first++
 }
 

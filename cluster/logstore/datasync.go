@@ -6,8 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
-// Datasync returns once what was written to a file is on disk. Unlike File.Sync it does not
-// wait for the file's times.
+// Datasync flushes f's data to disk. Unlike [os.File.Sync], it does not wait for timestamps.
 func Datasync(f *os.File) error {
 	maxprocs.Blocks()
 	return datasync(f)

@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync returns once a file's data, and what is needed to read it, are on disk.
 func datasync(f *os.File) error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))
@@ -17,8 +16,8 @@ func datasync(f *os.File) error {
 	}
 }
 
-// reserve reserves disk space for a file, so that a full disk shows at once. On file
-// systems that cannot do this, it shows when the file is written.
+// reserve preallocates size bytes, so that a full disk is reported now instead of on a later write.
+// It is a no-op on file systems without fallocate.
 func reserve(f *os.File, size int64) error {
 	for {
 		err := unix.Fallocate(int(f.Fd()), 0, 0, size)

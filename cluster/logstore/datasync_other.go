@@ -4,8 +4,7 @@ package logstore
 
 import "os"
 
-// datasync returns once a file's content is on disk.
 func datasync(f *os.File) error { return f.Sync() }
 
-// reserve does nothing here. A full disk shows when the file is written.
+// reserve is a no-op; a full disk is reported when the file is written.
 func reserve(*os.File, int64) error { return nil }

@@ -10,27 +10,27 @@ import (
 )
 
 const (
-	// directBlock is the alignment of direct writes: position, length and memory must be
-	// multiples of it. No disk on the market has larger blocks.
+	// directBlock is the O_DIRECT alignment of offset, length and memory. It covers all common
+	// sector sizes.
 	directBlock = 4096
-	// directMost is the longest append that bypasses the system's cache. It limits the buffer.
-	directMost = 4 << 20
+	// maxDirectWrite is the largest append that bypasses the page cache. It bounds the buffer size.
+	maxDirectWrite = 4 << 20
 )
 
-// directWriter writes to disk without the system's cache. That takes one system call, not
-// two. It writes whole blocks: it repeats the bytes before b in the first block, and
-// fills the last block with zeroes. So it can only be used if nothing but zeroes follows.
+// directWriter appends with O_DIRECT|O_DSYNC, which takes one system call instead of two. It writes
+// whole blocks, repeating the existing bytes of the first block and zero-padding the last, so the
+// file must contain only zeros after the write offset.
 type directWriter struct {
-	file    *os.File // opened again for direct writes; nil before the first use
-	useless bool     // the file system does not support direct writes
-	buf     []byte   // aligned; begins with the bytes of the block that end is in
-	end     int64    // where the last write ended
+	file     *os.File // reopened with O_DIRECT; nil until first use
+	disabled bool     // direct I/O is unsupported, or the writer was released
+	buf      []byte   // aligned; starts with the contents of the block that contains end
+	end      int64    // offset just past the last write
 }
 
-// write writes b at that position and returns once it is on disk. If done is false,
-// nothing was written, and the caller must write b in another way.
+// write durably writes b at the given offset. If done is false and err is nil, nothing was written
+// and the caller must fall back to buffered I/O.
 func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err error) {
-	if w.useless || len(b) > directMost {
+	if w.disabled || len(b) > maxDirectWrite {
 		w.end = 0
 		return false, nil
 	}
@@ -44,11 +44,11 @@ func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err erro
 			return false, err
 		}
 	}
-	copy(w.buf[head:], b) // costs nothing if b is there already
+	copy(w.buf[head:], b) // a no-op if b came from buffer
 	clear(w.buf[head+len(b) : length])
 	err = f.writeDurably(w.file, w.buf[:length], at-int64(head))
-	if errors.Is(err, unix.EINVAL) { // refused, not failed: this file system needs another alignment
-		w.useless = true
+	if errors.Is(err, unix.EINVAL) { // not an I/O error: the file system needs a different alignment
+		w.disabled = true
 		return false, nil
 	}
 	if err != nil {
@@ -59,21 +59,23 @@ func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err erro
 	return true, nil
 }
 
-// open opens the file again. This works even if it was renamed. A write through a ring can outlive a
-// process that is killed, and keeps this file open until it ends. So the lock does, too (awaitWrites).
+// open reopens f for direct I/O, even if it has been renamed. An io_uring write can outlive a
+// killed process and keeps the file open until it completes, so the lock taken here makes the next
+// process wait for it (see awaitWrites).
 func (w *directWriter) open(f *os.File) bool {
 	var err error
 	w.file, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_RDWR|unix.O_DIRECT|unix.O_DSYNC, 0)
 	if err == nil {
 		err = Lock(w.file, true)
 	}
-	w.useless = err != nil
+	w.disabled = err != nil
 	return err == nil
 }
 
-// buffer returns the place where write wants bytes for that position, or nil if it will not write them.
+// buffer returns memory that write can use without copying, or nil if the append will not use
+// direct I/O.
 func (w *directWriter) buffer(at int64, size int) []byte {
-	if w.useless || size > directMost {
+	if w.disabled || size > maxDirectWrite {
 		return nil
 	}
 	head := int(at % directBlock)
@@ -81,7 +83,8 @@ func (w *directWriter) buffer(at int64, size int) []byte {
 	return w.buf[head : head : head+size]
 }
 
-// grow makes the buffer long enough for the whole blocks that n bytes take, and returns their length.
+// grow rounds n up to whole blocks, ensures that the buffer is that long, and returns the rounded
+// length.
 func (w *directWriter) grow(n int) (length int) {
 	length = (n + directBlock - 1) / directBlock * directBlock
 	if old := w.buf; len(old) < length {
@@ -91,7 +94,7 @@ func (w *directWriter) grow(n int) (length int) {
 	return length
 }
 
-// shrink gives up the buffer.
+// shrink frees the buffer.
 func (w *directWriter) shrink() { w.buf, w.end = nil, 0 }
 
 func aligned(size int) []byte {
@@ -100,11 +103,11 @@ func aligned(size int) []byte {
 	return b[skip : skip+size : skip+size]
 }
 
-// release frees what only writing needs. Everything is on disk, so an error from closing
-// the file does not matter.
+// release disables the writer and frees its resources. All writes are durable, so a close error is
+// harmless.
 func (w *directWriter) release() {
 	_ = w.close()
-	*w = directWriter{useless: true}
+	*w = directWriter{disabled: true}
 }
 
 func (w *directWriter) close() error {

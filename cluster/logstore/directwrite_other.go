@@ -2,7 +2,7 @@
 
 package logstore
 
-// directWriter bypasses the system's cache, but only on Linux.
+// directWriter is a stub: direct I/O is only used on Linux.
 type directWriter struct{}
 
 func (*directWriter) write(*osFile, []byte, int64) (done bool, err error) { return false, nil }

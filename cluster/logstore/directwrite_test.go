@@ -24,13 +24,13 @@ func TestAppendsReadBack(t *testing.T) {
 
 func appendsReadBack(t *testing.T, ring bool) {
 	path := filepath.Join(t.TempDir(), "f")
-	f, err := osFiles{}.create(path)
+	f, err := osFS{}.create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	const size = 2*directMost + 8<<20
-	f.(*osFile).tried = !ring
+	const size = 2*maxDirectWrite + 8<<20
+	f.(*osFile).ringTried = !ring
 	if err := f.fill(size); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func appendsReadBack(t *testing.T, ring bool) {
 		_, err := f.WriteAt(b, at)
 		return err
 	}
-	for _, n := range []int{8, directBlock - 8, directBlock, directBlock + 8, 1, directBlock - 1, directMost, directMost + 8, 56} {
+	for _, n := range []int{8, directBlock - 8, directBlock, directBlock + 8, 1, directBlock - 1, maxDirectWrite, maxDirectWrite + 8, 56} {
 		put(n, f.append)
 	}
 	for range 200 {
@@ -77,18 +77,18 @@ func appendsReadBack(t *testing.T, ring bool) {
 		t.Errorf("opened anew the file has something else (%v)", err)
 	}
 	direct := &f.(*osFile).direct
-	t.Logf("past the cache: %v", !direct.useless && direct.file != nil)
+	t.Logf("past the cache: %v", !direct.disabled && direct.file != nil)
 }
 
 // TestAppendsWhereDirectWritesAreRefused appends on a file system without direct writes.
 // The appends go through the cache, and still wait for the disk.
 func TestAppendsWhereDirectWritesAreRefused(t *testing.T) {
-	f, err := osFiles{}.create(filepath.Join(t.TempDir(), "f"))
+	f, err := osFS{}.create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.(*osFile).direct.useless = true
+	f.(*osFile).direct.disabled = true
 	for i, s := range []string{"one", "two", "three"} {
 		if err := f.append([]byte(s), int64(i*8)); err != nil {
 			t.Fatal(err)
@@ -103,13 +103,13 @@ func TestAppendsWhereDirectWritesAreRefused(t *testing.T) {
 // What was posted is in the file after a Sync or Close, and a later post is never overtaken.
 func TestPostsStayInOrder(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
-	f, err := osFiles{}.create(path)
+	f, err := osFS{}.create(path)
 	check(t, err)
 	b := make([]byte, 1)
 	for i, end := range []func() error{f.Sync, f.Close} {
 		for n := range 100 {
 			b[0] = byte(100*i + n)
-			check(t, f.post(b))
+			check(t, f.writeAsync(b))
 			b[0] = 255 // the caller's memory is its own again
 		}
 		check(t, end())
@@ -121,7 +121,7 @@ func TestPostsStayInOrder(t *testing.T) {
 
 // filling counts the segments that get their zeroes written.
 type filling struct {
-	osFiles
+	osFS
 	filled *atomic.Int32
 }
 
@@ -131,8 +131,8 @@ type fillingFile struct {
 }
 
 func (d filling) create(path string) (file, error) {
-	f, err := d.osFiles.create(path)
-	if err != nil || filepath.Base(path) == noteName {
+	f, err := d.osFS.create(path)
+	if err != nil || filepath.Base(path) == markerName {
 		return f, err
 	}
 	return fillingFile{f.(*osFile), d.filled}, nil

@@ -9,115 +9,115 @@ import (
 )
 
 const (
-	// disposalStep is how much is cut off a file at once. Then the disk gets a rest of
-	// disposalShare times as long as that took, within the limits below.
-	disposalStep  = 2 << 20
-	disposalShare = 4
-	shortestRest  = 10 * time.Millisecond
-	longestRest   = time.Second
+	// deleteStep is the number of bytes truncated at a time. After each step the deleter sleeps
+	// deleteSleepFactor times as long as the step took, clamped to the limits below.
+	deleteStep        = 2 << 20
+	deleteSleepFactor = 4
+	minDeleteSleep    = 10 * time.Millisecond
+	maxDeleteSleep    = time.Second
 )
 
-// disposal removes files piece by piece, in the background. To remove a file of a hundred
-// megabytes at once would block the file system's journal for tens of milliseconds, and
-// the log's appends would wait for that. The files must already have names that the next
-// start removes, and those names must be durable. Otherwise a part of a file could come
-// back under its old name.
-type disposal struct {
-	disk   files
-	step   int64       // how much is cut off at once
-	failed func(error) // called if a file cannot be removed
-	// inline removes files in the caller's goroutine, without rests; for tests.
+// deleter removes files incrementally in the background. Unlinking 100 MB at once blocks the file
+// system's journal, and with it log appends, for tens of milliseconds.
+//
+// Files must already be durably renamed to names that startup cleans up. Otherwise a crash could
+// resurrect a truncated file under its old name.
+type deleter struct {
+	disk    fileSystem
+	step    int64       // bytes truncated at a time
+	onError func(error) // called when a file cannot be removed
+	// inline makes enqueue delete synchronously and without sleeping. For tests.
 	inline bool
 
-	mu      sync.Mutex
-	waiting []string // guarded by mu
-	now     *errand  // guarded by mu; the running goroutine, or nil
+	mu     sync.Mutex
+	queue  []string      // guarded by mu
+	worker *deleteWorker // nil while no goroutine is running; guarded by mu
 }
 
-// errand is one run of the goroutine. It ends when no file is waiting.
-type errand struct {
+// deleteWorker is the state of the background goroutine, which exits when the queue is empty.
+type deleteWorker struct {
 	once  sync.Once
-	hurry chan struct{} // once it is closed, there are no more rests
-	done  chan struct{} // closed when the goroutine ends
+	flush chan struct{} // closed to disable throttling
+	done  chan struct{} // closed when the goroutine exits
 }
 
-// take removes files in the background.
-func (d *disposal) take(paths ...string) {
+// enqueue schedules files for deletion.
+func (d *deleter) enqueue(paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
 	if d.inline {
 		for _, path := range paths {
 			if err := d.remove(path, func(time.Duration) bool { return true }); err != nil {
-				d.failed(err)
+				d.onError(err)
 			}
 		}
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.waiting = append(d.waiting, paths...)
-	if d.now == nil {
-		d.now = &errand{hurry: make(chan struct{}), done: make(chan struct{})}
-		go d.run(d.now)
+	d.queue = append(d.queue, paths...)
+	if d.worker == nil {
+		d.worker = &deleteWorker{flush: make(chan struct{}), done: make(chan struct{})}
+		go d.run(d.worker)
 	}
 }
 
-// finish removes all waiting files at once, and returns when they are gone. It returns
-// false if there were none.
-func (d *disposal) finish() bool {
+// flush deletes all queued files without throttling and waits for that to finish. It reports
+// whether any were queued.
+func (d *deleter) flush() bool {
 	d.mu.Lock()
-	e := d.now
+	e := d.worker
 	d.mu.Unlock()
 	if e == nil {
 		return false
 	}
-	e.once.Do(func() { close(e.hurry) })
+	e.once.Do(func() { close(e.flush) })
 	<-e.done
 	return true
 }
 
-func (d *disposal) run(e *errand) {
+func (d *deleter) run(e *deleteWorker) {
 	defer close(e.done)
 	for {
 		d.mu.Lock()
-		if len(d.waiting) == 0 {
-			d.now = nil
+		if len(d.queue) == 0 {
+			d.worker = nil
 			d.mu.Unlock()
 			return
 		}
-		path := d.waiting[0]
-		d.waiting = d.waiting[1:]
+		path := d.queue[0]
+		d.queue = d.queue[1:]
 		d.mu.Unlock()
-		if err := d.remove(path, e.rest); err != nil {
-			go d.failed(err) // failed may wait for a caller of finish, who waits for us
+		if err := d.remove(path, e.sleep); err != nil {
+			go d.onError(err) // the callback may need a lock held by a caller of flush
 		}
 	}
 }
 
-// rest waits for a while. It returns false if there is no time for that any more.
-func (e *errand) rest(long time.Duration) bool {
-	t := time.NewTimer(long)
+// sleep waits for d. It returns false if a flush interrupts it.
+func (e *deleteWorker) sleep(d time.Duration) bool {
+	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return true
-	case <-e.hurry:
+	case <-e.flush:
 		return false
 	}
 }
 
-// remove truncates a file step by step, then removes its name. Once rest returns false,
-// it removes the remainder at once.
-func (d *disposal) remove(path string, rest func(time.Duration) bool) error {
-	failed := gone(d.cut(path, rest))
-	if err := gone(d.disk.remove(path)); err != nil {
-		return errors.Join(failed, err)
+// remove truncates a file in steps and then unlinks it. When sleep returns false, it unlinks the
+// remainder immediately.
+func (d *deleter) remove(path string, sleep func(time.Duration) bool) error {
+	truncErr := ignoreNotExist(d.truncate(path, sleep))
+	if err := ignoreNotExist(d.disk.remove(path)); err != nil {
+		return errors.Join(truncErr, err)
 	}
-	return nil // the file is gone, so an error from cut does not matter
+	return nil // the file is gone, so a truncation error is irrelevant
 }
 
-func (d *disposal) cut(path string, rest func(time.Duration) bool) error {
+func (d *deleter) truncate(path string, sleep func(time.Duration) bool) error {
 	f, err := d.disk.open(path, true)
 	if err != nil {
 		return err
@@ -125,12 +125,12 @@ func (d *disposal) cut(path string, rest func(time.Duration) bool) error {
 	size, err := f.Size()
 	for err == nil && size > d.step {
 		size -= d.step
-		from := time.Now()
+		start := time.Now()
 		maxprocs.Blocks()
 		if err = f.Truncate(size); err != nil {
 			break
 		}
-		if !rest(min(longestRest, max(shortestRest, disposalShare*time.Since(from)))) {
+		if !sleep(min(maxDeleteSleep, max(minDeleteSleep, deleteSleepFactor*time.Since(start)))) {
 			break
 		}
 	}

@@ -26,8 +26,8 @@ func TestDisposalCutsInSteps(t *testing.T) {
 		steps = append(steps, what+" "+strings.Repeat("k", int(size)/1000))
 		return nil
 	}
-	waste := disposal{disk: d, step: 1000, inline: true, failed: func(err error) { t.Error(err) }}
-	waste.take("a.tmp", "never there")
+	waste := deleter{disk: d, step: 1000, inline: true, onError: func(err error) { t.Error(err) }}
+	waste.enqueue("a.tmp", "never there")
 	want := []string{"truncate a.tmp kk", "truncate a.tmp k", "remove a.tmp "}
 	if !slices.Equal(steps, want) {
 		t.Errorf("got %q, want %q", steps, want)
@@ -37,8 +37,8 @@ func TestDisposalCutsInSteps(t *testing.T) {
 // finish removes the remaining files at once. It returns false if there were none.
 func TestDisposalFinish(t *testing.T) {
 	dir := t.TempDir()
-	waste := disposal{disk: osFiles{}, step: 1, failed: func(err error) { t.Error(err) }}
-	if waste.finish() {
+	waste := deleter{disk: osFS{}, step: 1, onError: func(err error) { t.Error(err) }}
+	if waste.flush() {
 		t.Error("there was something to remove")
 	}
 	var paths []string
@@ -47,15 +47,15 @@ func TestDisposalFinish(t *testing.T) {
 		check(t, os.WriteFile(path, make([]byte, 1<<20), 0o600))
 		paths = append(paths, path)
 	}
-	waste.take(paths[:2]...)
-	waste.take(paths[2])
-	if !waste.finish() { // in steps of one byte it would take hours
+	waste.enqueue(paths[:2]...)
+	waste.enqueue(paths[2])
+	if !waste.flush() { // in steps of one byte it would take hours
 		t.Error("there was nothing to remove")
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left: %v, %v", left, err)
 	}
-	if waste.finish() {
+	if waste.flush() {
 		t.Error("there is something to remove still")
 	}
 }
@@ -75,9 +75,9 @@ func TestDisposalFails(t *testing.T) {
 		return nil
 	}
 	told := make(chan error, 3)
-	waste := disposal{disk: d, step: 1, failed: func(err error) { told <- err }}
-	waste.take("a", "b")
-	waste.finish()
+	waste := deleter{disk: d, step: 1, onError: func(err error) { told <- err }}
+	waste.enqueue("a", "b")
+	waste.flush()
 	if err := <-told; !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
@@ -102,8 +102,8 @@ func TestDisposalOfWhatCannotBeCut(t *testing.T) {
 		}
 		return nil
 	}
-	waste := disposal{disk: d, step: 10, inline: true, failed: func(err error) { t.Error(err) }}
-	waste.take("a")
+	waste := deleter{disk: d, step: 10, inline: true, onError: func(err error) { t.Error(err) }}
+	waste.enqueue("a")
 	if refused != 1 || d.inodes["a"] != nil {
 		t.Errorf("tried %d times to cut it; there still: %v", refused, d.inodes["a"] != nil)
 	}
@@ -150,7 +150,7 @@ func TestSegmentsAreRenamedBeforeTheyAreCut(t *testing.T) {
 // The disk space of old segments is freed when a new one needs it.
 func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 	o := smallSegments()
-	full := &fullDisk{osFiles: osFiles{}}
+	full := &fullDisk{osFS: osFS{}}
 	o.disk, o.step = full, 1
 	s, _ := newSegments(t, o)
 	last := uint64(0)
@@ -167,11 +167,11 @@ func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 		check(t, add())
 	}
 	check(t, s.DeleteRange(1, last-1))
-	full.until.Store(s.waste)
+	full.until.Store(s.deleter)
 	for range 8 {
 		check(t, add())
 	}
-	if s.waste.finish() {
+	if s.deleter.flush() {
 		t.Error("old segments are there still")
 	}
 	var log raft.Log
@@ -180,25 +180,25 @@ func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 
 // fullDisk is a disk that stays full while a disposal has something to remove.
 type fullDisk struct {
-	osFiles
-	until atomic.Pointer[disposal] // read by the goroutine that prepares segments
+	osFS
+	until atomic.Pointer[deleter] // read by the goroutine that prepares segments
 }
 
 func (d *fullDisk) create(path string) (file, error) {
 	if until := d.until.Load(); until != nil {
 		until.mu.Lock()
 		defer until.mu.Unlock()
-		if until.now != nil {
+		if until.worker != nil {
 			return nil, errFull
 		}
 	}
-	return d.osFiles.create(path)
+	return d.osFS.create(path)
 }
 
 // A snapshot that is still being read, for a slow member, is not truncated. Others are.
 func TestAReadSnapshotIsNotCut(t *testing.T) {
 	s := openSnapshots(t, t.TempDir(), 1)
-	s.waste.step = 1 << 10
+	s.deleter.step = 1 << 10
 	content := make([]byte, 3*blockSize)
 	first := writeSnapshot(t, s, 1, content)
 	_, reader, err := s.Open(first)
@@ -223,8 +223,8 @@ func TestAReadSnapshotIsNotCut(t *testing.T) {
 	if got != len(content) {
 		t.Errorf("read %d bytes of %d", got, len(content))
 	}
-	if len(s.reading) > 0 {
-		t.Errorf("still read: %v", s.reading)
+	if len(s.readers) > 0 {
+		t.Errorf("still read: %v", s.readers)
 	}
 	if names, err := os.ReadDir(s.dir); err != nil || len(names) != 1 {
 		t.Errorf("there are %v, %v; only the newest should be", names, err)
@@ -235,7 +235,7 @@ func TestAReadSnapshotIsNotCut(t *testing.T) {
 func TestHalfRemovedSnapshotGoesAtTheStart(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir, 1)
-	s.waste.step = 1 // it would take hours
+	s.deleter.step = 1 // it would take hours
 	content := make([]byte, 2*blockSize)
 	writeSnapshot(t, s, 1, content)
 	writeSnapshot(t, s, 2, content)

@@ -5,50 +5,50 @@ import (
 	"fmt"
 )
 
-// What can be wrong with a file of this package. Every error about a file is one line
-// that begins with its path, and wraps one of these.
+// Sentinel errors. Every error about a file is a single line that starts with the path and wraps
+// one of these.
 var (
-	// ErrMissing: the file does not exist, but must.
+	// ErrMissing means that a required file does not exist.
 	ErrMissing = errors.New("missing")
-	// ErrInUse: another process has the file open.
+	// ErrInUse means that another process holds the file's lock.
 	ErrInUse = errors.New("in use by another process")
-	// ErrForeign: the file is undamaged, but belongs to another cluster or is of another
-	// kind.
+	// ErrForeign means that the file is intact but is of the wrong kind or belongs to another
+	// cluster.
 	ErrForeign = errors.New("foreign")
-	// ErrDamaged: the file's content is not what was written.
+	// ErrDamaged means that the file is corrupt.
 	ErrDamaged = errors.New("damaged")
-	// ErrHasState: the file to be created exists already and holds state.
+	// ErrHasState means that the file to be created already exists and is not empty.
 	ErrHasState = errors.New("already holds state")
-	// ErrWriteFailed: an earlier write or fsync of this file failed, so nobody knows what
-	// is on disk. Nothing more is written until the process restarts.
+	// ErrWriteFailed means that an earlier write or fsync failed, leaving the file in an unknown
+	// state. All writes fail until the process restarts.
 	ErrWriteFailed = errors.New("an earlier write failed")
-	// ErrNoSpace: the disk is full and nothing was written. A later write may succeed.
+	// ErrNoSpace means that the disk is full and nothing was written. A later write may succeed.
 	ErrNoSpace = errors.New("no space left on the disk")
-	// ErrNoStagedTerm: the candidate of a vote was stored without a term.
+	// ErrNoStagedTerm means that LastVoteCand was set without a preceding LastVoteTerm.
 	ErrNoStagedTerm = errors.New("vote without a term")
 )
 
-// FileError says what is wrong with which file. It wraps the sentinel Kind.
+// FileError describes a problem with a file.
 type FileError struct {
 	Path   string
-	Kind   error  // one of the sentinels above
-	Detail string // the rest of the line: what was found, and what to do
+	Kind   error  // one of the sentinel errors
+	Detail string // the cause and the remedy
 }
 
-// Error returns one line.
+// Error returns the path followed by the detail.
 func (e *FileError) Error() string { return e.Path + ": " + e.Detail }
 
-// Unwrap returns the sentinel.
+// Unwrap returns e.Kind.
 func (e *FileError) Unwrap() error { return e.Kind }
 
-// EntryError says that a stored log entry is not what was written. It wraps ErrDamaged.
+// EntryError describes a corrupt or missing log entry. It wraps ErrDamaged.
 type EntryError struct {
 	Path   string
 	Index  uint64
 	Reason string
 }
 
-// Error returns one line.
+// Error returns a single line that includes the remedy.
 func (e *EntryError) Error() string {
 	return fmt.Sprintf("%s: log entry %d is damaged (%s); restore this node from the others: remove it from the cluster, and join it again with an empty data directory and a new node id", e.Path, e.Index, e.Reason)
 }
@@ -68,13 +68,13 @@ func foreign(path, detail string) error {
 	return &FileError{path, ErrForeign, detail}
 }
 
-// misplaced is for a raftkv file that belongs elsewhere. A flipped bit in a part without
-// a checksum looks the same.
+// misplaced returns the error for a RaftKV file that belongs elsewhere. A bit flip in a field
+// without a checksum is indistinguishable from that.
 func misplaced(path, detail string) error {
 	return foreign(path, detail+"; put the right one back, or restore this node from the others")
 }
 
-func ofCluster(path, found, want string) error {
+func wrongCluster(path, found, want string) error {
 	return misplaced(path, fmt.Sprintf("belongs to cluster %.50q, not to %q", found, want))
 }
 
@@ -82,8 +82,8 @@ func damaged(path string, reason any) error {
 	return &FileError{path, ErrDamaged, fmt.Sprintf("is damaged (%v); restore this node from the others", reason)}
 }
 
-// reason returns an error's text without the path, for a message that names the path itself.
-func reason(err error) string {
+// errorDetail returns err's text without the path of a FileError.
+func errorDetail(err error) string {
 	var in *FileError
 	if errors.As(err, &in) {
 		return in.Detail

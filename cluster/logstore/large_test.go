@@ -138,14 +138,14 @@ func TestSnapshotOverConflictingLog(t *testing.T) {
 	for _, kind := range Kinds {
 		for _, tt := range []struct {
 			name string
-			last uint64 // of the follower's log, all of the stale term
-			end  Place  // of the snapshot
+			last uint64  // of the follower's log, all of the stale term
+			end  EntryID // of the snapshot
 		}{
-			{"the log ends behind the snapshot", 110, Place{105, newTerm}},
-			{"it ends where the snapshot does", 105, Place{105, newTerm}},
-			{"it ends before the snapshot does", 103, Place{105, newTerm}},
-			{"far behind it: the library would cut the log's head first", 6000, Place{105, newTerm}},
-			{"the snapshot's last entry is older than what it replaces", 110, Place{105, staleTerm - 1}},
+			{"the log ends behind the snapshot", 110, EntryID{105, newTerm}},
+			{"it ends where the snapshot does", 105, EntryID{105, newTerm}},
+			{"it ends before the snapshot does", 103, EntryID{105, newTerm}},
+			{"far behind it: the library would cut the log's head first", 6000, EntryID{105, newTerm}},
+			{"the snapshot's last entry is older than what it replaces", 110, EntryID{105, staleTerm - 1}},
 		} {
 			t.Run(string(kind)+"/"+tt.name, func(t *testing.T) {
 				steps := 0

@@ -7,10 +7,9 @@ import (
 	"syscall"
 )
 
-// Lock locks an open file until it is closed, for shared or exclusive use. For exclusive
-// use the file must be open for writing, because NFS requires that. Lock does not wait.
-// If another process has the lock it returns ErrInUse; any other error says why the file
-// cannot be locked.
+// Lock takes a shared or exclusive flock on f, held until f is closed. It does not block: if
+// another process holds the lock, it returns ErrInUse. NFS requires f to be open for writing to
+// take an exclusive lock.
 func Lock(f *os.File, shared bool) error {
 	how := syscall.LOCK_EX
 	if shared {
@@ -18,13 +17,13 @@ func Lock(f *os.File, shared bool) error {
 	}
 	for {
 		err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EINTR) { // a signal interrupted the request to a file server
+		if !errors.Is(err, syscall.EINTR) { // possible on network file systems
 			return lockError(f.Name(), err)
 		}
 	}
 }
 
-// lockError says why a file could not be locked.
+// lockError adds a remedy to an error from flock.
 func lockError(path string, err error) error {
 	switch {
 	case err == nil:

@@ -25,7 +25,7 @@ import (
 
 const uuid = "3b0a6c0e-5f2d-4c77-9a11-8f4be2d0c001"
 
-func newLog(t *testing.T) (*Log, string) {
+func newLog(t *testing.T) (*BoltLog, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raft.log")
 	l, err := CreateLog(path, uuid)
@@ -36,7 +36,7 @@ func newLog(t *testing.T) (*Log, string) {
 	return l, path
 }
 
-func reopenLog(t *testing.T, l *Log, path string) *Log {
+func reopenLog(t *testing.T, l *BoltLog, path string) *BoltLog {
 	t.Helper()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -64,14 +64,14 @@ func testEntries(from, to uint64) (logs []*raft.Log) {
 	return logs
 }
 
-func store(t *testing.T, l *Log, from, to uint64) {
+func store(t *testing.T, l *BoltLog, from, to uint64) {
 	t.Helper()
 	if err := l.StoreLogs(testEntries(from, to)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func checkEntries(t *testing.T, l *Log, from, to uint64) {
+func checkEntries(t *testing.T, l *BoltLog, from, to uint64) {
 	t.Helper()
 	for i := from; i <= to; i++ {
 		var got raft.Log
@@ -84,7 +84,7 @@ func checkEntries(t *testing.T, l *Log, from, to uint64) {
 	}
 }
 
-func checkBounds(t *testing.T, l *Log, wantFirst, wantLast uint64) {
+func checkBounds(t *testing.T, l *BoltLog, wantFirst, wantLast uint64) {
 	t.Helper()
 	first, err := l.FirstIndex()
 	if err != nil || first != wantFirst {
@@ -198,12 +198,12 @@ func TestCacheBounds(t *testing.T) {
 
 // Only few entries may take all of the cache's memory.
 func TestCacheOfSmallEntries(t *testing.T) {
-	c, data := newCache(), make([]byte, cacheUsual/100)
+	c, data := newCache(), make([]byte, cacheSoftBytes/100)
 	for i := uint64(1); i <= 1000; i++ {
 		c.add([]*raft.Log{{Index: i, Data: data}})
 	}
 	if c.next-c.first != 100 {
-		t.Errorf("%d bytes in %d entries, want at most %d in 100", c.bytes, c.next-c.first, cacheUsual)
+		t.Errorf("%d bytes in %d entries, want at most %d in 100", c.bytes, c.next-c.first, cacheSoftBytes)
 	}
 }
 
@@ -520,7 +520,7 @@ func TestInUse(t *testing.T) {
 	if line, _ := bufio.NewReader(out).ReadString('\n'); line != "held\n" {
 		t.Fatalf("child: %q", line)
 	}
-	for name, open := range map[string]func(string, string) (*Log, error){"open": OpenLog, "create": CreateLog} {
+	for name, open := range map[string]func(string, string) (*BoltLog, error){"open": OpenLog, "create": CreateLog} {
 		_, err := open(path, uuid)
 		if !errors.Is(err, ErrInUse) {
 			t.Errorf("%s while another process holds it: %v, want ErrInUse", name, err)
@@ -573,7 +573,7 @@ func TestCutOfALongHead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	const count = 2*cutSlice + 100
+	const count = 2*deleteBatch + 100
 	var all []*raft.Log
 	for i := uint64(1); i <= count; i++ {
 		all = append(all, &raft.Log{Index: i, Term: 1, Data: []byte("x")})
@@ -581,7 +581,7 @@ func TestCutOfALongHead(t *testing.T) {
 	if err := l.StoreLogs(all); err != nil {
 		t.Fatal(err)
 	}
-	for _, tt := range []struct{ to, first, last uint64 }{{1, 2, count}, {2*cutSlice + 50, 2*cutSlice + 51, count}, {count, 0, 0}} {
+	for _, tt := range []struct{ to, first, last uint64 }{{1, 2, count}, {2*deleteBatch + 50, 2*deleteBatch + 51, count}, {count, 0, 0}} {
 		if err := l.DeleteRange(1, tt.to); err != nil {
 			t.Fatal(err)
 		}

@@ -123,14 +123,14 @@ func (d *memDisk) removeAll(path string) error {
 }
 
 func (d *memDisk) list(dir string) (names []string, err error) {
-	there := false
+	exists := false
 	for name := range d.inodes {
-		there = there || name == dir
+		exists = exists || name == dir
 		if filepath.Dir(name) == dir {
-			names, there = append(names, filepath.Base(name)), true
+			names, exists = append(names, filepath.Base(name)), true
 		}
 	}
-	if !there {
+	if !exists {
 		return nil, &fs.PathError{Op: "open", Path: dir, Err: fs.ErrNotExist}
 	}
 	return names, nil
@@ -172,7 +172,7 @@ func (f *memFile) WriteAt(b []byte, at int64) (int, error) {
 	return len(b), err
 }
 
-func (f *memFile) post(b []byte) error {
+func (f *memFile) writeAsync(b []byte) error {
 	_, err := f.WriteAt(b, 0)
 	return err
 }
@@ -188,7 +188,7 @@ func (f *memFile) append(b []byte, at int64) error {
 	return f.Sync()
 }
 
-func (*memFile) full() {}
+func (*memFile) finishAppends() {}
 
 func (i *inode) write(b []byte, at int64) {
 	if end := int(at) + len(b); end > len(i.content) {

@@ -9,28 +9,29 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
-// osFile is a file of the operating system. Where the kernel allows it, what an append needs goes
-// through a ring, so that no thread waits for the disk.
+// osFile implements file on the real file system. Appends use io_uring where available, so that no
+// thread blocks on the disk.
 type osFile struct {
 	*os.File
 	direct directWriter
 
-	mu     sync.Mutex
-	ring   *uring.Ring // guarded by mu; nil if there is none
-	tried  bool        // guarded by mu; to get one
-	posted []byte      // guarded by mu; what the ring is writing for post
+	mu        sync.Mutex
+	ring      *uring.Ring // nil if unavailable; guarded by mu
+	ringTried bool        // uring.Open has been attempted; guarded by mu
+	pending   []byte      // data of the writeAsync in flight; guarded by mu
 }
 
-// hasRingLocked reports whether the file has a ring. The first call opens it.
+// hasRingLocked reports whether io_uring is available, opening the ring on first use.
 func (f *osFile) hasRingLocked() bool {
-	if !f.tried {
-		f.tried = true
-		f.ring, _ = uring.Open() // ordinary calls do as well
+	if !f.ringTried {
+		f.ringTried = true
+		f.ring, _ = uring.Open() // on failure, fall back to blocking system calls
 	}
 	return f.ring != nil
 }
 
-// writeDurably writes to this file, or to the same one opened with O_DSYNC, and waits for the disk.
+// writeDurably writes b and waits for the disk. to is either f.File or the same file opened with
+// O_DSYNC.
 func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -41,7 +42,7 @@ func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 			f.ring.Start(write)
 		}
 		if err := f.ring.Wait(); !errors.Is(err, uring.ErrUndone) {
-			return f.failure(err)
+			return f.pathError(err)
 		}
 	}
 	maxprocs.Blocks()
@@ -51,16 +52,16 @@ func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 	return datasync(to)
 }
 
-// failure gives an error of the ring the form of those of a file.
-func (f *osFile) failure(err error) error {
+// pathError wraps an io_uring error the way package os would.
+func (f *osFile) pathError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return &os.PathError{Op: "write", Path: f.Name(), Err: err}
 }
 
-// fill takes the way of appends, past the system's cache and without a waiting thread. Small steps
-// leave the disk to the log's own appends in between.
+// fill uses the append path, which bypasses the page cache and blocks no thread. It writes in small
+// steps so that log appends can interleave.
 func (f *osFile) fill(size int64) error {
 	zeroes := f.buffer(0, fillStep)[:fillStep]
 	clear(zeroes)
@@ -89,38 +90,37 @@ func (f *osFile) append(b []byte, at int64) error {
 	return f.writeDurably(f.File, b, at)
 }
 
-func (f *osFile) post(b []byte) error {
+func (f *osFile) writeAsync(b []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.settleLocked(); err != nil {
+	if err := f.waitAsyncLocked(); err != nil {
 		return err
 	}
 	if !f.hasRingLocked() {
 		_, err := f.WriteAt(b, 0)
 		return err
 	}
-	f.posted = append(f.posted, b...)
-	f.ring.Start(uring.Step{FD: f.Fd(), Data: f.posted})
+	f.pending = append(f.pending, b...)
+	f.ring.Start(uring.Step{FD: f.Fd(), Data: f.pending})
 	return nil
 }
 
-// settleLocked waits until what was posted is written.
-func (f *osFile) settleLocked() (err error) {
-	if len(f.posted) == 0 {
+// waitAsyncLocked waits for the writeAsync in flight, if any.
+func (f *osFile) waitAsyncLocked() (err error) {
+	if len(f.pending) == 0 {
 		return nil
 	}
-	if err = f.failure(f.ring.Wait()); errors.Is(err, uring.ErrUndone) {
-		_, err = f.WriteAt(f.posted, 0)
+	if err = f.pathError(f.ring.Wait()); errors.Is(err, uring.ErrUndone) {
+		_, err = f.WriteAt(f.pending, 0)
 	}
-	f.posted = f.posted[:0]
+	f.pending = f.pending[:0]
 	return err
 }
 
-// Sync does not wait for what is not needed to read the data, such as the time of the
-// last change.
+// Sync waits for pending writes and calls fdatasync.
 func (f *osFile) Sync() error {
 	f.mu.Lock()
-	err := f.settleLocked()
+	err := f.waitAsyncLocked()
 	f.mu.Unlock()
 	if err != nil {
 		return err
@@ -128,8 +128,8 @@ func (f *osFile) Sync() error {
 	return Datasync(f.File)
 }
 
-// full may ignore errors, because everything is on disk.
-func (f *osFile) full() {
+// finishAppends ignores errors because all appends are already durable.
+func (f *osFile) finishAppends() {
 	f.direct.release()
 	_ = f.closeRing()
 }
@@ -140,7 +140,7 @@ func (f *osFile) closeRing() error {
 	if f.ring == nil {
 		return nil
 	}
-	err := errors.Join(f.settleLocked(), f.ring.Close())
+	err := errors.Join(f.waitAsyncLocked(), f.ring.Close())
 	f.ring = nil
 	return err
 }

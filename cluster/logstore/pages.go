@@ -10,9 +10,8 @@ import (
 	"os"
 )
 
-// bbolt's file format (its internal/common: page.go, meta.go, inode.go), in the machine's
-// byte order. A page is a 16-byte header and an array of 16-byte elements, which point to
-// the keys and values after them.
+// bbolt's file format (see its internal/common package), in native byte order. A page is a 16-byte
+// header and an array of 16-byte elements that point to the keys and values that follow.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -20,30 +19,29 @@ const (
 	pageHeader  = 16
 	elementSize = 16
 	metaSize    = 64
-	metaSummed  = 56 // bytes of a meta page that its checksum covers
+	metaSummed  = 56 // bytes of a meta page covered by its checksum
 
 	branchPage = 0x01
 	leafPage   = 0x02
 	metaPage   = 0x04
 
 	bucketElement = 0x01
-	bucketHeader  = 16 // a bucket's value: root page, sequence; if root is 0, an inline page follows
+	bucketHeader  = 16 // root page and sequence; an inline page follows if root is 0
 
 	minPageSize = 1 << 10
 	maxPageSize = 1 << 16
-	maxDepth    = 64 // a tree this deep would hold more than any disk
+	maxDepth    = 64 // deeper than any real tree
 )
 
-// boltMeta is the content of a meta page.
+// boltMeta is a decoded meta page.
 type boltMeta struct {
 	pageSize          int64
 	root, pages, txid uint64
 }
 
-// checkPages reads all pages that can be reached in a bbolt file, first the two meta
-// pages. bbolt itself accepts a single good meta page, and then silently shows an older
-// state. So a page of zeroes could lose the last entries. A meta page is within one disk
-// sector, so a power loss cannot tear it.
+// checkPages validates both meta pages and every reachable page of a bbolt file. bbolt itself
+// tolerates one bad meta page and silently falls back to the previous transaction, losing the
+// newest entries. A meta page fits in one sector, so power loss cannot tear it.
 func checkPages(file *os.File, path string) error {
 	info, err := file.Stat()
 	if err != nil {
@@ -109,15 +107,15 @@ func readMeta(file io.ReaderAt, at int64) (boltMeta, error) {
 	}, nil
 }
 
-// pageWalker visits every page of a file once.
+// pageWalker visits each reachable page once.
 type pageWalker struct {
 	file io.ReaderAt
 	meta boltMeta
-	seen []bool // by page id
+	seen []bool // indexed by page ID
 }
 
-// walk checks the subtree at page id. Its first key must not be less than from (nil
-// allows any). walk returns the last key.
+// walk validates the subtree rooted at page id and returns its last key. from, if not nil, is the
+// lower bound for its keys.
 func (w *pageWalker) walk(id uint64, from []byte, depth int) ([]byte, error) {
 	if depth > maxDepth {
 		return nil, errors.New("its tree is too deep")
@@ -126,14 +124,14 @@ func (w *pageWalker) walk(id uint64, from []byte, depth int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, err := w.elements(page, from, depth)
+	last, err := w.checkElements(page, from, depth)
 	if err != nil {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
 	return last, nil
 }
 
-// load reads a page with its overflow and marks it as seen.
+// load reads a page and its overflow pages and marks them as seen.
 func (w *pageWalker) load(id uint64) ([]byte, error) {
 	if id < 2 || id >= w.meta.pages {
 		return nil, fmt.Errorf("page %d does not exist", id)
@@ -158,8 +156,8 @@ func (w *pageWalker) load(id uint64) ([]byte, error) {
 	return page, err
 }
 
-// elements checks the elements of a branch or leaf page, and everything below them.
-func (w *pageWalker) elements(page, from []byte, depth int) ([]byte, error) {
+// checkElements validates a branch or leaf page and its descendants.
+func (w *pageWalker) checkElements(page, from []byte, depth int) ([]byte, error) {
 	flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	if flags != branchPage && flags != leafPage {
 		return nil, fmt.Errorf("neither branch nor leaf (flags %#x)", flags)
@@ -168,26 +166,25 @@ func (w *pageWalker) elements(page, from []byte, depth int) ([]byte, error) {
 		return nil, fmt.Errorf("impossible count %d", count)
 	}
 	prev := from
-	// bbolt writes keys and values without gaps after the last element. So if the count
-	// is wrong, which would hide elements, the first key is not where we expect it.
+	// bbolt packs keys and values directly after the element array. A corrupt count, which could
+	// hide elements, therefore shows up as a misplaced first key.
 	next := uint64(pageHeader + count*elementSize)
 	for i := range count {
 		e := element{page: page, at: pageHeader + i*elementSize, leaf: flags == leafPage}
 		key, value, err := e.content()
-		if err == nil && e.from() != next {
+		if err == nil && e.keyOffset() != next {
 			err = errors.New("it is not at its position")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
 		}
 		next += uint64(len(key) + len(value))
-		// A branch element has the first key below it, or a former first key that was
-		// removed. So the first key of a page may equal from. All others must be greater
-		// than the one before.
+		// Keys are strictly increasing, except that a page's first key may equal the key of the
+		// parent's branch element.
 		if order := bytes.Compare(prev, key); prev != nil && (order > 0 || order == 0 && i > 0) {
 			return nil, fmt.Errorf("element %d: keys are out of order", i)
 		}
-		prev, err = w.below(e, key, value, depth)
+		prev, err = w.checkChild(e, key, value, depth)
 		if err != nil {
 			return nil, err
 		}
@@ -195,9 +192,9 @@ func (w *pageWalker) elements(page, from []byte, depth int) ([]byte, error) {
 	return prev, nil
 }
 
-// below checks the page of a branch element, or the tree of a bucket element. It returns
-// the last key of the tree that the element belongs to.
-func (w *pageWalker) below(e element, key, value []byte, depth int) ([]byte, error) {
+// checkChild validates the page or bucket that e points to, if any. It returns the last key seen in
+// e's own tree.
+func (w *pageWalker) checkChild(e element, key, value []byte, depth int) ([]byte, error) {
 	switch {
 	case !e.leaf:
 		return w.walk(e.child(), key, depth+1)
@@ -214,11 +211,11 @@ func (w *pageWalker) below(e element, key, value []byte, depth int) ([]byte, err
 	if len(inline) < pageHeader {
 		return nil, errors.New("bucket without a page")
 	}
-	_, err := w.elements(inline, nil, depth+1)
+	_, err := w.checkElements(inline, nil, depth+1)
 	return key, err
 }
 
-// element is one entry of a page's array.
+// element is an entry in a page's element array.
 type element struct {
 	page []byte
 	at   int
@@ -231,22 +228,22 @@ func (e element) flags() uint32 { return e.word(0) }
 
 func (e element) child() uint64 { return binary.NativeEndian.Uint64(e.page[e.at+8:]) }
 
-// from is where the element's key begins in the page.
-func (e element) from() uint64 {
+// keyOffset returns the offset of the key within the page.
+func (e element) keyOffset() uint64 {
 	if e.leaf {
 		return uint64(e.at) + uint64(e.word(1))
 	}
 	return uint64(e.at) + uint64(e.word(0))
 }
 
-// content returns key and value; a branch has no value. A leaf element consists of flags,
-// position, key size and value size, and a branch element of position, key size and page.
+// content returns the key and, for a leaf, the value. A leaf element is (flags, offset, key size,
+// value size); a branch element is (offset, key size, page).
 func (e element) content() (key, value []byte, err error) {
 	ksize, vsize := uint64(e.word(1)), uint64(0)
 	if e.leaf {
 		ksize, vsize = uint64(e.word(2)), uint64(e.word(3))
 	}
-	from := e.from()
+	from := e.keyOffset()
 	if from+ksize+vsize > uint64(len(e.page)) {
 		return nil, nil, errors.New("it points out of its page")
 	}

@@ -8,17 +8,16 @@ import (
 	"syscall"
 )
 
-// ErrReplaced: another file now has the name of an open one.
+// ErrReplaced means that the path of an open file now refers to a different file.
 var ErrReplaced = errors.New("replaced")
 
-// LeadsTo checks whether a path still leads to an open file. It returns ErrMissing if the
-// file was removed or moved, and ErrReplaced if the path leads to another file. Then
-// everything that is written to the open file is lost when the process ends. If LeadsTo
-// cannot tell, for example because a file server fails, it returns nil. held is the open
-// file's Stat.
-func LeadsTo(path string, held func() (os.FileInfo, error)) error {
+// CheckSameFile verifies that path still refers to an open file, whose Stat method is held. It
+// returns ErrMissing if the file was removed or moved and ErrReplaced if it was replaced; in both
+// cases further writes would be lost on exit. Inconclusive errors, such as an NFS outage, yield
+// nil.
+func CheckSameFile(path string, held func() (os.FileInfo, error)) error {
 	now, err := os.Stat(path)
-	was, closed := held() // must come second: this process closes a file before it removes it
+	was, closed := held() // must come second: we close a file before removing it
 	switch {
 	case closed != nil, err == nil && os.SameFile(now, was):
 		return nil
@@ -30,39 +29,38 @@ func LeadsTo(path string, held func() (os.FileInfo, error)) error {
 	return nil
 }
 
-// Present returns an error if the log's file was removed or replaced.
-func (l *Log) Present() error { return LeadsTo(l.file.path, l.file.held.Stat) }
+// CheckFiles implements Store.
+func (l *BoltLog) Present() error { return CheckSameFile(l.file.path, l.file.held.Stat) }
 
-// Present returns an error if the vote's file was removed or replaced.
-func (v *Vote) Present() error { return LeadsTo(v.file.path, v.file.held.Stat) }
+// CheckFiles returns an error if the vote file was removed or replaced.
+func (v *Vote) Present() error { return CheckSameFile(v.file.path, v.file.held.Stat) }
 
-// Present returns an error if a file of the log was removed or replaced. If it is only
-// the prepared segment, which is still empty, Present makes a new one.
+// CheckFiles implements Store. A missing spare segment holds no data and is recreated.
 func (s *Segments) Present() error {
 	s.mu.RLock()
 	segs := slices.Clone(s.segs)
 	s.mu.RUnlock()
-	err := named(s.note.path, s.note.file)
+	err := checkFile(s.marker.path, s.marker.file)
 	for i := len(segs) - 1; i >= 0 && err == nil; i-- {
-		err = named(segs[i].path, segs[i].file)
+		err = checkFile(segs[i].path, segs[i].file)
 	}
 	if err == nil {
-		err = s.spare.renew()
+		err = s.spare.recreateIfMissing()
 	}
 	return err
 }
 
-// named is LeadsTo for a file of this package. It returns nil for the tests' disk in memory.
-func named(path string, f file) error {
+// checkFile calls CheckSameFile, except for the in-memory files of tests.
+func checkFile(path string, f file) error {
 	if held, ok := f.(*osFile); ok {
-		return LeadsTo(path, held.Stat)
+		return CheckSameFile(path, held.Stat)
 	}
 	return nil
 }
 
-// renew makes a new prepared segment if the old one was removed. If one is being made
-// right now, it does nothing.
-func (p *spares) renew() error {
+// recreateIfMissing replaces the spare segment if its file was removed. It does nothing while a
+// segment is being created.
+func (p *preallocator) recreateIfMissing() error {
 	if !p.mu.TryLock() {
 		return nil
 	}
@@ -71,22 +69,22 @@ func (p *spares) renew() error {
 		return nil
 	}
 	seg := p.ready[0]
-	if err := named(seg.path, seg.file); !errors.Is(err, ErrMissing) {
+	if err := checkFile(seg.path, seg.file); !errors.Is(err, ErrMissing) {
 		return err
 	}
 	p.ready, p.newest = nil, seg.id-1
-	err := errors.Join(seg.file.Close(), p.note.setNewest(p.newest)) // otherwise the next start would miss it
+	err := errors.Join(seg.file.Close(), p.marker.setNewest(p.newest)) // or the next start would report it as missing
 	if err == nil {
-		err = p.makeSize(p.size)
+		err = p.createSized(p.size)
 	}
-	if err == nil || errors.Is(err, ErrNoSpace) { // the next append that needs one tries again
+	if err == nil || errors.Is(err, ErrNoSpace) { // the next append that needs a segment retries
 		return nil
 	}
 	return fmt.Errorf("%s was removed while this node ran, and cannot be made again: %w", seg.path, err)
 }
 
-// Present returns an error if the directory was removed or replaced. Against checks
-// whether the newest snapshot is there.
+// CheckFiles returns an error if the snapshot directory was removed or replaced. CheckNewest checks
+// for the snapshot itself.
 func (s *Snapshots) Present() error {
-	return LeadsTo(s.dir, func() (os.FileInfo, error) { return s.disk.root.Stat(".") })
+	return CheckSameFile(s.dir, func() (os.FileInfo, error) { return s.disk.root.Stat(".") })
 }

@@ -15,7 +15,7 @@ import (
 const memLog = "dir/log"
 
 func memSegments(d *memDisk) segmentOptions {
-	return segmentOptions{disk: d, size: 16 << 10, quiet: true, step: 6 << 10}
+	return segmentOptions{disk: d, size: 16 << 10, inline: true, step: 6 << 10}
 }
 
 // life runs a log on a disk and records what was acknowledged.
@@ -64,7 +64,7 @@ func (l *life) op() error {
 	case k < 21: // what the goroutine does
 		return l.s.spare.prepare()
 	}
-	return l.s.note.sync()
+	return l.s.marker.sync()
 }
 
 // born makes a log on an empty disk.

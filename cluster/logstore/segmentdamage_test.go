@@ -75,7 +75,7 @@ func (w *written) judge(t *testing.T, d *memDisk, what string, less ...model) (r
 // stale resets the note to its state before the last append, as a power loss does.
 func (w *written) stale(t *testing.T, d *memDisk) {
 	t.Helper()
-	n, err := openNote(d, memLog+"/"+noteName, uuid, true)
+	n, err := openMarker(d, memLog+"/"+markerName, uuid, true)
 	check(t, err)
 	n.at.end = w.ends[len(w.ends)-2]
 	s, err := openSegments(memLog, uuid, memSegments(w.d.killed()))
@@ -83,7 +83,7 @@ func (w *written) stale(t *testing.T, d *memDisk) {
 	b := s.segs[2].file.(*memFile).i.content
 	// The sum of the last record before that end.
 	for pos := int64(segmentStart); pos < n.at.end; {
-		h, ok := parseHead(b[pos:], pos, s.segs[2].size, s.segs[2].seed)
+		h, ok := parseHeader(b[pos:], pos, s.segs[2].size, s.segs[2].seed)
 		if !ok {
 			t.Fatal("no record")
 		}
@@ -97,7 +97,7 @@ func (w *written) stale(t *testing.T, d *memDisk) {
 // forgets resets the note to its state before the first append.
 func (w *written) forgets(t *testing.T, d *memDisk) {
 	t.Helper()
-	n, err := openNote(d, memLog+"/"+noteName, uuid, true)
+	n, err := openMarker(d, memLog+"/"+markerName, uuid, true)
 	check(t, err)
 	n.at = position{}
 	check(t, n.write())
@@ -109,14 +109,14 @@ func noteAt(t *testing.T, d *memDisk, end int64) []byte {
 	d = d.killed()
 	first := d.inodes[memLog+"/"+segmentName(1)].content
 	clear(first[end:])
-	n, err := openNote(d, memLog+"/"+noteName, uuid, true)
+	n, err := openMarker(d, memLog+"/"+markerName, uuid, true)
 	check(t, err)
 	n.at = position{}
 	check(t, n.write())
 	s, err := openSegments(memLog, uuid, memSegments(d))
 	check(t, err)
 	check(t, s.Close())
-	return d.inodes[memLog+"/"+noteName].content
+	return d.inodes[memLog+"/"+markerName].content
 }
 
 // Some records are undamaged, belong to the same log and are at the right place, but come
@@ -152,8 +152,8 @@ func TestAnotherHistoryIsNoticed(t *testing.T) {
 		t.Error("an append of another history went unnoticed")
 	}
 	mixed = other.killed()
-	mixed.inodes[memLog+"/"+noteName] = d.killed().inodes[memLog+"/"+noteName]
-	mixed.inodes[memLog+"/"+noteName].content = noteAt(t, d, ends[1])
+	mixed.inodes[memLog+"/"+markerName] = d.killed().inodes[memLog+"/"+markerName]
+	mixed.inodes[memLog+"/"+markerName].content = noteAt(t, d, ends[1])
 	if !w.judge(t, mixed, "the other's note") {
 		t.Error("a note of another history went unnoticed")
 	}
@@ -193,9 +193,9 @@ func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 			}
 		}
 	}
-	flips(w.name, 0, segmentInfo)
+	flips(w.name, 0, segmentHeaderSize)
 	flips(w.name, segmentStart, w.ends[3])
-	flips(memLog+"/"+noteName, 0, noteSize)
+	flips(memLog+"/"+markerName, 0, markerSize)
 	// The same in full segments.
 	d := w.d.killed()
 	first := d.inodes[memLog+"/"+segmentName(1)].content
@@ -248,7 +248,7 @@ func (w *written) flipsAfterPowerLoss(t *testing.T) {
 func TestTruncationsAndTornWrites(t *testing.T) {
 	w := writeLog(t, true)
 	for at := int64(0); at < w.ends[3]; at += int64(stride) {
-		if at >= segmentInfo && at < segmentStart-3 {
+		if at >= segmentHeaderSize && at < segmentStart-3 {
 			at = segmentStart - 3
 		}
 		what := fmt.Sprintf("byte %d", at)
@@ -259,7 +259,7 @@ func TestTruncationsAndTornWrites(t *testing.T) {
 		}
 		d = w.d.killed()
 		clear(d.inodes[w.name].content[at:])
-		padding := at > segmentInfo && !anyByte(w.d.inodes[w.name].content[at:])
+		padding := at > segmentHeaderSize && !hasNonZero(w.d.inodes[w.name].content[at:])
 		if !w.judge(t, d, "zeroes from "+what) && !padding {
 			t.Errorf("zeroes from %s: it went unnoticed", what)
 		}
@@ -300,7 +300,7 @@ func TestSegmentFilesThatAreWrong(t *testing.T) {
 	check(t, err)
 	check(t, s.Close())
 	seg := func(id uint64) string { return memLog + "/" + segmentName(id) }
-	note := memLog + "/" + noteName
+	note := memLog + "/" + markerName
 	copied := func(from *memDisk, name string) *inode { return from.killed().inodes[name] }
 	for _, c := range []struct {
 		name string
@@ -427,7 +427,7 @@ func FuzzSegments(f *testing.F) {
 		for len(edits) >= 5 {
 			e := edits[:5]
 			edits = edits[5:]
-			name := memLog + "/" + noteName
+			name := memLog + "/" + markerName
 			if e[0] > 0 {
 				name = memLog + "/" + segmentName(uint64(e[0]-1)%4+1)
 			}
@@ -464,11 +464,11 @@ func FuzzSegments(f *testing.F) {
 
 // resum changes a record and corrects its checksum.
 func resum(b []byte, at int, with byte) bool {
-	if at+recordHead > len(b) || at < segmentStart || len(b) < segmentStart {
+	if at+recordHeaderSize > len(b) || at < segmentStart || len(b) < segmentStart {
 		return false
 	}
-	h, err := parseSegmentHead(b, "x")
-	r, ok := parseHead(b[at:], int64(at), int64(len(b)), h.sum)
+	h, err := parseSegmentHeader(b, "x")
+	r, ok := parseHeader(b[at:], int64(at), int64(len(b)), h.sum)
 	if err != nil || !ok {
 		return false
 	}

@@ -15,47 +15,47 @@ import (
 const (
 	segmentMagic  = "raftkvLS"
 	segmentFormat = 1
-	// segmentStart is where the records begin. The head has the first page to itself.
-	segmentStart = 4096
-	segmentInfo  = 256 // bytes of the head that are used; they are within one sector
-	segmentUUID  = 72  // where in the head the cluster's UUID begins
-	maxUUID      = segmentInfo - segmentUUID
-	segmentStep  = 64 << 10 // sizes of segments are multiples of it
-	segmentExt   = ".seg"
-	zeroStep     = 1 << 20 // bytes written between two syncs while a file is prepared
-	// maxSegment is the largest size for which positions of 32 bits suffice, with some
-	// reserve.
+	// segmentStart is the offset of the first record. The header has the first page to itself.
+	segmentStart      = 4096
+	segmentHeaderSize = 256 // fits in one sector
+	segmentUUID       = 72  // offset of the cluster UUID in the header
+	maxUUID           = segmentHeaderSize - segmentUUID
+	segmentAlign      = 64 << 10 // segment sizes are multiples of this
+	segmentExt        = ".seg"
+	zeroStep          = 1 << 20 // bytes zeroed between syncs
+	// maxSegment keeps offsets well within 32 bits.
 	maxSegment = 3 << 30
 )
 
-// segment is one file of the log. It is made in full size and full of zeroes, then
-// written once, from front to back.
+// segment is one file of the log. It is created zero-filled at its full size and then written once,
+// sequentially.
 type segment struct {
-	id   uint64 // the next one is greater by one; no id is used twice
+	id   uint64 // consecutive; never reused
 	path string
 	file file
-	size int64  // room for head and records
-	seed uint32 // the checksum of the head, which has random bytes, so no other file's records are valid here
+	size int64  // capacity, including the header
+	seed uint32 // header checksum; salted, so that records from other files never validate
 
-	// base is the index of the first log entry in this segment. places are the positions
-	// of this entry and the following ones. guarded by Segments.mu
-	base   uint64
-	places []uint32
-	end    int64 // where the last record ends; guarded by Segments.mu
-	// appends is how many this process has made here. guarded by Segments.writing
+	// offsets[i] is the offset of entry base+i. Guarded by Segments.mu.
+	base    uint64
+	offsets []uint32
+	end     int64 // offset just past the last record; guarded by Segments.mu
+	// appends counts this process's appends to the segment. Guarded by Segments.writeMu.
 	appends int64
 }
 
-// largeAppend is the size from which it costs more to write zeroes first than to have the file
-// system note, with each append, that reserved blocks are now in use.
+// largeAppend is the append size above which zero-filling a segment costs more than the metadata
+// updates for writing to fallocated extents.
 const largeAppend = 256 << 10
 
-// tookLarge reports whether the appends to a full segment were large on average.
-func (seg *segment) tookLarge() bool { return seg.appends > 0 && seg.end/seg.appends >= largeAppend }
+// hadLargeAppends reports whether the segment's average append was large.
+func (seg *segment) hadLargeAppends() bool {
+	return seg.appends > 0 && seg.end/seg.appends >= largeAppend
+}
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016d%s", id, segmentExt) }
 
-// segmentID returns the id in a file's name, or false if that is not a segment.
+// segmentID parses a segment's file name.
 func segmentID(name string) (uint64, bool) {
 	digits, ok := strings.CutSuffix(name, segmentExt)
 	if !ok || len(digits) != 16 {
@@ -65,61 +65,59 @@ func segmentID(name string) (uint64, bool) {
 	return id, err == nil && id > 0
 }
 
-// identity is what all files of one log have in common.
+// identity is recorded in every file of a log.
 type identity struct {
-	uuid string   // of the cluster
-	log  [16]byte // random: a file of another node of the same cluster is noticed
+	uuid string   // cluster UUID
+	log  [16]byte // random; detects files from another node of the same cluster
 }
 
-// segmentHead encodes the head of a segment.
-func segmentHead(who identity, id uint64, size int64) []byte {
-	b := make([]byte, segmentInfo)
+func encodeSegmentHeader(owner identity, id uint64, size int64) []byte {
+	b := make([]byte, segmentHeaderSize)
 	copy(b, segmentMagic)
 	binary.LittleEndian.PutUint32(b[12:], segmentFormat)
 	binary.LittleEndian.PutUint64(b[16:], id)
 	binary.LittleEndian.PutUint64(b[24:], uint64(size))
-	copy(b[32:], who.log[:])
+	copy(b[32:], owner.log[:])
 	rand.Read(b[48:64])
-	binary.LittleEndian.PutUint32(b[64:], uint32(len(who.uuid)))
-	copy(b[segmentUUID:], who.uuid)
+	binary.LittleEndian.PutUint32(b[64:], uint32(len(owner.uuid)))
+	copy(b[segmentUUID:], owner.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	return b
 }
 
-// headOf is the decoded head of a segment.
-type headOf struct {
-	id   uint64
-	size int64
-	who  identity
-	sum  uint32
+type segmentHeader struct {
+	id    uint64
+	size  int64
+	owner identity
+	sum   uint32
 }
 
-// parseSegmentHead reads a head; path is for its errors.
-func parseSegmentHead(b []byte, path string) (h headOf, err error) {
-	if len(b) < segmentInfo || string(b[:8]) != segmentMagic {
+// parseSegmentHeader decodes a header. path is only used in errors.
+func parseSegmentHeader(b []byte, path string) (h segmentHeader, err error) {
+	if len(b) < segmentHeaderSize || string(b[:8]) != segmentMagic {
 		return h, damaged(path, "its head was overwritten")
 	}
-	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentInfo], castagnoli) {
+	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentHeaderSize], castagnoli) {
 		return h, foreign(path, fmt.Sprintf("has format %d, and this raftkv knows %d; use the version that wrote it", f, segmentFormat))
 	}
 	h.sum = binary.LittleEndian.Uint32(b[8:])
 	n := binary.LittleEndian.Uint32(b[64:])
-	if h.sum != crc32.Checksum(b[12:segmentInfo], castagnoli) || n > maxUUID {
+	if h.sum != crc32.Checksum(b[12:segmentHeaderSize], castagnoli) || n > maxUUID {
 		return h, damaged(path, "wrong checksum of its head")
 	}
 	h.id = binary.LittleEndian.Uint64(b[16:])
 	h.size = int64(binary.LittleEndian.Uint64(b[24:]))
-	copy(h.who.log[:], b[32:])
-	h.who.uuid = string(b[segmentUUID : segmentUUID+n])
+	copy(h.owner.log[:], b[32:])
+	h.owner.uuid = string(b[segmentUUID : segmentUUID+n])
 	return h, nil
 }
 
-// check returns an error if this is not the head of the log's segment with that id.
-func (h *headOf) check(who identity, id uint64, path string) error {
+// check verifies that the header belongs to segment id of the given log.
+func (h *segmentHeader) check(owner identity, id uint64, path string) error {
 	switch {
-	case h.who.uuid != who.uuid:
-		return ofCluster(path, h.who.uuid, who.uuid)
-	case h.who.log != who.log:
+	case h.owner.uuid != owner.uuid:
+		return wrongCluster(path, h.owner.uuid, owner.uuid)
+	case h.owner.log != owner.log:
 		return misplaced(path, "was copied from the log of another node")
 	case h.id != id:
 		return damaged(path, fmt.Sprintf("it is segment %d, but has the name of segment %d", h.id, id))
@@ -129,9 +127,9 @@ func (h *headOf) check(who identity, id uint64, path string) error {
 	return nil
 }
 
-// makeSegment makes a segment full of zeroes, which is then durable under its name. After
-// an error nothing is left of it. If it is for large appends, the zeroes are only reserved.
-func makeSegment(disk files, dir string, h headOf, large bool) (_ *segment, err error) {
+// createSegment atomically and durably creates a zero-filled segment. If large is set, the space is
+// only preallocated.
+func createSegment(disk fileSystem, dir string, h segmentHeader, large bool) (_ *segment, err error) {
 	seg := &segment{id: h.id, path: filepath.Join(dir, segmentName(h.id)), size: h.size, end: segmentStart}
 	tmp := seg.path + tmpSuffix
 	if seg.file, err = disk.create(tmp); err != nil {
@@ -139,7 +137,7 @@ func makeSegment(disk files, dir string, h headOf, large bool) (_ *segment, err 
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, seg.file.Close(), gone(disk.remove(tmp)))
+			err = errors.Join(err, seg.file.Close(), ignoreNotExist(disk.remove(tmp)))
 		}
 	}()
 	if err := seg.file.reserve(h.size); err != nil {
@@ -150,7 +148,7 @@ func makeSegment(disk files, dir string, h headOf, large bool) (_ *segment, err 
 			return nil, err
 		}
 	}
-	if err := seg.writeHead(h.who); err != nil {
+	if err := seg.writeHeader(h.owner); err != nil {
 		return nil, err
 	}
 	if err := disk.rename(tmp, seg.path); err != nil {
@@ -159,8 +157,8 @@ func makeSegment(disk files, dir string, h headOf, large bool) (_ *segment, err 
 	return seg, disk.syncDir(dir)
 }
 
-func (seg *segment) writeHead(who identity) error {
-	head := segmentHead(who, seg.id, seg.size)
+func (seg *segment) writeHeader(owner identity) error {
+	head := encodeSegmentHeader(owner, seg.id, seg.size)
 	seg.seed = binary.LittleEndian.Uint32(head[8:])
 	if _, err := seg.file.WriteAt(head, 0); err != nil {
 		return err
@@ -168,8 +166,8 @@ func (seg *segment) writeHead(who identity) error {
 	return seg.file.Sync()
 }
 
-// zero overwrites a part of a file with zeroes. It syncs after each step, because many
-// dirty pages would make the log's own syncs wait.
+// zero overwrites the byte range [from, to) with zeros. It syncs after each step, because a backlog
+// of dirty pages would delay the log's own syncs.
 func zero(f file, from, to int64) error {
 	zeroes := make([]byte, min(zeroStep, max(0, to-from)))
 	for from < to {
@@ -185,9 +183,9 @@ func zero(f file, from, to int64) error {
 	return nil
 }
 
-// grow makes an unused segment larger. It changes the head last, which is within one
-// sector. doubtful means that writing the head failed, so nobody knows what is on disk.
-func (seg *segment) grow(who identity, size int64) (err error, doubtful bool) {
+// grow enlarges an unused segment, updating the single-sector header last. indeterminate reports
+// that the header write failed, leaving the file in an unknown state.
+func (seg *segment) grow(owner identity, size int64) (err error, indeterminate bool) {
 	if err := seg.file.reserve(size); err != nil {
 		return err, false
 	}
@@ -195,49 +193,49 @@ func (seg *segment) grow(who identity, size int64) (err error, doubtful bool) {
 		return err, false
 	}
 	seg.size = size
-	if err := seg.writeHead(who); err != nil {
+	if err := seg.writeHeader(owner); err != nil {
 		return err, true
 	}
 	return nil, false
 }
 
-// trim removes the places of entries outside the bounds.
+// trim drops the offsets of entries outside b.
 func (seg *segment) trim(b bounds) {
-	if len(seg.places) == 0 {
+	if len(seg.offsets) == 0 {
 		return
 	}
-	if b.empty() || seg.base > b.last || seg.base+uint64(len(seg.places)) <= b.first {
-		seg.places = nil
+	if b.empty() || seg.base > b.last || seg.base+uint64(len(seg.offsets)) <= b.first {
+		seg.offsets = nil
 		return
 	}
-	if over := seg.base + uint64(len(seg.places)) - 1; over > b.last {
-		seg.places = seg.places[:b.last-seg.base+1]
+	if over := seg.base + uint64(len(seg.offsets)) - 1; over > b.last {
+		seg.offsets = seg.offsets[:b.last-seg.base+1]
 	}
 	if seg.base < b.first {
-		seg.places = seg.places[b.first-seg.base:]
+		seg.offsets = seg.offsets[b.first-seg.base:]
 		seg.base = b.first
 	}
 }
 
-// note appends the place of an entry.
-func (seg *segment) note(index uint64, at uint32) {
-	if len(seg.places) == 0 {
+// addOffset records the offset of the segment's next entry.
+func (seg *segment) addOffset(index uint64, at uint32) {
+	if len(seg.offsets) == 0 {
 		seg.base = index
 	}
-	seg.places = append(seg.places, at)
+	seg.offsets = append(seg.offsets, at)
 }
 
-// holds reports whether a log entry is in this segment.
+// holds reports whether the segment contains the given entry.
 func (seg *segment) holds(index uint64) bool {
-	return index >= seg.base && index-seg.base < uint64(len(seg.places))
+	return index >= seg.base && index-seg.base < uint64(len(seg.offsets))
 }
 
-// bounds are the first and the last index of a log. Both are 0 if it is empty.
+// bounds holds the first and last index of a log. Both are 0 if it is empty.
 type bounds struct{ first, last uint64 }
 
 func (b bounds) empty() bool { return b.last == 0 }
 
-// without returns the bounds after the entries from min to max are removed.
+// without returns the bounds that remain after deleting entries min through max.
 func (b bounds) without(min, max uint64) (bounds, error) {
 	switch {
 	case b.empty() || min > max || max < b.first || min > b.last:
@@ -252,13 +250,12 @@ func (b bounds) without(min, max uint64) (bounds, error) {
 	return b, fmt.Errorf("the entries %d to %d are in the middle of the log, which has %d to %d", min, max, b.first, b.last)
 }
 
-// within reports whether these bounds can come after others. Entries can only be removed.
+// within reports whether b can result from deleting entries from before.
 func (b bounds) within(before bounds) bool {
 	return b.empty() && b.first == 0 || !b.empty() && b.first >= before.first && b.last <= before.last && b.first <= b.last && b.first > 0
 }
 
-// gone returns err, or nil if err says that the file does not exist.
-func gone(err error) error {
+func ignoreNotExist(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -266,7 +263,7 @@ func gone(err error) error {
 }
 
 func newIdentity(uuid string) identity {
-	who := identity{uuid: uuid}
-	rand.Read(who.log[:])
-	return who
+	owner := identity{uuid: uuid}
+	rand.Read(owner.log[:])
+	return owner
 }

@@ -10,56 +10,55 @@ import (
 )
 
 const (
-	noteName   = "tail"
-	noteMagic  = "raftkvLT"
-	noteSize   = 512 // one sector, which is written completely or not at all
-	noteFormat = 1
-	noteUUID   = 88
+	markerName   = "tail"
+	markerMagic  = "raftkvLT"
+	markerSize   = 512 // one sector, so writes are atomic
+	markerFormat = 1
+	markerUUID   = 88
 )
 
-// position is a place between two appends: after end bytes of a segment, where the last
-// record has this checksum. Segment 0 means before the first append.
+// position is a boundary between appends: an offset in a segment, plus the checksum of the
+// preceding record. Segment 0 precedes the first append.
 type position struct {
 	segment uint64
 	end     int64
 	sum     uint32
-	index   uint64 // the log's last entry at that point, for messages
+	index   uint64 // last log index at this point; for error messages
 }
 
-// behind reports whether p comes after other.
-func (p position) behind(other position) bool {
+func (p position) after(other position) bool {
 	return p.segment > other.segment || p.segment == other.segment && p.end > other.end
 }
 
-// tailNote is a file that says how far the log reached. If the last append is damaged,
-// the note shows whether it had been acknowledged, or whether a crash cut it off. A
-// record alone cannot show that it was the last one. The note is written after each
-// append, without waiting for the disk. So it survives if only the process dies. After a
-// power loss it may be older than the log, but never newer. It is made durable before a
-// new segment is used, soon after the last append, and when the log is closed. It also
-// says which segment is the newest, so that a missing one is noticed.
-type tailNote struct {
-	path string
-	file file
-	who  identity
+// tailMarker is the file that records how far the log extends and which segment is the newest.
+// Recovery uses it to tell a corrupt acknowledged append from a torn one, and to detect a missing
+// segment.
+//
+// The marker is written after each append without a sync, so it survives a process crash. After
+// power loss it may lag the log but is never ahead of it. It is synced before a new segment is
+// used, when the log goes idle, and on Close.
+type tailMarker struct {
+	path  string
+	file  file
+	owner identity
 
 	mu     sync.Mutex
-	newest uint64   // the newest segment; guarded by mu
+	newest uint64   // ID of the newest segment; guarded by mu
 	at     position // guarded by mu
-	synced position // the last position that is certainly on disk; guarded by mu
-	buf    [noteSize]byte
+	synced position // last position known to be durable; guarded by mu
+	buf    [markerSize]byte
 }
 
-// set notes the position, without waiting for the disk.
-func (n *tailNote) set(at position) error {
+// set records the position without syncing.
+func (n *tailMarker) set(at position) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.at = at
 	return n.write()
 }
 
-// setNewest notes that a segment exists, and makes that durable.
-func (n *tailNote) setNewest(id uint64) error {
+// setNewest durably records the newest segment's ID.
+func (n *tailMarker) setNewest(id uint64) error {
 	n.mu.Lock()
 	n.newest = id
 	err := n.write()
@@ -70,8 +69,8 @@ func (n *tailNote) setNewest(id uint64) error {
 	return n.sync()
 }
 
-// sync makes the note durable. Appends do not wait for it.
-func (n *tailNote) sync() error {
+// sync makes the marker durable without holding mu.
+func (n *tailMarker) sync() error {
 	n.mu.Lock()
 	at := n.at
 	n.mu.Unlock()
@@ -84,35 +83,35 @@ func (n *tailNote) sync() error {
 	return nil
 }
 
-// now returns the noted position, and whether it is on disk.
-func (n *tailNote) now() (at position, durable bool) {
+// current returns the recorded position and whether it is durable.
+func (n *tailMarker) current() (at position, durable bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.at, n.at == n.synced
 }
 
-// write writes the note to the file. The caller holds n.mu.
-func (n *tailNote) write() error {
+// write encodes the marker and starts writing it. The caller holds n.mu.
+func (n *tailMarker) write() error {
 	b := n.buf[:]
 	clear(b)
-	copy(b, noteMagic)
-	binary.LittleEndian.PutUint32(b[12:], noteFormat)
+	copy(b, markerMagic)
+	binary.LittleEndian.PutUint32(b[12:], markerFormat)
 	binary.LittleEndian.PutUint64(b[16:], n.newest)
 	binary.LittleEndian.PutUint64(b[24:], n.at.segment)
 	binary.LittleEndian.PutUint64(b[32:], uint64(n.at.end))
 	binary.LittleEndian.PutUint32(b[40:], n.at.sum)
 	binary.LittleEndian.PutUint64(b[48:], n.at.index)
-	copy(b[56:], n.who.log[:])
-	binary.LittleEndian.PutUint32(b[80:], uint32(len(n.who.uuid)))
-	copy(b[noteUUID:], n.who.uuid)
+	copy(b[56:], n.owner.log[:])
+	binary.LittleEndian.PutUint32(b[80:], uint32(len(n.owner.uuid)))
+	copy(b[markerUUID:], n.owner.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
-	return n.file.post(b)
+	return n.file.writeAsync(b)
 }
 
-// openNote opens and reads the note of a log. The log must belong to this cluster, unless
-// uuid is "". openNote also locks the note, and thereby the log.
-func openNote(disk files, path, uuid string, write bool) (_ *tailNote, err error) {
-	n := &tailNote{path: path}
+// openMarker opens and reads a log's tail marker, whose lock guards the whole log. An empty uuid
+// matches any cluster.
+func openMarker(disk fileSystem, path, uuid string, write bool) (_ *tailMarker, err error) {
+	n := &tailMarker{path: path}
 	if n.file, err = disk.open(path, write); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, missing(path)
@@ -128,25 +127,25 @@ func openNote(disk files, path, uuid string, write bool) (_ *tailNote, err error
 	return n, nil
 }
 
-func (n *tailNote) read(uuid string) error {
+func (n *tailMarker) read(uuid string) error {
 	b := n.buf[:]
 	if size, err := n.file.Size(); err != nil {
 		return err
-	} else if size != noteSize {
-		return damaged(n.path, fmt.Sprintf("it has %d bytes instead of %d", size, noteSize))
+	} else if size != markerSize {
+		return damaged(n.path, fmt.Sprintf("it has %d bytes instead of %d", size, markerSize))
 	}
 	if _, err := n.file.ReadAt(b, 0); err != nil {
 		return err
 	}
 	length := binary.LittleEndian.Uint32(b[80:])
-	whole := binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:], castagnoli)
+	intact := binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:], castagnoli)
 	switch format := binary.LittleEndian.Uint32(b[12:]); {
-	case string(b[:8]) != noteMagic:
+	case string(b[:8]) != markerMagic:
 		return damaged(n.path, "its head was overwritten")
-	case !whole:
+	case !intact:
 		return damaged(n.path, "wrong checksum")
-	case format != noteFormat:
-		return foreign(n.path, fmt.Sprintf("has format %d, and this raftkv knows %d; use the version that wrote it", format, noteFormat))
+	case format != markerFormat:
+		return foreign(n.path, fmt.Sprintf("has format %d, and this raftkv knows %d; use the version that wrote it", format, markerFormat))
 	case length > maxUUID:
 		return damaged(n.path, "impossible length")
 	}
@@ -155,10 +154,10 @@ func (n *tailNote) read(uuid string) error {
 		segment: binary.LittleEndian.Uint64(b[24:]), end: int64(binary.LittleEndian.Uint64(b[32:])),
 		sum: binary.LittleEndian.Uint32(b[40:]), index: binary.LittleEndian.Uint64(b[48:]),
 	}
-	copy(n.who.log[:], b[56:])
-	n.who.uuid = string(b[noteUUID : noteUUID+length])
-	if uuid != "" && n.who.uuid != uuid {
-		return ofCluster(n.path, n.who.uuid, uuid)
+	copy(n.owner.log[:], b[56:])
+	n.owner.uuid = string(b[markerUUID : markerUUID+length])
+	if uuid != "" && n.owner.uuid != uuid {
+		return wrongCluster(n.path, n.owner.uuid, uuid)
 	}
 	return nil
 }

@@ -12,17 +12,16 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// segmentOptions are settings that only tests change.
 type segmentOptions struct {
-	disk     files
-	size     int64 // of a segment
+	disk     fileSystem
+	size     int64 // segment size
 	ticker   *ticker.Ticker
 	readOnly bool
-	quiet    bool  // no goroutines: segments are made when they are needed, and removed at once
-	step     int64 // how much is cut off a segment at once when it is removed
+	inline   bool  // for tests: no goroutines; segments are created on demand and deleted inline
+	step     int64 // bytes truncated at a time when deleting a segment
 }
 
-// Option changes a setting of a segmented log. A bolt log ignores it.
+// Option configures a segmented log. BoltLog ignores options.
 type Option func(*segmentOptions)
 
 // WithTicker sets the ticker for the log's periodic work; nil means the process-wide ticker.
@@ -41,30 +40,26 @@ func WithSegmentSize(bytes int64) Option {
 }
 
 func defaultSegments(opts ...Option) segmentOptions {
-	o := segmentOptions{disk: osFiles{}, size: segmentSize, step: disposalStep}
+	o := segmentOptions{disk: osFS{}, size: segmentSize, step: deleteStep}
 	for _, set := range opts {
 		set(&o)
 	}
 	return o
 }
 
-// CreateSegments makes a new, empty log in its own directory, for the cluster with this
-// UUID, and opens it. After a crash the directory is either missing or complete. An
-// existing log without entries is replaced. For one with entries, CreateSegments returns
-// ErrHasState.
+// CreateSegments atomically creates an empty log directory for the given cluster and opens it. It
+// replaces an existing empty log and returns ErrHasState for a log with entries.
 func CreateSegments(path, uuid string, opts ...Option) (*Segments, error) {
 	return createSegments(path, uuid, defaultSegments(opts...))
 }
 
-// OpenSegments opens the log that CreateSegments made. It reads everything, and removes
-// what a crash left of an unfinished append. Errors wrap ErrMissing, ErrInUse, ErrForeign
-// or ErrDamaged.
+// OpenSegments opens an existing log, verifies every record, and erases any torn append. Errors
+// wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
 func OpenSegments(path, uuid string, opts ...Option) (*Segments, error) {
 	return openSegments(path, uuid, defaultSegments(opts...))
 }
 
-// ReadSegments opens the log for reading only. It changes nothing, and nobody can open
-// the log for writing meanwhile. Its errors are those of OpenSegments.
+// ReadSegments is like OpenSegments but read-only. It locks out writers until the log is closed.
 func ReadSegments(path, uuid string) (*Segments, error) {
 	o := defaultSegments()
 	o.readOnly = true
@@ -75,18 +70,17 @@ func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
 	if len(uuid) > maxUUID {
 		return nil, fmt.Errorf("%s: a cluster's UUID can have at most %d bytes", path, maxUUID)
 	}
-	if err := replaceableSegments(path, o); err != nil {
+	if err := checkSegmentsReplaceable(path, o); err != nil {
 		return nil, err
 	}
 	tmp := path + tmpSuffix
 	if err := errors.Join(o.disk.removeAll(tmp), o.disk.mkdir(tmp)); err != nil {
 		return nil, err
 	}
-	if err := freshSegments(o, tmp, uuid); err != nil {
-		return nil, errors.Join(spaceless(path, err), o.disk.removeAll(tmp))
+	if err := initSegments(o, tmp, uuid); err != nil {
+		return nil, errors.Join(asNoSpace(path, err), o.disk.removeAll(tmp))
 	}
-	// The old log must be removed first, because rename cannot replace a directory that
-	// is not empty.
+	// Remove the old log first: rename cannot replace a non-empty directory.
 	if err := o.disk.removeAll(path); err != nil {
 		return nil, err
 	}
@@ -99,29 +93,29 @@ func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
 	return openSegments(path, uuid, o)
 }
 
-// freshSegments makes the files of an empty log: its note and its first segment.
-func freshSegments(o segmentOptions, dir, uuid string) error {
-	who := newIdentity(uuid)
-	seg, err := makeSegment(o.disk, dir, headOf{id: 1, size: o.size, who: who}, false)
+// initSegments creates the first segment and the tail marker of an empty log.
+func initSegments(o segmentOptions, dir, uuid string) error {
+	owner := newIdentity(uuid)
+	seg, err := createSegment(o.disk, dir, segmentHeader{id: 1, size: o.size, owner: owner}, false)
 	if err != nil {
 		return err
 	}
 	if err := seg.file.Close(); err != nil {
 		return err
 	}
-	f, err := o.disk.create(filepath.Join(dir, noteName))
+	f, err := o.disk.create(filepath.Join(dir, markerName))
 	if err != nil {
 		return err
 	}
-	n := &tailNote{file: f, who: who}
+	n := &tailMarker{file: f, owner: owner}
 	if err := errors.Join(n.setNewest(1), f.Close()); err != nil {
 		return err
 	}
 	return o.disk.syncDir(dir)
 }
 
-// replaceableSegments returns nil if there is nothing, or a log without entries.
-func replaceableSegments(path string, o segmentOptions) error {
+// checkSegmentsReplaceable returns nil if path does not exist or is an empty log.
+func checkSegmentsReplaceable(path string, o segmentOptions) error {
 	_, err := o.disk.list(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -142,8 +136,8 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	if _, err := o.disk.list(path); err != nil {
 		return nil, listError(path, err)
 	}
-	if own, ok := o.disk.(osFiles); ok && !o.readOnly {
-		if own, err = own.within(path); err != nil {
+	if own, ok := o.disk.(osFS); ok && !o.readOnly {
+		if own, err = own.openRoot(path); err != nil {
 			return nil, listError(path, err)
 		}
 		o.disk = own
@@ -153,35 +147,35 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 			}
 		}()
 	}
-	note, err := openNote(o.disk, filepath.Join(path, noteName), uuid, !o.readOnly)
+	marker, err := openMarker(o.disk, filepath.Join(path, markerName), uuid, !o.readOnly)
 	if err != nil {
 		return nil, err
 	}
-	r := &recovery{disk: o.disk, dir: path, note: note, write: !o.readOnly}
+	r := &recovery{disk: o.disk, dir: path, marker: marker, write: !o.readOnly}
 	if err = r.read(); err == nil && !o.readOnly {
-		err = spaceless(path, r.mend())
+		err = asNoSpace(path, r.repair())
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.close())
 	}
 	s := &Segments{
-		waste: &disposal{disk: o.disk, step: o.step, inline: o.quiet},
-		dir:   path, disk: o.disk, cache: newCache(), note: note, at: r.at,
+		deleter: &deleter{disk: o.disk, step: o.step, inline: o.inline},
+		dir:     path, disk: o.disk, cache: newCache(), marker: marker, at: r.at,
 		segs: r.segs[:r.used:r.used], bounds: r.bounds,
-		spare: &spares{
-			disk: o.disk, dir: path, size: o.size, note: note, ticker: o.ticker,
+		spare: &preallocator{
+			disk: o.disk, dir: path, size: o.size, marker: marker, ticker: o.ticker,
 			ready: slices.Clone(r.segs[r.used:]), newest: r.segs[len(r.segs)-1].id,
 		},
 	}
-	s.waste.failed, s.spare.waste = s.fail, s.waste
+	s.deleter.onError, s.spare.deleter = s.fail, s.deleter
 	if o.readOnly {
 		s.failed = errors.New("it was opened for reading only")
 		return s, nil
 	}
-	if err := s.discard(s.dead()); err != nil {
+	if err := s.discard(s.takeObsolete()); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	if !o.quiet {
+	if !o.inline {
 		s.spare.start(s.fail)
 	}
 	return s, nil
@@ -194,22 +188,22 @@ func listError(path string, err error) error {
 	case errors.Is(err, syscall.ENOTDIR):
 		return foreign(path, "is not a directory")
 	}
-	return fmt.Errorf("%s: cannot be opened: %w", path, reasonOf(err))
+	return fmt.Errorf("%s: cannot be opened: %w", path, stripPath(err))
 }
 
-// reasonOf returns an error without its path.
-func reasonOf(err error) error {
-	var on *os.PathError
-	if errors.As(err, &on) {
-		return on.Err
+// stripPath unwraps an *os.PathError.
+func stripPath(err error) error {
+	var pathErr *os.PathError
+	if errors.As(err, &pathErr) {
+		return pathErr.Err
 	}
 	return err
 }
 
-// spaceless replaces the system's error for a full disk by ErrNoSpace. It may be used
-// only if the failed action changed nothing that matters.
-func spaceless(path string, err error) error {
-	if err != nil && diskFull(err) {
+// asNoSpace converts ENOSPC and EDQUOT to ErrNoSpace. Use it only if the failed operation left the
+// log unchanged.
+func asNoSpace(path string, err error) error {
+	if err != nil && isDiskFull(err) {
 		return fmt.Errorf("%s: %w", path, ErrNoSpace)
 	}
 	return err

@@ -8,35 +8,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readAhead is how much is read at once when many entries are read.
+// readAhead is the buffer size for sequential reads.
 const readAhead = 1 << 20
 
-// place is where an entry is stored.
-type place struct {
+// location is the byte range that contains an entry's record.
+type location struct {
 	seg   *segment
 	at    int64
-	limit int64 // the entry ends here or before
+	limit int64 // upper bound on the record's end
 }
 
-// find returns an entry's place, or false if the log does not have it.
-func (s *Segments) find(index uint64) (place, bool) {
+func (s *Segments) find(index uint64) (location, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, seg := range slices.Backward(s.segs) {
 		if seg.holds(index) {
 			i := index - seg.base
-			p := place{seg, int64(seg.places[i]), seg.end}
-			if i+1 < uint64(len(seg.places)) {
-				p.limit = int64(seg.places[i+1])
+			p := location{seg, int64(seg.offsets[i]), seg.end}
+			if i+1 < uint64(len(seg.offsets)) {
+				p.limit = int64(seg.offsets[i+1])
 			}
 			return p, true
 		}
 	}
-	return place{}, false
+	return location{}, false
 }
 
-// GetLog reads one entry into log. It returns raft.ErrLogNotFound, or an
-// *EntryError if the entry is not what was stored.
+// GetLog implements raft.LogStore. It returns an *EntryError if the entry is corrupt.
 func (s *Segments) GetLog(index uint64, log *raft.Log) error {
 	if s.cache.get(index, log) {
 		return nil
@@ -48,25 +46,24 @@ func (s *Segments) GetLog(index uint64, log *raft.Log) error {
 	got, err := p.read(index)
 	if err != nil {
 		if _, ok := s.find(index); !ok {
-			return raft.ErrLogNotFound // it was removed meanwhile, and the file was closed or truncated
+			return raft.ErrLogNotFound // deleted concurrently; its file was closed or truncated
 		}
-		return &EntryError{p.seg.path, index, reasonOf(err).Error()}
+		return &EntryError{p.seg.path, index, stripPath(err).Error()}
 	}
 	*log = got
 	return nil
 }
 
-// read reads the entry from disk. Before limit there may also be records of entries that
-// were removed. If there is much to read, it therefore reads the head first, which has
-// the entry's size.
-func (p place) read(index uint64) (raft.Log, error) {
+// read reads and verifies the entry. The range may include records of deleted entries, so for a
+// large range it reads the header first to learn the exact size.
+func (p location) read(index uint64) (raft.Log, error) {
 	size := p.limit - p.at
 	if size > readAhead {
-		head := make([]byte, recordHead)
+		head := make([]byte, recordHeaderSize)
 		if _, err := p.seg.file.ReadAt(head, p.at); err != nil {
 			return raft.Log{}, err
 		}
-		h, ok := parseHead(head, p.at, p.limit, p.seg.seed)
+		h, ok := parseHeader(head, p.at, p.limit, p.seg.seed)
 		if !ok {
 			return raft.Log{}, errors.New("wrong checksum of its head")
 		}
@@ -76,12 +73,11 @@ func (p place) read(index uint64) (raft.Log, error) {
 	if _, err := p.seg.file.ReadAt(b, p.at); err != nil {
 		return raft.Log{}, err
 	}
-	return openRecord(b, uint64(p.at), index, p.seg.seed)
+	return decodeRecord(b, uint64(p.at), index, p.seg.seed)
 }
 
-// Verify checks that there is no gap between the newest snapshot, which ends at entry
-// after, and the log. The entries themselves were all read and checked when the log was
-// opened.
+// Verify implements Store. It only checks for a gap after the snapshot, because every entry was
+// verified when the log was opened.
 func (s *Segments) Verify(after uint64) error {
 	b := s.extent()
 	if !b.empty() && b.first > after+1 {
@@ -90,8 +86,7 @@ func (s *Segments) Verify(after uint64) error {
 	return nil
 }
 
-// Each is like Verify, then reads all entries from disk and calls fn with each, in order,
-// until fn returns an error. fn must not write to the log.
+// Each implements Store.
 func (s *Segments) Each(after uint64, fn func(*raft.Log) error) error {
 	if err := s.Verify(after); err != nil {
 		return err
@@ -99,8 +94,8 @@ func (s *Segments) Each(after uint64, fn func(*raft.Log) error) error {
 	s.mu.RLock()
 	var all []reader
 	for _, seg := range s.segs {
-		if len(seg.places) > 0 {
-			all = append(all, reader{seg: seg, base: seg.base, places: slices.Clone(seg.places), end: seg.end})
+		if len(seg.offsets) > 0 {
+			all = append(all, reader{seg: seg, base: seg.base, offsets: slices.Clone(seg.offsets), end: seg.end})
 		}
 	}
 	s.mu.RUnlock()
@@ -112,27 +107,27 @@ func (s *Segments) Each(after uint64, fn func(*raft.Log) error) error {
 	return nil
 }
 
-// reader reads a segment's entries one by one.
+// reader reads a segment's entries sequentially.
 type reader struct {
-	seg    *segment
-	base   uint64
-	places []uint32
-	end    int64
+	seg     *segment
+	base    uint64
+	offsets []uint32
+	end     int64
 
-	buf  []byte // never written to again, because entries refer to it
-	from int64  // where in the segment buf begins
+	buf  []byte // never reused, because returned entries alias it
+	from int64  // segment offset of buf
 }
 
 func (r *reader) each(fn func(*raft.Log) error) error {
-	for i, at := range r.places {
+	for i, at := range r.offsets {
 		index := r.base + uint64(i)
 		limit := r.end
-		if i+1 < len(r.places) {
-			limit = int64(r.places[i+1])
+		if i+1 < len(r.offsets) {
+			limit = int64(r.offsets[i+1])
 		}
-		log, err := r.read(place{r.seg, int64(at), limit}, index)
+		log, err := r.read(location{r.seg, int64(at), limit}, index)
 		if err != nil {
-			return &EntryError{r.seg.path, index, reasonOf(err).Error()}
+			return &EntryError{r.seg.path, index, stripPath(err).Error()}
 		}
 		if err := fn(&log); err != nil {
 			return err
@@ -141,7 +136,7 @@ func (r *reader) each(fn func(*raft.Log) error) error {
 	return nil
 }
 
-func (r *reader) read(p place, index uint64) (raft.Log, error) {
+func (r *reader) read(p location, index uint64) (raft.Log, error) {
 	if p.limit-p.at > readAhead {
 		return p.read(index)
 	}
@@ -152,5 +147,5 @@ func (r *reader) read(p place, index uint64) (raft.Log, error) {
 			return raft.Log{}, err
 		}
 	}
-	return openRecord(r.buf[p.at-r.from:p.limit-r.from], uint64(p.at), index, r.seg.seed)
+	return decodeRecord(r.buf[p.at-r.from:p.limit-r.from], uint64(p.at), index, r.seg.seed)
 }

@@ -9,63 +9,62 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A record is a head of recordHead bytes, the data and extensions of an entry, and zeroes
-// up to a multiple of recordAlign. All numbers are little-endian.
+// A record is a header, the entry's data and extensions, and zero padding to a multiple of
+// recordAlign. Integers are little-endian.
 const (
-	recordHead  = 56
-	recordAlign = 8
+	recordHeaderSize = 56
+	recordAlign      = 8
 )
 
-// The kinds of record. Zero is not a kind, because unwritten bytes are zero.
+// Record kinds. Zero is invalid because unwritten space reads as zeros.
 const (
-	// recordEntry is a log entry.
+	// recordEntry holds a log entry.
 	recordEntry = 1
-	// recordBounds says which of the entries so far remain in the log. All others are
-	// removed.
+	// recordBounds deletes all earlier entries outside its bounds.
 	recordBounds = 2
-	// recordLink is the first record of a segment. It has the bounds too, and the
-	// position where the previous segment ends.
+	// recordLink starts a segment. It holds the log's bounds and the end offset of the previous
+	// segment.
 	recordLink = 3
 )
 
-// flagLast marks the last record of an append. Without it the append is not complete.
+// flagLast marks the last record of an append. An append without it is incomplete.
 const flagLast = 1
 
-// record is the head of a record. Its checksum covers the whole head, and starts with the
-// checksum of the segment's head. So a record is valid only at its own place in its own
-// segment. The head also has the checksums of the body and of the previous record, so a
-// chain of valid heads proves content and order.
+// record is a decoded record header. Its checksum is seeded with the segment header's checksum and
+// covers the record's offset, so a record is valid only where it was written. It also covers the
+// checksums of the body and of the previous record, so a chain of valid headers proves both content
+// and order.
 type record struct {
 	sum      uint32
-	bodySum  uint32 // of data, extensions and padding
-	prev     uint32 // sum of the previous record, even if that is in the segment before; 0 for the very first
-	at       uint32 // position of this record in the segment
-	batch    uint32 // position of the first record of the same append
+	bodySum  uint32 // covers data, extensions and padding
+	prev     uint32 // sum of the previous record, across segments; 0 for the log's first record
+	at       uint32 // offset of this record in the segment
+	batch    uint32 // offset of the first record of the same append
 	dataLen  uint32
 	extLen   uint32
 	kind     uint8
 	logType  uint8
 	flags    uint8
-	index    uint64 // an entry's index, or the first index of the bounds (0 if the log is empty)
-	term     uint64 // an entry's term, or the last index of the bounds
-	appended int64  // AppendedAt in ns since 1970, or 0; in a link: where the previous segment ends
+	index    uint64 // entry index, or bounds.first
+	term     uint64 // entry term, or bounds.last
+	appended int64  // AppendedAt in Unix nanoseconds, or 0; for a link, the previous segment's end offset
 }
 
-// size is the size of the whole record.
+// size returns the record's encoded size, including header and padding.
 func (r *record) size() int64 { return recordSize(int64(r.dataLen), int64(r.extLen)) }
 
 func recordSize(data, ext int64) int64 {
-	return (recordHead + data + ext + recordAlign - 1) &^ (recordAlign - 1)
+	return (recordHeaderSize + data + ext + recordAlign - 1) &^ (recordAlign - 1)
 }
 
-// logSize is the size of an entry's record.
+// logSize returns the encoded size of an entry.
 func logSize(log *raft.Log) int64 {
 	return recordSize(int64(len(log.Data)), int64(len(log.Extensions)))
 }
 
-// put writes the head into b and sets its checksum. seed is the segment's.
+// put encodes the header into b and sets r.sum. seed is the segment's checksum seed.
 func (r *record) put(b []byte, seed uint32) {
-	_ = b[recordHead-1]
+	_ = b[recordHeaderSize-1]
 	binary.LittleEndian.PutUint32(b[4:], r.bodySum)
 	binary.LittleEndian.PutUint32(b[8:], r.prev)
 	binary.LittleEndian.PutUint32(b[12:], r.at)
@@ -76,14 +75,14 @@ func (r *record) put(b []byte, seed uint32) {
 	binary.LittleEndian.PutUint64(b[32:], r.index)
 	binary.LittleEndian.PutUint64(b[40:], r.term)
 	binary.LittleEndian.PutUint64(b[48:], uint64(r.appended))
-	r.sum = crc32.Update(seed, castagnoli, b[4:recordHead])
+	r.sum = crc32.Update(seed, castagnoli, b[4:recordHeaderSize])
 	binary.LittleEndian.PutUint32(b, r.sum)
 }
 
-// parseHead reads the head of the record at that position. ok is false if there is no
-// valid one. limit is where the segment ends.
-func parseHead(b []byte, at, limit int64, seed uint32) (r record, ok bool) {
-	if len(b) < recordHead || int64(binary.LittleEndian.Uint32(b[12:])) != at {
+// parseHeader decodes and validates the header of the record at offset at, which must end at or
+// before limit.
+func parseHeader(b []byte, at, limit int64, seed uint32) (r record, ok bool) {
+	if len(b) < recordHeaderSize || int64(binary.LittleEndian.Uint32(b[12:])) != at {
 		return r, false
 	}
 	r = record{
@@ -102,20 +101,19 @@ func parseHead(b []byte, at, limit int64, seed uint32) (r record, ok bool) {
 		appended: int64(binary.LittleEndian.Uint64(b[48:])),
 	}
 	ok = r.kind >= recordEntry && r.kind <= recordLink && b[31] == 0 && at+r.size() <= limit &&
-		r.sum == crc32.Update(seed, castagnoli, b[4:recordHead])
+		r.sum == crc32.Update(seed, castagnoli, b[4:recordHeaderSize])
 	return r, ok
 }
 
-// bodyFits reports whether the body in b, which is a whole record, has the checksum in
-// its head.
-func (r *record) bodyFits(b []byte) bool {
-	return crc32.Checksum(b[recordHead:r.size()], castagnoli) == r.bodySum
+// validBody reports whether the body of the encoded record b matches its checksum.
+func (r *record) validBody(b []byte) bool {
+	return crc32.Checksum(b[recordHeaderSize:r.size()], castagnoli) == r.bodySum
 }
 
-// entry returns the log entry in b, which is a whole record. The entry refers to b's memory.
+// entry decodes the log entry in the encoded record b. The result aliases b.
 func (r *record) entry(b []byte) raft.Log {
 	log := raft.Log{Index: r.index, Term: r.term, Type: raft.LogType(r.logType)}
-	at := int64(recordHead)
+	at := int64(recordHeaderSize)
 	if n := int64(r.dataLen); n > 0 {
 		log.Data = b[at : at+n : at+n]
 		at += n
@@ -129,15 +127,15 @@ func (r *record) entry(b []byte) raft.Log {
 	return log
 }
 
-// openRecord reads and checks the entry with this index at the beginning of b.
-func openRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
-	r, ok := parseHead(b, int64(at), int64(at)+int64(len(b)), seed)
+// decodeRecord decodes and verifies the entry at the start of b.
+func decodeRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
+	r, ok := parseHeader(b, int64(at), int64(at)+int64(len(b)), seed)
 	switch {
 	case !ok:
 		return raft.Log{}, errors.New("wrong checksum of its head")
 	case r.kind != recordEntry || r.index != index:
 		return raft.Log{}, errors.New("another record is in its place")
-	case !r.bodyFits(b):
+	case !r.validBody(b):
 		return raft.Log{}, errors.New("wrong checksum")
 	}
 	return r.entry(b), nil
@@ -145,39 +143,38 @@ func openRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
 
 // encoder builds the records of one append in memory.
 type encoder struct {
-	seed  uint32 // the segment's
-	batch uint32 // where in the segment the append begins
-	prev  uint32 // sum of the last record
+	seed  uint32 // the segment's checksum seed
+	batch uint32 // segment offset of the append
+	prev  uint32 // checksum of the last record
 	buf   []byte
-	last  int    // where in buf the last record begins
-	head  record // the head of the last record
+	last  int    // offset of the last record in buf
+	head  record // header of the last record
 }
 
-// reset prepares the encoder for an append of that size.
+// reset starts a new append of the given size.
 func (e *encoder) reset(seg *segment, prev uint32, size int64) {
 	e.seed, e.batch, e.prev, e.buf = seg.seed, uint32(seg.end), prev, seg.file.buffer(seg.end, int(size))
 }
 
-// at is where in the segment the next record will begin.
+// at returns the segment offset of the next record.
 func (e *encoder) at() uint32 { return e.batch + uint32(len(e.buf)) }
 
-// add appends a record. It sets the lengths, positions and checksums in the head.
+// add appends a record, filling in the header's lengths, offsets and checksums.
 func (e *encoder) add(head record, data, ext []byte) {
 	head.dataLen, head.extLen = uint32(len(data)), uint32(len(ext))
 	head.at, head.batch, head.prev = e.at(), e.batch, e.prev
 	e.last = len(e.buf)
-	e.buf = append(e.buf, make([]byte, recordHead)...)
+	e.buf = append(e.buf, make([]byte, recordHeaderSize)...)
 	e.buf = append(append(e.buf, data...), ext...)
 	for len(e.buf)%recordAlign != 0 {
 		e.buf = append(e.buf, 0)
 	}
 	b := e.buf[e.last:]
-	head.bodySum = crc32.Checksum(b[recordHead:], castagnoli)
+	head.bodySum = crc32.Checksum(b[recordHeaderSize:], castagnoli)
 	head.put(b, e.seed)
 	e.head, e.prev = head, head.sum
 }
 
-// addLog appends an entry.
 func (e *encoder) addLog(log *raft.Log) {
 	head := record{kind: recordEntry, logType: uint8(log.Type), index: log.Index, term: log.Term}
 	if !log.AppendedAt.IsZero() {
@@ -186,17 +183,16 @@ func (e *encoder) addLog(log *raft.Log) {
 	e.add(head, log.Data, log.Extensions)
 }
 
-// addBounds appends a record with the bounds from here on.
 func (e *encoder) addBounds(b bounds) {
 	e.add(record{kind: recordBounds, index: b.first, term: b.last}, nil, nil)
 }
 
-// addLink begins a segment. before is where the previous segment ends.
+// addLink appends a segment's first record. before is the previous segment's end offset.
 func (e *encoder) addLink(b bounds, before int64) {
 	e.add(record{kind: recordLink, index: b.first, term: b.last, appended: before}, nil, nil)
 }
 
-// finish marks the last record of the append and returns all bytes.
+// finish flags the last record and returns the encoded append.
 func (e *encoder) finish() []byte {
 	e.head.flags |= flagLast
 	e.head.put(e.buf[e.last:], e.seed)

@@ -11,30 +11,29 @@ import (
 	"strings"
 )
 
-// recovery reads a log's segments, from the oldest to the newest. It finds out which
-// entries the log has, where they are, and where the next append goes, or what is
-// damaged. It changes nothing on disk until mend.
+// recovery scans the segments from oldest to newest to rebuild the index, find the end of the log
+// and detect corruption. Only repair writes to disk.
 type recovery struct {
-	disk  files
-	dir   string
-	note  *tailNote
-	write bool // open the files for writing
+	disk   fileSystem
+	dir    string
+	marker *tailMarker
+	write  bool // open files for writing
 
-	segs   []*segment // without a gap, the oldest first
-	others []string   // paths of files that can be removed: unfinished files and useless segments
-	used   int        // how many of segs, from the oldest, have records
-	bounds bounds
-	known  uint64     // the places of entries from this index on are known
-	at     position   // after the last complete append
-	batch  int64      // where in its segment the last append begins
-	torn   []*segment // with the remains of an unfinished append
-	noted  bool       // an append ends at the position in the note, with the same sum
+	segs      []*segment // contiguous, oldest first
+	garbage   []string   // temporary files and obsolete segments to remove
+	used      int        // number of leading segs that contain records
+	bounds    bounds
+	known     uint64     // lowest index whose offset is known
+	at        position   // end of the last complete append
+	batch     int64      // segment offset of the last complete append
+	torn      []*segment // segments that end in a torn append
+	sawMarker bool       // an append matching the tail marker was found
 
 	buf    []byte
-	staged []record // records of the append that is being read
+	staged []record // records of the append being read
 }
 
-// read reads and checks the whole log.
+// read reads and verifies the whole log.
 func (r *recovery) read() error {
 	ids, err := r.list()
 	if err != nil {
@@ -46,15 +45,15 @@ func (r *recovery) read() error {
 			return err
 		}
 		r.segs = append(r.segs, seg)
-		if err := r.segment(seg); err != nil {
+		if err := r.scanSegment(seg); err != nil {
 			return err
 		}
 	}
-	return r.check()
+	return r.checkOldest()
 }
 
-// list returns the ids of the newest segments without a gap between them. Segments before
-// a gap are useless: a crash interrupted their removal.
+// list returns the newest contiguous run of segment IDs. Segments before a gap are obsolete: a
+// crash interrupted their deletion.
 func (r *recovery) list() ([]uint64, error) {
 	names, err := r.disk.list(r.dir)
 	if err != nil {
@@ -65,11 +64,11 @@ func (r *recovery) list() ([]uint64, error) {
 		if id, ok := segmentID(name); ok {
 			ids = append(ids, id)
 		} else if strings.HasSuffix(name, tmpSuffix) {
-			r.others = append(r.others, filepath.Join(r.dir, name))
+			r.garbage = append(r.garbage, filepath.Join(r.dir, name))
 		}
 	}
 	slices.Sort(ids)
-	if newest := r.note.newest; len(ids) == 0 || ids[len(ids)-1] < newest {
+	if newest := r.marker.newest; len(ids) == 0 || ids[len(ids)-1] < newest {
 		return nil, missing(filepath.Join(r.dir, segmentName(newest)))
 	}
 	from := len(ids) - 1
@@ -77,7 +76,7 @@ func (r *recovery) list() ([]uint64, error) {
 		from--
 	}
 	for _, id := range ids[:from] {
-		r.others = append(r.others, filepath.Join(r.dir, segmentName(id)))
+		r.garbage = append(r.garbage, filepath.Join(r.dir, segmentName(id)))
 	}
 	return ids[from:], nil
 }
@@ -92,14 +91,14 @@ func (r *recovery) openSegment(id uint64) (*segment, error) {
 		return nil, err
 	}
 	seg.file = f
-	if err := r.loadHead(seg); err != nil {
+	if err := r.loadHeader(seg); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return seg, nil
 }
 
-// awaitWrites waits until no write of an earlier process to a segment is under way. It could land on
-// top of a later one. If the disk holds it for long, the error is ErrInUse.
+// awaitWrites waits for a previous process's in-flight writes to the segment, which could otherwise
+// overwrite ours. It returns ErrInUse on timeout.
 func (r *recovery) awaitWrites(path string) error {
 	if !r.write {
 		return nil
@@ -111,7 +110,7 @@ func (r *recovery) awaitWrites(path string) error {
 	return errors.Join(r.disk.lock(f, path, false), f.Close())
 }
 
-func (r *recovery) loadHead(seg *segment) error {
+func (r *recovery) loadHeader(seg *segment) error {
 	size, err := seg.file.Size()
 	if err != nil {
 		return err
@@ -119,13 +118,13 @@ func (r *recovery) loadHead(seg *segment) error {
 	if size < segmentStart {
 		return damaged(seg.path, fmt.Sprintf("it was truncated to %d bytes", size))
 	}
-	head := make([]byte, segmentInfo)
+	head := make([]byte, segmentHeaderSize)
 	if _, err := seg.file.ReadAt(head, 0); err != nil {
 		return err
 	}
-	h, err := parseSegmentHead(head, seg.path)
+	h, err := parseSegmentHeader(head, seg.path)
 	if err == nil {
-		err = h.check(r.note.who, seg.id, seg.path)
+		err = h.check(r.marker.owner, seg.id, seg.path)
 	}
 	if err != nil {
 		return err
@@ -137,20 +136,20 @@ func (r *recovery) loadHead(seg *segment) error {
 	return nil
 }
 
-// load reads the segment's content.
+// load reads the whole segment into a reused buffer.
 func (r *recovery) load(seg *segment) ([]byte, error) {
 	if int64(cap(r.buf)) < seg.size {
 		r.buf = make([]byte, seg.size)
 	}
 	b := r.buf[:seg.size]
 	if _, err := io.ReadFull(io.NewSectionReader(seg.file, 0, seg.size), b); err != nil {
-		return nil, fmt.Errorf("%s: %w", seg.path, reasonOf(err))
+		return nil, fmt.Errorf("%s: %w", seg.path, stripPath(err))
 	}
 	return b, nil
 }
 
-// segment reads all complete appends of a segment, and checks what comes after them.
-func (r *recovery) segment(seg *segment) error {
+// scanSegment applies a segment's complete appends and checks the remainder.
+func (r *recovery) scanSegment(seg *segment) error {
 	b, err := r.load(seg)
 	if err != nil {
 		return err
@@ -158,26 +157,26 @@ func (r *recovery) segment(seg *segment) error {
 	r.staged = r.staged[:0]
 	bad := errNoRecord
 	for pos := seg.end; pos < seg.size; {
-		h, ok := parseHead(b[pos:], pos, seg.size, seg.seed)
+		h, ok := parseHeader(b[pos:], pos, seg.size, seg.seed)
 		if !ok || int64(h.batch) != seg.end {
 			break
 		}
-		if err := r.follows(seg, &h); err != nil {
+		if err := r.checkChain(seg, &h); err != nil {
 			return err
 		}
-		if !h.bodyFits(b[pos:]) {
+		if !h.validBody(b[pos:]) {
 			bad = errBody
 			break
 		}
 		r.staged = append(r.staged, h)
 		pos += h.size()
 		if h.flags&flagLast != 0 {
-			if err := r.take(seg, pos); err != nil {
+			if err := r.commitStaged(seg, pos); err != nil {
 				return err
 			}
 		}
 	}
-	return r.rest(b, seg, bad)
+	return r.checkRemainder(b, seg, bad)
 }
 
 var (
@@ -185,10 +184,9 @@ var (
 	errBody     = errors.New("wrong checksum")
 )
 
-// follows checks that the record before a valid one is the same as when it was written.
-// An append is written, and a segment begun, only after the previous append was
-// acknowledged. So a crash cannot explain a difference.
-func (r *recovery) follows(seg *segment, h *record) error {
+// checkChain verifies that h links to the preceding record. An append starts only after the
+// previous append is durable, so a mismatch is corruption and not a torn write.
+func (r *recovery) checkChain(seg *segment, h *record) error {
 	first := h.at == segmentStart
 	prev := r.at.sum
 	if n := len(r.staged); n > 0 {
@@ -196,9 +194,9 @@ func (r *recovery) follows(seg *segment, h *record) error {
 	}
 	switch {
 	case (h.kind == recordLink) != first:
-		return r.lost(seg, errors.New("it is not linked to the previous segment"))
+		return r.entryError(seg, errors.New("it is not linked to the previous segment"))
 	case first && seg == r.segs[0]:
-		return nil // older segments were removed with their entries; see check
+		return nil // earlier segments were compacted; see checkOldest
 	case first:
 		before, b := r.segs[len(r.segs)-2], bounds{h.index, h.term}
 		if h.prev != prev || b != r.bounds || h.appended != before.end || r.used != len(r.segs)-1 {
@@ -206,13 +204,13 @@ func (r *recovery) follows(seg *segment, h *record) error {
 				r.bounds.last, before.end, b.last, h.appended))
 		}
 	case h.prev != prev:
-		return r.lost(seg, errors.New("the record before it has changed since it was written"))
+		return r.entryError(seg, errors.New("the record before it has changed since it was written"))
 	}
 	return nil
 }
 
-// take applies the staged records, which are a complete append that ends at end.
-func (r *recovery) take(seg *segment, end int64) error {
+// commitStaged applies the staged records, a complete append that ends at offset end.
+func (r *recovery) commitStaged(seg *segment, end int64) error {
 	for i := range r.staged {
 		if err := r.apply(seg, &r.staged[i]); err != nil {
 			return err
@@ -221,8 +219,8 @@ func (r *recovery) take(seg *segment, end int64) error {
 	r.batch, seg.end = seg.end, end
 	r.used = len(r.segs)
 	r.at = position{seg.id, end, r.staged[len(r.staged)-1].sum, r.bounds.last}
-	if note := r.note.at; note.segment == seg.id && note.end == end && note.sum == r.at.sum {
-		r.noted = true
+	if marker := r.marker.at; marker.segment == seg.id && marker.end == end && marker.sum == r.at.sum {
+		r.sawMarker = true
 	}
 	r.staged = r.staged[:0]
 	return nil
@@ -256,47 +254,47 @@ func (r *recovery) apply(seg *segment, h *record) error {
 	default:
 		return damaged(seg.path, fmt.Sprintf("entry %d comes after entry %d", h.index, r.bounds.last))
 	}
-	seg.note(h.index, h.at)
+	seg.addOffset(h.index, h.at)
 	return nil
 }
 
-// rest checks what comes after the last complete append of a segment. If a crash
-// interrupted an append, it was never acknowledged, and its remains will be removed. But
-// if a later append or the note shows that it had been acknowledged, the log is damaged.
-func (r *recovery) rest(b []byte, seg *segment, bad error) error {
-	if r.note.at.segment == seg.id && !r.noted {
-		return r.lost(seg, bad)
+// checkRemainder examines the bytes after a segment's last complete append. Non-zero bytes are a
+// torn, unacknowledged append, unless a later append or the tail marker proves that it was
+// acknowledged. In that case the log is corrupt.
+func (r *recovery) checkRemainder(b []byte, seg *segment, bad error) error {
+	if r.marker.at.segment == seg.id && !r.sawMarker {
+		return r.entryError(seg, bad)
 	}
-	if !anyByte(b[seg.end:]) {
+	if !hasNonZero(b[seg.end:]) {
 		return nil
 	}
-	if r.later(b, seg) {
-		return r.lost(seg, bad)
+	if r.hasLaterAppend(b, seg) {
+		return r.entryError(seg, bad)
 	}
 	r.torn = append(r.torn, seg)
 	return nil
 }
 
-// later reports whether there is a valid record of a later append after the incomplete one.
-func (r *recovery) later(b []byte, seg *segment) bool {
-	for pos := seg.end; pos+recordHead <= seg.size; pos += recordAlign {
+// hasLaterAppend reports whether a valid record of another append follows the incomplete append.
+func (r *recovery) hasLaterAppend(b []byte, seg *segment) bool {
+	for pos := seg.end; pos+recordHeaderSize <= seg.size; pos += recordAlign {
 		if int64(binary.LittleEndian.Uint32(b[pos+12:])) != pos {
 			continue
 		}
-		if h, ok := parseHead(b[pos:], pos, seg.size, seg.seed); ok && int64(h.batch) != seg.end {
+		if h, ok := parseHeader(b[pos:], pos, seg.size, seg.seed); ok && int64(h.batch) != seg.end {
 			return true
 		}
 	}
 	return false
 }
 
-// lost returns the error for a damaged entry after the last good one.
-func (r *recovery) lost(seg *segment, why error) error {
+// entryError reports the entry after the last good entry as corrupt.
+func (r *recovery) entryError(seg *segment, why error) error {
 	return &EntryError{seg.path, r.bounds.last + 1, why.Error()}
 }
 
-// check checks after all segments were read that none is missing at the beginning.
-func (r *recovery) check() error {
+// checkOldest verifies that no segment is missing at the start of the log.
+func (r *recovery) checkOldest() error {
 	oldest := r.segs[0]
 	switch {
 	case r.used == 0 && oldest.id > 1:
@@ -307,46 +305,46 @@ func (r *recovery) check() error {
 	return nil
 }
 
-// mend removes the remains of an unfinished append. Everything else that was read it
-// makes durable, because it may have been only in the system's memory.
-func (r *recovery) mend() error {
+// repair erases torn appends and makes everything that was read durable, since it may have come
+// from the page cache.
+func (r *recovery) repair() error {
 	for _, seg := range r.torn {
 		if seg.id < r.at.segment {
-			continue // nothing is missing from this segment, and nothing more will be written to it
+			continue // complete, and never written again
 		}
-		if err := r.clean(seg); err != nil {
+		if err := r.zeroTail(seg); err != nil {
 			return err
 		}
 	}
-	if err := r.rewrite(); err != nil {
+	if err := r.rewriteLastAppend(); err != nil {
 		return err
 	}
-	// If an earlier start was killed, it may have cleaned one of these without a sync.
-	// What the zeroes hide must not come back after the previous segment has grown.
+	// An earlier recovery may have zeroed one of these segments and been killed before syncing. The
+	// erased records must not reappear after the previous segment has grown.
 	for _, seg := range r.segs[r.used:] {
 		if err := seg.file.Sync(); err != nil {
 			return err
 		}
 	}
-	for _, path := range r.others {
-		if err := gone(r.disk.remove(path)); err != nil {
+	for _, path := range r.garbage {
+		if err := ignoreNotExist(r.disk.remove(path)); err != nil {
 			return err
 		}
 	}
 	if err := r.disk.syncDir(r.dir); err != nil {
 		return err
 	}
-	if r.at.behind(r.note.at) {
-		if err := r.note.set(r.at); err != nil {
+	if r.at.after(r.marker.at) {
+		if err := r.marker.set(r.at); err != nil {
 			return err
 		}
 	}
-	return r.note.setNewest(r.segs[len(r.segs)-1].id)
+	return r.marker.setNewest(r.segs[len(r.segs)-1].id)
 }
 
-// clean overwrites everything after the segment's end, so that no record of an unfinished
-// append is ever found again.
-func (r *recovery) clean(seg *segment) error {
+// zeroTail zeroes everything after the segment's end, so that a torn append can never be found
+// again.
+func (r *recovery) zeroTail(seg *segment) error {
 	b, err := r.load(seg)
 	if err != nil {
 		return err
@@ -355,10 +353,9 @@ func (r *recovery) clean(seg *segment) error {
 	return zero(seg.file, seg.end, used)
 }
 
-// rewrite writes the last append again. If the sync of that append failed, the system may
-// still have it in memory and believe that it is on disk. Then a sync alone would do
-// nothing.
-func (r *recovery) rewrite() error {
+// rewriteLastAppend writes the last append again and syncs it. After a failed fsync the kernel may
+// hold the pages as clean, so a sync alone would write nothing.
+func (r *recovery) rewriteLastAppend() error {
 	if r.used == 0 {
 		return nil
 	}
@@ -377,11 +374,10 @@ func (r *recovery) close() (err error) {
 	for _, seg := range r.segs {
 		err = errors.Join(err, seg.file.Close())
 	}
-	return errors.Join(err, r.note.file.Close())
+	return errors.Join(err, r.marker.file.Close())
 }
 
-// anyByte reports whether any byte is not zero.
-func anyByte(b []byte) bool {
+func hasNonZero(b []byte) bool {
 	for len(b) >= 8 {
 		if binary.NativeEndian.Uint64(b) != 0 {
 			return true

@@ -12,82 +12,79 @@ import (
 )
 
 const (
-	// segmentSize is the size of a segment, unless one append needs more.
+	// segmentSize is the default segment size. A larger append gets a larger segment.
 	segmentSize = 16 << 20
-	// boundsRoom stays free at a segment's end. To remove entries takes a record, and
-	// must be possible even if the disk has no room for another segment.
-	boundsRoom = 4096
-	// maxAppend is the most that is written at once. Only a larger StoreLogs waits for
-	// the disk more than once.
+	// boundsReserve is kept free at the end of each segment, so that entries can be deleted even
+	// when the disk has no space for a new segment.
+	boundsReserve = 4096
+	// maxAppend is the largest single write. StoreLogs splits larger batches.
 	maxAppend = 1 << 30
 )
 
-// Segments is Raft's log in a directory of segments. These are files that are made in
-// full size and full of zeroes, then written from front to back and never changed. So
-// StoreLogs waits for the disk only once, and the disk writes only the entries. To remove
-// entries, a record is appended that says which are left. Segments without any of those
-// are removed. Checksums chain every record to the one before. All records are read when
-// the log is opened, and the chain shows whether an append was interrupted by a crash or
-// is damaged. The newest entries are also kept in memory. Safe for concurrent use.
+// Segments is a Store backed by a directory of preallocated, append-only segment files. An append
+// costs one synchronous write and no metadata update. Deleting entries appends a record with the
+// new bounds; segments without live entries are then removed.
+//
+// Records are chained by checksums, which lets recovery tell a torn append from corruption. The
+// newest entries are cached. Segments is safe for concurrent use.
 type Segments struct {
-	dir   string
-	disk  files
-	cache *cache
-	note  *tailNote
-	spare *spares
-	waste *disposal
+	dir     string
+	disk    fileSystem
+	cache   *cache
+	marker  *tailMarker
+	spare   *preallocator
+	deleter *deleter
 
-	writing sync.Mutex // held during an append
-	enc     encoder    // guarded by writing
-	places  []uint32   // places of the entries that are being appended; guarded by writing
-	at      position   // after the last append; guarded by writing
-	failed  error      // the first failed write; guarded by writing
-	closed  bool       // guarded by writing
+	writeMu sync.Mutex // serializes appends
+	enc     encoder    // guarded by writeMu
+	offsets []uint32   // offsets of the entries being appended; guarded by writeMu
+	at      position   // end of the last append; guarded by writeMu
+	failed  error      // first write error; guarded by writeMu
+	closed  bool       // guarded by writeMu
 
 	mu     sync.RWMutex
-	segs   []*segment // with records, the oldest first; guarded by mu
+	segs   []*segment // segments with records, oldest first; guarded by mu
 	bounds bounds     // guarded by mu
 }
 
-// Close closes all files. Nothing may use the log any more.
+// Close syncs the tail marker and closes all files.
 func (s *Segments) Close() error {
 	s.spare.stop()
-	s.waste.finish()
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.deleter.flush()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.closed {
 		return nil
 	}
 	s.closed = true
 	var err error
 	if s.failed == nil {
-		err = s.note.sync()
+		err = s.marker.sync()
 		s.failed = fs.ErrClosed
 	}
 	for _, seg := range append(slices.Clone(s.segs), s.spare.ready...) {
 		err = errors.Join(err, seg.file.Close())
 	}
-	if own, ok := s.disk.(osFiles); ok {
+	if own, ok := s.disk.(osFS); ok {
 		err = errors.Join(err, own.release())
 	}
-	return errors.Join(err, s.note.file.Close())
+	return errors.Join(err, s.marker.file.Close())
 }
 
-// Bytes returns the size of all files, including prepared ones, but without those that
-// are being removed.
+// Bytes returns the log's size on disk, including spare segments but not files queued for deletion.
 func (s *Segments) Bytes() (size int64, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, seg := range s.segs {
 		size += seg.size
 	}
-	return size + noteSize + s.spare.bytes(), nil
+	return size + markerSize + s.spare.bytes(), nil
 }
 
-// FirstIndex returns the first index in the log, 0 if it is empty.
+// FirstIndex returns the first index, or 0 if the log is empty.
 func (s *Segments) FirstIndex() (uint64, error) { return s.extent().first, nil }
 
-// LastIndex returns the last index in the log, 0 if it is empty.
+// LastIndex returns the last index, or 0 if the log is empty.
 func (s *Segments) LastIndex() (uint64, error) { return s.extent().last, nil }
 
 func (s *Segments) extent() bounds {
@@ -96,28 +93,27 @@ func (s *Segments) extent() bounds {
 	return s.bounds
 }
 
-// StoreLog stores one entry; see StoreLogs.
+// StoreLog implements raft.LogStore.
 func (s *Segments) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs returns once all entries are on disk. They must be consecutive and come after
-// the log's last entry. An installed snapshot leaves a gap before them. Then the log
-// begins anew, and the older entries are removed. After ErrNoSpace nothing was stored.
+// StoreLogs durably appends consecutive entries that come after the last index. A gap before them,
+// as after InstallSnapshot, deletes all older entries. After ErrNoSpace nothing was stored.
 func (s *Segments) StoreLogs(logs []*raft.Log) error { return s.StoreLogsEarly(logs, nil) }
 
-// StoresEarly implements Early. An append overwrites what is on disk already.
+// StoresEarly implements EarlyStore. It is true because appends overwrite preallocated space.
 func (s *Segments) StoresEarly() bool { return true }
 
-// StoreLogsEarly implements Early; begun may be nil.
-func (s *Segments) StoreLogsEarly(logs []*raft.Log, begun func()) error {
+// StoreLogsEarly implements EarlyStore. started may be nil.
+func (s *Segments) StoreLogsEarly(logs []*raft.Log, started func()) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if err := s.usable(); err != nil {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	if err := s.follow(logs); err != nil {
+	if err := s.checkEntries(logs); err != nil {
 		return err
 	}
 	for first := true; len(logs) > 0; first = false {
@@ -126,30 +122,29 @@ func (s *Segments) StoreLogsEarly(logs []*raft.Log, begun func()) error {
 			size += logSize(logs[n])
 			n++
 		}
-		err := s.append(logs[:n], size, begun)
+		err := s.append(logs[:n], size, started)
 		if err != nil {
-			if !first && s.failed == nil { // a part of them is stored
+			if !first && s.failed == nil { // the batch is partly stored
 				s.failed = err
-				return s.usable()
+				return s.checkWritable()
 			}
 			return err
 		}
-		logs, begun = logs[n:], nil
+		logs, started = logs[n:], nil
 	}
 	return nil
 }
 
-// usable returns an error if the log may no longer be written to. The caller holds
-// s.writing.
-func (s *Segments) usable() error {
+// checkWritable returns ErrWriteFailed after a failed write. The caller holds s.writeMu.
+func (s *Segments) checkWritable() error {
 	if s.failed != nil {
 		return fmt.Errorf("%s: %w: %w", s.dir, ErrWriteFailed, s.failed)
 	}
 	return nil
 }
 
-// follow checks that the entries can be stored.
-func (s *Segments) follow(logs []*raft.Log) error {
+// checkEntries verifies that the entries are consecutive, follow the log, and are not too large.
+func (s *Segments) checkEntries(logs []*raft.Log) error {
 	if first := logs[0].Index; first == 0 || first <= s.bounds.last {
 		return fmt.Errorf("%s: entry %d cannot be stored after entry %d", s.dir, first, s.bounds.last)
 	}
@@ -164,29 +159,29 @@ func (s *Segments) follow(logs []*raft.Log) error {
 	return nil
 }
 
-// append writes entries of that total size as one append. The caller holds s.writing.
-func (s *Segments) append(logs []*raft.Log, size int64, begun func()) error {
-	anew := !s.bounds.empty() && logs[0].Index > s.bounds.last+1
-	if anew {
-		size += recordHead
+// append writes entries of the given total size as one append. The caller holds s.writeMu.
+func (s *Segments) append(logs []*raft.Log, size int64, started func()) error {
+	gap := !s.bounds.empty() && logs[0].Index > s.bounds.last+1
+	if gap {
+		size += recordHeaderSize
 	}
-	seg, err := s.begin(size, boundsRoom)
+	seg, err := s.begin(size, boundsReserve)
 	if err != nil {
 		return err
 	}
-	if begun != nil {
-		begun()
+	if started != nil {
+		started()
 	}
-	if anew {
+	if gap {
 		s.enc.addBounds(bounds{})
 	}
-	s.places = s.places[:0] // they are added to the segment only once the entries are on disk
+	s.offsets = s.offsets[:0] // published to the segment once the entries are durable
 	for _, log := range logs {
-		s.places = append(s.places, s.enc.at())
+		s.offsets = append(s.offsets, s.enc.at())
 		s.enc.addLog(log)
 	}
 	b := s.bounds
-	if anew || b.empty() {
+	if gap || b.empty() {
 		b.first = logs[0].Index
 	}
 	b.last = logs[len(logs)-1].Index
@@ -194,13 +189,13 @@ func (s *Segments) append(logs []*raft.Log, size int64, begun func()) error {
 		return err
 	}
 	s.mu.Lock()
-	if anew {
+	if gap {
 		for _, old := range s.segs {
 			old.trim(bounds{})
 		}
 	}
 	for i, log := range logs {
-		seg.note(log.Index, s.places[i])
+		seg.addOffset(log.Index, s.offsets[i])
 	}
 	seg.end, s.bounds = s.at.end, b
 	s.mu.Unlock()
@@ -208,22 +203,21 @@ func (s *Segments) append(logs []*raft.Log, size int64, begun func()) error {
 	return nil
 }
 
-// begin prepares the encoder for an append of that size. It uses the newest segment if
-// the append fits and leaves that much room. Otherwise it begins a new one with a link.
-// The caller holds s.writing.
-func (s *Segments) begin(size, room int64) (*segment, error) {
+// begin prepares the encoder for an append of size bytes. It rolls over to a new segment unless the
+// append fits with reserve bytes to spare. The caller holds s.writeMu.
+func (s *Segments) begin(size, reserve int64) (*segment, error) {
 	before := int64(0)
 	if n := len(s.segs); n > 0 {
 		seg := s.segs[n-1]
-		if seg.end+size+room <= seg.size {
+		if seg.end+size+reserve <= seg.size {
 			s.enc.reset(seg, s.at.sum, size)
 			return seg, nil
 		}
 		before = seg.end
-		s.spare.large.Store(seg.tookLarge())
+		s.spare.large.Store(seg.hadLargeAppends())
 	}
-	size += recordHead
-	seg, err := s.spare.take(segmentStart + size + boundsRoom) // after an error the newest segment stays in use
+	size += recordHeaderSize
+	seg, err := s.spare.take(segmentStart + size + boundsReserve) // on error the current segment stays active
 	if err != nil {
 		if !errors.Is(err, ErrNoSpace) {
 			s.failed = err
@@ -231,7 +225,7 @@ func (s *Segments) begin(size, room int64) (*segment, error) {
 		return nil, err
 	}
 	if n := len(s.segs); n > 0 {
-		s.segs[n-1].file.full()
+		s.segs[n-1].file.finishAppends()
 	}
 	s.mu.Lock()
 	s.segs = append(s.segs, seg)
@@ -241,20 +235,19 @@ func (s *Segments) begin(size, room int64) (*segment, error) {
 	return seg, nil
 }
 
-// commit writes the encoder's records and waits for the disk once. b are the log's bounds
-// after that. The caller holds s.writing.
+// commit durably writes the encoded records. b is the resulting bounds. The caller holds s.writeMu.
 func (s *Segments) commit(seg *segment, b bounds) error {
 	buf := s.enc.finish()
 	err := seg.file.append(buf, seg.end)
 	seg.appends++
 	at := position{seg.id, seg.end + int64(len(buf)), s.enc.prev, b.last}
 	if err == nil {
-		err = s.note.set(at)
+		err = s.marker.set(at)
 	}
 	s.enc.buf = nil
 	if err != nil {
 		s.failed = err
-		return fmt.Errorf("%s: %w", seg.path, reasonOf(err))
+		return fmt.Errorf("%s: %w", seg.path, stripPath(err))
 	}
 	s.at = at
 	return nil
@@ -262,30 +255,28 @@ func (s *Segments) commit(seg *segment, b bounds) error {
 
 // fail makes all further writes fail.
 func (s *Segments) fail(err error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.failed == nil {
 		s.failed = err
 	}
 }
 
-// DeleteRange removes the entries from min to max, including both: the head of the log
-// after a snapshot, or a tail that another leader replaces. It returns once that is on
-// disk, and useless segments cannot come back. Their files are removed later, piece by
-// piece.
+// DeleteRange durably deletes entries min through max, which must be a prefix or a suffix of the
+// log. Obsolete segment files are removed in the background.
 func (s *Segments) DeleteRange(min, max uint64) error {
-	dead, err := s.cut(min, max)
+	obsolete, err := s.writeBounds(min, max)
 	if err != nil {
 		return err
 	}
-	return s.discard(dead)
+	return s.discard(obsolete)
 }
 
-// cut writes the new bounds, and returns the segments that are useless now.
-func (s *Segments) cut(min, max uint64) (dead []*segment, err error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if err := s.usable(); err != nil {
+// writeBounds appends a bounds record and returns the segments that became obsolete.
+func (s *Segments) writeBounds(min, max uint64) (obsolete []*segment, err error) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if err := s.checkWritable(); err != nil {
 		return nil, err
 	}
 	b, err := s.bounds.without(min, max)
@@ -293,7 +284,7 @@ func (s *Segments) cut(min, max uint64) (dead []*segment, err error) {
 		return nil, err
 	}
 	s.cache.remove(min, max)
-	seg, err := s.begin(recordHead, 0)
+	seg, err := s.begin(recordHeaderSize, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -307,29 +298,29 @@ func (s *Segments) cut(min, max uint64) (dead []*segment, err error) {
 		old.trim(b)
 	}
 	seg.end, s.bounds = s.at.end, b
-	return s.dead(), nil
+	return s.takeObsolete(), nil
 }
 
-// dead removes useless segments from the log, beginning with the oldest, and returns
-// them. The newest one always stays, because it has the bounds. The caller holds s.mu.
-func (s *Segments) dead() []*segment {
+// takeObsolete detaches and returns the leading segments without live entries. The newest segment
+// always stays because it holds the bounds. The caller holds s.mu.
+func (s *Segments) takeObsolete() []*segment {
 	n := 0
-	for n < len(s.segs)-1 && len(s.segs[n].places) == 0 {
+	for n < len(s.segs)-1 && len(s.segs[n].offsets) == 0 {
 		n++
 	}
-	dead := s.segs[:n:n]
+	obsolete := s.segs[:n:n]
 	s.segs = slices.Clone(s.segs[n:])
-	return dead
+	return obsolete
 }
 
-// discard removes the files of dead segments. First it renames them and makes that
-// durable, because a segment with a missing part would look damaged.
-func (s *Segments) discard(dead []*segment) (err error) {
-	if len(dead) == 0 {
+// discard queues obsolete segments for deletion. It durably renames them first, because a truncated
+// segment would look corrupt.
+func (s *Segments) discard(obsolete []*segment) (err error) {
+	if len(obsolete) == 0 {
 		return nil
 	}
 	var waste []string
-	for _, seg := range dead {
+	for _, seg := range obsolete {
 		waste = append(waste, seg.path+tmpSuffix)
 		err = errors.Join(err, seg.file.Close(), s.disk.rename(seg.path, seg.path+tmpSuffix))
 	}
@@ -338,11 +329,11 @@ func (s *Segments) discard(dead []*segment) (err error) {
 	}
 	if err != nil {
 		s.fail(err)
-		return fmt.Errorf("%s: %w", s.dir, reasonOf(err))
+		return fmt.Errorf("%s: %w", s.dir, stripPath(err))
 	}
-	s.waste.take(waste...)
+	s.deleter.enqueue(waste...)
 	return nil
 }
 
-// idlePause is how soon after the last append the note is made durable.
-const idlePause = time.Second
+// idleSyncInterval is how often an idle log is checked for an unsynced tail marker.
+const idleSyncInterval = time.Second

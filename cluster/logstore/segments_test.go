@@ -23,7 +23,7 @@ func newSegments(t *testing.T, o segmentOptions) (*Segments, string) {
 }
 
 func smallSegments() segmentOptions {
-	return segmentOptions{disk: osFiles{}, size: 64 << 10, step: 20 << 10}
+	return segmentOptions{disk: osFS{}, size: 64 << 10, step: 20 << 10}
 }
 
 // model is what a log should hold.

@@ -10,45 +10,44 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
-// spares makes segments in its own goroutine, before they are needed. The goroutine also
-// makes the note durable when the log is idle.
-type spares struct {
-	disk   files
+// preallocator creates spare segments in the background. Its goroutine also syncs the tail marker
+// when the log is idle.
+type preallocator struct {
+	disk   fileSystem
 	dir    string
-	size   int64 // of a segment
-	note   *tailNote
+	size   int64 // segment size
+	marker *tailMarker
 	ticker *ticker.Ticker
-	// waste has files that still use disk space, which may be needed here.
-	waste *disposal
-	large atomic.Bool // the last full segment took large appends, and the next ones may, too
+	// deleter is flushed to free space when the disk is full.
+	deleter *deleter
+	large   atomic.Bool // the last full segment had large appends
 
-	mu     sync.Mutex // held while a segment is made
-	ready  []*segment // the oldest first; guarded by mu
+	mu     sync.Mutex // held while creating a segment
+	ready  []*segment // oldest first; guarded by mu
 	newest uint64     // guarded by mu
 
 	wake, quit chan struct{}
-	ended      sync.WaitGroup
+	wg         sync.WaitGroup
 	stopOnce   sync.Once
 }
 
-// start starts the goroutine. failed is called with errors after which nothing more may
-// be written.
-func (p *spares) start(failed func(error)) {
+// start starts the goroutine. It reports errors that must stop all writes to failed.
+func (p *preallocator) start(failed func(error)) {
 	p.wake, p.quit = make(chan struct{}, 1), make(chan struct{})
 	p.wake <- struct{}{}
-	p.ended.Go(func() { p.run(failed) })
+	p.wg.Go(func() { p.run(failed) })
 }
 
-// stop ends the goroutine and waits for it.
-func (p *spares) stop() {
+// stop stops the goroutine and waits for it to exit.
+func (p *preallocator) stop() {
 	if p.quit == nil {
 		return
 	}
 	p.stopOnce.Do(func() { close(p.quit) })
-	p.ended.Wait()
+	p.wg.Wait()
 }
 
-func (p *spares) run(failed func(error)) {
+func (p *preallocator) run(failed func(error)) {
 	var seen position
 	for {
 		select {
@@ -58,10 +57,10 @@ func (p *spares) run(failed func(error)) {
 			if err := p.prepare(); err != nil && errors.Is(err, ErrWriteFailed) {
 				failed(err)
 			}
-		case <-p.ticker.Next(idlePause):
-			at, durable := p.note.now()
+		case <-p.ticker.Next(idleSyncInterval):
+			at, durable := p.marker.current()
 			if at == seen && !durable {
-				if err := p.note.sync(); err != nil {
+				if err := p.marker.sync(); err != nil {
 					failed(err)
 				}
 			}
@@ -70,23 +69,23 @@ func (p *spares) run(failed func(error)) {
 	}
 }
 
-// prepare makes a segment if none is ready. Errors other than ErrWriteFailed can be
-// ignored: the next append that needs a segment tries again.
-func (p *spares) prepare() error {
+// prepare creates a spare segment if there is none. Only ErrWriteFailed is fatal; after other
+// errors the next rollover retries.
+func (p *preallocator) prepare() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.ready) > 0 {
 		return nil
 	}
-	return p.makeSize(p.size)
+	return p.createSized(p.size)
 }
 
-// take returns a prepared segment of at least that size.
-func (p *spares) take(need int64) (*segment, error) {
+// take returns a spare segment of at least need bytes.
+func (p *preallocator) take(need int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.ready) == 0 {
-		if err := p.make(need); err != nil {
+		if err := p.create(need); err != nil {
 			return nil, err
 		}
 	}
@@ -100,53 +99,54 @@ func (p *spares) take(need int64) (*segment, error) {
 	if p.wake != nil {
 		select {
 		case p.wake <- struct{}{}:
-		default: // it was woken already
+		default:
 		}
 	}
 	return seg, nil
 }
 
-// make makes a segment, or a small one if the disk has no room for more.
-func (p *spares) make(need int64) error {
+// create creates a segment of at least need bytes. If the disk is full, it flushes pending
+// deletions and then tries the smallest sufficient size.
+func (p *preallocator) create(need int64) error {
 	size := p.size
 	if need > size {
 		size = roundUp(need)
 	}
-	err := p.makeSize(size)
-	if errors.Is(err, ErrNoSpace) && p.waste.finish() {
-		err = p.makeSize(size)
+	err := p.createSized(size)
+	if errors.Is(err, ErrNoSpace) && p.deleter.flush() {
+		err = p.createSized(size)
 	}
 	if small := roundUp(need); errors.Is(err, ErrNoSpace) && small < size {
-		err = p.makeSize(small)
+		err = p.createSized(small)
 	}
 	return err
 }
 
-// makeSize makes a segment of that size. The caller holds p.mu.
-func (p *spares) makeSize(size int64) error {
-	seg, err := makeSegment(p.disk, p.dir, headOf{id: p.newest + 1, size: size, who: p.note.who}, p.large.Load())
+// createSized adds a spare segment of exactly size bytes. The caller holds p.mu.
+func (p *preallocator) createSized(size int64) error {
+	seg, err := createSegment(p.disk, p.dir, segmentHeader{id: p.newest + 1, size: size, owner: p.marker.owner}, p.large.Load())
 	if err != nil {
-		return spaceless(p.dir, err)
+		return asNoSpace(p.dir, err)
 	}
-	if err := p.note.setNewest(seg.id); err != nil {
-		return errors.Join(fmt.Errorf("%s: %w: %w", p.note.path, ErrWriteFailed, err), seg.file.Close())
+	if err := p.marker.setNewest(seg.id); err != nil {
+		return errors.Join(fmt.Errorf("%s: %w: %w", p.marker.path, ErrWriteFailed, err), seg.file.Close())
 	}
 	p.newest = seg.id
 	p.ready = append(p.ready, seg)
 	return nil
 }
 
-// grow makes a prepared segment larger. The caller holds p.mu.
-func (p *spares) grow(seg *segment, need int64) error {
-	err, doubtful := seg.grow(p.note.who, roundUp(need))
-	if doubtful {
-		return fmt.Errorf("%s: %w", seg.path, reasonOf(err))
+// grow enlarges a spare segment. The caller holds p.mu.
+func (p *preallocator) grow(seg *segment, need int64) error {
+	err, indeterminate := seg.grow(p.marker.owner, roundUp(need))
+	if indeterminate {
+		return fmt.Errorf("%s: %w", seg.path, stripPath(err))
 	}
-	return spaceless(seg.path, err)
+	return asNoSpace(seg.path, err)
 }
 
-// bytes returns the size of the prepared segments.
-func (p *spares) bytes() (size int64) {
+// bytes returns the total size of the spare segments.
+func (p *preallocator) bytes() (size int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, seg := range p.ready {
@@ -155,4 +155,4 @@ func (p *spares) bytes() (size int64) {
 	return size
 }
 
-func roundUp(size int64) int64 { return (size + segmentStep - 1) / segmentStep * segmentStep }
+func roundUp(size int64) int64 { return (size + segmentAlign - 1) / segmentAlign * segmentAlign }

@@ -12,24 +12,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotReader streams a snapshot's content. It verifies each block before it returns
-// any of it.
+// snapshotReader streams a snapshot's content, verifying each block before returning any of it.
 type snapshotReader struct {
 	file *os.File
 	path string
-	head snapshotHead
+	head snapshotHeader
 
-	headCS uint32
-	number uint64 // of the next block
-	total  uint64 // bytes of content in the file, from its verified end
-	left   uint64 // bytes of content that were not loaded yet
-	ready  []byte // verified content that Read returns next
-	block  []byte // the memory of ready
-	err    error  // returned by all later calls of Read
+	headerSum uint32
+	number    uint64 // number of the next block
+	total     uint64 // content size, from the verified trailer
+	left      uint64 // content bytes not yet loaded
+	ready     []byte // verified content not yet returned
+	block     []byte // backing array of ready
+	err       error  // sticky
 }
 
-// openSnapshot opens the file and verifies its head, its end and its length.
-func openSnapshot(disk osFiles, path string) (*snapshotReader, error) {
+// openSnapshot opens a snapshot file and verifies its header, trailer and length.
+func openSnapshot(disk osFS, path string) (*snapshotReader, error) {
 	file, err := disk.openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
@@ -48,12 +47,12 @@ func (r *snapshotReader) readFrame() error {
 	if err != nil {
 		return err
 	}
-	headSize, err := r.readHead(info.Size())
+	headSize, err := r.readHeader(info.Size())
 	if err != nil {
 		return err
 	}
-	var end [endSize]byte
-	if _, err := r.file.ReadAt(end[:], info.Size()-endSize); err != nil {
+	var end [trailerSize]byte
+	if _, err := r.file.ReadAt(end[:], info.Size()-trailerSize); err != nil {
 		return err
 	}
 	r.total = binary.LittleEndian.Uint64(end[8:])
@@ -61,18 +60,18 @@ func (r *snapshotReader) readFrame() error {
 		return errors.New("it is not complete")
 	}
 	blocks := (r.total + blockSize - 1) / blockSize
-	if binary.LittleEndian.Uint32(end[:]) != 0 || binary.LittleEndian.Uint32(end[4:]) != blockSum(r.headCS, blocks, end[8:]) {
+	if binary.LittleEndian.Uint32(end[:]) != 0 || binary.LittleEndian.Uint32(end[4:]) != blockSum(r.headerSum, blocks, end[8:]) {
 		return errors.New("it is not complete")
 	}
-	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+endSize {
+	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+trailerSize {
 		return errors.New("its length is wrong")
 	}
 	return nil
 }
 
-// readHead leaves the file at its first block and returns where that is.
-func (r *snapshotReader) readHead(size int64) (int, error) {
-	prefix := make([]byte, headPrefix)
+// readHeader reads the header and returns its size, leaving the file at the first block.
+func (r *snapshotReader) readHeader(size int64) (int, error) {
+	prefix := make([]byte, headerPrefix)
 	if _, err := io.ReadFull(r.file, prefix); err != nil {
 		return 0, err
 	}
@@ -80,18 +79,18 @@ func (r *snapshotReader) readHead(size int64) (int, error) {
 		return 0, errors.New("it is not a snapshot, or comes from another version of raftkv")
 	}
 	length := binary.LittleEndian.Uint32(prefix[len(snapshotMagic):])
-	r.headCS = binary.LittleEndian.Uint32(prefix[len(snapshotMagic)+4:])
-	if length > maxHead || int64(length) > size {
+	r.headerSum = binary.LittleEndian.Uint32(prefix[len(snapshotMagic)+4:])
+	if length > maxHeaderSize || int64(length) > size {
 		return 0, errors.New("impossible length of its head")
 	}
 	js := make([]byte, length)
 	if _, err := io.ReadFull(r.file, js); err != nil {
 		return 0, err
 	}
-	if crc32.Checksum(js, castagnoli) != r.headCS {
+	if crc32.Checksum(js, castagnoli) != r.headerSum {
 		return 0, errors.New("wrong checksum of its head")
 	}
-	return headPrefix + len(js), json.Unmarshal(js, &r.head)
+	return headerPrefix + len(js), json.Unmarshal(js, &r.head)
 }
 
 func (r *snapshotReader) meta(id string) *raft.SnapshotMeta {
@@ -132,7 +131,7 @@ func (r *snapshotReader) load() error {
 		return snapshotDamaged(r.path, err)
 	}
 	content := block[blockPrefix:]
-	if uint64(binary.LittleEndian.Uint32(block)) != size || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headCS, r.number, content) {
+	if uint64(binary.LittleEndian.Uint32(block)) != size || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headerSum, r.number, content) {
 		return snapshotDamaged(r.path, fmt.Errorf("wrong checksum of block %d", r.number))
 	}
 	r.number++

@@ -22,28 +22,27 @@ const (
 	snapshotSuffix = ".snap"
 )
 
-// Snapshots keeps Raft's snapshots (raft.SnapshotStore) as files in a directory. The
-// newest one is the node's state, and the log continues after it. So if the newest cannot
-// be read, List and Open fail, and never use an older one instead. Safe for concurrent
-// use.
+// Snapshots is a raft.SnapshotStore that keeps one file per snapshot. The log continues from the
+// newest snapshot, so if that is unreadable, List and Open fail instead of falling back to an older
+// snapshot. It is safe for concurrent use.
 type Snapshots struct {
 	dir    string
-	disk   osFiles // for dir
+	disk   osFS // rooted at dir
 	retain int
 	logger *slog.Logger
 
-	waste *disposal
+	deleter *deleter
 
 	mu    sync.Mutex // held while files are added or removed
-	votes *Vote      // where the index of the newest snapshot is noted, or nil; guarded by mu
-	// reading counts the readers of each snapshot that has any; guarded by mu
-	reading map[string]int
+	votes *Vote      // records the newest snapshot's index; may be nil; guarded by mu
+	// readers counts the open readers by snapshot ID. Guarded by mu.
+	readers map[string]int
 }
 
-// OpenSnapshots opens the store in dir. It makes dir (0700) if it is missing, and removes
-// snapshots that a crash left unfinished. retain is how many snapshots are kept, at least
-// 1. The program uses only the newest; the others are for people. OpenSnapshots fails if
-// the newest snapshot's head or end is damaged. logger may be nil.
+// OpenSnapshots opens the store in dir, creating dir with mode 0700 if necessary and removing
+// unfinished snapshots. It fails if the newest snapshot's header or trailer is corrupt. The store
+// keeps retain snapshots, at least 1; only the newest is used, the rest are for operators. logger
+// may be nil.
 func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, error) {
 	if retain < 1 {
 		return nil, fmt.Errorf("%s: retain is %d, but must be at least 1", dir, retain)
@@ -51,15 +50,15 @@ func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, err
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Snapshots{dir: dir, retain: retain, logger: logger, reading: map[string]int{}}
+	s := &Snapshots{dir: dir, retain: retain, logger: logger, readers: map[string]int{}}
 	err := s.prepareDir()
 	if err == nil {
-		s.disk, err = s.disk.within(dir)
+		s.disk, err = s.disk.openRoot(dir)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.waste = &disposal{disk: s.disk, step: disposalStep, failed: func(err error) {
+	s.deleter = &deleter{disk: s.disk, step: deleteStep, onError: func(err error) {
 		logger.Warn("cannot remove an old snapshot", "error", err)
 	}}
 	if err := s.removeLeftovers(); err != nil {
@@ -69,35 +68,35 @@ func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, err
 	return s, err
 }
 
-// keySnapshot, in the vote store, holds the index of the newest snapshot.
+// keySnapshot is the stable store key for the newest snapshot's index.
 var keySnapshot = []byte("raftkv.snapshot")
 
-// Guard notes the index of the newest snapshot in the vote store, now and for each new
-// snapshot. That happens before older snapshots or log entries are removed. Guard fails
-// if the noted snapshot is missing: with an older one, or none, the node would have lost
-// writes that it had acknowledged.
+// TrackNewest records the newest snapshot's index in votes, now and after every new snapshot,
+// before older snapshots or log entries are deleted. It fails if the previously recorded snapshot
+// is missing, since the node would then have lost acknowledged writes.
 func (s *Snapshots) Guard(votes *Vote) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	newest, err := s.against(votes)
+	newest, err := s.checkNewestLocked(votes)
 	if err == nil {
 		s.votes = votes
-		err = s.note(newest)
+		err = s.recordNewest(newest)
 	}
 	return err
 }
 
-// Against does only Guard's check.
+// CheckNewest returns an error if the snapshot recorded by TrackNewest is missing.
 func (s *Snapshots) Against(votes *Vote) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, err := s.against(votes)
+	_, err := s.checkNewestLocked(votes)
 	return err
 }
 
-// against returns the index of the newest snapshot, or an error if the noted one is newer.
-func (s *Snapshots) against(votes *Vote) (newest uint64, err error) {
-	noted, err := votes.GetUint64(keySnapshot)
+// checkNewestLocked returns the newest snapshot's index, or an error if votes records a newer
+// snapshot.
+func (s *Snapshots) checkNewestLocked(votes *Vote) (newest uint64, err error) {
+	recorded, err := votes.GetUint64(keySnapshot)
 	if err != nil && !errors.Is(err, errNotFound) {
 		return 0, err
 	}
@@ -108,31 +107,31 @@ func (s *Snapshots) against(votes *Vote) (newest uint64, err error) {
 	if len(ids) > 0 {
 		newest = ids[0].index
 	}
-	if newest < noted {
-		return 0, &FileError{s.dir, ErrMissing, fmt.Sprintf("the snapshot at entry %d is missing; put it back, or restore this node from the others", noted)}
+	if newest < recorded {
+		return 0, &FileError{s.dir, ErrMissing, fmt.Sprintf("the snapshot at entry %d is missing; put it back, or restore this node from the others", recorded)}
 	}
 	return newest, nil
 }
 
-// note notes the index of a complete snapshot. The caller holds mu.
-func (s *Snapshots) note(index uint64) error {
+// recordNewest stores the index of a durable snapshot. The caller holds mu.
+func (s *Snapshots) recordNewest(index uint64) error {
 	if s.votes == nil {
 		return nil
 	}
-	noted, err := s.votes.GetUint64(keySnapshot)
+	recorded, err := s.votes.GetUint64(keySnapshot)
 	if errors.Is(err, errNotFound) {
 		err = nil
 	}
-	if err != nil || index <= noted {
+	if err != nil || index <= recorded {
 		return err
 	}
 	return s.votes.SetUint64(keySnapshot, index)
 }
 
-// ReadSnapshots returns the snapshots in dir, with their ids, the newest first. It
-// changes nothing. If dir does not exist, there are none.
+// ReadSnapshots opens dir read-only and returns the snapshot IDs, newest first. A missing directory
+// has no snapshots.
 func ReadSnapshots(dir string) (*Snapshots, []string, error) {
-	s := &Snapshots{dir: dir, retain: 1, logger: slog.New(slog.DiscardHandler), reading: map[string]int{}}
+	s := &Snapshots{dir: dir, retain: 1, logger: slog.New(slog.DiscardHandler), readers: map[string]int{}}
 	ids, err := s.ids()
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
@@ -172,14 +171,14 @@ func (s *Snapshots) removeLeftovers() error {
 	return syncDir(s.dir)
 }
 
-// Create begins a snapshot, which exists once the sink's Close has returned nil.
+// Create starts a snapshot. It becomes visible when the sink is closed successfully.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	maxprocs.Blocks()
 	if version != 1 {
 		return nil, fmt.Errorf("unsupported snapshot version %d", version)
 	}
-	head := snapshotHead{
+	head := snapshotHeader{
 		Version: version, Index: index, Term: term,
 		Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
@@ -187,25 +186,24 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	defer s.mu.Unlock()
 	id := snapshotID{index: index, term: term, created: time.Now().UnixMilli()}
 	for {
-		there, err := Exists(s.path(id.String()))
+		exists, err := Exists(s.path(id.String()))
 		if err != nil {
 			return nil, err
 		}
-		if !there {
+		if !exists {
 			sink, err := newSink(s, id.String(), &head)
 			if !errors.Is(err, os.ErrExist) {
 				return sink, err
 			}
 		}
-		id.created++ // there is one with the same index from the same millisecond
+		id.created++ // same index and same millisecond as an existing snapshot
 	}
 }
 
-// List returns the newest snapshot, or none. It never returns an older one, because raft
-// tries the whole list until one can be restored. Then there would be a gap between that
-// snapshot and the log.
+// List returns at most one snapshot, the newest. hashicorp/raft falls back through the list until a
+// restore succeeds, and an older snapshot would leave a gap before the log.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	s.mu.Lock() // so that reap does not remove the snapshot while it is being opened
+	s.mu.Lock() // keep reap from removing the file
 	defer s.mu.Unlock()
 	ids, err := s.ids()
 	if err != nil || len(ids) == 0 {
@@ -218,9 +216,8 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{meta}, r.Close()
 }
 
-// Open returns a snapshot's description and a reader of its content. The reader verifies
-// each block before it returns any of it, and notices if something is missing. Its errors
-// wrap ErrDamaged.
+// Open returns a snapshot's metadata and content. The reader verifies each block before returning
+// it; its errors wrap ErrDamaged.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,11 +225,11 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s.reading[id]++
-	return meta, &lent{snapshotReader: r, back: func() { s.back(id) }}, nil
+	s.readers[id]++
+	return meta, &pinnedReader{snapshotReader: r, unpin: func() { s.unpin(id) }}, nil
 }
 
-// open opens a snapshot. The caller holds mu, so that nobody removes the file meanwhile.
+// open opens a snapshot. The caller holds mu, which keeps reap from removing the file.
 func (s *Snapshots) open(id string) (*raft.SnapshotMeta, *snapshotReader, error) {
 	if _, err := parseID(id); err != nil {
 		return nil, nil, err
@@ -244,48 +241,46 @@ func (s *Snapshots) open(id string) (*raft.SnapshotMeta, *snapshotReader, error)
 	return r.meta(id), r, nil
 }
 
-// lent is a reader for callers of Open. Until it is closed, the snapshot's file is not
-// truncated, even if the snapshot is outdated by then.
-type lent struct {
+// pinnedReader keeps a snapshot file from being truncated until the reader is closed.
+type pinnedReader struct {
 	*snapshotReader
-	once sync.Once
-	back func()
+	once  sync.Once
+	unpin func()
 }
 
-// Close closes the file.
-func (l *lent) Close() error {
-	l.once.Do(l.back)
+// Close unpins and closes the file.
+func (l *pinnedReader) Close() error {
+	l.once.Do(l.unpin)
 	return l.snapshotReader.Close()
 }
 
-func (s *Snapshots) back(id string) {
+func (s *Snapshots) unpin(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reading[id]--; s.reading[id] == 0 {
-		delete(s.reading, id)
+	if s.readers[id]--; s.readers[id] == 0 {
+		delete(s.readers, id)
 	}
 }
 
-// Close removes the remaining files of old snapshots. Until then this happens in the
-// background.
+// Close finishes deleting old snapshots and closes the directory.
 func (s *Snapshots) Close() {
-	s.waste.finish()
-	s.disk.release() // nothing was written through it
+	s.deleter.flush()
+	s.disk.release() // nothing to flush
 }
 
 // Bytes returns the size of all snapshots on disk.
 func (s *Snapshots) Bytes() (total int64, err error) {
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // a file that was just removed does not count
+		if info, err := e.Info(); err == nil { // skip files that were just removed
 			total += info.Size()
 		}
 	}
 	return total, err
 }
 
-// reap removes the snapshots beyond retain. If that fails, it only logs a warning,
-// because the new snapshot is safely on disk. The caller holds mu.
+// reap deletes all but the newest retain snapshots. Errors are only logged, because the new
+// snapshot is already durable. The caller holds mu.
 func (s *Snapshots) reap() {
 	ids, err := s.ids()
 	if err != nil {
@@ -295,8 +290,8 @@ func (s *Snapshots) reap() {
 	var waste []string
 	for _, id := range ids[min(s.retain, len(ids)):] {
 		path := s.path(id.String())
-		if s.reading[id.String()] > 0 {
-			err = s.disk.remove(path) // its readers can still read all of it
+		if s.readers[id.String()] > 0 {
+			err = s.disk.remove(path) // unlinking keeps the content intact for open readers
 		} else if err = s.disk.rename(path, path+tmpSuffix); err == nil {
 			waste = append(waste, path+tmpSuffix)
 		}
@@ -304,14 +299,14 @@ func (s *Snapshots) reap() {
 			s.logger.Warn("cannot remove an old snapshot", "error", err)
 		}
 	}
-	if err := s.disk.syncDir(s.dir); err != nil { // the next start removes the files
+	if err := s.disk.syncDir(s.dir); err != nil { // the next start cleans up
 		s.logger.Warn("cannot remove an old snapshot", "error", err)
 		return
 	}
-	s.waste.take(waste...)
+	s.deleter.enqueue(waste...)
 }
 
-// ids returns all snapshots in the directory, the newest first.
+// ids lists the snapshots, newest first.
 func (s *Snapshots) ids() ([]snapshotID, error) {
 	names, err := s.disk.list(s.dir)
 	if err != nil {
@@ -335,14 +330,14 @@ func (s *Snapshots) ids() ([]snapshotID, error) {
 
 func (s *Snapshots) path(id string) string { return filepath.Join(s.dir, id+snapshotSuffix) }
 
-// snapshotID names a snapshot. The one with the higher index is newer, because all
-// snapshots are made from the same committed log.
+// snapshotID names a snapshot. All snapshots derive from the same committed log, so a higher index
+// is always newer.
 type snapshotID struct {
 	index, term uint64
 	created     int64 // Unix milliseconds
 }
 
-// String returns the id as text. Texts sort in the same order as the snapshots.
+// String formats the ID so that lexical order is snapshot order.
 func (id snapshotID) String() string {
 	return fmt.Sprintf("%020d-%020d-%015d", id.index, id.term, id.created)
 }
@@ -350,14 +345,14 @@ func (id snapshotID) String() string {
 func parseID(name string) (snapshotID, error) {
 	var id snapshotID
 	_, err := fmt.Sscanf(name, "%d-%d-%d", &id.index, &id.term, &id.created)
-	if err != nil || id.String() != name { // this also refuses a path
+	if err != nil || id.String() != name { // also rejects path separators
 		return snapshotID{}, fmt.Errorf("%q is not a snapshot id", name)
 	}
 	return id, nil
 }
 
-// parsed is parseID for an id that is known to be valid.
-func parsed(name string) snapshotID {
+// validID parses an ID that is known to be well-formed.
+func validID(name string) snapshotID {
 	id, _ := parseID(name)
 	return id
 }

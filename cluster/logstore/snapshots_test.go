@@ -152,7 +152,7 @@ func TestRetention(t *testing.T) {
 	if got := newest(t, s); got.ID != ids[4] {
 		t.Errorf("newest = %s, want %s", got.ID, ids[4])
 	}
-	s.waste.finish() // removes the older ones
+	s.deleter.flush() // removes the older ones
 	if got, want := names(t, dir), []string{ids[3] + ".snap", ids[4] + ".snap"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
 	}
@@ -191,9 +191,9 @@ func TestDamagedNewestIsNoStepBack(t *testing.T) {
 		{"empty", func([]byte) []byte { return nil }},
 		{"head only", func(d []byte) []byte { return d[:20] }},
 		{"one byte short", func(d []byte) []byte { return d[:len(d)-1] }},
-		{"a block short", func(d []byte) []byte { return append(d[:len(d)-endSize-100], d[len(d)-endSize:]...) }},
+		{"a block short", func(d []byte) []byte { return append(d[:len(d)-trailerSize-100], d[len(d)-trailerSize:]...) }},
 		{"one byte long", func(d []byte) []byte { return append(d, 0) }},
-		{"end zeroed", func(d []byte) []byte { clear(d[len(d)-endSize:]); return d }},
+		{"end zeroed", func(d []byte) []byte { clear(d[len(d)-trailerSize:]); return d }},
 		{"magic", func(d []byte) []byte { d[0]++; return d }},
 		{"head's length", func(d []byte) []byte { d[11] = 0x7f; return d }},
 	} {
@@ -237,7 +237,7 @@ func TestFlipInALaterBlock(t *testing.T) {
 	s := openSnapshots(t, t.TempDir(), 1)
 	want := noise(4 * blockSize)
 	id := writeSnapshot(t, s, 1, want)
-	at := int64(len(content(s.path(id))) - endSize - blockSize - 100) // in the third block
+	at := int64(len(content(s.path(id))) - trailerSize - blockSize - 100) // in the third block
 	overwrite(t, s.path(id), at, []byte{^content(s.path(id))[at]})
 	got, err := readSnapshot(s, id)
 	if !errors.Is(err, ErrDamaged) || !bytes.Equal(got, want[:2*blockSize]) {
@@ -252,10 +252,10 @@ func TestMisplacedBlock(t *testing.T) {
 	idB := writeSnapshot(t, s, 2, make([]byte, 2*blockSize))
 	b := s.path(idB)
 	good := content(b)
-	first := len(good) - endSize - 2*(blockSize+blockPrefix)
+	first := len(good) - trailerSize - 2*(blockSize+blockPrefix)
 	second := first + blockSize + blockPrefix
 	for name, block := range map[string][]byte{
-		"another snapshot's": content(a)[len(content(a))-endSize-2*(blockSize+blockPrefix):][:blockSize+blockPrefix],
+		"another snapshot's": content(a)[len(content(a))-trailerSize-2*(blockSize+blockPrefix):][:blockSize+blockPrefix],
 		"its own second":     good[second : second+blockSize+blockPrefix],
 	} {
 		bad := bytes.Clone(good)
@@ -276,7 +276,7 @@ func TestCrashAtEachStep(t *testing.T) {
 	older := writeSnapshot(t, s, 10, []byte("older"))
 	crash := func(step, wantID string, wantFiles int) {
 		t.Helper()
-		s.waste.finish() // so that no file is removed while we copy; TestHalfRemovedSnapshotGoesAtTheStart tests that
+		s.deleter.flush() // so that no file is removed while we copy; TestHalfRemovedSnapshotGoesAtTheStart tests that
 		after := t.TempDir()
 		check(t, os.CopyFS(filepath.Join(after, "s"), os.DirFS(dir)))
 		s := openSnapshots(t, filepath.Join(after, "s"), 2)

@@ -13,49 +13,48 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
-// The format of a snapshot file; numbers are little-endian:
+// Snapshot file format, little-endian:
 //
-//	magic (8), length of the head (4), CRC32C of the head (4), head (JSON)
-//	blocks: length (4), CRC32C (4), content; all but the last have blockSize bytes of content
-//	end: 0 (4), CRC32C (4), bytes of content in all blocks (8)
+//	header:  magic (8), JSON length (4), CRC32C of the JSON (4), JSON
+//	blocks:  length (4), CRC32C (4), content (blockSize bytes, except in the last block)
+//	trailer: 0 (4), CRC32C (4), total content length (8)
 //
-// The checksum of a block covers its number, and starts with the head's checksum. So a
-// block from another place or another snapshot is not valid.
+// A block's checksum is seeded with the header's checksum and covers the block number, so a block
+// from another position or snapshot is invalid.
 const (
 	snapshotMagic = "RKVSNAP1"
-	headPrefix    = len(snapshotMagic) + 8
-	maxHead       = 16 << 20
+	headerPrefix  = len(snapshotMagic) + 8
+	maxHeaderSize = 16 << 20
 	blockSize     = 1 << 20
 	blockPrefix   = 8
-	endSize       = 16
+	trailerSize   = 16
 )
 
-// snapshotHead is what the file says about its snapshot.
-type snapshotHead struct {
+// snapshotHeader is the JSON header of a snapshot file.
+type snapshotHeader struct {
 	Version            raft.SnapshotVersion
 	Index, Term        uint64
 	Configuration      raft.Configuration
 	ConfigurationIndex uint64
 }
 
-// sink writes one snapshot under a temporary name. It syncs every block, because many
-// unwritten pages would make the log's fsyncs wait. Close gives the file its real name.
-// Only one goroutine may use a sink.
+// sink writes a snapshot to a temporary file, which Close renames. It syncs every block, because a
+// backlog of dirty pages would delay the log's fsyncs. It is not safe for concurrent use.
 type sink struct {
 	store *Snapshots
 	id    string
 	file  *os.File
 	tmp   string
 
-	block  []byte // the block being filled, after blockPrefix bytes
-	headCS uint32
-	blocks uint64 // blocks written
-	total  uint64 // bytes of content written
-	err    error  // the first error; all later calls return it
-	ended  bool   // closed or cancelled
+	block     []byte // the current block, including its prefix
+	headerSum uint32
+	blocks    uint64 // blocks written
+	total     uint64 // content bytes written
+	err       error  // sticky
+	closed    bool   // closed or canceled
 }
 
-func newSink(s *Snapshots, id string, head *snapshotHead) (*sink, error) {
+func newSink(s *Snapshots, id string, head *snapshotHeader) (*sink, error) {
 	js, err := json.Marshal(head)
 	if err != nil {
 		return nil, err
@@ -65,11 +64,11 @@ func newSink(s *Snapshots, id string, head *snapshotHead) (*sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &sink{store: s, id: id, file: file, tmp: tmp, headCS: crc32.Checksum(js, castagnoli)}
+	k := &sink{store: s, id: id, file: file, tmp: tmp, headerSum: crc32.Checksum(js, castagnoli)}
 	k.block = make([]byte, blockPrefix, blockPrefix+blockSize)
 	out := []byte(snapshotMagic)
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(js)))
-	out = binary.LittleEndian.AppendUint32(out, k.headCS)
+	out = binary.LittleEndian.AppendUint32(out, k.headerSum)
 	if _, err := file.Write(append(out, js...)); err != nil {
 		k.err = err
 		return nil, errors.Join(err, k.discard())
@@ -77,19 +76,19 @@ func newSink(s *Snapshots, id string, head *snapshotHead) (*sink, error) {
 	return k, nil
 }
 
-// ID returns the name under which Open finds the snapshot.
+// ID implements raft.SnapshotSink.
 func (k *sink) ID() string { return k.id }
 
-// Write adds content.
+// Write implements raft.SnapshotSink.
 func (k *sink) Write(p []byte) (int, error) {
-	if k.ended {
+	if k.closed {
 		return 0, os.ErrClosed
 	}
 	n := 0
 	for n < len(p) && k.err == nil {
-		room := min(cap(k.block)-len(k.block), len(p)-n)
-		k.block = append(k.block, p[n:n+room]...)
-		n += room
+		chunk := min(cap(k.block)-len(k.block), len(p)-n)
+		k.block = append(k.block, p[n:n+chunk]...)
+		n += chunk
 		if len(k.block) == cap(k.block) {
 			k.err = k.flush()
 		}
@@ -97,11 +96,11 @@ func (k *sink) Write(p []byte) (int, error) {
 	return n, k.err
 }
 
-// flush writes the current block and waits until it is on disk.
+// flush writes and syncs the current block.
 func (k *sink) flush() error {
 	content := k.block[blockPrefix:]
 	binary.LittleEndian.PutUint32(k.block, uint32(len(content)))
-	binary.LittleEndian.PutUint32(k.block[4:], blockSum(k.headCS, k.blocks, content))
+	binary.LittleEndian.PutUint32(k.block[4:], blockSum(k.headerSum, k.blocks, content))
 	if _, err := k.file.Write(k.block); err != nil {
 		return err
 	}
@@ -112,13 +111,13 @@ func (k *sink) flush() error {
 	return k.file.Sync()
 }
 
-// Close completes the snapshot and makes it durable. It also removes old snapshots beyond
-// the number to retain. If the snapshot cannot be completed, nothing is left of it.
+// Close makes the snapshot durable and deletes snapshots beyond the retention count. If the file
+// cannot be completed, it is removed.
 func (k *sink) Close() error {
-	if k.ended {
+	if k.closed {
 		return k.err
 	}
-	k.ended = true
+	k.closed = true
 	if k.err == nil {
 		k.err = k.finish()
 	}
@@ -132,25 +131,25 @@ func (k *sink) Close() error {
 		return errors.Join(err, k.store.disk.remove(k.tmp))
 	}
 	if k.err = k.store.disk.syncDir(k.store.dir); k.err != nil {
-		return k.err // after a power loss the snapshot may exist or not; both are consistent
+		return k.err // the snapshot may or may not survive power loss; both outcomes are consistent
 	}
-	if k.err = k.store.note(parsed(k.id).index); k.err != nil {
-		return k.err // the same here, because raft does not cut its log after an error
+	if k.err = k.store.recordNewest(validID(k.id).index); k.err != nil {
+		return k.err // also consistent: hashicorp/raft does not compact the log after an error
 	}
 	k.store.reap()
 	return nil
 }
 
-// finish writes the last block and the end, and closes the file.
+// finish writes the last block and the trailer, and closes the file.
 func (k *sink) finish() error {
 	if len(k.block) > blockPrefix {
 		if err := k.flush(); err != nil {
 			return err
 		}
 	}
-	end := make([]byte, 4, endSize)
+	end := make([]byte, 4, trailerSize)
 	total := binary.LittleEndian.AppendUint64(nil, k.total)
-	end = binary.LittleEndian.AppendUint32(end, blockSum(k.headCS, k.blocks, total))
+	end = binary.LittleEndian.AppendUint32(end, blockSum(k.headerSum, k.blocks, total))
 	if _, err := k.file.Write(append(end, total...)); err != nil {
 		return err
 	}
@@ -162,15 +161,15 @@ func (k *sink) finish() error {
 
 // Cancel removes the unfinished snapshot.
 func (k *sink) Cancel() error {
-	if k.ended {
+	if k.closed {
 		return nil
 	}
-	k.ended = true
+	k.closed = true
 	return k.discard()
 }
 
 func (k *sink) discard() error {
-	k.file.Close() // an error does not matter: the file may be closed already, and is removed anyway
+	k.file.Close() // may already be closed
 	return k.store.disk.remove(k.tmp)
 }
 

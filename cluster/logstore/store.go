@@ -10,58 +10,57 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Store is Raft's log, with what a node needs besides raft.LogStore. Both kinds keep the
-// same promises:
+// Store is a raft.LogStore with integrity checks. Every implementation guarantees that:
 //
-//   - StoreLogs and DeleteRange return once their changes are on disk. The caller must not
-//     change entries after it has passed them.
-//   - GetLog returns what was stored, raft.ErrLogNotFound, or an *EntryError.
-//   - After a failed write, all later writes return ErrWriteFailed. The process must end,
-//     and read from disk what was written. The exception is ErrNoSpace: then nothing was
-//     written, and a later write may succeed.
+//   - StoreLogs and DeleteRange are durable on return. The caller must not modify entries
+//     after passing them in.
+//   - GetLog returns the stored entry, raft.ErrLogNotFound or an *EntryError.
+//   - After a failed write, all writes return ErrWriteFailed; the process must restart and
+//     recover from disk. ErrNoSpace is the exception: nothing was written, and a later write
+//     may succeed.
 type Store interface {
 	raft.LogStore
-	// Verify checks that all entries that raft will need are there and undamaged. after is
-	// the index of the newest snapshot. Call it before raft.NewRaft, which panics if an
-	// entry is bad.
+	// Verify checks that no entry is corrupt and that none is missing after the newest snapshot,
+	// whose index is after. Call it before raft.NewRaft, which panics on a bad entry.
 	Verify(after uint64) error
-	// Each does what Verify does and calls fn with each entry, in order, until fn
-	// returns an error. fn must not write to the log.
+	// Each is like Verify but also calls fn for each entry in order, stopping at the first error.
+	// The log must not be modified until Each returns.
 	Each(after uint64, fn func(*raft.Log) error) error
-	// Present returns an error if the log's files were removed or replaced while they are
-	// open; see LeadsTo.
+	// CheckFiles returns an error if the log's open files were removed or replaced. See
+	// CheckSameFile.
 	Present() error
 	// Bytes returns the log's size on disk.
 	Bytes() (int64, error)
 	Close() error
 }
 
-// Early is a Store that may know before an append is durable that there is room for it.
-type Early interface {
-	// StoresEarly reports whether it does.
+// EarlyStore is a Store that can signal, before an append is durable, that the append has disk
+// space.
+type EarlyStore interface {
+	// StoresEarly reports whether StoreLogsEarly may be called.
 	StoresEarly() bool
-	// StoreLogsEarly is StoreLogs, and calls begun once no ErrNoSpace can come any more. It does not
-	// call it if it fails before. Until it returns, the entries cannot be read.
-	StoreLogsEarly(logs []*raft.Log, begun func()) error
+	// StoreLogsEarly is like StoreLogs but calls started as soon as ErrNoSpace is ruled out. An
+	// earlier failure skips the call. The entries are not readable until StoreLogsEarly returns.
+	StoreLogsEarly(logs []*raft.Log, started func()) error
 }
 
-// Kind is a format of the log on disk.
+// Kind is an on-disk log format.
 type Kind string
 
 const (
-	// Bolt is one bbolt file: see Log.
+	// Bolt is a single raft-boltdb file. See BoltLog.
 	Bolt Kind = "bolt"
-	// Segmented is a directory of files that are written front to back: see Segments.
+	// Segmented is a directory of append-only files. See Segments.
 	Segmented Kind = "segments"
 )
 
-// DefaultKind is the kind for a new data directory, if nobody chose one.
+// DefaultKind is the format for new data directories.
 const DefaultKind = Segmented
 
-// Kinds lists all kinds.
+// Kinds lists the supported formats.
 var Kinds = []Kind{Bolt, Segmented}
 
-// Name is the name of such a log in the directory of Raft's stores.
+// Name returns the log's file or directory name.
 func (k Kind) Name() string {
 	if k == Segmented {
 		return "log"
@@ -69,10 +68,10 @@ func (k Kind) Name() string {
 	return "log.db"
 }
 
-// Path is the path of such a log, for a directory of Raft's stores.
+// Path returns the log's path within dir.
 func (k Kind) Path(dir string) string { return filepath.Join(dir, k.Name()) }
 
-// CheckKind returns an error if there is no such kind.
+// CheckKind returns an error if k is not a supported format.
 func CheckKind(k Kind) error {
 	if slices.Contains(Kinds, k) {
 		return nil
@@ -80,47 +79,44 @@ func CheckKind(k Kind) error {
 	return fmt.Errorf("there is no log store %q: choose one of %q", string(k), Kinds)
 }
 
-// Find returns the kinds of log that are in a directory of Raft's stores.
+// Find returns the kinds of log that exist in dir.
 func Find(dir string) (found []Kind, err error) {
 	for _, k := range Kinds {
-		there, statErr := Exists(k.Path(dir))
+		exists, statErr := Exists(k.Path(dir))
 		err = errors.Join(err, statErr)
-		if there {
+		if exists {
 			found = append(found, k)
 		}
 	}
 	return found, err
 }
 
-// Create makes a new, empty log in dir for the cluster with this UUID, and opens it. After
-// a crash there is either no log or a complete one. An existing log without entries is
-// replaced. For one with entries, Create returns ErrHasState.
+// Create atomically creates an empty log in dir for the given cluster and opens it. It replaces an
+// existing empty log and returns ErrHasState for a log with entries.
 func (k Kind) Create(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
-		return opened(CreateSegments(k.Path(dir), uuid, opts...))
+		return asStore(CreateSegments(k.Path(dir), uuid, opts...))
 	}
-	return opened(CreateLog(k.Path(dir), uuid))
+	return asStore(CreateLog(k.Path(dir), uuid))
 }
 
-// Open opens the log that Create made. Errors wrap ErrMissing, ErrInUse,
-// ErrForeign or ErrDamaged.
+// Open opens an existing log. Errors wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
 func (k Kind) Open(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
-		return opened(OpenSegments(k.Path(dir), uuid, opts...))
+		return asStore(OpenSegments(k.Path(dir), uuid, opts...))
 	}
-	return opened(OpenLog(k.Path(dir), uuid))
+	return asStore(OpenLog(k.Path(dir), uuid))
 }
 
-// Read opens the log for reading only. It changes nothing, and nobody can open the log for
-// writing meanwhile.
+// Read is like Open but read-only. It locks out writers until the log is closed.
 func (k Kind) Read(dir, uuid string) (Store, error) {
 	if k == Segmented {
-		return opened(ReadSegments(k.Path(dir), uuid))
+		return asStore(ReadSegments(k.Path(dir), uuid))
 	}
-	return opened(ReadLog(k.Path(dir), uuid))
+	return asStore(ReadLog(k.Path(dir), uuid))
 }
 
-// Remove removes a log of this kind for good.
+// Remove durably deletes the log in dir.
 func (k Kind) Remove(dir string) error {
 	if err := os.RemoveAll(k.Path(dir)); err != nil {
 		return err
@@ -128,8 +124,8 @@ func (k Kind) Remove(dir string) error {
 	return syncDir(dir)
 }
 
-// opened prevents that a nil pointer becomes a Store that is not nil.
-func opened[S Store](s S, err error) (Store, error) {
+// asStore avoids wrapping a nil pointer in a non-nil Store.
+func asStore[S Store](s S, err error) (Store, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func TestSegmentsInUse(t *testing.T) {
 		if !errors.Is(err, ErrInUse) {
 			t.Errorf("%s while another process holds it: %v, want ErrInUse", what, err)
 		}
-		checkOneLine(t, err, Segmented.Path(dir)+"/"+noteName)
+		checkOneLine(t, err, Segmented.Path(dir)+"/"+markerName)
 	}
 	check(t, in.Close())
 	check(t, child.Wait())

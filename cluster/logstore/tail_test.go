@@ -36,7 +36,7 @@ func TestShorterLogIsFound(t *testing.T) {
 		check(t, err)
 		check(t, db.Update(func(tx *bbolt.Tx) error { return c.edit(tx.Bucket(bucketLogs), tx.Bucket(bucketConf)) }))
 		check(t, db.Close())
-		for what, open := range map[string]func(string, string) (*Log, error){"open": OpenLog, "read": ReadLog} {
+		for what, open := range map[string]func(string, string) (*BoltLog, error){"open": OpenLog, "read": ReadLog} {
 			_, err := open(path, uuid)
 			if !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s, %s: %v, want ErrDamaged", c.name, what, err)

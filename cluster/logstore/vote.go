@@ -10,11 +10,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// voteRoom is several times as much as the few small values ever need. So a vote can be
-// written even if the disk is full.
-const voteRoom = 256 << 10
+// voteFileSize is preallocated so that a node can vote on a full disk. It is several times what the
+// values need.
+const voteFileSize = 256 << 10
 
-// Raft's keys, and our own key, which replaces the last two of them.
+// hashicorp/raft's keys, and keyVote, which holds LastVoteTerm and LastVoteCand as one value.
 var (
 	keyCurrentTerm  = []byte("CurrentTerm")
 	keyLastVoteTerm = []byte("LastVoteTerm")
@@ -22,23 +22,22 @@ var (
 	keyVote         = []byte("raftkv.vote")
 )
 
-// Vote is Raft's stable store (raft.StableStore). It holds the current term and the last
-// vote. Raft writes a vote in two calls, the term first. A crash between them would leave
-// the new term with the old candidate, and the node could vote twice in that term. So the
-// term is only kept in memory until the candidate comes, and then both are stored as one
-// value. Until then it cannot be read.
+// VoteStore is a raft.StableStore backed by raft-boltdb. It adds checksums and makes votes atomic.
 //
-// For a missing key, the error's text is exactly "not found", as raft expects. After a
-// failed write all later writes fail. Safe for concurrent use.
+// hashicorp/raft stores a vote in two calls, term first. A crash between them would pair the new
+// term with the old candidate and allow a second vote in that term. VoteStore therefore stages the
+// term in memory, invisible to readers, and writes it together with the candidate.
+//
+// A missing key yields the error text "not found", which hashicorp/raft matches. After a failed
+// write, all writes fail. VoteStore is safe for concurrent use.
 type Vote struct {
 	file *boltFile
 
 	mu     sync.Mutex
-	staged *uint64 // the term of a vote whose candidate has not come yet, or nil; guarded by mu
+	staged *uint64 // term awaiting its candidate, or nil; guarded by mu
 }
 
-// CreateVote makes a new, empty store for the cluster with this UUID and opens it, like
-// CreateLog.
+// CreateVote creates and opens an empty store for the given cluster, like CreateLog.
 func CreateVote(path, uuid string) (*Vote, error) {
 	if err := createFile(path, voteFile(uuid)); err != nil {
 		return nil, err
@@ -46,36 +45,36 @@ func CreateVote(path, uuid string) (*Vote, error) {
 	return OpenVote(path, uuid)
 }
 
-// OpenVote opens the store that CreateVote made. Its errors are those of OpenLog.
+// OpenVote opens an existing store. It returns the same errors as OpenLog.
 func OpenVote(path, uuid string) (*Vote, error) {
 	return openVote(path, voteFile(uuid))
 }
 
-// ReadVote opens the store for reading only, like ReadLog.
+// ReadVote is like OpenVote but read-only.
 func ReadVote(path, uuid string) (*Vote, error) {
 	k := voteFile(uuid)
 	k.readOnly = true
 	return openVote(path, k)
 }
 
-func openVote(path string, k sealed) (*Vote, error) {
+func openVote(path string, k fileSpec) (*Vote, error) {
 	f, err := openFile(path, k)
 	if err != nil {
 		return nil, err
 	}
 	v := &Vote{file: f}
-	if err := v.complete(); err != nil {
+	if err := v.check(); err != nil {
 		f.Close()
 		return nil, err
 	}
 	return v, nil
 }
 
-// voteFile describes the file. A new file already has both values, as zeroes. So a
-// missing key means that the file is damaged, not that nobody has voted yet.
-func voteFile(uuid string) sealed {
-	return sealed{
-		kind: "vote", uuid: uuid, room: voteRoom,
+// voteFile describes the vote file. It is created with a zero term and vote, so a missing key means
+// corruption and not "never voted".
+func voteFile(uuid string) fileSpec {
+	return fileSpec{
+		kind: "vote", uuid: uuid, room: voteFileSize,
 		fill: func(conf *bbolt.Bucket) error {
 			zero := make([]byte, 8)
 			return errors.Join(
@@ -89,14 +88,14 @@ func voteFile(uuid string) sealed {
 			if errors.Is(termErr, errNotFound) && errors.Is(voteErr, errNotFound) {
 				return false, nil
 			}
-			return true, nil // also if the values cannot be read: then the file must not be replaced
+			return true, nil // includes unreadable values: such a file must not be replaced
 		},
 	}
 }
 
-// complete returns an error unless both values are there and undamaged. In a file in
-// raft-boltdb's own format the vote may be missing.
-func (v *Vote) complete() error {
+// check verifies that the term and the vote are present and intact. A legacy file without checksums
+// may lack the vote.
+func (v *Vote) check() error {
 	_, plainErr := v.plain(keyCurrentTerm)
 	for _, key := range [][]byte{keyCurrentTerm, keyVote} {
 		_, err := v.get(key)
@@ -128,8 +127,8 @@ func (v *Vote) SetUint64(key []byte, val uint64) error {
 	}
 }
 
-// Set stores a value. With LastVoteCand it stores the whole vote, with the staged term.
-// If there is none, it returns ErrNoStagedTerm.
+// Set stores a value. Setting LastVoteCand writes the whole vote, and returns ErrNoStagedTerm
+// unless LastVoteTerm was set first.
 func (v *Vote) Set(key, val []byte) error {
 	switch string(key) {
 	case string(keyLastVoteTerm):
@@ -137,7 +136,7 @@ func (v *Vote) Set(key, val []byte) error {
 	case string(keyLastVoteCand):
 		v.mu.Lock()
 		term := v.staged
-		v.staged = nil // it is used only once, even if the write fails
+		v.staged = nil // consumed even if the write fails
 		v.mu.Unlock()
 		if term == nil {
 			return fmt.Errorf("%s: %w", v.file.path, ErrNoStagedTerm)
@@ -172,7 +171,7 @@ func (v *Vote) Get(key []byte) ([]byte, error) {
 	}
 	vote, err := v.get(keyVote)
 	if errors.Is(err, errNotFound) {
-		return v.plain(key) // as raft-boltdb stores it
+		return v.plain(key) // legacy format
 	}
 	if err != nil {
 		return nil, err
@@ -189,7 +188,7 @@ func (v *Vote) Get(key []byte) ([]byte, error) {
 	return vote[8:], nil
 }
 
-// put stores val with a checksum, which also covers the key.
+// put stores val with a checksum over key and value.
 func (v *Vote) put(key, val []byte) error {
 	return v.file.update(func(_, conf *bbolt.Bucket) error { return conf.Put(sealedKey(key), sealValue(key, val)) })
 }
@@ -198,8 +197,7 @@ func sealValue(key, val []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(nil, valueSum(key, val)), val...)
 }
 
-// unsealValue returns the value that was passed to sealValue. ok is false if the checksum
-// is wrong.
+// unsealValue verifies and strips the checksum added by sealValue.
 func unsealValue(key, sealed []byte) (val []byte, ok bool) {
 	if len(sealed) < sumSize || binary.LittleEndian.Uint32(sealed) != valueSum(key, sealed[sumSize:]) {
 		return nil, false
@@ -207,7 +205,7 @@ func unsealValue(key, sealed []byte) (val []byte, ok bool) {
 	return sealed[sumSize:], true
 }
 
-// get returns what put stored, or otherwise a value in raft-boltdb's own format.
+// get returns the value stored by put, falling back to a legacy value without a checksum.
 func (v *Vote) get(key []byte) ([]byte, error) {
 	sealed, err := v.plain(sealedKey(key))
 	if errors.Is(err, errNotFound) {
@@ -223,16 +221,14 @@ func (v *Vote) get(key []byte) ([]byte, error) {
 	return val, nil
 }
 
-// plain returns a value exactly as it is stored.
 func (v *Vote) plain(key []byte) ([]byte, error) { return v.file.get(key) }
 
-// sealedKey is the key for a value with a checksum. It differs from the key of
-// raft-boltdb's plain value.
+// sealedKey returns the key for a checksummed value, distinct from the legacy key.
 func sealedKey(key []byte) []byte { return append([]byte("sum:"), key...) }
 
 func valueSum(key, val []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, val)
 }
 
-// zeroTerm recognises the values of a new file, because no real term is 0.
+// zeroTerm reports whether val is the placeholder in a new file. Real terms start at 1.
 func zeroTerm(val []byte) bool { return len(val) == 8 && binary.BigEndian.Uint64(val) == 0 }

@@ -100,7 +100,7 @@ func (r *Report) votes(votes *logstore.Vote) {
 }
 
 // snapshots reads all snapshots, and returns the place in the log where the newest one ends.
-func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.Place, err error) {
+func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.EntryID, err error) {
 	snaps, ids, err := logstore.ReadSnapshots(dir)
 	if err != nil {
 		return newest, err
@@ -122,7 +122,7 @@ func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.Pl
 			s.Index, s.Term, s.Bytes = meta.Index, meta.Term, meta.Size
 			r.configure(meta.ConfigurationIndex, meta.Configuration)
 			if meta.Index > newest.Index {
-				newest = logstore.Place{Index: meta.Index, Term: meta.Term}
+				newest = logstore.EntryID{Index: meta.Index, Term: meta.Term}
 			}
 		}
 		r.Snapshots = append(r.Snapshots, s)
@@ -147,7 +147,7 @@ func (r *Report) logKind(dir string) logstore.Kind {
 }
 
 // log reads the entries that count besides the newest snapshot.
-func (r *Report) log(dir string, newest logstore.Place) {
+func (r *Report) log(dir string, newest logstore.EntryID) {
 	kind := r.logKind(dir)
 	path := kind.Path(dir)
 	r.Log.Store = kind
@@ -158,7 +158,7 @@ func (r *Report) log(dir string, newest logstore.Place) {
 	}
 	defer logs.Close()
 	r.Log.Bytes, _ = logs.Bytes() // known, since it was opened just now
-	err = logstore.EachBeside(logs, newest, func(l *raft.Log) error {
+	err = logstore.EachAfterSnapshot(logs, newest, func(l *raft.Log) error {
 		if err := r.entry(l); err != nil {
 			return fmt.Errorf("%s: entry %d cannot be read (%w); use the version of raftkv that wrote it, or restore this node from the others", path, l.Index, err)
 		}

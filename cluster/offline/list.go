@@ -40,7 +40,7 @@ func List(out io.Writer, dir string, o ListOptions) error {
 	}
 	defer logs.Close()
 	p := &printer{out: bufio.NewWriter(out), ListOptions: o}
-	err = logstore.EachBeside(logs, newest, p.entry)
+	err = logstore.EachAfterSnapshot(logs, newest, p.entry)
 	if errors.Is(err, errListed) {
 		err = nil
 	}
@@ -56,7 +56,7 @@ func List(out io.Writer, dir string, o ListOptions) error {
 var errListed = errors.New("end of the range")
 
 // openLog opens a directory's log for reading, and returns the position of its newest snapshot.
-func openLog(dir string) (logs logstore.Store, newest logstore.Place, err error) {
+func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err error) {
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -77,7 +77,7 @@ func openLog(dir string) (logs logstore.Store, newest logstore.Place, err error)
 			return nil, newest, err
 		}
 		in.Close()
-		newest = logstore.Place{Index: meta.Index, Term: meta.Term}
+		newest = logstore.EntryID{Index: meta.Index, Term: meta.Term}
 	}
 	logs, err = id.LogKind().Read(stores, id.Cluster)
 	return logs, newest, err

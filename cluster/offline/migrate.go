@@ -92,16 +92,16 @@ func (m *Migration) copy(stores string, r *Report) error {
 }
 
 // newestOf is the place in the log where the newest snapshot ends.
-func newestOf(r *Report) logstore.Place {
+func newestOf(r *Report) logstore.EntryID {
 	if len(r.Snapshots) == 0 {
-		return logstore.Place{}
+		return logstore.EntryID{}
 	}
-	return logstore.Place{Index: r.Snapshots[0].Index, Term: r.Snapshots[0].Term}
+	return logstore.EntryID{Index: r.Snapshots[0].Index, Term: r.Snapshots[0].Term}
 }
 
 // copyEntries copies the entries that follow the newest snapshot, and those before it that
 // join them without a gap.
-func copyEntries(from, to logstore.Store, newest logstore.Place) error {
+func copyEntries(from, to logstore.Store, newest logstore.EntryID) error {
 	var wait []*raft.Log
 	size := 0
 	flush := func() error {
@@ -112,7 +112,7 @@ func copyEntries(from, to logstore.Store, newest logstore.Place) error {
 		wait, size = nil, 0
 		return err
 	}
-	err := logstore.EachBeside(from, newest, func(l *raft.Log) error {
+	err := logstore.EachAfterSnapshot(from, newest, func(l *raft.Log) error {
 		if n := len(wait); n > 0 && wait[n-1].Index+1 != l.Index {
 			wait = nil // the log begins anew after a gap
 		}

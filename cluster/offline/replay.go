@@ -223,9 +223,9 @@ func (r *Recovery) eachEntry(fn func(*raft.Log) error) error {
 		return err
 	}
 	defer logs.Close()
-	var newest logstore.Place
+	var newest logstore.EntryID
 	if len(r.Report.Snapshots) > 0 {
-		newest = logstore.Place{Index: r.Report.Snapshots[0].Index, Term: r.Report.Snapshots[0].Term}
+		newest = logstore.EntryID{Index: r.Report.Snapshots[0].Index, Term: r.Report.Snapshots[0].Term}
 	}
-	return logstore.EachBeside(logs, newest, fn)
+	return logstore.EachAfterSnapshot(logs, newest, fn)
 }

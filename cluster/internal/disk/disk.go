@@ -128,7 +128,7 @@ func (d *Disk) halt(err error) error {
 // guardedLog is the Raft log as the library sees it.
 type guardedLog struct {
 	raft.LogStore
-	early logstore.Early // the same store; nil if the library has to wait for each append
+	early logstore.EarlyStore // the same store; nil if the library has to wait for each append
 	d     *Disk
 }
 

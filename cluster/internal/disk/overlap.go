@@ -94,8 +94,8 @@ func (g *guardedLog) begin(es []*raft.Log) error {
 }
 
 // early returns the store as one that tells when an append has begun, or nil if it cannot.
-func early(logs raft.LogStore) logstore.Early {
-	if e, ok := logs.(logstore.Early); ok && e.StoresEarly() {
+func early(logs raft.LogStore) logstore.EarlyStore {
+	if e, ok := logs.(logstore.EarlyStore); ok && e.StoresEarly() {
 		return e
 	}
 	return nil
