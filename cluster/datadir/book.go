@@ -156,7 +156,7 @@ func (b *Book) write() {
 	b.mu.RUnlock()
 	sum, err := sumOf(file)
 	if file.Sum = sum; err == nil {
-		err = replace(b.dir.root, BookFile, file)
+		err = writeJSON(b.dir.root, BookFile, file)
 	}
 	if err != nil {
 		b.log.Warn("address book not written", "file", b.dir.File(BookFile), "error", err)

@@ -140,7 +140,7 @@ func (d *Dir) Identity() Identity { return *d.id.Load() }
 func (d *Dir) Save(id Identity) error {
 	var err error
 	if id.Sum, err = sumOf(id); err == nil {
-		err = replace(d.root, IdentityFile, id)
+		err = writeJSON(d.root, IdentityFile, id)
 	}
 	if err == nil {
 		d.Assume(id)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 // Divergence is what an audit found wrong with this node's state. It is kept in
@@ -36,7 +38,7 @@ func (d *Dir) Divergence() (*Divergence, error) {
 }
 
 // NoteDivergence makes the note, durably.
-func (d *Dir) NoteDivergence(mark Divergence) error { return replace(d.root, DivergedFile, mark) }
+func (d *Dir) NoteDivergence(mark Divergence) error { return writeJSON(d.root, DivergedFile, mark) }
 
 // ForgetDivergence removes the note, durably, if there is one.
 func (d *Dir) ForgetDivergence() error {
@@ -45,5 +47,5 @@ func (d *Dir) ForgetDivergence() error {
 	} else if err != nil {
 		return err
 	}
-	return syncRoot(d.root)
+	return atomicfile.SyncRoot(d.root)
 }

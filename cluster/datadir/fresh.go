@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 // mountsHave are the names that file systems, file servers and desktops put by themselves
@@ -46,7 +48,7 @@ func Strangers(dir string) (names []string, err error) {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	for _, f := range files {
-		if f.Name() != LockFile && f.Name() != IdentityFile+".tmp" && !nobodys(f.Name()) {
+		if f.Name() != LockFile && f.Name() != IdentityFile+atomicfile.TempSuffix && !nobodys(f.Name()) {
 			names = append(names, f.Name())
 		}
 	}

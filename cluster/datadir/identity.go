@@ -113,7 +113,11 @@ func WriteIdentity(path string, id Identity) (err error) {
 	if id.Sum, err = sumOf(id); err != nil {
 		return err
 	}
-	return replaceFile(path, id)
+	root, err := os.OpenRoot(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(writeJSON(root, filepath.Base(path), id), root.Close())
 }
 
 // DirName is the name that the cluster knows this data directory by.

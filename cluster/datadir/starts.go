@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 const (
@@ -60,7 +61,9 @@ type StartsFile struct {
 func (d *Dir) OpenStarts() (*StartsFile, Starts, error) {
 	f, err := d.root.OpenFile(StartsName, os.O_RDWR, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = d.makeStarts()
+		if err = atomicfile.WriteIn(d.root, StartsName, make([]byte, 2*startsHalf)); err == nil {
+			f, err = d.root.OpenFile(StartsName, os.O_RDWR, 0o600)
+		}
 	}
 	if err != nil {
 		return nil, Starts{}, err
@@ -71,27 +74,6 @@ func (d *Dir) OpenStarts() (*StartsFile, Starts, error) {
 		return nil, Starts{}, errors.Join(fmt.Errorf("%s: %w", d.File(StartsName), err), f.Close())
 	}
 	return file, s, nil
-}
-
-// makeStarts makes the file with all its blocks.
-func (d *Dir) makeStarts() (*os.File, error) {
-	const tmp = StartsName + ".tmp"
-	f, err := d.root.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	_, err = f.Write(make([]byte, 2*startsHalf))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
-		err = d.root.Rename(tmp, StartsName)
-	}
-	if err != nil {
-		d.root.Remove(tmp)
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }
 
 // read returns what the newer of the two halves holds.

@@ -4,140 +4,121 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 const (
-	fileMode    = 0o600
-	lockTimeout = time.Second
-	tmpSuffix   = ".tmp"
+	fileMode      = 0o600
+	lockTimeout   = time.Second
+	tmpSuffix     = atomicfile.TempSuffix
+	formatVersion = "1"
 )
 
-// sentinelKey, in the conf bucket, holds "kind/format/uuid". It says that we made this
-// file, for which use, and for which cluster. Without it, an empty or wrong file would
-// look like that of a new node.
+// sentinelKey holds "kind/format/cluster UUID". Without it, an empty or misplaced file would
+// pass for that of a new node.
 var sentinelKey = []byte("raftkv.file")
 
-// boltFile is one open bbolt file with its sentinel.
+// errNotFound has the exact text that hashicorp/raft expects from a stable store.
+var errNotFound = raftboltdb.ErrKeyNotFound
+
+// boltFile wraps a raft-boltdb store. It validates the file on open, turns bbolt's panics into
+// errors, and makes write errors sticky.
 type boltFile struct {
-	db   *bbolt.DB
-	held *os.File // the file that db has open; see Present
-	path string
+	store *raftboltdb.BoltStore
+	db    *bbolt.DB // store's handle, for what BoltStore cannot do; see bolttail.go
+	held  *os.File  // the file that store has open
+	path  string
 
-	mu     sync.Mutex
-	failed error // the first failed write; guarded by mu
+	mu     sync.Mutex // serializes writes
+	failed error      // first write error; guarded by mu
 }
 
-func boltOptions(mmap int) *bbolt.Options {
-	return &bbolt.Options{
-		Timeout:         lockTimeout,
-		NoFreelistSync:  true, // it is rebuilt when the file is opened, and need not be written at each commit
-		FreelistType:    bbolt.FreelistMapType,
-		InitialMmapSize: mmap,
-	}
-}
-
-// fileSpec says how a file of one kind is made and recognised.
+// fileSpec describes how to create and validate one kind of boltFile.
 type fileSpec struct {
 	kind     string // "log" or "vote"
-	uuid     string // of the cluster; "" for any
+	uuid     string // cluster UUID; empty matches any
 	mmap     int    // address space to reserve, in bytes
-	room     int    // disk space that a new file takes at once, in bytes, so that it can be written even if the disk is full
+	minSize  int    // disk space to preallocate, in bytes
 	readOnly bool
-	fill     func(conf *bbolt.Bucket) error // writes the first content; may be nil
-	used     func(*boltFile) (bool, error)  // reports whether the file holds state
+
+	initial  map[string][]byte             // keys and values of a new file
+	check    func(*boltFile) error         // validates the content on open; may be nil
+	hasState func(*boltFile) (bool, error) // reports whether the file must not be replaced
 }
 
-const formatVersion = "1"
-
-func (k fileSpec) sentinel() string { return k.kind + "/" + formatVersion + "/" + k.uuid }
-
-// createFile makes a file in one step, so a crash leaves either nothing or a complete
-// file. An existing file without state comes from such a crash. It is replaced, whatever
-// its cluster.
-func createFile(path string, k fileSpec) error {
-	if err := replaceable(path, k); err != nil {
+// createFile creates a file atomically. An existing file without state is left over from a crash
+// during initialization, and is replaced whichever cluster it names.
+func createFile(path string, spec fileSpec) error {
+	if err := checkReplaceable(path, spec); err != nil {
 		return err
 	}
 	tmp := path + tmpSuffix
-	if err := os.Remove(tmp); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := ignoreNotExist(os.Remove(tmp)); err != nil {
 		return err
 	}
-	if err := writeFresh(tmp, k); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-func writeFresh(path string, k fileSpec) error {
-	db, err := bbolt.Open(path, fileMode, boltOptions(0))
+	f, err := openBoltStore(tmp, 0, false)
 	if err != nil {
-		return openError(path, err)
+		return err
 	}
-	err = db.Update(func(tx *bbolt.Tx) error {
-		if _, err := tx.CreateBucket(bucketLogs); err != nil {
-			return err
-		}
-		conf, err := tx.CreateBucket(bucketConf)
+	err = f.store.Set(sentinelKey, []byte(spec.kind+"/"+formatVersion+"/"+spec.uuid))
+	for key, val := range spec.initial {
 		if err == nil {
-			err = conf.Put(sentinelKey, []byte(k.sentinel()))
+			err = f.store.Set([]byte(key), val)
 		}
-		if err == nil && k.fill != nil {
-			err = k.fill(conf)
-		}
-		return err
-	})
-	return errors.Join(err, db.Close(), takeRoom(path, k.room))
-}
-
-// takeRoom extends a file to that size with zeroes, and waits until they are on disk.
-func takeRoom(path string, room int) error {
-	file, err := os.OpenFile(path, os.O_WRONLY, fileMode)
-	if err != nil {
+	}
+	if err == nil {
+		err = preallocate(f.held, int64(spec.minSize))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	return atomicfile.Rename(tmp, path)
+}
+
+// preallocate durably extends file with zeros to at least size bytes.
+func preallocate(file *os.File, size int64) error {
 	info, err := file.Stat()
-	if err == nil && int64(room) > info.Size() {
-		if _, err = file.WriteAt(make([]byte, int64(room)-info.Size()), info.Size()); err == nil {
-			err = file.Sync()
-		}
-	}
-	return errors.Join(err, file.Close())
-}
-
-// replaceable returns nil if there is no file, or one of this kind without state.
-func replaceable(path string, k fileSpec) error {
-	exists, err := Exists(path)
-	if err != nil || !exists {
+	if err != nil || info.Size() >= size {
 		return err
 	}
-	k.uuid = "" // any
-	f, err := openFile(path, k)
+	if _, err := file.WriteAt(make([]byte, size-info.Size()), info.Size()); err != nil {
+		return err
+	}
+	return file.Sync()
+}
+
+// checkReplaceable returns nil if path does not exist or is a file of this kind without state.
+func checkReplaceable(path string, spec fileSpec) error {
+	if exists, err := Exists(path); err != nil || !exists {
+		return err
+	}
+	spec.uuid, spec.readOnly, spec.check = "", true, nil
+	f, err := openFile(path, spec)
 	if err != nil {
 		return err
 	}
-	used, err := k.used(f)
-	if err == nil && used {
-		err = &FileError{path, ErrHasState, "already holds state; it is not replaced"}
+	hasState, err := spec.hasState(f)
+	if err == nil && hasState {
+		err = errHasState(path)
 	}
 	return errors.Join(err, f.Close())
 }
 
-// openFile opens a file. It must exist, be undamaged and not in use, and be of this kind and
-// cluster. All pages are checked before bbolt opens the file for writing, because bbolt then
-// reads them in its own goroutine, where we could not recover a panic.
-func openFile(path string, k fileSpec) (*boltFile, error) {
+// openFile opens an existing file. It validates the file read-only first, because opening it for
+// writing recreates missing buckets and walks all pages in a goroutine whose panic cannot be
+// recovered.
+func openFile(path string, spec fileSpec) (*boltFile, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -149,146 +130,153 @@ func openFile(path string, k fileSpec) (*boltFile, error) {
 	case info.Size() == 0:
 		return nil, damaged(path, "it is empty")
 	}
-	if err := inspect(path, k); err != nil {
+	f, err := openBoltStore(path, 0, true)
+	if err != nil {
 		return nil, err
 	}
-	f := &boltFile{path: path}
-	opts := boltOptions(k.mmap)
-	opts.ReadOnly = k.readOnly
-	opts.OpenFile = func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-		f.held, err = os.OpenFile(name, flag, mode)
-		return f.held, err
+	if err := catchPanic(path, func() error { return f.validate(spec) }); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
-	err = catchPanic(path, func() (err error) {
-		f.db, err = bbolt.Open(path, fileMode, opts)
-		return err
-	})
-	if err != nil {
-		return nil, openError(path, err)
+	if spec.readOnly {
+		return f, nil
 	}
-	// A process that was killed before its sync has left its last write in the system's cache. Raft
-	// would acknowledge those entries, or repeat that vote, without writing them again.
-	if !k.readOnly {
-		if err := f.db.Sync(); err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
-		}
+	if err := f.Close(); err != nil {
+		return nil, err
+	}
+	if f, err = openBoltStore(path, spec.mmap, false); err != nil {
+		return nil, err
+	}
+	// A process killed before its sync leaves its last write in the page cache. Raft would
+	// acknowledge those entries, or repeat that vote, without writing them again.
+	if err := f.store.Sync(); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
 	return f, nil
 }
 
-// Close closes the file.
-func (f *boltFile) Close() error { return f.db.Close() }
-
-// inspect checks pages and sentinel under bbolt's own shared lock. It does not change the
-// file.
-func inspect(path string, k fileSpec) error {
-	var file *os.File
-	opts := boltOptions(0)
-	opts.ReadOnly = true
-	opts.OpenFile = func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-		file, err = os.OpenFile(name, flag, mode)
-		return file, err
+func openBoltStore(path string, mmap int, readOnly bool) (*boltFile, error) {
+	f := &boltFile{path: path}
+	opts := &bbolt.Options{
+		Timeout:         lockTimeout,
+		NoFreelistSync:  true, // rebuilt on open instead of written on every commit
+		FreelistType:    bbolt.FreelistMapType,
+		InitialMmapSize: mmap,
+		ReadOnly:        readOnly,
+		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			f.held, err = os.OpenFile(name, flag, mode)
+			return f.held, err
+		},
 	}
-	return catchPanic(path, func() error {
-		whole := false
-		defer func() {
-			if !whole && file != nil {
-				file.Close() // bbolt panicked; if it has closed the file already, this does no harm
-			}
-		}()
-		db, err := bbolt.Open(path, fileMode, opts)
-		if err != nil {
-			return openError(path, err)
-		}
-		err = checkPages(file, path)
-		if err == nil {
-			err = checkSentinel(db, path, k)
-		}
-		whole = true
-		return errors.Join(err, db.Close())
+	err := catchPanic(path, func() (err error) {
+		f.store, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: opts})
+		return err
 	})
+	if err != nil {
+		f.held.Close() // still open only if bbolt panicked
+		return nil, openError(path, err)
+	}
+	f.db = boltDB(f.store)
+	return f, nil
 }
 
 func openError(path string, err error) error {
-	var already *FileError
-	var denied *os.PathError
+	var fileErr *FileError
+	var pathErr *os.PathError
 	var errno syscall.Errno
 	switch {
-	case errors.As(err, &already):
+	case errors.As(err, &fileErr):
 		return err
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return inUse(path)
-	case errors.As(err, &denied):
-		return fmt.Errorf("%s: cannot be opened: %w", path, denied.Err) // permissions
+	case errors.As(err, &pathErr):
+		return fmt.Errorf("%s: cannot be opened: %w", path, pathErr.Err)
 	case errors.As(err, &errno):
-		return fmt.Errorf("%s: %w", path, err) // no memory to map it, no space
+		return fmt.Errorf("%s: %w", path, err) // out of memory or disk space
 	default:
 		return damaged(path, err)
 	}
 }
 
-// checkSentinel checks that both buckets exist, and compares the sentinel.
-func checkSentinel(db *bbolt.DB, path string, k fileSpec) error {
-	return db.View(func(tx *bbolt.Tx) error {
-		logs, conf := tx.Bucket(bucketLogs), tx.Bucket(bucketConf)
-		if logs == nil && conf == nil || conf != nil && conf.Get(sentinelKey) == nil {
-			return foreign(path, "was not made by raftkv; choose another data dir")
-		}
-		if logs == nil || conf == nil {
-			return damaged(path, "one of its buckets is missing")
-		}
-		return k.compare(path, string(conf.Get(sentinelKey)))
-	})
-}
+// Close closes the file.
+func (f *boltFile) Close() error { return f.store.Close() }
 
-// compare returns an error that says how the sentinel differs from the expected one.
-func (k fileSpec) compare(path, found string) error {
-	part := strings.SplitN(found, "/", 3)
+// validate checks the file's pages, buckets, sentinel and content.
+func (f *boltFile) validate(spec fileSpec) error {
+	buckets, err := checkPages(f.held, f.path)
+	if err != nil {
+		return err
+	}
+	hasLogs, hasConf := buckets[string(bucketLogs)], buckets[string(bucketConf)]
+	var sentinel []byte
+	if hasConf {
+		sentinel, err = f.store.Get(sentinelKey)
+	}
+	parts := strings.SplitN(string(sentinel), "/", 3)
 	switch {
-	case len(part) != 3:
-		return damaged(path, "its sentinel is unreadable")
-	case part[0] != k.kind:
-		return misplaced(path, fmt.Sprintf("is a %.20q file, not a %q file", part[0], k.kind))
-	case part[1] != formatVersion:
-		return foreign(path, fmt.Sprintf("has format %.20q, and this raftkv knows %q; use the version that wrote it", part[1], formatVersion))
-	case k.uuid != "" && part[2] != k.uuid:
-		return wrongCluster(path, part[2], k.uuid)
+	case !hasLogs && !hasConf, errors.Is(err, errNotFound):
+		return foreign(f.path, "was not made by raftkv; choose another data dir")
+	case err != nil:
+		return err
+	case !hasLogs || !hasConf:
+		return damaged(f.path, "one of its buckets is missing")
+	case len(parts) != 3:
+		return damaged(f.path, "its sentinel is unreadable")
+	case parts[0] != spec.kind:
+		return misplaced(f.path, fmt.Sprintf("is a %.20q file, not a %q file", parts[0], spec.kind))
+	case parts[1] != formatVersion:
+		return unknownFormat(f.path, fmt.Sprintf("%.20q", parts[1]), formatVersion)
+	case spec.uuid != "" && parts[2] != spec.uuid:
+		return wrongCluster(f.path, parts[2], spec.uuid)
+	case spec.check != nil:
+		return spec.check(f)
 	}
 	return nil
 }
 
-// write runs fn, which changes the file. After a failed write it refuses all later ones:
-// the kernel may have dropped pages when an fsync failed, and a later success would prove
-// nothing about them.
+// get returns the value of a stable store key, or errNotFound.
+func (f *boltFile) get(key []byte) (val []byte, err error) {
+	err = catchPanic(f.path, func() error {
+		val, err = f.store.Get(key)
+		return err
+	})
+	return val, err
+}
+
+// bounds returns the first and last log index, or zeros if the log is empty.
+func (f *boltFile) bounds() (first, last uint64, err error) {
+	err = catchPanic(f.path, func() error {
+		if first, err = f.store.FirstIndex(); err == nil {
+			last, err = f.store.LastIndex()
+		}
+		return err
+	})
+	return first, last, err
+}
+
+// write runs fn, which commits a transaction. After a failure it rejects all later writes: the
+// kernel may drop dirty pages when fsync fails, so a later success would prove nothing.
 func (f *boltFile) write(fn func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed != nil {
 		return fmt.Errorf("%s: %w: %v", f.path, ErrWriteFailed, f.failed)
 	}
+	maxprocs.Blocks()
 	err := catchPanic(f.path, fn)
 	if err == nil {
 		return nil
 	}
-	if noSpace(err) {
+	// bbolt writes to free pages first and rolls back if that fails, so ENOSPC from a write
+	// changes nothing. The same error from a sync leaves the file in an unknown state.
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok && pathErr.Op == "write" && isDiskFull(pathErr) {
 		return fmt.Errorf("%s: %w", f.path, ErrNoSpace)
 	}
 	f.failed = err
 	return fmt.Errorf("%s: %w", f.path, err)
 }
 
-// noSpace reports whether a commit failed because the disk is full, and changed nothing.
-// bbolt first writes pages that nothing refers to yet, and rolls back if that fails. The
-// error must come from a write. If a sync returns the same error, nobody knows what is on
-// disk.
-func noSpace(err error) bool {
-	var write *os.PathError
-	return errors.As(err, &write) && write.Op == "write" &&
-		(errors.Is(write.Err, syscall.ENOSPC) || errors.Is(write.Err, syscall.EDQUOT))
-}
-
-// catchPanic turns a panic in bbolt into an error, and also a fault in its memory map, as a
-// truncated file or an unreadable sector causes.
+// catchPanic runs fn and converts a panic to ErrDamaged. That includes faults in bbolt's memory
+// map, which a truncated file or an unreadable sector can cause.
 func catchPanic(path string, fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -297,13 +285,4 @@ func catchPanic(path string, fn func() error) (err error) {
 		}
 	}()
 	return fn()
-}
-
-// syncDir makes created, renamed and removed names in dir durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -74,6 +74,18 @@ func misplaced(path, detail string) error {
 	return foreign(path, detail+"; put the right one back, or restore this node from the others")
 }
 
+func errHasState(path string) error {
+	return &FileError{path, ErrHasState, "already holds state; refusing to replace it"}
+}
+
+func errGapAfterSnapshot(path string, snapshot uint64) error {
+	return damaged(path, fmt.Sprintf("it begins after entry %d, but the newest snapshot ends at %d", snapshot+1, snapshot))
+}
+
+func unknownFormat(path string, got, want any) error {
+	return foreign(path, fmt.Sprintf("has format %v, but this version supports only format %v; use the version that wrote it", got, want))
+}
+
 func wrongCluster(path, found, want string) error {
 	return misplaced(path, fmt.Sprintf("belongs to cluster %.50q, not to %q", found, want))
 }
@@ -84,9 +96,8 @@ func damaged(path string, reason any) error {
 
 // errorDetail returns err's text without the path of a FileError.
 func errorDetail(err error) string {
-	var in *FileError
-	if errors.As(err, &in) {
-		return in.Detail
+	if fileErr, ok := errors.AsType[*FileError](err); ok {
+		return fileErr.Detail
 	}
 	return err.Error()
 }

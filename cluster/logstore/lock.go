@@ -37,5 +37,5 @@ func lockError(path string, err error) error {
 	case errors.Is(err, syscall.EBADF):
 		return fmt.Errorf("%s cannot be locked: its file system requires write access for that (%w); make it writable for this user", path, err)
 	}
-	return fmt.Errorf("%s cannot be locked: %w; look for errors of that disk in the system's log", path, err)
+	return fmt.Errorf("%s cannot be locked: %w; check the system log for disk errors", path, err)
 }

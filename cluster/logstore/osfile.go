@@ -63,10 +63,10 @@ func (f *osFile) pathError(err error) error {
 // fill uses the append path, which bypasses the page cache and blocks no thread. It writes in small
 // steps so that log appends can interleave.
 func (f *osFile) fill(size int64) error {
-	zeroes := f.buffer(0, fillStep)[:fillStep]
-	clear(zeroes)
+	zeros := f.buffer(0, fillStep)[:fillStep]
+	clear(zeros)
 	for at := int64(0); at < size; at += fillStep {
-		if err := f.append(zeroes[:min(fillStep, size-at)], at); err != nil {
+		if err := f.append(zeros[:min(fillStep, size-at)], at); err != nil {
 			return err
 		}
 	}

@@ -259,7 +259,7 @@ func TestTruncationsAndTornWrites(t *testing.T) {
 		}
 		d = w.d.killed()
 		clear(d.inodes[w.name].content[at:])
-		padding := at > segmentHeaderSize && !hasNonZero(w.d.inodes[w.name].content[at:])
+		padding := at > segmentHeaderSize && !slices.ContainsFunc(w.d.inodes[w.name].content[at:], func(c byte) bool { return c != 0 })
 		if !w.judge(t, d, "zeroes from "+what) && !padding {
 			t.Errorf("zeroes from %s: it went unnoticed", what)
 		}

@@ -95,15 +95,15 @@ type segmentHeader struct {
 // parseSegmentHeader decodes a header. path is only used in errors.
 func parseSegmentHeader(b []byte, path string) (h segmentHeader, err error) {
 	if len(b) < segmentHeaderSize || string(b[:8]) != segmentMagic {
-		return h, damaged(path, "its head was overwritten")
+		return h, damaged(path, "its header was overwritten")
 	}
 	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentHeaderSize], castagnoli) {
-		return h, foreign(path, fmt.Sprintf("has format %d, and this raftkv knows %d; use the version that wrote it", f, segmentFormat))
+		return h, unknownFormat(path, f, segmentFormat)
 	}
 	h.sum = binary.LittleEndian.Uint32(b[8:])
 	n := binary.LittleEndian.Uint32(b[64:])
 	if h.sum != crc32.Checksum(b[12:segmentHeaderSize], castagnoli) || n > maxUUID {
-		return h, damaged(path, "wrong checksum of its head")
+		return h, damaged(path, "wrong checksum of its header")
 	}
 	h.id = binary.LittleEndian.Uint64(b[16:])
 	h.size = int64(binary.LittleEndian.Uint64(b[24:]))
@@ -122,7 +122,7 @@ func (h *segmentHeader) check(owner identity, id uint64, path string) error {
 	case h.id != id:
 		return damaged(path, fmt.Sprintf("it is segment %d, but has the name of segment %d", h.id, id))
 	case h.size < segmentStart || h.size > maxSegment:
-		return damaged(path, "impossible size in its head")
+		return damaged(path, "invalid size in its header")
 	}
 	return nil
 }
@@ -169,10 +169,10 @@ func (seg *segment) writeHeader(owner identity) error {
 // zero overwrites the byte range [from, to) with zeros. It syncs after each step, because a backlog
 // of dirty pages would delay the log's own syncs.
 func zero(f file, from, to int64) error {
-	zeroes := make([]byte, min(zeroStep, max(0, to-from)))
+	zeros := make([]byte, min(zeroStep, max(0, to-from)))
 	for from < to {
-		n := min(int64(len(zeroes)), to-from)
-		if _, err := f.WriteAt(zeroes[:n], from); err != nil {
+		n := min(int64(len(zeros)), to-from)
+		if _, err := f.WriteAt(zeros[:n], from); err != nil {
 			return err
 		}
 		if err := f.Sync(); err != nil {

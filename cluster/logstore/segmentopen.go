@@ -127,7 +127,7 @@ func checkSegmentsReplaceable(path string, o segmentOptions) error {
 	}
 	last, err := s.LastIndex()
 	if err == nil && last > 0 {
-		err = &FileError{path, ErrHasState, "already holds state; it is not replaced"}
+		err = errHasState(path)
 	}
 	return errors.Join(err, s.Close())
 }
@@ -169,7 +169,7 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	}
 	s.deleter.onError, s.spare.deleter = s.fail, s.deleter
 	if o.readOnly {
-		s.failed = errors.New("it was opened for reading only")
+		s.failed = errors.New("the log is read-only")
 		return s, nil
 	}
 	if err := s.discard(s.takeObsolete()); err != nil {
@@ -193,8 +193,7 @@ func listError(path string, err error) error {
 
 // stripPath unwraps an *os.PathError.
 func stripPath(err error) error {
-	var pathErr *os.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		return pathErr.Err
 	}
 	return err
@@ -203,7 +202,7 @@ func stripPath(err error) error {
 // asNoSpace converts ENOSPC and EDQUOT to ErrNoSpace. Use it only if the failed operation left the
 // log unchanged.
 func asNoSpace(path string, err error) error {
-	if err != nil && isDiskFull(err) {
+	if isDiskFull(err) {
 		return fmt.Errorf("%s: %w", path, ErrNoSpace)
 	}
 	return err

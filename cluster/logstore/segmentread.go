@@ -2,7 +2,6 @@ package logstore
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -65,7 +64,7 @@ func (p location) read(index uint64) (raft.Log, error) {
 		}
 		h, ok := parseHeader(head, p.at, p.limit, p.seg.seed)
 		if !ok {
-			return raft.Log{}, errors.New("wrong checksum of its head")
+			return raft.Log{}, errors.New("wrong checksum of its header")
 		}
 		size = h.size()
 	}
@@ -81,7 +80,7 @@ func (p location) read(index uint64) (raft.Log, error) {
 func (s *Segments) Verify(after uint64) error {
 	b := s.extent()
 	if !b.empty() && b.first > after+1 {
-		return damaged(s.dir, fmt.Sprintf("it begins after entry %d, but the newest snapshot ends at %d", after+1, after))
+		return errGapAfterSnapshot(s.dir, after)
 	}
 	return nil
 }

@@ -132,9 +132,9 @@ func decodeRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
 	r, ok := parseHeader(b, int64(at), int64(at)+int64(len(b)), seed)
 	switch {
 	case !ok:
-		return raft.Log{}, errors.New("wrong checksum of its head")
+		return raft.Log{}, errors.New("wrong checksum of its header")
 	case r.kind != recordEntry || r.index != index:
-		return raft.Log{}, errors.New("another record is in its place")
+		return raft.Log{}, errors.New("found a different record at its offset")
 	case !r.validBody(b):
 		return raft.Log{}, errors.New("wrong checksum")
 	}

@@ -180,7 +180,7 @@ func (r *recovery) scanSegment(seg *segment) error {
 }
 
 var (
-	errNoRecord = errors.New("there is no valid record in its place")
+	errNoRecord = errors.New("no valid record at its offset")
 	errBody     = errors.New("wrong checksum")
 )
 
@@ -200,7 +200,7 @@ func (r *recovery) checkChain(seg *segment, h *record) error {
 	case first:
 		before, b := r.segs[len(r.segs)-2], bounds{h.index, h.term}
 		if h.prev != prev || b != r.bounds || h.appended != before.end || r.used != len(r.segs)-1 {
-			return damaged(before.path, fmt.Sprintf("it ends with entry %d at byte %d, but ended with entry %d at byte %d when the next segment was begun",
+			return damaged(before.path, fmt.Sprintf("it ends with entry %d at byte %d, but ended with entry %d at byte %d when the next segment was started",
 				r.bounds.last, before.end, b.last, h.appended))
 		}
 	case h.prev != prev:
@@ -236,7 +236,7 @@ func (r *recovery) apply(seg *segment, h *record) error {
 		return nil
 	case recordBounds:
 		if !b.within(r.bounds) {
-			return damaged(seg.path, fmt.Sprintf("impossible bounds %d to %d at byte %d", b.first, b.last, h.at))
+			return damaged(seg.path, fmt.Sprintf("invalid bounds %d to %d at byte %d", b.first, b.last, h.at))
 		}
 		r.bounds = b
 		r.known = min(r.known, b.last+1)
@@ -265,7 +265,7 @@ func (r *recovery) checkRemainder(b []byte, seg *segment, bad error) error {
 	if r.marker.at.segment == seg.id && !r.sawMarker {
 		return r.entryError(seg, bad)
 	}
-	if !hasNonZero(b[seg.end:]) {
+	if rest := b[seg.end:]; bytes.Count(rest, []byte{0}) == len(rest) {
 		return nil
 	}
 	if r.hasLaterAppend(b, seg) {
@@ -342,7 +342,7 @@ func (r *recovery) repair() error {
 	return r.marker.setNewest(r.segs[len(r.segs)-1].id)
 }
 
-// zeroTail zeroes everything after the segment's end, so that a torn append can never be found
+// zeroTail zeros everything after the segment's end, so that a torn append can never be found
 // again.
 func (r *recovery) zeroTail(seg *segment) error {
 	b, err := r.load(seg)
@@ -375,19 +375,4 @@ func (r *recovery) close() (err error) {
 		err = errors.Join(err, seg.file.Close())
 	}
 	return errors.Join(err, r.marker.file.Close())
-}
-
-func hasNonZero(b []byte) bool {
-	for len(b) >= 8 {
-		if binary.NativeEndian.Uint64(b) != 0 {
-			return true
-		}
-		b = b[8:]
-	}
-	for _, c := range b {
-		if c != 0 {
-			return true
-		}
-	}
-	return false
 }

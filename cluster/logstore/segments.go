@@ -319,9 +319,9 @@ func (s *Segments) discard(obsolete []*segment) (err error) {
 	if len(obsolete) == 0 {
 		return nil
 	}
-	var waste []string
+	var paths []string
 	for _, seg := range obsolete {
-		waste = append(waste, seg.path+tmpSuffix)
+		paths = append(paths, seg.path+tmpSuffix)
 		err = errors.Join(err, seg.file.Close(), s.disk.rename(seg.path, seg.path+tmpSuffix))
 	}
 	if err == nil {
@@ -331,7 +331,7 @@ func (s *Segments) discard(obsolete []*segment) (err error) {
 		s.fail(err)
 		return fmt.Errorf("%s: %w", s.dir, stripPath(err))
 	}
-	s.deleter.enqueue(waste...)
+	s.deleter.enqueue(paths...)
 	return nil
 }
 

@@ -57,11 +57,11 @@ func (r *snapshotReader) readFrame() error {
 	}
 	r.total = binary.LittleEndian.Uint64(end[8:])
 	if r.total > uint64(info.Size()) {
-		return errors.New("it is not complete")
+		return errors.New("it is incomplete")
 	}
 	blocks := (r.total + blockSize - 1) / blockSize
 	if binary.LittleEndian.Uint32(end[:]) != 0 || binary.LittleEndian.Uint32(end[4:]) != blockSum(r.headerSum, blocks, end[8:]) {
-		return errors.New("it is not complete")
+		return errors.New("it is incomplete")
 	}
 	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+trailerSize {
 		return errors.New("its length is wrong")
@@ -81,14 +81,14 @@ func (r *snapshotReader) readHeader(size int64) (int, error) {
 	length := binary.LittleEndian.Uint32(prefix[len(snapshotMagic):])
 	r.headerSum = binary.LittleEndian.Uint32(prefix[len(snapshotMagic)+4:])
 	if length > maxHeaderSize || int64(length) > size {
-		return 0, errors.New("impossible length of its head")
+		return 0, errors.New("invalid length of its header")
 	}
 	js := make([]byte, length)
 	if _, err := io.ReadFull(r.file, js); err != nil {
 		return 0, err
 	}
 	if crc32.Checksum(js, castagnoli) != r.headerSum {
-		return 0, errors.New("wrong checksum of its head")
+		return 0, errors.New("wrong checksum of its header")
 	}
 	return headerPrefix + len(js), json.Unmarshal(js, &r.head)
 }

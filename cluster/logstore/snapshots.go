@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
@@ -150,7 +151,7 @@ func (s *Snapshots) prepareDir() error {
 	if err := os.Chmod(s.dir, dirMode); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(s.dir))
+	return atomicfile.SyncDir(filepath.Dir(s.dir))
 }
 
 func (s *Snapshots) removeLeftovers() error {
@@ -168,7 +169,7 @@ func (s *Snapshots) removeLeftovers() error {
 			return err
 		}
 	}
-	return syncDir(s.dir)
+	return atomicfile.SyncDir(s.dir)
 }
 
 // Create starts a snapshot. It becomes visible when the sink is closed successfully.
@@ -287,13 +288,13 @@ func (s *Snapshots) reap() {
 		s.logger.Warn("cannot list snapshots", "error", err)
 		return
 	}
-	var waste []string
+	var paths []string
 	for _, id := range ids[min(s.retain, len(ids)):] {
 		path := s.path(id.String())
 		if s.readers[id.String()] > 0 {
 			err = s.disk.remove(path) // unlinking keeps the content intact for open readers
 		} else if err = s.disk.rename(path, path+tmpSuffix); err == nil {
-			waste = append(waste, path+tmpSuffix)
+			paths = append(paths, path+tmpSuffix)
 		}
 		if err != nil {
 			s.logger.Warn("cannot remove an old snapshot", "error", err)
@@ -303,7 +304,7 @@ func (s *Snapshots) reap() {
 		s.logger.Warn("cannot remove an old snapshot", "error", err)
 		return
 	}
-	s.deleter.enqueue(waste...)
+	s.deleter.enqueue(paths...)
 }
 
 // ids lists the snapshots, newest first.

@@ -1,3 +1,11 @@
+// Package logstore stores Raft's persistent state: the log (segment files or raft-boltdb), the term
+// and vote (raft-boltdb), and snapshots. It implements hashicorp/raft's LogStore, StableStore and
+// SnapshotStore.
+//
+// Every entry, value and snapshot block is checksummed, and the log and vote files record their
+// cluster, so corrupt or misplaced files are detected. The package does not interpret entries,
+// choose paths, or decide how a node reacts to an error. DESIGN.md describes the formats and crash
+// guarantees.
 package logstore
 
 import (
@@ -8,6 +16,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 // Store is a raft.LogStore with integrity checks. Every implementation guarantees that:
@@ -121,7 +131,7 @@ func (k Kind) Remove(dir string) error {
 	if err := os.RemoveAll(k.Path(dir)); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // asStore avoids wrapping a nil pointer in a non-nil Store.

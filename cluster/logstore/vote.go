@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"sync"
-
-	"go.etcd.io/bbolt"
 )
 
 // voteFileSize is preallocated so that a node can vote on a full disk. It is several times what the
@@ -52,43 +50,36 @@ func OpenVote(path, uuid string) (*Vote, error) {
 
 // ReadVote is like OpenVote but read-only.
 func ReadVote(path, uuid string) (*Vote, error) {
-	k := voteFile(uuid)
-	k.readOnly = true
-	return openVote(path, k)
+	spec := voteFile(uuid)
+	spec.readOnly = true
+	return openVote(path, spec)
 }
 
-func openVote(path string, k fileSpec) (*Vote, error) {
-	f, err := openFile(path, k)
+func openVote(path string, spec fileSpec) (*Vote, error) {
+	f, err := openFile(path, spec)
 	if err != nil {
 		return nil, err
 	}
-	v := &Vote{file: f}
-	if err := v.check(); err != nil {
-		f.Close()
-		return nil, err
-	}
-	return v, nil
+	return &Vote{file: f}, nil
 }
 
 // voteFile describes the vote file. It is created with a zero term and vote, so a missing key means
 // corruption and not "never voted".
 func voteFile(uuid string) fileSpec {
+	zero := make([]byte, 8)
 	return fileSpec{
-		kind: "vote", uuid: uuid, room: voteFileSize,
-		fill: func(conf *bbolt.Bucket) error {
-			zero := make([]byte, 8)
-			return errors.Join(
-				conf.Put(sealedKey(keyCurrentTerm), sealValue(keyCurrentTerm, zero)),
-				conf.Put(sealedKey(keyVote), sealValue(keyVote, zero)))
+		kind: "vote", uuid: uuid, minSize: voteFileSize,
+		initial: map[string][]byte{
+			string(sealedKey(keyCurrentTerm)): sealValue(keyCurrentTerm, zero),
+			string(sealedKey(keyVote)):        sealValue(keyVote, zero),
 		},
-		used: func(f *boltFile) (bool, error) {
+		check: func(f *boltFile) error { return (&Vote{file: f}).check() },
+		hasState: func(f *boltFile) (bool, error) {
 			v := &Vote{file: f}
 			_, termErr := v.Get(keyCurrentTerm)
 			_, voteErr := v.Get(keyLastVoteTerm)
-			if errors.Is(termErr, errNotFound) && errors.Is(voteErr, errNotFound) {
-				return false, nil
-			}
-			return true, nil // includes unreadable values: such a file must not be replaced
+			// Unreadable values count as state, so that such a file is never replaced.
+			return !errors.Is(termErr, errNotFound) || !errors.Is(voteErr, errNotFound), nil
 		},
 	}
 }
@@ -96,10 +87,10 @@ func voteFile(uuid string) fileSpec {
 // check verifies that the term and the vote are present and intact. A legacy file without checksums
 // may lack the vote.
 func (v *Vote) check() error {
-	_, plainErr := v.plain(keyCurrentTerm)
+	_, legacyErr := v.file.get(keyCurrentTerm)
 	for _, key := range [][]byte{keyCurrentTerm, keyVote} {
 		_, err := v.get(key)
-		if errors.Is(err, errNotFound) && plainErr != nil {
+		if errors.Is(err, errNotFound) && legacyErr != nil {
 			return damaged(v.file.path, fmt.Sprintf("its %q is missing", key))
 		}
 		if err != nil && !errors.Is(err, errNotFound) {
@@ -171,7 +162,7 @@ func (v *Vote) Get(key []byte) ([]byte, error) {
 	}
 	vote, err := v.get(keyVote)
 	if errors.Is(err, errNotFound) {
-		return v.plain(key) // legacy format
+		return v.file.get(key) // legacy format
 	}
 	if err != nil {
 		return nil, err
@@ -190,7 +181,7 @@ func (v *Vote) Get(key []byte) ([]byte, error) {
 
 // put stores val with a checksum over key and value.
 func (v *Vote) put(key, val []byte) error {
-	return v.file.update(func(_, conf *bbolt.Bucket) error { return conf.Put(sealedKey(key), sealValue(key, val)) })
+	return v.file.write(func() error { return v.file.store.Set(sealedKey(key), sealValue(key, val)) })
 }
 
 func sealValue(key, val []byte) []byte {
@@ -207,9 +198,9 @@ func unsealValue(key, sealed []byte) (val []byte, ok bool) {
 
 // get returns the value stored by put, falling back to a legacy value without a checksum.
 func (v *Vote) get(key []byte) ([]byte, error) {
-	sealed, err := v.plain(sealedKey(key))
+	sealed, err := v.file.get(sealedKey(key))
 	if errors.Is(err, errNotFound) {
-		return v.plain(key)
+		return v.file.get(key)
 	}
 	if err != nil {
 		return nil, err
@@ -220,8 +211,6 @@ func (v *Vote) get(key []byte) ([]byte, error) {
 	}
 	return val, nil
 }
-
-func (v *Vote) plain(key []byte) ([]byte, error) { return v.file.get(key) }
 
 // sealedKey returns the key for a checksummed value, distinct from the legacy key.
 func sealedKey(key []byte) []byte { return append([]byte("sum:"), key...) }

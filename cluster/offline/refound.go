@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -35,7 +36,7 @@ func (r *Recovery) Apply() (string, error) {
 		{"snapshot", func() error { return r.writeSnapshot(stores, id) }},
 		{"note", func() error { return r.note(id.StoresIn) }},
 		{"sync", func() error {
-			return errors.Join(datadir.SyncDir(stores), datadir.SyncDir(r.dir))
+			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir))
 		}},
 		{"identity", func() error { return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), id) }},
 	}

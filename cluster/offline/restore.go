@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -130,7 +131,7 @@ func (r *Restore) Apply(m *fsm.Machine) error {
 		{"log", func() error { return writeLog(stores, r.id) }},
 		{"snapshot", func() error { return writeSnapshot(stores, r.id, m, Place(m.Applied())) }},
 		{"sync", func() error {
-			return errors.Join(datadir.SyncDir(stores), datadir.SyncDir(r.dir), datadir.SyncDir(filepath.Join(r.dir, "..")))
+			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir), atomicfile.SyncDir(filepath.Join(r.dir, "..")))
 		}},
 		{"identity", func() error {
 			r.done = true // the rename may have happened even if there is an error

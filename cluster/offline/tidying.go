@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 const (
@@ -59,7 +60,7 @@ func (r *Recovery) tidying(storesIn string) []step {
 		{"keep log", func() error { return r.keep(r.old.LogKind().Name()) }},
 		{"keep snapshots", func() error { return r.keep(datadir.SnapshotDir) }},
 		{"keep identity", func() error { return r.keepIdentity() }},
-		{"sync kept", func() error { return errors.Join(datadir.SyncDir(r.before()), datadir.SyncDir(r.dir)) }},
+		{"sync kept", func() error { return errors.Join(atomicfile.SyncDir(r.before()), atomicfile.SyncDir(r.dir)) }},
 		{"done", func() error { return ifThere(os.Remove(filepath.Join(r.dir, storesIn, replacedFile))) }},
 	}
 }

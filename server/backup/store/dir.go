@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/cluster/sys/statfs"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
@@ -152,14 +153,10 @@ func (f *dirFile) commit() error {
 	if !f.ours() {
 		return fmt.Errorf("%s was removed meanwhile, perhaps by another backup to the same file", f.file.Name())
 	}
-	if err := os.Rename(f.file.Name(), f.path); err != nil {
+	if err := atomicfile.Rename(f.file.Name(), f.path); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(f.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close(), f.file.Close())
+	return f.file.Close()
 }
 
 func (f *dirFile) Abort() { uring.Isolate(f.abort) }

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -36,12 +37,16 @@ func TestShorterLogIsFound(t *testing.T) {
 		check(t, err)
 		check(t, db.Update(func(tx *bbolt.Tx) error { return c.edit(tx.Bucket(bucketLogs), tx.Bucket(bucketConf)) }))
 		check(t, db.Close())
+		before := content(path)
 		for what, open := range map[string]func(string, string) (*BoltLog, error){"open": OpenLog, "read": ReadLog} {
 			_, err := open(path, uuid)
 			if !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s, %s: %v, want ErrDamaged", c.name, what, err)
 			}
 			checkOneLine(t, err, path)
+		}
+		if !bytes.Equal(before, content(path)) {
+			t.Errorf("%s: opening modified the corrupt file", c.name)
 		}
 	}
 }
@@ -176,5 +181,51 @@ func TestReadingChangesNothing(t *testing.T) {
 	check(t, l.Close())
 	if !bytes.Equal(before, content(path)) {
 		t.Error("it was changed")
+	}
+}
+
+// Each must skip the gap that InstallSnapshot leaves, however wide it is.
+func TestEachSkipsWideGap(t *testing.T) {
+	const snapshot = 1 << 50
+	l, _ := newLog(t)
+	store(t, l, 1, 2)
+	store(t, l, snapshot+1, snapshot+2)
+	var got []uint64
+	check(t, l.Each(snapshot, func(e *raft.Log) error { got = append(got, e.Index); return nil }))
+	if want := []uint64{1, 2, snapshot + 1, snapshot + 2}; !reflect.DeepEqual(got, want) {
+		t.Errorf("Each visited %v, want %v", got, want)
+	}
+}
+
+// boltDB relies on an unexported field of raft-boltdb.
+func TestBoltDBHandle(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	s, err := raftboltdb.NewBoltStore(path)
+	check(t, err)
+	defer s.Close()
+	if got := boltDB(s).Path(); got != path {
+		t.Errorf("boltDB(s).Path() = %q, want %q", got, path)
+	}
+}
+
+// append must write the same bytes as BoltStore.StoreLogs.
+func TestAppendMatchesBoltStore(t *testing.T) {
+	l, _ := newLog(t)
+	stored := func() (val []byte) {
+		check(t, l.file.db.View(func(tx *bbolt.Tx) error {
+			val = bytes.Clone(tx.Bucket(bucketLogs).Get(indexKey(3)))
+			return nil
+		}))
+		return val
+	}
+	entry := testEntry(3)
+	entry.AppendedAt = time.Unix(1700000000, 123)
+	check(t, l.StoreLog(entry))
+	got := stored()
+	sealed := *entry
+	seal(&sealed)
+	check(t, l.file.store.StoreLog(&sealed))
+	if want := stored(); !bytes.Equal(got, want) {
+		t.Errorf("append wrote %x, BoltStore wrote %x", got, want)
 	}
 }

@@ -54,7 +54,7 @@ func (p *preallocator) run(failed func(error)) {
 		case <-p.quit:
 			return
 		case <-p.wake:
-			if err := p.prepare(); err != nil && errors.Is(err, ErrWriteFailed) {
+			if err := p.prepare(); errors.Is(err, ErrWriteFailed) {
 				failed(err)
 			}
 		case <-p.ticker.Next(idleSyncInterval):

@@ -1,11 +1,3 @@
-// Package logstore stores Raft's persistent state: the log (segment files or raft-boltdb), the term
-// and vote (raft-boltdb), and snapshots. It implements hashicorp/raft's LogStore, StableStore and
-// SnapshotStore.
-//
-// Every entry, value and snapshot block is checksummed, and the log and vote files record their
-// cluster, so corrupt or misplaced files are detected. The package does not interpret entries,
-// choose paths, or decide how a node reacts to an error. DESIGN.md describes the formats and crash
-// guarantees.
 package logstore
 
 import (
@@ -17,7 +9,6 @@ import (
 	"os"
 
 	"github.com/hashicorp/raft"
-	"go.etcd.io/bbolt"
 )
 
 const (
@@ -54,18 +45,14 @@ func OpenLog(path, uuid string) (*BoltLog, error) {
 
 // ReadLog is like OpenLog but read-only. It locks out writers until the log is closed.
 func ReadLog(path, uuid string) (*BoltLog, error) {
-	k := logFile(uuid)
-	k.readOnly = true
-	return openLog(path, k)
+	spec := logFile(uuid)
+	spec.readOnly = true
+	return openLog(path, spec)
 }
 
-func openLog(path string, k fileSpec) (*BoltLog, error) {
-	f, err := openFile(path, k)
+func openLog(path string, spec fileSpec) (*BoltLog, error) {
+	f, err := openFile(path, spec)
 	if err != nil {
-		return nil, err
-	}
-	if err := f.checkTail(); err != nil {
-		f.Close()
 		return nil, err
 	}
 	return &BoltLog{file: f, cache: newCache()}, nil
@@ -74,8 +61,9 @@ func openLog(path string, k fileSpec) (*BoltLog, error) {
 func logFile(uuid string) fileSpec {
 	return fileSpec{
 		kind: "log", uuid: uuid, mmap: logMmap,
-		used: func(f *boltFile) (bool, error) {
-			_, last, err := f.ends()
+		check: (*boltFile).checkTail,
+		hasState: func(f *boltFile) (bool, error) {
+			_, last, err := f.bounds()
 			return last > 0, err
 		},
 	}
@@ -95,13 +83,13 @@ func (l *BoltLog) Bytes() (int64, error) {
 
 // FirstIndex returns the first index, or 0 if the log is empty.
 func (l *BoltLog) FirstIndex() (uint64, error) {
-	first, _, err := l.file.ends()
+	first, _, err := l.file.bounds()
 	return first, err
 }
 
 // LastIndex returns the last index, or 0 if the log is empty.
 func (l *BoltLog) LastIndex() (uint64, error) {
-	_, last, err := l.file.ends()
+	_, last, err := l.file.bounds()
 	return last, err
 }
 
@@ -115,27 +103,16 @@ func (l *BoltLog) GetLog(index uint64, log *raft.Log) error {
 
 // load reads and verifies an entry, bypassing the cache.
 func (l *BoltLog) load(index uint64, log *raft.Log) error {
-	err := l.file.view(func(logs, _ *bbolt.Bucket) error {
-		val := logs.Get(indexKey(index))
-		if val == nil {
-			return raft.ErrLogNotFound
-		}
-		return openEntry(val, index, log)
-	})
-	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
-		return err
-	}
-	return &EntryError{l.file.path, index, errorDetail(err)}
-}
-
-// openEntry decodes a stored entry, and checks it and its index.
-func openEntry(val []byte, index uint64, log *raft.Log) error {
 	var stored raft.Log
-	if err := decodeEntry(val, &stored); err != nil {
+	err := catchPanic(l.file.path, func() error { return l.file.store.GetLog(index, &stored) })
+	if errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	if err := unseal(&stored, index); err != nil {
-		return err
+	if err == nil {
+		err = unseal(&stored, index)
+	}
+	if err != nil {
+		return &EntryError{l.file.path, index, errorDetail(err)}
 	}
 	*log = stored
 	return nil
@@ -150,12 +127,7 @@ func (l *BoltLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	sealed := make([]raft.Log, len(logs))
-	for i, log := range logs {
-		sealed[i] = *log
-		seal(&sealed[i])
-	}
-	err := l.file.append(sealed)
+	err := l.file.write(func() error { return l.file.append(logs) })
 	if err == nil {
 		l.cache.add(logs)
 	}
@@ -171,19 +143,33 @@ const deleteBatch = 8192
 // truncation would leave a hole.
 func (l *BoltLog) DeleteRange(from, to uint64) error {
 	l.cache.remove(from, to)
-	first, last, err := l.file.ends()
+	first, last, err := l.file.bounds()
 	if err != nil {
 		return err
 	}
 	if first == 0 || from > first || to >= last {
-		return l.file.cut(from, to)
+		return l.deleteOnce(from, to)
 	}
 	for at := first; at <= to; at += deleteBatch {
-		if err := l.file.cut(at, min(at+deleteBatch-1, to)); err != nil {
+		if err := l.deleteOnce(at, min(at+deleteBatch-1, to)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// deleteOnce deletes entries from through to in one transaction.
+func (l *BoltLog) deleteOnce(from, to uint64) error {
+	return l.file.write(func() error {
+		last, err := l.file.store.LastIndex() // cannot change inside write
+		if err != nil {
+			return err
+		}
+		if to >= last {
+			return l.file.truncate(from)
+		}
+		return l.file.store.DeleteRange(from, to)
+	})
 }
 
 // Verify implements Store by reading every entry from disk.
@@ -193,36 +179,35 @@ func (l *BoltLog) Verify(after uint64) error {
 
 // Each implements Store. Gaps at or below index after are allowed.
 func (l *BoltLog) Each(after uint64, fn func(*raft.Log) error) error {
-	prev, at, bad := uint64(0), uint64(0), false
-	err := l.file.view(func(logs, _ *bbolt.Bucket) error {
-		c := logs.Cursor()
-		for k, val := c.First(); k != nil; k, val = c.Next() {
-			at = binary.BigEndian.Uint64(k)
-			if next := max(prev, after) + 1; at > next {
-				return l.gapError(prev, after, next)
-			}
-			var entry raft.Log
-			if err := openEntry(val, at, &entry); err != nil {
-				bad = true
-				return err
-			}
-			prev = at
-			if err := fn(&entry); err != nil {
-				return err
+	first, last, err := l.file.bounds()
+	if err != nil {
+		return err
+	}
+	for prev, index := uint64(0), first; prev < last; prev, index = index, index+1 {
+		var entry raft.Log
+		err := l.load(index, &entry)
+		if errors.Is(err, raft.ErrLogNotFound) {
+			if index, err = l.file.nextIndex(prev); err == nil {
+				err = l.load(index, &entry)
 			}
 		}
-		return nil
-	})
-	if bad {
-		return &EntryError{l.file.path, at, errorDetail(err)}
+		if next := max(prev, after) + 1; index > next || errors.Is(err, raft.ErrLogNotFound) {
+			return l.gapError(prev, after, next)
+		}
+		if err == nil {
+			err = fn(&entry)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // gapError returns the error for the missing entry next.
 func (l *BoltLog) gapError(prev, after, next uint64) error {
 	if prev == 0 {
-		return damaged(l.file.path, fmt.Sprintf("it begins after entry %d, but the newest snapshot ends at %d", next, after))
+		return errGapAfterSnapshot(l.file.path, after)
 	}
 	return &EntryError{l.file.path, next, "it is missing"}
 }
@@ -247,7 +232,7 @@ func seal(log *raft.Log) {
 // unseal verifies an entry that was stored under index and strips its checksum.
 func unseal(log *raft.Log, index uint64) error {
 	if log.Index != index {
-		return fmt.Errorf("entry %d is in its place", log.Index)
+		return fmt.Errorf("found entry %d instead", log.Index)
 	}
 	if len(log.Extensions) < sumSize {
 		return errors.New("its checksum is missing")

@@ -80,7 +80,7 @@ func (p *preallocator) recreateIfMissing() error {
 	if err == nil || errors.Is(err, ErrNoSpace) { // the next append that needs a segment retries
 		return nil
 	}
-	return fmt.Errorf("%s was removed while this node ran, and cannot be made again: %w", seg.path, err)
+	return fmt.Errorf("%s was removed while this node ran, and cannot be recreated: %w", seg.path, err)
 }
 
 // CheckFiles returns an error if the snapshot directory was removed or replaced. CheckNewest checks

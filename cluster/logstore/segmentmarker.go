@@ -141,13 +141,13 @@ func (n *tailMarker) read(uuid string) error {
 	intact := binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:], castagnoli)
 	switch format := binary.LittleEndian.Uint32(b[12:]); {
 	case string(b[:8]) != markerMagic:
-		return damaged(n.path, "its head was overwritten")
+		return damaged(n.path, "its header was overwritten")
 	case !intact:
 		return damaged(n.path, "wrong checksum")
 	case format != markerFormat:
-		return foreign(n.path, fmt.Sprintf("has format %d, and this raftkv knows %d; use the version that wrote it", format, markerFormat))
+		return unknownFormat(n.path, format, markerFormat)
 	case length > maxUUID:
-		return damaged(n.path, "impossible length")
+		return damaged(n.path, "invalid length")
 	}
 	n.newest = binary.LittleEndian.Uint64(b[16:])
 	n.at = position{

@@ -42,23 +42,25 @@ type boltMeta struct {
 // checkPages validates both meta pages and every reachable page of a bbolt file. bbolt itself
 // tolerates one bad meta page and silently falls back to the previous transaction, losing the
 // newest entries. A meta page fits in one sector, so power loss cannot tear it.
-func checkPages(file *os.File, path string) error {
+//
+// checkPages returns the set of bucket names, which BoltStore assumes but cannot report.
+func checkPages(file *os.File, path string) (buckets map[string]bool, err error) {
 	info, err := file.Stat()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	meta, err := readMetas(file, info.Size())
 	if err != nil {
-		return damaged(path, err)
+		return nil, damaged(path, err)
 	}
 	if int64(meta.pages) > info.Size()/meta.pageSize {
-		return damaged(path, fmt.Sprintf("it was truncated: it has %d bytes, but uses %d pages of %d", info.Size(), meta.pages, meta.pageSize))
+		return nil, damaged(path, fmt.Sprintf("it was truncated: it has %d bytes, but uses %d pages of %d", info.Size(), meta.pages, meta.pageSize))
 	}
-	w := &pageWalker{file: file, meta: meta, seen: make([]bool, meta.pages)}
+	w := &pageWalker{file: file, meta: meta, seen: make([]bool, meta.pages), buckets: map[string]bool{}}
 	if _, err := w.walk(meta.root, nil, 0); err != nil {
-		return damaged(path, err)
+		return nil, damaged(path, err)
 	}
-	return nil
+	return w.buckets, nil
 }
 
 // readMetas returns the newer of the two meta pages. Both must be valid.
@@ -93,7 +95,7 @@ func readMeta(file io.ReaderAt, at int64) (boltMeta, error) {
 	sum.Write(m[:metaSummed])
 	switch {
 	case binary.NativeEndian.Uint32(m) != boltMagic:
-		return boltMeta{}, errors.New("it is not a bbolt file, or its head was overwritten")
+		return boltMeta{}, errors.New("it is not a bbolt file, or its header was overwritten")
 	case binary.NativeEndian.Uint32(m[4:]) != boltVersion:
 		return boltMeta{}, errors.New("unknown bbolt version")
 	case binary.NativeEndian.Uint64(m[metaSummed:]) != sum.Sum64():
@@ -109,9 +111,10 @@ func readMeta(file io.ReaderAt, at int64) (boltMeta, error) {
 
 // pageWalker visits each reachable page once.
 type pageWalker struct {
-	file io.ReaderAt
-	meta boltMeta
-	seen []bool // indexed by page ID
+	file    io.ReaderAt
+	meta    boltMeta
+	seen    []bool          // indexed by page ID
+	buckets map[string]bool // names of the buckets found
 }
 
 // walk validates the subtree rooted at page id and returns its last key. from, if not nil, is the
@@ -163,7 +166,7 @@ func (w *pageWalker) checkElements(page, from []byte, depth int) ([]byte, error)
 		return nil, fmt.Errorf("neither branch nor leaf (flags %#x)", flags)
 	}
 	if flags == branchPage && count == 0 || pageHeader+count*elementSize > len(page) {
-		return nil, fmt.Errorf("impossible count %d", count)
+		return nil, fmt.Errorf("invalid count %d", count)
 	}
 	prev := from
 	// bbolt packs keys and values directly after the element array. A corrupt count, which could
@@ -173,7 +176,7 @@ func (w *pageWalker) checkElements(page, from []byte, depth int) ([]byte, error)
 		e := element{page: page, at: pageHeader + i*elementSize, leaf: flags == leafPage}
 		key, value, err := e.content()
 		if err == nil && e.keyOffset() != next {
-			err = errors.New("it is not at its position")
+			err = errors.New("unexpected key offset")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
@@ -203,6 +206,7 @@ func (w *pageWalker) checkChild(e element, key, value []byte, depth int) ([]byte
 	case len(value) < bucketHeader:
 		return nil, errors.New("bucket without a root")
 	}
+	w.buckets[string(key)] = true
 	if root := binary.NativeEndian.Uint64(value); root != 0 {
 		_, err := w.walk(root, nil, depth+1)
 		return key, err
@@ -245,7 +249,7 @@ func (e element) content() (key, value []byte, err error) {
 	}
 	from := e.keyOffset()
 	if from+ksize+vsize > uint64(len(e.page)) {
-		return nil, nil, errors.New("it points out of its page")
+		return nil, nil, errors.New("offset is outside the page")
 	}
 	return e.page[from : from+ksize], e.page[from+ksize : from+ksize+vsize], nil
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
 // fileSystem abstracts the disk, so that tests can inject errors, torn writes and data loss.
@@ -79,8 +81,7 @@ func (o osFS) openFile(path string, flag int) (*os.File, error) {
 
 // withPath replaces the root-relative path in err with the full path.
 func withPath(path string, err error) error {
-	var pathErr *os.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 		return &os.PathError{Op: pathErr.Op, Path: path, Err: pathErr.Err}
 	}
 	return err
@@ -125,9 +126,14 @@ func (o osFS) remove(path string) error {
 func (osFS) removeAll(path string) error { return os.RemoveAll(path) }
 
 func (o osFS) list(dir string) (names []string, err error) {
-	d, err := o.openDir(dir)
+	var d *os.File
+	if o.root == nil {
+		d, err = os.Open(dir)
+	} else {
+		d, err = o.root.Open(".")
+	}
 	if err != nil {
-		return nil, err
+		return nil, withPath(dir, err)
 	}
 	names, err = d.Readdirnames(-1)
 	slices.Sort(names)
@@ -135,19 +141,10 @@ func (o osFS) list(dir string) (names []string, err error) {
 }
 
 func (o osFS) syncDir(dir string) error {
-	d, err := o.openDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
-
-func (o osFS) openDir(dir string) (*os.File, error) {
 	if o.root == nil {
-		return os.Open(dir)
+		return atomicfile.SyncDir(dir)
 	}
-	d, err := o.root.Open(".")
-	return d, withPath(dir, err)
+	return withPath(dir, atomicfile.SyncRoot(o.root))
 }
 
 func (osFS) lock(f file, _ string, shared bool) error {
