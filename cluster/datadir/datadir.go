@@ -1,9 +1,9 @@
-// Package datadir is a node's data directory: who the node is (identity.json), which
-// process uses the directory (lock), Raft's stores, the addresses of the other members
-// (peers.json), and the notes that a node must find again after a restart (starts,
-// diverged.json). After a crash each file holds the old content or the new. The package
-// does not know what the stores hold, and asks no other node. It does not decide when a
-// node takes a step either: package cluster does, and cluster/offline for a stopped node.
+// Package datadir manages a node's data directory: its identity (identity.json), the process lock,
+// the Raft stores, peer addresses (peers.json), and other state that must survive a restart
+// (starts, diverged.json). Every update is atomic.
+//
+// The package does not interpret the stores, contact peers, or decide on state transitions. Those
+// decisions belong to package cluster and, for a stopped node, to cluster/offline.
 package datadir
 
 import (
@@ -19,40 +19,40 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// The names in a data directory. VoteFile and SnapshotDir lie where Identity.StoresIn
-// says, as the log does, whose name depends on its kind.
+// File names in a data directory. VoteFile, SnapshotDir and the log are located under
+// Identity.StoresIn.
 const (
-	IdentityFile = "identity.json"
-	LockFile     = "lock"
-	BookFile     = "peers.json"
-	DivergedFile = "diverged.json"
-	StartsName   = "starts"
-	CrashFile    = "crashes"
-	VoteFile     = "vote.db"
-	SnapshotDir  = "snapshots"
+	IdentityFile   = "identity.json"
+	LockFile       = "lock"
+	BookFile       = "peers.json"
+	DivergedFile   = "diverged.json"
+	StartsFileName = "starts"
+	CrashFile      = "crashes"
+	VoteFile       = "vote.db"
+	SnapshotDir    = "snapshots"
 )
 
-// Dir is a data directory that this process has locked.
+// Dir is a data directory locked by this process.
 type Dir struct {
 	path string
 	lock *os.File
-	// root is the directory that was opened. It stays the same one wherever path leads
-	// by now, so a node never writes into another directory.
+	// root stays attached to the opened directory even if path is later replaced, so a node never
+	// writes into another directory.
 	root *os.Root
-	id   atomic.Pointer[Identity] // replaced, never changed
+	id   atomic.Pointer[Identity] // the Identity is immutable
 }
 
-// Open opens a node's data directory and locks it. It makes a missing one, and makes an
-// empty one a data directory. It leaves any other directory as it was. Its errors are
-// one line that says what to do.
+// Open opens and locks a data directory, initializing it if it is missing or empty. A directory
+// with foreign contents is rejected and left untouched. Errors are single lines that include a
+// remedy.
 func Open(path, nodeID string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	d := &Dir{path: path}
 	if _, err := os.Lstat(d.File(LockFile)); errors.Is(err, fs.ErrNotExist) {
-		// Look before the lock file is made: a directory that is not ours stays as it was.
-		if _, err := d.look(nodeID); err != nil {
+		// Check before creating the lock file, so that a foreign directory stays untouched.
+		if _, err := d.inspect(nodeID); err != nil {
 			return nil, err
 		}
 	}
@@ -71,8 +71,8 @@ func Open(path, nodeID string) (*Dir, error) {
 	return d, nil
 }
 
-// TakeLock locks the directory against other processes. Open does it; it is done again
-// where somebody removed the lock file.
+// TakeLock locks the directory against other processes. Open calls it; call it again if the lock
+// file is removed.
 func (d *Dir) TakeLock() error {
 	lock, err := d.root.OpenFile(LockFile, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -86,27 +86,27 @@ func (d *Dir) TakeLock() error {
 		return fmt.Errorf("data dir: %w", err)
 	}
 	if d.lock != nil {
-		d.lock.Close() // its file has no name any more
+		d.lock.Close() // its file has been unlinked
 	}
 	d.lock = lock
 	return nil
 }
 
-// load reads identity.json, or writes a pristine one into an empty directory.
+// load reads identity.json, or creates it in an empty directory.
 func (d *Dir) load(nodeID string) error {
-	fresh, err := d.look(nodeID)
+	fresh, err := d.inspect(nodeID)
 	if err != nil || !fresh {
 		return err
 	}
 	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewString(), State: Pristine})
 }
 
-// look reads identity.json, and says whether the directory is empty instead. It changes
+// inspect reads and validates identity.json, or reports that the directory is empty. It writes
 // nothing.
-func (d *Dir) look(nodeID string) (fresh bool, err error) {
+func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 	id, err := ReadIdentity(d.File(IdentityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return true, mustBeEmpty(d.path)
+		return true, checkEmpty(d.path)
 	}
 	if err != nil {
 		return false, err
@@ -121,22 +121,22 @@ func (d *Dir) look(nodeID string) (fresh bool, err error) {
 	return false, nil
 }
 
-// KeepsLog returns an error if the directory has a log of another kind than the one that
-// was asked for. An empty kind asks for none.
-func (d *Dir) KeepsLog(asked logstore.Kind) error {
+// CheckLogKind returns an error if the directory already has a log of a different kind. An empty
+// kind matches any log.
+func (d *Dir) KeepsLog(want logstore.Kind) error {
 	id := d.Identity()
-	if has := id.LogKind(); asked != "" && id.Stores && asked != has {
-		return fmt.Errorf("data dir %s keeps its log as %q, not as %q; start with --log-store %s or without it, or convert the log first: raftkv migrate --data-dir %s --log-store %s",
-			d.path, has, asked, has, d.path, asked)
+	if has := id.LogKind(); want != "" && id.Stores && want != has {
+		return fmt.Errorf("data dir %s has log store %q, not %q; start with --log-store %s or without it, or convert the log first: raftkv migrate --data-dir %s --log-store %s",
+			d.path, has, want, has, d.path, want)
 	}
 	return nil
 }
 
-// Identity returns who the node is. Any goroutine may ask.
+// Identity returns the node's identity. It is safe for concurrent use.
 func (d *Dir) Identity() Identity { return *d.id.Load() }
 
-// Save makes id durable. Only then Identity returns it. The caller makes sure that only one
-// goroutine at a time reads the identity, changes it and saves it.
+// Save makes id durable and then publishes it to Identity. Callers must serialize their
+// read-modify-write cycles.
 func (d *Dir) Save(id Identity) error {
 	var err error
 	if id.Sum, err = sumOf(id); err == nil {
@@ -148,26 +148,24 @@ func (d *Dir) Save(id Identity) error {
 	return err
 }
 
-// Assume has Identity return id though it was not saved. It is forgotten at the next start.
+// SetUnsaved publishes id without saving it, so the change is lost on restart.
 func (d *Dir) Assume(id Identity) { d.id.Store(&id) }
 
-// Path returns the path that the directory was opened by.
+// Path returns the path passed to Open.
 func (d *Dir) Path() string { return d.path }
 
 // File returns the path of a file in the directory.
 func (d *Dir) File(name string) string { return filepath.Join(d.path, name) }
 
-// Root is the directory that was opened, whatever has its name by now. Files that a
-// running node makes are made below it.
+// Root returns the opened directory. A running node creates its files through it.
 func (d *Dir) Root() *os.Root { return d.root }
 
-// CheckPath returns an error if the directory's path no longer leads to the directory that
-// was opened: what is written there is lost.
+// CheckPath returns an error if the directory was moved, removed or replaced since Open.
 func (d *Dir) CheckPath() error {
 	return logstore.CheckSameFile(d.path, func() (os.FileInfo, error) { return d.root.Stat(".") })
 }
 
-// CheckIdentity returns an error if identity.json was removed. Save makes it anew.
+// CheckIdentity returns an error if identity.json was removed. Save recreates it.
 func (d *Dir) CheckIdentity() error {
 	if _, err := d.root.Stat(IdentityFile); errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -175,11 +173,10 @@ func (d *Dir) CheckIdentity() error {
 	return nil
 }
 
-// CheckLock returns an error if the lock file is no longer the one that this process has
-// locked. TakeLock makes it anew.
+// CheckLock returns an error if the lock file was removed or replaced. TakeLock recreates it.
 func (d *Dir) CheckLock() error { return logstore.CheckSameFile(d.File(LockFile), d.lock.Stat) }
 
-// Close lets the directory go.
+// Close releases the lock and closes the directory.
 func (d *Dir) Close() {
 	if d.lock != nil {
 		d.lock.Close()

@@ -10,18 +10,17 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
-// Divergence is what an audit found wrong with this node's state. It is kept in
-// diverged.json. What counts is that the file is there: the node stays diverged over
-// restarts, whatever the file says.
+// Divergence records an audit that found this node's state to be wrong. It is stored in
+// diverged.json. The node counts as diverged for as long as that file exists, whatever it contains.
 type Divergence struct {
-	Index  uint64 `json:"index"`  // of the audit
-	Digest string `json:"digest"` // of this node's state there
-	Right  string `json:"right"`  // of the right state
+	Index  uint64 `json:"index"`  // log index of the audit
+	Digest string `json:"digest"` // this node's digest at Index
+	Right  string `json:"right"`  // the correct digest
 	Found  int64  `json:"found"`  // Unix seconds
 }
 
-// Divergence returns what was noted, or nil if nothing was. An error comes with a Divergence
-// if there is a note that cannot be read.
+// Divergence returns the recorded divergence, or nil if there is none. If the file exists but is
+// unreadable, it returns both a Divergence and an error.
 func (d *Dir) Divergence() (*Divergence, error) {
 	text, err := os.ReadFile(d.File(DivergedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,10 +36,10 @@ func (d *Dir) Divergence() (*Divergence, error) {
 	return mark, err
 }
 
-// NoteDivergence makes the note, durably.
+// SaveDivergence durably marks the node as diverged.
 func (d *Dir) NoteDivergence(mark Divergence) error { return writeJSON(d.root, DivergedFile, mark) }
 
-// ForgetDivergence removes the note, durably, if there is one.
+// ClearDivergence durably removes the divergence record, if any.
 func (d *Dir) ForgetDivergence() error {
 	if err := d.root.Remove(DivergedFile); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,63 +17,63 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// The states of a data directory. Each step is one durable write of identity.json, and
-// no step leads back: pristine → founded or pledged → left. There is one exception: a
-// pledge to a cluster that can never exist is void, see Renewed.
+// States of a data directory. Each transition is one durable write of identity.json, and
+// transitions are one-way: pristine → founded or pledged → left. The only exception is a
+// pending join to a cluster that can never exist; see Identity.Reset.
 const (
-	// Pristine is a directory with a UUID and nothing else; it has no Raft state.
+	// Uninitialized means that the directory has a UUID but no Raft state.
 	Pristine = "pristine"
-	// Founded is a node that bootstraps, or has bootstrapped, a cluster under its own UUID.
+	// Bootstrapper means that the node bootstraps, or has bootstrapped, a cluster under its own
+	// UUID.
 	Founded = "founded"
-	// Pledged is a node that belongs to another node's cluster. It never bootstraps.
+	// Joiner means that the node is joining, or has joined, another node's cluster. It never
+	// bootstraps.
 	Pledged = "pledged"
-	// Left is a node that was removed from its cluster.
+	// Left means that the node was removed from its cluster.
 	Left = "left"
 )
 
-// The formats of identity.json.
+// Format versions of identity.json.
 const (
 	plainFormat     = 1
 	versionedFormat = 2
 )
 
-// Identity is who the node is. It is kept in identity.json.
+// Identity is the content of identity.json.
 type Identity struct {
 	Format  int      `json:"format"`
 	NodeID  string   `json:"node_id"`
 	UUID    string   `json:"uuid"` // of this data directory
 	State   string   `json:"state"`
-	Cluster string   `json:"cluster,omitempty"` // the UUID of the cluster that the node belongs to
-	Seeds   []string `json:"seeds,omitempty"`   // Raft addresses to ask after a restart
-	Inviter string   `json:"inviter,omitempty"` // the node that asked for the pledge
-	// Incarnation counts the data directories that this node id has had in the cluster.
-	// It is 0 for the first.
+	Cluster string   `json:"cluster,omitempty"` // UUID of the node's cluster
+	Seeds   []string `json:"seeds,omitempty"`   // Raft addresses to contact after a restart
+	Inviter string   `json:"inviter,omitempty"` // the node that invited this node to join
+	// Incarnation counts the earlier data directories that this node ID has had in the cluster.
 	Incarnation uint64 `json:"incarnation,omitempty"`
-	// Former are UUIDs that this data directory gave up: no cluster was founded under
-	// them, and none ever will be.
+	// Former lists UUIDs that this directory has abandoned. No cluster was or ever will be
+	// bootstrapped under them.
 	Former []string `json:"former,omitempty"`
-	// Learner says that the node pledged itself as a member without a vote.
+	// Learner is set if the node asked to join as a non-voter.
 	Learner bool `json:"learner,omitempty"`
-	// Stores says that the log and the vote store were created. From then on a missing
-	// one is an error.
+	// Stores is set once the log and the vote store exist. After that, a missing store is an error.
 	Stores bool `json:"stores,omitempty"`
-	// Bootstrapped says that the founder's first configuration is in the log.
+	// Bootstrapped is set once the initial configuration is in the log.
 	Bootstrapped bool `json:"bootstrapped,omitempty"`
-	// StoresIn is the directory, below the data directory, that holds log, vote and
-	// snapshots. It is empty without a recover or restore: then they lie in the data directory itself.
+	// StoresIn is the subdirectory that holds the log, vote and snapshots after a recover or
+	// restore. If empty, they are in the data directory itself.
 	StoresIn string `json:"stores_in,omitempty"`
-	// LogStore is the kind of the log, from the moment when the log is created. Empty is
-	// bbolt, which was once the only kind.
+	// LogStore is the log's format, recorded when the log is created. Empty means bolt, originally
+	// the only format.
 	LogStore logstore.Kind `json:"log_store,omitempty"`
-	// ClusterVersion is the version that a binary must know to use this directory. It is 0 below
-	// feature.RecordedVersion.
+	// ClusterVersion is the cluster version that a binary must support to use this directory. It is
+	// 0 below feature.RecordedVersion.
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
 }
 
-// ReadIdentity reads and checks an identity.json. Its errors are one line that says what
-// to do, except fs.ErrNotExist, which says that there is no such file.
+// ReadIdentity reads and validates an identity.json. A missing file yields fs.ErrNotExist; other
+// errors are single lines that include a remedy.
 func ReadIdentity(path string) (id Identity, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,12 +87,12 @@ func ReadIdentity(path string) (id Identity, err error) {
 	}
 	sum, err := jsonSum(text)
 	if err != nil || id.UUID == "" || id.State == "" || id.Sum != "" && id.Sum != sum || logstore.CheckKind(id.LogKind()) != nil {
-		return id, fmt.Errorf("%s is damaged; restore it from a backup, or start this node anew under another --node-id and --data-dir", path)
+		return id, fmt.Errorf("%s is damaged; restore it from a backup, or start a new node with another --node-id and --data-dir", path)
 	}
 	return id, id.CheckVersion(filepath.Dir(path), feature.Newest)
 }
 
-// WithVersion returns the identity of a directory that needs at least that cluster version.
+// WithVersion returns id updated to require at least the given cluster version.
 func (id Identity) WithVersion(version uint64) Identity {
 	if version >= feature.RecordedVersion && version > id.ClusterVersion {
 		id.Format, id.ClusterVersion = versionedFormat, version
@@ -99,16 +100,16 @@ func (id Identity) WithVersion(version uint64) Identity {
 	return id
 }
 
-// CheckVersion returns an error if a binary that knows cluster versions up to knows must not use the
-// data directory at path.
-func (id Identity) CheckVersion(path string, knows uint64) error {
-	if id.ClusterVersion > knows {
-		return fmt.Errorf("data dir %s belongs to a cluster at version %d, this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, knows)
+// CheckVersion returns an error if the directory at path requires a cluster version above
+// supported.
+func (id Identity) CheckVersion(path string, supported uint64) error {
+	if id.ClusterVersion > supported {
+		return fmt.Errorf("data dir %s belongs to a cluster at version %d, this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, supported)
 	}
 	return nil
 }
 
-// WriteIdentity replaces an identity.json, durably, while no node has its directory open.
+// WriteIdentity atomically replaces the identity.json of a stopped node.
 func WriteIdentity(path string, id Identity) (err error) {
 	if id.Sum, err = sumOf(id); err != nil {
 		return err
@@ -120,20 +121,15 @@ func WriteIdentity(path string, id Identity) (err error) {
 	return errors.Join(writeJSON(root, filepath.Base(path), id), root.Close())
 }
 
-// DirName is the name that the cluster knows this data directory by.
+// DirName returns the name by which the cluster identifies this data directory.
 func (id Identity) DirName() string { return system.DirName(id.UUID, id.Incarnation) }
 
-// LogKind is the kind of log that this data directory has.
-func (id Identity) LogKind() logstore.Kind {
-	if id.LogStore == "" {
-		return logstore.Bolt
-	}
-	return id.LogStore
-}
+// LogKind returns the format of the directory's log.
+func (id Identity) LogKind() logstore.Kind { return cmp.Or(id.LogStore, logstore.Bolt) }
 
-// Voids reports whether this data directory proves that a cluster was never founded and
-// never will be. Only this directory could found it, under its own UUID, and it has become
-// something else, or has given that UUID up. Once true, it stays true.
+// RulesOut reports whether this identity proves that the given cluster was never bootstrapped and
+// never will be. Only the directory with the cluster's UUID could bootstrap it, so this holds if
+// that directory has joined another cluster or abandoned the UUID. Once true, it stays true.
 func (id Identity) Voids(cluster string) bool {
 	if slices.Contains(id.Former, cluster) {
 		return true
@@ -141,8 +137,8 @@ func (id Identity) Voids(cluster string) bool {
 	return id.UUID == cluster && id.State != Pristine && id.Cluster != cluster
 }
 
-// Renewed is the identity of a fresh node in the same data directory, whose pledge was
-// void. It has a new UUID, so that what the old one proves stays true.
+// Reset returns an uninitialized identity for the same directory, for use when a pending join can
+// never complete. The old UUID moves to Former, so that RulesOut remains true for it.
 func (id Identity) Renewed() Identity {
 	return Identity{
 		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewString(), State: Pristine,

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Whichever bit of identity.json flips, the file is refused or its content is the same.
+// A bit flip in identity.json is either rejected or harmless.
 func TestFlippedIdentity(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, IdentityFile)
@@ -32,7 +32,7 @@ func TestFlippedIdentity(t *testing.T) {
 			}
 			continue
 		}
-		got.Sum = want.Sum // whose own name may have been hit
+		got.Sum = want.Sum // the flip may have hit the field name
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("bit %d: %+v passed for %+v", bit, got, want)
 		}
@@ -42,7 +42,7 @@ func TestFlippedIdentity(t *testing.T) {
 	}
 }
 
-// Files from before there was a checksum can be read.
+// Legacy files without a checksum are accepted.
 func TestIdentityWithoutSum(t *testing.T) {
 	dir := t.TempDir()
 	want := Identity{Format: 1, NodeID: "n1", UUID: "u", State: Pristine}
@@ -54,7 +54,7 @@ func TestIdentityWithoutSum(t *testing.T) {
 	}
 }
 
-func TestVoids(t *testing.T) {
+func TestRulesOut(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		id   Identity

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// withLocks makes fn lock data directories until the test ends.
+// withLocks replaces flock with fn for the duration of the test.
 func withLocks(t *testing.T, fn func(f *os.File, shared bool) error) {
 	t.Helper()
 	was := flock
@@ -31,8 +31,8 @@ func TestLocksOnNFS(t *testing.T) {
 		return errors.Join(err, logstore.Lock(f, shared))
 	})
 	dir := t.TempDir()
-	for range 2 { // the second time there is a lock file
-		for name, hold := range map[string]func(string) (func(), error){"read": HoldToRead, "change": HoldToChange} {
+	for range 2 { // the lock file exists on the second pass
+		for name, hold := range map[string]func(string) (func(), error){"read": LockShared, "change": LockExclusive} {
 			release, err := hold(dir)
 			if err != nil {
 				t.Fatalf("hold to %s: %v", name, err)
@@ -45,19 +45,19 @@ func TestLocksOnNFS(t *testing.T) {
 	d.Close()
 }
 
-// The error says that the directory is in use only if somebody holds the lock.
-func TestLockErrorsAreTold(t *testing.T) {
+// Only a held lock is reported as "in use".
+func TestLockErrors(t *testing.T) {
 	dir := t.TempDir()
 	d, err := Open(dir, "n1")
 	must(t, err)
 	all := map[string]func() error{
 		"start":          func() error { _, err := Open(dir, "n1"); return err },
-		"hold to read":   func() error { _, err := HoldToRead(dir); return err },
-		"hold to change": func() error { _, err := HoldToChange(dir); return err },
+		"hold to read":   func() error { _, err := LockShared(dir); return err },
+		"hold to change": func() error { _, err := LockExclusive(dir); return err },
 	}
 	for name, fn := range all {
 		if err := fn(); err == nil || !strings.Contains(err.Error(), "stop it") {
-			t.Errorf("%s beside a node: %v", name, err)
+			t.Errorf("%s while a node is running: %v", name, err)
 		}
 	}
 	d.Close()

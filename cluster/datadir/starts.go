@@ -17,52 +17,52 @@ import (
 )
 
 const (
-	startsMagic = "RKVstart"
-	startsHalf  = 32 << 10 // bytes of the file's two halves, each of which holds all of it
-	startsHead  = len(startsMagic) + 16
+	startsMagic      = "RKVstart"
+	startsSlotSize   = 32 << 10 // the file has two slots, each holding a complete copy
+	startsHeaderSize = len(startsMagic) + 16
 )
 
-// Starts is what a node must know of starts, its own and the others', when it is started
-// again. Maps and slices in it are replaced, never changed.
+// Starts is the persistent state for detecting cloned and rolled-back data directories. Its maps
+// and slices are immutable.
 type Starts struct {
-	Cluster string // the cluster that all of it is about
-	// Starts counts the starts of this data directory. Words are those that its last
-	// processes drew.
+	Cluster string // UUID of the cluster that the state applies to
+	// Starts counts the process starts on this data directory. Words holds the random nonces of the
+	// most recent starts.
 	Starts uint64
 	Words  []uint64
-	// Owes is the log index that this node must reach before it may vote again; 0 is none.
+	// Owes is the log index that this node must reach before it may vote again, or 0.
 	Owes uint64 `json:",omitempty"`
-	// Others are the other members, by node id.
+	// Others holds the other members' starts, by node ID.
 	Others map[string]Start
 }
 
-// Start is the start of a member that counts, and how far that member was when it last told.
-// Term and commit index never fall on one disk.
+// Start identifies a member's accepted process and its last reported progress. Term and Commit
+// never decrease on a given disk.
 type Start struct {
-	Dir          string // the data directory's name
-	Word         uint64 // that the process drew
+	Dir          string // see Identity.DirName
+	Word         uint64 // the process's random nonce
 	Addr         string
-	Starts       uint64 // how many the directory had had, with this one
+	Starts       uint64 // start count of the directory, including this start
 	Term, Commit uint64
 }
 
-// StartsFile keeps Starts. The file is made once and then written in place, one half after
-// the other. So a node can start while its disk is full, and a write that was cut off leaves
-// the other half. A nil StartsFile keeps nothing.
+// StartsFile persists Starts. The file is preallocated and overwritten in place, alternating
+// between two slots, so a node can start on a full disk and a torn write leaves the other slot
+// intact. A nil *StartsFile discards writes.
 type StartsFile struct {
-	mu     sync.Mutex
-	f      *os.File
-	serial uint64
-	whole  int       // the half that is on disk for sure; the other one may be written
-	synced time.Time // when that was
+	mu          sync.Mutex
+	f           *os.File
+	serial      uint64
+	durableSlot int       // the slot known to be durable; writes go to the other slot
+	synced      time.Time // time of the last sync
 }
 
-// OpenStarts reads the file, or makes it. If neither is possible, nothing is known.
+// OpenStarts opens or creates the starts file and returns its content.
 func (d *Dir) OpenStarts() (*StartsFile, Starts, error) {
-	f, err := d.root.OpenFile(StartsName, os.O_RDWR, 0o600)
+	f, err := d.root.OpenFile(StartsFileName, os.O_RDWR, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = atomicfile.WriteIn(d.root, StartsName, make([]byte, 2*startsHalf)); err == nil {
-			f, err = d.root.OpenFile(StartsName, os.O_RDWR, 0o600)
+		if err = atomicfile.WriteIn(d.root, StartsFileName, make([]byte, 2*startsSlotSize)); err == nil {
+			f, err = d.root.OpenFile(StartsFileName, os.O_RDWR, 0o600)
 		}
 	}
 	if err != nil {
@@ -71,51 +71,51 @@ func (d *Dir) OpenStarts() (*StartsFile, Starts, error) {
 	file := &StartsFile{f: f}
 	s, err := file.read()
 	if err != nil {
-		return nil, Starts{}, errors.Join(fmt.Errorf("%s: %w", d.File(StartsName), err), f.Close())
+		return nil, Starts{}, errors.Join(fmt.Errorf("%s: %w", d.File(StartsFileName), err), f.Close())
 	}
 	return file, s, nil
 }
 
-// read returns what the newer of the two halves holds.
+// read returns the content of the newer valid slot.
 func (f *StartsFile) read() (s Starts, err error) {
-	if err := f.f.Sync(); err != nil { // what a process wrote that was killed since
+	if err := f.f.Sync(); err != nil { // the previous process may have been killed before syncing
 		return s, err
 	}
-	buf := make([]byte, startsHalf)
-	for half := range 2 {
-		if _, err := f.f.ReadAt(buf, int64(half*startsHalf)); err != nil {
+	buf := make([]byte, startsSlotSize)
+	for slot := range 2 {
+		if _, err := f.f.ReadAt(buf, int64(slot*startsSlotSize)); err != nil {
 			return Starts{}, err
 		}
-		if serial, text := readHalf(buf); serial > f.serial {
+		if serial, text := parseSlot(buf); serial > f.serial {
 			var read Starts
 			if json.Unmarshal(text, &read) == nil {
-				f.serial, f.whole, s = serial, half, read
+				f.serial, f.durableSlot, s = serial, slot, read
 			}
 		}
 	}
 	return s, nil
 }
 
-// readHalf returns the content of a half. serial is 0 if there is none.
-func readHalf(b []byte) (serial uint64, text []byte) {
+// parseSlot decodes a slot. serial is 0 if the slot is invalid.
+func parseSlot(b []byte) (serial uint64, text []byte) {
 	size := binary.LittleEndian.Uint32(b[len(startsMagic)+8:])
-	if string(b[:len(startsMagic)]) != startsMagic || int(size) > len(b)-startsHead {
+	if string(b[:len(startsMagic)]) != startsMagic || int(size) > len(b)-startsHeaderSize {
 		return 0, nil
 	}
-	text = b[startsHead : startsHead+int(size)]
-	if binary.LittleEndian.Uint32(b[startsHead-4:]) != halfSum(b[:startsHead-4], text) {
+	text = b[startsHeaderSize : startsHeaderSize+int(size)]
+	if binary.LittleEndian.Uint32(b[startsHeaderSize-4:]) != slotSum(b[:startsHeaderSize-4], text) {
 		return 0, nil
 	}
 	return binary.LittleEndian.Uint64(b[len(startsMagic):]), slices.Clone(text)
 }
 
-func halfSum(head, text []byte) uint32 {
+func slotSum(head, text []byte) uint32 {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	return crc32.Update(crc32.Checksum(head, table), table, text)
 }
 
-// Save writes all of it. Without sync it outlives the process but not the machine, and costs
-// the log's disk nothing.
+// Save writes s. Without sync, the write survives a process crash but not power loss, and does not
+// compete with the log for the disk.
 func (f *StartsFile) Save(s Starts, sync bool) error {
 	if f == nil {
 		return nil
@@ -124,35 +124,35 @@ func (f *StartsFile) Save(s Starts, sync bool) error {
 	if err != nil {
 		return err
 	}
-	if len(text) > startsHalf-startsHead {
-		return fmt.Errorf("%s: %d bytes do not fit", StartsName, len(text))
+	if len(text) > startsSlotSize-startsHeaderSize {
+		return fmt.Errorf("%s: %d bytes do not fit", StartsFileName, len(text))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.serial++
-	b := append(make([]byte, 0, startsHead+len(text)), startsMagic...)
+	b := append(make([]byte, 0, startsHeaderSize+len(text)), startsMagic...)
 	b = binary.LittleEndian.AppendUint64(b, f.serial)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(text)))
-	b = binary.LittleEndian.AppendUint32(b, halfSum(b, text))
-	half := 1 - f.whole
-	if _, err := f.f.WriteAt(append(b, text...), int64(half*startsHalf)); err != nil || !sync {
+	b = binary.LittleEndian.AppendUint32(b, slotSum(b, text))
+	slot := 1 - f.durableSlot
+	if _, err := f.f.WriteAt(append(b, text...), int64(slot*startsSlotSize)); err != nil || !sync {
 		return err
 	}
 	if err := logstore.Datasync(f.f); err != nil {
 		return err
 	}
-	f.whole, f.synced = half, time.Now()
+	f.durableSlot, f.synced = slot, time.Now()
 	return nil
 }
 
-// Stale reports whether the last synced write is longer ago than that.
-func (f *StartsFile) Stale(after time.Duration) bool {
+// Stale reports whether the last sync is older than maxAge.
+func (f *StartsFile) Stale(maxAge time.Duration) bool {
 	if f == nil {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return time.Since(f.synced) > after
+	return time.Since(f.synced) > maxAge
 }
 
 // Close closes the file.

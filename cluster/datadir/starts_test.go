@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The file is overwritten in place, because a node must be able to start on a full disk.
-// If a power loss interrupts a write, the former content is still there.
+// The file is overwritten in place so that a node can start on a full disk. A torn write must leave
+// the previous content readable.
 func TestStartsAreWrittenInPlace(t *testing.T) {
 	dir, err := Open(t.TempDir(), "n1")
 	must(t, err)
@@ -23,10 +23,10 @@ func TestStartsAreWrittenInPlace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	synced := d.whole
+	synced := d.durableSlot
 	newer := last
 	newer.Starts = 9
-	for range 3 { // none of these may touch what is on disk for sure
+	for range 3 { // unsynced writes must not touch the durable slot
 		if err := d.Save(newer, false); err != nil {
 			t.Fatal(err)
 		}
@@ -41,16 +41,16 @@ func TestStartsAreWrittenInPlace(t *testing.T) {
 		d.Close()
 	}
 	reread(newer)
-	if info, err := os.Stat(dir.File(StartsName)); err != nil || info.Size() != 2*startsHalf {
+	if info, err := os.Stat(dir.File(StartsFileName)); err != nil || info.Size() != 2*startsSlotSize {
 		t.Errorf("it has grown: %v, %v", info.Size(), err)
 	}
-	f, err := os.OpenFile(dir.File(StartsName), os.O_WRONLY, 0)
+	f, err := os.OpenFile(dir.File(StartsFileName), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.WriteAt([]byte("torn"), int64((1-synced)*startsHalf+100))
+	f.WriteAt([]byte("torn"), int64((1-synced)*startsSlotSize+100))
 	reread(last)
-	f.WriteAt([]byte("torn"), int64(synced*startsHalf+100))
+	f.WriteAt([]byte("torn"), int64(synced*startsSlotSize+100))
 	f.Close()
 	reread(Starts{})
 }

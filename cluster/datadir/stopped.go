@@ -11,19 +11,20 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// flock locks a file of a data directory. Tests put other file systems' ways in its place.
+// flock is a variable so that tests can simulate other file systems.
 var flock = logstore.Lock
 
-// HoldToRead keeps nodes from starting on a data directory until the returned function is
-// called. It changes nothing in the directory. It returns an error if a node runs there.
-func HoldToRead(dir string) (release func(), err error) { return hold(dir, os.O_RDONLY) }
+// LockShared prevents a node from starting on dir until release is called. It fails if a node is
+// running there, and writes nothing.
+func LockShared(dir string) (release func(), err error) { return lockStopped(dir, os.O_RDONLY) }
 
-// HoldToChange is HoldToRead for somebody who will write, and who must be alone.
-func HoldToChange(dir string) (release func(), err error) {
-	return hold(dir, os.O_RDWR|os.O_CREATE)
+// LockExclusive is like LockShared but also excludes readers, for callers that modify the
+// directory.
+func LockExclusive(dir string) (release func(), err error) {
+	return lockStopped(dir, os.O_RDWR|os.O_CREATE)
 }
 
-func hold(dir string, flag int) (release func(), err error) {
+func lockStopped(dir string, flag int) (release func(), err error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -37,18 +38,18 @@ func hold(dir string, flag int) (release func(), err error) {
 	switch {
 	case err == nil:
 	case errors.Is(err, fs.ErrNotExist):
-		return func() {}, nil // every node that runs has made one
+		return func() {}, nil // a running node would have created it
 	case errors.Is(err, syscall.EROFS):
-		return nil, fmt.Errorf("data dir %s lies on a file system that is mounted read-only; mount it for writing, nothing was changed", dir)
+		return nil, fmt.Errorf("data dir %s is on a file system that is mounted read-only; remount it read-write; nothing was changed", dir)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("data dir %s: %w; run this as the user that its node runs as", dir, err)
+		return nil, fmt.Errorf("data dir %s: %w; run this command as the node's user", dir, err)
 	default:
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	if err := flock(lock, flag == os.O_RDONLY); err != nil {
 		lock.Close()
 		if errors.Is(err, logstore.ErrInUse) {
-			return nil, fmt.Errorf("a node runs on data dir %s; stop it first", dir)
+			return nil, fmt.Errorf("a node is running on data dir %s; stop it first", dir)
 		}
 		return nil, fmt.Errorf("data dir: %w", err)
 	}

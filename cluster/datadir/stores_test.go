@@ -7,8 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// The stores are created once, with the requested kind of log. Later a missing store is
-// not created again, and the log keeps its kind.
+// The stores are created once, with the requested log format. A missing store is never recreated.
 func TestStoresAreCreatedOnce(t *testing.T) {
 	for asked, want := range map[logstore.Kind]logstore.Kind{"": logstore.DefaultKind, logstore.Bolt: logstore.Bolt} {
 		d, err := Open(t.TempDir(), "n1")
@@ -30,7 +29,7 @@ func TestStoresAreCreatedOnce(t *testing.T) {
 			t.Error("opened without a vote store")
 		}
 		if _, err := os.Stat(d.Store(VoteFile)); err == nil {
-			t.Error("a vote store was made anew")
+			t.Error("a vote store was recreated")
 		}
 		d.Close()
 	}

@@ -1,6 +1,6 @@
-// Package describe renders the commands of a log entry as text for operators. The text is safe for
-// a terminal and for a log line: users' bytes are quoted, and values and secrets appear only on
-// request. The package does not know where an entry is stored, and applies nothing.
+// Package describe formats the commands in a log entry for operators. The output is safe for
+// terminals and logs: user data is quoted, and values and secrets appear only on request. The
+// package neither reads the log nor applies entries.
 package describe
 
 import (
@@ -21,7 +21,7 @@ import (
 type Detail int
 
 const (
-	// Keys shows keys, and the SHA or function name that a script call names.
+	// Keys shows only keys, plus the SHA or function name of a script call.
 	Keys Detail = iota
 	// Values shows all arguments except those that may hold credentials.
 	Values
@@ -30,22 +30,23 @@ const (
 )
 
 const (
-	maxKeys     = 16  // shown for one command at the detail Keys
-	maxKeyBytes = 128 // shown of one key at the detail Keys
+	maxKeys     = 16  // keys shown per command at detail level Keys
+	maxKeyBytes = 128 // bytes shown per key at detail level Keys
 	maxGroups   = 8   // distinct command names in a summary
 )
 
-// publicSystemCommands have no credentials among their arguments. Any other system command counts
-// as secret, so that a new one is hidden by default.
+// publicSystemCommands take no credentials. All other system commands are treated as secret, so new
+// commands are redacted by default.
 var publicSystemCommands = []string{
 	"AUDIT", "CLUSTER-INIT", "CLUSTER-VERSION", "MEMBER-DEL", "MEMBER-LEFT", "MEMBER-SET", "SETTINGS-SET", system.CmdEvict,
 }
 
-// catalog looks up declarations. It belongs to no cluster, so it knows the commands of all versions.
+// catalog resolves command declarations. It belongs to no cluster, so it knows the commands of
+// every version.
 var catalog = sync.OnceValue(fsm.New)
 
-// Command returns command i of p on one line: its name, the arguments that detail permits, and the
-// number and size of the omitted ones.
+// Command formats command i of p as one line: its name, the arguments that detail permits, and the
+// count and size of the omitted arguments.
 func Command(p *entry.Proposal, i int, detail Detail) string {
 	args := p.Commands[i].Args
 	name, decl := lookup(p, args)
@@ -70,11 +71,12 @@ func Command(p *entry.Proposal, i int, detail Detail) string {
 	return strings.Join(words, " ")
 }
 
-// Summary returns a short line about a batch of any size: each distinct command name with its
-// first key and its count. clients are the connections that sent the first command of each name,
-// as far as this node knows them.
+// Summary returns a short description of a batch: each distinct command name with its first key and
+// count. clients holds the IDs of the local connections, if any, that sent the first command of
+// each name.
 //
-// Summary reads only fields that Machine.Apply leaves alone, so it may run while b is applied.
+// Summary reads only fields that Machine.Apply does not modify, so it may run concurrently with
+// Apply.
 func Summary(b *entry.Batch) (text string, clients []int64) {
 	type group struct {
 		name, key string
@@ -121,7 +123,7 @@ func Summary(b *entry.Batch) (text string, clients []int64) {
 	return strings.Join(parts, ", "), clients
 }
 
-// Key returns a quoted key. The detail Keys truncates a long one.
+// Key quotes a key, truncating it at detail level Keys.
 func Key(key []byte, detail Detail) string {
 	if detail == Keys {
 		return quoteKey(key)
@@ -129,7 +131,7 @@ func Key(key []byte, detail Detail) string {
 	return strconv.QuoteToASCII(string(key))
 }
 
-// Count returns a number with a noun whose plural ends in s.
+// Count formats n and noun, adding "s" for the plural.
 func Count(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -161,8 +163,8 @@ func declaredName(decl *spec.Command) string {
 	return strings.ToUpper(strings.ReplaceAll(decl.FullName(), "|", " "))
 }
 
-// shownPositions returns the arguments that the detail Keys shows, and the first argument after the
-// command's name.
+// shownPositions returns the argument positions shown at detail level Keys, and the position of the
+// first argument after the command name.
 func shownPositions(decl *spec.Command, args [][]byte) (shown []int, first int) {
 	if decl == nil {
 		return nil, 1
@@ -172,7 +174,7 @@ func shownPositions(decl *spec.Command, args [][]byte) (shown []int, first int) 
 	case "EVALSHA", "EVALSHA_RO", "FCALL", "FCALL_RO":
 		shown = append(shown, skip+1)
 	}
-	keys, _ := spec.Keys(nil, decl, args) // a call with a wrong key count has no keys
+	keys, _ := spec.Keys(nil, decl, args) // a call with an invalid key count has no keys
 	for _, k := range keys[:min(len(keys), maxKeys)] {
 		shown = append(shown, k.Pos)
 	}

@@ -4,5 +4,5 @@ package faults
 
 import "github.com/hashicorp/raft"
 
-// Log returns the log store for the library, here s itself.
+// Log returns s unchanged.
 func Log(s raft.LogStore) raft.LogStore { return s }

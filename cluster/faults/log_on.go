@@ -9,13 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Log returns the log store for the library. With AckEarly it is one that reports entries as
-// stored, and writes them later.
+// Log wraps s so that, with AckEarly enabled, entries are acknowledged before they are written.
 func Log(s raft.LogStore) raft.LogStore {
 	if !On(AckEarly) {
 		return s
 	}
-	l := &lateLog{LogStore: s}
+	l := &delayedLog{LogStore: s}
 	go func() {
 		for range time.Tick(300 * time.Millisecond) {
 			l.flush()
@@ -24,14 +23,14 @@ func Log(s raft.LogStore) raft.LogStore {
 	return l
 }
 
-// lateLog keeps stored entries in memory for a while before it writes them.
-type lateLog struct {
+// delayedLog buffers entries in memory and writes them periodically.
+type delayedLog struct {
 	raft.LogStore
 	mu      sync.Mutex
-	pending []*raft.Log // guarded by mu; without gaps, and after the store's last entry
+	pending []*raft.Log // contiguous with the store's last entry; guarded by mu
 }
 
-func (l *lateLog) flush() {
+func (l *delayedLog) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) > 0 && l.LogStore.StoreLogs(l.pending) == nil {
@@ -39,11 +38,11 @@ func (l *lateLog) flush() {
 	}
 }
 
-func (l *lateLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l *delayedLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs stores a founder's first configuration at once. If that were lost, the node would
-// never lead again, and nobody could see which writes it lacks.
-func (l *lateLog) StoreLogs(es []*raft.Log) error {
+// StoreLogs writes the bootstrap configuration immediately. If that were lost, the node could never
+// lead again and the tests could not observe the lost writes.
+func (l *delayedLog) StoreLogs(es []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if es[0].Index == 1 {
@@ -53,7 +52,7 @@ func (l *lateLog) StoreLogs(es []*raft.Log) error {
 	return nil
 }
 
-func (l *lateLog) GetLog(index uint64, log *raft.Log) error {
+func (l *delayedLog) GetLog(index uint64, log *raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) > 0 && index >= l.pending[0].Index && index-l.pending[0].Index < uint64(len(l.pending)) {
@@ -63,7 +62,7 @@ func (l *lateLog) GetLog(index uint64, log *raft.Log) error {
 	return l.LogStore.GetLog(index, log)
 }
 
-func (l *lateLog) LastIndex() (uint64, error) {
+func (l *delayedLog) LastIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k := len(l.pending); k > 0 {
@@ -72,12 +71,12 @@ func (l *lateLog) LastIndex() (uint64, error) {
 	return l.LogStore.LastIndex()
 }
 
-func (l *lateLog) FirstIndex() (uint64, error) {
+func (l *delayedLog) FirstIndex() (uint64, error) {
 	l.flush()
 	return l.LogStore.FirstIndex()
 }
 
-func (l *lateLog) DeleteRange(min, max uint64) error {
+func (l *delayedLog) DeleteRange(min, max uint64) error {
 	l.flush()
 	return l.LogStore.DeleteRange(min, max)
 }

@@ -4,11 +4,11 @@ package faults
 
 import "time"
 
-// On reports whether a bug is planted.
+// On reports whether a fault is enabled.
 func On(Switch) bool { return false }
 
-// Now returns the time of the wall clock.
+// Now returns the wall clock time.
 func Now() time.Time { return time.Now() }
 
-// AwaitDisk returns once the disk may be written to.
+// AwaitDisk returns immediately.
 func AwaitDisk() {}

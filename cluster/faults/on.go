@@ -16,11 +16,11 @@ import (
 var (
 	switches = parse(os.Getenv("RAFTKV_FAULT"))
 	hang     = os.Getenv("RAFTKV_FAULT_DISK")
-	offset   atomic.Int64 // error of the wall clock, in nanoseconds
+	offset   atomic.Int64 // wall clock offset in nanoseconds
 )
 
-// follow sets the clock from its file, now and whenever the file changes.
-var follow = sync.OnceFunc(func() {
+// watchClockFile starts polling the clock offset file.
+var watchClockFile = sync.OnceFunc(func() {
 	if file := os.Getenv("RAFTKV_FAULT_CLOCK"); file != "" {
 		setClock(file)
 		go func() {
@@ -44,8 +44,8 @@ func parse(list string) []Switch {
 	return on
 }
 
-// setClock reads the offset from its file. A missing or incomplete file changes nothing,
-// because the tests may be replacing it.
+// setClock loads the offset from file. A missing or malformed file is ignored, because the test may
+// be rewriting it.
 func setClock(file string) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -56,16 +56,16 @@ func setClock(file string) {
 	}
 }
 
-// On reports whether a bug is planted.
+// On reports whether a fault is enabled.
 func On(s Switch) bool { return slices.Contains(switches, s) }
 
-// Now returns the time of the wall clock, with the error that the tests have set.
+// Now returns the wall clock time plus the injected offset.
 func Now() time.Time {
-	follow()
+	watchClockFile()
 	return time.Now().Add(time.Duration(offset.Load()))
 }
 
-// AwaitDisk returns once the disk may be written to.
+// AwaitDisk blocks while the RAFTKV_FAULT_DISK file exists.
 func AwaitDisk() {
 	for hang != "" {
 		if _, err := os.Stat(hang); err != nil {

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// Detonate misbehaves as the name of a written key says, and ignores all other keys.
+// Detonate triggers the failure named by a written key. Other keys are ignored.
 //
 //	poison:panic        panics
 //	poison:fatal        crashes the process without running deferred functions
 //	poison:memory       allocates until the process is killed
-//	poison:stall:FILE   waits while FILE exists
+//	poison:stall:FILE   blocks while FILE exists
 func Detonate(key string) {
 	switch key {
 	case "poison:panic":

@@ -2,5 +2,5 @@
 
 package faults
 
-// SlowDisk waits for as long as the disk is to be slower than it is: here not at all.
+// SlowDisk is a no-op without the slowdisk build tag.
 func SlowDisk() {}

@@ -16,16 +16,16 @@ import (
 
 var slow = openDelay(os.Getenv("RAFTKV_SLOW_DISK"))
 
-// delay is a timer of the kernel. Go's own are late by up to a millisecond in an idle process.
+// delay is a timerfd. Go's timers can be a millisecond late in an idle process.
 type delay struct {
 	sync.Mutex
 	by    unix.ItimerSpec
 	timer syscall.RawConn
 }
 
-// openDelay returns nil if the disk stays as it is.
+// openDelay returns nil if no delay is configured.
 func openDelay(text string) *delay {
-	os.Unsetenv("RAFTKV_SLOW_DISK") // the server refuses variables that are not settings
+	os.Unsetenv("RAFTKV_SLOW_DISK") // the server rejects unknown RAFTKV_ variables
 	by, err := time.ParseDuration(cmp.Or(text, "0"))
 	if err == nil && by <= 0 {
 		return nil
@@ -44,7 +44,7 @@ func openDelay(text string) *delay {
 	return d
 }
 
-// SlowDisk waits for the time in RAFTKV_SLOW_DISK. Like a wait for the disk, it holds no thread.
+// SlowDisk waits for the duration in RAFTKV_SLOW_DISK. Like an io_uring write, it blocks no thread.
 func SlowDisk() {
 	if slow == nil {
 		return

@@ -115,7 +115,7 @@ func TestLogKeepsEntries(t *testing.T) {
 	}
 }
 
-func TestStoreLogsLeavesTheCallersEntriesAlone(t *testing.T) {
+func TestStoreLogsDoesNotModifyEntries(t *testing.T) {
 	l, _ := newLog(t)
 	e := testEntry(3)
 	if err := l.StoreLog(e); err != nil {
@@ -126,7 +126,7 @@ func TestStoreLogsLeavesTheCallersEntriesAlone(t *testing.T) {
 	}
 }
 
-// The old entries of a replaced tail are never returned, not even from the cache.
+// Truncated entries must not be served, not even from the cache.
 func TestReplacedTail(t *testing.T) {
 	l, _ := newLog(t)
 	store(t, l, 1, 20)
@@ -147,7 +147,7 @@ func TestReplacedTail(t *testing.T) {
 	}
 }
 
-// After an installed snapshot the log continues after a gap.
+// InstallSnapshot leaves a gap in the log.
 func TestGapAfterSnapshot(t *testing.T) {
 	l, path := newLog(t)
 	store(t, l, 1, 10)
@@ -182,7 +182,7 @@ func TestCacheBounds(t *testing.T) {
 	huge := make([]byte, 1, cacheBytes+1)
 	c.add([]*raft.Log{{Index: 11, Data: huge}})
 	if c.first != 11 || c.next != 12 || !c.get(11, new(raft.Log)) {
-		t.Errorf("beside a huge entry [%d, %d) are kept, want that one only", c.first, c.next)
+		t.Errorf("after a huge entry [%d, %d) are kept, want that one only", c.first, c.next)
 	}
 	c.add([]*raft.Log{{Index: 12}})
 	if c.bytes != 0 || c.first != 12 {
@@ -196,7 +196,7 @@ func TestCacheBounds(t *testing.T) {
 	}
 }
 
-// Only few entries may take all of the cache's memory.
+// A cache of many small entries is held to cacheSoftBytes.
 func TestCacheOfSmallEntries(t *testing.T) {
 	c, data := newCache(), make([]byte, cacheSoftBytes/100)
 	for i := uint64(1); i <= 1000; i++ {
@@ -207,7 +207,7 @@ func TestCacheOfSmallEntries(t *testing.T) {
 	}
 }
 
-// Random operations compare the cache with a simple model.
+// Apply random operations to the cache and to a model, and compare them.
 func TestCacheAgreesWithModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	c, model, next := newCache(), map[uint64]uint64{}, uint64(1)
@@ -217,7 +217,7 @@ func TestCacheAgreesWithModel(t *testing.T) {
 			e := &raft.Log{Index: next, Term: uint64(step), Data: make([]byte, rnd.IntN(8))}
 			c.add([]*raft.Log{e})
 			model[next], next = uint64(step), next+1
-		case 2: // a new tail
+		case 2: // truncate the tail
 			min := next - min(next-1, uint64(rnd.IntN(5)))
 			c.remove(min, next-1)
 			next = min
@@ -234,7 +234,7 @@ func TestCacheAgreesWithModel(t *testing.T) {
 	}
 }
 
-// editEntry changes the stored bytes of one entry without the log's knowledge.
+// editEntry modifies an entry's stored bytes directly in the file.
 func editEntry(t *testing.T, path string, index uint64, edit func([]byte)) {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, nil)
@@ -253,8 +253,8 @@ func editEntry(t *testing.T, path string, index uint64, edit func([]byte)) {
 	}
 }
 
-// If any bit flips in a stored entry, that is noticed, or it changes nothing that raft
-// gets. (The checksum does not cover AppendedAt, which is only for raft's metrics.)
+// A bit flip in a stored entry is either detected or harmless. The checksum does not cover
+// AppendedAt, which is only used for metrics.
 func TestEveryBitFlipIsFound(t *testing.T) {
 	t.Parallel()
 	l, path := newLog(t)
@@ -293,7 +293,7 @@ func TestEveryBitFlipIsFound(t *testing.T) {
 	}
 }
 
-// checkOneLine checks that an error is one line with the path, as people see it.
+// checkOneLine verifies that err is a single line that starts with path.
 func checkOneLine(t *testing.T, err error, path string) {
 	t.Helper()
 	if err == nil {
@@ -384,9 +384,8 @@ func TestUnusableFiles(t *testing.T) {
 	}
 }
 
-// If any page is zeroed, or any bit of a page flips, the log returns an error, the right
-// entries, or an error for a missing or damaged entry. It never panics, and never looks
-// like a shorter undamaged log.
+// A zeroed page or a flipped bit must yield an error or the correct entries, never a panic or a
+// shorter log that looks intact.
 func TestDamagedPages(t *testing.T) {
 	t.Parallel()
 	l, path := newLog(t)
@@ -398,7 +397,7 @@ func TestDamagedPages(t *testing.T) {
 	meta, err := readMetas(bytes.NewReader(good), int64(len(good)))
 	check(t, err)
 	pageSize := int(meta.pageSize)
-	good = good[:int(meta.pages)*pageSize] // without what bbolt reserved
+	good = good[:int(meta.pages)*pageSize] // drop the preallocated space
 	try := func(what string, bad []byte) {
 		check(t, os.WriteFile(path, bad, 0o600))
 		l, err := OpenLog(path, uuid)
@@ -422,7 +421,7 @@ func TestDamagedPages(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
 	var bits []int
-	for at := 0; at < len(good); at += pageSize { // the heads, which have no checksum
+	for at := 0; at < len(good); at += pageSize { // page headers have no checksum
 		for bit := range 8 * (pageHeader + elementSize) {
 			bits = append(bits, at*8+bit)
 		}
@@ -445,7 +444,7 @@ func TestCreateLogAfterACrash(t *testing.T) {
 	l, err := CreateLog(path, "first")
 	check(t, err)
 	check(t, l.Close())
-	l, err = CreateLog(path, uuid) // it has no entry: the crash came before the node's next step
+	l, err = CreateLog(path, uuid) // the log is empty, as after a crash during initialization
 	if err != nil {
 		t.Fatalf("CreateLog over an empty log: %v", err)
 	}
@@ -463,7 +462,7 @@ func TestCreateLogAfterACrash(t *testing.T) {
 	}
 }
 
-// A failed write may or may not be on disk, so no other write may follow it.
+// A failed write may or may not be on disk, so all later writes must fail.
 func TestWriteFailureIsSticky(t *testing.T) {
 	l, _ := newLog(t)
 	boom := errors.New("boom")
@@ -495,7 +494,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// hold keeps a log open until the parent closes standard input, and exits.
+// hold keeps a log open until the parent closes stdin, then exits.
 func hold(log any, err error) {
 	if err != nil {
 		fmt.Println(err)
@@ -565,8 +564,8 @@ func names(t *testing.T, dir string) (list []string) {
 	return list
 }
 
-// The head of a log is removed in slices. Exactly the right entries are left.
-func TestCutOfALongHead(t *testing.T) {
+// Compaction in batches must leave exactly the right entries.
+func TestCompactionInBatches(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l, err := CreateLog(path, "uuid")
 	if err != nil {

@@ -16,8 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A damaged pointer to an older page would show a tree that is valid but too short. It is
-// not accepted as the log.
+// A corrupt pointer to a stale page presents a valid but shorter log, which must be rejected.
 func TestShorterLogIsFound(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -51,8 +50,8 @@ func TestShorterLogIsFound(t *testing.T) {
 	}
 }
 
-// The noted tail is updated with every change.
-func TestTailIsNoted(t *testing.T) {
+// Every write must keep the tail marker up to date.
+func TestTailMarkerIsUpdated(t *testing.T) {
 	l, path := newLog(t)
 	for _, step := range []struct {
 		name  string
@@ -69,12 +68,12 @@ func TestTailIsNoted(t *testing.T) {
 		{"store behind a gap", func() error { return l.StoreLogs(testEntries(900, 901)) }, 900, 901},
 	} {
 		check(t, step.do())
-		l = reopenLog(t, l, path) // compares the log with the note
+		l = reopenLog(t, l, path) // checks the tail marker
 		checkBounds(t, l, step.first, step.last)
 	}
 }
 
-// If a page's count is too small and hides elements, it does not match the rest of the page.
+// A page count that is too small hides elements, and must be detected from the page layout.
 func TestHiddenElementsAreFound(t *testing.T) {
 	t.Parallel()
 	l, path := newLog(t)
@@ -99,7 +98,7 @@ func TestHiddenElementsAreFound(t *testing.T) {
 		}
 		if err := l.Verify(0); err != nil {
 			t.Errorf("page %d: found only by the entries: %v", at/pageSize, err)
-		} // or the page is not in use
+		} // otherwise the page is unused
 		checkBounds(t, l, 1, 300)
 		l.Close()
 	}
@@ -108,7 +107,7 @@ func TestHiddenElementsAreFound(t *testing.T) {
 	}
 }
 
-// raft-boltdb, which tools are based on, can read our files, and we can read its files.
+// A plain BoltStore can read our files, and we can read entries that it wrote.
 func TestRaftBoltDBReadsOurFiles(t *testing.T) {
 	l, path := newLog(t)
 	store(t, l, 1, 3)
@@ -139,7 +138,7 @@ func TestRaftBoltDBReadsOurFiles(t *testing.T) {
 	checkEntries(t, l, 1, 4)
 }
 
-// A missing snapshot is noticed, whatever else is in the directory.
+// A missing snapshot is detected, whether or not older snapshots remain.
 func TestMissingSnapshotIsFound(t *testing.T) {
 	for _, all := range []bool{false, true} {
 		v, path := newVote(t)
@@ -160,12 +159,12 @@ func TestMissingSnapshotIsFound(t *testing.T) {
 			t.Errorf("all gone %t: %v, want ErrMissing", all, err)
 		}
 		checkOneLine(t, err, dir)
-		writeSnapshot(t, s, 30, noise(100)) // a newer one, as a leader would send it
+		writeSnapshot(t, s, 30, noise(100)) // a newer snapshot from the leader
 		check(t, s.Guard(v))
 	}
 }
 
-// A file that is opened for reading does not change by a single byte.
+// A read-only open must not modify the file.
 func TestReadingChangesNothing(t *testing.T) {
 	l, path := newLog(t)
 	store(t, l, 1, 50)

@@ -67,18 +67,18 @@ func (d *deleter) enqueue(paths ...string) {
 // whether any were queued.
 func (d *deleter) flush() bool {
 	d.mu.Lock()
-	e := d.worker
+	w := d.worker
 	d.mu.Unlock()
-	if e == nil {
+	if w == nil {
 		return false
 	}
-	e.once.Do(func() { close(e.flush) })
-	<-e.done
+	w.once.Do(func() { close(w.flush) })
+	<-w.done
 	return true
 }
 
-func (d *deleter) run(e *deleteWorker) {
-	defer close(e.done)
+func (d *deleter) run(w *deleteWorker) {
+	defer close(w.done)
 	for {
 		d.mu.Lock()
 		if len(d.queue) == 0 {
@@ -89,20 +89,18 @@ func (d *deleter) run(e *deleteWorker) {
 		path := d.queue[0]
 		d.queue = d.queue[1:]
 		d.mu.Unlock()
-		if err := d.remove(path, e.sleep); err != nil {
+		if err := d.remove(path, w.sleep); err != nil {
 			go d.onError(err) // the callback may need a lock held by a caller of flush
 		}
 	}
 }
 
 // sleep waits for d. It returns false if a flush interrupts it.
-func (e *deleteWorker) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
+func (w *deleteWorker) sleep(d time.Duration) bool {
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return true
-	case <-e.flush:
+	case <-w.flush:
 		return false
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A file is truncated step by step, and its name is removed last.
-func TestDisposalCutsInSteps(t *testing.T) {
+// A file is truncated in steps and unlinked last.
+func TestDeleterTruncatesInSteps(t *testing.T) {
 	d := newMemDisk()
 	f, err := d.create("a.tmp")
 	check(t, err)
@@ -26,19 +26,19 @@ func TestDisposalCutsInSteps(t *testing.T) {
 		steps = append(steps, what+" "+strings.Repeat("k", int(size)/1000))
 		return nil
 	}
-	waste := deleter{disk: d, step: 1000, inline: true, onError: func(err error) { t.Error(err) }}
-	waste.enqueue("a.tmp", "never there")
+	del := deleter{disk: d, step: 1000, inline: true, onError: func(err error) { t.Error(err) }}
+	del.enqueue("a.tmp", "never there")
 	want := []string{"truncate a.tmp kk", "truncate a.tmp k", "remove a.tmp "}
 	if !slices.Equal(steps, want) {
 		t.Errorf("got %q, want %q", steps, want)
 	}
 }
 
-// finish removes the remaining files at once. It returns false if there were none.
-func TestDisposalFinish(t *testing.T) {
+// flush deletes the queued files immediately and reports whether there were any.
+func TestDeleterFlush(t *testing.T) {
 	dir := t.TempDir()
-	waste := deleter{disk: osFS{}, step: 1, onError: func(err error) { t.Error(err) }}
-	if waste.flush() {
+	del := deleter{disk: osFS{}, step: 1, onError: func(err error) { t.Error(err) }}
+	if del.flush() {
 		t.Error("there was something to remove")
 	}
 	var paths []string
@@ -47,21 +47,21 @@ func TestDisposalFinish(t *testing.T) {
 		check(t, os.WriteFile(path, make([]byte, 1<<20), 0o600))
 		paths = append(paths, path)
 	}
-	waste.enqueue(paths[:2]...)
-	waste.enqueue(paths[2])
-	if !waste.flush() { // in steps of one byte it would take hours
+	del.enqueue(paths[:2]...)
+	del.enqueue(paths[2])
+	if !del.flush() { // in steps of one byte it would take hours
 		t.Error("there was nothing to remove")
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left: %v, %v", left, err)
 	}
-	if waste.flush() {
+	if del.flush() {
 		t.Error("there is something to remove still")
 	}
 }
 
-// If a file cannot be removed, that is reported, and the others are still removed.
-func TestDisposalFails(t *testing.T) {
+// A failed removal is reported and does not block the remaining files.
+func TestDeleterReportsErrors(t *testing.T) {
 	d := newMemDisk()
 	broken := errors.New("broken")
 	for _, name := range []string{"a", "b"} {
@@ -75,9 +75,9 @@ func TestDisposalFails(t *testing.T) {
 		return nil
 	}
 	told := make(chan error, 3)
-	waste := deleter{disk: d, step: 1, onError: func(err error) { told <- err }}
-	waste.enqueue("a", "b")
-	waste.flush()
+	del := deleter{disk: d, step: 1, onError: func(err error) { told <- err }}
+	del.enqueue("a", "b")
+	del.flush()
 	if err := <-told; !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
@@ -86,9 +86,9 @@ func TestDisposalFails(t *testing.T) {
 	}
 }
 
-// If a file cannot be truncated, for example because the disk is full, it is removed in
-// one piece. That is not reported as a failure, because a failure would end the node.
-func TestDisposalOfWhatCannotBeCut(t *testing.T) {
+// A file that cannot be truncated, for example on a full disk, is simply unlinked. That must not be
+// reported as an error, which would be fatal.
+func TestDeleterIgnoresTruncateError(t *testing.T) {
 	d := newMemDisk()
 	f, err := d.create("a")
 	check(t, err)
@@ -102,17 +102,16 @@ func TestDisposalOfWhatCannotBeCut(t *testing.T) {
 		}
 		return nil
 	}
-	waste := deleter{disk: d, step: 10, inline: true, onError: func(err error) { t.Error(err) }}
-	waste.enqueue("a")
+	del := deleter{disk: d, step: 10, inline: true, onError: func(err error) { t.Error(err) }}
+	del.enqueue("a")
 	if refused != 1 || d.inodes["a"] != nil {
 		t.Errorf("tried %d times to cut it; there still: %v", refused, d.inodes["a"] != nil)
 	}
 }
 
-// Segments are renamed, and that is made durable, before they are truncated. So a power
-// loss cannot bring back a part of one.
-func TestSegmentsAreRenamedBeforeTheyAreCut(t *testing.T) {
-	d := born(t)
+// Segments are durably renamed before truncation, so power loss cannot resurrect a partial segment.
+func TestSegmentsAreRenamedBeforeTruncation(t *testing.T) {
+	d := diskWithLog(t)
 	s, err := openSegments(memLog, uuid, memSegments(d))
 	check(t, err)
 	last := uint64(0)
@@ -132,13 +131,13 @@ func TestSegmentsAreRenamedBeforeTheyAreCut(t *testing.T) {
 		}
 		cuts++
 		if d.synced[path] == nil || d.synced[strings.TrimSuffix(path, tmpSuffix)] != nil || !strings.HasSuffix(path, segmentExt+tmpSuffix) {
-			t.Errorf("%s is cut before its new name is durable", path)
+			t.Errorf("%s is truncated before its new name is durable", path)
 		}
 		return nil
 	}
 	check(t, s.DeleteRange(1, last-2))
 	if cuts == 0 {
-		t.Error("nothing was cut")
+		t.Error("nothing was truncated")
 	}
 	for name := range d.inodes {
 		if strings.HasSuffix(name, tmpSuffix) {
@@ -147,8 +146,8 @@ func TestSegmentsAreRenamedBeforeTheyAreCut(t *testing.T) {
 	}
 }
 
-// The disk space of old segments is freed when a new one needs it.
-func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
+// On a full disk, creating a segment first flushes pending deletions.
+func TestFullDiskFlushesDeletions(t *testing.T) {
 	o := smallSegments()
 	full := &fullDisk{osFS: osFS{}}
 	o.disk, o.step = full, 1
@@ -178,7 +177,7 @@ func TestSegmentsWaitForTheRoomOfOldOnes(t *testing.T) {
 	check(t, s.GetLog(last, &log))
 }
 
-// fullDisk is a disk that stays full while a disposal has something to remove.
+// fullDisk stays full while the deleter has files queued.
 type fullDisk struct {
 	osFS
 	until atomic.Pointer[deleter] // read by the goroutine that prepares segments
@@ -195,8 +194,8 @@ func (d *fullDisk) create(path string) (file, error) {
 	return d.osFS.create(path)
 }
 
-// A snapshot that is still being read, for a slow member, is not truncated. Others are.
-func TestAReadSnapshotIsNotCut(t *testing.T) {
+// A snapshot with an open reader is not truncated.
+func TestOpenSnapshotIsNotTruncated(t *testing.T) {
 	s := openSnapshots(t, t.TempDir(), 1)
 	s.deleter.step = 1 << 10
 	content := make([]byte, 3*blockSize)
@@ -217,7 +216,7 @@ func TestAReadSnapshotIsNotCut(t *testing.T) {
 		}
 	}
 	check(t, reader.Close())
-	if err := reader.Close(); !errors.Is(err, os.ErrClosed) { // the second Close does not count again
+	if err := reader.Close(); !errors.Is(err, os.ErrClosed) { // a second Close must not unpin again
 		t.Errorf("closed twice: %v", err)
 	}
 	if got != len(content) {
@@ -231,11 +230,11 @@ func TestAReadSnapshotIsNotCut(t *testing.T) {
 	}
 }
 
-// A crash leaves old snapshots half removed, and the next start removes them.
-func TestHalfRemovedSnapshotGoesAtTheStart(t *testing.T) {
+// Startup removes snapshots that a crash left partly deleted.
+func TestPartlyDeletedSnapshotIsRemovedOnOpen(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir, 1)
-	s.deleter.step = 1 // it would take hours
+	s.deleter.step = 1 // so that deletion cannot finish
 	content := make([]byte, 2*blockSize)
 	writeSnapshot(t, s, 1, content)
 	writeSnapshot(t, s, 2, content)

@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestAppendsReadBack appends to a file of zeroes like the log does. Short and long
-// appends take turns, with other writes between them. The file then holds what was
-// written, both through the system's cache and when it is opened again.
+// Interleave short appends, long appends and other writes on a zero-filled file. The content must
+// be correct through the open file and after reopening.
 func TestAppendsReadBack(t *testing.T) {
 	t.Parallel()
 	t.Run("as the kernel allows", func(t *testing.T) { appendsReadBack(t, true) })
@@ -57,7 +56,7 @@ func appendsReadBack(t *testing.T, ring bool) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got, want[from:to]) {
-			t.Fatalf("after %d bytes at %d the file has something else there", n, end-n)
+			t.Fatalf("after %d bytes at %d the file has wrong content", n, end-n)
 		}
 	}
 	behindItsBack := func(b []byte, at int64) error {
@@ -74,15 +73,14 @@ func appendsReadBack(t *testing.T, ring bool) {
 		}
 	}
 	if reread, err := os.ReadFile(path); err != nil || !bytes.Equal(reread, want) {
-		t.Errorf("opened anew the file has something else (%v)", err)
+		t.Errorf("wrong content after reopening (%v)", err)
 	}
 	direct := &f.(*osFile).direct
 	t.Logf("past the cache: %v", !direct.disabled && direct.file != nil)
 }
 
-// TestAppendsWhereDirectWritesAreRefused appends on a file system without direct writes.
-// The appends go through the cache, and still wait for the disk.
-func TestAppendsWhereDirectWritesAreRefused(t *testing.T) {
+// Without O_DIRECT, appends fall back to buffered writes and a sync.
+func TestAppendsWithoutDirectIO(t *testing.T) {
 	f, err := osFS{}.create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
 		t.Fatal(err)
@@ -100,8 +98,8 @@ func TestAppendsWhereDirectWritesAreRefused(t *testing.T) {
 	}
 }
 
-// What was posted is in the file after a Sync or Close, and a later post is never overtaken.
-func TestPostsStayInOrder(t *testing.T) {
+// Asynchronous writes complete in order and are visible after Sync or Close.
+func TestAsyncWritesStayInOrder(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	f, err := osFS{}.create(path)
 	check(t, err)
@@ -110,7 +108,7 @@ func TestPostsStayInOrder(t *testing.T) {
 		for n := range 100 {
 			b[0] = byte(100*i + n)
 			check(t, f.writeAsync(b))
-			b[0] = 255 // the caller's memory is its own again
+			b[0] = 255 // the caller may reuse its buffer
 		}
 		check(t, end())
 		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, []byte{byte(100*i + 99)}) {
@@ -119,36 +117,37 @@ func TestPostsStayInOrder(t *testing.T) {
 	}
 }
 
-// filling counts the segments that get their zeroes written.
-type filling struct {
+// fillCounter counts the segments that are zero-filled.
+type fillCounter struct {
 	osFS
 	filled *atomic.Int32
 }
 
-type fillingFile struct {
+type fillCounterFile struct {
 	*osFile
 	filled *atomic.Int32
 }
 
-func (d filling) create(path string) (file, error) {
+func (d fillCounter) create(path string) (file, error) {
 	f, err := d.osFS.create(path)
 	if err != nil || filepath.Base(path) == markerName {
 		return f, err
 	}
-	return fillingFile{f.(*osFile), d.filled}, nil
+	return fillCounterFile{f.(*osFile), d.filled}, nil
 }
 
-func (f fillingFile) fill(size int64) error {
+func (f fillCounterFile) fill(size int64) error {
 	f.filled.Add(1)
 	return f.osFile.fill(size)
 }
 
-// Large entries are written once, not over zeroes that were written before. Small ones get those again.
+// Segments are not zero-filled while appends are large, and are zero-filled again once appends are
+// small.
 func TestLargeAppendsNeedNoZeroes(t *testing.T) {
 	t.Parallel()
 	var filled atomic.Int32
 	o := smallSegments()
-	o.disk, o.size = filling{filled: &filled}, 4*largeAppend
+	o.disk, o.size = fillCounter{filled: &filled}, 4*largeAppend
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := createSegments(path, "uuid", o)
 	check(t, err)
@@ -182,8 +181,7 @@ func TestLargeAppendsNeedNoZeroes(t *testing.T) {
 	}
 }
 
-// TestOnlyTheNewestSegmentKeepsABuffer: a long log has many full segments, which need
-// neither a buffer nor a second open file. Their entries can still be read.
+// Full segments release their write buffer and O_DIRECT file but remain readable.
 func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
 	o := smallSegments()
 	s, _ := newSegments(t, o)

@@ -88,19 +88,17 @@ func withPath(path string, err error) error {
 }
 
 func (o osFS) open(path string, write bool) (file, error) {
-	flag := os.O_RDONLY
 	if write {
-		flag = os.O_RDWR
+		return asFile(o.openFile(path, os.O_RDWR))
 	}
-	f, err := o.openFile(path, flag)
-	if err != nil {
-		return nil, err
-	}
-	return &osFile{File: f}, nil
+	return asFile(o.openFile(path, os.O_RDONLY))
 }
 
 func (o osFS) create(path string) (file, error) {
-	f, err := o.openFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	return asFile(o.openFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC))
+}
+
+func asFile(f *os.File, err error) (file, error) {
 	if err != nil {
 		return nil, err
 	}

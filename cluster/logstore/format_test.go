@@ -9,9 +9,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// The log is a raft-boltdb file: that library reads what we wrote, and we read what it
-// appended.
-func TestLogIsRaftBoltdbs(t *testing.T) {
+// A read-only BoltStore can read the log.
+func TestBoltStoreReadsLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l, err := CreateLog(path, "uuid")
 	if err != nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// On a tmpfs that is really full, nothing is lost, and the log continues once there is
-// room again.
+// On a full tmpfs nothing is lost, and appends resume once space is freed.
 func TestSegmentsOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64m")
@@ -35,23 +34,23 @@ func TestSegmentsOnAFullDisk(t *testing.T) {
 	if !errors.Is(err, ErrNoSpace) || m.last() < 40 {
 		t.Errorf("full after %d entries of 1 MiB: %v, want ErrNoSpace", m.last(), err)
 	}
-	agrees(t, s, m)
-	check(t, s.DeleteRange(1, 30)) // this needs some room itself
+	checkModel(t, s, m)
+	check(t, s.DeleteRange(1, 30)) // needs some space itself
 	m.remove(1, 30)
 	logs := []*raft.Log{{Index: m.last() + 1, Data: make([]byte, 1<<20)}}
 	check(t, s.StoreLogs(logs))
 	m.store(logs)
-	s = again(t, Segmented, dir, s)
-	agrees(t, s, m)
+	s = reopen(t, Segmented, dir, s)
+	checkModel(t, s, m)
 	check(t, s.Close())
 }
 
 func TestStoreKeepsEntries(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
-		agrees(t, s, &model{})
-		s = again(t, k, dir, s)
-		agrees(t, s, &model{})
+		checkModel(t, s, &model{})
+		s = reopen(t, k, dir, s)
+		checkModel(t, s, &model{})
 		check(t, s.StoreLogs(nil))
 		check(t, s.StoreLogs(testEntries(1, 100)))
 		large := &raft.Log{Index: 101, Term: 20, Data: make([]byte, 40<<20)}
@@ -60,9 +59,9 @@ func TestStoreKeepsEntries(t *testing.T) {
 		m := modelOf(testEntries(1, 100)...)
 		m.store([]*raft.Log{large})
 		m.store(testEntries(102, 110))
-		agrees(t, s, m)
-		s = again(t, k, dir, s)
-		agrees(t, s, m)
+		checkModel(t, s, m)
+		s = reopen(t, k, dir, s)
+		checkModel(t, s, m)
 		check(t, s.Verify(0))
 		if n, err := s.Bytes(); err != nil || n < 40<<20 {
 			t.Errorf("Bytes: %d, %v", n, err)
@@ -70,7 +69,7 @@ func TestStoreKeepsEntries(t *testing.T) {
 		check(t, s.Close())
 		r, err := k.Read(dir, uuid)
 		check(t, err)
-		agrees(t, r, m)
+		checkModel(t, r, m)
 		check(t, r.Close())
 	})
 }
@@ -88,20 +87,20 @@ func TestStoreDeleteRange(t *testing.T) {
 			}
 			check(t, s.DeleteRange(c.min, c.max))
 			m.remove(c.min, c.max)
-			agrees(t, s, m)
-			s = again(t, k, dir, s)
-			agrees(t, s, m)
+			checkModel(t, s, m)
+			s = reopen(t, k, dir, s)
+			checkModel(t, s, m)
 			other := []*raft.Log{{Index: m.last() + 1, Term: 99, Data: []byte("another leader's")}}
 			check(t, s.StoreLogs(other))
 			m.store(other)
-			s = again(t, k, dir, s)
-			agrees(t, s, m)
+			s = reopen(t, k, dir, s)
+			checkModel(t, s, m)
 			check(t, s.Close())
 		})
 	}
 }
 
-// Segments are removed with their entries, so the disk does not fill up.
+// Compaction must free disk space.
 func TestSegmentsAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -129,17 +128,16 @@ func TestSegmentsAreRemoved(t *testing.T) {
 	}
 }
 
-// A follower's log holds entries that a snapshot replaces. The follower needs the
-// snapshot only once, and then accepts the next entry, wherever its log ends, and even
-// after a crash at any step in between. Entries that were never committed are neither
-// applied nor left in the log.
+// A snapshot supersedes a follower's uncommitted entries. Wherever the log ends, and even with a
+// crash at any step, the follower must need the snapshot only once and then accept the next entry.
+// The uncommitted entries must be neither applied nor kept.
 func TestSnapshotOverConflictingLog(t *testing.T) {
 	t.Parallel()
 	for _, kind := range Kinds {
 		for _, tt := range []struct {
 			name string
-			last uint64  // of the follower's log, all of the stale term
-			end  EntryID // of the snapshot
+			last uint64  // last index of the follower's log, all in staleTerm
+			end  EntryID // last entry of the snapshot
 		}{
 			{"the log ends behind the snapshot", 110, EntryID{105, newTerm}},
 			{"it ends where the snapshot does", 105, EntryID{105, newTerm}},
@@ -158,7 +156,7 @@ func TestSnapshotOverConflictingLog(t *testing.T) {
 					took := f.append(tt.end, entries(tt.end.Index+1, tt.end.Index+1, newTerm), tt.end.Index)
 					f.stop()
 					if died = c.died(); !died && !took {
-						t.Fatal("the entry behind the snapshot was not taken")
+						t.Fatal("the entry after the snapshot was rejected")
 					}
 					f = startFollower(t, kind, dir, nil)
 					if n := f.follow(tt.end); n > 1 {
@@ -174,8 +172,7 @@ func TestSnapshotOverConflictingLog(t *testing.T) {
 	}
 }
 
-// Another leader replaces a tail, and a head is removed after a snapshot. Both may be
-// long, and nothing in the range may stay.
+// Delete long prefixes and suffixes. No entry in the range may remain.
 func TestDeleteRange(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ min, max, first, last uint64 }{

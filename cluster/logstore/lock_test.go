@@ -33,8 +33,7 @@ func TestLock(t *testing.T) {
 	}
 }
 
-// Only one error means that another process has the lock. The others say what is wrong
-// and what to do.
+// Only EWOULDBLOCK means that the file is in use. Other errors must name a cause and a remedy.
 func TestLockErrors(t *testing.T) {
 	for errno, words := range map[syscall.Errno]string{
 		syscall.EWOULDBLOCK: "in use by another process; stop",
@@ -42,7 +41,7 @@ func TestLockErrors(t *testing.T) {
 		syscall.ENOTSUP:     "use a data directory on a local disk",
 		syscall.ENOSYS:      "use a data directory on a local disk",
 		syscall.EBADF:       "make it writable",
-		syscall.EIO:         "in the system's log",
+		syscall.EIO:         "check the system log",
 	} {
 		err := lockError("/d/lock", errno)
 		if !strings.HasPrefix(err.Error(), "/d/lock") || !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), "\n") {
@@ -54,8 +53,8 @@ func TestLockErrors(t *testing.T) {
 	}
 }
 
-// The lock of a segment stands for a write that has outlived its process.
-func TestLogIsNotOpenedBeforeAnOldWriteEnds(t *testing.T) {
+// A locked segment indicates a write that has outlived its process.
+func TestOpenWaitsForInFlightWrite(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := CreateSegments(path, "a-cluster")
@@ -73,7 +72,7 @@ func TestLogIsNotOpenedBeforeAnOldWriteEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := OpenSegments(path, "a-cluster"); !errors.Is(err, ErrInUse) {
-		t.Errorf("while the write is under way: got %v, want ErrInUse", err)
+		t.Errorf("while the write is in flight: got %v, want ErrInUse", err)
 	}
 	old.Close()
 	if s, err = OpenSegments(path, "a-cluster"); err != nil {

@@ -15,30 +15,30 @@ import (
 
 const sector = 512
 
-// memDisk is a disk in memory that knows what a power loss can leave: everything that was
-// synced. Later changes survive in any combination: each sector may have any content that
-// it had since then, and each created, renamed or removed name may or may not be there.
+// memDisk is an in-memory fileSystem that simulates power loss. Synced state always survives. Each
+// unsynced sector may revert to any of its versions since the last sync, and each unsynced
+// directory change may or may not survive.
 type memDisk struct {
-	inodes map[string]*inode // by name, directories as nil
-	synced map[string]*inode // the names that are durable
-	moves  []move            // since then
-	steps  int               // writes, syncs and changes of names so far
-	// before is called before each step. If it returns an error, the step is not done.
-	// But a power loss may still leave parts of a write.
+	inodes map[string]*inode // by name; nil for directories
+	synced map[string]*inode // the durable names
+	moves  []move            // directory changes since the last sync
+	steps  int               // writes, syncs and directory changes so far
+	// before is called before each step and fails the step by returning an error. Parts of a failed
+	// write may still survive power loss.
 	before func(step int, what string) error
 }
 
 type move struct {
 	name string
-	to   *inode // nil: the name is removed
+	to   *inode // nil for a removal
 	dir  bool
-	from string // of a directory that was renamed
+	from string // old name of a renamed directory
 }
 
 type inode struct {
 	name             string
 	content, durable []byte
-	// versions are the contents that each sector had since the last sync, by its number.
+	// versions holds each sector's contents since the last sync.
 	versions map[int][][]byte
 }
 
@@ -90,7 +90,7 @@ func (d *memDisk) rename(from, to string) error {
 	return nil
 }
 
-// moveName renames a file, or a directory with its content.
+// moveName renames a file or a directory tree.
 func moveName(names map[string]*inode, from, to string) {
 	for name, i := range maps.Clone(names) {
 		if rest, ok := strings.CutPrefix(name, from); ok && (rest == "" || rest[0] == '/') {
@@ -136,7 +136,7 @@ func (d *memDisk) list(dir string) (names []string, err error) {
 	return names, nil
 }
 
-// syncDir makes all names durable, because the log has only one directory.
+// syncDir makes all names durable; the log has only one directory.
 func (d *memDisk) syncDir(string) error {
 	if err := d.step("sync the directory"); err != nil {
 		return err
@@ -200,8 +200,7 @@ func (i *inode) write(b []byte, at int64) {
 	}
 }
 
-// Sync may fail. Then the system forgets that there is something to write, but still
-// returns it to readers.
+// Sync simulates fsyncgate: after a failure the pages are considered clean but remain readable.
 func (f *memFile) Sync() error {
 	if err := f.d.step("sync " + f.i.name); err != nil {
 		if !errors.Is(err, errPower) {
@@ -220,7 +219,7 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
-// Truncate truncates the file. After a power loss it has the new or the old size.
+// Truncate changes the size. After power loss the file has the old or the new size.
 func (f *memFile) Truncate(size int64) error {
 	if err := f.d.step("truncate " + f.i.name); err != nil {
 		return err
@@ -236,14 +235,13 @@ func (f *memFile) Size() (int64, error) { return int64(len(f.i.content)), nil }
 
 func (f *memFile) Close() error { return nil }
 
-// errPower is what every step returns once the power is gone.
+// errPower is returned by every step after power loss.
 var errPower = errors.New("the power is gone")
 
-// errFull is the error of a full disk.
 var errFull = &fs.PathError{Op: "write", Err: syscall.ENOSPC}
 
-// killed is the disk after the process died. Everything that it wrote is there, but a
-// later power loss may still lose what was not synced.
+// killed returns the disk after a process crash. All writes are visible, but unsynced writes can
+// still be lost.
 func (d *memDisk) killed() *memDisk {
 	left := newMemDisk()
 	copies := map[*inode]*inode{nil: nil}
@@ -270,12 +268,13 @@ func (d *memDisk) killed() *memDisk {
 	return left
 }
 
-// unlucky is the disk after a power loss that kept only what was synced.
-func (d *memDisk) unlucky() *memDisk { return d.after(func(int) int { return 0 }) }
+// syncedOnly returns the disk after a power loss that drops all unsynced changes.
+func (d *memDisk) syncedOnly() *memDisk { return d.after(func(int) int { return 0 }) }
 
-// lottery is the disk after a power loss that also kept some of the rest.
-func (d *memDisk) lottery(rnd *rand.Rand) *memDisk {
-	// Sometimes few sectors survive, sometimes nearly all.
+// randomLoss returns the disk after a power loss that keeps a random subset of the unsynced
+// changes.
+func (d *memDisk) randomLoss(rnd *rand.Rand) *memDisk {
+	// Vary the survival rate from few sectors to nearly all.
 	odds := []int{1, 2, 5}[rnd.IntN(3)]
 	few := rnd.IntN(2) == 0
 	return d.after(func(n int) int {
@@ -289,8 +288,8 @@ func (d *memDisk) lottery(rnd *rand.Rand) *memDisk {
 	})
 }
 
-// dirty returns how many sectors a power loss may or may not keep. It returns -1 if one
-// of them has changed more than once, or if a name has changed.
+// dirty returns the number of unsynced sectors, or -1 if a sector has changed more than once or a
+// directory has changed.
 func (d *memDisk) dirty() (sectors int) {
 	if len(d.moves) > 0 {
 		return -1
@@ -313,8 +312,8 @@ func (i *inode) forms() map[int][][]byte {
 	return i.versions
 }
 
-// after is the disk after a power loss. For each sector or name with n versions, choose
-// picks one. The first version is the one that was synced, and the last is the newest.
+// after returns the disk after a power loss. choose picks among the n versions of each sector or
+// name, from the synced version (0) to the newest (n-1).
 func (d *memDisk) after(choose func(n int) int) *memDisk {
 	names := maps.Clone(d.synced)
 	for _, m := range d.moves {

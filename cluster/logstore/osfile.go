@@ -36,12 +36,12 @@ func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.hasRingLocked() {
-		if write := (uring.Step{FD: to.Fd(), Data: b, At: at}); to == f.File {
-			f.ring.Start(write, uring.Step{FD: write.FD})
+		if write := (uring.Op{FD: to.Fd(), Data: b, At: at}); to == f.File {
+			f.ring.Start(write, uring.Op{FD: write.FD})
 		} else {
 			f.ring.Start(write)
 		}
-		if err := f.ring.Wait(); !errors.Is(err, uring.ErrUndone) {
+		if err := f.ring.Wait(); !errors.Is(err, uring.ErrIncomplete) {
 			return f.pathError(err)
 		}
 	}
@@ -101,7 +101,7 @@ func (f *osFile) writeAsync(b []byte) error {
 		return err
 	}
 	f.pending = append(f.pending, b...)
-	f.ring.Start(uring.Step{FD: f.Fd(), Data: f.pending})
+	f.ring.Start(uring.Op{FD: f.Fd(), Data: f.pending})
 	return nil
 }
 
@@ -110,7 +110,7 @@ func (f *osFile) waitAsyncLocked() (err error) {
 	if len(f.pending) == 0 {
 		return nil
 	}
-	if err = f.pathError(f.ring.Wait()); errors.Is(err, uring.ErrUndone) {
+	if err = f.pathError(f.ring.Wait()); errors.Is(err, uring.ErrIncomplete) {
 		_, err = f.WriteAt(f.pending, 0)
 	}
 	f.pending = f.pending[:0]

@@ -4,5 +4,5 @@ package logstore
 
 import "github.com/raftkv/raftkv/tests/tier"
 
-// seeds is how many random runs the crash tests do.
+// seeds is the number of random runs per crash test.
 var seeds = tier.Size(1, 4)

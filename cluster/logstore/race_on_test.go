@@ -2,6 +2,6 @@
 
 package logstore
 
-// seeds is how many random runs the crash tests do. The race detector finds nothing in
-// them, and makes them ten times slower.
+// seeds is the number of random runs per crash test. The race detector slows them tenfold and finds
+// nothing in them.
 const seeds = 1

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// counter is a state machine that counts the entries that it gets.
+// counter is a state machine that counts applied entries.
 type counter struct{ n uint64 }
 
 func (c *counter) Apply(*raft.Log) any { c.n++; return c.n }
@@ -30,8 +30,8 @@ func (c *counter) Persist(sink raft.SnapshotSink) error {
 
 func (c *counter) Release() {}
 
-// One hashicorp/raft node uses these stores. It writes, makes snapshots and cuts its log,
-// and has everything again after each start.
+// A single hashicorp/raft node writes, snapshots and compacts on these stores, and recovers its
+// state after each restart.
 func TestRaftRunsOnTheseStores(t *testing.T) {
 	dir := t.TempDir()
 	l, err := CreateLog(filepath.Join(dir, "raft.log"), uuid)
@@ -46,7 +46,7 @@ func TestRaftRunsOnTheseStores(t *testing.T) {
 	}
 }
 
-// runRaft starts the node, checks that it has that many entries, adds 50, and stops it.
+// runRaft starts the node, checks that it has applied have entries, adds 50 more, and stops it.
 func runRaft(t *testing.T, dir string, bootstrap bool, have uint64) uint64 {
 	t.Helper()
 	l, err := OpenLog(filepath.Join(dir, "raft.log"), uuid)
@@ -81,7 +81,7 @@ func runRaft(t *testing.T, dir string, bootstrap bool, have uint64) uint64 {
 	}
 	check(t, r.Snapshot().Error())
 	if first, _ := l.FirstIndex(); first < 30 {
-		t.Errorf("the log begins at %d: it was not cut", first)
+		t.Errorf("the log begins at %d: it was not compacted", first)
 	}
 	check(t, r.Apply([]byte("after the snapshot"), time.Minute).Error())
 	return have + 51

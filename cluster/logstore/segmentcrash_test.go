@@ -18,16 +18,16 @@ func memSegments(d *memDisk) segmentOptions {
 	return segmentOptions{disk: d, size: 16 << 10, inline: true, step: 6 << 10}
 }
 
-// life runs a log on a disk and records what was acknowledged.
-type life struct {
+// workload runs random operations on a log and tracks what was acknowledged.
+type workload struct {
 	rnd  *rand.Rand
 	s    *Segments
-	done model // everything that was acknowledged
-	next model // the same with the unfinished operation
+	done model // the acknowledged state
+	next model // done plus the operation in flight
 }
 
-// run does that many random operations, or stops at the first error.
-func (l *life) run(ops int) error {
+// run performs ops random operations, stopping at the first error.
+func (l *workload) run(ops int) error {
 	for range ops {
 		if err := l.op(); err != nil {
 			return err
@@ -37,13 +37,13 @@ func (l *life) run(ops int) error {
 	return nil
 }
 
-func (l *life) op() error {
+func (l *workload) op() error {
 	m := &l.next
 	switch k := l.rnd.IntN(24); {
 	case k < 14:
 		from := m.last() + 1
 		if l.rnd.IntN(20) == 0 {
-			from += 3 // a gap, behind a snapshot
+			from += 3 // a gap, as after InstallSnapshot
 		}
 		size := 300
 		if l.rnd.IntN(8) == 0 {
@@ -61,14 +61,14 @@ func (l *life) op() error {
 		max := m.first + l.rnd.Uint64N(uint64(len(m.logs)))
 		m.remove(1, max)
 		return l.s.DeleteRange(1, max)
-	case k < 21: // what the goroutine does
+	case k < 21: // the preallocator's background work
 		return l.s.spare.prepare()
 	}
 	return l.s.marker.sync()
 }
 
-// born makes a log on an empty disk.
-func born(t *testing.T) *memDisk {
+// diskWithLog returns a disk that holds an empty log.
+func diskWithLog(t *testing.T) *memDisk {
 	t.Helper()
 	d := newMemDisk()
 	s, err := createSegments(memLog, uuid, memSegments(d))
@@ -77,10 +77,10 @@ func born(t *testing.T) *memDisk {
 	return d
 }
 
-// lived runs a life that loses power at a step, or never if that is 0.
-func lived(t *testing.T, d *memDisk, seed uint64, ops, cut int) *life {
+// runWorkload runs a workload that loses power at step cut, or never if cut is 0.
+func runWorkload(t *testing.T, d *memDisk, seed uint64, ops, cut int) *workload {
 	t.Helper()
-	l := &life{rnd: rand.New(rand.NewPCG(seed, 1))}
+	l := &workload{rnd: rand.New(rand.NewPCG(seed, 1))}
 	d.steps = 0
 	d.before = func(step int, _ string) error {
 		if cut > 0 && step >= cut {
@@ -98,10 +98,9 @@ func lived(t *testing.T, d *memDisk, seed uint64, ops, cut int) *life {
 	return l
 }
 
-// survives opens the log on a disk after a crash. The log must hold everything that was
-// acknowledged, and the unfinished operation either completely or not at all. It must
-// also accept new entries.
-func (l *life) survives(t *testing.T, d *memDisk, what string) {
+// checkRecovery opens the log after a crash. It must contain everything acknowledged, contain all
+// or none of the operation in flight, and accept new entries.
+func (l *workload) checkRecovery(t *testing.T, d *memDisk, what string) {
 	t.Helper()
 	s, err := openSegments(memLog, uuid, memSegments(d))
 	if err != nil {
@@ -110,12 +109,11 @@ func (l *life) survives(t *testing.T, d *memDisk, what string) {
 	m := l.done
 	if err := m.differs(s); err != nil {
 		if m = l.next; m.differs(s) != nil {
-			t.Fatalf("%s: %v\nwhat was under way: %v", what, err, m.differs(s))
+			t.Fatalf("%s: %v\nwhat was in flight: %v", what, err, m.differs(s))
 		}
 	}
-	// Everything that can be read after a start must be on disk, because power may fail
-	// again at once.
-	again, err := openSegments(memLog, uuid, memSegments(d.unlucky()))
+	// Everything readable after recovery must be durable, because power may fail again immediately.
+	again, err := openSegments(memLog, uuid, memSegments(d.syncedOnly()))
 	if err == nil {
 		err = m.differs(again)
 	}
@@ -127,7 +125,7 @@ func (l *life) survives(t *testing.T, d *memDisk, what string) {
 		t.Fatalf("%s: %v", what, err)
 	}
 	m.store(logs)
-	for how, left := range map[string]*memDisk{"killed": d.killed(), "power": d.unlucky()} {
+	for how, left := range map[string]*memDisk{"killed": d.killed(), "power": d.syncedOnly()} {
 		s, err := openSegments(memLog, uuid, memSegments(left))
 		if err == nil {
 			err = m.differs(s)
@@ -138,36 +136,35 @@ func (l *life) survives(t *testing.T, d *memDisk, what string) {
 	}
 }
 
-// stride is the distance between the steps or offsets at which a test injects its fault. Only the
-// nightly tier tries them all.
+// stride is the distance between fault injection points. Only the nightly tier tries them all.
 var stride = tier.Size(7, 1)
 
-// Power fails, or the process dies, at every write, sync and change of a name. Each
-// unsynced sector survives or does not, in all combinations.
+// Crash or lose power at every write, sync and directory change, with every combination of
+// surviving sectors.
 func TestSegmentsCrashAtEveryStep(t *testing.T) {
 	const ops = 60
 	states, all := 0, 0
 	for seed := range uint64(seeds) {
-		d := born(t)
-		lived(t, d, seed, ops, 0)
+		d := diskWithLog(t)
+		runWorkload(t, d, seed, ops, 0)
 		steps := d.steps
 		for cut := 1; cut <= steps; cut += stride {
-			d := born(t)
-			l := lived(t, d, seed, ops, cut)
+			d := diskWithLog(t)
+			l := runWorkload(t, d, seed, ops, cut)
 			what := fmt.Sprintf("seed %d, step %d of %d", seed, cut, steps)
-			l.survives(t, d.killed(), what+", killed")
-			l.survives(t, d.unlucky(), what+", nothing unsynced survived")
+			l.checkRecovery(t, d.killed(), what+", killed")
+			l.checkRecovery(t, d.syncedOnly(), what+", nothing unsynced survived")
 			states += 2
 			if n := d.dirty(); n >= 0 && n <= 5 {
 				for mask := range 1 << n {
 					i := -1
-					l.survives(t, d.after(func(int) int { i++; return mask >> i & 1 }), fmt.Sprintf("%s, sectors %b", what, mask))
+					l.checkRecovery(t, d.after(func(int) int { i++; return mask >> i & 1 }), fmt.Sprintf("%s, sectors %b", what, mask))
 					states++
 				}
 				continue
 			}
 			for k := range 12 {
-				l.survives(t, d.lottery(rand.New(rand.NewPCG(seed, uint64(cut*100+k)))), fmt.Sprintf("%s, lottery %d", what, k))
+				l.checkRecovery(t, d.randomLoss(rand.New(rand.NewPCG(seed, uint64(cut*100+k)))), fmt.Sprintf("%s, lottery %d", what, k))
 				states++
 			}
 		}
@@ -176,19 +173,19 @@ func TestSegmentsCrashAtEveryStep(t *testing.T) {
 	t.Logf("%d states of the disk at %d steps", states, all)
 }
 
-// Power fails again, at every step of the recovery from the first failure.
+// Lose power a second time, at every step of recovery.
 func TestSegmentsCrashInRecovery(t *testing.T) {
 	const ops = 40
 	states := 0
 	for seed := range uint64(seeds) {
-		d := born(t)
-		lived(t, d, seed, ops, 0)
+		d := diskWithLog(t)
+		runWorkload(t, d, seed, ops, 0)
 		steps := d.steps
 		for cut := 5; cut <= steps; cut += 3 * stride {
-			d := born(t)
-			l := lived(t, d, seed, ops, cut)
+			d := diskWithLog(t)
+			l := runWorkload(t, d, seed, ops, cut)
 			rnd := rand.New(rand.NewPCG(seed, uint64(cut)))
-			base := d.lottery(rnd)
+			base := d.randomLoss(rnd)
 			for second := 1; ; second++ {
 				d := base.killed()
 				d.before = func(step int, _ string) error {
@@ -199,15 +196,15 @@ func TestSegmentsCrashInRecovery(t *testing.T) {
 				}
 				_, err := openSegments(memLog, uuid, memSegments(d))
 				if err == nil {
-					break // the recovery has fewer steps
+					break // recovery has finished
 				}
 				if !errors.Is(err, errPower) {
 					t.Fatal(err)
 				}
 				what := fmt.Sprintf("seed %d, step %d, then step %d of the recovery", seed, cut, second)
-				l.survives(t, d.killed(), what)
-				l.survives(t, d.unlucky(), what)
-				l.survives(t, d.lottery(rnd), what)
+				l.checkRecovery(t, d.killed(), what)
+				l.checkRecovery(t, d.syncedOnly(), what)
+				l.checkRecovery(t, d.randomLoss(rnd), what)
 				states += 3
 			}
 		}
@@ -215,8 +212,8 @@ func TestSegmentsCrashInRecovery(t *testing.T) {
 	t.Logf("%d states of the disk", states)
 }
 
-// Power fails at every step while a log is being made. Afterwards there is no log or an
-// empty one, and it can be made again.
+// Lose power at every step of creation. The log must be missing or empty afterwards, and creation
+// must succeed again.
 func TestSegmentsCrashInCreation(t *testing.T) {
 	for cut := 1; ; cut++ {
 		d := newMemDisk()
@@ -231,7 +228,7 @@ func TestSegmentsCrashInCreation(t *testing.T) {
 			break
 		}
 		for k := range 20 {
-			left := d.lottery(rand.New(rand.NewPCG(uint64(cut), uint64(k))))
+			left := d.randomLoss(rand.New(rand.NewPCG(uint64(cut), uint64(k))))
 			s, err := openSegments(memLog, uuid, memSegments(left))
 			if err != nil && !errors.Is(err, ErrMissing) {
 				t.Errorf("step %d: %v", cut, err)
@@ -243,7 +240,7 @@ func TestSegmentsCrashInCreation(t *testing.T) {
 			}
 			s, err = createSegments(memLog, uuid, memSegments(left))
 			if err != nil {
-				t.Errorf("step %d, made anew: %v", cut, err)
+				t.Errorf("step %d, recreated: %v", cut, err)
 				continue
 			}
 			check(t, s.StoreLogs(testEntries(1, 3)))
@@ -251,24 +248,24 @@ func TestSegmentsCrashInCreation(t *testing.T) {
 	}
 }
 
-// After a failed write or sync, the log accepts nothing more. Everything that it had
-// acknowledged is there after the next start.
+// After a failed write or sync the log rejects all writes, and a restart recovers everything
+// acknowledged.
 func TestSegmentsFailAtEveryStep(t *testing.T) {
 	const ops = 40
 	broken := errors.New("input/output error")
 	for seed := range uint64(min(seeds, 3)) {
-		d := born(t)
-		lived(t, d, seed, ops, 0)
+		d := diskWithLog(t)
+		runWorkload(t, d, seed, ops, 0)
 		steps := d.steps
 		for cut := 8; cut <= steps; cut += stride {
-			d := born(t)
-			l := &life{rnd: rand.New(rand.NewPCG(seed, 1))}
+			d := diskWithLog(t)
+			l := &workload{rnd: rand.New(rand.NewPCG(seed, 1))}
 			var err error
 			l.s, err = openSegments(memLog, uuid, memSegments(d))
 			check(t, err)
 			d.steps = 0
 			d.before = func(step int, _ string) error {
-				if step == cut { // only once, because a later success proves nothing
+				if step == cut { // fail only once; a later success must not be trusted
 					return broken
 				}
 				return nil
@@ -289,21 +286,21 @@ func TestSegmentsFailAtEveryStep(t *testing.T) {
 				t.Errorf("seed %d, step %d: after a failure: %v", seed, cut, err)
 			}
 			what := fmt.Sprintf("seed %d, failure at step %d", seed, cut)
-			l.survives(t, d.killed(), what)
-			l.survives(t, d.lottery(rand.New(rand.NewPCG(seed, uint64(cut)))), what)
+			l.checkRecovery(t, d.killed(), what)
+			l.checkRecovery(t, d.randomLoss(rand.New(rand.NewPCG(seed, uint64(cut)))), what)
 		}
 	}
 }
 
-// The disk is full from some step on, until it has room again. Meanwhile nothing is done
-// by halves, and everything that was refused can be done later.
+// The disk is temporarily full, starting at each step in turn. Rejected operations must have no
+// effect and must succeed later.
 func TestSegmentsFullAtEveryStep(t *testing.T) {
 	const ops = 40
 	refused := 0
 	for seed := range uint64(min(seeds, 3)) {
 		for cut := 1; cut < 150; cut += stride {
-			d := born(t)
-			l := &life{rnd: rand.New(rand.NewPCG(seed, 1))}
+			d := diskWithLog(t)
+			l := &workload{rnd: rand.New(rand.NewPCG(seed, 1))}
 			var err error
 			l.s, err = openSegments(memLog, uuid, memSegments(d))
 			check(t, err)
@@ -334,7 +331,7 @@ func TestSegmentsFullAtEveryStep(t *testing.T) {
 				}
 				l.done = l.next
 			}
-			l.survives(t, d.killed(), fmt.Sprintf("seed %d, full at step %d", seed, cut))
+			l.checkRecovery(t, d.killed(), fmt.Sprintf("seed %d, full at step %d", seed, cut))
 		}
 	}
 	if refused == 0 {
@@ -342,13 +339,13 @@ func TestSegmentsFullAtEveryStep(t *testing.T) {
 	}
 }
 
-// If several segments are removed at once, a power loss may leave any of them.
+// Power loss while deleting several segments may leave any subset of them.
 func TestSegmentsCrashInRemoval(t *testing.T) {
 	for k := range tier.Size[uint64](15, 60) {
-		d := born(t)
+		d := diskWithLog(t)
 		s, err := openSegments(memLog, uuid, memSegments(d))
 		check(t, err)
-		l := &life{rnd: rand.New(rand.NewPCG(k, 3)), s: s}
+		l := &workload{rnd: rand.New(rand.NewPCG(k, 3)), s: s}
 		for range 60 {
 			logs := randomLogs(l.rnd, l.done.last()+1, 4, 900)
 			check(t, s.StoreLogs(logs))
@@ -369,20 +366,20 @@ func TestSegmentsCrashInRemoval(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.done = l.next
-		left := d.lottery(l.rnd)
-		l.survives(t, left, fmt.Sprint("lottery ", k))
+		left := d.randomLoss(l.rnd)
+		l.checkRecovery(t, left, fmt.Sprint("lottery ", k))
 		s, err = openSegments(memLog, uuid, memSegments(left))
 		check(t, err)
 		if names, _ := left.list(memLog); len(names) != len(s.segs)+len(s.spare.ready)+1 {
-			t.Errorf("lottery %d: %d segments and these files: %v", k, len(s.segs), names)
+			t.Errorf("run %d: %d segments and these files: %v", k, len(s.segs), names)
 		}
 	}
 }
 
-// A removed tail does not come back, whatever bytes around it survive.
-func TestCutTailNeverComesBack(t *testing.T) {
+// A truncated tail must not reappear, whichever sectors survive.
+func TestTruncatedTailNeverReappears(t *testing.T) {
 	for keep := uint64(1); keep < 12; keep++ {
-		d := born(t)
+		d := diskWithLog(t)
 		s, err := openSegments(memLog, uuid, memSegments(d))
 		check(t, err)
 		m := &model{}
@@ -399,7 +396,7 @@ func TestCutTailNeverComesBack(t *testing.T) {
 				m.store(other)
 			}
 			for k := range 40 {
-				left := d.lottery(rand.New(rand.NewPCG(keep, uint64(k))))
+				left := d.randomLoss(rand.New(rand.NewPCG(keep, uint64(k))))
 				s, err := openSegments(memLog, uuid, memSegments(left))
 				check(t, err)
 				if err := m.differs(s); err != nil {

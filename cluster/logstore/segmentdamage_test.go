@@ -12,19 +12,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// written is a log on a disk in memory, and what it holds.
-type written struct {
+// logFixture is a log on a memDisk, with its expected content.
+type logFixture struct {
 	d     *memDisk
 	m     model
-	ends  []int64 // of the last segment's appends
-	start []model // the state before each of them
-	name  string  // of the last segment
+	ends  []int64 // end offsets of the last segment's appends
+	start []model // the state before each of those appends
+	name  string  // file name of the last segment
 }
 
 // writeLog stores entries until the third segment holds a few appends.
-func writeLog(t *testing.T, closed bool) *written {
+func writeLog(t *testing.T, closed bool) *logFixture {
 	t.Helper()
-	w := &written{d: born(t)}
+	w := &logFixture{d: diskWithLog(t)}
 	s, err := openSegments(memLog, uuid, memSegments(w.d))
 	check(t, err)
 	check(t, s.spare.prepare())
@@ -49,9 +49,9 @@ func writeLog(t *testing.T, closed bool) *written {
 	return w
 }
 
-// judge opens a damaged log. The result must be a one-line error about one of its files,
-// everything that was stored, or one of the given states with less.
-func (w *written) judge(t *testing.T, d *memDisk, what string, less ...model) (refused bool) {
+// tryOpen opens a corrupt log. It must fail with a one-line error, hold all entries, or match one
+// of the shorter states in less.
+func (w *logFixture) tryOpen(t *testing.T, d *memDisk, what string, less ...model) (refused bool) {
 	t.Helper()
 	s, err := openSegments(memLog, uuid, memSegments(d))
 	if err != nil {
@@ -72,8 +72,8 @@ func (w *written) judge(t *testing.T, d *memDisk, what string, less ...model) (r
 	return false
 }
 
-// stale resets the note to its state before the last append, as a power loss does.
-func (w *written) stale(t *testing.T, d *memDisk) {
+// rewindMarker resets the tail marker to before the last append, as power loss can.
+func (w *logFixture) rewindMarker(t *testing.T, d *memDisk) {
 	t.Helper()
 	n, err := openMarker(d, memLog+"/"+markerName, uuid, true)
 	check(t, err)
@@ -81,7 +81,7 @@ func (w *written) stale(t *testing.T, d *memDisk) {
 	s, err := openSegments(memLog, uuid, memSegments(w.d.killed()))
 	check(t, err)
 	b := s.segs[2].file.(*memFile).i.content
-	// The sum of the last record before that end.
+	// Find the checksum of the record that ends there.
 	for pos := int64(segmentStart); pos < n.at.end; {
 		h, ok := parseHeader(b[pos:], pos, s.segs[2].size, s.segs[2].seed)
 		if !ok {
@@ -94,8 +94,8 @@ func (w *written) stale(t *testing.T, d *memDisk) {
 	check(t, n.write())
 }
 
-// forgets resets the note to its state before the first append.
-func (w *written) forgets(t *testing.T, d *memDisk) {
+// resetMarker resets the tail marker to before the first append.
+func (w *logFixture) resetMarker(t *testing.T, d *memDisk) {
 	t.Helper()
 	n, err := openMarker(d, memLog+"/"+markerName, uuid, true)
 	check(t, err)
@@ -103,8 +103,8 @@ func (w *written) forgets(t *testing.T, d *memDisk) {
 	check(t, n.write())
 }
 
-// noteAt is the content that the note had when the log ended there.
-func noteAt(t *testing.T, d *memDisk, end int64) []byte {
+// markerAt returns the tail marker's content for a log that ends at the given offset.
+func markerAt(t *testing.T, d *memDisk, end int64) []byte {
 	t.Helper()
 	d = d.killed()
 	first := d.inodes[memLog+"/"+segmentName(1)].content
@@ -119,11 +119,10 @@ func noteAt(t *testing.T, d *memDisk, end int64) []byte {
 	return d.inodes[memLog+"/"+markerName].content
 }
 
-// Some records are undamaged, belong to the same log and are at the right place, but come
-// from a history that did not happen. That is what an unwritten sector looks like that
-// still has its old content.
-func TestAnotherHistoryIsNoticed(t *testing.T) {
-	d := born(t)
+// Intact records of the same log, at the right offset but from a divergent history, must be
+// detected. A lost sector write looks like this.
+func TestDivergentRecordsAreDetected(t *testing.T) {
+	d := diskWithLog(t)
 	s, err := openSegments(memLog, uuid, memSegments(d))
 	check(t, err)
 	check(t, s.spare.prepare())
@@ -147,36 +146,35 @@ func TestAnotherHistoryIsNoticed(t *testing.T) {
 	branch(other, "y", 1)
 	mixed := d.killed()
 	copy(mixed.inodes[first].content[ends[0]:ends[1]], other.inodes[first].content[ends[0]:ends[1]])
-	w := &written{d: d}
-	if !w.judge(t, mixed, "the other's append") {
-		t.Error("an append of another history went unnoticed")
+	w := &logFixture{d: d}
+	if !w.tryOpen(t, mixed, "the other's append") {
+		t.Error("an append of another history was not detected")
 	}
 	mixed = other.killed()
 	mixed.inodes[memLog+"/"+markerName] = d.killed().inodes[memLog+"/"+markerName]
-	mixed.inodes[memLog+"/"+markerName].content = noteAt(t, d, ends[1])
-	if !w.judge(t, mixed, "the other's note") {
-		t.Error("a note of another history went unnoticed")
+	mixed.inodes[memLog+"/"+markerName].content = markerAt(t, d, ends[1])
+	if !w.tryOpen(t, mixed, "the other's note") {
+		t.Error("a tail marker of another history was not detected")
 	}
-	full, half := born(t), 0
+	full, half := diskWithLog(t), 0
 	s, err = openSegments(memLog, uuid, memSegments(full))
 	check(t, err)
 	check(t, s.spare.prepare())
 	check(t, s.StoreLogs(testEntries(1, 3)))
 	other = full.killed()
-	branch(full, "x", 9)  // on into the next segment
+	branch(full, "x", 9)  // continues into the next segment
 	branch(other, "y", 9) // the same number of bytes
 	mixed = full.killed()
 	mixed.inodes[first] = other.killed().inodes[first]
 	if half = len(mixed.inodes); half < 3 {
 		t.Fatalf("%d files", half)
 	}
-	if !w.judge(t, mixed, "the other's segment") {
-		t.Error("a segment of another history went unnoticed")
+	if !w.tryOpen(t, mixed, "the other's segment") {
+		t.Error("a segment of another history was not detected")
 	}
 }
 
-// After a clean end, every bit of the last segment's records, of its head and of the note
-// is flipped. Each flip is noticed.
+// After a clean shutdown, every bit flip in the last segment or the tail marker must be detected.
 func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 	w := writeLog(t, true)
 	flips := func(name string, from, to int64) {
@@ -187,8 +185,8 @@ func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 				}
 				d := w.d.killed()
 				d.inodes[name].content[at] ^= 1 << bit
-				if !w.judge(t, d, fmt.Sprintf("%s, byte %d, bit %d", name, at, bit)) {
-					t.Errorf("%s, byte %d, bit %d: it went unnoticed", name, at, bit)
+				if !w.tryOpen(t, d, fmt.Sprintf("%s, byte %d, bit %d", name, at, bit)) {
+					t.Errorf("%s, byte %d, bit %d: not detected", name, at, bit)
 				}
 			}
 		}
@@ -196,24 +194,24 @@ func TestEveryBitFlipInSegmentsIsFound(t *testing.T) {
 	flips(w.name, 0, segmentHeaderSize)
 	flips(w.name, segmentStart, w.ends[3])
 	flips(memLog+"/"+markerName, 0, markerSize)
-	// The same in full segments.
+	// Repeat for a full segment.
 	d := w.d.killed()
 	first := d.inodes[memLog+"/"+segmentName(1)].content
 	for at := segmentStart; at < len(first)-4096; at += 97 * stride {
 		d := w.d.killed()
 		d.inodes[memLog+"/"+segmentName(1)].content[at] ^= 4
-		if !w.judge(t, d, fmt.Sprintf("the first segment, byte %d", at)) && first[at] != 0 {
-			t.Errorf("the first segment, byte %d: it went unnoticed", at)
+		if !w.tryOpen(t, d, fmt.Sprintf("the first segment, byte %d", at)) && first[at] != 0 {
+			t.Errorf("the first segment, byte %d: not detected", at)
 		}
 	}
 }
 
-// The same after a power loss, when the note is one append behind. Then a flip in the
-// last append may look like an unfinished append. All others are noticed.
+// After power loss the tail marker may lag by one append, so a flip in that append can pass for a
+// torn write. All other flips must be detected.
 func TestBitFlipsAfterPowerLoss(t *testing.T) {
-	for _, old := range []func(w *written){
-		func(w *written) { w.stale(t, w.d) },
-		func(w *written) { w.forgets(t, w.d) },
+	for _, old := range []func(w *logFixture){
+		func(w *logFixture) { w.rewindMarker(t, w.d) },
+		func(w *logFixture) { w.resetMarker(t, w.d) },
 	} {
 		w := writeLog(t, true)
 		old(w)
@@ -221,7 +219,7 @@ func TestBitFlipsAfterPowerLoss(t *testing.T) {
 	}
 }
 
-func (w *written) flipsAfterPowerLoss(t *testing.T) {
+func (w *logFixture) flipsAfterPowerLoss(t *testing.T) {
 	t.Helper()
 	cut := 0
 	for at := int64(segmentStart); at < w.ends[3]; at += int64(stride) {
@@ -229,22 +227,21 @@ func (w *written) flipsAfterPowerLoss(t *testing.T) {
 		d.inodes[w.name].content[at] ^= 1 << (at % 8)
 		what := fmt.Sprintf("byte %d", at)
 		if at < w.ends[2] {
-			if !w.judge(t, d, what) {
-				t.Errorf("%s: it went unnoticed", what)
+			if !w.tryOpen(t, d, what) {
+				t.Errorf("%s: not detected", what)
 			}
 			continue
 		}
-		if !w.judge(t, d, what, w.start[3]) {
+		if !w.tryOpen(t, d, what, w.start[3]) {
 			cut++
 		}
 	}
 	if cut == 0 {
-		t.Error("nothing was cut off")
+		t.Error("no torn append was dropped")
 	}
 }
 
-// The last segment is truncated at every byte of its last records, or zeroed from there
-// on, or up to there.
+// Truncate or zero the last segment at every byte of its last records.
 func TestTruncationsAndTornWrites(t *testing.T) {
 	w := writeLog(t, true)
 	for at := int64(0); at < w.ends[3]; at += int64(stride) {
@@ -254,47 +251,46 @@ func TestTruncationsAndTornWrites(t *testing.T) {
 		what := fmt.Sprintf("byte %d", at)
 		d := w.d.killed()
 		d.inodes[w.name].content = d.inodes[w.name].content[:at]
-		if !w.judge(t, d, "cut short at "+what) {
-			t.Errorf("cut short at %s: it went unnoticed", what)
+		if !w.tryOpen(t, d, "cut short at "+what) {
+			t.Errorf("cut short at %s: not detected", what)
 		}
 		d = w.d.killed()
 		clear(d.inodes[w.name].content[at:])
 		padding := at > segmentHeaderSize && !slices.ContainsFunc(w.d.inodes[w.name].content[at:], func(c byte) bool { return c != 0 })
-		if !w.judge(t, d, "zeroes from "+what) && !padding {
-			t.Errorf("zeroes from %s: it went unnoticed", what)
+		if !w.tryOpen(t, d, "zeroes from "+what) && !padding {
+			t.Errorf("zeroes from %s: not detected", what)
 		}
 	}
-	// The last append was not finished: only this much of it was written.
-	w.stale(t, w.d)
+	// A torn last append, of which only a part was written.
+	w.rewindMarker(t, w.d)
 	for at := w.ends[2]; at <= w.ends[3]; at += int64(stride) {
 		what := fmt.Sprintf("byte %d", at)
 		d := w.d.killed()
 		clear(d.inodes[w.name].content[at:])
-		if w.judge(t, d, "torn at "+what, w.start[3]) {
-			t.Errorf("torn at %s: taken for damage", what)
+		if w.tryOpen(t, d, "torn at "+what, w.start[3]) {
+			t.Errorf("torn at %s: reported as corruption", what)
 		}
 		d = w.d.killed()
 		clear(d.inodes[w.name].content[w.ends[2]:at])
-		if w.judge(t, d, "only behind "+what, w.start[3]) {
-			t.Errorf("only behind %s: taken for damage", what)
+		if w.tryOpen(t, d, "only behind "+what, w.start[3]) {
+			t.Errorf("only behind %s: reported as corruption", what)
 		}
 	}
-	// Zeroes in place of an earlier append are damage, because the last one comes after
-	// them.
+	// Zeros in an earlier append are corruption, because a later append follows.
 	for from := int64(segmentStart); from < w.ends[2]; from += 8 * int64(stride) {
 		d := w.d.killed()
 		clear(d.inodes[w.name].content[from : from+8])
 		changed := !bytes.Equal(d.inodes[w.name].content, w.d.inodes[w.name].content)
-		if !w.judge(t, d, fmt.Sprintf("8 zeroes at %d", from)) && changed {
-			t.Errorf("8 zeroes at %d: they went unnoticed", from)
+		if !w.tryOpen(t, d, fmt.Sprintf("8 zeroes at %d", from)) && changed {
+			t.Errorf("8 zeroes at %d: not detected", from)
 		}
 	}
 }
 
-// Whole files are missing, swapped, copied from elsewhere, or older than before.
-func TestSegmentFilesThatAreWrong(t *testing.T) {
+// Whole files are missing, swapped, foreign or stale.
+func TestWrongSegmentFiles(t *testing.T) {
 	w := writeLog(t, true)
-	other := writeLog(t, true) // of another node of the same cluster
+	other := writeLog(t, true) // another node of the same cluster
 	foreign := newMemDisk()
 	s, err := createSegments(memLog, "another-uuid", memSegments(foreign))
 	check(t, err)
@@ -335,7 +331,7 @@ func TestSegmentFilesThatAreWrong(t *testing.T) {
 		{"a record moved", func(d *memDisk) {
 			b := d.inodes[seg(3)].content
 			copy(b[w.ends[3]:], b[w.ends[2]:w.ends[3]])
-		}, nil}, // behind the end it is nothing
+		}, nil}, // harmless beyond the end of the log
 		{"the last append over the one before", func(d *memDisk) {
 			b := d.inodes[seg(3)].content
 			copy(b[w.ends[1]:], b[w.ends[2]:w.ends[3]])
@@ -351,17 +347,17 @@ func TestSegmentFilesThatAreWrong(t *testing.T) {
 		if c.name == "segments swapped" && !strings.Contains(err.Error(), "has the name of") {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		w.judge(t, d.killed(), c.name)
+		w.tryOpen(t, d.killed(), c.name)
 		if names, _ := d.list(memLog); c.want == nil && slices.ContainsFunc(names, func(n string) bool { return strings.HasSuffix(n, tmpSuffix) }) {
 			t.Errorf("%s: files %v", c.name, names)
 		}
 	}
 }
 
-// Opening for reading changes nothing, not even the remains of a crash.
+// A read-only open must not modify anything, not even a torn append.
 func TestReadSegmentsChangesNothing(t *testing.T) {
 	w := writeLog(t, true)
-	w.stale(t, w.d)
+	w.rewindMarker(t, w.d)
 	clear(w.d.inodes[w.name].content[w.ends[3]-8:])
 	before := w.d.killed()
 	o := memSegments(w.d)
@@ -383,8 +379,8 @@ func TestReadSegmentsChangesNothing(t *testing.T) {
 	}
 }
 
-// If a bit flips while the log is open, that is noticed when the entry is read.
-func TestSegmentsCheckWhatTheyRead(t *testing.T) {
+// A bit flip while the log is open is detected when the entry is read.
+func TestSegmentsVerifyReads(t *testing.T) {
 	w := writeLog(t, true)
 	s, err := openSegments(memLog, uuid, memSegments(w.d))
 	check(t, err)
@@ -409,11 +405,11 @@ func TestSegmentsCheckWhatTheyRead(t *testing.T) {
 	}
 }
 
-// FuzzSegments: whatever changes in the files of a closed log, opening it either fails
-// with one line, or everything that was stored is there. If the checksums are corrected
-// too, which no disk fault does, it still does not panic.
+// FuzzSegments mutates the files of a closed log. Opening must fail with a one-line error or
+// recover all entries. If the checksums are fixed up too, which no disk fault does, it must still
+// not panic.
 func FuzzSegments(f *testing.F) {
-	w := (*written)(nil)
+	w := (*logFixture)(nil)
 	f.Add([]byte{0, 0, 0, 1, 1})
 	f.Add([]byte{2, 16, 40, 0xff, 0, 2, 16, 80, 1, 1})
 	f.Add([]byte{3, 16, 0, 0, 2})
@@ -444,7 +440,7 @@ func FuzzSegments(f *testing.F) {
 			case e[4]%5 == 3:
 				copy(b[at:], b[int(e[3])*64%len(b):min(len(b), int(e[3])*64%len(b)+128)])
 			default:
-				fixed = resum(b, at&^7, e[3]) || fixed
+				fixed = mutateRecord(b, at&^7, e[3]) || fixed
 			}
 		}
 		s, err := openSegments(memLog, uuid, memSegments(d))
@@ -462,8 +458,8 @@ func FuzzSegments(f *testing.F) {
 	})
 }
 
-// resum changes a record and corrects its checksum.
-func resum(b []byte, at int, with byte) bool {
+// mutateRecord modifies a record and fixes up its checksum.
+func mutateRecord(b []byte, at int, with byte) bool {
 	if at+recordHeaderSize > len(b) || at < segmentStart || len(b) < segmentStart {
 		return false
 	}

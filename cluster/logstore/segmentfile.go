@@ -193,10 +193,8 @@ func (seg *segment) grow(owner identity, size int64) (err error, indeterminate b
 		return err, false
 	}
 	seg.size = size
-	if err := seg.writeHeader(owner); err != nil {
-		return err, true
-	}
-	return nil, false
+	err = seg.writeHeader(owner)
+	return err, err != nil
 }
 
 // trim drops the offsets of entries outside b.

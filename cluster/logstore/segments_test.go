@@ -26,7 +26,7 @@ func smallSegments() segmentOptions {
 	return segmentOptions{disk: osFS{}, size: 64 << 10, step: 20 << 10}
 }
 
-// model is what a log should hold.
+// model is the expected content of a log.
 type model struct {
 	first uint64
 	logs  []*raft.Log
@@ -64,7 +64,7 @@ func sameLog(a, b *raft.Log) bool {
 		bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Extensions, b.Extensions)
 }
 
-// differs describes how a log differs from the model.
+// differs returns an error describing how s differs from the model.
 func (m *model) differs(s Store) error {
 	first, err1 := s.FirstIndex()
 	last, err2 := s.LastIndex()
@@ -116,7 +116,7 @@ func randomLogs(rnd *rand.Rand, from uint64, n, size int) (logs []*raft.Log) {
 	return logs
 }
 
-// Random operations compare a log with a slice. The log is closed and opened in between.
+// Apply random operations, including reopening, to a log and to a model, and compare them.
 func TestSegmentsAgreeWithModel(t *testing.T) {
 	t.Parallel()
 	for seed := range tier.Size[uint64](1, 6) {
@@ -170,9 +170,8 @@ func TestSegmentsAgreeWithModel(t *testing.T) {
 	}
 }
 
-// Entries cannot be removed from the middle of a log, and an entry cannot be stored over
-// another one.
-func TestSegmentsRefuse(t *testing.T) {
+// Deleting from the middle of the log and overwriting an entry are rejected.
+func TestSegmentsRejectInvalidRanges(t *testing.T) {
 	s, _ := newSegments(t, smallSegments())
 	check(t, s.StoreLogs(testEntries(1, 10)))
 	for what, err := range map[string]error{

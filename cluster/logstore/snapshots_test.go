@@ -64,7 +64,7 @@ func newest(t *testing.T, s *Snapshots) *raft.SnapshotMeta {
 	return list[0]
 }
 
-// noise returns random-looking bytes, different at each position.
+// noise returns pseudo-random bytes.
 func noise(size int) []byte {
 	data := make([]byte, size)
 	src := rand.NewChaCha8([32]byte{1})
@@ -118,7 +118,7 @@ func checkModes(t *testing.T, dir string) {
 	}
 }
 
-func TestOpenSnapshotsNarrowsTheDirectory(t *testing.T) {
+func TestOpenSnapshotsRestrictsPermissions(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "snapshots")
 	check(t, os.Mkdir(dir, 0o755))
 	openSnapshots(t, dir, 1)
@@ -147,17 +147,16 @@ func TestRetention(t *testing.T) {
 	s := openSnapshots(t, dir, 2)
 	var ids []string
 	for i := uint64(1); i <= 5; i++ {
-		ids = append(ids, writeSnapshot(t, s, i*9, nil)) // 9, 18, ...: not in the order of their digits
+		ids = append(ids, writeSnapshot(t, s, i*9, nil)) // 9, 18, ...: numeric order differs from lexical order
 	}
 	if got := newest(t, s); got.ID != ids[4] {
 		t.Errorf("newest = %s, want %s", got.ID, ids[4])
 	}
-	s.deleter.flush() // removes the older ones
+	s.deleter.flush() // finish deleting the older snapshots
 	if got, want := names(t, dir), []string{ids[3] + ".snap", ids[4] + ".snap"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
 	}
-	// This one ends late, and has a lower index than a snapshot that was installed
-	// meanwhile.
+	// A slow snapshot finishes after a snapshot with a higher index was installed.
 	writeSnapshot(t, s, 10, nil)
 	if got := newest(t, s); got.ID != ids[4] {
 		t.Errorf("newest = %s, want %s", got.ID, ids[4])
@@ -182,8 +181,8 @@ func TestAReaderOutlivesRetention(t *testing.T) {
 	}
 }
 
-// If the newest snapshot is damaged, that is an error, even if an older one could be read.
-func TestDamagedNewestIsNoStepBack(t *testing.T) {
+// A corrupt newest snapshot is an error, even if an older snapshot is readable.
+func TestNoFallbackToOlderSnapshot(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		damage func(data []byte) []byte
@@ -215,7 +214,7 @@ func TestDamagedNewestIsNoStepBack(t *testing.T) {
 	}
 }
 
-// Whatever bit flips, no wrong byte is ever returned.
+// No bit flip may cause wrong data to be returned.
 func TestEveryFlipInASnapshotIsFound(t *testing.T) {
 	t.Parallel()
 	s := openSnapshots(t, t.TempDir(), 1)
@@ -245,7 +244,7 @@ func TestFlipInALaterBlock(t *testing.T) {
 	}
 }
 
-// A complete block from another snapshot, or from another place, is not accepted.
+// A valid block from another snapshot or position is rejected.
 func TestMisplacedBlock(t *testing.T) {
 	s := openSnapshots(t, t.TempDir(), 2)
 	a := s.path(writeSnapshot(t, s, 1, noise(2*blockSize)))
@@ -267,16 +266,15 @@ func TestMisplacedBlock(t *testing.T) {
 	}
 }
 
-// Copies of the directory show what a crash would leave at any moment of writing. Either
-// the former snapshot is still the newest, or the new one is complete. Unfinished files
-// are removed.
+// Copy the directory at each step of writing a snapshot to simulate a crash. The newest snapshot
+// must be the previous one or the complete new one, and unfinished files must be removed.
 func TestCrashAtEachStep(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir, 2)
 	older := writeSnapshot(t, s, 10, []byte("older"))
 	crash := func(step, wantID string, wantFiles int) {
 		t.Helper()
-		s.deleter.flush() // so that no file is removed while we copy; TestHalfRemovedSnapshotGoesAtTheStart tests that
+		s.deleter.flush() // keep the directory stable while copying
 		after := t.TempDir()
 		check(t, os.CopyFS(filepath.Join(after, "s"), os.DirFS(dir)))
 		s := openSnapshots(t, filepath.Join(after, "s"), 2)
@@ -332,11 +330,11 @@ func TestForeignFilesInTheDirectory(t *testing.T) {
 
 func TestSnapshotsBadArguments(t *testing.T) {
 	if _, err := OpenSnapshots(t.TempDir(), 0, nil); err == nil {
-		t.Error("retain 0 was taken")
+		t.Error("retain 0 was accepted")
 	}
 	s := openSnapshots(t, t.TempDir(), 1)
 	if _, err := s.Create(0, 1, 1, testConfiguration, 0, nil); err == nil {
-		t.Error("version 0 was taken")
+		t.Error("version 0 was accepted")
 	}
 	for _, id := range []string{"", "../../etc/passwd", "1-1-1", strings.Repeat("9", 300)} {
 		if _, _, err := s.Open(id); err == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// benchDir is on the same disk as the sources. A temporary directory may be in memory,
-// where nothing has to wait for a disk.
+// benchDir returns a directory on the same disk as the sources, because the temporary directory may
+// be a tmpfs.
 func benchDir(b *testing.B) string {
 	b.Helper()
 	dir, err := os.MkdirTemp(".", ".bench-")
@@ -109,7 +109,7 @@ func BenchmarkOpen(b *testing.B) {
 			if err := s.Close(); err != nil {
 				b.Fatal(err)
 			}
-			for b.Loop() { // as a node does it
+			for b.Loop() { // as at node startup
 				s, err := k.Open(dir, uuid)
 				if err == nil {
 					err = s.Verify(0)

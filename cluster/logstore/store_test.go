@@ -30,7 +30,7 @@ func eachKind(t *testing.T, test func(t *testing.T, k Kind, dir string, s Store)
 	}
 }
 
-func again(t *testing.T, k Kind, dir string, s Store) Store {
+func reopen(t *testing.T, k Kind, dir string, s Store) Store {
 	t.Helper()
 	check(t, s.Close())
 	s, err := k.Open(dir, uuid)
@@ -46,16 +46,15 @@ func modelOf(logs ...*raft.Log) *model {
 	return m
 }
 
-func agrees(t *testing.T, s Store, m *model) {
+func checkModel(t *testing.T, s Store, m *model) {
 	t.Helper()
 	if err := m.differs(s); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// After an installed snapshot the log continues after a gap. If it begins too late for
-// the snapshot, it is damaged.
-func TestStoreBehindAGap(t *testing.T) {
+// InstallSnapshot leaves a gap in the log. A log that starts too far after the snapshot is corrupt.
+func TestStoreAfterGap(t *testing.T) {
 	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
 		check(t, s.StoreLogs(testEntries(1, 10)))
 		check(t, s.StoreLogs(testEntries(101, 110)))
@@ -70,7 +69,7 @@ func TestStoreBehindAGap(t *testing.T) {
 					t.Errorf("entry %d: %+v, %v", i, got, err)
 				}
 			}
-			s = again(t, k, dir, s)
+			s = reopen(t, k, dir, s)
 		}
 		check(t, s.Close())
 	})
@@ -104,7 +103,6 @@ func TestStoreIsCreatedOnce(t *testing.T) {
 	})
 }
 
-// Another process holds it.
 func TestSegmentsInUse(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Segmented.Create(dir, uuid)
@@ -135,9 +133,8 @@ func TestSegmentsInUse(t *testing.T) {
 	check(t, s.Close())
 }
 
-// While entries are written, and removed at the head and the tail, readers see each entry
-// correctly or not at all.
-func TestStoreReadersBesideAWriter(t *testing.T) {
+// During concurrent appends and deletions, readers see each entry intact or not at all.
+func TestStoreConcurrentReaders(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {
 		var stop atomic.Bool
@@ -188,7 +185,7 @@ func TestStoreReadersBesideAWriter(t *testing.T) {
 	})
 }
 
-// No goroutine is left after a log was closed, or could not be opened.
+// Neither Close nor a failed Open leaks goroutines.
 func TestStoreLeavesNoGoroutine(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	eachKind(t, func(t *testing.T, k Kind, dir string, s Store) {

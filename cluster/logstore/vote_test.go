@@ -30,7 +30,7 @@ func reopenVote(t *testing.T, v *Vote, path string) *Vote {
 	return v
 }
 
-// state is what raft would read from the store.
+// state formats the values that hashicorp/raft would read.
 func state(v *Vote) string {
 	show := func(val any, err error) string {
 		if err != nil {
@@ -98,8 +98,8 @@ func TestStagedTermIsDroppedOnError(t *testing.T) {
 	checkState(t, v, "term not found, vote not found not found")
 }
 
-// plainVote changes the file to raft-boltdb's own format, with values without a checksum.
-func plainVote(t *testing.T, path string, values map[string][]byte) {
+// legacyVote creates a vote file in raft-boltdb's plain format, without checksums.
+func legacyVote(t *testing.T, path string, values map[string][]byte) {
 	t.Helper()
 	v, err := CreateVote(path, uuid)
 	check(t, err)
@@ -121,10 +121,10 @@ func editConf(t *testing.T, path string, edit func(*bbolt.Bucket)) {
 	check(t, db.Close())
 }
 
-func TestOldFormOfTheVote(t *testing.T) {
+func TestLegacyVoteFormat(t *testing.T) {
 	number := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 	path := filepath.Join(t.TempDir(), "raft.vote")
-	plainVote(t, path, map[string][]byte{"CurrentTerm": number(9), "LastVoteTerm": number(8), "LastVoteCand": []byte("old")})
+	legacyVote(t, path, map[string][]byte{"CurrentTerm": number(9), "LastVoteTerm": number(8), "LastVoteCand": []byte("old")})
 	v, err := OpenVote(path, uuid)
 	check(t, err)
 	checkState(t, v, "term 9, vote 8 old")
@@ -136,7 +136,7 @@ func TestOldFormOfTheVote(t *testing.T) {
 	checkState(t, v, "term 10, vote 10 new")
 
 	path = filepath.Join(t.TempDir(), "raft.vote")
-	plainVote(t, path, map[string][]byte{"CurrentTerm": number(1)}) // never voted
+	legacyVote(t, path, map[string][]byte{"CurrentTerm": number(1)}) // never voted
 	v, err = OpenVote(path, uuid)
 	check(t, err)
 	checkState(t, v, "term 1, vote not found not found")
@@ -160,12 +160,11 @@ func TestOtherKeysOfTheVote(t *testing.T) {
 		t.Errorf("a text as a number: %v, want ErrDamaged", err)
 	}
 	if v.Set(keyLastVoteTerm, []byte("12345678")) == nil || v.SetUint64(keyLastVoteCand, 1) == nil {
-		t.Error("a value of the wrong kind was taken")
+		t.Error("a value of the wrong kind was accepted")
 	}
 }
 
-// If a bit of the term or the vote flips, in the value or the key, the file cannot be
-// opened.
+// A bit flip in the term or vote, or a missing key, makes OpenVote fail.
 func TestFlippedVoteIsFound(t *testing.T) {
 	t.Parallel()
 	v, path := newVote(t)
@@ -200,7 +199,7 @@ func TestFlippedVoteIsFound(t *testing.T) {
 func TestCreateVoteAfterACrash(t *testing.T) {
 	v, path := newVote(t)
 	check(t, v.Close())
-	v, err := CreateVote(path, "another") // nothing in it yet
+	v, err := CreateVote(path, "another") // the file has no state yet
 	check(t, err)
 	check(t, v.SetUint64(keyCurrentTerm, 1))
 	check(t, v.Close())
@@ -212,8 +211,7 @@ func TestCreateVoteAfterACrash(t *testing.T) {
 	}
 }
 
-// No checksum covers a file's sentinel. If any bit of it flips, the file is refused with
-// one line that says what to do.
+// The sentinel has no checksum, but any bit flip in it must yield a one-line error with a remedy.
 func TestFlippedSentinel(t *testing.T) {
 	t.Parallel()
 	v, path := newVote(t)

@@ -1,7 +1,7 @@
-// Package offline works on the data directory of a stopped node: Check reads it, Migrate
-// changes the kind of its log, and a Recovery or a Restore makes its node the only voter of a
-// new cluster. It runs no node and takes no part in a cluster; it only asks other nodes who
-// they are. package cluster does not know it.
+// Package offline operates on the data directory of a stopped node. Check verifies it, List prints
+// its log, and Migrate converts the log format. Recovery and Restore make the node the sole voter
+// of a new cluster. The package runs no node; it contacts peers only to see whether they are alive.
+// Package cluster does not depend on it.
 package offline
 
 import (
@@ -21,11 +21,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Check reads the data directory of a stopped node and changes nothing in it. It returns an
-// error only if the directory cannot be read at all; damage is among the report's Findings.
-// It loads the newest snapshot, so it needs as much memory as the node.
+// Check verifies a stopped node's data directory without modifying it. Corruption is reported in
+// Report.Findings; an error means that the directory could not be read at all. Check loads the
+// newest snapshot, so it needs as much memory as the node.
 func Check(dir string) (*Report, error) {
-	release, err := datadir.HoldToRead(dir)
+	release, err := datadir.LockShared(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -41,66 +41,66 @@ func check(dir string, plan *Plan) (*Report, error) {
 	r := &Report{DataDir: dir, Snapshots: []SnapshotReport{}, Addresses: map[string]string{}, Findings: []string{}, plan: plan}
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir, or the file was removed; restore the file from a backup, or start this node anew under another --node-id and --data-dir", dir, datadir.IdentityFile)
+		return nil, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir, or the file was removed; restore the file from a backup, or start a new node with another --node-id and --data-dir", dir, datadir.IdentityFile)
 	}
 	if err != nil {
-		r.find(err)
+		r.addFinding(err)
 		id = datadir.Identity{StoresIn: id.StoresIn, Stores: true}
 	}
 	r.id = id
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
 	r.Crashes = poison.ReadHistory(dir, id.Cluster)
-	r.book(filepath.Join(dir, datadir.BookFile))
+	r.readAddresses(filepath.Join(dir, datadir.BookFile))
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
-		r.find(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
+		r.addFinding(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
 	if free, err := statfs.Free(dir); err == nil {
 		r.FreeBytes = uint64(free)
 	}
 	if id.Stores {
-		r.stores(filepath.Join(dir, id.StoresIn))
+		r.readStores(filepath.Join(dir, id.StoresIn))
 	}
 	return r, nil
 }
 
-func (r *Report) find(err error) { r.Findings = append(r.Findings, err.Error()) }
+func (r *Report) addFinding(err error) { r.Findings = append(r.Findings, err.Error()) }
 
-// book reads the address book. Damage to it costs nothing, since all in it is a hint.
-func (r *Report) book(path string) {
+// readAddresses reads the address book, which is only a hint and safe to delete.
+func (r *Report) readAddresses(path string) {
 	addresses, err := datadir.ReadAddresses(path)
 	switch {
 	case err == nil:
 		r.Addresses = addresses
 	case !errors.Is(err, fs.ErrNotExist):
-		r.find(fmt.Errorf("%s cannot be read (%v); delete it, the node learns the addresses anew", path, err))
+		r.addFinding(fmt.Errorf("%s cannot be read (%v); delete it, and the node will relearn the addresses", path, err))
 	}
 }
 
-// stores reads vote, snapshots and log.
-func (r *Report) stores(dir string) {
+// readStores reads the vote, snapshots and log.
+func (r *Report) readStores(dir string) {
 	votes, err := logstore.ReadVote(filepath.Join(dir, datadir.VoteFile), r.ClusterID)
 	if err != nil {
-		r.find(err)
+		r.addFinding(err)
 	} else {
 		defer votes.Close()
-		r.votes(votes)
+		r.readVote(votes)
 	}
-	newest, err := r.snapshots(filepath.Join(dir, datadir.SnapshotDir), votes)
+	newest, err := r.readSnapshots(filepath.Join(dir, datadir.SnapshotDir), votes)
 	if err != nil {
-		r.find(err)
+		r.addFinding(err)
 	}
-	r.log(dir, newest)
+	r.readLog(dir, newest)
 }
 
-func (r *Report) votes(votes *logstore.Vote) {
-	r.Term, _ = votes.GetUint64([]byte("CurrentTerm")) // 0 if not found; ReadVote has read both values
+func (r *Report) readVote(votes *logstore.Vote) {
+	r.Term, _ = votes.GetUint64([]byte("CurrentTerm")) // 0 if absent; ReadVote has verified the values
 	r.Vote.Term, _ = votes.GetUint64([]byte("LastVoteTerm"))
 	candidate, _ := votes.Get([]byte("LastVoteCand"))
 	r.Vote.Candidate = string(candidate)
 }
 
-// snapshots reads all snapshots, and returns the place in the log where the newest one ends.
-func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.EntryID, err error) {
+// readSnapshots verifies all snapshots and returns the last entry of the newest.
+func (r *Report) readSnapshots(dir string, votes *logstore.Vote) (newest logstore.EntryID, err error) {
 	snaps, ids, err := logstore.ReadSnapshots(dir)
 	if err != nil {
 		return newest, err
@@ -116,11 +116,11 @@ func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.En
 		}
 		s := SnapshotReport{File: filepath.Join(dir, id), Whole: err == nil}
 		if err != nil {
-			r.find(err)
+			r.addFinding(err)
 		}
 		if meta != nil {
 			s.Index, s.Term, s.Bytes = meta.Index, meta.Term, meta.Size
-			r.configure(meta.ConfigurationIndex, meta.Configuration)
+			r.setConfiguration(meta.ConfigurationIndex, meta.Configuration)
 			if meta.Index > newest.Index {
 				newest = logstore.EntryID{Index: meta.Index, Term: meta.Term}
 			}
@@ -133,8 +133,8 @@ func (r *Report) snapshots(dir string, votes *logstore.Vote) (newest logstore.En
 	return newest, snaps.Against(votes)
 }
 
-// logKind is the kind of log that identity.json names. If that file is damaged, it is the
-// kind that is there.
+// logKind returns the log format named in identity.json or, if that file is corrupt, the format
+// found on disk.
 func (r *Report) logKind(dir string) logstore.Kind {
 	kind := r.id.LogKind()
 	if found, err := logstore.Find(dir); r.id.Sum == "" && r.id.UUID == "" && err == nil && len(found) == 1 {
@@ -146,30 +146,30 @@ func (r *Report) logKind(dir string) logstore.Kind {
 	return kind
 }
 
-// log reads the entries that count besides the newest snapshot.
-func (r *Report) log(dir string, newest logstore.EntryID) {
+// readLog verifies the log, unless it conflicts with the newest snapshot.
+func (r *Report) readLog(dir string, newest logstore.EntryID) {
 	kind := r.logKind(dir)
 	path := kind.Path(dir)
 	r.Log.Store = kind
 	logs, err := kind.Read(dir, r.ClusterID)
 	if err != nil {
-		r.find(err)
+		r.addFinding(err)
 		return
 	}
 	defer logs.Close()
-	r.Log.Bytes, _ = logs.Bytes() // known, since it was opened just now
+	r.Log.Bytes, _ = logs.Bytes() // cannot fail on a log that was just opened
 	err = logstore.EachAfterSnapshot(logs, newest, func(l *raft.Log) error {
-		if err := r.entry(l); err != nil {
+		if err := r.checkEntry(l); err != nil {
 			return fmt.Errorf("%s: entry %d cannot be read (%w); use the version of raftkv that wrote it, or restore this node from the others", path, l.Index, err)
 		}
 		return nil
 	})
 	if err != nil {
-		r.find(err)
+		r.addFinding(err)
 	}
 }
 
-func (r *Report) entry(l *raft.Log) error {
+func (r *Report) checkEntry(l *raft.Log) error {
 	switch l.Type {
 	case raft.LogCommand:
 		if _, err := entry.Decode(l.Data); err != nil && r.plan.keeps(l.Index) {
@@ -180,17 +180,17 @@ func (r *Report) entry(l *raft.Log) error {
 		if err != nil {
 			return err
 		}
-		r.configure(l.Index, c)
+		r.setConfiguration(l.Index, c)
 	}
 	if r.Log.Entries == 0 {
-		r.Log.First = Place{l.Index, l.Term}
+		r.Log.First = Position{l.Index, l.Term}
 	}
-	r.Log.Last = Place{l.Index, l.Term}
+	r.Log.Last = Position{l.Index, l.Term}
 	r.Log.Entries++
 	return nil
 }
 
-// decodeConfiguration returns an error where the library's function panics.
+// decodeConfiguration is raft.DecodeConfiguration with an error instead of a panic.
 func decodeConfiguration(data []byte) (c raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -200,7 +200,7 @@ func decodeConfiguration(data []byte) (c raft.Configuration, err error) {
 	return raft.DecodeConfiguration(data), nil
 }
 
-func (r *Report) configure(index uint64, c raft.Configuration) {
+func (r *Report) setConfiguration(index uint64, c raft.Configuration) {
 	if index < r.Configuration.Index {
 		return
 	}

@@ -10,26 +10,27 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// editor applies the entries of a log without the commands that a plan skips, and in such a way that
-// all other commands have the outcome that their clients were told.
+// editor replays log entries without the commands that a plan skips, while preserving the outcome
+// that clients saw for every other command.
 type editor struct {
 	plan  *Plan
 	first uint64 // the first entry that the plan changes
-	// dependent reports that commands from first on may have been acknowledged. known has their
-	// outcomes, or is nil if they could not be learned.
+	// dependent is set if commands from first on may have been acknowledged. known holds their
+	// original outcomes, or is nil if those could not be determined.
 	dependent bool
 	known     *outcomes
 
 	chunks     assembler
-	unverified []uint64 // the entry of each transaction whose WATCH was ignored without a known outcome
+	unverified []uint64 // entries whose WATCH was ignored without a known outcome
 	failing    []uint64 // entries in which more commands fail than originally
 }
 
-// skippedCommand takes the place of a skipped command. It fails as an unknown command, and the later
-// commands of its entry keep their random seeds, which depend on their positions.
+// skippedCommand replaces a skipped command and fails as unknown. It keeps the positions, and thus
+// the random seeds, of the entry's later commands.
 var skippedCommand = [][]byte{[]byte("SKIPPED")}
 
-// collectChunks reads an entry up to the base snapshot, where a large proposal may have begun.
+// collectChunks buffers chunks from entries covered by the base snapshot, where a large proposal
+// may have started.
 func (e *editor) collectChunks(l *raft.Log, base uint64) error {
 	if l.Index > base || l.Type != raft.LogCommand {
 		return nil
@@ -44,7 +45,7 @@ func (e *editor) collectChunks(l *raft.Log, base uint64) error {
 	return nil
 }
 
-// edit changes an entry before it is applied.
+// edit rewrites an entry before it is applied.
 func (e *editor) edit(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
 	if e.plan.skipsIn(at.Index) {
 		e.skipCommands(at.Index, b)
@@ -94,14 +95,14 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 	}
 }
 
-// forceOutcome removes the commands that did not run originally, lifts the budget from the others, and
-// replaces the eviction candidates by the keys that were evicted.
+// forceOutcome removes the commands that did not run originally, lifts the budget for the rest, and
+// replaces eviction candidates with the keys that were actually evicted.
 func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	var out outcome
 	if e.known != nil {
 		out, b.Budget = e.known.entries[index], entry.Budget{}
 	} else {
-		b.Budget = entry.Budget{Steps: b.Budget.Steps} // most likely runs out where it did originally
+		b.Budget = entry.Budget{Steps: b.Budget.Steps} // the step budget most likely runs out at the same point
 	}
 	for _, c := range out.starved {
 		cmd := &b.Proposals[c.proposal].Commands[c.command]
@@ -115,7 +116,7 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 		p.Commands = slices.Delete(p.Commands, c.command, c.command+1)
 	}
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.Evicts(&p) })
-	// Evictions name the current versions, so a key that this entry writes stays.
+	// Evictions use current versions, so a key that this entry rewrites survives.
 	var victims []fsm.Victim
 	m.Choose(func(keys *fsm.Choices) {
 		for _, v := range out.evicted {
@@ -129,13 +130,14 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	}
 }
 
-// assembler rebuilds large proposals from their chunks, by the Machine's rules.
+// assembler reassembles chunked proposals the same way as the state machine.
 type assembler struct {
 	shelf chunk.Shelf
 	term  uint64
 }
 
-// add takes the next proposal of the log. It returns the large proposal that p completes, or nil.
+// add consumes the log's next proposal. It returns the reassembled proposal if p is its last chunk,
+// and nil otherwise.
 func (a *assembler) add(term uint64, now int64, p *entry.Proposal) *entry.Proposal {
 	part, is := chunk.Of(p)
 	if !is {
@@ -150,6 +152,6 @@ func (a *assembler) add(term uint64, now int64, p *entry.Proposal) *entry.Propos
 	if data == nil {
 		return nil
 	}
-	whole, _ := chunk.Join(data) // nil if it is malformed, and then the Machine rejects it too
+	whole, _ := chunk.Join(data) // nil if malformed; the state machine rejects it too
 	return whole
 }

@@ -26,10 +26,9 @@ type ListOptions struct {
 	Detail   describe.Detail
 }
 
-// List prints the log of a stopped node, one command on each line. It applies nothing and changes
-// nothing.
+// List prints a stopped node's log, one command per line, without applying or modifying it.
 func List(out io.Writer, dir string, o ListOptions) error {
-	release, err := datadir.HoldToRead(dir)
+	release, err := datadir.LockShared(dir)
 	if err != nil {
 		return err
 	}
@@ -41,19 +40,19 @@ func List(out io.Writer, dir string, o ListOptions) error {
 	defer logs.Close()
 	p := &printer{out: bufio.NewWriter(out), ListOptions: o}
 	err = logstore.EachAfterSnapshot(logs, newest, p.entry)
-	if errors.Is(err, errListed) {
+	if errors.Is(err, errEndOfRange) {
 		err = nil
 	}
 	if err == nil && !p.printed && (o.From > 0 || o.To > 0) {
-		first, _ := logs.FirstIndex() // known since the log was opened
+		first, _ := logs.FirstIndex() // cannot fail on an open log
 		last, _ := logs.LastIndex()
 		err = fmt.Errorf("the log has no entry in that range: it holds the entries %d to %d", first, last)
 	}
 	return errors.Join(err, p.out.Flush())
 }
 
-// errListed ends the iteration after ListOptions.To.
-var errListed = errors.New("end of the range")
+// errEndOfRange stops the iteration after ListOptions.To.
+var errEndOfRange = errors.New("end of the range")
 
 // openLog opens a directory's log for reading, and returns the position of its newest snapshot.
 func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err error) {
@@ -91,14 +90,14 @@ type printer struct {
 	chunks  assembler
 	printed bool
 
-	// These describe the current entry.
+	// The entry being printed.
 	log  *raft.Log
 	time string
 }
 
 func (p *printer) entry(l *raft.Log) error {
 	if p.To > 0 && l.Index > p.To {
-		return errListed
+		return errEndOfRange
 	}
 	p.log, p.time = l, "-"
 	if l.Type != raft.LogCommand {
@@ -114,7 +113,7 @@ func (p *printer) entry(l *raft.Log) error {
 	n := 0
 	for i := range b.Proposals {
 		proposal := &b.Proposals[i]
-		whole := p.chunks.add(l.Term, b.Now, proposal) // also before From, where a large proposal may begin
+		whole := p.chunks.add(l.Term, b.Now, proposal) // even before From, where a large proposal may start
 		if l.Index >= p.From {
 			err = p.proposal(n+1, proposal, whole)
 		}
@@ -123,11 +122,11 @@ func (p *printer) entry(l *raft.Log) error {
 	if n == 0 {
 		return p.line(0, "cluster", "(no commands: advances the clock)")
 	}
-	return err // a bufio.Writer repeats its first error
+	return err // bufio.Writer errors are sticky
 }
 
-// proposal prints the commands of a proposal, numbered from first. whole is the large proposal that it
-// completes, or nil; all commands of that one share the number of the chunk.
+// proposal prints a proposal's commands, numbered from first. whole is the reassembled proposal
+// that it completes, or nil; its commands all share the chunk's number.
 func (p *printer) proposal(first int, proposal, whole *entry.Proposal) (err error) {
 	step := 1
 	if chunk, is := chunk.Of(proposal); is {

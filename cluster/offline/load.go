@@ -15,17 +15,18 @@ func (r *Report) loadSnapshot() {
 		return
 	}
 	s := &r.Snapshots[0]
-	switch err := restoreFile(s.File); {
+	switch err := restoreFile(fsm.New(), s.File); {
 	case err == nil:
 		s.Loaded = true
 	case fsm.Newer(err):
-		r.find(fmt.Errorf("%s: %w; use the version of raftkv that wrote it, or a newer one", s.File, err))
+		r.addFinding(fmt.Errorf("%s: %w; use the version of raftkv that wrote it, or a newer one", s.File, err))
 	default:
-		r.find(fmt.Errorf("%s has valid checksums but does not load: %w; restore this node from the others, or the cluster from a backup", s.File, err))
+		r.addFinding(fmt.Errorf("%s has valid checksums but does not load: %w; restore this node from the others, or the cluster from a backup", s.File, err))
 	}
 }
 
-func restoreFile(path string) error {
+// restoreFile loads the snapshot at path into m.
+func restoreFile(m *fsm.Machine, path string) error {
 	snaps, _, err := logstore.ReadSnapshots(filepath.Dir(path))
 	if err != nil {
 		return err
@@ -35,5 +36,5 @@ func restoreFile(path string) error {
 		return err
 	}
 	defer in.Close()
-	return fsm.New().Restore(in)
+	return m.Restore(in)
 }

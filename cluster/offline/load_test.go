@@ -27,7 +27,7 @@ func TestCheckLoadsTheSnapshot(t *testing.T) {
 	dir := survivor(t, true)
 	report, err := Check(dir)
 	if must(t, err); len(report.Findings) > 0 || !report.Snapshots[0].Loaded {
-		t.Fatalf("a sound directory: %+v", report)
+		t.Fatalf("an intact directory: %+v", report)
 	}
 
 	snaps, err := logstore.OpenSnapshots(filepath.Join(dir, datadir.SnapshotDir), 2, nil)

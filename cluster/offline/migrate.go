@@ -11,27 +11,26 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// migrateChunk is how many bytes of entries are written at once.
-const migrateChunk = 1 << 20
+// migrateBatchBytes is the amount of entry data copied per write.
+const migrateBatchBytes = 1 << 20
 
-// Migration is what Migrate did.
+// Migration is the result of Migrate.
 type Migration struct {
 	From, To logstore.Kind
 	Entries  int
 }
 
-// Migrate turns the log of a stopped node into one of another kind. It makes the new log
-// beside the old one. One rename of identity.json switches over, and only then the old log
-// is removed. So after a crash the directory has one whole log, of either kind, and Migrate
-// can be called again to do the rest.
+// Migrate converts a stopped node's log to another format. It writes the new log next to the old,
+// switches by atomically replacing identity.json, and then removes the old log. After a crash the
+// directory has a complete log in one of the formats, and calling Migrate again finishes the job.
 func Migrate(dir string, to logstore.Kind) (*Migration, error) { return migrate(dir, to, nil) }
 
-// migrate is Migrate; for crash see take.
+// migrate is Migrate with a crash hook; see runSteps.
 func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migration, error) {
 	if err := logstore.CheckKind(to); err != nil {
 		return nil, err
 	}
-	release, err := datadir.HoldToChange(dir)
+	release, err := datadir.LockExclusive(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -41,12 +40,12 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 	case err != nil:
 		return nil, err
 	case len(r.Findings) > 0:
-		return nil, fmt.Errorf("this data dir is not sound: %s", r.Findings[0])
+		return nil, fmt.Errorf("this data dir failed its check: %s", r.Findings[0])
 	case !r.id.Stores:
 		return nil, fmt.Errorf("%s holds no log yet: start its node with --log-store %s", dir, to)
 	}
 	m := &Migration{From: r.id.LogKind(), To: to, Entries: r.Log.Entries}
-	if err := take("migrate", m.steps(r), crash); err != nil {
+	if err := runSteps("migrate", m.steps(r), crash); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -55,7 +54,7 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 func (m *Migration) steps(r *Report) []step {
 	stores := filepath.Join(r.DataDir, r.id.StoresIn)
 	if m.From == m.To {
-		// A log of another kind is what a migration that was cut off has left behind.
+		// A log in another format is left over from an interrupted migration.
 		var steps []step
 		for _, other := range logstore.Kinds {
 			if other != m.To {
@@ -74,7 +73,7 @@ func (m *Migration) steps(r *Report) []step {
 	}
 }
 
-// copy makes the new log, with all that Raft will need of the old one.
+// copy creates the new log and copies the entries that Raft needs.
 func (m *Migration) copy(stores string, r *Report) error {
 	from, err := m.From.Read(stores, r.ClusterID)
 	if err != nil {
@@ -84,41 +83,40 @@ func (m *Migration) copy(stores string, r *Report) error {
 	if err != nil {
 		return errors.Join(err, from.Close())
 	}
-	err = copyEntries(from, to, newestOf(r))
+	err = copyEntries(from, to, newestSnapshot(r))
 	if last, lastErr := to.LastIndex(); err == nil && (lastErr != nil || last != r.Log.Last.Index) {
 		err = errors.Join(fmt.Errorf("the new log ends at entry %d, the old one at %d", last, r.Log.Last.Index), lastErr)
 	}
 	return errors.Join(err, to.Close(), from.Close())
 }
 
-// newestOf is the place in the log where the newest snapshot ends.
-func newestOf(r *Report) logstore.EntryID {
+// newestSnapshot returns the last entry of the newest snapshot, or zero if there is none.
+func newestSnapshot(r *Report) logstore.EntryID {
 	if len(r.Snapshots) == 0 {
 		return logstore.EntryID{}
 	}
 	return logstore.EntryID{Index: r.Snapshots[0].Index, Term: r.Snapshots[0].Term}
 }
 
-// copyEntries copies the entries that follow the newest snapshot, and those before it that
-// join them without a gap.
+// copyEntries copies the entries after the newest snapshot, plus the contiguous entries before it.
 func copyEntries(from, to logstore.Store, newest logstore.EntryID) error {
-	var wait []*raft.Log
+	var batch []*raft.Log
 	size := 0
 	flush := func() error {
-		if len(wait) == 0 {
+		if len(batch) == 0 {
 			return nil
 		}
-		err := to.StoreLogs(wait)
-		wait, size = nil, 0
+		err := to.StoreLogs(batch)
+		batch, size = nil, 0
 		return err
 	}
 	err := logstore.EachAfterSnapshot(from, newest, func(l *raft.Log) error {
-		if n := len(wait); n > 0 && wait[n-1].Index+1 != l.Index {
-			wait = nil // the log begins anew after a gap
+		if n := len(batch); n > 0 && batch[n-1].Index+1 != l.Index {
+			batch = nil // the log restarts after a gap
 		}
 		entry := *l
-		wait = append(wait, &entry)
-		if size += len(l.Data) + len(l.Extensions); size < migrateChunk {
+		batch = append(batch, &entry)
+		if size += len(l.Data) + len(l.Extensions); size < migrateBatchBytes {
 			return nil
 		}
 		return flush()

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// The log is converted to the other kind and back without losing anything. Whichever step
-// a crash comes before, the directory is intact and can be migrated again.
+// Converting the log and back loses nothing. After a crash before any step, the directory is intact
+// and can be migrated again.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	for _, snapshot := range tier.Size([]bool{true}, []bool{false, true}) {
@@ -34,12 +34,12 @@ func TestMigrate(t *testing.T) {
 				if err != nil && !errors.Is(err, crashed) {
 					t.Fatal(err)
 				}
-				holds(t, dir)
+				checkKeys(t, dir)
 				m, again := Migrate(dir, to)
 				if again != nil || m.To != to {
 					t.Fatalf("to %s, again after a crash at step %d: %+v, %v", to, at, m, again)
 				}
-				after := holds(t, dir).Report
+				after := checkKeys(t, dir).Report
 				if after.Log.Store != to || after.Log.Last != before.Log.Last || after.Log.First != before.Log.First || after.Log.Entries != before.Log.Entries {
 					t.Errorf("to %s: %+v before, %+v after", to, before.Log, after.Log)
 				}
@@ -54,8 +54,8 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// A node uses the kind of log that the directory has. If it was told another one, it says
-// so in one line. It also continues with a log that was migrated.
+// A node keeps its directory's log format and rejects a conflicting setting with a one-line error.
+// It also starts on a migrated log.
 func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 	dir := survivor(t, true)
 	for _, has := range []logstore.Kind{logstore.Bolt, logstore.Segmented} {
@@ -67,7 +67,7 @@ func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 				t.Errorf("%q asked for, %q there: %v", asked, has, err)
 			}
 			if err != nil && (strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "raftkv migrate")) {
-				t.Errorf("no way out in %q", err)
+				t.Errorf("no remedy in %q", err)
 			}
 		}
 		d.Close()
@@ -82,7 +82,7 @@ func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0], logstore.Segmented.Path(dir)) {
 		t.Errorf("findings: %q", r.Findings)
 	}
-	if _, err := Migrate(dir, logstore.Bolt); err == nil || !strings.Contains(err.Error(), "not sound") {
+	if _, err := Migrate(dir, logstore.Bolt); err == nil || !strings.Contains(err.Error(), "failed its check") {
 		t.Errorf("a damaged log was migrated: %v", err)
 	}
 }

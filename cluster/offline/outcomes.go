@@ -10,12 +10,12 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// outcomes records which commands took effect in the original history. The log does not say: WATCH
-// and evictions compare key versions, which come from one counter, and a budget depends on the size of
-// the data. Skipping a command changes both for all later entries.
+// outcomes records which commands took effect in the original history, which the log does not show.
+// WATCH and evictions compare key versions, which come from a shared counter, and budgets depend on
+// the data size. Skipping a command changes both for all later entries.
 type outcomes struct {
-	first   uint64             // the first entry that is recorded
-	entries map[uint64]outcome // by index; an entry with the zero outcome is absent
+	first   uint64             // first index recorded
+	entries map[uint64]outcome // by index; zero outcomes are omitted
 }
 
 type outcome struct {
@@ -73,14 +73,15 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	return out
 }
 
-// commandReplies splits the reply to a proposal into those of its commands. ran is false for an aborted
-// transaction. A last chunk counts as one command that stands for the whole large proposal.
+// commandReplies splits a proposal's reply into per-command replies. ran is false for an aborted
+// transaction. A final chunk counts as a single command that represents the whole reassembled
+// proposal.
 func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran bool) {
 	reader := resp.NewReader(bufio.NewReaderSize(bytes.NewReader(reply), min(len(reply), 4096)))
 	for value, err := reader.Read(); err == nil; value, err = reader.Read() {
 		replies = append(replies, value)
 	}
-	if _, chunk := chunk.Of(p); chunk { // one that was deferred has no reply
+	if _, chunk := chunk.Of(p); chunk { // a deferred chunk has no reply
 		return replies, len(reply) > 0 && string(reply) != "*-1\r\n"
 	}
 	if p.Atomic && len(replies) == 1 {
@@ -89,8 +90,8 @@ func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran 
 	return replies, true
 }
 
-// isRejection reports whether a reply is an error by which the entry's budget keeps a command from
-// running. A script's errors have other texts, and may follow writes.
+// isRejection reports whether reply means that the entry's budget prevented the command from
+// running. Script errors have different texts and may follow writes.
 func isRejection(reply resp.Value) bool {
 	text := resp.Error(reply.Str)
 	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
@@ -98,7 +99,7 @@ func isRejection(reply resp.Value) bool {
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
 }
 
-// absent returns copies of the victims that m does not store.
+// absent returns copies of the victims that no longer exist in m.
 func absent(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
 	m.Choose(func(keys *fsm.Choices) {
 		for _, v := range victims {

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// Plan says which part of the log a Recovery keeps. The zero value keeps all of it.
+// Plan selects the part of the log that a Recovery keeps. The zero value keeps everything.
 type Plan struct {
 	Skip  []Skip
 	Until uint64 // the last entry to keep; 0 means the end of the log
-	// Retry is the index of an entry that is applied although it has crashed this node.
+	// Retry is the index of an entry to apply even though it has crashed this node.
 	Retry uint64
-	// RecordCrashes makes the crash file tell the next run if an entry ends this process. It takes over
-	// the runtime's crash output, which is process-wide.
+	// RecordCrashes uses the crash file to record the entry that kills this process, for the next
+	// run. It takes over the runtime's process-wide crash output.
 	RecordCrashes bool
-	// Progress, if set, receives a line before each step that may take long.
+	// Progress, if set, is called before each potentially slow step.
 	Progress func(line string)
 	// Log, if set, receives warnings about slow entries.
 	Log *slog.Logger
 }
 
-// Skip selects a log entry, or some of its commands, to be left out.
+// Skip selects a log entry, or some of its commands, to omit.
 type Skip struct {
 	Index uint64
 	// First and Last number the commands of the entry from 1, as raftkv log does. Both are 0 for the
@@ -66,10 +66,10 @@ func (s Skip) String() string {
 
 func (s Skip) whole() bool { return s.First == 0 }
 
-// Edits reports whether the plan leaves anything out.
+// Edits reports whether the plan omits anything.
 func (p *Plan) Edits() bool { return len(p.Skip) > 0 || p.Until > 0 }
 
-// keeps reports whether an entry is applied, wholly or in part.
+// keeps reports whether at least part of an entry is applied.
 func (p *Plan) keeps(index uint64) bool {
 	return (p.Until == 0 || index <= p.Until) && !slices.Contains(p.Skip, Skip{Index: index})
 }
@@ -79,12 +79,12 @@ func (p *Plan) skipsIn(index uint64) bool {
 	return slices.ContainsFunc(p.Skip, func(s Skip) bool { return s.Index == index })
 }
 
-// skipsCommand reports whether the plan names command n of an entry.
+// skipsCommand reports whether the plan skips command n of an entry.
 func (p *Plan) skipsCommand(index uint64, n int) bool {
 	return slices.ContainsFunc(p.Skip, func(s Skip) bool { return s.Index == index && s.First <= n && n <= s.Last })
 }
 
-// firstEdit returns the first index that is not replayed as it was logged, at most last+1.
+// firstEdit returns the first index that the plan alters, or last+1 if there is none.
 func (p *Plan) firstEdit(last uint64) uint64 {
 	first := last + 1
 	if p.Until > 0 {

@@ -30,15 +30,15 @@ import (
 
 const oldCluster = "11111111-2222-3333-4444-555555555555"
 
-// survivor makes the data directory of n1, the only one of three voters that is left. It
-// has the keys k0 to k9; with a snapshot, the first five are in it.
+// survivor creates the data directory of n1, the last of three voters, with keys k0 to k9. If
+// snapshot is set, the first five keys are in a snapshot.
 func survivor(t *testing.T, snapshot bool) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	must(t, os.Mkdir(dir, 0o700))
 	file := func(name string) string { return filepath.Join(dir, name) }
 	must(t, datadir.WriteIdentity(file(datadir.IdentityFile), datadir.Identity{Format: 1, NodeID: "n1", UUID: oldCluster, State: datadir.Founded, Cluster: oldCluster, Stores: true, Bootstrapped: true}))
-	writeBook(t, dir, map[string]string{"n2": "127.0.0.1:1"})
+	writeAddressBook(t, dir, map[string]string{"n2": "127.0.0.1:1"})
 	votes, err := logstore.CreateVote(file(datadir.VoteFile), oldCluster)
 	must(t, err)
 	must(t, votes.SetUint64([]byte("CurrentTerm"), 7))
@@ -83,8 +83,8 @@ func survivor(t *testing.T, snapshot bool) string {
 	return dir
 }
 
-// writeBook writes a directory's address book in the old form, without a checksum.
-func writeBook(t *testing.T, dir string, addresses map[string]string) {
+// writeAddressBook writes a legacy address book without a checksum.
+func writeAddressBook(t *testing.T, dir string, addresses map[string]string) {
 	t.Helper()
 	text, err := json.Marshal(map[string]any{"addresses": addresses})
 	must(t, err)
@@ -95,7 +95,7 @@ func set(key, value string) entry.Proposal {
 	return entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte(key), []byte(value)}}}}
 }
 
-// command is an entry as the first programs wrote it.
+// command encodes p in the original entry format.
 func command(p entry.Proposal) *raft.Log {
 	return &raft.Log{Type: raft.LogCommand, Data: entry.Append(nil, &entry.Batch{Version: feature.First, ID: 1, Now: 1, Proposals: []entry.Proposal{p}})}
 }
@@ -107,15 +107,15 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// holds fails the test unless recover would find all keys in the directory.
-func holds(t *testing.T, dir string) *Recovery {
+// checkKeys fails the test unless a recovery of dir would find all keys.
+func checkKeys(t *testing.T, dir string) *Recovery {
 	t.Helper()
 	r := &Recovery{dir: dir, machine: fsm.New()}
 	var err error
 	r.Report, err = Check(dir)
 	must(t, err)
 	if len(r.Report.Findings) > 0 {
-		t.Fatalf("not sound: %q", r.Report.Findings)
+		t.Fatalf("findings: %q", r.Report.Findings)
 	}
 	must(t, r.replay())
 	for i := range 10 {
@@ -129,9 +129,8 @@ func holds(t *testing.T, dir string) *Recovery {
 	return r
 }
 
-// Whichever step a crash comes before, the directory is either the old one or the new
-// one, complete and with all data. recover can be run again on both; on the new one, it
-// does the remaining steps.
+// After a crash before any step, the directory holds the complete old or new state. Running recover
+// again finishes the job in both cases.
 func TestRecoverCrashes(t *testing.T) {
 	t.Parallel()
 	for _, snapshot := range tier.Size([]bool{true}, []bool{false, true}) {
@@ -149,13 +148,13 @@ func TestRecoverCrashes(t *testing.T) {
 				switched = switched || step == "identity"
 				return nil
 			}
-			switched = false // until the step that switches over was taken
+			switched = false // set once identity.json is replaced
 			_, err = r.Apply()
 			r.Close()
 			if err != nil && !errors.Is(err, crashed) {
 				t.Fatal(err)
 			}
-			got := holds(t, dir)
+			got := checkKeys(t, dir)
 			if isNew := got.Report.ClusterID != oldCluster; isNew != switched {
 				t.Errorf("crash before %q: cluster %s", steps[len(steps)-1], got.Report.ClusterID)
 			}
@@ -165,7 +164,7 @@ func TestRecoverCrashes(t *testing.T) {
 				checkAgain(t, dir)
 			}
 			if err == nil {
-				checkKept(t, dir)
+				checkArchived(t, dir)
 				break
 			}
 			if switched {
@@ -178,9 +177,8 @@ func TestRecoverCrashes(t *testing.T) {
 	}
 }
 
-// checkFinishes runs recover again after one that was interrupted when the directory
-// already belonged to the new cluster. It interrupts it before each of the remaining
-// steps, and then lets it finish.
+// checkFinishes resumes a recovery that was interrupted after the switch. It crashes before each
+// remaining step and then lets the recovery finish.
 func checkFinishes(t *testing.T, dir, cluster string) {
 	t.Helper()
 	crashed := errors.New("crash")
@@ -208,18 +206,18 @@ func checkFinishes(t *testing.T, dir, cluster string) {
 		if !errors.Is(err, crashed) {
 			t.Fatal(err)
 		}
-		checkRecovered(t, holds(t, dir))
+		checkRecovered(t, checkKeys(t, dir))
 	}
-	checkRecovered(t, holds(t, dir))
-	checkKept(t, dir)
+	checkRecovered(t, checkKeys(t, dir))
+	checkArchived(t, dir)
 }
 
-// checkKept checks that the node's old data is kept completely, that none of it is left
-// in its former place, and that nothing is left to do.
-func checkKept(t *testing.T, dir string) {
+// checkArchived verifies that all old data was moved to the archive and that the recovery is
+// complete.
+func checkArchived(t *testing.T, dir string) {
 	t.Helper()
-	before := filepath.Join(dir, beforePrefix+oldCluster)
-	if old, err := Check(before); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster || old.Last() != (Place{13, 4}) {
+	before := filepath.Join(dir, archivePrefix+oldCluster)
+	if old, err := Check(before); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster || old.Last() != (Position{13, 4}) {
 		t.Errorf("what was kept: %+v, %v", old, err)
 	}
 	left := []string{}
@@ -239,8 +237,8 @@ func checkKept(t *testing.T, dir string) {
 	}
 }
 
-// A recovered node is recovered again, and that is interrupted. The stores of the first
-// recovery, which are not at the top of the data directory, are kept, too.
+// Interrupt a second recovery. The first recovery's stores, which are in a subdirectory, must be
+// archived too.
 func TestRecoverTwice(t *testing.T) {
 	dir := survivor(t, true)
 	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
@@ -248,7 +246,7 @@ func TestRecoverTwice(t *testing.T) {
 	first, err := r.Apply()
 	r.Close()
 	must(t, err)
-	again := &Recovery{dir: dir, machine: fsm.New()} // as if others had joined and were lost
+	again := &Recovery{dir: dir, machine: fsm.New()} // as if other nodes had joined and been lost
 	again.Report, err = Check(dir)
 	must(t, errors.Join(err, again.resume(), again.replay()))
 	again.crash = func(step string) error {
@@ -268,8 +266,8 @@ func TestRecoverTwice(t *testing.T) {
 	second, err := r.Apply()
 	r.Close()
 	must(t, err)
-	for path, cluster := range map[string]string{dir: second, filepath.Join(dir, beforePrefix+first): first} {
-		if got := holds(t, path).Report.ClusterID; got != cluster {
+	for path, cluster := range map[string]string{dir: second, filepath.Join(dir, archivePrefix+first): first} {
+		if got := checkKeys(t, path).Report.ClusterID; got != cluster {
 			t.Errorf("%s is of cluster %s, want %s", path, got, cluster)
 		}
 	}
@@ -278,7 +276,7 @@ func TestRecoverTwice(t *testing.T) {
 	}
 }
 
-// checkAgain runs recover again after one that was interrupted.
+// checkAgain reruns an interrupted recovery.
 func checkAgain(t *testing.T, dir string) {
 	t.Helper()
 	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
@@ -286,11 +284,11 @@ func checkAgain(t *testing.T, dir string) {
 	id, err := r.Apply()
 	r.Close()
 	must(t, err)
-	checkRecovered(t, holds(t, dir))
+	checkRecovered(t, checkKeys(t, dir))
 	if left, _ := filepath.Glob(filepath.Join(dir, recoveredPrefix+"*")); len(left) != 1 || !strings.HasSuffix(left[0], id) {
 		t.Errorf("left over: %q", left)
 	}
-	if old, err := Check(filepath.Join(dir, beforePrefix+oldCluster)); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster {
+	if old, err := Check(filepath.Join(dir, archivePrefix+oldCluster)); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster {
 		t.Errorf("what was kept: %+v, %v", old, err)
 	}
 }
@@ -298,7 +296,7 @@ func checkAgain(t *testing.T, dir string) {
 func checkRecovered(t *testing.T, r *Recovery) {
 	t.Helper()
 	rep := r.Report
-	if !slices.Equal(rep.Configuration.Voters, []string{"n1"}) || rep.Last() != (Place{13, 4}) || rep.State != datadir.Founded {
+	if !slices.Equal(rep.Configuration.Voters, []string{"n1"}) || rep.Last() != (Position{13, 4}) || rep.State != datadir.Founded {
 		t.Errorf("voters %q, last %v, %s", rep.Configuration.Voters, rep.Last(), rep.State)
 	}
 	if rep.Term != 7 || rep.Vote != (VoteReport{6, "n2"}) {
@@ -311,7 +309,7 @@ func checkRecovered(t *testing.T, r *Recovery) {
 		t.Errorf("cluster %s, members %v", r.machine.ClusterID(), got)
 	}
 	if rep.id.Voids(oldCluster) {
-		t.Error("the directory claims that the old cluster was never founded")
+		t.Error("the directory claims that the old cluster was never bootstrapped")
 	}
 }
 
@@ -325,14 +323,14 @@ func TestRecoverRefuses(t *testing.T) {
 		{"no data dir", func(t *testing.T) string { return t.TempDir() }, datadir.IdentityFile},
 		{"pristine", func(t *testing.T) string {
 			dir := t.TempDir()
-			pristine(t, dir)
+			initDataDir(t, dir)
 			return dir
 		}, "nothing to recover"},
 		{"damaged", func(t *testing.T) string {
 			dir := survivor(t, false)
 			must(t, os.Truncate(logstore.Bolt.Path(dir), 4096))
 			return dir
-		}, "not sound"},
+		}, "failed its check"},
 		{"removed", func(t *testing.T) string {
 			dir := survivor(t, false)
 			path := filepath.Join(dir, datadir.IdentityFile)
@@ -344,7 +342,7 @@ func TestRecoverRefuses(t *testing.T) {
 		}, "was removed from cluster"},
 		{"in the way", func(t *testing.T) string {
 			dir := survivor(t, false)
-			must(t, os.Mkdir(filepath.Join(dir, beforePrefix+oldCluster), 0o700))
+			must(t, os.Mkdir(filepath.Join(dir, archivePrefix+oldCluster), 0o700))
 			return dir
 		}, "move it away"},
 		{"running", func(t *testing.T) string {
@@ -353,7 +351,7 @@ func TestRecoverRefuses(t *testing.T) {
 			must(t, err)
 			t.Cleanup(d.Close)
 			return dir
-		}, "a node runs"},
+		}, "a node is running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := c.make(t)
@@ -369,24 +367,24 @@ func TestRecoverRefuses(t *testing.T) {
 	}
 }
 
-// Whatever accepts a connection at a voter's address may be that voter, whatever it answers.
-func TestRecoverCountsWhoDoesNotSay(t *testing.T) {
+// Any listener at a voter's address may be that voter, whatever it answers.
+func TestRecoverCountsUnidentifiedPeer(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
-		node       bool // one for certain, which nobody can call foreign
+		node       bool // certainly a node, so --foreign has no effect
 	}{
 		{"a node of another version", "RAFTKV\r\n\x63\x01\x00\x00", true},
 		{"a node with TLS", "RAFTKV\r\n\x02\x0b\x0c\x00" + strings.Repeat("\x00", 12), true},
 		{"another protocol", "-ERR unknown command\r\n", false},
 		{"a reset", "", false},
 	} {
-		addr := answering(t, c.says)
+		addr := serveReply(t, c.says)
 		t.Run(c.name, func(t *testing.T) {
 			for _, at := range []struct {
 				name  string
 				book  map[string]string
 				know  Around
-				alive string // "" where it counts as nobody
+				alive string // empty if it does not count as alive
 			}{
 				{"a voter's address", map[string]string{"n2": addr}, Around{}, "n2 at " + addr},
 				{"an address to ask", map[string]string{}, Around{Ask: []string{addr}}, addr},
@@ -397,7 +395,7 @@ func TestRecoverCountsWhoDoesNotSay(t *testing.T) {
 					at.alive = "n2 at " + addr
 				}
 				dir := survivor(t, false)
-				writeBook(t, dir, at.book)
+				writeAddressBook(t, dir, at.book)
 				r, err := OpenRecovery(context.Background(), dir, at.know, Plan{})
 				if err == nil {
 					r.Close()
@@ -411,13 +409,13 @@ func TestRecoverCountsWhoDoesNotSay(t *testing.T) {
 	}
 }
 
-// If something accepts the connection but is silent, it may be a voter that hangs.
-func TestRecoverCountsWhoHangs(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel takes connections
+// A silent listener may be a stalled voter.
+func TestRecoverCountsStalledPeer(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections
 	must(t, err)
 	defer ln.Close()
 	dir := survivor(t, false)
-	writeBook(t, dir, map[string]string{"n2": ln.Addr().String()})
+	writeAddressBook(t, dir, map[string]string{"n2": ln.Addr().String()})
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := OpenRecovery(ctx, dir, Around{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
@@ -425,9 +423,9 @@ func TestRecoverCountsWhoHangs(t *testing.T) {
 	}
 }
 
-// answering listens, sends everybody the same answer and closes the connection. With an
-// empty answer, it resets the connection.
-func answering(t *testing.T, says string) (addr string) {
+// serveReply starts a listener that sends a fixed reply and closes the connection. An empty reply
+// resets the connection.
+func serveReply(t *testing.T, says string) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -441,7 +439,7 @@ func answering(t *testing.T, says string) (addr string) {
 			if says == "" {
 				_ = conn.(*net.TCPConn).SetLinger(0)
 			} else {
-				_, _ = io.ReadAtLeast(conn, make([]byte, 512), 1) // unread, it would be a reset too
+				_, _ = io.ReadAtLeast(conn, make([]byte, 512), 1) // closing with unread data would also reset
 				_, _ = io.WriteString(conn, says)
 			}
 			conn.Close()
@@ -454,7 +452,7 @@ func answering(t *testing.T, says string) (addr string) {
 	return ln.Addr().String()
 }
 
-// listing returns the names and contents below a directory, except for the lock.
+// listing returns the names and contents of all files under dir except the lock.
 func listing(t *testing.T, dir string) (list []string) {
 	t.Helper()
 	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -473,7 +471,7 @@ func TestCheckChangesNothing(t *testing.T) {
 	before := listing(t, dir)
 	r, err := Check(dir)
 	must(t, err)
-	want := LogReport{Store: logstore.Bolt, First: Place{9, 3}, Last: Place{13, 4}, Entries: 5, Bytes: r.Log.Bytes}
+	want := LogReport{Store: logstore.Bolt, First: Position{9, 3}, Last: Position{13, 4}, Entries: 5, Bytes: r.Log.Bytes}
 	if r.Log != want || len(r.Findings) > 0 || r.Addresses["n2"] != "127.0.0.1:1" || len(r.Configuration.Voters) != 3 {
 		t.Errorf("%+v", r)
 	}
@@ -485,24 +483,24 @@ func TestCheckChangesNothing(t *testing.T) {
 	}
 }
 
-// pristine makes the data directory of a node that never took part in a cluster.
-func pristine(t *testing.T, dir string) {
+// initDataDir creates the data directory of a node that never joined a cluster.
+func initDataDir(t *testing.T, dir string) {
 	t.Helper()
 	d, err := datadir.Open(dir, "n1")
 	must(t, err)
 	d.Close()
 }
 
-func TestCheckPristine(t *testing.T) {
+func TestCheckUninitialized(t *testing.T) {
 	dir := t.TempDir()
-	pristine(t, dir)
+	initDataDir(t, dir)
 	if r, err := Check(dir); err != nil || r.State != datadir.Pristine || r.NodeID != "n1" || len(r.Findings) > 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
 
-// While a node runs, nobody else can use its directory.
-func TestNodeRuns(t *testing.T) {
+// Offline commands fail while a node is running.
+func TestRefusedWhileNodeIsRunning(t *testing.T) {
 	dir := survivor(t, false)
 	d, err := datadir.Open(dir, "n1")
 	must(t, err)
@@ -510,8 +508,8 @@ func TestNodeRuns(t *testing.T) {
 	_, checked := Check(dir)
 	_, migrated := Migrate(dir, logstore.Segmented)
 	for _, err := range []error{checked, migrated} {
-		if err == nil || !strings.Contains(err.Error(), "a node runs") {
-			t.Errorf("beside a node: %v", err)
+		if err == nil || !strings.Contains(err.Error(), "a node is running") {
+			t.Errorf("while a node is running: %v", err)
 		}
 	}
 }

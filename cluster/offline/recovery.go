@@ -10,37 +10,33 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Recovery makes the node of one data directory the only voter of a new cluster, after a
-// majority of the old one was lost permanently, or to remove a poison entry.
-// The new cluster has its own UUID. The members
-// that are left of the old one might still form a majority, and no handshake ever lets them
-// into the new one. Before Apply, only the crash file is written.
+// Recovery makes one node the sole voter of a new cluster, after permanent loss of quorum or to
+// remove a poison entry. The new cluster gets a new UUID, so the handshake rejects the old members,
+// which might still form a quorum. Nothing but the crash file is written before Apply.
 type Recovery struct {
-	Report *Report  // of the directory
+	Report *Report
 	Alive  []string // other voters that answered, as "id at address"
-	// Notes tell the operator what the plan leaves out, one sentence or two each.
+	// Notes describe, for the operator, what the plan omits.
 	Notes []string
-	// Unfinished is the old cluster of an earlier recovery that was cut off after the
-	// directory had become the new cluster's. Then Apply only does what was left to do.
-	// It is empty if there is no such recovery.
+	// Unfinished is the old cluster's UUID if an earlier recovery was interrupted after switching
+	// the directory to the new cluster. Apply then only finishes that recovery.
 	Unfinished string
 
 	dir           string
 	plan          Plan
 	base          SnapshotReport   // where the replay starts; zero for the empty state
-	othersApplied uint64           // an index that one of the compared nodes has applied
-	old           datadir.Identity // what is replaced, or was
-	machine       *fsm.Machine     // all that the plan keeps, applied
+	othersApplied uint64           // highest index known to be applied by a compared node
+	old           datadir.Identity // the identity being replaced
+	machine       *fsm.Machine     // the replayed state
 	release       func()
-	crash         func(step string) error // see take
+	crash         func(step string) error // see runSteps
 }
 
-// OpenRecovery reads the data directory of a stopped node, which must be sound. It asks the
-// other voters whether they live, at the addresses in the directory and at those that it is
-// told. It returns an error if this node and those that answer are a majority, or if any
-// answers while the plan leaves something out. Then it replays the log. Close it at the end.
-func OpenRecovery(ctx context.Context, dir string, around Around, plan Plan) (_ *Recovery, err error) {
-	release, err := datadir.HoldToChange(dir)
+// OpenRecovery checks a stopped node's data directory, probes the other voters, and replays the
+// log. It fails if the directory is corrupt, if this node and the live voters form a quorum, or if
+// any voter is alive while the plan omits entries. The caller must Close the result.
+func OpenRecovery(ctx context.Context, dir string, peers Around, plan Plan) (_ *Recovery, err error) {
+	release, err := datadir.LockExclusive(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -56,9 +52,9 @@ func OpenRecovery(ctx context.Context, dir string, around Around, plan Plan) (_ 
 	}
 	switch {
 	case len(r.Report.Findings) > 0:
-		return nil, fmt.Errorf("this data dir is not sound: %s", r.Report.Findings[0])
+		return nil, fmt.Errorf("this data dir failed its check: %s", r.Report.Findings[0])
 	case r.Report.State == datadir.Left:
-		return nil, fmt.Errorf("%s was removed from cluster %s, which went on without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a member, nothing was changed",
+		return nil, fmt.Errorf("%s was removed from cluster %s, which continued without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a member, nothing was changed",
 			r.Report.NodeID, r.Report.ClusterID, dir)
 	case r.Report.State == datadir.Pristine || r.Report.Last().Index == 0:
 		return nil, fmt.Errorf("%s holds nothing to recover: its node never took part in a cluster", dir)
@@ -66,30 +62,30 @@ func OpenRecovery(ctx context.Context, dir string, around Around, plan Plan) (_ 
 	if err := r.resume(); err != nil || r.Unfinished != "" {
 		return r, err
 	}
-	if err := r.compare(around.Compare); err != nil {
+	if err := r.compare(peers.Compare); err != nil {
 		return nil, err
 	}
-	if err := r.askAround(ctx, around); err != nil { // fail before a long replay
+	if err := r.checkVoters(ctx, peers); err != nil { // fail before a long replay
 		return nil, err
 	}
-	asked := r.owners(around.Ask)
+	asked := r.votersByAddr(peers.Ask)
 	if err := r.replay(); err != nil {
 		return nil, err
 	}
-	if maps.Equal(asked, r.owners(around.Ask)) {
+	if maps.Equal(asked, r.votersByAddr(peers.Ask)) {
 		return r, nil
 	}
-	return r, r.askAround(ctx, around) // the replicated state knows further addresses
+	return r, r.checkVoters(ctx, peers) // the replayed state has additional addresses
 }
 
-// Close lets the directory go.
+// Close unlocks the directory.
 func (r *Recovery) Close() { r.release() }
 
 func (r *Recovery) stores(name string) string {
 	return filepath.Join(r.dir, r.Report.id.StoresIn, name)
 }
 
-// compare returns an error if the data directory of another node has a longer log.
+// compare returns an error if any of the given data directories has a more up-to-date log.
 func (r *Recovery) compare(dirs []string) error {
 	mine := r.Report
 	for _, dir := range dirs {
@@ -103,7 +99,7 @@ func (r *Recovery) compare(dirs []string) error {
 		}
 		a, b := other.Last(), mine.Last()
 		if len(other.Findings) == 0 && (a.Term > b.Term || a.Term == b.Term && a.Index > b.Index) {
-			return fmt.Errorf("%s holds more: its last entry is (term %d, index %d), and this one's is (term %d, index %d); recover that one instead, nothing was changed",
+			return fmt.Errorf("%s has a newer log: its last entry is (term %d, index %d), and this one's is (term %d, index %d); recover that one instead, nothing was changed",
 				dir, a.Term, a.Index, b.Term, b.Index)
 		}
 		r.othersApplied = max(r.othersApplied, other.applied())
@@ -112,7 +108,7 @@ func (r *Recovery) compare(dirs []string) error {
 }
 
 func (r *Recovery) checkOther(dir string) (*Report, error) {
-	release, err := datadir.HoldToRead(dir)
+	release, err := datadir.LockShared(dir)
 	if err != nil {
 		return nil, err
 	}

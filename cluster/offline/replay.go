@@ -1,14 +1,15 @@
 package offline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -19,8 +20,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// replay brings r.machine to the end of what the plan keeps: a snapshot, and the entries after it,
-// committed or not.
+// replay loads a snapshot into r.machine and applies the entries that the plan keeps, committed or
+// not.
 func (r *Recovery) replay() error {
 	s, err := r.checkPlan()
 	if err != nil {
@@ -28,17 +29,14 @@ func (r *Recovery) replay() error {
 	}
 	var known *outcomes
 	first := r.plan.firstEdit(r.Report.Last().Index)
-	// Whatever follows a skipped command was acknowledged only if a node has applied that command.
+	// Commands after a skipped command can have been acknowledged only if some node applied it.
 	dependent := s.lastKeptWrite >= first && r.wasApplied(s, first)
 	if dependent {
 		if known, err = r.learnOutcomes(first, s.lastKeptWrite); err != nil {
 			return err
 		}
 	}
-	end := r.Report.Last().Index
-	if r.plan.Until > 0 {
-		end = r.plan.Until
-	}
+	end := cmp.Or(r.plan.Until, r.Report.Last().Index)
 	r.plan.progressf("Replaying the log from index %d to %d.", r.base.Index, end)
 	e := &editor{plan: &r.plan, first: first, dependent: dependent, known: known}
 	if dependent {
@@ -47,29 +45,29 @@ func (r *Recovery) replay() error {
 		}
 	}
 	r.machine, err = r.replayWith(pass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
-	r.noteRisks(e)
+	r.warnAboutOutcomes(e)
 	return err
 }
 
-// learnOutcomes replays the log as it was, up to last, and returns what happened to the entries from
-// first on. It returns nil if this machine cannot apply a skipped entry.
+// learnOutcomes replays the unedited log up to last and records the outcomes from first on. It
+// returns nil if a skipped entry cannot be applied on this machine.
 func (r *Recovery) learnOutcomes(first, last uint64) (*outcomes, error) {
 	if s := r.Report.Crashes.Suspect; r.plan.skipsIn(s.Index) && s.Index <= last && r.plan.Retry != s.Index {
 		return nil, nil
 	}
 	r.plan.progressf("A node has applied entry %d, so later commands may depend on it. Running it once in a scratch copy, to learn which of them took effect. "+
-		"If that does not finish, interrupt it and run recover again: the next run does without.", first)
+		"If that does not finish, interrupt it and run recover again: the next run omits this step.", first)
 	known := &outcomes{first: first, entries: map[uint64]outcome{}}
 	_, err := r.replayWith(pass{selects: func(index uint64) bool { return index <= last }, apply: known.apply})
-	debug.FreeOSMemory() // the next replay must not need memory for two copies of the data
+	debug.FreeOSMemory() // so that the next replay does not need memory for two copies
 	if failed, ok := errors.AsType[*applyError](err); ok && r.plan.skipsIn(failed.index) {
 		return nil, nil
 	}
 	return known, err
 }
 
-// noteRisks warns of later commands whose outcome may differ from what their clients were told.
-func (r *Recovery) noteRisks(e *editor) {
+// warnAboutOutcomes adds notes on later commands whose outcome may differ from what clients saw.
+func (r *Recovery) warnAboutOutcomes(e *editor) {
 	if e.dependent && e.known == nil {
 		r.notef("WARNING: another node has applied entry %[1]d, but this one cannot, so the outcome of later commands cannot be verified. "+
 			"Rejected or deferred commands may be applied, and evicted keys may return. For an exact result, recover that node, or use --retry-entry %[1]d with more memory.", e.first)
@@ -91,7 +89,7 @@ func listIndexes(indexes []uint64) string {
 	return fmt.Sprint(indexes)
 }
 
-// chooseBase selects the newest snapshot that precedes every edit and that the log continues.
+// chooseBase selects the newest snapshot that precedes every edit and is contiguous with the log.
 func (r *Recovery) chooseBase() error {
 	edit, logStart := r.plan.firstEdit(r.Report.Last().Index), r.Report.Log.First.Index
 	earliest := uint64(0)
@@ -108,10 +106,11 @@ func (r *Recovery) chooseBase() error {
 		edit, r.Report.NodeID, earliest)
 }
 
-// pass is one way of replaying the log.
+// pass configures one replay of the log.
 type pass struct {
 	selects func(index uint64) bool
-	// edit, if set, may change the batch. apply must not, because the watchdog reads it meanwhile.
+	// edit, if set, may modify the batch. apply must not, because the watchdog reads it
+	// concurrently.
 	edit, apply func(m *fsm.Machine, at fsm.Position, b *entry.Batch)
 }
 
@@ -157,31 +156,25 @@ func (e *applyError) Error() string {
 	return fmt.Sprintf("log entry %[1]d cannot be applied (%[2]v); to continue without it, run recover with --skip %[1]d; see raftkv help poison", e.index, e.cause)
 }
 
-// watch starts the watchdog of one replay.
+// watch starts a watchdog for one replay.
 func (r *Recovery) watch() (w *poison.Watchdog, stop func()) {
-	log := r.plan.Log
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := cmp.Or(r.plan.Log, slog.New(slog.DiscardHandler))
 	w = poison.NewWatchdog(poison.Config{Log: log, Offline: true})
 	if r.plan.RecordCrashes {
 		r.recordCrashes(w)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		w.Watch(ctx)
-	}()
+	var wg sync.WaitGroup
+	wg.Go(func() { w.Watch(ctx) })
 	return w, func() {
 		cancel()
-		<-done
+		wg.Wait()
 		w.Close()
 	}
 }
 
-// recordCrashes gives w the crash file. The replay works without it, and Apply reports a directory that
-// cannot be written, so errors are ignored.
+// recordCrashes attaches the crash file to w. Errors are ignored: the replay works without it, and
+// Apply reports an unwritable directory.
 func (r *Recovery) recordCrashes(w *poison.Watchdog) {
 	root, err := os.OpenRoot(r.dir)
 	if err != nil {
@@ -199,16 +192,7 @@ func (r *Recovery) loadBase(m *fsm.Machine) error {
 		return nil
 	}
 	dir := r.stores(datadir.SnapshotDir)
-	snaps, _, err := logstore.ReadSnapshots(dir)
-	if err != nil {
-		return err
-	}
-	_, in, err := snaps.Open(filepath.Base(r.base.File))
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	if err := m.Restore(in); fsm.Newer(err) {
+	if err := restoreFile(m, r.base.File); fsm.Newer(err) {
 		return fmt.Errorf("%s: %w; start this node with the version of raftkv that wrote it, or a newer one", dir, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
@@ -223,9 +207,5 @@ func (r *Recovery) eachEntry(fn func(*raft.Log) error) error {
 		return err
 	}
 	defer logs.Close()
-	var newest logstore.EntryID
-	if len(r.Report.Snapshots) > 0 {
-		newest = logstore.EntryID{Index: r.Report.Snapshots[0].Index, Term: r.Report.Snapshots[0].Term}
-	}
-	return logstore.EachAfterSnapshot(logs, newest, fn)
+	return logstore.EachAfterSnapshot(logs, newestSnapshot(r.Report), fn)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// If a node dies right after it got a snapshot, its log still has the entries that the
-// snapshot replaces. Commands that read the directory skip them.
+// A node that crashes right after InstallSnapshot still has superseded entries in its log. Offline
+// commands must ignore them.
 func TestReplacedEntriesAreNotRead(t *testing.T) {
 	dir := survivor(t, false) // k0 to k9, entries 4 to 13
 	m := fsm.New()
@@ -39,7 +39,7 @@ func TestReplacedEntriesAreNotRead(t *testing.T) {
 		r := &Recovery{dir: dir, machine: fsm.New()}
 		r.Report, err = Check(dir)
 		must(t, err)
-		if len(r.Report.Findings) > 0 || r.Report.Last() != (Place{10, 9}) || r.Report.Log.Entries != 0 || r.Report.Log.Store != kind {
+		if len(r.Report.Findings) > 0 || r.Report.Last() != (Position{10, 9}) || r.Report.Log.Entries != 0 || r.Report.Log.Store != kind {
 			t.Errorf("%s: findings %q, last %v, %d entries", r.Report.Log.Store, r.Report.Findings, r.Report.Last(), r.Report.Log.Entries)
 		}
 		must(t, r.replay())

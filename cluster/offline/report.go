@@ -6,57 +6,57 @@ import (
 	"github.com/raftkv/raftkv/cluster/poison"
 )
 
-// Report is what Check found in a data directory. Its JSON is what raftkv check prints.
+// Report is the result of Check. raftkv check prints its JSON encoding.
 type Report struct {
 	DataDir       string            `json:"data_dir"`
 	NodeID        string            `json:"node_id"`
-	ClusterID     string            `json:"cluster_id"` // empty while pristine
+	ClusterID     string            `json:"cluster_id"` // empty if uninitialized
 	State         string            `json:"state"`      // pristine, pledged, founded or left
 	Term          uint64            `json:"term"`
 	Vote          VoteReport        `json:"vote"`
 	Log           LogReport         `json:"log"`
-	Snapshots     []SnapshotReport  `json:"snapshots"` // the newest first
+	Snapshots     []SnapshotReport  `json:"snapshots"` // newest first
 	Configuration ConfigReport      `json:"configuration"`
 	Addresses     map[string]string `json:"addresses"` // the address book
 	FreeBytes     uint64            `json:"free_bytes"`
-	// Crashes names the entry that the node last died in, if it has not applied that entry since.
+	// Crashes identifies the entry that the node last died in, unless it has been applied since.
 	Crashes poison.History `json:"crashes"`
-	// Findings are one line for each damage: the file, what is wrong, and what to do.
+	// Findings has one line per problem, with the file, the cause and the remedy.
 	Findings []string `json:"findings"`
 
 	id   datadir.Identity
-	plan *Plan // entries that it leaves out need not be decodable
+	plan *Plan // entries that the plan omits need not be decodable
 }
 
-// VoteReport is the last vote. Term 0 means that there was none.
+// VoteReport is the last vote. Term is 0 if the node never voted.
 type VoteReport struct {
 	Term      uint64 `json:"term"`
 	Candidate string `json:"candidate"`
 }
 
-// Place is a position in the log.
-type Place struct {
+// Position identifies a log entry.
+type Position struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 }
 
-// LogReport is what the log holds. An empty log has zero places.
+// LogReport describes the log. First and Last are zero if it is empty.
 type LogReport struct {
 	Store   logstore.Kind `json:"store"`
-	First   Place         `json:"first"`
-	Last    Place         `json:"last"`
-	Entries int           `json:"entries_verified"` // whole ones, with content that can be read
+	First   Position      `json:"first"`
+	Last    Position      `json:"last"`
+	Entries int           `json:"entries_verified"` // intact and decodable
 	Bytes   int64         `json:"bytes"`
 }
 
-// SnapshotReport is one snapshot.
+// SnapshotReport describes a snapshot.
 type SnapshotReport struct {
 	File  string `json:"file"`
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	Bytes int64  `json:"bytes"` // of its content
-	Whole bool   `json:"whole"` // all checksums fit
-	// Loaded is set if the state was restored from it. Only the newest is tried.
+	Bytes int64  `json:"bytes"` // content size
+	Whole bool   `json:"whole"` // all checksums match
+	// Loaded is set if the snapshot was restored successfully. Only the newest is tried.
 	Loaded bool `json:"loaded"`
 }
 
@@ -67,10 +67,10 @@ type ConfigReport struct {
 	Learners []string `json:"learners"`
 }
 
-// Last is the place in the log up to which the directory holds the state.
-func (r *Report) Last() Place {
+// Last returns the last entry in the log or the newest snapshot, whichever is later.
+func (r *Report) Last() Position {
 	if len(r.Snapshots) > 0 && r.Snapshots[0].Index > r.Log.Last.Index {
-		return Place{r.Snapshots[0].Index, r.Snapshots[0].Term}
+		return Position{r.Snapshots[0].Index, r.Snapshots[0].Term}
 	}
 	return r.Log.Last
 }

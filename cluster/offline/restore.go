@@ -19,36 +19,37 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Restore makes a directory without state that of the only voter of a new cluster. Until Apply has
-// succeeded, a node refuses the directory or finds it empty.
+// Restore initializes an empty data directory as the sole voter of a new cluster. Until Apply
+// succeeds, a node either rejects the directory or sees it as uninitialized.
 type Restore struct {
-	dir     string
-	id      datadir.Identity
-	beside  string // a file of the caller's
-	done    bool
-	release func()
-	crash   func(step string) error // see take
+	dir       string
+	id        datadir.Identity
+	extraFile string // name of a file that the caller writes
+	done      bool
+	release   func()
+	crash     func(step string) error // see runSteps
 }
 
-// OpenRestore locks the directory, and makes it if it is missing. It may be that of a node that has
-// never been part of a cluster, and may hold RDB files and what an earlier try has left. beside is
-// the name of a file that the caller will write into it. log may be empty. Close the Restore at the end.
-func OpenRestore(dir, nodeID, beside string, log logstore.Kind) (*Restore, error) {
+// OpenRestore locks dir, creating it if necessary. The directory may belong to an uninitialized
+// node, and may contain RDB files or the leftovers of an earlier attempt. extraFile names a file
+// that the caller will add. An empty log selects the default format. The caller must Close the
+// result.
+func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
-	r := &Restore{dir: dir, beside: beside}
-	if err := r.look(nodeID); err != nil { // before the lock file is made
+	r := &Restore{dir: dir, extraFile: extraFile}
+	if err := r.prepare(nodeID); err != nil { // before creating the lock file
 		return nil, err
 	}
-	release, err := datadir.HoldToChange(dir)
+	release, err := datadir.LockExclusive(dir)
 	if err != nil {
 		return nil, err
 	}
-	if err = r.look(nodeID); err == nil {
+	if err = r.prepare(nodeID); err == nil {
 		err = r.clean()
 	}
-	if err == nil { // from now on the directory is not empty, so no node takes it for a fresh one
+	if err == nil { // keeps a node from treating the directory as empty
 		err = os.Mkdir(filepath.Join(dir, r.id.StoresIn), 0o700)
 	}
 	if err != nil {
@@ -59,12 +60,12 @@ func OpenRestore(dir, nodeID, beside string, log logstore.Kind) (*Restore, error
 	return r, nil
 }
 
-// look makes the new identity, if the directory may be used.
-func (r *Restore) look(nodeID string) error {
+// prepare checks that the directory is usable and creates the new identity in memory.
+func (r *Restore) prepare(nodeID string) error {
 	old, err := datadir.ReadIdentity(filepath.Join(r.dir, datadir.IdentityFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := r.mustBeEmpty(); err != nil {
+		if err := r.checkEmpty(); err != nil {
 			return err
 		}
 	case err != nil:
@@ -73,7 +74,7 @@ func (r *Restore) look(nodeID string) error {
 		return fmt.Errorf("%s holds node %q of cluster %s: restore into an empty directory, or into the running cluster with --node; nothing was changed", r.dir, old.NodeID, old.Cluster)
 	case old.NodeID != nodeID:
 		return fmt.Errorf("%s belongs to node %q, not %q; nothing was changed", r.dir, old.NodeID, nodeID)
-	default: // another node may have pledged itself to its UUID, and must learn that this is void
+	default: // a peer may be waiting to join this UUID, and must learn that it is ruled out
 		old = old.Renewed()
 	}
 	r.id = datadir.Identity{
@@ -84,14 +85,14 @@ func (r *Restore) look(nodeID string) error {
 	return nil
 }
 
-func (r *Restore) mustBeEmpty() error {
-	names, err := datadir.Strangers(r.dir)
+func (r *Restore) checkEmpty() error {
+	names, err := datadir.UnexpectedNames(r.dir)
 	if err != nil {
 		return err
 	}
 	left := slices.ContainsFunc(names, isRestored)
 	for _, name := range names {
-		if !isRestored(name) && filepath.Ext(name) != ".rdb" && !(left && strings.HasPrefix(name, r.beside)) {
+		if !isRestored(name) && filepath.Ext(name) != ".rdb" && !(left && strings.HasPrefix(name, r.extraFile)) {
 			return fmt.Errorf("%s is not empty: it holds %q; nothing was changed", r.dir, name)
 		}
 	}
@@ -103,10 +104,11 @@ func isRestored(name string) bool {
 	return is && uuid.Validate(id) == nil
 }
 
-// clean removes what a try has made. The stores go last: they show that the rest is ours.
+// clean removes the files of a restore attempt. The stores go last, because they prove that the
+// other files are ours.
 func (r *Restore) clean() error {
 	files, err := os.ReadDir(r.dir)
-	for _, ours := range []func(string) bool{func(name string) bool { return strings.HasPrefix(name, r.beside) }, isRestored} {
+	for _, ours := range []func(string) bool{func(name string) bool { return strings.HasPrefix(name, r.extraFile) }, isRestored} {
 		for _, f := range files {
 			if err == nil && ours(f.Name()) {
 				err = os.RemoveAll(filepath.Join(r.dir, f.Name()))
@@ -116,34 +118,34 @@ func (r *Restore) clean() error {
 	return err
 }
 
-// ClusterID is the UUID of the new cluster.
+// ClusterID returns the new cluster's UUID.
 func (r *Restore) ClusterID() string { return r.id.Cluster }
 
-// Founder is its member. The node announces its addresses when it starts.
+// Member returns the new cluster's only member. The node announces its addresses when it starts.
 func (r *Restore) Founder() system.Member { return system.Member{ID: r.id.NodeID, Dir: r.id.DirName()} }
 
-// Apply writes the state, which must be that of ClusterID and Founder. One rename of identity.json
-// makes it count.
+// Apply writes m, which must already belong to ClusterID and Member, and commits by writing
+// identity.json.
 func (r *Restore) Apply(m *fsm.Machine) error {
 	stores := filepath.Join(r.dir, r.id.StoresIn)
-	return take("restore", []step{
+	return runSteps("restore", []step{
 		{"vote", func() error { return writeVote(stores, r.id, m.Applied().Term, VoteReport{}) }},
 		{"log", func() error { return writeLog(stores, r.id) }},
-		{"snapshot", func() error { return writeSnapshot(stores, r.id, m, Place(m.Applied())) }},
+		{"snapshot", func() error { return writeSnapshot(stores, r.id, m, Position(m.Applied())) }},
 		{"sync", func() error {
 			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir), atomicfile.SyncDir(filepath.Join(r.dir, "..")))
 		}},
 		{"identity", func() error {
-			r.done = true // the rename may have happened even if there is an error
+			r.done = true // the rename may take effect despite an error
 			return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), r.id)
 		}},
 	}, r.crash)
 }
 
-// Close lets the directory go. Unless Apply has succeeded, it removes what was written.
+// Close unlocks the directory, first removing the restored files unless Apply succeeded.
 func (r *Restore) Close() {
 	if !r.done {
-		_ = r.clean() // the next try does it again
+		_ = r.clean() // the next attempt retries
 	}
 	r.release()
 }

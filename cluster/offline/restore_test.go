@@ -11,13 +11,13 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// restoreInto restores an empty state, and dies before a step if one is named.
+// restoreInto restores an empty state, crashing before the named step, if any.
 func restoreInto(dir, dieAt string) error {
 	r, err := OpenRestore(dir, "n1", "users.json", "")
 	if err != nil {
 		return err
 	}
-	defer r.release() // a process that dies tidies nothing
+	defer r.release() // not Close: a crashed process does not clean up
 	r.crash = func(step string) error {
 		if step == dieAt {
 			return errors.New("died")
@@ -59,7 +59,7 @@ func TestRestoreLeavesOtherFilesAlone(t *testing.T) {
 		}
 		err := restoreInto(dir, "")
 		if files, _ := os.ReadDir(dir); err == nil || len(files) != 1 {
-			t.Errorf("beside %s: %v, and there are %v", name, err, files)
+			t.Errorf("with %s: %v, and there are %v", name, err, files)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestRestoreOverAFreshNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := restoreInto(dir, ""); err == nil || !strings.Contains(err.Error(), "a node runs") {
+	if err := restoreInto(dir, ""); err == nil || !strings.Contains(err.Error(), "a node is running") {
 		t.Errorf("while it runs: %v", err)
 	}
 	fresh.Close()
@@ -78,6 +78,6 @@ func TestRestoreOverAFreshNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile)); err != nil || !id.Voids(fresh.Identity().UUID) {
-		t.Errorf("%+v, %v: it does not void its old UUID", id, err)
+		t.Errorf("%+v, %v: the old UUID is not ruled out", id, err)
 	}
 }

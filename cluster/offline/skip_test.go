@@ -33,7 +33,7 @@ type history struct {
 
 func newHistory(t *testing.T, snapshot bool) *history {
 	dir := survivor(t, snapshot)
-	h := &history{t: t, dir: dir, machine: holds(t, dir).machine, last: 13}
+	h := &history{t: t, dir: dir, machine: checkKeys(t, dir).machine, last: 13}
 	h.log(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterVersion(feature.Newest)}})
 	return h
 }
@@ -99,8 +99,8 @@ func (h *history) open(plan Plan) (*Recovery, error) {
 	return r, err
 }
 
-// recovers fails the test unless the plan gives the keys these values, written as key=value or, for an
-// absent key, as key=. It returns the notes.
+// recovers runs the plan, checks the resulting keys, and returns the notes. want lists key=value
+// pairs, with key= for an absent key.
 func (h *history) recovers(plan Plan, want string) string {
 	h.t.Helper()
 	r, err := h.open(plan)
@@ -218,13 +218,13 @@ func TestUntil(t *testing.T) {
 	_, err = r.Apply()
 	r.Close()
 	must(t, err)
-	after := holds(t, h.dir)
+	after := checkKeys(t, h.dir)
 	if got := query(t, after.machine, "EXISTS kept later").Int; got != 1 || after.Report.Last().Index != h.last {
 		t.Errorf("%d keys of 1 exist, and the log ends at %d, want %d", got, after.Report.Last().Index, h.last)
 	}
 }
 
-// A snapshot that includes the bad entry is passed over while the log reaches back far enough.
+// A snapshot that includes the bad entry is ignored if the log reaches back far enough.
 func TestSkipBeforeNewestSnapshot(t *testing.T) {
 	t.Parallel()
 	for _, olderSnapshot := range []bool{true, false} {
@@ -272,7 +272,7 @@ func TestPlanRefusals(t *testing.T) {
 	h.recovers(Plan{Retry: bad}, "bad=1")
 	h.recovers(Plan{Until: bad - 1}, "bad= k9=v")
 
-	writeBook(t, h.dir, map[string]string{"n2": answering(t, "-ERR\r\n")})
+	writeAddressBook(t, h.dir, map[string]string{"n2": serveReply(t, "-ERR\r\n")})
 	_, err := h.open(skip(bad))
 	wantError(t, err, "stop all nodes first")
 }
@@ -282,7 +282,7 @@ func TestSkipUndecodableEntry(t *testing.T) {
 	h := newHistory(t, false)
 	bad := h.logData([]byte{1, 0, 0})
 	_, err := h.open(Plan{})
-	wantError(t, err, "not sound")
+	wantError(t, err, "failed its check")
 	h.recovers(skip(bad), "k9=v")
 	_, err = h.open(Plan{Skip: []Skip{{Index: bad}, {Index: 2}}})
 	wantError(t, err, "one of Raft's own")

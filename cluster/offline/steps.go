@@ -6,15 +6,15 @@ import (
 	"io/fs"
 )
 
-// step is a part of a change to a data directory. A crash may come between any two steps.
+// step is one part of a change to a data directory. A crash may occur between any two steps.
 type step struct {
 	name string
 	run  func() error
 }
 
-// take takes steps until one fails. crash is nil, or called before each step: by its error
-// tests end the command there.
-func take(command string, steps []step, crash func(step string) error) error {
+// runSteps runs steps until one fails. crash, if not nil, is called before each step; tests return
+// an error from it to simulate a crash.
+func runSteps(command string, steps []step, crash func(step string) error) error {
 	for _, s := range steps {
 		if crash != nil {
 			if err := crash(s.name); err != nil {
@@ -28,9 +28,8 @@ func take(command string, steps []step, crash func(step string) error) error {
 	return nil
 }
 
-// ifThere returns err, unless it says that the file does not exist: a step that is taken
-// again may have moved or removed it before.
-func ifThere(err error) error {
+// ignoreNotExist makes a step idempotent: an earlier run may have moved or removed the file.
+func ignoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

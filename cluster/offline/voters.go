@@ -11,33 +11,33 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// Around is what is known of the other members besides what the directory says.
+// PeerOptions is what the operator knows about the other members.
 type Around struct {
-	Ask []string // more addresses where a member may live
-	// Foreign are addresses where something else answers by now. It counts as nobody,
-	// unless it speaks as nodes do: then it may be a member.
+	Ask []string // additional addresses to probe
+	// Foreign lists addresses now used by other services. Whatever answers there is ignored, unless
+	// it speaks the node protocol.
 	Foreign []string
-	// Compare are the data directories of other members. None may have a longer log.
+	// Compare lists other members' data directories. None may have a more up-to-date log.
 	Compare []string
-	// TLS is what this node spoke with the others; nil is plaintext.
+	// TLS is the node's peer TLS configuration, or nil for plaintext.
 	TLS *transport.TLS
 }
 
-// askAround asks who lives, and returns an error if a majority does. What answers without
-// saying who it is counts as the voter of that address: if it were taken for dead and is not,
-// it could form the old majority beside the new cluster.
-func (r *Recovery) askAround(ctx context.Context, around Around) error {
-	owners := r.owners(around.Ask)
-	found, err := whoLives(ctx, r.Report.NodeID, around.TLS, slices.Sorted(maps.Keys(owners)))
+// checkVoters probes the other voters and returns an error if recovery is unsafe or unnecessary. An
+// unidentified listener counts as the voter at that address: a voter wrongly presumed dead could
+// keep the old cluster alive alongside the new.
+func (r *Recovery) checkVoters(ctx context.Context, peers Around) error {
+	owners := r.votersByAddr(peers.Ask)
+	found, err := probeAll(ctx, r.Report.NodeID, peers.TLS, slices.Sorted(maps.Keys(owners)))
 	if err != nil {
 		return err
 	}
-	alive, nameless := map[string]string{}, []string{}
+	alive, unidentified := map[string]string{}, []string{}
 	for addr, peer := range found {
 		switch {
 		case peer.ID == "":
-			if owners[addr] != "" && (peer.node || !slices.Contains(around.Foreign, addr)) {
-				nameless = append(nameless, addr)
+			if owners[addr] != "" && (peer.node || !slices.Contains(peers.Foreign, addr)) {
+				unidentified = append(unidentified, addr)
 			}
 		case peer.Cluster != r.Report.ClusterID:
 		case peer.ID == r.Report.NodeID:
@@ -46,17 +46,17 @@ func (r *Recovery) askAround(ctx context.Context, around Around) error {
 			alive[peer.ID] = addr
 		}
 	}
-	nameless = slices.DeleteFunc(nameless, func(addr string) bool { return alive[owners[addr]] != "" })
-	for _, addr := range nameless {
-		alive[owners[addr]] = addr + ", which does not say who it is"
+	unidentified = slices.DeleteFunc(unidentified, func(addr string) bool { return alive[owners[addr]] != "" })
+	for _, addr := range unidentified {
+		alive[owners[addr]] = addr + ", unidentified"
 	}
-	slices.Sort(nameless)
-	return r.judge(alive, wayOut(found, nameless))
+	slices.Sort(unidentified)
+	return r.checkQuorum(alive, remedies(found, unidentified))
 }
 
-// owners are the addresses to ask. Each has the other voter that is known to have it, or "".
-// An address that was asked for and that nobody is known to have stands for a voter, too.
-func (r *Recovery) owners(ask []string) map[string]string {
+// votersByAddr maps each address to probe to the voter known at that address, or to "". An address
+// in extra without a known voter counts as a voter itself.
+func (r *Recovery) votersByAddr(extra []string) map[string]string {
 	owners := map[string]string{}
 	note := func(id, addr string) {
 		voter := id != r.Report.NodeID && slices.Contains(r.Report.Configuration.Voters, id)
@@ -74,7 +74,7 @@ func (r *Recovery) owners(ask []string) map[string]string {
 	for id, addr := range r.Report.Addresses {
 		note(id, addr)
 	}
-	for _, addr := range ask {
+	for _, addr := range extra {
 		if addr != "" && owners[addr] == "" {
 			owners[addr] = addr
 		}
@@ -82,30 +82,30 @@ func (r *Recovery) owners(ask []string) map[string]string {
 	return owners
 }
 
-// wayOut says what to do about what answers and does not say who it is.
-func wayOut(found map[string]answer, nameless []string) string {
-	var ways, others []string
-	for _, addr := range nameless {
+// remedies explains what to do about unidentified listeners.
+func remedies(found map[string]probeResult, unidentified []string) string {
+	var advice, others []string
+	for _, addr := range unidentified {
 		var refused *transport.HandshakeError
-		switch who := found[addr]; {
-		case errors.As(who.why, &refused) && refused.Reason == transport.RefusedNoTLS:
-			ways = append(ways, fmt.Sprintf("%s is a node that speaks TLS: name the certificate that this node used, with --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or with --config and its settings file", addr))
-		case who.node:
-			ways = append(ways, fmt.Sprintf("%s is a node: %v; stop it, or start this node instead", addr, who.why))
+		switch result := found[addr]; {
+		case errors.As(result.err, &refused) && refused.Reason == transport.RefusedNoTLS:
+			advice = append(advice, fmt.Sprintf("%s is a node that speaks TLS: name the certificate that this node used, with --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or with --config and its settings file", addr))
+		case result.node:
+			advice = append(advice, fmt.Sprintf("%s is a node: %v; stop it, or start this node instead", addr, result.err))
 		default:
-			ways = append(ways, who.why.Error())
+			advice = append(advice, result.err.Error())
 			others = append(others, addr)
 		}
 	}
 	if len(others) > 0 {
-		ways = append(ways, "a node that hangs may answer like that: stop it or start this node instead; if it is not a member, name it with --foreign "+strings.Join(others, ","))
+		advice = append(advice, "this may be a stalled node: stop it or start this node instead; if it is not a member, name it with --foreign "+strings.Join(others, ","))
 	}
-	return strings.Join(ways, "; ")
+	return strings.Join(advice, "; ")
 }
 
-// judge returns an error if this node and those that live are a majority. wayOut is about
-// those that do not say who they are. It is empty if there are none.
-func (r *Recovery) judge(alive map[string]string, wayOut string) error {
+// checkQuorum returns an error if this node and the live voters form a quorum, or if the plan edits
+// the log while any voter is alive. remedy is the advice on unidentified listeners, if any.
+func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 	voters, me := r.Report.Configuration.Voters, r.Report.NodeID
 	r.Alive = nil
 	for id, addr := range alive {
@@ -118,19 +118,19 @@ func (r *Recovery) judge(alive map[string]string, wayOut string) error {
 	}
 	quorum := len(voters)/2 + 1
 	switch {
-	case r.plan.Edits() && len(alive) > 0: // a running node's log may still grow, and may be the longest
-		if wayOut != "" {
-			wayOut = "; " + wayOut
+	case r.plan.Edits() && len(alive) > 0: // a running node's log may still grow and become the longest
+		if remedy != "" {
+			remedy = "; " + remedy
 		}
-		return fmt.Errorf("other voters still run (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), wayOut)
+		return fmt.Errorf("other voters still run (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), remedy)
 	case r.plan.Edits(), votes < quorum:
 		return nil
 	case len(alive) == 0:
 		return fmt.Errorf("%s is the only voter of its cluster: there is nothing to recover from, start it; nothing was changed", me)
-	case wayOut != "":
-		return fmt.Errorf("a quorum may be reached: with this node, what answered is enough of %d voters (%s); %s; nothing was changed",
-			len(voters), strings.Join(r.Alive, "; "), wayOut)
+	case remedy != "":
+		return fmt.Errorf("a quorum may be reached: this node and the peers that answered are a majority of %d voters (%s); %s; nothing was changed",
+			len(voters), strings.Join(r.Alive, "; "), remedy)
 	}
-	return fmt.Errorf("a quorum can be reached: %d of %d voters answered (%s), and with this node they are enough; start this node instead, nothing was changed",
+	return fmt.Errorf("a quorum can be reached: %d of %d voters answered (%s), and with this node they form a majority; start this node instead; nothing was changed",
 		len(alive), len(voters), strings.Join(r.Alive, ", "))
 }

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// maxCrashes is how often one entry may crash a node before the node refuses to start.
+	// maxCrashes is how many times one entry may crash a node before the node refuses to start.
 	maxCrashes = 2
-	// maxExits is the same limit for exits of any cause. An unexplained SIGKILL is usually an
-	// operator's or a test's, but may come from an OOM killer outside the kernel.
+	// maxExits is the same limit for exits of any cause. An unexplained SIGKILL usually comes from
+	// an operator or a test, but may come from a userspace OOM killer.
 	maxExits = 5
 	// recordSize is the size of the padded JSON record at the start of the crash file. The Go runtime
 	// appends its crash report after it.
@@ -30,8 +30,8 @@ type Entry struct {
 	Term  uint64 `json:"term"`
 }
 
-// Suspect is the entry that a node's process last died in, and that the node has not applied since.
-// The zero value means none.
+// Suspect is the entry that the node last died in and has not applied since. The zero value means
+// none.
 type Suspect struct {
 	Entry
 	// Exits counts the processes that died in the entry. Crashes counts those among them that
@@ -42,11 +42,11 @@ type Suspect struct {
 	Cause string `json:"cause"`
 }
 
-// Poisonous reports whether the entry has ended so many processes that a node must not try it again
-// on its own.
+// Poisonous reports whether the entry has killed so many processes that the node must not retry it
+// automatically.
 func (s Suspect) Poisonous() bool { return s.Crashes >= maxCrashes || s.Exits >= maxExits }
 
-// History is what the crash file tells about earlier processes.
+// History is the crash file's summary of earlier processes.
 type History struct {
 	Suspect Suspect `json:"suspect,omitzero"`
 	// Applied is the highest index that a process had applied when it shut down gracefully.
@@ -60,15 +60,14 @@ type record struct {
 	// Running is the entry in progress, if it is slow or traced.
 	Running  Entry `json:"running,omitzero"`
 	Panicked bool  `json:"panicked,omitempty"`
-	// OOMKills is the kernel's count of OOM kills when the process started, or when it last found a
-	// slow entry.
+	// OOMKills is the kernel's OOM kill count at startup or when the last slow entry was recorded.
 	OOMKills uint64 `json:"oom_kills"`
 	Closed   bool   `json:"closed,omitempty"`
 }
 
-// CrashFile records in which entry a process dies. It is written in place and never synced: the page
-// cache outlives the process, and a power failure is no entry's fault. It is not safe for concurrent
-// use.
+// CrashFile records which entry a process dies in. It is written in place and never synced: the
+// page cache outlives the process, and no entry is to blame for power loss. It is not safe for
+// concurrent use.
 type CrashFile struct {
 	f           *os.File
 	rec         record
@@ -94,8 +93,8 @@ func OpenCrashFile(dir *os.Root, cluster string) (*CrashFile, error) {
 	return c, nil
 }
 
-// ReadHistory returns what OpenCrashFile would find in the data directory of a stopped node, and
-// changes nothing. A missing or damaged file has no history.
+// ReadHistory reads the crash file of a stopped node without modifying it. A missing or corrupt
+// file yields an empty History.
 func ReadHistory(dir, cluster string) History {
 	f, err := os.Open(filepath.Join(dir, datadir.CrashFile))
 	if err != nil {
@@ -112,7 +111,7 @@ func (c *CrashFile) Suspect() Suspect { return c.rec.Suspect }
 // CaptureRuntimeCrashes makes the Go runtime append its report of a fatal error, such as a stack
 // overflow, to the file. Such errors run no deferred function. The setting is process-wide.
 func (c *CrashFile) CaptureRuntimeCrashes() error {
-	// All other writes are positioned, so the file offset belongs to the runtime.
+	// All other writes use WriteAt, so only the runtime uses the file offset.
 	if _, err := c.f.Seek(recordSize, io.SeekStart); err != nil {
 		return err
 	}
@@ -172,8 +171,8 @@ func readHistory(f *os.File, cluster string) (h History, crashed bool) {
 	return last.History, crashed
 }
 
-// oomKills returns how many processes the kernel's OOM killer has killed since boot, in any cgroup;
-// 0 where the system does not tell. Tests replace it.
+// oomKills returns the number of kernel OOM kills since boot, across all cgroups, or 0 if
+// unavailable. Tests replace it.
 var oomKills = func() uint64 {
 	text, _ := os.ReadFile("/proc/vmstat")
 	return parseOOMKills(text)

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Error is the refusal to apply a poison entry again. Restarting the process does not help.
+// Error reports that a node refuses to apply a poison entry again. Restarting does not help.
 type Error struct {
 	Suspect
 	Commands string // a summary of the entry
@@ -24,7 +24,7 @@ func NewError(s Suspect, data []byte, dataDir string) *Error {
 }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("log entry %[1]d (%[2]s) has ended this node's process %[3]d times (last cause: %[4]s), so the node stays down. "+
+	return fmt.Sprintf("log entry %[1]d (%[2]s) has killed this node's process %[3]d times (last cause: %[4]s), so the node stays down. "+
 		"To try again, for example with more memory, start it with --retry-entry %[1]d. "+
 		"To drop the entry, stop all nodes and run this on the one with the longest log: raftkv recover --data-dir %[5]s --skip %[1]d. "+
 		"The runbook is in: raftkv help poison",

@@ -46,15 +46,15 @@ func start(t *testing.T, dir string, log *slog.Logger) (w *Watchdog, stop func()
 	}
 }
 
-// life is one process: it applies an entry, and ends after a while in the given way.
-type life struct {
+// process is a simulated process that applies an entry and then dies in the given way.
+type process struct {
 	index uint64
 	after time.Duration
-	end   string // kill, oom, fatal, panic, or "finish": the entry completes, and then the process is killed
+	end   string // kill, oom, fatal, panic, or "finish" (killed after the entry completes)
 }
 
 // run simulates the process, and leaves the crash file as it was at the moment of death.
-func (l life) run(t *testing.T, dir string, oomCount *uint64) {
+func (l process) run(t *testing.T, dir string, oomCount *uint64) {
 	path := filepath.Join(dir, datadir.CrashFile)
 	w, stop := start(t, dir, slog.New(slog.DiscardHandler))
 	var content []byte
@@ -87,21 +87,21 @@ func TestCrashCounting(t *testing.T) {
 	oomKills = func() uint64 { return oomCount }
 	for _, tt := range []struct {
 		name  string
-		lives []life // the node must refuse to start after the last one, or never
-		cause string // empty for never
+		lives []process // if cause is set, the node must refuse to start after the last process
+		cause string    // empty if the node must always start
 	}{
-		{"two panics", []life{{5, 0, "panic"}, {5, 0, "panic"}}, "panic"},
-		{"two OOM kills", []life{{5, slow, "oom"}, {5, 0, "oom"}}, "out of memory"},
-		{"two fatal errors", []life{{5, slow, "fatal"}, {5, 0, "fatal"}}, "fatal runtime error"},
-		{"a first crash before the first poll", []life{{5, 0, "oom"}, {5, 0, "oom"}, {5, 0, "oom"}}, "out of memory"},
-		{"a kill between two panics", []life{{5, 0, "panic"}, {5, 0, "kill"}, {5, 0, "panic"}}, "panic"},
-		{"five kills in an entry that never ends", []life{{5, slow, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}}, "killed"},
-		{"kills in a slow entry that ends once", []life{
+		{"two panics", []process{{5, 0, "panic"}, {5, 0, "panic"}}, "panic"},
+		{"two OOM kills", []process{{5, slow, "oom"}, {5, 0, "oom"}}, "out of memory"},
+		{"two fatal errors", []process{{5, slow, "fatal"}, {5, 0, "fatal"}}, "fatal runtime error"},
+		{"a first crash before the first poll", []process{{5, 0, "oom"}, {5, 0, "oom"}, {5, 0, "oom"}}, "out of memory"},
+		{"a kill between two panics", []process{{5, 0, "panic"}, {5, 0, "kill"}, {5, 0, "panic"}}, "panic"},
+		{"five kills in an entry that never ends", []process{{5, slow, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}}, "killed"},
+		{"kills in a slow entry that ends once", []process{
 			{5, slow, "kill"}, {5, slow, "kill"}, {5, slow, "kill"}, {5, slow, "kill"}, {5, slow, "finish"}, {5, slow, "kill"}, {5, slow, "kill"},
 		}, ""},
-		{"kills in fast entries", []life{{5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}}, ""},
-		{"crashes in different entries", []life{{5, slow, "oom"}, {6, slow, "oom"}, {7, 0, "panic"}}, ""},
-		{"a success between two crashes", []life{{5, 0, "panic"}, {5, 0, "finish"}, {5, 0, "panic"}}, ""},
+		{"kills in fast entries", []process{{5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}, {5, 0, "kill"}}, ""},
+		{"crashes in different entries", []process{{5, slow, "oom"}, {6, slow, "oom"}, {7, 0, "panic"}}, ""},
+		{"a success between two crashes", []process{{5, 0, "panic"}, {5, 0, "finish"}, {5, 0, "panic"}}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

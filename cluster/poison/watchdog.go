@@ -1,6 +1,6 @@
-// Package poison detects log entries that stall or crash a node. A Watchdog reports an entry that
-// runs for too long, and a CrashFile remembers across restarts in which entry a process died. The
-// package does not know Raft, and removes no entry: cluster/offline does. DESIGN.md has the reasons.
+// Package poison detects log entries that stall or crash a node. A Watchdog reports slow entries,
+// and a CrashFile records across restarts which entry a process died in. The package does not
+// depend on Raft and removes no entries; cluster/offline does that. See DESIGN.md.
 package poison
 
 import (
@@ -18,27 +18,27 @@ import (
 )
 
 const (
-	// SlowAfter is the running time from which an entry is reported as slow.
+	// SlowAfter is how long an entry may run before it is reported as slow.
 	SlowAfter = time.Second
-	// recordAfter is the running time from which an entry is written to the crash file.
+	// recordAfter is how long an entry may run before it is recorded in the crash file.
 	recordAfter = 20 * time.Millisecond
-	// repeatEvery is the interval between log lines about the same slow entry.
-	repeatEvery = time.Minute
+	// warnInterval is the interval between warnings about the same slow entry.
+	warnInterval = time.Minute
 )
 
-// Config is what a Watchdog needs.
+// Config configures a Watchdog.
 type Config struct {
 	Log *slog.Logger
 	// Ticker schedules the polls; nil means the process-wide ticker.
 	Ticker *ticker.Ticker
-	// Client, if set, describes a connection of this node. It must not wait for the Machine.
+	// Client, if set, describes a local client connection. It must not block on the Machine.
 	Client func(id int64) string
-	// Offline marks a replay that may alter entries. Its crashes are recorded, but its successes prove
-	// nothing about the node's log, and are not.
+	// Offline marks a replay that may edit entries. Crashes are recorded, but successes are not,
+	// because they prove nothing about the original log.
 	Offline bool
 }
 
-// Watchdog observes the entries that one goroutine applies.
+// Watchdog monitors the entries applied by a single goroutine.
 type Watchdog struct {
 	cfg  Config
 	wake chan struct{} // unparks Watch
@@ -47,27 +47,27 @@ type Watchdog struct {
 	slowCount atomic.Int64
 
 	mu         sync.Mutex
-	batch      *entry.Batch // guarded by mu; of the running entry, nil between entries
-	entry      Entry        // guarded by mu; the running entry, or the last one
-	began      time.Time    // guarded by mu
-	reported   time.Time    // guarded by mu; when the running entry was last logged
-	applied    uint64       // guarded by mu; the last index that was applied to its end
-	polling    bool         // guarded by mu; false while Watch is parked
-	file       *CrashFile   // guarded by mu; nil if there is none
-	traceUntil uint64       // guarded by mu; entries up to this index are recorded before they run
+	batch      *entry.Batch // the running entry's batch, or nil; guarded by mu
+	entry      Entry        // the running or most recent entry; guarded by mu
+	start      time.Time    // guarded by mu
+	reported   time.Time    // time of the last warning; guarded by mu
+	applied    uint64       // last fully applied index; guarded by mu
+	polling    bool         // false while Watch is parked; guarded by mu
+	file       *CrashFile   // may be nil; guarded by mu
+	traceUntil uint64       // entries up to this index are recorded before they run; guarded by mu
 }
 
 type slowEntry struct {
 	index uint64
-	began time.Time
+	start time.Time
 }
 
 // NewWatchdog returns a Watchdog without a crash file.
 func NewWatchdog(cfg Config) *Watchdog { return &Watchdog{cfg: cfg, wake: make(chan struct{}, 1)} }
 
-// RecordTo makes f the crash file, which the Watchdog owns from now on. lastIndex is the end of the
-// log. If the previous process crashed, each entry up to there is recorded before it runs, so that
-// the next crash is attributed however soon it comes.
+// RecordTo attaches the crash file f and takes ownership of it. If the previous process crashed,
+// every entry up to lastIndex, the end of the log, is recorded before it runs, so that even an
+// immediate crash is attributed.
 func (w *Watchdog) RecordTo(f *CrashFile, lastIndex uint64) {
 	w.Close()
 	w.mu.Lock()
@@ -93,16 +93,16 @@ func (w *Watchdog) Run(e Entry, b *entry.Batch, apply func()) {
 	returned = true
 }
 
-// Slow returns the state of slow entries. It never waits.
+// Slow returns the slow-entry status without blocking.
 func (w *Watchdog) Slow() api.SlowEntry {
 	status := api.SlowEntry{Total: w.slowCount.Load()}
 	if s := w.slow.Load(); s != nil {
-		status.Index, status.Running = s.index, time.Since(s.began)
+		status.Index, status.Running = s.index, time.Since(s.start)
 	}
 	return status
 }
 
-// Watch polls the running entry until ctx ends. It is parked while no entries are applied.
+// Watch polls the running entry until ctx is done. It parks while no entries are being applied.
 func (w *Watchdog) Watch(ctx context.Context) {
 	var last Entry
 	for ctx.Err() == nil {
@@ -132,10 +132,10 @@ func (w *Watchdog) begin(e Entry, b *entry.Batch) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.entry, w.batch, w.began = e, b, now
+	w.entry, w.batch, w.start = e, b, now
 	if !w.polling {
 		w.polling = true
-		w.wake <- struct{}{} // has room: only Watch clears polling, after it has received
+		w.wake <- struct{}{} // never blocks: only Watch clears polling, after receiving
 	}
 	if w.file != nil && (e.Index <= w.traceUntil || e == w.file.rec.Suspect.Entry) {
 		w.writeLocked(e)
@@ -145,10 +145,10 @@ func (w *Watchdog) begin(e Entry, b *entry.Batch) {
 func (w *Watchdog) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if took := time.Since(w.began); w.slow.Load() != nil {
+	if took := time.Since(w.start); w.slow.Load() != nil {
 		w.slow.Store(nil)
 		w.cfg.Log.Info("the slow log entry has been applied", "index", w.entry.Index, "took", took.Round(time.Millisecond))
-	} else if took >= SlowAfter { // it ended between two polls
+	} else if took >= SlowAfter { // finished between two polls
 		w.slowCount.Add(1)
 		w.warnLocked("a log entry was slow to apply, and clients had to wait", "took", took)
 	}
@@ -184,9 +184,9 @@ func (w *Watchdog) poll(last Entry) (current Entry, active bool) {
 		w.polling = w.entry != last
 		return w.entry, w.polling
 	}
-	running := time.Since(w.began)
-	if running >= SlowAfter && (w.slow.Load() == nil || time.Since(w.reported) >= repeatEvery) {
-		if w.slow.Swap(&slowEntry{w.entry.Index, w.began}) == nil {
+	running := time.Since(w.start)
+	if running >= SlowAfter && (w.slow.Load() == nil || time.Since(w.reported) >= warnInterval) {
+		if w.slow.Swap(&slowEntry{w.entry.Index, w.start}) == nil {
 			w.slowCount.Add(1)
 		}
 		w.reported = time.Now()
@@ -212,8 +212,8 @@ func (w *Watchdog) warnLocked(message, durationKey string, d time.Duration) {
 	w.cfg.Log.Warn(message, attrs...)
 }
 
-// writeLocked records what is running. A failed write costs only the diagnosis of a later crash, and
-// the log store reports a failing disk, so errors are ignored.
+// writeLocked records the running entry. Errors are ignored: a failed write only loses the
+// diagnosis of a later crash, and the log store reports failing disks.
 func (w *Watchdog) writeLocked(running Entry) {
 	w.file.rec.Running = running
 	_ = w.file.write()

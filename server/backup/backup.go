@@ -1,6 +1,6 @@
-// Package backup makes backups of a running node: RDB files of one moment, with what Redis has no
-// place for in auxiliary fields. It writes them to whoever asks, and on a schedule. It knows no
-// connections and no rights: the caller says whether the users may be in a file.
+// Package backup takes point-in-time backups of a running node, on request or on a schedule. A
+// backup is an RDB file with RaftKV's extra state in auxiliary fields. The package knows nothing
+// about connections or permissions: the caller decides whether a file may include users.
 package backup
 
 import (
@@ -17,127 +17,120 @@ import (
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// MostAtOnce is how many RDB files a node writes at once, in all ways together. For each, it keeps
-// the old form of all data that changes meanwhile.
+// MaxConcurrent limits the RDB files that a node writes at once, for all purposes combined. Each
+// file pins the old versions of all data modified while it is written.
 const MostAtOnce = 2
 
-// ErrBusy says that MostAtOnce files are being written.
+// ErrBusy is returned when MaxConcurrent files are already being written.
 var ErrBusy = resp.Error(fmt.Sprintf("ERR this node sends %d RDB files already; try again later, or ask another node", MostAtOnce))
 
-// auxTaken is the auxiliary field with a backup's Time, in Unix milliseconds. The file's own time
-// is that of the last log entry, which in an idle cluster may be long ago.
+// auxTaken is the auxiliary field for Summary.Time, in Unix milliseconds. The file's own timestamp
+// is that of the last log entry, which can be old in an idle cluster.
 const auxTaken = "raftkv-taken-ms"
 
-// Cluster is what a backup needs of the other nodes; see session.Replicator.
+// Cluster is the part of the cluster node that backups need.
 type Cluster interface {
 	FollowerBarrier(ctx context.Context) (now int64, err error)
 	Tick(ctx context.Context, now int64) error
 }
 
-// Source makes the backups of a node. The exported fields must not change once it is in use.
+// Source takes backups of a node. Its exported fields must not change after first use.
 type Source struct {
 	Machine *fsm.Machine
 	Cluster Cluster
-	// Snapshot is the Machine's, unless a test plants a bug.
+	// Snapshot is Machine.Snapshot, except under fault injection.
 	Snapshot func() *fsm.Snapshot
-	// Pace, if set, returns a writer that rests between its writes; haste is the share of the
-	// rests that it leaves out.
-	Pace func(ctx context.Context, w io.Writer, haste func() float64) io.Writer
-	// Spare is how many bytes of a disk a backup leaves free.
+	// Pace, if set, wraps w in a throttled writer. urgency returns the fraction of the throttling
+	// to skip.
+	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
+	// Reserve is the number of bytes that a backup leaves free on disk.
 	Spare int64
 
-	running chan struct{} // has an element for each file
+	slots chan struct{} // semaphore of MaxConcurrent slots
 }
 
-// NewSource returns a Source that does not rest.
+// NewSource returns an unthrottled Source.
 func NewSource(m *fsm.Machine, c Cluster) *Source {
-	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, running: make(chan struct{}, MostAtOnce)}
+	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, slots: make(chan struct{}, MostAtOnce)}
 }
 
-// Options say what a backup holds, and for whom.
+// Options selects a backup's content and target format.
 type Options struct {
 	For             fsm.RDBTarget
 	DropFieldExpiry bool
-	// Users puts the users into the file, with the hashes of their passwords.
+	// Users includes the ACL users and their password hashes.
 	Users bool
 
-	wait bool // for its turn, in place of ErrBusy
-	// anyhow takes this node's own state if the node cannot learn whether that is current.
-	anyhow bool
+	wait bool // wait for a slot instead of returning ErrBusy
+	// allowStale falls back to the local state if the read barrier fails.
+	allowStale bool
 }
 
-// Summary tells of a backup. Its JSON is the first line of RAFT.BACKUP's reply.
+// Summary describes a backup. Its JSON encoding is the first line of the RAFT.BACKUP reply.
 type Summary struct {
 	Cluster string `json:"cluster_id"`
 	Index   uint64 `json:"index"`
-	// Time is a moment at which the cluster had this state.
+	// Time is an instant at which the cluster had this state.
 	Time time.Time `json:"time"`
 	Keys int       `json:"keys"`
-	// UsersWithheld says that the cluster has users, and the file has not.
+	// UsersWithheld is set if the cluster has users that the file omits.
 	UsersWithheld bool `json:"users_withheld,omitempty"`
-	// TimedHashes is how many hashes in the file have fields that expire.
+	// TimedHashes counts the hashes that have expiring fields.
 	TimedHashes int `json:"hashes_with_field_expiry,omitempty"`
-	// EdgeStreams is how many streams make the file unfit for Redis 8.8 and Valkey 9.1.
+	// EdgeStreams counts the streams that are incompatible with Redis 8.8 and Valkey 9.1.
 	EdgeStreams int `json:"streams_not_for_redis_8_8,omitempty"`
-	// Dropped counts and names the hashes whose fields have lost their expiry times.
+	// Dropped describes the hashes whose field expiry times were dropped.
 	Dropped string `json:"dropped,omitempty"`
 }
 
-// Backup is the state at one moment. It must be released.
+// Backup is a point-in-time snapshot of the data. The caller must call Release.
 type Backup struct {
 	Summary
 
-	source  *Source
-	file    *fsm.RDB
-	unsure  error // why it may lack acknowledged writes
-	release func()
+	source   *Source
+	file     *fsm.RDB
+	staleErr error // why the backup may lack acknowledged writes, or nil
+	release  func()
 }
 
-// Turns has an element for each file that is being written. Whoever else writes such files counts
-// them here too.
-func (s *Source) Turns() chan struct{} { return s.running }
+// Slots returns the semaphore that enforces MaxConcurrent, for other writers of RDB files to share.
+func (s *Source) Turns() chan struct{} { return s.slots }
 
-// reserve counts a file against MostAtOnce, until release is called. The error is ErrBusy.
-func (s *Source) reserve() (release func(), err error) {
-	select {
-	case s.running <- struct{}{}:
-		return func() { <-s.running }, nil
-	default:
-		return nil, ErrBusy
+// acquireSlot takes one of the MaxConcurrent slots. Unless wait is set, it returns ErrBusy
+// instead of blocking.
+func (s *Source) acquireSlot(ctx context.Context, wait bool) error {
+	if !wait {
+		select {
+		case s.slots <- struct{}{}:
+			return nil
+		default:
+			return ErrBusy
+		}
 	}
-}
-
-func (s *Source) awaitTurn(ctx context.Context) (release func(), err error) {
 	select {
-	case s.running <- struct{}{}:
-		return func() { <-s.running }, nil
+	case s.slots <- struct{}{}:
+		return nil
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 }
 
-// Take returns a backup with every write that was acknowledged before the call. The error may be
-// ErrBusy, a *fsm.FieldExpiryError, or that of a barrier.
+// Take returns a backup that includes every write acknowledged before the call. It fails with
+// ErrBusy, a *fsm.FieldExpiryError, or the read barrier's error.
 func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
-	var leave func()
-	if o.wait {
-		leave, err = s.awaitTurn(ctx)
-	} else {
-		leave, err = s.reserve()
-	}
-	if err != nil {
+	if err := s.acquireSlot(ctx, o.wait); err != nil {
 		return nil, err
 	}
-	now, unsure := s.awaitCurrent(ctx)
-	if unsure != nil && (!o.anyhow || ctx.Err() != nil || s.Machine.ClusterID() == "") {
-		leave()
-		return nil, unsure
+	now, staleErr := s.awaitCurrent(ctx)
+	if staleErr != nil && (!o.allowStale || ctx.Err() != nil || s.Machine.ClusterID() == "") {
+		<-s.slots
+		return nil, staleErr
 	}
 	snap, clocks := s.Snapshot(), s.Machine.Clocks()
-	b = &Backup{source: s, unsure: unsure, release: sync.OnceFunc(func() { snap.Release(); leave() })}
+	b = &Backup{source: s, staleErr: staleErr, release: sync.OnceFunc(func() { snap.Release(); <-s.slots })}
 	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
 	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.Ahead).UTC()
-	if b.Index == 0 { // a fresh node's log has no time yet
+	if b.Index == 0 { // an empty log has no timestamp
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
 	extras := snap.Extras(o.Users)
@@ -159,8 +152,8 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	return b, nil
 }
 
-// awaitCurrent waits until this node has every acknowledged write, and the log says of all keys
-// whose time is over that they have expired. now is the log's clock.
+// awaitCurrent waits until this node has applied all acknowledged writes and the log's clock has
+// expired all due keys. It returns that clock.
 func (s *Source) awaitCurrent(ctx context.Context) (now int64, err error) {
 	now, err = s.Cluster.FollowerBarrier(ctx)
 	if due, some := s.Machine.NextDue(); err == nil && some && due <= now {
@@ -169,33 +162,33 @@ func (s *Source) awaitCurrent(ctx context.Context) (now int64, err error) {
 	return now, err
 }
 
-// Release ends the backup. A second call does nothing.
+// Release frees the snapshot and its slot. It is idempotent.
 func (b *Backup) Release() { b.release() }
 
-// Write writes the file, until ctx ends, and logs how that went. It may be called only once.
+// Write writes the RDB file to w and logs the outcome. It may be called only once.
 func (b *Backup) Write(ctx context.Context, w io.Writer, log *slog.Logger) error {
-	began := time.Now()
+	start := time.Now()
 	size, err := b.file.WriteTo(b.source.Paced(ctx, w))
 	if err != nil {
-		log.Warn("a backup was not sent to its end", "error", err)
+		log.Warn("backup transfer failed", "error", err)
 		return err
 	}
-	b.tell(log, "a backup was sent", size, began)
+	b.logResult(log, "a backup was sent", size, start)
 	return nil
 }
 
-func (b *Backup) tell(log *slog.Logger, what string, size int64, began time.Time) {
+func (b *Backup) logResult(log *slog.Logger, what string, size int64, start time.Time) {
 	if b.EdgeStreams > 0 {
-		log.Warn("this backup does not suit Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see raftkv help backup", "streams", b.EdgeStreams)
+		log.Warn("this backup is incompatible with Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see raftkv help backup", "streams", b.EdgeStreams)
 	}
-	log.Info(what, "index", b.Index, "keys", b.Keys, "bytes", size, "took", time.Since(began).Round(time.Millisecond))
-	if b.unsure != nil {
-		log.Warn("that backup is this node's own state, and may lack the newest writes", "reason", b.unsure)
+	log.Info(what, "index", b.Index, "keys", b.Keys, "bytes", size, "took", time.Since(start).Round(time.Millisecond))
+	if b.staleErr != nil {
+		log.Warn("backup was taken from local state and may lack the newest writes", "reason", b.staleErr)
 	}
 }
 
-// Save replaces a file in a directory by a backup with the users. It waits for its turn. A node
-// that cannot reach a leader writes what it has, as a replica of Redis does.
+// Save replaces a file in dir with a backup that includes users, waiting for a slot if necessary.
+// Like a Redis replica, a node that cannot reach a leader saves its local state.
 func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) error {
 	to := store.Dir{Path: dir, Spare: s.Spare}
 	out, err := to.Create(ctx, name, 0)
@@ -203,10 +196,10 @@ func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) e
 		return err
 	}
 	defer out.Abort()
-	return s.save(ctx, out, Options{anyhow: true}, log.With("file", to.Where(name)))
+	return s.save(ctx, out, Options{allowStale: true}, log.With("file", to.Location(name)))
 }
 
-// save writes and commits a file for the node's operator.
+// save writes a backup with users to out and commits it.
 func (s *Source) save(ctx context.Context, out store.File, o Options, log *slog.Logger) error {
 	o.Users, o.wait = true, true
 	b, err := s.Take(ctx, o)
@@ -214,13 +207,13 @@ func (s *Source) save(ctx context.Context, out store.File, o Options, log *slog.
 		return err
 	}
 	defer b.Release()
-	began := time.Now()
+	start := time.Now()
 	size, err := b.file.WriteTo(s.Paced(ctx, out))
 	if b.Release(); err == nil {
 		err = out.Commit()
 	}
 	if err == nil {
-		b.tell(log, "a backup was written", size, began)
+		b.logResult(log, "a backup was written", size, start)
 	}
 	return err
 }

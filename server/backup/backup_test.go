@@ -23,7 +23,7 @@ var (
 	noon  = time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)
 )
 
-// leader answers barriers with its error.
+// leader is a Cluster whose barriers return err.
 type leader struct{ err error }
 
 func (l *leader) FollowerBarrier(context.Context) (int64, error) { return noon.UnixMilli(), l.err }
@@ -43,7 +43,7 @@ func newSource(t *testing.T) (*Source, *leader) {
 	return NewSource(m, l), l
 }
 
-func TestOnlySaveDoesWithoutALeader(t *testing.T) {
+func TestOnlySaveWorksWithoutLeader(t *testing.T) {
 	s, l := newSource(t)
 	l.err = api.ErrNoLeader
 	for range MostAtOnce + 1 {
@@ -52,13 +52,13 @@ func TestOnlySaveDoesWithoutALeader(t *testing.T) {
 		}
 	}
 	must(t, s.Save(t.Context(), t.TempDir(), "dump.rdb", quiet))
-	s.Machine = fsm.New() // it has not loaded its state yet
+	s.Machine = fsm.New() // state not loaded yet
 	if err := s.Save(t.Context(), t.TempDir(), "dump.rdb", quiet); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("without a state: %v", err)
 	}
 }
 
-func TestTheLimit(t *testing.T) {
+func TestConcurrencyLimit(t *testing.T) {
 	s, _ := newSource(t)
 	var last *Backup
 	for range MostAtOnce {
@@ -81,11 +81,11 @@ func TestTheLimit(t *testing.T) {
 	must(t, s.Save(t.Context(), t.TempDir(), "dump.rdb", quiet))
 }
 
-func TestAFreshNodeTellsTheTime(t *testing.T) {
-	began := time.Now().Truncate(time.Second)
+func TestEmptyLogUsesWallClock(t *testing.T) {
+	start := time.Now().Truncate(time.Second)
 	b, err := NewSource(fsm.New(), &leader{}).Take(t.Context(), Options{})
 	must(t, err)
-	if b.Time.Before(began) || b.Time.After(time.Now()) {
+	if b.Time.Before(start) || b.Time.After(time.Now()) {
 		t.Errorf("the time is %v", b.Time)
 	}
 }
@@ -101,7 +101,7 @@ func TestIdleness(t *testing.T) {
 	}
 }
 
-// newSchedule is that of a member. a, b and c are alive.
+// newSchedule returns the Schedule of one member. Members a, b and c are alive.
 func newSchedule(t *testing.T, id, dir string) (*Schedule, *leader) {
 	source, l := newSource(t)
 	return &Schedule{
@@ -116,7 +116,7 @@ func newSchedule(t *testing.T, id, dir string) (*Schedule, *leader) {
 	}, l
 }
 
-// expand makes the name of a file of "1200-a": the time of day and the node.
+// expand converts abbreviations such as "1200-a" (time of day and node) to file names.
 func expand(short ...string) (names []string) {
 	for _, s := range short {
 		if s[0] <= '9' {
@@ -129,7 +129,7 @@ func expand(short ...string) (names []string) {
 	return names
 }
 
-func TestWhatATryDoes(t *testing.T) {
+func TestScheduleTry(t *testing.T) {
 	const foreign = "raftkv-c2-20200101T000000Z-a.rdb notes.txt raftkv-c1-keep.rdb 0100-a.gz"
 	for _, tt := range []struct {
 		name, before, after string
@@ -166,25 +166,25 @@ func TestWhatATryDoes(t *testing.T) {
 	}
 }
 
-// together lets no node begin its file before all want to.
-type together struct {
+// barrierStore blocks Create until all nodes have called it.
+type barrierStore struct {
 	store.Store
 	all *sync.WaitGroup
 }
 
-func (s together) Create(ctx context.Context, name string, size int64) (store.File, error) {
+func (s barrierStore) Create(ctx context.Context, name string, size int64) (store.File, error) {
 	s.all.Done()
 	s.all.Wait()
 	return s.Store.Create(ctx, name, size)
 }
 
-func TestNodesThatBeginAtOnceMakeOneAtMost(t *testing.T) {
+func TestConcurrentStartsMakeAtMostOneBackup(t *testing.T) {
 	dir := t.TempDir()
 	var all, tries sync.WaitGroup
 	all.Add(3)
 	for _, id := range []string{"a", "b", "c"} {
 		s, _ := newSchedule(t, id, dir)
-		s.Store, s.Keep = together{s.Store, &all}, 0
+		s.Store, s.Keep = barrierStore{s.Store, &all}, 0
 		tries.Go(func() {
 			if _, err := s.try(t.Context(), s.Wall()); err != nil {
 				t.Error(err)
@@ -197,22 +197,22 @@ func TestNodesThatBeginAtOnceMakeOneAtMost(t *testing.T) {
 	}
 }
 
-// listedEarly answers with what was there before anybody removed a file.
-type listedEarly struct {
+// staleListStore returns a fixed listing from before any removal.
+type staleListStore struct {
 	store.Store
 	names []string
 }
 
-func (s listedEarly) List(context.Context, string) ([]string, error) { return s.names, nil }
+func (s staleListStore) List(context.Context, string) ([]string, error) { return s.names, nil }
 
-func TestNodesThatEndAtOnceLeaveTheNewest(t *testing.T) {
+func TestConcurrentPruneKeepsNewest(t *testing.T) {
 	dir, names := t.TempDir(), expand("1100-a", "1200-b")
 	for _, name := range names {
 		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
 	for i, id := range []string{"a", "b"} {
 		s, _ := newSchedule(t, id, dir)
-		s.Store, s.Keep = listedEarly{s.Store, names}, 1
+		s.Store, s.Keep = staleListStore{s.Store, names}, 1
 		must(t, s.prune(t.Context(), names[i]))
 	}
 	if left, _ := (store.Dir{Path: dir}).List(t.Context(), ""); !slices.Equal(left, names[1:]) {

@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// Origin is what a file says of where it comes from. It stays empty for a file of Redis.
+// Origin identifies the source of an RDB file. It is zero for a file written by Redis.
 type Origin struct {
 	Cluster string
 	Index   uint64
 	Time    time.Time
 }
 
-// clusterID is what may be shown as one: a file can hold anything.
+// clusterID validates the cluster ID, since a file can contain anything.
 var clusterID = regexp.MustCompile(`^[0-9a-f-]{36}$`)
 
-// Take adds what an auxiliary field says.
+// AddField records an auxiliary field.
 func (o *Origin) Take(name, value string) {
 	switch name {
 	case "raftkv-cluster-id":
 		o.Cluster = clusterID.FindString(value)
 	case "raftkv-index":
 		o.Index, _ = strconv.ParseUint(value, 10, 64)
-	case "raftkv-time-ms", auxTaken: // which comes later
+	case "raftkv-time-ms", auxTaken: // auxTaken comes later in the file and wins
 		ms, _ := strconv.ParseInt(value, 10, 64)
 		o.Time = time.UnixMilli(ms).UTC()
 	}

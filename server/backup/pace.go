@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// busyRate is how many log entries a second make a backup take all its rests. With fewer it
-	// rests less, and on an idle node not at all.
+	// busyRate is the log rate, in entries per second, at which backups are fully throttled.
+	// Throttling falls linearly to none on an idle node.
 	busyRate = 200
-	// busyWindow is the time over which entries are counted.
+	// busyWindow is the sampling interval for that rate.
 	busyWindow = 50 * time.Millisecond
 )
 
-// Paced returns a writer for a large file that leaves the machine to the clients while they write.
-// It fails once ctx has ended.
+// Paced wraps w so that writing a large file yields to client writes. The writer fails once ctx is
+// done.
 func (s *Source) Paced(ctx context.Context, w io.Writer) io.Writer {
 	if s.Pace == nil {
-		return untilDone{ctx, w}
+		return contextWriter{ctx, w}
 	}
 	return s.Pace(ctx, w, idleness(func() uint64 { return s.Machine.Applied().Index }, time.Now))
 }
 
-// idleness returns a function that says how idle the log is, from 0 to 1. It says 0 until it has
-// watched for long enough.
+// idleness returns a function that measures how idle the log is, from 0 to 1. It returns 0 until
+// the first window has elapsed.
 func idleness(applied func() uint64, now func() time.Time) func() float64 {
 	index, since, idle := applied(), now(), 0.0
 	return func() float64 {
@@ -37,12 +37,12 @@ func idleness(applied func() uint64, now func() time.Time) func() float64 {
 	}
 }
 
-type untilDone struct {
+type contextWriter struct {
 	ctx context.Context
 	w   io.Writer
 }
 
-func (u untilDone) Write(b []byte) (int, error) {
+func (u contextWriter) Write(b []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -18,29 +18,28 @@ import (
 )
 
 const (
-	// longestTurn is the longest time that a node waits, at random, so that the nodes do not all
-	// begin at once. It is also how often a node looks at its clock.
-	longestTurn = time.Second
-	// longestPause is the longest time between two tries after failures.
-	longestPause = time.Minute
-	// abandoned is the age at which an unfinished file is removed although its node lives.
-	abandoned = 24 * time.Hour
-	// timeInName is the form of the time in a file's name.
-	timeInName = "20060102T150405Z"
+	// maxJitter scales the random delay between polls, which keeps nodes from starting a backup
+	// simultaneously.
+	maxJitter = time.Second
+	// maxBackoff caps the delay between retries.
+	maxBackoff = time.Minute
+	// maxUnfinishedAge is the age at which an unfinished file is removed even if its node is alive.
+	maxUnfinishedAge = 24 * time.Hour
+	// nameTimeLayout formats the timestamp in file names.
+	nameTimeLayout = "20060102T150405Z"
 )
 
-// Schedule makes sure that a store gets a backup in each period. Every node that has one looks at
-// the store itself, and keeps no memory; DESIGN.md says why. The exported fields must not change
-// once it runs.
+// Schedule ensures that a store receives one backup per period. Nodes coordinate only through the
+// store's contents; see DESIGN.md. The exported fields must not change after Run is called.
 type Schedule struct {
 	Source *Source
 	Store  store.Store
 	Every  time.Duration // the period, in whole seconds
-	Keep   int           // how many files stay; 0: all
+	Keep   int           // backups to retain; 0 keeps all
 	NodeID string
-	// Members returns all members, and whether they are alive.
+	// Members returns the members and their liveness.
 	Members func() []api.MemberStatus
-	// Wall is the cluster's time.
+	// Wall returns the cluster's wall-clock time.
 	Wall func() time.Time
 	Log  *slog.Logger
 
@@ -48,33 +47,32 @@ type Schedule struct {
 	status Status // guarded by mu
 }
 
-// Status is how a Schedule fares.
+// Status is the state of a Schedule.
 type Status struct {
-	// Last is when the newest backup began that this node has seen in the store, in Unix seconds;
-	// 0 if there is none.
+	// Last is the start time, in Unix seconds, of the newest backup seen in the store, or 0.
 	Last     int64
 	Running  bool
-	Failing  bool  // the last try has failed
-	Failures int64 // since the start
+	Failing  bool  // the last attempt failed
+	Failures int64 // since the process started
 }
 
-// Status returns how the Schedule fares. Any goroutine may ask.
+// Status returns the current state. It is safe for concurrent use.
 func (s *Schedule) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
 }
 
-func (s *Schedule) note(change func(*Status)) {
+func (s *Schedule) updateStatus(change func(*Status)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.status)
 }
 
-// Run makes backups until ctx ends.
+// Run takes backups until ctx is done.
 func (s *Schedule) Run(ctx context.Context) {
-	var done time.Time // the last period that is known to have its backup
-	for pause := time.Duration(0); sleep(ctx, pause+s.turn()); {
+	var done time.Time // the latest period known to have a backup
+	for backoff := time.Duration(0); sleep(ctx, backoff+s.jitter()); {
 		now := s.Wall()
 		if now.Truncate(s.Every).Equal(done) || s.Source.Machine.ClusterID() == "" {
 			continue
@@ -87,23 +85,24 @@ func (s *Schedule) Run(ctx context.Context) {
 			done = now.Truncate(s.Every)
 		}
 		if err == nil {
-			pause = 0
-			s.note(func(st *Status) { st.Failing = st.Failing && !has })
+			backoff = 0
+			s.updateStatus(func(st *Status) { st.Failing = st.Failing && !has })
 			continue
 		}
-		pause = min(2*pause+s.turn(), s.Every/2, longestPause)
-		s.note(func(st *Status) { st.Failing, st.Failures = true, st.Failures+1 })
+		backoff = min(2*backoff+s.jitter(), s.Every/2, maxBackoff)
+		s.updateStatus(func(st *Status) { st.Failing, st.Failures = true, st.Failures+1 })
 		if has {
-			s.Log.Error("old backups were not removed; the next backup tries again", "error", err)
+			s.Log.Error("cannot remove old backups; will retry after the next backup", "error", err)
 		} else {
-			s.Log.Error("a scheduled backup failed; it is tried again", "error", err)
+			s.Log.Error("a scheduled backup failed; will retry", "error", err)
 		}
 	}
 }
 
-// turn is how long this node waits before it looks. A leader lets the others go first.
-func (s *Schedule) turn() time.Duration {
-	step := min(s.Every/10, longestTurn)
+// jitter returns the delay before the next poll. The leader waits longer so that followers go
+// first.
+func (s *Schedule) jitter() time.Duration {
+	step := min(s.Every/10, maxJitter)
 	if slices.ContainsFunc(s.Members(), func(m api.MemberStatus) bool { return m.ID == s.NodeID && m.Role == api.Leader }) {
 		return 2*step + rand.N(step)
 	}
@@ -111,61 +110,59 @@ func (s *Schedule) turn() time.Duration {
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
 }
 
-// try makes the backup of this period, unless another node has made it or is making it. has says
-// whether it is in the store now.
+// try takes this period's backup unless another node has taken or started it. has reports whether
+// the store now holds the backup.
 func (s *Schedule) try(ctx context.Context, now time.Time) (has bool, err error) {
 	files, err := s.list(ctx)
 	if err != nil {
 		return false, err
 	}
-	s.tidy(ctx, files, now)
-	if has, begun := s.others(files, now); has || begun {
+	s.removeAbandoned(ctx, files, now)
+	if has, started := s.periodState(files, now); has || started {
 		return has, nil
 	}
-	name := fmt.Sprintf("%s%s-%s.rdb", s.prefix(), now.UTC().Format(timeInName), s.NodeID)
+	name := fmt.Sprintf("%s%s-%s.rdb", s.prefix(), now.UTC().Format(nameTimeLayout), s.NodeID)
 	out, err := s.Store.Create(ctx, name, s.Source.Machine.Bytes())
 	if err != nil {
 		return false, err
 	}
 	defer out.Abort()
-	// Of two nodes that begin at once, at least one sees the other's file now.
+	// If two nodes start simultaneously, at least one now sees the other's file.
 	if files, err = s.list(ctx); err != nil {
 		return false, err
 	}
-	if has, begun := s.others(files, now); has || begun {
+	if has, started := s.periodState(files, now); has || started {
 		return has, nil
 	}
-	s.note(func(st *Status) { st.Running = true })
-	defer s.note(func(st *Status) { st.Running = false })
-	if err := s.Source.save(ctx, out, Options{}, s.Log.With("file", s.Store.Where(name))); err != nil {
+	s.updateStatus(func(st *Status) { st.Running = true })
+	defer s.updateStatus(func(st *Status) { st.Running = false })
+	if err := s.Source.save(ctx, out, Options{}, s.Log.With("file", s.Store.Location(name))); err != nil {
 		return false, err
 	}
-	s.note(func(st *Status) { st.Last = now.Unix() })
+	s.updateStatus(func(st *Status) { st.Last = now.Unix() })
 	return true, s.prune(ctx, name)
 }
 
-// file is a backup of this cluster in the store.
+// file is a parsed backup file name.
 type file struct {
 	name, node string
-	began      time.Time
+	start      time.Time
 	finished   bool
 }
 
 func (s *Schedule) prefix() string { return "raftkv-" + s.Source.Machine.ClusterID() + "-" }
 
-// afterPrefix is the rest of a file's name: time and node.
-var afterPrefix = regexp.MustCompile(`^(\d{8}T\d{6}Z)-([A-Za-z0-9._-]+)\.rdb(` + regexp.QuoteMeta(store.Unfinished) + `)?$`)
+// nameSuffix matches the timestamp and node ID that follow the prefix.
+var nameSuffix = regexp.MustCompile(`^(\d{8}T\d{6}Z)-([A-Za-z0-9._-]+)\.rdb(` + regexp.QuoteMeta(store.Unfinished) + `)?$`)
 
-// list returns the files that a Schedule of this cluster has named, the newest first.
+// list returns this cluster's scheduled backups, newest first.
 func (s *Schedule) list(ctx context.Context) (files []file, err error) {
 	prefix := s.prefix()
 	names, err := s.Store.List(ctx, prefix)
@@ -173,61 +170,63 @@ func (s *Schedule) list(ctx context.Context) (files []file, err error) {
 		return nil, err
 	}
 	for _, name := range names {
-		if m := afterPrefix.FindStringSubmatch(strings.TrimPrefix(name, prefix)); m != nil {
-			if began, err := time.Parse(timeInName, m[1]); err == nil {
-				files = append(files, file{name, m[2], began, m[3] == ""})
+		if m := nameSuffix.FindStringSubmatch(strings.TrimPrefix(name, prefix)); m != nil {
+			if start, err := time.Parse(nameTimeLayout, m[1]); err == nil {
+				files = append(files, file{name, m[2], start, m[3] == ""})
 			}
 		}
 	}
 	slices.SortFunc(files, func(a, b file) int { return cmp.Compare(b.name, a.name) })
-	// A wrong clock may have named a file. It must not hide that backups have stopped.
-	soon := s.Wall().Add(longestPause)
+	// Ignore files dated in the future: a wrong clock must not hide that backups have stopped.
+	soon := s.Wall().Add(maxBackoff)
 	last := int64(0)
-	if i := slices.IndexFunc(files, func(f file) bool { return f.finished && f.began.Before(soon) }); i >= 0 {
-		last = files[i].began.Unix()
+	if i := slices.IndexFunc(files, func(f file) bool { return f.finished && f.start.Before(soon) }); i >= 0 {
+		last = files[i].start.Unix()
 	}
-	s.note(func(st *Status) { st.Last = last })
+	s.updateStatus(func(st *Status) { st.Last = last })
 	return files, nil
 }
 
-// others says whether this period has a backup, and whether another node that lives has begun one.
-func (s *Schedule) others(files []file, now time.Time) (has, begun bool) {
+// periodState reports whether this period has a finished backup, and whether another live node has
+// started one.
+func (s *Schedule) periodState(files []file, now time.Time) (has, started bool) {
 	for _, f := range files {
-		if f.began.Truncate(s.Every).Equal(now.Truncate(s.Every)) {
+		if f.start.Truncate(s.Every).Equal(now.Truncate(s.Every)) {
 			has = has || f.finished
-			begun = begun || !f.finished && f.node != s.NodeID && s.alive(f.node)
+			started = started || !f.finished && f.node != s.NodeID && s.alive(f.node)
 		}
 	}
-	return has, begun
+	return has, started
 }
 
 func (s *Schedule) alive(id string) bool {
 	return slices.ContainsFunc(s.Members(), func(m api.MemberStatus) bool { return m.ID == id && m.Alive })
 }
 
-// tidy removes the unfinished files that nobody writes any more. A node that is cut off takes the
-// others for dead, so it must prove that it is not before it removes theirs.
-func (s *Schedule) tidy(ctx context.Context, files []file, now time.Time) {
+// removeAbandoned removes unfinished files that are no longer being written. A partitioned node
+// sees its peers as dead, so it must pass a read barrier before removing their files.
+func (s *Schedule) removeAbandoned(ctx context.Context, files []file, now time.Time) {
 	for _, f := range files {
 		if f.finished {
 			continue
 		}
 		if f.node != s.NodeID {
-			if s.alive(f.node) && now.Sub(f.began) < abandoned {
+			if s.alive(f.node) && now.Sub(f.start) < maxUnfinishedAge {
 				continue
 			}
-			if _, err := s.Source.Cluster.FollowerBarrier(ctx); err != nil || s.alive(f.node) && now.Sub(f.began) < abandoned {
+			if _, err := s.Source.Cluster.FollowerBarrier(ctx); err != nil || s.alive(f.node) && now.Sub(f.start) < maxUnfinishedAge {
 				continue
 			}
 		}
 		if err := s.Store.Remove(ctx, f.name); err != nil && ctx.Err() == nil {
-			s.Log.Warn("an unfinished backup was not removed", "error", err)
+			s.Log.Warn("cannot remove an unfinished backup", "error", err)
 		}
 	}
 }
 
-// prune removes the oldest backups. Those named later than the one just made stay, and do not count:
-// two nodes must not remove each other's, and files of a wrong clock must not crowd out the others.
+// prune removes the oldest backups beyond s.Keep. It ignores files that sort after the backup just
+// made, so that two nodes never remove each other's backups and future-dated files cannot crowd out
+// valid backups.
 func (s *Schedule) prune(ctx context.Context, made string) error {
 	if s.Keep == 0 {
 		return nil

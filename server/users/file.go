@@ -11,15 +11,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// A node that has just started does not know yet what the log says, but it must not let in
-// anybody who had no access before. So it keeps the users that were in force last in a file
-// beside the log. If the file is lost, only this protection is missing.
+// After a restart, a node must not admit clients that it rejected before, even while it is still
+// replaying the log. It therefore caches the last effective users in a file. The log remains the
+// source of truth.
 
-// nobodyYet is in force if the file cannot be read, until the node has caught up with the
-// log: older users, from a snapshot for example, may no longer be valid.
-var nobodyYet = &system.Users{Revision: math.MaxUint64, List: []system.User{{Name: Default, Rules: "off"}}}
+// denyAll is in effect from startup until catch-up if the file is unreadable. Older users, such as
+// those in a snapshot, may have been revoked.
+var denyAll = &system.Users{Revision: math.MaxUint64, List: []system.User{{Name: Default, Rules: "off"}}}
 
-// usersJSON is the file. Names and rules need not be text.
+// usersJSON is the file format. Names and rules are arbitrary bytes.
 type usersJSON struct {
 	Revision uint64
 	List     []userJSON
@@ -30,7 +30,7 @@ type userJSON struct {
 	Born        uint64
 }
 
-// read reads the file, nil where there is none.
+// read loads the file. It returns nil if the file does not exist.
 func read(path string) (*system.Users, error) {
 	if path == "" {
 		return nil, nil
@@ -47,31 +47,31 @@ func read(path string) (*system.Users, error) {
 		return nil, err
 	}
 	u := &system.Users{Revision: in.Revision}
-	for _, one := range in.List {
-		u.List = append(u.List, system.User{Name: string(one.Name), Rules: string(one.Rules), Born: one.Born})
+	for _, user := range in.List {
+		u.List = append(u.List, system.User{Name: string(user.Name), Rules: string(user.Rules), Born: user.Born})
 	}
 	return u, nil
 }
 
-// Keep writes what is in force into the file, if that has changed. Call it from one
-// goroutine at a time, and not before Settle.
+// Persist writes t to the file if it has changed. Calls must be serialized and must follow
+// MarkCaughtUp.
 func (u *Users) Keep(t *Table) {
-	if u.file == "" || t.raw.Equal(u.kept) {
+	if u.file == "" || t.raw.Equal(u.persisted) {
 		return
 	}
 	if err := Write(u.file, t.raw); err != nil {
-		u.logger.Warn("cannot save the users to a file beside the log; the log still has them", "error", err)
+		u.logger.Warn("cannot write the users file; the users remain in the log", "error", err)
 		return
 	}
-	u.kept = t.raw
+	u.persisted = t.raw
 }
 
-// Write replaces the file, all or nothing.
+// Write atomically replaces the users file.
 func Write(path string, u *system.Users) error {
 	out := usersJSON{Revision: u.At()}
 	if u != nil {
-		for _, one := range u.List {
-			out.List = append(out.List, userJSON{[]byte(one.Name), []byte(one.Rules), one.Born})
+		for _, user := range u.List {
+			out.List = append(out.List, userJSON{[]byte(user.Name), []byte(user.Rules), user.Born})
 		}
 	}
 	text, err := json.Marshal(out)

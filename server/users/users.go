@@ -1,7 +1,7 @@
-// Package users knows the users of the cluster and their passwords and permissions. They are
-// in the log. Until a node has caught up with the log, it uses those that were in force when
-// it ended last. The package knows no connections. server/acl/DESIGN.md tells how the log,
-// the flag --requirepass and the file go together.
+// Package users tracks the cluster's ACL users, which are replicated through the log. Until a node
+// has caught up, it uses the users that were in effect when it last stopped. The package knows
+// nothing about connections. server/acl/DESIGN.md explains how the log, the file and --requirepass
+// interact.
 package users
 
 import (
@@ -18,143 +18,143 @@ import (
 	"github.com/raftkv/raftkv/server/acl"
 )
 
-// Default is the name of the user that a connection begins as.
+// Default is the user that a new connection starts as.
 const Default = "default"
 
-// Users are the users of the cluster as this node knows them. All methods but Keep may be
-// called from any goroutine.
+// Users is this node's view of the cluster's users. All methods except Persist are safe for
+// concurrent use.
 type Users struct {
 	Commands *acl.Commands
-	// Trusted is the account for commands whose permission was checked elsewhere.
+	// Trusted is the account for commands that were authorized elsewhere.
 	Trusted *Account
-	// Log is what ACL LOG shows.
+	// Log backs ACL LOG.
 	Log *acl.Log
 
-	local  *acl.Hash // the password of --requirepass; nil: none
-	logger *slog.Logger
+	requirePass *acl.Hash // --requirepass, or nil
+	logger      *slog.Logger
 
-	// raw is what is in force. As long as it has not changed, a command looks at nothing else.
+	// raw is the effective user list. While it is unchanged, commands need no other state.
 	raw     atomic.Pointer[system.Users]
-	changed chan struct{} // gets a value after a change; holds one at most
+	changed chan struct{} // signaled after a change; capacity 1
 
-	known chan struct{} // closed once the Machine has caught up
+	caughtUpCh chan struct{} // closed when the state machine has caught up
 
-	mu      sync.Mutex
-	machine *system.Users // guarded by mu: what the Machine has
-	settled bool          // guarded by mu: the Machine has caught up once
+	mu       sync.Mutex
+	machine  *system.Users // the state machine's users; guarded by mu
+	caughtUp bool          // the state machine has caught up; guarded by mu
 
-	// making is a second mutex, so that the Machine never waits while a table is made.
-	making sync.Mutex
-	table  *Table          // guarded by making: the last one made
-	told   map[string]bool // guarded by making: the users about which a warning was logged
+	// buildMu is separate from mu so that the state machine never waits for a table to be built.
+	buildMu sync.Mutex
+	table   *Table          // the latest table; guarded by buildMu
+	warned  map[string]bool // warnings already logged; guarded by buildMu
 
-	file string        // where Keep writes; empty: nowhere
-	kept *system.Users // Keep's own: what is in the file
+	file      string        // path for Persist; empty disables it
+	persisted *system.Users // content of the file; owned by Persist
 }
 
-// Options say what Users begin with.
+// Options configures New.
 type Options struct {
 	Commands []spec.Command
-	// Password is the default user's as long as the log says nothing of it; empty: none.
+	// Password is the default user's password until the log defines that user. Empty means none.
 	Password string
-	// File is where the users are kept that were in force last; empty: nowhere.
+	// File caches the last effective users across restarts. Empty disables the cache.
 	File   string
 	Logger *slog.Logger
 }
 
-// New returns the users that were in force last.
+// New returns a Users initialized from o.File.
 func New(o Options) *Users {
 	u := &Users{
 		Commands: acl.NewCommands(o.Commands), Log: acl.NewLog(), logger: o.Logger, file: o.File,
-		changed: make(chan struct{}, 1), known: make(chan struct{}), told: make(map[string]bool),
+		changed: make(chan struct{}, 1), caughtUpCh: make(chan struct{}), warned: make(map[string]bool),
 	}
 	u.Trusted = &Account{User: u.Commands.Everything()}
 	if o.Password != "" {
 		hash := acl.HashOf([]byte(o.Password))
-		u.local = &hash
+		u.requirePass = &hash
 	}
 	last, err := read(o.File)
 	if err != nil {
-		u.logger.Error("cannot read the users that were last in force; nobody can log in until this node has caught up with the log, which has them", "file", o.File, "error", err)
-		last = nobodyYet
+		u.logger.Error("cannot read the users file; logins are refused until this node has caught up with the log", "file", o.File, "error", err)
+		last = denyAll
 	}
-	u.kept = last
+	u.persisted = last
 	u.raw.Store(last)
 	return u
 }
 
-// Learn takes the users that the Machine has. While the Machine replays its log it goes
-// through old users: those are not put into force again.
+// Update records the state machine's users. Revisions older than the effective list, which appear
+// during log replay, do not take effect.
 func (u *Users) Learn(from *system.Users) {
 	u.mu.Lock()
 	u.machine = from
-	forward := u.settled || from.At() >= u.raw.Load().At()
+	forward := u.caughtUp || from.At() >= u.raw.Load().At()
 	if forward {
 		u.raw.Store(from)
 	}
 	u.mu.Unlock()
 	if forward {
-		u.tell()
+		u.notify()
 	}
 }
 
-// Settle says that the Machine has caught up: from now on nothing else counts. Call it once.
+// MarkCaughtUp makes the state machine's users authoritative. Call it once, when the state machine
+// has caught up.
 func (u *Users) Settle() {
 	u.mu.Lock()
-	u.settled = true
+	u.caughtUp = true
 	u.raw.Store(u.machine)
 	u.mu.Unlock()
-	close(u.known)
-	u.tell()
+	close(u.caughtUpCh)
+	u.notify()
 }
 
-func (u *Users) tell() {
+func (u *Users) notify() {
 	select {
 	case u.changed <- struct{}{}:
 	default:
 	}
 }
 
-// Settled says whether the Machine has caught up.
+// CaughtUp reports whether MarkCaughtUp has been called.
 func (u *Users) Settled() bool {
 	select {
-	case <-u.known:
+	case <-u.caughtUpCh:
 		return true
 	default:
 		return false
 	}
 }
 
-// Await waits until the Machine has caught up, or ctx ends.
+// Await blocks until the state machine has caught up or ctx is done.
 func (u *Users) Await(ctx context.Context) {
 	select {
-	case <-u.known:
+	case <-u.caughtUpCh:
 	case <-ctx.Done():
 	}
 }
 
-// Changed gets a value after a change. It is for one reader.
+// Changed returns a channel that is signaled after each change. It supports a single receiver.
 func (u *Users) Changed() <-chan struct{} { return u.changed }
 
-// InForce says whether nothing has changed since the table was made.
+// IsCurrent reports whether t is still the effective table.
 func (u *Users) InForce(t *Table) bool { return u.raw.Load() == t.raw }
 
-// Revision counts the changes of users that are in force.
+// Revision returns the revision of the effective users.
 func (u *Users) Revision() uint64 { return u.raw.Load().At() }
 
-// Table returns what is in force.
+// Table returns the effective users.
 func (u *Users) Table() *Table {
-	u.making.Lock()
-	defer u.making.Unlock()
+	u.buildMu.Lock()
+	defer u.buildMu.Unlock()
 	if raw := u.raw.Load(); u.table == nil || u.table.raw != raw {
-		u.table = u.makeLocked(raw)
+		u.table = u.buildLocked(raw)
 	}
 	return u.table
 }
 
-// makeLocked makes a table. It reuses the accounts that have not changed. Call it with
-// u.making held.
-func (u *Users) makeLocked(raw *system.Users) *Table {
+// buildLocked builds a table, reusing unchanged accounts. The caller holds u.buildMu.
+func (u *Users) buildLocked(raw *system.Users) *Table {
 	t := &Table{raw: raw, byName: make(map[string]*Account)}
 	if raw != nil {
 		for _, record := range raw.List {
@@ -169,12 +169,12 @@ func (u *Users) makeLocked(raw *system.Users) *Table {
 	}
 	if t.byName[Default] == nil {
 		user := u.Commands.DefaultUser()
-		if u.local != nil {
-			user, _ = user.Modify([]string{"resetpass", "#" + u.local.String()}) // right by its form
+		if u.requirePass != nil {
+			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
 		}
 		t.byName[Default] = &Account{User: user}
-	} else if u.local != nil && raw != nobodyYet && !slices.Contains(t.byName[Default].Passwords(), *u.local) && !u.told[Default] {
-		u.told[Default] = true
+	} else if u.requirePass != nil && raw != denyAll && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
+		u.warned[Default] = true
 		u.logger.Warn("--requirepass is not used: the cluster has its own password for the default user (CONFIG SET requirepass or ACL SETUSER default changes it)")
 	}
 	return t
@@ -182,14 +182,14 @@ func (u *Users) makeLocked(raw *system.Users) *Table {
 
 func (u *Users) loadLocked(record system.User) *Account {
 	user, err := u.Commands.Load(record.Name, strings.Split(record.Rules, "\n"))
-	if err != nil && !u.told["rules of "+record.Name] {
-		u.told["rules of "+record.Name] = true
-		u.logger.Warn("a newer program wrote a user's rules; what this one does not understand gives no permission", "user", record.Name, "error", err)
+	if err != nil && !u.warned["rules of "+record.Name] {
+		u.warned["rules of "+record.Name] = true
+		u.logger.Warn("user has ACL rules from a newer version; unknown rules grant no permissions", "user", record.Name, "error", err)
 	}
 	return &Account{User: user, record: record}
 }
 
-// Login says whether user and password are right. It takes equally long in every case.
+// Login checks a user name and password in constant time.
 func (u *Users) Login(user, password []byte) (*Account, bool) {
 	a := u.Table().Get(string(user))
 	var known *acl.User
@@ -199,41 +199,41 @@ func (u *Users) Login(user, password []byte) (*Account, bool) {
 	return a, known.Matches(password)
 }
 
-// Table is the users of one revision. It never changes.
+// Table is an immutable set of users at one revision.
 type Table struct {
 	raw    *system.Users
 	byName map[string]*Account
 }
 
-// Get returns the user of that name; nil where there is none.
+// Get returns the named user, or nil.
 func (t *Table) Get(name string) *Account { return t.byName[name] }
 
-// Default returns the default user, which is always there.
+// Default returns the default user, which always exists.
 func (t *Table) Default() *Account { return t.byName[Default] }
 
-// Names returns the users' names, ordered.
+// Names returns the sorted user names.
 func (t *Table) Names() []string { return slices.Sorted(maps.Keys(t.byName)) }
 
-// Revision counts the changes of users that led to this table.
+// Revision returns the table's revision.
 func (t *Table) Revision() uint64 { return t.raw.At() }
 
-// Logged says whether the log has a user of that name.
+// Logged reports whether the named user is defined in the replicated state.
 func (t *Table) Logged(name string) bool {
 	_, ok := t.raw.Get(name)
 	return ok
 }
 
-// Account is a user as of one revision.
+// Account is a user at one revision.
 type Account struct {
 	*acl.User
 	record system.User
 }
 
-// With returns the account with other rules.
+// With returns a copy of the account with different rules.
 func (a *Account) With(user *acl.User) *Account { return &Account{User: user, record: a.record} }
 
-// Same says whether two accounts belong to the same user. A user that was deleted and made
-// again is another one. The default user is never deleted.
+// Same reports whether a and b are revisions of the same user. A user that was deleted and
+// recreated is a different user. The default user is never deleted.
 func (a *Account) Same(b *Account) bool {
 	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default)
 }

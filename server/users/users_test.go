@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// TestForeignFile: the users from another cluster's file are dropped as soon as the node
-// knows its own, even if both have the same revision.
+// Users from another cluster's file are dropped once the node has its own, even at the same
+// revision.
 func TestForeignFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
 	foreign := &system.Users{Revision: 1, List: []system.User{{Name: "theirs", Rules: "on\nnopass", Born: 1}}}
@@ -26,10 +26,9 @@ func TestForeignFile(t *testing.T) {
 	}
 }
 
-// TestSettle: until a node has caught up, users older than those it knew last are never
-// in force. After that the cluster's users count, even if their revision is lower,
-// because the cluster may have been recovered.
-func TestSettle(t *testing.T) {
+// Until a node has caught up, older users never take effect. After that the cluster's users win
+// even with a lower revision, because the cluster may have been recovered.
+func TestMarkCaughtUp(t *testing.T) {
 	u := New(Options{Logger: slog.New(slog.DiscardHandler)})
 	u.Learn(&system.Users{Revision: 4, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
 	u.Learn(&system.Users{Revision: 2})

@@ -17,13 +17,13 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// seedEnv is the seed for the random places of damage.
+// seedEnv sets the seed for random corruption offsets.
 const seedEnv = "RAFTKV_CORRUPTION_SEED"
 
-// damage is one way to damage a file.
+// damage is one way to corrupt a file.
 type damage struct {
 	name string
-	do   func(text []byte) []byte // nil: the file is removed
+	do   func(text []byte) []byte // nil removes the file
 }
 
 func damages(rnd *rand.Rand) []damage {
@@ -51,14 +51,14 @@ func damages(rnd *rand.Rand) []damage {
 	return list
 }
 
-// used is how much of a file has data. bbolt's files are much longer.
+// used returns the length of text without trailing zeros, which bbolt preallocates.
 func used(text []byte) int { return len(bytes.TrimRight(text, "\x00")) }
 
-// files lists the files in a data directory that have state.
+// files lists the files in a data directory that hold state.
 func files(t *testing.T, dir string) (list []string) {
 	t.Helper()
 	list = []string{"identity.json", "peers.json", "vote.db"}
-	logs, err := filepath.Glob(dir + "/log*/*") // the segmented log's
+	logs, err := filepath.Glob(dir + "/log*/*") // segment files
 	proc.Must(t, err)
 	if len(logs) == 0 {
 		logs = []string{"log.db"}
@@ -75,7 +75,7 @@ func files(t *testing.T, dir string) (list []string) {
 	return list
 }
 
-// shortName is the name of a file in the table.
+// shortName returns a file's label in the result table.
 func shortName(file string) string {
 	name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 	switch dir := filepath.Dir(file); {
@@ -87,8 +87,8 @@ func shortName(file string) string {
 	return name
 }
 
-// spoil copies a data directory and damages one file of the copy.
-func spoil(t *testing.T, dir, file string, d damage) string {
+// corruptCopy copies a data directory and corrupts one file of the copy.
+func corruptCopy(t *testing.T, dir, file string, d damage) string {
 	t.Helper()
 	to := proc.CopyDir(t, dir)
 	path := filepath.Join(to, file)
@@ -102,9 +102,9 @@ func spoil(t *testing.T, dir, file string, d damage) string {
 	return to
 }
 
-// Every file of a data directory is damaged in every way, and the node is started. It must
-// either name the file in one line and say what to do, or start with all acknowledged writes.
-// It must never panic. Only the nightly tier tries every combination.
+// Corrupt each file of a data directory in each way and start the node. It must either start with
+// all acknowledged writes or exit with one line that names the file and a remedy. Only the nightly
+// tier tries every combination.
 func TestCorruption(t *testing.T) {
 	t.Parallel()
 	seed := uint64(proc.EnvInt(t, seedEnv, 1))
@@ -117,21 +117,21 @@ func TestCorruption(t *testing.T) {
 	}
 }
 
-// corruptAll tries every kind of damage on every file of the last node of a cluster. In a
-// cluster of one, nobody can restore what is lost.
+// corruptAll corrupts each file of a cluster's last node. A single-node cluster has no replica to
+// repair from.
 func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 	nodes, leader := start(t, size)
 	victim := nodes[size-1]
 	keys := proc.Fill(t, leader.Client(), "a", 200)
-	has(t, victim, keys)
+	awaitKeys(t, victim, keys)
 	victim.MustDo("RAFT.SNAPSHOT")
 	keys = append(keys, proc.Fill(t, leader.Client(), "b", 200)...)
-	has(t, victim, keys)
+	awaitKeys(t, victim, keys)
 	victim.MustDo("RAFT.SNAPSHOT")
-	for i := range 20 { // so that the log's tree has a history
+	for i := range 20 { // leave stale pages in the log's tree
 		keys = append(keys, proc.Fill(t, leader.Client(), fmt.Sprintf("c%d-", i), 20)...)
 	}
-	has(t, victim, keys)
+	awaitKeys(t, victim, keys)
 	victim.Kill()
 	good := victim.Dir
 	kinds := damages(rnd)
@@ -152,7 +152,7 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 				row = append(row, fmt.Sprintf("%-9s", "-"))
 				continue
 			}
-			victim.Dir = spoil(t, good, file, d)
+			victim.Dir = corruptCopy(t, good, file, d)
 			verdict := startDamaged(t, victim, damaged{keys, good, file, label + ", " + d.name})
 			row = append(row, fmt.Sprintf("%-9s", verdict))
 			proc.Must(t, os.RemoveAll(victim.Dir))
@@ -165,20 +165,20 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 	proc.WantKeys(t, []*proc.Node{victim}, keys)
 }
 
-// start starts a cluster and returns who leads it.
+// start starts a cluster and returns its nodes and its leader.
 func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 	t.Helper()
 	if size == 1 {
 		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
-		n.MustDo("SET", "first", "1") // it founds its cluster
+		n.MustDo("SET", "first", "1") // bootstraps the cluster
 		return []*proc.Node{n}, n
 	}
 	c := proc.StartCluster(t, size, slowElections...)
 	return c.Nodes, c.Leader()
 }
 
-// has waits until a node has all keys.
-func has(t *testing.T, n *proc.Node, keys []string) {
+// awaitKeys waits until a node has all keys.
+func awaitKeys(t *testing.T, n *proc.Node, keys []string) {
 	t.Helper()
 	proc.Eventually(t, proc.Patience, n.ID+" has all", func() error {
 		if missing := n.Lost(keys); len(missing) > 0 {
@@ -188,16 +188,16 @@ func has(t *testing.T, n *proc.Node, keys []string) {
 	})
 }
 
-// damaged describes a node with a damaged file, before its start.
+// damaged describes a corrupted data directory.
 type damaged struct {
-	keys             []string // acknowledged by its cluster before
+	keys             []string // acknowledged before the corruption
 	good, file, what string
 }
 
 // startDamaged starts the node and returns the result.
 func startDamaged(t *testing.T, n *proc.Node, d damaged) string {
 	t.Helper()
-	if _, err := raftkvCheckEnds(t, n.Dir); err != nil {
+	if _, err := runCheck(t, n.Dir); err != nil {
 		t.Errorf("%s: %v", d.what, err)
 	}
 	mark := n.LogTail(1 << 20)
@@ -226,21 +226,21 @@ func startDamaged(t *testing.T, n *proc.Node, d damaged) string {
 	line := lastLine(said)
 	file := filepath.Join(n.Dir, d.file)
 	if d.file != "identity.json" && strings.HasPrefix(d.file, "snapshots") && strings.Contains(line, "is missing") {
-		file = filepath.Dir(file) // whose name was it?
+		file = filepath.Dir(file) // the error can only name the directory
 	}
 	named := strings.Contains(line, file) || d.file == "identity.json" && strings.Contains(line, "identity.json")
 	if n.Wait(proc.Patience) == nil || !strings.HasPrefix(line, "raftkv: ") || !named || strings.Contains(said, "goroutine ") || strings.Count(said, "raftkv: ") != 1 {
 		t.Errorf("%s: it ended without one clear line: %v\n%s", d.what, n.Wait(proc.Patience), said)
 		return "UNCLEAR"
 	}
-	if !wayOut(line) {
-		t.Errorf("%s: no way out in %q", d.what, line)
+	if !hasRemedy(line) {
+		t.Errorf("%s: no remedy in %q", d.what, line)
 	}
 	return "refused"
 }
 
-func wayOut(line string) bool {
-	for _, words := range []string{"restore", "choose another", "put it back", "use the version", "start this node anew", "start it with", "was it removed"} {
+func hasRemedy(line string) bool {
+	for _, words := range []string{"restore", "choose another", "put it back", "use the version", "start a new node", "start it with", "was it removed"} {
 		if strings.Contains(line, words) {
 			return true
 		}
@@ -248,8 +248,8 @@ func wayOut(line string) bool {
 	return false
 }
 
-// raftkvCheckEnds runs raftkv check, which must end with 0 or 1 and change nothing.
-func raftkvCheckEnds(t *testing.T, dir string) (string, error) {
+// runCheck runs raftkv check, which must exit with status 0 or 1 and modify nothing.
+func runCheck(t *testing.T, dir string) (string, error) {
 	before := contents(t, dir)
 	out, status := raftkv(t, "check", "--data-dir", dir)
 	if status != 0 && status != 1 {
@@ -274,17 +274,17 @@ func contents(t *testing.T, dir string) (list []string) {
 	return list
 }
 
-// A bit of a stored entry flips on the disk of a running leader, and a follower that was down
-// needs the entry. The leader must end with one line and must not send wrong data, and the
-// other two must go on with all data.
-func TestDamageMetWhileRunning(t *testing.T) {
+// A bit flips in a running leader's log, in an entry that a lagging follower needs. The leader must
+// exit with a one-line error instead of replicating bad data, and the other two nodes must continue
+// with all data.
+func TestCorruptionWhileRunning(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, slowElections...)
 	away := c.Follower()
 	away.Kill()
 	keys := proc.Fill(t, c.Leader().Client(), "spoil-this-key-", 50)
 	for _, n := range c.Nodes {
-		n.Kill() // what they wrote is in their memory otherwise
+		n.Kill() // drop the entries from the cache
 	}
 	for _, n := range c.Nodes {
 		if n != away {
@@ -293,7 +293,7 @@ func TestDamageMetWhileRunning(t *testing.T) {
 	}
 	leader := c.Leader()
 	path := filepath.Join(leader.Dir, files(t, leader.Dir)[3])
-	if strings.HasSuffix(path, "tail") { // of a segmented log, whose first entries are all in one file
+	if strings.HasSuffix(path, "tail") { // segmented log: the first entries are all in one segment
 		path = filepath.Join(leader.Dir, "log", fmt.Sprintf("%016d.seg", 1))
 	}
 	text, err := os.ReadFile(path)
@@ -318,10 +318,10 @@ func TestDamageMetWhileRunning(t *testing.T) {
 	if err := leader.Wait(proc.Patience); err == nil || leader.Running() {
 		t.Errorf("the leader read a damaged entry and ended with %v", err)
 	}
-	if line := leader.LogTail(1); !strings.HasPrefix(line, "raftkv: ") || !strings.Contains(line, path) || !wayOut(line) {
-		t.Errorf("it said %q", line)
+	if line := leader.LogTail(1); !strings.HasPrefix(line, "raftkv: ") || !strings.Contains(line, path) || !hasRemedy(line) {
+		t.Errorf("output %q", line)
 	}
-	has(t, away, keys)
+	awaitKeys(t, away, keys)
 	c.Leader().MustDo("SET", "after", "1")
 	if got, err := away.ReadOnly().Keys(ctx, "*").Result(); err != nil || len(got) != len(keys)+1 {
 		t.Errorf("%d keys, %v; want %d", len(got), err, len(keys)+1)

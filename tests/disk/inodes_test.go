@@ -16,9 +16,9 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// Without a free inode the log cannot have a new segment. Clients' writes must then be refused
-// before they reach the log, as with a full disk, so the term stays. Reads go on, and writes
-// do so when there are inodes again.
+// Without free inodes the log cannot create a segment. As on a full disk, writes must be rejected
+// before they reach the log, so that the term does not change. Reads continue, and writes resume
+// when inodes are freed.
 func TestNoInodes(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", "--disk-reserve", "8mb")

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// The data directory of a leader disappears under load. The leader must end with one line, and
-// another node must lead. The two nodes that are left must have all acknowledged writes.
+// The leader's data directory disappears under load. The leader must exit with a one-line error,
+// and the other two nodes must elect a leader and keep all acknowledged writes.
 func TestDataDirGone(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, slowElections...)
@@ -50,7 +50,7 @@ func TestDataDirGone(t *testing.T) {
 		t.Logf("%s: the leader ended after %.2f s", how.name, time.Since(from).Seconds())
 		line := old.LogTail(1)
 		if !strings.HasPrefix(line, "raftkv: ") || !strings.Contains(line, old.Dir) || !strings.Contains(line, "put it back") {
-			t.Errorf("%s: it said %q", how.name, line)
+			t.Errorf("%s: output %q", how.name, line)
 		}
 		after := w.acked.Load()
 		proc.Eventually(t, proc.Patience, "writes go on without it", func() error {
@@ -63,10 +63,10 @@ func TestDataDirGone(t *testing.T) {
 		w.wg.Wait()
 		for _, n := range c.Nodes {
 			if n != old {
-				has(t, n, w.keys)
+				awaitKeys(t, n, w.keys)
 			}
 		}
-		if how.name == "removed" { // a new cluster: of two nodes none more may be lost
+		if how.name == "removed" { // start a new cluster: two nodes cannot lose another
 			c = proc.StartCluster(t, 3, slowElections...)
 		}
 	}

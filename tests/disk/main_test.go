@@ -1,5 +1,4 @@
-// Package disk tests what happens when disks fail: damaged files, lost power, and a majority
-// whose data is lost for good.
+// Package disk tests disk failures: corrupt files, power loss, and permanent loss of a majority.
 package disk
 
 import (
@@ -14,12 +13,12 @@ import (
 
 var ctx = context.Background()
 
-// slowElections are flags with which a stall of a second does not change the leader.
+// slowElections keeps a one-second stall from triggering an election.
 var slowElections = []string{"--network", "wan"}
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
-// raftkv runs a subcommand and returns what it printed, and its exit status.
+// raftkv runs a subcommand and returns its output and exit status.
 func raftkv(t testing.TB, args ...string) (out string, status int) {
 	t.Helper()
 	cmd := exec.Command(proc.Build(t), args...)

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// powerEnv is how often TestPowerLoss cuts the power.
+// powerEnv sets the number of rounds in TestPowerLoss.
 const powerEnv = "RAFTKV_POWERLOSS_ROUNDS"
 
 const (
@@ -23,11 +23,10 @@ const (
 	powerWriters = 8
 )
 
-// The power fails while clients write. To simulate this, the nodes are stopped, the images
-// with their file systems are copied, and the nodes are started again on the copies. These
-// lack everything that was never synced, but must have every acknowledged write.
+// Simulate power loss under write load: stop the nodes, copy their disk images, and restart them on
+// the copies. The copies lack all unsynced data but must contain every acknowledged write.
 func TestPowerLoss(t *testing.T) {
-	needLoop(t)
+	requireLoopDevices(t)
 	rounds := proc.EnvInt(t, powerEnv, 2)
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -44,9 +43,9 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// The test must find a planted bug: a node that acknowledges writes before they are on disk.
+// The test must detect an injected bug that acknowledges writes before they are durable.
 func TestPowerLossFindsEarlyAnswers(t *testing.T) {
-	needLoop(t)
+	requireLoopDevices(t)
 	n := proc.NewNode(t, "early")
 	n.Binary, n.Env = proc.BuildFaults(t), []string{"RAFTKV_FAULT=ack-before-disk"}
 	if _, gone := losePower(t, []*proc.Node{n}, 5); len(gone) == 0 {
@@ -54,8 +53,8 @@ func TestPowerLossFindsEarlyAnswers(t *testing.T) {
 	}
 }
 
-// needLoop fails the test if images cannot be mounted.
-func needLoop(t *testing.T) {
+// requireLoopDevices fails the test if images cannot be mounted.
+func requireLoopDevices(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Fatal("mounting images needs root")
@@ -70,9 +69,8 @@ func needLoop(t *testing.T) {
 	}
 }
 
-// losePower starts the nodes as one cluster, each on its own disk, and cuts their power in
-// each round. It returns how many writes were acknowledged, and what each node lacked after
-// each round.
+// losePower starts a cluster with one disk image per node and cuts the power in each round. It
+// returns the number of acknowledged writes and a description of any that were lost.
 func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []string) {
 	t.Helper()
 	disks := make([]*disk, len(nodes))
@@ -105,8 +103,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 	}
 }
 
-// cutPower lets clients write, cuts the power of all nodes at once, and returns
-// the keys whose writes were acknowledged.
+// cutPower cuts the power to all nodes under write load and returns the acknowledged keys.
 func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []string {
 	t.Helper()
 	w := &writers{stop: make(chan struct{})}
@@ -120,7 +117,7 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 		return nil
 	})
 	for _, d := range disks {
-		d.scribble(t)
+		d.writeUnsynced(t)
 	}
 	for _, n := range nodes {
 		n.Signal(syscall.SIGSTOP)
@@ -150,7 +147,7 @@ func newDisk(t *testing.T) *disk {
 	return newDiskIn(t, t.TempDir())
 }
 
-// newDiskIn puts the image into a directory.
+// newDiskIn creates a disk whose image is in the given directory.
 func newDiskIn(t *testing.T, home string) *disk {
 	t.Helper()
 	dir := t.TempDir()
@@ -164,8 +161,8 @@ func newDiskIn(t *testing.T, home string) *disk {
 	return d
 }
 
-// doMount mounts the image. Only fsync commits its journal. By default this would also happen
-// every five seconds, even while the image is copied.
+// doMount mounts the image so that only fsync commits the journal. By default ext4 also commits
+// every five seconds, which could happen during the copy.
 func (d *disk) doMount(t *testing.T) {
 	t.Helper()
 	run(t, "mount", "-o", "loop,commit=600", d.image, d.mount)
@@ -182,12 +179,12 @@ func (d *disk) unmount(t *testing.T) {
 	}
 }
 
-// scribbled is the control: a file that is written but not synced.
-var scribbled = bytes.Repeat([]byte("not synced "), 50_000)
+// unsyncedData is the content of a control file that is written but never synced.
+var unsyncedData = bytes.Repeat([]byte("not synced "), 50_000)
 
-func (d *disk) scribble(t *testing.T) {
+func (d *disk) writeUnsynced(t *testing.T) {
 	t.Helper()
-	proc.Must(t, os.WriteFile(d.mount+"/scribbled", scribbled, 0o600))
+	proc.Must(t, os.WriteFile(d.mount+"/scribbled", unsyncedData, 0o600))
 }
 
 // copyImage copies the data that has reached the disk.
@@ -196,8 +193,8 @@ func (d *disk) copyImage(t *testing.T) {
 	run(t, "cp", "--sparse=always", d.image, d.copy)
 }
 
-// swap replaces the image by the copy. The control must be gone, or the test would only show
-// that a file system can be copied.
+// swap replaces the image with the copy. The control file must be gone, or no power loss was
+// simulated.
 func (d *disk) swap(t *testing.T) {
 	t.Helper()
 	d.unmount(t)
@@ -207,7 +204,7 @@ func (d *disk) swap(t *testing.T) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
-	if bytes.Equal(text, scribbled) {
+	if bytes.Equal(text, unsyncedData) {
 		t.Error("a file that was never synced survived: this is no power loss")
 	}
 	if err == nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Two of three nodes are lost for good. The third one must continue alone with all
-// acknowledged writes, and fresh nodes must be able to join it. A member of the old cluster
-// that comes back must be refused, and must not disturb the new one.
+// Two of three nodes are lost permanently. The third must continue alone with all acknowledged
+// writes and accept new nodes. A returning member of the old cluster must be rejected without
+// disrupting the new cluster.
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	c := proc.StartCluster(t, 3, slowElections...)
@@ -28,7 +28,7 @@ func TestRecover(t *testing.T) {
 	}
 	survivor, returns := c.Nodes[0], c.Nodes[1]
 
-	if out, status := raftkv(t, "check", "--data-dir", survivor.Dir); status != 1 || !strings.Contains(out, "a node runs") {
+	if out, status := raftkv(t, "check", "--data-dir", survivor.Dir); status != 1 || !strings.Contains(out, "a node is running") {
 		t.Errorf("check of a running node: status %d, %q", status, out)
 	}
 	survivor.Kill()
@@ -49,13 +49,13 @@ func TestRecover(t *testing.T) {
 	}{
 		{"without a confirmation", "", "not confirmed", 1, []string{survivor.Dir}},
 		{"with a wrong confirmation", "yes\n", "not confirmed", 1, []string{survivor.Dir}},
-		{"where another one holds more", "", "holds more", 1, []string{survivor.Dir, "--yes", "--compare", returnsDir}},
+		{"where another one holds more", "", "has a newer log", 1, []string{survivor.Dir, "--yes", "--compare", returnsDir}},
 		{"of a copy, unasked", "", "may contain writes", 0, []string{proc.CopyDir(t, survivor.Dir), "--yes", "--compare", survivor.Dir}},
 		{"confirmed", old.ClusterID + "\n", "are lost", 0, []string{survivor.Dir}},
 	} {
 		cmd := exec.Command(proc.Build(t), append([]string{"recover", "--data-dir"}, c.args...)...)
 		cmd.Stdin = strings.NewReader(c.stdin)
-		out, _ := cmd.CombinedOutput() // its status says it
+		out, _ := cmd.CombinedOutput() // the exit status is checked below
 		if got := cmd.ProcessState.ExitCode(); got != c.status || !strings.Contains(string(out), c.want) {
 			t.Fatalf("recover %s: status %d, %s", c.what, got, out)
 		}
@@ -65,10 +65,10 @@ func TestRecover(t *testing.T) {
 		t.Errorf("recovered: %+v, was %+v", now, old)
 	}
 
-	cutOff(t, survivor.Dir, old.ClusterID, now.ClusterID)
+	simulateInterruption(t, survivor.Dir, old.ClusterID, now.ClusterID)
 	out, status := raftkv(t, "recover", "--data-dir", survivor.Dir)
 	if status != 0 || !strings.Contains(out, "It is complete now") {
-		t.Errorf("recover after one that was cut off: status %d, %q", status, out)
+		t.Errorf("recover after one that was interrupted: status %d, %q", status, out)
 	}
 	if kept := report(t, filepath.Join(survivor.Dir, "before-recover-"+old.ClusterID)); kept.ClusterID != old.ClusterID {
 		t.Errorf("kept: %+v", kept)
@@ -104,9 +104,9 @@ func TestRecover(t *testing.T) {
 	proc.WantKeys(t, []*proc.Node{survivor}, keys)
 }
 
-// cutOff puts a recovered directory into the state that it has if the power fails right after
-// the decisive step, when nothing has been moved aside yet.
-func cutOff(t *testing.T, dir, old, now string) {
+// simulateInterruption puts a recovered directory into the state right after the switch, before
+// anything was archived.
+func simulateInterruption(t *testing.T, dir, old, now string) {
 	t.Helper()
 	before := filepath.Join(dir, "before-recover-"+old)
 	proc.Must(t, os.Rename(filepath.Join(before, "identity.json"), filepath.Join(dir, "recovered-"+now, "replaced.json")))
@@ -118,7 +118,7 @@ func cutOff(t *testing.T, dir, old, now string) {
 	proc.Must(t, os.Remove(before))
 }
 
-// refuseWhileQuorum checks that recover refuses while two of three nodes live.
+// refuseWhileQuorum checks that recover fails while two of three nodes are alive.
 func refuseWhileQuorum(t *testing.T, stopped *proc.Node, c *proc.Cluster) {
 	t.Helper()
 	before := report(t, stopped.Dir)
@@ -126,7 +126,7 @@ func refuseWhileQuorum(t *testing.T, stopped *proc.Node, c *proc.Cluster) {
 	if status != 1 || !strings.Contains(out, "a quorum can be reached") || !strings.Contains(out, "node2 at "+c.Nodes[1].Raft) {
 		t.Errorf("while a quorum lives: status %d, %q", status, out)
 	}
-	// One that lives is enough too: it and this one are two of three.
+	// One live peer is enough: with this node it forms a majority.
 	c.Nodes[2].Kill()
 	out, status = raftkv(t, "recover", "--data-dir", stopped.Dir, "--yes")
 	if status != 1 || !strings.Contains(out, "a quorum can be reached") {
@@ -137,8 +137,8 @@ func refuseWhileQuorum(t *testing.T, stopped *proc.Node, c *proc.Cluster) {
 	}
 }
 
-// oldMemberReturns starts a copy of an old member beside the new cluster. It must not join,
-// lead, or have any effect.
+// oldMemberReturns starts a copy of an old member alongside the new cluster. It must not join, lead
+// or have any effect.
 func oldMemberReturns(t *testing.T, n *proc.Node, dir string, member *proc.Node) {
 	t.Helper()
 	n.Dir = dir
@@ -170,8 +170,8 @@ func status(t *testing.T, n *proc.Node) *proc.Status {
 	return s
 }
 
-// checked has the fields of raftkv check's JSON that the tests use.
-type checked struct {
+// checkReport holds the fields of raftkv check's JSON that the tests use.
+type checkReport struct {
 	ClusterID     string `json:"cluster_id"`
 	State         string `json:"state"`
 	Term          int64  `json:"term"`
@@ -181,8 +181,8 @@ type checked struct {
 	Findings []string `json:"findings"`
 }
 
-// report checks a sound data directory.
-func report(t *testing.T, dir string) (r checked) {
+// report runs raftkv check on an intact data directory.
+func report(t *testing.T, dir string) (r checkReport) {
 	t.Helper()
 	out, status := raftkv(t, "check", "--data-dir", dir, "--format", "json")
 	if err := json.Unmarshal([]byte(out), &r); err != nil || status != 0 || len(r.Findings) > 0 {

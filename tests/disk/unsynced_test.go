@@ -10,11 +10,11 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A process is killed between its write and its sync. The next one reads that write from the
-// system's cache and acts on it, so it must outlast a power loss. A log in bbolt is opened in the
-// same way as the vote.
-func TestWhatAStartFindsIsDurable(t *testing.T) {
-	needLoop(t)
+// A process is killed between write and sync. Its successor reads the write from the page cache and
+// acts on it, so the write must survive a later power loss. The bolt log is opened the same way as
+// the vote.
+func TestRecoveredStateIsDurable(t *testing.T) {
+	requireLoopDevices(t)
 	const cluster = "a-cluster"
 	term := []byte("CurrentTerm")
 	elsewhere := t.TempDir() + "/vote"
@@ -44,7 +44,7 @@ func TestWhatAStartFindsIsDurable(t *testing.T) {
 		}
 		proc.Must(t, vote.Close())
 		if when == "before" {
-			d.scribble(t)
+			d.writeUnsynced(t)
 			d.copyImage(t)
 			d.swap(t)
 		}

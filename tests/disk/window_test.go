@@ -20,10 +20,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// The power fails at the worst moment: the leader's write is under way, one follower has the entry,
-// and the other one is down. Then those two that lack the entry come back first.
+// Power fails at the worst moment: the leader's write is in flight, one follower has the entry, and
+// the other is down. The two nodes without the entry restart first.
 func TestPowerLossWhileTheLeaderWrites(t *testing.T) {
-	needLoop(t)
+	requireLoopDevices(t)
 	w := newWindow(t, proc.Build(t))
 	for range proc.EnvInt(t, powerEnv, 1) {
 		for _, what := range w.losePower() {
@@ -32,9 +32,10 @@ func TestPowerLossWhileTheLeaderWrites(t *testing.T) {
 	}
 }
 
-// The test must find a planted bug: a leader that applies an entry before its own disk has it.
+// The test must detect an injected bug in which the leader applies an entry before its own write is
+// durable.
 func TestPowerLossFindsEarlyApply(t *testing.T) {
-	needLoop(t)
+	requireLoopDevices(t)
 	w := newWindow(t, proc.BuildFaults(t), "RAFTKV_FAULT=apply-before-disk")
 	for range 5 {
 		if gone := w.losePower(); len(gone) > 0 {
@@ -45,26 +46,26 @@ func TestPowerLossFindsEarlyApply(t *testing.T) {
 	t.Error("a write that was applied early survived five times: nothing would be found")
 }
 
-// A write changes its file's time, and waits for that if the file system's journal is stuck. The
-// rest of the node must go on, also on one processor.
+// A write updates the file's mtime and so can block on a stalled journal. The rest of the node must
+// keep running, even with GOMAXPROCS=1.
 func TestNodeAnswersWhileTheJournalHangs(t *testing.T) {
-	needLoop(t)
+	requireLoopDevices(t)
 	w := newWindow(t, proc.Build(t), "GOMAXPROCS=1")
-	for range 5 { // something else may get stuck before the journal does
-		w.pingBesideJournal(w.cluster.Nodes[0])
+	for range 5 { // something else may block before the journal does
+		w.pingWithStalledJournal(w.cluster.Nodes[0])
 	}
 }
 
-// pingBesideJournal has the journal get stuck with the times of the leader's files, and sends a
-// write and then a PING.
-func (w *window) pingBesideJournal(leader *proc.Node) {
+// pingWithStalledJournal stalls the journal on timestamp updates to the leader's files, then sends
+// a write followed by a PING.
+func (w *window) pingWithStalledJournal(leader *proc.Node) {
 	w.lead(leader)
 	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: 30 * time.Second, MaxRetries: -1})
 	defer client.Close()
 	dir := filepath.Join(leader.Dir, logstore.Segmented.Name())
 	run(w.t, "sync", "--file-system", dir)
 	for _, path := range append(w.logFiles(leader), dir) {
-		if err := os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)); !errors.Is(err, os.ErrNotExist) { // a new segment is renamed
+		if err := os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)); !errors.Is(err, os.ErrNotExist) { // a new segment may have been renamed
 			proc.Must(w.t, err)
 		}
 	}
@@ -79,8 +80,8 @@ func (w *window) pingBesideJournal(leader *proc.Node) {
 	})
 }
 
-// window is a cluster whose first node has a disk that can be stopped. Its image lies on another
-// file system. While that one is frozen, the kernel takes the node's writes and ends none of them.
+// window is a cluster whose first node has a freezable disk. The disk's image is on another file
+// system; while that is frozen, the kernel accepts the node's writes but completes none.
 type window struct {
 	t           *testing.T
 	cluster     *proc.Cluster
@@ -103,8 +104,8 @@ func newWindow(t *testing.T, binary string, env ...string) *window {
 	return w
 }
 
-// losePower cuts the power once, and returns what the nodes lack afterwards. The followers are only
-// killed: that leaves them as much as they can have.
+// losePower cuts the power once and returns the lost writes. The followers are only killed, so they
+// keep all their data.
 func (w *window) losePower() (gone []string) {
 	t, nodes := w.t, w.cluster.Nodes
 	leader, ahead, away := nodes[0], nodes[1], nodes[2]
@@ -117,7 +118,7 @@ func (w *window) losePower() (gone []string) {
 	away.Start()
 	leader.WaitReady(proc.Patience)
 	if len(leader.Lost([]string{key})) == 0 {
-		t.Errorf("%s survived: the leader's write was not under way", key)
+		t.Errorf("%s survived: the leader's write was not in flight", key)
 	}
 	ahead.Start()
 	for _, n := range nodes {
@@ -128,12 +129,12 @@ func (w *window) losePower() (gone []string) {
 	return gone
 }
 
-// lead makes a node the leader, and has it acknowledge a write.
+// lead transfers leadership to n and waits until it acknowledges a write.
 func (w *window) lead(n *proc.Node) {
 	key := fmt.Sprint("before-", len(w.keys))
 	proc.Eventually(w.t, proc.Patience, n.ID+" takes a write", func() error {
 		if other := w.cluster.Leader(); other != n {
-			_, _ = other.Do("RAFT.TRANSFER", n.ID) // if it fails, so does the write
+			_, _ = other.Do("RAFT.TRANSFER", n.ID) // a failure shows up in the write
 		}
 		_, err := n.Do("SET", key, key)
 		return err
@@ -141,8 +142,8 @@ func (w *window) lead(n *proc.Node) {
 	w.keys = append(w.keys, key)
 }
 
-// cutInWindow stops the leader's disk and sends a write. When the follower has stored it, both nodes
-// end, and what is on the leader's disk is copied. It returns the key of the write.
+// cutInWindow freezes the leader's disk and sends a write. Once the follower has stored it, both
+// nodes are killed and the leader's disk is copied. It returns the key written.
 func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 	t := w.t
 	key = fmt.Sprint("window-", len(w.keys))
@@ -151,7 +152,7 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 	client := redis.NewClient(&redis.Options{Addr: leader.RESP, ReadTimeout: -1, MaxRetries: -1})
 	defer client.Close()
 	proc.Must(t, client.Ping(ctx).Err())
-	w.disk.scribble(t)
+	w.disk.writeUnsynced(t)
 
 	answer := make(chan error, 1)
 	w.frozen(func() {
@@ -163,7 +164,7 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 			}
 			return err
 		})
-		select { // a leader that answers too early gets the time to do so
+		select { // give a buggy leader time to reply early
 		case err := <-answer:
 			answer <- err
 		case <-time.After(200 * time.Millisecond):
@@ -171,7 +172,7 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 		select {
 		case <-leader.Signal(syscall.SIGKILL):
 			w.wantLocked(leader)
-		case <-time.After(200 * time.Millisecond): // without io_uring, a process ends only when its write does
+		case <-time.After(200 * time.Millisecond): // without io_uring, the process exits only when its write completes
 		}
 		follower.Kill()
 		w.disk.copyImage(t)
@@ -183,8 +184,8 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 	return key
 }
 
-// wantLocked checks the log of a process that has ended before its write. The next one must not use
-// that segment yet: the old write could land on top of its own.
+// wantLocked checks that a segment stays locked after its process exits with a write in flight.
+// Otherwise that write could overwrite the next process's data.
 func (w *window) wantLocked(n *proc.Node) {
 	files := w.logFiles(n)
 	for _, path := range files {
@@ -196,7 +197,7 @@ func (w *window) wantLocked(n *proc.Node) {
 			return
 		}
 	}
-	w.t.Errorf("%s has ended while its write is under way, and none of %q is locked", n.ID, files)
+	w.t.Errorf("%s has ended while its write is in flight, and none of %q is locked", n.ID, files)
 }
 
 func (w *window) logFiles(n *proc.Node) []string {
@@ -205,7 +206,7 @@ func (w *window) logFiles(n *proc.Node) []string {
 	return files
 }
 
-// frozen runs fn while nothing reaches the disk.
+// frozen runs fn while the disk is frozen.
 func (w *window) frozen(fn func()) {
 	run(w.t, "fsfreeze", "--freeze", w.below.mount)
 	defer run(w.t, "fsfreeze", "--unfreeze", w.below.mount)

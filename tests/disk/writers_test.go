@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// writers are clients that write different keys. The value of each key is its name.
+// writers are clients that write distinct keys, each with its name as the value.
 type writers struct {
 	stop  chan struct{}
 	wg    sync.WaitGroup
@@ -39,7 +39,7 @@ func (w *writers) run(nodes []*proc.Node, prefix string) {
 			}
 			key := fmt.Sprint(prefix, i)
 			if client.Set(ctx, key, key, 0).Err() != nil {
-				continue // not acknowledged: it may be there or not
+				continue // unacknowledged, so either outcome is valid
 			}
 			w.mu.Lock()
 			w.keys = append(w.keys, key)

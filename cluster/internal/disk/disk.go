@@ -1,8 +1,9 @@
-// Package disk stands between hashicorp/raft and the stores that hold its log and vote. A
-// write that failed ends the process, because nobody knows what is on disk then. A full disk
-// is a milder case: entries are refused, and nothing is half written. The package knows how
-// much space is left and since when a write has been under way. It does not know the cluster:
-// package cluster decides who leads while the disk is full or hangs.
+// Package disk wraps the log and stable stores for hashicorp/raft and decides what happens when a
+// write fails. An I/O error is fatal, because the on-disk state is then unknown. A full disk only
+// rejects entries, leaving nothing half written.
+//
+// The package also tracks free space and the age of the write in flight. It knows nothing about the
+// cluster: package cluster decides who leads while the disk is full or stalled.
 package disk
 
 import (
@@ -22,76 +23,76 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// Config is what New needs.
+// Config configures a Disk.
 type Config struct {
 	Dir     *datadir.Dir
 	Reserve int64 // bytes that should stay free
 	Log     *slog.Logger
-	// Now is a clock that stands still while the process does.
+	// Now is a monotonic clock that does not advance while the process is paused.
 	Now func() time.Duration
-	// Leads reports whether the library's node leads, or has not started yet. It is called
-	// from the library's main loop, which changes that.
+	// Leads reports whether Raft is the leader or has not started yet. It is called from Raft's
+	// main loop, so the state cannot change concurrently.
 	Leads func() bool
-	// Proposes is Leads, but false before the start.
+	// Proposes is like Leads but returns false before Raft has started.
 	Proposes func() bool
-	// Ballast is how many bytes are set aside for a full disk; 0 means 4 MiB.
+	// Ballast is the size of the ballast file in bytes; 0 means 4 MiB.
 	Ballast int64
-	// Cut is called when the log's entries from an index on were removed.
+	// OnTruncate is called after the log's tail is deleted, starting at index from.
 	Cut func(from uint64)
-	// Wrote, if set, is called with how long each write took, until it was on the disk.
+	// OnWrite, if set, is called with the latency of each durable write.
 	Wrote func(took time.Duration)
-	// Fail has the process end with an error. Ended is closed when the node has stopped.
+	// Fail makes the process exit with an error. Stopped is closed when the node has stopped.
 	Fail  func(error)
 	Ended <-chan struct{}
 }
 
-// Disk is the disk that Raft's log and vote lie on.
+// Disk monitors the disk that holds the Raft log and vote.
 type Disk struct {
-	cfg    Config
-	armed  atomic.Bool  // the library's goroutines run: errors can no longer be returned
-	began  atomic.Int64 // when the current write began, by Now; 0 if there is none
-	stores atomic.Int64 // when the current write of entries began, by Now; 0 if there is none
-	cut    atomic.Bool  // the end of the log was removed, and nothing has been written since
+	cfg         Config
+	armed       atomic.Bool  // Raft is running, so fatal errors exit instead of being returned
+	writeStart  atomic.Int64 // Config.Now at the start of the write in flight, or 0
+	appendStart atomic.Int64 // like writeStart, for log appends only
+	truncated   atomic.Bool  // the tail was truncated and nothing has been appended since
 
-	pending atomic.Pointer[pending] // the append that is under way, if the library does not wait for it
+	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
-	short  atomic.Bool  // below the reserve
-	denied atomic.Int64 // how many bytes last found no space; 0 once there is space again
-	copies bool         // the file system copies on write
+	low         atomic.Bool  // free space is below the reserve
+	denied      atomic.Int64 // size of the last write that found no space; 0 once there is space
+	copyOnWrite bool         // the file system is copy-on-write
 
-	statfs func(path string, s *unix.Statfs_t) error // the system's; tests have disks of their own
+	statfs func(path string, s *unix.Statfs_t) error // replaced in tests
 
-	// For Measure alone:
-	probed    time.Duration // when it was last tried whether those bytes would find space
-	countless bool          // the file system says that it has no inodes left, and has
+	// Owned by Measure.
+	lastProbe       time.Duration // time of the last probe for denied bytes
+	inodesUncounted bool          // the file system reports no free inodes but can create files
 }
 
-// New returns the disk of a data directory.
+// New returns a Disk for cfg.Dir.
 func New(cfg Config) *Disk {
 	d := &Disk{cfg: cfg, statfs: unix.Statfs}
-	d.learnKind()
+	d.detectCopyOnWrite()
 	return d
 }
 
-// Guard puts the disk between the library and its stores.
+// Guard wraps the stores for use by hashicorp/raft.
 func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore, raft.StableStore) {
 	logs = faults.Log(logs)
-	return &guardedLog{LogStore: logs, early: early(logs), d: d}, &guardedVote{StableStore: votes, d: d}
+	return &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d}, &guardedVote{StableStore: votes, d: d}
 }
 
-// Arm says whether the library runs. While it does, an error that it could not bear ends the
-// process instead of being returned.
+// Arm sets whether Raft is running. While it is, errors that Raft cannot handle make the process
+// exit instead of being returned.
 func (d *Disk) Arm(on bool) { d.armed.Store(on) }
 
-// WritingSince is when the write that is under way began, by Config.Now; 0 if none is.
-func (d *Disk) WritingSince() time.Duration { return time.Duration(d.began.Load()) }
+// WritingSince returns Config.Now at the start of the write in flight, or 0 if there is none.
+func (d *Disk) WritingSince() time.Duration { return time.Duration(d.writeStart.Load()) }
 
-// StoringSince is WritingSince for writes of entries only.
-func (d *Disk) StoringSince() time.Duration { return time.Duration(d.stores.Load()) }
+// StoringSince is like WritingSince but only covers log appends.
+func (d *Disk) StoringSince() time.Duration { return time.Duration(d.appendStart.Load()) }
 
-// write runs one write, after all earlier ones.
+// write runs fn after any pending append has finished.
 func (d *Disk) write(fn func() error) error {
-	if err := d.settle(); err != nil {
+	if err := d.awaitPending(); err != nil {
 		return err
 	}
 	return d.timed(func() error {
@@ -101,34 +102,34 @@ func (d *Disk) write(fn func() error) error {
 	})
 }
 
-// timed runs a write, and notes when it began.
+// timed runs a write and records its start time and latency.
 func (d *Disk) timed(fn func() error) error {
-	began := d.cfg.Now()
-	d.began.Store(max(1, int64(began)))
+	start := d.cfg.Now()
+	d.writeStart.Store(max(1, int64(start)))
 	err := fn()
-	d.began.Store(0)
+	d.writeStart.Store(0)
 	if d.cfg.Wrote != nil {
-		d.cfg.Wrote(d.cfg.Now() - began)
+		d.cfg.Wrote(d.cfg.Now() - start)
 	}
 	return err
 }
 
-// halt ends the process. What is on disk is not known, or is not what was written, and the
-// library would go on or panic. It returns only before the library runs.
-func (d *Disk) halt(err error) error {
+// fatal makes the process exit, because the on-disk state is unknown or corrupt and hashicorp/raft
+// would continue or panic. It returns only if Raft is not running.
+func (d *Disk) fatal(err error) error {
 	if !d.armed.Load() {
 		return err
 	}
 	d.cfg.Fail(err)
-	<-d.cfg.Ended // the program ends the process; in tests, stopping the node ends this goroutine
+	<-d.cfg.Ended // the process exits first, except in tests
 	runtime.Goexit()
 	return err
 }
 
-// guardedLog is the Raft log as the library sees it.
+// guardedLog is the log store given to hashicorp/raft.
 type guardedLog struct {
 	raft.LogStore
-	early logstore.EarlyStore // the same store; nil if the library has to wait for each append
+	early logstore.EarlyStore // the same store, or nil if appends cannot be overlapped
 	d     *Disk
 }
 
@@ -138,57 +139,57 @@ func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 	}
 	err := g.LogStore.GetLog(index, log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-		return g.d.halt(fmt.Errorf("the Raft log cannot be read: %w", err))
+		return g.d.fatal(fmt.Errorf("the Raft log cannot be read: %w", err))
 	}
 	return err
 }
 
 func (g *guardedLog) StoreLog(e *raft.Log) error { return g.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs returns an error only if the disk is full, nothing was stored, and the library may
-// go on. In two cases it may not. One is a log that has just lost its end: the library still
-// counts it as the last entry. The other is a configuration that this leader made: the library
-// works by it although it is not stored (raft.go, appendConfigurationEntry).
+// StoreLogs returns an error only if the disk is full, nothing was stored, and hashicorp/raft can
+// safely continue. It cannot continue after a tail truncation, because it still uses the old last
+// index, or after failing to store its own configuration entry, because it adopts the configuration
+// anyway (appendConfigurationEntry in raft.go).
 func (g *guardedLog) StoreLogs(es []*raft.Log) error {
-	g.d.stores.Store(max(1, int64(g.d.cfg.Now())))
-	defer g.d.stores.Store(0)
+	g.d.appendStart.Store(max(1, int64(g.d.cfg.Now())))
+	defer g.d.appendStart.Store(0)
 	err := logstore.ErrNoSpace
-	if g.d.hasRoom(bytesOf(es)) {
+	if g.d.hasSpace(totalSize(es)) {
 		err = g.append(es)
 	}
 	if errors.Is(err, logstore.ErrNoSpace) {
-		g.d.deny(bytesOf(es))
-		if bytesOf(es) <= ballastFor && g.d.dropBallast() {
+		g.d.deny(totalSize(es))
+		if totalSize(es) <= maxSmallAppend && g.d.dropBallast() {
 			err = g.append(es)
 		}
 	}
 	switch {
 	case err == nil:
-		g.d.cut.Store(false)
+		g.d.truncated.Store(false)
 		return nil
-	case errors.Is(err, logstore.ErrNoSpace) && !g.d.cut.Load() && !g.d.appoints(es):
+	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):
 		return err
 	}
-	return g.d.halt(fmt.Errorf("the Raft log cannot be written: %w", err))
+	return g.d.fatal(fmt.Errorf("the Raft log cannot be written: %w", err))
 }
 
 func (g *guardedLog) append(es []*raft.Log) error {
-	if !g.overlaps(es) {
+	if !g.canOverlap(es) {
 		return g.d.write(func() error { return g.LogStore.StoreLogs(es) })
 	}
-	if err := g.d.settle(); err != nil {
+	if err := g.d.awaitPending(); err != nil {
 		return err
 	}
-	return g.begin(es)
+	return g.appendOverlapped(es)
 }
 
-// appoints reports whether entries hold a configuration that this node, as the leader, has just
-// made.
-func (d *Disk) appoints(es []*raft.Log) bool {
+// hasOwnConfiguration reports whether es contains a configuration that this node just created as
+// leader.
+func (d *Disk) hasOwnConfiguration(es []*raft.Log) bool {
 	return d.cfg.Leads() && slices.ContainsFunc(es, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
 }
 
-func bytesOf(es []*raft.Log) (size int) {
+func totalSize(es []*raft.Log) (size int) {
 	for _, e := range es {
 		size += len(e.Data) + len(e.Extensions)
 	}
@@ -196,15 +197,15 @@ func bytesOf(es []*raft.Log) (size int) {
 }
 
 func (g *guardedLog) DeleteRange(min, max uint64) error {
-	g.d.makeRoom()
+	g.d.ensureSpace()
 	last, err := g.LastIndex()
-	if err = errors.Join(err, g.d.settle()); err == nil {
+	if err = errors.Join(err, g.d.awaitPending()); err == nil {
 		err = g.LogStore.DeleteRange(min, max)
 	}
 	switch {
 	case err == nil:
 		if max >= last {
-			g.d.cut.Store(true)
+			g.d.truncated.Store(true)
 			g.d.cfg.Cut(min)
 		}
 		return nil
@@ -214,25 +215,24 @@ func (g *guardedLog) DeleteRange(min, max uint64) error {
 	}
 	err = fmt.Errorf("the Raft log cannot be cut: %w", err)
 	if g.d.armed.Load() {
-		g.d.cfg.Fail(err) // the library gives up what it was doing, and does nothing with the rest
+		g.d.cfg.Fail(err) // Raft abandons the operation, so returning is safe
 	}
 	return err
 }
 
-// guardedVote is the term and the vote as the library sees them. The library panics if they
-// cannot be written.
+// guardedVote is the stable store given to hashicorp/raft, which panics on write errors.
 type guardedVote struct {
 	raft.StableStore
 	d *Disk
 }
 
 func (g *guardedVote) Set(key, val []byte) error {
-	g.d.makeRoom()
+	g.d.ensureSpace()
 	return g.result(g.d.write(func() error { return g.StableStore.Set(key, val) }))
 }
 
 func (g *guardedVote) SetUint64(key []byte, val uint64) error {
-	g.d.makeRoom()
+	g.d.ensureSpace()
 	return g.result(g.d.write(func() error { return g.StableStore.SetUint64(key, val) }))
 }
 
@@ -240,5 +240,5 @@ func (g *guardedVote) result(err error) error {
 	if err == nil {
 		return nil
 	}
-	return g.d.halt(fmt.Errorf("the vote cannot be written: %w", err))
+	return g.d.fatal(fmt.Errorf("the vote cannot be written: %w", err))
 }

@@ -15,8 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// testDisk returns a disk whose node does not lead and does not fail, unless the test
-// changes that.
+// testDisk is a Disk on a follower, with hooks that tests can override.
 type testDisk struct {
 	*Disk
 	leads  bool
@@ -53,9 +52,8 @@ type fullLog struct{ raft.LogStore }
 
 func (fullLog) StoreLogs([]*raft.Log) error { return logstore.ErrNoSpace }
 
-// If the disk is full, it refuses the entry and the node continues. But if the entry is a
-// configuration that this leader made, the node must end: the library would use the
-// configuration anyway, and two nodes would count different majorities.
+// A full disk normally just rejects the entry. Failing to store the leader's own configuration is
+// fatal: hashicorp/raft would use it anyway, and nodes would disagree on the quorum.
 func TestFullDiskAndConfigurations(t *testing.T) {
 	d := newTestDisk(t)
 	d.Arm(true)
@@ -86,37 +84,37 @@ func TestFullDiskAndConfigurations(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("a configuration that could not be stored does not end the node")
+		t.Fatal("a configuration that could not be stored is not fatal")
 	}
 	close(d.ended)
 	<-ended
 	if len(returned) > 0 {
-		t.Error("the library was told and could go on")
+		t.Error("the error was returned to Raft")
 	}
 }
 
-// cutLog is a log of ten entries.
-type cutLog struct{ raft.LogStore }
+// tenEntryLog is a log with ten entries.
+type tenEntryLog struct{ raft.LogStore }
 
-func (cutLog) LastIndex() (uint64, error)       { return 10, nil }
-func (cutLog) DeleteRange(uint64, uint64) error { return nil }
+func (tenEntryLog) LastIndex() (uint64, error)       { return 10, nil }
+func (tenEntryLog) DeleteRange(uint64, uint64) error { return nil }
 
-// Cut is called only if entries are removed from the end of the log.
-func TestCutTailIsTold(t *testing.T) {
+// OnTruncate is called only for tail truncation.
+func TestOnTruncate(t *testing.T) {
 	d := newTestDisk(t)
-	logs, _ := d.Guard(cutLog{}, nil)
+	logs, _ := d.Guard(tenEntryLog{}, nil)
 	must(t, logs.DeleteRange(1, 5))
 	if len(d.cut) > 0 {
-		t.Errorf("its beginning went: told from %d on", d.cut)
+		t.Errorf("head compaction called OnTruncate(%d)", d.cut)
 	}
 	must(t, logs.DeleteRange(8, 10))
 	if len(d.cut) != 1 || d.cut[0] != 8 {
-		t.Errorf("8 to 10 went: told %d", d.cut)
+		t.Errorf("deleting 8 to 10 called OnTruncate(%d)", d.cut)
 	}
 }
 
-// A disk can be short of inodes as well as of bytes. A file system that does not count
-// inodes reports zero.
+// A disk can run low on inodes as well as bytes. A file system that does not count inodes reports
+// zero.
 func TestFewInodes(t *testing.T) {
 	d := newTestDisk(t)
 	var fs unix.Statfs_t
@@ -132,27 +130,27 @@ func TestFewInodes(t *testing.T) {
 	}
 }
 
-// If a write found no space, the disk stays short until that write would succeed, even if
-// the file system reports free space: it does not know about quotas.
+// After ENOSPC the disk stays low until the write would succeed, even if statfs, which ignores
+// quotas, reports free space.
 func TestDeniedSpace(t *testing.T) {
 	d := newTestDisk(t)
 	in := d.cfg.Dir.File(probeFile)
-	must(t, os.Mkdir(in, 0o700)) // nothing can be written there
+	must(t, os.Mkdir(in, 0o700)) // makes the probe fail
 	d.deny(1 << 20)
 	for range 3 {
-		if d.now += 2 * probePause; !d.Short() {
+		if d.now += 2 * probeInterval; !d.Short() {
 			t.Fatal("there is space again, though nothing can be written")
 		}
 		d.Measure()
 	}
 	must(t, os.Remove(in))
-	d.now += 2 * probePause
+	d.now += 2 * probeInterval
 	if d.Measure(); d.Short() {
 		t.Error("what can be written again is still short of space")
 	}
 }
 
-// countingLog is a log that counts what reaches it.
+// countingLog counts appends.
 type countingLog struct {
 	raft.LogStore
 	stored int
@@ -160,8 +158,8 @@ type countingLog struct {
 
 func (l *countingLog) StoreLogs([]*raft.Log) error { l.stored++; return nil }
 
-// If a file system copies on write, an entry is refused before it is written, and the
-// ballast is removed for a small one.
+// On a copy-on-write file system, entries are rejected before the write starts, and a small entry
+// releases the ballast.
 func TestCopyOnWrite(t *testing.T) {
 	small, large := &raft.Log{Data: make([]byte, 100)}, &raft.Log{Data: make([]byte, 1<<20)}
 	for _, c := range []struct {
@@ -174,12 +172,12 @@ func TestCopyOnWrite(t *testing.T) {
 		{0x9123683e, 8 << 20, small, true}, {0x9123683e, 0, small, true}, {0xef53, 0, large, true},
 	} {
 		d := newTestDisk(t)
-		must(t, d.takeBallast())
+		must(t, d.createBallast())
 		d.statfs = func(_ string, s *unix.Statfs_t) error {
 			s.Type, s.Bsize, s.Bavail = typeOf(s.Type, c.kind), 4096, c.free/4096
 			return nil
 		}
-		d.learnKind()
+		d.detectCopyOnWrite()
 		counting := &countingLog{}
 		logs, _ := d.Guard(counting, nil)
 		err := logs.StoreLog(c.entry)
@@ -189,5 +187,5 @@ func TestCopyOnWrite(t *testing.T) {
 	}
 }
 
-// typeOf converts a number to the type that this system's statfs uses.
+// typeOf converts a magic number to the platform's type for Statfs_t.Type.
 func typeOf[T ~int32 | ~int64 | ~uint32](_ T, kind uint32) T { return T(kind) }

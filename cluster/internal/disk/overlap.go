@@ -10,22 +10,22 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
-// The library sends an entry to the followers only when StoreLogs has returned. So on the leader,
-// StoreLogs returns as soon as the write has begun, and all disks work at once. The library then
-// counts a copy that is not durable yet. Durable and Await take that back (cluster/DESIGN.md, "Both
-// disks at once").
+// hashicorp/raft replicates an entry only after StoreLogs returns. To overlap the leader's write
+// with replication, StoreLogs on the leader returns as soon as the write has started. Raft then
+// counts a copy that is not yet durable; Durable and Await compensate for that. See
+// cluster/DESIGN.md.
 
-// pending is an append that the library takes for done.
-type pending struct {
+// pendingAppend is an append in flight that Raft considers complete.
+type pendingAppend struct {
 	entries []*raft.Log
-	done    chan struct{} // closed when the write has ended
-	err     error         // set before that
+	done    chan struct{} // closed when the write finishes
+	err     error         // valid once done is closed
 }
 
-func (p *pending) first() uint64 { return p.entries[0].Index }
+func (p *pendingAppend) first() uint64 { return p.entries[0].Index }
 
-// Durable lowers an index of the log to the last one that is on this disk. The caller must have got
-// the index before the call.
+// Durable caps index at the last entry that is durable on this disk. The caller must obtain index
+// before the call.
 func (d *Disk) Durable(index uint64) uint64 {
 	if p := d.pending.Load(); p != nil {
 		return min(index, p.first()-1)
@@ -33,8 +33,8 @@ func (d *Disk) Durable(index uint64) uint64 {
 	return index
 }
 
-// Await waits until an entry that was stored is on this disk. It returns false if it never will be:
-// the process is about to end then.
+// Await blocks until a stored entry is durable on this disk. It returns false if the write failed,
+// in which case the process is about to exit.
 func (d *Disk) Await(index uint64) bool {
 	p := d.pending.Load()
 	if p == nil || index < p.first() {
@@ -44,11 +44,11 @@ func (d *Disk) Await(index uint64) bool {
 	return p.err == nil
 }
 
-// Overlaps reports whether the write that is under way is one that the library does not wait for.
+// Overlaps reports whether an overlapped append is in flight.
 func (d *Disk) Overlaps() bool { return d.pending.Load() != nil }
 
-// settle waits for the pending append. Every other write comes after it.
-func (d *Disk) settle() error {
+// awaitPending waits for the pending append, which must precede any other write.
+func (d *Disk) awaitPending() error {
 	p := d.pending.Load()
 	if p == nil {
 		return nil
@@ -57,17 +57,17 @@ func (d *Disk) settle() error {
 	return p.err
 }
 
-// overlaps reports whether the library may go on before these entries are durable. It acts on its
-// own entries by its own count, so those must not be early.
-func (g *guardedLog) overlaps(es []*raft.Log) bool {
+// canOverlap reports whether Raft may continue before es is durable. Only commands qualify: Raft
+// acts on its internal entries using its own commit index, which Durable cannot correct.
+func (g *guardedLog) canOverlap(es []*raft.Log) bool {
 	own := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
 	return g.early != nil && len(es) > 0 && g.d.cfg.Proposes() && !slices.ContainsFunc(es, own)
 }
 
-// begin appends entries, and returns as soon as only a broken disk could keep them from being stored.
-// If the store cannot know that before, it returns when they are durable.
-func (g *guardedLog) begin(es []*raft.Log) error {
-	d, p := g.d, &pending{entries: es, done: make(chan struct{})}
+// appendOverlapped starts an append and returns as soon as only an I/O error could make it fail. If
+// the store cannot guarantee that early, it returns when the entries are durable.
+func (g *guardedLog) appendOverlapped(es []*raft.Log) error {
+	d, p := g.d, &pendingAppend{entries: es, done: make(chan struct{})}
 	answer := make(chan error, 1)
 	go func() {
 		early := false
@@ -83,7 +83,7 @@ func (g *guardedLog) begin(es []*raft.Log) error {
 		switch {
 		case !early:
 			answer <- p.err
-		case p.err != nil: // it stays pending for ever
+		case p.err != nil: // the append stays pending forever
 			d.cfg.Fail(fmt.Errorf("the Raft log cannot be written: %w", p.err))
 		default:
 			d.pending.Store(nil)
@@ -93,15 +93,15 @@ func (g *guardedLog) begin(es []*raft.Log) error {
 	return <-answer
 }
 
-// early returns the store as one that tells when an append has begun, or nil if it cannot.
-func early(logs raft.LogStore) logstore.EarlyStore {
+// asEarlyStore returns logs as an EarlyStore, or nil if it does not support early returns.
+func asEarlyStore(logs raft.LogStore) logstore.EarlyStore {
 	if e, ok := logs.(logstore.EarlyStore); ok && e.StoresEarly() {
 		return e
 	}
 	return nil
 }
 
-// getPending looks for an entry among those that are being written.
+// getPending looks up an entry in the pending append.
 func (d *Disk) getPending(index uint64, log *raft.Log) bool {
 	p := d.pending.Load()
 	if p == nil || index < p.first() || index-p.first() >= uint64(len(p.entries)) {
@@ -111,7 +111,7 @@ func (d *Disk) getPending(index uint64, log *raft.Log) bool {
 	return true
 }
 
-// LastIndex counts the entries that are being written.
+// LastIndex includes the pending append.
 func (g *guardedLog) LastIndex() (uint64, error) {
 	if p := g.d.pending.Load(); p != nil {
 		return p.entries[len(p.entries)-1].Index, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heldLog is a log whose appends end when the test sends their results.
+// heldLog is a log whose appends block until the test sends a result.
 type heldLog struct {
 	*raft.InmemStore
 	results chan error
@@ -27,7 +27,7 @@ func (l *heldLog) StoreLogsEarly(es []*raft.Log, begun func()) error {
 	return l.InmemStore.StoreLogs(es)
 }
 
-// heldDisk is a leader's disk with such a log.
+// heldDisk is a leader's Disk with a heldLog.
 type heldDisk struct {
 	*testDisk
 	logs    raft.LogStore
@@ -43,7 +43,8 @@ func newHeldDisk(t *testing.T) *heldDisk {
 	return d
 }
 
-// start runs fn. The result reports whether it has returned, once all else waits.
+// start runs fn in a goroutine. returned waits until all goroutines are blocked and reports whether
+// fn has returned.
 func start(t *testing.T, fn func() error) (returned func() bool) {
 	done := make(chan struct{}, 1)
 	go func() {
@@ -127,7 +128,7 @@ func TestWritesWaitForThePendingAppend(t *testing.T) {
 		"a vote": func(d *heldDisk) error { return d.votes.Set([]byte("LastVoteCand"), []byte("n2")) },
 		"a cut":  func(d *heldDisk) error { return d.logs.DeleteRange(1, 1) },
 		"an append": func(d *heldDisk) error {
-			defer close(d.results) // so that this one ends, too
+			defer close(d.results) // let this append finish too
 			return d.logs.StoreLog(&raft.Log{Index: 2})
 		},
 	} {
@@ -148,8 +149,8 @@ func TestWritesWaitForThePendingAppend(t *testing.T) {
 	}
 }
 
-// The library was told that the entry is stored, and that cannot be taken back.
-func TestLateFailureEndsTheProcess(t *testing.T) {
+// Raft already considers the entry stored, so a late write error is fatal.
+func TestLateFailureIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newHeldDisk(t)
 		must(t, d.logs.StoreLog(&raft.Log{Index: 1}))

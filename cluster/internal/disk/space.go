@@ -13,69 +13,67 @@ import (
 )
 
 const (
-	// ballastFile only takes up space. It is removed when the disk is full, so that the small
-	// entries that an election or a tick needs find room.
-	ballastFile = "ballast"
-	ballast     = 4 << 20
-	ballastFor  = 64 << 10 // it is removed for entries of at most this many bytes
-	// inodeReserve is how many files a disk must have room for: those that the log, a snapshot
-	// and the steps of the data directory make before they remove others.
+	// ballastFile reserves disk space. It is deleted when the disk is full, so that the small
+	// entries needed for elections and ticks can still be written.
+	ballastFile    = "ballast"
+	defaultBallast = 4 << 20
+	maxSmallAppend = 64 << 10 // only appends up to this size may release the ballast
+	// inodeReserve is the number of inodes that must stay free for new segments, snapshots and
+	// temporary files.
 	inodeReserve = 16
-	// probeFile is made to see whether there is room, at most once in probePause.
-	probeFile  = "space.tmp"
-	probePause = 2 * time.Second
-	// copyRoom, or half the reserve if that is more, must be free for entries if the file
-	// system copies on write. copyLeast is enough for small ones, which elections and ticks need.
-	copyRoom  = 16 << 20
-	copyLeast = 1 << 20
+	// probeFile is created to test for free space, at most once per probeInterval.
+	probeFile     = "space.tmp"
+	probeInterval = 2 * time.Second
+	// On a copy-on-write file system, an append requires cowMinFree or half the reserve, whichever
+	// is larger. Small appends, as for elections and ticks, require only cowMinFreeSmall.
+	cowMinFree      = 16 << 20
+	cowMinFreeSmall = 1 << 20
 )
 
-// copying are the file systems that copy on write, by the number that statfs gives them. What
-// overwrites the log's prepared space is written to another place there. So a full disk would
-// fail a write that is under way, and end this node.
-var copying = map[uint32]string{0x9123683e: "btrfs", 0x2fc12fc1: "ZFS", 0xca451a4e: "bcachefs"}
+// cowFileSystems lists copy-on-write file systems by statfs magic number. Overwriting preallocated
+// space needs new blocks there, so a full disk could fail an append midway, which is fatal.
+var cowFileSystems = map[uint32]string{0x9123683e: "btrfs", 0x2fc12fc1: "ZFS", 0xca451a4e: "bcachefs"}
 
-// learnKind finds out whether the file system copies on write, and says so.
-func (d *Disk) learnKind() {
+// detectCopyOnWrite sets d.copyOnWrite.
+func (d *Disk) detectCopyOnWrite() {
 	var s unix.Statfs_t
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
 		return
 	}
-	kind, copies := copying[uint32(s.Type)]
-	if d.copies = copies; copies {
-		d.cfg.Log.Info("the data directory's file system needs free space even to write where space was set aside; with less than the reserve free, writes are refused", "file-system", kind, "reserve", d.reserve(&s))
+	kind, cow := cowFileSystems[uint32(s.Type)]
+	if d.copyOnWrite = cow; cow {
+		d.cfg.Log.Info("data directory is on a copy-on-write file system; writes are refused when free space falls below the reserve", "file-system", kind, "reserve", d.reserve(&s))
 	}
 }
 
-// reserve is how many bytes must be free: as many as is configured, and on a file system that
-// copies on write at least enough for what comes between two measures.
+// reserve returns the number of bytes that must stay free. On a copy-on-write file system it is at
+// least enough for the writes between two calls to Measure.
 func (d *Disk) reserve(s *unix.Statfs_t) int64 {
-	if _, copies := copying[uint32(s.Type)]; copies {
-		return max(d.cfg.Reserve, 2*copyRoom)
+	if _, cow := cowFileSystems[uint32(s.Type)]; cow {
+		return max(d.cfg.Reserve, 2*cowMinFree)
 	}
 	return d.cfg.Reserve
 }
 
-// Begin prepares the disk for a node that starts: it removes what a crash left, and sets the
-// ballast aside.
+// Start removes a leftover probe file, measures free space and creates the ballast.
 func (d *Disk) Begin() {
 	_ = d.cfg.Dir.Root().Remove(probeFile)
 	d.Measure()
 	if !d.Short() {
-		_ = d.takeBallast() // if it fails, a full disk does more harm; it is tried again later
+		_ = d.createBallast() // best effort; retried later
 	}
 }
 
-// Short reports whether less than the reserve was free at the last measure, or a write found no
-// space since.
-func (d *Disk) Short() bool { return d.short.Load() }
+// Low reports whether free space was below the reserve at the last Measure, or a write has failed
+// for lack of space since.
+func (d *Disk) Short() bool { return d.low.Load() }
 
-// Measure compares what is free with the reserve. A disk that was short must have some more than
-// that, or leadership would move to and fro at the limit.
+// Measure compares free space with the reserve. Leaving the low state requires 25% more than the
+// reserve, so that leadership does not flap at the threshold.
 func (d *Disk) Measure() {
 	var s unix.Statfs_t
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
-		return // the next write tells
+		return // the next write will report the problem
 	}
 	was := d.Short()
 	limit, inodes := d.reserve(&s), uint64(inodeReserve)
@@ -83,65 +81,64 @@ func (d *Disk) Measure() {
 		limit, inodes = limit+limit/4, inodes+inodes/4
 	}
 	free := statfs.Available(&s)
-	short := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
-	if short == was {
+	low := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
+	if low == was {
 		return
 	}
-	if !short && d.takeBallast() != nil {
+	if !low && d.createBallast() != nil {
 		return
 	}
-	d.short.Store(short)
-	if short {
+	d.low.Store(low)
+	if low {
 		d.cfg.Log.Error("the disk is nearly full", "free", free, "reserve", d.reserve(&s), "free-inodes", s.Ffree, "data-dir", d.cfg.Dir.Path())
 	} else {
 		d.cfg.Log.Info("the disk has space again", "free", free)
 	}
 }
 
-// Free is how many bytes the disk has left.
+// Free returns the number of free bytes.
 func (d *Disk) Free() (int64, error) {
 	var s unix.Statfs_t
 	err := d.statfs(d.cfg.Dir.Path(), &s)
 	return statfs.Available(&s), err
 }
 
-// hasRoom reports whether entries of that many bytes can be written into space that was
-// set aside. If that is not certain, it is asked before each write: so a write is refused
-// that would have failed and ended this node.
-func (d *Disk) hasRoom(size int) bool {
-	if !d.copies {
+// hasSpace reports whether an append of size bytes can safely start. On a copy-on-write file system
+// it checks free space first, so that a write that would fail fatally is rejected instead.
+func (d *Disk) hasSpace(size int) bool {
+	if !d.copyOnWrite {
 		return true
 	}
-	least := int64(copyLeast)
-	if size > ballastFor {
-		least = max(copyRoom, d.cfg.Reserve/2) + int64(size)
+	minFree := int64(cowMinFreeSmall)
+	if size > maxSmallAppend {
+		minFree = max(cowMinFree, d.cfg.Reserve/2) + int64(size)
 	}
 	free, err := d.Free()
-	return err != nil || free >= least
+	return err != nil || free >= minFree
 }
 
-// makeRoom gives up the ballast for a write that cannot be refused.
-func (d *Disk) makeRoom() {
-	if !d.hasRoom(0) {
+// ensureSpace releases the ballast, if necessary, for a write that cannot be rejected.
+func (d *Disk) ensureSpace() {
+	if !d.hasSpace(0) {
 		d.dropBallast()
 	}
 }
 
-// deny notes that entries of that many bytes found no space.
+// deny records that an append of size bytes found no space.
 func (d *Disk) deny(size int) {
-	d.denied.Store(int64(size) + ballastFor)
-	d.short.Store(true)
+	d.denied.Store(int64(size) + maxSmallAppend)
+	d.low.Store(true)
 }
 
-// stillDenied reports whether a write found no space and would find none now. What the file
-// system says to be free is not all: a user may have a quota, a file a limit.
+// stillDenied reports whether a write that found no space would still fail. statfs does not reflect
+// quotas or file size limits, so it writes a probe file.
 func (d *Disk) stillDenied() bool {
 	size := d.denied.Load()
 	if size == 0 {
 		return false
 	}
-	if now := d.cfg.Now(); d.probed == 0 || now-d.probed > probePause {
-		d.probed = now
+	if now := d.cfg.Now(); d.lastProbe == 0 || now-d.lastProbe > probeInterval {
+		d.lastProbe = now
 		if d.probe(size) == nil {
 			d.denied.CompareAndSwap(size, 0)
 			return false
@@ -150,27 +147,27 @@ func (d *Disk) stillDenied() bool {
 	return true
 }
 
-// lacksInodes reports whether a file system with a fixed number of inodes has fewer than so many
-// left. If it says that it has none, it may only not count them: then a file is made to see.
-func (d *Disk) lacksInodes(s *unix.Statfs_t, least uint64) bool {
-	if s.Files == 0 || uint64(s.Ffree) >= least || d.countless {
+// lacksInodes reports whether fewer than minFree inodes are free. Some file systems report zero
+// because they do not count inodes, so zero is confirmed with a probe file.
+func (d *Disk) lacksInodes(s *unix.Statfs_t, minFree uint64) bool {
+	if s.Files == 0 || uint64(s.Ffree) >= minFree || d.inodesUncounted {
 		return false
 	}
-	d.countless = s.Ffree == 0 && d.probe(0) == nil
-	return !d.countless
+	d.inodesUncounted = s.Ffree == 0 && d.probe(0) == nil
+	return !d.inodesUncounted
 }
 
-// probe makes a file of that many bytes and removes it.
+// probe creates and removes a file of the given size.
 func (d *Disk) probe(size int64) error {
-	if err := d.occupy(probeFile, size); err != nil {
+	if err := d.allocate(probeFile, size); err != nil {
 		return err
 	}
 	return d.cfg.Dir.Root().Remove(probeFile)
 }
 
-// occupy makes a file that takes up that many bytes, or none. The bytes are random,
-// because zeroes take up nothing where a file system compresses them.
-func (d *Disk) occupy(name string, size int64) error {
+// allocate creates a file of the given size, removing it on error. The content is random, because
+// zeros take no space on a compressing file system.
+func (d *Disk) allocate(name string, size int64) error {
 	f, err := d.cfg.Dir.Root().OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -184,14 +181,14 @@ func (d *Disk) occupy(name string, size int64) error {
 	return err
 }
 
-// takeBallast makes the file, unless it is there.
-func (d *Disk) takeBallast() error {
-	size := cmp.Or(d.cfg.Ballast, ballast)
+// createBallast creates the ballast file unless it exists.
+func (d *Disk) createBallast() error {
+	size := cmp.Or(d.cfg.Ballast, defaultBallast)
 	if info, err := d.cfg.Dir.Root().Stat(ballastFile); err == nil && info.Size() == size {
 		return nil
 	}
-	return d.occupy(ballastFile, size)
+	return d.allocate(ballastFile, size)
 }
 
-// dropBallast frees its space. It returns false if there was none.
+// dropBallast deletes the ballast file and reports whether it existed.
 func (d *Disk) dropBallast() bool { return d.cfg.Dir.Root().Remove(ballastFile) == nil }

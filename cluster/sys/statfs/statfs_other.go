@@ -4,5 +4,5 @@ package statfs
 
 import "golang.org/x/sys/unix"
 
-// blockSize is the unit of the block counts.
+// blockSize returns the unit of the block counts.
 func blockSize(s *unix.Statfs_t) int64 { return int64(s.Bsize) }

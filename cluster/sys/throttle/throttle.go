@@ -1,4 +1,4 @@
-// Package throttle slows down background writers, so that they leave CPU and disk to clients.
+// Package throttle slows down background writers to leave CPU and disk bandwidth for clients.
 package throttle
 
 import (
@@ -8,68 +8,62 @@ import (
 )
 
 const (
-	// restShare says that a Writer rests four times as long as it works: so it takes a
-	// fifth of a core, and of the disk.
-	restShare = 4
-	// workStretch is the shortest time it works between two rests. A rest takes at least a
-	// millisecond, so with shorter stretches the whole would take ten times as long.
-	workStretch = 250 * time.Microsecond
-	// longestRest limits a rest: if the disk hung for a while, there is no need to rest four
-	// times as long.
-	longestRest = 100 * time.Millisecond
+	// sleepFactor is the ratio of sleep time to work time, giving a 20% duty cycle.
+	sleepFactor = 4
+	// minBurst is the minimum work time between sleeps. A sleep takes at least a millisecond, so
+	// shorter bursts would lower the duty cycle too far.
+	minBurst = 250 * time.Microsecond
+	// maxSleep caps a sleep, so that a disk stall is not multiplied.
+	maxSleep = 100 * time.Millisecond
 )
 
-// Writer writes large files in the background, without slowing down clients: after each
-// stretch of work, which includes producing the data, it rests. On a busy machine a
-// stretch takes longer, and so does the rest. Nobody waits for the file, or only somebody
-// who can (SAVE). Write fails once ctx has ended.
+// Writer throttles a large background write by sleeping after each burst of work. The burst
+// includes the time spent producing the data, so the sleeps get longer on a busy machine.
 type Writer struct {
-	ctx  context.Context
-	w    io.Writer
-	now  func() time.Time
-	rest func(context.Context, time.Duration)
-	// haste, from 0 to 1, is how much of the rest is skipped; nil means 0.
-	haste func() float64
+	ctx   context.Context
+	w     io.Writer
+	now   func() time.Time
+	sleep func(context.Context, time.Duration)
+	// urgency returns the fraction of each sleep to skip. It may be nil.
+	urgency func() float64
 
-	began time.Time // when the current stretch began
+	burstStart time.Time // start of the current burst
 }
 
-// NewWriter returns one that writes to w. haste says what share of each rest is left out, from
-// 0 to 1; nil is always 0.
-func NewWriter(ctx context.Context, w io.Writer, haste func() float64) *Writer {
-	return &Writer{ctx: ctx, w: w, now: time.Now, rest: sleep, haste: haste, began: time.Now()}
+// NewWriter returns a Writer that writes to w until ctx is done. urgency, if not nil, returns the
+// fraction of each sleep to skip, from 0 to 1.
+func NewWriter(ctx context.Context, w io.Writer, urgency func() float64) *Writer {
+	return &Writer{ctx: ctx, w: w, now: time.Now, sleep: sleep, urgency: urgency, burstStart: time.Now()}
 }
 
-// Write writes b, and rests if it is time to.
+// Write writes b and sleeps if the current burst is over.
 func (p *Writer) Write(b []byte) (int, error) {
 	if err := p.ctx.Err(); err != nil {
 		return 0, err
 	}
 	n, err := p.w.Write(b)
-	if worked := p.now().Sub(p.began); worked >= workStretch {
-		if d := p.due(worked); d > 0 {
-			p.rest(p.ctx, d)
+	if worked := p.now().Sub(p.burstStart); worked >= minBurst {
+		if d := p.sleepTime(worked); d > 0 {
+			p.sleep(p.ctx, d)
 		}
-		p.began = p.now()
+		p.burstStart = p.now()
 	}
 	return n, err
 }
 
-// due returns how long to rest after working that long.
-func (p *Writer) due(worked time.Duration) time.Duration {
-	share := float64(restShare)
-	if p.haste != nil {
-		share *= 1 - min(1, max(0, p.haste()))
+// sleepTime returns how long to sleep after a burst of the given length.
+func (p *Writer) sleepTime(worked time.Duration) time.Duration {
+	share := float64(sleepFactor)
+	if p.urgency != nil {
+		share *= 1 - min(1, max(0, p.urgency()))
 	}
-	return min(longestRest, time.Duration(share*float64(worked)))
+	return min(maxSleep, time.Duration(share*float64(worked)))
 }
 
-// sleep sleeps for d or until ctx ends.
+// sleep sleeps for d or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// pacing is a Writer whose clock the test controls.
-type pacing struct {
+// testWriter is a Writer with a fake clock.
+type testWriter struct {
 	Writer
 	out   bytes.Buffer
 	clock time.Time
-	takes time.Duration // one write
+	takes time.Duration // duration of one write
 	rests []time.Duration
 }
 
-func newPacing(ctx context.Context, takes time.Duration, haste func() float64) *pacing {
-	p := &pacing{clock: time.Unix(1, 0), takes: takes}
+func newTestWriter(ctx context.Context, takes time.Duration, urgency func() float64) *testWriter {
+	p := &testWriter{clock: time.Unix(1, 0), takes: takes}
 	p.Writer = Writer{
-		ctx: ctx, w: p, haste: haste, began: p.clock,
+		ctx: ctx, w: p, urgency: urgency, burstStart: p.clock,
 		now: func() time.Time { return p.clock },
-		rest: func(_ context.Context, d time.Duration) {
+		sleep: func(_ context.Context, d time.Duration) {
 			p.rests = append(p.rests, d)
 			p.clock = p.clock.Add(d)
 		},
@@ -30,30 +30,30 @@ func newPacing(ctx context.Context, takes time.Duration, haste func() float64) *
 	return p
 }
 
-// Write is the writer below.
-func (p *pacing) Write(b []byte) (int, error) {
+// Write is the underlying writer.
+func (p *testWriter) Write(b []byte) (int, error) {
 	p.clock = p.clock.Add(p.takes)
 	return p.out.Write(b)
 }
 
-func TestPacedRests(t *testing.T) {
-	always := func(haste float64) func() float64 { return func() float64 { return haste } }
+func TestWriterSleeps(t *testing.T) {
+	always := func(urgency float64) func() float64 { return func() float64 { return urgency } }
 	tests := []struct {
 		name  string
 		takes time.Duration
 		haste func() float64
-		want  []time.Duration // rests during four writes
+		want  []time.Duration // sleeps during four writes
 	}{
 		{"after each stretch", time.Millisecond, nil, []time.Duration{4e6, 4e6, 4e6, 4e6}},
-		{"short writes together", workStretch / 2, nil, []time.Duration{1e6, 1e6}},
-		{"not for ever", time.Minute, nil, []time.Duration{longestRest, longestRest, longestRest, longestRest}},
+		{"short writes together", minBurst / 2, nil, []time.Duration{1e6, 1e6}},
+		{"not for ever", time.Minute, nil, []time.Duration{maxSleep, maxSleep, maxSleep, maxSleep}},
 		{"less in haste", time.Millisecond, always(0.5), []time.Duration{2e6, 2e6, 2e6, 2e6}},
 		{"not at all", time.Millisecond, always(3), nil},
 		{"no more than that", time.Millisecond, always(-3), []time.Duration{4e6, 4e6, 4e6, 4e6}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			p := newPacing(context.Background(), tt.takes, tt.haste)
+			p := newTestWriter(context.Background(), tt.takes, tt.haste)
 			for range 4 {
 				if n, err := p.Writer.Write([]byte("abc")); n != 3 || err != nil {
 					t.Fatalf("got %d, %v", n, err)
@@ -63,21 +63,21 @@ func TestPacedRests(t *testing.T) {
 				t.Errorf("wrote %q", p.out.String())
 			}
 			if len(p.rests) != len(tt.want) {
-				t.Fatalf("rested %v, want %v", p.rests, tt.want)
+				t.Fatalf("slept %v, want %v", p.rests, tt.want)
 			}
 			for i, want := range tt.want {
 				if p.rests[i] != want {
-					t.Errorf("rested %v, want %v", p.rests, tt.want)
+					t.Errorf("slept %v, want %v", p.rests, tt.want)
 				}
 			}
 		})
 	}
 }
 
-// TestPacedEnds: a node that stops does not wait for a slow writer.
-func TestPacedEnds(t *testing.T) {
+// Shutdown must not wait for a throttled writer.
+func TestWriterCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := newPacing(ctx, time.Millisecond, nil)
+	p := newTestWriter(ctx, time.Millisecond, nil)
 	if _, err := p.Writer.Write([]byte("abc")); err != nil {
 		t.Fatal(err)
 	}

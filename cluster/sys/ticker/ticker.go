@@ -1,6 +1,5 @@
-// Package ticker lets periodic work share its wake-ups. Waking an idle process costs more than most
-// of that work, and each separate timer would wake it once. The package does not know what the
-// work is.
+// Package ticker coalesces the wake-ups of periodic tasks. Waking an idle process costs more than
+// most such tasks do, and independent timers would each wake it separately.
 package ticker
 
 import (
@@ -9,25 +8,25 @@ import (
 	"time"
 )
 
-// Shortest is the shortest period. Each other period is twice as long as the one before, so a beat
-// of a long period is also a beat of all shorter periods.
+// MinPeriod is the shortest period. All periods are power-of-two multiples of it, so every tick of
+// a long period coincides with a tick of each shorter period.
 const Shortest = 60 * time.Millisecond
 
-// Ticker serves the beats of all periods with one timer. It has no goroutine and its timer runs
-// only while a beat is pending, so it need not be stopped.
+// Ticker drives all periods from one timer. It has no goroutine, and the timer runs only while a
+// tick is pending, so it need not be stopped.
 //
-// A nil *Ticker is the process-wide ticker. That ticker runs on real time: code in a
-// testing/synctest bubble needs a Ticker that was created in the bubble.
+// A nil *Ticker is the process-wide ticker, which uses real time. Code in a testing/synctest bubble
+// needs a Ticker created inside the bubble.
 type Ticker struct {
-	epoch time.Time // the first beat of all periods
+	epoch time.Time // the first tick of every period
 
 	mu    sync.Mutex
-	next  map[time.Duration]chan struct{} // guarded by mu; by the time of the beat, counted from epoch
-	timer *time.Timer                     // guarded by mu; nil before the first call of Next
-	due   time.Duration                   // guarded by mu; the beat that timer is set for; 0 if none
+	next  map[time.Duration]chan struct{} // pending ticks by time since epoch; guarded by mu
+	timer *time.Timer                     // nil until the first call to Next; guarded by mu
+	due   time.Duration                   // the tick that timer is set for, or 0; guarded by mu
 }
 
-// process is the ticker that a nil *Ticker stands for.
+// process is the process-wide ticker.
 var process = NewTicker()
 
 // NewTicker returns a Ticker whose periods all start now.
@@ -35,7 +34,7 @@ func NewTicker() *Ticker {
 	return &Ticker{epoch: time.Now(), next: make(map[time.Duration]chan struct{})}
 }
 
-// Period returns the longest period that is not longer than d, or Shortest.
+// Period rounds d down to a supported period, but not below MinPeriod.
 func Period(d time.Duration) time.Duration {
 	p := Shortest
 	for p <= d/2 {
@@ -50,8 +49,8 @@ func Next(d time.Duration) <-chan struct{} { return process.Next(d) }
 // Await calls Await on the process-wide ticker.
 func Await(ctx context.Context, d time.Duration) { process.Await(ctx, d) }
 
-// Next returns a channel that the next beat of Period(d) closes. That may be very soon, so it suits
-// only a loop that must poll at least that often.
+// Next returns a channel that is closed at the next tick of Period(d). The tick may be imminent, so
+// use Next for polling and not as a delay.
 func (t *Ticker) Next(d time.Duration) <-chan struct{} {
 	if t == nil {
 		t = process
@@ -74,7 +73,7 @@ func (t *Ticker) Next(d time.Duration) <-chan struct{} {
 	return c
 }
 
-// Await waits for the next beat of Period(d), or until ctx ends.
+// Await blocks until the next tick of Period(d) or until ctx is done.
 func (t *Ticker) Await(ctx context.Context, d time.Duration) {
 	select {
 	case <-t.Next(d):
@@ -82,7 +81,7 @@ func (t *Ticker) Await(ctx context.Context, d time.Duration) {
 	}
 }
 
-// setLocked sets the timer for a beat, unless it is set for an earlier beat.
+// setLocked arms the timer for the given tick unless an earlier tick is pending.
 func (t *Ticker) setLocked(at, now time.Duration) {
 	if t.due == 0 || at < t.due {
 		t.due = at
@@ -90,7 +89,7 @@ func (t *Ticker) setLocked(at, now time.Duration) {
 	}
 }
 
-// fire closes the channels of the beats that are due.
+// fire closes the channels of all due ticks.
 func (t *Ticker) fire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

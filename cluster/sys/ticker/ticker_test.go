@@ -19,25 +19,25 @@ func TestPeriod(t *testing.T) {
 }
 
 // Waiters for different periods wake together, and a long wait does not delay a short wait.
-func TestBeatsAreShared(t *testing.T) {
+func TestTicksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ticker, start := NewTicker(), time.Now()
 		never, long := ticker.Next(1000*time.Hour), ticker.Next(2*Shortest)
 		time.Sleep(Shortest / 3)
 		<-ticker.Next(Shortest)
 		if got := time.Since(start); got != Shortest {
-			t.Errorf("the first short beat came after %s, want %s", got, Shortest)
+			t.Errorf("the first short tick came after %s, want %s", got, Shortest)
 		}
 		if ticker.Next(Shortest) != long {
-			t.Error("the second short beat is not the first long beat")
+			t.Error("the second short tick is not the first long tick")
 		}
 		<-long
 		if got := time.Since(start); got != 2*Shortest {
-			t.Errorf("the long beat came after %s, want %s", got, 2*Shortest)
+			t.Errorf("the long tick came after %s, want %s", got, 2*Shortest)
 		}
 		select {
 		case <-never:
-			t.Error("a beat came early")
+			t.Error("a tick came early")
 		default:
 		}
 	})
@@ -49,7 +49,7 @@ func TestAwaitEndsWithItsContext(t *testing.T) {
 		cancel()
 		start := time.Now()
 		if NewTicker().Await(ctx, time.Hour); time.Since(start) != 0 {
-			t.Error("Await waited for the beat")
+			t.Error("Await waited for the tick")
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestAwaitEndsWithItsContext(t *testing.T) {
 func TestNilTickerIsTheProcessTicker(t *testing.T) {
 	var ticker *Ticker
 	if ticker.Next(1000*time.Hour) != Next(1000*time.Hour) {
-		t.Error("a nil Ticker and the process-wide ticker have different beats")
+		t.Error("a nil Ticker and the process-wide ticker have different ticks")
 	}
 	Await(t.Context(), Shortest)
 }

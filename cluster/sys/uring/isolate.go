@@ -2,13 +2,13 @@ package uring
 
 import "io"
 
-// Isolated is Isolate for a function with a result.
+// Isolated is like Isolate for a function that returns a result.
 func Isolated[T any](fn func() (T, error)) (result T, err error) {
 	Isolate(func() { result, err = fn() })
 	return result, err
 }
 
-// IsolatedWriter calls Writer through Isolate.
+// IsolatedWriter runs each Write through Isolate.
 type IsolatedWriter struct{ Writer io.Writer }
 
 // Write implements io.Writer.

@@ -15,22 +15,22 @@ var openRings struct {
 	all []*Ring
 }
 
-// Isolate runs fn on a thread that no ring depends on, and waits for it. Use it for every call to a
-// file system that may stall while the log's disk is healthy. fn must not use a Ring.
+// Isolate runs fn on a thread that has no ring operations in flight, and waits for it. Use it for
+// any call to a file system that may stall while the log's disk is healthy. fn must not use a Ring.
 //
-// Linux completes a direct write as task work of the thread that submitted it (io_complete_rw in
+// Linux completes a direct write as task work on the submitting thread (io_complete_rw in
 // io_uring/rw.c, io_req_normal_work_add in io_uring/tw.c), and Go runs other goroutines on that
-// thread meanwhile. If one of them sleeps uninterruptibly in a file system, the result of the write
-// does not arrive until it wakes.
+// thread in the meantime. If such a goroutine sleeps uninterruptibly in a file system, the
+// completion is delayed until it wakes.
 func Isolate(fn func()) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if !hasStepsInFlight(unix.Gettid()) {
+	if !hasOpsInFlight(unix.Gettid()) {
 		fn()
 		return
 	}
-	// This goroutine keeps the thread while it waits, so the new one gets another. The wait is
-	// interruptible, so the thread still runs its task work.
+	// This goroutine holds the thread while waiting, so the new goroutine gets a different thread.
+	// The wait is interruptible, so task work still runs.
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -39,12 +39,12 @@ func Isolate(fn func()) {
 	<-done
 }
 
-// hasStepsInFlight reports whether a thread has submitted steps that the kernel has not completed.
-func hasStepsInFlight(thread int) bool {
+// hasOpsInFlight reports whether a thread has submitted operations that have not completed.
+func hasOpsInFlight(thread int) bool {
 	openRings.Lock()
 	defer openRings.Unlock()
 	return slices.ContainsFunc(openRings.all, func(r *Ring) bool {
-		// Each step that the kernel takes yields exactly one result.
+		// Each submission yields exactly one completion.
 		return r.submitter.Load() == int64(thread) && atomic.LoadUint32(r.sqHead) != atomic.LoadUint32(r.cqTail)
 	})
 }

@@ -11,19 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The numbers and structures of linux/io_uring.h.
+// Constants and structures from linux/io_uring.h.
 const (
 	opFsync = 3
 	opWrite = 23
 
-	sqeLink     = 1 << 2
-	sqeAsync    = 1 << 4
-	onlyData    = 1 // of a fsync
-	getEvents   = 1 // makes io_uring_enter wait
-	offsetSQEs  = 0x10000000
-	oneMapping  = 1 << 0 // a feature
-	ownWorkers  = 1 << 9 // a feature since Linux 5.12, which also has all else that is used here
-	ringEntries = 4
+	sqeLink           = 1 << 2
+	sqeAsync          = 1 << 4
+	fsyncDatasync     = 1
+	enterGetEvents    = 1 // makes io_uring_enter wait
+	offsetSQEs        = 0x10000000
+	featSingleMmap    = 1 << 0
+	featNativeWorkers = 1 << 9 // Linux 5.12; implies everything else used here
+	ringEntries       = 4
 )
 
 type params struct {
@@ -34,13 +34,13 @@ type params struct {
 }
 
 type sqe struct {
-	opcode, flags  uint8
-	_              uint16
-	fd             int32
-	offset, addr   uint64
-	length, detail uint32
-	userData       uint64
-	_              [3]uint64
+	opcode, flags   uint8
+	_               uint16
+	fd              int32
+	offset, addr    uint64
+	length, opFlags uint32
+	userData        uint64
+	_               [3]uint64
 }
 
 type cqe struct {
@@ -49,7 +49,7 @@ type cqe struct {
 	_        uint32
 }
 
-// Ring has the kernel do steps. One goroutine at a time may use it.
+// Ring is an io_uring instance. It is not safe for concurrent use.
 type Ring struct {
 	file         *os.File
 	raw          syscall.RawConn
@@ -60,18 +60,18 @@ type Ring struct {
 	sqes                           []sqe
 	cqes                           []cqe
 
-	submitter atomic.Int64 // the thread that called Start last; see Isolate
+	submitter atomic.Int64 // thread ID of the last Start; see Isolate
 
-	try    func(uintptr) bool // is reap; a new one for each call would cost memory
-	pins   runtime.Pinner     // of the memory that the kernel reads
-	open   int                // steps without a result
-	err    error              // what the results so far say
-	broken bool               // the kernel has left steps in the ring, so it must get no more
+	reapFunc func(uintptr) bool // r.reap, cached to avoid an allocation per Wait
+	pins     runtime.Pinner     // buffers that the kernel is reading
+	inFlight int                // operations not yet completed
+	err      error              // result of the completions so far
+	broken   bool               // a submission was left in the queue, so the ring is unusable
 }
 
-// Open returns a ring, or an error if the kernel is too old or does not allow one.
+// Open creates a ring. It fails if the kernel is too old or io_uring is disabled.
 func Open() (*Ring, error) {
-	if forbidden.Load() {
+	if disabled.Load() {
 		return nil, errors.ErrUnsupported
 	}
 	var p params
@@ -79,10 +79,10 @@ func Open() (*Ring, error) {
 	if errno != 0 {
 		return nil, os.NewSyscallError("io_uring_setup", errno)
 	}
-	err := unix.SetNonblock(int(fd), true) // so that Go's poller takes it
+	err := unix.SetNonblock(int(fd), true) // so that the netpoller accepts it
 	r := &Ring{file: os.NewFile(fd, "io_uring"), fd: fd}
 	if err == nil {
-		err = r.share(int(fd), &p)
+		err = r.mmap(int(fd), &p)
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
@@ -91,9 +91,9 @@ func Open() (*Ring, error) {
 	return r, nil
 }
 
-// share maps the memory that the kernel and this process have in common.
-func (r *Ring) share(fd int, p *params) (err error) {
-	if p.features&oneMapping == 0 || p.features&ownWorkers == 0 {
+// mmap maps the submission and completion queues.
+func (r *Ring) mmap(fd int, p *params) (err error) {
+	if p.features&featSingleMmap == 0 || p.features&featNativeWorkers == 0 {
 		return errors.ErrUnsupported
 	}
 	const prot, flags = unix.PROT_READ | unix.PROT_WRITE, unix.MAP_SHARED | unix.MAP_POPULATE
@@ -111,12 +111,12 @@ func (r *Ring) share(fd int, p *params) (err error) {
 	}
 	r.sqes = unsafe.Slice((*sqe)(unsafe.Pointer(&r.slots[0])), p.sqEntries)
 	r.cqes = unsafe.Slice((*cqe)(unsafe.Pointer(&r.rings[p.cq.cqes])), p.cqEntries)
-	r.try = r.reap
+	r.reapFunc = r.reap
 	r.raw, err = r.file.SyscallConn()
 	return err
 }
 
-// Close ends the ring. Call Wait before, if steps were started.
+// Close destroys the ring. Call Wait first if operations are in flight.
 func (r *Ring) Close() (err error) {
 	unregister(r)
 	for _, shared := range [][]byte{r.rings, r.slots} {
@@ -128,45 +128,46 @@ func (r *Ring) Close() (err error) {
 	return errors.Join(err, r.file.Close())
 }
 
-// Start hands over up to four steps. Each is done only after the one before has succeeded. It never
-// blocks, however the disk behaves: a worker of the kernel does them all. A write that began in this
-// call could wait for the file system's journal. The caller must call Wait before it changes their
-// data, closes their files, or starts others.
-func (r *Ring) Start(steps ...Step) {
+// Start submits up to four linked operations; each runs only if the previous one succeeded. It
+// never blocks on the disk, because IOSQE_ASYNC hands every operation to a kernel worker; an inline
+// write could wait for the file system's journal. The caller must call Wait before modifying the
+// data, closing the files, or calling Start again.
+func (r *Ring) Start(ops ...Op) {
 	if r.broken {
-		r.err = ErrUndone
+		r.err = ErrIncomplete
 		return
 	}
 	tail := *r.sqTail
-	for i, s := range steps {
-		e := sqe{opcode: opFsync, flags: sqeAsync, detail: onlyData, fd: int32(s.FD)}
+	for i, s := range ops {
+		e := sqe{opcode: opFsync, flags: sqeAsync, opFlags: fsyncDatasync, fd: int32(s.FD)}
 		if len(s.Data) > 0 {
 			r.pins.Pin(&s.Data[0])
-			e.opcode, e.detail, e.offset = opWrite, 0, uint64(s.At)
+			e.opcode, e.opFlags, e.offset = opWrite, 0, uint64(s.At)
 			e.addr, e.length = uint64(uintptr(unsafe.Pointer(&s.Data[0]))), uint32(len(s.Data))
 		}
-		if e.userData = uint64(len(s.Data)); i < len(steps)-1 { // the result of a whole step
+		if e.userData = uint64(len(s.Data)); i < len(ops)-1 { // userData is the expected result
 			e.flags |= sqeLink
 		}
 		r.sqes[(tail+uint32(i))%uint32(len(r.sqes))] = e
 	}
-	atomic.StoreUint32(r.sqTail, tail+uint32(len(steps)))
+	atomic.StoreUint32(r.sqTail, tail+uint32(len(ops)))
 	runtime.LockOSThread()
 	r.submitter.Store(int64(unix.Gettid()))
-	if taken, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, r.fd, uintptr(len(steps)), 0, 0, 0, 0); errno == 0 {
-		r.open = int(taken)
+	if taken, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, r.fd, uintptr(len(ops)), 0, 0, 0, 0); errno == 0 {
+		r.inFlight = int(taken)
 	}
 	runtime.UnlockOSThread()
-	if r.broken = r.open < len(steps); r.broken {
-		r.err = ErrUndone
+	if r.broken = r.inFlight < len(ops); r.broken {
+		r.err = ErrIncomplete
 	}
 }
 
-// Wait waits for the steps that were started, if any. An error other than ErrUndone is the disk's.
+// Wait waits for the submitted operations, if any. Any error other than ErrIncomplete is an I/O
+// error.
 func (r *Ring) Wait() error {
-	if !r.reap(r.fd) && r.raw.Read(r.try) != nil { // the poller has not taken the ring
+	if !r.reap(r.fd) && r.raw.Read(r.reapFunc) != nil { // the netpoller rejected the ring
 		for !r.reap(r.fd) {
-			_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, r.fd, 0, 1, getEvents, 0, 0) // the loop tries again
+			_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, r.fd, 0, 1, enterGetEvents, 0, 0) // retried by the loop
 		}
 	}
 	r.pins.Unpin()
@@ -175,20 +176,20 @@ func (r *Ring) Wait() error {
 	return err
 }
 
-// reap takes the results that have come, and reports whether all have.
+// reap consumes the available completions and reports whether all operations are done.
 func (r *Ring) reap(uintptr) bool {
 	head := *r.cqHead
 	for tail := atomic.LoadUint32(r.cqTail); head != tail; head++ {
 		e := &r.cqes[head%uint32(len(r.cqes))]
-		r.open--
+		r.inFlight--
 		switch errno := syscall.Errno(-e.result); {
 		case int64(e.result) == int64(e.userData):
 		case e.result < 0 && errno != unix.ECANCELED && errno != unix.EAGAIN && errno != unix.EINTR:
 			r.err = errno
 		case r.err == nil:
-			r.err = ErrUndone
+			r.err = ErrIncomplete
 		}
 	}
 	atomic.StoreUint32(r.cqHead, head)
-	return r.open == 0
+	return r.inFlight == 0
 }

@@ -29,13 +29,13 @@ func open(t *testing.T) (*Ring, *os.File) {
 	return r, f
 }
 
-// Steps are done in order, many more of them than the ring has places.
-func TestStepsAreDoneInOrder(t *testing.T) {
+// Operations run in order, including after the queues wrap around.
+func TestOpsRunInOrder(t *testing.T) {
 	r, f := open(t)
 	var want []byte
 	for i := range 50 {
 		at := int64(len(want))
-		r.Start(Step{f.Fd(), []byte("old"), at}, Step{f.Fd(), []byte{byte(i)}, at}, Step{FD: f.Fd()})
+		r.Start(Op{f.Fd(), []byte("old"), at}, Op{f.Fd(), []byte{byte(i)}, at}, Op{FD: f.Fd()})
 		want = append(want, byte(i), 'l', 'd')
 		err := r.Wait()
 		if got, _ := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, want) {
@@ -47,27 +47,27 @@ func TestStepsAreDoneInOrder(t *testing.T) {
 	}
 }
 
-// The error is that of the step that failed. The later ones are not done, and the ring goes on.
-func TestAFailedStepEndsTheRest(t *testing.T) {
+// A failed operation returns its error and cancels the later operations. The ring stays usable.
+func TestFailedOpCancelsLaterOps(t *testing.T) {
 	r, f := open(t)
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer full.Close()
-	r.Start(Step{full.Fd(), []byte("x"), 0}, Step{f.Fd(), []byte("no"), 0})
+	r.Start(Op{full.Fd(), []byte("x"), 0}, Op{f.Fd(), []byte("no"), 0})
 	if err := r.Wait(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("got %v, want ENOSPC", err)
 	}
-	r.Start(Step{f.Fd(), []byte("y"), 0})
+	r.Start(Op{f.Fd(), []byte("y"), 0})
 	err = r.Wait()
 	if got, _ := os.ReadFile(f.Name()); err != nil || string(got) != "y" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
 
-// A write that ends early must not count as done.
-func TestAShortWriteIsUndone(t *testing.T) {
+// A short write must not count as complete.
+func TestShortWriteIsIncomplete(t *testing.T) {
 	r, _ := open(t)
 	out, in, err := os.Pipe()
 	if err != nil {
@@ -75,8 +75,8 @@ func TestAShortWriteIsUndone(t *testing.T) {
 	}
 	defer out.Close()
 	defer in.Close()
-	r.Start(Step{in.Fd(), make([]byte, 4<<20), -1})
-	if err := r.Wait(); err != ErrUndone {
+	r.Start(Op{in.Fd(), make([]byte, 4<<20), -1})
+	if err := r.Wait(); err != ErrIncomplete {
 		t.Errorf("got %v", err)
 	}
 }

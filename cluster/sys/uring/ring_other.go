@@ -4,17 +4,17 @@ package uring
 
 import "errors"
 
-// Ring exists only on Linux.
+// Ring is a stub: io_uring exists only on Linux.
 type Ring struct{}
 
-// Open fails.
+// Open returns errors.ErrUnsupported.
 func Open() (*Ring, error) { return nil, errors.ErrUnsupported }
 
 // Start does nothing.
-func (*Ring) Start(...Step) {}
+func (*Ring) Start(...Op) {}
 
-// Wait returns ErrUndone.
-func (*Ring) Wait() error { return ErrUndone }
+// Wait returns ErrIncomplete.
+func (*Ring) Wait() error { return ErrIncomplete }
 
 // Close does nothing.
 func (*Ring) Close() error { return nil }

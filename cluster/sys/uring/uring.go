@@ -1,6 +1,6 @@
-// Package uring has the kernel write to files while the calling thread goes on (io_uring). A goroutine
-// that waits for the disk in a system call costs several context switches: Go's scheduler takes its
-// processor away, and wakes another thread for it. Here it waits like one that reads from a socket.
+// Package uring writes files through io_uring. Waiting for the disk in a system call costs several
+// context switches, because the Go scheduler hands the P to another thread. With io_uring the
+// goroutine parks in the netpoller instead, as it would for a socket.
 package uring
 
 import (
@@ -8,18 +8,18 @@ import (
 	"sync/atomic"
 )
 
-// Step is a write of Data at a position of a file or, without Data, a fdatasync.
-type Step struct {
+// Op is a write of Data at offset At or, if Data is empty, an fdatasync.
+type Op struct {
 	FD   uintptr
 	Data []byte
 	At   int64
 }
 
-// ErrUndone says that steps were not done, or only in part, although the disk reported no error. The
-// caller should do them again by ordinary system calls.
-var ErrUndone = errors.New("io_uring has not done all steps")
+// ErrIncomplete means that operations were canceled or cut short without an I/O error. The caller
+// should retry them with ordinary system calls.
+var ErrIncomplete = errors.New("io_uring operations did not complete")
 
-var forbidden atomic.Bool
+var disabled atomic.Bool
 
-// Allow says whether Open may succeed in this process. At first it may.
-func Allow(yes bool) { forbidden.Store(!yes) }
+// Allow enables or disables io_uring for this process. It is enabled by default.
+func Allow(yes bool) { disabled.Store(!yes) }

@@ -15,22 +15,23 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
-// syncEvery is how many bytes are written between two syncs. A single one at the end would hold up
-// the log's syncs on the same disk for long.
-const syncEvery = 4 << 20
+// syncBytes is the number of bytes written between syncs. One large sync at the end would stall the
+// log's syncs on the same disk.
+const syncBytes = 4 << 20
 
-// Dir is a directory. Only their owner can read its files. Its file system may stall, so every call
-// to it goes through uring.Isolate.
+// Dir is a Store in a local directory. Files are readable only by their owner. The file system may
+// stall, so calls go through uring.Isolate.
 type Dir struct {
 	Path string
-	// Make says that Create makes the directory if it is missing.
+	// AutoCreate makes Create create a missing directory.
 	Make bool
-	// Spare is how many bytes of the disk must stay free. A write that would take them fails.
+	// Reserve is the number of bytes that must stay free on the disk. Writes that would use them
+	// fail.
 	Spare int64
 }
 
-// Where implements Store.
-func (d Dir) Where(name string) string { return filepath.Join(d.Path, name) }
+// Location implements Store.
+func (d Dir) Location(name string) string { return filepath.Join(d.Path, name) }
 
 // Create implements Store. It replaces an unfinished file of the same name, whose Commit then fails.
 func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
@@ -43,7 +44,7 @@ func (d Dir) create(name string) (File, error) {
 			return nil, err
 		}
 	}
-	path := d.Where(name)
+	path := d.Location(name)
 	if err := remove(path + Unfinished); err != nil {
 		return nil, err
 	}
@@ -54,9 +55,10 @@ func (d Dir) create(name string) (File, error) {
 	return &dirFile{dir: d, file: f, path: path}, nil
 }
 
-// Open implements Store. Only raftkv restore reads backups, and it has no log to protect.
+// Open implements Store. It needs no isolation: only raftkv restore reads backups, and no log is
+// open then.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
-	f, err := os.Open(d.Where(name))
+	f, err := os.Open(d.Location(name))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -71,7 +73,7 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) 
 	return f, info.Size(), nil
 }
 
-// List implements Store. It shows only plain files.
+// List implements Store. It returns only regular files.
 func (d Dir) List(_ context.Context, prefix string) (names []string, err error) {
 	files, err := uring.Isolated(func() ([]fs.DirEntry, error) { return os.ReadDir(d.Path) })
 	if d.Make && errors.Is(err, fs.ErrNotExist) {
@@ -87,7 +89,7 @@ func (d Dir) List(_ context.Context, prefix string) (names []string, err error) 
 
 // Remove implements Store.
 func (d Dir) Remove(_ context.Context, name string) (err error) {
-	uring.Isolate(func() { err = remove(d.Where(name)) })
+	uring.Isolate(func() { err = remove(d.Location(name)) })
 	return err
 }
 
@@ -114,8 +116,8 @@ func (f *dirFile) write(b []byte) (int, error) {
 		if err := f.file.Sync(); err != nil {
 			return 0, err
 		}
-		f.left = max(syncEvery, len(b))
-		if err := f.dir.room(int64(f.left)); err != nil {
+		f.left = max(syncBytes, len(b))
+		if err := f.dir.checkSpace(int64(f.left)); err != nil {
 			return 0, err
 		}
 	}
@@ -123,19 +125,19 @@ func (f *dirFile) write(b []byte) (int, error) {
 	return f.file.Write(b)
 }
 
-// room returns an error if that many bytes would take of the Spare.
-func (d Dir) room(bytes int64) error {
+// checkSpace returns an error if writing the given number of bytes would eat into the reserve.
+func (d Dir) checkSpace(bytes int64) error {
 	if d.Spare == 0 {
 		return nil
 	}
-	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Spare { // otherwise the write reports the error
+	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Spare { // if statfs fails, let the write report the problem
 		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Spare)
 	}
 	return nil
 }
 
-// ours says whether the unfinished name still leads to this file.
-func (f *dirFile) ours() bool {
+// ownsName reports whether the temporary name still refers to this file.
+func (f *dirFile) ownsName() bool {
 	open, err := f.file.Stat()
 	named, _ := os.Lstat(f.file.Name())
 	return err == nil && named != nil && os.SameFile(open, named)
@@ -150,7 +152,7 @@ func (f *dirFile) commit() error {
 	if err := f.file.Sync(); err != nil {
 		return err
 	}
-	if !f.ours() {
+	if !f.ownsName() {
 		return fmt.Errorf("%s was removed meanwhile, perhaps by another backup to the same file", f.file.Name())
 	}
 	if err := atomicfile.Rename(f.file.Name(), f.path); err != nil {
@@ -162,8 +164,8 @@ func (f *dirFile) commit() error {
 func (f *dirFile) Abort() { uring.Isolate(f.abort) }
 
 func (f *dirFile) abort() {
-	if f.ours() {
-		_ = os.Remove(f.file.Name()) // the next Create tries again
+	if f.ownsName() {
+		_ = os.Remove(f.file.Name()) // the next Create retries
 	}
 	f.file.Close()
 }

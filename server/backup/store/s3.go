@@ -22,44 +22,45 @@ import (
 
 const (
 	s3Scheme = "s3://"
-	// leastPart is the size of an upload's parts, one of which is in memory. S3 takes 10,000 parts,
-	// and some servers want them all of one size. So they are larger for a file of more than
-	// plannedParts of them.
-	leastPart    = 8 << 20
-	plannedParts = 4000
-	// requestTime limits a request, with its repetitions, and abortTime the tidying after a failure.
-	requestTime = 5 * time.Minute
-	abortTime   = 2 * time.Second
-	tries       = 4
+	// minPartSize is the smallest part of a multipart upload; one part is buffered in memory. S3
+	// allows 10,000 parts and some servers require equal sizes, so parts grow to keep the expected
+	// count within targetParts.
+	minPartSize = 8 << 20
+	targetParts = 4000
+	// requestTimeout limits a request, including retries. abortTimeout limits cleanup after a
+	// failure.
+	requestTimeout = 5 * time.Minute
+	abortTimeout   = 2 * time.Second
+	maxAttempts    = 4
 )
 
-// S3 is a path in a bucket.
+// S3 is a Store under a key prefix in a bucket.
 //
-// A file is a multipart upload, which nobody sees until it is complete. An empty object stands for
-// it meanwhile, because some servers list uploads only by their exact names.
+// Files are written as multipart uploads, which are invisible until complete. An empty placeholder
+// object marks an upload in progress, because some servers list uploads only by exact key.
 type S3 struct {
 	client       minio.Core
-	bucket, path string // path is empty, or ends with a slash
+	bucket, path string // path is empty or ends in a slash
 }
 
-// NewS3 returns the store at s3://BUCKET/PATH of the server at an endpoint; it asks nobody yet.
-// Without an endpoint it takes that of AWS's environment variables. Region and keys come from those
-// too, or the keys from AWS's credentials file. No service for a machine's metadata is asked.
-func NewS3(place, endpoint string) (*S3, error) {
-	transport, err := minio.DefaultTransport(true) // it serves http:// as well
+// NewS3 returns the store at s3://BUCKET/PATH without contacting the server. The endpoint defaults
+// to the AWS environment variables, which also supply the region. Credentials come from the
+// environment or the AWS credentials file, never from an instance metadata service.
+func NewS3(location, endpoint string) (*S3, error) {
+	transport, err := minio.DefaultTransport(true) // also handles http://
 	if err != nil {
-		return nil, fmt.Errorf("the transport for S3: %w", err)
+		return nil, fmt.Errorf("cannot create the S3 transport: %w", err)
 	}
-	return newS3(place, endpoint, transport)
+	return newS3(location, endpoint, transport)
 }
 
-func newS3(place, endpoint string, transport http.RoundTripper) (*S3, error) {
-	bucket, path, _ := strings.Cut(strings.TrimPrefix(place, s3Scheme), "/")
-	if strings.ContainsAny(bucket, ":@") && strings.Contains(place, "@") { // a secret key may have slashes
-		return nil, errors.New("keys do not belong into an s3:// URL: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+func newS3(location, endpoint string, transport http.RoundTripper) (*S3, error) {
+	bucket, path, _ := strings.Cut(strings.TrimPrefix(location, s3Scheme), "/")
+	if strings.ContainsAny(bucket, ":@") && strings.Contains(location, "@") { // a secret key may contain slashes
+		return nil, errors.New("an s3:// URL must not contain keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {
-		return nil, fmt.Errorf("%q cannot name a bucket: %w", bucket, err)
+		return nil, fmt.Errorf("%q is not a valid bucket name: %w", bucket, err)
 	}
 	if path = strings.Trim(path, "/"); path != "" {
 		path += "/"
@@ -68,37 +69,37 @@ func newS3(place, endpoint string, transport http.RoundTripper) (*S3, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("s3:// needs its server as https://HOST[:PORT] or http://HOST[:PORT], in --s3-endpoint or AWS_ENDPOINT_URL")
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, fileKeys{}})
+	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, fileCredentials{}})
 	if found, err := keys.GetWithContext(nil); err != nil || found.AccessKeyID == "" || found.SecretAccessKey == "" {
 		return nil, errors.New("s3:// needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a credentials file in AWS_SHARED_CREDENTIALS_FILE")
 	}
 	client, err := minio.New(u.Host, &minio.Options{
-		Creds: keys, Secure: u.Scheme == "https", MaxRetries: tries, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Creds: keys, Secure: u.Scheme == "https", MaxRetries: maxAttempts, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		Transport: pinnedTransport{next: transport, endpoint: u.Hostname(), bucket: bucket},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the endpoint of S3: %w", err)
+		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
 	}
 	client.SetS3EnableDualstack(strings.Contains(u.Hostname(), ".dualstack."))
 	return &S3{minio.Core{Client: client}, bucket, path}, nil
 }
 
-// Where implements Store.
-func (s *S3) Where(name string) string { return s3Scheme + s.bucket + "/" + s.path + name }
+// Location implements Store.
+func (s *S3) Location(name string) string { return s3Scheme + s.bucket + "/" + s.path + name }
 
-// request runs fn within requestTime, and names the file in its error.
+// request runs fn with requestTimeout and adds the file's URL to its error.
 func (s *S3) request(ctx context.Context, name string, fn func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := fn(ctx); err != nil {
-		return fmt.Errorf("%s: %w", s.Where(name), err)
+		return fmt.Errorf("%s: %w", s.Location(name), err)
 	}
 	return nil
 }
 
 // Create implements Store.
 func (s *S3) Create(ctx context.Context, name string, size int64) (File, error) {
-	f := &upload{ctx: ctx, s: s, name: name, partSize: int(max(leastPart, size/plannedParts))}
+	f := &upload{ctx: ctx, s: s, name: name, partSize: int(max(minPartSize, size/targetParts))}
 	err := s.request(ctx, name, func(ctx context.Context) error {
 		_, err := s.client.PutObject(ctx, s.bucket, s.path+name+Unfinished, bytes.NewReader(nil), 0, checksum(nil), "", minio.PutObjectOptions{DisableContentSha256: true})
 		if err == nil {
@@ -117,7 +118,7 @@ func (s *S3) Create(ctx context.Context, name string, size int64) (File, error) 
 func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.path+name, minio.GetObjectOptions{})
 	if err != nil {
-		return nil, 0, fmt.Errorf("%s: %w", s.Where(name), err)
+		return nil, 0, fmt.Errorf("%s: %w", s.Location(name), err)
 	}
 	return body, info.Size, nil
 }
@@ -139,8 +140,8 @@ func (s *S3) List(ctx context.Context, prefix string) (names []string, err error
 // Remove implements Store.
 func (s *S3) Remove(ctx context.Context, name string) error {
 	return s.request(ctx, name, func(ctx context.Context) error {
-		if whole, unfinished := strings.CutSuffix(name, Unfinished); unfinished {
-			err := s.client.RemoveIncompleteUpload(ctx, s.bucket, s.path+whole)
+		if final, unfinished := strings.CutSuffix(name, Unfinished); unfinished {
+			err := s.client.RemoveIncompleteUpload(ctx, s.bucket, s.path+final)
 			if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
 				return err
 			}
@@ -175,7 +176,8 @@ func (f *upload) Write(b []byte) (done int, err error) {
 	return done, nil
 }
 
-// send sends the part. The server checks it by its checksum, so the request's signature need not.
+// send uploads the buffered part. The server verifies its MD5, so the signature need not cover the
+// payload.
 func (f *upload) send() error {
 	return f.s.request(f.ctx, f.name, func(ctx context.Context) error {
 		number := len(f.sent) + 1
@@ -202,17 +204,17 @@ func (f *upload) Commit() error {
 			return err
 		}
 		f.done = true
-		_ = f.s.client.RemoveObject(ctx, f.s.bucket, f.s.path+f.name+Unfinished, minio.RemoveObjectOptions{}) // the file is whole all the same
+		_ = f.s.client.RemoveObject(ctx, f.s.bucket, f.s.path+f.name+Unfinished, minio.RemoveObjectOptions{}) // the upload is complete regardless
 		return nil
 	})
 }
 
-// Abort leaves the empty object if the upload may be left, so that somebody can find it.
+// Abort keeps the placeholder if the upload cannot be aborted, so that a later cleanup can find it.
 func (f *upload) Abort() {
 	if f.done {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), abortTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), abortTimeout)
 	defer cancel()
 	_ = f.s.Remove(ctx, f.name+Unfinished)
 }

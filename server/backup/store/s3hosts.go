@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// minio-go cannot address AWS's legacy endpoints, which stand for the regional ones.
+// minio-go rewrites AWS's legacy endpoints to the equivalent regional endpoints.
 var (
 	legacyEndpoint   = regexp.MustCompile(`^s3(-external-1|-[a-z]{2}-[a-z-]+-[0-9])?\.amazonaws\.com$`)
 	regionalEndpoint = regexp.MustCompile(`^s3\.[a-z0-9-]+\.amazonaws\.com$`)
 )
 
-// pinnedTransport rejects requests to any host but the endpoint and its subdomain for the bucket.
-// For AWS, minio-go derives the host from the region, and uses us-east-1 for a region that it does
-// not know.
+// pinnedTransport rejects requests to any host other than the endpoint and its bucket subdomain.
+// For AWS, minio-go derives the host from the region and falls back to us-east-1 for unknown
+// regions.
 type pinnedTransport struct {
 	next             http.RoundTripper
-	endpoint, bucket string // the endpoint has no port
+	endpoint, bucket string // endpoint has no port
 }
 
 func (t pinnedTransport) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -31,7 +31,7 @@ func mountImage(t *testing.T) string {
 	return root
 }
 
-// The thread that has submitted a direct write of the log goes on to call a frozen backup directory.
+// The thread that submitted a direct log write then calls into a frozen backup directory.
 func TestStalledDirectoryDoesNotDelayTheLog(t *testing.T) {
 	data, backups := mountImage(t), Dir{Path: mountImage(t)}
 	ring, err := uring.Open()
@@ -61,7 +61,7 @@ func TestStalledDirectoryDoesNotDelayTheLog(t *testing.T) {
 		calls.Go(func() {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			ring.Start(uring.Step{FD: log.Fd(), Data: block})
+			ring.Start(uring.Op{FD: log.Fd(), Data: block})
 			calls.Go(func() { written <- ring.Wait() })
 			call()
 		})

@@ -1,5 +1,5 @@
-// Package store keeps files in a directory or in S3-compatible storage. A file gets its name only
-// once it is whole and durable. The package does not know what the files hold.
+// Package store writes files to a directory or to S3-compatible storage. A file appears under its
+// final name only once it is complete and durable. The package does not interpret file contents.
 package store
 
 import (
@@ -8,33 +8,33 @@ import (
 	"strings"
 )
 
-// Unfinished ends the name of a file that is being written, or whose writer has died.
+// Unfinished is the suffix of a file that is being written or whose writer crashed.
 const Unfinished = ".part"
 
-// Store is a directory, or its like in a bucket.
+// Store is a flat collection of files.
 type Store interface {
-	// Create begins a file of about this many bytes. List shows it at once, as Unfinished. An older
-	// file of that name stays until Commit.
+	// Create starts a file of approximately size bytes. List shows it immediately, with the
+	// Unfinished suffix. An existing file of the same name remains until Commit.
 	Create(ctx context.Context, name string, size int64) (File, error)
 	// Open returns a file and its size.
 	Open(ctx context.Context, name string) (io.ReadCloser, int64, error)
-	// List returns the names that begin with a prefix.
+	// List returns the names that start with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
-	// Remove removes a file, also an unfinished one. It is no error if there is none.
+	// Remove removes a finished or unfinished file. A missing file is not an error.
 	Remove(ctx context.Context, name string) error
-	// Where is the path or URL of a file, for people.
-	Where(name string) string
+	// Location returns a file's path or URL, for display.
+	Location(name string) string
 }
 
-// File is a file that is being written.
+// File is a file being written.
 type File interface {
 	io.Writer
-	// Commit makes the file durable and gives it its name.
+	// Commit makes the file durable under its final name.
 	Commit() error
-	// Abort removes what was written. It works after the end of the context too, and does nothing
-	// after a Commit that succeeded.
+	// Abort discards the file, even if the context is done. It is a no-op after a successful
+	// Commit.
 	Abort()
 }
 
-// IsS3 says whether a place is meant as a URL such as s3://bucket/path.
-func IsS3(place string) bool { return strings.HasPrefix(place, s3Scheme) }
+// IsS3 reports whether location is an s3:// URL.
+func IsS3(location string) bool { return strings.HasPrefix(location, s3Scheme) }

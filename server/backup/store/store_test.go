@@ -41,7 +41,7 @@ func want(t *testing.T, s Store, content []byte, names ...string) {
 	}
 }
 
-func TestOfTwoWritersOnlyTheLaterCommits(t *testing.T) {
+func TestLaterWriterWins(t *testing.T) {
 	d := Dir{Path: t.TempDir()}
 	first, second := begin(t.Context(), t, d, "a", []byte("1")), begin(t.Context(), t, d, "a", []byte("2"))
 	if first.Commit() == nil {
@@ -50,12 +50,12 @@ func TestOfTwoWritersOnlyTheLaterCommits(t *testing.T) {
 	first.Abort()
 	must(t, second.Commit())
 	want(t, d, []byte("2"), "a")
-	if info, _ := os.Stat(d.Where("a")); info.Mode().Perm() != 0o600 {
+	if info, _ := os.Stat(d.Location("a")); info.Mode().Perm() != 0o600 {
 		t.Errorf("the mode is %v", info.Mode())
 	}
 }
 
-func TestTheSpareStaysFree(t *testing.T) {
+func TestReserveStaysFree(t *testing.T) {
 	f, err := Dir{Path: t.TempDir(), Spare: math.MaxInt64}.Create(t.Context(), "a", 0)
 	must(t, err)
 	defer f.Abort()

@@ -13,25 +13,25 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// survey is what a pass over the log finds without applying anything.
-type survey struct {
-	// lastWrite is the last entry with a client's command, and lastKeptWrite the last one that the plan
-	// keeps. A leader logs such an entry only after it has applied all earlier ones.
+// logScan is the result of reading the log without applying it.
+type logScan struct {
+	// lastWrite is the last entry with a client command, and lastKeptWrite the last such entry that
+	// the plan keeps. A leader logs client commands only after applying all earlier entries.
 	lastWrite, lastKeptWrite uint64
 	skipped                  []skippedEntry
-	droppedCommands          int // of clients, after Plan.Until
+	droppedCommands          int // client commands after Plan.Until
 }
 
 type skippedEntry struct {
 	index    uint64
 	commands int // as raftkv log numbers them
-	writes   int // those that a client waited for: all but evictions
+	writes   int // commands other than evictions
 	summary  string
 }
 
-// checkPlan validates the plan against the log, and notes in r.Notes what it leaves out. It returns a
+// checkPlan validates the plan against the log and describes the omissions in r.Notes. It returns a
 // *poison.Error if the plan keeps an entry that has crashed this node.
-func (r *Recovery) checkPlan() (*survey, error) {
+func (r *Recovery) checkPlan() (*logScan, error) {
 	p, last := &r.plan, r.Report.Last().Index
 	if p.Until > last {
 		return nil, fmt.Errorf("--until %d: the log of %s ends at entry %d; nothing was changed", p.Until, r.Report.NodeID, last)
@@ -39,8 +39,8 @@ func (r *Recovery) checkPlan() (*survey, error) {
 	if err := r.chooseBase(); err != nil {
 		return nil, err
 	}
-	s := &survey{}
-	if err := r.eachEntry(func(l *raft.Log) error { return r.surveyEntry(s, l) }); err != nil {
+	s := &logScan{}
+	if err := r.eachEntry(func(l *raft.Log) error { return r.scanEntry(s, l) }); err != nil {
 		return nil, err
 	}
 	for _, skip := range p.Skip {
@@ -54,7 +54,7 @@ func (r *Recovery) checkPlan() (*survey, error) {
 	return s, nil
 }
 
-func (r *Recovery) surveyEntry(s *survey, l *raft.Log) error {
+func (r *Recovery) scanEntry(s *logScan, l *raft.Log) error {
 	p := &r.plan
 	if l.Index <= r.base.Index || l.Type != raft.LogCommand {
 		return nil
@@ -67,7 +67,7 @@ func (r *Recovery) surveyEntry(s *survey, l *raft.Log) error {
 		return nil
 	}
 	b, err := entry.Decode(l.Data)
-	if err != nil { // the plan leaves it out, or check would have reported it
+	if err != nil { // the plan omits it, or check would have reported it
 		s.skipped = append(s.skipped, skippedEntry{index: l.Index, summary: "it cannot be decoded"})
 		return nil
 	}
@@ -88,7 +88,8 @@ func (r *Recovery) surveyEntry(s *survey, l *raft.Log) error {
 	return nil
 }
 
-// countCommands counts all commands of a batch, those other than evictions, and those of clients.
+// countCommands returns the number of commands in a batch: in total, excluding evictions, and from
+// clients.
 func countCommands(b *entry.Batch) (all, writes, clients int) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
@@ -103,7 +104,7 @@ func countCommands(b *entry.Batch) (all, writes, clients int) {
 	return all, writes, clients
 }
 
-func (r *Recovery) checkSkip(s *survey, skip Skip) error {
+func (r *Recovery) checkSkip(s *logScan, skip Skip) error {
 	at := slices.IndexFunc(s.skipped, func(e skippedEntry) bool { return e.index == skip.Index })
 	switch last := r.Report.Last().Index; {
 	case skip.Index > last:
@@ -132,8 +133,8 @@ func (r *Recovery) checkSkip(s *survey, skip Skip) error {
 	return nil
 }
 
-// wasApplied reports whether there is evidence that some node has applied an entry to its end.
-func (r *Recovery) wasApplied(s *survey, index uint64) bool {
+// wasApplied reports whether there is evidence that some node finished applying an entry.
+func (r *Recovery) wasApplied(s *logScan, index uint64) bool {
 	return s.lastWrite > index || max(r.Report.applied(), r.othersApplied) >= index
 }
 

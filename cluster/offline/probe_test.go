@@ -14,9 +14,8 @@ import (
 	"github.com/raftkv/raftkv/server/certs"
 )
 
-// authority makes a CA with certificates for nodes, and returns each node's TLS
-// configuration.
-func authority(t *testing.T) func(id string) *transport.TLS {
+// newCA creates a CA and returns a function that issues a node's TLS configuration.
+func newCA(t *testing.T) func(id string) *transport.TLS {
 	t.Helper()
 	dir := t.TempDir()
 	_, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"n1", "n2"}, Hosts: []string{"127.0.0.1"}, Days: 1})
@@ -29,14 +28,13 @@ func authority(t *testing.T) func(id string) *transport.TLS {
 	}
 }
 
-// Whether the two sides use TLS or not, a running node is found, and is never taken for
-// something that is not a node.
-func TestWhoLives(t *testing.T) {
-	ours, foreign := authority(t), authority(t)
+// With or without TLS on either side, a running node is found and recognized as a node.
+func TestProbeAll(t *testing.T) {
+	ours, foreign := newCA(t), newCA(t)
 	for _, c := range []struct {
 		name      string
 		its, mine *transport.TLS
-		id        string // as which it is known, "" where it does not say
+		id        string // expected ID; empty if unidentified
 	}{
 		{"both without TLS", nil, nil, "n2"},
 		{"both with TLS", ours("n2"), ours("n1"), "n2"},
@@ -52,21 +50,21 @@ func TestWhoLives(t *testing.T) {
 			must(t, err)
 			n.Start()
 			addr := []string{n.Addr()}
-			found, err := whoLives(context.Background(), "n1", c.mine, addr)
+			found, err := probeAll(context.Background(), "n1", c.mine, addr)
 			must(t, err)
 			if who, ok := found[addr[0]]; !ok || who.ID != c.id || c.id == "" && !who.node {
 				t.Errorf("found %+v, want %q", found, c.id)
 			}
 			must(t, n.Close())
-			if found, err = whoLives(context.Background(), "n1", c.mine, addr); err != nil || len(found) > 0 {
+			if found, err = probeAll(context.Background(), "n1", c.mine, addr); err != nil || len(found) > 0 {
 				t.Errorf("after its end: %v, %v", found, err)
 			}
 		})
 	}
 }
 
-// A machine without a network cannot know whether others run.
-func TestNobodyThere(t *testing.T) {
+// A local network failure must not be taken as proof that a peer is down.
+func TestNoListener(t *testing.T) {
 	for _, c := range []struct {
 		cause error
 		want  bool
@@ -80,11 +78,11 @@ func TestNobodyThere(t *testing.T) {
 		{syscall.EPERM, false},
 		{syscall.ECONNRESET, false},
 	} {
-		if got := nobodyThere(fmt.Errorf("asked: %w", &net.OpError{Op: "dial", Err: c.cause})); got != c.want {
+		if got := noListener(fmt.Errorf("asked: %w", &net.OpError{Op: "dial", Err: c.cause})); got != c.want {
 			t.Errorf("%v: %v, want %v", c.cause, got, c.want)
 		}
 	}
-	if nobodyThere(errors.New("something else")) || nobodyThere(nil) {
-		t.Error("who answers is there")
+	if noListener(errors.New("something else")) || noListener(nil) {
+		t.Error("a non-dial error counts as no listener")
 	}
 }

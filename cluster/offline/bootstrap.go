@@ -16,50 +16,50 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// recoveredPrefix and the new cluster's UUID name the directory, below the data directory,
-// that holds a recovered node's stores.
+// recoveredPrefix, followed by the new cluster's UUID, names the subdirectory for a recovered
+// node's stores.
 const recoveredPrefix = "recovered-"
 
-// Apply founds the new cluster and returns its UUID. It makes everything beside what is
-// there, and one rename of identity.json switches over. So after a crash the directory is as
-// it was, or it is the new cluster's, and then the next Recovery does the rest (Unfinished).
+// Apply bootstraps the new cluster and returns its UUID. It writes the new stores next to the old
+// and switches by atomically replacing identity.json. A crash before the switch leaves the old
+// state intact; after it, the next Recovery finishes the cleanup (see Unfinished).
 func (r *Recovery) Apply() (string, error) {
 	if r.Unfinished != "" {
-		return r.Report.ClusterID, take("recover", r.tidying(r.Report.id.StoresIn), r.crash)
+		return r.Report.ClusterID, runSteps("recover", r.archiveSteps(r.Report.id.StoresIn), r.crash)
 	}
-	id := r.founder()
+	id := r.newIdentity()
 	stores := filepath.Join(r.dir, id.StoresIn)
 	steps := []step{
-		{"clean", func() error { return r.clean() }},
+		{"clean", r.clean},
 		{"vote", func() error { return r.writeVote(stores, id) }},
 		{"log", func() error { return writeLog(stores, id) }},
 		{"snapshot", func() error { return r.writeSnapshot(stores, id) }},
-		{"note", func() error { return r.note(id.StoresIn) }},
+		{"note", func() error { return r.saveOldIdentity(id.StoresIn) }},
 		{"sync", func() error {
 			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir))
 		}},
 		{"identity", func() error { return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), id) }},
 	}
-	return id.Cluster, take("recover", append(steps, r.tidying(id.StoresIn)...), r.crash)
+	return id.Cluster, runSteps("recover", append(steps, r.archiveSteps(id.StoresIn)...), r.crash)
 }
 
-// founder is the identity of the new cluster's founder.
-func (r *Recovery) founder() datadir.Identity {
+// newIdentity returns the node's identity in the new cluster.
+func (r *Recovery) newIdentity() datadir.Identity {
 	old := r.Report.id
 	id := datadir.Identity{
 		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Founded,
 		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
-	// Like every founder's directory, this one has its cluster's UUID. With its old UUID it
-	// would prove that the old cluster was never founded (Identity.Voids).
+	// A bootstrapper's UUID is its cluster's UUID. Keeping the old UUID would falsely prove that
+	// the old cluster never existed (Identity.RulesOut).
 	id.Cluster, id.StoresIn = id.UUID, recoveredPrefix+id.UUID
-	if old.UUID != old.Cluster { // it joined the old cluster: what it proves of its own UUID must last
+	if old.UUID != old.Cluster { // the node was a joiner, so its old UUID must stay ruled out
 		id.Former = append(slices.Clone(id.Former), old.UUID)
 	}
 	return id
 }
 
-// clean removes what an attempt that was cut off left behind.
+// clean removes the leftovers of interrupted attempts.
 func (r *Recovery) clean() error {
 	found, err := filepath.Glob(filepath.Join(r.dir, recoveredPrefix+"*"))
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *Recovery) clean() error {
 	return err
 }
 
-// writeVote carries term and vote over, so that the term never goes back.
+// writeVote carries over the term and vote, so that the term never decreases.
 func (r *Recovery) writeVote(stores string, id datadir.Identity) error {
 	if err := os.Mkdir(stores, 0o700); err != nil {
 		return err
@@ -104,10 +104,10 @@ func writeLog(stores string, id datadir.Identity) error {
 	return logs.Close()
 }
 
-// writeSnapshot makes the state the new cluster's and writes it. The snapshot ends where the old
-// log ended, and the indexes go on from there.
+// writeSnapshot rebinds the state to the new cluster and writes it as a snapshot at the old log's
+// last index.
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
-	me, _ := r.machine.Member(id.NodeID) // none, if it was added and never heard of that
+	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied its own addition
 	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
 	if err := r.machine.Refound(id.Cluster, []system.Member{me}); err != nil {
 		return err
@@ -115,8 +115,8 @@ func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	return writeSnapshot(stores, id, r.machine, r.Report.Last())
 }
 
-// writeSnapshot writes a state with a configuration of one voter.
-func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Place) (err error) {
+// writeSnapshot writes m as a snapshot with a single-voter configuration.
+func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Position) (err error) {
 	votes, err := logstore.OpenVote(filepath.Join(stores, datadir.VoteFile), id.Cluster)
 	if err != nil {
 		return err

@@ -11,31 +11,30 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// A book with a flipped bit is not used.
-func TestFlippedBook(t *testing.T) {
-	file := bookFile{Addresses: map[string]string{"n2": "127.0.0.1:8001"}, Index: 7}
+// A corrupt address book is ignored.
+func TestCorruptAddressBook(t *testing.T) {
+	file := addressBookFile{Addresses: map[string]string{"n2": "127.0.0.1:8001"}, Index: 7}
 	var err error
 	file.Sum, err = sumOf(file)
 	must(t, err)
 	good, err := json.Marshal(file)
 	must(t, err)
-	if got, err := parseBook(good); err != nil || !reflect.DeepEqual(got, file) {
+	if got, err := parseAddressBook(good); err != nil || !reflect.DeepEqual(got, file) {
 		t.Fatalf("got %+v, %v", got, err)
 	}
 	bad := bytes.Replace(good, []byte("8001"), []byte("8000"), 1)
-	if _, err := parseBook(bad); err == nil {
-		t.Error("a wrong port was believed")
+	if _, err := parseAddressBook(bad); err == nil {
+		t.Error("a corrupt port was accepted")
 	}
 	for _, text := range []string{"", "null", "{}", "[]"} {
-		if _, err := parseBook([]byte(text)); err == nil {
+		if _, err := parseAddressBook([]byte(text)); err == nil {
 			t.Errorf("%q passed for a book", text)
 		}
 	}
 }
 
-// Entries from before a start may be older than an address that the book has from a
-// handshake.
-func TestNoteBelievesNewsOnly(t *testing.T) {
+// Entries replayed after a restart must not overwrite an address learned from a handshake.
+func TestSetMembersOverwrite(t *testing.T) {
 	d, err := Open(t.TempDir(), "n1")
 	must(t, err)
 	defer d.Close()

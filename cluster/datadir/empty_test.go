@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A refused directory is not changed.
+// A rejected directory is left untouched.
 func TestForeignDataDirIsLeftAlone(t *testing.T) {
 	for name, content := range map[string]string{"notes.txt": "mine", IdentityFile: `{"something": "else"}`} {
 		dir := t.TempDir()
@@ -26,7 +26,8 @@ func TestForeignDataDirIsLeftAlone(t *testing.T) {
 	}
 }
 
-// A new volume has some files that nobody has put there. Any other file belongs to somebody.
+// Entries that the system creates on a new volume are ignored. Any other file makes the directory
+// non-empty.
 func TestFreshMountIsEmpty(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"lost+found", ".snapshot", "System Volume Information", "$RECYCLE.BIN", ".Trash-1000", ".nfs000000000123abcd"} {

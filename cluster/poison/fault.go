@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Plant arms the poison fault in m, if the fault is switched on. Listeners run inside Apply and under
+// InjectFault installs the poison fault in m if it is enabled. Listeners run inside Apply, under
 // the Machine's lock, so the fault behaves like a bug in a command.
 func Plant(m *fsm.Machine) {
 	if !faults.On(faults.Poison) {

@@ -2,7 +2,7 @@
 
 package faults
 
-// HandOver returns what takes the reply to a client that waits with a command, here done itself.
+// WrapReply returns done unchanged.
 func HandOver(command []byte, done func(reply []byte, err error)) func(reply []byte, err error) {
 	return done
 }

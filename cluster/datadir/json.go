@@ -19,8 +19,8 @@ func writeJSON(root *os.Root, name string, v any) error {
 	return atomicfile.WriteIn(root, name, append(text, '\n'))
 }
 
-// jsonSum is a checksum over all fields of a JSON object except "sum". It is needed
-// because JSON with a flipped bit may still be valid.
+// jsonSum returns a checksum over all fields of a JSON object except "sum". A bit flip can leave
+// JSON well-formed.
 func jsonSum(text []byte) (string, error) {
 	var fields map[string]any
 	dec := json.NewDecoder(bytes.NewReader(text))
@@ -33,7 +33,7 @@ func jsonSum(text []byte) (string, error) {
 	return fmt.Sprintf("%08x", crc32.Checksum(plain, crc32.MakeTable(crc32.Castagnoli))), err
 }
 
-// sumOf is jsonSum of the JSON of v.
+// sumOf returns the jsonSum of v's JSON encoding.
 func sumOf(v any) (string, error) {
 	text, err := json.Marshal(v)
 	if err != nil {

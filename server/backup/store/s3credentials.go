@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// fileKeys provides the static keys of a profile in AWS's credentials file. minio-go's own provider
-// would also run a credential_process, and call the SSO portal.
-type fileKeys struct{}
+// fileCredentials provides the static keys of a profile in the AWS credentials file. minio-go's own
+// provider would also run credential_process and call the SSO portal.
+type fileCredentials struct{}
 
-func (fileKeys) Retrieve() (credentials.Value, error) {
+func (fileCredentials) Retrieve() (credentials.Value, error) {
 	path := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
 	if path == "" {
 		home, err := os.UserHomeDir()
@@ -41,9 +41,9 @@ func (fileKeys) Retrieve() (credentials.Value, error) {
 	}, nil
 }
 
-func (k fileKeys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+func (k fileCredentials) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
 	return k.Retrieve()
 }
 
 // IsExpired makes each request read the file again, so that keys can be rotated.
-func (fileKeys) IsExpired() bool { return true }
+func (fileCredentials) IsExpired() bool { return true }

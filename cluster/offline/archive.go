@@ -1,0 +1,82 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+)
+
+const (
+	// archivePrefix, followed by the old cluster's UUID, names the subdirectory that preserves a
+	// recovered node's old stores.
+	archivePrefix = "before-recover-"
+	// replacedFile holds the node's old identity. It stays next to the new stores until the old
+	// stores are archived.
+	replacedFile = "replaced.json"
+)
+
+// archiveDir returns the directory for the old stores.
+func (r *Recovery) archiveDir() string { return filepath.Join(r.dir, archivePrefix+r.old.Cluster) }
+
+// saveOldIdentity writes replacedFile, since the switch overwrites identity.json.
+func (r *Recovery) saveOldIdentity(storesIn string) error {
+	return datadir.WriteIdentity(filepath.Join(r.dir, storesIn, replacedFile), r.old)
+}
+
+// resume detects a recovery that was interrupted after the switch.
+func (r *Recovery) resume() error {
+	r.old = r.Report.id
+	if r.Report.id.StoresIn != "" {
+		path := filepath.Join(r.dir, r.Report.id.StoresIn, replacedFile)
+		old, err := datadir.ReadIdentity(path)
+		switch {
+		case err == nil:
+			r.old, r.Unfinished = old, old.Cluster
+			return nil
+		case !errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("%s cannot be read: the last recover was interrupted, and only this file identifies the old cluster; the node needs neither the file nor its old stores, so move them away; nothing was changed", path)
+		}
+	}
+	if _, err := os.Lstat(r.archiveDir()); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s already exists, but recover needs that path for the old stores; move it away first; nothing was changed", r.archiveDir())
+	}
+	return nil
+}
+
+// archiveSteps returns the idempotent steps that follow the switch. They move the old stores to
+// archiveDir; the last step marks the recovery as complete.
+func (r *Recovery) archiveSteps(storesIn string) []step {
+	return []step{
+		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.BookFile))) }},
+		{"crashes", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
+		{"directory", func() error { return os.MkdirAll(r.archiveDir(), 0o700) }},
+		{"keep vote", func() error { return r.archive(datadir.VoteFile) }},
+		{"keep log", func() error { return r.archive(r.old.LogKind().Name()) }},
+		{"keep snapshots", func() error { return r.archive(datadir.SnapshotDir) }},
+		{"keep identity", r.archiveIdentity},
+		{"sync kept", func() error { return errors.Join(atomicfile.SyncDir(r.archiveDir()), atomicfile.SyncDir(r.dir)) }},
+		{"done", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, storesIn, replacedFile))) }},
+	}
+}
+
+// archive moves an old store aside, in case the operator needs it.
+func (r *Recovery) archive(name string) error {
+	return ignoreNotExist(os.Rename(filepath.Join(r.dir, r.old.StoresIn, name), filepath.Join(r.archiveDir(), name)))
+}
+
+// archiveIdentity makes archiveDir a data directory that Check can read.
+func (r *Recovery) archiveIdentity() error {
+	old := r.old
+	if old.StoresIn != "" {
+		if err := ignoreNotExist(os.Remove(filepath.Join(r.dir, old.StoresIn))); err != nil {
+			return err
+		}
+		old.StoresIn = ""
+	}
+	return datadir.WriteIdentity(filepath.Join(r.archiveDir(), datadir.IdentityFile), old)
+}

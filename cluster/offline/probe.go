@@ -1,0 +1,121 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// probeTimeout is how long a member has to answer a probe.
+const probeTimeout = 3 * time.Second
+
+// probeResult describes the listener at an address.
+type probeResult struct {
+	transport.Peer // ID is empty if the listener did not identify itself
+	// err is why identification failed. node is set if the listener speaks the node protocol and so
+	// may belong to this cluster.
+	err  error
+	node bool
+}
+
+// prober identifies the nodes at given addresses. It claims no cluster, so peers do not record its
+// address.
+type prober struct {
+	// transports holds a TLS transport, if certificates are configured, and a plaintext transport
+	// for nodes started without them.
+	transports []*transport.Transport
+}
+
+// probeAll probes addrs concurrently, using the node ID that the certificates were issued for.
+// found omits addresses where nothing listens.
+func probeAll(ctx context.Context, id string, secure *transport.TLS, addrs []string) (found map[string]probeResult, err error) {
+	var q prober
+	defer func() {
+		for _, t := range q.transports {
+			err = errors.Join(err, t.Close())
+		}
+	}()
+	if secure != nil {
+		err = q.addTransport(id, secure)
+	}
+	if err = errors.Join(err, q.addTransport(id, nil)); err != nil {
+		return nil, fmt.Errorf("cannot probe the other members: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	found = map[string]probeResult{}
+	for _, addr := range addrs {
+		wg.Go(func() {
+			if a, ok := q.probe(ctx, addr); ok {
+				mu.Lock()
+				found[addr] = a
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	return found, nil
+}
+
+func (q *prober) addTransport(id string, secure *transport.TLS) error {
+	t, err := transport.New(transport.Config{
+		Addr: "127.0.0.1:0", Self: transport.Identity{ID: id}, TLS: secure,
+		Resolve: func(string) (string, bool) { return "", false },
+	})
+	if err == nil {
+		q.transports = append(q.transports, t)
+	}
+	return err
+}
+
+// probe tries each transport until the listener identifies itself. ok is false if nothing listens.
+func (q *prober) probe(ctx context.Context, addr string) (a probeResult, ok bool) {
+	for _, t := range q.transports {
+		peer, err := t.Meet(ctx, addr)
+		if peer.ID != "" {
+			return probeResult{Peer: peer}, true
+		}
+		if a.err == nil && noListener(err) {
+			return a, false
+		}
+		if a.err == nil {
+			a.err = err
+		}
+		var refused *transport.HandshakeError
+		if errors.As(err, &refused) {
+			switch refused.Reason {
+			case transport.RefusedForeign, transport.RefusedTheirs, transport.RefusedOurs: // any TLS server can cause these
+			default:
+				a.node = true
+			}
+		}
+	}
+	return a, true
+}
+
+// noListener reports whether err is a dial failure caused by the remote side. A local failure says
+// nothing about the peer, and an immediate reset means that something is listening.
+func noListener(err error) bool {
+	var failed *net.OpError
+	if !errors.As(err, &failed) || failed.Op != "dial" {
+		return false
+	}
+	var name *net.DNSError
+	if errors.As(err, &name) {
+		return name.IsNotFound
+	}
+	for _, here := range []error{syscall.ECONNRESET, syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENFILE} {
+		if errors.Is(err, here) {
+			return false
+		}
+	}
+	return true
+}
