@@ -229,3 +229,21 @@ func TestFlippedSentinel(t *testing.T) {
 		}
 	}
 }
+
+// raft-boltdb commits a transaction on open. It must not need new pages, or a node could not
+// start on a full disk.
+func TestOpenAllocatesNoPages(t *testing.T) {
+	v, path := newVote(t)
+	meta := func() boltMeta {
+		data := content(path)
+		m, err := readMetas(bytes.NewReader(data), int64(len(data)))
+		check(t, err)
+		m.txid = 0
+		return m
+	}
+	want := meta()
+	reopenVote(t, v, path)
+	if got := meta(); got != want {
+		t.Errorf("meta page after reopening = %+v, want %+v", got, want)
+	}
+}
