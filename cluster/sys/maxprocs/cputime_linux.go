@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuTime returns how much CPU time the process has taken. An ordinary system call would wake the
-// runtime's monitor thread.
+// cpuTime returns the process's CPU time. It uses a raw system call to avoid waking sysmon.
 func cpuTime() (used time.Duration, ok bool) {
 	var t unix.Timespec
 	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)

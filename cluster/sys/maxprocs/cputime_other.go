@@ -4,5 +4,5 @@ package maxprocs
 
 import "time"
 
-// cpuTime is not known here. Each wait for the disk holds a processor, so one would not be enough.
+// cpuTime is unsupported, which disables Govern: without io_uring every disk wait holds a P.
 func cpuTime() (used time.Duration, ok bool) { return 0, false }

@@ -1,7 +1,7 @@
-// Package maxprocs gives the process as many of Go's processors (GOMAXPROCS) as its load needs: one, or
-// all. A request passes through a dozen goroutines. While a processor is idle, each of those steps
-// wakes a thread for it, which mostly finds nothing to do. With one processor, one thread does all
-// steps in a row, like an event loop.
+// Package maxprocs switches GOMAXPROCS between 1 and its default according to load. A request
+// passes through a dozen goroutines, and with idle Ps each handoff wakes a thread that usually
+// finds no work. With a single P, one thread runs all the steps in sequence, like an event loop.
+// See cluster/sys/DESIGN.md.
 package maxprocs
 
 import (
@@ -14,63 +14,63 @@ import (
 )
 
 const (
-	// The time between two looks at the load, and the same while there is next to none.
-	look, restingLook = 25 * time.Millisecond, time.Second
-	resting           = 0.02 // of a core
-	// If a look comes this late, something has held the only processor.
-	late = 8 * time.Millisecond
-	// linger is how long all processors stay after the last reason for them.
+	// Sampling intervals under load and when idle.
+	sampleInterval, idleSampleInterval = 25 * time.Millisecond, time.Second
+	idleLoad                           = 0.02 // fraction of a core
+	// maxLateness is the sampling delay that indicates that something held the only P.
+	maxLateness = 8 * time.Millisecond
+	// linger is how long all Ps stay enabled after they were last needed.
 	linger = 150 * time.Millisecond
 )
 
-// governor decides. There is one, because there is one scheduler.
+// governor is global because GOMAXPROCS is.
 var governor struct {
-	narrow atomic.Bool // the process has one processor, and could have more
-	needed atomic.Bool // there was a reason for more since the last look
-	mu     sync.Mutex  // held while narrow changes
+	single atomic.Bool // GOMAXPROCS is lowered to 1
+	needed atomic.Bool // Blocks was called since the last sample
+	mu     sync.Mutex  // serializes changes to single
 }
 
-// urgent has the governor look at once.
+// urgent triggers an immediate sample.
 var urgent = make(chan struct{}, 1)
 
-// Blocks says that the caller is about to wait in a system call. That would hold up the only
-// processor until the scheduler notices, for up to 20 ms.
+// Blocks announces that the caller is about to block in a system call, which would otherwise hold
+// the only P for up to 20 ms.
 func Blocks() {
 	governor.needed.Store(true)
-	if governor.narrow.Load() {
+	if governor.single.Load() {
 		select {
 		case urgent <- struct{}{}:
 		default:
 		}
-		runtime.Gosched() // the change itself may have to wait for a collection, and the caller must not
+		runtime.Gosched() // Govern makes the change, since it may have to wait for a GC
 	}
 }
 
-func set(narrow bool) {
+func set(single bool) {
 	governor.mu.Lock()
 	defer governor.mu.Unlock()
-	if narrow && governor.needed.Load() || governor.narrow.Swap(narrow) == narrow {
+	if single && governor.needed.Load() || governor.single.Swap(single) == single {
 		return
 	}
-	if narrow {
+	if single {
 		runtime.GOMAXPROCS(1)
 	} else {
 		runtime.SetDefaultGOMAXPROCS()
 	}
 }
 
-// Govern follows the load until ctx ends. It does nothing if the operator has set GOMAXPROCS.
+// Govern adjusts GOMAXPROCS until ctx is done. It does nothing if the GOMAXPROCS variable is set.
 func Govern(ctx context.Context) {
 	cores := runtime.GOMAXPROCS(0)
-	if _, can := cpuTime(); !can || cores == 1 || os.Getenv("GOMAXPROCS") != "" {
+	if _, ok := cpuTime(); !ok || cores == 1 || os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
 	defer set(false)
 	p := newPolicy(cores)
-	pause := look
-	timer := time.NewTimer(pause)
+	interval := sampleInterval
+	timer := time.NewTimer(interval)
 	defer timer.Stop()
-	then := time.Now()
+	last := time.Now()
 	used, _ := cpuTime()
 	for {
 		select {
@@ -81,39 +81,39 @@ func Govern(ctx context.Context) {
 		}
 		now := time.Now()
 		total, _ := cpuTime()
-		s := sample{took: now.Sub(then), used: total - used, needed: governor.needed.Swap(false)}
-		s.needed = s.needed || governor.narrow.Load() && s.took > pause+late
-		narrow := p.next(s)
-		set(narrow)
-		if then, used, pause = time.Now(), total, look; narrow && s.load() < resting {
-			pause = restingLook
+		s := sample{took: now.Sub(last), used: total - used, needed: governor.needed.Swap(false)}
+		s.needed = s.needed || governor.single.Load() && s.took > interval+maxLateness
+		single := p.next(s)
+		set(single)
+		if last, used, interval = time.Now(), total, sampleInterval; single && s.load() < idleLoad {
+			interval = idleSampleInterval
 		}
-		timer.Reset(pause)
+		timer.Reset(interval)
 	}
 }
 
-// sample is what happened between two looks.
+// sample describes one sampling interval.
 type sample struct {
-	took, used time.Duration // by the clock, and in CPU time
-	needed     bool          // something blocked or was held up
+	took, used time.Duration // wall time and CPU time
+	needed     bool          // a goroutine blocked or was delayed
 }
 
 func (s sample) load() float64 { return float64(s.used) / float64(s.took) }
 
-// policy says from samples whether one processor is enough.
+// policy decides whether a single P is enough.
 type policy struct {
-	busy float64       // the share of a core above which it is not
-	calm time.Duration // since when it would have been
+	busy float64       // load, in cores, above which all Ps are needed
+	calm time.Duration // time since all Ps were last needed
 }
 
 func newPolicy(cores int) *policy {
-	if cores == 2 { // the kernel's work for network and disk has good use for the other one
+	if cores == 2 { // leave the second core to the kernel's network and disk work
 		return &policy{busy: 0.9}
 	}
 	return &policy{busy: 0.6}
 }
 
-func (p *policy) next(s sample) (narrow bool) {
+func (p *policy) next(s sample) (single bool) {
 	if p.calm += s.took; s.needed || s.load() > p.busy {
 		p.calm = 0
 	}

@@ -9,13 +9,13 @@ import (
 )
 
 func TestPolicy(t *testing.T) {
-	const enough = int(linger / look)
+	const enough = int(linger / sampleInterval)
 	for _, tt := range []struct {
 		what   string
 		cores  int
 		load   float64
 		needed bool
-		narrow bool
+		single bool
 	}{
 		{"light load", 8, 0.3, false, true},
 		{"something blocks", 8, 0.01, true, false},
@@ -25,21 +25,21 @@ func TestPolicy(t *testing.T) {
 	} {
 		p := newPolicy(tt.cores)
 		p.next(sample{took: time.Second})
-		if got := p.next(sample{look, time.Duration(tt.load * float64(look)), tt.needed}); got != tt.narrow {
+		if got := p.next(sample{sampleInterval, time.Duration(tt.load * float64(sampleInterval)), tt.needed}); got != tt.single {
 			t.Errorf("%s: one processor is enough: %v", tt.what, got)
 		}
-		for i := 1; i <= enough && !tt.narrow; i++ {
-			if got := p.next(sample{took: look}); got != (i == enough) {
-				t.Errorf("%s: %d looks later one processor is enough: %v", tt.what, i, got)
+		for i := 1; i <= enough && !tt.single; i++ {
+			if got := p.next(sample{took: sampleInterval}); got != (i == enough) {
+				t.Errorf("%s: %d samples later one processor is enough: %v", tt.what, i, got)
 			}
 		}
 	}
 }
 
-// The process has one processor at rest, and all of them when something blocks, and at the end.
+// The process uses one P when idle, and all Ps after Blocks and after Govern returns.
 func TestGovern(t *testing.T) { testGovern(t, Blocks) }
 
-// testGovern checks that each kind of work makes the process use all processors.
+// testGovern checks that each kind of work enables all Ps.
 func testGovern(t *testing.T, work ...func()) {
 	t.Setenv("GOMAXPROCS", "")
 	runtime.SetDefaultGOMAXPROCS()
@@ -55,7 +55,7 @@ func testGovern(t *testing.T, work ...func()) {
 			}
 		}
 	}
-	rest := func() { time.Sleep(look) }
+	rest := func() { time.Sleep(sampleInterval) }
 	ctx, cancel := context.WithCancel(t.Context())
 	var governed sync.WaitGroup
 	governed.Go(func() { Govern(ctx) })
@@ -70,7 +70,7 @@ func testGovern(t *testing.T, work ...func()) {
 	}
 }
 
-func TestTheOperatorsChoiceStands(t *testing.T) {
+func TestGOMAXPROCSVariableWins(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "2")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

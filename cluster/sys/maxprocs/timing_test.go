@@ -4,6 +4,5 @@ package maxprocs
 
 import "testing"
 
-// A process that computes gets all processors. It must be given a whole core first, which a
-// busy machine may never do.
+// CPU load enables all Ps. This needs a whole core, which a busy machine may not provide.
 func TestGovernWhileComputing(t *testing.T) { testGovern(t, Blocks, func() {}) }
