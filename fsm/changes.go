@@ -64,11 +64,11 @@ func (a *applier) beginChanges() {
 	if c.log == nil {
 		return
 	}
-	ahead := a.m.keys.WallOffset()
+	offset := a.m.keys.WallOffset()
 	if a.hasWallClock() {
-		ahead = a.batch.Ahead
+		offset = a.batch.Ahead
 	}
-	c.log.Begin(a.index, a.now+ahead)
+	c.log.Begin(a.index, a.now+offset)
 }
 
 // beginGroup starts a group of changes that replicas must apply atomically.

@@ -182,9 +182,9 @@ func (a *applier) trim() {
 // idempotent runs a request that has an idempotency key.
 func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) error {
 	name, sum := dedup.NameOf(a.owner(cmd), cmd.Args[1]), checksum(in.db, in.cmd.Args)
-	kept, done := a.m.dedup.Request(name, a.now)
+	stored, done := a.m.dedup.Request(name, a.now)
 	switch {
-	case done && kept.Checksum != sum:
+	case done && stored.Checksum != sum:
 		return resp.ErrKeyReused
 	case !done && !a.m.dedup.HasCapacity():
 		return resp.ErrTooManyIdempotencyKeys
@@ -192,7 +192,7 @@ func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) e
 	w.Array(2)
 	if done {
 		w.Int(1)
-		replay(kept, w)
+		replay(stored, w)
 		return nil
 	}
 	w.Int(0)
@@ -217,11 +217,11 @@ func (a *applier) record(in innerCall, w *resp.Writer) []byte {
 	return r.Bytes()
 }
 
-func replay(kept dedup.Reply, w *resp.Writer) {
-	if len(kept.Text) == 0 {
+func replay(stored dedup.Reply, w *resp.Writer) {
+	if len(stored.Text) == 0 {
 		w.Error(resp.ErrReplyNotKept)
 	} else {
-		w.Replay(kept.Text)
+		w.Replay(stored.Text)
 	}
 }
 

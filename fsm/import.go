@@ -43,10 +43,10 @@ func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error
 // openImport is idempotent for the current owner, which may have lost the first reply.
 func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	name, owner := string(args[2]), string(args[3])
-	named := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isKeyword(args[4], mode) })
-	mode, force := system.ImportMode(named), len(args) == 6 && isKeyword(args[5], "FORCE")
+	modeIndex := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isKeyword(args[4], mode) })
+	mode, force := system.ImportMode(modeIndex), len(args) == 6 && isKeyword(args[5], "FORCE")
 	switch {
-	case named < 0 || len(args) > 5 && !force:
+	case modeIndex < 0 || len(args) > 5 && !force:
 		return resp.ErrSyntax
 	case max(len(name), len(owner)) > system.MostImportText:
 		return errImportText

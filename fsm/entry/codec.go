@@ -109,22 +109,19 @@ func Append(dst []byte, b *Batch) []byte {
 }
 
 func (b *Batch) flags() (flags uint64) {
-	if b.Ahead != 0 && b.Version >= feature.WallClock {
-		flags |= flagWallOffset
-	}
-	if b.Version < feature.Budgets {
-		return flags
-	}
-	if b.Budget.Steps != 0 {
-		flags |= flagSteps
-	}
-	if b.Budget.MaxMemory != 0 {
-		flags |= flagMaxMemory
-	}
-	if b.Budget.Evicts {
-		flags |= flagEvicts
+	flags = flagIf(b.Ahead != 0 && b.Version >= feature.WallClock, flagWallOffset)
+	if b.Version >= feature.Budgets {
+		flags |= flagIf(b.Budget.Steps != 0, flagSteps) | flagIf(b.Budget.MaxMemory != 0, flagMaxMemory) |
+			flagIf(b.Budget.Evicts, flagEvicts)
 	}
 	return flags
+}
+
+func flagIf(cond bool, flag uint64) uint64 {
+	if cond {
+		return flag
+	}
+	return 0
 }
 
 // HeadSize is an upper bound on the encoded size of a batch without its proposals.
@@ -175,33 +172,11 @@ func (p *Proposal) logged() int {
 }
 
 func (p *Proposal) append(dst []byte, version uint16) []byte {
-	var flags uint64
-	if p.Atomic {
-		flags |= flagAtomic
-	}
-	if p.System {
-		flags |= flagSystem
-	}
-	if p.DB != 0 {
-		flags |= flagDB
-	}
-	if len(p.Watches) > 0 {
-		flags |= flagWatches
-	}
-	if p.severalDBs() {
-		flags |= flagSeveralDBs
-	}
-	if p.Waits && version >= feature.Blocking {
-		flags |= flagWaits
-	}
-	if p.Later && version >= feature.Blocking {
-		flags |= flagParked
-	}
-	if p.hasCallers(version) && version >= feature.Blocking {
-		flags |= flagCallers
-	}
-	if p.hasTicket(version) {
-		flags |= flagTicket
+	flags := flagIf(p.Atomic, flagAtomic) | flagIf(p.System, flagSystem) | flagIf(p.DB != 0, flagDB) |
+		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.severalDBs(), flagSeveralDBs) |
+		flagIf(p.hasTicket(version), flagTicket)
+	if version >= feature.Blocking {
+		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Later, flagParked) | flagIf(p.hasCallers(version), flagCallers)
 	}
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagTicket != 0 {
@@ -242,17 +217,12 @@ func (p *Proposal) hasCallers(version uint16) bool {
 	return false
 }
 
-func (c *Caller) flags(version uint16) (f uint64) {
-	if c != nil && c.Full {
-		f = flagFull
+func (c *Caller) flags(version uint16) uint64 {
+	if c == nil {
+		return 0
 	}
-	if c != nil && len(c.Rights) > 0 {
-		f |= flagPermissions
-	}
-	if c != nil && len(c.User) > 0 && version >= feature.Dedup {
-		f |= flagUser
-	}
-	return f
+	return flagIf(c.Full, flagFull) | flagIf(len(c.Rights) > 0, flagPermissions) |
+		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser)
 }
 
 func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []byte {
@@ -314,13 +284,11 @@ func (d *Decoder) Decode(data []byte) (*Batch, error) {
 	}
 	d.d.begin(data)
 	d.batch = d.d.batch(ps)
-	err := d.d.err
-	if err == nil && len(d.d.rest) > 0 {
-		d.d.corrupt("bytes behind its end")
-		err = d.d.err
+	if len(d.d.rest) > 0 {
+		d.d.corrupt("bytes behind its end") // keeps an earlier error
 	}
-	if err != nil {
-		return nil, err
+	if d.d.err != nil {
+		return nil, d.d.err
 	}
 	return &d.batch, nil
 }
@@ -347,24 +315,11 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	if d.err == nil && (version == 0 || version > feature.Newest) {
 		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, feature.Newest)
 	}
-	var known uint64
-	if version >= feature.WallClock {
-		known = flagWallOffset
-	}
-	if version >= feature.Budgets {
-		known |= flagSteps | flagMaxMemory | flagEvicts
-	}
-	d.proposalFlags = firstProposalFlags
-	if version >= feature.Blocking {
-		d.proposalFlags |= flagWaits | flagParked | flagCallers
-	}
-	if version >= feature.Forwarding {
-		d.proposalFlags |= flagTicket
-	}
-	d.callerFlags = firstCallerFlags
-	if version >= feature.Dedup {
-		d.callerFlags |= flagUser
-	}
+	known := flagIf(version >= feature.WallClock, flagWallOffset) |
+		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts)
+	d.proposalFlags = firstProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
+		flagIf(version >= feature.Forwarding, flagTicket)
+	d.callerFlags = firstCallerFlags | flagIf(version >= feature.Dedup, flagUser)
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Proposals: ps}
 	if flags&flagWallOffset != 0 {

@@ -32,17 +32,42 @@ type Loader interface {
 func (s *Space) NewLoader(t Type) (Loader, error) {
 	switch t {
 	case Hash:
-		return hashLoader{hash.NewLoader(&s.kit)}, nil
+		return wrapLoader(hash.NewLoader(&s.kit), func(v *hash.Map) Collection { return HashValue{v} }), nil
 	case Set:
-		return setLoader{set.NewLoader(&s.kit)}, nil
+		return wrapLoader(set.NewLoader(&s.kit), func(v *set.Set) Collection { return SetValue{v} }), nil
 	case ZSet:
-		return zsetLoader{zset.NewLoader(&s.kit)}, nil
+		return wrapLoader(zset.NewLoader(&s.kit), func(v *zset.Set) Collection { return ZSetValue{v} }), nil
 	case List:
-		return listLoader{list.NewLoader()}, nil
+		return wrapLoader(list.NewLoader(), func(v *list.List) Collection { return ListValue{v} }), nil
 	case Stream:
-		return streamLoader{stream.NewLoader(&s.kit)}, nil
+		return wrapLoader(stream.NewLoader(&s.kit), func(v *stream.Stream) Collection { return StreamValue{v} }), nil
 	}
 	return nil, fmt.Errorf("value of unknown type %d", t)
+}
+
+// rawLoader is the loader of a collection package, which builds a T.
+type rawLoader[T any] interface {
+	Add(part []byte) error
+	Done() (T, error)
+}
+
+// valueLoader adapts a rawLoader to the Loader interface.
+type valueLoader[T any] struct {
+	rawLoader[T]
+	wrap func(T) Collection
+}
+
+func wrapLoader[T any](l rawLoader[T], wrap func(T) Collection) Loader {
+	return valueLoader[T]{l, wrap}
+}
+
+// Done implements Loader.
+func (l valueLoader[T]) Done() (Collection, error) {
+	v, err := l.rawLoader.Done()
+	if err != nil {
+		return nil, err
+	}
+	return l.wrap(v), nil
 }
 
 // Adopt copies a collection from another Space into s.

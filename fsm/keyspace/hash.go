@@ -29,17 +29,6 @@ func (h HashValue) Encoding() string {
 // Clone implements Value.
 func (h HashValue) Clone() Value { return HashValue{h.Map.Clone()} }
 
-type hashLoader struct{ *hash.Loader }
-
-// Done implements Loader.
-func (l hashLoader) Done() (Collection, error) {
-	m, err := l.Loader.Done()
-	if err != nil {
-		return nil, err
-	}
-	return HashValue{m}, nil
-}
-
 // HashView reads a hash at its View's instant, hiding expired fields. If a result depends on a
 // deadline that log time has not reached, it sets View.TickNeeded. An absent key reads as an empty
 // hash. Results are valid until the next write.
@@ -207,18 +196,18 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 }
 
 // Done stores the changes. If no live fields remain, it removes the key and returns true.
-func (h *HashEdit) Done() (gone bool) {
+func (h *HashEdit) Done() (removed bool) {
 	if !h.changed {
 		return false
 	}
 	h.t.Spend(2 * deadlineScanSteps(h.m))
-	there, before := h.m.Count(h.t.at.Logged) > 0, h.entry.obj != nil
+	live, existed := h.m.Count(h.t.at.Logged) > 0, h.entry.obj != nil
 	switch {
-	case there && before:
+	case live && existed:
 		h.t.Changed(h.key)
-	case there:
+	case live:
 		h.t.Set(h.key, HashValue{h.m}, 0)
-	case before:
+	case existed:
 		if h.m.Fading() > 0 { // a replica still has the expired fields
 			h.t.Effect("DEL", h.key, Hash)
 		}

@@ -30,16 +30,8 @@ func cloneSteps(value Value) int {
 	switch c := value.(type) {
 	case *rope:
 		return 20 + len(c.chunks)
-	case HashValue:
-		if c.Small() {
-			return c.Size() / 64
-		}
-	case SetValue:
-		if c.Small() {
-			return c.Size() / 64
-		}
-	case ZSetValue:
-		if c.Small() {
+	case HashValue, SetValue, ZSetValue:
+		if c.(interface{ Small() bool }).Small() {
 			return c.Size() / 64
 		}
 	}

@@ -105,12 +105,12 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	if t.space.signals != nil && (oldObj.canUnblock() || obj.canUnblock()) {
 		t.Signal(key)
 	}
-	gone := replaced && t.expired(Deadline(old.expiry(t.space.wallOffset)))
-	if gone {
+	removed := replaced && t.expired(Deadline(old.expiry(t.space.wallOffset)))
+	if removed {
 		t.effects.removed(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	}
-	if !replaced || gone {
+	if !replaced || removed {
 		t.data().recordCreation(at.pos%buckets, m.version)
 		t.Notify(Creations, "new", key)
 	}
@@ -162,7 +162,7 @@ func (t *Txn) edit(e Entry) Entry {
 
 // Changed assigns a new version to a key that was modified in place, and updates its size. If a
 // collection other than a stream is now empty, Changed removes it and returns true.
-func (t *Txn) Changed(key []byte) (gone bool) {
+func (t *Txn) Changed(key []byte) (removed bool) {
 	e, ok := t.Get(key)
 	if !ok {
 		return false

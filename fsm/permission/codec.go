@@ -131,9 +131,9 @@ func (d *decoder) selector() (s Selector) {
 }
 
 // list reads a counted list, and stops at the first error.
-func list[T any](d *decoder, one func(*decoder) T) (all []T) {
+func list[T any](d *decoder, read func(*decoder) T) (all []T) {
 	for n := d.count(); n > 0 && !d.failed; n-- {
-		all = append(all, one(d))
+		all = append(all, read(d))
 	}
 	return all
 }

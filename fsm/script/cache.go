@@ -152,8 +152,8 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 	if s != nil && s.Loaded {
 		return s, nil
 	}
-	known, err := s != nil, error(nil)
-	if !known {
+	cached, err := s != nil, error(nil)
+	if !cached {
 		s, err = New(text)
 	}
 	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
@@ -162,7 +162,7 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	if known {
+	if cached {
 		k.drop(s)
 	}
 	s.Loaded, s.Used = true, 0

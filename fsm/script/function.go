@@ -103,10 +103,10 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	if !ok {
 		return l, false
 	}
-	gone := l.list[at]
-	rest = Libraries{list: slices.Concat(l.list[:at], l.list[at+1:]), bytes: l.bytes - len(gone.Code), steps: l.steps - gone.steps}
+	removed := l.list[at]
+	rest = Libraries{list: slices.Concat(l.list[:at], l.list[at+1:]), bytes: l.bytes - len(removed.Code), steps: l.steps - removed.steps}
 	for _, f := range l.functions {
-		if f.library != gone {
+		if f.library != removed {
 			rest.functions = append(rest.functions, f)
 		}
 	}
@@ -137,7 +137,7 @@ func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, there := l.find(name); there && !replace {
+	if _, exists := l.find(name); exists && !replace {
 		return nil, resp.Error("ERR Library '" + name + "' already exists")
 	}
 	lib, err := load(name, code, rest)
@@ -178,7 +178,7 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 // Join returns the union of l and others. A name conflict is an error unless replace is set.
 func (l Libraries) Join(others Libraries, replace bool) (Libraries, error) {
 	for _, lib := range others.list {
-		if _, there := l.find(lib.Name); there && !replace {
+		if _, exists := l.find(lib.Name); exists && !replace {
 			return l, resp.Error("ERR Library " + lib.Name + " already exists")
 		}
 		l, _ = l.Without(lib.Name) // remove all first: a function may have moved between libraries

@@ -207,11 +207,11 @@ func (r *Runner) setresp(c *lua.Call) error {
 		return r.raise("redis.setresp() requires one argument.")
 	}
 	n, _ := c.Convert(c.Arg(1))
-	if n := integer(n); n != 2 && n != 3 {
+	proto := integer(n)
+	if proto != 2 && proto != 3 {
 		return r.raise("RESP version must be 2 or 3.")
-	} else {
-		r.reply.SetProto(int(n))
 	}
+	r.reply.SetProto(int(proto))
 	return nil
 }
 

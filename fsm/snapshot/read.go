@@ -55,26 +55,35 @@ type loader struct {
 	Loaded
 	discard       bool // see Validate
 	keys          keySink
-	hasDedup      bool
+	sections      [secImports + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
 	members       []system.Member
 	departed      []system.Departure
 	users         *system.Users
-	settings      []system.Value              // nil before its section
+	settings      []system.Value
 	tokens        []system.Token              // nil before its section
 	imports       []system.Import             // nil before its section
 	tokenRequired bool                        // joining requires a token
-	seen          [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
+	seenDBs       [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
 	key, text     []byte                      // buffers for data that spans chunks
 }
 
 // section reads one section and reports whether another follows.
 func (l *loader) section(tag byte) bool {
-	switch {
-	case l.err != nil || tag == secEnd:
+	if l.err != nil || tag == secEnd {
 		return false
+	}
+	// Per-database sections repeat, and readWall has its own check.
+	if tag > secHeader && int(tag) < len(l.sections) && tag != secDatabase && tag != secCreated && tag != secWall {
+		if l.sections[tag] {
+			l.corrupt(fmt.Sprintf("duplicate section %d", tag))
+			return false
+		}
+		l.sections[tag] = true
+	}
+	switch {
 	case tag == secMembers:
 		l.readMembers()
 	case tag == secDeparted:
@@ -132,13 +141,7 @@ func (l *loader) header() {
 }
 
 func (l *loader) readMembers() {
-	if l.members != nil {
-		l.corrupt("duplicate members section")
-		return
-	}
-	n := l.uvarint()
-	l.members = []system.Member{}
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.members = append(l.members, system.Member{
 			Learner: l.flag(flagLearner, "member"),
 			ID:      l.string(), Raft: l.string(), RESP: l.string(), HTTP: l.string(), Dir: l.string(),
@@ -147,50 +150,28 @@ func (l *loader) readMembers() {
 }
 
 func (l *loader) readDeparted() {
-	if l.departed != nil {
-		l.corrupt("duplicate section of former members")
-		return
-	}
-	n := l.uvarint()
-	l.departed = []system.Departure{}
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.departed = append(l.departed, system.Departure{ID: l.string(), Dir: l.string()})
 	}
 }
 
 func (l *loader) readUsers() {
-	if l.users != nil {
-		l.corrupt("duplicate users section")
-		return
-	}
 	l.users = &system.Users{Revision: l.uvarint()}
-	n := l.uvarint()
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.users.List = append(l.users.List, system.User{Name: l.string(), Rules: l.string(), Born: l.uvarint()})
 	}
 }
 
 func (l *loader) readSettings() {
-	if l.settings != nil {
-		l.corrupt("duplicate settings section")
-		return
-	}
-	n := l.uvarint()
-	l.settings = []system.Value{}
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.settings = append(l.settings, system.Value{Name: l.string(), N: l.varint()})
 	}
 }
 
 func (l *loader) readTokens() {
-	if l.tokens != nil {
-		l.corrupt("duplicate section of join tokens")
-		return
-	}
 	l.tokenRequired = l.flag(flagRequired, "list of join tokens")
-	n := l.uvarint()
 	l.tokens = []system.Token{}
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.tokens = append(l.tokens, system.Token{Hash: l.string(), Expires: l.varint()})
 	}
 }
@@ -198,7 +179,7 @@ func (l *loader) readTokens() {
 // readWall reads the wall-clock offset, which must precede the keys.
 func (l *loader) readWall() {
 	ahead := l.varint()
-	if l.Space.WallOffset() != 0 || l.seen[0] != [keyspace.Databases]bool{} {
+	if l.Space.WallOffset() != 0 || l.seenDBs[0] != [keyspace.Databases]bool{} {
 		l.corrupt("duplicate or misplaced wall-clock section")
 		return
 	}
@@ -222,13 +203,13 @@ func (l *loader) string() string { return string(l.bytes(&l.text)) }
 // uniqueDB reads a database number, which may appear only once per kind of section.
 func (l *loader) uniqueDB(kind int) int {
 	db := l.uvarint()
-	if l.err == nil && (db >= keyspace.Databases || l.seen[kind][db]) {
+	if l.err == nil && (db >= keyspace.Databases || l.seenDBs[kind][db]) {
 		l.corrupt(fmt.Sprintf("duplicate or invalid database %d", db))
 	}
 	if l.err != nil {
 		return 0
 	}
-	l.seen[kind][db] = true
+	l.seenDBs[kind][db] = true
 	return int(db)
 }
 

@@ -24,11 +24,6 @@ func (c *chunkWriter) pending(s *Frozen) {
 }
 
 func (l *loader) readPending() {
-	if l.Pending != nil {
-		l.corrupt("duplicate section of incomplete proposals")
-		return
-	}
-	l.Pending = []chunk.Part{}
 	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		p := chunk.Part{ID: l.uvarint()}
 		size := l.uvarint()
@@ -89,11 +84,7 @@ func (c *chunkWriter) scripts(s *Frozen) {
 const maxScript = 1 << 20
 
 func (l *loader) readScripts() {
-	if l.Scripts.List != nil {
-		l.corrupt("duplicate scripts section")
-		return
-	}
-	l.Scripts = Scripts{LastTime: l.varint(), List: []Script{}}
+	l.Scripts = Scripts{LastTime: l.varint()}
 	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		item := Script{Loaded: l.flag(flagLoaded, "script"), Used: l.uvarint()}
 		size := l.uvarint()
@@ -120,10 +111,6 @@ func (c *chunkWriter) libraries(s *Frozen) {
 }
 
 func (l *loader) readLibraries() {
-	if l.Libraries != nil {
-		l.corrupt("duplicate libraries section")
-		return
-	}
 	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		size := l.uvarint()
 		if size > maxScript {
@@ -150,11 +137,6 @@ func (c *chunkWriter) dedup(s *Frozen) {
 }
 
 func (l *loader) readDedup() {
-	if l.hasDedup {
-		l.corrupt("duplicate sessions section")
-		return
-	}
-	l.hasDedup = true
 	load := new(dedup.Validator).Load
 	if !l.discard {
 		l.Dedup = new(dedup.Store)
@@ -194,13 +176,8 @@ func (c *chunkWriter) imports(s *Frozen) {
 }
 
 func (l *loader) readImports() {
-	if l.imports != nil {
-		l.corrupt("duplicate imports section")
-		return
-	}
-	n := l.uvarint()
 	l.imports = []system.Import{}
-	for i := uint64(0); i < n && l.err == nil; i++ {
+	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
 		l.imports = append(l.imports, system.Import{
 			Name: l.string(), Mode: system.ImportMode(l.byte()), Owner: l.string(), Step: l.uvarint(), Position: l.string(),
 			Seen: l.varint(), Kept: l.uvarint(), Failed: l.uvarint(), Failure: l.string(),
