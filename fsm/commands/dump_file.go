@@ -100,7 +100,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	switch v := it.Members.(type) {
 	case nil:
 		if n := it.Long.Len(); n > 0 {
-			f.Pieces(key, n, it.Long.Each)
+			f.Chunked(key, n, it.Long.Each)
 		} else {
 			f.String(key, it.Value)
 		}

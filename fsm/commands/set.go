@@ -85,7 +85,7 @@ func editOrCreateSet(t *keyspace.Txn, key []byte) (keyspace.SetValue, error) {
 func setConversionGrowth(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
-			return int64(s.Enlarging())
+			return int64(s.ConversionGrowth())
 		}
 	}
 	return 0

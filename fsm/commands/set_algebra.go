@@ -148,7 +148,7 @@ const (
 func setCopySize(v *keyspace.View, key []byte) int64 {
 	if e, ok := v.Peek(key); ok {
 		if s, is := e.Value().(keyspace.SetValue); is {
-			return int64(s.Size() + s.Enlarging())
+			return int64(s.Size() + s.ConversionGrowth())
 		}
 	}
 	return 0

@@ -216,7 +216,7 @@ func growsByMembers(v *keyspace.View, args Args) (n int64) {
 	}
 	if e, ok := v.Peek(args[1]); ok {
 		if z, is := e.Value().(keyspace.ZSetValue); is {
-			n += int64(z.Enlarging())
+			n += int64(z.ConversionGrowth())
 		}
 	}
 	return n

@@ -349,5 +349,5 @@ func (r *zrange) limited(z *zset.Set) (from, to int) {
 // walk converts LIMIT and REV for a lexicographic range.
 func (r *zrange) walk() zset.LexWalk {
 	clamp := func(n int64) int { return int(max(min(n, math.MaxInt32), -1)) }
-	return zset.LexWalk{Reverse: r.reverse, Skip: clamp(r.offset), Most: clamp(r.count)}
+	return zset.LexWalk{Reverse: r.reverse, Skip: clamp(r.offset), Limit: clamp(r.count)}
 }

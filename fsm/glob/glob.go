@@ -20,7 +20,7 @@ func Match[T ~string | ~[]byte](pattern string, s T) bool {
 
 // MatchWithin is like Match but also returns the number of pattern bytes examined. It gives up once
 // that exceeds limit.
-func MatchWithin[T ~string | ~[]byte](pattern string, s T, most int) (matches bool, looked int) {
+func MatchWithin[T ~string | ~[]byte](pattern string, s T, limit int) (matches bool, examined int) {
 	if len(s) == 0 {
 		return pattern == "", 0
 	}
@@ -29,41 +29,41 @@ func MatchWithin[T ~string | ~[]byte](pattern string, s T, most int) (matches bo
 	for i < len(s) {
 		if p < len(pattern) && pattern[p] == '*' {
 			for ; p < len(pattern) && pattern[p] == '*'; p++ {
-				looked++
+				examined++
 			}
 			if stars++; p == len(pattern) || stars > maxStars {
-				return p == len(pattern), looked
+				return p == len(pattern), examined
 			}
 			star, from = p, i
 			continue
 		}
 		if p < len(pattern) {
-			n, ok := one(pattern[p:], s[i])
-			if looked += n; ok {
+			n, ok := matchByte(pattern[p:], s[i])
+			if examined += n; ok {
 				p, i = p+n, i+1
 				continue
 			}
 		}
-		if star < 0 || looked > most {
-			return false, looked
+		if star < 0 || examined > limit {
+			return false, examined
 		}
 		from++
 		p, i = star, from
 	}
 	for ; p < len(pattern) && pattern[p] == '*'; p++ {
-		looked++
+		examined++
 	}
-	return p == len(pattern), looked
+	return p == len(pattern), examined
 }
 
 // matchByte matches c against the first element of pattern, which is not a star, and returns the
 // element's length.
-func one(pattern string, c byte) (n int, ok bool) {
+func matchByte(pattern string, c byte) (n int, ok bool) {
 	switch {
 	case pattern[0] == '?':
 		return 1, true
 	case pattern[0] == '[':
-		return class(pattern, c)
+		return matchClass(pattern, c)
 	case pattern[0] == '\\' && len(pattern) >= 2:
 		return 2, pattern[1] == c
 	}
@@ -71,7 +71,7 @@ func one(pattern string, c byte) (n int, ok bool) {
 }
 
 // matchClass matches c against the bracketed class at the start of pattern.
-func class(pattern string, c byte) (n int, ok bool) {
+func matchClass(pattern string, c byte) (n int, ok bool) {
 	i := 1
 	not := i < len(pattern) && pattern[i] == '^'
 	if not {

@@ -41,8 +41,8 @@ func TestMatchWithin(t *testing.T) {
 	if !ok || all < 90_000 {
 		t.Errorf("got %v after %d bytes", ok, all)
 	}
-	if ok, looked := MatchWithin(pattern, s, 1000); ok || looked <= 1000 || looked > 1000+len(pattern) {
-		t.Errorf("within 1,000 bytes: got %v after %d", ok, looked)
+	if ok, examined := MatchWithin(pattern, s, 1000); ok || examined <= 1000 || examined > 1000+len(pattern) {
+		t.Errorf("within 1,000 bytes: got %v after %d", ok, examined)
 	}
 }
 
@@ -87,7 +87,7 @@ func slow(pattern, s string) bool {
 	if s == "" {
 		return false
 	}
-	n, ok := one(pattern, s[0])
+	n, ok := matchByte(pattern, s[0])
 	return ok && slow(pattern[n:], s[1:])
 }
 

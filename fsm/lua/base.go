@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// maxResults is how many values a Native may put on the stack, as in Lua.
+// maxResults limits the values that a Native may push, as in Lua.
 const maxResults = 8000
 
-// base fills the globals with Lua's base library, as far as Redis shows it to scripts.
+// base installs the parts of Lua's base library that Redis exposes to scripts.
 func (s *State) base() {
 	add := func(name string, n Native) Value {
 		f := NewFunction(name, n)
@@ -19,7 +19,7 @@ func (s *State) base() {
 	next := add("next", next)
 	next.Function().step = (*Table).Next
 	step := NewFunction("ipairs", ipairsStep)
-	step.Function().step, s.ipairsStep = following, step.ref
+	step.Function().step, s.ipairsStep = ipairsNext, step.ref
 	add("pairs", func(c *Call) error { return c.iterator(next, Value{}) })
 	add("ipairs", func(c *Call) error { return c.iterator(step, NumberOf(0)) })
 	for _, f := range []struct {
@@ -39,10 +39,10 @@ func (s *State) base() {
 	s.Globals.SetString("coroutine", TableOf(s.coroutines()))
 }
 
-// Any returns an argument of any type that must not be absent.
+// Any returns argument i, which may have any type but must be present.
 func (c *Call) Any(i int) Value {
 	if i > len(c.args) {
-		c.WrongArg(i, "value expected")
+		c.ArgError(i, "value expected")
 	}
 	return c.Arg(i)
 }
@@ -62,7 +62,7 @@ func assert(c *Call) error {
 	return c.Errorf("%s", message)
 }
 
-// raise is error.
+// raise implements Lua's error function.
 func raise(c *Call) error {
 	level, v := c.OptInt(2, 1), c.Arg(1)
 	if c.err != nil {
@@ -74,8 +74,9 @@ func raise(c *Call) error {
 	return &Error{Value: v}
 }
 
-// outcome pushes what pcall and its kind return. No script can catch a Limit.
-func (c *Call) outcome(results []Value, err error) error {
+// pushStatus pushes the results of a protected call. A LimitError cannot be caught and is returned
+// instead.
+func (c *Call) pushStatus(results []Value, err error) error {
 	if err == nil {
 		c.Push(True)
 		c.results = append(c.results, results...)
@@ -90,23 +91,23 @@ func (c *Call) outcome(results []Value, err error) error {
 	return nil
 }
 
-// pcall is Redis's own. If an error is a table, it looks for err there: it returns a text in its place,
-// and anything else behind it.
+// pcall implements Redis's variant of pcall. If the error is a table with a string or number in its
+// err field, that value replaces the table; otherwise the field's value follows the table.
 func pcall(c *Call) error {
 	if c.Len() == 0 {
-		c.args = []Value{True} // what Redis tries to call then
+		c.args = []Value{True} // what Redis ends up calling with no arguments
 	}
 	results, err := c.Call(c.args[0], c.args[1:]...)
 	e, ok := err.(*Error)
 	if !ok || e.Value.Table() == nil {
-		return c.outcome(results, err)
+		return c.pushStatus(results, err)
 	}
 	found, err := c.thread.index(e.Value, textErr, -1)
 	if err != nil {
 		return err
 	}
 	c.Push(False)
-	if !joins(found) {
+	if !concatenable(found) {
 		c.Push(e.Value)
 	}
 	c.Push(found)
@@ -121,9 +122,9 @@ func xpcall(c *Call) error {
 	results, err := c.Call(c.Arg(1))
 	e, ok := err.(*Error)
 	if !ok {
-		return c.outcome(results, err)
+		return c.pushStatus(results, err)
 	}
-	// A handler that fails has to handle its own error, up to the limit of nested calls.
+	// A failing handler is called again with its own error, up to the nesting limit.
 	for range maxNested {
 		if handler.Function() == nil {
 			break
@@ -137,7 +138,7 @@ func xpcall(c *Call) error {
 			return err
 		}
 	}
-	return c.outcome(nil, &Error{Value: textHandling})
+	return c.pushStatus(nil, &Error{Value: textHandling})
 }
 
 func next(c *Call) error {
@@ -156,7 +157,7 @@ func next(c *Call) error {
 	return nil
 }
 
-// iterator pushes the three values that a loop over a table begins with.
+// iterator pushes the three values that start a generic for loop over a table.
 func (c *Call) iterator(f, control Value) error {
 	if c.Table(1) == nil {
 		return c.err
@@ -191,7 +192,7 @@ func getMetatable(c *Call) error {
 func setMetatable(c *Call) error {
 	t, meta := c.Table(1), c.Arg(2)
 	if c.err == nil && (c.Len() < 2 || !meta.IsNil() && meta.Table() == nil) {
-		c.WrongArg(2, "nil or table expected")
+		c.ArgError(2, "nil or table expected")
 	}
 	if c.err != nil {
 		return c.err
@@ -199,7 +200,7 @@ func setMetatable(c *Call) error {
 	if t.Meta != nil && !t.Meta.Get(metaTable).IsNil() {
 		return c.Errorf("cannot change a protected metatable")
 	}
-	if err := t.Change(); err != nil {
+	if err := t.BeginWrite(); err != nil {
 		return err
 	}
 	t.Meta = meta.Table()
@@ -209,7 +210,7 @@ func setMetatable(c *Call) error {
 
 func rawEqual(c *Call) error {
 	a, b := c.Any(1), c.Any(2)
-	c.compares(a, b)
+	c.chargeCompare(a, b)
 	c.Push(BooleanOf(a.Equal(b)))
 	return c.err
 }
@@ -235,7 +236,7 @@ func rawSet(c *Call) error {
 	return err
 }
 
-// selectArgs is select.
+// selectArgs implements Lua's select function.
 func selectArgs(c *Call) error {
 	if s, ok := c.Arg(1).Text(); ok && strings.HasPrefix(s, "#") {
 		c.Push(NumberOf(float64(c.Len() - 1)))
@@ -246,7 +247,7 @@ func selectArgs(c *Call) error {
 		i += n
 	}
 	if c.err == nil && i < 1 {
-		c.WrongArg(1, "index out of range")
+		c.ArgError(1, "index out of range")
 	}
 	if c.err == nil {
 		c.results = append(c.results, c.args[min(i, n):]...)
@@ -305,12 +306,12 @@ func toString(c *Call) error {
 	case Userdata:
 		return c.pushText("userdata: (nil)")
 	default:
-		return c.pushText(fmt.Sprintf("%s: 0x%012x", v.Kind(), c.number(v.ref)))
+		return c.pushText(fmt.Sprintf("%s: 0x%012x", v.Kind(), c.objectID(v.ref)))
 	}
 	return c.err
 }
 
-// pushText pushes a new string, and pays for it.
+// pushText charges for a new string and pushes it.
 func (c *Call) pushText(s string) error {
 	v, err := c.Meter.String(s)
 	c.Push(v)
@@ -329,7 +330,7 @@ func toNumber(c *Call) error {
 	}
 	s := c.String(1)
 	if c.err == nil && (base < 2 || base > 36) {
-		c.WrongArg(2, "base out of range")
+		c.ArgError(2, "base out of range")
 	}
 	if c.err != nil {
 		return c.err
@@ -345,7 +346,8 @@ func toNumber(c *Call) error {
 	return nil
 }
 
-// parseInteger reads an integer as C's strtoul, with spaces around it. A negative one wraps around.
+// parseInteger parses s like C's strtoul, allowing surrounding spaces. A negative value wraps
+// around.
 func parseInteger(s string, base int) (n uint64, ok bool) {
 	const spaces = " \f\n\r\t\v"
 	s, _, _ = strings.Cut(s, "\x00")
@@ -358,7 +360,7 @@ func parseInteger(s string, base int) (n uint64, ok bool) {
 		s = s[2:]
 	}
 	digits := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
-	if strings.Trim(s, digits+strings.ToUpper(digits)) != "" { // ParseUint stops looking at an overflow
+	if strings.Trim(s, digits+strings.ToUpper(digits)) != "" { // ParseUint stops validating at an overflow
 		return 0, false
 	}
 	n, err := strconv.ParseUint(s, base, 64)

@@ -2,12 +2,12 @@ package lua
 
 import "fmt"
 
-// Native is a function in Go that scripts can call. It reads its arguments from the Call, and
-// pushes its results. The methods for arguments remember the first mistake, as text like Lua's, and
-// go on with a zero value: a Native looks at Err once it has them all, before it changes anything.
+// Native is a Go function that scripts can call. It reads arguments from the Call and pushes its
+// results. The argument accessors record the first error and return a zero value, so a Native must
+// check Err after reading its arguments and before any side effect.
 type Native func(c *Call) error
 
-// Function is a function as a value: a closure of Lua or a Native.
+// Function is a Lua closure or a Native.
 type Function struct {
 	self     object
 	native   Native
@@ -15,7 +15,7 @@ type Function struct {
 	proto    *Proto
 	upvalues []*upvalue
 	holds    []Value
-	// step does the same for loops over tables, if that is possible.
+	// step, if set, is a fast path for using the function as a table iterator.
 	step func(t *Table, control Value) (key, value Value, ok bool)
 }
 
@@ -24,8 +24,8 @@ const (
 	upvalueSize  = 64
 )
 
-// NewFunction returns a Native as a value. The name is for errors about arguments if Invoke calls it.
-// A Native that has values of its own says so, because they are alive as long as it is.
+// NewFunction wraps a Native as a value. name appears in argument errors under Invoke. holds lists
+// the values that n references, so that they count as live memory.
 func NewFunction(name string, n Native, holds ...Value) Value {
 	f := &Function{native: n, name: name, holds: holds}
 	f.self = object{kind: FunctionKind, fn: f}
@@ -38,20 +38,20 @@ func newClosure(p *Proto) *Function {
 	return f
 }
 
-// Call is one call of a Native. It is valid until the Native returns.
+// Call is the context of one Native call. It is valid until the Native returns.
 type Call struct {
 	*Meter
-	thread  *coroutine // nil in Invoke
+	thread  *coroutine // nil under Invoke
 	name    string
 	args    []Value
 	results []Value
 	err     error
 }
 
-// Len is the number of arguments.
+// Len returns the number of arguments.
 func (c *Call) Len() int { return len(c.args) }
 
-// Arg returns argument i, counted from 1, or nil.
+// Arg returns argument i (one-based), or nil if it is absent.
 func (c *Call) Arg(i int) Value {
 	if i > len(c.args) {
 		return Value{}
@@ -59,41 +59,41 @@ func (c *Call) Arg(i int) Value {
 	return c.args[i-1]
 }
 
-// Err is the first mistake in the arguments.
+// Err returns the first argument error.
 func (c *Call) Err() error { return c.err }
 
 // Push appends a result.
 func (c *Call) Push(v Value) { c.results = append(c.results, v) }
 
-// Table returns an argument that must be a table.
+// Table returns argument i, which must be a table.
 func (c *Call) Table(i int) *Table {
 	t := c.Arg(i).Table()
 	if t == nil {
-		c.wrongType(i, "table")
+		c.TypeError(i, "table")
 	}
 	return t
 }
 
-// String returns an argument that must be a string or a number.
+// String returns argument i, which must be a string or number.
 func (c *Call) String(i int) string {
 	s, ok := c.Arg(i).ToString()
 	if !ok {
-		c.wrongType(i, "string")
+		c.TypeError(i, "string")
 	}
 	return s
 }
 
-// Number returns an argument that must be a number or a string that is one.
+// Number returns argument i, which must be a number or a numeric string.
 func (c *Call) Number(i int) float64 {
 	n, ok := c.Convert(c.Arg(i))
 	if !ok {
-		c.wrongType(i, "number")
+		c.TypeError(i, "number")
 	}
 	return n
 }
 
-// Int is Number, cut to an integer as C does on Intel's processors: what is too large becomes the
-// smallest integer.
+// Int is like Number but truncates as C does on x86, where out-of-range values become the minimum
+// integer.
 func (c *Call) Int(i int) int {
 	n := c.Number(i)
 	if n >= -1<<63 && n < 1<<63 {
@@ -102,7 +102,7 @@ func (c *Call) Int(i int) int {
 	return -1 << 63
 }
 
-// OptInt is Int, or a default if the argument is nil or absent.
+// OptInt is like Int but returns def if the argument is nil or absent.
 func (c *Call) OptInt(i, def int) int {
 	if c.Arg(i).IsNil() {
 		return def
@@ -110,16 +110,17 @@ func (c *Call) OptInt(i, def int) int {
 	return c.Int(i)
 }
 
-func (c *Call) wrongType(i int, want string) {
+// TypeError records that argument i is not of the wanted type.
+func (c *Call) TypeError(i int, want string) {
 	got := "no value"
 	if i <= len(c.args) {
 		got = c.args[i-1].Kind().String()
 	}
-	c.WrongArg(i, want+" expected, got "+got)
+	c.ArgError(i, want+" expected, got "+got)
 }
 
-// WrongArg remembers a mistake in argument i, and returns Err.
-func (c *Call) WrongArg(i int, why string) error {
+// ArgError records an error in argument i and returns Err.
+func (c *Call) ArgError(i int, why string) error {
 	if c.err != nil {
 		return c.err
 	}
@@ -134,7 +135,7 @@ func (c *Call) WrongArg(i int, why string) error {
 	return c.err
 }
 
-// calledAs is the name by which a script called the function. It is "?" if there is none.
+// calledAs returns the name under which the script called the function, or "?".
 func (c *Call) calledAs() (kind, name string) {
 	if c.thread == nil {
 		return "", c.name
@@ -151,8 +152,7 @@ func (c *Call) calledAs() (kind, name string) {
 	return kind, name
 }
 
-// Errorf returns an error that begins with the position of the caller in the script, as luaL_error
-// does.
+// Errorf returns an error prefixed with the caller's position in the script, like luaL_error.
 func (c *Call) Errorf(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	if c.thread == nil {
@@ -161,10 +161,11 @@ func (c *Call) Errorf(format string, args ...any) error {
 	return c.thread.raise(StringOf(c.thread.where(1) + text))
 }
 
-// Fail returns an error without a position, as those that Lua itself raises in a Native.
+// Fail returns an error without a position, like the errors that the Lua core raises inside a C
+// function.
 func (c *Call) Fail(text string) error { return &Error{Value: StringOf(text)} }
 
-// Call calls a function. The results are valid until the next Call.
+// Call calls f. The results are valid until the next Call.
 func (c *Call) Call(f Value, args ...Value) ([]Value, error) {
 	if c.thread == nil {
 		if fn := f.Function(); fn != nil && fn.native != nil {
@@ -179,7 +180,7 @@ func (c *Call) Call(f Value, args ...Value) ([]Value, error) {
 	return c.thread.stack[at:c.thread.top], nil
 }
 
-// Less is the < of Lua.
+// Less evaluates a < b.
 func (c *Call) Less(a, b Value) (bool, error) {
 	if c.thread == nil {
 		is, _ := less(a, b)
@@ -188,7 +189,7 @@ func (c *Call) Less(a, b Value) (bool, error) {
 	return c.thread.compare(opLess, a, b)
 }
 
-// Invoke calls a Native outside of any script.
+// Invoke calls a Native outside any script.
 func Invoke(m *Meter, f *Function, args ...Value) ([]Value, error) {
 	c := &Call{Meter: m, name: f.name, args: args}
 	if err := f.native(c); err != nil {

@@ -6,36 +6,36 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/syntax"
 )
 
-// maxRegisters is how many registers a function may use, as in Lua.
+// maxRegisters limits the registers per function, as in Lua.
 const maxRegisters = 250
 
-// maxDepth is how many operators may follow each other without parentheses. Lua has no such limit, but
-// the compiler needs Go's stack for them.
+// maxDepth limits the length of an operator chain. Lua has no such limit, but this compiler
+// recurses on the Go stack.
 const maxDepth = 20_000
 
-// compiler makes the instructions of one function. The locals are in the first registers, in the
-// order of their numbers in the tree. Above them are the values that are only needed for a moment.
+// compiler generates the code of one function. Locals occupy the lowest registers, in the order of
+// their indexes in the syntax tree, and temporaries sit above them.
 type compiler struct {
-	file   string // as Compile got it
-	source string
-	proto  *Proto
-	known  *Table // of constants: their numbers
-	free   int    // the first register that is free
-	active int    // locals in sight
-	block  *block
-	depth  int // of the expression
-	err    error
+	file      string // name passed to Compile
+	source    string
+	proto     *Proto
+	constants *Table // maps constants to their indexes
+	free      int    // first free register
+	active    int    // number of locals in scope
+	block     *block
+	depth     int // expression nesting depth
+	err       error
 }
 
-// block is a part of the source with its own locals.
+// block is a lexical scope.
 type block struct {
-	outer    *block
-	first    int  // number of its first local
-	names    int  // of all locals, when it began
-	captured bool // a function uses one of its locals
-	loop     bool
-	inside   bool // of a loop: a function uses a local that lives inside
-	breaks   []int
+	outer          *block
+	first          int  // index of the block's first local
+	names          int  // len(proto.locals) on entry
+	captured       bool // a closure captures one of the block's locals
+	loop           bool
+	capturesInside bool // loops only: a closure captures a local declared within the loop
+	breaks         []int
 }
 
 func (c *compiler) function(chunk *syntax.Chunk) (*Proto, error) {
@@ -43,7 +43,7 @@ func (c *compiler) function(chunk *syntax.Chunk) (*Proto, error) {
 		name: c.file, source: c.source, captures: chunk.Upvalues, params: uint8(len(chunk.Params)),
 		variadic: chunk.Variadic, packed: chunk.Packed, line: chunk.Line,
 	}
-	c.known = NewTable(&Meter{steps: 1 << 62, bytes: 1 << 62}, 0, 0)
+	c.constants = NewTable(&Meter{steps: 1 << 62, bytes: 1 << 62}, 0, 0)
 	b := c.enter(false)
 	c.declare(chunk.Params...)
 	if chunk.Variadic && chunk.Line > 0 {
@@ -52,26 +52,26 @@ func (c *compiler) function(chunk *syntax.Chunk) (*Proto, error) {
 	c.free = c.active
 	c.statements(chunk.Body)
 	c.emit(instruction{op: opReturn, b: 1}, chunk.End)
-	c.forget(b)
+	c.popBlock(b)
 	c.proto.registers = uint8(min(max(int(c.proto.registers), 2), maxRegisters))
 	return c.proto, c.err
 }
 
-// enter begins a block.
+// enter opens a block.
 func (c *compiler) enter(loop bool) *block {
 	c.block = &block{outer: c.block, first: c.active, names: len(c.proto.locals), loop: loop}
 	return c.block
 }
 
-// leave ends a block. The variables that functions have captured get a life of their own.
+// leave closes a block, emitting opClose if any of its locals were captured.
 func (c *compiler) leave(b *block, line int) {
 	if b.captured {
 		c.emit(instruction{op: opClose, a: uint8(b.first)}, line)
 	}
-	c.forget(b)
+	c.popBlock(b)
 }
 
-func (c *compiler) forget(b *block) {
+func (c *compiler) popBlock(b *block) {
 	for i := range c.proto.locals[b.names:] {
 		if l := &c.proto.locals[b.names+i]; l.end == 0 {
 			l.end = int32(len(c.proto.code))
@@ -80,7 +80,7 @@ func (c *compiler) forget(b *block) {
 	c.block, c.active, c.free = b.outer, b.first, b.first
 }
 
-// declare brings locals in sight. Their values are in the next registers.
+// declare brings locals into scope. Their values must be in the next registers.
 func (c *compiler) declare(names ...string) {
 	for _, name := range names {
 		c.proto.locals = append(c.proto.locals, localName{name: name, register: uint8(c.active), begin: int32(len(c.proto.code))})
@@ -89,32 +89,32 @@ func (c *compiler) declare(names ...string) {
 	c.reserve(c.active)
 }
 
-// take reserves the next free register.
-func (c *compiler) take() int {
+// allocRegister reserves the next free register.
+func (c *compiler) allocRegister() int {
 	c.free++
 	c.reserve(c.free)
 	return c.free - 1
 }
 
-// reserve notes that the function uses the first n registers.
+// reserve records that the function uses the first n registers.
 func (c *compiler) reserve(n int) {
 	if n > maxRegisters {
 		c.fail("function or expression too complex")
-		c.free = c.active // the code is not used
+		c.free = c.active // the generated code will be discarded
 		return
 	}
 	c.proto.registers = max(c.proto.registers, uint8(n))
 }
 
-// fail remembers the first error.
+// fail records the first error.
 func (c *compiler) fail(message string) {
 	if c.err == nil {
 		c.err = fmt.Errorf("%s:%d: %s", c.source, c.lastLine(), message)
 	}
 }
 
-// deeper begins a part of an expression. It is false if there are too many around it.
-func (c *compiler) deeper() bool {
+// descend enters a subexpression. It returns false on error, including excessive nesting.
+func (c *compiler) descend() bool {
 	if c.depth++; c.depth > maxDepth {
 		c.fail("chunk has too many syntax levels")
 	}
@@ -127,19 +127,19 @@ func (c *compiler) emit(i instruction, line int) int {
 	return len(c.proto.code) - 1
 }
 
-// jumpTo lets instructions jump to a place.
+// jumpTo patches jumps to go to target.
 func (c *compiler) jumpTo(target int, jumps ...int) {
 	for _, j := range jumps {
 		c.proto.code[j].d = int32(target - j - 1)
 	}
 }
 
-// land lets instructions jump to what comes next.
-func (c *compiler) land(jumps ...int) { c.jumpTo(len(c.proto.code), jumps...) }
+// patchHere patches jumps to go to the next instruction emitted.
+func (c *compiler) patchHere(jumps ...int) { c.jumpTo(len(c.proto.code), jumps...) }
 
 func (c *compiler) jump(line int) int { return c.emit(instruction{op: opJump}, line) }
 
-// constant returns the number of a constant.
+// constant returns the index of a constant, adding it if necessary.
 func (c *compiler) constant(value any) int32 {
 	var v Value
 	switch value := value.(type) {
@@ -150,16 +150,16 @@ func (c *compiler) constant(value any) int32 {
 	case string:
 		v = Constant(value)
 	}
-	if n, ok := c.known.Get(v).Number(); ok {
+	if n, ok := c.constants.Get(v).Number(); ok {
 		return int32(n)
 	}
 	n := len(c.proto.constants)
 	c.proto.constants = append(c.proto.constants, v)
-	c.known.Set(v, NumberOf(float64(n)))
+	c.constants.Set(v, NumberOf(float64(n)))
 	return int32(n)
 }
 
-// capture notes that a function uses a local.
+// capture records that a closure captures a local.
 func (c *compiler) capture(local int) {
 	b := c.block
 	for b.first > local {
@@ -170,6 +170,6 @@ func (c *compiler) capture(local int) {
 		b = b.outer
 	}
 	if b != nil {
-		b.inside = true
+		b.capturesInside = true
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// compute executes an operator.
+// compute executes an operator instruction.
 func (t *coroutine) compute(f *frame, i *instruction, r *[window]Value) error {
 	switch i.op {
 	case opAdd, opSubtract, opMultiply, opDivide, opModulo, opPower:
@@ -31,7 +31,7 @@ func (t *coroutine) compute(f *frame, i *instruction, r *[window]Value) error {
 		}
 		return err
 	}
-	return nil // a jump that only wanted its steps counted
+	return nil // a jump that left the fast path only to charge its steps
 }
 
 func (t *coroutine) arithmetic(i *instruction, op opcode, a, b Value) error {
@@ -54,9 +54,9 @@ func (t *coroutine) arithmetic(i *instruction, op opcode, a, b Value) error {
 	}
 	if handler.IsNil() {
 		if isNumber {
-			return t.cannot("perform arithmetic on", b, int(i.c))
+			return t.typeError("perform arithmetic on", b, int(i.c))
 		}
-		return t.cannot("perform arithmetic on", a, int(i.b))
+		return t.typeError("perform arithmetic on", a, int(i.b))
 	}
 	at, err := t.invoke(handler, 1, a, b)
 	if err == nil {
@@ -65,11 +65,11 @@ func (t *coroutine) arithmetic(i *instruction, op opcode, a, b Value) error {
 	return err
 }
 
-// powerCost is what ^ takes, in steps.
+// powerCost is the cost of ^ in steps.
 const powerCost = 30
 
-// calculate is the arithmetic of numbers. What is not a number has the bits that Intel's processors
-// give it, on all machines.
+// calculate applies an arithmetic operator. A NaN result has the x86 bit pattern on every
+// architecture.
 func calculate(op opcode, x, y float64) (n float64) {
 	switch op {
 	case opAdd:
@@ -107,16 +107,16 @@ func (t *coroutine) length(i *instruction, v Value) error {
 		t.set(i.a, NumberOf(float64(table.Len())))
 		return nil
 	}
-	return t.cannot("get length of", v, int(i.b))
+	return t.typeError("get length of", v, int(i.b))
 }
 
-// concat joins the values in a part of the stack, from the last to the first.
+// concat concatenates stack[first] through stack[last], right to left.
 func (t *coroutine) concat(first, last int) (Value, error) {
 	for last > first {
 		a, b := t.stack[last-1], t.stack[last]
-		if joins(a) && joins(b) {
+		if concatenable(a) && concatenable(b) {
 			from := last - 1
-			for from > first && joins(t.stack[from-1]) {
+			for from > first && concatenable(t.stack[from-1]) {
 				from--
 			}
 			s, err := t.join(t.stack[from : last+1])
@@ -132,10 +132,10 @@ func (t *coroutine) concat(first, last int) (Value, error) {
 			handler = t.state.metamethod(b, metaConcat)
 		}
 		if handler.IsNil() {
-			if joins(a) {
-				return Value{}, t.cannot("concatenate", b, last-t.caller())
+			if concatenable(a) {
+				return Value{}, t.typeError("concatenate", b, last-t.frameBase())
 			}
-			return Value{}, t.cannot("concatenate", a, last-1-t.caller())
+			return Value{}, t.typeError("concatenate", a, last-1-t.frameBase())
 		}
 		at, err := t.invoke(handler, 1, a, b)
 		if err != nil {
@@ -147,7 +147,9 @@ func (t *coroutine) concat(first, last int) (Value, error) {
 	return t.stack[first], nil
 }
 
-func joins(v Value) bool { return v.ref != nil && (v.ref.kind == String || v.ref.kind == Number) }
+func concatenable(v Value) bool {
+	return v.ref != nil && (v.ref.kind == String || v.ref.kind == Number)
+}
 
 func (t *coroutine) join(values []Value) (Value, error) {
 	total := 0
@@ -171,40 +173,40 @@ func (t *coroutine) join(values []Value) (Value, error) {
 	return t.state.Meter.text(joined.String()), nil
 }
 
-// compare is ==, < or <= with metamethods.
+// compare evaluates ==, < or <=, including metamethods.
 func (t *coroutine) compare(op opcode, a, b Value) (bool, error) {
-	t.state.Meter.compares(a, b)
+	t.state.Meter.chargeCompare(a, b)
 	switch op {
 	case opEqual:
 		if a.Equal(b) {
 			return true, nil
 		}
-		return t.related(metaEqual, a, b)
+		return t.callComparison(metaEqual, a, b)
 	case opLess:
 		if is, ok := less(a, b); ok {
 			return is, nil
 		}
 		if !t.comparable(metaLess, a, b) {
-			return false, t.incomparable(a, b)
+			return false, t.compareError(a, b)
 		}
-		return t.related(metaLess, a, b)
+		return t.callComparison(metaLess, a, b)
 	}
 	if is, ok := less(b, a); ok {
 		return !is && !isNaN(a) && !isNaN(b), nil
 	}
 	if t.comparable(metaLessEqual, a, b) {
-		return t.related(metaLessEqual, a, b)
+		return t.callComparison(metaLessEqual, a, b)
 	}
 	if !t.comparable(metaLess, a, b) {
-		return false, t.incomparable(a, b)
+		return false, t.compareError(a, b)
 	}
-	is, err := t.related(metaLess, b, a)
+	is, err := t.callComparison(metaLess, b, a)
 	return !is, err
 }
 
 func isNaN(v Value) bool { return v.ref == &numberMark && math.IsNaN(v.num) }
 
-// less compares two numbers or two strings. ok is false for all else.
+// less compares two numbers or two strings. ok is false for other types.
 func less(a, b Value) (is, ok bool) {
 	if a.ref == nil || b.ref == nil {
 		return false, false
@@ -218,7 +220,7 @@ func less(a, b Value) (is, ok bool) {
 	return false, false
 }
 
-// comparable says whether both values have the same metamethod to compare them.
+// comparable reports whether a and b share the metamethod for event.
 func (t *coroutine) comparable(event Value, a, b Value) bool {
 	if a.Kind() != b.Kind() {
 		return false
@@ -227,8 +229,9 @@ func (t *coroutine) comparable(event Value, a, b Value) bool {
 	return !handler.IsNil() && handler.Equal(t.state.metamethod(b, event))
 }
 
-// related asks a metamethod whether two values are equal or in order. It is false if there is none.
-func (t *coroutine) related(event Value, a, b Value) (bool, error) {
+// callComparison calls the comparison metamethod shared by a and b. It returns false if there is
+// none.
+func (t *coroutine) callComparison(event Value, a, b Value) (bool, error) {
 	if !t.comparable(event, a, b) {
 		return false, nil
 	}

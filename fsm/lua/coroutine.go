@@ -1,22 +1,22 @@
 package lua
 
-// status is what coroutine.status says.
+// status is a result of coroutine.status.
 type status string
 
 const (
 	suspended status = "suspended"
 	running   status = "running"
-	normal    status = "normal" // it has resumed another
+	normal    status = "normal" // waiting for a coroutine that it resumed
 	dead      status = "dead"
 )
 
 const (
-	coroutineSize = first*valueSize + 512
+	coroutineSize = initialStack*valueSize + 512
 	coroutineCost = 50 // steps
 	frameSize     = 80
 )
 
-// resume runs a coroutine until it yields or ends. The results are valid until the next resume.
+// resume runs co until it yields or returns. The results are valid until the next resume.
 func (s *State) resume(co *coroutine, args []Value) ([]Value, error) {
 	caller := s.running
 	if co.status != suspended {
@@ -29,9 +29,9 @@ func (s *State) resume(co *coroutine, args []Value) ([]Value, error) {
 	caller.status, co.status = normal, running
 	nested, natives := s.nested, s.natives
 	s.running, co.base = co, nested
-	own := s.Meter.wait(caller)
-	results, err := co.goOn(args)
-	s.Meter.goOn(own)
+	own := s.Meter.suspendNative(caller)
+	results, err := co.proceed(args)
+	s.Meter.resumeNative(own)
 	s.running, s.nested, s.natives = caller, nested-1, natives
 	caller.status = running
 	switch {
@@ -47,11 +47,11 @@ func (s *State) resume(co *coroutine, args []Value) ([]Value, error) {
 	return results, nil
 }
 
-// goOn begins the function of a coroutine, or gives the arguments to the yield that it waits in.
-func (t *coroutine) goOn(args []Value) ([]Value, error) {
+// proceed starts the coroutine's body, or returns args from its pending yield.
+func (t *coroutine) proceed(args []Value) ([]Value, error) {
 	var err error
 	if !t.body.IsNil() {
-		if err = t.reach(1 + len(args)); err != nil {
+		if err = t.ensure(1 + len(args)); err != nil {
 			return nil, err
 		}
 		t.stack[0] = t.body
@@ -60,7 +60,7 @@ func (t *coroutine) goOn(args []Value) ([]Value, error) {
 		t.body = Value{}
 		err = t.call(0, len(args), -1)
 	} else {
-		f := &t.frames[t.depth] // of yield
+		f := &t.frames[t.depth] // the frame of yield
 		err = t.results(args, f.slot, f.want)
 	}
 	if err == nil && t.depth > 0 {
@@ -86,7 +86,7 @@ func (s *State) coroutines() *Table {
 			return c.Err()
 		}
 		results, err := s.resume(co, c.args[1:])
-		return c.outcome(results, err)
+		return c.pushStatus(results, err)
 	})
 	add("running", func(c *Call) error {
 		if c.thread == &s.main {
@@ -122,7 +122,7 @@ func (s *State) coroutines() *Table {
 func create(c *Call) error {
 	f := c.Arg(1).Function()
 	if f == nil || f.native != nil {
-		return c.WrongArg(1, "Lua function expected")
+		return c.ArgError(1, "Lua function expected")
 	}
 	if err := c.Allocate(coroutineSize); err != nil {
 		return err
@@ -140,11 +140,11 @@ func (c *Call) coroutine() *coroutine {
 	if v := c.Arg(1); v.Kind() == Thread {
 		return v.ref.co
 	}
-	c.WrongArg(1, "coroutine expected")
+	c.ArgError(1, "coroutine expected")
 	return nil
 }
 
-// wrapped resumes a coroutine for the function that coroutine.wrap made.
+// wrapped implements the function returned by coroutine.wrap.
 func (c *Call) wrapped(co *coroutine) error {
 	results, err := c.thread.state.resume(co, c.args)
 	if e, ok := err.(*Error); ok {

@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// Error is what a script raised: any value, most often a string that begins with a position.
+// Error is an error raised by a script. Its Value is usually a string that starts with a position.
 type Error struct {
 	Value Value
-	// Source and Line say where the script was, as Redis finds it for its own texts: "@user_script" and
-	// 1. If no function of a script called what failed, they are "=[C]" and -1.
+	// Source and Line locate the error as Redis does in its messages, for example "@user_script"
+	// and 1. They are "=[C]" and -1 if no script function made the failing call.
 	Source string
 	Line   int
 }
 
-// Error is the value as text, if it has one.
+// Error returns the value as text, or a description of its type.
 func (e *Error) Error() string {
 	if s, ok := e.Value.ToString(); ok {
 		return s
@@ -23,17 +23,17 @@ func (e *Error) Error() string {
 	return "(error object is a " + e.Value.Kind().String() + " value)"
 }
 
-// errYield ends the run of a coroutine that goes on later.
+// errYield unwinds a coroutine that has yielded.
 var errYield = errors.New("coroutine yields")
 
-// textHandling is the error of those who raise errors while errors are handled.
+// textHandling is raised when error handling itself fails.
 var textHandling = Constant("error in error handling")
 
-// errorCost is what an error takes besides its text, in steps.
+// errorCost is the fixed cost of an error in steps.
 const errorCost = 30
 
-// raise returns an error with a value, raised by the running function. Its text may quote any
-// string of the script, and pcall hands it back. So all errors pay for it here.
+// raise returns an error raised by the running function. The message may quote any script string
+// and pcall can return it, so every error is charged here.
 func (t *coroutine) raise(v Value) error {
 	text, _ := v.Text()
 	if err := cmp.Or(t.state.Meter.Step(errorCost+len(text)/16), t.state.Meter.Text(len(text))); err != nil {
@@ -50,8 +50,8 @@ func (t *coroutine) raise(v Value) error {
 	return e
 }
 
-// raised is the error of a Native as an error of the script.
-func (t *coroutine) raised(err error) error {
+// nativeError converts an error returned by a Native to a script error.
+func (t *coroutine) nativeError(err error) error {
 	switch e := err.(type) {
 	case Limit:
 		return e
@@ -68,12 +68,12 @@ func (t *coroutine) raised(err error) error {
 	return t.raise(StringOf(err.Error()))
 }
 
-// fail returns an error of the machine itself. Its position is that of the running function, unless
-// that is a Native.
+// fail returns a VM error, prefixed with the position of the running function unless that is a
+// Native.
 func (t *coroutine) fail(message string) error { return t.raise(StringOf(t.where(0) + message)) }
 
-// cannot says that a value has the wrong type for an operation. register is where it is, or -1.
-func (t *coroutine) cannot(operation string, v Value, register int) error {
+// typeError returns the error for applying operation to v. register holds v, or is -1.
+func (t *coroutine) typeError(operation string, v Value, register int) error {
 	name := ""
 	if register >= 0 && t.depth > 0 {
 		name = t.frames[t.depth-1].describe(t.state.Meter, register)
@@ -84,14 +84,14 @@ func (t *coroutine) cannot(operation string, v Value, register int) error {
 	return t.fail("attempt to " + operation + " " + name + " (a " + v.Kind().String() + " value)")
 }
 
-func (t *coroutine) incomparable(a, b Value) error {
+func (t *coroutine) compareError(a, b Value) error {
 	if x, y := a.Kind().String(), b.Kind().String(); x != y {
 		return t.fail("attempt to compare " + x + " with " + y)
 	}
 	return t.fail("attempt to compare two " + a.Kind().String() + " values")
 }
 
-// where is the position of a function as errors begin with it, or "" if it has none.
+// where returns the position prefix for the function at level, or "" if it has none.
 func (t *coroutine) where(level int) string {
 	f := t.level(level)
 	if f == nil || f.fn.proto == nil {
@@ -100,8 +100,8 @@ func (t *coroutine) where(level int) string {
 	return f.fn.proto.source + ":" + strconv.Itoa(f.line()) + ": "
 }
 
-// level returns a running function: 0 is the last that was called, 1 its caller. It is nil for one
-// that has gone by a tail call, and if there is none.
+// level returns the frame n levels up the call stack, where 0 is the running function. It returns
+// nil if there is no such frame or a tail call replaced it.
 func (t *coroutine) level(n int) *frame {
 	t.state.Meter.Step(min(n, t.depth) / 8)
 	for i := t.depth - 1; i >= 0; i-- {
@@ -116,5 +116,5 @@ func (t *coroutine) level(n int) *frame {
 	return nil
 }
 
-// line is where a function of a script is.
+// line returns the current line of a script function.
 func (f *frame) line() int { return int(f.fn.proto.lines[max(f.pc-1, 0)]) }

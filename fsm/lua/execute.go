@@ -2,15 +2,14 @@ package lua
 
 import "math"
 
-// patience is how many instructions run before the Meter hears of them.
-const patience = 1000
+// meterInterval is how many instructions a loop may run before they are charged to the Meter.
+const meterInterval = 1000
 
-// run executes the functions that have not returned, from the last one down to that with number
-// floor.
+// run is the interpreter loop. It executes until the call depth drops below floor.
 //
-// What is frequent and simple is done here. All else, and what is simple only at first sight, like
-// an addition of strings, goes to operate. Steps are counted without a counter: a jump moves start
-// as far as pc, so pc-start is the number of instructions since start was set.
+// Common cases are handled inline; everything else, such as adding strings, goes to operate. Steps
+// are counted without a counter: a jump moves start by the same amount as pc, so pc-start is always
+// the number of instructions executed since start was set.
 func (t *coroutine) run(floor int) error {
 	for t.depth >= floor {
 		f := &t.frames[t.depth-1]
@@ -84,11 +83,11 @@ func (t *coroutine) run(floor int) error {
 					r[i.a+3] = *a
 					pc, start = pc+int(i.d), start+int(i.d)
 				}
-				if pc-start < patience {
+				if pc-start < meterInterval {
 					continue
 				}
 			case opJump:
-				if pc, start = pc+int(i.d), start+int(i.d); pc-start < patience {
+				if pc, start = pc+int(i.d), start+int(i.d); pc-start < meterInterval {
 					continue
 				}
 			}
@@ -111,7 +110,8 @@ func (t *coroutine) run(floor int) error {
 	return nil
 }
 
-// calculate stores the result of + - * /. It leaves to operate what is not a number then.
+// calculate is the fast path for + - * / %. It returns false on a NaN result, which operate
+// handles.
 func (v *Value) calculate(op opcode, x, y float64) bool {
 	switch op {
 	case 0:
@@ -132,8 +132,8 @@ func (v *Value) calculate(op opcode, x, y float64) bool {
 	return true
 }
 
-// quickEqual compares two values, but is not sure of tables, which may have a metamethod, and of long
-// strings, which cost steps.
+// quickEqual is the fast path for ==. sure is false for tables, which may have a metamethod, and
+// for long strings, which cost steps.
 func (v *Value) quickEqual(o *Value) (equal, sure bool) {
 	switch {
 	case v.ref == o.ref:

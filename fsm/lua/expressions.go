@@ -2,8 +2,8 @@ package lua
 
 import "github.com/raftkv/raftkv/fsm/lua/syntax"
 
-// expressions computes a list of values into the next registers. want is how many are needed, or -1
-// for all. Then the result is their number, or -1 if only the run can tell.
+// expressions compiles list into consecutive registers. want is the number of values needed, or -1
+// for all. It returns the number of values, or -1 if that is known only at run time.
 func (c *compiler) expressions(list []syntax.Expression, want, line int) int {
 	base := c.free
 	for i, e := range list {
@@ -11,22 +11,22 @@ func (c *compiler) expressions(list []syntax.Expression, want, line int) int {
 		if want >= 0 {
 			rest = max(want-i, 0)
 		}
-		if i == len(list)-1 && rest != 1 && c.several(e, rest) {
+		if i == len(list)-1 && rest != 1 && c.multiValue(e, rest) {
 			if rest < 0 {
 				return -1
 			}
 			c.free = base + i
 			for c.free < base+want {
-				c.take()
+				c.allocRegister()
 			}
 			return want
 		}
-		c.expression(e, c.take())
+		c.expression(e, c.allocRegister())
 	}
 	if n := len(list); want > n {
-		first := c.take()
+		first := c.allocRegister()
 		for c.free < base+want {
-			c.take()
+			c.allocRegister()
 		}
 		c.emit(instruction{op: opNil, a: uint8(first), b: uint8(c.free - 1)}, line)
 	}
@@ -37,9 +37,9 @@ func (c *compiler) expressions(list []syntax.Expression, want, line int) int {
 	return want
 }
 
-// several computes n values of an expression that can have any number, or all if n is -1. ok is false
-// if it has exactly one.
-func (c *compiler) several(e syntax.Expression, n int) (ok bool) {
+// multiValue compiles a call or "..." for n values, or all values if n is -1. It returns false for
+// any other expression.
+func (c *compiler) multiValue(e syntax.Expression, n int) (ok bool) {
 	switch e := e.(type) {
 	case *syntax.Call:
 		c.call(e, c.free, n)
@@ -52,24 +52,24 @@ func (c *compiler) several(e syntax.Expression, n int) (ok bool) {
 	return false
 }
 
-// operand computes a value and returns the register that has it.
+// operand compiles e and returns the register that holds its value.
 func (c *compiler) operand(e syntax.Expression) int { return c.operandIn(e, -1) }
 
-// operandIn is operand with a register that may be used, or -1.
+// operandIn is like operand but may use the register scratch, unless that is -1.
 func (c *compiler) operandIn(e syntax.Expression, scratch int) int {
-	if name, ok := plain(e).(*syntax.Name); ok && name.Scope == syntax.LocalScope {
+	if name, ok := simplify(e).(*syntax.Name); ok && name.Scope == syntax.LocalScope {
 		return name.Index
 	}
 	if scratch < 0 {
-		scratch = c.take()
+		scratch = c.allocRegister()
 	}
 	c.expression(e, scratch)
 	return scratch
 }
 
-// plain is an expression without parentheses, and without constants on the left of and, or that leave
-// the value to the right.
-func plain(e syntax.Expression) syntax.Expression {
+// simplify strips parentheses from e, and the constant left operand of an "and" or "or" that always
+// yields its right operand.
+func simplify(e syntax.Expression) syntax.Expression {
 	for {
 		switch outer := e.(type) {
 		case *syntax.Paren:
@@ -86,13 +86,13 @@ func plain(e syntax.Expression) syntax.Expression {
 	}
 }
 
-// expression computes one value into a register.
+// expression compiles a single value into register to.
 func (c *compiler) expression(e syntax.Expression, to int) {
 	a, free := uint8(to), c.free
-	if !c.deeper() {
+	if !c.descend() {
 		return
 	}
-	switch e := plain(e).(type) {
+	switch e := simplify(e).(type) {
 	case *syntax.Constant:
 		if e.Value == nil {
 			c.emit(instruction{op: opNil, a: a, b: a}, c.lastLine())
@@ -105,7 +105,7 @@ func (c *compiler) expression(e syntax.Expression, to int) {
 		c.name(e, to)
 	case *syntax.Index:
 		object := c.operandIn(e.Object, c.scratch(to))
-		if key, ok := text(e.Key); ok {
+		if key, ok := stringLiteral(e.Key); ok {
 			c.emit(instruction{op: opField, a: a, b: uint8(object), d: c.constant(key)}, e.Line)
 			break
 		}
@@ -125,8 +125,7 @@ func (c *compiler) expression(e syntax.Expression, to int) {
 	c.free = free
 }
 
-// scratch returns the register if it holds no variable that the expression could still read, else
-// -1.
+// scratch returns to, or -1 if it holds a local that the expression might still read.
 func (c *compiler) scratch(to int) int {
 	if to < c.active {
 		return -1

@@ -2,20 +2,20 @@ package lua
 
 import "math"
 
-// maxChain is how many metatables a search may go through.
+// maxChain limits the length of an __index or __newindex chain.
 const maxChain = 100
 
-// freeChain is through how many of them it goes for the step of its instruction.
+// freeChain is the chain length covered by the instruction's own step.
 const freeChain = 4
 
-// follow pays for the next link of a chain. The next Step notices if that was too much.
+// follow charges for one link of a metatable chain. The next Step detects an overrun.
 func (m *Meter) follow(link int) {
 	if link >= freeChain {
 		m.steps--
 	}
 }
 
-// index is object[key]. register is where the object is, or -1.
+// index evaluates object[key]. register holds object, or is -1.
 func (t *coroutine) index(object, key Value, register int) (Value, error) {
 	for link := range maxChain {
 		t.state.Meter.follow(link)
@@ -29,7 +29,7 @@ func (t *coroutine) index(object, key Value, register int) (Value, error) {
 				return Value{}, nil
 			}
 		} else if handler = t.state.metamethod(object, metaIndex); handler.IsNil() {
-			return Value{}, t.cannot("index", object, register)
+			return Value{}, t.typeError("index", object, register)
 		}
 		if handler.Function() != nil {
 			at, err := t.invoke(handler, 1, object, key)
@@ -43,7 +43,7 @@ func (t *coroutine) index(object, key Value, register int) (Value, error) {
 	return Value{}, t.fail("loop in gettable")
 }
 
-// setIndex is object[key] = value.
+// setIndex executes object[key] = value.
 func (t *coroutine) setIndex(object, key, value Value, register int) error {
 	for link := range maxChain {
 		t.state.Meter.follow(link)
@@ -62,7 +62,7 @@ func (t *coroutine) setIndex(object, key, value Value, register int) error {
 				return nil
 			}
 		} else if handler = t.state.metamethod(object, metaNewIndex); handler.IsNil() {
-			return t.cannot("index", object, register)
+			return t.typeError("index", object, register)
 		}
 		if handler.Function() != nil {
 			_, err := t.invoke(handler, 0, object, key, value)
@@ -75,31 +75,32 @@ func (t *coroutine) setIndex(object, key, value Value, register int) error {
 
 var errReadOnly = &Error{Value: Constant("Attempt to modify a readonly table")}
 
-// Change says that a script is about to change the table. It fails if the table is read-only. Set
-// does not look at that, because the program may change what scripts may not.
-func (t *Table) Change() error {
+// BeginWrite must be called before a script modifies t. It fails if t is read-only. Set skips this
+// check, so the host can modify tables that scripts cannot.
+func (t *Table) BeginWrite() error {
 	if t.ReadOnly {
 		return errReadOnly
 	}
-	if t.kept {
+	if t.baseline {
 		t.meter.changed = true
 	}
 	return nil
 }
 
-// replace stores a value in place of another in the array. It does only what needs no thought.
+// replace is the fast path for assigning to an array element. It returns false if it does not
+// apply.
 func (t *Table) replace(key, value Value) bool {
 	i, ok := t.index(key)
-	if !ok || t.ReadOnly || t.kept || t.array[i].ref == nil && t.Meta != nil {
+	if !ok || t.ReadOnly || t.baseline || t.array[i].ref == nil && t.Meta != nil {
 		return false
 	}
 	t.array[i] = value
 	return true
 }
 
-// slot returns the place of a key in a table that a script may change.
+// slot validates a script's write to table[key] and returns the value's location.
 func (t *coroutine) slot(table *Table, key Value) (*Value, error) {
-	if err := table.Change(); err != nil {
+	if err := table.BeginWrite(); err != nil {
 		return nil, t.fail(err.Error())
 	}
 	switch {
@@ -111,7 +112,7 @@ func (t *coroutine) slot(table *Table, key Value) (*Value, error) {
 	return table.slot(key), nil
 }
 
-// The names of metamethods.
+// Metamethod names.
 var (
 	metaIndex     = Constant("__index")
 	metaNewIndex  = Constant("__newindex")
@@ -132,7 +133,7 @@ var (
 	textErr = Constant("err")
 )
 
-// metamethod returns what the metatable of a value has for an event, or nil.
+// metamethod returns v's handler for event, or nil.
 func (s *State) metamethod(v Value, event Value) Value {
 	if meta := s.metatable(v); meta != nil {
 		return meta.Get(event)

@@ -2,7 +2,7 @@ package lua
 
 import "strings"
 
-// loadCost is what the compiler takes for each byte of a source: bytes, and steps by a quarter.
+// loadCost is the memory charged per byte of compiled source. A quarter as many steps are charged.
 const loadCost = 40
 
 func loadString(c *Call) error {
@@ -18,11 +18,11 @@ func loadString(c *Call) error {
 	return c.compile(name, source)
 }
 
-// load compiles what a function returns piece by piece.
+// load compiles the chunks returned by a reader function.
 func load(c *Call) error {
 	f, name := c.Arg(1), "=(load)"
 	if f.Function() == nil {
-		c.wrongType(1, "function")
+		c.TypeError(1, "function")
 	}
 	if !c.Arg(2).IsNil() {
 		name = c.String(2)
@@ -34,28 +34,28 @@ func load(c *Call) error {
 	for {
 		results, err := c.Call(f)
 		if err != nil {
-			return c.refuse(err)
+			return c.loadFailed(err)
 		}
 		if len(results) == 0 || results[0].IsNil() {
 			break
 		}
-		piece, ok := results[0].ToString()
+		chunk, ok := results[0].ToString()
 		if !ok {
-			return c.refuse(c.Errorf("reader function must return a string"))
+			return c.loadFailed(c.Errorf("reader function must return a string"))
 		}
-		if piece == "" {
+		if chunk == "" {
 			break
 		}
-		if err := c.Allocate(2 * len(piece)); err != nil {
+		if err := c.Allocate(2 * len(chunk)); err != nil {
 			return err
 		}
-		source.WriteString(piece)
+		source.WriteString(chunk)
 	}
 	return c.compile(name, source.String())
 }
 
-// refuse returns nil and the error, unless that is a Limit.
-func (c *Call) refuse(err error) error {
+// loadFailed pushes nil and the error value. A LimitError is returned instead.
+func (c *Call) loadFailed(err error) error {
 	e, ok := err.(*Error)
 	if !ok {
 		return err
@@ -74,20 +74,20 @@ func (c *Call) compile(name, source string) error {
 	}
 	p, err := Compile(name, []byte(source))
 	if err != nil {
-		return c.refuse(c.Fail(err.Error()))
+		return c.loadFailed(c.Fail(err.Error()))
 	}
 	p.load()
 	c.Push(Value{ref: &newClosure(p).self})
 	return nil
 }
 
-// kilobytes is the memory that the run has taken, as collectgarbage tells it. There is no other
-// measure that is the same on all replicas.
+// kilobytes returns the total allocated by the run, as reported by collectgarbage. No other measure
+// is the same on all replicas.
 func (c *Call) kilobytes() float64 {
-	return float64(c.paid-c.bytes+emptyState) / 1024
+	return float64(c.granted-c.bytes+emptyState) / 1024
 }
 
-// emptyState is what Redis says of a script that has done nothing yet, or nearly so.
+// emptyState approximates the memory that Redis reports at the start of a script.
 const emptyState = 40 << 10
 
 func gcInfo(c *Call) error {
@@ -95,7 +95,7 @@ func gcInfo(c *Call) error {
 	return nil
 }
 
-// collectGarbage answers as if the collector had just run. It can't be controlled.
+// collectGarbage is a stub that replies as if a collection had just finished.
 func collectGarbage(c *Call) error {
 	option := "collect"
 	if !c.Arg(1).IsNil() {
@@ -114,7 +114,7 @@ func collectGarbage(c *Call) error {
 	case "setpause", "setstepmul":
 		c.Push(NumberOf(200))
 	default:
-		return c.WrongArg(1, "invalid option '"+option+"'")
+		return c.ArgError(1, "invalid option '"+option+"'")
 	}
 	return nil
 }

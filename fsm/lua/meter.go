@@ -2,60 +2,60 @@ package lua
 
 import "strconv"
 
-// Limit is the error of a script that has reached a limit. No pcall can catch it.
+// LimitError is the error of a script that exceeded a limit. pcall cannot catch it.
 type Limit string
 
 func (l Limit) Error() string { return string(l) }
 
-// Meter counts what a script uses. All replicas count the same.
+// Meter tracks a script's steps and memory. The counts are the same on all replicas.
 type Meter struct {
-	// Random is the state of math.random. Whoever runs a script sets it after Reset, to what is new each
-	// time and the same on all replicas.
+	// Random is the state of math.random. After Reset, the caller must seed it with a value that is
+	// unique to the run and identical on all replicas.
 	Random uint64
 
-	steps int64 // left
-	bytes int64 // left until what is alive is counted
-	over  error // the first limit that was reached
+	steps int64 // remaining
+	bytes int64 // remaining until live memory is recounted
+	err   error // first limit exceeded
 	state *State
 
-	objects uint32 // made so far: where C has an address, we have a number
-	changed bool   // something that was there at Keep
+	objects uint32 // last object ID assigned; IDs stand in for C addresses
+	changed bool   // the run modified the baseline
 
 	reused  *reused
-	strings int // of reused that the run has taken
+	strings int // strings taken from reused by this run
 	lists   int
 
-	// What a Native has allocated may be out of reach until it returns, and is alive all the same.
-	paid    int64 // all bytes that there were so far, so that paid-bytes is what was allocated
-	began   int64 // what was allocated when the running Native began
-	waiting int64 // allocated by Natives that wait for a function they have called
+	// A Native's allocations count as live until it returns, even if the script cannot reach them.
+	granted     int64 // total bytes granted; granted-bytes is the amount allocated
+	nativeStart int64 // amount allocated when the running Native started
+	waiting     int64 // allocated by Natives that are waiting on a call
 }
 
-// Step pays for work of n instructions. Work that takes longer for longer input pays in advance: a
-// step is about 10 ns.
+// Step charges n steps of about 10 ns each. Work that scales with its input must be charged in
+// advance.
 func (m *Meter) Step(n int) error {
-	if m.steps -= int64(n); m.steps < 0 && m.over == nil {
-		m.over = Limit("script takes more than " + thousands(m.limits().Steps) + " steps" + m.limits().StepsHint)
+	if m.steps -= int64(n); m.steps < 0 && m.err == nil {
+		m.err = Limit("script takes more than " + thousands(m.limits().Steps) + " steps" + m.limits().StepsHint)
 	}
-	return m.over
+	return m.err
 }
 
-// StepsLeft returns how many more steps the script may take.
+// StepsLeft returns the remaining step budget.
 func (m *Meter) StepsLeft() int { return int(m.steps) }
 
-// What takes longer than an instruction, in steps. The next Step notices if they were the last.
+// Fixed costs in steps. The next Step detects an overrun.
 const (
 	allocationCost = 5
 	nativeCost     = 3
 )
 
-// Allocate pays for memory before it is taken.
+// Allocate charges for memory. Call it before allocating.
 func (m *Meter) Allocate(bytes int) error {
 	m.steps -= allocationCost
-	if m.bytes -= int64(bytes); m.bytes < 0 && m.over == nil {
-		m.count(int64(bytes))
+	if m.bytes -= int64(bytes); m.bytes < 0 && m.err == nil {
+		m.recount(int64(bytes))
 	}
-	return m.over
+	return m.err
 }
 
 func (m *Meter) limits() (l Limits) {
@@ -65,7 +65,7 @@ func (m *Meter) limits() (l Limits) {
 	return l
 }
 
-// thousands writes a number as people read it.
+// thousands formats n with thousands separators.
 func thousands(n int) string {
 	text := strconv.Itoa(n)
 	for at := len(text) - 3; at > 0; at -= 3 {
@@ -74,46 +74,47 @@ func thousands(n int) string {
 	return text
 }
 
-// count finds out how much is alive when all bytes have been given away. What scripts have dropped is
-// free again.
-func (m *Meter) count(wanted int64) {
+// recount measures live memory once the byte budget is spent, and refunds what the script has
+// dropped.
+func (m *Meter) recount(wanted int64) {
 	limit := int64(0)
 	alive := wanted
 	if m.state != nil {
 		limit = int64(m.state.limits.Memory)
-		alive += m.state.alive(wanted)
+		alive += m.state.liveBytes(wanted)
 	}
 	if alive > limit {
-		if m.over == nil {
-			m.over = Limit("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory" + m.limits().MemoryHint)
+		if m.err == nil {
+			m.err = Limit("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory" + m.limits().MemoryHint)
 		}
 		return
 	}
-	// A quarter more at least, or a script near its limit would do nothing but count.
+	// Grant at least a quarter of the limit, or a script near its limit would recount constantly.
 	left := max(limit-alive, limit/4)
-	m.paid += left - m.bytes
+	m.granted += left - m.bytes
 	m.bytes = left
 }
 
-// wait notes what the running Native has allocated before it calls a function.
-func (m *Meter) wait(t *coroutine) (own int64) {
+// suspendNative records the running Native's allocations before it calls a function.
+func (m *Meter) suspendNative(t *coroutine) (own int64) {
 	if t.inNative() {
-		own = m.paid - m.bytes - m.began
+		own = m.granted - m.bytes - m.nativeStart
 		m.waiting += own
 	}
 	return own
 }
 
-// goOn is the end of wait.
-func (m *Meter) goOn(own int64) {
+// resumeNative undoes suspendNative.
+func (m *Meter) resumeNative(own int64) {
 	m.waiting -= own
-	m.began = m.paid - m.bytes - own
+	m.nativeStart = m.granted - m.bytes - own
 }
 
-// Change says that a library keeps something that no later run may find: see State.Changed.
-func (m *Meter) Change() { m.changed = true }
+// MarkChanged records that library state changed in a way that later runs must not see (see
+// State.Changed).
+func (m *Meter) MarkChanged() { m.changed = true }
 
-// Text pays for a new string: its memory, and the time to write it.
+// Text charges the memory and steps for a new string of the given length.
 func (m *Meter) Text(bytes int) error {
 	if err := m.Step(bytes / 64); err != nil {
 		return err
@@ -121,11 +122,11 @@ func (m *Meter) Text(bytes int) error {
 	return m.Allocate(bytes + textSize)
 }
 
-// textSize is what a string takes besides its bytes.
+// textSize is the memory overhead of a string.
 const textSize = 64
 
-// number returns the number of an object, which scripts see as its address.
-func (m *Meter) number(o *object) uint32 {
+// objectID returns the ID that scripts see as o's address, assigning one if necessary.
+func (m *Meter) objectID(o *object) uint32 {
 	if o.hash == 0 {
 		m.objects++
 		o.hash = m.objects
@@ -133,7 +134,7 @@ func (m *Meter) number(o *object) uint32 {
 	return o.hash
 }
 
-// Convert is ToNumber, and pays for what takes long.
+// Convert is like Value.ToNumber but charges for long strings.
 func (m *Meter) Convert(v Value) (n float64, ok bool) {
 	if s, is := v.Text(); is && len(s) > longText && m.Step(len(s)/4) != nil {
 		return 0, false
@@ -141,12 +142,12 @@ func (m *Meter) Convert(v Value) (n float64, ok bool) {
 	return v.ToNumber()
 }
 
-// compares pays for comparing two values.
-func (m *Meter) compares(a, b Value) {
+// chargeCompare charges for comparing a and b.
+func (m *Meter) chargeCompare(a, b Value) {
 	if a.Kind() == String && b.Kind() == String {
 		m.Step(min(len(a.ref.text), len(b.ref.text)) / longText)
 	}
 }
 
-// longText is how long a string may be that costs nothing to compare or to convert.
+// longText is the longest string that is free to compare or convert.
 const longText = 64

@@ -1,8 +1,8 @@
 package lua
 
-// describe says what a register of the running function holds, as Lua's errors do: "global 'x'". It
-// is "" if there is no name for it. The name is that of the instruction that set the register last, if
-// one reads the code from its beginning and takes each jump forward.
+// describe names the value in a register as Lua's errors do, for example "global 'x'", or returns
+// "". Like Lua, it finds the last instruction that set the register by scanning from the start of
+// the function and following forward jumps.
 func (f *frame) describe(m *Meter, register int) string {
 	kind, name := f.variable(m, register, f.pc-1)
 	if kind == "" {
@@ -64,7 +64,7 @@ func (p *Proto) setter(register, pc int) int {
 	return last
 }
 
-// sets says whether an instruction changes a register. A test counts, so that "a or b" has no name.
+// sets reports whether i writes register. A test counts as a write, so that "a or b" has no name.
 func (i *instruction) sets(register int) bool {
 	a := int(i.a)
 	switch i.op {

@@ -8,9 +8,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/syntax"
 )
 
-// FormatNumber writes a number as tostring does: %.14g of C.
+// FormatNumber formats n as tostring does, like C's %.14g.
 func FormatNumber(n float64) string {
-	const whole = 1e14 // from here on numbers have an exponent
+	const whole = 1e14 // larger numbers use an exponent
 	if i := int64(n); float64(i) == n && -whole < n && n < whole && (i != 0 || !math.Signbit(n)) {
 		return strconv.FormatInt(i, 10)
 	}
@@ -27,13 +27,13 @@ func FormatNumber(n float64) string {
 	return strconv.FormatFloat(n, 'g', 14, 64)
 }
 
-// ParseNumber reads a number as Lua converts strings: C's strtod with spaces around it.
+// ParseNumber converts a string to a number as Lua does: C's strtod, allowing surrounding spaces.
 func ParseNumber(s string) (n float64, ok bool) { return syntax.ParseNumber(s) }
 
-// Pow returns x^y, the same on every machine.
+// Pow returns x^y, with the same result on every architecture.
 func Pow(x, y float64) float64 { return libm.Pow(x, y) }
 
-// ToString returns a string, or a number as one. ok is false for other types.
+// ToString returns the text of a string or number. ok is false for other types.
 func (v Value) ToString() (s string, ok bool) {
 	if n, is := v.Number(); is {
 		return FormatNumber(n), true
@@ -41,7 +41,7 @@ func (v Value) ToString() (s string, ok bool) {
 	return v.Text()
 }
 
-// ToNumber returns a number, or a string that is one. ok is false for everything else.
+// ToNumber returns the value of a number or numeric string. ok is false otherwise.
 func (v Value) ToNumber() (n float64, ok bool) {
 	if s, is := v.Text(); is {
 		return ParseNumber(s)

@@ -1,7 +1,7 @@
 package lua
 
-// operate executes one instruction in its general form. It may call functions, and so the frame and
-// the registers may be others afterwards.
+// operate is the slow path that executes any instruction. It may call functions, which invalidates
+// f and r.
 func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 	switch i.op {
 	case opCall:
@@ -27,7 +27,7 @@ func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 	case opSetUpvalue:
 		u := f.fn.upvalues[i.b]
 		*u.value = r[i.a]
-		t.state.Meter.changed = t.state.Meter.changed || u.kept
+		t.state.Meter.changed = t.state.Meter.changed || u.baseline
 	case opField:
 		return t.load(i, r[i.b], f.fn.proto.constants[i.d])
 	case opIndex:
@@ -41,7 +41,7 @@ func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 		r[i.a+1] = object
 		return t.load(i, object, f.fn.proto.constants[i.d])
 	case opTable:
-		r[i.a] = TableOf(NewTable(t.state.Meter, longSize(i.b), longSize(i.c)))
+		r[i.a] = TableOf(NewTable(t.state.Meter, decodeSize(i.b), decodeSize(i.c)))
 	case opStore:
 		t.store(f, i)
 	case opFunction:
@@ -62,7 +62,7 @@ func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 	return nil
 }
 
-// load stores the value of a key in a register.
+// load stores object[key] in register a.
 func (t *coroutine) load(i *instruction, object, key Value) error {
 	v, err := t.index(object, key, int(i.b))
 	if err == nil {
@@ -71,7 +71,7 @@ func (t *coroutine) load(i *instruction, object, key Value) error {
 	return err
 }
 
-// set changes a register of the running function, whose stack may have moved.
+// set writes a register of the running function. It is safe after the stack has moved.
 func (t *coroutine) set(register uint8, v Value) {
 	t.stack[t.frames[t.depth-1].base+int(register)] = v
 }
@@ -82,7 +82,7 @@ func (t *coroutine) tailCall(f *frame, i *instruction) error {
 		n = t.top - at - 1
 	}
 	if fn := t.stack[at].Function(); fn == nil || fn.native != nil {
-		return t.call(at, n, -1) // the next instruction returns the results
+		return t.call(at, n, -1) // the following opReturn returns the results
 	}
 	if t.open != nil {
 		t.close(f.base)
@@ -91,13 +91,13 @@ func (t *coroutine) tailCall(f *frame, i *instruction) error {
 	t.top = slot + copy(t.stack[slot:], t.stack[at:at+1+n])
 	t.depth--
 	if err := t.call(slot, n, want); err != nil {
-		return err // a limit: there is no new frame
+		return err // a limit was hit, so no frame was pushed
 	}
 	t.frames[t.depth-1].tails = tails
 	return nil
 }
 
-// store puts the elements of a constructor into the table.
+// store appends the list items of a table constructor.
 func (t *coroutine) store(f *frame, i *instruction) {
 	at, n := f.base+int(i.a), int(i.b)-1
 	if n < 0 {
@@ -112,7 +112,7 @@ func (t *coroutine) closure(f *frame, i *instruction) error {
 		return err
 	}
 	fn := newClosure(p)
-	t.state.Meter.number(&fn.self)
+	t.state.Meter.objectID(&fn.self)
 	if len(p.captures) > 0 {
 		fn.upvalues = make([]*upvalue, len(p.captures))
 		for n, u := range p.captures {
@@ -132,8 +132,8 @@ func (t *coroutine) variadic(f *frame, i *instruction) error {
 	return t.results(t.stack[f.base-f.variadic:f.base], f.base+int(i.a), want)
 }
 
-// prepare checks the three numbers of a loop. The loop adds the step before each round, so it begins
-// one step early.
+// prepare validates the operands of a numeric for loop. opLoop adds the step before each iteration,
+// so the index starts one step early.
 func (t *coroutine) prepare(f *frame, i *instruction, r *[window]Value) error {
 	for n, what := range [...]string{"initial value", "limit", "step"} {
 		v := &r[int(i.a)+n]
@@ -174,8 +174,8 @@ func (t *coroutine) iterate(f *frame, i *instruction, r *[window]Value) error {
 	return nil
 }
 
-// following is a step of ipairs.
-func following(t *Table, control Value) (key, value Value, ok bool) {
+// ipairsNext is the fast path of the ipairs iterator.
+func ipairsNext(t *Table, control Value) (key, value Value, ok bool) {
 	i, _ := t.meter.Convert(control)
 	i++
 	if value = t.GetInt(int(i)); value.IsNil() {

@@ -2,7 +2,7 @@ package lua
 
 import "github.com/raftkv/raftkv/fsm/lua/syntax"
 
-// arithmetic is the instruction of an operator.
+// arithmetic returns the opcode of an arithmetic operator.
 func arithmetic(operator string) opcode {
 	switch operator {
 	case "+":
@@ -22,9 +22,9 @@ func arithmetic(operator string) opcode {
 func (c *compiler) binary(e *syntax.Binary, to int) {
 	switch e.Op {
 	case "and", "or":
-		c.either(e, to)
+		c.logical(e, to)
 	case "==", "~=", "<", "<=", ">", ">=":
-		c.truth(e, to)
+		c.boolean(e, to)
 	case "..":
 		c.concat(e, to)
 	default:
@@ -35,10 +35,10 @@ func (c *compiler) binary(e *syntax.Binary, to int) {
 func (c *compiler) arithmetic(e *syntax.Binary, to int) {
 	i := instruction{op: arithmetic(e.Op), a: uint8(to)}
 	if n, ok := numeral(e.Left); ok {
-		// Lua makes a constant of it only now. That matters if 0 and -0 are both in the function: the first
-		// stands for both.
+		// Lua adds the left constant only after compiling the right operand. The order matters if a
+		// function has both 0 and -0, because the first one added represents both.
 		i.c = uint8(c.operand(e.Right))
-		i.b = uint8(c.take())
+		i.b = uint8(c.allocRegister())
 		c.emit(instruction{op: opConstant, a: i.b, d: c.constant(n)}, e.Line)
 	} else if n, ok := numeral(e.Right); ok {
 		i.b = uint8(c.operandIn(e.Left, c.scratch(to)))
@@ -51,9 +51,9 @@ func (c *compiler) arithmetic(e *syntax.Binary, to int) {
 	c.emit(i, e.Line)
 }
 
-// numeral is the value of a number that is written in the source.
+// numeral returns the value of a number literal.
 func numeral(e syntax.Expression) (float64, bool) {
-	if k, ok := plain(e).(*syntax.Constant); ok {
+	if k, ok := simplify(e).(*syntax.Constant); ok {
 		n, ok := k.Value.(float64)
 		return n, ok
 	}
@@ -63,14 +63,14 @@ func numeral(e syntax.Expression) (float64, bool) {
 func (c *compiler) concat(e *syntax.Binary, to int) {
 	first := c.free
 	for {
-		c.expression(e.Left, c.take())
+		c.expression(e.Left, c.allocRegister())
 		next, ok := e.Right.(*syntax.Binary)
 		if !ok || next.Op != ".." {
 			break
 		}
 		e = next
 	}
-	last := c.take()
+	last := c.allocRegister()
 	c.expression(e.Right, last)
 	c.emit(instruction{op: opConcat, a: uint8(to), b: uint8(first), c: uint8(last)}, e.Line)
 }
@@ -79,7 +79,7 @@ func (c *compiler) unary(e *syntax.Unary, to int) {
 	op := opLength
 	switch e.Op {
 	case "not":
-		c.truth(e, to)
+		c.boolean(e, to)
 		return
 	case "-":
 		op = opNegate
@@ -87,56 +87,57 @@ func (c *compiler) unary(e *syntax.Unary, to int) {
 	c.emit(instruction{op: op, a: uint8(to), b: uint8(c.operandIn(e.Operand, c.scratch(to)))}, e.Line)
 }
 
-// truth computes a value that is true or false.
-func (c *compiler) truth(e syntax.Expression, to int) {
+// boolean compiles a condition into a true or false value.
+func (c *compiler) boolean(e syntax.Expression, to int) {
 	yes := c.condition(e, true)
 	c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(false)}, c.lastLine())
 	end := c.jump(c.lastLine())
-	c.land(yes...)
+	c.patchHere(yes...)
 	c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(true)}, c.lastLine())
-	c.land(end)
+	c.patchHere(end)
 }
 
-// either computes and, or: the left value if it decides, else the right one.
-func (c *compiler) either(e *syntax.Binary, to int) {
+// logical compiles "and" or "or" as a value.
+func (c *compiler) logical(e *syntax.Binary, to int) {
 	work := to
 	if left, ok := e.Left.(*syntax.Name); to < c.active && !(ok && left.Scope == syntax.LocalScope && left.Index == to) {
-		work = c.take() // the right side may read the variable
+		work = c.allocRegister() // the right operand may read the variable
 	}
-	ends, rest := c.decide(e.Left, work, e.Op == "or")
-	c.land(rest...)
+	ends, rest := c.shortCircuit(e.Left, work, e.Op == "or")
+	c.patchHere(rest...)
 	c.expression(e.Right, work)
-	c.land(ends...)
+	c.patchHere(ends...)
 	if work != to {
 		c.emit(instruction{op: opMove, a: uint8(to), b: uint8(work)}, c.lastLine())
 	}
 }
 
-// decide computes a value. If it is as true as want, it stays in the register, and the run goes on by
-// one of the jumps in ends. Else it is lost, and the run goes on here or by a jump in rest.
-func (c *compiler) decide(e syntax.Expression, to int, want bool) (ends, rest []int) {
-	if !c.deeper() {
+// shortCircuit compiles e into register to. If the value's truth equals want, control leaves
+// through a jump in ends with the value in place. Otherwise the value is discarded, and control
+// falls through or takes a jump in rest.
+func (c *compiler) shortCircuit(e syntax.Expression, to int, want bool) (ends, rest []int) {
+	if !c.descend() {
 		return nil, nil
 	}
 	defer func() { c.depth-- }()
-	e = plain(e)
+	e = simplify(e)
 	if b, ok := e.(*syntax.Binary); ok && (b.Op == "and" || b.Op == "or") {
 		if (b.Op == "or") == want {
-			ends, rest = c.decide(b.Left, to, want)
-			c.land(rest...)
+			ends, rest = c.shortCircuit(b.Left, to, want)
+			c.patchHere(rest...)
 		} else {
 			rest = c.condition(b.Left, !want)
-			ends, more := c.decide(b.Right, to, want)
+			ends, more := c.shortCircuit(b.Right, to, want)
 			return ends, append(rest, more...)
 		}
-		more, rest := c.decide(b.Right, to, want)
+		more, rest := c.shortCircuit(b.Right, to, want)
 		return append(ends, more...), rest
 	}
 	if isCondition(e) {
-		// The first jump is the one that decides, as in Lua: errors follow it to name the value.
+		// As in Lua, the deciding jump comes first; error messages follow it to name the value.
 		decided := c.condition(e, want)
 		rest = []int{c.jump(c.lastLine())}
-		c.land(decided...)
+		c.patchHere(decided...)
 		c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(want)}, c.lastLine())
 		return []int{c.jump(c.lastLine())}, rest
 	}
@@ -146,7 +147,7 @@ func (c *compiler) decide(e syntax.Expression, to int, want bool) (ends, rest []
 
 func isTrue(k *syntax.Constant) bool { return k.Value != nil && k.Value != false }
 
-// isCondition says whether an expression is true or false.
+// isCondition reports whether e always yields a boolean.
 func isCondition(e syntax.Expression) bool {
 	switch e := e.(type) {
 	case *syntax.Unary:
@@ -160,15 +161,15 @@ func isCondition(e syntax.Expression) bool {
 	return false
 }
 
-// condition returns instructions that jump if an expression is as true as want. Else the run goes on
-// behind them.
+// condition compiles e as a test. The returned jumps are taken if its truth equals want; otherwise
+// control falls through.
 func (c *compiler) condition(e syntax.Expression, want bool) (jumps []int) {
-	if !c.deeper() {
+	if !c.descend() {
 		return nil
 	}
 	free := c.free
 	defer func() { c.free = free; c.depth-- }()
-	e = plain(e)
+	e = simplify(e)
 	switch e := e.(type) {
 	case *syntax.Constant:
 		if isTrue(e) != want {
@@ -187,7 +188,7 @@ func (c *compiler) condition(e syntax.Expression, want bool) (jumps []int) {
 			}
 			skip := c.condition(e.Left, !want)
 			jumps = c.condition(e.Right, want)
-			c.land(skip...)
+			c.patchHere(skip...)
 			return jumps
 		case "==", "~=", "<", "<=", ">", ">=":
 			return []int{c.compare(e, want)}
@@ -220,7 +221,7 @@ func bit(b bool) uint8 {
 	return 0
 }
 
-// closure makes a function of the script.
+// closure compiles a function expression.
 func (c *compiler) closure(e *syntax.Function, to int) {
 	inner := compiler{file: c.file, source: c.source}
 	p, err := inner.function(e.Chunk)
@@ -236,11 +237,11 @@ func (c *compiler) closure(e *syntax.Function, to int) {
 	c.emit(instruction{op: opFunction, a: uint8(to), d: int32(len(c.proto.protos) - 1)}, e.Chunk.End)
 }
 
-// oneResult calls a function for its first result.
+// oneResult compiles a call for its first result.
 func (c *compiler) oneResult(e *syntax.Call, to int) {
 	base := c.free
 	if to == c.free-1 && to >= c.active {
-		base = to // where the result belongs
+		base = to // call in place
 	}
 	c.call(e, base, 1)
 	if base != to {
@@ -248,15 +249,15 @@ func (c *compiler) oneResult(e *syntax.Call, to int) {
 	}
 }
 
-// call calls a function that it puts into register base. The n results, or all if n is -1, begin
-// there.
+// call compiles a call with the function in register base, where the results also start. n is the
+// number of results, or -1 for all.
 func (c *compiler) call(e *syntax.Call, base, n int) {
 	c.free = base
-	c.take()
+	c.allocRegister()
 	if e.Method != "" {
 		object := c.operandIn(e.Function, base)
 		c.emit(instruction{op: opMethod, a: uint8(base), b: uint8(object), d: c.constant(e.Method)}, e.MethodLine)
-		c.take()
+		c.allocRegister()
 	} else {
 		c.expression(e.Function, base)
 	}
@@ -269,14 +270,13 @@ func (c *compiler) call(e *syntax.Call, base, n int) {
 	c.free = base
 }
 
-// batch is how many elements of a constructor Lua stores at a time. The order of the table can show
-// it.
+// batch is the number of constructor items that Lua stores at once. It can affect iteration order.
 const batch = 50
 
 func (c *compiler) table(e *syntax.Table, to int) {
 	work := to
-	if to < c.free-1 || to < c.active { // the elements need the registers behind it
-		work = c.take()
+	if to < c.free-1 || to < c.active { // the items need the registers that follow the table
+		work = c.allocRegister()
 	}
 	begin := c.emit(instruction{op: opTable, a: uint8(work)}, e.Line)
 	elements, stored, others := 0, 0, 0
@@ -290,25 +290,25 @@ func (c *compiler) table(e *syntax.Table, to int) {
 			others++
 			continue
 		}
-		if n == len(e.Items)-1 && c.several(item.Value, -1) {
+		if n == len(e.Items)-1 && c.multiValue(item.Value, -1) {
 			c.store(work, stored, -1, e.Line)
-			stored = elements // Lua makes no room for open results
+			stored = elements // Lua does not presize for a multi-value tail
 			break
 		}
-		c.expression(item.Value, c.take())
+		c.expression(item.Value, c.allocRegister())
 		elements++
 	}
 	if elements > stored {
 		c.store(work, stored, elements-stored, e.Line)
 	}
 	i := &c.proto.code[begin]
-	i.b, i.c = shortSize(elements), shortSize(others)
+	i.b, i.c = encodeSize(elements), encodeSize(others)
 	if work != to {
 		c.emit(instruction{op: opMove, a: uint8(to), b: uint8(work)}, e.Line)
 	}
 }
 
-// store puts n elements into a table, or all that there are if n is -1.
+// store emits an opStore of n items, or of all values up to the stack top if n is -1.
 func (c *compiler) store(table, stored, n, line int) {
 	c.emit(instruction{op: opStore, a: uint8(table), b: uint8(n + 1), d: int32(stored)}, line)
 	c.free = table + 1
@@ -317,7 +317,7 @@ func (c *compiler) store(table, stored, n, line int) {
 func (c *compiler) pair(item syntax.Item, table int) {
 	free := c.free
 	i := instruction{op: opSetField, a: uint8(table)}
-	if key, ok := text(item.Key); ok {
+	if key, ok := stringLiteral(item.Key); ok {
 		i.d = c.constant(key)
 	} else {
 		i.op, i.b = opSetIndex, uint8(c.operand(item.Key))
@@ -327,9 +327,9 @@ func (c *compiler) pair(item syntax.Item, table int) {
 	c.free = free
 }
 
-// shortSize is the size of a new table in a byte: three bits and an exponent, rounded up. The order
-// of the table can show the rounding.
-func shortSize(n int) uint8 {
+// encodeSize encodes a table size hint as a floating-point byte, rounding up like luaO_int2fb. The
+// rounding can affect iteration order.
+func encodeSize(n int) uint8 {
 	exponent := 0
 	for n >= 16 {
 		n = (n + 1) / 2
@@ -341,8 +341,8 @@ func shortSize(n int) uint8 {
 	return uint8((exponent+1)<<3 | (n - 8))
 }
 
-// longSize is the size that shortSize made short.
-func longSize(s uint8) int {
+// decodeSize is the inverse of encodeSize.
+func decodeSize(s uint8) int {
 	if s < 8 {
 		return int(s)
 	}

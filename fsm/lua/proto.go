@@ -2,36 +2,36 @@ package lua
 
 import "github.com/raftkv/raftkv/fsm/lua/syntax"
 
-// Proto is a compiled script, or a function in one. It never changes, and several States may run it
-// at once.
+// Proto is a compiled script or function. It is immutable, so several States may run it
+// concurrently.
 type Proto struct {
-	name      string // as Compile got it
-	source    string // as errors show it
+	name      string // name passed to Compile
+	source    string // name as shown in errors
 	code      []instruction
-	lines     []int32 // of each instruction
+	lines     []int32 // line of each instruction
 	constants []Value
 	protos    []*Proto
 	captures  []syntax.Upvalue
-	locals    []localName // for the texts of errors
+	locals    []localName // for error messages
 	params    uint8
 	registers uint8
 	variadic  bool
-	packed    bool // a local has the arguments as a table, see syntax.Chunk
-	line      int  // where the function begins, 0 for a script
+	packed    bool // has an arg table (see syntax.Chunk)
+	line      int  // first line, or 0 for a script
 
-	loaded bool   // by a script: then only its State has it, and its size counts
-	seen   uint16 // as that of an object
+	loaded bool   // compiled by a script: private to one State and counted as its memory
+	seen   uint16 // see object.seen
 }
 
-// localName says which instructions know a register by a name.
+// localName names a register over a range of instructions.
 type localName struct {
 	name       string
 	register   uint8
 	begin, end int32
 }
 
-// Compile compiles a script. The name is what luaL_loadbuffer takes: "@user_script" is shown as
-// "user_script:1:", and any other text as [string "text"]:1:. An error is the text that Lua gives.
+// Compile compiles a script. name follows luaL_loadbuffer: errors show "@user_script" as
+// "user_script:1:" and other text as [string "text"]:1:. Error messages match Lua's.
 func Compile(name string, source []byte) (*Proto, error) {
 	chunk, err := syntax.Parse(name, source)
 	if err != nil {
@@ -41,7 +41,7 @@ func Compile(name string, source []byte) (*Proto, error) {
 	return c.function(chunk)
 }
 
-// Size is about the number of bytes that the compiled script takes.
+// Size estimates the memory of the compiled script in bytes.
 func (p *Proto) Size() int {
 	n := 240 + 12*len(p.code) + 64*len(p.constants) + 24*len(p.locals) + 32*len(p.captures)
 	for _, k := range p.constants {
@@ -54,7 +54,7 @@ func (p *Proto) Size() int {
 	return n
 }
 
-// load marks a script that another one has compiled.
+// load marks p as compiled by a script.
 func (p *Proto) load() {
 	p.loaded = true
 	for _, inner := range p.protos {
@@ -62,8 +62,8 @@ func (p *Proto) load() {
 	}
 }
 
-// instruction is one step of the machine. a, b and c are mostly registers; d is a constant's number
-// or the distance of a jump.
+// instruction is a VM instruction. a, b and c are usually registers; d is a constant index or a
+// jump offset.
 type instruction struct {
 	op      opcode
 	a, b, c uint8
@@ -72,8 +72,8 @@ type instruction struct {
 
 type opcode uint8
 
-// The instructions. R is a register, K a constant, U an upvalue. "Open" means: as many values as the
-// last open call or ... left, up to the top.
+// Opcodes. R is a register, K a constant and U an upvalue. "Open" means all values up to the stack
+// top, as left by the preceding multi-value call or "...".
 const (
 	opMove       opcode = iota // R[a] = R[b]
 	opConstant                 // R[a] = K[d]
@@ -87,15 +87,15 @@ const (
 	opSetIndex                 // R[a][R[b]] = R[c]
 	opSetField                 // R[a][K[d]] = R[c]
 	opMethod                   // R[a+1], R[a] = R[b], R[b][K[d]]
-	opTable                    // R[a] = {} with room for b elements and c other keys, as short sizes
+	opTable                    // R[a] = {} with size hints b (array) and c (hash); see encodeSize
 	opStore                    // R[a][d+1], … = R[a+1], …, R[a+b-1]; b = 0: open
-	opAdd                      // R[a] = R[b] + R[c], and so on
+	opAdd                      // R[a] = R[b] + R[c]; likewise for the next five
 	opSubtract
 	opMultiply
 	opDivide
 	opModulo
 	opPower
-	opAddConstant // R[a] = R[b] + K[d], and so on, in the same order
+	opAddConstant // R[a] = R[b] + K[d]; likewise for the next five
 	opSubtractConstant
 	opMultiplyConstant
 	opDivideConstant
@@ -106,17 +106,17 @@ const (
 	opLength    // R[a] = #R[b]
 	opConcat    // R[a] = R[b] .. … .. R[c]
 	opJump      // jump by d
-	opTest      // if R[a] is as true as b, jump by d
+	opTest      // if truth(R[a]) == b, jump by d
 	opEqual     // if (R[a] == R[b]) == c, jump by d
 	opLess      // if (R[a] < R[b]) == c, jump by d
 	opLessEqual // if (R[a] <= R[b]) == c, jump by d
 	opCall      // R[a], … = R[a](R[a+1], …, R[a+b-1]), c-1 results; b = 0: open arguments; c = 0: open results
 	opTailCall  // return R[a](R[a+1], …, R[a+b-1])
 	opReturn    // return R[a], …, R[a+b-2]; b = 0: open
-	opPrepare   // check the numbers of a loop in R[a], R[a+1], R[a+2]; jump by d
+	opPrepare   // validate the for loop operands R[a], R[a+1], R[a+2]; jump by d
 	opLoop      // R[a] += R[a+2]; if that is not beyond R[a+1], R[a+3] = R[a] and jump by d
 	opIterate   // R[a+3], …, R[a+2+b] = R[a](R[a+1], R[a+2]); unless R[a+3] is nil, R[a+2] = R[a+3] and jump by d
-	opClose     // the variables from R[a] on end their life
+	opClose     // close the upvalues from R[a] up
 	opFunction  // R[a] = a closure of function d
 	opVariadic  // R[a], …, R[a+b-2] = ...; b = 0: open
 )

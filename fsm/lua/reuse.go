@@ -4,17 +4,17 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// A State uses some memory again in each run, so that a small script leaves next to nothing to the
-// garbage collector. Nobody may keep a Value of a run that is over.
+// A State reuses some objects across runs, so that small scripts produce almost no garbage. Callers
+// must not retain a Value after its run ends.
 
 const (
 	reusedStrings = 64
-	reusedText    = 1024 // a longer string would stay in memory after the script has dropped it
+	reusedText    = 1024 // longer strings would stay pinned after the script drops them
 	reusedLists   = 2    // KEYS and ARGV
 	reusedLength  = 32
 )
 
-// reused is what the next run uses again.
+// reused holds the objects recycled between runs.
 type reused struct {
 	strings [reusedStrings]object
 	lists   [reusedLists]struct {
@@ -23,7 +23,7 @@ type reused struct {
 	}
 }
 
-// String returns a new string, and pays for it.
+// String charges for s and returns it as a Value.
 func (m *Meter) String(s string) (Value, error) {
 	if err := m.Text(len(s)); err != nil {
 		return Value{}, err
@@ -31,7 +31,7 @@ func (m *Meter) String(s string) (Value, error) {
 	return m.text(s), nil
 }
 
-// text is String for what is paid.
+// text is like String for a string that has already been charged.
 func (m *Meter) text(s string) Value {
 	if m.reused == nil || m.strings == reusedStrings || len(s) > reusedText {
 		return StringOf(s)
@@ -59,16 +59,16 @@ func (m *Meter) List(items [][]byte) (Value, error) {
 	for _, item := range items {
 		joined = bigcopy.Append(joined, item)
 	}
-	all := bigcopy.String(joined) // one allocation for all
+	all := bigcopy.String(joined) // a single allocation for all items
 	t := m.list(len(items))
 	for i := range t.array {
 		t.array[i] = m.text(all[:len(items[i])])
 		all = all[len(items[i]):]
 	}
-	return TableOf(t), m.over
+	return TableOf(t), m.err
 }
 
-// list returns a table for n values. It costs the script what NewTable costs.
+// list returns a table with n array slots, at the same cost as NewTable.
 func (m *Meter) list(n int) *Table {
 	if m.reused == nil || n > reusedLength || m.lists == reusedLists {
 		return NewTable(m, n, 0)

@@ -1,38 +1,38 @@
 package lua
 
-// Limits are what one run may use.
+// Limits bound a single run.
 type Limits struct {
 	Steps  int // instructions, each about 10 ns
-	Memory int // bytes alive at one time
-	// StepsHint and MemoryHint end the errors of those limits, to say how they can be raised.
+	Memory int // live bytes
+	// StepsHint and MemoryHint are appended to the limit errors to explain how to raise the limit.
 	StepsHint, MemoryHint string
 }
 
-// State runs scripts, one after the other. It keeps what was made before Keep, and its stack, so
-// that a small script allocates next to nothing. Only one goroutine uses it at a time.
+// State runs scripts one at a time. It retains its stack and the objects created before
+// SetBaseline, so small scripts allocate almost nothing. It is not safe for concurrent use.
 type State struct {
-	// Meter counts what the run uses. The tables of a State are made with it.
+	// Meter tracks the current run. The State's tables must be created with it.
 	Meter *Meter
-	// Globals holds the global variables. It begins with Lua's base library.
+	// Globals holds the global variables, initially Lua's base library.
 	Globals *Table
 	// Strings is the metatable of all strings, or nil.
 	Strings *Table
 
-	limits  Limits
-	main    coroutine
-	running *coroutine
-	script  Function  // the one that Run runs: no script can get hold of it
-	calls   []*Call   // one for each Native that has not returned
-	natives int       // how many that are
-	nested  int       // calls from Go that have not returned
-	counts  uint16    // how often the run has counted what is alive
-	kept    []*object // what was there at Keep
-	objects uint32    // how many of them have a number
-	reused  *reused
-	kinds   [Userdata + 1]Value // their names
+	limits   Limits
+	main     coroutine
+	running  *coroutine
+	script   Function  // reused by Run; scripts cannot obtain a reference to it
+	calls    []*Call   // one per active Native
+	natives  int       // number of active Natives
+	nested   int       // active calls from Go
+	recounts uint16    // live memory recounts in this run
+	baseline []*object // the baseline objects
+	objects  uint32    // object IDs used by the baseline
+	reused   *reused
+	kinds    [Userdata + 1]Value // type names
 
-	// ipairsStep is the function that ipairs returns. No table has it, so Keep does not find it, and
-	// each run meets it as a new object.
+	// ipairsStep is the iterator returned by ipairs. No table refers to it, so it is not in the
+	// baseline and must be reset for each run.
 	ipairsStep *object
 }
 
@@ -50,42 +50,42 @@ func NewState(l Limits) *State {
 	return s
 }
 
-// Changed says whether a run changed a table or a variable that was there at Keep. Then the State
-// must not serve another run, or that would find the change.
+// Changed reports whether a run modified a table or variable in the baseline. If so, the State must
+// be discarded, or later runs would see the change.
 func (s *State) Changed() bool { return s.Meter.changed }
 
-// Limit sets what each later run may use.
+// SetLimits sets the limits of later runs.
 func (s *State) Limit(l Limits) {
 	s.limits = l
 	s.Reset()
 }
 
-// Reset forgets the last run. The next one begins with all its steps and memory.
+// Reset discards the last run and restores the full step and memory budgets.
 func (s *State) Reset() {
 	changed := s.Meter.changed
 	*s.Meter = Meter{
-		state: s, steps: int64(s.limits.Steps), bytes: int64(s.limits.Memory), paid: int64(s.limits.Memory),
+		state: s, steps: int64(s.limits.Steps), bytes: int64(s.limits.Memory), granted: int64(s.limits.Memory),
 		objects: s.objects, changed: changed, reused: s.reused,
 	}
 	clear(s.main.stack[:s.main.high])
-	s.main.high, s.main.room, s.main.top, s.main.depth, s.main.open = 0, 0, 0, 0, nil
+	s.main.high, s.main.charged, s.main.top, s.main.depth, s.main.open = 0, 0, 0, 0, nil
 	s.running, s.natives, s.nested = &s.main, 0, 0
 	if o := s.ipairsStep; o != nil {
 		o.hash, o.seen = 0, 0
 	}
-	if s.counts > 0 {
-		for _, o := range s.kept {
+	if s.recounts > 0 {
+		for _, o := range s.baseline {
 			o.seen = 0
 			if o.fn != nil && o.fn.proto != nil && o.fn.proto.loaded {
 				o.fn.proto.seen = 0
 			}
 		}
-		s.counts = 0
+		s.recounts = 0
 	}
 }
 
-// Release forgets the last run as Reset does, and keeps none of its memory. A run that made much would
-// hold on to it until others overwrite it.
+// Release is like Reset but also frees the last run's memory, which would otherwise stay reachable
+// until later runs overwrite it.
 func (s *State) Release() {
 	for _, name := range [...]string{"KEYS", "ARGV"} {
 		if !s.Globals.GetString(name).IsNil() {
@@ -95,25 +95,25 @@ func (s *State) Release() {
 	s.Reset()
 	*s.reused = reused{}
 	s.calls = nil
-	if len(s.main.stack) > first {
+	if len(s.main.stack) > initialStack {
 		s.main.stack, s.main.frames = nil, nil
 	}
 }
 
-// Run runs a script with arguments, which it sees as ... The results are valid until the next call
-// of the State. An error is an *Error or a Limit.
+// Run runs a script, passing args as "...". The results are valid until the State is next used. The
+// error is an *Error or a LimitError.
 func (s *State) Run(p *Proto, args ...Value) ([]Value, error) {
 	s.script.proto = p
 	s.script.self = object{kind: FunctionKind, fn: &s.script}
 	return s.Call(Value{ref: &s.script.self}, args...)
 }
 
-// Call calls a function, as Run does.
+// Call is like Run for a function value.
 func (s *State) Call(f Value, args ...Value) ([]Value, error) {
 	t := &s.main
 	at, err := t.invoke(f, -1, args...)
 	if err == nil {
-		err = s.Meter.over
+		err = s.Meter.err
 	}
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (s *State) newCall() *Call {
 	return s.calls[s.natives-1]
 }
 
-// Used returns how many steps and bytes the run has taken: the same on all replicas.
+// Used returns the steps and bytes consumed by the run, which are the same on all replicas.
 func (s *State) Used() (steps, bytes int) {
-	return s.limits.Steps - int(s.Meter.steps), int(s.Meter.paid - s.Meter.bytes)
+	return s.limits.Steps - int(s.Meter.steps), int(s.Meter.granted - s.Meter.bytes)
 }

@@ -50,7 +50,7 @@ func (c *compiler) lastLine() int {
 }
 
 func (c *compiler) local(s *syntax.Local) {
-	if s.Function { // sees itself
+	if s.Function { // the function can refer to itself
 		c.declare(s.Names...)
 		c.free = c.active
 		c.expression(s.Values[0], c.active-1)
@@ -70,7 +70,7 @@ func (c *compiler) assign(s *syntax.Assign) {
 		place.store(c, c.operand(s.Values[0]), s.Line)
 		return
 	}
-	places := make([]place, len(s.Targets))
+	places := make([]lvalue, len(s.Targets))
 	for i, t := range s.Targets {
 		places[i] = c.target(t, true)
 	}
@@ -81,20 +81,19 @@ func (c *compiler) assign(s *syntax.Assign) {
 	}
 }
 
-// place is where an assignment stores a value: the instruction that does it, but for the register
-// of the value.
-type place struct {
+// lvalue is an assignment target: a store instruction that lacks only its source register.
+type lvalue struct {
 	instruction
 	line int
 }
 
-// target computes what an assignment needs to know before the values. With several targets the
-// table and the key are copies, because the statement may change the variables they are in.
-func (c *compiler) target(e syntax.Expression, copies bool) place {
+// target compiles the table and key of an assignment target. In a multiple assignment they are
+// copied, because the statement may modify the variables that hold them.
+func (c *compiler) target(e syntax.Expression, copies bool) lvalue {
 	operand := c.operand
 	if copies {
 		operand = func(e syntax.Expression) int {
-			r := c.take()
+			r := c.allocRegister()
 			c.expression(e, r)
 			return r
 		}
@@ -103,22 +102,22 @@ func (c *compiler) target(e syntax.Expression, copies bool) place {
 	case *syntax.Name:
 		switch e.Scope {
 		case syntax.LocalScope:
-			return place{instruction{op: opMove, a: uint8(e.Index)}, e.Line}
+			return lvalue{instruction{op: opMove, a: uint8(e.Index)}, e.Line}
 		case syntax.UpvalueScope:
-			return place{instruction{op: opSetUpvalue, b: uint8(e.Index)}, e.Line}
+			return lvalue{instruction{op: opSetUpvalue, b: uint8(e.Index)}, e.Line}
 		}
-		return place{instruction{op: opSetGlobal, d: c.constant(e.Name)}, e.Line}
+		return lvalue{instruction{op: opSetGlobal, d: c.constant(e.Name)}, e.Line}
 	case *syntax.Index:
 		object := operand(e.Object)
-		if key, ok := text(e.Key); ok {
-			return place{instruction{op: opSetField, a: uint8(object), d: c.constant(key)}, e.Line}
+		if key, ok := stringLiteral(e.Key); ok {
+			return lvalue{instruction{op: opSetField, a: uint8(object), d: c.constant(key)}, e.Line}
 		}
-		return place{instruction{op: opSetIndex, a: uint8(object), b: uint8(operand(e.Key))}, e.Line}
+		return lvalue{instruction{op: opSetIndex, a: uint8(object), b: uint8(operand(e.Key))}, e.Line}
 	}
-	return place{}
+	return lvalue{}
 }
 
-func (p place) store(c *compiler, value, line int) {
+func (p lvalue) store(c *compiler, value, line int) {
 	i := p.instruction
 	switch i.op {
 	case opMove:
@@ -131,8 +130,8 @@ func (p place) store(c *compiler, value, line int) {
 	c.emit(i, line)
 }
 
-// text is the value of a string that is written in the source.
-func text(e syntax.Expression) (string, bool) {
+// stringLiteral returns the value of a string literal.
+func stringLiteral(e syntax.Expression) (string, bool) {
 	if k, ok := e.(*syntax.Constant); ok {
 		s, ok := k.Value.(string)
 		return s, ok
@@ -149,15 +148,15 @@ func (c *compiler) while(s *syntax.While) {
 	c.statements(s.Body)
 	c.leave(body, c.lastLine())
 	c.jumpTo(start, c.jump(c.lastLine()))
-	c.land(exits...)
+	c.patchHere(exits...)
 	c.leaveLoop(loop)
 }
 
-// leaveLoop ends a loop. A break jumps over the end of the body, so captured variables are still
-// open.
+// leaveLoop closes a loop. A break skips the end of the body, so captured locals must be closed
+// here.
 func (c *compiler) leaveLoop(loop *block) {
-	c.land(loop.breaks...)
-	loop.captured = loop.captured || loop.inside && len(loop.breaks) > 0
+	c.patchHere(loop.breaks...)
+	loop.captured = loop.captured || loop.capturesInside && len(loop.breaks) > 0
 	c.leave(loop, c.lastLine())
 }
 
@@ -170,8 +169,8 @@ func (c *compiler) repeat(s *syntax.Repeat) {
 	if body.captured {
 		c.emit(instruction{op: opClose, a: uint8(body.first)}, c.lastLine())
 	}
-	c.jumpTo(start, c.jump(c.lastLine())) // always by a jump, because only that counts steps
-	c.land(exits...)
+	c.jumpTo(start, c.jump(c.lastLine())) // always loop with opJump, because it charges steps
+	c.patchHere(exits...)
 	c.leave(body, c.lastLine())
 	c.leaveLoop(loop)
 }
@@ -190,29 +189,29 @@ func (c *compiler) branch(s *syntax.If) {
 		if i < len(s.Arms)-1 {
 			ends = append(ends, c.jump(c.lastLine()))
 		}
-		c.land(skip...)
+		c.patchHere(skip...)
 	}
-	c.land(ends...)
+	c.patchHere(ends...)
 }
 
 func (c *compiler) numericFor(s *syntax.NumericFor) {
 	loop := c.enter(true)
 	base := c.free
-	c.expression(s.From, c.take())
-	c.expression(s.To, c.take())
+	c.expression(s.From, c.allocRegister())
+	c.expression(s.To, c.allocRegister())
 	if s.Step != nil {
-		c.expression(s.Step, c.take())
+		c.expression(s.Step, c.allocRegister())
 	} else {
-		c.emit(instruction{op: opConstant, a: uint8(c.take()), d: c.constant(1.0)}, s.Line)
+		c.emit(instruction{op: opConstant, a: uint8(c.allocRegister()), d: c.constant(1.0)}, s.Line)
 	}
 	c.declare("(for index)", "(for limit)", "(for step)")
 	prepare := c.emit(instruction{op: opPrepare, a: uint8(base)}, s.Line)
 	body := c.enter(false)
-	c.take()
+	c.allocRegister()
 	c.declare(s.Name)
 	c.statements(s.Body)
 	c.leave(body, c.lastLine())
-	c.land(prepare)
+	c.patchHere(prepare)
 	c.jumpTo(prepare+1, c.emit(instruction{op: opLoop, a: uint8(base)}, s.Line))
 	c.leaveLoop(loop)
 }
@@ -222,16 +221,16 @@ func (c *compiler) genericFor(s *syntax.GenericFor) {
 	base := c.free
 	c.expressions(s.Values, 3, s.Line)
 	c.declare("(for generator)", "(for state)", "(for control)")
-	c.reserve(base + 6) // for the call
+	c.reserve(base + 6) // registers for the iterator call
 	start := c.jump(s.Line)
 	body := c.enter(false)
 	for range s.Names {
-		c.take()
+		c.allocRegister()
 	}
 	c.declare(s.Names...)
 	c.statements(s.Body)
 	c.leave(body, c.lastLine())
-	c.land(start)
+	c.patchHere(start)
 	c.jumpTo(start+1, c.emit(instruction{op: opIterate, a: uint8(base), b: uint8(len(s.Names))}, s.Line))
 	c.leaveLoop(loop)
 }
@@ -243,7 +242,7 @@ func (c *compiler) returns(s *syntax.Return) {
 			base := c.free
 			c.call(e, base, -1)
 			c.proto.code[len(c.proto.code)-1].op = opTailCall
-			c.emit(instruction{op: opReturn, a: uint8(base)}, s.Line) // what a native function gave
+			c.emit(instruction{op: opReturn, a: uint8(base)}, s.Line) // returns the results if the callee is a Native
 			return
 		case *syntax.Variadic:
 		default:

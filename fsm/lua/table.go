@@ -1,33 +1,36 @@
 package lua
 
-import "math"
+import (
+	"math"
+	"math/bits"
+)
 
-// Table is a table of Lua. Its order, and its length if there are holes, are those of Lua 5.1. So it
-// is built as there: an array for the keys from 1, and nodes for all others. A node that is not at
-// the place that its hash gives is in a chain that begins there.
+// Table is a Lua table. Its iteration order, and its length when it has holes, must match Lua 5.1,
+// so it has the same structure: an array part for keys from 1, and a chained scatter table for all
+// other keys.
 //
-// Several scripts may read a table at once if nobody changes it.
+// Several scripts may read a table concurrently as long as none modifies it.
 type Table struct {
 	self object
 	// Meta is the metatable, or nil.
 	Meta *Table
-	// ReadOnly says that scripts may not change the table.
+	// ReadOnly prevents scripts from modifying the table.
 	ReadOnly bool
-	kept     bool // was there at Keep
+	baseline bool // part of the baseline
 
-	free  int32 // no node from here on is free
+	free  int32 // no node at or above this index is free
 	meter *Meter
-	array []Value // zero up to its capacity
-	nodes []node  // none, or a power of two
+	array []Value // zeroed up to its capacity
+	nodes []node  // length is 0 or a power of two
 }
 
 type node struct {
-	key, value Value // a removed key stays, because Next may ask for it
+	key, value Value // a removed key remains, so Next can continue from it
 	hash       uint32
-	next       int32 // in the chain: an index + 1, or 0
+	next       int32 // next node in the chain as index+1, or 0
 }
 
-// shortList is a table with its array, which takes one allocation instead of two.
+// shortList combines a table and its array in one allocation.
 type shortList struct {
 	table  Table
 	values [fewValues]Value
@@ -38,18 +41,19 @@ const (
 	nodeSize  = 40
 	valueSize = 16
 
-	// Lua begins with one node and one value. We count as it does, but have room for some more.
+	// Lua starts with one node and one value. We size tables as it does but preallocate a little
+	// more capacity.
 	fewNodes  = 4
 	fewValues = 4
 
-	arrayBits = 26 // the array has at most 1 << arrayBits values
+	arrayBits = 26 // the array holds at most 1<<arrayBits values
 
-	// A search pays for nodes beyond this one. Only keys that were chosen for their hash need more.
+	// Lookups are charged for hops beyond freeHops, which only crafted collisions need.
 	freeHops = 8
 )
 
-// NewTable returns an empty table with room for an array and for other keys. The meter counts its
-// memory. Scripts can see the sizes in the order of the table, so they must be those that Redis uses.
+// NewTable returns an empty table presized for array and other keys, and charges m for it. The
+// sizes affect iteration order, so they must match those that Redis uses.
 func NewTable(m *Meter, array, other int) *Table {
 	m.objects++
 	size := sizeFor(other)
@@ -71,12 +75,8 @@ func NewTable(m *Meter, array, other int) *Table {
 	return t
 }
 
-// NewList returns a table for n values that are stored under 1, 2 … without a nil. It is the table that
-// would come from growing, which Redis's lists do.
-func NewList(m *Meter, n int) *Table { return NewTable(m, sizeFor(n), 0) }
-
-// Constant returns a string that several scripts may use at once. Its hash is known, so nobody
-// writes to it.
+// Constant returns a string that scripts may share concurrently. Its hash is precomputed, so it is
+// never written.
 func Constant(s string) Value {
 	hash := hashText(s)
 	if o := knownObject(s, hash); o != nil {
@@ -85,7 +85,7 @@ func Constant(s string) Value {
 	return Value{ref: &object{kind: String, shared: true, hash: hash, text: s}}
 }
 
-// Get returns the value of a key, nil if there is none. Metamethods are not called.
+// Get returns the value of key, or nil. It ignores metamethods.
 func (t *Table) Get(key Value) Value {
 	if key.ref == &numberMark {
 		if i := int(key.num) - 1; uint(i) < uint(len(t.array)) && float64(i+1) == key.num {
@@ -124,7 +124,7 @@ func (t *Table) GetString(s string) Value {
 	return Value{}
 }
 
-// Set stores a value under a key that is neither nil nor NaN. Nil removes it.
+// Set stores value under key, which must not be nil or NaN. A nil value removes the key.
 func (t *Table) Set(key, value Value) { *t.slot(key) = value }
 
 // SetInt is Set for an integer.
@@ -147,9 +147,9 @@ func (t *Table) SetString(s string, value Value) {
 	*t.insert(key, o.hash) = value
 }
 
-// slot returns where the value of a key is, and makes a place for it if there is none. Lua does so
-// before it looks for a metamethod and even if the new value is nil, which can change the order of the
-// table. The next change of the table makes the pointer invalid.
+// slot returns the location of key's value, inserting the key if necessary. The pointer is valid
+// until the table is next modified. Lua inserts the key before checking for a metamethod and even
+// for a nil value, which can affect iteration order.
 func (t *Table) slot(key Value) *Value {
 	if i, ok := t.index(key); ok {
 		return &t.array[i]
@@ -160,7 +160,7 @@ func (t *Table) slot(key Value) *Value {
 	return t.insert(key, t.hash(key))
 }
 
-// setList stores values under the keys from first on, as a constructor does.
+// setList stores values at consecutive keys starting at first, as a constructor does.
 func (t *Table) setList(first int, values []Value) {
 	if last := first - 1 + len(values); last > len(t.array) && !t.resize(last, len(t.nodes)) {
 		return
@@ -168,7 +168,7 @@ func (t *Table) setList(first int, values []Value) {
 	copy(t.array[first-1:], values)
 }
 
-// find returns the index of a key's node, even if the key was removed, or -1.
+// find returns the index of key's node, even if the key was removed, or -1.
 func (t *Table) find(key Value) int {
 	if key.ref != nil && key.ref.kind == String {
 		if key.ref.hash == 0 {
@@ -199,7 +199,7 @@ func (t *Table) findText(key *object) int {
 	}
 }
 
-// sameText compares two strings that have the same hash, so they are mostly equal.
+// sameText compares two strings whose hashes are equal, charging for long strings.
 func (t *Table) sameText(a, b *object) bool {
 	if len(a.text) > 256 {
 		t.meter.Step(len(a.text) / 64)
@@ -207,12 +207,12 @@ func (t *Table) sameText(a, b *object) bool {
 	return a.text == b.text
 }
 
-// findSame is find for keys that are equal only if they are the same.
+// findSame is find for non-string keys, which compare by identity.
 func (t *Table) findSame(key Value) int {
 	if len(t.nodes) == 0 || key.ref == nil {
 		return -1
 	}
-	i := t.place(key, t.hash(key))
+	i := t.mainPosition(key, t.hash(key))
 	for hops := 1; ; hops++ {
 		n := &t.nodes[i]
 		if n.key.ref == key.ref && n.key.num == key.num {
@@ -227,8 +227,8 @@ func (t *Table) findSame(key Value) int {
 	}
 }
 
-// place is the index of the node where a search for the key begins.
-func (t *Table) place(key Value, hash uint32) int {
+// mainPosition returns the index of the node where the search for key starts.
+func (t *Table) mainPosition(key Value, hash uint32) int {
 	last := uint32(len(t.nodes) - 1)
 	if key.ref.kind == String || key.ref.kind == Boolean {
 		return int(hash & last)
@@ -239,17 +239,17 @@ func (t *Table) place(key Value, hash uint32) int {
 func (t *Table) hash(key Value) uint32 {
 	switch key.ref {
 	case &numberMark:
-		if key.num == 0 { // or -0
+		if key.num == 0 { // includes -0
 			return 0
 		}
-		bits := math.Float64bits(key.num)
-		return uint32(bits) + uint32(bits>>32)
+		b := math.Float64bits(key.num)
+		return uint32(b) + uint32(b>>32)
 	case &trueMark:
 		return 1
 	}
 	if key.ref.hash == 0 && !key.ref.shared {
 		if key.ref.kind != String {
-			return t.meter.number(key.ref)
+			return t.meter.objectID(key.ref)
 		}
 		key.ref.hash = t.hashText(key.ref.text)
 	}
@@ -263,7 +263,7 @@ func (t *Table) hashText(s string) uint32 {
 	return hashText(s)
 }
 
-// hashText is Lua's hash of a string. Redis changed it to use every byte.
+// hashText is Lua's string hash, with Redis's change to include every byte.
 func hashText(s string) uint32 {
 	h := uint32(len(s))
 	for i := len(s) - 1; i >= 0; i-- {
@@ -272,20 +272,20 @@ func hashText(s string) uint32 {
 	return h
 }
 
-// insert makes a node for a key that has none.
+// insert adds a node for a new key.
 func (t *Table) insert(key Value, hash uint32) *Value {
 	if len(t.nodes) == 0 {
 		return t.grow(key)
 	}
-	n := &t.nodes[t.place(key, hash)]
+	n := &t.nodes[t.mainPosition(key, hash)]
 	if !n.value.IsNil() {
 		i := t.takeFree()
 		if i < 0 {
 			return t.grow(key)
 		}
 		free := &t.nodes[i]
-		if first := &t.nodes[t.place(n.key, n.hash)]; first != n {
-			// The node is here only because its own place was taken. It makes room.
+		if first := &t.nodes[t.mainPosition(n.key, n.hash)]; first != n {
+			// The colliding node is not in its main position, so move it to the free node.
 			before := first
 			for &t.nodes[before.next-1] != n {
 				before = &t.nodes[before.next-1]
@@ -304,7 +304,7 @@ func (t *Table) insert(key Value, hash uint32) *Value {
 	return &n.value
 }
 
-// takeFree returns the index of a node that never had a key, or -1.
+// takeFree returns the index of a never-used node, or -1.
 func (t *Table) takeFree() int32 {
 	for t.free > 0 {
 		t.free--
@@ -315,16 +315,16 @@ func (t *Table) takeFree() int32 {
 	return -1
 }
 
-// grow makes room for another key, and inserts it.
+// grow rehashes the table and inserts key.
 func (t *Table) grow(key Value) *Value {
 	if n := len(t.array); len(t.nodes) == 0 && n&(n-1) == 0 && key.ref == &numberMark && key.num == float64(n+1) && full(t.array) {
-		// A list goes on. The count below would come to the same.
+		// Fast path for appending to a list; the general case below gives the same size.
 		if !t.resize(max(1, 2*n), 0) {
 			return new(Value)
 		}
 		return &t.array[n]
 	}
-	var counts [arrayBits + 1]int // counts[i]: the integer keys above 1<<(i-1), up to 1<<i
+	var counts [arrayBits + 1]int // counts[i] is the number of integer keys in (1<<(i-1), 1<<i]
 	inArray := t.countArray(&counts)
 	inNodes, integers := 0, inArray
 	for i := range t.nodes {
@@ -336,7 +336,7 @@ func (t *Table) grow(key Value) *Value {
 	integers += count(key, &counts)
 	size, fits := arraySize(&counts, integers)
 	if !t.resize(size, inArray+inNodes+1-fits) {
-		return new(Value) // the script ends at its next step
+		return new(Value) // the script will abort at its next step
 	}
 	return t.slot(key)
 }
@@ -364,7 +364,7 @@ func (t *Table) countArray(counts *[arrayBits + 1]int) (total int) {
 	return total
 }
 
-// count counts a key that could be in the array.
+// count adds key to counts if it is a valid array index, and returns the number added.
 func count(key Value, counts *[arrayBits + 1]int) int {
 	if key.ref != &numberMark || !(key.num >= 1 && key.num <= 1<<arrayBits) {
 		return 0
@@ -377,8 +377,8 @@ func count(key Value, counts *[arrayBits + 1]int) int {
 	return 1
 }
 
-// arraySize returns the largest power of two so that more than half of an array of that size is in
-// use, and how many of the integer keys are in it.
+// arraySize returns the largest power of two for which the array would be more than half full, and
+// the number of integer keys that fit in it.
 func arraySize(counts *[arrayBits + 1]int, integers int) (size, fits int) {
 	sum := 0
 	for i := 0; i <= arrayBits && 1<<i/2 < integers && sum < integers; i++ {
@@ -391,15 +391,10 @@ func arraySize(counts *[arrayBits + 1]int, integers int) (size, fits int) {
 }
 
 // ceilLog2 returns the smallest i with 1<<i >= n.
-func ceilLog2(n int) (i int) {
-	for 1<<i < n {
-		i++
-	}
-	return i
-}
+func ceilLog2(n int) int { return bits.Len(uint(max(n, 1) - 1)) }
 
-// resize gives the table an array of a size, and room for so many other keys. If there is no memory,
-// it changes nothing and returns false.
+// resize sets the array size and makes room for other keys in the hash part. If a limit is
+// exceeded, it returns false and leaves t unchanged.
 func (t *Table) resize(array, other int) bool {
 	size, bytes := sizeFor(other), 0
 	inPlace := size <= cap(t.nodes) && cap(t.nodes) <= fewNodes
@@ -412,7 +407,7 @@ func (t *Table) resize(array, other int) bool {
 	if t.meter.Allocate(bytes) != nil || t.meter.Step((len(t.array)+array)/8+4*len(t.nodes)) != nil {
 		return false
 	}
-	nodes, vanishing := t.nodes, []Value(nil)
+	nodes, evicted := t.nodes, []Value(nil)
 	var few [fewNodes]node
 	if inPlace {
 		nodes = few[:copy(few[:], nodes)]
@@ -430,15 +425,15 @@ func (t *Table) resize(array, other int) bool {
 	case array >= len(t.array):
 		t.array = t.array[:array]
 	default:
-		t.array, vanishing = t.array[:array], t.array[array:]
+		t.array, evicted = t.array[:array], t.array[array:]
 	}
-	for i, v := range vanishing {
+	for i, v := range evicted {
 		if !v.IsNil() {
 			key := NumberOf(float64(array + i + 1))
 			*t.insert(key, t.hash(key)) = v
 		}
 	}
-	clear(vanishing)
+	clear(evicted)
 	for i := len(nodes) - 1; i >= 0; i-- {
 		if n := &nodes[i]; !n.value.IsNil() {
 			t.move(n)
@@ -447,7 +442,7 @@ func (t *Table) resize(array, other int) bool {
 	return true
 }
 
-// move puts a key of former nodes in its new place.
+// move reinserts a node from before a resize.
 func (t *Table) move(n *node) {
 	if i, ok := t.index(n.key); ok {
 		t.array[i] = n.value
@@ -456,13 +451,13 @@ func (t *Table) move(n *node) {
 	*t.insert(n.key, n.hash) = n.value
 }
 
-// index is where a key is in the array, if it is there.
+// index returns key's index in the array part, if it belongs there.
 func (t *Table) index(key Value) (i int, ok bool) {
 	i = int(key.num) - 1
 	return i, key.ref == &numberMark && uint(i) < uint(len(t.array)) && float64(i+1) == key.num
 }
 
-// sizeFor is the number of places in a table with room for so many keys.
+// sizeFor returns the node count for the given number of keys.
 func sizeFor(keys int) int {
 	if keys == 0 {
 		return 0
@@ -470,12 +465,12 @@ func sizeFor(keys int) int {
 	return 1 << ceilLog2(keys)
 }
 
-// size is the memory of the table, without what it refers to.
+// size returns the table's own memory, excluding referenced objects.
 func (t *Table) size() int {
 	return tableSize + cap(t.array)*valueSize + cap(t.nodes)*nodeSize
 }
 
-// Len is the length operator: a border, the same that Lua 5.1 finds.
+// Len implements the length operator, returning the same border as Lua 5.1.
 func (t *Table) Len() int {
 	n := len(t.array)
 	if n > 0 && t.array[n-1].IsNil() {
@@ -494,7 +489,7 @@ func (t *Table) Len() int {
 	return t.border(present, absent)
 }
 
-// border searches between a key that is there, or 0, and one that is not.
+// border binary-searches between a present key (or 0) and an absent key.
 func (t *Table) border(present, absent int) int {
 	for absent-present > 1 {
 		if m := (present + absent) / 2; t.GetInt(m).IsNil() {
@@ -506,7 +501,7 @@ func (t *Table) border(present, absent int) int {
 	return present
 }
 
-// firstBorder is for tables whose keys were chosen to mislead Len.
+// firstBorder is the linear fallback for tables crafted to defeat Len.
 func (t *Table) firstBorder() int {
 	n := 0
 	for !t.GetInt(n + 1).IsNil() {
@@ -516,8 +511,8 @@ func (t *Table) firstBorder() int {
 	return n
 }
 
-// Next returns the key after this one with its value. The first comes after nil, and after the last
-// comes nil. ok is false if the key is not in the table.
+// Next returns the entry that follows the key after. A nil key starts the iteration, and a nil
+// result ends it. ok is false if after is not in the table.
 func (t *Table) Next(after Value) (key, value Value, ok bool) {
 	i := 0
 	if !after.IsNil() {
@@ -529,7 +524,7 @@ func (t *Table) Next(after Value) (key, value Value, ok bool) {
 	return key, value, true
 }
 
-// position is where Walk goes on after a key, or -1 if the table does not have the key.
+// position returns the Walk position that follows key, or -1 if key is absent.
 func (t *Table) position(key Value) int {
 	if i, ok := t.index(key); ok {
 		return i + 1
@@ -540,29 +535,29 @@ func (t *Table) position(key Value) int {
 	return -1
 }
 
-// Walk returns the first key at a position or after it, with its value, and the position for the next
-// call. It begins at 0. After the last key comes nil. The table may be changed between the calls, as
-// with Next: existing keys may get other values or nil.
+// Walk returns the first entry at or after position, and the position for the next call. Iteration
+// starts at 0 and ends with a nil key. As with Next, existing keys may be updated or removed
+// between calls.
 func (t *Table) Walk(position int) (key, value Value, next int) {
 	start := position
 	for ; position < len(t.array); position++ {
 		if v := t.array[position]; !v.IsNil() {
-			t.payWalk(position - start)
+			t.chargeWalk(position - start)
 			return NumberOf(float64(position + 1)), v, position + 1
 		}
 	}
 	for ; position < len(t.array)+len(t.nodes); position++ {
 		if n := &t.nodes[position-len(t.array)]; !n.value.IsNil() {
-			t.payWalk(position - start)
+			t.chargeWalk(position - start)
 			return n.key, n.value, position + 1
 		}
 	}
-	t.payWalk(position - start)
+	t.chargeWalk(position - start)
 	return Value{}, Value{}, position
 }
 
-// payWalk pays for many removed keys between two others.
-func (t *Table) payWalk(empty int) {
+// chargeWalk charges for skipping a long run of empty slots.
+func (t *Table) chargeWalk(empty int) {
 	if empty > 16 {
 		t.meter.Step(empty / 8)
 	}

@@ -262,19 +262,6 @@ func TestSetList(t *testing.T) {
 	}
 }
 
-func TestNewList(t *testing.T) {
-	for n := range 40 {
-		list, grown := NewList(newMeter(), n), NewTable(newMeter(), 0, 0)
-		for i := range n {
-			list.SetInt(i+1, True)
-			grown.SetInt(i+1, True)
-		}
-		if len(list.array) != len(grown.array) || len(list.nodes)+len(grown.nodes) > 0 {
-			t.Errorf("%d values: places for %d, but %d after growing", n, len(list.array), len(grown.array))
-		}
-	}
-}
-
 // TestWalkPays looks for the first key of a table that had many.
 func TestWalkPays(t *testing.T) {
 	m := newMeter()

@@ -1,82 +1,82 @@
 package lua
 
-// The limits are those of Redis's Lua, which scripts can reach by recursion.
+// The recursion limits match Redis's Lua.
 const (
-	maxFrames = 16383 // functions that have not returned
-	maxNested = 200   // calls from Go, which need Go's stack
+	maxFrames = 16383 // call depth
+	maxNested = 200   // nested calls from Go, which use the Go stack
 
-	window = 256 // registers that an instruction can name: the stack always has that many
-	first  = 512
+	window       = 256 // registers that an instruction can address; the stack always has this many above a frame's base
+	initialStack = 512
 )
 
-// coroutine is a stack of its own: that of the script, or of a coroutine in it.
+// coroutine is an execution stack, for the main script or a Lua coroutine.
 type coroutine struct {
-	self   object
-	state  *State
-	stack  []Value
-	frames []frame
-	depth  int      // frames in use
-	top    int      // end of open results
-	high   int      // end of what was used of the stack
-	room   int      // of the stack that is paid for: a window more than high, at least
-	open   *upvalue // variables in the stack that functions have captured, the last first
+	self    object
+	state   *State
+	stack   []Value
+	frames  []frame
+	depth   int      // frames in use
+	top     int      // end of open results
+	high    int      // high-water mark of the stack
+	charged int      // stack slots charged so far; at least high+window
+	open    *upvalue // open upvalues, highest index first
 
 	status status
-	base   int // calls from Go when it was resumed: a yield is only possible there
+	base   int // State.nested at resume; a yield is allowed only at that depth
 	body   Value
 }
 
-// frame is a function that has not returned.
+// frame is an active function call.
 type frame struct {
 	fn       *Function
-	pc       int // the next instruction
-	base     int // of the registers, or of the arguments of a Native
-	end      int // of what it uses of the stack
-	slot     int // where the function was, and where the results go
+	pc       int // next instruction
+	base     int // first register, or first argument of a Native
+	end      int // end of the frame's stack slots
+	slot     int // slot of the callee, which also receives the results
 	want     int // number of results, or -1 for all
-	variadic int // number of arguments behind the parameters
-	tails    int // calls that it replaced
+	variadic int // number of extra arguments
+	tails    int // frames replaced by tail calls
 }
 
-// upvalue is a variable that functions have captured. While it is in scope it lives in the stack.
+// upvalue is a variable captured by a closure. It lives in the stack until it is closed.
 type upvalue struct {
-	value *Value
-	own   Value
-	owner *coroutine // whose stack it keeps alive, until it is closed
-	index int        // in the stack
-	next  *upvalue
-	kept  bool // was there at Keep
+	value    *Value
+	own      Value
+	owner    *coroutine // kept alive while the upvalue is open
+	index    int        // stack index while open
+	next     *upvalue
+	baseline bool // part of the baseline
 }
 
-// registers returns the window of a frame.
+// registers returns the register window at base.
 func (t *coroutine) registers(base int) *[window]Value { return (*[window]Value)(t.stack[base:]) }
 
-// push begins a frame that ends at a place of the stack. The caller fills in all of it.
+// push adds a frame whose stack ends at end. The caller must set all its fields.
 func (t *coroutine) push(end int) (*frame, error) {
 	if t.depth == len(t.frames) {
 		if t.depth >= maxFrames {
 			return nil, t.fail("stack overflow")
 		}
 		more := max(8, t.depth)
-		// The script's own frames are free: an earlier run may have left them.
+		// The main coroutine's frames are free, because an earlier run may have allocated them.
 		if m := t.state.Meter; t != &t.state.main && m.Allocate(more*frameSize) != nil {
-			return nil, m.over
+			return nil, m.err
 		}
 		t.frames = append(t.frames, make([]frame, more)...)
 	}
-	if err := t.reach(end); err != nil {
+	if err := t.ensure(end); err != nil {
 		return nil, err
 	}
 	t.depth++
 	return &t.frames[t.depth-1], nil
 }
 
-// reach makes sure that the stack has a place, and a window behind it.
-func (t *coroutine) reach(end int) error {
+// ensure makes the stack cover end plus a register window.
+func (t *coroutine) ensure(end int) error {
 	if end <= t.high {
 		return nil
 	}
-	if end+window > t.room {
+	if end+window > t.charged {
 		if err := t.grow(end + window); err != nil {
 			return err
 		}
@@ -85,22 +85,22 @@ func (t *coroutine) reach(end int) error {
 	return nil
 }
 
-// grow makes the stack longer. The first values are free, so that it does not matter how long the
-// stack of an earlier run was.
+// grow extends the stack. The first initialStack slots are free, so the charge does not depend on
+// earlier runs.
 func (t *coroutine) grow(size int) error {
-	for t.room < size {
-		if t.room >= first {
-			if err := t.state.Meter.Allocate(t.room * valueSize); err != nil {
+	for t.charged < size {
+		if t.charged >= initialStack {
+			if err := t.state.Meter.Allocate(t.charged * valueSize); err != nil {
 				return err
 			}
 		}
-		t.room = max(first, 2*t.room)
+		t.charged = max(initialStack, 2*t.charged)
 	}
-	if t.room <= len(t.stack) {
+	if t.charged <= len(t.stack) {
 		return nil
 	}
 	old := t.stack
-	t.stack = make([]Value, t.room)
+	t.stack = make([]Value, t.charged)
 	copy(t.stack, old)
 	for u := t.open; u != nil; u = u.next {
 		u.value = &t.stack[u.index]
@@ -110,17 +110,17 @@ func (t *coroutine) grow(size int) error {
 
 func (t *coroutine) inNative() bool { return t.depth > 0 && t.frames[t.depth-1].fn.native != nil }
 
-// call begins a call of the function in a place of the stack, with the n arguments behind it. A
-// Native has returned then. A function of the script has a new frame, and run runs it.
+// call calls the function at stack[at] with the n arguments after it. A Native runs to completion;
+// a script function only gets a frame, which run then executes.
 func (t *coroutine) call(at, n, want int) error {
 	fn := t.stack[at].Function()
 	if fn == nil {
 		handler := t.state.metamethod(t.stack[at], metaCall)
 		if fn = handler.Function(); fn == nil {
-			return t.cannot("call", t.stack[at], at-t.caller())
+			return t.typeError("call", t.stack[at], at-t.frameBase())
 		}
-		if n++; t.reach(at+1+n) != nil {
-			return t.state.Meter.over
+		if n++; t.ensure(at+1+n) != nil {
+			return t.state.Meter.err
 		}
 		copy(t.stack[at+1:], t.stack[at:at+n])
 		t.stack[at] = handler
@@ -132,7 +132,7 @@ func (t *coroutine) call(at, n, want int) error {
 	return t.enter(fn, at, n, want)
 }
 
-// enter begins a function of the script.
+// enter pushes the frame of a script function.
 func (t *coroutine) enter(fn *Function, at, n, want int) error {
 	if n > fewValues {
 		t.state.Meter.Step(n / 8)
@@ -161,15 +161,15 @@ func (t *coroutine) enter(fn *Function, at, n, want int) error {
 	return nil
 }
 
-// caller is where the registers of the running function begin.
-func (t *coroutine) caller() int {
+// frameBase returns the base of the running function's registers.
+func (t *coroutine) frameBase() int {
 	if t.depth == 0 {
 		return 0
 	}
 	return t.frames[t.depth-1].base
 }
 
-// packed is the table arg of a function with ..., if it needs one.
+// packed returns the arg table of a variadic function, or nil if it needs none.
 func (t *coroutine) packed(f *frame) Value {
 	if !f.fn.proto.packed {
 		return Value{}
@@ -182,7 +182,6 @@ func (t *coroutine) packed(f *frame) Value {
 	return TableOf(args)
 }
 
-// callNative runs a function in Go.
 func (t *coroutine) callNative(fn *Function, at, n, want int) error {
 	end := at + 1 + n
 	f, err := t.push(end)
@@ -194,24 +193,24 @@ func (t *coroutine) callNative(fn *Function, at, n, want int) error {
 	c.thread, c.args, c.results, c.err = t, t.stack[at+1:end:end], c.results[:0], nil
 	m := c.Meter
 	m.steps -= nativeCost
-	began := m.began
-	m.began = m.paid - m.bytes
+	began := m.nativeStart
+	m.nativeStart = m.granted - m.bytes
 	err = fn.native(c)
-	m.began = began
+	m.nativeStart = began
 	t.state.natives--
 	if err == nil {
 		err = c.err
 	}
 	if err != nil {
-		return t.raised(err)
+		return t.nativeError(err)
 	}
 	t.depth--
 	return t.results(c.results, at, want)
 }
 
-// results puts the results of a function where its caller expects them.
+// results copies a function's results to stack[at], adjusted to want values.
 func (t *coroutine) results(results []Value, at, want int) error {
-	if err := t.reach(at + len(results)); err != nil {
+	if err := t.ensure(at + len(results)); err != nil {
 		return err
 	}
 	if len(results) > fewValues {
@@ -232,8 +231,7 @@ func (t *coroutine) results(results []Value, at, want int) error {
 	return nil
 }
 
-// leave ends the frame of a function of the script, which returns n values from a place in the
-// stack.
+// leave pops a script function's frame, returning the n values at stack[from].
 func (t *coroutine) leave(from, n int) {
 	f := &t.frames[t.depth-1]
 	if t.open != nil {
@@ -254,19 +252,19 @@ func (t *coroutine) leave(from, n int) {
 	}
 }
 
-// invoke calls a function from Go, and returns where its results begin. They end at top if want is
-// -1.
+// invoke calls f from Go and returns the stack index of its results. If want is -1, they end at
+// t.top.
 func (t *coroutine) invoke(f Value, want int, args ...Value) (at int, err error) {
 	if t.depth > 0 {
 		at = t.frames[t.depth-1].end
 	}
-	if err := t.reach(at + 1 + len(args)); err != nil {
+	if err := t.ensure(at + 1 + len(args)); err != nil {
 		return 0, err
 	}
 	t.stack[at] = f
 	t.top = at + 1 + copy(t.stack[at+1:], args)
 	s, depth := t.state, t.depth
-	own := s.Meter.wait(t)
+	own := s.Meter.suspendNative(t)
 	if s.nested++; s.nested == maxNested {
 		err = t.fail("C stack overflow")
 	} else if s.nested >= maxNested+maxNested/8 {
@@ -275,14 +273,14 @@ func (t *coroutine) invoke(f Value, want int, args ...Value) (at int, err error)
 		err = t.run(depth + 1)
 	}
 	s.nested--
-	s.Meter.goOn(own)
+	s.Meter.resumeNative(own)
 	if err != nil {
 		t.unwind(depth, at)
 	}
 	return at, err
 }
 
-// unwind leaves functions that an error has ended.
+// unwind pops the frames aborted by an error.
 func (t *coroutine) unwind(depth, at int) {
 	t.depth = depth
 	if t.open != nil {
@@ -290,7 +288,7 @@ func (t *coroutine) unwind(depth, at int) {
 	}
 }
 
-// capture returns the variable in a place of the stack, for a function that uses it.
+// capture returns the open upvalue for stack[index], creating it if necessary.
 func (t *coroutine) capture(index int) *upvalue {
 	at := &t.open
 	for *at != nil && (*at).index > index {
@@ -303,7 +301,7 @@ func (t *coroutine) capture(index int) *upvalue {
 	return *at
 }
 
-// close gives the captured variables from a place of the stack on a life of their own.
+// close closes the upvalues at or above index, moving their values off the stack.
 func (t *coroutine) close(index int) {
 	for u := t.open; u != nil && u.index >= index; u = t.open {
 		t.open = u.next

@@ -1,6 +1,6 @@
-// Package lua runs scripts in Lua 5.1, as Redis has it. Two replicas that run the same script with
-// the same arguments get the same results, down to the order of tables, and reach its limits at the
-// same instruction. It knows no commands and no keys. DESIGN.md explains the choice.
+// Package lua is a deterministic Lua 5.1 interpreter that matches Redis. Replicas that run the same
+// script with the same arguments get the same results, including table order, and hit limits at the
+// same instruction. It knows nothing about commands or keys. See DESIGN.md.
 package lua
 
 // Kind is the type of a Value.
@@ -18,24 +18,24 @@ const (
 	Userdata
 )
 
-// String is the name that type() gives.
+// String returns the name reported by type().
 func (k Kind) String() string {
 	return [...]string{"nil", "boolean", "number", "string", "table", "function", "thread", "userdata"}[k]
 }
 
-// Value is a value of Lua. The zero Value is nil. Values are not compared with ==, because equal
-// strings may be different objects: see Equal.
+// Value is a Lua value. The zero Value is nil. Compare values with Equal, not ==, because equal
+// strings may be different objects.
 type Value struct {
-	ref *object // nil for nil, a mark for numbers and booleans
+	ref *object // nil for nil; a shared marker for numbers and booleans
 	num float64
 }
 
-// object is what a Value refers to. It never changes, except for hash and seen.
+// object is the referent of a Value. Only hash and seen are mutable.
 type object struct {
 	kind   Kind
-	shared bool   // several States may use it at once: nobody writes to it
-	seen   uint16 // the last count of what is alive that found it
-	hash   uint32 // of a string, 0 until it is needed; the number of any other object
+	shared bool   // shared between States and never written
+	seen   uint16 // mark of the last recount that reached the object
+	hash   uint32 // hash of a string (0 until needed), or the ID of any other object
 	text   string
 	table  *Table
 	fn     *Function
@@ -56,13 +56,13 @@ var (
 	Null  = Value{ref: &nullMark}
 )
 
-// NumberOf returns a number.
+// NumberOf returns n as a Value.
 func NumberOf(n float64) Value { return Value{&numberMark, n} }
 
-// StringOf returns a string.
+// StringOf returns s as a Value without charging for it.
 func StringOf(s string) Value { return Value{ref: &object{kind: String, text: s}} }
 
-// BooleanOf returns a boolean.
+// BooleanOf returns b as a Value.
 func BooleanOf(b bool) Value {
 	if b {
 		return True
@@ -70,10 +70,10 @@ func BooleanOf(b bool) Value {
 	return False
 }
 
-// TableOf returns a table as a value.
+// TableOf returns t as a Value.
 func TableOf(t *Table) Value { return Value{ref: &t.self} }
 
-// Kind is the type of the value.
+// Kind returns the value's type.
 func (v Value) Kind() Kind {
 	if v.ref == nil {
 		return Nil
@@ -81,16 +81,16 @@ func (v Value) Kind() Kind {
 	return v.ref.kind
 }
 
-// IsNil says whether the value is nil.
+// IsNil reports whether v is nil.
 func (v Value) IsNil() bool { return v.ref == nil }
 
-// Truth is false for nil and false, and true for everything else.
+// Truth reports whether v is neither nil nor false.
 func (v Value) Truth() bool { return v.ref != nil && v.ref != &falseMark }
 
-// Number is the value of a number, without any conversion. ok is false for other types.
+// Number returns the value of a number without conversion. ok is false for other types.
 func (v Value) Number() (n float64, ok bool) { return v.num, v.ref == &numberMark }
 
-// Text is the value of a string, without any conversion. ok is false for other types.
+// Text returns the value of a string without conversion. ok is false for other types.
 func (v Value) Text() (s string, ok bool) {
 	if v.ref == nil || v.ref.kind != String {
 		return "", false
@@ -98,7 +98,7 @@ func (v Value) Text() (s string, ok bool) {
 	return v.ref.text, true
 }
 
-// Table is the value as a table, or nil if it is none.
+// Table returns v as a table, or nil for other types.
 func (v Value) Table() *Table {
 	if v.ref == nil {
 		return nil
@@ -106,7 +106,7 @@ func (v Value) Table() *Table {
 	return v.ref.table
 }
 
-// Function is the value as a function, or nil if it is none.
+// Function returns v as a function, or nil for other types.
 func (v Value) Function() *Function {
 	if v.ref == nil {
 		return nil
@@ -114,7 +114,7 @@ func (v Value) Function() *Function {
 	return v.ref.fn
 }
 
-// Equal is the == of Lua without metamethods.
+// Equal implements Lua's raw equality.
 func (v Value) Equal(o Value) bool {
 	if v.ref == o.ref {
 		return v.ref != &numberMark || v.num == o.num

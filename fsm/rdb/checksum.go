@@ -5,8 +5,8 @@ import (
 	"hash/crc64"
 )
 
-// jones says what a byte adds to the checksum if 0 to 7 bytes follow it. Package crc64 keeps
-// such tables only for its own two polynomials: for Redis's it would make them at each call.
+// jones holds the slicing-by-8 tables of Redis's CRC-64. Package crc64 caches such tables only for
+// its own polynomials and would rebuild these on every call.
 var jones = func() (t [8]crc64.Table) {
 	t[0] = *crc64.MakeTable(0x95ac9329ac4bc9b5)
 	for i := 1; i < len(t); i++ {
@@ -17,11 +17,10 @@ var jones = func() (t [8]crc64.Table) {
 	return t
 }()
 
-func checksum(b []byte) uint64 { return checksumOn(0, b) }
+func checksum(b []byte) uint64 { return updateChecksum(0, b) }
 
-// checksumOn returns the checksum of b behind bytes that have the checksum sum. It has neither
-// of the inversions that package crc64 makes.
-func checksumOn(sum uint64, b []byte) uint64 {
+// updateChecksum extends sum with b. Unlike package crc64, it does not invert the input or output.
+func updateChecksum(sum uint64, b []byte) uint64 {
 	for ; len(b) >= 8; b = b[8:] {
 		sum ^= binary.LittleEndian.Uint64(b)
 		sum = (jones[7][byte(sum)] ^ jones[6][byte(sum>>8)]) ^ (jones[5][byte(sum>>16)] ^ jones[4][byte(sum>>24)]) ^

@@ -177,7 +177,7 @@ func TestEveryForm(t *testing.T) {
 
 // known says whether a form is read at all.
 func known(form byte) bool {
-	r := &reader{room: room}
+	r := &reader{budget: room}
 	o := &Object{Kind: 99}
 	r.object(form, o)
 	return o.Kind != 99 || o.Items != nil // a string's
@@ -358,9 +358,9 @@ func TestNodeSizes(t *testing.T) {
 // TestBounds: payloads with false lengths take no more memory than their own length and
 // the limit for allocations allow.
 func TestBounds(t *testing.T) {
-	const most, perByte = 1 << 20, 80
-	repeat := func(head []byte, piece []byte, n int) []byte {
-		return append(appendLength(head, uint64(n)), bytes.Repeat(piece, n)...)
+	const limit, perByte = 1 << 20, 80
+	repeat := func(head []byte, chunk []byte, n int) []byte {
+		return append(appendLength(head, uint64(n)), bytes.Repeat(chunk, n)...)
 	}
 	lzf := append([]byte{0xc3, 0x80, 0, 0, 0, 3, 0x80}, 0x7f, 0xff, 0xff, 0xff, 0, 'a', 0)
 	var zeros compressor
@@ -386,9 +386,9 @@ func TestBounds(t *testing.T) {
 		payload := Seal(body, Version)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, _ = Decode(payload, most)
+		_, _ = Decode(payload, limit)
 		runtime.ReadMemStats(&after)
-		if got := int(after.TotalAlloc - before.TotalAlloc); got > perByte*len(payload)+2*most || got > 8*most+2*len(payload) {
+		if got := int(after.TotalAlloc - before.TotalAlloc); got > perByte*len(payload)+2*limit || got > 8*limit+2*len(payload) {
 			t.Errorf("%s: %d bytes allocated for a payload of %d", name, got, len(payload))
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"strconv"
 )
 
-// A listpack with an item of one of three sizes has two encodings (see appendBack). A server crashes
-// when it reads the one that it does not write, and no encoding suits both. Streams are the only type
-// that cannot do without listpacks, so this file has the two ways around that.
+// A listpack item of one of three sizes, an edge item, has two incompatible encodings (see
+// appendBack). A server crashes on the encoding that it does not write itself. Only streams require
+// listpacks; this file has the two workarounds for them, Guard and Replay.
 
-// IsEdgeItem reports whether a field or value of this length has two encodings.
+// IsEdgeItem reports whether a field or value of the given length has two encodings.
 func IsEdgeItem(length int) bool { return isEdge(length + 5) }
 
 // HasEdgeItem reports whether a node has a field or value with two encodings.
@@ -20,15 +20,15 @@ func (n *StreamNode) HasEdgeItem() bool {
 		slices.ContainsFunc(n.Entries, func(e StreamEntry) bool { return slices.ContainsFunc(e.Items, isEdgeItem) })
 }
 
-// HasOldListpacks reports whether the target gets the listpacks of Redis before 8.8.
+// HasOldListpacks reports whether t uses the listpack encoding of Redis before 8.8.
 func (t Target) HasOldListpacks() bool { return t != Redis8 && t != Valkey9 }
 
-// guardKey is the name of the key that Guard writes. Redis shows it when it rejects the file.
+// guardKey is the key that Guard writes. Redis prints it when rejecting the file.
 const guardKey = "raftkv: this file would crash Redis 8.8 and later; write one with raftkv backup --for redis-8"
 
-// Guard writes a key that makes Redis 8.8 reject the file at once, rather than crash when a client
-// reads an edge item. It is a stream with a node of deleted entries only. Earlier servers accept
-// that, and drop the key because it has expired. Reader omits it.
+// Guard writes a key that makes Redis 8.8 reject the file on load, rather than crash later when a
+// client reads an edge item. The key is a stream whose only node has no live entries. Older servers
+// accept it and drop it as expired. Reader skips it.
 func (f *File) Guard() {
 	s := f.Stream(Key{Name: []byte(guardKey), Expires: 1}, 1)
 	s.onlyFilled = false
@@ -41,7 +41,7 @@ func (r *Record) isGuard() bool {
 	return r.Expires == 1 && r.Kind == Stream && string(r.Key) == guardKey
 }
 
-// StreamPayload returns the payload for t of a stream with this many nodes that have entries.
+// StreamPayload returns a stream payload for t. nodes is the number of non-empty nodes.
 func (t Target) StreamPayload(nodes int, write func(*StreamWriter)) []byte {
 	w := newWriter(nil, t.streamForm())
 	w.length(uint64(nodes))
@@ -49,9 +49,9 @@ func (t Target) StreamPayload(nodes int, write func(*StreamWriter)) []byte {
 	return w.end(uint16(t.version(false)))
 }
 
-// Replay turns a RESTORE of a stream with edge items into commands that every server since Redis 7.0
-// can run: a RESTORE of the stream's groups, an XADD for each entry, and XSETID. emit must not keep
-// its arguments. For any other value, Replay emits nothing and returns false. The errors are those of
+// Replay rewrites a RESTORE of a stream with edge items as commands that Redis 7.0 and later can
+// run: a RESTORE of the groups, one XADD per entry, and XSETID. emit must not retain its arguments.
+// For any other value, Replay emits nothing and returns false. It returns the same errors as
 // Inspect.
 func Replay(restore [][]byte, t Target, emit func(args [][]byte)) (replayed bool, err error) {
 	key, payload := restore[1], restore[3]

@@ -5,18 +5,18 @@ import (
 	"io"
 )
 
-// File writes an RDB file as its content comes, in a fixed amount of memory. The order is:
-// auxiliary fields, libraries, each database followed by its keys, and Close. Collections
-// have the plain forms, one item after the other: Redis packs the small ones when it loads
-// them. After the first error nothing more is written. Source: redis/src/rdb.c:rdbSaveRio.
+// File is a streaming RDB file writer that uses constant memory. Callers write auxiliary fields,
+// then libraries, then each database followed by its keys, and finally call Close. Collections use
+// the plain encodings; Redis packs small collections on load. After the first error, writes are
+// discarded. Source: redis/src/rdb.c:rdbSaveRio.
 type File struct {
 	w       writer
 	out     io.Writer
 	target  Target
-	sum     uint64 // of all that out has got
+	sum     uint64 // checksum of the bytes written to out
 	written int64
 	err     error
-	joined  []byte // for a string that comes in pieces
+	joined  []byte // reassembly buffer for Chunked
 }
 
 // Key is a key in a File.
@@ -26,37 +26,35 @@ type Key struct {
 }
 
 const (
-	// filePiece is how much gathers before it is written.
-	filePiece = 64 << 10
-	// longString is the length above which a file's string is not compressed, because that
-	// needs a copy of it.
+	// flushSize is the buffer size that triggers a write.
+	flushSize = 64 << 10
+	// longString is the length above which strings are left uncompressed, to avoid copying them.
 	longString = 1 << 20
 )
 
-// NewFile begins a file for a target. timedHashes says whether it will have hashes with fields
-// that expire.
+// NewFile starts a file for target t. timedHashes must be set if any hash has expiring fields.
 func NewFile(out io.Writer, t Target, timedHashes bool) *File {
 	f := &File{out: out, target: t}
 	f.w = writer{b: appendHeader(nil, t.version(timedHashes)), file: f}
-	f.w.lzf.begin(lzfHashes) // the largest table needs no search, which pays for many strings
+	f.w.lzf.begin(lzfHashes) // the full-size table needs no probing, which pays off over many strings
 	return f
 }
 
-// Aux writes an auxiliary field. Redis skips those that it does not know.
+// Aux writes an auxiliary field. Redis ignores unknown fields.
 func (f *File) Aux(name, value string) {
 	f.w.b = append(f.w.b, codeAux)
 	f.w.string([]byte(name))
 	f.w.string([]byte(value))
 }
 
-// Library writes the code of a library of functions.
+// Library writes the source of a function library.
 func (f *File) Library(code []byte) {
 	f.spill()
 	f.w.b = append(f.w.b, codeFunction)
 	f.w.string(code)
 }
 
-// Database begins a database with this many keys, of which so many expire.
+// Database starts a database with the given numbers of keys and expiring keys.
 func (f *File) Database(db, keys, expiring int) {
 	f.w.b = append(f.w.b, codeDatabase)
 	f.w.length(uint64(db))
@@ -71,8 +69,8 @@ func (f *File) String(k Key, s []byte) {
 	f.w.string(s)
 }
 
-// Pieces writes a string of n bytes. each calls fn with its pieces in order.
-func (f *File) Pieces(k Key, n int, each func(fn func(piece []byte))) {
+// Chunked writes an n-byte string. each must call fn with its chunks in order.
+func (f *File) Chunked(k Key, n int, each func(fn func(chunk []byte))) {
 	if n > longString {
 		f.key(k, formString)
 		f.w.length(uint64(n))
@@ -80,11 +78,11 @@ func (f *File) Pieces(k Key, n int, each func(fn func(piece []byte))) {
 		return
 	}
 	f.joined = f.joined[:0]
-	each(func(piece []byte) { f.joined = append(f.joined, piece...) })
+	each(func(chunk []byte) { f.joined = append(f.joined, chunk...) })
 	f.String(k, f.joined)
 }
 
-// List writes a list of n elements. each calls fn with them in order, until fn returns false.
+// List writes a list of n elements. each must yield them in order.
 func (f *File) List(k Key, n int, each func(fn func(element []byte) bool)) {
 	f.key(k, formList)
 	f.w.strings(n, each)
@@ -108,31 +106,31 @@ func (f *File) Hash(k Key, n int, each Pairs) {
 	f.w.pairs(n, each)
 }
 
-// TimedHash writes a hash of n fields, some of which expire. The target must hold those.
+// TimedHash writes a hash of n fields, some with expiry. The target must support field expiry.
 func (f *File) TimedHash(k Key, n int, each Timed) {
 	f.key(k, f.target.plainForm(Hash, true))
 	f.w.timedFor(f.target, n, each)
 }
 
-// Stream begins a stream with this many nodes that have entries. It leaves out the others.
+// Stream starts a stream. nodes is the number of non-empty nodes; empty nodes are skipped.
 func (f *File) Stream(k Key, nodes int) *StreamWriter {
 	f.key(k, f.target.streamForm())
 	f.w.length(uint64(nodes))
 	return f.target.streamWriter(&f.w)
 }
 
-// Err returns the first error of writing.
+// Err returns the first write error.
 func (f *File) Err() error { return f.err }
 
-// Close ends the file with its checksum, and returns how many bytes were written.
+// Close writes the checksum and returns the total number of bytes written.
 func (f *File) Close() (int64, error) {
 	f.w.b = append(f.w.b, codeEnd)
-	f.w.b = binary.LittleEndian.AppendUint64(f.w.b, checksumOn(f.sum, f.w.b))
+	f.w.b = binary.LittleEndian.AppendUint64(f.w.b, updateChecksum(f.sum, f.w.b))
 	f.flush()
 	return f.written, f.err
 }
 
-// key writes what comes before a value.
+// key writes the expiry, form and name that precede a value.
 func (f *File) key(k Key, form byte) {
 	f.spill()
 	if k.Expires != 0 {
@@ -142,17 +140,17 @@ func (f *File) key(k Key, form byte) {
 	f.w.string(k.Name)
 }
 
-// raw writes bytes as they are, however many.
+// raw writes b verbatim, flushing as needed.
 func (f *File) raw(b []byte) {
 	for len(b) > 0 && f.spill() {
-		n := min(len(b), filePiece)
+		n := min(len(b), flushSize)
 		f.w.b, b = append(f.w.b, b[:n]...), b[n:]
 	}
 }
 
-// spill writes what has gathered, if that is enough. It returns false after an error.
+// spill flushes the buffer if it is full. It returns false after an error.
 func (f *File) spill() bool {
-	if len(f.w.b) >= filePiece {
+	if len(f.w.b) >= flushSize {
 		f.flush()
 	}
 	return f.err == nil
@@ -162,7 +160,7 @@ func (f *File) flush() {
 	if f.err == nil {
 		var n int
 		n, f.err = f.out.Write(f.w.b)
-		f.sum, f.written = checksumOn(f.sum, f.w.b), f.written+int64(n)
+		f.sum, f.written = updateChecksum(f.sum, f.w.b), f.written+int64(n)
 	}
 	f.w.b = f.w.b[:0]
 }

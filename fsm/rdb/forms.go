@@ -1,11 +1,11 @@
 package rdb
 
-// The versions of the encoding. Redis and Valkey share them up to 11.
+// RDB versions. Redis and Valkey share the numbers up to 11.
 const (
-	// Version is the version that we write unless a Target says otherwise: Redis 7.0's.
+	// Version is the default output version, that of Redis 7.0.
 	Version = 10
 
-	versionSummed   = 5 // the first whose files have a checksum
+	versionChecksum = 5 // first version with a file checksum
 	versionRedis72  = 11
 	versionRedis74  = 12
 	versionRedis86  = 13
@@ -18,10 +18,10 @@ const (
 
 func isValkey(version int) bool { return version >= versionValkey9 }
 
-// isKnown reports whether RESTORE takes a version.
+// isKnown reports whether RESTORE accepts version.
 func isKnown(version int) bool { return version <= versionRedis88 || version == versionValkey9 }
 
-// The numbers of the forms of values. Source: redis/src/rdb.h.
+// Value encodings, called forms here and RDB_TYPE_* in redis/src/rdb.h.
 const (
 	formString           = 0
 	formList             = 1
@@ -29,7 +29,7 @@ const (
 	formZSet             = 3
 	formHash             = 4
 	formZSet2            = 5
-	formModuleOld        = 6 // of the candidates for Redis 4.0
+	formModuleOld        = 6 // Redis 4.0 release candidates
 	formModule           = 7
 	formZipmap           = 9
 	formListZiplist      = 10
@@ -44,15 +44,15 @@ const (
 	formStream2          = 19
 	formSetListpack      = 20
 	formStream3          = 21
-	formHashMetadataOld  = 22 // of the candidates for Redis 7.4
-	formHashListpackXOld = 23 // too
+	formHashMetadataOld  = 22 // Redis 7.4 release candidates
+	formHashListpackXOld = 23 // Redis 7.4 release candidates
 	formHashMetadata     = 24
 	formHashListpackX    = 25
 	formStream4          = 26
 	formStream5          = 27
 	formArray            = 28
 
-	// RESTORE takes none of these: see newer.go.
+	// RESTORE rejects the following forms; see newer.go.
 	formTemplateListpack    = 29
 	formTemplateListpackRef = 30 // only in files
 	formTemplateArray       = 31
@@ -62,14 +62,14 @@ const (
 	formSetMetadata         = 35
 	formRateLimiter         = 36
 
-	// formHashValkey is written as 22, which means something else in Redis. Here it has a
-	// number that neither uses. Source: valkey/src/rdb.h.
+	// formHashValkey is 22 on the wire, which has another meaning in Redis, so it is mapped to an
+	// unused number. Source: valkey/src/rdb.h.
 	formHashValkey = 128 + 22
-	formPathHash   = 128 + 23 // of Valkey 9.2
+	formPathHash   = 128 + 23 // Valkey 9.2
 	formUnknown    = 128
 )
 
-// formIn returns the form that a byte stands for in a version.
+// formIn maps a type byte of the given version to a form.
 func formIn(b byte, version int) byte {
 	switch {
 	case isValkey(version) && b == formHashValkey-formUnknown:
@@ -83,8 +83,8 @@ func formIn(b byte, version int) byte {
 	return b
 }
 
-// kindOf returns the type of the values in a form, if we have that type.
-func kindOf(form byte) (k Kind, ours bool) {
+// kindOf returns the type of a form. supported is false if RaftKV lacks that type.
+func kindOf(form byte) (k Kind, supported bool) {
 	switch form {
 	case formString:
 		return String, true
@@ -102,7 +102,7 @@ func kindOf(form byte) (k Kind, ours bool) {
 	return Hash, isTimed(form)
 }
 
-// isForeign reports whether a form is of a type that we do not have, but can step over.
+// isForeign reports whether form is an unsupported type that can be skipped.
 func isForeign(form byte) bool {
 	switch form {
 	case formModule, formArray, formBitmap, formRateLimiter, formPathHash:
@@ -111,13 +111,13 @@ func isForeign(form byte) bool {
 	return false
 }
 
-// isTimed says whether a form is one of a hash with fields that expire.
+// isTimed reports whether form is a hash with field expiry.
 func isTimed(form byte) bool {
 	return formHashMetadataOld <= form && form <= formHashListpackX || form == formHashValkey
 }
 
-// isPacked says whether a form is a small one that Redis keeps on RESTORE. Redis then
-// checks only the configured number of items, not their lengths.
+// isPacked reports whether form is a compact encoding that Redis keeps on RESTORE. Redis then
+// checks only the configured item count, not item lengths.
 func isPacked(form byte) bool {
 	switch form {
 	case formZSetZiplist, formHashZiplist, formHashListpack, formZSetListpack, formSetListpack, formHashListpackX, formHashListpackXOld:
@@ -126,15 +126,15 @@ func isPacked(form byte) bool {
 	return false
 }
 
-// What may stand in a file in place of a value's form.
+// Opcodes that can appear in a file in place of a form.
 const (
-	codeNoEvict     = 241 // in Redis, also in a payload
-	codeTemplate    = 242 // in Redis
-	codeKeyMeta     = 243 // in Redis, also in a payload
-	codeSlotImport  = 243 // in Valkey
+	codeNoEvict     = 241 // Redis; also in payloads
+	codeTemplate    = 242 // Redis
+	codeKeyMeta     = 243 // Redis; also in payloads
+	codeSlotImport  = 243 // Valkey
 	codeSlotInfo    = 244
 	codeFunction    = 245
-	codeOldFunction = 246 // of a candidate for Redis 7.0
+	codeOldFunction = 246 // Redis 7.0 release candidates
 	codeModuleAux   = 247
 	codeIdle        = 248
 	codeFrequency   = 249
@@ -146,8 +146,8 @@ const (
 	codeEnd         = 255
 )
 
-// hasKeyMeta says whether modules can attach data to keys in a version.
+// hasKeyMeta reports whether version lets modules attach metadata to keys.
 func hasKeyMeta(version int) bool { return version >= versionRedis86 && !isValkey(version) }
 
-// isAfter88 reports whether a version is that of a Redis after 8.8.
+// isAfter88 reports whether version is from a Redis release after 8.8.
 func isAfter88(version int) bool { return version > versionRedis88 && !isValkey(version) }

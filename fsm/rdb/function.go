@@ -1,21 +1,21 @@
 package rdb
 
-// functionsVersion is the version with which FUNCTION DUMP writes: Redis 7.2's.
+// functionsVersion is the RDB version of FUNCTION DUMP, that of Redis 7.2.
 const functionsVersion = 11
 
-// Refusal says in Redis's words why DecodeFunctions takes no libraries from a payload.
-type Refusal string
+// FunctionError is an error from DecodeFunctions, with Redis's exact text.
+type FunctionError string
 
-func (r Refusal) Error() string { return string(r) }
+func (r FunctionError) Error() string { return string(r) }
 
-// The reasons.
+// Errors returned by DecodeFunctions.
 const (
-	ErrOldFunction  Refusal = "Pre-GA function format not supported"
-	ErrNoFunction   Refusal = "given type is not a function"
-	ErrNoFunctionIn Refusal = "Failed loading library payload"
+	ErrOldFunction  FunctionError = "Pre-GA function format not supported"
+	ErrNoFunction   FunctionError = "given type is not a function"
+	ErrNoFunctionIn FunctionError = "Failed loading library payload"
 )
 
-// AppendFunctions appends the payload of FUNCTION DUMP for libraries with this code.
+// AppendFunctions appends the FUNCTION DUMP payload for the given library sources.
 func AppendFunctions(dst []byte, codes [][]byte) []byte {
 	w := &writer{b: dst, start: len(dst)}
 	for _, code := range codes {
@@ -25,10 +25,10 @@ func AppendFunctions(dst []byte, codes [][]byte) []byte {
 	return w.end(functionsVersion)
 }
 
-// DecodeFunctions returns the code of the libraries in a payload that Check has accepted. It
-// allocates no more than most bytes.
-func DecodeFunctions(payload []byte, most int) (codes [][]byte, err error) {
-	r := &reader{rest: payload[:len(payload)-footer], room: most}
+// DecodeFunctions returns the library sources in a payload that has passed Check. It allocates at
+// most limit bytes.
+func DecodeFunctions(payload []byte, limit int) (codes [][]byte, err error) {
+	r := &reader{rest: payload[:len(payload)-footer], budget: limit}
 	for len(r.rest) > 0 {
 		switch r.byte() {
 		case codeFunction:

@@ -6,7 +6,7 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Pairs calls fn for every field of a hash with its value, until fn returns false.
+// Pairs iterates over the fields and values of a hash until fn returns false.
 type Pairs func(fn func(field, value []byte) bool)
 
 // AppendHash appends the payload of a hash of n fields.
@@ -37,12 +37,12 @@ func (w *writer) pairs(n int, each Pairs) {
 	})
 }
 
-// Timed calls fn for every field of a hash with its value and its expiry time in Unix
-// milliseconds, 0 for never.
+// Timed iterates over the fields of a hash with their values and expiry times, in Unix milliseconds
+// or 0 for none.
 type Timed func(fn func(field, value []byte, expires int64))
 
-// AppendTimedHash appends the payload of a hash of n fields, some of which expire. Redis
-// knows this form since 7.4.
+// AppendTimedHash appends the payload of a hash of n fields, some with expiry. It requires Redis
+// 7.4 or later.
 func AppendTimedHash(dst []byte, n int, each Timed) []byte {
 	w := newWriter(dst, formHashMetadata)
 	w.timed(n, each)
@@ -64,7 +64,7 @@ func (w *writer) timed(n int, each Timed) {
 			return
 		}
 		if at != 0 {
-			at = at - first + 1 // relative to the earliest, which is 1
+			at = at - first + 1 // offset from the earliest time, plus 1
 		}
 		w.length(uint64(at))
 		w.string(field)
@@ -72,7 +72,7 @@ func (w *writer) timed(n int, each Timed) {
 	})
 }
 
-// timedFor writes a hash in the target's form for fields that expire.
+// timedFor writes a hash with field expiry in the target's form.
 func (w *writer) timedFor(t Target, n int, each Timed) {
 	if !t.valkeyHashes() {
 		w.timed(n, each)
@@ -92,7 +92,7 @@ func (w *writer) timedFor(t Target, n int, each Timed) {
 	})
 }
 
-// valkeyNever is the time of a field that does not expire in formHashValkey.
+// valkeyNever marks a field without expiry in formHashValkey.
 const valkeyNever = -1
 
 func (r *reader) hash(form byte, o *Object) {
@@ -110,17 +110,17 @@ func (r *reader) hash(form byte, o *Object) {
 	case formHashMetadataOld:
 		r.hashMetadata(1, o)
 	case formHashListpackX:
-		r.take(8) // the earliest time
+		r.take(8) // earliest expiry
 		r.hashListpackX(o)
 	case formHashListpackXOld:
 		r.hashListpackX(o)
 	case formHashValkey:
 		r.hashValkey(o)
 	}
-	r.refuse(len(o.Items)%2 != 0)
+	r.failIf(len(o.Items)%2 != 0)
 }
 
-// hashMetadata reads fields with expiry times that are relative to first, which is 1.
+// hashMetadata reads fields whose expiry is stored as an offset from first, plus 1.
 func (r *reader) hashMetadata(first int64, o *Object) {
 	n := r.count(3)
 	for range n {
@@ -131,13 +131,13 @@ func (r *reader) hashMetadata(first int64, o *Object) {
 		if at != 0 {
 			at += first - 1
 		}
-		r.refuse(at < 0)
+		r.failIf(at < 0)
 		o.Items = append(o.Items, r.string(), r.string())
 		o.Expires = append(o.Expires, at)
 	}
 }
 
-// hashListpackX reads a listpack of fields, each with its value and expiry time.
+// hashListpackX reads a listpack of (field, value, expiry) triples.
 func (r *reader) hashListpackX(o *Object) {
 	items := r.listpack(nil)
 	if r.bad || len(items)%3 != 0 {
@@ -146,13 +146,13 @@ func (r *reader) hashListpackX(o *Object) {
 	}
 	for i := 0; i < len(items); i += 3 {
 		at, ok := decimal.ParseInt(items[i+2])
-		r.refuse(!ok || at < 0)
+		r.failIf(!ok || at < 0)
 		o.Items = append(o.Items, items[i], items[i+1])
 		o.Expires = append(o.Expires, at)
 	}
 }
 
-// hashValkey reads fields, each with its value and expiry time.
+// hashValkey reads (field, value, expiry) triples.
 func (r *reader) hashValkey(o *Object) {
 	for range r.count(2 + 8) {
 		if !r.more(o, 3*itemSize) {
@@ -160,7 +160,7 @@ func (r *reader) hashValkey(o *Object) {
 		}
 		o.Items = append(o.Items, r.string(), r.string())
 		at := r.little(8)
-		r.refuse(at < valkeyNever)
+		r.failIf(at < valkeyNever)
 		if at == valkeyNever {
 			o.Expires = append(o.Expires, 0)
 		} else {

@@ -10,18 +10,12 @@ import (
 	"unicode/utf8"
 )
 
-// A file begins with one of two words, and digits of its version up to headerSize.
+// A file header is a magic string followed by version digits, headerSize bytes in total.
 const (
 	magicRedis  = "REDIS"
 	magicValkey = "VALKEY"
 	headerSize  = 9
 )
-
-// IsFile says whether the first bytes of something, nine or more, are those of an RDB file.
-func IsFile(start []byte) bool {
-	_, is := parseHeader(start)
-	return is
-}
 
 func parseHeader(b []byte) (version int, ok bool) {
 	if len(b) < headerSize {
@@ -48,15 +42,15 @@ func (r *Reader) header() error {
 		return err
 	case !ok:
 		b, _ = r.s.in.Peek(r.s.in.Buffered())
-		return fmt.Errorf("%w: %s", ErrNotRDB, whatElse(b))
+		return fmt.Errorf("%w: %s", ErrNotRDB, describeFile(b))
 	}
 	r.version = version
 	r.s.skip(headerSize)
 	return nil
 }
 
-// mistaken are the beginnings of what people take for an RDB file.
-var mistaken = []struct{ start, what string }{
+// lookalikes lists the signatures of files that users mistake for RDB files.
+var lookalikes = []struct{ start, what string }{
 	{"\x1f\x8b", "it is compressed; unpack it with gunzip"},
 	{"PK\x03\x04", "it is an archive; unpack it with unzip"},
 	{"\xfd7zXZ\x00", "it is compressed; unpack it with unxz"},
@@ -68,10 +62,10 @@ var mistaken = []struct{ start, what string }{
 	{"file ", "it is the manifest of an append-only directory"},
 }
 
-// whatElse says what a file with this beginning is.
-func whatElse(b []byte) string {
+// describeFile guesses the type of a file that starts with b.
+func describeFile(b []byte) string {
 	const tarMark, shown = 257, 40
-	for _, m := range mistaken {
+	for _, m := range lookalikes {
 		if bytes.HasPrefix(b, []byte(m.start)) {
 			return m.what
 		}
@@ -85,7 +79,7 @@ func whatElse(b []byte) string {
 	case len(b) < headerSize:
 		return fmt.Sprintf("all that it has is %q", b)
 	case !bytes.ContainsFunc(start, func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) && !unicode.IsSpace(c) }):
-		return "it is text" // which is not shown, because a configuration may have a password
+		return "it is text" // do not show it: a config file may contain a password
 	}
 	return fmt.Sprintf("it begins with %q", b[:headerSize])
 }

@@ -4,15 +4,15 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The two kinds of nodes of a list.
+// Quicklist node types.
 const (
-	nodePlain  = 1 // a node that is a single element
+	nodePlain  = 1 // a single unpacked element
 	nodePacked = 2
 )
 
-// nodeSizes are how many bytes the listpack of a node with several elements may have if
-// list-max-listpack-size is -1 to -5. If it is not negative, it is how many elements a
-// node may have, in up to safeSize bytes. Source: redis/src/quicklist.c.
+// nodeSizes are the node size limits for list-max-listpack-size -1 to -5. A non-negative setting
+// limits the element count instead, with nodes of up to safeSize bytes. Source:
+// redis/src/quicklist.c.
 var nodeSizes = [...]int{4096, 8192, 16384, 32768, 65536}
 
 const safeSize = 8192
@@ -33,8 +33,8 @@ func AppendList(dst []byte, node int, each func(fn func(element []byte) bool)) [
 	return w.end(Version)
 }
 
-// ListNodes returns how many nodes AppendList makes of a list, and how many bytes they
-// have together before compression.
+// ListNodes returns the number of nodes that AppendList would write and their total uncompressed
+// size.
 func ListNodes(node int, each func(fn func(element []byte) bool)) (nodes, size int) {
 	eachNode(node, each, func(node []byte) {
 		nodes++
@@ -43,14 +43,14 @@ func ListNodes(node int, each func(fn func(element []byte) bool)) (nodes, size i
 	return nodes, size
 }
 
-// OneNode says whether Redis 7.2 stores the list as a single listpack, not as a list of
-// listpacks. Source: redis/src/quicklist.c:quicklistNodeExceedsLimit.
+// OneNode reports whether Redis 7.2 would store the list as a single listpack rather than a
+// quicklist. Source: redis/src/quicklist.c:quicklistNodeExceedsLimit.
 func OneNode(node int, each func(fn func(element []byte) bool)) bool {
-	size, most := nodeLimits(node)
+	size, limit := nodeLimits(node)
 	var l listpack
 	fits := true
 	each(func(element []byte) bool {
-		if fits = l.n < most && l.size()+len(element) <= size; fits {
+		if fits = l.n < limit && l.size()+len(element) <= size; fits {
 			l.add(element)
 		}
 		return fits
@@ -58,18 +58,18 @@ func OneNode(node int, each func(fn func(element []byte) bool)) bool {
 	return fits
 }
 
-// nodeLimits returns how many bytes and elements a node may have.
-func nodeLimits(node int) (size, most int) {
+// nodeLimits returns the maximum bytes and elements per node.
+func nodeLimits(node int) (size, limit int) {
 	if node < 0 {
 		return nodeSizes[min(-node, len(nodeSizes))-1], packMany
 	}
 	return safeSize, max(node, 1)
 }
 
-// eachNode cuts a list into nodes and calls fn with the listpack of each.
+// eachNode splits a list into nodes and calls fn with each node's listpack.
 func eachNode(node int, each func(fn func(element []byte) bool), fn func(node []byte)) {
-	const overhead = 8 // about what an element takes besides its bytes
-	size, most := nodeLimits(node)
+	const overhead = 8 // approximate, per element
+	size, limit := nodeLimits(node)
 	var l listpack
 	flush := func() {
 		if l.n > 0 {
@@ -78,7 +78,7 @@ func eachNode(node int, each func(fn func(element []byte) bool), fn func(node []
 		}
 	}
 	each(func(element []byte) bool {
-		if l.n >= most || l.size()+len(element)+overhead > size {
+		if l.n >= limit || l.size()+len(element)+overhead > size {
 			flush()
 		}
 		l.add(element)
@@ -108,7 +108,7 @@ func (r *reader) list(form byte, o *Object) {
 			switch r.length() {
 			case nodePlain:
 				element := r.string()
-				r.refuse(len(element) == 0)
+				r.failIf(len(element) == 0)
 				o.Items = append(o.Items, element)
 			case nodePacked:
 				o.Items = r.listpack(o.Items)

@@ -10,24 +10,24 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// A listpack is its length in bytes (4), the number of its entries (2, 65535 for "count
-// them"), entries, and a byte 255. An entry is an encoding byte, the data that this byte
-// describes, and the length of both, backwards with 7 bits in a byte. Source:
-// redis/src/listpack.c.
+// Listpack layout (redis/src/listpack.c):
+//
+//	listpack: total bytes (4) | entry count (2; 65535 = unknown) | entries | 0xff
+//	entry:    encoding | data | size of both, stored backwards in 7-bit groups
 const (
 	packHead = 6
 	packEnd  = 0xff
 	packMany = 1<<16 - 1
 )
 
-// listpack is a listpack that is being written.
+// listpack builds a listpack.
 type listpack struct {
 	buf   []byte
 	n     int
 	short bool // see appendBack
 }
 
-// add appends an item, as a number if it is the text of one.
+// add appends an item, encoding numeric strings as integers.
 func (l *listpack) add(item []byte) {
 	if n, ok := decimal.ParseInt(item); ok {
 		l.integer(n)
@@ -75,12 +75,12 @@ func (l *listpack) begin() {
 	l.n++
 }
 
-// close writes the length of an entry after it.
+// close appends the trailing size of the entry that begins at start.
 func (l *listpack) close(start int) { l.buf = appendBack(l.buf, len(l.buf)-start, l.short) }
 
-// appendBack appends a length that can be read from its end: all bytes except the first
-// have the upper bit set. For an edge, Redis before 8.8 and Valkey before 9.1 use one byte more
-// than needed. Later ones are short, and neither can read the other's. Source:
+// appendBack appends a size that can be read backwards: every byte but the first has its high bit
+// set. For edge sizes, Redis before 8.8 and Valkey before 9.1 use one byte more than needed. Later
+// versions use the short form, and neither can read the other. Source:
 // redis/src/listpack.c:lpEncodeBacklen.
 func appendBack(b []byte, size int, short bool) []byte {
 	n := max(1, (bits.Len(uint(size))+6)/7)
@@ -99,7 +99,7 @@ func appendBack(b []byte, size int, short bool) []byte {
 
 func isEdge(size int) bool { return size == 1<<14-1 || size == 1<<21-1 || size == 1<<28-1 }
 
-// bytes returns the whole listpack.
+// bytes finishes the listpack and returns it.
 func (l *listpack) bytes() []byte {
 	if l.n == 0 {
 		l.buf = append(l.buf[:0], make([]byte, packHead)...)
@@ -110,7 +110,7 @@ func (l *listpack) bytes() []byte {
 	return l.buf
 }
 
-// size is how long the listpack is so far.
+// size returns the length that the listpack would have if finished now.
 func (l *listpack) size() int {
 	if l.n == 0 {
 		return packHead + 1
@@ -118,7 +118,7 @@ func (l *listpack) size() int {
 	return len(l.buf) + 1
 }
 
-// textSize is how many bytes an item of n bytes takes that is not the text of a number.
+// textSize returns the encoded size of a non-numeric n-byte item.
 func textSize(n int) int {
 	var buf [5]byte
 	switch {
@@ -132,45 +132,45 @@ func textSize(n int) int {
 	return n + len(appendBack(buf[:0], n, false))
 }
 
-// integerSize is how many bytes a number takes.
+// integerSize returns the encoded size of n.
 func integerSize(n int64) int {
 	var l listpack
 	l.integer(n)
 	return len(l.buf) - packHead
 }
 
-// listpack reads a string that is a listpack, and appends its items.
+// listpack reads a listpack and appends its entries to items.
 func (r *reader) listpack(items [][]byte) [][]byte { return r.unpack(r.packedString(), items) }
 
-// unpack appends the items of a listpack.
+// unpack appends the entries of the listpack b to items.
 func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
 	if r.bad || len(b) < packHead+1 || binary.LittleEndian.Uint32(b) != uint32(len(b)) || b[len(b)-1] != packEnd {
 		r.bad = true
 		return nil
 	}
-	told, before := int(binary.LittleEndian.Uint16(b[4:])), len(items)
-	items = r.grow(items, told, len(b))
-	inner := &reader{rest: b[packHead : len(b)-1], room: r.room, text: r.text, only74: r.only74}
+	declared, before := int(binary.LittleEndian.Uint16(b[4:])), len(items)
+	items = r.grow(items, declared, len(b))
+	inner := &reader{rest: b[packHead : len(b)-1], budget: r.budget, text: r.text, only74: r.only74}
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		items = append(items, inner.packed())
 	}
-	r.room, r.text, r.odd = inner.room, inner.text, r.odd || inner.odd
-	if n := len(items) - before; inner.bad || told != packMany && told != n {
+	r.budget, r.text, r.nonPortable = inner.budget, inner.text, r.nonPortable || inner.nonPortable
+	if n := len(items) - before; inner.bad || declared != packMany && declared != n {
 		r.bad = true
 	}
 	return items
 }
 
-// grow makes room for as many items as a listpack or ziplist claims to have, if that many
-// fit in its size.
-func (r *reader) grow(items [][]byte, told, size int) [][]byte {
-	if told == packMany || told > size/2 || told*itemSize > r.room {
+// grow reserves capacity for the declared item count of a listpack or ziplist, if that count is
+// plausible for its size.
+func (r *reader) grow(items [][]byte, declared, size int) [][]byte {
+	if declared == packMany || declared > size/2 || declared*itemSize > r.budget {
 		return items
 	}
-	return slices.Grow(items, told)
+	return slices.Grow(items, declared)
 }
 
-// packed reads an entry of a listpack.
+// packed reads one listpack entry.
 func (r *reader) packed() (item []byte) {
 	whole := len(r.rest)
 	switch first := r.byte(); {
@@ -188,7 +188,7 @@ func (r *reader) packed() (item []byte) {
 		item = r.take(uint64(first&0xf)<<8 | uint64(r.byte()))
 	case first == 0xf0:
 		item = r.take(uint64(r.little(4)))
-		r.refuse(len(item) > MaxValue)
+		r.failIf(len(item) > MaxValue)
 	case first <= 0xf3:
 		item = r.number(r.little(int(first) - 0xf1 + 2))
 	case first == 0xf4:
@@ -199,15 +199,15 @@ func (r *reader) packed() (item []byte) {
 	var buf [5]byte
 	size, short := whole-len(r.rest), false
 	if isEdge(size) {
-		r.odd, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
+		r.nonPortable, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
 	}
 	back := appendBack(buf[:0], size, short)
-	r.refuse(!bytes.Equal(r.take(uint64(len(back))), back))
+	r.failIf(!bytes.Equal(r.take(uint64(len(back))), back))
 	return item
 }
 
-// little reads a signed little-endian number of size bytes. A length of 4 bytes may come
-// out negative, but then r.take refuses it.
+// little reads a signed little-endian integer of size bytes. A 4-byte length may come out negative,
+// which r.take then rejects.
 func (r *reader) little(size int) int64 {
 	var v uint64
 	for i, c := range r.take(uint64(size)) {

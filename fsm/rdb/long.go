@@ -5,16 +5,17 @@ import (
 	"slices"
 )
 
-// LongStringPayload returns the payload of a string that is given in chunks, as parts to be
-// concatenated. The parts may be the chunks themselves.
+// LongStringPayload returns the payload of a chunked string as parts to concatenate. The parts may
+// alias the chunks.
 //
-// It is far quicker than AppendString, but may return another payload than Redis does: it compresses
-// each chunk on its own, and only if samples shrink to a quarter. LZF is slow on data that shrinks less.
+// It is much faster than AppendString but may not match Redis byte for byte. It compresses each
+// chunk separately, and only if samples shrink to a quarter, because LZF is slow on less
+// compressible data.
 func LongStringPayload(chunks [][]byte) (parts [][]byte) {
 	size := totalLen(chunks)
 	head, body := appendLength([]byte{formString}, uint64(size)), chunks
 	const maxOverhead = 1 + 9 + footer
-	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // RESTORE would not accept a longer payload
+	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // RESTORE would reject the uncompressed payload
 		if packed := compressChunks(chunks); totalLen(packed) < size {
 			head = appendLength([]byte{formString, number<<6 | codeLZF}, uint64(totalLen(packed)))
 			head, body = appendLength(head, uint64(size)), packed
@@ -24,7 +25,7 @@ func LongStringPayload(chunks [][]byte) (parts [][]byte) {
 	parts = slices.Concat([][]byte{head}, body, [][]byte{version})
 	sum := uint64(0)
 	for _, part := range parts {
-		sum = checksumOn(sum, part)
+		sum = updateChecksum(sum, part)
 	}
 	return append(parts, binary.LittleEndian.AppendUint64(nil, sum))
 }
@@ -47,8 +48,8 @@ func shrinksWell(chunks [][]byte) bool {
 	return totalLen(compressChunks(picked)) <= totalLen(picked)/4
 }
 
-// compressChunks returns LZF for each chunk. No reference leaves its chunk, so the results together
-// are LZF for the whole.
+// compressChunks compresses each chunk separately. No back-reference crosses a chunk, so the
+// concatenated results are valid LZF for the whole string.
 func compressChunks(chunks [][]byte) (packed [][]byte) {
 	var c compressor
 	for _, chunk := range chunks {

@@ -7,36 +7,31 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// LZF is a sequence of literal runs and references. A run is a byte below 32, the length
-// minus one, and then the bytes. A reference has the length minus two in three bits (7
-// means that one more byte of length follows) and the distance minus one in 13 bits.
-// Format and algorithm are those of liblzf (M. Lehmann), as in Redis: the output is the
-// same byte for byte.
+// LZF is a sequence of literal runs and back-references. A run is a byte below 32 holding length-1,
+// followed by the bytes. A reference holds length-2 in three bits (7 means an extra length byte
+// follows) and distance-1 in 13 bits. The algorithm is that of liblzf (M. Lehmann) as used in
+// Redis, with identical output.
 const (
 	lzfLiteral  = 32
 	lzfDistance = 1 << 13
 	lzfLength   = 264
 	lzfHashBits = 16
-	// lzfMost is how many bytes one compressed byte can stand for: a reference of three
-	// bytes stands for up to lzfLength.
-	lzfMost = lzfLength / 3
+	// lzfMaxRatio is the maximum expansion: a three-byte reference yields up to lzfLength bytes.
+	lzfMaxRatio = lzfLength / 3
 )
 
 func lzfHash(b []byte) uint32 { return lzfHashOf(uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2])) }
 
 func lzfHashOf(v uint32) uint32 { return (v>>(24-lzfHashBits) - v*5) & (lzfHashes - 1) }
 
-// compressor compresses strings one after the other. The zero value is ready for use.
+// compressor is a reusable LZF compressor. The zero value is ready to use.
 type compressor struct {
-	// last says where bytes with a hash were last seen, plus base. A number below base
-	// comes from an earlier string, so the table need not be cleared for each string. Its
-	// size is a power of two: at least twice the length of the longest string, so that
-	// short strings do not pay for 256 KiB, but at most lzfHashes, which a long string
-	// may fill.
+	// last maps a hash to its latest position plus base. Values below base are stale, so the table
+	// need not be cleared between strings. Its size is a power of two, at least twice the longest
+	// input and at most lzfHashes, so short strings avoid a 256 KiB table.
 	last []uint32
-	// hashes says, in a smaller table, which hash a place belongs to. A hash takes the
-	// first free place from its own on. So the size of the table does not change the
-	// output.
+	// hashes stores the full hash of each slot when last is smaller than lzfHashes. Collisions are
+	// resolved by linear probing, so the table size does not affect the output.
 	hashes []uint16
 	base   uint32
 	out    []byte
@@ -44,9 +39,9 @@ type compressor struct {
 
 const lzfHashes = 1 << lzfHashBits
 
-// begin prepares the table for a string.
+// begin prepares the table for an n-byte string.
 func (c *compressor) begin(n int) {
-	const most = 1 << 31
+	const limit = 1 << 31
 	size := lzfHashes
 	if n < lzfHashes/2 {
 		size = 1 << bits.Len(uint(2*n-1))
@@ -57,15 +52,14 @@ func (c *compressor) begin(n int) {
 		if size < lzfHashes {
 			c.hashes = make([]uint16, size)
 		}
-	case c.base > most-1-uint32(min(n, most-1)):
+	case c.base > limit-1-uint32(min(n, limit-1)):
 		clear(c.last)
 		c.base = 1
 	}
 }
 
-// see notes that bytes with this hash are at a position, and returns their position
-// before that, or a negative number if there is none.
-func (c *compressor) see(hash uint32, at int) (from int) {
+// swap records position at for hash and returns the previous position, or a negative number.
+func (c *compressor) swap(hash uint32, at int) (from int) {
 	i := hash
 	if c.hashes != nil {
 		mask := uint32(len(c.last) - 1)
@@ -79,13 +73,13 @@ func (c *compressor) see(hash uint32, at int) (from int) {
 	return from
 }
 
-// match returns the first position from at on whose three bytes were seen within reach, and where
-// that was. If there is none, from is 0.
+// match finds the first position at or after at whose three bytes occurred within lzfDistance. from
+// is the earlier position, or 0 if there is no match.
 func (c *compressor) match(in []byte, at int) (_, from int) {
 	v := uint32(in[at])<<8 | uint32(in[at+1])
 	for ; at < len(in)-2; at++ {
 		v = v<<8&0xffffff | uint32(in[at+2])
-		from = c.see(lzfHashOf(v), at)
+		from = c.swap(lzfHashOf(v), at)
 		if from >= 1 && at-from <= lzfDistance && in[from] == in[at] && in[from+1] == in[at+1] && in[from+2] == in[at+2] {
 			return at, from
 		}
@@ -93,11 +87,11 @@ func (c *compressor) match(in []byte, at int) (_, from int) {
 	return at, 0
 }
 
-// compress returns the compressed form, or nil if it would not save at least four bytes.
-// The result is valid until the next call.
+// compress returns the compressed form of in, or nil if that would save fewer than four bytes. The
+// result is valid until the next call.
 func (c *compressor) compress(in []byte) []byte {
-	room := len(in) - 4
-	if room <= 0 || uint64(len(in)) >= 1<<31 {
+	limit := len(in) - 4
+	if limit <= 0 || uint64(len(in)) >= 1<<31 {
 		return nil
 	}
 	c.begin(len(in))
@@ -105,27 +99,27 @@ func (c *compressor) compress(in []byte) []byte {
 	if len(in) > bigcopy.Chunk { // append would copy the output without preemption
 		c.out = bigcopy.Grow(c.out[:0], len(in))
 	}
-	p := packing{in: in, out: append(c.out[:0], 0)}
+	p := lzfEncoder{in: in, out: append(c.out[:0], 0)}
 	defer func() { c.out = p.out }()
 	for p.at < len(in)-2 {
 		at, from := c.match(in, p.at)
-		if at > p.at && !p.literals(at, room) {
+		if at > p.at && !p.literals(at, limit) {
 			return nil
 		}
 		if from == 0 {
 			break
 		}
-		if !p.reference(from, room) {
+		if !p.reference(from, limit) {
 			return nil
 		}
 		if p.at >= len(in)-2 {
 			break
 		}
-		for i := p.at - 2; i < p.at; i++ { // later matches may begin at the end of this one
-			c.see(lzfHash(in[i:]), i)
+		for i := p.at - 2; i < p.at; i++ { // later matches may start at the end of this match
+			c.swap(lzfHash(in[i:]), i)
 		}
 	}
-	if len(p.out)+3 > room {
+	if len(p.out)+3 > limit {
 		return nil
 	}
 	p.copyUpTo(len(in))
@@ -133,24 +127,24 @@ func (c *compressor) compress(in []byte) []byte {
 	return p.out
 }
 
-// packing is a string that is being compressed. In out, there is always a length byte
-// ready for the next literal run.
-type packing struct {
+// lzfEncoder is the state of one compression. out always holds a placeholder for the length byte of
+// the current literal run.
+type lzfEncoder struct {
 	in, out []byte
 	at, run int
 }
 
-// literals writes the bytes up to end as they are. It returns false if there is no room.
-func (p *packing) literals(end, room int) bool {
-	before := end - p.at - 1 // the last one
-	if len(p.out)+before+(p.run+before)/lzfLiteral >= room {
+// literals copies the input up to end. It returns false if the output would reach limit.
+func (p *lzfEncoder) literals(end, limit int) bool {
+	before := end - p.at - 1 // literals before the last
+	if len(p.out)+before+(p.run+before)/lzfLiteral >= limit {
 		return false
 	}
 	p.copyUpTo(end)
 	return true
 }
 
-func (p *packing) copyUpTo(end int) {
+func (p *lzfEncoder) copyUpTo(end int) {
 	for p.at < end {
 		n := min(end-p.at, lzfLiteral-p.run)
 		p.out = append(p.out, p.in[p.at:p.at+n]...)
@@ -161,7 +155,7 @@ func (p *packing) copyUpTo(end int) {
 	}
 }
 
-func (p *packing) endRun() {
+func (p *lzfEncoder) endRun() {
 	if p.run > 0 {
 		p.out[len(p.out)-p.run-1] = byte(p.run - 1)
 	} else {
@@ -170,23 +164,22 @@ func (p *packing) endRun() {
 	p.run = 0
 }
 
-// reference writes a reference to the bytes at from that equal those here. It returns
-// false if there is no room.
-func (p *packing) reference(from, room int) bool {
+// reference emits a back-reference to from. It returns false if the output would reach limit.
+func (p *lzfEncoder) reference(from, limit int) bool {
 	end := len(p.out) + 3 + 1
 	if p.run == 0 {
 		end--
 	}
-	if end >= room {
+	if end >= limit {
 		return false
 	}
 	p.endRun()
 	n := 3
-	most := min(len(p.in)-p.at-2, lzfLength)
-	for n+8 <= most && binary.LittleEndian.Uint64(p.in[from+n:]) == binary.LittleEndian.Uint64(p.in[p.at+n:]) {
+	maxLen := min(len(p.in)-p.at-2, lzfLength)
+	for n+8 <= maxLen && binary.LittleEndian.Uint64(p.in[from+n:]) == binary.LittleEndian.Uint64(p.in[p.at+n:]) {
 		n += 8
 	}
-	for n < most && p.in[from+n] == p.in[p.at+n] {
+	for n < maxLen && p.in[from+n] == p.in[p.at+n] {
 		n++
 	}
 	p.out = append(appendReference(p.out, n, p.at-from-1), 0)
@@ -204,16 +197,16 @@ func appendReference(out []byte, n, distance int) []byte {
 	return append(out, byte(distance))
 }
 
-// decompress returns the size bytes that in stands for, or nil if in is invalid.
+// decompress expands in to exactly size bytes. It returns nil if in is invalid.
 func decompress(in []byte, size int) []byte { return decompressInto([]byte{}, in, size) }
 
-// decompressInto is decompress with a buffer that it uses if that is large enough.
+// decompressInto is like decompress but reuses buf if it is large enough.
 func decompressInto(buf, in []byte, size int) []byte {
-	if size > len(in)*lzfMost {
+	if size > len(in)*lzfMaxRatio {
 		return nil
 	}
 	out := buf[:0]
-	if out == nil || cap(out) < size { // nil stands for damage, also if size is 0
+	if out == nil || cap(out) < size { // nil means invalid, so allocate even if size is 0
 		out = make([]byte, 0, size)
 	}
 	for len(in) > 0 && out != nil {
@@ -225,9 +218,9 @@ func decompressInto(buf, in []byte, size int) []byte {
 	return out
 }
 
-// decompressChunk appends about bigcopy.Chunk more bytes to out, and returns the rest of in. out is
-// nil if in is invalid or stands for more than size bytes. The loop spends nearly all its time in
-// copies, which the runtime cannot preempt; it can at each call of this function.
+// decompressChunk appends about bigcopy.Chunk bytes to out and returns the rest of in. It returns
+// nil if in is invalid or expands beyond size. The loop consists almost entirely of copies, which
+// cannot be preempted, so each call provides a preemption point.
 //
 //go:noinline
 func decompressChunk(out, in []byte, size int) (_, rest []byte) {

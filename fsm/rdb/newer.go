@@ -9,17 +9,17 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// RESTORE takes nothing later than Redis 8.8 and Valkey 9.1. Reader and Inspect rewrite what later
-// servers produce, so an import needs no new cluster version for a new Redis.
+// RESTORE accepts nothing newer than Redis 8.8 and Valkey 9.1. Reader and Inspect rewrite the
+// output of later servers, so importing from a new Redis release needs no new cluster version.
 
-// IsTested reports whether this package knows all types of a version. It reads later versions too,
-// up to the first value of an unknown type.
+// IsTested reports whether this package knows every type in version. Later versions are read up to
+// the first unknown type.
 func IsTested(version int) bool {
 	return version <= versionRedis812 || isValkey(version) && version <= versionValkey92
 }
 
-// restorableVersion returns the version for a payload that holds a value of this version in one of
-// the forms that RESTORE takes.
+// restorableVersion returns the payload version that RESTORE accepts for a value from the given
+// version.
 func restorableVersion(version int) uint16 {
 	if isValkey(version) {
 		return versionValkey9
@@ -27,8 +27,8 @@ func restorableVersion(version int) uint16 {
 	return uint16(min(version, versionRedis88))
 }
 
-// PayloadVersion returns the version of a payload from any server. The error is ErrPayload. A checksum
-// of 0 stands for none: Redis 8.10 replicates HIMPORT SET as a RESTORE without one.
+// PayloadVersion returns the version of a payload from any server, or ErrPayload. A zero checksum
+// is accepted, because Redis 8.10 replicates HIMPORT SET as a RESTORE without a checksum.
 func PayloadVersion(payload []byte) (int, error) {
 	n := len(payload) - footer
 	if n < 0 {
@@ -40,8 +40,8 @@ func PayloadVersion(payload []byte) (int, error) {
 	return versionOf(payload), nil
 }
 
-// Reseal returns a payload that PayloadVersion has accepted, with a version and a checksum that Check
-// accepts. It does not convert the content.
+// Reseal gives a payload that passed PayloadVersion a version and checksum that Check accepts. The
+// content is not converted.
 func Reseal(payload []byte) []byte {
 	if isKnown(versionOf(payload)) && binary.LittleEndian.Uint64(payload[len(payload)-8:]) != 0 {
 		return payload
@@ -49,12 +49,12 @@ func Reseal(payload []byte) []byte {
 	return Seal(slices.Clone(payload[:len(payload)-footer]), restorableVersion(versionOf(payload)))
 }
 
-// isConverted reports whether a form holds one of our types, but is unknown to RESTORE.
+// isConverted reports whether form holds a supported type in an encoding that RESTORE rejects.
 func isConverted(form byte) bool {
 	return formTemplateListpack <= form && form <= formTemplateArrayRef || form == formSetListpackX || form == formSetMetadata
 }
 
-// convert reads such a value, and makes it a plain hash or set.
+// convert reads a value in such an encoding and re-encodes it as a plain hash or set.
 func (r *Reader) convert(form byte) {
 	v := plainValue{payload: r.value[:0], limit: r.MaxValue}
 	if form == formSetListpackX || form == formSetMetadata {
@@ -70,11 +70,10 @@ func (r *Reader) convert(form byte) {
 	}
 }
 
-// plainValue builds the payload of a collection, one item after the other. Beyond its limit it only
-// counts.
+// plainValue builds the payload of a collection item by item. Past its limit it only counts bytes.
 type plainValue struct {
 	payload []byte
-	size    int64 // with the footer
+	size    int64 // including the footer
 	limit   int
 }
 
@@ -91,7 +90,7 @@ func (v *plainValue) add(item []byte) {
 	}
 }
 
-// template is a list of field names that hashes share. A file has its templates before its keys.
+// template is a list of field names shared by several hashes. Templates precede the keys in a file.
 type template struct {
 	id     uint64
 	fields [][]byte
@@ -101,7 +100,7 @@ func (r *Reader) findTemplate(id uint64) (int, bool) {
 	return slices.BinarySearchFunc(r.templates, id, func(t template, id uint64) int { return cmp.Compare(t.id, id) })
 }
 
-// readTemplate reads the ID, the number of fields, and the fields.
+// readTemplate reads a template's ID, field count and fields.
 func (r *Reader) readTemplate() {
 	t := template{id: r.s.length(), fields: r.texts()}
 	if at, twice := r.findTemplate(t.id); twice {
@@ -120,7 +119,7 @@ func (r *Reader) templateFields(id uint64) [][]byte {
 	return r.templates[at].fields
 }
 
-// inlineFields reads the template of a payload: 0 and a listpack, or 1 and a count of strings.
+// inlineFields reads a template embedded in a payload: 0 and a listpack, or 1 and counted strings.
 func (r *Reader) inlineFields() [][]byte {
 	switch format := r.s.length(); format {
 	case 0:
@@ -133,8 +132,8 @@ func (r *Reader) inlineFields() [][]byte {
 	}
 }
 
-// templateHash reads a hash whose fields are those of a template. The values are strings, or a
-// listpack that begins with the template's ID.
+// templateHash reads a hash that takes its field names from a template. The values are either
+// strings or a listpack that starts with the template ID.
 func (r *Reader) templateHash(form byte, v *plainValue) {
 	var fields, packed [][]byte
 	switch form {
@@ -171,8 +170,8 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 	}
 }
 
-// timedSet reads a set whose members may expire. After the earliest time comes a listpack of members,
-// each before its time, or a count of members, each after its time. The time 0 means never.
+// timedSet reads a set with member expiry. After the earliest expiry comes either a listpack of
+// (member, time) pairs or a count and (time, member) pairs. A time of 0 means no expiry.
 func (r *Reader) timedSet(form byte, v *plainValue) {
 	r.s.skip(8)
 	expires := false
@@ -206,9 +205,9 @@ func (r *Reader) texts() (all [][]byte) {
 	return all
 }
 
-// listpack reads a string that is a listpack, and returns its items.
+// listpack reads a listpack and returns its items.
 func (r *Reader) listpack() [][]byte {
-	inner := reader{room: Room}
+	inner := reader{budget: Room}
 	items := inner.unpack(r.text(nil), nil)
 	if inner.bad {
 		r.s.damaged("a listpack cannot be read")

@@ -1,8 +1,7 @@
-// Package rdb reads and writes the payloads of DUMP and RESTORE: Redis's own encoding of
-// values in RDB files, with a version and a checksum. It writes as Redis 7.0 does, or for a
-// Target. It reads what Redis up to 8.8 and Valkey up to 9.1 write. Each type has a file here.
-// It also writes and reads whole RDB files (File, Reader). The package knows none of our
-// structures: it is given a value piece by piece, and returns one as plain content.
+// Package rdb reads and writes Redis's RDB encoding: DUMP and RESTORE payloads, and whole files
+// (File and Reader). It writes the format of Redis 7.0 or of a given Target, and reads the formats
+// of Redis up to 8.8 and Valkey up to 9.1. It is independent of RaftKV's data structures: values
+// are passed in through iterators and returned as an Object. See DESIGN.md.
 package rdb
 
 import (
@@ -13,16 +12,16 @@ import (
 	"math"
 )
 
-// ErrPayload says that a payload has an unknown version or a wrong checksum.
+// ErrPayload is returned for a payload with an unknown version or a bad checksum.
 var ErrPayload = errors.New("version or checksum of a payload are wrong")
 
-// ErrFormat says that a payload does not hold a value.
+// ErrFormat is returned for a payload whose content is malformed.
 var ErrFormat = errors.New("payload does not hold a value")
 
-// Kind is a type of values.
+// Kind is a Redis data type.
 type Kind byte
 
-// The types of Redis.
+// The Redis data types.
 const (
 	String Kind = iota
 	List
@@ -32,33 +31,33 @@ const (
 	Stream
 )
 
-// String returns the name that TYPE gives.
+// String returns the name as reported by TYPE.
 func (k Kind) String() string {
 	return [...]string{"string", "list", "set", "zset", "hash", "stream"}[k]
 }
 
-// Object is a value as plain content. Its bytes may point into the payload.
+// Object is a decoded value. Its slices may alias the payload.
 type Object struct {
 	Kind Kind
-	// Items are the bytes of a string, the elements of a list in order, the members of a
-	// set or sorted set, or the fields of a hash, each followed by its value.
+	// Items holds a string's bytes, a list's elements, the members of a set or sorted set, or a
+	// hash's alternating fields and values.
 	Items [][]byte
 	// Scores are the scores of a sorted set's members.
 	Scores []float64
-	// Expires are the expiry times of all fields of a hash, in Unix milliseconds, 0 for
-	// never. It is nil if none expires.
+	// Expires holds the expiry of each hash field in Unix milliseconds, or 0 for none. It is nil if
+	// no field expires.
 	Expires []int64
-	// Packed says that the value had one of Redis's small forms. Redis keeps that form
-	// after RESTORE, however long the items are.
+	// Packed is set if the value used a compact encoding, which Redis keeps after RESTORE
+	// regardless of item lengths.
 	Packed bool
 	// Stream is a stream's content.
 	Stream *StreamObject
 }
 
-// footer is how many bytes version and checksum take.
+// footer is the size of the version and checksum.
 const footer = 2 + 8
 
-// Seal completes a payload: it appends the version and the checksum.
+// Seal appends the version and checksum to a payload.
 func Seal(b []byte, version uint16) []byte {
 	b = binary.LittleEndian.AppendUint16(b, version)
 	return binary.LittleEndian.AppendUint64(b, checksum(b))
@@ -68,7 +67,7 @@ func versionOf(payload []byte) int {
 	return int(binary.LittleEndian.Uint16(payload[len(payload)-footer:]))
 }
 
-// Check returns ErrPayload if a payload is damaged or has an unknown version.
+// Check returns ErrPayload if payload has a bad checksum or an unknown version.
 func Check(payload []byte) error {
 	n := len(payload) - footer
 	if n < 0 || !isKnown(versionOf(payload)) || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
@@ -77,7 +76,7 @@ func Check(payload []byte) error {
 	return nil
 }
 
-// Check74 is Check for a cluster with members that know no version after Redis 7.4's.
+// Check74 is like Check but rejects versions after Redis 7.4, as older cluster members do.
 func Check74(payload []byte) error {
 	if len(payload) >= footer && versionOf(payload) > versionRedis74 {
 		return ErrPayload
@@ -85,32 +84,32 @@ func Check74(payload []byte) error {
 	return Check(payload)
 }
 
-// Decode returns the value of a payload that Check has accepted. The error is ErrFormat.
-// It allocates no more than most bytes.
-func Decode(payload []byte, most int) (*Object, error) {
-	return (&reader{room: most}).payload(payload)
+// Decode decodes a payload that has passed Check, allocating at most limit bytes. It returns
+// ErrFormat on failure.
+func Decode(payload []byte, limit int) (*Object, error) {
+	return (&reader{budget: limit}).payload(payload)
 }
 
-// Room is how much a value may unpack to in DecodeParts. An item counts 24 bytes, or 44 if it is
-// a number, and what was compressed counts its plain length besides.
+// MaxDecoded limits the decoded size of a value in DecodeParts. Each item counts as 24 bytes (44
+// for an integer), plus its uncompressed length if it was compressed.
 const Room = 3 << 30
 
 const (
-	// partSize is how much is unpacked before it is handed on.
+	// partSize is the decoded size at which a part is passed to the callback.
 	partSize = 256 << 10
-	// partRoom is the limit for a part, which cannot end within a string or a listpack.
-	partRoom = MaxValue + 2*partSize
+	// partBudget is the hard limit for a part, which cannot end inside a string or listpack.
+	partBudget = MaxValue + 2*partSize
 )
 
-// DecodeParts is Decode for values of any size, in little memory. It calls fn with the same
-// Object again and again: each time it has the next Items, Scores, Expires or Stream.Nodes, and
-// the last time also the rest of the Stream. The error, ErrFormat, may come after some calls. It
-// also comes if fn returns false.
+// DecodeParts is like Decode but streams the value in parts to bound memory. It calls fn repeatedly
+// with the same Object, holding the next Items, Scores, Expires or Stream.Nodes; the last call also
+// carries the rest of the Stream. It returns ErrFormat if the payload is invalid, possibly after
+// some calls, or if fn returns false.
 func DecodeParts(payload []byte, fn func(*Object) bool) error { return inParts(fn).all(payload) }
 
-// DecodeUnlimited is DecodeParts without Room, for a process that serves nobody meanwhile.
+// DecodeUnlimited is like DecodeParts without the MaxDecoded limit. It is for offline use.
 func DecodeUnlimited(payload []byte, fn func(*Object) bool) error {
-	return (&reader{room: math.MaxInt, parts: &parts{fn: fn, room: math.MaxInt64, each: math.MaxInt}}).all(payload)
+	return (&reader{budget: math.MaxInt, parts: &parts{fn: fn, budget: math.MaxInt64, perPart: math.MaxInt}}).all(payload)
 }
 
 func (r *reader) all(payload []byte) error {
@@ -122,25 +121,25 @@ func (r *reader) all(payload []byte) error {
 }
 
 func inParts(fn func(*Object) bool) *reader {
-	return &reader{room: partRoom, parts: &parts{fn: fn, room: Room, each: partRoom}}
+	return &reader{budget: partBudget, parts: &parts{fn: fn, budget: Room, perPart: partBudget}}
 }
 
-// parts takes a value piece by piece.
+// parts is the state of a streaming decode.
 type parts struct {
-	fn    func(*Object) bool
-	room  int64 // what is left of Room
-	each  int   // the room of one part
-	items bool  // fn has got some
+	fn      func(*Object) bool
+	budget  int64 // remainder of MaxDecoded
+	perPart int   // budget of each part
+	items   bool  // fn has received at least one item
 }
 
-// more is called before an item. It hands on what has gathered, if that is enough, and then
-// takes n bytes from the room.
+// more must be called before each item. It flushes the current part if it is full, then charges n
+// bytes to the budget.
 func (r *reader) more(o *Object, n uint64) bool {
-	if p := r.parts; p != nil && p.each-r.room >= partSize && !r.bad {
-		p.room -= int64(p.each - r.room)
+	if p := r.parts; p != nil && p.perPart-r.budget >= partSize && !r.bad {
+		p.budget -= int64(p.perPart - r.budget)
 		p.items = p.items || len(o.Items) > 0
-		r.refuse(p.room < 0 || !p.fn(o))
-		r.room = p.each
+		r.failIf(p.budget < 0 || !p.fn(o))
+		r.budget = p.perPart
 		o.Items, o.Scores, o.Expires = o.Items[:0], o.Scores[:0], o.Expires[:0]
 		if o.Stream != nil {
 			o.Stream.Nodes = o.Stream.Nodes[:0]
@@ -149,10 +148,10 @@ func (r *reader) more(o *Object, n uint64) bool {
 	return r.allocate(n)
 }
 
-// Decode74 is Decode for a payload that Check74 has accepted. It refuses just what those
-// members refuse.
-func Decode74(payload []byte, most int) (*Object, error) {
-	return (&reader{room: most, only74: true}).payload(payload)
+// Decode74 is like Decode for a payload that has passed Check74. It rejects exactly what older
+// cluster members reject.
+func Decode74(payload []byte, limit int) (*Object, error) {
+	return (&reader{budget: limit, only74: true}).payload(payload)
 }
 
 func (r *reader) payload(payload []byte) (*Object, error) {
@@ -174,18 +173,18 @@ func (r *reader) payload(payload []byte) (*Object, error) {
 	return o, nil
 }
 
-// skipKeyMeta passes over what modules have attached to the key.
+// skipKeyMeta skips the key's module metadata.
 func (r *reader) skipKeyMeta() {
 	s := source{in: bufio.NewReader(bytes.NewReader(r.rest))}
 	s.skipKeyMeta()
-	r.refuse(s.err != nil)
+	r.failIf(s.err != nil)
 	r.take(uint64(s.offset()))
 }
 
-// object reads a value that has this form.
+// object reads a value of the given form.
 func (r *reader) object(form byte, o *Object) {
-	kind, ours := kindOf(form)
-	if !ours || r.only74 && form > formStream3 && form != formHashMetadata && form != formHashListpackX {
+	kind, supported := kindOf(form)
+	if !supported || r.only74 && form > formStream3 && form != formHashMetadata && form != formHashListpackX {
 		r.bad = true
 		return
 	}
@@ -206,11 +205,11 @@ func (r *reader) object(form byte, o *Object) {
 	}
 }
 
-// MaxUnpacked is how many bytes one string in a payload can unpack to.
-func MaxUnpacked(payload []byte) int { return min(len(payload)*lzfMost, MaxValue) }
+// MaxUnpacked bounds the decompressed size of any one string in payload.
+func MaxUnpacked(payload []byte) int { return min(len(payload)*lzfMaxRatio, MaxValue) }
 
-// StringLen returns the length that the payload of a string declares, without checking the rest. ok
-// is false for other payloads, for numbers, and for an impossible length.
+// StringLen returns the declared length of a string payload without validating the rest. ok is
+// false for other types, integer encodings and impossible lengths.
 func StringLen(payload []byte) (n int, ok bool) {
 	r := reader{rest: payload}
 	if r.byte() != formString {
@@ -219,7 +218,7 @@ func StringLen(payload []byte) (n int, ok bool) {
 	size, code := r.lengthOr()
 	limit := min(len(payload), MaxValue)
 	if code {
-		r.refuse(size != codeLZF)
+		r.failIf(size != codeLZF)
 		r.length()
 		size, limit = r.length(), MaxUnpacked(payload)
 	}

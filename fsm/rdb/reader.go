@@ -11,15 +11,15 @@ import (
 	"slices"
 )
 
-// Reader reads an RDB file of Redis up to 8.12 or Valkey up to 9.2, record by record. It holds
-// one value at a time, and does not look inside collections: RESTORE checks those. Source:
+// Reader reads an RDB file from Redis up to 8.12 or Valkey up to 9.2, one record at a time. It does
+// not validate the contents of collections; RESTORE does. Source:
 // redis/src/rdb.c:rdbLoadRioWithLoadingCtx.
 type Reader struct {
-	// SkipValues makes Next pass over the values of keys in a fixed amount of memory. Their
-	// records then have no Value. It may be changed between calls.
+	// SkipValues makes Next skip key values in constant memory, leaving Record.Value unset. It may
+	// be changed between calls.
 	SkipValues bool
-	// MaxValue is the longest Value: a key with a longer one is Foreign. It begins as the
-	// constant of that name.
+	// MaxValue is the maximum length of a Value; larger keys are reported as Foreign. It defaults
+	// to the constant MaxValue.
 	MaxValue int
 
 	s          source
@@ -28,52 +28,52 @@ type Reader struct {
 	record     Record
 	key, value []byte
 	templates  []template // ordered by ID
-	err        error      // what Next returns from now on
+	err        error      // sticky error
 }
 
-// MaxValue is the longest string, and the longest payload, that a command can carry.
+// MaxValue is the maximum length of a string or payload in a command.
 const MaxValue = 512 << 20
 
-// Record is a part of a file.
+// Record is one item of a file.
 type Record struct {
-	What What
+	What RecordType
 	DB   int
-	// Key is a key, or the name of an auxiliary field. It is nil in a Foreign record that is
-	// not about a key; the key without a name is empty, but not nil.
+	// Key is the key or auxiliary field name. It is nil for a Foreign record without a key; an
+	// empty key name is non-nil.
 	Key []byte
-	// Expires is in Unix milliseconds, 0 for never. It may have passed.
+	// Expires is in Unix milliseconds, or 0 for none. It may be in the past.
 	Expires int64
 	Kind    Kind
-	// Value is the plain bytes of a String, a payload for RESTORE of any other Kind, the
-	// value of an auxiliary field, or the code of a library.
+	// Value is a String's raw bytes, a RESTORE payload for other kinds, an auxiliary field's value,
+	// or a library's source.
 	Value []byte
-	// Size is how long the Value of a key is, also if it was passed over.
+	// Size is the length of a key's Value, even if it was skipped.
 	Size int64
-	// Keys is how many keys Sizes announces. That includes some that may have expired.
+	// Keys is the key count of a Sizes record, including expired keys.
 	Keys int
-	// Why says what a Foreign record is, such as "a value of the module type ReJSON-RL". It is
-	// the same for all of a sort, so that they can be counted.
+	// Why describes a Foreign record, for example "a value of the module type ReJSON-RL". Records
+	// of the same type share a description, so they can be counted.
 	Why string
-	// Lost is what a Value has that RESTORE does not keep.
+	// Lost lists the parts of Value that RESTORE drops.
 	Lost []Loss
 }
 
-// What is a sort of records.
-type What uint8
+// RecordType is the type of a Record.
+type RecordType uint8
 
-// The sorts of records.
+// Record types.
 const (
-	Aux     What = iota + 1 // an auxiliary field, such as redis-ver
-	Library                 // of functions
-	Sizes                   // of the database that begins; files before Redis 3.2 have none
-	Value                   // a key with its value
-	Foreign                 // what we cannot take, and have stepped over
+	Aux     RecordType = iota + 1 // an auxiliary field, such as redis-ver
+	Library                       // a function library
+	Sizes                         // start of a database; absent before Redis 3.2
+	Value                         // a key with its value
+	Foreign                       // unsupported data that was skipped
 )
 
-// Loss is a part of a value that we have no place for, in words for a report.
+// Loss describes, for a report, a part of a value that RaftKV cannot store.
 type Loss string
 
-// What can be lost of a value.
+// Possible losses.
 const (
 	LostKeyMeta      Loss = "data that a module has attached to the key"
 	LostProducers    Loss = "the IDs by which XADD IDMP knows an entry that is sent twice"
@@ -82,21 +82,21 @@ const (
 	LostNoEvict      Loss = "the protection from eviction that BLESS has given the key"
 )
 
-// What is wrong with a file. The errors of a Reader wrap one of these, or that of its input.
+// Errors returned by a Reader wrap one of these, or an error from the underlying reader.
 var (
-	ErrNotRDB   = errors.New("not an RDB file")
-	ErrNewer    = errors.New("the RDB file is of a newer server")
-	ErrCutOff   = errors.New("the RDB file is cut off")
-	ErrChecksum = errors.New("the checksum of the RDB file is wrong")
-	ErrDamaged  = errors.New("the RDB file is damaged")
+	ErrNotRDB    = errors.New("not an RDB file")
+	ErrNewer     = errors.New("the RDB file is of a newer server")
+	ErrTruncated = errors.New("the RDB file is cut off")
+	ErrChecksum  = errors.New("the checksum of the RDB file is wrong")
+	ErrDamaged   = errors.New("the RDB file is damaged")
 )
 
-// NewReader reads the header of a file. If r is a *bufio.Reader, no byte behind the file is
-// taken from it; but nobody else may use it until Next has returned io.EOF.
+// NewReader reads the file header. If r is a *bufio.Reader, nothing past the end of the file is
+// consumed, but r must not be used elsewhere until Next returns io.EOF.
 func NewReader(r io.Reader) (*Reader, error) {
 	in, buffered := r.(*bufio.Reader)
 	if !buffered {
-		in = bufio.NewReaderSize(r, filePiece)
+		in = bufio.NewReaderSize(r, flushSize)
 	}
 	file := &Reader{MaxValue: MaxValue, s: source{in: in}, key: []byte{}, value: []byte{}}
 	if err := file.header(); err != nil {
@@ -105,16 +105,13 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return file, nil
 }
 
-// Version is the version of the file's format.
-func (r *Reader) Version() int { return r.version }
-
-// Offset is how many bytes of the file have been read.
+// Offset returns the number of bytes consumed.
 func (r *Reader) Offset() int64 { return r.s.offset() }
 
-// Next returns the next record, which is valid until the next call. It returns io.EOF at the
-// end of the file, if the checksum is right or the file has none. Any other error is final too.
+// Next returns the next record, which is valid until the next call. It returns io.EOF at the end of
+// a file whose checksum is correct or absent. All errors are sticky.
 func (r *Reader) Next() (*Record, error) {
-	const spare = 4 << 20 // larger buffers are not kept
+	const spare = 4 << 20 // larger buffers are not reused
 	if cap(r.key)+cap(r.value)+cap(r.s.packed) > spare {
 		r.key, r.value, r.s.packed = []byte{}, []byte{}, nil
 	}
@@ -122,7 +119,7 @@ func (r *Reader) Next() (*Record, error) {
 	for r.err == nil {
 		r.step(r.s.byte())
 		if r.s.err != nil {
-			r.err = r.located(r.s.err)
+			r.err = r.withPosition(r.s.err)
 		} else if r.record.isGuard() {
 			r.reset()
 		} else if r.record.What != 0 {
@@ -135,8 +132,8 @@ func (r *Reader) Next() (*Record, error) {
 
 func (r *Reader) reset() { r.record = Record{Lost: r.record.Lost[:0]} }
 
-// located adds to an error where it happened.
-func (r *Reader) located(err error) error {
+// withPosition adds the current offset and key to err.
+func (r *Reader) withPosition(err error) error {
 	const shown = 100
 	if key := r.record.Key; key != nil && r.record.What != Aux {
 		return fmt.Errorf("at byte %d, in the key %q of database %d: %w", r.Offset(), key[:min(len(key), shown)], r.db, err)
@@ -144,7 +141,7 @@ func (r *Reader) located(err error) error {
 	return fmt.Errorf("at byte %d: %w", r.Offset(), err)
 }
 
-// step reads what begins with a code. That may complete the record.
+// step handles one opcode, which may complete a record.
 func (r *Reader) step(code byte) {
 	s, rec := &r.s, &r.record
 	switch code {
@@ -187,13 +184,13 @@ func (r *Reader) step(code byte) {
 	}
 }
 
-// other reads what begins with a code whose meaning depends on the version.
+// other handles the opcodes whose meaning depends on the version.
 func (r *Reader) other(code byte) {
 	s, rec := &r.s, &r.record
 	form := formIn(code, r.version)
-	_, ours := kindOf(form)
+	_, supported := kindOf(form)
 	switch {
-	case ours || isConverted(form) || isForeign(form) || form == formModuleOld:
+	case supported || isConverted(form) || isForeign(form) || form == formModuleOld:
 		if r.key = r.text(r.key); s.err == nil {
 			rec.Key = r.key
 			r.content(code)
@@ -212,7 +209,7 @@ func (r *Reader) other(code byte) {
 	}
 }
 
-// keyAttribute reports whether a code begins an attribute of the next key, and if so reads it.
+// keyAttribute reads an attribute of the next key, if code starts one, and reports whether it did.
 func (r *Reader) keyAttribute(code byte) bool {
 	var lost Loss
 	switch {
@@ -230,7 +227,7 @@ func (r *Reader) keyAttribute(code byte) bool {
 	return true
 }
 
-// text reads a string that is needed even with SkipValues.
+// text reads a string regardless of SkipValues.
 func (r *Reader) text(buf []byte) []byte {
 	buf, size := r.s.string(buf[:0], MaxValue)
 	if size > MaxValue {
@@ -242,27 +239,27 @@ func (r *Reader) text(buf []byte) []byte {
 // content reads the value of a key.
 func (r *Reader) content(code byte) {
 	s, rec := &r.s, &r.record
-	form, most := formIn(code, r.version), r.MaxValue
+	form, limit := formIn(code, r.version), r.MaxValue
 	if r.SkipValues {
-		most = 0
+		limit = 0
 	}
-	kind, ours := kindOf(form)
+	kind, supported := kindOf(form)
 	switch {
 	case isConverted(form):
 		r.convert(form)
 		kind = rec.Kind
-	case !ours:
+	case !supported:
 		rec.What, rec.Why = Foreign, s.foreign(form)
 		return
 	case kind == String:
 		var size uint64
-		r.value, size = s.string(r.value[:0], most)
+		r.value, size = s.string(r.value[:0], limit)
 		rec.Size = int64(min(size, math.MaxInt64))
 	default:
 		start := s.offset()
-		s.keep(append(r.value[:0], code), most-footer)
+		s.capture(append(r.value[:0], code), limit-footer)
 		filled := r.collection(form)
-		r.value, rec.Size = s.release(), 1+s.offset()-start+footer
+		r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footer
 		if !filled && s.err == nil {
 			r.reset()
 			return
@@ -281,22 +278,22 @@ func (r *Reader) content(code byte) {
 	}
 }
 
-// end checks the checksum. A server with "rdbchecksum no" writes 0.
+// end verifies the checksum. A server with "rdbchecksum no" writes 0.
 func (r *Reader) end() {
 	s := &r.s
-	s.settle()
-	if want := s.sum; r.version >= versionSummed {
+	s.consume()
+	if want := s.sum; r.version >= versionChecksum {
 		if got := binary.LittleEndian.Uint64(s.fixed(8)); got != 0 && got != want {
 			s.fail(ErrChecksum)
 		}
-		s.settle()
+		s.consume()
 	}
 	r.err = io.EOF
 }
 
-// Inspect says of a payload from any server what a Reader says of a key: What, Kind, Size, Why and
-// Lost. The Value is a payload that RESTORE takes, also of a String; it is the argument if that will
-// do. The error is ErrPayload or ErrFormat.
+// Inspect describes a payload from any server as a Reader would describe a key, setting What, Kind,
+// Size, Why and Lost. Value is a payload that RESTORE accepts, even for a String, and may be the
+// argument itself. The error is ErrPayload or ErrFormat.
 func Inspect(payload []byte) (*Record, error) {
 	version, err := PayloadVersion(payload)
 	if err != nil {
@@ -311,7 +308,7 @@ func Inspect(payload []byte) (*Record, error) {
 		code = r.s.byte()
 	}
 	start, form := r.Offset()-1, formIn(code, version)
-	if _, ours := kindOf(form); !ours && !isConverted(form) && !isForeign(form) {
+	if _, supported := kindOf(form); !supported && !isConverted(form) && !isForeign(form) {
 		return nil, ErrFormat
 	}
 	r.SkipValues = !isConverted(form)

@@ -149,8 +149,8 @@ func TestEveryVersion(t *testing.T) {
 				if err != nil || !slices.Equal(got, want) {
 					t.Fatalf("version %d: %v\n got %q\nwant %q", version, err, got, want)
 				}
-				if rest, _ := io.ReadAll(in); string(rest) != "behind" || r.Offset() != int64(len(file)) || r.Version() != version {
-					t.Errorf("version %d read as %d: at %d of %d, and %q is left", version, r.Version(), r.Offset(), len(file), rest)
+				if rest, _ := io.ReadAll(in); string(rest) != "behind" || r.Offset() != int64(len(file)) || r.version != version {
+					t.Errorf("version %d read as %d: at %d of %d, and %q is left", version, r.version, r.Offset(), len(file), rest)
 				}
 			}
 		}
@@ -238,7 +238,7 @@ func TestNoDamageGoesUnnoticed(t *testing.T) {
 	file, whole := fileUpTo(versionRedis88)
 	for n := headerSize; n < len(file); n++ {
 		got, err := lines(bytes.NewReader(file[:n]), nil)
-		if !errors.Is(err, ErrCutOff) || !slices.Equal(got, whole[:len(got)]) {
+		if !errors.Is(err, ErrTruncated) || !slices.Equal(got, whole[:len(got)]) {
 			t.Fatalf("cut at %d: %v after %q", n, err, got)
 		}
 		file[n] ^= 0x10
@@ -293,16 +293,16 @@ func TestReaderMemory(t *testing.T) {
 	}{
 		"small keys":         {smallKeys(50_000), false, io.EOF},
 		"skipped values":     {fileOf(9, "\x00\x01s"+large+body, "\x01\x01l\x01"+large+body), true, io.EOF},
-		"a false length":     {fileOf(9, "\x00\x01s\x80\x10\x00\x00\x00"), false, ErrCutOff},
-		"one of a key":       {fileOf(9, "\x00\x80\x10\x00\x00\x00"), false, ErrCutOff},
-		"a false count":      {[]byte("REDIS0009\x01\x01l\x81\xff\xff\xff\xff\xff\xff\xff\xff"), false, ErrCutOff},
+		"a false length":     {fileOf(9, "\x00\x01s\x80\x10\x00\x00\x00"), false, ErrTruncated},
+		"one of a key":       {fileOf(9, "\x00\x80\x10\x00\x00\x00"), false, ErrTruncated},
+		"a false count":      {[]byte("REDIS0009\x01\x01l\x81\xff\xff\xff\xff\xff\xff\xff\xff"), false, ErrTruncated},
 		"a false plain size": {fileOf(9, "\x00\x01s\xc3\x02\x80\x10\x00\x00\x00\x00a"), false, ErrDamaged},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		err := readAll(c.file, c.skip)
 		runtime.ReadMemStats(&after)
-		if got := after.TotalAlloc - before.TotalAlloc; got > 2*filePiece || !errors.Is(err, c.want) {
+		if got := after.TotalAlloc - before.TotalAlloc; got > 2*flushSize || !errors.Is(err, c.want) {
 			t.Errorf("%s: %d bytes allocated, %v", name, got, err)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// AppendSet appends the payload of a set of n members. each calls fn with them, and if
-// integers is set, in ascending order.
+// AppendSet appends the payload of a set of n members. If integers is set, each must yield them in
+// ascending order.
 func AppendSet(dst []byte, integers bool, n int, each func(fn func(member []byte) bool)) []byte {
 	if integers {
 		w := newWriter(dst, formIntset)
@@ -19,8 +19,8 @@ func AppendSet(dst []byte, integers bool, n int, each func(fn func(member []byte
 	return w.end(Version)
 }
 
-// intset returns an intset: the size of a number (4 bytes), how many there are (4 bytes),
-// and the numbers in ascending order. Source: redis/src/intset.c.
+// intset encodes an intset: element width (4 bytes), count (4 bytes) and the sorted integers.
+// Source: redis/src/intset.c.
 func intset(n int, each func(fn func(member []byte) bool)) []byte {
 	numbers, size := make([]int64, 0, n), 2
 	each(func(member []byte) bool {

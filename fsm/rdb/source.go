@@ -9,25 +9,24 @@ import (
 	"strconv"
 )
 
-// source gives the lengths and strings of a file. It looks into the buffer of in, and takes
-// from it only what was used, so that the checksum is made of long runs and nothing behind the
-// file is lost. After the first error, what it returns means nothing.
+// source reads lengths and strings from a file. It peeks into in's buffer and discards only what it
+// has parsed, so the checksum is computed over long runs and no bytes past the file are consumed.
+// After the first error, results are meaningless.
 type source struct {
 	in     *bufio.Reader
-	window []byte // what in has buffered
-	at     int    // how much of it was used
-	before int64  // bytes before the window
-	sum    uint64 // of those
+	window []byte // bytes buffered by in
+	at     int    // parse offset in window
+	before int64  // file offset of window
+	sum    uint64 // checksum of the bytes before window
 	err    error
 
-	// While keeping, what is used of the window from mark on is added to kept, unless that
-	// makes more than most bytes.
-	keeping bool
-	mark    int
-	kept    []byte
-	most    int
+	// While capturing, parsed bytes from window[mark:] are appended to captured, up to limit bytes.
+	capturing bool
+	mark      int
+	captured  []byte
+	limit     int
 
-	packed []byte // for a compressed string
+	packed []byte // scratch space for compressed strings
 }
 
 func (s *source) offset() int64 { return s.before + int64(s.at) }
@@ -42,24 +41,24 @@ func (s *source) damaged(format string, args ...any) {
 	s.fail(fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...)))
 }
 
-// settle takes what was used from in.
-func (s *source) settle() {
-	s.keepUsed()
-	s.sum = checksumOn(s.sum, s.window[:s.at])
-	_, _ = s.in.Discard(s.at) // it is in the buffer
+// consume checksums the parsed bytes and discards them from in.
+func (s *source) consume() {
+	s.captureParsed()
+	s.sum = updateChecksum(s.sum, s.window[:s.at])
+	_, _ = s.in.Discard(s.at) // cannot fail: the bytes are buffered
 	s.before += int64(s.at)
 	s.window, s.at, s.mark = nil, 0, 0
 }
 
-// fill makes sure that the window has n more bytes, 16 at most. It waits for no others.
+// fill blocks until the window has n more bytes. n is at most 16.
 func (s *source) fill(n int) bool {
 	if s.err != nil {
 		return false
 	}
-	s.settle()
+	s.consume()
 	if _, err := s.in.Peek(n); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = ErrCutOff
+			err = ErrTruncated
 		}
 		s.before += int64(s.in.Buffered())
 		s.err = err
@@ -69,29 +68,29 @@ func (s *source) fill(n int) bool {
 	return true
 }
 
-// keep begins to add all that is used to dst.
-func (s *source) keep(dst []byte, most int) {
-	s.keeping, s.mark, s.kept, s.most = true, s.at, dst, most
+// capture starts appending parsed bytes to dst.
+func (s *source) capture(dst []byte, limit int) {
+	s.capturing, s.mark, s.captured, s.limit = true, s.at, dst, limit
 }
 
-func (s *source) keepUsed() {
-	if s.keeping = s.keeping && len(s.kept)+s.at-s.mark <= s.most; s.keeping {
-		s.kept = appendUpTo(s.kept, s.window[s.mark:s.at], s.most+footer)
+func (s *source) captureParsed() {
+	if s.capturing = s.capturing && len(s.captured)+s.at-s.mark <= s.limit; s.capturing {
+		s.captured = appendUpTo(s.captured, s.window[s.mark:s.at], s.limit+footer)
 	}
 }
 
-// release ends what keep began.
-func (s *source) release() (kept []byte) {
-	s.keepUsed()
-	kept, s.kept, s.keeping = s.kept, nil, false
+// endCapture stops capturing and returns the captured bytes.
+func (s *source) endCapture() (kept []byte) {
+	s.captureParsed()
+	kept, s.captured, s.capturing = s.captured, nil, false
 	return kept
 }
 
-// appendUpTo is append for a slice that may get as long as most. It doubles, where append
+// appendUpTo is like append but doubles the capacity, up to limit. The slower growth of append
 // would copy a large value five times over.
-func appendUpTo(dst, b []byte, most int) []byte {
+func appendUpTo(dst, b []byte, limit int) []byte {
 	if n := len(dst) + len(b); n > cap(dst) {
-		dst = append(make([]byte, 0, max(n, min(2*n, most))), dst...)
+		dst = append(make([]byte, 0, max(n, min(2*n, limit))), dst...)
 	}
 	return append(dst, b...)
 }
@@ -104,7 +103,7 @@ func (s *source) byte() byte {
 	return s.window[s.at-1]
 }
 
-// fixed returns the next n bytes, 8 at most.
+// fixed returns the next n bytes. n is at most 8.
 func (s *source) fixed(n int) []byte {
 	if len(s.window)-s.at < n && !s.fill(n) {
 		return make([]byte, n)
@@ -113,8 +112,8 @@ func (s *source) fixed(n int) []byte {
 	return s.window[s.at-n : s.at]
 }
 
-// piece returns the next bytes: at least one and at most n, or none after an error.
-func (s *source) piece(n uint64) []byte {
+// chunk returns the next 1 to n bytes, or nil after an error.
+func (s *source) chunk(n uint64) []byte {
 	if s.at == len(s.window) && !s.fill(1) {
 		return nil
 	}
@@ -126,21 +125,21 @@ func (s *source) piece(n uint64) []byte {
 
 func (s *source) skip(n uint64) {
 	for n > 0 && s.err == nil {
-		n -= uint64(len(s.piece(n)))
+		n -= uint64(len(s.chunk(n)))
 	}
 }
 
-// append appends n bytes. It allocates as they come, because n may be a lie.
+// append appends n bytes to dst. n is untrusted, so it allocates only as data arrives.
 func (s *source) append(dst []byte, n uint64) []byte {
 	for n > 0 && s.err == nil {
-		b := s.piece(n)
+		b := s.chunk(n)
 		dst = appendUpTo(dst, b, len(dst)+int(n))
 		n -= uint64(len(b))
 	}
 	return dst
 }
 
-// lengthOr reads a length, or the code of a string.
+// lengthOr reads a length or, if code is true, a string encoding.
 func (s *source) lengthOr() (n uint64, code bool) {
 	switch first := s.byte(); {
 	case first>>6 == len6:
@@ -173,7 +172,7 @@ func (s *source) skipLengths(n int) {
 	}
 }
 
-// repeat reads a count, and calls fn as often or until there is an error.
+// repeat reads a count and calls fn that many times, stopping at an error.
 func (s *source) repeat(fn func()) (n uint64) {
 	n = s.length()
 	for i := uint64(0); i < n && s.err == nil; i++ {
@@ -182,18 +181,18 @@ func (s *source) repeat(fn func()) (n uint64) {
 	return n
 }
 
-// string reads a string's plain bytes into dst, which is empty, and returns how many it has. If
-// they are more than most, it passes over them instead.
-func (s *source) string(dst []byte, most int) (_ []byte, size uint64) {
+// string decodes a string into the empty slice dst and returns its length. A string longer than
+// limit is skipped.
+func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
 	n, code := s.lengthOr()
 	switch {
-	case !code && n > uint64(most):
+	case !code && n > uint64(limit):
 		s.skip(n)
 		return dst, n
 	case !code:
 		return s.append(dst, n), n
 	case n == codeLZF:
-		return s.compressed(dst, most)
+		return s.compressed(dst, limit)
 	}
 	var v int64
 	switch n {
@@ -208,18 +207,18 @@ func (s *source) string(dst []byte, most int) (_ []byte, size uint64) {
 	}
 	var buf [11]byte
 	text := strconv.AppendInt(buf[:0], v, 10)
-	if len(text) <= most {
+	if len(text) <= limit {
 		dst = append(dst, text...)
 	}
 	return dst, uint64(len(text))
 }
 
-func (s *source) compressed(dst []byte, most int) (_ []byte, size uint64) {
+func (s *source) compressed(dst []byte, limit int) (_ []byte, size uint64) {
 	packed, size := s.length(), s.length()
 	if packed/2 > size {
 		s.damaged("a compressed string is longer than the plain one")
 	}
-	if size > uint64(most) {
+	if size > uint64(limit) {
 		s.skip(packed)
 		return dst, size
 	}
@@ -234,7 +233,7 @@ func (s *source) compressed(dst []byte, most int) (_ []byte, size uint64) {
 	return plain, size
 }
 
-// skipString passes over a string, and returns how many plain bytes it has.
+// skipString skips a string and returns its decoded length.
 func (s *source) skipString() uint64 {
 	_, size := s.string(nil, 0)
 	return size

@@ -3,51 +3,52 @@ package rdb
 import (
 	"encoding/binary"
 	"slices"
+	"sort"
 )
 
-// ID is the ID of a stream's entry.
+// ID is a stream entry ID.
 type ID struct{ MS, Seq uint64 }
 
 func (a ID) less(b ID) bool { return a.MS < b.MS || a.MS == b.MS && a.Seq < b.Seq }
 
-// StreamObject is a stream as plain content.
+// StreamObject is a decoded stream.
 type StreamObject struct {
 	StreamHead
 	Nodes  []StreamNode
 	Groups []StreamGroup
-	// Uncounted says that the stream comes from a Redis before 7.0. Those knew neither
-	// MaxDeleted nor how many entries a group has read.
+	// Uncounted is set for streams from Redis before 7.0, which lack MaxDeleted and the groups'
+	// read counts.
 	Uncounted bool
-	// StoredLength is the length that the payload states. Redis loads a stream without comparing it
-	// with the entries, so it may be wrong. Length is always their true number.
+	// StoredLength is the length declared in the payload. Redis does not verify it on load, so it
+	// may be wrong. Length is always the actual entry count.
 	StoredLength uint64
 }
 
-// StreamHead is the data of the stream as a whole.
+// StreamHead is a stream's metadata.
 type StreamHead struct {
-	Length      int // of the entries that exist
+	Length      int // live entries
 	Last        ID
-	First       ID // of the first entry
+	First       ID // ID of the first live entry
 	MaxDeleted  ID
 	EntriesEver uint64
 }
 
 // StreamNode is a run of entries that Redis stores in one listpack.
 type StreamNode struct {
-	First  ID       // of the entry that it began with
-	Last   ID       // of the last entry that it ever had
-	Total  int      // how many entries it ever had
-	Size   int      // bytes of the listpack, without its two counts of entries
-	Fields [][]byte // of the entry that it began with
-	// Entries are the entries that exist, in order.
+	First  ID       // ID of the first entry added
+	Last   ID       // ID of the last entry added
+	Total  int      // entries ever added
+	Size   int      // listpack size, excluding the live and deleted counts
+	Fields [][]byte // field names of the first entry
+	// Entries are the live entries, in order.
 	Entries []StreamEntry
 }
 
 // StreamEntry is an entry of a stream.
 type StreamEntry struct {
 	ID ID
-	// Same says that the entry has the node's fields. Then Items are only its values,
-	// otherwise fields and values in turn.
+	// Same is set if the entry has the node's field names. Items then holds only values; otherwise
+	// it alternates fields and values.
 	Same  bool
 	Items [][]byte
 }
@@ -65,7 +66,7 @@ type StreamGroup struct {
 type StreamPending struct {
 	ID          ID
 	Time, Count int64
-	Owner       int // the number of the consumer
+	Owner       int // index into StreamGroup.Consumers
 }
 
 // StreamConsumer is a consumer of a group.
@@ -74,33 +75,33 @@ type StreamConsumer struct {
 	Seen, Active int64
 }
 
-// The flags of a stream's entry, and how many items it has besides its fields and values:
-// flags, two differences to the node's ID, and a count.
+// Entry flags. entryExtra is the number of items in an entry besides its fields, values and
+// trailing count: the flags and two ID deltas.
 const (
 	entryDeleted = 1
 	entrySame    = 2
 	entryExtra   = 3
 )
 
-// StreamWriter writes a stream, as a payload or in a File. Its methods are called in this order: the
-// nodes, the head, then each group. After a group come its pending entries and its
-// consumers, and after a consumer the IDs of its pending entries. The numbers announced
-// must be right.
+// StreamWriter writes a stream to a payload or File. Its methods must be called in this order, with
+// accurate counts:
+//
+//	Node* Head (Group Pending* Consumers (Consumer Owned*)*)*
 type StreamWriter struct {
 	w          *writer
 	pack, body listpack
-	active     bool // the form has room for a consumer's Active
-	onlyFilled bool // nodes without entries are left out, because Redis 8.8 refuses them
+	active     bool // the form includes a consumer's Active time
+	onlyFilled bool // skip empty nodes, which Redis 8.8 rejects
 }
 
-// NewStreamWriter begins the payload of a stream with this many nodes.
+// NewStreamWriter starts the payload of a stream with the given number of nodes.
 func NewStreamWriter(dst []byte, nodes int) *StreamWriter {
 	s := &StreamWriter{w: newWriter(dst, formStream2)}
 	s.w.length(uint64(nodes))
 	return s
 }
 
-// Head writes the head, which comes after the nodes, and how many groups follow.
+// Head writes the stream's metadata and the number of groups.
 func (s *StreamWriter) Head(h *StreamHead, groups int) {
 	for _, n := range [...]uint64{
 		uint64(h.Length), h.Last.MS, h.Last.Seq, h.First.MS, h.First.Seq, h.MaxDeleted.MS, h.MaxDeleted.Seq, h.EntriesEver, uint64(groups),
@@ -109,7 +110,7 @@ func (s *StreamWriter) Head(h *StreamHead, groups int) {
 	}
 }
 
-// Group begins a group with this many pending entries.
+// Group starts a group with the given number of pending entries.
 func (s *StreamWriter) Group(g *StreamGroup, pending int) {
 	s.w.more()
 	s.w.string(g.Name)
@@ -118,18 +119,18 @@ func (s *StreamWriter) Group(g *StreamGroup, pending int) {
 	}
 }
 
-// Pending writes a pending entry of the group. Its owner is written later, by Owned.
+// Pending writes one of the group's pending entries. Owned records its owner later.
 func (s *StreamWriter) Pending(p StreamPending) {
 	s.Owned(p.ID)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(p.Time))
 	s.w.length(uint64(p.Count))
 }
 
-// Consumers writes how many consumers the group has.
+// Consumers writes the group's consumer count.
 func (s *StreamWriter) Consumers(n int) { s.w.length(uint64(n)) }
 
-// Consumer begins a consumer with this many pending entries. Only what is written for
-// Redis 7.2 or later has its Active.
+// Consumer starts a consumer with the given number of pending entries. Active is written only for
+// Redis 7.2 and later.
 func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
 	s.w.more()
 	s.w.string(c.Name)
@@ -150,10 +151,10 @@ func appendRawID(b []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.MS), id.Seq)
 }
 
-// End returns the payload. A stream in a File needs no End.
+// End returns the payload. It is not needed for a stream in a File.
 func (s *StreamWriter) End() []byte { return s.w.end(Version) }
 
-// object writes all of a stream.
+// object writes a whole stream.
 func (s *StreamWriter) object(o *StreamObject) {
 	filled := 0
 	for i := range o.Nodes {
@@ -182,11 +183,11 @@ func (s *StreamWriter) object(o *StreamObject) {
 	}
 }
 
-// WrongLength reports whether the payload states another length than the number of entries.
+// WrongLength reports whether the declared length differs from the entry count.
 func (o *StreamObject) WrongLength() bool { return o.StoredLength != uint64(o.Length) }
 
-// stream reads a stream. It counts the entries itself, and checks what Redis takes for granted: no
-// entry is above the last ID.
+// stream reads a stream. It counts the entries itself and checks that none is above the last ID,
+// which Redis assumes.
 func (r *reader) stream(form byte, value *Object) {
 	const groupSize = 300
 	o := &StreamObject{Uncounted: form == formStream}
@@ -200,10 +201,10 @@ func (r *reader) stream(form byte, value *Object) {
 		o.First, o.MaxDeleted, o.EntriesEver = r.id(), r.id(), r.length()
 	}
 	if o.WrongLength() {
-		r.refuse(r.only74 || nodes == 0) // without nodes, Redis refuses it too
+		r.failIf(r.only74 || nodes == 0) // Redis also rejects a wrong length if there are no nodes
 		o.EntriesEver = max(o.EntriesEver, uint64(entries))
 	}
-	r.refuse(o.Last.less(last))
+	r.failIf(o.Last.less(last))
 	for range r.count(5) {
 		if !r.allocate(groupSize) {
 			return
@@ -215,7 +216,7 @@ func (r *reader) stream(form byte, value *Object) {
 	}
 }
 
-// skipProducers passes over what XADD IDMP remembers (LostProducers).
+// skipProducers skips the state of XADD IDMP (see LostProducers).
 func (r *reader) skipProducers() {
 	r.id() // two settings
 	for range r.count(2) {
@@ -228,7 +229,7 @@ func (r *reader) skipProducers() {
 	r.id() // two counters
 }
 
-// rawID is the length of an ID in a payload.
+// rawID is the size of a binary ID.
 const rawID = 16
 
 func (r *reader) id() ID { return ID{r.length(), r.length()} }
@@ -240,22 +241,22 @@ func (r *reader) rawID() (id ID) {
 	return id
 }
 
-// streamNodes reads the nodes, which must be in order. It returns their number, how many entries
-// they have, and the last one's ID.
+// streamNodes reads the nodes, which must be in order. It returns the node count, the entry count
+// and the last entry's ID.
 func (r *reader) streamNodes(o *Object) (nodes, entries int, last ID) {
 	const nodeSize = 200
-	var first ID // of the node before
+	var first ID // first ID of the previous node
 	nodes = r.count(packHead + 4)
 	for i := range nodes {
 		if !r.more(o, nodeSize) {
 			break
 		}
 		node := r.streamNode()
-		r.refuse(i > 0 && !(last.less(node.First) && first.less(node.First)))
+		r.failIf(i > 0 && !(last.less(node.First) && first.less(node.First)))
 		if entries += len(node.Entries); len(node.Entries) > 0 {
 			last = node.Entries[len(node.Entries)-1].ID
 		}
-		r.odd = r.odd || len(node.Entries) == 0
+		r.nonPortable = r.nonPortable || len(node.Entries) == 0
 		first, o.Stream.Nodes = node.First, append(o.Stream.Nodes, node)
 	}
 	return nodes, entries, last
@@ -263,7 +264,7 @@ func (r *reader) streamNodes(o *Object) (nodes, entries int, last ID) {
 
 // group reads a group. Every pending entry must belong to exactly one consumer.
 func (r *reader) group(form byte) (g StreamGroup) {
-	const pendingSize, consumerSize, nobody = 64, 64, -1
+	const pendingSize, consumerSize, noOwner = 64, 64, -1
 	g.Name, g.Last = r.string(), r.id()
 	if form != formStream {
 		g.Read = int64(r.length())
@@ -272,16 +273,16 @@ func (r *reader) group(form byte) (g StreamGroup) {
 		if !r.allocate(pendingSize) {
 			return g
 		}
-		g.Pending = append(g.Pending, StreamPending{r.rawID(), r.little(8), int64(r.length()), nobody})
+		g.Pending = append(g.Pending, StreamPending{r.rawID(), r.little(8), int64(r.length()), noOwner})
 		n := len(g.Pending)
-		r.refuse(n > 1 && !g.Pending[n-2].ID.less(g.Pending[n-1].ID))
+		r.failIf(n > 1 && !g.Pending[n-2].ID.less(g.Pending[n-1].ID))
 	}
 	for i := range r.count(1 + 9) {
 		if !r.allocate(consumerSize) {
 			return g
 		}
 		c := StreamConsumer{Name: r.string(), Seen: r.little(8)}
-		c.Active = c.Seen // the best guess
+		c.Active = c.Seen // best available approximation
 		if form >= formStream3 {
 			c.Active = r.little(8)
 		}
@@ -294,14 +295,14 @@ func (r *reader) group(form byte) (g StreamGroup) {
 		r.released(&g)
 	}
 	for i := range g.Pending {
-		r.refuse(g.Pending[i].Owner == nobody)
+		r.failIf(g.Pending[i].Owner == noOwner)
 	}
 	return g
 }
 
-// released reads the IDs of the pending entries that XNACK has taken from their consumers. Here
-// each needs one, so they go to the consumer without a name, as XPENDING shows them in Redis.
-// Their time is 0, so XAUTOCLAIM hands them out at once.
+// released reads the IDs of pending entries that XNACK released. RaftKV requires an owner, so they
+// are assigned to the unnamed consumer, matching XPENDING in Redis. Their delivery time is 0, so
+// XAUTOCLAIM claims them immediately.
 func (r *reader) released(g *StreamGroup) {
 	n := r.count(rawID)
 	owner := slices.IndexFunc(g.Consumers, func(c StreamConsumer) bool { return len(c.Name) == 0 })
@@ -313,17 +314,10 @@ func (r *reader) released(g *StreamGroup) {
 	}
 }
 
-// own reads the ID of a pending entry of the i-th consumer.
+// own reads a pending ID and assigns it to consumer i.
 func (r *reader) own(g *StreamGroup, i int) {
 	id := r.rawID()
-	at, end := 0, len(g.Pending)
-	for at < end {
-		if mid := int(uint(at+end) >> 1); g.Pending[mid].ID.less(id) {
-			at = mid + 1
-		} else {
-			end = mid
-		}
-	}
+	at := sort.Search(len(g.Pending), func(j int) bool { return !g.Pending[j].ID.less(id) })
 	if at == len(g.Pending) || g.Pending[at].ID != id || g.Pending[at].Owner >= 0 {
 		r.bad = true
 		return

@@ -7,16 +7,17 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// A node of a stream is a listpack. It begins with the number of entries, the number of
-// deleted entries, the number of fields of the first entry, these fields, and a 0. Then
-// comes each entry, even if it was deleted: its flags, the two differences between its ID
-// and the node's, its values, and how many items this was. If its fields are not the
-// node's, their number comes before the values, and each field before its value. Source:
-// redis/src/t_stream.c.
+// A stream node is a listpack (redis/src/t_stream.c):
+//
+//	node:  live count | deleted count | field count | fields of the first entry | 0 | entries
+//	entry: flags | ms delta | seq delta | values | item count
+//	   or: flags | ms delta | seq delta | field count | field, value, ... | item count
+//
+// The second form is for entries whose fields differ from the node's. Deleted entries remain in the
+// listpack.
 
-// Node writes a node. We do not keep the content of deleted entries. Others take their
-// place, with the same number of bytes altogether. So Redis begins its next node, and
-// trims, as it would have done with the original.
+// Node writes a node. RaftKV does not keep deleted entries, so it writes placeholders of the same
+// total size. Redis then splits and trims nodes as it would have with the original.
 func (s *StreamWriter) Node(n *StreamNode) {
 	if !s.w.more() || s.onlyFilled && len(n.Entries) == 0 {
 		return
@@ -34,7 +35,7 @@ func (s *StreamWriter) Node(n *StreamNode) {
 	}
 	l.integer(0)
 	body.begin()
-	body.n-- // no items yet
+	body.n-- // begin counted an item
 	last := n.First
 	for i := range n.Entries {
 		last = n.Entries[i].ID
@@ -76,24 +77,24 @@ func (n *StreamNode) appendHead(l *listpack, flags int64, id ID) {
 	l.integer(int64(id.Seq - n.First.Seq))
 }
 
-// filler writes deleted entries in place of those whose content is lost.
+// filler writes placeholders for deleted entries.
 type filler struct {
 	node *StreamNode
-	left int // how many entries to write
-	size int // how many bytes they must have altogether
-	// portable makes an edge item one byte shorter, so that every server can read it.
+	left int // entries left to write
+	size int // bytes left to fill
+	// portable shortens edge items by one byte so that every server can read them.
 	portable bool
 }
 
-// The shortest entry has the node's fields if these are few, and otherwise one field of
-// its own. The numbers in both take two bytes, except the differences of IDs.
+// The shortest placeholder reuses the node's fields if there are few, and otherwise has one field
+// of its own. Its integers take two bytes each, except for the ID deltas.
 const (
 	fewFields = 2
 	sameHead  = 2 + 2 // flags, count of items
 	ownHead   = sameHead + 2
 )
 
-// append writes one entry: each as short as possible, and the last as long as necessary.
+// append writes one placeholder. All are minimal except the last, which absorbs the remaining size.
 func (f *filler) append(l *listpack, id ID) {
 	n := f.node
 	fields, ids := len(n.Fields), integerSize(int64(id.MS-n.First.MS))+integerSize(int64(id.Seq-n.First.Seq))
@@ -122,7 +123,7 @@ func (f *filler) append(l *listpack, id ID) {
 	f.size -= len(l.buf) - start
 }
 
-// blank returns a text of n bytes that is not a number.
+// blank returns a non-numeric string of n bytes.
 func (f *filler) blank(n int) []byte {
 	if f.portable && IsEdgeItem(n) {
 		n--
@@ -130,13 +131,13 @@ func (f *filler) blank(n int) []byte {
 	return bytes.Repeat([]byte{'-'}, n)
 }
 
-// appendPadding adds two texts that together take size bytes, or as few as possible if
-// size is too small. It takes two because a single text cannot have every length.
+// appendPadding adds two strings whose encodings total size bytes, or the minimum if size is too
+// small. Two are needed because a single string cannot produce every size.
 func (f *filler) appendPadding(l *listpack, size int) {
-	const longestGap, mostHead = 3, 10
-	for first := range longestGap + 2 {
+	const maxGap, maxOverhead = 3, 10
+	for first := range maxGap + 2 {
 		rest := size - textSize(first)
-		for n := max(0, rest-mostHead); n <= rest; n++ {
+		for n := max(0, rest-maxOverhead); n <= rest; n++ {
 			if textSize(n) == rest {
 				l.add(f.blank(first))
 				l.add(f.blank(n))
@@ -148,7 +149,6 @@ func (f *filler) appendPadding(l *listpack, size int) {
 	l.add(nil)
 }
 
-// streamNode reads a node.
 func (r *reader) streamNode() (n StreamNode) {
 	key := r.string()
 	if r.bad || len(key) != rawID {
@@ -161,7 +161,7 @@ func (r *reader) streamNode() (n StreamNode) {
 	live, deleted := it.count(), it.count()
 	n.Total, n.Size = live+deleted, len(b)-integerSize(int64(live))-integerSize(int64(deleted))
 	n.Fields = it.take(it.count())
-	it.refuse(len(n.Fields) == 0 || it.integer() != 0)
+	it.failIf(len(n.Fields) == 0 || it.integer() != 0)
 	for range n.Total {
 		const entrySize = 48
 		if it.bad || !r.allocate(entrySize) {
@@ -172,18 +172,17 @@ func (r *reader) streamNode() (n StreamNode) {
 	if e := n.Entries; len(e) > 0 && n.Last.less(e[len(e)-1].ID) {
 		n.Last = e[len(e)-1].ID
 	}
-	r.refuse(it.bad || len(it.left) > 0 || len(n.Entries) != live)
+	r.failIf(it.bad || len(it.left) > 0 || len(n.Entries) != live)
 	return n
 }
 
-// items are the items of a listpack that have not been read.
+// items is a cursor over the decoded items of a listpack.
 type items struct {
 	left [][]byte
 	bad  bool
 }
 
-// refuse is like reader.refuse.
-func (it *items) refuse(is bool) { it.bad = it.bad || is }
+func (it *items) failIf(cond bool) { it.bad = it.bad || cond }
 
 func (it *items) take(n int) [][]byte {
 	if it.bad || n > len(it.left) {
@@ -201,11 +200,11 @@ func (it *items) integer() int64 {
 		return 0
 	}
 	n, ok := decimal.ParseInt(item[0])
-	it.refuse(!ok)
+	it.failIf(!ok)
 	return n
 }
 
-// count reads how many things follow. Each takes at least one item.
+// count reads a count, which cannot exceed the number of remaining items.
 func (it *items) count() int {
 	n := it.integer()
 	if n < 0 || n > int64(len(it.left)) {
@@ -215,7 +214,7 @@ func (it *items) count() int {
 	return int(n)
 }
 
-// entry reads an entry of a node. Those that were not deleted must be in order.
+// entry reads one entry into n. Live entries must be in order.
 func (it *items) entry(n *StreamNode) {
 	flags := it.integer()
 	id := ID{n.First.MS + uint64(it.integer()), n.First.Seq + uint64(it.integer())}
@@ -228,14 +227,14 @@ func (it *items) entry(n *StreamNode) {
 		e.Items = it.take(2 * fields)
 		extra++
 	}
-	it.refuse(it.integer() != int64(len(e.Items)+extra) || len(e.Items) == 0)
+	it.failIf(it.integer() != int64(len(e.Items)+extra) || len(e.Items) == 0)
 	n.Last = id
 	if flags&entryDeleted != 0 {
 		return
 	}
-	it.refuse(id.less(n.First) || id == ID{})
+	it.failIf(id.less(n.First) || id == ID{})
 	if before := len(n.Entries) - 1; before >= 0 {
-		it.refuse(!n.Entries[before].ID.less(id))
+		it.failIf(!n.Entries[before].ID.less(id))
 	}
 	n.Entries = append(n.Entries, e)
 }

@@ -7,23 +7,23 @@ import (
 	"strings"
 )
 
-// Target is the server that a file or a payload is written for. Its successors read it as they
-// read its own.
+// Target is the server release that a file or payload is written for. Later releases can read it
+// too, as they would the target's own output.
 type Target uint8
 
-// The targets.
+// Supported targets.
 const (
-	// Oldest is the oldest Redis that holds the data: 7.0, or 7.4 if fields of hashes expire.
+	// Oldest is the oldest Redis that can hold the data: 7.0, or 7.4 if any hash field expires.
 	Oldest Target = iota
 	Redis70
 	Redis72
 	Redis74
 	Redis80 // up to 8.6
-	Redis8  // from 8.8 on
+	Redis8  // 8.8 and later
 	Valkey72
 	Valkey8
 	Valkey90
-	Valkey9 // from 9.1 on
+	Valkey9 // 9.1 and later
 )
 
 var targets = [...]struct {
@@ -42,7 +42,7 @@ var targets = [...]struct {
 	Valkey9:  {"valkey-9", versionValkey9},
 }
 
-// TargetNames returns the names of the servers among the targets.
+// TargetNames returns the names of all targets except Oldest.
 func TargetNames() (names []string) {
 	for _, t := range targets[Redis70:] {
 		names = append(names, t.name)
@@ -50,7 +50,7 @@ func TargetNames() (names []string) {
 	return names
 }
 
-// ParseTarget returns the target with a name. No name means Oldest.
+// ParseTarget returns the named target. An empty name means Oldest.
 func ParseTarget(name string) (Target, error) {
 	for i, t := range targets {
 		if name == "" || strings.EqualFold(name, t.name) {
@@ -60,13 +60,13 @@ func ParseTarget(name string) (Target, error) {
 	return 0, fmt.Errorf("the target %q is none of %s", name, strings.Join(TargetNames(), ", "))
 }
 
-// String returns the name that ParseTarget takes.
+// String returns the name accepted by ParseTarget.
 func (t Target) String() string { return targets[t].name }
 
-// HoldsFieldExpiry says whether the fields of a hash can keep their expiry times.
+// HoldsFieldExpiry reports whether t supports hash field expiry.
 func (t Target) HoldsFieldExpiry() bool { return t == Oldest || t.version(false) >= versionRedis74 }
 
-// version returns the version of what is written for t, with or without fields that expire.
+// version returns the RDB version for t. timed reports whether any hash field expires.
 func (t Target) version(timed bool) int {
 	if t == Oldest && timed {
 		return versionRedis74
@@ -74,7 +74,7 @@ func (t Target) version(timed bool) int {
 	return targets[t].version
 }
 
-// streamForm returns the form for streams. From Redis 7.2 on it has a consumer's active-time.
+// streamForm returns t's stream form, which includes consumer active times since Redis 7.2.
 func (t Target) streamForm() byte {
 	if t.version(false) >= versionRedis72 {
 		return formStream3
@@ -82,7 +82,7 @@ func (t Target) streamForm() byte {
 	return formStream2
 }
 
-// streamWriter returns what writes the inside of a stream in streamForm.
+// streamWriter returns a writer for the body of a stream in t's form.
 func (t Target) streamWriter(w *writer) *StreamWriter {
 	s := &StreamWriter{w: w, active: t.streamForm() == formStream3, onlyFilled: true}
 	s.pack.short = !t.HasOldListpacks()
@@ -92,7 +92,7 @@ func (t Target) streamWriter(w *writer) *StreamWriter {
 
 func (t Target) valkeyHashes() bool { return t.version(true) == versionValkey9 }
 
-// reads says whether t knows a form.
+// reads reports whether t can load form.
 func (t Target) reads(form byte) bool {
 	switch form {
 	case formSetListpack, formStream3:
@@ -105,20 +105,20 @@ func (t Target) reads(form byte) bool {
 	return form <= formStream2
 }
 
-// ErrFieldExpiry says that a target cannot hold the expiry times of a hash's fields.
+// ErrFieldExpiry is returned when the target does not support hash field expiry.
 var ErrFieldExpiry = errors.New("the target cannot hold fields that expire")
 
-// Convert returns a payload with the same value that the target's RESTORE takes: the payload
-// itself if that will do. If the target cannot hold the expiry times of the fields, the error is
-// ErrFieldExpiry; but with drop all fields stay for ever, even those whose time has passed. The
-// other errors are ErrPayload and ErrFormat.
+// Convert re-encodes payload so that t's RESTORE accepts it, returning payload itself if no change
+// is needed. If t does not support field expiry, Convert returns ErrFieldExpiry unless drop is set,
+// in which case all fields, even expired fields, become persistent. It may also return ErrPayload
+// or ErrFormat.
 func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	if err := Check(payload); err != nil {
 		return nil, err
 	}
 	from := versionOf(payload)
 	form := formIn(payload[0], from)
-	if _, ours := kindOf(form); ours && t.reads(form) && !isOdd(payload, form) {
+	if _, supported := kindOf(form); supported && t.reads(form) && !isNonPortable(payload, form) {
 		to := t.version(isTimed(form))
 		if from == to || from <= min(to, versionRedis72) {
 			return payload, nil
@@ -139,17 +139,17 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	return w.end(uint16(t.version(timed))), nil
 }
 
-// isOdd says whether a payload has listpacks that only some servers can read.
-func isOdd(payload []byte, form byte) bool {
-	if form < formStream { // the first that has listpacks
+// isNonPortable reports whether payload has listpacks that only some servers can read.
+func isNonPortable(payload []byte, form byte) bool {
+	if form < formStream { // the first form with listpacks
 		return false
 	}
 	r := inParts(func(*Object) bool { return true })
-	_, _ = r.payload(payload) // the target checks the rest
-	return r.odd
+	_, _ = r.payload(payload) // the target validates the payload
+	return r.nonPortable
 }
 
-// object writes a value with its form, which is a plain one.
+// object writes a form byte and value in a plain encoding.
 func (w *writer) object(o *Object, t Target, timed bool) {
 	w.b = append(w.b, t.plainForm(o.Kind, timed))
 	switch {
@@ -176,7 +176,7 @@ func (w *writer) object(o *Object, t Target, timed bool) {
 	}
 }
 
-// plainForm returns the byte before a value that is written one item after the other.
+// plainForm returns the form byte of the plain, item-by-item encoding of k.
 func (t Target) plainForm(k Kind, timed bool) byte {
 	switch {
 	case timed && t.valkeyHashes():

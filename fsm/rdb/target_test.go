@@ -31,10 +31,10 @@ func TestRoomOfParts(t *testing.T) {
 	var zeros compressor
 	megabyte := (&writer{}).withString(zeros.compress(make([]byte, 1<<20)), 1<<20)
 	payload := Seal(append([]byte{formList, 9}, bytes.Repeat(megabyte, 9)...), Version)
-	for room, want := range map[int64]error{10 << 20: nil, 5 << 20: ErrFormat} {
-		r := &reader{room: partRoom, parts: &parts{room: room, each: partRoom, fn: func(o *Object) bool { return len(o.Items) == 1 }}}
+	for limit, want := range map[int64]error{10 << 20: nil, 5 << 20: ErrFormat} {
+		r := &reader{budget: partBudget, parts: &parts{budget: limit, perPart: partBudget, fn: func(o *Object) bool { return len(o.Items) == 1 }}}
 		if _, err := r.payload(payload); err != want {
-			t.Errorf("with a room of %d: %v", room, err)
+			t.Errorf("with a room of %d: %v", limit, err)
 		}
 	}
 }

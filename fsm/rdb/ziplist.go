@@ -2,10 +2,11 @@ package rdb
 
 import "encoding/binary"
 
-// ziplist reads a string that is a ziplist, the small form before listpacks, and appends
-// its items: its length in bytes (4), the place of the last entry (4), the number of
-// entries (2), entries, and a byte 255. An entry is the length of the one before, an
-// encoding, and the data that this describes. Source: redis/src/ziplist.c.
+// ziplist reads a ziplist, the predecessor of the listpack, and appends its entries to items.
+// Source: redis/src/ziplist.c.
+//
+//	ziplist: total bytes (4) | offset of last entry (4) | entry count (2) | entries | 0xff
+//	entry:   size of previous entry | encoding | data
 func (r *reader) ziplist(items [][]byte) [][]byte {
 	const head = 4 + 4 + 2
 	b := r.string()
@@ -13,36 +14,36 @@ func (r *reader) ziplist(items [][]byte) [][]byte {
 		r.bad = true
 		return nil
 	}
-	tail, told, before := int(binary.LittleEndian.Uint32(b[4:])), int(binary.LittleEndian.Uint16(b[8:])), len(items)
-	items = r.grow(items, told, len(b))
-	inner := &reader{rest: b[head : len(b)-1], room: r.room, text: r.text}
+	tail, declared, before := int(binary.LittleEndian.Uint32(b[4:])), int(binary.LittleEndian.Uint16(b[8:])), len(items)
+	items = r.grow(items, declared, len(b))
+	inner := &reader{rest: b[head : len(b)-1], budget: r.budget, text: r.text}
 	size, last := 0, tail
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		last = len(b) - 1 - len(inner.rest)
-		inner.refuse(inner.sizeBefore() != size)
-		items = append(items, inner.zipped())
+		inner.failIf(inner.prevSize() != size)
+		items = append(items, inner.ziplistEntry())
 		size = len(b) - 1 - len(inner.rest) - last
 	}
-	r.room, r.text = inner.room, inner.text
-	if n := len(items) - before; inner.bad || told != packMany && told != n || last != tail || tail > len(b)-1 {
+	r.budget, r.text = inner.budget, inner.text
+	if n := len(items) - before; inner.bad || declared != packMany && declared != n || last != tail || tail > len(b)-1 {
 		r.bad = true
 	}
 	return items
 }
 
-// sizeBefore reads the length of the entry before. Like Redis, it accepts a short length
-// in the long form, which Redis's own ziplists had.
-func (r *reader) sizeBefore() int {
+// prevSize reads the size of the previous entry. Like Redis, it accepts a small size in the long
+// encoding, which Redis itself wrote.
+func (r *reader) prevSize() int {
 	n := r.byte()
-	r.refuse(n == packEnd)
+	r.failIf(n == packEnd)
 	if n == 0xfe {
 		return int(uint32(r.little(4)))
 	}
 	return int(n)
 }
 
-// zipped reads an entry of a ziplist from its encoding on.
-func (r *reader) zipped() []byte {
+// ziplistEntry reads the encoding and data of a ziplist entry.
+func (r *reader) ziplistEntry() []byte {
 	first := r.byte()
 	switch first >> 6 {
 	case 0:
@@ -77,26 +78,25 @@ func (r *reader) zipped() []byte {
 	return r.number(r.little(size))
 }
 
-// zipmapLong means that a length in a zipmap follows in four bytes.
+// zipmapLong marks a four-byte length in a zipmap.
 const zipmapLong = 0xfe
 
-// zipmap reads a string that is a zipmap, the small form of hashes in Redis 2.4: a count,
-// then fields and values, each after its length, with unused bytes after a value. Source:
-// redis/src/zipmap.c.
+// zipmap reads the compact hash encoding of Redis 2.4: a count, then length-prefixed fields and
+// values, with padding after each value. Source: redis/src/zipmap.c.
 func (r *reader) zipmap() (items [][]byte) {
 	b := r.string()
 	if r.bad || len(b) < 2 || b[len(b)-1] != packEnd {
 		r.bad = true
 		return nil
 	}
-	inner := &reader{rest: b[1 : len(b)-1], room: r.room}
+	inner := &reader{rest: b[1 : len(b)-1], budget: r.budget}
 	size := func() uint64 {
 		n := inner.byte()
 		if n == packEnd {
 			inner.bad = true
 		} else if n == zipmapLong {
 			long := uint64(uint32(inner.little(4)))
-			inner.refuse(long < zipmapLong) // Redis itself reads such a length in two ways
+			inner.failIf(long < zipmapLong) // Redis parses such a length inconsistently
 			return long
 		}
 		return uint64(n)
@@ -108,8 +108,8 @@ func (r *reader) zipmap() (items [][]byte) {
 		items = append(items, field, inner.take(n))
 		inner.take(free)
 	}
-	const uncounted = zipmapLong // a zipmap never counts higher
-	r.room = inner.room
-	r.refuse(inner.bad || b[0] != uncounted && int(b[0]) != len(items)/2)
+	const uncounted = zipmapLong // the count saturates here
+	r.budget = inner.budget
+	r.failIf(inner.bad || b[0] != uncounted && int(b[0]) != len(items)/2)
 	return items
 }

@@ -9,18 +9,17 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// Scored calls fn for every member of a sorted set with its score, until fn returns false.
+// Scored iterates over the members and scores of a sorted set until fn returns false.
 type Scored func(fn func(member []byte, score float64) bool)
 
-// AppendZSet appends the payload of a sorted set of n members: a small one in ascending
-// order, a large one in descending order. So does Redis, because it loads such a large
-// one faster.
+// AppendZSet appends the payload of a sorted set of n members. As in Redis, each must yield a small
+// set in ascending order and a large set in descending order, which loads faster.
 func AppendZSet(dst []byte, small bool, n int, each Scored) []byte {
 	if small {
 		var l listpack
 		each(func(member []byte, score float64) bool {
 			l.add(member)
-			if i := int64(min(max(score, -1<<62), 1<<62)); float64(i) == score { // so -0 becomes 0, as in Redis
+			if i := int64(min(max(score, -1<<62), 1<<62)); float64(i) == score { // turns -0 into 0, as in Redis
 				l.integer(i)
 			} else {
 				l.add(decimal.AppendDouble(nil, score))
@@ -64,18 +63,18 @@ func (r *reader) zset(form byte, o *Object) {
 }
 
 func (r *reader) addScore(o *Object, score float64) {
-	r.refuse(math.IsNaN(score))
+	r.failIf(math.IsNaN(score))
 	o.Scores = append(o.Scores, score)
 }
 
-// In place of the length of a score's text, these bytes stand for a score.
+// Special scores, stored in place of the length of a score's text.
 const (
 	scoreNaN = 253 + iota
 	scoreInf
 	scoreMinusInf
 )
 
-// score reads a double. It is binary, or a text after a byte with its length.
+// score reads a binary or length-prefixed text double, depending on form.
 func (r *reader) score(form byte) float64 {
 	if form == formZSet2 {
 		return math.Float64frombits(uint64(r.little(8)))
@@ -92,24 +91,22 @@ func (r *reader) score(form byte) float64 {
 	}
 }
 
-// double reads the text of a score. Only Go allows "_" among the digits: Redis stops
-// there.
+// double parses a textual score. It rejects "_", which strconv accepts but Redis does not.
 func (r *reader) double(text []byte) float64 {
 	score, err := strconv.ParseFloat(string(text), 64)
-	r.refuse(err != nil || bytes.IndexByte(text, '_') >= 0)
+	r.failIf(err != nil || bytes.IndexByte(text, '_') >= 0)
 	return score
 }
 
-// scored separates members and scores. Redis reads at most longest bytes of a score's
-// text.
+// scored splits items into members and scores. Redis reads at most maxScoreLen bytes of a score.
 func (r *reader) scored(items [][]byte, o *Object) {
-	const longest = 127
+	const maxScoreLen = 127
 	if r.bad || len(items)%2 != 0 || !r.allocate(uint64(len(items))*itemSize) {
 		r.bad = true
 		return
 	}
 	for i := 0; i < len(items); i += 2 {
-		r.refuse(len(items[i+1]) > longest)
+		r.failIf(len(items[i+1]) > maxScoreLen)
 		o.Items = append(o.Items, items[i])
 		r.addScore(o, r.double(items[i+1]))
 	}

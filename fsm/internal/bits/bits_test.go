@@ -113,7 +113,7 @@ func TestOverflow(t *testing.T) {
 		if f.Signed {
 			f.Width += r.Intn(2)
 		}
-		how := Overflow(r.Intn(3))
+		mode := Overflow(r.Intn(3))
 		value, increment := f.wrap(uint64(number())), number()
 		least, most := f.bounds()
 		check := func(name string, exact *big.Int, low int64, got int64, ok bool) {
@@ -121,9 +121,9 @@ func TestOverflow(t *testing.T) {
 			if over := exact.Cmp(big.NewInt(most)) > 0; over || exact.Cmp(big.NewInt(least)) < 0 {
 				wrapped := new(big.Int).And(exact, new(big.Int).SetUint64(1<<64-1)) // two's complement
 				switch {
-				case how == Wrap:
+				case mode == Wrap:
 					want = f.wrap(wrapped.Uint64())
-				case how == Fail:
+				case mode == Fail:
 					want, wantOK = 0, false
 				case over:
 					want = most
@@ -132,16 +132,16 @@ func TestOverflow(t *testing.T) {
 				}
 			}
 			if got != want || ok != wantOK {
-				t.Fatalf("%s: %v, %d and %d by %d is %d, %v; want %d, %v", name, f, value, increment, how, got, ok, want, wantOK)
+				t.Fatalf("%s: %v, %d and %d by %d is %d, %v; want %d, %v", name, f, value, increment, mode, got, ok, want, wantOK)
 			}
 		}
-		got, ok := f.Add(value, increment, how)
+		got, ok := f.Add(value, increment, mode)
 		check("Add", new(big.Int).Add(big.NewInt(value), big.NewInt(increment)), least, got, ok)
 		low := least
 		if !f.Signed {
 			low = most // negative counts as too large
 		}
-		got, ok = f.Fit(increment, how)
+		got, ok = f.Fit(increment, mode)
 		check("Fit", big.NewInt(increment), low, got, ok)
 	}
 }

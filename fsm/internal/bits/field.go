@@ -56,46 +56,46 @@ const (
 
 // Fit converts value to the field's range. ok is false if it overflows and mode is Fail. As in
 // Redis, a negative value counts as too large for an unsigned field.
-func (f Field) Fit(value int64, how Overflow) (fit int64, ok bool) {
-	least, most := f.bounds()
+func (f Field) Fit(value int64, mode Overflow) (fit int64, ok bool) {
+	lo, hi := f.bounds()
 	switch {
-	case value >= least && value <= most:
+	case value >= lo && value <= hi:
 		return value, true
-	case value < least && f.Signed:
-		return f.overflow(uint64(value), least, how)
+	case value < lo && f.Signed:
+		return f.overflow(uint64(value), lo, mode)
 	}
-	return f.overflow(uint64(value), most, how)
+	return f.overflow(uint64(value), hi, mode)
 }
 
 // FarBelow reports whether value is so far below a signed field's range that Redis's overflow check
 // wraps around and treats it as too large.
 func (f Field) FarBelow(value int64) bool {
-	least, most := f.bounds()
-	return f.Signed && value < least && value < most-math.MaxInt64
+	lo, hi := f.bounds()
+	return f.Signed && value < lo && value < hi-math.MaxInt64
 }
 
 // Add returns value+increment, handling overflow like Fit.
-func (f Field) Add(value, increment int64, how Overflow) (sum int64, ok bool) {
-	least, most := f.bounds()
+func (f Field) Add(value, increment int64, mode Overflow) (sum int64, ok bool) {
+	lo, hi := f.bounds()
 	wrapped := uint64(value) + uint64(increment)
 	switch {
-	case increment > 0 && value > most-increment:
-		return f.overflow(wrapped, most, how)
-	case increment < 0 && value < math.MinInt64-increment, increment < 0 && value+increment < least:
-		return f.overflow(wrapped, least, how)
+	case increment > 0 && value > hi-increment:
+		return f.overflow(wrapped, hi, mode)
+	case increment < 0 && value < math.MinInt64-increment, increment < 0 && value+increment < lo:
+		return f.overflow(wrapped, lo, mode)
 	}
 	return value + increment, true
 }
 
-func (f Field) bounds() (least, most int64) {
+func (f Field) bounds() (lo, hi int64) {
 	if f.Signed {
 		return -1 << (f.Width - 1), 1<<(f.Width-1) - 1
 	}
 	return 0, 1<<f.Width - 1
 }
 
-func (f Field) overflow(wrapped uint64, bound int64, how Overflow) (int64, bool) {
-	switch how {
+func (f Field) overflow(wrapped uint64, bound int64, mode Overflow) (int64, bool) {
+	switch mode {
 	case Wrap:
 		return f.wrap(wrapped), true
 	case Saturate:

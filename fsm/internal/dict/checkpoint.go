@@ -8,7 +8,7 @@ type Checkpoint[P any] struct {
 	lock Lock
 	size int
 	// minStride is the minimum number of page bytes copied per lock acquisition.
-	least int
+	minStride int
 
 	// The fields below are guarded by lock. Drain modifies them under the read lock, which is safe
 	// because it is the checkpoint's only reader.
@@ -38,13 +38,13 @@ var wasAbsent, wasPresent = []byte{0}, []byte{1}
 
 // maxOpen limits the checkpoints for which a table preserves old records, since each adds a search
 // to every write. Older checkpoints are frozen, so leaked checkpoints do not slow writes.
-const mostOpen = 4
+const maxOpen = 4
 
 // Checkpoint captures the table in constant time. Only the writer may call it. Any goroutine may
 // read the result, but must not hold lock while doing so. With a nil lock, the checkpoint is as
 // expensive for the writer as a Snapshot.
 func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
-	c := &Checkpoint[P]{lock: lock, size: t.size, least: leastStride, table: t}
+	c := &Checkpoint[P]{lock: lock, size: t.size, minStride: minStrideBytes, table: t}
 	if lock == nil {
 		c.lock = noLock{}
 	}
@@ -53,7 +53,7 @@ func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 		return c
 	}
 	c.older, t.open = t.open, c
-	t.freeze(mostOpen)
+	t.freeze(maxOpen)
 	return c
 }
 
@@ -98,7 +98,7 @@ func (c *Checkpoint[P]) Release() {
 }
 
 // discardBelow drops the saved records below pos, which Drain has passed.
-func (c *Checkpoint[P]) forget(pos uint64) {
+func (c *Checkpoint[P]) discardBelow(pos uint64) {
 	c.from = pos
 	c.at.DropFirst(&c.before, c.before.rank(pos))
 }

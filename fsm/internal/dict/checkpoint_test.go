@@ -66,7 +66,7 @@ func (w *churn) some() {
 		w.log.Begin()
 		for i := range 20 {
 			if w.change(); n == 3 && i == 10 {
-				w.log.size = mostNoted + 1
+				w.log.size = maxLogSize + 1
 			}
 		}
 		w.log.Undo()
@@ -119,7 +119,7 @@ func FuzzCheckpoints(f *testing.F) {
 			}
 			if len(open) == 0 || w.r.Intn(2) == 0 {
 				h := held{w.tab.Checkpoint(&lock), slices.Clone(w.want)}
-				h.least = 1 + w.r.Intn(4*maxPage)
+				h.minStride = 1 + w.r.Intn(4*maxPage)
 				open = append(open, h)
 			}
 			i, drain := len(open)-1-w.r.Intn(w.r.Intn(len(open))+1), w.r.Intn(3) == 0
@@ -190,7 +190,7 @@ func TestCheckpointKeepsRecordsNotPages(t *testing.T) {
 // TestForgottenCheckpoints: they do not add up, and neither do keys that come and go.
 func TestForgottenCheckpoints(t *testing.T) {
 	tab, _ := spread(100)
-	for range 3 * mostOpen {
+	for range 3 * maxOpen {
 		tab.Checkpoint(noLock{})
 	}
 	for i := range 1000 {
@@ -201,8 +201,8 @@ func TestForgottenCheckpoints(t *testing.T) {
 	for c := tab.open; c != nil; c = c.older {
 		open, kept = open+1, kept+c.before.Len()
 	}
-	if open != mostOpen || kept > 0 {
-		t.Errorf("%d checkpoints keep %d old records, want %d and none", open, kept, mostOpen)
+	if open != maxOpen || kept > 0 {
+		t.Errorf("%d checkpoints keep %d old records, want %d and none", open, kept, maxOpen)
 	}
 	for tab.open != nil {
 		tab.open.Release()

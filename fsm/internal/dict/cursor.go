@@ -15,7 +15,7 @@ type Cursor[P any] struct {
 	writes uint64 // t.writes at the time of the seek
 	found  bool
 	// posUnused is set if no record has this position, so any key with the position belongs here.
-	lone bool
+	posUnused bool
 
 	steps [maxDepth]step[P]
 	depth int // length of steps, or noPath
@@ -37,10 +37,10 @@ type step[P any] struct {
 // cursor is already there. p is an optional prefetched probe for the same record.
 func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok bool) {
 	switch {
-	case c.t == t && c.writes == t.writes && c.pos == pos && c.stays(key):
-	case p.leads(t, pos, key):
+	case c.t == t && c.writes == t.writes && c.pos == pos && c.covers(key):
+	case p.hits(t, pos, key):
 		c.t, c.pos, c.writes = t, pos, t.writes
-		c.leaf, c.i, c.found, c.lone, c.depth = p.node, p.i, true, false, noPath
+		c.leaf, c.i, c.found, c.posUnused, c.depth = p.node, p.i, true, false, noPath
 	default:
 		c.t = t
 		c.seek(pos, key)
@@ -63,15 +63,15 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 }
 
 // covers reports whether the cursor is already in place for key at its current position.
-func (c *Cursor[P]) stays(key []byte) bool {
+func (c *Cursor[P]) covers(key []byte) bool {
 	if c.found {
 		return bigcopy.Equal(c.leaf.key(c.i), key)
 	}
-	return c.lone
+	return c.posUnused
 }
 
 func (c *Cursor[P]) seek(pos uint64, key []byte) {
-	n, s, d := &c.t.root, everything, 0
+	n, s, d := &c.t.root, fullSpan, 0
 	for n.in != nil {
 		i := n.in.child(pos, key, &s)
 		c.steps[d] = step[P]{n, i}
@@ -82,7 +82,7 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 	c.pos, c.writes = pos, c.t.writes
 	c.i, c.found = n.find(pos, key, s)
 	// A neighboring leaf can hold this position only if a separator equals it.
-	c.lone = !c.found && s.lo < pos && pos < s.hi &&
+	c.posUnused = !c.found && s.lo < pos && pos < s.hi &&
 		(c.i == 0 || n.pos(c.i-1) != pos) && (c.i == int(n.n) || n.pos(c.i) != pos)
 }
 
@@ -90,7 +90,7 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 // the key passed to Seek, and data must not alias the table.
 func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	if c.t.watched() {
-		c.announce(key, false)
+		c.beforeWrite(key, false)
 	}
 	c.own()
 	c.t.writes++
@@ -119,9 +119,9 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 // replace rewrites the record with data of a different length.
 func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 	n := c.leaf
-	longer := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i)
-	n.makeRoom(longer, (n.used()+longer)/8, &c.pages)
-	n.writeAt(n.shift(c.i, longer), key, head, data)
+	delta := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i)
+	n.reserve(delta, (n.used()+delta)/8, &c.pages)
+	n.writeAt(n.shift(c.i, delta), key, head, data)
 	n.setRef(c.i, ref)
 	n.trim(&c.pages)
 }
@@ -131,27 +131,27 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 // long as head. No argument may alias the table.
 func (c *Cursor[P]) Append(key, head, tail []byte) {
 	if c.t.watched() {
-		c.announce(key, false)
+		c.beforeWrite(key, false)
 	}
 	c.own()
 	n := c.leaf
 	old, ref := c.Data()
-	longer := recordSize(len(key), len(old)+len(tail)) - recordSize(len(key), len(old))
-	if n.n > 1 && n.used()+longer > fullPage { // the page must split
+	delta := recordSize(len(key), len(old)+len(tail)) - recordSize(len(key), len(old))
+	if n.n > 1 && n.used()+delta > fullPage { // the page must split
 		c.Put(key, head, slices.Concat(old[len(head):], tail), ref)
 		return
 	}
 	c.t.writes++
 	c.writes = c.t.writes
-	n.makeRoom(longer, (n.used()+longer)/8, &c.pages)
-	n.extend(c.i, longer, head, tail)
+	n.reserve(delta, (n.used()+delta)/8, &c.pages)
+	n.extend(c.i, delta, head, tail)
 }
 
 // Patch overwrites the data of the record at the cursor in place: head at offset 0 and part at
 // offset at. The record must exist and be long enough. No argument may alias the table.
 func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 	if c.t.watched() {
-		c.announce(c.leaf.key(c.i), false)
+		c.beforeWrite(c.leaf.key(c.i), false)
 	}
 	c.own()
 	c.t.writes++
@@ -174,7 +174,7 @@ func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 			return false
 		}
 	}
-	c.pos, c.found, c.lone, c.i = pos, false, false, c.i+1
+	c.pos, c.found, c.posUnused, c.i = pos, false, false, c.i+1
 	return true
 }
 
@@ -188,7 +188,7 @@ func (c *Cursor[P]) seekLast() {
 		n = &n.in.kids[i]
 	}
 	c.leaf, c.depth, c.i = n, d, int(n.n)-1
-	c.found, c.lone, c.writes = false, false, c.t.writes
+	c.found, c.posUnused, c.writes = false, false, c.t.writes
 	if c.i >= 0 {
 		c.pos, c.found = n.pos(c.i), true
 	}
@@ -198,9 +198,9 @@ func (c *Cursor[P]) seekLast() {
 func (t *Table[P]) watched() bool { return t.open != nil || t.log.On() }
 
 // beforeWrite saves the record at the cursor in the undo log and the checkpoints.
-func (c *Cursor[P]) announce(key []byte, deleting bool) {
+func (c *Cursor[P]) beforeWrite(key []byte, deleting bool) {
 	if c.t.log.On() {
-		c.note(key)
+		c.logRecord(key)
 	}
 	c.preserve(key, deleting)
 }
@@ -254,10 +254,10 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 			if atEnd {
 				spare = total
 			}
-			n.makeRoom(slotSize+size, spare, &c.pages)
+			n.reserve(slotSize+size, spare, &c.pages)
 			n.insert(c.i, c.pos, n.write(key, head, data), ref)
 			c.count(1)
-			c.found, c.lone, c.writes = true, false, c.t.writes
+			c.found, c.posUnused, c.writes = true, false, c.t.writes
 			return
 		}
 		big := size > maxPage/4 // an even split would soon split again
@@ -289,7 +289,7 @@ func (c *Cursor[P]) insertAside(key, head, data []byte, ref *P) {
 	n := c.leaf
 	fresh := node[P]{epoch: c.t.epochs.now}
 	size := recordSize(len(key), len(head)+len(data))
-	fresh.makeRoom(slotSize+size, size/8, &c.pages)
+	fresh.reserve(slotSize+size, size/8, &c.pages)
 	fresh.insert(0, c.pos, fresh.write(key, head, data), ref)
 	c.t.size++
 	var pos uint64

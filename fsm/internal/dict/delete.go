@@ -6,7 +6,7 @@ func (c *Cursor[P]) Delete() (ok bool) {
 		return false
 	}
 	if c.t.watched() {
-		c.announce(c.leaf.key(c.i), true)
+		c.beforeWrite(c.leaf.key(c.i), true)
 	}
 	c.own()
 	c.findPath()
@@ -34,7 +34,7 @@ func (c *Cursor[P]) shrink() {
 			if i > 0 {
 				i-- // pair with the left sibling; the first child pairs with its right
 			}
-			c.t.level(parent.in, i)
+			c.t.rebalance(parent.in, i)
 			n = parent
 		}
 	}
@@ -72,7 +72,7 @@ func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
 
 // rebalance fixes the inner nodes i and i+1 of parent, one of which is underfull. It merges them
 // or, if the result would be too large, splits their children evenly.
-func (t *Table[P]) level(parent *inner[P], i int) {
+func (t *Table[P]) rebalance(parent *inner[P], i int) {
 	left, right := &parent.kids[i], &parent.kids[i+1]
 	left.own(&t.epochs)
 	at := len(left.in.kids)

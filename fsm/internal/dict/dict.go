@@ -28,7 +28,7 @@ type Table[P any] struct {
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.
 	frozen bool // set in snapshots; writes panic
-	of     *Table[P]
+	source *Table[P]
 	last   uint64
 }
 
@@ -37,7 +37,7 @@ func New[P any]() *Table[P] { return &Table[P]{} }
 
 // Get returns the record at (pos, key). It does not allocate.
 func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
-	n, s := &t.root, everything
+	n, s := &t.root, fullSpan
 	for n.in != nil {
 		n = &n.in.kids[n.in.child(pos, key, &s)]
 	}
@@ -59,22 +59,22 @@ func (t *Table[P]) Snapshot() *Table[P] {
 	if t.frozen { // the first snapshot could never be released safely
 		panic("dict: snapshot of a snapshot")
 	}
-	return &Table[P]{root: t.root, size: t.size, frozen: true, of: t, last: t.epochs.Copy()}
+	return &Table[P]{root: t.root, size: t.size, frozen: true, source: t, last: t.epochs.Copy()}
 }
 
 // Release lets the source table modify the snapshot's nodes in place. The snapshot must have no
 // readers. Only the source's writer may call Release. It is idempotent.
 func (t *Table[P]) Release() {
-	if t.of != nil {
-		t.of.epochs.Release(t.last)
-		t.of, t.root, t.size = nil, node[P]{}, 0
+	if t.source != nil {
+		t.source.epochs.Release(t.last)
+		t.source, t.root, t.size = nil, node[P]{}, 0
 	}
 }
 
 // Ascend calls fn in order for each record whose position is at least from, until fn returns false.
 // fn must not modify the table.
 func (t *Table[P]) Ascend(from uint64, fn func(pos uint64, r Record[P]) bool) {
-	t.root.ascend(from, everything, fn)
+	t.root.ascend(from, fullSpan, fn)
 }
 
 func (n *node[P]) ascend(from uint64, s span, fn func(pos uint64, r Record[P]) bool) bool {
@@ -104,7 +104,7 @@ func (t *Table[P]) CountRange(from, to uint64) int {
 
 // rank returns the number of records whose position is below pos.
 func (t *Table[P]) rank(pos uint64) int {
-	n, before, s := &t.root, 0, everything
+	n, before, s := &t.root, 0, fullSpan
 	for n.in != nil {
 		i := n.in.child(pos, nil, &s)
 		for _, c := range n.in.counts[:i] {

@@ -10,7 +10,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 		return
 	}
 	if t.log.On() {
-		t.noteFirst(min(n, t.size))
+		t.logFirst(min(n, t.size))
 	}
 	t.freeze(0) // checkpoints cannot track a bulk removal
 	t.writes++
@@ -22,7 +22,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	t.size -= n
 	t.root.dropFirst(n, &t.epochs)
 	c.t, c.writes, c.found = t, t.writes-1, false
-	c.mendFirst()
+	c.rebalanceFirst()
 }
 
 // dropFirst removes the first k records of the subtree, which must hold more than k.
@@ -59,7 +59,7 @@ func (n *node[P]) removeFirst(k int) {
 
 // rebalanceFirst fixes the nodes that DropFirst left underfull, which can only be the first of each
 // level. A fix may leave the parent underfull, so it restarts after each change.
-func (c *Cursor[P]) mendFirst() {
+func (c *Cursor[P]) rebalanceFirst() {
 	root := &c.t.root
 	for again := true; again; {
 		again = false
@@ -73,7 +73,7 @@ func (c *Cursor[P]) mendFirst() {
 			kid.own(&c.t.epochs)
 			switch {
 			case kid.in != nil && len(kid.in.kids) < minInner:
-				c.t.level(n.in, 0)
+				c.t.rebalance(n.in, 0)
 				again = true
 			case kid.in == nil:
 				kid.trim(&c.pages)

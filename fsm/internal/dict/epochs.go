@@ -6,16 +6,16 @@ import "slices"
 // the epoch of its creation. An object may be modified in place if no live snapshot can see it. The
 // zero value is ready to use.
 type Epochs struct {
-	now  uint64
-	ours uint64   // objects from this epoch on are invisible to live snapshots
-	live []uint64 // newest visible epoch of each live snapshot, ascending
+	now       uint64
+	ownedFrom uint64   // objects from this epoch on are invisible to live snapshots
+	live      []uint64 // newest visible epoch of each live snapshot, ascending
 }
 
 // Now returns the current epoch.
 func (e *Epochs) Now() uint64 { return e.now }
 
 // Owns reports whether an object created in the given epoch may be modified in place.
-func (e *Epochs) Owns(made uint64) bool { return made >= e.ours }
+func (e *Epochs) Owns(made uint64) bool { return made >= e.ownedFrom }
 
 // Copy registers a snapshot and starts a new epoch. It returns the newest epoch that the snapshot
 // can see.
@@ -23,7 +23,7 @@ func (e *Epochs) Copy() (last uint64) {
 	last = e.now
 	e.live = append(e.live, last)
 	e.now++
-	e.ours = e.now
+	e.ownedFrom = e.now
 	return last
 }
 
@@ -35,8 +35,8 @@ func (e *Epochs) Release(last uint64) {
 	if i, ok := slices.BinarySearch(e.live, last); ok {
 		e.live = slices.Delete(e.live, i, i+1)
 	}
-	e.ours = 0
+	e.ownedFrom = 0
 	if n := len(e.live); n > 0 {
-		e.ours = e.live[n-1] + 1
+		e.ownedFrom = e.live[n-1] + 1
 	}
 }

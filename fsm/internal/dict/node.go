@@ -68,7 +68,7 @@ func (n *node[P]) own(epochs *Epochs) {
 // path.
 type span struct{ lo, hi uint64 }
 
-var everything = span{0, ^uint64(0)}
+var fullSpan = span{0, ^uint64(0)}
 
 // guess returns the start of the window among n slots that should contain x, assuming uniformly
 // distributed positions. n must be in [window, 2^20).

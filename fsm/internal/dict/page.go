@@ -130,7 +130,7 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 
 // reserve repacks or grows the page to provide need contiguous free bytes. A grown page gets spare
 // extra bytes.
-func (n *node[P]) makeRoom(need, spare int, pages *pool) {
+func (n *node[P]) reserve(need, spare int, pages *pool) {
 	if int(n.low)-int(n.n)*slotSize >= need {
 		return
 	}
@@ -147,20 +147,20 @@ func (n *node[P]) makeRoom(need, spare int, pages *pool) {
 		} else {
 			n.pack(page, &old, 0, int(n.n))
 		}
-		pages.keep(old.page)
+		pages.put(old.page)
 	}
 }
 
 // move copies a page with no dead bytes into a larger page.
 func (n *node[P]) move(page []byte) {
-	longer := len(page) - len(n.page)
+	delta := len(page) - len(n.page)
 	slots := page[:copy(page, n.page[:int(n.n)*slotSize])]
-	bigcopy.Copy(page[int(n.low)+longer:], n.page[n.low:])
+	bigcopy.Copy(page[int(n.low)+delta:], n.page[n.low:])
 	for ; len(slots) >= slotSize; slots = slots[slotSize:] {
 		at := slots[8:slotSize]
-		binary.LittleEndian.PutUint32(at, binary.LittleEndian.Uint32(at)+uint32(longer))
+		binary.LittleEndian.PutUint32(at, binary.LittleEndian.Uint32(at)+uint32(delta))
 	}
-	n.page, n.low = page, n.low+uint32(longer)
+	n.page, n.low = page, n.low+uint32(delta)
 }
 
 // pack fills page with records [from, to) of src and installs it in n. It leaves refs unchanged.
@@ -198,27 +198,27 @@ func (n *node[P]) writeAt(at int, key, head, data []byte) {
 
 // shift extends record i at its front by moving the records before it toward the slots, and returns
 // its new offset. The free space must suffice.
-func (n *node[P]) shift(i, longer int) (at int) {
+func (n *node[P]) shift(i, delta int) (at int) {
 	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
-	copy(n.page[int(n.low)-longer:], n.page[n.low:old])
-	n.low -= uint32(longer)
+	copy(n.page[int(n.low)-delta:], n.page[n.low:old])
+	n.low -= uint32(delta)
 	slots := n.page[:int(n.n)*slotSize]
 	for ; len(slots) >= slotSize; slots = slots[slotSize:] {
 		if from := binary.LittleEndian.Uint32(slots[8:]); from <= old {
-			binary.LittleEndian.PutUint32(slots[8:], from-uint32(longer))
+			binary.LittleEndian.PutUint32(slots[8:], from-uint32(delta))
 		}
 	}
-	return int(old) - longer
+	return int(old) - delta
 }
 
 // extend appends tail to record i's data and overwrites the start of the data with head. delta is
 // the record's growth, which must fit in the free space.
-func (n *node[P]) extend(i, longer int, head, tail []byte) {
+func (n *node[P]) extend(i, delta int, head, tail []byte) {
 	h, k, d := lengths(n.raw(i))
-	at := n.shift(i, longer)
-	b := n.page[at : at+longer+h+k+d]
-	data := h + k + longer - len(tail) // new offset of the data
-	copy(b[data-k:], b[longer+h:])     // moves the key too
+	at := n.shift(i, delta)
+	b := n.page[at : at+delta+h+k+d]
+	data := h + k + delta - len(tail) // new offset of the data
+	copy(b[data-k:], b[delta+h:])     // moves the key too
 	copy(b[data:], head)
 	copy(b[data+d:], tail)
 	binary.PutUvarint(b[binary.PutUvarint(b, uint64(k)):], uint64(d+len(tail)))
@@ -302,7 +302,7 @@ func (n *node[P]) split(i int, pages *pool) (right node[P]) {
 	right.epoch = n.epoch
 	right.packFrom(&old, i, int(old.n), pages)
 	n.packFrom(&old, 0, i, pages)
-	pages.keep(old.page)
+	pages.put(old.page)
 	if old.refs != nil {
 		right.refs = &refs[P]{of: slices.Clone(old.refs.of[i:])}
 		n.refs = &refs[P]{of: slices.Clone(old.refs.of[:i])}

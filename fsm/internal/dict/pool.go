@@ -13,8 +13,8 @@ type pool struct {
 	spare [maxPage/grain + 1][][]byte
 	// sizeClass maps a requested size in grains to the index in spare of the size that the
 	// allocator rounds it up to. 0 means not yet known.
-	lands   [maxPage/grain + 1]uint8
-	scratch []byte // for repacking a page in place
+	sizeClass [maxPage/grain + 1]uint8
+	scratch   []byte // for repacking a page in place
 }
 
 const (
@@ -25,15 +25,15 @@ const (
 )
 
 // page returns an uncleared page of about size bytes, and at least minSize.
-func (p *pool) page(size, least int) []byte {
+func (p *pool) page(size, minSize int) []byte {
 	if size > maxPage {
-		size = max(least, maxPage)
+		size = max(minSize, maxPage)
 	}
 	if size > maxPage || size < minPage { // one large record, or a small table
 		return newPage(size)
 	}
-	i := max(size/grain, (least+grain-1)/grain)
-	if have := &p.spare[p.lands[i]]; p.lands[i] != 0 && len(*have) > 0 {
+	i := max(size/grain, (minSize+grain-1)/grain)
+	if have := &p.spare[p.sizeClass[i]]; p.sizeClass[i] != 0 && len(*have) > 0 {
 		last := len(*have) - 1
 		b := (*have)[last]
 		(*have)[last] = nil
@@ -41,12 +41,12 @@ func (p *pool) page(size, least int) []byte {
 		return b
 	}
 	b := newPage(i * grain)
-	p.lands[i] = uint8(min(len(b), maxPage) / grain)
+	p.sizeClass[i] = uint8(min(len(b), maxPage) / grain)
 	return b
 }
 
 // put returns an unused page to the pool.
-func (p *pool) keep(b []byte) {
+func (p *pool) put(b []byte) {
 	if len(b) < minPage || len(b) > maxPage {
 		return
 	}

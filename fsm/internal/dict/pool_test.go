@@ -32,7 +32,7 @@ func TestPoolSizes(t *testing.T) {
 		out[&b[0]] = b
 		for start, b := range out { // give back one or two of the pages in use
 			if delete(out, start); r.Intn(2) == 0 {
-				p.keep(b)
+				p.put(b)
 			}
 			if len(out) < 50 {
 				break

@@ -15,17 +15,17 @@ import (
 // A stride copies one page per write since the previous stride, within these byte limits, so the
 // reader keeps up with a writer that rarely releases the lock.
 const (
-	leastStride = 128 << 10
-	mostStride  = 4 << 20
+	minStrideBytes = 128 << 10
+	maxStrideBytes = 4 << 20
 )
 
 // sortKey is a record's place in table order.
-type place struct {
+type sortKey struct {
 	pos uint64
 	key []byte
 }
 
-func (p place) compare(q place) int {
+func (p sortKey) compare(q sortKey) int {
 	if p.pos != q.pos {
 		return cmp.Compare(p.pos, q.pos)
 	}
@@ -34,8 +34,8 @@ func (p place) compare(q place) int {
 
 // stride is the inclusive range [from, end] of a checkpoint.
 type stride[P any] struct {
-	now, before excerpt[P]
-	from, end   place
+	now, before leafCopy[P]
+	from, end   sortKey
 	first, last bool   // first or last stride; the last has no end
 	writes      uint64 // table.writes when the stride was copied
 }
@@ -44,7 +44,7 @@ func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) 
 	s := stride[P]{first: true}
 	for c.fetch(&s, drain); s.merge(fn) && !s.last; c.fetch(&s, drain) {
 		// The successor of a key is the key plus a zero byte.
-		s.from, s.first = place{s.end.pos, append(append(s.from.key[:0], s.end.key...), 0)}, false
+		s.from, s.first = sortKey{s.end.pos, append(append(s.from.key[:0], s.end.key...), 0)}, false
 	}
 }
 
@@ -53,14 +53,14 @@ func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	if c.table == nil || s.first && c.draining {
-		panic("dict: a checkpoint is read after its end")
+		panic("dict: read of a released or drained checkpoint")
 	}
-	size := c.least
+	size := c.minStride
 	if !s.first {
-		size = max(size, int(min(c.table.writes-s.writes, mostStride/maxPage))*maxPage)
+		size = max(size, int(min(c.table.writes-s.writes, maxStrideBytes/maxPage))*maxPage)
 	}
 	s.writes = c.table.writes
-	s.last, s.end = true, place{pos: math.MaxUint64}
+	s.last, s.end = true, sortKey{pos: math.MaxUint64}
 	if s.now.fill(c.table, s.from, math.MaxUint64, size) {
 		s.last, s.end = false, s.now.end()
 	}
@@ -69,7 +69,7 @@ func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
 	}
 	if drain {
 		c.draining = true
-		c.forget(s.end.pos)
+		c.discardBelow(s.end.pos)
 	}
 }
 
@@ -82,13 +82,13 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 		if !hasNow {
 			order = 1
 		} else if hasOld {
-			order = now.place().compare(old.place())
+			order = now.sortKey().compare(old.sortKey())
 		}
 		it := &now
 		if order >= 0 {
 			it = &old
 		}
-		if !s.last && it.pos >= s.end.pos && it.place().compare(s.end) > 0 {
+		if !s.last && it.pos >= s.end.pos && it.sortKey().compare(s.end) > 0 {
 			break
 		}
 		if order < 0 && !fn(now.pos, now.Record) ||
@@ -106,21 +106,21 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 }
 
 // leafCopy is a copy of consecutive leaves, for a single pass.
-type excerpt[P any] struct {
+type leafCopy[P any] struct {
 	leaves  []node[P]
 	leaf, i int // next record
 }
 
-type placed[P any] struct {
+type posRecord[P any] struct {
 	pos uint64
 	Record[P]
 }
 
-func (p *placed[P]) place() place { return place{p.pos, p.Key} }
+func (p *posRecord[P]) sortKey() sortKey { return sortKey{p.pos, p.Key} }
 
 // fill copies leaves starting at from until it has size bytes or passes position until. It returns
 // false if it reached the end of the table instead.
-func (e *excerpt[P]) fill(t *Table[P], from place, until uint64, size int) (more bool) {
+func (e *leafCopy[P]) fill(t *Table[P], from sortKey, until uint64, size int) (more bool) {
 	e.leaves, e.leaf, e.i = e.leaves[:0], 0, 0
 	if t.size == 0 {
 		return false
@@ -131,12 +131,12 @@ func (e *excerpt[P]) fill(t *Table[P], from place, until uint64, size int) (more
 		// Copy at least two leaves, since the first may have no records at or after from.
 		return n.pos(int(n.n)-1) <= until && (size > 0 || len(e.leaves) < 2)
 	})
-	e.i, _ = e.leaves[0].find(from.pos, from.key, everything)
+	e.i, _ = e.leaves[0].find(from.pos, from.key, fullSpan)
 	return more
 }
 
 // add copies a leaf, reusing the buffers of an earlier stride if possible.
-func (e *excerpt[P]) add(n *node[P]) {
+func (e *leafCopy[P]) add(n *node[P]) {
 	k := len(e.leaves)
 	e.leaves = slices.Grow(e.leaves, 1)[:k+1]
 	leaf := &e.leaves[k]
@@ -155,15 +155,15 @@ func (e *excerpt[P]) add(n *node[P]) {
 }
 
 // end returns the sort key of the last record, which must exist.
-func (e *excerpt[P]) end() place {
+func (e *leafCopy[P]) end() sortKey {
 	n := &e.leaves[len(e.leaves)-1]
-	return place{n.pos(int(n.n) - 1), n.key(int(n.n) - 1)}
+	return sortKey{n.pos(int(n.n) - 1), n.key(int(n.n) - 1)}
 }
 
-func (e *excerpt[P]) next() (r placed[P], ok bool) {
+func (e *leafCopy[P]) next() (r posRecord[P], ok bool) {
 	for ; e.leaf < len(e.leaves); e.leaf, e.i = e.leaf+1, 0 {
 		if n := &e.leaves[e.leaf]; e.i < int(n.n) {
-			r = placed[P]{n.pos(e.i), n.record(e.i)}
+			r = posRecord[P]{n.pos(e.i), n.record(e.i)}
 			n.setRef(e.i, nil) // let a large value be collected once it has been read
 			e.i++
 			return r, true
@@ -173,11 +173,11 @@ func (e *excerpt[P]) next() (r placed[P], ok bool) {
 }
 
 // eachLeaf calls fn for the leaf that covers from and for all later leaves, until fn returns false.
-func (n *node[P]) eachLeaf(from place, fn func(*node[P]) bool) bool {
+func (n *node[P]) eachLeaf(from sortKey, fn func(*node[P]) bool) bool {
 	if n.in == nil {
 		return fn(n)
 	}
-	s := everything
+	s := fullSpan
 	for i := n.in.child(from.pos, from.key, &s); i < len(n.in.kids); i++ {
 		if !n.in.kids[i].eachLeaf(from, fn) {
 			return false

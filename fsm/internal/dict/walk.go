@@ -5,12 +5,12 @@ package dict
 // table.
 func (t *Table[P]) Fork() *Table[P] {
 	next := t.epochs.now + 1
-	return &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: next, ours: next}}
+	return &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: next, ownedFrom: next}}
 }
 
 // Rank returns the number of records below (pos, key) and whether that record exists, in O(log n).
 func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
-	n, s := &t.root, everything
+	n, s := &t.root, fullSpan
 	for n.in != nil {
 		i := n.in.child(pos, key, &s)
 		for _, c := range n.in.counts[:i] {
@@ -20,6 +20,22 @@ func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 	}
 	i, found := n.find(pos, key, s)
 	return rank + i, found
+}
+
+// Scan calls fn for about count records starting at position from, never splitting a run of equal
+// positions. It returns the position to resume from, or 0 at the end of the table.
+func (t *Table[P]) Scan(from uint64, count int, fn func(Record[P])) (next uint64) {
+	seen, last := 0, uint64(0)
+	t.Ascend(from, func(pos uint64, r Record[P]) bool {
+		if seen >= count && pos != last {
+			next = pos
+			return false
+		}
+		seen, last = seen+1, pos
+		fn(r)
+		return true
+	})
+	return next
 }
 
 // AscendAt calls fn for each record starting at rank, until fn returns false. fn must not modify

@@ -69,14 +69,14 @@ const (
 func (a *Area) cells() (cells [9]cell) {
 	long, lat := a.bounds()
 	step := a.step()
-	cells = neighbours(encode(a.Center, longitudes, latitudes, step))
+	cells = neighbors(encode(a.Center, longitudes, latitudes, step))
 	_, n := cells[north].area()
 	_, s := cells[south].area()
 	e, _ := cells[east].area()
 	w, _ := cells[west].area()
 	if step > 1 && (n.max < lat.max || s.min > lat.min || e.max < long.max || w.min > long.min) {
 		step--
-		cells = neighbours(encode(a.Center, longitudes, latitudes, step))
+		cells = neighbors(encode(a.Center, longitudes, latitudes, step))
 	}
 	if step < 2 {
 		return cells
@@ -139,7 +139,7 @@ func (a *Area) step() uint {
 }
 
 // neighbors returns c and the eight cells around it.
-func neighbours(c cell) (cells [9]cell) {
+func neighbors(c cell) (cells [9]cell) {
 	cells[center] = c
 	cells[north], cells[south] = c.move(0, 1), c.move(0, -1)
 	cells[east], cells[west] = c.move(1, 0), c.move(-1, 0)

@@ -108,7 +108,7 @@ func Hash(score float64) string {
 func interleave(x, y uint32) uint64 { return spread(x) | spread(y)<<1 }
 
 // deinterleave is the inverse of interleave.
-func deinterleave(bits uint64) (x, y uint32) { return gather(bits), gather(bits >> 1) }
+func deinterleave(bits uint64) (x, y uint32) { return compact(bits), compact(bits >> 1) }
 
 var spreadMasks = [...]uint64{0x5555555555555555, 0x3333333333333333, 0x0f0f0f0f0f0f0f0f, 0x00ff00ff00ff00ff, 0x0000ffff0000ffff}
 
@@ -122,7 +122,7 @@ func spread(v uint32) uint64 {
 }
 
 // compact is the inverse of spread.
-func gather(x uint64) uint32 {
+func compact(x uint64) uint32 {
 	x &= spreadMasks[0]
 	for i := 1; i < len(spreadMasks); i++ {
 		x = (x | x>>(1<<(i-1))) & spreadMasks[i]

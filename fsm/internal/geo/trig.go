@@ -41,7 +41,7 @@ func (a double) times(b double) double {
 
 func (a double) negative() double { return double{-a.hi, -a.lo} }
 
-func (a double) over(b double) double {
+func (a double) div(b double) double {
 	q := a.hi / b.hi
 	r := a.plus(b.times(double{q, 0}).negative())
 	return quickSum(q, r.hi/b.hi)
@@ -90,7 +90,7 @@ func reduce(x float64) (r double, quarters int) {
 }
 
 // sinQuadrant returns sin(r + quarters*π/2).
-func quarter(r double, quarters int) (sine double) {
+func sinQuadrant(r double, quarters int) (sine double) {
 	z := r.times(r)
 	if quarters&1 == 0 {
 		sine = r.times(series(sineHead[:], sineTail[:], z))
@@ -105,7 +105,7 @@ func quarter(r double, quarters int) (sine double) {
 
 // reduceLarge reduces a large angle modulo 2π. It loses precision, which no caller needs for such
 // angles.
-func turn(x float64) float64 {
+func reduceLarge(x float64) float64 {
 	if math.Abs(x) > 4*math.Pi {
 		return math.Mod(x, 2*math.Pi)
 	}
@@ -119,16 +119,16 @@ func sin(x float64) float64 {
 	if x == 0 {
 		return x
 	}
-	r, quarters := reduce(turn(x))
-	return quarter(r, quarters).hi
+	r, quarters := reduce(reduceLarge(x))
+	return sinQuadrant(r, quarters).hi
 }
 
 func cos(x float64) float64 {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return math.NaN()
 	}
-	r, quarters := reduce(turn(x))
-	return quarter(r, quarters+1).hi
+	r, quarters := reduce(reduceLarge(x))
+	return sinQuadrant(r, quarters+1).hi
 }
 
 // asin returns the arcsine of x in [0, 1], or NaN if x > 1.
@@ -142,8 +142,8 @@ func asin(x float64) float64 {
 	y := asinGuess(x)
 	for range 2 { // each Newton iteration doubles the precision
 		r, quarters := reduce(y)
-		s, c := quarter(r, quarters), quarter(r, quarters+1)
-		y = double{y, 0}.plus(double{x, 0}.plus(s.negative()).over(c)).hi
+		s, c := sinQuadrant(r, quarters), sinQuadrant(r, quarters+1)
+		y = double{y, 0}.plus(double{x, 0}.plus(s.negative()).div(c)).hi
 	}
 	return y
 }

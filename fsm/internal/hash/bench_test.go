@@ -116,7 +116,7 @@ func BenchmarkHash(b *testing.B) {
 	b.Run("Load/1000000", func(b *testing.B) {
 		m := filled(list, 0)
 		for range b.N {
-			l := NewLoader(m.kit)
+			l := NewLoader(m.ws)
 			if err := m.Parts(l.Add); err != nil {
 				b.Fatal(err)
 			}

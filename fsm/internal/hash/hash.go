@@ -30,7 +30,7 @@ func (f *Field) alive(now int64) bool { return f.Expires == 0 || f.Expires > now
 // Map is a Redis hash. Slices returned by its methods alias its storage and are valid until the
 // next write.
 type Map struct {
-	kit   *dict.Kit
+	ws    *dict.Kit
 	small pack.Seq               // alternating names and values; nil if large is set
 	large *dict.Table[dict.None] // fields without expiry; nil if the hash is small
 	n     int                    // number of fields if the hash is small
@@ -42,11 +42,11 @@ type Map struct {
 	expired int64
 	// In a large hash, expiring holds the fields that have an expiry, with the time prefixed to the
 	// value, and due indexes them by time. Both are nil if there are no such fields.
-	fading, due *dict.Table[dict.None]
+	expiring, due *dict.Table[dict.None]
 }
 
 // New returns an empty small hash.
-func New(kit *dict.Kit) *Map { return &Map{kit: kit} }
+func New(ws *dict.Kit) *Map { return &Map{ws: ws} }
 
 // Len returns the number of stored fields, including expired fields.
 func (m *Map) Len() int {
@@ -116,13 +116,13 @@ func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
 
 // fetch returns a field of a large hash, even if it has expired.
 func (m *Map) fetch(name []byte) (f Field, ok bool) {
-	pos := m.kit.Position(name)
+	pos := m.ws.Position(name)
 	if r, ok := m.large.Get(pos, name); ok {
 		return Field{Name: r.Key, Value: r.Data}, true
 	}
-	if m.fading != nil {
-		if r, ok := m.fading.Get(pos, name); ok {
-			return fadingField(r), true
+	if m.expiring != nil {
+		if r, ok := m.expiring.Get(pos, name); ok {
+			return expiringField(r), true
 		}
 	}
 	return Field{}, false
@@ -138,9 +138,9 @@ func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 		return m.put(f, now)
 	}
 	created = m.setSmall(f, now)
-	entries := min(limits.Entries, pack.MostMembers)
+	entries := min(limits.Entries, pack.MaxMembers)
 	switch { // check on updates too, since the limit may have changed
-	case m.n > entries && m.Count(now) > entries, len(m.small) > pack.Most && m.packed(now) > pack.Most:
+	case m.n > entries && m.Count(now) > entries, len(m.small) > pack.MaxBytes && m.packedSize(now) > pack.MaxBytes:
 		m.enlarge()
 	}
 	return created
@@ -148,7 +148,7 @@ func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 
 // packedSize returns the encoded size of the live names and values of a small hash. Expired fields
 // must not count, even if they are still stored.
-func (m *Map) packed(now int64) (n int) {
+func (m *Map) packedSize(now int64) (n int) {
 	for at := 0; at < len(m.small); {
 		var f Field
 		if f, at = m.next(at); f.alive(now) {
@@ -160,14 +160,14 @@ func (m *Map) packed(now int64) (n int) {
 
 // put sets a field of a large hash.
 func (m *Map) put(f Field, now int64) (created bool) {
-	old, there := m.takeFading(f.Name)
-	created = !there || !old.alive(now)
-	if there && created {
+	old, exists := m.takeExpiring(f.Name)
+	created = !exists || !old.alive(now)
+	if exists && created {
 		m.expired = max(m.expired, old.Expires)
 	}
-	c := &m.kit.Cursor
-	stays := m.kit.Seek(m.large, f.Name)
-	if stays {
+	c := &m.ws.Cursor
+	persistent := m.ws.Seek(m.large, f.Name)
+	if persistent {
 		created = false
 		value, _ := c.Data()
 		m.bytes -= cost(len(f.Name), len(value))
@@ -177,10 +177,10 @@ func (m *Map) put(f Field, now int64) (created bool) {
 		m.bytes += cost(len(f.Name), len(f.Value))
 		return created
 	}
-	if stays {
+	if persistent {
 		c.Delete()
 	}
-	m.putFading(f)
+	m.putExpiring(f)
 	return created
 }
 
@@ -190,7 +190,7 @@ func cost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 // enlarge converts a small hash to the large encoding.
 func (m *Map) enlarge() {
 	old := *m
-	*m = Map{kit: m.kit, large: dict.New[dict.None](), expired: m.expired}
+	*m = Map{ws: m.ws, large: dict.New[dict.None](), expired: m.expired}
 	for at := 0; at < len(old.small); {
 		var f Field
 		f, at = old.next(at)
@@ -221,11 +221,11 @@ func (m *Map) Delete(name []byte, now int64) bool {
 		m.n--
 		return true
 	}
-	if _, ok := m.takeFading(name); ok {
+	if _, ok := m.takeExpiring(name); ok {
 		return true
 	}
-	c := &m.kit.Cursor
-	m.kit.Seek(m.large, name)
+	c := &m.ws.Cursor
+	m.ws.Seek(m.large, name)
 	value, _ := c.Data()
 	m.bytes -= cost(len(name), len(value))
 	return c.Delete()
@@ -241,7 +241,7 @@ func (m *Map) Clone() *Map {
 	}
 	c.large = m.large.Fork()
 	if m.due != nil {
-		c.fading, c.due = m.fading.Fork(), m.due.Fork()
+		c.expiring, c.due = m.expiring.Fork(), m.due.Fork()
 	}
 	return &c
 }
@@ -250,7 +250,7 @@ func (m *Map) Clone() *Map {
 func (m *Map) Track(log *dict.Log) {
 	before := *m
 	before.small = log.Copy(m.small)
-	for _, t := range [...]*dict.Table[dict.None]{m.large, m.fading, m.due} {
+	for _, t := range [...]*dict.Table[dict.None]{m.large, m.expiring, m.due} {
 		t.Track(log)
 	}
 	log.Note(func() {

@@ -103,22 +103,22 @@ func sound(t *testing.T, m *Map) {
 	t.Helper()
 	size, n, fading := 0, 0, 0
 	var first, last int64
-	stays := false
+	persistent := false
 	m.all(func(f Field) bool {
 		n++
 		if f.Expires == 0 {
-			stays = true
+			persistent = true
 			size += cost(len(f.Name), len(f.Value))
 			return true
 		}
 		fading++
-		if size += fadingCost(len(f.Name), len(f.Value)); first == 0 {
+		if size += expiringCost(len(f.Name), len(f.Value)); first == 0 {
 			first = f.Expires
 		}
 		first, last = min(first, f.Expires), max(last, f.Expires)
 		return true
 	})
-	if stays {
+	if persistent {
 		last = 0
 	}
 	if n != m.Len() {
@@ -139,9 +139,9 @@ func sound(t *testing.T, m *Map) {
 }
 
 // reload returns what comes out of the snapshot form.
-func reload(t *testing.T, m *Map, kit *dict.Kit) *Map {
+func reload(t *testing.T, m *Map, ws *dict.Kit) *Map {
 	t.Helper()
-	l := NewLoader(kit)
+	l := NewLoader(ws)
 	if err := m.Parts(l.Add); err != nil {
 		t.Fatal(err)
 	}
@@ -157,11 +157,11 @@ func reload(t *testing.T, m *Map, kit *dict.Kit) *Map {
 // Fields expire meanwhile. When they are removed must not be visible.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	kit := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
+	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
 	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	limits := &Limits{Entries: 20, Value: 30}
 	for round := range tier.Size(30, 120) {
-		m, lazy := New(kit), New(kit) // lazy removes no expired fields
+		m, lazy := New(ws), New(ws) // lazy removes no expired fields
 		var want model
 		type shot struct {
 			m    *Map
@@ -195,15 +195,15 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("it has %d bytes, foretold were %d", m.Size(), grow)
 				}
 			default:
-				most := m.Size() + m.Enlarging() + m.Timing()
+				limit := m.Size() + m.Enlarging() + m.Timing()
 				value := strings.Repeat("v", []int{0, 1, 29, 30, 31, 500}[min(r.Intn(40), 5)*r.Intn(2)])
 				p := pair{string(name), value, expires}
 				w := want.set(p)
 				if got, also := m.Set(p.field(), now, limits), lazy.Set(p.field(), now, limits); got != w || also != w {
 					t.Fatalf("Set(%v) = %v, %v, want %v", p, got, also, w)
 				}
-				if added := 2 * (96 + len(name) + len(value)); m.Size() > most+added {
-					t.Fatalf("it has %d bytes, foretold were %d and %d", m.Size(), most, added)
+				if added := 2 * (96 + len(name) + len(value)); m.Size() > limit+added {
+					t.Fatalf("it has %d bytes, foretold were %d and %d", m.Size(), limit, added)
 				}
 			}
 			before := m.Expired(now)
@@ -218,7 +218,7 @@ func TestAgainstModel(t *testing.T) {
 				if m.Len() > 0 {
 					small, timed := m.Small(), m.Timed()
 					equal(t, reload(t, m, other), pairs(m, now), now)
-					if m = reload(t, m, kit); m.Small() != small || m.Timed() != timed || m.Expired(now) != before {
+					if m = reload(t, m, ws); m.Small() != small || m.Timed() != timed || m.Expired(now) != before {
 						t.Fatal("another kind came out of the snapshot")
 					}
 				}
@@ -239,7 +239,7 @@ func TestAgainstModel(t *testing.T) {
 
 // The limits decide when a hash becomes large. After that it stays large.
 func TestLimits(t *testing.T) {
-	kit := &dict.Kit{}
+	ws := &dict.Kit{}
 	limits := &Limits{Entries: 2, Value: 3}
 	set := func(m *Map, pairs ...string) *Map {
 		for i := 0; i < len(pairs); i += 2 {
@@ -251,17 +251,17 @@ func TestLimits(t *testing.T) {
 		m     *Map
 		small bool
 	}{
-		{set(New(kit), "a", "123", "123", "b"), true},
-		{set(New(kit), "a", "1", "b", "1", "a", "2"), true},
-		{set(New(kit), "a", "1", "b", "1", "c", "1"), false},
-		{set(New(kit), "a", "1234"), false},
-		{set(New(kit), "1234", "a"), false},
+		{set(New(ws), "a", "123", "123", "b"), true},
+		{set(New(ws), "a", "1", "b", "1", "a", "2"), true},
+		{set(New(ws), "a", "1", "b", "1", "c", "1"), false},
+		{set(New(ws), "a", "1234"), false},
+		{set(New(ws), "1234", "a"), false},
 	} {
 		if tt.m.Small() != tt.small {
 			t.Errorf("%v is small: %v", pairs(tt.m, 0), tt.m.Small())
 		}
 	}
-	m := set(New(kit), "a", "1234")
+	m := set(New(ws), "a", "1234")
 	if m.Delete([]byte("a"), 0); m.Small() || m.Len() != 0 {
 		t.Error("it became a small one again")
 	}
@@ -300,14 +300,14 @@ func TestScanPages(t *testing.T) {
 	for i := range 10_000 {
 		m.Set(pair{fmt.Sprint(i), "v", int64(i % 2 * 1000)}.field(), 1, &Limits{})
 	}
-	pages, most := 0, 0
+	pages, limit := 0, 0
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
 		n := 0
 		cursor = m.Scan(cursor, 100, 1, func(Field) { n++ })
-		pages, most = pages+1, max(most, n)
+		pages, limit = pages+1, max(limit, n)
 	}
-	if pages < 50 || pages > 110 || most > 210 {
-		t.Errorf("%d pages, the largest of %d fields", pages, most)
+	if pages < 50 || pages > 110 || limit > 210 {
+		t.Errorf("%d pages, the largest of %d fields", pages, limit)
 	}
 }
 
@@ -320,8 +320,8 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{2}, []byte{1, 'a', 1, 'b', 8, 1, 2, 3, 0, 0, 0, 0, 0}, []byte{1, 'b', 0, 8, 1, 2, 3, 0, 0, 0, 0, 0})
 	f.Add([]byte{3}, []byte{1, 'a', 1, 'b', 8, 1, 2, 3, 0, 0, 0, 0, 0, 1, 'c', 0, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		kit := &dict.Kit{}
-		l, v := NewLoader(kit), NewValidator(kit.Hasher)
+		ws := &dict.Kit{}
+		l, v := NewLoader(ws), NewValidator(ws.Hasher)
 		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
 			if len(part) > 0 {
@@ -345,7 +345,7 @@ func FuzzLoader(f *testing.F) {
 			}
 		}
 		equal(t, m, seen, 0)
-		again := reload(t, m, kit)
+		again := reload(t, m, ws)
 		if !slices.Equal(pairs(again, 0), pairs(m, 0)) || again.Timed() != m.Timed() || again.Expired(0) != m.Expired(0) {
 			t.Fatal("another hash came out of its snapshot")
 		}

@@ -31,7 +31,7 @@ func (m *Map) next(at int) (f Field, end int) {
 }
 
 // encodeTime encodes an expiry time for a small hash.
-func stamp(expires int64, buf *[timeSize]byte) []byte {
+func encodeTime(expires int64, buf *[timeSize]byte) []byte {
 	if expires == 0 {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (m *Map) appendSmall(s pack.Seq, f Field) pack.Seq {
 		return s.Append(f.Name, f.Value)
 	}
 	var buf [timeSize]byte
-	return s.Append(f.Name, f.Value, stamp(f.Expires, &buf))
+	return s.Append(f.Name, f.Value, encodeTime(f.Expires, &buf))
 }
 
 // setSmall sets a field of a small hash. An expired field is removed and re-added at the end.
@@ -63,7 +63,7 @@ func (m *Map) setSmall(f Field, now int64) (created bool) {
 			m.n--
 		case m.timed:
 			var buf [timeSize]byte
-			m.small = m.small.Splice(value, end, f.Value, stamp(f.Expires, &buf))
+			m.small = m.small.Splice(value, end, f.Value, encodeTime(f.Expires, &buf))
 			return false
 		default:
 			m.small = m.small.Splice(value, end, f.Value)

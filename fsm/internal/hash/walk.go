@@ -23,8 +23,8 @@ func (m *Map) all(fn func(Field) bool) {
 		more = fn(Field{Name: r.Key, Value: r.Data})
 		return more
 	})
-	if more && m.fading != nil {
-		m.fading.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { return fn(fadingField(r)) })
+	if more && m.expiring != nil {
+		m.expiring.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { return fn(expiringField(r)) })
 	}
 }
 
@@ -40,8 +40,8 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 		return 0
 	}
 	next = pageEnd(m.large, cursor, count)
-	if m.fading != nil {
-		if end := pageEnd(m.fading, cursor, count); end != 0 && (next == 0 || end < next) {
+	if m.expiring != nil {
+		if end := pageEnd(m.expiring, cursor, count); end != 0 && (next == 0 || end < next) {
 			next = end
 		}
 	}
@@ -52,9 +52,9 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 		}
 		return below(pos)
 	})
-	if m.fading != nil {
-		m.fading.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
-			if f := fadingField(r); below(pos) && f.alive(now) {
+	if m.expiring != nil {
+		m.expiring.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
+			if f := expiringField(r); below(pos) && f.alive(now) {
 				fn(f)
 			}
 			return below(pos)
@@ -65,26 +65,17 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 
 // pageEnd returns the position count records after from, or 0 at the end of the table. It never
 // splits a run of equal positions.
-func pageEnd(t *dict.Table[dict.None], from uint64, count int) (end uint64) {
-	seen, last := 0, uint64(0)
-	t.Ascend(from, func(pos uint64, _ dict.Record[dict.None]) bool {
-		if seen >= count && pos != last {
-			end = pos
-			return false
-		}
-		seen, last = seen+1, pos
-		return true
-	})
-	return end
+func pageEnd(t *dict.Table[dict.None], from uint64, count int) uint64 {
+	return t.Scan(from, count, func(dict.Record[dict.None]) {})
 }
 
 // Picker indexes the live fields of a hash for uniform random sampling. It is valid until the next
 // write.
 type Picker struct {
-	m      *Map
-	now    int64
-	places []int // field offsets, for a small hash
-	dead   int   // expired fields, for a large hash
+	m       *Map
+	now     int64
+	offsets []int // field offsets, for a small hash
+	dead    int   // expired fields, for a large hash
 }
 
 // Pick returns a Picker for the fields that are live at now.
@@ -94,11 +85,11 @@ func (m *Map) Pick(now int64) Picker {
 		p.dead = m.dead(now)
 		return p
 	}
-	p.places = make([]int, 0, m.n)
+	p.offsets = make([]int, 0, m.n)
 	for at := 0; at < len(m.small); {
 		f, end := m.next(at)
 		if f.alive(now) {
-			p.places = append(p.places, at)
+			p.offsets = append(p.offsets, at)
 		}
 		at = end
 	}
@@ -110,14 +101,14 @@ func (p *Picker) Len() int {
 	if p.m.large != nil {
 		return p.m.Len() - p.dead
 	}
-	return len(p.places)
+	return len(p.offsets)
 }
 
 // At returns live field i in O(log n).
 func (p *Picker) At(i int) Field {
 	m := p.m
 	if m.large == nil {
-		f, _ := m.next(p.places[i])
+		f, _ := m.next(p.offsets[i])
 		return f
 	}
 	if i < m.large.Len() {

@@ -32,7 +32,7 @@ func put(b []byte, shift int, rank uint8) {
 }
 
 // eachQuad calls fn for each group of four registers, which occupy three bytes.
-func four(row []byte, fn func(i int, a, b, c, d uint8)) {
+func eachQuad(row []byte, fn func(i int, a, b, c, d uint8)) {
 	for i := 0; i < registers; i += 4 {
 		v := uint(row[0]) | uint(row[1])<<8 | uint(row[2])<<16
 		fn(i, uint8(v&63), uint8(v>>6&63), uint8(v>>12&63), uint8(v>>18&63))

@@ -101,7 +101,7 @@ func Count(b []byte) (n uint64, err error) {
 	}
 	if Dense(b) {
 		var t tally
-		four(b[header:], func(_ int, a, b, c, d uint8) { t.add(a, b, c, d) })
+		eachQuad(b[header:], func(_ int, a, b, c, d uint8) { t.add(a, b, c, d) })
 		return estimate(t.ranks()), nil
 	}
 	var ranks [64]int
@@ -122,7 +122,7 @@ type Union struct {
 func (u *Union) Merge(b []byte) error {
 	if Dense(b) {
 		u.dense = true
-		four(b[header:], func(i int, a, b, c, d uint8) {
+		eachQuad(b[header:], func(i int, a, b, c, d uint8) {
 			r := u.ranks[i : i+4 : i+4]
 			r[0], r[1], r[2], r[3] = max(r[0], a), max(r[1], b), max(r[2], c), max(r[3], d)
 		})
@@ -154,7 +154,7 @@ func (u *Union) Into(b []byte, sparseMax int) (sum []byte, err error) {
 			return nil, err
 		}
 	}
-	var from place
+	var from runPos
 	for register, rank := range u.ranks[:] {
 		switch {
 		case rank == 0:

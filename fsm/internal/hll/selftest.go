@@ -25,13 +25,13 @@ func SelfTest() error {
 	return testEstimates(10_000)
 }
 
-func testEstimates(most int) error {
+func testEstimates(limit int) error {
 	narrow := New()
 	wide, err := ToDense(New())
 	if err != nil {
 		return err
 	}
-	for i, check := 1, 1; i <= most; i++ {
+	for i, check := 1, 1; i <= limit; i++ {
 		element := binary.LittleEndian.AppendUint64(nil, uint64(i)*0x9e3779b97f4a7c15)
 		if narrow, _, err = Add(narrow, element, 3000); err != nil {
 			return err

@@ -95,17 +95,17 @@ func Decode(b []byte) (string, error) {
 
 // runPos locates a run by its offset (0 for the first run) and first register. Resuming from the
 // previous runPos speeds up setting registers in order.
-type place struct{ at, first int }
+type runPos struct{ at, first int }
 
 // setSparse raises a register to rank and reports whether it changed.
 func setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
-	var from place
+	var from runPos
 	return from.setSparse(b, register, rank, sparseMax)
 }
 
 // setSparse is like the function setSparse but resumes at from and advances it. register must not
 // precede from.
-func (from *place) setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
+func (from *runPos) setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
 	if rank > MaxSparseRank {
 		return promote(b, register, rank)
 	}
@@ -117,8 +117,8 @@ func (from *place) setSparse(b []byte, register int, rank uint8, sparseMax int) 
 	if r.rank >= rank {
 		return b, false, nil
 	}
-	var room [8]byte
-	split := run{length: register - here.first, rank: r.rank}.append(room[:0])
+	var buf [8]byte
+	split := run{length: register - here.first, rank: r.rank}.append(buf[:0])
 	split = run{length: 1, rank: rank}.append(split)
 	split = run{length: here.first + r.length - 1 - register, rank: r.rank}.append(split)
 	if longer := len(split) - r.size; longer > 0 && len(b)+longer > sparseMax {
@@ -130,11 +130,11 @@ func (from *place) setSparse(b []byte, register int, rank uint8, sparseMax int) 
 
 // seek returns the run that holds register and the preceding run, not going back past from. It
 // advances from to two runs before the result. ok is false if no run holds the register.
-func (from *place) seek(b []byte, register int) (here, before place, ok bool) {
-	here = place{max(from.at, header), from.first}
+func (from *runPos) seek(b []byte, register int) (here, before runPos, ok bool) {
+	here = runPos{max(from.at, header), from.first}
 	before = here
 	for here.at < len(b) {
-		next := place{here.at + 1, here.first + 1}
+		next := runPos{here.at + 1, here.first + 1}
 		switch c := b[here.at]; {
 		case c&value != 0:
 			next.first += int(c & 3)
@@ -156,7 +156,7 @@ func (from *place) seek(b []byte, register int) (here, before place, ok bool) {
 
 // mergeRuns merges adjacent runs of equal rank within the same distance as Redis.
 func mergeRuns(b []byte, at int) []byte {
-	for looks := mergeReach; at < len(b) && looks > 0; looks-- {
+	for left := mergeReach; at < len(b) && left > 0; left-- {
 		r, _ := runAt(b, at)
 		if r.rank > 0 && at+1 < len(b) {
 			next, _ := runAt(b, at+1)

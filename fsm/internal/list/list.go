@@ -55,9 +55,9 @@ func (l *List) PushBack(v []byte) { l.Insert(l.n, v) }
 // Insert adds an element before index i.
 func (l *List) Insert(i int, v []byte) {
 	if l.log.On() {
-		l.noteInsert(i)
+		l.logInsert(i)
 	}
-	l.remember(v)
+	l.account(v)
 	n, at := l.leaf(i, true)
 	left := n.fits(v)
 	if !left && at == int(n.n) && i < l.n { // try the start of the next leaf
@@ -72,7 +72,7 @@ func (l *List) Insert(i int, v []byte) {
 }
 
 // account adds v to the list's size totals.
-func (l *List) remember(v []byte) {
+func (l *List) account(v []byte) {
 	if len(v) > maxPacked {
 		l.large++
 		l.bytes += len(v)
@@ -92,7 +92,7 @@ func (l *List) Set(i int, v []byte) {
 		return
 	}
 	if l.log.On() {
-		l.noteOld(i, old)
+		l.logReplace(i, old)
 	}
 	n, at = l.edit(i, false, 0)
 	n.replace(at, v)
@@ -105,7 +105,7 @@ func (l *List) Delete(from, to int) {
 	case from >= to:
 		return
 	case l.log.On():
-		l.noteDelete(from, to)
+		l.logDelete(from, to)
 	}
 	if to-from == l.n {
 		*l = List{epoch: l.epoch, root: node{epoch: l.epoch}, log: l.log}
@@ -114,27 +114,27 @@ func (l *List) Delete(from, to int) {
 	l.own(&l.root)
 	l.cutBelow(&l.root, from, to, l.n)
 	l.n -= to - from
-	l.lower()
+	l.collapseRoot()
 }
 
 // Remove removes up to limit elements equal to v and returns their number. A negative limit removes
 // all matches. If last is set, it searches from the tail.
-func (l *List) Remove(v []byte, most int, last bool) (removed int) {
-	if most < 0 {
-		most = l.n
+func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
+	if limit < 0 {
+		limit = l.n
 	}
 	if last {
-		for i := l.n; i > 0 && removed < most; {
+		for i := l.n; i > 0 && removed < limit; {
 			_, at := l.leaf(i-1, false)
 			i -= at + 1
-			removed += l.removeIn(i, removal{v, 0, at + 1, most - removed, true})
+			removed += l.removeIn(i, removal{v, 0, at + 1, limit - removed, true})
 		}
 		return removed
 	}
-	for i := 0; i < l.n && removed < most; {
+	for i := 0; i < l.n && removed < limit; {
 		n, at := l.leaf(i, false)
 		end := int(n.n)
-		gone := l.removeIn(i, removal{v, at, end, most - removed, false})
+		gone := l.removeIn(i, removal{v, at, end, limit - removed, false})
 		i += end - at - gone
 		removed += gone
 	}

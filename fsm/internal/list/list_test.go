@@ -13,16 +13,16 @@ import (
 // model is what a list must be like.
 type model [][]byte
 
-func (m *model) remove(v []byte, most int, last bool) (removed int) {
-	if most < 0 {
-		most = len(*m)
+func (m *model) remove(v []byte, limit int, last bool) (removed int) {
+	if limit < 0 {
+		limit = len(*m)
 	}
 	list := *m
 	if last {
 		slices.Reverse(list)
 	}
 	list = slices.DeleteFunc(list, func(w []byte) bool {
-		gone := removed < most && bytes.Equal(v, w)
+		gone := removed < limit && bytes.Equal(v, w)
 		if gone {
 			removed++
 		}
@@ -130,7 +130,7 @@ func reload(t *testing.T, l *List) (back *List, parts [][]byte) {
 	t.Helper()
 	load := NewLoader()
 	err := l.Parts(func(part []byte) error {
-		if len(part) == 0 || len(part) > maxPiece+16 {
+		if len(part) == 0 || len(part) > maxPart+16 {
 			t.Fatalf("a piece of %d bytes", len(part))
 		}
 		parts = append(parts, bytes.Clone(part))
@@ -192,9 +192,9 @@ func step(t *testing.T, r *rand.Rand, l *List, want *model, longest int) {
 			*want = (*want)[:len(*want)-1]
 		}
 	case 13, 14:
-		most, last := r.Intn(12)-1, r.Intn(2) == 0
-		if got, w := l.Remove(v, most, last), want.remove(v, most, last); got != w {
-			t.Fatalf("Remove(%.10q, %d, %v) = %d, want %d", v, most, last, got, w)
+		limit, last := r.Intn(12)-1, r.Intn(2) == 0
+		if got, w := l.Remove(v, limit, last), want.remove(v, limit, last); got != w {
+			t.Fatalf("Remove(%.10q, %d, %v) = %d, want %d", v, limit, last, got, w)
 		}
 	case 15:
 		if r.Intn(40) == 0 {

@@ -220,7 +220,7 @@ func (p *page) slide(size int, front bool) (by int) {
 			lo += size
 		}
 	} else {
-		buf = room(used+size, (used+size)/2)
+		buf = newBuf(used+size, (used+size)/2)
 		if front {
 			lo = len(buf) - used
 		}
@@ -232,7 +232,7 @@ func (p *page) slide(size int, front bool) (by int) {
 }
 
 // newBuf allocates used bytes plus up to more bytes of slack, as far as maxPage allows.
-func room(used, more int) []byte {
+func newBuf(used, more int) []byte {
 	want := used
 	if used < maxPage {
 		want = min(used+more, maxPage)
@@ -247,7 +247,7 @@ func (p *page) shrink() {
 	if len(p.buf) <= 64 || used*4 > len(p.buf) {
 		return
 	}
-	buf := room(used, used/2)
+	buf := newBuf(used, used/2)
 	lo := (len(buf) - used) / 2
 	copy(buf[lo:], p.buf[p.lo:p.hi])
 	p.buf, p.lo, p.hi = buf, int32(lo), int32(lo+used)
@@ -269,20 +269,20 @@ func (p *page) count(v []byte, i, j int) (n int) {
 // removal selects up to limit elements equal to v in [from, to) of a page, starting from the end if
 // last is set.
 type removal struct {
-	v              []byte
-	from, to, most int
-	last           bool
+	v               []byte
+	from, to, limit int
+	last            bool
 }
 
 // remove applies r. The page must hold at least r.limit matches and at least one other element.
 func (p *page) remove(r removal) {
 	keep := 0 // matches to skip first
 	if r.last {
-		keep = p.count(r.v, r.from, r.to) - r.most
+		keep = p.count(r.v, r.from, r.to) - r.limit
 	}
 	at := p.offset(r.from)
 	to := at // write offset for surviving elements
-	for left := r.most; left > 0; {
+	for left := r.limit; left > 0; {
 		item, end := p.next(at)
 		if bigcopy.Equal(item, r.v) {
 			if keep--; keep < 0 {

@@ -200,7 +200,7 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 	for left := to - from; left > 0; k++ {
 		here := min(in.counts[k]-at, left)
 		if left -= here; here == in.counts[k] {
-			l.forget(&in.kids[k])
+			l.unaccount(&in.kids[k])
 			gone = k + 1
 		} else {
 			if here < in.counts[k] && at > 0 {
@@ -215,21 +215,21 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 	}
 	in.kids = slices.Delete(in.kids, first, gone)
 	in.counts = slices.Delete(in.counts, first, gone)
-	l.mend(in, first)
-	l.mend(in, first-1)
+	l.mergeSmall(in, first)
+	l.mergeSmall(in, first-1)
 }
 
 // mergeSmall merges child k of an owned node with a sibling if either is underfull.
-func (l *List) mend(in *inner, k int) {
+func (l *List) mergeSmall(in *inner, k int) {
 	for _, left := range [2]int{k, k - 1} {
-		if left >= 0 && left+1 < len(in.kids) && in.kids[left].joins(&in.kids[left+1]) {
+		if left >= 0 && left+1 < len(in.kids) && in.kids[left].shouldJoin(&in.kids[left+1]) {
 			l.join(in, left)
 		}
 	}
 }
 
 // shouldJoin reports whether the siblings n and m should be merged.
-func (n *node) joins(m *node) bool {
+func (n *node) shouldJoin(m *node) bool {
 	if n.in != nil {
 		a, b := len(n.in.kids), len(m.in.kids)
 		return min(a, b) < minKids && a+b <= joinKids
@@ -248,7 +248,7 @@ func (l *List) join(in *inner, k int) {
 		seam := len(a.in.kids)
 		a.in.kids = append(a.in.kids, b.in.kids...)
 		a.in.counts = append(a.in.counts, b.in.counts...)
-		l.mend(a.in, seam)
+		l.mergeSmall(a.in, seam)
 	}
 	in.counts[k] += in.counts[k+1]
 	in.kids = slices.Delete(in.kids, k+1, k+2)
@@ -256,32 +256,32 @@ func (l *List) join(in *inner, k int) {
 }
 
 // rebalance merges underfull nodes on the path to element i.
-func (l *List) settle(i int) {
+func (l *List) rebalance(i int) {
 	l.own(&l.root)
-	l.settleBelow(&l.root, i, l.n)
-	l.lower()
+	l.rebalanceBelow(&l.root, i, l.n)
+	l.collapseRoot()
 }
 
-func (l *List) settleBelow(n *node, i, size int) {
+func (l *List) rebalanceBelow(n *node, i, size int) {
 	if n.in == nil {
 		return
 	}
 	k, at := n.in.child(i, size, false)
 	kid := &n.in.kids[k]
 	l.own(kid)
-	l.settleBelow(kid, at, n.in.counts[k])
-	l.mend(n.in, k)
+	l.rebalanceBelow(kid, at, n.in.counts[k])
+	l.mergeSmall(n.in, k)
 }
 
 // collapseRoot removes roots that have a single child.
-func (l *List) lower() {
+func (l *List) collapseRoot() {
 	for l.root.in != nil && len(l.root.in.kids) == 1 {
 		l.root = l.root.in.kids[0]
 	}
 }
 
 // unaccount subtracts the subtree's elements from the list's size totals.
-func (l *List) forget(n *node) {
+func (l *List) unaccount(n *node) {
 	if n.in == nil {
 		l.bytes -= n.used()
 		if n.large {
@@ -290,7 +290,7 @@ func (l *List) forget(n *node) {
 		return
 	}
 	for i := range n.in.kids {
-		l.forget(&n.in.kids[i])
+		l.unaccount(&n.in.kids[i])
 	}
 }
 
@@ -344,24 +344,24 @@ func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
 func (l *List) removeIn(i int, r removal) (removed int) {
 	n, at := l.leaf(i, false)
 	start := i - at // index of the leaf's first element
-	r.most = min(r.most, n.count(r.v, r.from, r.to))
-	switch r.most {
+	r.limit = min(r.limit, n.count(r.v, r.from, r.to))
+	switch r.limit {
 	case 0:
 	case int(n.n):
-		l.Delete(start, start+r.most)
+		l.Delete(start, start+r.limit)
 	case 1: // Delete moves only the shorter side
 		at := start + n.find(r)
 		l.Delete(at, at+1)
 	default:
 		if l.log.On() {
-			l.noteAll()
+			l.logAll()
 		}
-		n, _ = l.edit(i, false, -r.most)
+		n, _ = l.edit(i, false, -r.limit)
 		n.remove(r)
-		l.bytes -= r.most * itemSize(len(r.v))
+		l.bytes -= r.limit * itemSize(len(r.v))
 		if n.used() < minPage {
-			l.settle(start)
+			l.rebalance(start)
 		}
 	}
-	return r.most
+	return r.limit
 }

@@ -17,8 +17,8 @@ type Seq []byte
 // MaxBytes and MaxMembers cap a collection's Seq regardless of its configured limits. A hash field
 // and its value count as one member. Every write is linear and takes 0.1 to 0.2 ms at these limits.
 const (
-	Most        = 1 << 20
-	MostMembers = 1 << 13
+	MaxBytes   = 1 << 20
+	MaxMembers = 1 << 13
 )
 
 // Next returns the item at offset at and the offset of the next item. Offsets run from 0 to len(s),

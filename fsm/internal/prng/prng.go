@@ -43,7 +43,7 @@ func (r *Source) Uint64() uint64 {
 func (r *Source) Below(n uint64) uint64 {
 	hi, lo := bits.Mul64(r.Uint64(), n)
 	if lo < n {
-		for least := -n % n; lo < least; {
+		for threshold := -n % n; lo < threshold; {
 			hi, lo = bits.Mul64(r.Uint64(), n)
 		}
 	}

@@ -87,7 +87,7 @@ func (s ints) widen(width uint8) ints {
 }
 
 // valid reports whether an untrusted array is well formed.
-func (s ints) sound() bool {
+func (s ints) valid() bool {
 	if s.width != 2 && s.width != 4 && s.width != 8 || len(s.row)%int(s.width) != 0 {
 		return false
 	}
@@ -110,4 +110,4 @@ func widthOf(n int64) uint8 {
 }
 
 // maxIntLen is the length of the longest formatted int64.
-const longestInt = 20
+const maxIntLen = 20

@@ -7,7 +7,7 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte)) {
 	const walk = 3 // a full scan pays off only when picking more than one in this many
 	if n*walk <= s.Len() {
-		ranks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record[dict.None]) bool {
+		sampleRanks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record[dict.None]) bool {
 			fn(s.At(int(rank)))
 			return true
 		})
@@ -26,10 +26,10 @@ func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte))
 
 // sampleRanks picks n distinct values uniformly from [0, total) with Floyd's algorithm (Bentley,
 // 1987). It returns them as the positions of a table.
-func ranks(of, n int, below func(uint64) uint64) *dict.Table[dict.None] {
+func sampleRanks(total, n int, below func(uint64) uint64) *dict.Table[dict.None] {
 	picked := dict.New[dict.None]()
 	var c dict.Cursor[dict.None]
-	for last := of - n; last < of; last++ {
+	for last := total - n; last < total; last++ {
 		rank := below(uint64(last) + 1)
 		if c.Seek(picked, rank, nil, nil) {
 			rank = uint64(last)

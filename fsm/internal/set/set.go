@@ -30,7 +30,7 @@ const (
 
 // Set is a Redis set. Slices returned by its methods are valid until the next call.
 type Set struct {
-	kit    *dict.Kit
+	ws     *dict.Kit
 	form   uint8
 	width  uint8                  // integer width of an intset
 	n      int                    // member count of a packed set
@@ -40,7 +40,7 @@ type Set struct {
 }
 
 // New returns an empty intset.
-func New(kit *dict.Kit) *Set { return &Set{kit: kit, form: formInts, width: 2} }
+func New(ws *dict.Kit) *Set { return &Set{ws: ws, form: formInts, width: 2} }
 
 func (s *Set) ints() ints { return ints{s.memory, s.width} }
 
@@ -81,7 +81,7 @@ func (s *Set) Has(member []byte) (ok bool) {
 	case formPacked:
 		_, _, ok = pack.Seq(s.memory).Find(member, 1)
 	default:
-		_, ok = s.large.Get(s.kit.Position(member), member)
+		_, ok = s.large.Get(s.ws.Position(member), member)
 	}
 	return ok
 }
@@ -105,7 +105,7 @@ func (s *Set) addToInts(member []byte, limits Limits) (added bool) {
 	}
 	row, added := s.ints().add(n)
 	s.memory, s.width = row.row, row.width
-	if added && row.len() > min(limits.Ints, mostInts) {
+	if added && row.len() > min(limits.Ints, maxInts) {
 		s.leaveInts(limits)
 	}
 	return added
@@ -115,7 +115,7 @@ func (s *Set) addToPacked(member []byte, limits Limits) (added bool) {
 	if _, _, ok := pack.Seq(s.memory).Find(member, 1); ok {
 		return false
 	}
-	if len(member) > limits.Value || s.n >= min(limits.Entries, pack.MostMembers) || len(s.memory)+pack.Size(len(member)) > pack.Most {
+	if len(member) > limits.Value || s.n >= min(limits.Entries, pack.MaxMembers) || len(s.memory)+pack.Size(len(member)) > pack.MaxBytes {
 		s.enlarge()
 		return s.put(member)
 	}
@@ -125,12 +125,12 @@ func (s *Set) addToPacked(member []byte, limits Limits) (added bool) {
 }
 
 // maxInts caps an intset regardless of its configured limit, because inserts are linear.
-const mostInts = 1 << 16
+const maxInts = 1 << 16
 
 // put adds a member to a large set.
 func (s *Set) put(member []byte) (added bool) {
-	c := &s.kit.Cursor
-	if s.kit.Seek(s.large, member) {
+	c := &s.ws.Cursor
+	if s.ws.Seek(s.large, member) {
 		return false
 	}
 	c.Put(member, nil, nil, nil)
@@ -152,10 +152,10 @@ func (s *Set) Mix(limits Limits) {
 func (s *Set) leaveInts(limits Limits) {
 	row := s.ints()
 	s.memory, s.width, s.form = nil, 0, formPacked
-	if row.len() > min(limits.Entries, pack.MostMembers) {
+	if row.len() > min(limits.Entries, pack.MaxMembers) {
 		s.enlarge()
 	}
-	var text [longestInt]byte
+	var text [maxIntLen]byte
 	for i := range row.len() {
 		s.Add(strconv.AppendInt(text[:0], row.at(i), 10), limits)
 	}
@@ -173,10 +173,10 @@ func (s *Set) enlarge() {
 }
 
 // ConversionGrowth bounds the increase in Size from changing form.
-func (s *Set) Enlarging() int {
+func (s *Set) ConversionGrowth() int {
 	switch s.form {
 	case formInts:
-		return s.ints().len() * cost(longestInt)
+		return s.ints().len() * cost(maxIntLen)
 	case formPacked:
 		return s.n*(dict.RecordCost(0, 0)+1) + len(s.memory)/10
 	}
@@ -202,8 +202,8 @@ func (s *Set) Delete(member []byte) (ok bool) {
 		}
 		return ok
 	}
-	c := &s.kit.Cursor
-	if !s.kit.Seek(s.large, member) {
+	c := &s.ws.Cursor
+	if !s.ws.Seek(s.large, member) {
 		return false
 	}
 	s.bytes -= cost(len(member))
@@ -214,7 +214,7 @@ func (s *Set) Delete(member []byte) (ok bool) {
 func (s *Set) Each(fn func(member []byte) bool) {
 	switch s.form {
 	case formInts:
-		text := make([]byte, 0, longestInt)
+		text := make([]byte, 0, maxIntLen)
 		for i := range s.ints().len() {
 			if !fn(strconv.AppendInt(text, s.ints().at(i), 10)) {
 				return
@@ -244,17 +244,7 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte)) (next uint6
 		})
 		return 0
 	}
-	seen, last := 0, uint64(0)
-	s.large.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
-		if seen >= count && pos != last {
-			next = pos
-			return false
-		}
-		seen, last = seen+1, pos
-		fn(r.Key)
-		return true
-	})
-	return next
+	return s.large.Scan(cursor, count, func(r dict.Record[dict.None]) { fn(r.Key) })
 }
 
 // At returns the member with the given zero-based rank, which must be in range.
@@ -273,7 +263,7 @@ func (s *Set) At(rank int) (member []byte) {
 }
 
 // Clear removes all members in constant time.
-func (s *Set) Clear() { *s = *New(s.kit) }
+func (s *Set) Clear() { *s = *New(s.ws) }
 
 // Clone returns a writable copy. s must not be modified afterwards. A large set is cloned in
 // constant time.

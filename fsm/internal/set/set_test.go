@@ -88,9 +88,9 @@ func equal(t *testing.T, s *Set, want model) {
 }
 
 // reload returns what comes out of the snapshot form.
-func reload(t *testing.T, s *Set, kit *dict.Kit) *Set {
+func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	t.Helper()
-	l := NewLoader(kit)
+	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
 		t.Fatal(err)
 	}
@@ -120,11 +120,11 @@ func pool(r *rand.Rand) func() string {
 // replicas that go through the snapshot form, into a keyspace of another hash too.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	kit := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
+	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
 	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	forms := [4]int{}
 	for range 300 {
-		s, member := New(kit), pool(r)
+		s, member := New(ws), pool(r)
 		var want model
 		type shot struct {
 			s    *Set
@@ -138,7 +138,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("Delete(%q) = %v", m, got)
 				}
 			} else {
-				most := s.Size() + s.Enlarging()
+				most := s.Size() + s.ConversionGrowth()
 				if got, w := s.Add([]byte(m), limits), want.add(m); got != w {
 					t.Fatalf("Add(%q) = %v", m, got)
 				}
@@ -158,7 +158,7 @@ func TestAgainstModel(t *testing.T) {
 				if len(want) > 0 {
 					old := s
 					equal(t, reload(t, s, other), want)
-					if s = reload(t, s, kit); s.form != old.form || s.Size() != old.Size() || !slices.Equal(members(s), members(old)) {
+					if s = reload(t, s, ws); s.form != old.form || s.Size() != old.Size() || !slices.Equal(members(s), members(old)) {
 						t.Fatal("another set came out of the snapshot")
 					}
 				}
@@ -185,9 +185,9 @@ func TestAgainstModel(t *testing.T) {
 // The limits and the members decide the form, and a set never goes back to an earlier
 // one.
 func TestForms(t *testing.T) {
-	kit := &dict.Kit{}
+	ws := &dict.Kit{}
 	of := func(from, to int, more ...string) *Set {
-		s := New(kit)
+		s := New(ws)
 		for i := from; i < to; i++ {
 			s.Add([]byte(strconv.Itoa(i)), limits)
 		}
@@ -236,8 +236,8 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{3}, []byte{1, 'a'}, []byte{0})
 	f.Add([]byte{3}, []byte{1, 'a'}, []byte{1, 'a'})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		kit := &dict.Kit{}
-		l, v := NewLoader(kit), NewValidator(kit.Hasher)
+		ws := &dict.Kit{}
+		l, v := NewLoader(ws), NewValidator(ws.Hasher)
 		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
 			if len(part) > 0 {
@@ -261,7 +261,7 @@ func FuzzLoader(f *testing.F) {
 			}
 		}
 		equal(t, s, seen)
-		if again := reload(t, s, kit); !slices.Equal(members(again), members(s)) || again.Size() != s.Size() {
+		if again := reload(t, s, ws); !slices.Equal(members(again), members(s)) || again.Size() != s.Size() {
 			t.Fatal("another set came out of its snapshot")
 		}
 	})
@@ -270,11 +270,11 @@ func FuzzLoader(f *testing.F) {
 func BenchmarkAdd(b *testing.B) {
 	for _, n := range []int{100, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			kit := &dict.Kit{}
+			ws := &dict.Kit{}
 			var s *Set
 			for i := range b.N {
 				if i%n == 0 {
-					s = New(kit)
+					s = New(ws)
 				}
 				s.Add(fmt.Appendf(nil, "member:%d", i), Limits{512, 128, 64})
 			}

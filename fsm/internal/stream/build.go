@@ -63,7 +63,7 @@ type Builder struct {
 }
 
 // NewBuilder returns a Builder.
-func NewBuilder(kit *dict.Kit) *Builder { return &Builder{s: New(kit)} }
+func NewBuilder(ws *dict.Kit) *Builder { return &Builder{s: New(ws)} }
 
 // Node starts a node, whose entries must follow. n is not retained.
 func (b *Builder) Node(n Node) error {
@@ -149,7 +149,7 @@ func (s *Stream) beginNode(n node) {
 func (s *Stream) putEntry(id ID, data []byte) {
 	var buf [maxKey]byte
 	key := id.key(&buf)
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	if !c.SeekEnd(s.entries, id.MS, key) {
 		panic("stream: an entry whose ID is not the highest")
 	}

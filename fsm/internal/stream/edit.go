@@ -67,20 +67,20 @@ func (e Editor) Own(c *Consumer) *Consumer {
 		return c
 	}
 	own := *c
-	own.epoch, own.own = e.s.epoch, c.own.Fork()
+	own.epoch, own.pending = e.s.epoch, c.pending.Fork()
 	put(e.consumers, c.number, nil, &own)
 	return &own
 }
 
 // Create adds a consumer with seen time now. The name must be unused.
 func (e Editor) Create(name []byte, now int64) *Consumer {
-	e.numbered++
+	e.lastNumber++
 	c := &Consumer{
-		epoch: e.s.epoch, number: e.numbered, name: bytes.Clone(name), own: dict.New[dict.None](), Seen: now, Active: Never,
+		epoch: e.s.epoch, number: e.lastNumber, name: bytes.Clone(name), pending: dict.New[dict.None](), Seen: now, Active: Never,
 	}
 	put(e.consumers, c.number, nil, c)
 	number := binary.LittleEndian.AppendUint64(nil, c.number)
-	cursor := &e.s.kit.Cursor
+	cursor := &e.s.ws.Cursor
 	cursor.Seek(e.names, namePosition(name), name, nil)
 	cursor.Put(name, nil, number, nil)
 	e.grow(consumerCost(name))
@@ -94,25 +94,25 @@ func consumerCost(name []byte) int {
 
 // Remove removes a consumer and its pending entries.
 func (e Editor) Remove(c *Consumer) {
-	e.forget(c)
+	e.dropPending(c)
 	remove(e.consumers, c.number, nil)
 	remove(e.names, namePosition(c.name), c.name)
-	e.grow(-consumerCost(c.name) - c.held)
+	e.grow(-consumerCost(c.name) - c.pendingBytes)
 }
 
 // dropPending removes c's entries from the group's pending table. If c owns most of them, it is
 // faster to rebuild the table from the others.
-func (e Editor) forget(c *Consumer) {
-	cursor := &e.s.kit.Cursor
-	if 2*c.own.Len() < e.pending.Len() {
-		c.own.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+func (e Editor) dropPending(c *Consumer) {
+	cursor := &e.s.ws.Cursor
+	if 2*c.pending.Len() < e.pending.Len() {
+		c.pending.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
 			cursor.Seek(e.pending, pos, r.Key, nil)
 			return cursor.Delete()
 		})
 		return
 	}
 	left := dict.New[dict.None]()
-	if c.own.Len() < e.pending.Len() {
+	if c.pending.Len() < e.pending.Len() {
 		e.pending.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
 			if readPending(ID{}, r.Data).consumer != c.number {
 				cursor.SeekEnd(left, pos, r.Key)
@@ -132,22 +132,22 @@ func pendingCost(key int) int { return entryCost(key, pendingData) + entryCost(k
 func (e Editor) Assign(p Pending, to *Consumer) {
 	var buf [maxKey]byte
 	key := p.ID.key(&buf)
-	old, there := e.Find(p.ID)
-	if there && old.consumer != to.number {
+	old, exists := e.Find(p.ID)
+	if exists && old.consumer != to.number {
 		e.unlink(p.ID, key, old.consumer)
 	}
 	p.consumer = to.number
 	e.Update(p)
-	if there && old.consumer == to.number {
+	if exists && old.consumer == to.number {
 		return
 	}
-	c := &e.s.kit.Cursor
-	if !c.SeekEnd(to.own, p.ID.MS, key) {
-		c.Seek(to.own, p.ID.MS, key, nil)
+	c := &e.s.ws.Cursor
+	if !c.SeekEnd(to.pending, p.ID.MS, key) {
+		c.Seek(to.pending, p.ID.MS, key, nil)
 	}
 	c.Put(key, nil, nil, nil)
-	to.held += pendingCost(len(key))
-	if !there {
+	to.pendingBytes += pendingCost(len(key))
+	if !exists {
 		e.grow(pendingCost(len(key)))
 	}
 }
@@ -160,7 +160,7 @@ func (e Editor) Update(p Pending) {
 	b := binary.LittleEndian.AppendUint64(data[:0], p.consumer)
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Time))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Count))
-	c := &e.s.kit.Cursor
+	c := &e.s.ws.Cursor
 	if !c.SeekEnd(e.pending, p.ID.MS, key) {
 		c.Seek(e.pending, p.ID.MS, key, nil)
 	}
@@ -169,11 +169,11 @@ func (e Editor) Update(p Pending) {
 
 // unlink removes id from a consumer's pending IDs.
 func (e Editor) unlink(id ID, key []byte, consumer uint64) {
-	from := e.Own(e.numbers(consumer))
-	c := &e.s.kit.Cursor
-	c.Seek(from.own, id.MS, key, nil)
+	from := e.Own(e.byNumber(consumer))
+	c := &e.s.ws.Cursor
+	c.Seek(from.pending, id.MS, key, nil)
 	c.Delete()
-	from.held -= pendingCost(len(key))
+	from.pendingBytes -= pendingCost(len(key))
 }
 
 // Ack removes a pending entry and reports whether it existed.
@@ -185,7 +185,7 @@ func (e Editor) Ack(id ID) bool {
 	var buf [maxKey]byte
 	key := id.key(&buf)
 	e.unlink(id, key, p.consumer)
-	c := &e.s.kit.Cursor
+	c := &e.s.ws.Cursor
 	c.Seek(e.pending, id.MS, key, nil)
 	c.Delete()
 	e.grow(-pendingCost(len(key)))

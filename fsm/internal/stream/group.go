@@ -9,23 +9,23 @@ import (
 
 // Group is a read-only consumer group. Use an Editor to modify it. The zero value is not usable.
 type Group struct {
-	epoch     uint64 // stream epoch at creation
-	last      ID
-	read      int64                  // entries read up to last, or Unknown
-	consumers *dict.Table[Consumer]  // by consumer number
-	names     *dict.Table[dict.None] // consumer numbers by name
-	pending   *dict.Table[dict.None] // delivered but unacknowledged entries, by ID
-	numbered  uint64                 // last consumer number assigned
-	bytes     int
+	epoch      uint64 // stream epoch at creation
+	last       ID
+	read       int64                  // entries read up to last, or Unknown
+	consumers  *dict.Table[Consumer]  // by consumer number
+	names      *dict.Table[dict.None] // consumer numbers by name
+	pending    *dict.Table[dict.None] // delivered but unacknowledged entries, by ID
+	lastNumber uint64                 // last consumer number assigned
+	bytes      int
 }
 
 // Consumer is a member of a group.
 type Consumer struct {
-	epoch  uint64
-	number uint64
-	name   []byte
-	own    *dict.Table[dict.None] // IDs of the consumer's pending entries
-	held   int                    // memory used by those entries
+	epoch        uint64
+	number       uint64
+	name         []byte
+	pending      *dict.Table[dict.None] // IDs of the consumer's pending entries
+	pendingBytes int                    // memory used by those entries
 
 	// Seen is the time of the consumer's last request, even if it returned nothing. Active is when
 	// it last received an entry that became pending, or Never. Both are Unix milliseconds, as in
@@ -106,11 +106,11 @@ func (g *Group) Consumer(name []byte) (c *Consumer, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	return g.numbers(binary.LittleEndian.Uint64(r.Data)), true
+	return g.byNumber(binary.LittleEndian.Uint64(r.Data)), true
 }
 
 // byNumber returns the consumer with the given number, which must exist.
-func (g *Group) numbers(number uint64) *Consumer {
+func (g *Group) byNumber(number uint64) *Consumer {
 	r, _ := g.consumers.Get(number, nil)
 	return r.Ref
 }
@@ -119,7 +119,7 @@ func (g *Group) numbers(number uint64) *Consumer {
 // false.
 func (g *Group) EachConsumer(fn func(c *Consumer) bool) {
 	g.names.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
-		return fn(g.numbers(binary.LittleEndian.Uint64(r.Data)))
+		return fn(g.byNumber(binary.LittleEndian.Uint64(r.Data)))
 	})
 }
 
@@ -127,10 +127,10 @@ func (g *Group) EachConsumer(fn func(c *Consumer) bool) {
 func (c *Consumer) Name() []byte { return c.name }
 
 // Pending returns the number of the consumer's pending entries.
-func (c *Consumer) Pending() int { return c.own.Len() }
+func (c *Consumer) Pending() int { return c.pending.Len() }
 
 // PendingFrom returns the number of the consumer's pending entries whose ID is at least from.
-func (c *Consumer) PendingFrom(from ID) int { return c.own.Len() - rank(c.own, from) }
+func (c *Consumer) PendingFrom(from ID) int { return c.pending.Len() - rank(c.pending, from) }
 
 // Find returns the pending entry with this ID.
 func (g *Group) Find(id ID) (p Pending, ok bool) {
@@ -150,7 +150,7 @@ func readPending(id ID, b []byte) Pending {
 }
 
 // Owner returns the consumer that owns p.
-func (g *Group) Owner(p Pending) *Consumer { return g.numbers(p.consumer) }
+func (g *Group) Owner(p Pending) *Consumer { return g.byNumber(p.consumer) }
 
 // Edge returns the ID of the first or last pending entry. The group must have pending entries.
 func (g *Group) Edge(last bool) ID {
@@ -172,7 +172,7 @@ func (g *Group) Ascend(from ID, fn func(Pending) bool) {
 // AscendOf is like Ascend for a single consumer. fn may update pending entries but must not
 // reassign them.
 func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
-	c.own.AscendAt(rank(c.own, from), func(pos uint64, r dict.Record[dict.None]) bool {
+	c.pending.AscendAt(rank(c.pending, from), func(pos uint64, r dict.Record[dict.None]) bool {
 		p, _ := g.Find(idAt(pos, r.Key))
 		return fn(p)
 	})

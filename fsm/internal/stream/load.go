@@ -21,7 +21,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{s: New(kit)} }
+func NewLoader(ws *dict.Kit) *Loader { return &Loader{s: New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -44,8 +44,8 @@ func (l *Loader) Add(part []byte) error {
 		l.owner = l.group.Create(l.consumerName, l.seen)
 		l.owner.Active = l.active
 	case partPending:
-		if _, there := l.group.Find(l.pending.ID); there {
-			return errPendingTwice
+		if _, exists := l.group.Find(l.pending.ID); exists {
+			return errDuplicatePending
 		}
 		l.group.Assign(l.pending, l.owner)
 	}
@@ -78,7 +78,7 @@ func (v *Validator) Add(part []byte) error {
 	switch part[0] {
 	case partGroup:
 		if v.owned.Done() {
-			return errPendingTwice
+			return errDuplicatePending
 		}
 	case partPending:
 		var buf [2 * binary.MaxVarintLen64]byte
@@ -92,12 +92,12 @@ func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{}
 	if v.owned.Done() {
-		return errPendingTwice
+		return errDuplicatePending
 	}
 	return err
 }
 
-var errPendingTwice = errors.New("entry of a stream that is pending twice")
+var errDuplicatePending = errors.New("entry of a stream that is pending twice")
 
 // parser decodes and validates the parts of one stream. Its fields hold the latest part of each
 // kind.

@@ -45,10 +45,10 @@ func (n *node) sameNames(pairs [][]byte) bool {
 // full reports whether Redis would start a new node for pairs. Source:
 // redis/src/t_stream.c:streamAppendItem.
 func (n *node) full(pairs [][]byte, limits Limits) bool {
-	const most = 1 << 30
+	const maxListpack = 1 << 30
 	limit := limits.Bytes
-	if limit <= 0 || limit > most {
-		limit = most
+	if limit <= 0 || limit > maxListpack {
+		limit = maxListpack
 	}
 	add := 0
 	for _, item := range pairs {
@@ -68,7 +68,7 @@ func (n *node) recordCost() int {
 func (s *Stream) storeNode(n node) {
 	var buf [maxKey]byte
 	key := n.first.key(&buf)
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	if !c.SeekEnd(s.nodes, n.first.MS, key) {
 		c.Seek(s.nodes, n.first.MS, key, nil)
 	}
@@ -149,20 +149,20 @@ func (s *Stream) dropTail() {
 		n := readNode(pos, r)
 		n.names = bigcopy.Clone(n.names)
 		s.tail = n
-		s.forget(n)
+		s.deleteRecord(n)
 	}
 }
 
 // dropNode removes an empty node other than the tail.
 func (s *Stream) dropNode(n node) {
 	s.bytes -= n.recordCost()
-	s.forget(n)
+	s.deleteRecord(n)
 }
 
 // deleteRecord removes n from the node table.
-func (s *Stream) forget(n node) {
+func (s *Stream) deleteRecord(n node) {
 	var buf [maxKey]byte
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	c.Seek(s.nodes, n.first.MS, n.first.key(&buf), nil)
 	c.Delete()
 }

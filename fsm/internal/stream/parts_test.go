@@ -47,8 +47,8 @@ func FuzzLoader(f *testing.F) {
 		if _, ok := parts.Count(); !ok {
 			return
 		}
-		kit := &dict.Kit{}
-		l := NewLoader(kit)
+		ws := &dict.Kit{}
+		l := NewLoader(ws)
 		for at := 0; at < len(parts); {
 			var part []byte
 			part, at = parts.Next(at)
@@ -60,7 +60,7 @@ func FuzzLoader(f *testing.F) {
 		if err != nil {
 			return
 		}
-		reload(t, s, kit)
+		reload(t, s, ws)
 		if bytes := counted(s); s.Size() != EmptySize+bytes {
 			t.Fatalf("%d bytes, counted are %d", s.Size(), EmptySize+bytes)
 		}
@@ -166,9 +166,9 @@ func TestPartsReadOverflow(t *testing.T) {
 // reloaded after each step must stay the same as one that is not.
 func TestIDsThatComeBack(t *testing.T) {
 	ids := []ID{{0, 1}, {1, math.MaxUint64}, {2, 0}, MaxID}
-	kit, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
+	ws, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
 	for range tier.Size(500, 50_000) {
-		plain, reloaded := New(kit), New(kit)
+		plain, reloaded := New(ws), New(ws)
 		for range 30 {
 			step, id, limits := r.IntN(4), ids[r.IntN(len(ids))], Limits{Entries: 1 + r.IntN(3)}
 			for _, s := range []*Stream{plain, reloaded} {
@@ -182,7 +182,7 @@ func TestIDsThatComeBack(t *testing.T) {
 					s.Trim(Trim{ByID: true, MinID: id})
 				}
 			}
-			reloaded = reload(t, reloaded, kit)
+			reloaded = reload(t, reloaded, ws)
 			if !slices.Equal(pieces(t, plain), pieces(t, reloaded)) || plain.Size() != reloaded.Size() {
 				t.Fatalf("got %q of %d bytes, want %q of %d", pieces(t, reloaded), reloaded.Size(), pieces(t, plain), plain.Size())
 			}

@@ -21,7 +21,7 @@ type Limits struct{ Bytes, Entries int }
 // Stream is a Redis stream. Slices returned by its methods alias its storage and are valid until
 // the next write.
 type Stream struct {
-	kit     *dict.Kit
+	ws      *dict.Kit
 	entries *dict.Table[dict.None]
 	nodes   *dict.Table[dict.None] // all nodes except the tail, by first ID
 	tail    node                   // node that receives new entries; tail.n is 0 if there is none
@@ -40,8 +40,8 @@ type Stream struct {
 }
 
 // New returns an empty stream.
-func New(kit *dict.Kit) *Stream {
-	return &Stream{kit: kit, entries: dict.New[dict.None](), nodes: dict.New[dict.None]()}
+func New(ws *dict.Kit) *Stream {
+	return &Stream{ws: ws, entries: dict.New[dict.None](), nodes: dict.New[dict.None]()}
 }
 
 // Len returns the number of entries.
@@ -134,7 +134,7 @@ func entryCost(key, data int) int { return key + data + dict.RecordCost(key, dat
 // Delete removes an entry and reports whether it existed.
 func (s *Stream) Delete(id ID) bool {
 	var buf [maxKey]byte
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	if !c.Seek(s.entries, id.MS, id.key(&buf), nil) {
 		return false
 	}

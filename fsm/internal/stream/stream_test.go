@@ -229,9 +229,9 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 				return true
 			})
 			held := 0
-			c.own.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { held += pendingCost(len(r.Key)); return true })
-			if held != c.held {
-				t.Fatalf("%s: %q holds %d bytes, counted are %d", what, lastName, held, c.held)
+			c.pending.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { held += pendingCost(len(r.Key)); return true })
+			if held != c.pendingBytes {
+				t.Fatalf("%s: %q holds %d bytes, counted are %d", what, lastName, held, c.pendingBytes)
 			}
 			if n != c.Pending() {
 				t.Fatalf("%s: %q has %d pending, %d are counted", what, lastName, n, c.Pending())
@@ -289,9 +289,9 @@ func pieces(t *testing.T, s *Stream) (list []string) {
 }
 
 // reload returns what comes out of the snapshot form.
-func reload(t *testing.T, s *Stream, kit *dict.Kit) *Stream {
+func reload(t *testing.T, s *Stream, ws *dict.Kit) *Stream {
 	t.Helper()
-	l := NewLoader(kit)
+	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
 		t.Fatal(err)
 	}
@@ -426,9 +426,9 @@ func (p *player) consumer(e Editor, g *modelGroup) {
 // Random changes against a model, with clones that must stay as they were, and with
 // replicas that go through the snapshot form.
 func TestAgainstModel(t *testing.T) {
-	kit, other := &dict.Kit{}, &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
+	ws, other := &dict.Kit{}, &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	for round := range tier.Size(15, 60) {
-		p := &player{rand.New(rand.NewSource(int64(round))), New(kit), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
+		p := &player{rand.New(rand.NewSource(int64(round))), New(ws), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
 		type shot struct {
 			s *Stream
 			m *model
@@ -467,7 +467,7 @@ func TestAgainstModel(t *testing.T) {
 				p.s = p.s.Clone()
 			case 1:
 				equal(t, "of another keyspace", reload(t, p.s, other), p.m)
-				p.s = reload(t, p.s, kit)
+				p.s = reload(t, p.s, ws)
 			case 2:
 				equal(t, "stream", p.s, p.m)
 			}

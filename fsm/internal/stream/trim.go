@@ -20,13 +20,13 @@ type Trim struct {
 // Trim removes entries and returns their number. A node is removed with its last entry except, as
 // in Redis, when Trim and Delete each removed part of it. Source: redis/src/t_stream.c:streamTrim.
 func (s *Stream) Trim(t Trim) (removed int) {
-	c := cut{Trim: t, left: uint64(s.Len())}
+	c := trimPlan{Trim: t, left: uint64(s.Len())}
 	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return c.take(readNode(pos, r)) })
 	if !c.stopped && s.tail.n > 0 {
 		c.take(s.tail)
 	}
 	s.bytes -= c.cost
-	cursor := &s.kit.Cursor
+	cursor := &s.ws.Cursor
 	if c.nodes > s.nodes.Len() {
 		s.tail = node{}
 	}
@@ -40,7 +40,7 @@ func (s *Stream) Trim(t Trim) (removed int) {
 }
 
 // trimPlan accumulates the nodes that Trim will remove.
-type cut struct {
+type trimPlan struct {
 	Trim
 	left           uint64 // remaining entries
 	nodes, entries int
@@ -50,7 +50,7 @@ type cut struct {
 }
 
 // take adds n to the plan and reports whether it is to be removed.
-func (c *cut) take(n node) bool {
+func (c *trimPlan) take(n node) bool {
 	switch {
 	case !c.ByID && c.left <= c.MaxLen,
 		c.Limit > 0 && c.entries+n.live > c.Limit,
@@ -68,7 +68,7 @@ func (c *cut) take(n node) bool {
 }
 
 // trimWithin removes entries from the first node kept.
-func (s *Stream) trimWithin(c *cut) int {
+func (s *Stream) trimWithin(c *trimPlan) int {
 	n, k := c.first, 0
 	if c.ByID {
 		k = s.rank(c.MinID)
@@ -84,7 +84,7 @@ func (s *Stream) trimWithin(c *cut) int {
 		seen++
 		return seen < k
 	})
-	s.kit.Cursor.DropFirst(s.entries, k)
+	s.ws.Cursor.DropFirst(s.entries, k)
 	s.bytes -= cost
 	n.live -= k
 	n.cost -= cost

@@ -9,22 +9,22 @@ import (
 
 // Builder constructs a set from unordered members whose scores may still change, as in a union.
 type Builder struct {
-	kit     *dict.Kit
+	ws      *dict.Kit
 	scores  *dict.Table[dict.None] // same layout as Set.byMember
 	longest int                    // longest member so far, including deleted members
 	bytes   int
 }
 
 // NewBuilder returns an empty Builder, which has exclusive use of ws until Done.
-func NewBuilder(kit *dict.Kit) *Builder { return &Builder{kit: kit, scores: dict.New[dict.None]()} }
+func NewBuilder(ws *dict.Kit) *Builder { return &Builder{ws: ws, scores: dict.New[dict.None]()} }
 
 // Len returns the number of members.
 func (b *Builder) Len() int { return b.scores.Len() }
 
 // Score returns a member's current score.
 func (b *Builder) Score(member []byte) (score float64, ok bool) {
-	c := &b.kit.Cursor
-	if !c.Seek(b.scores, b.kit.Position(member), member, nil) {
+	c := &b.ws.Cursor
+	if !c.Seek(b.scores, b.ws.Position(member), member, nil) {
 		return 0, false
 	}
 	data, _ := c.Data()
@@ -33,8 +33,8 @@ func (b *Builder) Score(member []byte) (score float64, ok bool) {
 
 // Set sets a member's score. member must not alias the Builder.
 func (b *Builder) Set(member []byte, score float64) {
-	c := &b.kit.Cursor
-	if !c.Seek(b.scores, b.kit.Position(member), member, nil) {
+	c := &b.ws.Cursor
+	if !c.Seek(b.scores, b.ws.Position(member), member, nil) {
 		b.bytes += memberCost(len(member))
 	}
 	data := encode(score)
@@ -44,8 +44,8 @@ func (b *Builder) Set(member []byte, score float64) {
 
 // Delete removes a member.
 func (b *Builder) Delete(member []byte) {
-	c := &b.kit.Cursor
-	if c.Seek(b.scores, b.kit.Position(member), member, nil) {
+	c := &b.ws.Cursor
+	if c.Seek(b.scores, b.ws.Position(member), member, nil) {
 		c.Delete()
 		b.bytes -= memberCost(len(member))
 	}
@@ -54,8 +54,8 @@ func (b *Builder) Delete(member []byte) {
 // Done returns the set, which is small if it is within the limits. The Builder must not
 // be used after that.
 func (b *Builder) Done(limits Limits) *Set {
-	s := New(b.kit)
-	if b.Len() <= min(limits.Entries, pack.MostMembers) && b.within(limits.Value) && b.packed() <= pack.Most {
+	s := New(b.ws)
+	if b.Len() <= min(limits.Entries, pack.MaxMembers) && b.within(limits.Value) && b.packedSize() <= pack.MaxBytes {
 		b.fill(s)
 		return s
 	}
@@ -85,10 +85,10 @@ func (b *Builder) fill(s *Set) {
 }
 
 // packedSize returns the size of the small encoding. It stops counting above pack.MaxBytes.
-func (b *Builder) packed() (n int) {
+func (b *Builder) packedSize() (n int) {
 	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
 		n += smallSize(len(r.Key))
-		return n <= pack.Most
+		return n <= pack.MaxBytes
 	})
 	return n
 }

@@ -1,6 +1,9 @@
 package zset
 
-import "bytes"
+import (
+	"bytes"
+	"sort"
+)
 
 // LexBound is one end of a lexicographic range. Edge is -1 for "-", 1 for "+", and 0 for a bound at
 // Member. Open excludes Member itself.
@@ -42,7 +45,7 @@ func (b *LexBound) below(member []byte) bool {
 // locates the bounds among the members with the lowest score. The behavior must not change, because
 // old log entries depend on it.
 func (s *Set) BetweenLexBefore4(low, high *LexBound, reverse bool) (from, to int) {
-	if c := low.compare(high); c > 0 || c == 0 && (low.Open || high.Open) || s.Len() == 0 {
+	if emptyRange(low, high) || s.Len() == 0 {
 		return 0, 0
 	}
 	if s.byMember != nil {
@@ -110,7 +113,7 @@ type LexWalk struct {
 	Reverse bool
 	// Skip is the number of members to skip and Limit the number to return. A negative Limit means
 	// no limit.
-	Skip, Most int
+	Skip, Limit int
 }
 
 // BetweenLex returns the half-open rank range [from, to) of the members between two lexicographic
@@ -122,10 +125,10 @@ type LexWalk struct {
 // set uses the first. In a large set Redis's choice depends on its random skip list levels, and
 // ours on a binary search. Source: redis/src/t_zset.c:genericZrangebylexCommand.
 func (s *Set) BetweenLex(low, high *LexBound, w LexWalk) (from, to int) {
-	if none(low, high) || s.Len() == 0 || w.Skip < 0 {
+	if emptyRange(low, high) || s.Len() == 0 || w.Skip < 0 {
 		return 0, 0
 	}
-	if s.byMember != nil && s.evenScores() {
+	if s.byMember != nil && s.equalScores() {
 		from, to = s.lexRank(low, low.Open), s.lexRank(high, !high.Open)
 		return w.cut(from, max(from, to))
 	}
@@ -136,7 +139,7 @@ func (s *Set) BetweenLex(low, high *LexBound, w LexWalk) (from, to int) {
 	n := 0
 	count := func(inside func([]byte) bool) func([]byte, float64) bool {
 		return func(m []byte, _ float64) bool {
-			if n == w.Most || !inside(m) {
+			if n == w.Limit || !inside(m) {
 				return false
 			}
 			n++
@@ -159,8 +162,8 @@ func (w *LexWalk) cut(from, to int) (int, int) {
 	if n <= 0 {
 		return from, from
 	}
-	if w.Most >= 0 {
-		n = min(n, w.Most)
+	if w.Limit >= 0 {
+		n = min(n, w.Limit)
 	}
 	if w.Reverse {
 		return to - w.Skip - n, to - w.Skip
@@ -171,8 +174,8 @@ func (w *LexWalk) cut(from, to int) (int, int) {
 // CountLex returns the number of members between two bounds. For a large set it is computed from
 // the ranks of the first and last. Source: redis/src/t_zset.c:zlexcountCommand.
 func (s *Set) CountLex(low, high *LexBound) int {
-	if s.byMember == nil || none(low, high) || s.evenScores() {
-		from, to := s.BetweenLex(low, high, LexWalk{Most: -1})
+	if s.byMember == nil || emptyRange(low, high) || s.equalScores() {
+		from, to := s.BetweenLex(low, high, LexWalk{Limit: -1})
 		return to - from
 	}
 	first, ok := s.lexStart(low, high, false)
@@ -189,10 +192,10 @@ func (s *Set) CountLex(low, high *LexBound) int {
 // RemovedByLex returns the rank range that ZREMRANGEBYLEX removes. For a large set, Redis makes
 // fewer checks here than for ZRANGEBYLEX. Source: redis/src/t_zset.c:zslDeleteRangeByLex.
 func (s *Set) RemovedByLex(low, high *LexBound) (from, to int) {
-	if s.byMember == nil || s.evenScores() {
-		return s.BetweenLex(low, high, LexWalk{Most: -1})
+	if s.byMember == nil || s.equalScores() {
+		return s.BetweenLex(low, high, LexWalk{Limit: -1})
 	}
-	from = s.border(func(m []byte) bool { return !low.above(m) })
+	from = s.partitionPoint(func(m []byte) bool { return !low.above(m) })
 	to = from
 	s.Ascend(from, s.Len(), func(m []byte, _ float64) bool {
 		if high.below(m) {
@@ -205,16 +208,16 @@ func (s *Set) RemovedByLex(low, high *LexBound) (from, to int) {
 }
 
 // emptyRange reports whether the bounds exclude every possible member.
-func none(low, high *LexBound) bool {
+func emptyRange(low, high *LexBound) bool {
 	c := low.compare(high)
 	return c > 0 || c == 0 && (low.Open || high.Open)
 }
 
 // equalScores reports whether all members have the same score.
-func (s *Set) evenScores() bool {
-	_, least, _ := s.At(0)
-	_, most, _ := s.At(s.Len() - 1)
-	return least == most
+func (s *Set) equalScores() bool {
+	_, lowest, _ := s.At(0)
+	_, highest, _ := s.At(s.Len() - 1)
+	return lowest == highest
 }
 
 // lexStart returns the rank at which a range query starts. Source:
@@ -230,9 +233,9 @@ func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 	case s.byMember == nil:
 		rank = s.nearest(low, high, reverse)
 	case reverse:
-		rank = s.border(high.below) - 1
+		rank = s.partitionPoint(high.below) - 1
 	default:
-		rank = s.border(func(m []byte) bool { return !low.above(m) })
+		rank = s.partitionPoint(func(m []byte) bool { return !low.above(m) })
 	}
 	m, _, ok := s.At(rank)
 	return rank, ok && low.above(m) && high.below(m)
@@ -240,17 +243,11 @@ func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 
 // partitionPoint binary-searches for a rank at which passed changes from true to false. It returns
 // 0 if no member passes and Len if all do.
-func (s *Set) border(passed func(member []byte) bool) int {
-	from, to := 0, s.Len()
-	for from < to {
-		middle := from + (to-from)/2
-		if m, _, _ := s.At(middle); passed(m) {
-			from = middle + 1
-		} else {
-			to = middle
-		}
-	}
-	return from
+func (s *Set) partitionPoint(passed func(member []byte) bool) int {
+	return sort.Search(s.Len(), func(rank int) bool {
+		m, _, _ := s.At(rank)
+		return !passed(m)
+	})
 }
 
 // nearest returns the rank of the first member of a small set that satisfies low or, if reverse is

@@ -144,15 +144,5 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float6
 		})
 		return 0
 	}
-	seen, last := 0, uint64(0)
-	s.byMember.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
-		if seen >= count && pos != last {
-			next = pos
-			return false
-		}
-		seen, last = seen+1, pos
-		fn(r.Key, decode(r.Data))
-		return true
-	})
-	return next
+	return s.byMember.Scan(cursor, count, func(r dict.Record[dict.None]) { fn(r.Key, decode(r.Data)) })
 }

@@ -47,7 +47,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+func NewLoader(ws *dict.Kit) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -76,9 +76,9 @@ func (l *Loader) Done() (*Set, error) {
 
 // load adds the next member to a large set.
 func (s *Set) load(member []byte, score float64) error {
-	c, pos, data := &s.kit.Cursor, s.kit.Position(member), encode(score)
+	c, pos, data := &s.ws.Cursor, s.ws.Position(member), encode(score)
 	if c.Seek(s.byMember, pos, member, nil) {
-		return errTwice
+		return errDuplicate
 	}
 	c.Put(member, nil, data[:], nil)
 	s.bytes += memberCost(len(member))
@@ -110,12 +110,12 @@ func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
 	if v.seen.Done() {
-		return errTwice
+		return errDuplicate
 	}
 	return err
 }
 
-var errTwice = errors.New("sorted set with the same member twice")
+var errDuplicate = errors.New("sorted set with the same member twice")
 
 // parser decodes and validates the parts of one sorted set.
 //
@@ -189,7 +189,7 @@ func (p *parser) small(part pack.Seq) error {
 		at = next
 	}
 	if !part.Distinct(p.members, 2, p.hasher.Hash) {
-		return errTwice
+		return errDuplicate
 	}
 	return nil
 }

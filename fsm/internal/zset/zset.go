@@ -21,7 +21,7 @@ type Limits struct{ Entries, Value int }
 // Set is a Redis sorted set. Scores are never NaN. Slices returned by its methods alias its storage
 // and are valid until the next write.
 type Set struct {
-	kit   *dict.Kit
+	ws    *dict.Kit
 	small pack.Seq // alternating members and scores, in order; nil if the set is large
 	n     int      // number of members if the set is small
 
@@ -32,7 +32,7 @@ type Set struct {
 }
 
 // New returns an empty small sorted set.
-func New(kit *dict.Kit) *Set { return &Set{kit: kit} }
+func New(ws *dict.Kit) *Set { return &Set{ws: ws} }
 
 // Len returns the number of members.
 func (s *Set) Len() int {
@@ -56,7 +56,7 @@ func (s *Set) Lies() (large *dict.Table[dict.None], small []byte) { return s.byM
 // Score returns the score of a member.
 func (s *Set) Score(member []byte) (score float64, ok bool) {
 	if s.byMember != nil {
-		r, ok := s.byMember.Get(s.kit.Position(member), member)
+		r, ok := s.byMember.Get(s.ws.Position(member), member)
 		if !ok {
 			return 0, false
 		}
@@ -78,7 +78,7 @@ func (s *Set) Set(member []byte, score float64, limits Limits) (created bool) {
 }
 
 // Location is the result of Find. It is valid until the next write.
-type Place struct {
+type Location struct {
 	Score    float64 // valid if Found
 	Found    bool
 	from, to int    // small set: offsets of the member and score
@@ -86,7 +86,7 @@ type Place struct {
 }
 
 // Find locates a member that is about to be modified. Only the writer may call it.
-func (s *Set) Find(member []byte) (p Place) {
+func (s *Set) Find(member []byte) (p Location) {
 	if s.byMember == nil {
 		if p.from, p.to, p.Found = s.small.Find(member, 2); p.Found {
 			var data []byte
@@ -95,16 +95,16 @@ func (s *Set) Find(member []byte) (p Place) {
 		}
 		return p
 	}
-	p.pos = s.kit.Position(member)
-	if p.Found = s.kit.Seek(s.byMember, member); p.Found {
-		data, _ := s.kit.Cursor.Data()
+	p.pos = s.ws.Position(member)
+	if p.Found = s.ws.Seek(s.byMember, member); p.Found {
+		data, _ := s.ws.Cursor.Data()
 		p.Score = decode(data)
 	}
 	return p
 }
 
 // SetAt is like Set but reuses the result of Find.
-func (s *Set) SetAt(p Place, member []byte, score float64, limits Limits) (created bool) {
+func (s *Set) SetAt(p Location, member []byte, score float64, limits Limits) (created bool) {
 	switch {
 	case s.byMember != nil:
 		return s.put(p.pos, member, score)
@@ -112,9 +112,9 @@ func (s *Set) SetAt(p Place, member []byte, score float64, limits Limits) (creat
 		return false
 	case p.Found:
 		s.small = s.small.Splice(p.from, p.to)
-	case s.n+1 > min(limits.Entries, pack.MostMembers) || len(member) > limits.Value || len(s.small)+smallSize(len(member)) > pack.Most:
+	case s.n+1 > min(limits.Entries, pack.MaxMembers) || len(member) > limits.Value || len(s.small)+smallSize(len(member)) > pack.MaxBytes:
 		s.enlarge()
-		return s.put(s.kit.Position(member), member, score)
+		return s.put(s.ws.Position(member), member, score)
 	default:
 		s.n++
 	}
@@ -158,7 +158,7 @@ func smallSize(member int) int { return pack.Size(member) + pack.Size(scoreSize)
 
 // put sets a member's score in a large set. pos is the member's position.
 func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	if c.Seek(s.byMember, pos, member, nil) {
 		data, _ := c.Data()
 		old := decode(data)
@@ -180,7 +180,7 @@ func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
 
 // putScore adds a member to byScore, which must not contain it.
 func (s *Set) putScore(member []byte, score float64) {
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	c.Seek(s.byScore, order(score), member, nil)
 	c.Put(member, nil, sign(score), nil)
 	s.bytes += scoreCost(len(member), score)
@@ -188,7 +188,7 @@ func (s *Set) putScore(member []byte, score float64) {
 
 // dropScore removes a member's record from byScore.
 func (s *Set) dropScore(member []byte, score float64) {
-	c := &s.kit.Cursor
+	c := &s.ws.Cursor
 	c.Seek(s.byScore, order(score), member, nil)
 	c.Delete()
 	s.bytes -= scoreCost(len(member), score)
@@ -202,7 +202,7 @@ func (s *Set) enlarge() {
 	for at := 0; at < len(small); {
 		member, next := small.Next(at)
 		data, next := small.Next(next)
-		s.put(s.kit.Position(member), member, decode(data))
+		s.put(s.ws.Position(member), member, decode(data))
 		at = next
 	}
 }
@@ -210,8 +210,8 @@ func (s *Set) enlarge() {
 // Delete removes member and reports whether it was present. A large set stays large.
 func (s *Set) Delete(member []byte) bool {
 	if s.byMember != nil {
-		c := &s.kit.Cursor
-		if !s.kit.Seek(s.byMember, member) {
+		c := &s.ws.Cursor
+		if !s.ws.Seek(s.byMember, member) {
 			return false
 		}
 		data, _ := c.Data()
@@ -283,10 +283,10 @@ func (s *Set) Track(log *dict.Log) {
 }
 
 // ConversionGrowth bounds the increase in Size from converting to the large encoding.
-func (s *Set) Enlarging() int { return max(0, Cost(s.n, len(s.small))-len(s.small)) }
+func (s *Set) ConversionGrowth() int { return max(0, Cost(s.n, len(s.small))-len(s.small)) }
 
 // MaxCost bounds the memory of any sorted set with the same members.
-func (s *Set) MaxCost() int { return s.Size() + s.Enlarging() }
+func (s *Set) MaxCost() int { return s.Size() + s.ConversionGrowth() }
 
 // Cost bounds the memory used by the given number of members, whose lengths add up to size.
 func Cost(members, size int) int {

@@ -190,7 +190,7 @@ func equalLex(t *testing.T, r *rand.Rand, s *Set, want model) {
 					t.Fatalf("between %+v and %+v: %v, want %v", low, high, got, inside)
 				}
 			}
-			between(s.BetweenLex(low, high, LexWalk{Reverse: reverse, Most: -1}))
+			between(s.BetweenLex(low, high, LexWalk{Reverse: reverse, Limit: -1}))
 			between(s.BetweenLexBefore4(low, high, reverse))
 			between(s.RemovedByLex(low, high))
 			if n := s.CountLex(low, high); n != len(inside) {
@@ -221,9 +221,9 @@ func randomScore(r *rand.Rand) float64 {
 }
 
 // reload returns what comes out of the snapshot form.
-func reload(t *testing.T, s *Set, kit *dict.Kit) *Set {
+func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	t.Helper()
-	l := NewLoader(kit)
+	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
 		t.Fatal(err)
 	}
@@ -238,11 +238,11 @@ func reload(t *testing.T, s *Set, kit *dict.Kit) *Set {
 // replicas that go through the snapshot form, into a keyspace of another hash too.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	kit := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
+	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
 	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	limits := Limits{Entries: 20, Value: 30}
 	for round := range 100 {
-		s := New(kit)
+		s := New(ws)
 		var want model
 		type shot struct {
 			s    *Set
@@ -271,7 +271,7 @@ func TestAgainstModel(t *testing.T) {
 				s.DeleteRange(from, to)
 				want = slices.Delete(want, from, to)
 			default:
-				most := s.Size() + s.Enlarging() + Cost(1, len(member))
+				most := s.Size() + s.ConversionGrowth() + Cost(1, len(member))
 				if got, w := s.Set([]byte(member), score, limits), want.set(member, score); got != w {
 					t.Fatalf("Set(%q) = %v", member, got)
 				}
@@ -290,7 +290,7 @@ func TestAgainstModel(t *testing.T) {
 				if len(want) > 0 {
 					small, size := s.Small(), s.Size()
 					equal(t, r, reload(t, s, other), want)
-					if s = reload(t, s, kit); s.Small() != small || s.Size() != size {
+					if s = reload(t, s, ws); s.Small() != small || s.Size() != size {
 						t.Fatal("another kind came out of the snapshot")
 					}
 				}
@@ -326,10 +326,10 @@ func TestOrder(t *testing.T) {
 
 // The limits decide when a set becomes large. After that it stays large.
 func TestLimits(t *testing.T) {
-	kit := &dict.Kit{}
+	ws := &dict.Kit{}
 	limits := Limits{Entries: 2, Value: 3}
 	set := func(members ...string) *Set {
-		s := New(kit)
+		s := New(ws)
 		for i, m := range members {
 			s.Set([]byte(m), float64(i), limits)
 		}
@@ -354,10 +354,10 @@ func TestLimits(t *testing.T) {
 // A Builder gives what the same changes of a set give, small if that is within the limits.
 func TestBuilder(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
-	kit := &dict.Kit{}
+	ws := &dict.Kit{}
 	limits := Limits{Entries: 20, Value: 30}
 	for range 200 {
-		b := NewBuilder(kit)
+		b := NewBuilder(ws)
 		var want model
 		for range r.Intn(80) {
 			member := fmt.Sprint("m", r.Intn(40))
@@ -397,7 +397,7 @@ func TestLexOfDifferentScores(t *testing.T) {
 		reverse  bool
 		from, to int
 	}{{false, 1, 3}, {true, 3, 5}} {
-		if from, to := s.BetweenLex(low, high, LexWalk{Reverse: tt.reverse, Most: -1}); from != tt.from || to != tt.to {
+		if from, to := s.BetweenLex(low, high, LexWalk{Reverse: tt.reverse, Limit: -1}); from != tt.from || to != tt.to {
 			t.Errorf("reverse %v: %d to %d, want %+v", tt.reverse, from, to, tt)
 		}
 	}
@@ -405,9 +405,9 @@ func TestLexOfDifferentScores(t *testing.T) {
 
 // FuzzLoader loads arbitrary bytes. The result must be an error or a valid set.
 func FuzzLoader(f *testing.F) {
-	kit := &dict.Kit{}
+	ws := &dict.Kit{}
 	for _, limits := range []Limits{{10, 10}, {0, 0}} {
-		s := New(kit)
+		s := New(ws)
 		s.Set([]byte("a"), 1, limits)
 		s.Set([]byte("b"), math.Copysign(0, -1), limits)
 		var parts [][]byte
@@ -421,7 +421,7 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{kindSmall}, []byte("\x010\b\x00\x00\x00\x00\x00\x00\x00\x80"), []byte{})                                          // a negative zero
 	f.Add([]byte{kindLarge}, []byte("\x01a\b\x00\x00\x00\x00\x00\x00\x00\x00"), []byte("\x01a\b\x01\x00\x00\x00\x00\x00\x00\x00")) // one member, two scores
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		l, v := NewLoader(kit), NewValidator(kit.Hasher)
+		l, v := NewLoader(ws), NewValidator(ws.Hasher)
 		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
 			if len(part) > 0 {
@@ -450,7 +450,7 @@ func FuzzLoader(f *testing.F) {
 		if !s.Small() || slices.EqualFunc(pairs(s), want, same) {
 			equal(t, nil, s, want)
 		}
-		if again := reload(t, s, kit); !slices.EqualFunc(pairs(again), pairs(s), same) {
+		if again := reload(t, s, ws); !slices.EqualFunc(pairs(again), pairs(s), same) {
 			t.Fatal("another set came out of its snapshot")
 		}
 	})

@@ -5,17 +5,17 @@ import "math"
 var (
 	one     = Number{1, 0}
 	ln2     = Number{0.6931471805599453, 2.3190468138462996e-17}
-	perLn10 = Number{0.4342944819032518, 1.098319650216765e-17}
+	invLn10 = Number{0.4342944819032518, 1.098319650216765e-17}
 
-	// x^i/i!, and x^2i/(2i+1)
-	expSeries = coefficients(11, func(i float64, last Number) Number { return last.over(Number{i, 0}) })
-	logSeries = coefficients(16, func(i float64, _ Number) Number { return one.over(Number{2*i + 1, 0}) })
+	// Coefficients of x^i/i! and x^2i/(2i+1).
+	expSeries = coefficients(11, func(i float64, last Number) Number { return last.div(Number{i, 0}) })
+	logSeries = coefficients(16, func(i float64, _ Number) Number { return one.div(Number{2*i + 1, 0}) })
 )
 
-// exp returns e^x as a number times 2^k. x is finite and not much larger than 1000.
+// exp returns n and k such that e^x = n * 2^k. x must be finite and not much above 1000.
 func exp(x Number) (n Number, k int) {
 	quotient := math.Round(x.Hi / ln2.Hi)
-	r := x.minus(ln2.times(Number{quotient, 0})).half(4)
+	r := x.minus(ln2.times(Number{quotient, 0})).scaleDown(4)
 	n = series(expSeries, r)
 	for range 4 {
 		n = n.times(n)
@@ -29,9 +29,9 @@ func log(x float64) Number {
 	if m < math.Sqrt2/2 {
 		m, k = 2*m, k-1
 	}
-	s := Number{m - 1, 0}.over(sum(m, 1))
+	s := Number{m - 1, 0}.div(sum(m, 1))
 	l := s.times(series(logSeries, s.times(s)))
-	return l.half(-1).plus(ln2.times(Number{float64(k), 0}))
+	return l.scaleDown(-1).plus(ln2.times(Number{float64(k), 0}))
 }
 
 // expOf returns e^x for any finite x.
@@ -58,7 +58,7 @@ func Exp(x float64) float64 {
 func Log(x float64) float64 { return logOf(x, one) }
 
 // Log10 returns the decimal logarithm of x.
-func Log10(x float64) float64 { return logOf(x, perLn10) }
+func Log10(x float64) float64 { return logOf(x, invLn10) }
 
 func logOf(x float64, by Number) float64 {
 	switch {
@@ -82,7 +82,7 @@ func Pow(x, y float64) float64 {
 	case y != y:
 		return y
 	}
-	p := x // if it is not a number
+	p := x // if x is NaN
 	if x == x {
 		p = powOf(math.Abs(x), y)
 	}
@@ -98,7 +98,7 @@ func Pow(x, y float64) float64 {
 	return p
 }
 
-// powOf is Pow for an x that is not negative.
+// powOf is Pow for non-negative x.
 func powOf(x, y float64) float64 {
 	if x == 1 || y == 1 {
 		return x
@@ -118,9 +118,9 @@ func Sinh(x float64) float64 {
 	switch {
 	case a-a != 0: // infinite or NaN
 		return x
-	case a < 1e-6: // the next term is below the last digit
+	case a < 1e-6: // the next term is below one ulp
 		return x + float64(x*x)*x/6
-	case a > 709: // half of e^x is less than infinite for some time
+	case a > 709: // e^x overflows before e^x/2 does
 		return math.Copysign(expOf(Number{a, 0}.minus(ln2)), x)
 	}
 	return math.Copysign(hyperbolic(a, -1).Hi, x)
@@ -151,13 +151,13 @@ func Tanh(x float64) float64 {
 	case a != a:
 		return x
 	}
-	return math.Copysign(hyperbolic(a, -1).over(hyperbolic(a, 1)).Hi, x)
+	return math.Copysign(hyperbolic(a, -1).div(hyperbolic(a, 1)).Hi, x)
 }
 
 // hyperbolic returns (e^x + sign*e^-x) / 2.
 func hyperbolic(x, sign float64) Number {
 	n, k := exp(Number{x, 0})
-	n = n.half(-k)
-	inverse := one.over(n)
-	return n.plus(Number{float64(sign * inverse.Hi), float64(sign * inverse.Lo)}).half(1)
+	n = n.scaleDown(-k)
+	inverse := one.div(n)
+	return n.plus(Number{float64(sign * inverse.Hi), float64(sign * inverse.Lo)}).scaleDown(1)
 }

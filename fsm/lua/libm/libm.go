@@ -1,17 +1,16 @@
-// Package libm has the functions of real numbers that Redis's scripts use, with the same results on
-// every machine. Go's own ones may differ in the last digit: some are written in assembly, and the
-// compiler may fuse an addition with a multiplication. Here everything is calculated with twice the
-// digits and rounded at the end. So the results are also nearly always those of a good C library.
+// Package libm implements the math functions of Lua scripts with identical results on every
+// architecture. Go's versions can differ in the last bit, because some are written in assembly and
+// the compiler may emit fused multiply-adds. This package uses double-double arithmetic and rounds
+// once at the end, so it also almost always agrees with a good C library.
 package libm
 
 import "math"
 
-// Number is a number with twice the digits: the sum of Hi and Lo, which is smaller than the last
-// digit of Hi.
+// Number is a double-double number Hi+Lo, where Lo is less than one ulp of Hi.
 type Number struct{ Hi, Lo float64 }
 
-// What is no number is negative in most functions of C, and positive in a few. Machines differ in it,
-// so it is made of bits.
+// Most C functions return a negative NaN, and a few a positive NaN. The default sign varies by CPU,
+// so the bits are explicit.
 var (
 	negativeNaN = math.Float64frombits(0xfff8 << 48)
 	positiveNaN = math.Float64frombits(0x7ff8 << 48)
@@ -24,7 +23,7 @@ func sum(a, b float64) Number {
 	return Number{s, (a - (s - t)) + (b - t)}
 }
 
-// quickSum is sum for an a that is not smaller than b.
+// quickSum is like sum but requires |a| >= |b|.
 func quickSum(a, b float64) Number {
 	s := a + b
 	return Number{s, b - (s - a)}
@@ -33,7 +32,7 @@ func quickSum(a, b float64) Number {
 // product returns exactly a * b.
 func product(a, b float64) Number {
 	p := float64(a * b)
-	return Number{p, math.FMA(a, b, -p)} // the same on every processor
+	return Number{p, math.FMA(a, b, -p)} // an explicit FMA is deterministic
 }
 
 func (a Number) plus(b Number) Number {
@@ -48,14 +47,14 @@ func (a Number) times(b Number) Number {
 	return quickSum(p.Hi, p.Lo+(float64(a.Hi*b.Lo)+float64(a.Lo*b.Hi)))
 }
 
-func (a Number) over(b Number) Number {
+func (a Number) div(b Number) Number {
 	q := a.Hi / b.Hi
 	r := a.minus(b.times(Number{q, 0}))
 	return quickSum(q, r.Hi/b.Hi)
 }
 
-// half returns a / 2^n.
-func (a Number) half(n int) Number {
+// scaleDown returns a / 2^n.
+func (a Number) scaleDown(n int) Number {
 	by := math.Float64frombits(uint64(1023-n) << 52)
 	return Number{float64(a.Hi * by), float64(a.Lo * by)}
 }
@@ -68,8 +67,8 @@ func (a Number) sqrt() Number {
 	return quickSum(s, a.minus(product(s, s)).Hi/(2*s))
 }
 
-// series returns the sum of c[0] + c[1]*z + c[2]*z^2 and so on. The first terms have twice the digits.
-// The others matter so little that a float64 is enough for them.
+// series evaluates c[0] + c[1]*z + c[2]*z^2 + ... Only the leading terms need double-double
+// precision.
 func series(c []Number, z Number) Number {
 	const first = 4
 	tail := 0.0
@@ -83,7 +82,7 @@ func series(c []Number, z Number) Number {
 	return d
 }
 
-// coefficients returns n of them, each made out of the one before.
+// coefficients returns n series coefficients, each derived from the previous one.
 func coefficients(n int, next func(i float64, last Number) Number) []Number {
 	c := []Number{{1, 0}}
 	for i := 1; i < n; i++ {

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// Bit returns the library bit (Lua BitOp 1.0.2): operations on 32 bits.
+// Bit returns the bit library (Lua BitOp 1.0.2), which operates on 32-bit integers.
 func Bit(m *lua.Meter) *lua.Table {
 	return library(m, len(bitFunctions), bitFunctions)
 }
@@ -27,8 +27,8 @@ var bitFunctions = []function{
 	{"tohex", bitToHex},
 }
 
-// bitArg returns the 32 lowest bits of a number, which is rounded to the nearest integer. The sum
-// moves them to the end of the mantissa.
+// bitArg rounds argument i to the nearest integer and returns its low 32 bits. Adding the constant
+// shifts them to the bottom of the mantissa.
 func bitArg(c *lua.Call, i int) uint32 {
 	return uint32(math.Float64bits(c.Number(i) + (1<<52 + 1<<51)))
 }
@@ -45,8 +45,8 @@ func unary(op func(uint32) uint32) lua.Native {
 	return func(c *lua.Call) error { return pushBits(c, op(bitArg(c, 1))) }
 }
 
-// folded applies an operation to all arguments: the first one, then the others from the last on, in
-// whose order mistakes are found.
+// folded applies op to all arguments. It reads the first and then the rest in reverse, which
+// determines the error reported.
 func folded(op func(a, b uint32) uint32) lua.Native {
 	return func(c *lua.Call) error {
 		if err := c.Step(c.Len()); err != nil {
@@ -67,8 +67,8 @@ func shifted(op func(b uint32, n int) uint32) lua.Native {
 	}
 }
 
-// bitToHex writes the last digits of a number: 8, or as many as the second argument says. A negative
-// one asks for capital letters.
+// bitToHex formats the low n hex digits of a number. n defaults to 8; a negative n selects upper
+// case.
 func bitToHex(c *lua.Call) error {
 	b, n, digits := bitArg(c, 1), 8, "0123456789abcdef"
 	if c.Len() > 1 {
@@ -86,7 +86,7 @@ func bitToHex(c *lua.Call) error {
 		text[i] = digits[b&15]
 		b >>= 4
 	}
-	v, err := part(c.Meter, string(text[:]), 0, n)
+	v, err := substring(c.Meter, string(text[:]), 0, n)
 	c.Push(v)
 	return err
 }

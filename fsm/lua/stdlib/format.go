@@ -1,6 +1,7 @@
 package stdlib
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strconv"
@@ -9,11 +10,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// directive is one % of a format, as C's printf reads it.
+// directive is a printf conversion specification.
 type directive struct {
 	minus, plus, space, alternate, zero bool
 	width                               int
-	precision                           int // -1 if there is none
+	precision                           int // -1 if absent
 	verb                                byte
 }
 
@@ -22,8 +23,8 @@ func stringFormat(c *lua.Call) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	var space [128]byte
-	b := buffer{meter: c.Meter, bytes: space[:0]}
+	var buf [128]byte
+	b := buffer{meter: c.Meter, bytes: buf[:0]}
 	for arg := 1; ; {
 		i := strings.IndexByte(f, '%')
 		if i < 0 {
@@ -40,11 +41,11 @@ func stringFormat(c *lua.Call) error {
 			continue
 		}
 		if arg++; arg > c.Len() {
-			return c.WrongArg(arg, "no value")
+			return c.ArgError(arg, "no value")
 		}
-		d, size, mistake := readDirective(f)
-		if mistake != "" {
-			return c.Errorf("invalid format (%s)", mistake)
+		d, size, problem := readDirective(f)
+		if problem != "" {
+			return c.Errorf("invalid format (%s)", problem)
 		}
 		f = f[size:]
 		if err := formatArg(c, &b, d, arg); err != nil {
@@ -59,9 +60,9 @@ func stringFormat(c *lua.Call) error {
 	return err
 }
 
-// readDirective reads what follows a %. size is how many bytes it takes.
-func readDirective(f string) (d directive, size int, mistake string) {
-	if f != "" && f[0] >= 'A' { // the usual case: only a verb
+// readDirective parses the text after a %. size is the number of bytes consumed.
+func readDirective(f string) (d directive, size int, problem string) {
+	if f != "" && f[0] >= 'A' { // fast path: a bare verb
 		return directive{precision: -1, verb: f[0]}, 1, ""
 	}
 	at := func(i int) byte {
@@ -91,8 +92,8 @@ func readDirective(f string) (d directive, size int, mistake string) {
 	}
 }
 
-// readSizes reads the width and the precision, of two digits at most, and the verb.
-func readSizes(d directive, i int, at func(int) byte) (_ directive, size int, mistake string) {
+// readSizes parses the width and precision, of at most two digits each, and the verb.
+func readSizes(d directive, i int, at func(int) byte) (_ directive, size int, problem string) {
 	number := func() (n int) {
 		for range 2 {
 			if isDigit(at(i)) {
@@ -116,10 +117,10 @@ func readSizes(d directive, i int, at func(int) byte) (_ directive, size int, mi
 	return d, i, ""
 }
 
-// formatArg appends an argument.
+// formatArg appends argument arg formatted by d.
 func formatArg(c *lua.Call, b *buffer, d directive, arg int) error {
-	var space [64]byte
-	digits := space[:0]
+	var buf [64]byte
+	digits := buf[:0]
 	switch d.verb {
 	case 'q':
 		return quote(c, b, arg)
@@ -133,7 +134,7 @@ func formatArg(c *lua.Call, b *buffer, d directive, arg int) error {
 	case 'o', 'u', 'x', 'X':
 		digits = d.appendUnsigned(digits, toUint64(c.Number(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
-		if d.precision > 17 { // Go has a quick way only for less
+		if d.precision > 17 { // strconv's fast path covers only lower precisions
 			if err := c.Step(400); err != nil {
 				return err
 			}
@@ -148,7 +149,7 @@ func formatArg(c *lua.Call, b *buffer, d directive, arg int) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	if len(digits) > 0 && digits[0] == 0 { // a zero byte ends a string of C
+	if len(digits) > 0 && digits[0] == 0 { // a NUL terminates the C string
 		digits = digits[:0]
 		if d.width--; d.minus {
 			d.width = 0
@@ -169,10 +170,10 @@ func formatText(c *lua.Call, b *buffer, d directive, arg int) error {
 		s = s[:d.precision]
 	}
 	d.zero = false
-	return d.pad(b, newPattern(s))
+	return d.pad(b, cutNUL(s))
 }
 
-// pad appends a text with spaces, or with zeros between its sign and its digits.
+// pad appends s padded to the width, with spaces or with zeros after the sign.
 func (d directive) pad(b *buffer, s string) error {
 	missing := d.width - len(s)
 	if missing <= 0 {
@@ -202,7 +203,7 @@ func (d directive) pad(b *buffer, s string) error {
 	return nil
 }
 
-// signSize is the length of a sign or of 0x.
+// signSize returns the length of a leading sign or 0x prefix.
 func signSize(s string, verb byte) int {
 	if s != "" && strings.IndexByte("+- ", s[0]) >= 0 {
 		return 1
@@ -256,10 +257,11 @@ func (d *directive) appendUnsigned(to []byte, n uint64) []byte {
 	return to
 }
 
-// appendDigits appends at least as many digits as the precision says. Then zeros don't fill the width.
+// appendDigits appends n with at least d.precision digits. An explicit precision disables zero
+// padding.
 func (d *directive) appendDigits(to []byte, n uint64, base int) []byte {
-	var space [64]byte
-	digits := space[:0]
+	var buf [64]byte
+	digits := buf[:0]
 	if n != 0 || d.precision != 0 {
 		digits = strconv.AppendUint(digits, n, base)
 	}
@@ -309,23 +311,17 @@ func (d *directive) appendFinite(to []byte, n float64) []byte {
 	if !d.alternate {
 		return strconv.AppendFloat(to, n, 'g', precision, 64)
 	}
-	// With # all digits stay. The exponent after rounding decides how they are written.
+	// With #, trailing zeros are kept. The exponent after rounding selects the notation.
 	start := len(to)
 	to = strconv.AppendFloat(to, n, 'e', precision-1, 64)
-	exponent := 0
-	for i := len(to) - 1; i > start; i-- {
-		if to[i] == 'e' {
-			exponent, _ = strconv.Atoi(string(to[i+1:]))
-			break
-		}
-	}
+	exponent, _ := strconv.Atoi(string(to[bytes.LastIndexByte(to, 'e')+1:]))
 	if exponent >= -4 && exponent < precision {
 		to = strconv.AppendFloat(to[:start], n, 'f', precision-1-exponent, 64)
 	}
 	return addPoint(to, start)
 }
 
-// addPoint puts a point behind the digits of a number that has none.
+// addPoint adds a decimal point after the mantissa if it has none.
 func addPoint(to []byte, start int) []byte {
 	end := start
 	for end < len(to) && to[end] != 'e' {
@@ -334,10 +330,7 @@ func addPoint(to []byte, start int) []byte {
 		}
 		end++
 	}
-	to = append(to, 0)
-	copy(to[end+1:], to[end:])
-	to[end] = '.'
-	return to
+	return slices.Insert(to, end, '.')
 }
 
 func upper(text []byte) {
@@ -348,7 +341,7 @@ func upper(text []byte) {
 	}
 }
 
-// quote appends a string as a script could contain it.
+// quote implements %q.
 func quote(c *lua.Call, b *buffer, arg int) error {
 	s := c.String(arg)
 	if c.Err() != nil {

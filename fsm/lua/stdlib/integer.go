@@ -2,10 +2,10 @@ package stdlib
 
 import "math"
 
-// These functions cut a number to an integer as C does on x86-64. For a number that doesn't fit, Go
-// leaves the result to the machine, and two replicas could differ.
+// These functions truncate floats as C does on x86-64. Go leaves out-of-range conversions to the
+// CPU, which could make replicas diverge.
 
-// toInt64 returns the smallest integer for a number that doesn't fit.
+// toInt64 returns math.MinInt64 if n is out of range.
 func toInt64(n float64) int64 {
 	if n >= -1<<63 && n < 1<<63 {
 		return int64(n)
@@ -21,7 +21,7 @@ func toInt32(n float64) int32 {
 	return math.MinInt32
 }
 
-// toUint64 converts the numbers from 1<<63 on apart from the others.
+// toUint64 handles values from 1<<63 separately, as C compilers do.
 func toUint64(n float64) uint64 {
 	if n >= 1<<63 {
 		return uint64(toInt64(n-1<<63)) ^ 1<<63

@@ -3,12 +3,13 @@ package stdlib
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// JSON returns the library cjson (Lua CJSON 2.1.0). Its settings hold until the end of the run.
+// JSON returns the cjson library (Lua CJSON 2.1.0). Its settings last until the end of the run.
 func JSON(m *lua.Meter) *lua.Table {
 	s := &jsonSettings{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14, keepBuffer: 1, decodeInvalid: 1}
 	t := library(m, 0, []function{
@@ -29,7 +30,7 @@ func JSON(m *lua.Meter) *lua.Table {
 	return t
 }
 
-// newJSON returns a table like cjson, with settings of its own.
+// newJSON implements cjson.new, which returns a library with its own settings.
 func newJSON(c *lua.Call) error {
 	if err := c.Allocate(2048); err != nil {
 		return err
@@ -38,70 +39,71 @@ func newJSON(c *lua.Call) error {
 	return c.Step(100)
 }
 
-// jsonSettings are what a script can set. The numbers are those of Redis: 0 is off, 1 is on.
+// jsonSettings holds the configurable options. Flags are 0 or 1, as in Redis.
 type jsonSettings struct {
-	convertSparse int32 // sparse arrays become objects; otherwise they are an error
-	sparseRatio   int32 // an array is sparse if it has more than so many places for each value; 0: none is
-	sparseSafe    int32 // but not if it has at most so many places
+	convertSparse int32 // encode sparse arrays as objects instead of failing
+	sparseRatio   int32 // an array is sparse above this many slots per value; 0 disables the check
+	sparseSafe    int32 // arrays up to this length are never sparse
 	encodeDepth   int32
 	decodeDepth   int32
-	precision     int32 // digits of a number
-	keepBuffer    int32 // without effect: only Redis has that buffer
-	encodeInvalid int32 // NaN and infinity; 2: as null
-	decodeInvalid int32 // also hexadecimal numbers and others that JSON doesn't have
+	precision     int32 // significant digits
+	keepBuffer    int32 // no effect here
+	encodeInvalid int32 // allow NaN and infinity; 2 encodes them as null
+	decodeInvalid int32 // allow NaN, infinity, hexadecimal and other non-JSON numbers
 }
 
-func tooMany(c *lua.Call, most int) error {
-	if c.Len() > most {
-		return c.WrongArg(most+1, "found too many arguments")
+func checkMaxArgs(c *lua.Call, limit int) error {
+	if c.Len() > limit {
+		return c.ArgError(limit+1, "found too many arguments")
 	}
 	return nil
 }
 
-// bounded is a setting between two numbers.
+// bounded is an integer setting with an inclusive range.
 type bounded struct {
-	value       *int32
-	least, most int32
+	value    *int32
+	min, max int32
 }
 
-// number returns the function for a setting that is a number.
+// number returns the accessor for an integer setting.
 func (s *jsonSettings) number(setting bounded) lua.Native {
 	return func(c *lua.Call) error {
-		if err := tooMany(c, 1); err != nil {
+		if err := checkMaxArgs(c, 1); err != nil {
 			return err
 		}
 		return s.setNumber(c, 1, setting)
 	}
 }
 
-// setNumber changes a setting if the argument is there, and returns what it is then.
+// setNumber updates a setting if the argument is present, and pushes its current value.
 func (s *jsonSettings) setNumber(c *lua.Call, arg int, setting bounded) error {
 	if !c.Arg(arg).IsNil() {
 		n := int32(toInt64(c.Number(arg)))
-		if n < setting.least || n > setting.most {
-			c.WrongArg(1, fmt.Sprintf("expected integer between %d and %d", setting.least, setting.most))
+		if n < setting.min || n > setting.max {
+			c.ArgError(1, fmt.Sprintf("expected integer between %d and %d", setting.min, setting.max))
 		}
 		if err := c.Err(); err != nil {
 			return err
 		}
 		*setting.value = n
-		c.Change()
+		c.MarkChanged()
 	}
 	c.Push(lua.NumberOf(float64(*setting.value)))
 	return nil
 }
 
-// choice returns the function for a setting with these values.
+// choice returns the accessor for an enumerated setting.
 func (s *jsonSettings) choice(setting *int32, values ...string) lua.Native {
 	return func(c *lua.Call) error {
-		if err := tooMany(c, 1); err != nil {
+		if err := checkMaxArgs(c, 1); err != nil {
 			return err
 		}
 		return s.setChoice(c, setting, values)
 	}
 }
 
-// setChoice is setNumber for a setting with names, the first two of which can be false and true.
+// setChoice is like setNumber for an enumerated setting. false and true select the first two
+// values.
 func (s *jsonSettings) setChoice(c *lua.Call, setting *int32, values []string) error {
 	switch v := c.Arg(1); {
 	case v.IsNil():
@@ -110,21 +112,18 @@ func (s *jsonSettings) setChoice(c *lua.Call, setting *int32, values []string) e
 		if v.Truth() {
 			*setting = 1
 		}
-		c.Change()
+		c.MarkChanged()
 	default:
 		name, _, _ := strings.Cut(c.String(1), "\x00")
-		n := int32(0)
-		for int(n) < len(values) && values[n] != name {
-			n++
-		}
-		if int(n) == len(values) {
-			c.WrongArg(1, "invalid option '"+name+"'")
+		n := int32(slices.Index(values, name))
+		if n < 0 {
+			c.ArgError(1, "invalid option '"+name+"'")
 		}
 		if err := c.Err(); err != nil {
 			return err
 		}
 		*setting = n
-		c.Change()
+		c.MarkChanged()
 	}
 	if *setting > 1 {
 		c.Push(lua.StringOf(values[*setting]))
@@ -135,7 +134,7 @@ func (s *jsonSettings) setChoice(c *lua.Call, setting *int32, values []string) e
 }
 
 func (s *jsonSettings) encodeSparseArray(c *lua.Call) error {
-	if err := tooMany(c, 3); err != nil {
+	if err := checkMaxArgs(c, 3); err != nil {
 		return err
 	}
 	if err := s.setChoice(c, &s.convertSparse, []string{"off", "on"}); err != nil {

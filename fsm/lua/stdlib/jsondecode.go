@@ -4,7 +4,7 @@ import "github.com/raftkv/raftkv/fsm/lua"
 
 func (s *jsonSettings) decode(c *lua.Call) error {
 	if c.Len() != 1 {
-		return c.WrongArg(1, "expected 1 argument")
+		return c.ArgError(1, "expected 1 argument")
 	}
 	text := c.String(1)
 	if err := c.Err(); err != nil {
@@ -16,7 +16,7 @@ func (s *jsonSettings) decode(c *lua.Call) error {
 	if err := c.Step(len(text) / 4); err != nil {
 		return err
 	}
-	d := jsonDecoder{call: c, most: int(s.decodeDepth)}
+	d := jsonDecoder{call: c, maxDepth: int(s.decodeDepth)}
 	d.jsonScanner = jsonScanner{text: text, strict: s.decodeInvalid == 0, scratch: buffer{meter: c.Meter}}
 	if err := d.next(); err != nil {
 		return err
@@ -35,24 +35,24 @@ func (s *jsonSettings) decode(c *lua.Call) error {
 	return nil
 }
 
-// jsonDecoder makes values of JSON.
+// jsonDecoder converts JSON to Lua values.
 type jsonDecoder struct {
 	jsonScanner
-	call        *lua.Call
-	depth, most int
+	call            *lua.Call
+	depth, maxDepth int
 }
 
-// unexpected returns the error for a token that is not what it should be.
+// unexpected returns the error for an unexpected token.
 func (d *jsonDecoder) unexpected(want string) error {
-	found := d.token.wrong
+	found := d.token.message
 	if d.token.kind != jsonError {
 		found = jsonKinds[d.token.kind]
 	}
 	return d.call.Errorf("Expected %s but found %s at character %d", want, found, d.token.at+1)
 }
 
-// value returns the value that begins with the token. stack is how many values Redis has on its
-// stack.
+// value parses the value at the current token. stack is the depth that Redis's Lua stack would
+// have.
 func (d *jsonDecoder) value(stack int) (lua.Value, error) {
 	switch d.token.kind {
 	case jsonString:
@@ -64,22 +64,22 @@ func (d *jsonDecoder) value(stack int) (lua.Value, error) {
 	case jsonNull:
 		return lua.Null, nil
 	case jsonObject, jsonArray:
-		room := 2
+		slots := 2
 		if d.token.kind == jsonObject {
-			room = 3
+			slots = 3
 		}
-		if d.depth++; d.depth > d.most || stack+room > stackSize {
+		if d.depth++; d.depth > d.maxDepth || stack+slots > stackSize {
 			return lua.Value{}, d.call.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 		}
 		t := lua.NewTable(d.call.Meter, 0, 0)
-		err := d.fill(t, d.token.kind, stack+room-1)
+		err := d.fill(t, d.token.kind, stack+slots-1)
 		d.depth--
 		return lua.TableOf(t), err
 	}
 	return lua.Value{}, d.unexpected("value")
 }
 
-// fill reads what an object or an array has, up to its end.
+// fill parses the contents of an object or array into t.
 func (d *jsonDecoder) fill(t *lua.Table, kind jsonKind, stack int) error {
 	end, want := jsonArrayEnd, "comma or array end"
 	if kind == jsonObject {
@@ -113,7 +113,7 @@ func (d *jsonDecoder) fill(t *lua.Table, kind jsonKind, stack int) error {
 	}
 }
 
-// key returns the key that the token is, and goes on to the value.
+// key parses an object key and the colon after it.
 func (d *jsonDecoder) key() (lua.Value, error) {
 	if d.token.kind != jsonString {
 		return lua.Value{}, d.unexpected("object key string")

@@ -9,7 +9,7 @@ import (
 
 func (s *jsonSettings) encode(c *lua.Call) error {
 	if c.Len() != 1 {
-		return c.WrongArg(1, "expected 1 argument")
+		return c.ArgError(1, "expected 1 argument")
 	}
 	e := jsonEncoder{buffer: buffer{meter: c.Meter}, jsonSettings: s, call: c}
 	if err := e.value(c.Arg(1), 0, 1); err != nil {
@@ -27,11 +27,11 @@ type jsonEncoder struct {
 	call *lua.Call
 }
 
-func (e *jsonEncoder) refuse(v lua.Value, why string) error {
+func (e *jsonEncoder) encodeError(v lua.Value, why string) error {
 	return e.call.Errorf("Cannot serialise %s: %s", v.Kind(), why)
 }
 
-// value writes a value that is nested so deep. stack is how many values Redis has on its stack.
+// value writes v at the given nesting depth. stack is the depth that Redis's Lua stack would have.
 func (e *jsonEncoder) value(v lua.Value, depth, stack int) error {
 	switch v.Kind() {
 	case lua.String:
@@ -50,7 +50,7 @@ func (e *jsonEncoder) value(v lua.Value, depth, stack int) error {
 	case lua.Nil, lua.Userdata:
 		return e.text("null")
 	}
-	return e.refuse(v, "type not supported")
+	return e.encodeError(v, "type not supported")
 }
 
 // table writes an array or an object. An empty table is an object.
@@ -62,7 +62,7 @@ func (e *jsonEncoder) table(v lua.Value, depth, stack int) error {
 		return e.call.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 	}
 	t := v.Table()
-	n, err := e.places(v)
+	n, err := e.arrayLen(v)
 	switch {
 	case err != nil:
 		return err
@@ -72,9 +72,9 @@ func (e *jsonEncoder) table(v lua.Value, depth, stack int) error {
 	return e.object(t, depth, stack+2)
 }
 
-// places returns the highest index of an array. It is not above 0 for a table that becomes an
-// object.
-func (e *jsonEncoder) places(v lua.Value) (int32, error) {
+// arrayLen returns the highest index of an array, or a value <= 0 if the table must be encoded as
+// an object.
+func (e *jsonEncoder) arrayLen(v lua.Value) (int32, error) {
 	t := v.Table()
 	highest, values := int32(0), int32(0)
 	for k, _, _ := t.Next(lua.Value{}); !k.IsNil(); k, _, _ = t.Next(k) {
@@ -86,13 +86,13 @@ func (e *jsonEncoder) places(v lua.Value) (int32, error) {
 			return 0, nil
 		}
 		if i > float64(highest) {
-			highest = toInt32(i) // below 0 if it is too high, which makes an object
+			highest = toInt32(i) // negative on overflow, which selects an object
 		}
 		values++
 	}
 	if e.sparseRatio > 0 && highest > values*e.sparseRatio && highest > e.sparseSafe {
 		if e.convertSparse == 0 {
-			return 0, e.refuse(v, "excessively sparse array")
+			return 0, e.encodeError(v, "excessively sparse array")
 		}
 		return 0, nil
 	}
@@ -142,7 +142,7 @@ func (e *jsonEncoder) key(k lua.Value) error {
 	}
 	n, ok := k.Number()
 	if !ok {
-		return e.refuse(k, "table key must be a number or string")
+		return e.encodeError(k, "table key must be a number or string")
 	}
 	if err := e.text(`"`); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (e *jsonEncoder) number(n float64) error {
 	if math.IsNaN(n) || math.IsInf(n, 0) {
 		switch {
 		case e.encodeInvalid == 0:
-			return e.refuse(lua.NumberOf(n), "must not be NaN or Inf")
+			return e.encodeError(lua.NumberOf(n), "must not be NaN or Inf")
 		case e.encodeInvalid == 2:
 			return e.text("null")
 		case n > 0:
@@ -178,7 +178,7 @@ func (e *jsonEncoder) number(n float64) error {
 	return e.meter.Step(8)
 }
 
-// string writes a string, whether it is valid UTF-8 or not.
+// string writes s without validating its UTF-8.
 func (e *jsonEncoder) string(s string) error {
 	size := len(s) + 2
 	if err := e.meter.Step(len(s) / 8); err != nil {
@@ -211,7 +211,7 @@ func (e *jsonEncoder) string(s string) error {
 	return nil
 }
 
-// jsonEscapes has the bytes that are not written as they are.
+// jsonEscapes maps the bytes that need escaping to their escapes.
 var jsonEscapes = func() (escapes [256]string) {
 	for b := range 0x20 {
 		escapes[b] = `\u00` + string("0123456789abcdef"[b>>4]) + string("0123456789abcdef"[b&15])

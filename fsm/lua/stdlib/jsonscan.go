@@ -7,11 +7,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// jsonKind is what a token is.
+// jsonKind is the type of a token.
 type jsonKind uint8
 
 const (
-	jsonObject jsonKind = iota // its beginning
+	jsonObject jsonKind = iota // opening brace
 	jsonObjectEnd
 	jsonArray
 	jsonArrayEnd
@@ -25,29 +25,29 @@ const (
 	jsonError
 )
 
-// jsonKinds are the names that errors have for them.
+// jsonKinds holds the token names used in errors.
 var jsonKinds = [...]string{
 	"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_ARR_END", "T_STRING", "T_NUMBER", "T_BOOLEAN", "T_NULL", "T_COLON", "T_COMMA", "T_END",
 }
 
 type jsonToken struct {
-	kind   jsonKind
-	at     int // its index in the text
-	text   lua.Value
-	number float64 // 0 for false and 1 for true
-	wrong  string  // what an error is
+	kind    jsonKind
+	at      int // offset in the input
+	text    lua.Value
+	number  float64 // 0 for false and 1 for true
+	message string  // message of an error token
 }
 
-// jsonScanner cuts JSON into tokens. Like Redis, it takes a zero for the end of the text.
+// jsonScanner tokenizes JSON. Like Redis, it treats a NUL as the end of the input.
 type jsonScanner struct {
 	text    string
 	at      int
-	token   jsonToken // the last one
-	strict  bool      // there are only the numbers of JSON
+	token   jsonToken // current token
+	strict  bool      // reject non-JSON numbers
 	scratch buffer    // for strings with escapes
 }
 
-// peek returns the byte at an index, and 0 behind the end.
+// peek returns the byte at offset at, or 0 past the end.
 func (s *jsonScanner) peek(at int) byte {
 	if at < len(s.text) {
 		return s.text[at]
@@ -55,7 +55,7 @@ func (s *jsonScanner) peek(at int) byte {
 	return 0
 }
 
-// next takes a token. The error is only that of the Meter.
+// next scans a token. Syntax errors become error tokens; only Meter errors are returned.
 func (s *jsonScanner) next() error {
 	for {
 		switch b := s.peek(s.at); b {
@@ -89,14 +89,14 @@ func (s *jsonScanner) take(kind jsonKind, size int) error {
 	return s.scratch.meter.Step(4)
 }
 
-// fail makes a token that says what is wrong here.
+// fail produces an error token at the current offset.
 func (s *jsonScanner) fail(why string) error {
 	err := s.take(jsonError, 0)
-	s.token.wrong = why
+	s.token.message = why
 	return err
 }
 
-// word takes a number or a name.
+// word scans a number or keyword.
 func (s *jsonScanner) word(first byte) error {
 	rest := s.text[s.at:]
 	switch {
@@ -119,8 +119,8 @@ func (s *jsonScanner) word(first byte) error {
 	return s.fail("invalid token")
 }
 
-// isStrict is false for numbers that C reads, but that JSON does not have. It lets pass what is no
-// number at all.
+// isStrict returns false for numbers that C accepts but JSON does not. It returns true for text
+// that is not a number.
 func isStrict(s string) bool {
 	s = strings.TrimPrefix(s, "-")
 	if len(s) > 1 && s[0] == '0' {
@@ -145,11 +145,10 @@ func (s *jsonScanner) number(rest string) error {
 	return err
 }
 
-// string takes a string.
 func (s *jsonScanner) string() error {
 	start := s.at
 	s.at++
-	from := s.at // of what is not in scratch
+	from := s.at // start of the bytes not yet in scratch
 	s.scratch.bytes = s.scratch.bytes[:0]
 	for {
 		switch s.peek(s.at) {
@@ -181,10 +180,10 @@ func (s *jsonScanner) string() error {
 	}
 }
 
-// content is the string whose end was reached.
+// content returns the string that ends at the current offset.
 func (s *jsonScanner) content(from int) (lua.Value, error) {
 	if len(s.scratch.bytes) == 0 {
-		return part(s.scratch.meter, s.text, from, s.at)
+		return substring(s.scratch.meter, s.text, from, s.at)
 	}
 	if err := s.scratch.text(s.text[from:s.at]); err != nil {
 		return lua.Value{}, err
@@ -192,7 +191,7 @@ func (s *jsonScanner) content(from int) (lua.Value, error) {
 	return s.scratch.result()
 }
 
-// escape appends the character that an escape stands for, or says what is wrong.
+// escape decodes an escape sequence into scratch, or returns why it is invalid.
 func (s *jsonScanner) escape() (why string, err error) {
 	if err := s.scratch.grow(utf8.UTFMax); err != nil {
 		return "", err
@@ -216,8 +215,7 @@ func (s *jsonScanner) escape() (why string, err error) {
 	return "", nil
 }
 
-// codepoint reads \uXXXX, or two of them that are one character together. size is 0 if there is
-// none.
+// codepoint decodes \uXXXX or a surrogate pair. size is 0 if it is invalid.
 func (s *jsonScanner) codepoint() (r rune, size int) {
 	r = s.hex(s.at + 2)
 	if r < 0 {
@@ -236,7 +234,7 @@ func (s *jsonScanner) codepoint() (r rune, size int) {
 	return (r&0x3ff)<<10 + low&0x3ff + 0x10000, 12
 }
 
-// hex reads 4 digits. It returns -1 if there are fewer.
+// hex parses four hex digits, or returns -1.
 func (s *jsonScanner) hex(at int) (r rune) {
 	for i := range 4 {
 		b := s.peek(at + i)

@@ -1,17 +1,16 @@
-// Package stdlib has the libraries that scripts find in Redis. They answer as Redis 7.2 does, to
-// the byte. The work and the memory that a call needs are paid to the Meter before it begins.
+// Package stdlib implements the Lua libraries available to Redis scripts, matching Redis 7.2 byte
+// for byte. Each function charges the Meter before it does the work.
 package stdlib
 
 import "github.com/raftkv/raftkv/fsm/lua"
 
-// function is a function of a library.
 type function struct {
 	name string
 	run  lua.Native
 }
 
-// library returns a table of functions. The size and the order decide in which order pairs lists
-// them, as in Redis.
+// library returns a table of functions. size and the insertion order determine the order of pairs,
+// which must match Redis.
 func library(m *lua.Meter, size int, functions []function) *lua.Table {
 	t := lua.NewTable(m, 0, size)
 	for _, f := range functions {
@@ -21,17 +20,17 @@ func library(m *lua.Meter, size int, functions []function) *lua.Table {
 }
 
 const (
-	stringSize = 64   // what a string takes besides its text
-	stackSize  = 8000 // how many values a function written in C can have on its stack
+	stringSize = 64   // memory overhead of a string
+	stackSize  = 8000 // Lua stack limit of a C function
 )
 
-// buffer collects the bytes of a result.
+// buffer is a metered byte buffer.
 type buffer struct {
 	meter *lua.Meter
 	bytes []byte
 }
 
-// grow makes room for n more bytes, and pays for writing them.
+// grow reserves n more bytes and charges for writing them.
 func (b *buffer) grow(n int) error {
 	if need := len(b.bytes) + n; need > cap(b.bytes) {
 		size := max(need, 2*cap(b.bytes), 64)
@@ -52,7 +51,7 @@ func (b *buffer) text(s string) error {
 	return err
 }
 
-// result returns what was written as a string of Lua.
+// result returns the contents as a Lua string.
 func (b *buffer) result() (lua.Value, error) {
 	return b.meter.String(string(b.bytes))
 }

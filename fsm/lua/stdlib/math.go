@@ -7,54 +7,54 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
-// Math returns the library math. random and randomseed are those of Redis: the same seed gives the
-// same numbers.
+// Math returns the math library. random and randomseed produce the same sequence as Redis for a
+// given seed.
 func Math(m *lua.Meter) *lua.Table {
 	t := library(m, len(mathFunctions), mathFunctions)
 	t.SetString("pi", lua.NumberOf(math.Pi))
 	t.SetString("huge", lua.NumberOf(math.Inf(1)))
-	t.SetString("mod", t.GetString("fmod")) // its former name
+	t.SetString("mod", t.GetString("fmod")) // legacy alias
 	return t
 }
 
 var mathFunctions = []function{
-	{"abs", ofOne(1, math.Abs)},
-	{"acos", ofOne(slow, libm.Acos)},
-	{"asin", ofOne(slow, libm.Asin)},
-	{"atan2", ofTwo(slow, libm.Atan2)},
-	{"atan", ofOne(slow, libm.Atan)},
-	{"ceil", ofOne(1, math.Ceil)},
-	{"cosh", ofOne(slow, libm.Cosh)},
-	{"cos", ofOne(slow, libm.Cos)},
-	{"deg", ofOne(1, func(x float64) float64 { return x / degree })},
-	{"exp", ofOne(slow, libm.Exp)},
-	{"floor", ofOne(1, math.Floor)},
+	{"abs", wrap1(1, math.Abs)},
+	{"acos", wrap1(libmCost, libm.Acos)},
+	{"asin", wrap1(libmCost, libm.Asin)},
+	{"atan2", wrap2(libmCost, libm.Atan2)},
+	{"atan", wrap1(libmCost, libm.Atan)},
+	{"ceil", wrap1(1, math.Ceil)},
+	{"cosh", wrap1(libmCost, libm.Cosh)},
+	{"cos", wrap1(libmCost, libm.Cos)},
+	{"deg", wrap1(1, func(x float64) float64 { return x / degree })},
+	{"exp", wrap1(libmCost, libm.Exp)},
+	{"floor", wrap1(1, math.Floor)},
 	{"fmod", mathFmod},
 	{"frexp", mathFrexp},
 	{"ldexp", mathLdexp},
-	{"log10", ofOne(slow, libm.Log10)},
-	{"log", ofOne(slow, libm.Log)},
+	{"log10", wrap1(libmCost, libm.Log10)},
+	{"log", wrap1(libmCost, libm.Log)},
 	{"max", mathMax},
 	{"min", mathMin},
 	{"modf", mathModf},
-	{"pow", ofTwo(slow, libm.Pow)},
-	{"rad", ofOne(1, func(x float64) float64 { return x * degree })},
+	{"pow", wrap2(libmCost, libm.Pow)},
+	{"rad", wrap1(1, func(x float64) float64 { return x * degree })},
 	{"random", mathRandom},
 	{"randomseed", mathRandomseed},
-	{"sinh", ofOne(slow, libm.Sinh)},
-	{"sin", ofOne(slow, libm.Sin)},
-	{"sqrt", ofOne(1, libm.Sqrt)},
-	{"tanh", ofOne(slow, libm.Tanh)},
-	{"tan", ofOne(slow, libm.Tan)},
+	{"sinh", wrap1(libmCost, libm.Sinh)},
+	{"sin", wrap1(libmCost, libm.Sin)},
+	{"sqrt", wrap1(1, libm.Sqrt)},
+	{"tanh", wrap1(libmCost, libm.Tanh)},
+	{"tan", wrap1(libmCost, libm.Tan)},
 }
 
 const (
-	degree = math.Pi / 180
-	slow   = 40 // steps that a function of package double takes
+	degree   = math.Pi / 180
+	libmCost = 40 // steps charged for a libm function
 )
 
-// ofOne makes a function of Lua out of one with a single number.
-func ofOne(steps int, f func(x float64) float64) lua.Native {
+// wrap1 adapts a function of one number to a Native.
+func wrap1(steps int, f func(x float64) float64) lua.Native {
 	return func(c *lua.Call) error {
 		x := c.Number(1)
 		if c.Err() != nil {
@@ -65,7 +65,7 @@ func ofOne(steps int, f func(x float64) float64) lua.Native {
 	}
 }
 
-func ofTwo(steps int, f func(x, y float64) float64) lua.Native {
+func wrap2(steps int, f func(x, y float64) float64) lua.Native {
 	return func(c *lua.Call) error {
 		x, y := c.Number(1), c.Number(2)
 		if c.Err() != nil {
@@ -82,8 +82,8 @@ func mathFmod(c *lua.Call) error {
 		return c.Err()
 	}
 	_, bits := math.Frexp(x)
-	_, least := math.Frexp(y)
-	if err := c.Step(slow + max(0, bits-least)); err != nil { // the remainder is found bit by bit
+	_, divisorBits := math.Frexp(y)
+	if err := c.Step(libmCost + max(0, bits-divisorBits)); err != nil { // the remainder is computed bit by bit
 		return err
 	}
 	c.Push(lua.NumberOf(libm.Mod(x, y)))
@@ -103,11 +103,11 @@ func mathLdexp(c *lua.Call) error {
 	return c.Err()
 }
 
-func mathMax(c *lua.Call) error { return best(c, func(a, b float64) bool { return a > b }) }
-func mathMin(c *lua.Call) error { return best(c, func(a, b float64) bool { return a < b }) }
+func mathMax(c *lua.Call) error { return extremum(c, func(a, b float64) bool { return a > b }) }
+func mathMin(c *lua.Call) error { return extremum(c, func(a, b float64) bool { return a < b }) }
 
-// best returns the first argument to which no later one is preferred.
-func best(c *lua.Call, preferred func(a, b float64) bool) error {
+// extremum implements max and min. Ties go to the earlier argument.
+func extremum(c *lua.Call, preferred func(a, b float64) bool) error {
 	found := c.Number(1)
 	for i := 2; i <= c.Len(); i++ {
 		if n := c.Number(i); preferred(n, found) {
@@ -130,7 +130,7 @@ func mathModf(c *lua.Call) error {
 	return c.Err()
 }
 
-// mathRandom uses the generator of lrand48. Where C has an int, it calculates with 32 bits.
+// mathRandom uses the lrand48 generator, with 32-bit arithmetic where C uses int.
 func mathRandom(c *lua.Call) error {
 	c.Random = (c.Random*0x5deece66d + 0xb) % (1 << 48)
 	r := float64(c.Random>>17%math.MaxInt32) / math.MaxInt32
@@ -147,7 +147,7 @@ func mathRandom(c *lua.Call) error {
 		return c.Errorf("wrong number of arguments")
 	}
 	if c.Err() == nil && from > to {
-		return c.WrongArg(last, "interval is empty")
+		return c.ArgError(last, "interval is empty")
 	}
 	c.Push(lua.NumberOf(math.Floor(float64(r*float64(to-from+1))) + float64(from)))
 	return c.Err()

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// MessagePack returns the library cmsgpack (lua-cmsgpack 0.4.0).
+// MessagePack returns the cmsgpack library (lua-cmsgpack 0.4.0).
 func MessagePack(m *lua.Meter) *lua.Table {
 	t := library(m, 0, []function{
 		{"pack", msgpackPack},
@@ -22,15 +22,15 @@ func MessagePack(m *lua.Meter) *lua.Table {
 	return t
 }
 
-// msgpackDepth is how deep tables may be nested. Deeper ones are packed as nil.
+// msgpackDepth limits table nesting. Deeper tables are packed as nil.
 const msgpackDepth = 16
 
 func msgpackPack(c *lua.Call) error {
 	if c.Len() == 0 {
-		return c.WrongArg(0, "MessagePack pack needs input.")
+		return c.ArgError(0, "MessagePack pack needs input.")
 	}
 	if 2*c.Len() > stackSize {
-		return c.WrongArg(0, "Too many arguments for MessagePack pack.")
+		return c.ArgError(0, "Too many arguments for MessagePack pack.")
 	}
 	p := packer{buffer{meter: c.Meter}}
 	for i := 1; i <= c.Len(); i++ {
@@ -75,7 +75,7 @@ func (p *packer) value(v lua.Value, depth int) error {
 	return nil
 }
 
-// number writes an integer if that loses nothing, in as few bytes as it needs.
+// number writes n in the shortest lossless encoding, preferring integers.
 func (p *packer) number(n float64) {
 	i := toInt64(n)
 	if float64(i) != n || n >= 1<<63 {
@@ -108,11 +108,11 @@ func (p *packer) number(n float64) {
 	}
 }
 
-// sizes are the codes of one type by how many bytes the size has. Up to a limit it is part of the
-// code.
+// sizes holds a type's codes by the width of its length field. Lengths below limit are embedded in
+// the short code.
 type sizes struct {
 	short, limit   byte
-	one, two, four byte // one is 0 if there is none
+	one, two, four byte // one is 0 if the type has no 8-bit form
 }
 
 var (

@@ -15,7 +15,7 @@ func msgpackUnpackLimit(c *lua.Call) error {
 	return unpackUpTo(c, limit, optionalInt64(c, 3))
 }
 
-// optionalInt64 returns an integer, or 0 if there is none.
+// optionalInt64 returns argument i as an integer, or 0 if it is nil.
 func optionalInt64(c *lua.Call, i int) int64 {
 	if c.Arg(i).IsNil() {
 		return 0
@@ -23,8 +23,8 @@ func optionalInt64(c *lua.Call, i int) int64 {
 	return toInt64(c.Number(i))
 }
 
-// unpackUpTo unpacks at most so many values, beginning at an offset. The first result is the offset
-// of the next value, or -1 at the end. If both are 0, it unpacks all values and returns only them.
+// unpackUpTo unpacks at most limit values starting at offset. It first pushes the offset of the
+// next value, or -1 at the end. If limit and offset are both 0, it pushes all values and no offset.
 func unpackUpTo(c *lua.Call, limit, offset int64) error {
 	if err := c.Err(); err != nil {
 		return err
@@ -74,7 +74,7 @@ type msgUnpacker struct {
 	call  *lua.Call
 	data  string
 	at    int
-	stack int // how many values Redis has on its stack
+	stack int // depth that Redis's Lua stack would have
 }
 
 func (u *msgUnpacker) needStack(why string) error {
@@ -84,7 +84,7 @@ func (u *msgUnpacker) needStack(why string) error {
 	return nil
 }
 
-// take takes n bytes. They end where the next ones begin.
+// take advances past n bytes.
 func (u *msgUnpacker) take(n uint64) error {
 	if uint64(len(u.data)-u.at) < n {
 		return u.call.Errorf("Missing bytes in input.")
@@ -93,7 +93,7 @@ func (u *msgUnpacker) take(n uint64) error {
 	return nil
 }
 
-// uint takes an integer of up to 8 bytes.
+// uint reads a big-endian integer of up to 8 bytes.
 func (u *msgUnpacker) uint(size int) (uint64, error) {
 	if err := u.take(uint64(size)); err != nil {
 		return 0, err
@@ -139,14 +139,14 @@ func (u *msgUnpacker) value() (lua.Value, error) {
 	return lua.Value{}, u.call.Errorf("Bad data format in input.")
 }
 
-// number takes the number that follows its code.
+// number reads the number that follows code.
 func (u *msgUnpacker) number(code uint64) (lua.Value, error) {
-	size := 4 << (code & 1) // of a float
+	size := 4 << (code & 1) // float size
 	if code >= 0xcc {
 		size = 1 << (code & 3)
 	}
 	i, err := u.uint(size)
-	n := float64(int64(i)) // Redis takes even an unsigned integer of 8 bytes as a signed one
+	n := float64(int64(i)) // Redis treats even uint64 as signed
 	switch code {
 	case 0xca:
 		n = float64(math.Float32frombits(uint32(i)))
@@ -162,7 +162,7 @@ func (u *msgUnpacker) number(code uint64) (lua.Value, error) {
 	return lua.NumberOf(n), err
 }
 
-// sized takes what follows its size: a string, an array or a map.
+// sized reads a length-prefixed string, array or map.
 func (u *msgUnpacker) sized(code uint64) (lua.Value, error) {
 	size := 2
 	switch code {
@@ -185,10 +185,10 @@ func (u *msgUnpacker) string(n uint64) (lua.Value, error) {
 	if err := u.take(n); err != nil {
 		return lua.Value{}, err
 	}
-	return part(u.call.Meter, u.data, u.at-int(n), u.at)
+	return substring(u.call.Meter, u.data, u.at-int(n), u.at)
 }
 
-// table takes n values, or n keys with their values.
+// table reads n values, or n key-value pairs if keys is set.
 func (u *msgUnpacker) table(n uint64, keys bool) (lua.Value, error) {
 	t := lua.NewTable(u.call.Meter, 0, 0)
 	u.stack++

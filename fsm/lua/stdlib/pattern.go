@@ -8,43 +8,41 @@ import (
 
 const (
 	maxCaptures = 32
-	// maxNesting limits how many optional parts of a pattern can be open at a time.
+	// maxNesting limits the backtracking depth.
 	maxNesting = 100_000
 
-	captureOpen     = -1 // its end has not come yet
+	captureOpen     = -1 // not closed yet
 	capturePosition = -2 // () captures a position
 )
 
-// matcher compares a text with a pattern of Lua. It goes through the pattern as it compares, so a
-// mistake in a part that is never reached is no error, as in Lua. Each step of it costs one of the
-// script's, and thus a pattern that tries too many ways comes to an end.
+// matcher matches a Lua pattern against a string. It interprets the pattern lazily, so as in Lua a
+// malformed part is an error only if it is reached. Every step is charged to the script, which
+// bounds backtracking.
 type matcher struct {
 	call          *lua.Call
 	text, pattern string
-	err           error // ends the search: nothing matches from then on
+	err           error // once set, all matches fail
 	nesting       int
-	level         int // captures
+	level         int // number of captures
 	captures      [maxCaptures]capture
 }
 
 type capture struct{ begin, size int }
 
-// newPattern cuts a pattern at its first zero byte, where C's strings end.
-func newPattern(s string) string {
-	if i := strings.IndexByte(s, 0); i >= 0 {
-		return s[:i]
-	}
+// cutNUL truncates s at the first NUL, as C does.
+func cutNUL(s string) string {
+	s, _, _ = strings.Cut(s, "\x00")
 	return s
 }
 
-// cString returns an argument up to its first zero byte, where it ends for C, and pays for the search.
+// cString returns argument i truncated at the first NUL, and charges for the search.
 func cString(c *lua.Call, i int) string {
 	s := c.String(i)
 	c.Step(len(s) / 64)
-	return newPattern(s)
+	return cutNUL(s)
 }
 
-// at returns a byte of the pattern, and 0 behind its end.
+// at returns pattern byte p, or 0 past the end.
 func (m *matcher) at(p int) byte {
 	if p < len(m.pattern) {
 		return m.pattern[p]
@@ -59,7 +57,7 @@ func (m *matcher) textAt(s int) byte {
 	return 0
 }
 
-// fail ends the search.
+// fail aborts the match with err.
 func (m *matcher) fail(err error) int {
 	if m.err == nil {
 		m.err = err
@@ -67,13 +65,13 @@ func (m *matcher) fail(err error) int {
 	return -1
 }
 
-// begin starts at a position of the text with no captures.
+// begin starts a match at text offset s with no captures.
 func (m *matcher) begin(s, p int) int {
 	m.level = 0
 	return m.match(s, p)
 }
 
-// try is match for a part of the pattern whose result decides what else is tried.
+// try is a recursive match, used at backtracking points.
 func (m *matcher) try(s, p int) int {
 	if m.nesting == maxNesting {
 		return m.fail(m.call.Errorf("pattern too complex"))
@@ -87,7 +85,7 @@ func (m *matcher) try(s, p int) int {
 	return end
 }
 
-// match returns where a match that begins at s ends, or -1. p is a position in the pattern.
+// match matches pattern[p:] at text[s:] and returns the end offset, or -1.
 func (m *matcher) match(s, p int) int {
 	for {
 		if err := m.call.Step(1); err != nil {
@@ -150,7 +148,7 @@ func (m *matcher) match(s, p int) int {
 	}
 }
 
-// special matches %b, %f and %1. It returns where to go on.
+// special matches %b, %f or a back-reference and returns the new text and pattern offsets.
 func (m *matcher) special(s, p int) (int, int) {
 	switch m.pattern[p+1] {
 	case 'b':
@@ -182,8 +180,8 @@ func (m *matcher) special(s, p int) (int, int) {
 
 // balanced matches %bxy.
 func (m *matcher) balanced(s, p int) int {
-	open, shut := m.at(p), m.at(p+1)
-	if open == 0 || shut == 0 {
+	open, closer := m.at(p), m.at(p+1)
+	if open == 0 || closer == 0 {
 		return m.fail(m.call.Errorf("unbalanced pattern"))
 	}
 	if m.textAt(s) != open {
@@ -191,7 +189,7 @@ func (m *matcher) balanced(s, p int) int {
 	}
 	depth, from := 1, s
 	for s++; s < len(m.text); s++ {
-		if m.text[s] == shut {
+		if m.text[s] == closer {
 			if depth--; depth == 0 {
 				break
 			}
@@ -208,7 +206,7 @@ func (m *matcher) balanced(s, p int) int {
 	return s + 1
 }
 
-// longest matches an item as often as it can, and then less often until the rest matches too.
+// longest matches an item greedily, backtracking until the rest of the pattern matches.
 func (m *matcher) longest(s, p, end int) int {
 	n := s
 	for n < len(m.text) && m.single(m.text[n], p, end) {
@@ -225,7 +223,7 @@ func (m *matcher) longest(s, p, end int) int {
 	return -1
 }
 
-// shortest matches an item as seldom as it can.
+// shortest matches an item lazily.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
 		if r := m.try(s, end+1); r >= 0 || m.err != nil {
@@ -267,7 +265,7 @@ func (m *matcher) close(s, p int) int {
 	return r
 }
 
-// itemEnd returns the position behind a single character, a class or a set, or -1 for a mistake.
+// itemEnd returns the offset after the character, class or set at p, or -1 on error.
 func (m *matcher) itemEnd(p int) int {
 	switch m.pattern[p] {
 	case '%':
@@ -297,7 +295,7 @@ func (m *matcher) itemEnd(p int) int {
 	return p + 1
 }
 
-// single says whether a byte is what the item at p says.
+// single reports whether b matches the item at p.
 func (m *matcher) single(b byte, p, end int) bool {
 	switch m.pattern[p] {
 	case '.':
@@ -310,7 +308,7 @@ func (m *matcher) single(b byte, p, end int) bool {
 	return m.pattern[p] == b
 }
 
-// inSet says whether a byte is in the set that begins at p and has its ] at end.
+// inSet reports whether b is in the set that starts at p and closes at end.
 func (m *matcher) inSet(b byte, p, end int) bool {
 	if end-p > 32 && m.call.Step((end-p)/8) != nil {
 		m.fail(m.call.Step(0))
@@ -338,7 +336,7 @@ func (m *matcher) inSet(b byte, p, end int) bool {
 	return !found
 }
 
-// inClass is for %a and the like. A capital letter stands for all others.
+// inClass reports whether b is in a class such as %a. An upper-case class is the complement.
 func inClass(b, class byte) (in bool) {
 	letter := 'a' <= b|0x20 && b|0x20 <= 'z'
 	switch class | 0x20 {
@@ -368,13 +366,13 @@ func inClass(b, class byte) (in bool) {
 	return in == ('a' <= class && class <= 'z')
 }
 
-// captured returns capture i of a match, or all that matched if there are no captures.
+// captured returns capture i, or the whole match if there are no captures.
 func (m *matcher) captured(i, from, to int) (lua.Value, error) {
 	if i >= m.level {
 		if i > 0 {
 			return lua.Value{}, m.call.Errorf("invalid capture index")
 		}
-		return part(m.call.Meter, m.text, from, to)
+		return substring(m.call.Meter, m.text, from, to)
 	}
 	switch c := m.captures[i]; c.size {
 	case captureOpen:
@@ -382,11 +380,11 @@ func (m *matcher) captured(i, from, to int) (lua.Value, error) {
 	case capturePosition:
 		return lua.NumberOf(float64(c.begin + 1)), nil
 	default:
-		return part(m.call.Meter, m.text, c.begin, c.begin+c.size)
+		return substring(m.call.Meter, m.text, c.begin, c.begin+c.size)
 	}
 }
 
-// push returns all captures to the script, or all that matched if there are none.
+// push pushes all captures, or the whole match if there are none.
 func (m *matcher) push(from, to int) error {
 	for i := range max(m.level, 1) {
 		v, err := m.captured(i, from, to)

@@ -10,18 +10,18 @@ func stringFind(c *lua.Call) error { return search(c, true) }
 
 func stringMatch(c *lua.Call) error { return search(c, false) }
 
-// freePattern is how much of a pattern costs nothing to look through before the match begins.
+// freePattern is the pattern length that can be prescanned free of charge.
 const freePattern = 1024
 
-// search is string.find or string.match.
+// search implements string.find and string.match.
 func search(c *lua.Call, find bool) error {
 	s, p := c.String(1), c.String(2)
-	from := max(optPlace(c, 3, 1, len(s)), 1) - 1
+	from := max(optIndex(c, 3, 1, len(s)), 1) - 1
 	if c.Err() != nil {
 		return c.Err()
 	}
 	start := int(min(from, int64(len(s))))
-	pattern := newPattern(p)
+	pattern := cutNUL(p)
 	if find && (c.Arg(4).Truth() || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		return searchPlain(c, s, p, start)
 	}
@@ -72,8 +72,8 @@ func searchPlain(c *lua.Call, s, p string, start int) error {
 	return nil
 }
 
-// stringGmatch returns a function that gives the next match at each call. Its position is in a
-// table, because the meter sees changes of tables that live longer than a run.
+// stringGmatch returns a match iterator. It keeps its position in a table, so that the Meter
+// notices if an iterator in the baseline advances.
 func stringGmatch(c *lua.Call) error {
 	s, p := c.String(1), cString(c, 2)
 	if c.Err() != nil {
@@ -84,7 +84,7 @@ func stringGmatch(c *lua.Call) error {
 	c.Push(lua.NewFunction("?", func(c *lua.Call) error {
 		m := matcher{call: c, text: s, pattern: p}
 		position, _ := state.GetInt(1).Number()
-		if err := state.Change(); err != nil {
+		if err := state.BeginWrite(); err != nil {
 			return err
 		}
 		for start := int(position); start <= len(s); start++ {
@@ -112,7 +112,7 @@ func stringGsub(c *lua.Call) error {
 	replacement := c.Arg(3)
 	text, isText := replacement.ToString()
 	if !isText && replacement.Table() == nil && replacement.Function() == nil {
-		c.WrongArg(3, "string/function/table expected")
+		c.ArgError(3, "string/function/table expected")
 	}
 	if c.Err() != nil {
 		return c.Err()
@@ -121,18 +121,18 @@ func stringGsub(c *lua.Call) error {
 	if strings.HasPrefix(p, "^") {
 		first = 1
 	}
-	var space [128]byte
+	var buf [128]byte
 	g := substitution{
 		matcher: matcher{call: c, text: s, pattern: p},
 		with:    replacement, template: text, isText: isText,
-		result: buffer{meter: c.Meter, bytes: space[:0]},
+		result: buffer{meter: c.Meter, bytes: buf[:0]},
 	}
 	n, err := g.run(first, limit)
 	if err != nil {
 		return err
 	}
 	if g.copied == 0 && len(g.result.bytes) == 0 {
-		c.Push(whole(c.Arg(1), s)) // nothing was replaced
+		c.Push(asString(c.Arg(1), s)) // nothing was replaced
 	} else {
 		if err := g.result.text(s[g.copied:]); err != nil {
 			return err
@@ -147,17 +147,17 @@ func stringGsub(c *lua.Call) error {
 	return nil
 }
 
-// substitution is the work of string.gsub.
+// substitution is the state of a string.gsub call.
 type substitution struct {
 	matcher
 	with     lua.Value
-	template string // with, if that is a text
+	template string // text of with, if it is a string or number
 	isText   bool
 	result   buffer
-	copied   int // how much of the text is in the result
+	copied   int // bytes of text already copied to result
 }
 
-// run replaces up to a number of matches, and returns how many there were.
+// run replaces up to limit matches and returns their number.
 func (g *substitution) run(first, limit int) (n int, err error) {
 	for s := 0; n < limit; {
 		end := g.begin(s, first)
@@ -189,7 +189,7 @@ func (g *substitution) run(first, limit int) (n int, err error) {
 	return n, nil
 }
 
-// replace appends what stands for a match.
+// replace appends the replacement for a match.
 func (g *substitution) replace(from, to int) error {
 	if g.isText {
 		return g.fill(from, to)
@@ -230,7 +230,7 @@ func (g *substitution) replace(from, to int) error {
 	return g.result.text(s)
 }
 
-// fill appends the template with its %0 and %1.
+// fill appends the template, expanding %0 to %9.
 func (g *substitution) fill(from, to int) error {
 	rest := g.template
 	for {
@@ -241,7 +241,7 @@ func (g *substitution) fill(from, to int) error {
 		if err := g.result.text(rest[:i]); err != nil {
 			return err
 		}
-		next := "\x00" // what C finds behind the end
+		next := "\x00" // C reads the terminating NUL
 		if rest = rest[i+1:]; rest != "" {
 			next, rest = rest[:1], rest[1:]
 		}
@@ -261,7 +261,7 @@ func (g *substitution) fill(from, to int) error {
 	}
 }
 
-// index is t[key] with metamethods.
+// index evaluates v[key], including metamethods.
 func index(c *lua.Call, v, key lua.Value) (lua.Value, error) {
 	for range 100 {
 		t := v.Table()

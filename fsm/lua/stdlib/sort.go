@@ -14,22 +14,22 @@ func tableSort(c *lua.Call) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	s := &sorting{call: c, table: t, order: c.Arg(2)}
+	s := &sorter{call: c, table: t, order: c.Arg(2)}
 	s.sort(1, n)
 	return s.err
 }
 
-// sorting compares and moves in the same order as Lua's quicksort, because scripts see it: by the
-// places of equal values, and by the calls of their own function. That function may change the table
-// and may contradict itself, so every value is read anew.
-type sorting struct {
+// sorter reproduces the exact comparisons and moves of Lua's quicksort, which scripts can observe
+// through the order of equal values and the calls to their comparator. The comparator may modify
+// the table or be inconsistent, so values are always reread.
+type sorter struct {
 	call  *lua.Call
 	table *lua.Table
-	order lua.Value // nil for <
-	err   error     // ends the sorting: less is false from then on
+	order lua.Value // comparator; nil means <
+	err   error     // once set, less returns false
 }
 
-func (s *sorting) sort(low, high int) {
+func (s *sorter) sort(low, high int) {
 	for low < high && s.err == nil {
 		s.inOrder(low, high)
 		if high-low == 1 {
@@ -50,7 +50,7 @@ func (s *sorting) sort(low, high int) {
 			return
 		}
 		s.swap(high-1, i)
-		// The smaller part goes first, so that few calls are open at a time.
+		// Recurse into the smaller part to bound the stack depth.
 		if i-low < high-i {
 			s.sort(low, i-1)
 			low = i + 1
@@ -61,8 +61,8 @@ func (s *sorting) sort(low, high int) {
 	}
 }
 
-// inOrder swaps two values if the upper one is less than the lower one.
-func (s *sorting) inOrder(low, high int) (swapped bool) {
+// inOrder swaps the values at low and high if they are out of order.
+func (s *sorter) inOrder(low, high int) (swapped bool) {
 	a, b := s.table.GetInt(low), s.table.GetInt(high)
 	if !s.less(b, a) {
 		return false
@@ -72,9 +72,9 @@ func (s *sorting) inOrder(low, high int) (swapped bool) {
 	return true
 }
 
-// partition moves what is less than the pivot down, and the rest up. It returns where they meet. The
-// pivot itself is at high-1.
-func (s *sorting) partition(low, high int, pivot lua.Value) int {
+// partition partitions the range around pivot, which is stored at high-1, and returns the split
+// point.
+func (s *sorter) partition(low, high int, pivot lua.Value) int {
 	i, j := low, high-1
 	for {
 		var up, down lua.Value
@@ -102,14 +102,14 @@ func (s *sorting) partition(low, high int, pivot lua.Value) int {
 	}
 }
 
-func (s *sorting) swap(i, j int) {
+func (s *sorter) swap(i, j int) {
 	a, b := s.table.GetInt(i), s.table.GetInt(j)
 	s.store(i, b)
 	s.store(j, a)
 }
 
-func (s *sorting) store(i int, v lua.Value) {
-	if err := s.table.Change(); err != nil {
+func (s *sorter) store(i int, v lua.Value) {
+	if err := s.table.BeginWrite(); err != nil {
 		s.fail(err)
 	}
 	if s.err == nil {
@@ -117,13 +117,13 @@ func (s *sorting) store(i int, v lua.Value) {
 	}
 }
 
-func (s *sorting) fail(err error) {
+func (s *sorter) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}
 }
 
-func (s *sorting) less(a, b lua.Value) bool {
+func (s *sorter) less(a, b lua.Value) bool {
 	if s.err != nil {
 		return false
 	}
@@ -146,7 +146,7 @@ func (s *sorting) less(a, b lua.Value) bool {
 	return len(results) > 0 && results[0].Truth()
 }
 
-// lessThan is the < of Lua.
+// lessThan evaluates a < b.
 func lessThan(c *lua.Call, a, b lua.Value) (bool, error) {
 	if x, ok := a.Number(); ok {
 		if y, ok := b.Number(); ok {

@@ -7,10 +7,10 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// String returns the library string.
+// String returns the string library.
 func String(m *lua.Meter) *lua.Table {
 	t := library(m, len(stringFunctions), stringFunctions)
-	t.SetString("gfind", t.GetString("gmatch")) // its former name
+	t.SetString("gfind", t.GetString("gmatch")) // legacy alias
 	return t
 }
 
@@ -32,7 +32,7 @@ var stringFunctions = []function{
 	{"upper", stringUpper},
 }
 
-// bytesAsStrings are the strings of one byte, and the last one is empty. Nobody pays for them.
+// bytesAsStrings holds all one-byte strings, followed by the empty string. They are free to use.
 var bytesAsStrings = func() (all [257]lua.Value) {
 	for i := range 256 {
 		all[i] = lua.Constant(string([]byte{byte(i)}))
@@ -41,8 +41,8 @@ var bytesAsStrings = func() (all [257]lua.Value) {
 	return all
 }()
 
-// part returns a piece of a string as a value.
-func part(m *lua.Meter, s string, from, to int) (lua.Value, error) {
+// substring returns s[from:to] as a Value.
+func substring(m *lua.Meter, s string, from, to int) (lua.Value, error) {
 	switch to - from {
 	case 0:
 		return bytesAsStrings[256], nil
@@ -52,49 +52,49 @@ func part(m *lua.Meter, s string, from, to int) (lua.Value, error) {
 	if len(s) <= 64 || to-from == len(s) {
 		return m.String(s[from:to])
 	}
-	if len(s) > 64+2*(to-from) { // for a larger share, the price of the string covers the copy
+	if len(s) > 64+2*(to-from) { // for a larger fraction, the string's own cost covers the copy
 		if err := m.Step((to - from) / 16); err != nil {
 			return lua.Value{}, err
 		}
 	}
-	return m.String(bigcopy.CloneString(s[from:to])) // or it would hold on to all of s, which nobody counts
+	return m.String(bigcopy.CloneString(s[from:to])) // a subslice would pin all of s without being charged
 }
 
-// whole returns an argument as it came if it is a string.
-func whole(arg lua.Value, s string) lua.Value {
+// asString returns arg if it is already a string, and s otherwise.
+func asString(arg lua.Value, s string) lua.Value {
 	if _, ok := arg.Text(); ok {
 		return arg
 	}
 	return lua.StringOf(s)
 }
 
-// pay pays for making a string of a size.
-func pay(m *lua.Meter, size int) error {
+// chargeString charges for building a string of the given size.
+func chargeString(m *lua.Meter, size int) error {
 	if err := m.Step(size / 16); err != nil {
 		return err
 	}
 	return m.Allocate(stringSize + size)
 }
 
-// place converts a position in a string, where -1 is the last byte.
-func place(position int64, size int) int64 {
+// absIndex resolves a string position, where -1 is the last byte.
+func absIndex(position int64, size int) int64 {
 	if position < 0 {
 		position += int64(size) + 1
 	}
 	return max(position, 0)
 }
 
-func optPlace(c *lua.Call, i int, otherwise int64, size int) int64 {
+func optIndex(c *lua.Call, i int, def int64, size int) int64 {
 	if !c.Arg(i).IsNil() {
-		otherwise = toInt64(c.Number(i))
+		def = toInt64(c.Number(i))
 	}
-	return place(otherwise, size)
+	return absIndex(def, size)
 }
 
 func stringByte(c *lua.Call) error {
 	s := c.String(1)
-	from := optPlace(c, 2, 1, len(s))
-	to := optPlace(c, 3, from, len(s))
+	from := optIndex(c, 2, 1, len(s))
+	to := optIndex(c, 3, from, len(s))
 	if c.Err() != nil {
 		return c.Err()
 	}
@@ -119,19 +119,19 @@ func stringChar(c *lua.Call) error {
 	for i := range text {
 		b := checkInt(c, i+1)
 		if b != b&0xff {
-			c.WrongArg(i+1, "invalid value")
+			c.ArgError(i+1, "invalid value")
 		}
 		text[i] = byte(b)
 	}
 	if c.Err() != nil {
 		return c.Err()
 	}
-	v, err := part(c.Meter, string(text), 0, len(text))
+	v, err := substring(c.Meter, string(text), 0, len(text))
 	c.Push(v)
 	return err
 }
 
-// stringDump has nothing to give. In Redis, too, no script can load a compiled function.
+// stringDump always fails. Redis scripts cannot load bytecode either.
 func stringDump(c *lua.Call) error {
 	if checkFunction(c, 1); c.Err() != nil {
 		return c.Err()
@@ -144,17 +144,17 @@ func stringLen(c *lua.Call) error {
 	return c.Err()
 }
 
-func stringLower(c *lua.Call) error { return changed(c, 'A', 'Z') }
+func stringLower(c *lua.Call) error { return flipCase(c, 'A', 'Z') }
 
-func stringUpper(c *lua.Call) error { return changed(c, 'a', 'z') }
+func stringUpper(c *lua.Call) error { return flipCase(c, 'a', 'z') }
 
-// changed returns the string with the letters of a range in the other case.
-func changed(c *lua.Call, first, last byte) error {
+// flipCase pushes its argument with the case of the letters from first to last flipped.
+func flipCase(c *lua.Call, first, last byte) error {
 	s := c.String(1)
 	if c.Err() != nil {
 		return c.Err()
 	}
-	if err := pay(c.Meter, len(s)); err != nil {
+	if err := chargeString(c.Meter, len(s)); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -179,7 +179,7 @@ func stringRep(c *lua.Call) error {
 		c.Push(bytesAsStrings[256])
 		return nil
 	}
-	if err := pay(c.Meter, len(s)*n); err != nil {
+	if err := chargeString(c.Meter, len(s)*n); err != nil {
 		return err
 	}
 	c.Push(lua.StringOf(bigcopy.Repeat(s, n)))
@@ -191,7 +191,7 @@ func stringReverse(c *lua.Call) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	if err := pay(c.Meter, len(s)); err != nil {
+	if err := chargeString(c.Meter, len(s)); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -205,8 +205,8 @@ func stringReverse(c *lua.Call) error {
 
 func stringSub(c *lua.Call) error {
 	s := c.String(1)
-	from := place(toInt64(c.Number(2)), len(s))
-	to := optPlace(c, 3, -1, len(s))
+	from := absIndex(toInt64(c.Number(2)), len(s))
+	to := optIndex(c, 3, -1, len(s))
 	if c.Err() != nil {
 		return c.Err()
 	}
@@ -214,7 +214,7 @@ func stringSub(c *lua.Call) error {
 	if from > to {
 		from, to = 1, 0
 	}
-	v, err := part(c.Meter, s, int(from-1), int(to))
+	v, err := substring(c.Meter, s, int(from-1), int(to))
 	c.Push(v)
 	return err
 }

@@ -2,8 +2,7 @@ package stdlib
 
 import "strings"
 
-// scanInteger reads a number of at most 15 digits and nothing else, the usual case. size is 0 if the
-// string begins with another number.
+// scanInteger is the fast path for integers of up to 15 digits. size is 0 for any other input.
 func scanInteger(s string) (n float64, size int) {
 	i, negative := int64(0), strings.HasPrefix(s, "-")
 	if negative {
@@ -17,7 +16,7 @@ func scanInteger(s string) (n float64, size int) {
 		i = i*10 + int64(s[size]-'0')
 	}
 	if i == 0 || size < len(s) && strings.IndexByte(".eExX", s[size]) >= 0 {
-		return 0, 0 // 0 may be -0 or 0x10
+		return 0, 0 // 0 may be -0 or the start of 0x10
 	}
 	if negative {
 		i = -i
@@ -25,7 +24,7 @@ func scanInteger(s string) (n float64, size int) {
 	return float64(i), size
 }
 
-// scanNumber returns how many bytes at the beginning of a string C's strtod takes for a number.
+// scanNumber returns the length of the prefix of s that C's strtod would consume.
 func scanNumber(s string) int {
 	sign := 0
 	if s != "" && (s[0] == '-' || s[0] == '+') {
@@ -50,7 +49,7 @@ func scanNumber(s string) int {
 	return 0
 }
 
-// scanNaN returns the length of the word in parentheses that may follow.
+// scanNaN returns the length of the optional parenthesized suffix of "nan".
 func scanNaN(s string) int {
 	if !strings.HasPrefix(s, "(") {
 		return 0
@@ -66,7 +65,7 @@ func scanNaN(s string) int {
 	return 0
 }
 
-// scanDigits returns the length of digits with at most one point, and an exponent.
+// scanDigits returns the length of a mantissa with an optional point and exponent.
 func scanDigits(s string, isDigit func(byte) bool, exponent byte) int {
 	n, digits, point := 0, 0, false
 	for ; n < len(s); n++ {
@@ -94,7 +93,7 @@ func scanDigits(s string, isDigit func(byte) bool, exponent byte) int {
 	return n
 }
 
-// hasFold says whether a string begins with a word in lower case, in any case.
+// hasFold reports whether s starts with word, ignoring case.
 func hasFold(s, word string) bool {
 	return len(s) >= len(word) && strings.EqualFold(s[:len(word)], word)
 }

@@ -7,31 +7,30 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// Struct returns the library struct, which converts values to and from the bytes of C's structures.
-// Long integers, sizes and doubles have 8 bytes, ints and floats 4, as on x86-64.
+// Struct returns the struct library, which packs values into C structures. As on x86-64, long,
+// size_t and double are 8 bytes, and int and float are 4.
 func Struct(m *lua.Meter) *lua.Table {
 	return library(m, len(structFunctions), structFunctions)
 }
 
 var structFunctions = []function{{"pack", structPack}, {"unpack", structUnpack}, {"size", structSize}}
 
-// maxIntSize is the most bytes that an integer may have. Only 8 of them count.
+// maxIntSize is the maximum size of an integer. Only the low 8 bytes are significant.
 const maxIntSize = 32
 
-// layout goes through a format.
+// layout is a cursor over a format string.
 type layout struct {
 	call   *lua.Call
-	format string // what is left
+	format string // unparsed remainder
 	big    bool   // big endian
-	align  uint64 // at most to multiples of this; a power of 2
+	align  uint64 // maximum alignment, a power of 2
 }
 
 func newLayout(c *lua.Call) *layout {
 	return &layout{call: c, format: cString(c, 1), align: 1}
 }
 
-// next takes an option, and returns its size and how many bytes of padding come before it at this
-// position.
+// next parses an option and returns its size and the padding needed before it at pos.
 func (l *layout) next(pos uint64) (option byte, size, padding uint64, err error) {
 	option = l.format[0]
 	l.format = l.format[1:]
@@ -62,8 +61,8 @@ func (l *layout) next(pos uint64) (option byte, size, padding uint64, err error)
 	return option, size, padding, err
 }
 
-// number takes a number, if there is one.
-func (l *layout) number(otherwise uint64) (uint64, error) {
+// number parses an optional number.
+func (l *layout) number(def uint64) (uint64, error) {
 	n, digits := uint64(0), 0
 	for ; digits < len(l.format) && l.format[digits] >= '0' && l.format[digits] <= '9'; digits++ {
 		if n = n*10 + uint64(l.format[digits]-'0'); n > math.MaxInt32 {
@@ -72,12 +71,12 @@ func (l *layout) number(otherwise uint64) (uint64, error) {
 	}
 	l.format = l.format[digits:]
 	if digits == 0 {
-		n = otherwise
+		n = def
 	}
 	return n, nil
 }
 
-// control carries out an option that stands for no value.
+// control applies an option that has no value.
 func (l *layout) control(option byte) error {
 	switch option {
 	case ' ':
@@ -93,12 +92,12 @@ func (l *layout) control(option byte) error {
 		}
 		l.align = align
 	default:
-		return l.call.WrongArg(1, "invalid format option '"+string([]byte{option})+"'")
+		return l.call.ArgError(1, "invalid format option '"+string([]byte{option})+"'")
 	}
 	return nil
 }
 
-// integer appends the lowest bytes of an integer.
+// integer appends the low size bytes of n.
 func (l *layout) integer(b []byte, n uint64, size int) []byte {
 	for i := range size {
 		if l.big {
@@ -156,31 +155,31 @@ func structPack(c *lua.Call) error {
 	return err
 }
 
-// packedNumber returns an argument. Redis finds a nil behind the last one.
+// packedNumber returns a number argument. Redis reports a missing argument as nil.
 func packedNumber(c *lua.Call, arg int) float64 {
 	if arg > c.Len() {
-		c.WrongArg(arg, "number expected, got nil")
+		c.ArgError(arg, "number expected, got nil")
 		return 0
 	}
 	return c.Number(arg)
 }
 
-// packString appends as many bytes of a string as the option says. 0 stands for all.
+// packString appends size bytes of a string argument, or all of it if size is 0.
 func packString(c *lua.Call, out *buffer, arg int, size uint64) error {
 	if arg > c.Len() {
-		return c.WrongArg(arg, "string expected, got nil")
+		return c.ArgError(arg, "string expected, got nil")
 	}
 	s := c.String(arg)
 	if size == 0 {
 		size = uint64(len(s))
 	}
 	if uint64(len(s)) < size {
-		c.WrongArg(arg+1, "string too short") // Redis counts one too many
+		c.ArgError(arg+1, "string too short") // Redis's argument number is off by one
 	}
 	if err := c.Err(); err != nil {
 		return err
 	}
-	if err := out.grow(int(size) + 1); err != nil { // and a zero
+	if err := out.grow(int(size) + 1); err != nil { // plus a NUL
 		return err
 	}
 	out.bytes = append(out.bytes, s[:size]...)
@@ -194,7 +193,7 @@ func structUnpack(c *lua.Call) error {
 		pos = uint64(toInt64(c.Number(3)))
 	}
 	if pos == 0 {
-		c.WrongArg(3, "offset must be 1 or greater")
+		c.ArgError(3, "offset must be 1 or greater")
 	}
 	if err := c.Err(); err != nil {
 		return err
@@ -220,10 +219,10 @@ type unpacker struct {
 	results []lua.Value
 }
 
-// fits returns an error if there are fewer bytes left.
+// fits returns an error if fewer than size bytes remain.
 func (u *unpacker) fits(size uint64) error {
 	if n := uint64(len(u.data)); size > n || u.pos > n-size {
-		return u.call.WrongArg(2, "data string too short")
+		return u.call.ArgError(2, "data string too short")
 	}
 	return nil
 }
@@ -252,7 +251,7 @@ func (u *unpacker) option() error {
 		if size, err = u.length(option, size); err != nil {
 			return err
 		}
-		v, err := part(u.call.Meter, u.data, int(u.pos), int(u.pos+size))
+		v, err := substring(u.call.Meter, u.data, int(u.pos), int(u.pos+size))
 		if err != nil {
 			return err
 		}
@@ -269,7 +268,7 @@ func (u *unpacker) option() error {
 
 func (u *unpacker) push(v lua.Value) { u.results = append(u.results, v) }
 
-// bits reads an integer. Of one that is longer than 8 bytes, the highest bytes are lost.
+// bits reads an integer, keeping only its low 8 bytes.
 func (u *unpacker) bits(size int) (n uint64) {
 	for i := range size {
 		if !u.big {
@@ -280,8 +279,8 @@ func (u *unpacker) bits(size int) (n uint64) {
 	return n
 }
 
-// integer reads an integer as a number. The sign of one that is longer than 8 bytes is where x86
-// finds it: it counts a shift modulo 64.
+// integer reads an integer as a number. Above 8 bytes the sign bit wraps around, because x86 takes
+// shift counts modulo 64.
 func (u *unpacker) integer(size int, signed bool) float64 {
 	n := u.bits(size)
 	if !signed {
@@ -293,8 +292,8 @@ func (u *unpacker) integer(size int, signed bool) float64 {
 	return float64(int64(n))
 }
 
-// length returns how long a string is. One of size 0 takes the value before it as its length; s ends
-// at a zero.
+// length returns the length of a string field. "c0" uses the previous value as its length; "s" ends
+// at a NUL.
 func (u *unpacker) length(option byte, size uint64) (uint64, error) {
 	if option == 's' {
 		n := strings.IndexByte(u.data[u.pos:], 0)
@@ -329,9 +328,9 @@ func structSize(c *lua.Call) error {
 		}
 		switch {
 		case option == 's':
-			return c.WrongArg(1, "option 's' has no fixed size")
+			return c.ArgError(1, "option 's' has no fixed size")
 		case option == 'c' && size == 0:
-			return c.WrongArg(1, "option 'c0' has no fixed size")
+			return c.ArgError(1, "option 'c0' has no fixed size")
 		case !isAlphanumeric(option):
 			if err := l.control(option); err != nil {
 				return err

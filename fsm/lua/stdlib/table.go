@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Table returns the library table.
+// Table returns the table library.
 func Table(m *lua.Meter) *lua.Table { return library(m, len(tableFunctions), tableFunctions) }
 
 var tableFunctions = []function{
@@ -23,17 +23,17 @@ var tableFunctions = []function{
 	{"sort", tableSort},
 }
 
-// checkInt is an integer as most functions take it: cut to 64 bits, and then to 32.
+// checkInt returns argument i truncated to 64 bits and then to 32, like luaL_checkint.
 func checkInt(c *lua.Call, i int) int { return int(int32(toInt64(c.Number(i)))) }
 
-func optInt(c *lua.Call, i, otherwise int) int {
+func optInt(c *lua.Call, i, def int) int {
 	if c.Arg(i).IsNil() {
-		return otherwise
+		return def
 	}
 	return checkInt(c, i)
 }
 
-// length is the length of the table that is the first argument.
+// length returns the table in argument 1 and its length.
 func length(c *lua.Call) (*lua.Table, int) {
 	t := c.Table(1)
 	if t == nil {
@@ -42,21 +42,13 @@ func length(c *lua.Call) (*lua.Table, int) {
 	return t, t.Len()
 }
 
-// checkFunction looks at an argument that must be a function.
+// checkFunction returns argument i, which must be a function.
 func checkFunction(c *lua.Call, i int) lua.Value {
 	f := c.Arg(i)
 	if f.Function() == nil {
-		wrongType(c, i, "function")
+		c.TypeError(i, "function")
 	}
 	return f
-}
-
-func wrongType(c *lua.Call, i int, want string) {
-	got := "no value"
-	if i <= c.Len() {
-		got = c.Arg(i).Kind().String()
-	}
-	c.WrongArg(i, want+" expected, got "+got)
 }
 
 func tableConcat(c *lua.Call) error {
@@ -73,7 +65,7 @@ func tableConcat(c *lua.Call) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	// The first pass finds the size and the mistakes.
+	// The first pass validates the elements and computes the size.
 	size, numbers := 0, 0
 	for i := first; i <= last; i++ {
 		v := t.GetInt(i)
@@ -92,7 +84,7 @@ func tableConcat(c *lua.Call) error {
 		size += (last - first) * len(separator)
 	}
 	size += numbers * 24
-	if err := pay(c.Meter, size); err != nil {
+	if err := chargeString(c.Meter, size); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -106,7 +98,7 @@ func tableConcat(c *lua.Call) error {
 	}
 	s := b.String()
 	if len(s) < size/2 {
-		s = strings.Clone(s) // numbers may be short
+		s = strings.Clone(s) // the size estimate for numbers was too high
 	}
 	c.Push(lua.StringOf(s))
 	return nil
@@ -143,7 +135,7 @@ func tableForeachi(c *lua.Call) error {
 	return nil
 }
 
-// visit calls a function, whose first result is that of foreach, unless it is nil.
+// visit calls f for foreach. A non-nil first result is pushed and ends the iteration.
 func visit(c *lua.Call, f, key, value lua.Value) (done bool, err error) {
 	if err := c.Step(1); err != nil {
 		return true, err
@@ -198,10 +190,10 @@ func tableInsert(c *lua.Call) error {
 	if c.Err() != nil {
 		return c.Err()
 	}
-	if err := t.Change(); err != nil {
+	if err := t.BeginWrite(); err != nil {
 		return err
 	}
-	if err := payMoves(c.Meter, position, end); err != nil {
+	if err := chargeMoves(c.Meter, position, end); err != nil {
 		return err
 	}
 	for i := end; i > position; i-- {
@@ -211,8 +203,8 @@ func tableInsert(c *lua.Call) error {
 	return nil
 }
 
-// payMoves pays for values that move up or down. Where there is no array, each costs a search.
-func payMoves(m *lua.Meter, from, to int) error {
+// chargeMoves charges for shifting elements. Outside the array part, each move costs a hash lookup.
+func chargeMoves(m *lua.Meter, from, to int) error {
 	if from < 1 {
 		return m.Step(1 + 8*(to-from))
 	}
@@ -226,10 +218,10 @@ func tableRemove(c *lua.Call) error {
 		return c.Err()
 	}
 	c.Push(t.GetInt(position))
-	if err := t.Change(); err != nil {
+	if err := t.BeginWrite(); err != nil {
 		return err
 	}
-	if err := payMoves(c.Meter, position, end); err != nil {
+	if err := chargeMoves(c.Meter, position, end); err != nil {
 		return err
 	}
 	for ; position < end; position++ {

@@ -10,7 +10,7 @@ import (
 // TestConcatKeepsNoMore joins numbers, whose size is only guessed before.
 func TestConcatKeepsNoMore(t *testing.T) {
 	m := newMeter()
-	concat, digits := Table(m).GetString("concat").Function(), lua.NewList(m, 100_000)
+	concat, digits := Table(m).GetString("concat").Function(), lua.NewTable(m, 1<<17, 0)
 	for i := range 100_000 {
 		digits.SetInt(i+1, lua.NumberOf(1))
 	}

@@ -2,12 +2,12 @@ package stdlib
 
 import "strings"
 
-// shortNeedle is how long a string may be for which Go's own search has no bad case that matters.
+// shortNeedle is the needle length up to which the worst case of strings.Index is acceptable.
 const shortNeedle = 256
 
-// indexOf is strings.Index in a time that is linear in both lengths, which is what a script pays.
-// Go's search may compare most of a long p at every sixteenth byte of s. This is the two-way search
-// of Crochemore and Perrin, which needs no memory.
+// indexOf is like strings.Index but takes linear time, matching what the script is charged.
+// strings.Index can compare most of a long p at every 16th byte of s. This is the two-way algorithm
+// of Crochemore and Perrin, which needs no extra memory.
 func indexOf(s, p string) int {
 	if len(p) <= shortNeedle || len(p) > len(s) {
 		return strings.Index(s, p)
@@ -16,7 +16,7 @@ func indexOf(s, p string) int {
 	if c, q := greatestSuffix(p, true); c > cut {
 		cut, period = c, q
 	}
-	overlap := len(p) - period // what still matches after a shift by the period
+	overlap := len(p) - period // prefix that still matches after shifting by the period
 	if p[:cut] != p[period:period+cut] {
 		period, overlap = max(cut, len(p)-cut)+1, 0
 	}
@@ -37,8 +37,8 @@ func indexOf(s, p string) int {
 	return -1
 }
 
-// greatestSuffix returns where the suffix of p begins that comes last in the order of bytes, or in
-// the reverse one, and its period.
+// greatestSuffix returns the start and period of the lexicographically greatest suffix of p, under
+// reversed byte order if reverse is set.
 func greatestSuffix(p string, reverse bool) (start, period int) {
 	period = 1
 	for other, k := 1, 0; other+k < len(p); {

@@ -6,9 +6,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
-// reads gives a variable or an element the line at which Lua reads it: the one of the last token that
-// was skipped when its value was first needed.
-func (p *parser) reads(e Expression) Expression {
+// markRead sets the line of a Name or Index to the line where Lua would load it: that of the last
+// token consumed when its value is first needed.
+func (p *parser) markRead(e Expression) Expression {
 	switch e := e.(type) {
 	case *Name:
 		if e.Line == 0 {
@@ -22,28 +22,27 @@ func (p *parser) reads(e Expression) Expression {
 	return e
 }
 
-// value reads an expression whose value is needed at once.
-func (p *parser) value() Expression { return p.reads(p.expression(0)) }
+// value parses an expression whose value is needed immediately.
+func (p *parser) value() Expression { return p.markRead(p.expression(0)) }
 
-// values reads expressions with commas between them.
+// values parses a comma-separated list of expressions.
 func (p *parser) values() []Expression {
 	list := p.list()
-	p.reads(list[len(list)-1])
+	p.markRead(list[len(list)-1])
 	return list
 }
 
-// list is values, but the last one is read later.
+// list is like values but does not mark the last expression as read.
 func (p *parser) list() []Expression {
 	list := []Expression{p.expression(0)}
 	for p.accept(",") {
-		p.reads(list[len(list)-1])
+		p.markRead(list[len(list)-1])
 		list = append(list, p.expression(0))
 	}
 	return list
 }
 
-// priority returns how strongly an operator binds what is before it and what is after it, 0 if it is
-// no operator.
+// priority returns the left and right binding power of a binary operator, or 0 for other tokens.
 func priority(op string) (left, right int) {
 	switch op {
 	case "or":
@@ -66,14 +65,14 @@ func priority(op string) (left, right int) {
 
 const unaryPriority = 8
 
-// expression reads operators that bind more strongly than the limit.
+// expression parses an expression whose operators bind more tightly than limit.
 func (p *parser) expression(limit int) Expression {
-	p.deeper()
+	p.descend()
 	var e Expression
 	switch op := p.token.kind; op {
 	case "not", "-", "#":
 		p.skip()
-		operand := p.reads(p.expression(unaryPriority))
+		operand := p.markRead(p.expression(unaryPriority))
 		if n, ok := number(operand); ok && op == "-" {
 			e = &Constant{-n}
 		} else {
@@ -89,8 +88,8 @@ func (p *parser) expression(limit int) Expression {
 			break
 		}
 		p.skip()
-		p.reads(e)
-		operand := p.reads(p.expression(right))
+		p.markRead(e)
+		operand := p.markRead(p.expression(right))
 		if n, ok := fold(op, e, operand); ok {
 			e = &Constant{n}
 		} else {
@@ -101,7 +100,7 @@ func (p *parser) expression(limit int) Expression {
 	return e
 }
 
-// number returns the value of a literal number, which may be in parentheses.
+// number returns the value of a possibly parenthesized number literal.
 func number(e Expression) (n float64, ok bool) {
 	switch e := e.(type) {
 	case *Paren:
@@ -112,8 +111,8 @@ func number(e Expression) (n float64, ok bool) {
 	return n, ok
 }
 
-// fold calculates with literal numbers. Lua does it, which a script can see: 0 and -0 are the same
-// constant.
+// fold folds arithmetic on number literals, as Lua does. Scripts can observe this, because 0 and -0
+// share a constant.
 func fold(op string, left, right Expression) (n float64, ok bool) {
 	a, isA := number(left)
 	b, isB := number(right)
@@ -145,9 +144,9 @@ func fold(op string, left, right Expression) (n float64, ok bool) {
 func (p *parser) simple() Expression {
 	var e Expression
 	switch p.token.kind {
-	case aNumber:
+	case tokenNumber:
 		e = &Constant{p.token.number}
-	case aString:
+	case tokenString:
 		e = &Constant{p.token.text}
 	case "nil":
 		e = &Constant{}
@@ -155,7 +154,7 @@ func (p *parser) simple() Expression {
 		e = &Constant{p.is("true")}
 	case "...":
 		if !p.function.Variadic {
-			p.wrong("cannot use '...' outside a vararg function")
+			p.syntaxError("cannot use '...' outside a vararg function")
 		}
 		p.function.Packed = false
 		e = &Variadic{p.line}
@@ -171,20 +170,20 @@ func (p *parser) simple() Expression {
 	return e
 }
 
-// primary reads a variable or an expression in parentheses, with all fields and calls after it.
+// primary parses a name or parenthesized expression and any following indexes and calls.
 func (p *parser) primary() Expression {
 	var e Expression
 	switch p.token.kind {
-	case aName:
+	case tokenName:
 		e = p.resolve(p.word())
 	case "(":
 		line := p.line
 		p.skip()
 		inner := p.expression(0)
-		p.closes(")", "(", line)
-		e = &Paren{p.reads(inner)}
+		p.expectMatch(")", "(", line)
+		e = &Paren{p.markRead(inner)}
 	default:
-		p.wrong("unexpected symbol")
+		p.syntaxError("unexpected symbol")
 		return &Constant{}
 	}
 	for {
@@ -192,16 +191,16 @@ func (p *parser) primary() Expression {
 		case ".":
 			e = p.field(e)
 		case "[":
-			p.reads(e)
+			p.markRead(e)
 			e = &Index{Object: e, Key: p.key()}
 		case ":":
 			p.skip()
 			call := &Call{Method: p.word(), MethodLine: p.last}
-			call.Function = p.reads(e)
+			call.Function = p.markRead(e)
 			p.arguments(call)
 			e = call
-		case "(", aString, "{":
-			call := &Call{Function: p.reads(e)}
+		case "(", tokenString, "{":
+			call := &Call{Function: p.markRead(e)}
 			p.arguments(call)
 			e = call
 		default:
@@ -210,14 +209,14 @@ func (p *parser) primary() Expression {
 	}
 }
 
-// field reads a dot or a colon, and a name after it.
+// field parses "." or ":" and a name.
 func (p *parser) field(object Expression) Expression {
-	p.reads(object)
+	p.markRead(object)
 	p.skip()
 	return &Index{Object: object, Key: &Constant{p.word()}}
 }
 
-// key reads an expression in brackets.
+// key parses an expression in brackets.
 func (p *parser) key() Expression {
 	p.skip()
 	key := p.value()
@@ -230,23 +229,23 @@ func (p *parser) arguments(call *Call) {
 	switch p.token.kind {
 	case "(":
 		if p.line != p.last {
-			p.wrong("ambiguous syntax (function call x new statement)")
+			p.syntaxError("ambiguous syntax (function call x new statement)")
 		}
 		p.skip()
 		if !p.is(")") {
 			call.Args = p.list()
 		}
-		p.closes(")", "(", call.Line)
+		p.expectMatch(")", "(", call.Line)
 		if n := len(call.Args); n > 0 {
-			p.reads(call.Args[n-1])
+			p.markRead(call.Args[n-1])
 		}
 	case "{":
 		call.Args = []Expression{p.table()}
-	case aString:
+	case tokenString:
 		call.Args = []Expression{&Constant{p.token.text}}
 		p.skip()
 	default:
-		p.wrong("function arguments expected")
+		p.syntaxError("function arguments expected")
 	}
 }
 
@@ -255,16 +254,16 @@ func (p *parser) table() Expression {
 	p.expect("{")
 	for !p.is("}") {
 		if n := len(t.Items); n > 0 {
-			p.reads(t.Items[n-1].Value)
+			p.markRead(t.Items[n-1].Value)
 		}
 		t.Items = append(t.Items, p.item())
 		if !p.accept(",") && !p.accept(";") {
 			break
 		}
 	}
-	p.closes("}", "{", t.Line)
+	p.expectMatch("}", "{", t.Line)
 	if n := len(t.Items); n > 0 {
-		p.reads(t.Items[n-1].Value)
+		p.markRead(t.Items[n-1].Value)
 	}
 	return t
 }
@@ -274,7 +273,7 @@ func (p *parser) item() Item {
 	switch {
 	case p.is("["):
 		key = p.key()
-	case p.is(aName) && p.following() == "=":
+	case p.is(tokenName) && p.peek() == "=":
 		key = &Constant{p.word()}
 	default:
 		return Item{Value: p.expression(0)}
@@ -284,7 +283,7 @@ func (p *parser) item() Item {
 	return Item{Key: key, Value: value, Line: p.last}
 }
 
-// functionBody reads parameters and statements.
+// functionBody parses a function's parameters and statements.
 func (p *parser) functionBody(line int, method bool) Expression {
 	f := &function{Chunk: &Chunk{Line: line}, outer: p.function}
 	p.function = f
@@ -295,7 +294,7 @@ func (p *parser) functionBody(line int, method bool) Expression {
 	}
 	for more := !p.is(")"); more; more = !f.Variadic && p.accept(",") {
 		switch p.token.kind {
-		case aName:
+		case tokenName:
 			f.Params = append(f.Params, p.word())
 			p.declare(len(f.Params) - 1)
 		case "...":
@@ -303,7 +302,7 @@ func (p *parser) functionBody(line int, method bool) Expression {
 			f.Variadic, f.Packed = true, true
 			p.declare(len(f.Params))
 		default:
-			p.wrong("<name> or '...' expected")
+			p.syntaxError("<name> or '...' expected")
 		}
 	}
 	p.enter(f.Params...)
@@ -313,7 +312,7 @@ func (p *parser) functionBody(line int, method bool) Expression {
 	p.expect(")")
 	f.Body = p.chunk()
 	f.End = p.line
-	p.closes("end", "function", line)
+	p.expectMatch("end", "function", line)
 	p.leave(0)
 	p.function = f.outer
 	return &Function{f.Chunk}

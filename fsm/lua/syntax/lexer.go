@@ -5,28 +5,28 @@ import (
 	"strings"
 )
 
-// Kinds of tokens that are not their own text.
+// Token kinds other than symbols and keywords.
 const (
-	eof     = "<eof>"
-	aName   = "<name>"
-	aString = "<string>"
-	aNumber = "<number>"
+	eof         = "<eof>"
+	tokenName   = "<name>"
+	tokenString = "<string>"
+	tokenNumber = "<number>"
 )
 
-// token is a symbol, a reserved word, a name or a literal.
+// token is a symbol, keyword, name or literal.
 type token struct {
-	kind   string // the text of a symbol or reserved word, or one of the constants above
-	text   string // a name, the value of a string, or a number as it is written
-	quote  string // what opened a string
+	kind   string // the symbol or keyword itself, or a constant above
+	text   string // a name, a string's value, or a number's source text
+	quote  string // opening delimiter of a string
 	number float64
 }
 
-// near is the token as errors show it.
+// near returns the token as shown in errors.
 func (t token) near() string {
 	switch {
-	case t.kind == aString:
+	case t.kind == tokenString:
 		return t.quote + t.text + strings.ReplaceAll(t.quote, "[", "]")
-	case t.kind == aName || t.kind == aNumber:
+	case t.kind == tokenName || t.kind == tokenNumber:
 		return t.text
 	case len(t.kind) == 1 && t.kind != "\x00" && (t.kind < " " || t.kind == "\x7f"):
 		return fmt.Sprintf("char(%d)", t.kind[0])
@@ -34,16 +34,15 @@ func (t token) near() string {
 	return t.kind
 }
 
-// lexer cuts a source into tokens.
 type lexer struct {
 	source string
 	at     int
 	line   int
-	name   string // of the source
-	err    error  // the first error; after it there is nothing more to read
+	name   string // chunk name
+	err    error  // first error; once set, the lexer is at EOF
 }
 
-// fail remembers an error. The text after near ends at a zero byte, as everywhere in C.
+// fail records an error. near is truncated at a NUL, as in C.
 func (l *lexer) fail(message, near string) token {
 	if near, _, _ = strings.Cut(near, "\x00"); near != "" {
 		message += " near '" + near + "'"
@@ -63,7 +62,7 @@ func (l *lexer) char() int {
 	return int(l.source[l.at])
 }
 
-// accept skips the next byte if it is one of these. A zero byte always is: Lua asks strchr.
+// accept consumes the next byte if it is in set. A NUL always matches, because Lua uses strchr.
 func (l *lexer) accept(set string) bool {
 	c := l.char()
 	if c < 0 || c > 0 && strings.IndexByte(set, byte(c)) < 0 {
@@ -73,7 +72,7 @@ func (l *lexer) accept(set string) bool {
 	return true
 }
 
-// newline skips the end of a line: \n, \r or both in any order.
+// newline consumes \n, \r, \r\n or \n\r.
 func (l *lexer) newline() {
 	c := l.source[l.at]
 	l.at++
@@ -122,7 +121,7 @@ func (l *lexer) word() token {
 		"local", "nil", "not", "or", "repeat", "return", "then", "true", "until", "while":
 		return token{kind: w}
 	default:
-		return token{kind: aName, text: w}
+		return token{kind: tokenName, text: w}
 	}
 }
 
@@ -148,7 +147,7 @@ func (l *lexer) symbol() token {
 	return token{kind: l.source[from:l.at]}
 }
 
-// numeral reads what looks like a number, and then asks whether it is one.
+// numeral consumes everything that could belong to a number and then validates it.
 func (l *lexer) numeral(from int) token {
 	for l.at < len(l.source) && (isDigit(l.source[l.at]) || l.source[l.at] == '.') {
 		l.at++
@@ -159,7 +158,7 @@ func (l *lexer) numeral(from int) token {
 	for l.at < len(l.source) && (isDigit(l.source[l.at]) || isLetter(l.source[l.at])) {
 		l.at++
 	}
-	t := token{kind: aNumber, text: l.source[from:l.at]}
+	t := token{kind: tokenNumber, text: l.source[from:l.at]}
 	var ok bool
 	if t.number, ok = ParseNumber(t.text); !ok {
 		return l.fail("malformed number", t.text)
@@ -167,7 +166,7 @@ func (l *lexer) numeral(from int) token {
 	return t
 }
 
-// quoted reads a string in quotes. One without escapes is a part of the source.
+// quoted scans a quoted string. A string without escapes aliases the source.
 func (l *lexer) quoted() token {
 	quote := l.source[l.at : l.at+1]
 	stops := quote + "\\\n\r"
@@ -186,7 +185,7 @@ func (l *lexer) quoted() token {
 			if value != nil {
 				part = string(append(value, part...))
 			}
-			return token{kind: aString, text: part, quote: quote}
+			return token{kind: tokenString, text: part, quote: quote}
 		case '\\':
 			value = append(value, part...)
 			l.at++
@@ -199,10 +198,10 @@ func (l *lexer) quoted() token {
 	}
 }
 
-// escape reads what follows a backslash, and appends what it means. After an error it returns nil.
+// escape decodes the sequence after a backslash and appends it to value. It returns nil on error.
 func (l *lexer) escape(value []byte, quote string) []byte {
 	if l.at == len(l.source) {
-		return append(value, 0) // the caller finds the end
+		return append(value, 0) // the caller reports the EOF
 	}
 	c := l.source[l.at]
 	if isNewline(c) {
@@ -227,7 +226,7 @@ func (l *lexer) escape(value []byte, quote string) []byte {
 	return append(value, byte(code))
 }
 
-// openBracket reads a long string, or a bracket alone.
+// openBracket scans a long string or a single "[".
 func (l *lexer) openBracket() token {
 	from := l.at
 	if quote := l.longQuote(); quote != "" {
@@ -235,7 +234,7 @@ func (l *lexer) openBracket() token {
 		if !ok {
 			return l.fail("unfinished long string", eof)
 		}
-		return token{kind: aString, text: value, quote: quote}
+		return token{kind: tokenString, text: value, quote: quote}
 	}
 	if l.at == from+1 {
 		return token{kind: "["}
@@ -243,8 +242,8 @@ func (l *lexer) openBracket() token {
 	return l.fail("invalid long string delimiter", l.source[from:l.at])
 }
 
-// longQuote skips [[ or [=[ or one with more signs, and returns it. If it is none of these, it skips
-// what looked like it.
+// longQuote consumes and returns an opening long bracket such as [[ or [=[. Otherwise it consumes
+// the partial match and returns "".
 func (l *lexer) longQuote() string {
 	from := l.at
 	for l.at++; l.char() == '='; {
@@ -257,8 +256,8 @@ func (l *lexer) longQuote() string {
 	return l.source[from:l.at]
 }
 
-// long reads up to the end of a long string or comment. Each end of a line is a \n in the value, and
-// one at the start is left out.
+// long scans to the end of a long string or comment. It normalizes line endings to \n and drops a
+// leading newline.
 func (l *lexer) long(quote string) (value string, ok bool) {
 	n := strings.Index(l.source[l.at:], strings.ReplaceAll(quote, "[", "]"))
 	if n < 0 {
@@ -274,7 +273,7 @@ func (l *lexer) long(quote string) (value string, ok bool) {
 	return value, true
 }
 
-// skipLines reads up to a position, and counts the lines.
+// skipLines advances to end, counting lines, and returns the text with normalized line endings.
 func (l *lexer) skipLines(end int) string {
 	from := l.at
 	if strings.IndexByte(l.source[from:end], '\r') < 0 {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// ParseNumber reads a number as Lua 5.1 does with C's strtod: decimal or hexadecimal, inf and nan,
-// with spaces around it. Like in C, the text ends at a zero byte.
+// ParseNumber parses a number as Lua 5.1 does with C's strtod: decimal, hexadecimal, inf or nan,
+// with optional surrounding spaces. It stops at a NUL.
 func ParseNumber(s string) (n float64, ok bool) {
 	if n, ok := parseDigits(s); ok {
 		return n, true
@@ -25,12 +25,12 @@ func ParseNumber(s string) (n float64, ok bool) {
 		n, ok = math.Float64frombits(0x7ff8000000000000), isNaN(digits)
 	case len(digits) > 1 && digits[0] == '0' && digits[1]|0x20 == 'x':
 		if ok = isNumeral(digits[2:], 'p', isHex); ok && strings.IndexByte(digits, 'p') < 0 && strings.IndexByte(digits, 'P') < 0 {
-			digits += "p0" // Go wants it
+			digits += "p0" // Go requires an exponent
 		}
 		n, _ = strconv.ParseFloat(digits, 64)
 	default:
 		ok = isNumeral(digits, 'e', isDigit)
-		n, _ = strconv.ParseFloat(digits, 64) // infinite if it is out of range
+		n, _ = strconv.ParseFloat(digits, 64) // ±Inf on overflow
 	}
 	if !ok {
 		return 0, false
@@ -41,7 +41,7 @@ func ParseNumber(s string) (n float64, ok bool) {
 	return n, true
 }
 
-// parseDigits reads the numbers that most strings hold: some digits, perhaps with a point.
+// parseDigits is the fast path for plain digits with an optional point.
 func parseDigits(s string) (n float64, ok bool) {
 	if s == "" || len(s) > len(powers) {
 		return 0, false
@@ -57,7 +57,7 @@ func parseDigits(s string) (n float64, ok bool) {
 			return 0, false
 		}
 	}
-	// Both are exact, and so their quotient is the nearest number.
+	// Both operands are exact, so the quotient is correctly rounded.
 	return float64(digits) / powers[len(s)-1-point], digits <= 1<<53
 }
 
@@ -65,7 +65,7 @@ var powers = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 
 
 func isHex(c byte) bool { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
 
-// isNaN says whether the text is nan, which may have letters and digits in parentheses.
+// isNaN reports whether s is "nan", optionally followed by alphanumerics in parentheses.
 func isNaN(s string) bool {
 	if len(s) < 3 || !strings.EqualFold(s[:3], "nan") {
 		return false
@@ -85,7 +85,7 @@ func isNaN(s string) bool {
 	return true
 }
 
-// isNumeral says whether the text is digits, with a point anywhere, and perhaps an exponent.
+// isNumeral reports whether s consists of digits with an optional point and exponent.
 func isNumeral(s string, exponent byte, digit func(byte) bool) bool {
 	i, digits, points := 0, 0, 0
 	for ; i < len(s) && (digit(s[i]) || s[i] == '.'); i++ {

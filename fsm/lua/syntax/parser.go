@@ -4,20 +4,20 @@ import (
 	"fmt"
 )
 
-// parser reads the grammar by recursive descent. Its errors are those of Lua. After the first there
-// is only the end of the source to read, so that everything returns soon.
+// parser is a recursive descent parser with Lua's error messages. After the first error it sees
+// only EOF, so the recursion unwinds quickly.
 type parser struct {
 	lexer
 	token    token
-	ahead    token // the one after it, if peeked
+	ahead    token // lookahead, valid if peeked
 	peeked   bool
-	last     int // line of the last token that was skipped
-	levels   int // of nesting
+	last     int // line of the last token consumed
+	levels   int // nesting depth
 	function *function
 	names    names
 }
 
-// Parse reads a script. The name is that of luaL_loadbuffer: see Source.
+// Parse parses a script. See Source for the meaning of name.
 func Parse(name string, source []byte) (*Chunk, error) {
 	p := &parser{lexer: lexer{source: string(source), line: 1, name: name}, last: 1}
 	chunk := &Chunk{Variadic: true}
@@ -32,7 +32,7 @@ func Parse(name string, source []byte) (*Chunk, error) {
 	return chunk, nil
 }
 
-// skip goes to the next token.
+// skip advances to the next token.
 func (p *parser) skip() {
 	p.last = p.line
 	switch {
@@ -45,10 +45,9 @@ func (p *parser) skip() {
 	}
 }
 
-// is says whether the token is of this kind.
 func (p *parser) is(kind string) bool { return p.token.kind == kind }
 
-// accept skips the token if it is of this kind.
+// accept consumes the current token if it has the given kind.
 func (p *parser) accept(kind string) bool {
 	if !p.is(kind) {
 		return false
@@ -57,16 +56,16 @@ func (p *parser) accept(kind string) bool {
 	return true
 }
 
-// following is the kind of the token after this one.
-func (p *parser) following() string {
+// peek returns the kind of the next token.
+func (p *parser) peek() string {
 	p.ahead, p.peeked = p.next(), true
 	return p.ahead.kind
 }
 
-// wrong fails at the current token.
-func (p *parser) wrong(message string) { p.stop(message, p.token.near()) }
+// syntaxError reports an error at the current token.
+func (p *parser) syntaxError(message string) { p.stop(message, p.token.near()) }
 
-// stop fails, and makes this the end of the source.
+// stop reports an error and moves to EOF.
 func (p *parser) stop(message, near string) {
 	p.fail(message, near)
 	p.token = token{kind: eof}
@@ -74,40 +73,40 @@ func (p *parser) stop(message, near string) {
 
 func (p *parser) check(kind string) {
 	if !p.is(kind) {
-		p.wrong("'" + kind + "' expected")
+		p.syntaxError("'" + kind + "' expected")
 	}
 }
 
-// expect skips a token that must be of this kind.
+// expect consumes a token of the given kind.
 func (p *parser) expect(kind string) {
 	p.check(kind)
 	p.skip()
 }
 
-// closes skips a token that must close what another opened at a line.
-func (p *parser) closes(kind, opened string, line int) {
+// expectMatch consumes the token that closes the construct opened at line.
+func (p *parser) expectMatch(kind, opened string, line int) {
 	if !p.is(kind) && line != p.line {
-		p.wrong(fmt.Sprintf("'%s' expected (to close '%s' at line %d)", kind, opened, line))
+		p.syntaxError(fmt.Sprintf("'%s' expected (to close '%s' at line %d)", kind, opened, line))
 	}
 	p.expect(kind)
 }
 
-// word skips a name, and returns it.
+// word consumes a name and returns it.
 func (p *parser) word() string {
-	p.check(aName)
+	p.check(tokenName)
 	word := p.token.text
 	p.skip()
 	return word
 }
 
-// deeper enters a level of nesting. The caller leaves it by levels--.
-func (p *parser) deeper() {
+// descend increments the nesting depth. The caller decrements it.
+func (p *parser) descend() {
 	if p.levels++; p.levels > maxLevels {
 		p.stop("chunk has too many syntax levels", "")
 	}
 }
 
-// block reads statements with a scope of their own.
+// block parses statements in a new scope.
 func (p *parser) block() []Statement {
 	locals := len(p.function.locals)
 	body := p.chunk()
@@ -115,10 +114,10 @@ func (p *parser) block() []Statement {
 	return body
 }
 
-// chunk reads statements up to a word that ends them.
+// chunk parses statements up to a block terminator.
 func (p *parser) chunk() []Statement {
 	var body []Statement
-	p.deeper()
+	p.descend()
 	for last := false; !last && !p.blockEnds(); {
 		last = p.is("return") || p.is("break")
 		body = append(body, p.statement())
@@ -146,7 +145,7 @@ func (p *parser) statement() Statement {
 	case "do":
 		p.skip()
 		body := p.block()
-		p.closes("end", "do", line)
+		p.expectMatch("end", "do", line)
 		return &Do{body}
 	case "for":
 		return p.forLoop(line)
@@ -170,7 +169,7 @@ func (p *parser) statement() Statement {
 	case "break":
 		p.skip()
 		if p.function.loops == 0 {
-			p.wrong("no loop to break")
+			p.syntaxError("no loop to break")
 		}
 		return &Break{line}
 	}
@@ -193,7 +192,7 @@ func (p *parser) ifStatement(line int) Statement {
 		arm.Body = p.block()
 		s.Arms = append(s.Arms, arm)
 	}
-	p.closes("end", "if", line)
+	p.expectMatch("end", "if", line)
 	return s
 }
 
@@ -203,11 +202,11 @@ func (p *parser) while(line int) Statement {
 	s.Condition = p.value()
 	p.expect("do")
 	s.Body = p.loop()
-	p.closes("end", "while", line)
+	p.expectMatch("end", "while", line)
 	return s
 }
 
-// loop reads the body of a loop.
+// loop parses a loop body.
 func (p *parser) loop() []Statement {
 	p.function.loops++
 	body := p.block()
@@ -221,7 +220,7 @@ func (p *parser) repeat(line int) Statement {
 	p.skip()
 	p.function.loops++
 	s.Body = p.chunk()
-	p.closes("until", "repeat", line)
+	p.expectMatch("until", "repeat", line)
 	s.Condition = p.value()
 	p.function.loops--
 	p.leave(locals)
@@ -233,9 +232,9 @@ func (p *parser) forLoop(line int) Statement {
 	p.skip()
 	first := p.word()
 	if !p.is("=") && !p.is(",") && !p.is("in") {
-		p.wrong("'=' or 'in' expected")
+		p.syntaxError("'=' or 'in' expected")
 	}
-	for i := range 4 { // three that Lua hides, and the first
+	for i := range 4 { // three hidden variables and the first named variable
 		p.declare(i)
 	}
 	var s Statement
@@ -244,7 +243,7 @@ func (p *parser) forLoop(line int) Statement {
 	} else {
 		s = p.genericFor(first)
 	}
-	p.closes("end", "for", line)
+	p.expectMatch("end", "for", line)
 	p.leave(locals)
 	return s
 }
@@ -324,14 +323,14 @@ func (p *parser) callOrAssignment() Statement {
 		switch s.Targets[len(s.Targets)-1].(type) {
 		case *Name, *Index:
 		default:
-			p.wrong("syntax error")
+			p.syntaxError("syntax error")
 		}
 		if !p.accept(",") {
 			break
 		}
 		next := p.primary()
-		if room := maxLevels - p.levels; len(s.Targets) > room {
-			p.limit(room, "variables in assignment")
+		if limit := maxLevels - p.levels; len(s.Targets) > limit {
+			p.limit(limit, "variables in assignment")
 		}
 		s.Targets = append(s.Targets, next)
 	}

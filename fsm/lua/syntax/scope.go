@@ -3,24 +3,25 @@ package syntax
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 )
 
 // Lua's limits.
 const (
-	maxLocals   = 200   // in scope of one function
-	maxDeclared = 32767 // in one function
-	maxUpvalues = 60    // of one function
-	maxLevels   = 200   // of nesting
+	maxLocals   = 200   // in scope at once, per function
+	maxDeclared = 32767 // in total, per function
+	maxUpvalues = 60    // per function
+	maxLevels   = 200   // nesting depth
 )
 
-// function is what the parser knows about a function while it reads it.
+// function is the parser state of the function being parsed.
 type function struct {
 	*Chunk
 	outer    *function
 	locals   []*variable // in scope
-	declared int         // all locals so far
-	captured []*variable // the variables behind Upvalues
-	loops    int         // around the statement that is read
+	declared int         // locals declared so far
+	captured []*variable // parallel to Upvalues
+	loops    int         // enclosing loops
 }
 
 // variable is a local in scope.
@@ -28,10 +29,10 @@ type variable struct {
 	function *function
 	index    int
 	entry    *entry
-	hides    *variable // the one of the same name that was in scope before
+	shadows  *variable // shadowed variable of the same name
 }
 
-// declare checks that there is room for one more local after some that are not in scope yet.
+// declare checks that another local fits, given pending locals that are not yet in scope.
 func (p *parser) declare(pending int) {
 	f := p.function
 	f.declared++
@@ -55,21 +56,21 @@ func (p *parser) enter(names ...string) {
 	f := p.function
 	for _, name := range names {
 		e := p.names.add(name)
-		e.variable = &variable{function: f, index: len(f.locals), entry: e, hides: e.variable}
+		e.variable = &variable{function: f, index: len(f.locals), entry: e, shadows: e.variable}
 		f.locals = append(f.locals, e.variable)
 	}
 }
 
-// leave ends the scope of all locals but the first n.
+// leave removes all but the first n locals from scope.
 func (p *parser) leave(n int) {
 	f := p.function
 	for i := len(f.locals) - 1; i >= n; i-- {
-		f.locals[i].entry.variable = f.locals[i].hides
+		f.locals[i].entry.variable = f.locals[i].shadows
 	}
 	f.locals = f.locals[:n]
 }
 
-// resolve finds out which variable a name means.
+// resolve binds name to a local, upvalue or global.
 func (p *parser) resolve(name string) *Name {
 	v := p.names.find(name)
 	switch {
@@ -81,12 +82,10 @@ func (p *parser) resolve(name string) *Name {
 	return &Name{Name: name, Scope: UpvalueScope, Index: p.capture(p.function, v)}
 }
 
-// capture returns the number of an upvalue in a function, and in those between it and the variable.
+// capture returns v's upvalue index in f, adding v to f and the enclosing functions as needed.
 func (p *parser) capture(f *function, v *variable) int {
-	for i, c := range f.captured {
-		if c == v {
-			return i
-		}
+	if i := slices.Index(f.captured, v); i >= 0 {
+		return i
 	}
 	up := Upvalue{Name: v.entry.name, Local: v.function == f.outer, Index: v.index}
 	if !up.Local {
@@ -104,17 +103,18 @@ func (p *parser) capture(f *function, v *variable) int {
 	return len(f.captured) - 1
 }
 
-// names finds variables by name. It is a crit-bit tree, so that no choice of names makes a search
-// take longer than the name is long.
+// names maps names to variables. It is a crit-bit tree, so lookup time is bounded by the name's
+// length even for crafted input.
 type names struct{ root *entry }
 
-// entry is a name with its variable, or a branch where the names below differ for the first time.
+// entry is a leaf with a name and its variable, or a branch on the first bit where the names below
+// differ.
 type entry struct {
 	name     string
 	variable *variable // nil if none is in scope
 
 	bit   int
-	sides [2]*entry // nil in an entry with a name
+	sides [2]*entry // nil in a leaf
 }
 
 // find returns the variable with this name, or nil.
@@ -133,7 +133,7 @@ func (t *names) nearest(name string) *entry {
 	return e
 }
 
-// add returns the entry of a name, a new one if it has none.
+// add returns the entry for name, creating it if necessary.
 func (t *names) add(name string) *entry {
 	near := t.nearest(name)
 	if near == nil {
@@ -159,7 +159,7 @@ func (t *names) add(name string) *entry {
 	return added
 }
 
-// byteOf returns a byte of a name, and 0 after its end.
+// byteOf returns name[i], or 0 past the end.
 func byteOf(name string, i int) byte {
 	if i < len(name) {
 		return name[i]

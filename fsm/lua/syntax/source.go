@@ -2,26 +2,26 @@ package syntax
 
 import "strings"
 
-// Source is the name of a source as errors show it, in less than size bytes. A name that begins with
-// @ or = is meant to be read, others are the source itself.
+// Source formats a chunk name for errors in fewer than size bytes, like luaO_chunkid. A name that
+// starts with @ or = is a label; any other name is the source text itself.
 func Source(name string, size int) string {
 	name, _, _ = strings.Cut(name, "\x00")
 	switch {
 	case strings.HasPrefix(name, "="):
 		return name[1:min(len(name), size)]
 	case strings.HasPrefix(name, "@"):
-		const room = len(" '...' ") + 1
-		if name = name[1:]; len(name) > size-room {
-			return "..." + name[len(name)-(size-room):]
+		const overhead = len(" '...' ") + 1
+		if name = name[1:]; len(name) > size-overhead {
+			return "..." + name[len(name)-(size-overhead):]
 		}
 		return name
 	}
-	const room = len(` [string "..."] `) + 1
+	const overhead = len(` [string "..."] `) + 1
 	line := name
 	if i := strings.IndexAny(line, "\n\r"); i >= 0 {
 		line = line[:i]
 	}
-	if line = line[:min(len(line), size-room)]; line == name {
+	if line = line[:min(len(line), size-overhead)]; line == name {
 		return `[string "` + line + `"]`
 	}
 	return `[string "` + line + `..."]`

@@ -1,145 +1,144 @@
-// Package syntax reads Lua 5.1 and makes a tree of it. The errors are those of Lua.
+// Package syntax parses Lua 5.1 into a syntax tree with resolved names. Its error messages match
+// Lua's.
 package syntax
 
-// Lines in the tree are those that Lua's own compiler gives to the instruction that may fail. That
-// is often the line of the last token of an operand, not that of the operator.
+// Each Line in the tree is the line that Lua's compiler assigns to the corresponding instruction.
+// That is often the line of an operand's last token rather than of the operator.
 
 // Chunk is a whole script, or the body of a function.
 type Chunk struct {
 	Params   []string
 	Variadic bool
-	// Packed says that the local arg is a table of the arguments after the parameters, with their number
-	// as n. Each variadic function but a script has this local, right after its parameters. It is nil if
-	// the function also uses "...".
+	// Packed is set if the implicit local arg is a table of the extra arguments, with their count
+	// in n. Every variadic function except the script itself has this local right after its
+	// parameters; it is nil if the function uses "...".
 	Packed   bool
 	Upvalues []Upvalue
 	Body     []Statement
-	Line     int // of the word function, 0 for a script
-	End      int // of its end
+	Line     int // line of the function keyword, or 0 for a script
+	End      int // last line
 }
 
-// Upvalue is a variable of a function around this one. It is a local of the function that directly
-// encloses this one, or an upvalue there.
+// Upvalue is a captured variable: either a local or an upvalue of the directly enclosing function.
 type Upvalue struct {
 	Name  string
 	Local bool
 	Index int
 }
 
-// Statement is one of the types below whose comment says so.
+// Statement is implemented by all statement nodes.
 type Statement interface{ statement() }
 
-// Expression is one of the types below whose comment says so.
+// Expression is implemented by all expression nodes.
 type Expression interface{ expression() }
 
-// The statements.
+// Statement nodes.
 type (
-	// Local is: local names = values. Function says that it is: local function name.
+	// Local is "local names = values", or "local function name" if Function is set.
 	Local struct {
 		Names    []string
 		Values   []Expression
 		Function bool
 		Line     int
 	}
-	// Assign is: targets = values. A target is a Name or an Index.
+	// Assign is "targets = values". Each target is a Name or an Index.
 	Assign struct {
 		Targets, Values []Expression
 		Line            int
 	}
 	// CallStatement is a call whose results are not used.
 	CallStatement struct{ Call *Call }
-	// Do is: do body end.
+	// Do is "do body end".
 	Do struct{ Body []Statement }
-	// While is: while condition do body end.
+	// While is "while condition do body end".
 	While struct {
 		Condition Expression
 		Body      []Statement
 		Line      int
 	}
-	// Repeat is: repeat body until condition. The condition sees the locals of the body.
+	// Repeat is "repeat body until condition". The condition is in the body's scope.
 	Repeat struct {
 		Body      []Statement
 		Condition Expression
 		Line      int
 	}
-	// If is: if condition then … elseif … else … end. An else has no condition.
+	// If is an if statement with its elseif and else arms.
 	If struct {
 		Arms []Arm
 		Line int
 	}
-	// NumericFor is: for name = from, to, step do body end. Step may be nil.
+	// NumericFor is "for name = from, to, step do body end". Step may be nil.
 	NumericFor struct {
 		Name           string
 		From, To, Step Expression
 		Body           []Statement
 		Line           int
 	}
-	// GenericFor is: for names in values do body end.
+	// GenericFor is "for names in values do body end".
 	GenericFor struct {
 		Names  []string
 		Values []Expression
 		Body   []Statement
 		Line   int
 	}
-	// Return is: return values.
+	// Return is a return statement.
 	Return struct {
 		Values []Expression
 		Line   int
 	}
-	// Break is: break.
+	// Break is a break statement.
 	Break struct{ Line int }
 )
 
-// Arm is a part of an If.
+// Arm is one branch of an If.
 type Arm struct {
 	Condition Expression // nil for else
 	Body      []Statement
 	Line      int
 }
 
-// The expressions.
+// Expression nodes.
 type (
 	// Constant is nil, true, false, a number (float64) or a string.
 	Constant struct{ Value any }
-	// Variadic is: ...
+	// Variadic is the "..." expression.
 	Variadic struct{ Line int }
-	// Name is a variable. Index is the number of an upvalue, or that of a local among the locals in
-	// scope of its function, counted from 0. Loops begin with three locals without a name.
+	// Name is a variable reference. Index is the upvalue index, or the zero-based index among the
+	// function's locals in scope. A for loop adds three unnamed locals.
 	Name struct {
 		Name  string
 		Scope Scope
 		Index int
 		Line  int
 	}
-	// Index is: object[key] or object.key.
+	// Index is object[key] or object.key.
 	Index struct {
 		Object, Key Expression
 		Line        int
 	}
-	// Call is: function(args). With a Method it is: function:method(args).
+	// Call is function(args), or function:method(args) if Method is set.
 	Call struct {
 		Function   Expression
 		Method     string
-		MethodLine int // of the search for the method
+		MethodLine int // line of the method lookup
 		Args       []Expression
 		Line       int
 	}
-	// Function is: function (params) body end.
+	// Function is a function literal.
 	Function struct{ Chunk *Chunk }
-	// Binary is an operation with two operands. Op is as written: + - * / % ^ .. == ~= < <= > >= and
-	// or.
+	// Binary is a binary operation. Op is one of + - * / % ^ .. == ~= < <= > >= and or.
 	Binary struct {
 		Op          string
 		Left, Right Expression
 		Line        int
 	}
-	// Unary is an operation with one operand: - not #.
+	// Unary is a unary operation. Op is one of - not #.
 	Unary struct {
 		Op      string
 		Operand Expression
 		Line    int
 	}
-	// Table is a constructor.
+	// Table is a table constructor.
 	Table struct {
 		Items []Item
 		Line  int
@@ -148,16 +147,16 @@ type (
 	Paren struct{ Inner Expression }
 )
 
-// Item is a part of a table's constructor. Key is nil for the next element of the array.
+// Item is a field of a table constructor. Key is nil for a positional item.
 type Item struct {
 	Key, Value Expression
 	Line       int
 }
 
-// Scope says where a variable is.
+// Scope is the kind of a variable.
 type Scope uint8
 
-// The scopes of variables.
+// Variable scopes.
 const (
 	GlobalScope Scope = iota
 	LocalScope

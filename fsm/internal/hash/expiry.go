@@ -8,43 +8,43 @@ import (
 )
 
 // expiringField decodes a record of Map.expiring.
-func fadingField(r dict.Record[dict.None]) Field {
+func expiringField(r dict.Record[dict.None]) Field {
 	return Field{Name: r.Key, Value: r.Data[timeSize:], Expires: int64(binary.LittleEndian.Uint64(r.Data))}
 }
 
 // putExpiring adds a field with an expiry time to a large hash. The field must not exist.
-func (m *Map) putFading(f Field) {
+func (m *Map) putExpiring(f Field) {
 	if m.due == nil {
-		m.fading, m.due = dict.New[dict.None](), dict.New[dict.None]()
+		m.expiring, m.due = dict.New[dict.None](), dict.New[dict.None]()
 	}
-	c := &m.kit.Cursor
+	c := &m.ws.Cursor
 	var buf [timeSize]byte
-	c.Seek(m.fading, m.kit.Position(f.Name), f.Name, nil)
-	c.Put(f.Name, stamp(f.Expires, &buf), f.Value, nil)
+	c.Seek(m.expiring, m.ws.Position(f.Name), f.Name, nil)
+	c.Put(f.Name, encodeTime(f.Expires, &buf), f.Value, nil)
 	c.Seek(m.due, uint64(f.Expires), f.Name, nil)
 	c.Put(f.Name, nil, nil, nil)
-	m.bytes += fadingCost(len(f.Name), len(f.Value))
+	m.bytes += expiringCost(len(f.Name), len(f.Value))
 }
 
-func fadingCost(name, value int) int { return cost(name, timeSize+value) + cost(name, 0) }
+func expiringCost(name, value int) int { return cost(name, timeSize+value) + cost(name, 0) }
 
 // takeExpiring removes an expiring field from a large hash. Only Expires is set in the result.
-func (m *Map) takeFading(name []byte) (f Field, ok bool) {
+func (m *Map) takeExpiring(name []byte) (f Field, ok bool) {
 	if m.due == nil {
 		return Field{}, false
 	}
-	c := &m.kit.Cursor
-	if !c.Seek(m.fading, m.kit.Position(name), name, nil) {
+	c := &m.ws.Cursor
+	if !c.Seek(m.expiring, m.ws.Position(name), name, nil) {
 		return Field{}, false
 	}
-	f = fadingField(c.Record())
-	m.bytes -= fadingCost(len(name), len(f.Value))
+	f = expiringField(c.Record())
+	m.bytes -= expiringCost(len(name), len(f.Value))
 	f = Field{Expires: f.Expires}
 	c.Delete()
 	c.Seek(m.due, uint64(f.Expires), name, nil)
 	c.Delete()
 	if m.due.Len() == 0 {
-		m.fading, m.due = nil, nil
+		m.expiring, m.due = nil, nil
 	}
 	return f, true
 }
@@ -78,18 +78,18 @@ func (m *Map) Times() (first, last int64) {
 		}
 		return first, last
 	}
-	stays := false
+	persistent := false
 	m.eachTime(func(expires int64) {
 		switch {
 		case expires == 0:
-			stays = true
+			persistent = true
 		case first == 0:
 			first, last = expires, expires
 		default:
 			first, last = min(first, expires), max(last, expires)
 		}
 	})
-	if stays {
+	if persistent {
 		last = 0
 	}
 	return first, last
@@ -147,33 +147,33 @@ func (m *Map) Expired(now int64) (latest int64) {
 
 // RemoveDue removes up to limit expired fields and returns their number. A large hash removes the
 // oldest first. If onRemove is not nil, it is called with each name and must not retain it.
-func (m *Map) RemoveDue(now int64, most int, gone func(name []byte)) (removed int) {
+func (m *Map) RemoveDue(now int64, limit int, onRemove func(name []byte)) (removed int) {
 	if m.large == nil {
-		return m.removeSmall(now, most, gone)
+		return m.removeSmall(now, limit, onRemove)
 	}
-	for ; removed < most && m.due != nil; removed++ {
+	for ; removed < limit && m.due != nil; removed++ {
 		at, r, _ := m.due.Min()
 		if int64(at) > now {
 			break
 		}
-		if gone != nil {
-			gone(r.Key)
+		if onRemove != nil {
+			onRemove(r.Key)
 		}
-		m.takeFading(bigcopy.Clone(r.Key))
+		m.takeExpiring(bigcopy.Clone(r.Key))
 		m.expired = max(m.expired, int64(at))
 	}
 	return removed
 }
 
-func (m *Map) removeSmall(now int64, most int, gone func(name []byte)) (removed int) {
-	for at := 0; m.timed && at < len(m.small) && removed < most; {
+func (m *Map) removeSmall(now int64, limit int, onRemove func(name []byte)) (removed int) {
+	for at := 0; m.timed && at < len(m.small) && removed < limit; {
 		f, end := m.next(at)
 		if f.alive(now) {
 			at = end
 			continue
 		}
-		if gone != nil {
-			gone(f.Name)
+		if onRemove != nil {
+			onRemove(f.Name)
 		}
 		m.expired = max(m.expired, f.Expires)
 		m.small = m.small.Splice(at, end)

@@ -2,10 +2,10 @@ package rdb
 
 import "fmt"
 
-// Nothing in a file says how long a value is. The functions here find its end without decoding
-// it. Source: redis/src/rdb.c:rdbSaveObject.
+// RDB files do not record the length of a value. The functions in this file find the end of a value
+// without decoding it. Source: redis/src/rdb.c:rdbSaveObject.
 
-// The lengths of the packed forms when they have no items.
+// Sizes of the packed forms when empty.
 const (
 	emptyZipmap   = 2
 	emptyListpack = packHead + 1
@@ -13,8 +13,8 @@ const (
 	emptyZiplist  = 11
 )
 
-// collection passes over a value of one of our types other than strings, and says whether it
-// is worth a key: Redis leaves out the empty collections that some old versions wrote.
+// collection skips a supported collection and reports whether to keep its key. Like Redis, the
+// caller drops the empty collections that some old versions wrote.
 func (r *Reader) collection(form byte) (filled bool) {
 	s := &r.s
 	switch form {
@@ -73,7 +73,7 @@ func (r *Reader) stream(form byte) {
 	s.repeat(s.skipPair)
 	s.skipLengths(3) // length and last ID
 	if form >= formStream2 {
-		s.skipLengths(5) // first ID, highest deleted ID, entries ever
+		s.skipLengths(5) // first ID, highest deleted ID, entries added
 	}
 	released := false
 	s.repeat(func() { released = s.skipGroup(form) || released })
@@ -85,7 +85,7 @@ func (r *Reader) stream(form byte) {
 	}
 }
 
-// skipGroup says whether the group has entries that XNACK has released.
+// skipGroup skips a consumer group and reports whether it has entries released by XNACK.
 func (s *source) skipGroup(form byte) (released bool) {
 	s.skipString()
 	s.skipLengths(2)
@@ -105,9 +105,9 @@ func (s *source) skipGroup(form byte) (released bool) {
 	return form >= formStream5 && s.repeat(id) > 0
 }
 
-// skipProducers passes over what XADD IDMP remembers, and says whether there are producers.
+// skipProducers skips the state of XADD IDMP and reports whether it has any producers.
 func (s *source) skipProducers() bool {
-	s.skipLengths(2) // for how long, and how many
+	s.skipLengths(2) // retention time and size
 	n := s.repeat(func() {
 		s.skipString()
 		s.repeat(func() { s.skipString(); s.skipLengths(2) })
@@ -116,7 +116,7 @@ func (s *source) skipProducers() bool {
 	return n > 0
 }
 
-// foreign passes over a value of a type that we do not have, and says what it was.
+// foreign skips a value of an unsupported type and returns its description.
 func (s *source) foreign(form byte) string {
 	switch form {
 	case formModule:
@@ -141,8 +141,8 @@ func (s *source) foreign(form byte) string {
 	return ""
 }
 
-// moduleName returns the name in the ID of a module's type: nine characters of 6 bits, before
-// 10 bits of version. Source: redis/src/module.c:moduleTypeNameByID.
+// moduleName extracts the name from a module type ID: nine 6-bit characters followed by a 10-bit
+// version. Source: redis/src/module.c:moduleTypeNameByID.
 func moduleName(id uint64) string {
 	const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
@@ -152,7 +152,7 @@ func moduleName(id uint64) string {
 	return string(name[:])
 }
 
-// What a module writes has one of these before each part.
+// Opcodes that precede each field of module data.
 const (
 	moduleEnd = iota
 	moduleSigned
@@ -181,13 +181,13 @@ func (s *source) skipModule() {
 	}
 }
 
-// skipKeyMeta passes over what modules have attached to the next key.
+// skipKeyMeta skips the module metadata of the next key.
 func (s *source) skipKeyMeta() {
 	s.repeat(func() { s.skip(4); s.skipModule() })
 }
 
-// skipArray passes over the number of elements, the place for ARINSERT if there is one, and
-// each element with its index and a tag.
+// skipArray skips an array: the element count, the optional ARINSERT position, and each element
+// with its index and tag.
 func (s *source) skipArray() {
 	const long, integer, double, short = 0, 1, 2, 3
 	n := s.length()

@@ -20,7 +20,7 @@ func TestLogTakesChangesBack(t *testing.T) {
 		stored := c.Seek(tb, pos, key, nil)
 		switch n := rnd.IntN(40); {
 		case n == 0:
-			c.DropFirst(tb, rnd.IntN(2*mostFirst))
+			c.DropFirst(tb, rnd.IntN(2*maxLoggedDrops))
 		case n < 10:
 			c.Delete()
 		case n < 20 && stored:
@@ -38,7 +38,7 @@ func TestLogTakesChangesBack(t *testing.T) {
 		snap, before := tb.Snapshot(), contents(tb)
 		log.Begin()
 		if round%16 == 0 {
-			log.Copy(make([]byte, mostNoted+1))
+			log.Copy(make([]byte, maxLogSize+1))
 		}
 		for range rnd.IntN(300) {
 			change()

@@ -9,8 +9,8 @@ import (
 type Log struct {
 	on      bool
 	changes []change // oldest first
-	ends    []func() // run on both commit and rollback
-	room    []byte   // backing store for Copy
+	atEnd   []func() // run on both commit and rollback
+	buf     []byte   // backing store for Copy
 	size    int
 }
 
@@ -36,9 +36,9 @@ const (
 	changeCost = 128
 	// maxLogSize limits the memory for individual changes. Beyond it, values are snapshotted
 	// instead, which copies each changed page at most once.
-	mostNoted = 16 << 20
+	maxLogSize = 16 << 20
 	// maxLoggedDrops is the largest DropFirst that is logged record by record.
-	mostFirst = 1000
+	maxLoggedDrops = 1000
 )
 
 // Begin activates the log, which must be inactive.
@@ -48,7 +48,7 @@ func (l *Log) Begin() { l.on = true }
 func (l *Log) On() bool { return l != nil && l.on }
 
 // Full reports whether callers should snapshot values instead of logging individual changes.
-func (l *Log) Full() bool { return l.size > mostNoted }
+func (l *Log) Full() bool { return l.size > maxLogSize }
 
 // OnUndo registers a function that reverts a change. Undo calls such functions in reverse order,
 // with the log inactive.
@@ -60,7 +60,7 @@ func (l *Log) add(c change) {
 }
 
 // AtEnd registers a function to run after either Commit or Undo.
-func (l *Log) AtEnd(fn func()) { l.ends = append(l.ends, fn) }
+func (l *Log) AtEnd(fn func()) { l.atEnd = append(l.atEnd, fn) }
 
 // Copy returns a copy of b that is valid until Commit or Undo.
 func (l *Log) Copy(b []byte) []byte { return l.copy(b, nil) }
@@ -70,9 +70,9 @@ func (l *Log) copy(a, b []byte) []byte {
 		return nil
 	}
 	l.size += len(a) + len(b)
-	start := len(l.room)
-	l.room = bigcopy.Append(bigcopy.Append(l.room, a), b) // earlier copies keep the old array alive
-	return l.room[start:len(l.room):len(l.room)]
+	start := len(l.buf)
+	l.buf = bigcopy.Append(bigcopy.Append(l.buf, a), b) // earlier copies keep the old array alive
+	return l.buf[start:len(l.buf):len(l.buf)]
 }
 
 // Undo reverts all changes and deactivates the log.
@@ -87,17 +87,17 @@ func (l *Log) Undo() {
 // Commit keeps all changes and deactivates the log.
 func (l *Log) Keep() {
 	l.on = false
-	for _, fn := range l.ends {
+	for _, fn := range l.atEnd {
 		fn()
 	}
-	const most = 4096 // larger buffers are not reused
-	if cap(l.changes) > most || cap(l.room) > most*64 {
+	const maxRetained = 4096 // larger buffers are not reused
+	if cap(l.changes) > maxRetained || cap(l.buf) > maxRetained*64 {
 		*l = Log{}
 		return
 	}
 	clear(l.changes)
-	clear(l.ends)
-	l.changes, l.ends, l.room, l.size = l.changes[:0], l.ends[:0], l.room[:0], 0
+	clear(l.atEnd)
+	l.changes, l.atEnd, l.buf, l.size = l.changes[:0], l.atEnd[:0], l.buf[:0], 0
 }
 
 // Track logs the table's changes to l whenever l is active. It is a no-op on a nil table.
@@ -108,18 +108,18 @@ func (t *Table[P]) Track(l *Log) {
 }
 
 // logRecord logs the record at the cursor, or its absence.
-func (c *Cursor[P]) note(key []byte) {
+func (c *Cursor[P]) logRecord(key []byte) {
 	switch l := c.t.log; {
 	case l.Full():
-		c.t.noteAll()
+		c.t.logAll()
 	case c.found:
-		c.t.note(c.pos, c.Record())
+		c.t.logRecord(c.pos, c.Record())
 	default:
 		l.add(change{of: c.t, pos: c.pos, key: l.Copy(key), data: absent})
 	}
 }
 
-func (t *Table[P]) note(pos uint64, r Record[P]) {
+func (t *Table[P]) logRecord(pos uint64, r Record[P]) {
 	t.log.add(change{of: t, pos: pos, key: t.log.copy(r.Key, r.Data), data: len(r.Key), ref: r.Ref})
 }
 
@@ -137,20 +137,20 @@ func (t *Table[P]) undo(was *change) {
 }
 
 // logFirst logs the first n records before they are dropped.
-func (t *Table[P]) noteFirst(n int) {
-	if n > mostFirst || t.log.Full() {
-		t.noteAll()
+func (t *Table[P]) logFirst(n int) {
+	if n > maxLoggedDrops || t.log.Full() {
+		t.logAll()
 		return
 	}
 	t.AscendAt(0, func(pos uint64, r Record[P]) bool {
-		t.note(pos, r)
+		t.logRecord(pos, r)
 		n--
 		return n > 0
 	})
 }
 
 // logAll snapshots the whole table and suspends logging until Commit or Undo.
-func (t *Table[P]) noteAll() {
+func (t *Table[P]) logAll() {
 	l, before := t.log, t.Snapshot()
 	t.log = nil
 	l.Note(func() {

@@ -22,7 +22,7 @@ type Probe[P any] struct {
 func Warm[P any](probes []Probe[P]) (sum byte) {
 	for i := range probes {
 		p := &probes[i]
-		p.node, p.span, p.moves = &p.Table.root, everything, p.Table.moves
+		p.node, p.span, p.moves = &p.Table.root, fullSpan, p.Table.moves
 	}
 	for deeper := true; deeper; {
 		deeper = false
@@ -68,7 +68,7 @@ func (n *node[P]) near(x uint64, s span) int {
 }
 
 // hits reports whether the probe is still valid and points at (pos, key).
-func (p *Probe[P]) leads(t *Table[P], pos uint64, key []byte) bool {
+func (p *Probe[P]) hits(t *Table[P], pos uint64, key []byte) bool {
 	if p == nil || p.Table != t || p.moves != t.moves || p.Pos != pos || p.node == nil {
 		return false
 	}
@@ -86,7 +86,7 @@ func (p *Probe[P]) leads(t *Table[P], pos uint64, key []byte) bool {
 // Ref returns the pointer of the probed record with the given key, or nil if the record is missing
 // or the probe missed.
 func (p *Probe[P]) Ref(key []byte) *P {
-	if p.node == nil || p.node.refs == nil || !p.leads(p.Table, p.Pos, key) {
+	if p.node == nil || p.node.refs == nil || !p.hits(p.Table, p.Pos, key) {
 		return nil
 	}
 	return p.node.refs.of[p.i]
@@ -94,7 +94,7 @@ func (p *Probe[P]) Ref(key []byte) *P {
 
 // GetProbed is like Get but uses a prefetched probe.
 func (t *Table[P]) GetWarm(p *Probe[P], key []byte) (r Record[P], ok bool) {
-	if p.leads(t, p.Pos, key) {
+	if p.hits(t, p.Pos, key) {
 		return p.node.record(p.i), true
 	}
 	return t.Get(p.Pos, key)

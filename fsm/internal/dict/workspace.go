@@ -14,13 +14,13 @@ type Kit struct {
 	// reuse it for another member.
 	member []byte
 	pos    uint64
-	place  *Probe[None]
+	probe  *Probe[None]
 }
 
 // Expect supplies a prefetched probe for the member that will be used next. The member is matched
 // by slice identity, not by content; nil clears it. Only the writer may call Expect.
 func (k *Kit) Expect(member []byte, at *Probe[None]) {
-	if k.member, k.place = member, at; at != nil {
+	if k.member, k.probe = member, at; at != nil {
 		k.pos = at.Pos
 	}
 }
@@ -32,7 +32,7 @@ func (k *Kit) expects(member []byte) bool {
 // Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
 func (k *Kit) Seek(t *Table[None], member []byte) bool {
 	if k.expects(member) {
-		return k.Cursor.Seek(t, k.pos, member, k.place)
+		return k.Cursor.Seek(t, k.pos, member, k.probe)
 	}
 	return k.Cursor.Seek(t, k.Position(member), member, nil)
 }

@@ -42,7 +42,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+func NewLoader(ws *dict.Kit) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -76,9 +76,9 @@ func (l *Loader) Done() (*Set, error) {
 // load adds a member to a large set. Members arrive in table order unless the cluster's hash key
 // has changed.
 func (s *Set) load(member []byte) error {
-	c, pos := &s.kit.Cursor, s.kit.Position(member)
+	c, pos := &s.ws.Cursor, s.ws.Position(member)
 	if !c.SeekEnd(s.large, pos, member) && c.Seek(s.large, pos, member, nil) {
-		return errTwice
+		return errDuplicate
 	}
 	c.Put(member, nil, nil, nil)
 	s.bytes += cost(len(member))
@@ -109,12 +109,12 @@ func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
 	if v.seen.Done() {
-		return errTwice
+		return errDuplicate
 	}
 	return err
 }
 
-var errTwice = errors.New("set with the same member twice")
+var errDuplicate = errors.New("set with the same member twice")
 
 // parser decodes and validates the parts of one set.
 type parser struct {
@@ -163,7 +163,7 @@ func (p *parser) head(part []byte) error {
 }
 
 func (p *parser) ints(row ints) error {
-	if !row.sound() {
+	if !row.valid() {
 		return errors.New("invalid row of integers")
 	}
 	p.members = row.len()
@@ -176,7 +176,7 @@ func (p *parser) packed(part pack.Seq) error {
 		return errors.New("invalid small set")
 	}
 	if !part.Distinct(p.members, 1, p.hasher.Hash) {
-		return errTwice
+		return errDuplicate
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 			part = part[:0].Append(f.Name, f.Value)
 			if f.Expires != 0 {
 				var buf [timeSize]byte
-				part = part.Append(stamp(f.Expires, &buf))
+				part = part.Append(encodeTime(f.Expires, &buf))
 			}
 			err = fn(part)
 		}
@@ -61,7 +61,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(kit *dict.Kit) *Loader { return &Loader{parser{hasher: kit.Hasher}, New(kit)} }
+func NewLoader(ws *dict.Kit) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -94,18 +94,18 @@ func (l *Loader) Done() (*Map, error) {
 // load adds a field to a large hash. Fields arrive in table order unless the cluster's hash key has
 // changed.
 func (m *Map) load(f Field) error {
-	if f.Expires != 0 || m.fading != nil {
-		if _, there := m.fetch(f.Name); there {
-			return errTwice
+	if f.Expires != 0 || m.expiring != nil {
+		if _, exists := m.fetch(f.Name); exists {
+			return errDuplicate
 		}
 	}
 	if f.Expires != 0 {
-		m.putFading(f)
+		m.putExpiring(f)
 		return nil
 	}
-	c, pos := &m.kit.Cursor, m.kit.Position(f.Name)
+	c, pos := &m.ws.Cursor, m.ws.Position(f.Name)
 	if !c.SeekEnd(m.large, pos, f.Name) && c.Seek(m.large, pos, f.Name, nil) {
-		return errTwice
+		return errDuplicate
 	}
 	c.Put(f.Name, nil, f.Value, nil)
 	m.bytes += cost(len(f.Name), len(f.Value))
@@ -136,14 +136,14 @@ func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{hasher: v.hasher}
 	if v.names.Done() {
-		return errTwice
+		return errDuplicate
 	}
 	return err
 }
 
 var (
-	errTwice  = errors.New("hash with the same field twice")
-	errExpiry = errors.New("hash with an invalid expiry time")
+	errDuplicate = errors.New("hash with the same field twice")
+	errExpiry    = errors.New("hash with an invalid expiry time")
 )
 
 // parser decodes and validates the parts of one hash.
@@ -223,7 +223,7 @@ func (p *parser) small(part pack.Seq) error {
 		}
 	}
 	if !part.Distinct(p.fields, stride, p.hasher.Hash) {
-		return errTwice
+		return errDuplicate
 	}
 	return nil
 }

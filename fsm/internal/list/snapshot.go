@@ -19,7 +19,7 @@ const (
 
 const (
 	// maxPart limits the element bytes in one part.
-	maxPiece = 8 << 10
+	maxPart = 8 << 10
 	// maxElement is the maximum length of an element.
 	maxElement = math.MaxInt32
 )
@@ -37,7 +37,7 @@ func (l *List) Parts(fn func(part []byte) error) (err error) {
 		return err
 	}
 	l.Ascend(0, func(v []byte) bool {
-		if len(v) > maxPacked || len(part)+pack.Size(len(v)) > maxPiece {
+		if len(v) > maxPacked || len(part)+pack.Size(len(v)) > maxPart {
 			err = flush()
 		}
 		if err == nil && len(v) > maxPacked {
@@ -54,10 +54,10 @@ func (l *List) Parts(fn func(part []byte) error) (err error) {
 }
 
 func largeParts(v []byte, fn func(part []byte) error) error {
-	part := make([]byte, 0, 1+binary.MaxVarintLen64+maxPiece)
+	part := make([]byte, 0, 1+binary.MaxVarintLen64+maxPart)
 	part = binary.AppendUvarint(append(part, kindLarge), uint64(len(v)))
 	for len(v) > 0 {
-		n := min(len(v), maxPiece)
+		n := min(len(v), maxPart)
 		if err := fn(append(part, v[:n]...)); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (l *Loader) Add(part []byte) error {
 		l.l.PushBack(v)
 	}
 	if long != nil {
-		l.more(long)
+		l.appendLong(long)
 	}
 	return nil
 }
@@ -102,14 +102,14 @@ func (l *Loader) Done() (*List, error) {
 }
 
 // initialLongCap is the initial buffer size for a long element.
-const firstRoom = 1 << 20
+const initialLongCap = 1 << 20
 
 // appendLong adds the next bytes of a long element.
-func (l *Loader) more(b []byte) {
+func (l *Loader) appendLong(b []byte) {
 	if have := len(l.long); have+len(b) > cap(l.long) {
 		// Grow geometrically rather than trusting the declared length.
-		room := min(have+len(b)+l.left, max(firstRoom, 8*have))
-		l.long = bigcopy.Append(make([]byte, 0, room), l.long)
+		size := min(have+len(b)+l.left, max(initialLongCap, 8*have))
+		l.long = bigcopy.Append(make([]byte, 0, size), l.long)
 	}
 	if l.long = append(l.long, b...); l.left == 0 {
 		l.l.adoptLong(l.long)

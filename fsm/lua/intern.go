@@ -2,15 +2,14 @@ package lua
 
 import "strings"
 
-// knownNames are names that many scripts use.
+// knownNames are identifiers that are common in scripts.
 const knownNames = `KEYS ARGV redis call pcall error_reply status_reply sha1hex log setresp replicate_commands ok err
 tonumber tostring type next pairs ipairs unpack select error assert setmetatable getmetatable rawget rawset rawequal xpcall
 string sub len rep format find match gmatch gsub byte char lower upper reverse
 table insert remove concat sort getn maxn math floor ceil max min abs random randomseed pow sqrt fmod huge
 cjson encode decode null cmsgpack pack struct bit band bor bxor lshift rshift n __index __newindex`
 
-// known has one object for each of them. A script finds a name in a table faster if both have the same
-// object.
+// known interns knownNames, so that table lookups can compare them by pointer.
 var known = newKnown()
 
 func newKnown() (table [1024]*object) {
@@ -25,7 +24,7 @@ func newKnown() (table [1024]*object) {
 	return table
 }
 
-// knownObject returns the one object of a name, or nil.
+// knownObject returns the interned object for name, or nil.
 func knownObject(name string, hash uint32) *object {
 	for i := hash % uint32(len(known)); known[i] != nil; i = (i + 1) % uint32(len(known)) {
 		if o := known[i]; o.hash == hash && o.text == name {
@@ -35,7 +34,7 @@ func knownObject(name string, hash uint32) *object {
 	return nil
 }
 
-// useKnown replaces the keys of a table by the objects that scripts have for them.
+// useKnown replaces t's keys with their interned objects.
 func (t *Table) useKnown() {
 	for i := range t.nodes {
 		key := &t.nodes[i].key

@@ -2,67 +2,68 @@ package lua
 
 import "math"
 
-// census goes through all that a script can reach. All replicas find the same.
-type census struct {
-	mark  uint16 // of the objects that it has seen
-	bytes int64
-	found []*object // whose values were not looked at yet
+// marker traverses everything a script can reach, like the mark phase of a garbage collector. The
+// result is the same on all replicas.
+type marker struct {
+	mark     uint16 // stamped on visited objects
+	bytes    int64
+	worklist []*object // worklist of objects not yet scanned
 
 	keep bool
-	all  []*object // if keep is set
+	all  []*object // every visited object, if keep is set
 }
 
-// alive returns how many bytes the script uses. That includes what Natives have allocated, but for
-// the last bytes, which the running one is asking for.
-func (s *State) alive(wanted int64) int64 {
+// liveBytes returns the script's live memory. It includes the allocations of running Natives,
+// except for the wanted bytes being requested.
+func (s *State) liveBytes(wanted int64) int64 {
 	m := s.Meter
-	c := s.census()
+	c := s.mark()
 	if s.running.inNative() {
-		c.bytes += m.paid - m.bytes - m.began - wanted
+		c.bytes += m.granted - m.bytes - m.nativeStart - wanted
 	}
 	return c.bytes + m.waiting
 }
 
-func (s *State) census() *census {
-	if s.counts++; s.counts == 0 {
-		s.Meter.over = Limit("script fills its memory too often")
+func (s *State) mark() *marker {
+	if s.recounts++; s.recounts == 0 {
+		s.Meter.err = Limit("script fills its memory too often")
 	}
-	c := &census{mark: s.counts}
+	c := &marker{mark: s.recounts}
 	s.visit(c)
 	return c
 }
 
-// Keep says that all that there is now belongs to every run to come. It begins such a run.
+// SetBaseline makes all current objects shared by every future run, and starts a new run.
 func (s *State) Keep() {
 	limits := s.limits
-	s.limits.Steps, s.kept = 1<<62, nil
+	s.limits.Steps, s.baseline = 1<<62, nil
 	s.Reset()
-	s.counts = math.MaxUint16 // what an earlier run has made may still have the low marks of its counts
-	c := &census{mark: s.counts, keep: true}
+	s.recounts = math.MaxUint16 // objects from earlier runs may still carry low marks
+	c := &marker{mark: s.recounts, keep: true}
 	s.visit(c)
 	for _, o := range c.all {
 		switch {
 		case o.kind == String:
-			o.hash = hashText(o.text) // or the first run that needs it would pay for it
+			o.hash = hashText(o.text) // otherwise the first run to need the hash would be charged for it
 		case o.table != nil:
-			o.table.kept = true
+			o.table.baseline = true
 			o.table.useKnown()
 		case o.fn != nil:
 			for _, u := range o.fn.upvalues {
-				u.kept = true
+				u.baseline = true
 			}
 		}
 		if o.kind != String {
-			s.Meter.number(o)
+			s.Meter.objectID(o)
 		}
 	}
-	s.kept, s.objects, s.limits = c.all, s.Meter.objects, limits
-	s.reused = &reused{} // the old one is in use for good
+	s.baseline, s.objects, s.limits = c.all, s.Meter.objects, limits
+	s.reused = &reused{} // the old cache is now part of the baseline
 	s.Meter.changed = false
 	s.Reset()
 }
 
-func (s *State) visit(c *census) {
+func (s *State) visit(c *marker) {
 	c.value(TableOf(s.Globals))
 	if s.Strings != nil {
 		c.value(TableOf(s.Strings))
@@ -75,14 +76,14 @@ func (s *State) visit(c *census) {
 		c.values(call.results)
 		clear(call.results[len(call.results):cap(call.results)])
 	}
-	clear(s.calls[s.natives:]) // with what Natives that have returned left in them
+	clear(s.calls[s.natives:]) // drop values left by Natives that have returned
 	s.calls = s.calls[:s.natives]
-	for n := len(c.found); n > 0; n = len(c.found) {
+	for n := len(c.worklist); n > 0; n = len(c.worklist) {
 		if s.Meter.Step(4) != nil {
 			return
 		}
-		o := c.found[n-1]
-		c.found = c.found[:n-1]
+		o := c.worklist[n-1]
+		c.worklist = c.worklist[:n-1]
 		switch {
 		case o.table != nil:
 			s.Meter.Step((len(o.table.array) + len(o.table.nodes)) / 4)
@@ -97,7 +98,7 @@ func (s *State) visit(c *census) {
 	}
 }
 
-func (c *census) value(v Value) {
+func (c *marker) value(v Value) {
 	o := v.ref
 	if o == nil || o.shared || o.seen == c.mark {
 		return
@@ -110,16 +111,16 @@ func (c *census) value(v Value) {
 		c.bytes += int64(textSize + len(o.text))
 		return
 	}
-	c.found = append(c.found, o)
+	c.worklist = append(c.worklist, o)
 }
 
-func (c *census) values(list []Value) {
+func (c *marker) values(list []Value) {
 	for _, v := range list {
 		c.value(v)
 	}
 }
 
-func (c *census) table(t *Table) {
+func (c *marker) table(t *Table) {
 	c.bytes += int64(t.size())
 	if t.Meta != nil {
 		c.value(TableOf(t.Meta))
@@ -131,7 +132,7 @@ func (c *census) table(t *Table) {
 	}
 }
 
-func (c *census) function(f *Function) {
+func (c *marker) function(f *Function) {
 	c.bytes += int64(functionSize + 8*len(f.upvalues))
 	c.values(f.holds)
 	for _, u := range f.upvalues {
@@ -147,9 +148,9 @@ func (c *census) function(f *Function) {
 	}
 }
 
-// stack looks at the values of a coroutine, and forgets what has been left behind above them.
-func (c *census) stack(t *coroutine) {
-	c.bytes += int64(coroutineSize + max(0, t.room-first)*valueSize)
+// stack marks a coroutine's live values and clears the stale slots above them.
+func (c *marker) stack(t *coroutine) {
+	c.bytes += int64(coroutineSize + max(0, t.charged-initialStack)*valueSize)
 	end := t.top
 	if t.depth > 0 {
 		end = max(end, t.frames[t.depth-1].end)

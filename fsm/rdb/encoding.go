@@ -9,17 +9,16 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// The two upper bits of a length's first byte say how long the length is. Source:
-// redis/src/rdb.h.
+// The top two bits of a length's first byte select its encoding. Source: redis/src/rdb.h.
 const (
-	len6   = 0 // the other 6 bits
-	len14  = 1 // those 6 and the next byte, big-endian
+	len6   = 0 // the remaining 6 bits
+	len14  = 1 // the remaining 6 bits and the next byte, big-endian
 	len32  = 0x80
 	len64  = 0x81
-	number = 3 // not a length: the other bits are one of the codes of a string
+	number = 3 // not a length: the remaining bits are a string encoding
 )
 
-// The codes of strings that are stored in another form.
+// Special string encodings.
 const (
 	codeInt8 = iota
 	codeInt16
@@ -39,29 +38,29 @@ func appendLength(dst []byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, len64), n)
 }
 
-// writer appends a payload, or the next part of a file.
+// writer encodes a payload or part of a file.
 type writer struct {
 	b     []byte
 	start int
 	lzf   compressor
-	file  *File // takes what has gathered in b; nil for a payload
+	file  *File // drains b; nil for a payload
 }
 
-// newWriter begins a payload with this form.
+// newWriter starts a payload of the given form.
 func newWriter(dst []byte, form byte) *writer {
 	return &writer{b: append(dst, form), start: len(dst)}
 }
 
-// end closes the payload.
+// end appends the version and checksum and returns the payload.
 func (w *writer) end(version uint16) []byte {
 	w.b = binary.LittleEndian.AppendUint16(reserve(w.b, footer), version)
 	return binary.LittleEndian.AppendUint64(w.b, checksum(w.b[w.start:]))
 }
 
-// maxHead is more bytes than come between two strings: a code, lengths, and a score or a time.
+// maxHead bounds the bytes between two strings: a code, lengths, and a score or time.
 const maxHead = 64
 
-// reserve makes room for n bytes in a long buffer, which append would copy without preemption.
+// reserve grows a large buffer preemptibly by n bytes; append would copy it without preemption.
 func reserve(b []byte, n int) []byte {
 	if len(b) <= bigcopy.Chunk {
 		return b
@@ -69,14 +68,14 @@ func reserve(b []byte, n int) []byte {
 	return bigcopy.Grow(b, n)
 }
 
-// more is called between the items of a value, so that a file's need not fit in memory. It
-// says whether there is a point in writing more.
+// more must be called between the items of a value, so that a file can flush. It reports whether
+// writing should continue.
 func (w *writer) more() bool { return w.file == nil || w.file.spill() }
 
 func (w *writer) length(n uint64) { w.b = appendLength(w.b, n) }
 
-// string writes a string: as a number if it is the text of a small one, compressed if
-// that makes it shorter. Source: redis/src/rdb.c:rdbSaveRawString.
+// string writes s, as an integer if it is a small number, or compressed if that saves space.
+// Source: redis/src/rdb.c:rdbSaveRawString.
 func (w *writer) string(s []byte) {
 	if w.file != nil && len(s) > longString {
 		w.length(uint64(len(s)))
@@ -103,7 +102,7 @@ func (w *writer) string(s []byte) {
 	w.b = bigcopy.Append(w.b, s)
 }
 
-// strings writes a count and that many strings.
+// strings writes the count n and then the strings.
 func (w *writer) strings(n int, each func(fn func(s []byte) bool)) {
 	w.length(uint64(n))
 	each(func(s []byte) bool {
@@ -122,24 +121,24 @@ func appendInteger(dst []byte, n int64) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, number<<6|codeInt32), uint32(n))
 }
 
-// reader reads the inside of a payload, which may come from anywhere. At the first
-// invalid thing it becomes bad. What it returns after that means nothing.
+// reader decodes an untrusted payload. The first error sets bad, after which results are
+// meaningless.
 type reader struct {
-	rest []byte
-	room int // bytes that it may still allocate
-	bad  bool
-	text []byte // for the texts of numbers
+	rest   []byte
+	budget int // remaining allocation budget in bytes
+	bad    bool
+	text   []byte // backing store for formatted integers
 
-	only74 bool   // see Decode74
-	odd    bool   // a listpack had an edge (see appendBack), or was a node without entries
-	parts  *parts // nil if the value is wanted whole
+	only74      bool   // see Decode74
+	nonPortable bool   // saw an edge item (see appendBack) or an empty stream node
+	parts       *parts // nil when decoding the whole value at once
 }
 
-// refuse makes the reader bad if is says that the data is invalid. The argument may
-// itself read: it is evaluated first, so an error found there is not lost.
-func (r *reader) refuse(is bool) { r.bad = r.bad || is }
+// failIf marks the reader bad if cond is true. cond may itself read; errors from that are
+// preserved.
+func (r *reader) failIf(cond bool) { r.bad = r.bad || cond }
 
-// take returns the next n bytes.
+// take consumes the next n bytes.
 func (r *reader) take(n uint64) []byte {
 	if r.bad || n > uint64(len(r.rest)) {
 		r.bad = true
@@ -157,7 +156,7 @@ func (r *reader) byte() byte {
 	return 0
 }
 
-// lengthOr reads a length, or the code of a string.
+// lengthOr reads a length or, if code is true, a string encoding.
 func (r *reader) lengthOr() (n uint64, code bool) {
 	first := r.byte()
 	switch first >> 6 {
@@ -184,12 +183,12 @@ func (r *reader) lengthOr() (n uint64, code bool) {
 
 func (r *reader) length() uint64 {
 	n, code := r.lengthOr()
-	r.refuse(code)
+	r.failIf(code)
 	return n
 }
 
-// count reads how many things follow. Each takes at least size bytes, so the payload's
-// length limits what is allocated for them.
+// count reads an item count. Each item takes at least size bytes, so the payload length bounds
+// allocations.
 func (r *reader) count(size int) int {
 	n := r.length()
 	if r.bad || n > uint64(len(r.rest)/size) {
@@ -199,17 +198,17 @@ func (r *reader) count(size int) int {
 	return int(n)
 }
 
-// string reads a string. It may point into the payload. No snapshot with a longer one than
-// MaxValue could be loaded.
+// string reads a string, which may alias the payload. It rejects strings above MaxValue, which a
+// snapshot could not reload.
 func (r *reader) string() []byte { return r.stringUpTo(MaxValue) }
 
-// packedString reads a string that is a listpack, which is longer than its longest item.
+// packedString reads a listpack, which may exceed MaxValue because of its overhead.
 func (r *reader) packedString() []byte { return r.stringUpTo(math.MaxInt32) }
 
-func (r *reader) stringUpTo(most uint64) []byte {
+func (r *reader) stringUpTo(limit uint64) []byte {
 	n, code := r.lengthOr()
 	if !code {
-		r.refuse(n > most)
+		r.failIf(n > limit)
 		return r.take(n)
 	}
 	var b []byte
@@ -226,7 +225,7 @@ func (r *reader) stringUpTo(most uint64) []byte {
 		}
 	case codeLZF:
 		packed, size := r.length(), r.length()
-		if b = r.take(packed); b != nil && size <= most && r.allocate(size) {
+		if b = r.take(packed); b != nil && size <= limit && r.allocate(size) {
 			if b = decompress(b, int(size)); b != nil {
 				return b
 			}
@@ -236,35 +235,35 @@ func (r *reader) stringUpTo(most uint64) []byte {
 	return nil
 }
 
-// number returns the text of a number.
+// number formats n as text.
 func (r *reader) number(n int64) []byte {
-	const longest, many = 20, 50
-	if !r.allocate(longest) {
+	const maxIntLen, batch = 20, 50
+	if !r.allocate(maxIntLen) {
 		return nil
 	}
-	if cap(r.text)-len(r.text) < longest {
-		r.text = make([]byte, 0, longest*many)
+	if cap(r.text)-len(r.text) < maxIntLen {
+		r.text = make([]byte, 0, maxIntLen*batch)
 	}
 	start := len(r.text)
 	r.text = strconv.AppendInt(r.text, n, 10)
 	return r.text[start:len(r.text):len(r.text)]
 }
 
-// allocate takes n bytes from the room, if there are as many.
+// allocate charges n bytes to the budget and reports whether they fit.
 func (r *reader) allocate(n uint64) bool {
-	if r.bad || n > uint64(r.room) {
+	if r.bad || n > uint64(r.budget) {
 		r.bad = true
 		return false
 	}
-	r.room -= int(n)
+	r.budget -= int(n)
 	return true
 }
 
-// strings reads a count and that many strings, times each.
+// strings reads a count n and then n*each strings.
 func (r *reader) strings(o *Object, each int) {
 	n := r.count(each)
 	if r.parts == nil {
-		if r.refuse(n*each*itemSize > r.room); r.bad {
+		if r.failIf(n*each*itemSize > r.budget); r.bad {
 			return
 		}
 		o.Items = make([][]byte, 0, n*each)
@@ -276,5 +275,5 @@ func (r *reader) strings(o *Object, each int) {
 	}
 }
 
-// itemSize is the memory that an item's header takes.
+// itemSize is the size of a slice header.
 const itemSize = 24

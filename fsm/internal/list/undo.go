@@ -5,18 +5,18 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // Track records all further changes in log, which must be active.
 func (l *List) Track(log *dict.Log) { l.log = log }
 
-func (l *List) noteInsert(i int) {
+func (l *List) logInsert(i int) {
 	if l.log.Full() {
-		l.noteAll()
+		l.logAll()
 		return
 	}
 	l.log.Note(func() { l.Delete(i, i+1) })
 }
 
 // logReplace logs element i before it is replaced.
-func (l *List) noteOld(i int, old []byte) {
+func (l *List) logReplace(i int, old []byte) {
 	if l.log.Full() {
-		l.noteAll()
+		l.logAll()
 		return
 	}
 	old = l.log.Copy(old)
@@ -24,11 +24,11 @@ func (l *List) noteOld(i int, old []byte) {
 }
 
 // maxLoggedDeletes is the largest deletion that is logged element by element.
-const mostDeleted = 16
+const maxLoggedDeletes = 16
 
-func (l *List) noteDelete(from, to int) {
-	if to-from > mostDeleted || l.log.Full() {
-		l.noteAll()
+func (l *List) logDelete(from, to int) {
+	if to-from > maxLoggedDeletes || l.log.Full() {
+		l.logAll()
 		return
 	}
 	l.Ascend(from, func(v []byte) bool {
@@ -40,7 +40,7 @@ func (l *List) noteDelete(from, to int) {
 }
 
 // logAll snapshots the list by starting a new epoch, and stops logging individual changes.
-func (l *List) noteAll() {
+func (l *List) logAll() {
 	before := *l
 	l.log.Note(func() { *l = before })
 	l.log = nil
