@@ -104,16 +104,16 @@ func (n *Node) Members() []api.MemberStatus { return n.status.members() }
 // Status returns the cluster status, polling the other members for their progress.
 func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
 
-// Holders returns the number of followers that have stored index durably. It fails on a follower.
+// ReplicaAcks returns the number of followers that have stored index durably. It fails on a follower.
 func (n *Node) Holders(index uint64) (int, error) { return n.acks.Count(index) }
 
-// AwaitHolders calls notify once want followers have stored index, or this node is no longer the
+// AwaitReplicaAcks calls notify once want followers have stored index, or this node is no longer the
 // leader.
 func (n *Node) AwaitHolders(index uint64, want int, notify func()) (stop func()) {
 	return n.acks.Await(index, want, notify)
 }
 
-// AskHolders is like Holders but works on any node. The leader waits briefly for the count to reach
+// QueryReplicaAcks is like ReplicaAcks but works on any node. The leader waits briefly for the count to reach
 // want.
 func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
 	return n.acks.Query(ctx, write.AckRequest{index, want})
@@ -152,11 +152,11 @@ func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.C
 // Transfer transfers leadership to the voter id; "" picks the best candidate.
 func (n *Node) Transfer(ctx context.Context, id string) error { return n.transferer.Transfer(ctx, id) }
 
-// HandOver transfers leadership if this node is the leader and there is another voter; led reports
+// StepDown transfers leadership if this node is the leader and there is another voter; led reports
 // whether it tried. Commands that arrive during the transfer wait and are then redirected.
 func (n *Node) HandOver(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
 
-// TakeLeave notifies the other members of a graceful shutdown, so they do not log warnings. It
+// AnnounceShutdown notifies the other members of a graceful shutdown, so they do not log warnings. It
 // waits only briefly for them.
 func (n *Node) TakeLeave(ctx context.Context) { n.peers.AnnounceShutdown(ctx) }
 

@@ -97,7 +97,9 @@ func testWhenAuditClearsMarker(t *testing.T) {
 		if err := a.divergence.Set(datadir.Divergence{Index: 5}); err != nil {
 			t.Fatal(err)
 		}
-		a.divergence.Swapped = tt.taken
+		if tt.taken {
+			a.divergence.Replaced(0)
+		}
 		if err := a.auditor.ApplyResult(tt.r); err != nil {
 			t.Fatal(err)
 		}

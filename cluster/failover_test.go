@@ -202,9 +202,8 @@ func testEvidenceIsPerTerm(t *testing.T) {
 		t.Fatal("not transferred")
 	}
 	s := others[1].elector
-	s.Mu.Lock()
-	s.Ended, s.Since = before, time.Now().Add(time.Hour)
-	s.Mu.Unlock()
+	s.MarkEnded(replica.LeaderTerm{}, time.Time{})
+	s.MarkEnded(before, time.Now().Add(time.Hour))
 	eventually(t, "the new leader is known", func() bool { now, ok := others[1].state.LeaderTerm(); return ok && now.Leader == others[0].cfg.NodeID })
 	if s.Vacant(before) {
 		t.Error("the seat of an earlier leader is vacant though another leads")

@@ -34,7 +34,7 @@ import (
 )
 
 // Node is a member of a cluster, or an uninitialized node that may become one. It delegates to its
-// parts, which are created in wire.go and never refer back to the Node.
+// parts, which are created in wire.go. No part holds a reference to the Node.
 type Node struct {
 	cfg      Config
 	state    *replica.State

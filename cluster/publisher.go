@@ -35,7 +35,7 @@ func (p *publisher) run() {
 		switch now, stillLeads := p.role(); {
 		case stillLeads != nil:
 			p.hub.Lead(now.Term, stillLeads, p.followers())
-			p.awaitStepDown(stillLeads)
+			_ = p.state.Changed.Until(p.tasks.Ctx, func() bool { return !stillLeads() })
 			p.hub.Rest()
 		case now.Leader != "":
 			p.follow(now)
@@ -84,21 +84,6 @@ func (p *publisher) followers() (ids []string) {
 // connected since has restarted.
 func (p *publisher) exited(id string) bool {
 	return p.peers.Liveness.ConnRefused(id) && !p.trans.Linked(id)
-}
-
-// awaitStepDown waits until this node is no longer the leader.
-func (p *publisher) awaitStepDown(stillLeads func() bool) {
-	for {
-		changed := p.state.Changed.C()
-		if !stillLeads() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-p.tasks.Ctx.Done():
-			return
-		}
-	}
 }
 
 // backoff waits before reconnecting to the leader.

@@ -16,10 +16,10 @@ import (
 // Loading reports whether Start has yet to restore the node's state.
 func (n *Node) Loading() bool { return n.state.Loading.Load() }
 
-// LeadersUsers returns the ACL revision from a recent leader hint.
+// LeaderACLRevision returns the ACL revision from a recent leader hint.
 func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.UsersRevision() }
 
-// Scout polls the other members for leader hints until ctx is done. It may be called before Start.
+// PollLeaderHints polls the other members for leader hints until ctx is done. It may be called before Start.
 func (n *Node) Scout(ctx context.Context) {
 	members, _ := n.book.Members(0)
 	var scouts sync.WaitGroup

@@ -68,8 +68,8 @@ func testACLHintOutlastsLeader(t *testing.T) {
 	_, leader, others := longTimeoutTrio(t)
 	tn := others[0]
 	tn.reopen(t, func(*Config) {})
+	start := time.Now()
 	tn.scout(t)
-	asked := tn.hints.Current.Load()
 	leader.trans.Handle(rpc.KindLeaderHint, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
 		return nil, api.ErrNoLeader
 	})
@@ -77,7 +77,7 @@ func testACLHintOutlastsLeader(t *testing.T) {
 		_, _, known := tn.Leader()
 		return !known
 	})
-	if _, ok := tn.LeadersUsers(); !ok && asked != nil && time.Since(asked.Requested) < 3*time.Second {
+	if _, ok := tn.LeadersUsers(); !ok && time.Since(start) < 3*time.Second {
 		t.Error("it has forgotten what the leader said of the users")
 	}
 	eventually(t, "it gives up that word in the end", func() bool {

@@ -82,12 +82,8 @@ func (t *termOpener) electSelf(r *replica.RaftNode) {
 	}
 	ctx, cancel := context.WithTimeout(t.tasks.Ctx, t.timing.Heartbeat) // the election timeout takes over after this
 	defer cancel()
-	for changed := t.state.Changed.C(); !t.trans.Admitted(); changed = t.state.Changed.C() {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
+	if t.state.Changed.Until(ctx, t.trans.Admitted) != nil {
+		return
 	}
 	t.trans.Stand(ctx, func() bool { return r.State() == raft.Follower })
 }

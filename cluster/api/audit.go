@@ -4,27 +4,26 @@ package api
 type Verdict string
 
 const (
-	// AuditOK: the node's state is right, or all nodes' are.
+	// AuditOK means that the node's state, or every node's, is correct.
 	AuditOK Verdict = "ok"
-	// AuditDiffers: the node's state is wrong, or some node's is.
+	// AuditDiffers means that the node, or some node, has diverged.
 	AuditDiffers Verdict = "differs"
-	// AuditIncomplete: no node of the cluster differs, but not all have answered.
+	// AuditIncomplete means that no node differs, but some did not respond.
 	AuditIncomplete Verdict = "incomplete"
-	// AuditUndecided: the nodes' states differ, and none is that of a majority of the
-	// voters, because some voters have not answered. A node has this verdict if it did
-	// answer.
+	// AuditUndecided means that the states differ and no state has a majority, because some voters
+	// did not respond. It is also the verdict of each node that did respond.
 	AuditUndecided Verdict = "undecided"
-	// AuditUnknown: the node was not reached, or was too far behind.
+	// AuditUnknown means that the node was unreachable or too far behind.
 	AuditUnknown Verdict = "unknown"
 )
 
-// AuditReport compares the replicas' states at one index of the log.
+// AuditReport is the result of comparing the replicas' states at one log index.
 type AuditReport struct {
-	Index   uint64 // the index
+	Index   uint64
 	Time    int64  // Unix seconds
-	Digest  string // of the right state, SHA-256 in hexadecimal
+	Digest  string // hex SHA-256 of the correct state
 	Verdict Verdict
-	Nodes   []NodeDigest // ordered by id
+	Nodes   []NodeDigest // sorted by ID
 }
 
 // NodeDigest is one node's result in an audit.

@@ -25,8 +25,8 @@ type progress struct {
 	replies []byte
 }
 
-// Advance drops the first n commands, which an entry has applied before its budget ran out.
-// Done later receives their replies in front of the others.
+// Advance drops the first n commands, which an entry applied before its budget ran out. Their
+// replies are prepended to the reply that Done later receives.
 func (p *Proposal) Advance(n int, replies []byte) {
 	if n == 0 {
 		return

@@ -7,40 +7,40 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// The errors that tell the outcome of a request. Exactly one function, session.wireError,
-// turns them into replies.
+// Request outcomes. Except for ErrUnknownOutcome, each guarantees that the command was not applied.
+// Package session translates them into replies, in one place.
 var (
-	// ErrNoLeader: no leader was found in time. Nothing was done.
+	// ErrNoLeader means that no leader was found in time.
 	ErrNoLeader = errors.New("no leader")
-	// ErrUnknownOutcome: the command may have been done or not, or may still be done.
+	// ErrUnknownOutcome means that the command may have been applied, or may be applied later.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrTooLarge: the proposal is larger than an entry may be. Nothing was done.
+	// ErrTooLarge means that the proposal exceeds the size limit.
 	ErrTooLarge = errors.New("command exceeds the maximum entry size")
-	// ErrOverloaded: too much is waiting for a leader or for the disk. Nothing was done.
+	// ErrOverloaded means that too many proposals are waiting for a leader or for the disk.
 	ErrOverloaded = errors.New("too many commands waiting")
-	// ErrDiskFull: no voter has the disk space to log more. Nothing was done.
+	// ErrDiskFull means that no voter has disk space for more entries.
 	ErrDiskFull = errors.New("no space left on disk")
-	// ErrOutdated: a proposal was not forwarded, because this node leads by now, or has not applied
-	// a change of users, or the leader has ended its wait. Nothing was done. It may be proposed
-	// again after a read barrier.
+	// ErrOutdated means that a proposal was not forwarded because this node has become the leader
+	// or has not applied an ACL change, or because the leader ended its wait. The proposal may be
+	// retried after a read barrier.
 	ErrOutdated = errors.New("this node is behind")
-	// ErrShutdown: the node is going down. Nothing was done.
+	// ErrShutdown means that the node is shutting down.
 	ErrShutdown = errors.New("node is shutting down")
-	// ErrRemoved: this node was removed from its cluster, and currently knows no leader
-	// there. Nothing was done.
+	// ErrRemoved means that this node was removed from its cluster and knows no leader to redirect
+	// to.
 	ErrRemoved = errors.New("this node was removed from its cluster; connect to a member")
 )
 
-// NotLeaderError says that another node leads. Nothing was done.
+// NotLeaderError indicates that another node is the leader. The command was not applied.
 type NotLeaderError struct {
-	// Leader is the member that leads, with its announced addresses.
+	// Leader is the current leader, with its advertised addresses.
 	Leader system.Member
 }
 
 func (e *NotLeaderError) Error() string { return "not the leader; " + e.Leader.ID + " is" }
 
-// RefusedError refuses a request about membership or administration. Reason is for the
-// person who asked. Nothing was done. Final says that it is no use to ask again.
+// RefusedError rejects a membership or administrative request, which had no effect. Reason is shown
+// to the operator. Final indicates that retrying cannot help.
 type RefusedError struct {
 	Reason string
 	Final  bool

@@ -2,10 +2,10 @@ package api
 
 import "time"
 
-// Level says how old the state may be that a read sees.
+// Level is the consistency level of a read.
 type Level struct {
 	Kind LevelKind
-	// Bound is for Bounded: the read sees all that was acknowledged that long before it came.
+	// Bound is the maximum staleness of a Bounded read.
 	Bound time.Duration
 }
 
@@ -13,11 +13,11 @@ type Level struct {
 type LevelKind uint8
 
 const (
-	// Linearizable reads see all that was acknowledged before they came.
+	// Linearizable reads see every write acknowledged before they arrived.
 	Linearizable LevelKind = iota
-	// Bounded reads need the leader only if this node has not made sure lately.
+	// Bounded reads contact the leader only if the last read barrier is older than the bound.
 	Bounded
-	// Unbounded reads see what this node has, and never wait for another. Clients call them local.
+	// Unbounded reads use the local state and never wait for a peer. Clients know them as "local".
 	Unbounded
 )
 
@@ -25,14 +25,14 @@ func (k LevelKind) String() string {
 	return [...]string{Linearizable: "linearizable", Bounded: "bounded", Unbounded: "local"}[k]
 }
 
-// Reading is how a read was done.
+// Reading describes how a read was served.
 type Reading struct {
 	Kind LevelKind
-	// Age is how old its state was at most; negative if the node does not know.
+	// Age is an upper bound on the staleness of the state, or negative if unknown.
 	Age time.Duration
 }
 
-// Milliseconds returns Age, rounded up; -1 if it is not known.
+// Milliseconds returns Age rounded up to milliseconds, or -1 if it is unknown.
 func (r Reading) Milliseconds() int64 {
 	if r.Age < 0 {
 		return -1
@@ -40,11 +40,12 @@ func (r Reading) Milliseconds() int64 {
 	return (r.Age + time.Millisecond - 1).Milliseconds()
 }
 
-// Freshness says how old a node's state is at most.
+// Freshness bounds the staleness of a node's state.
 type Freshness struct {
-	// Age is how long ago the newest read barrier began that has succeeded: all that was
-	// acknowledged before is applied here. It is negative if there was none.
+	// Age is the time since the start of the latest successful read barrier, or negative if there
+	// was none. Every write acknowledged before that start is applied locally.
 	Age time.Duration
-	// Then is the leader's clock at that barrier, and Now an estimate of it, in Unix milliseconds.
+	// Then is the leader's clock at that barrier, and Now estimates its current value. Both are
+	// Unix milliseconds.
 	Then, Now int64
 }

@@ -6,19 +6,18 @@ import (
 	"strings"
 )
 
-// The items of a join list that are not HOST:PORT.
+// Prefixes of join list items other than HOST:PORT.
 const (
-	// JoinService begins the name of SRV records: srv=_raft._tcp.kv.example.
+	// JoinService introduces an SRV name: srv=_raft._tcp.kv.example.
 	JoinService = "srv="
-	// JoinExpect begins the number of nodes of a new cluster: expect=3.
+	// JoinExpect introduces the size of a new cluster: expect=3.
 	JoinExpect = "expect="
 )
 
-// MaxSeeds is how many addresses one name of a join list may stand for.
+// MaxSeeds is the maximum number of addresses that one name in a join list may resolve to.
 const MaxSeeds = 64
 
-// Expected returns how many nodes a join list says that a new cluster has, or 0 if it does not
-// say.
+// Expected returns the cluster size given by expect= in a join list, or 0 if there is none.
 func Expected(join []string) (nodes int, err error) {
 	for _, item := range join {
 		text, ok := strings.CutPrefix(item, JoinExpect)

@@ -1,13 +1,13 @@
 package api
 
-// Message is one that a client has published.
+// Message is a pub/sub message.
 type Message struct {
-	Shard   bool // to a shard channel
+	Shard   bool // published to a shard channel
 	Channel []byte
 	Payload []byte
-	// Client is the publisher's number on the node that it is connected to. That client gets
-	// its reply before the message. 0 is nobody.
+	// Client is the publisher's client ID on its own node, or 0. That client gets its reply before
+	// the message.
 	Client int64
-	// Receivers is how many clients of the publisher's node got it, once for each subscription.
+	// Receivers counts the deliveries on the publisher's node, one per matching subscription.
 	Receivers int
 }

@@ -1,19 +1,19 @@
 package api
 
-// Ports is how a member serves Redis clients, beyond the address that it has in the log. Members
-// tell each other. An address is host:port, and empty if the member has no such port.
+// Ports describes a member's client listeners other than the address in the log. Members exchange
+// it directly. Each address is host:port, or empty if there is no such listener.
 type Ports struct {
-	// Standalone says that its main port looks like a single Redis, and not like a cluster.
+	// Standalone indicates that the main port presents a standalone Redis instead of a cluster.
 	Standalone bool   `json:",omitempty"`
-	Forward    string `json:",omitempty"` // looks like a single Redis
-	Sentinel   string `json:",omitempty"` // looks like a Sentinel
-	Outside    string `json:",omitempty"` // the main port's twin for clients in another network
+	Forward    string `json:",omitempty"` // presents a standalone Redis
+	Sentinel   string `json:",omitempty"` // presents a Sentinel
+	Outside    string `json:",omitempty"` // like the main port, for clients in another network
 }
 
-// Referral says as what SENTINEL has just named a node to a client.
+// Referral is the role in which SENTINEL recently advertised a node to a client.
 type Referral uint8
 
-// The referrals.
+// Referral values.
 const (
 	NotReferred Referral = iota
 	AsMaster

@@ -6,24 +6,24 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Role is what a node is in its cluster at the moment.
+// Role is a node's current role in its cluster.
 type Role string
 
 const (
-	// Leader takes the writes.
+	// Leader accepts writes.
 	Leader Role = "leader"
-	// Follower is a voter that follows.
+	// Follower is a voter that replicates from the leader.
 	Follower Role = "follower"
-	// Candidate is a voter that asks to become leader.
+	// Candidate is a voter that is campaigning.
 	Candidate Role = "candidate"
-	// Learner follows without a vote.
+	// Learner replicates but does not vote.
 	Learner Role = "learner"
-	// Removed was removed from its cluster. It serves no data.
+	// Removed is no longer a member and serves no data.
 	Removed Role = "removed"
-	// Diverged has a wrong state: it differs from the others' at the same index of the
-	// log. It serves no data and does not lead until it is rebuilt.
+	// Diverged has a state that differs from the other members' at the same log index. It serves no
+	// data and does not lead until it is rebuilt.
 	Diverged Role = "diverged"
-	// Down does not answer, as far as the reporting node knows.
+	// Down is unreachable from the reporting node.
 	Down Role = "down"
 )
 
@@ -31,46 +31,45 @@ const (
 type MemberStatus struct {
 	system.Member
 	Role Role
-	// Voter says whether the node has a vote, even if it is down.
+	// Voter reports whether the node is a voter, even if it is down.
 	Voter bool
-	// Alive says whether the node has answered within the last seconds. This node knows
-	// it without asking.
+	// Alive reports whether the node responded in the last few seconds. The value is cached.
 	Alive bool
-	// Missed says that the node has not answered the last question, or that its connection
-	// has ended. It may still be Alive.
+	// Missed reports that the last poll failed or the connection closed. The node may still be
+	// Alive.
 	Missed bool
-	// Heard is about its last answer, and Ports is from that. Older says that its program
-	// tells no ports; it does not know SENTINEL either.
+	// Heard and Ports come from the node's last response. Older indicates a binary that reports no
+	// ports and does not support SENTINEL.
 	Heard Heard
 	Ports Ports
 	Older bool
-	// Reachable says whether the node has answered just now. If not, MatchIndex, Lag,
-	// LastContactMS and Knows mean nothing.
+	// Reachable reports whether the node responded to this status request. If not, MatchIndex, Lag,
+	// LastContactMS and Knows are not valid.
 	Reachable     bool
 	MatchIndex    uint64
-	Lag           uint64 // how many entries it is behind the last index that the reporting node knows
+	Lag           uint64 // entries behind the last index known to the reporting node
 	LastContactMS int64
-	Knows         uint64 // the newest cluster version that its program knows; 0 if unknown
-	// Problem says why the cluster cannot rely on a node although its process answers: other members
-	// cannot connect to it, or its binary is too old. It is empty otherwise.
+	Knows         uint64 // newest supported cluster version; 0 if unknown
+	// Problem explains why a responsive node cannot be relied on: other members cannot connect to
+	// it, or its binary is too old. It is normally empty.
 	Problem string
 }
 
-// Heard is a member's last answer.
+// Heard describes a member's last response.
 type Heard struct {
-	Ago   time.Duration // since the first question, if it has never answered
-	Index uint64        // the last one in its log
+	Ago   time.Duration // time since the response, or since the first poll if there was none
+	Index uint64        // the member's last log index
 }
 
-// AnswerWait is how long a member has for an answer before it is Missed.
+// AnswerTimeout is how long a member has to respond before it is Missed.
 const AnswerWait = 500 * time.Millisecond
 
-// Status is the content of RAFT.STATUS: what one node knows without asking a majority.
+// Status is the content of RAFT.STATUS. It is one node's view and is not confirmed by a quorum.
 type Status struct {
 	NodeID    string
 	ClusterID string
-	// ClusterVersion is the version in this node's state. A node without a cluster
-	// reports the version that it would found one with.
+	// ClusterVersion is the version in this node's state. An uninitialized node reports the version
+	// that it would bootstrap with.
 	ClusterVersion uint64
 	Role           Role
 	Term           uint64
@@ -80,6 +79,6 @@ type Status struct {
 	LastLogIndex   uint64
 	SnapshotIndex  uint64
 	Slow           SlowEntry
-	Nodes          []MemberStatus // ordered by id
-	Audit          AuditReport    // the last one that this node knows of; zero if there is none
+	Nodes          []MemberStatus // sorted by ID
+	Audit          AuditReport    // latest known report; zero if there is none
 }

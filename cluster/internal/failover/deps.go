@@ -18,9 +18,10 @@ type Peers interface {
 	PollVoters(ctx context.Context) map[string]peer.Progress
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
-	Leader() (m system.Member, self bool, ok bool)
+	Leader() (m system.Member, self, ok bool)
 	Serving() (term uint64, ok bool)
 }
 

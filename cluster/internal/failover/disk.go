@@ -35,101 +35,101 @@ type DiskMonitor struct {
 // WatchHang mutes this node while its disk is hung. hashicorp/raft sends heartbeats outside its
 // main loop, so followers would otherwise wait out the hang. Once muted, they elect a new leader
 // and clients are redirected.
-func (w *DiskMonitor) WatchHang() {
-	for w.Tasks.Ctx.Err() == nil {
-		w.Tasks.AwaitTick(w.Disk.WritingSince() > 0 || w.Disk.Hung(), replica.HangCheckInterval)
-		began := w.Disk.WritingSince()
-		hanging := began > 0 && w.Disk.Now()-began > replica.HangTimeout
-		if hanging != w.Disk.Hanging.Load() {
-			w.setHanging(hanging)
+func (mon *DiskMonitor) WatchHang() {
+	for mon.Tasks.Ctx.Err() == nil {
+		mon.Tasks.AwaitTick(mon.Disk.WritingSince() > 0 || mon.Disk.Hung(), replica.HangCheckInterval)
+		began := mon.Disk.WritingSince()
+		hanging := began > 0 && mon.Disk.Now()-began > replica.HangTimeout
+		if hanging != mon.Disk.Hanging.Load() {
+			mon.setHanging(hanging)
 		}
-		if r := w.State.Raft.Load(); hanging && r != nil {
-			w.findSuccessor(r.CurrentTerm())
+		if r := mon.State.Raft.Load(); hanging && r != nil {
+			mon.findSuccessor(r.CurrentTerm())
 		}
 	}
 }
 
-func (w *DiskMonitor) setHanging(hanging bool) {
-	w.Disk.Next.Store(nil)
-	w.Disk.Hanging.Store(hanging)
-	w.Trans.Mute(hanging)
-	w.State.Changed.Broadcast()
+func (mon *DiskMonitor) setHanging(hanging bool) {
+	mon.Disk.Next.Store(nil)
+	mon.Disk.Hanging.Store(hanging)
+	mon.Trans.Mute(hanging)
+	mon.State.Changed.Broadcast()
 	if !hanging {
-		w.Log.Info("the disk answers again")
+		mon.Log.Info("the disk answers again")
 		return
 	}
-	w.Log.Error("the disk hangs: a write to the Raft log has not ended; until it does this node stores nothing and cannot lead", "after", replica.HangTimeout)
-	w.Outbox.AbortInflight() // the outcome is unknown until the disk recovers
+	mon.Log.Error("the disk hangs; this node cannot store entries or lead until the Raft log write returns", "after", replica.HangTimeout)
+	mon.Outbox.AbortInflight() // the outcome is unknown until the disk recovers
 }
 
 // findSuccessor asks the other voters which of them is the leader of term or a later term.
-func (w *DiskMonitor) findSuccessor(term uint64) {
-	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*replica.HangCheckInterval)
+func (mon *DiskMonitor) findSuccessor(term uint64) {
+	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, 4*replica.HangCheckInterval)
 	defer cancel()
 	var next *system.Member
-	for id, p := range w.Peers.PollVoters(ctx) {
+	for id, p := range mon.Peers.PollVoters(ctx) {
 		if p.Role != api.Leader || p.Term < term {
 			continue
 		}
-		if m, ok := w.Machine.Member(id); ok {
+		if m, ok := mon.Machine.Member(id); ok {
 			next, term = &m, p.Term
 		}
 	}
-	if was := w.Disk.Next.Swap(next); next != nil && (was == nil || was.ID != next.ID) {
-		w.State.Changed.Broadcast()
+	if was := mon.Disk.Next.Swap(next); next != nil && (was == nil || was.ID != next.ID) {
+		mon.State.Changed.Broadcast()
 	}
 }
 
 // WatchSpace keeps a node with a nearly full disk from leading while another voter has space. If
 // none has, writes are rejected before they reach the log, so nothing is half applied and the
 // remaining space is left for elections.
-func (w *DiskMonitor) WatchSpace() {
-	led := w.Disk.Now()
-	w.Disk.Begin()
+func (mon *DiskMonitor) WatchSpace() {
+	led := mon.Disk.Now()
+	mon.Disk.Begin()
 	var quiet replica.IdleFilter
-	for w.Tasks.Ctx.Err() == nil {
-		w.Tasks.Ticker.Await(w.Tasks.Ctx, replica.SpaceCheckInterval)
-		if w.Disk.Short() || !quiet.Skip(w.State, w.Tasks.Ticker) {
-			w.Disk.Measure()
+	for mon.Tasks.Ctx.Err() == nil {
+		mon.Tasks.Ticker.Await(mon.Tasks.Ctx, replica.SpaceCheckInterval)
+		if mon.Disk.Short() || !quiet.Skip(mon.State, mon.Tasks.Ticker) {
+			mon.Disk.Measure()
 		}
-		if _, _, ok := w.Leadership.Leader(); ok {
-			led = w.Disk.Now()
+		if _, _, ok := mon.Leadership.Leader(); ok {
+			led = mon.Disk.Now()
 		}
-		if !w.Disk.Short() || w.State.Raft.Load() == nil {
-			w.Candidacy.Abstain(replica.LacksSpace, false)
-			w.Disk.Rejecting.Store(w.Disk.Short())
+		if !mon.Disk.Short() || mon.State.Raft.Load() == nil {
+			mon.Candidacy.Abstain(replica.LacksSpace, false)
+			mon.Disk.Rejecting.Store(mon.Disk.Short())
 			continue
 		}
 		// Let nodes with more space win the election, but not forever: they may lack entries that
 		// only this node has.
-		w.Yield(w.Disk.Now()-led > w.Timing.Leaderless)
+		mon.Yield(mon.Disk.Now()-led > mon.Timing.Leaderless)
 	}
 }
 
 // Yield defers to a voter with more space, if there is one. leaderless indicates that the cluster
 // has had no leader for a long time.
-func (w *DiskMonitor) Yield(leaderless bool) {
-	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.RoundTimeout)
+func (mon *DiskMonitor) Yield(leaderless bool) {
+	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
-	better, p := w.Peers.BestSuccessor(ctx)
+	better, p := mon.Peers.BestSuccessor(ctx)
 	if p.Short {
 		better = ""
 	}
-	w.Candidacy.Abstain(replica.LacksSpace, better != "" && !leaderless)
-	w.Disk.Rejecting.Store(better == "")
-	if _, leads := w.Leadership.Serving(); !leads || better == "" {
+	mon.Candidacy.Abstain(replica.LacksSpace, better != "" && !leaderless)
+	mon.Disk.Rejecting.Store(better == "")
+	if _, leads := mon.Leadership.Serving(); !leads || better == "" {
 		return
 	}
-	if !w.transferring.CompareAndSwap(false, true) {
+	if !mon.transferring.CompareAndSwap(false, true) {
 		return // the earlier transfer may be waiting for a membership change; keep monitoring
 	}
-	w.Tasks.Go(func() {
-		defer w.transferring.Store(false)
-		w.Log.Warn("handing leadership to a node with space", "to", better)
-		ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.AdminTimeout)
+	mon.Tasks.Go(func() {
+		defer mon.transferring.Store(false)
+		mon.Log.Warn("transferring leadership to a node with free disk space", "to", better)
+		ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.AdminTimeout)
 		defer cancel()
-		if err := w.Transferer.TransferTo(ctx, better); err != nil {
-			w.Log.Warn("leadership not handed over", "to", better, "error", err)
+		if err := mon.Transferer.TransferTo(ctx, better); err != nil {
+			mon.Log.Warn("cannot transfer leadership", "to", better, "error", err)
 		}
 	})
 }

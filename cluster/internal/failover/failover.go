@@ -50,83 +50,83 @@ type Elector struct {
 	Sender atomic.Pointer[replica.LeaderTerm] // last sender of entries, possibly this node; nil if none
 	delay  atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
 
-	Mu    sync.Mutex
-	Ended replica.LeaderTerm // guarded by mu; the latest leadership known to have ended
-	Since time.Time          // guarded by mu; when that became known
+	mu    sync.Mutex
+	ended replica.LeaderTerm // guarded by mu; the latest leadership known to have ended
+	since time.Time          // guarded by mu; when that became known
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
-func (s *Elector) Init() {
-	s.lost = make(chan struct{}, 1)
+func (e *Elector) Init() {
+	e.lost = make(chan struct{}, 1)
 }
 
 // Disconnected is called when the last connection from a member closes.
-func (s *Elector) Disconnected(id string) {
-	if now, ok := s.State.LeaderTerm(); !ok || now.Leader != id {
+func (e *Elector) Disconnected(id string) {
+	if now, ok := e.State.LeaderTerm(); !ok || now.Leader != id {
 		return
 	}
 	select {
-	case s.lost <- struct{}{}:
+	case e.lost <- struct{}{}:
 	default:
 	}
 }
 
 // Run attempts a fast failover each time the leader disconnects.
-func (s *Elector) Run() {
-	s.Tasks.Go(func() { s.Stalls.Watch(s.Tasks.Ctx, s.Tasks.Ticker, s.stallCheckInterval) })
+func (e *Elector) Run() {
+	e.Tasks.Go(func() { e.Stalls.Watch(e.Tasks.Ctx, e.Tasks.Ticker, e.stallCheckInterval) })
 	for {
 		select {
-		case <-s.lost:
-		case <-s.Tasks.Ctx.Done():
+		case <-e.lost:
+		case <-e.Tasks.Ctx.Done():
 			return
 		}
-		if now, ok := s.State.LeaderTerm(); ok && now.Leader != s.State.ID {
-			s.FailOver(now)
+		if now, ok := e.State.LeaderTerm(); ok && now.Leader != e.State.ID {
+			e.FailOver(now)
 		}
 	}
 }
 
 // stallCheckInterval returns how often to check for a process stall. A node without peers delays no
 // elections, so it only needs to detect stalls as long as a disk hang.
-func (s *Elector) stallCheckInterval() time.Duration {
-	if s.State.HasPeers() {
-		return s.IdleHeartbeat()
+func (e *Elector) stallCheckInterval() time.Duration {
+	if e.State.HasPeers() {
+		return e.IdleHeartbeat()
 	}
 	return task.IdleInterval
 }
 
 // IdleHeartbeat returns the heartbeat interval for an idle follower. A longer interval leaves less
 // of the lease to absorb a stall, so it is shortened on a host that has stalled.
-func (s *Elector) IdleHeartbeat() time.Duration {
-	if s.Stalls.Steady() {
-		return 2 * s.Timing.HeartbeatInterval()
+func (e *Elector) IdleHeartbeat() time.Duration {
+	if e.Stalls.Steady() {
+		return 2 * e.Timing.HeartbeatInterval()
 	}
-	return s.Timing.HeartbeatInterval()
+	return e.Timing.HeartbeatInterval()
 }
 
 // FailOver campaigns if the leader is dead and it is this node's turn. It gives up if the leader is
 // alive or once the election timeouts take over.
-func (s *Elector) FailOver(gone replica.LeaderTerm) {
-	ctx, cancel := context.WithTimeout(s.Tasks.Ctx, 2*s.Timing.Heartbeat)
+func (e *Elector) FailOver(gone replica.LeaderTerm) {
+	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
 	defer cancel()
 	// The other followers notice at nearly the same time, so poll quickly.
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		task.Sleep(ctx, backoff)
-		if !s.ConfirmDead(ctx, gone) {
-			if !s.orphaned(gone) && !s.Vacant(gone) {
+		if !e.ConfirmDead(ctx, gone) {
+			if !e.orphaned(gone) && !e.Vacant(gone) {
 				return
 			}
 			continue // the leader may still be closing its sockets
 		}
-		if !s.eligible() {
+		if !e.eligible() {
 			return
 		}
-		rank, agreed := s.PollVoters(ctx, gone)
-		if !agreed || !s.due(rank) {
+		rank, agreed := e.PollVoters(ctx, gone)
+		if !agreed || !e.due(rank) {
 			continue
 		}
-		if s.Trans.Stand(ctx, func() bool { return s.Vacant(gone) && s.eligible() && s.State.Raft.Load().State() == raft.Follower }) {
-			s.Log.Info("the leader's process is gone: standing for election at once", "leader", gone.Leader, "term", gone.Term)
+		if e.Trans.Stand(ctx, func() bool { return e.Vacant(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower }) {
+			e.Log.Info("the leader's process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
 		}
 		return
 	}
@@ -135,92 +135,92 @@ func (s *Elector) FailOver(gone replica.LeaderTerm) {
 // ConfirmDead reports whether this node has evidence that the leader's process has exited and has
 // not heard from a leader since. Evidence never goes stale, because a restarted process is not a
 // leader.
-func (s *Elector) ConfirmDead(ctx context.Context, gone replica.LeaderTerm) bool {
-	if s.Vacant(gone) {
+func (e *Elector) ConfirmDead(ctx context.Context, gone replica.LeaderTerm) bool {
+	if e.Vacant(gone) {
 		return true
 	}
-	return s.orphaned(gone) && s.Trans.Refuses(ctx, gone.Leader) && s.recordDead(gone)
+	return e.orphaned(gone) && e.Trans.Refuses(ctx, gone.Leader) && e.recordDead(gone)
 }
 
 // recordDead records a sign that the leader has exited. It reports false if the leader is still
 // connected, in which case the sign is not evidence.
-func (s *Elector) recordDead(gone replica.LeaderTerm) bool {
+func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 	at := time.Now() // before the check, so that any later contact has a later timestamp
-	if !s.orphaned(gone) {
+	if !e.orphaned(gone) {
 		return false
 	}
-	s.MarkEnded(gone, at)
+	e.MarkEnded(gone, at)
 	return true
 }
 
 // MarkEnded records when a leadership was first known to have ended.
-func (s *Elector) MarkEnded(gone replica.LeaderTerm, at time.Time) {
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	if s.Ended != gone {
-		s.Ended, s.Since = gone, at
+func (e *Elector) MarkEnded(gone replica.LeaderTerm, at time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.ended != gone {
+		e.ended, e.since = gone, at
 	}
 }
 
 // LastEnded returns the values recorded by MarkEnded.
-func (s *Elector) LastEnded() (replica.LeaderTerm, time.Time) {
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	return s.Ended, s.Since
+func (e *Elector) LastEnded() (replica.LeaderTerm, time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.ended, e.since
 }
 
 // due reports whether the candidate with this rank may campaign now.
-func (s *Elector) due(rank int) bool {
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
-	return time.Since(s.Since) >= time.Duration(rank)*s.Timing.Stagger
+func (e *Elector) due(rank int) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return time.Since(e.since) >= time.Duration(rank)*e.Timing.Stagger
 }
 
 // orphaned reports whether gone is still the known leader but has no connection to this node. All
 // of its requests have been handled by then, because EOF is read only after the last response.
-func (s *Elector) orphaned(gone replica.LeaderTerm) bool {
-	now, ok := s.State.LeaderTerm()
-	return ok && now == gone && !s.Trans.Linked(gone.Leader)
+func (e *Elector) orphaned(gone replica.LeaderTerm) bool {
+	now, ok := e.State.LeaderTerm()
+	return ok && now == gone && !e.Trans.Linked(gone.Leader)
 }
 
 // Vacant reports whether this node has evidence that the leader is dead and has neither heard from
 // a leader nor voted since.
-func (s *Elector) Vacant(gone replica.LeaderTerm) bool {
-	ended, since := s.LastEnded()
-	r := s.State.Raft.Load()
+func (e *Elector) Vacant(gone replica.LeaderTerm) bool {
+	ended, since := e.LastEnded()
+	r := e.State.Raft.Load()
 	if ended != gone || r == nil || r.State() == raft.Leader || r.LastContact().After(since) {
 		return false
 	}
-	now, known := s.State.LeaderTerm()
+	now, known := e.State.LeaderTerm()
 	return !known || now == gone
 }
 
 // eligible reports whether this node may campaign.
-func (s *Elector) eligible() bool {
-	return !s.Candidacy.Abstains() && !s.Disk.Hung() && s.State.Identity().State != datadir.Left && slices.Contains(s.State.Voters(), s.State.ID)
+func (e *Elector) eligible() bool {
+	return !e.Candidacy.Abstains() && !e.Disk.Hung() && e.State.Identity().State != datadir.Left && slices.Contains(e.State.Voters(), e.State.ID)
 }
 
 // PollVoters asks the voters whether the leader is dead. agreed reports whether a majority has
 // evidence; even a live leader could then commit nothing. rank is the number of voters that should
 // campaign before this node.
-func (s *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank int, agreed bool) {
-	ctx, cancel := context.WithTimeout(ctx, s.Timing.Stagger/2)
+func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank int, agreed bool) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger/2)
 	defer cancel()
 	type reply struct {
 		id string
 		t  LeaderReport
 	}
-	voters := s.State.Voters()
+	voters := e.State.Voters()
 	replies := make(chan reply, len(voters))
 	for _, id := range voters {
 		go func() {
 			r := reply{id: id}
 			switch id {
-			case s.State.ID:
-				r.t = s.Report(ctx, gone)
+			case e.State.ID:
+				r.t = e.Report(ctx, gone)
 			case gone.Leader: // a restarted leader knows nothing and may be too busy to respond
 			default:
-				if rpc.Call(ctx, s.Trans, id, rpc.Request{Kind: rpc.KindLeaderReport, Body: gone, Result: &r.t}) != nil {
+				if rpc.Call(ctx, e.Trans, id, rpc.Request{Kind: rpc.KindLeaderReport, Body: gone, Result: &r.t}) != nil {
 					r.t = LeaderReport{}
 				}
 			}
@@ -232,16 +232,16 @@ func (s *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank
 		r := <-replies
 		reports[r.id] = r.t
 	}
-	return rankOf(s.State.ID, reports)
+	return rankOf(e.State.ID, reports)
 }
 
 // Report returns this node's evidence about a leader.
-func (s *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderReport {
-	if !s.ConfirmDead(ctx, gone) {
+func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderReport {
+	if !e.ConfirmDead(ctx, gone) {
 		return LeaderReport{}
 	}
-	t := LeaderReport{Gone: true, Able: s.eligible()}
-	t.LastTerm, t.Last = s.State.Raft.Load().LastEntry()
+	t := LeaderReport{Gone: true, Able: e.eligible()}
+	t.LastTerm, t.Last = e.State.Raft.Load().LastEntry()
 	return t
 }
 
@@ -269,12 +269,12 @@ func rankOf(me string, reports map[string]LeaderReport) (rank int, agreed bool) 
 //
 // wait blocks until they respond or a short timeout expires. It must return before the clone guard
 // claims this node's identity, after which the new connections look like the old leader's.
-func (s *Elector) AnnounceRestart(addrs []string) (wait func()) {
-	ctx, cancel := context.WithCancel(s.Tasks.Ctx)
-	late := time.AfterFunc(s.Timing.Heartbeat, cancel) // election timeouts take over after this
+func (e *Elector) AnnounceRestart(addrs []string) (wait func()) {
+	ctx, cancel := context.WithCancel(e.Tasks.Ctx)
+	late := time.AfterFunc(e.Timing.Heartbeat, cancel) // election timeouts take over after this
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
-		wg.Go(func() { _, _, _ = s.Trans.CallAddr(ctx, addr, rpc.KindRestart, nil) }) // older binaries reject this RPC
+		wg.Go(func() { _, _, _ = e.Trans.CallAddr(ctx, addr, rpc.KindRestart, nil) }) // older binaries reject this RPC
 	}
 	return func() {
 		wg.Wait()
@@ -285,16 +285,16 @@ func (s *Elector) AnnounceRestart(addrs []string) (wait func()) {
 
 // HandleRestart handles a restart announcement. If the sender is a clone of a live leader, the
 // leader's connections stay open and nothing happens.
-func (s *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
-	gone, ok := s.State.LeaderTerm()
-	if !ok || gone.Leader != from.ID || from.Cluster != s.State.Identity().Cluster {
+func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
+	gone, ok := e.State.LeaderTerm()
+	if !ok || gone.Leader != from.ID || from.Cluster != e.State.Identity().Cluster {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.Timing.Stagger)
+	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger)
 	defer cancel()
 	for ctx.Err() == nil { // EOF on the old connections may not have been read yet
-		if s.Vacant(gone) || s.recordDead(gone) {
-			s.Disconnected(from.ID)
+		if e.Vacant(gone) || e.recordDead(gone) {
+			e.Disconnected(from.ID)
 			break
 		}
 		task.Sleep(ctx, time.Millisecond)

@@ -17,39 +17,39 @@ import (
 // node has failed, the code below lets the same leader resume. See "Stalls" in cluster/DESIGN.md.
 
 // ObserveAppend records the sender and term of an AppendEntries request.
-func (s *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {
-	if s.delay.Load() != nil {
-		s.delay.Store(nil)
+func (e *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {
+	if e.delay.Load() != nil {
+		e.delay.Store(nil)
 	}
-	if now := s.Sender.Load(); now == nil || now.Term != req.Term || now.Leader != string(req.ID) {
-		s.Sender.Store(&replica.LeaderTerm{Leader: string(req.ID), Term: req.Term})
+	if now := e.Sender.Load(); now == nil || now.Term != req.Term || now.Leader != string(req.ID) {
+		e.Sender.Store(&replica.LeaderTerm{Leader: string(req.ID), Term: req.Term})
 	}
 }
 
 // BecameLeader records that this node sends the entries of term.
-func (s *Elector) BecameLeader(term uint64) {
-	s.Sender.Store(&replica.LeaderTerm{Leader: s.State.ID, Term: term})
+func (e *Elector) BecameLeader(term uint64) {
+	e.Sender.Store(&replica.LeaderTerm{Leader: e.State.ID, Term: term})
 }
 
 // DelaysPreVote reports whether to withhold a pre-vote, incoming or outgoing, because this node
 // just stalled and may have unread heartbeats. The previous term's leader is exempt. The total
 // delay is capped at one heartbeat timeout, because a starved host stalls repeatedly and may really
 // have lost its leader.
-func (s *Elector) DelaysPreVote(req *raft.RequestPreVoteRequest) bool {
-	now, since := s.Stalls.Look()
-	last := s.Sender.Load()
-	if since >= s.Timing.Heartbeat || last == nil || *last == (replica.LeaderTerm{Leader: string(req.ID), Term: req.Term - 1}) {
+func (e *Elector) DelaysPreVote(req *raft.RequestPreVoteRequest) bool {
+	now, since := e.Stalls.Look()
+	last := e.Sender.Load()
+	if since >= e.Timing.Heartbeat || last == nil || *last == (replica.LeaderTerm{Leader: string(req.ID), Term: req.Term - 1}) {
 		return false
 	}
-	if r := s.State.Raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
+	if r := e.State.Raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
 		return true
 	}
-	h := s.delay.Load()
+	h := e.delay.Load()
 	if h == nil || h.term != req.Term {
 		h = &preVoteDelay{req.Term, now}
-		s.delay.Store(h)
+		e.delay.Store(h)
 	}
-	return now-h.from < s.Timing.Heartbeat
+	return now-h.from < e.Timing.Heartbeat
 }
 
 // preVoteDelay records when the delay for a term began, on a clock that excludes stalls.
@@ -61,19 +61,19 @@ type preVoteDelay struct {
 // Reclaim campaigns again after this node lost its lease, provided that a majority now responds and
 // has elected no other leader. It gives up once the election timeouts take over. It does nothing
 // after a leadership transfer, whose target may be campaigning.
-func (s *Elector) Reclaim(term uint64) {
-	if s.Transferer.OfferedIn(term) {
+func (e *Elector) Reclaim(term uint64) {
+	if e.Transferer.OfferedIn(term) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.Tasks.Ctx, 2*s.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
 	defer cancel()
-	for backoff := time.Millisecond; s.canReclaim(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
-		if !s.unopposed(ctx, term) {
+	for backoff := time.Millisecond; e.canReclaim(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
+		if !e.unopposed(ctx, term) {
 			task.Sleep(ctx, backoff)
 			continue
 		}
-		if s.Trans.Stand(ctx, func() bool { return s.canReclaim(term) }) {
-			s.Log.Info("no majority answered for a moment, and nobody else was elected: standing for election again", "term", term)
+		if e.Trans.Stand(ctx, func() bool { return e.canReclaim(term) }) {
+			e.Log.Info("briefly lost the quorum and no other leader was elected; starting an election", "term", term)
 		}
 		return
 	}
@@ -81,9 +81,9 @@ func (s *Elector) Reclaim(term uint64) {
 
 // canReclaim reports whether this node has stepped down in term, knows no new leader, and may
 // campaign.
-func (s *Elector) canReclaim(term uint64) bool {
-	r := s.State.Raft.Load()
-	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || s.Disk.Short() || !s.eligible() {
+func (e *Elector) canReclaim(term uint64) bool {
+	r := e.State.Raft.Load()
+	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Short() || !e.eligible() {
 		return false
 	}
 	_, leader := r.LeaderWithID()
@@ -92,14 +92,14 @@ func (s *Elector) canReclaim(term uint64) bool {
 
 // unopposed reports whether a majority, counting this node, is still in term and so has elected no
 // other leader. It waits for stalled nodes to respond.
-func (s *Elector) unopposed(ctx context.Context, term uint64) bool {
+func (e *Elector) unopposed(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	others := s.State.OtherVoters()
+	others := e.State.OtherVoters()
 	terms := make(chan uint64, len(others))
 	for _, id := range others {
 		go func() {
-			answer, err := s.Trans.Call(ctx, id, rpc.KindTerm, make([]byte, 8))
+			answer, err := e.Trans.Call(ctx, id, rpc.KindTerm, make([]byte, 8))
 			if err != nil || len(answer) != 16 {
 				terms <- 0
 				return

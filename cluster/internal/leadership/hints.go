@@ -27,36 +27,36 @@ type LeaderHint struct {
 	Members []api.MemberStatus
 	Users   uint64 // ACL revision, including every acknowledged change
 
-	Requested time.Time `json:"-"`
+	requested time.Time
 }
 
 // HintCache holds the leader hints that a node receives during startup. Raft starts only after the
 // snapshot is restored, which can take seconds, but RPCs work immediately, so the node can already
 // redirect clients.
 type HintCache struct {
-	Current atomic.Pointer[LeaderHint] // cleared when its sender stops responding
+	current atomic.Pointer[LeaderHint] // cleared when its sender stops responding
 	last    atomic.Pointer[LeaderHint] // never cleared
 }
 
-// Refresh requests a hint from member id. If one arrives, refresh passes its member list to observe
+// Refresh requests a hint from member id. If one arrives, Refresh passes its member list to observe
 // and then publishes it. Otherwise it drops any current hint from that member.
 func (h *HintCache) Refresh(ctx context.Context, t *transport.Transport, id string, observe func([]api.MemberStatus)) {
-	hint := &LeaderHint{Requested: time.Now()}
+	hint := &LeaderHint{requested: time.Now()}
 	callCtx, cancel := context.WithTimeout(ctx, hintTTL)
 	defer cancel()
 	text, err := t.Call(callCtx, id, rpc.KindLeaderHint, nil)
 	if err == nil && json.Unmarshal(text, hint) == nil {
 		observe(hint.Members)
 		h.last.Store(hint)
-		h.Current.Store(hint)
-	} else if old := h.Current.Load(); old != nil && old.Leader.ID == id && ctx.Err() == nil {
-		h.Current.CompareAndSwap(old, nil)
+		h.current.Store(hint)
+	} else if old := h.current.Load(); old != nil && old.Leader.ID == id && ctx.Err() == nil {
+		h.current.CompareAndSwap(old, nil)
 	}
 }
 
 // UsersRevision returns the ACL revision from a recent hint.
 func (h *HintCache) UsersRevision() (revision uint64, ok bool) {
-	if b := h.last.Load(); b != nil && time.Since(b.Requested) < usersTTL {
+	if b := h.last.Load(); b != nil && time.Since(b.requested) < usersTTL {
 		return b.Users, true
 	}
 	return 0, false
@@ -64,7 +64,7 @@ func (h *HintCache) UsersRevision() (revision uint64, ok bool) {
 
 // latest returns the current hint, or nil if there is none or it has expired.
 func (h *HintCache) latest() *LeaderHint {
-	if b := h.Current.Load(); b != nil && time.Since(b.Requested) < hintTTL {
+	if b := h.current.Load(); b != nil && time.Since(b.requested) < hintTTL {
 		return b
 	}
 	return nil

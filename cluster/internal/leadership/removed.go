@@ -85,7 +85,7 @@ func (f *FormerCluster) Poll() {
 		err := rpc.Call(ctx, f.Trans, m.ID, rpc.Request{Kind: rpc.KindMembers, Result: &o})
 		cancel()
 		if err != nil {
-			f.Log.Debug("no answer about the cluster that this node left", "asked", m.ID, "error", err)
+			f.Log.Debug("cannot poll a member of the former cluster", "asked", m.ID, "error", err)
 			continue
 		}
 		f.Observe(o)

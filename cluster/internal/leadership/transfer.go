@@ -28,7 +28,7 @@ type Transferer struct {
 	Leadership *Tracker
 	Outbox     Outbox
 	Peers      Peers
-	ChangeMu   task.Mutex
+	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
 	Offered atomic.Uint64 // last term in which this node started a transfer
 }
@@ -105,16 +105,10 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)
 	defer cancel()
-	for wait.Err() == nil {
-		changed := t.State.Changed.C()
-		if _, _, ok := t.Leadership.Leader(); ok && r.State() != raft.Leader {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-wait.Done():
-		}
-	}
+	_ = t.State.Changed.Until(wait, func() bool { // the transfer has succeeded even if this times out
+		_, _, ok := t.Leadership.Leader()
+		return ok && r.State() != raft.Leader
+	})
 	return nil
 }
 

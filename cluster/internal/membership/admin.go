@@ -41,7 +41,7 @@ type Admin struct {
 	Proposer   Proposer
 	Tokens     *Tokens
 	Transferer Transferer
-	ChangeMu   task.Mutex
+	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
 	warnStillLeader logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
 	warnPostponed   logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
@@ -311,10 +311,10 @@ func (m *Admin) promote(id raft.ServerID, force bool) error {
 	}
 	r := m.State.Raft.Load()
 	if err := r.Do(func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, replica.AdminTimeout) }); err != nil {
-		m.Log.Info("learner not made a voter yet; trying on", "node", id, "error", err)
+		m.Log.Info("cannot promote learner; retrying", "node", id, "error", err)
 		return nil
 	}
-	m.Log.Info("learner made a voter", "node", id)
+	m.Log.Info("promoted learner to voter", "node", id)
 	m.State.Changed.Broadcast()
 	return nil
 }

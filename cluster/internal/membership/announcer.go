@@ -81,7 +81,7 @@ func (a *Announcer) Run() {
 		} else if failing.IsZero() {
 			failing = time.Now()
 		} else if time.Since(failing) > replica.AdminTimeout && warned.Due() {
-			a.Log.Warn("this node cannot announce its addresses, so clients may not be redirected to it; see the leader's log", "error", err)
+			a.Log.Warn("cannot announce this node's addresses, so clients may not be redirected here; check the leader's log", "error", err)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (a *Announcer) syncClock() {
 	ctx, cancel := context.WithTimeout(a.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
 	if _, err := a.Reader.FollowerBarrier(ctx); err != nil {
-		a.Log.Debug("leader's clock not learned yet", "error", err)
+		a.Log.Debug("cannot sync with the leader's clock yet", "error", err)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// FormerCluster is the cluster that a removed node has left. It is implemented by leadership.FormerCluster.
+// FormerCluster is the cluster that a removed node has left.
+// It is implemented by leadership.FormerCluster.
 type FormerCluster interface {
 	Observe(o replica.View)
 	Poll()
@@ -18,6 +19,7 @@ type FormerCluster interface {
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
+	FetchAll(ctx context.Context, ids []string) ([]peer.Progress, []error)
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
 	Progress() peer.Progress
 }
@@ -33,12 +35,13 @@ type Reader interface {
 	LeaderBarrier(ctx context.Context) (now int64, err error)
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
 	AtLeader(ctx context.Context, k transport.Kind, req any, local func(context.Context) error) error
 	AwaitServing(ctx context.Context) error
 	CheckRemoved() error
-	Leader() (m system.Member, self bool, ok bool)
+	Leader() (m system.Member, self, ok bool)
 	Serving() (term uint64, ok bool)
 	View() replica.View
 }

@@ -47,17 +47,10 @@ func (l *Lifecycle) Listen() {
 
 // AwaitDiscovery waits until this node knows whether it serves standalone.
 func (l *Lifecycle) AwaitDiscovery() {
-	for {
-		changed := l.State.Changed.C()
-		if id := l.State.Identity(); id.State != datadir.Pristine || l.shouldJoin(id) || l.Discovery.Listened.Load() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-l.Tasks.Ctx.Done():
-			return
-		}
-	}
+	_ = l.State.Changed.Until(l.Tasks.Ctx, func() bool {
+		id := l.State.Identity()
+		return id.State != datadir.Pristine || l.shouldJoin(id) || l.Discovery.Listened.Load()
+	})
 }
 
 // mayBootstrapWith reports whether this uninitialized node may bootstrap a cluster with the node
@@ -81,7 +74,7 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 			l.recordCaller(by)
 		}
 	case id.State == datadir.Founded && !l.Discovery.duplicate.Swap(true):
-		l.Log.Error("two clusters have a node of this name: a member of the other one takes this node for one of its own; clients may write to both, so stop the cluster whose data you do not need",
+		l.Log.Error("two clusters have a node of this name; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
 	}
 }
@@ -103,12 +96,12 @@ func (l *Lifecycle) recordCaller(by transport.Peer) {
 		return
 	}
 	if len(id.Seeds) == 0 {
-		l.Log.Info("this node has no data, but a member of a cluster takes it for one of its own: it founds no cluster and asks to join that one",
+		l.Log.Info("data directory is empty, but a peer lists this node as a member; joining instead of bootstrapping",
 			"cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
 	}
 	id.Seeds = append(slices.Clone(id.Seeds), by.Addr)
 	if err := l.Dir.Save(id); err != nil {
-		l.Log.Warn("cannot save which member called this node; it is forgotten at the next start", "error", err)
+		l.Log.Warn("cannot save the calling member's address; it will be forgotten at the next restart", "error", err)
 		l.Dir.Assume(id)
 	}
 	l.State.Changed.Broadcast()

@@ -96,7 +96,7 @@ func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
 	case final != nil:
 		j.Tasks.Fail(final)
 	case c.Due(reasons, time.Now()):
-		j.Log.Warn("not admitted to a cluster yet; keeps trying", j.logAttrs(id, reasons)...)
+		j.Log.Warn("not admitted to a cluster yet; retrying", j.logAttrs(id, reasons)...)
 	}
 }
 
@@ -148,7 +148,7 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 	}
 	final := fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
 	if id.State == datadir.Pledged {
-		return fmt.Errorf("%w (this node has pledged itself to cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
+		return fmt.Errorf("%w (this node is already joining cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
 	}
 	return final
 }
@@ -176,7 +176,7 @@ func (j *Joiner) logAttrs(id datadir.Identity, reasons string) []any {
 	case id.State == datadir.Pristine && len(id.Seeds) == 0:
 		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it or says how many they are (expect=N), or start one of them without --join the first time")
 	case id.State == datadir.Pristine:
-		args = append(args, "hint", "members of a cluster take this node for one of theirs, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.Dir.Path()+", which holds nothing, and start it again")
+		args = append(args, "hint", "a cluster lists this node as a member, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.Dir.Path()+", which holds nothing, and start it again")
 	case id.State == datadir.Pledged:
 		args = append(args, "cluster", id.Cluster, "invited-by", id.Inviter,
 			"hint", "if that cluster does not exist, stop this node, remove its data dir "+j.Dir.Path()+", which holds nothing yet, and start it again")
@@ -239,7 +239,7 @@ func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
 			continue
 		}
 		if err := j.Lifecycle.Release(id.Cluster); err != nil {
-			j.Tasks.Fail(fmt.Errorf("take back a void pledge: %w", err))
+			j.Tasks.Fail(fmt.Errorf("cancel pending join: %w", err))
 		}
 		return true
 	}

@@ -111,7 +111,7 @@ func (m *Admin) removeServer(ctx context.Context, id string) error {
 	tell, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
 	if err := rpc.Call(tell, m.Trans, id, rpc.Request{Kind: rpc.KindRemoved, Body: m.Leadership.View()}); err != nil {
-		m.Log.Info("the removed node could not be told; it learns of it when it comes back", "node", id, "error", err)
+		m.Log.Info("cannot notify the removed node; it will find out when it reconnects", "node", id, "error", err)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (m *Admin) finishLeaving(id string) error {
 	if id == m.State.ID { // the next leader removes this node
 		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
 			if m.warnStillLeader.Due() {
-				m.Log.Warn("this node was removed and cannot hand leadership over; start a voter that has all entries", "error", err)
+				m.Log.Warn("this node was removed but cannot transfer leadership; start a voter that has all entries", "error", err)
 			}
 			task.Sleep(m.Tasks.Ctx, time.Second)
 		}

@@ -28,7 +28,7 @@ type Lifecycle struct {
 	Trans      *transport.Transport
 	Dir        *datadir.Dir
 	JoinAddrs  []string
-	NewAddress bool
+	NewAddress bool // no peer can know this address, so Listen need not wait
 
 	Disk      *replica.DiskHealth
 	Former    FormerCluster
@@ -151,7 +151,7 @@ func (l *Lifecycle) Bootstrap() error {
 	if err := l.transition(id.WithVersion(l.State.MaxVersion)); err != nil {
 		return err
 	}
-	l.Log.Info("founding a cluster of one", "cluster", id.Cluster)
+	l.Log.Info("bootstrapping a single-node cluster", "cluster", id.Cluster)
 	if err := l.StartRaft(); err != nil {
 		// The new state is already on disk, so only a restart can recover.
 		l.Tasks.Fail(err)
@@ -217,7 +217,7 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, err
 	}
 	l.invitations.Add(1)
-	l.Log.Info("pledged to a cluster", "cluster", r.Cluster, "inviter", r.Inviter)
+	l.Log.Info("accepted an invitation to a cluster", "cluster", r.Cluster, "inviter", r.Inviter)
 	if err := l.StartRaft(); err != nil {
 		l.Tasks.Fail(err)
 		return system.Member{}, err
@@ -248,7 +248,7 @@ func (l *Lifecycle) Release(cluster string) error {
 		return err
 	}
 	if !r.Untouched() {
-		return fmt.Errorf("a node says that cluster %s was never founded, but this node has data of it", cluster)
+		return fmt.Errorf("a peer reports that cluster %s was never bootstrapped, but this node has data from it", cluster)
 	}
 	l.Disk.Arm(false)
 	if err := r.Close(); err != nil {
@@ -260,7 +260,7 @@ func (l *Lifecycle) Release(cluster string) error {
 		return err
 	}
 	l.State.Raft.Store(nil)
-	l.Log.Warn("the cluster that this node had agreed to join was never founded; it is a fresh node again", "cluster", cluster, "invited-by", id.Inviter)
+	l.Log.Warn("the cluster that this node was joining was never bootstrapped; the node is uninitialized again", "cluster", cluster, "invited-by", id.Inviter)
 	l.State.Changed.Broadcast()
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -96,12 +95,7 @@ func (g *QuorumGuard) check(ctx context.Context, voters []string, stopped string
 func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
 	ctx, cancel := context.WithTimeout(ctx, peer.PollTimeout)
 	defer cancel()
-	answers, errs := make([]peer.Progress, len(ids)), make([]error, len(ids))
-	var wg sync.WaitGroup
-	for i, id := range ids {
-		wg.Go(func() { answers[i], errs[i] = g.Peers.FetchProgress(ctx, id) })
-	}
-	wg.Wait()
+	answers, errs := g.Peers.FetchAll(ctx, ids)
 	if *commit == 0 {
 		for _, p := range append(answers, g.Peers.Progress()) {
 			*commit = max(*commit, p.Commit)

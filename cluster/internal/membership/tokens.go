@@ -131,7 +131,7 @@ func (t *Tokens) check(a admission, member bool) error {
 		return nil
 	}
 	if t.warnRejected.Due() {
-		t.Log.Warn("a node that asks to join was turned away", "node", a.ID, "raft", a.Raft, "reason", err)
+		t.Log.Warn("rejected a join request", "node", a.ID, "raft", a.Raft, "reason", err)
 	}
 	return api.RefuseFinalf("%v", err)
 }

@@ -4,7 +4,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+// Divergence reports whether this node's state has diverged.
+// It is implemented by repair.Divergence.
 type Divergence interface {
 	IsDiverged() bool
 }
@@ -14,7 +15,8 @@ type Lifecycle interface {
 	Standalone() bool
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
-	Leader() (m system.Member, self bool, ok bool)
+	Leader() (m system.Member, self, ok bool)
 }

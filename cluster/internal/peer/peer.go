@@ -144,25 +144,25 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (its Progress, e
 	return its, err
 }
 
+// FetchAll calls FetchProgress concurrently for each of ids. The results are in the same order.
+func (p *Monitor) FetchAll(ctx context.Context, ids []string) ([]Progress, []error) {
+	all, errs := make([]Progress, len(ids)), make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { all[i], errs[i] = p.FetchProgress(ctx, id) })
+	}
+	wg.Wait()
+	return all, errs
+}
+
 // PollVoters returns the progress of every other voter that responds.
 func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
-	type reply struct {
-		id string
-		p  Progress
-		ok bool
-	}
-	others := p.State.OtherVoters()
-	replies := make(chan reply, len(others))
-	for _, id := range others {
-		go func() {
-			its, err := p.FetchProgress(ctx, id)
-			replies <- reply{id, its, err == nil}
-		}()
-	}
+	ids := p.State.OtherVoters()
+	all, errs := p.FetchAll(ctx, ids)
 	answered := map[string]Progress{}
-	for range others {
-		if r := <-replies; r.ok {
-			answered[r.id] = r.p
+	for i, id := range ids {
+		if errs[i] == nil {
+			answered[id] = all[i]
 		}
 	}
 	return answered
@@ -198,7 +198,7 @@ func (p *Monitor) PollAll() {
 			wg.Go(func() {
 				its, err := p.FetchProgress(ctx, id)
 				if err == nil && p.Liveness.newMismatch(id, its.Network, p.Network) {
-					p.Log.Warn("a member runs with another --network; start all of them with the same one, or leaders may change without need",
+					p.Log.Warn("a member runs with another --network; use the same value on all members to avoid needless elections",
 						"member", id, "network", its.Network, "here", p.Network)
 				}
 				p.update(id, func() {

@@ -32,11 +32,11 @@ type ReconnectMonitor struct {
 }
 
 // Run reports members that respond on an open connection but fail two probes in a row.
-func (w *ReconnectMonitor) Run() {
+func (m *ReconnectMonitor) Run() {
 	failing := map[string]*logadapter.Complaint{}
-	for wait := reconnectInterval; w.Tasks.Ctx.Err() == nil; {
-		w.Tasks.Ticker.Await(w.Tasks.Ctx, wait)
-		failing = w.check(failing)
+	for wait := reconnectInterval; m.Tasks.Ctx.Err() == nil; {
+		m.Tasks.Ticker.Await(m.Tasks.Ctx, wait)
+		failing = m.check(failing)
 		if wait = reconnectInterval; len(failing) > 0 {
 			wait = reconnectRetry
 		}
@@ -45,16 +45,16 @@ func (w *ReconnectMonitor) Run() {
 
 // check probes the responsive members. It takes the failures of the previous check and returns the
 // current failures.
-func (w *ReconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
+func (m *ReconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
 	var ids []string
-	for _, s := range w.State.Servers() {
-		if _, answers := w.Peers.Liveness.LastContact(string(s.ID)); answers {
+	for _, s := range m.State.Servers() {
+		if _, answers := m.Peers.Liveness.LastContact(string(s.ID)); answers {
 			ids = append(ids, string(s.ID))
 		}
 	}
 	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
-	for id, err := range w.Peers.Probe(w.Tasks.Ctx, ids, nil) {
-		if err == nil || w.Tasks.Ctx.Err() != nil {
+	for id, err := range m.Peers.Probe(m.Tasks.Ctx, ids, nil) {
+		if err == nil || m.Tasks.Ctx.Err() != nil {
 			continue
 		}
 		if failing[id] = before[id]; failing[id] == nil {
@@ -63,11 +63,11 @@ func (w *ReconnectMonitor) check(before map[string]*logadapter.Complaint) (faili
 		}
 		confirmed[id] = err
 		if failing[id].Due(id, time.Now()) {
-			w.Log.Warn("a member answers on an open connection, but a new connection fails, so a failover may fail too; check certificates, DNS and firewalls",
+			m.Log.Warn("a member answers on an open connection, but a new connection fails, so a failover may fail too; check certificates, DNS and firewalls",
 				"member", id, "error", err)
 		}
 	}
-	w.Peers.Liveness.setReconnectErrors(confirmed)
+	m.Peers.Liveness.setReconnectErrors(confirmed)
 	return failing
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+// Divergence reports whether this node's state has diverged.
+// It is implemented by repair.Divergence.
 type Divergence interface {
 	IsDiverged() bool
 }
@@ -22,10 +23,11 @@ type Proposer interface {
 	ReachTick(ctx context.Context, now int64) error
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
 	CheckLeader() error
 	CheckReadable() error
-	Leader() (m system.Member, self bool, ok bool)
+	Leader() (m system.Member, self, ok bool)
 	Serving() (term uint64, ok bool)
 }

@@ -133,7 +133,7 @@ func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 		others.Go(func() {
 			var err error
 			if reply.Sum, err = a.fetchDigest(ctx, reply.ID, own); err != nil {
-				a.Log.Info("no digest for an audit", "from", reply.ID, "index", own.Index, "error", err)
+				a.Log.Info("cannot get a digest for an audit", "from", reply.ID, "index", own.Index, "error", err)
 			}
 		})
 	}
@@ -180,7 +180,7 @@ func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest)
 	case err != nil:
 		return "", err
 	case r.Form != fsm.DigestForm:
-		return "", fmt.Errorf("its program makes digests of form %d, but this one of form %d", r.Form, fsm.DigestForm)
+		return "", fmt.Errorf("peer uses digest format %d, but this node uses %d", r.Form, fsm.DigestForm)
 	}
 	return r.Sum, nil
 }
@@ -192,7 +192,7 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
 	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
 	defer cancel()
 	if r.Report.Verdict == api.AuditUndecided {
-		a.Log.Error("AUDIT: STATES DIFFER, and no majority of the voters says which is right; get the missing voters to answer, and audit again", "index", r.Report.Index, "digests", r.Report.Nodes)
+		a.Log.Error("AUDIT: STATES DIFFER and no state has a majority; bring the missing voters back and audit again", "index", r.Report.Index, "digests", r.Report.Nodes)
 	}
 	var wg sync.WaitGroup
 	for _, d := range r.Report.Nodes {
@@ -204,13 +204,13 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
 		}
 		wg.Go(func() {
 			if err := rpc.Call(ctx, a.Trans, d.ID, rpc.Request{Kind: rpc.KindAuditResult, Body: r}); err != nil {
-				a.Log.Error("a node was not told how an audit ended", "untold", d.ID, "verdict", d.Verdict, "error", err)
+				a.Log.Error("cannot send the audit result to a node", "untold", d.ID, "verdict", d.Verdict, "error", err)
 			}
 		})
 	}
 	wg.Wait()
 	if err := a.ApplyResult(r); err != nil {
-		a.Log.Error("how an audit ended for this node is not on its disk", "error", err)
+		a.Log.Error("cannot persist this node's audit result", "error", err)
 	}
 }
 
@@ -249,7 +249,7 @@ func (a *Auditor) Run() {
 		cancel()
 		if err != nil {
 			if _, leads := a.Leadership.Serving(); leads { // otherwise the next leader audits
-				a.Log.Warn("the states of the members were not compared; RAFT.AUDIT tries again", "error", err)
+				a.Log.Warn("periodic audit failed; run RAFT.AUDIT to retry", "error", err)
 			}
 			continue
 		}

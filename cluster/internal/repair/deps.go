@@ -34,7 +34,8 @@ type Snapshotter interface {
 	Write(ctx context.Context, trailing uint64) error
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
 	CallLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error
 	CheckRemoved() error

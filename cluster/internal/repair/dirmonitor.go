@@ -51,60 +51,60 @@ type DirMonitor struct {
 
 // Run recreates missing files where possible and reports a fatal error otherwise. It ignores the
 // directory of a removed node, which no longer writes anything important.
-func (w *DirMonitor) Run() {
+func (m *DirMonitor) Run() {
 	// Some file systems have unstable inode numbers. There, only a missing name is a fault.
-	unstableInodes := errors.Is(w.Detached(w.Check).Err, logstore.ErrReplaced)
+	unstableInodes := errors.Is(m.Detached(m.Check).Err, logstore.ErrReplaced)
 	before := ""
 	var quiet replica.IdleFilter // an idle node has no new writes to lose
-	for w.Tasks.Ctx.Err() == nil {
-		f := w.Detached(w.Check)
+	for m.Tasks.Ctx.Err() == nil {
+		f := m.Detached(m.Check)
 		switch {
-		case f.Err == nil, unstableInodes && errors.Is(f.Err, logstore.ErrReplaced), w.State.Identity().State == datadir.Left:
+		case f.Err == nil, unstableInodes && errors.Is(f.Err, logstore.ErrReplaced), m.State.Identity().State == datadir.Left:
 			before = ""
-			for w.Tasks.Ticker.Await(w.Tasks.Ctx, dirCheckInterval); w.Tasks.Ctx.Err() == nil && quiet.Skip(w.State, w.Tasks.Ticker); {
-				w.Tasks.Ticker.Await(w.Tasks.Ctx, dirCheckInterval)
+			for m.Tasks.Ticker.Await(m.Tasks.Ctx, dirCheckInterval); m.Tasks.Ctx.Err() == nil && quiet.Skip(m.State, m.Tasks.Ticker); {
+				m.Tasks.Ticker.Await(m.Tasks.Ctx, dirCheckInterval)
 			}
 			continue
 		case before != f.Err.Error():
 			before = f.Err.Error()
 		case f.recreate == nil:
-			w.exit(f.Err)
+			m.exit(f.Err)
 			return
 		default:
-			w.recreate(f)
+			m.recreate(f)
 		}
-		task.Sleep(w.Tasks.Ctx, confirmDelay)
+		task.Sleep(m.Tasks.Ctx, confirmDelay)
 	}
 }
 
 // recreate restores a missing file. A failure, such as a full disk, is retried later; the node
 // keeps running because the contents are in memory.
-func (w *DirMonitor) recreate(f DirFault) {
-	if time.Now().Before(w.retryAt) {
+func (m *DirMonitor) recreate(f DirFault) {
+	if time.Now().Before(m.retryAt) {
 		return
 	}
-	if err := f.recreate(); err != nil && w.Tasks.Ctx.Err() == nil {
-		w.retryAt = time.Now().Add(recreateBackoff)
-		w.Log.Error("a file of the data directory was removed, and cannot be made anew; until it is, this node must not be stopped", "missing", f.Err, "error", err)
+	if err := f.recreate(); err != nil && m.Tasks.Ctx.Err() == nil {
+		m.retryAt = time.Now().Add(recreateBackoff)
+		m.Log.Error("cannot recreate a file deleted from the data directory; do not stop this node until it is recreated", "missing", f.Err, "error", err)
 	}
 }
 
 // Detached runs check in a goroutine that shutdown does not wait for, because check can hang
 // forever on a dead file server.
-func (w *DirMonitor) Detached(check func() DirFault) DirFault {
+func (m *DirMonitor) Detached(check func() DirFault) DirFault {
 	found := make(chan DirFault, 1)
 	go func() { found <- check() }()
 	select {
 	case f := <-found:
 		return f
-	case <-w.Tasks.Ctx.Done():
+	case <-m.Tasks.Ctx.Done():
 		return DirFault{}
 	}
 }
 
 // Check verifies the directory and the open files, then the files that can be recreated.
-func (w *DirMonitor) Check() DirFault {
-	d, r := w.Dir, w.State.Raft.Load()
+func (m *DirMonitor) Check() DirFault {
+	d, r := m.Dir, m.State.Raft.Load()
 	if err := d.CheckPath(); err != nil {
 		return DirFault{Err: err}
 	}
@@ -113,46 +113,46 @@ func (w *DirMonitor) Check() DirFault {
 			return DirFault{Err: err}
 		}
 		if err := r.Snaps.Against(r.Votes); errors.Is(err, logstore.ErrMissing) {
-			return DirFault{err, func() error { return w.writeSnapshot(r) }}
+			return DirFault{err, func() error { return m.writeSnapshot(r) }}
 		}
 	}
 	if err := d.CheckIdentity(); err != nil {
-		return DirFault{err, w.writeIdentity}
+		return DirFault{err, m.writeIdentity}
 	}
 	if err := d.CheckLock(); err != nil {
-		return DirFault{err, func() error { return w.logRecreated(datadir.LockFile, d.TakeLock()) }}
+		return DirFault{err, func() error { return m.logRecreated(datadir.LockFile, d.TakeLock()) }}
 	}
 	return DirFault{}
 }
 
 // logRecreated logs a recreated file if err is nil, and returns err.
-func (w *DirMonitor) logRecreated(what string, err error) error {
+func (m *DirMonitor) logRecreated(what string, err error) error {
 	if err == nil {
-		w.Log.Warn("somebody removed a file of the data directory; it was made anew, but the next one may be one that cannot be: find out who removes files there", "data-dir", w.Dir.Path(), "file", what)
+		m.Log.Warn("recreated a file deleted from the data directory; find out what deletes files there, because not all can be recreated", "data-dir", m.Dir.Path(), "file", what)
 	}
 	return err
 }
 
 // writeIdentity rewrites identity.json, unless a concurrent state transition is about to.
-func (w *DirMonitor) writeIdentity() error {
-	tried, err := w.Lifecycle.RewriteIdentity()
+func (m *DirMonitor) writeIdentity() error {
+	tried, err := m.Lifecycle.RewriteIdentity()
 	if !tried {
 		return nil
 	}
-	return w.logRecreated(datadir.IdentityFile, err)
+	return m.logRecreated(datadir.IdentityFile, err)
 }
 
 // writeSnapshot starts a snapshot to replace a deleted one, or collects its result. Without a
 // snapshot the compacted log could not be replayed at the next start. It does not block.
-func (w *DirMonitor) writeSnapshot(r *replica.RaftNode) error {
-	if w.writing == nil {
-		w.writing = make(chan error, 1)
-		w.Tasks.Go(func() { w.writing <- w.Snapshotter.Write(w.Tasks.Ctx, replica.TrailingLogs) })
+func (m *DirMonitor) writeSnapshot(r *replica.RaftNode) error {
+	if m.writing == nil {
+		m.writing = make(chan error, 1)
+		m.Tasks.Go(func() { m.writing <- m.Snapshotter.Write(m.Tasks.Ctx, replica.TrailingLogs) })
 	}
 	select {
-	case err := <-w.writing:
-		w.writing = nil
-		return w.logRecreated("the newest snapshot", cmp.Or(err, r.Snaps.Against(r.Votes)))
+	case err := <-m.writing:
+		m.writing = nil
+		return m.logRecreated("the newest snapshot", cmp.Or(err, r.Snaps.Against(r.Votes)))
 	default:
 		return nil
 	}
@@ -161,18 +161,18 @@ func (w *DirMonitor) writeSnapshot(r *replica.RaftNode) error {
 // exit reports a fatal error, because anything this node acknowledges would be lost. A leader first
 // transfers leadership, which brings its successor up to date. A follower exits at once so that it
 // stops counting toward the quorum.
-func (w *DirMonitor) exit(why error) {
-	if _, leads := w.Leadership.Serving(); leads && len(w.State.OtherVoters()) > 0 {
-		w.Outbox.Seal() // acknowledge nothing further
-		ctx, cancel := context.WithTimeout(w.Tasks.Ctx, exitTransferTimeout)
+func (m *DirMonitor) exit(why error) {
+	if _, leads := m.Leadership.Serving(); leads && len(m.State.OtherVoters()) > 0 {
+		m.Outbox.Seal() // acknowledge nothing further
+		ctx, cancel := context.WithTimeout(m.Tasks.Ctx, exitTransferTimeout)
 		defer cancel()
-		if err := w.Transferer.TransferTo(ctx, ""); err != nil {
-			w.Log.Warn("leadership not handed over", "error", err)
+		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
+			m.Log.Warn("cannot transfer leadership", "error", err)
 		}
 	}
 	remedy := "if it is lost, restore it from a backup"
-	if len(w.State.OtherVoters()) > 0 {
-		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s at a member and join this node anew", w.State.ID)
+	if len(m.State.OtherVoters()) > 0 {
+		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s on a member and rejoin this node", m.State.ID)
 	}
-	w.Tasks.Fail(fmt.Errorf("%w, and what is written now would be lost with this process: put it back (mount its volume, undo the move) and start this node again; %s", why, remedy))
+	m.Tasks.Fail(fmt.Errorf("%w, so new writes would be lost: put it back (mount its volume or undo the move) and restart this node; %s", why, remedy))
 }

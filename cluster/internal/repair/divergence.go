@@ -32,9 +32,10 @@ type Divergence struct {
 
 	mu      sync.Mutex // serializes changes to the marker
 	rebuilt uint64     // guarded by mu; index at which the state was replaced; earlier findings are obsolete
-	Swapped bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+	swapped bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
 }
 
+// ErrDiverged rejects a snapshot of a diverged state.
 var ErrDiverged = errors.New("this node's state differs from the others'; RAFT.REBUILD replaces it")
 
 const (
@@ -46,7 +47,7 @@ const (
 func (d *Divergence) Init() {
 	mark, err := d.Dir.Divergence()
 	if err != nil {
-		d.Log.Warn("cannot read the file that marks this node's state as wrong; the mark still counts", "error", err)
+		d.Log.Warn("cannot read the divergence marker; treating this node as diverged", "error", err)
 	}
 	d.Marker.Store(mark)
 }
@@ -58,7 +59,7 @@ func (d *Divergence) IsDiverged() bool { return d.Marker.Load() != nil }
 func (d *Divergence) CanSnapshot() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.IsDiverged() || d.Swapped
+	return !d.IsDiverged() || d.swapped
 }
 
 // Set marks this node as diverged, which stops it from serving immediately. If set returns nil, the
@@ -67,7 +68,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	d.mu.Lock()
 	past := mark.Index <= d.rebuilt
 	if !past {
-		d.Swapped = false
+		d.swapped = false
 		d.Marker.Store(&mark)
 		d.Candidacy.Abstain(replica.HasDiverged, true)
 	}
@@ -91,7 +92,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 func (d *Divergence) Replaced(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.rebuilt, d.Swapped = index, true
+	d.rebuilt, d.swapped = index, true
 }
 
 // Installed records that the leader's snapshot at index replaced the state. The marker stays until
@@ -99,7 +100,7 @@ func (d *Divergence) Replaced(index uint64) {
 func (d *Divergence) Installed(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.rebuilt, d.Swapped = max(index, d.rebuilt), false
+	d.rebuilt, d.swapped = max(index, d.rebuilt), false
 }
 
 // Clear removes the marker once the state rebuilt at index is on disk. It fails if a later audit
@@ -107,7 +108,7 @@ func (d *Divergence) Installed(index uint64) {
 func (d *Divergence) Clear(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.IsDiverged() && (d.rebuilt != index || !d.Swapped) {
+	if d.IsDiverged() && (d.rebuilt != index || !d.swapped) {
 		return api.Refusef("an audit has found %s diverged again", d.State.ID)
 	}
 	return d.remove()
@@ -119,10 +120,10 @@ func (d *Divergence) clearAfterAudit(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m := d.Marker.Load()
-	if m == nil || index <= m.Index || d.Swapped {
+	if m == nil || index <= m.Index || d.swapped {
 		return nil
 	}
-	d.Log.Info("an audit finds this node's state to be that of most voters; it serves again", "index", index, "diverged-at", m.Index)
+	d.Log.Info("audit found that this node matches a majority of voters; resuming service", "index", index, "diverged-at", m.Index)
 	return d.remove()
 }
 
@@ -131,7 +132,7 @@ func (d *Divergence) remove() error {
 	if err := d.Dir.ForgetDivergence(); err != nil {
 		return err
 	}
-	d.Swapped = false
+	d.swapped = false
 	d.Marker.Store(nil)
 	d.Candidacy.Abstain(replica.HasDiverged, false)
 	d.State.Changed.Broadcast()
@@ -157,40 +158,40 @@ type DivergenceMonitor struct {
 }
 
 // Run logs the divergence periodically and transfers leadership whenever this node gains it.
-func (w *DivergenceMonitor) Run() {
-	w.Divergence.alarm()
+func (mon *DivergenceMonitor) Run() {
+	mon.Divergence.alarm()
 	last := time.Now()
-	for w.Tasks.Ctx.Err() == nil {
-		changed := w.State.Changed.C()
-		if !w.Divergence.IsDiverged() {
+	for mon.Tasks.Ctx.Err() == nil {
+		changed := mon.State.Changed.C()
+		if !mon.Divergence.IsDiverged() {
 			select {
 			case <-changed:
-			case <-w.Tasks.Ctx.Done():
+			case <-mon.Tasks.Ctx.Done():
 			}
 			last = time.Now()
 			continue
 		}
 		if time.Since(last) >= alarmInterval {
-			w.Divergence.alarm()
+			mon.Divergence.alarm()
 			last = time.Now()
 		}
-		if r := w.State.Raft.Load(); r != nil && r.State() == raft.Leader {
-			w.yield()
+		if r := mon.State.Raft.Load(); r != nil && r.State() == raft.Leader {
+			mon.yield()
 		}
-		task.Sleep(w.Tasks.Ctx, yieldInterval)
+		task.Sleep(mon.Tasks.Ctx, yieldInterval)
 	}
 }
 
 // yield transfers leadership to a healthy voter.
-func (w *DivergenceMonitor) yield() {
-	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.AdminTimeout)
+func (mon *DivergenceMonitor) yield() {
+	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.AdminTimeout)
 	defer cancel()
-	to, _ := w.Peers.BestSuccessor(ctx)
+	to, _ := mon.Peers.BestSuccessor(ctx)
 	if to == "" {
-		w.Log.Debug("no voter answers that could lead instead of this node")
+		mon.Log.Debug("no healthy voter to transfer leadership to")
 		return
 	}
-	if err := w.Transferer.TransferTo(ctx, to); err != nil {
-		w.Log.Warn("leadership not handed over", "to", to, "error", err)
+	if err := mon.Transferer.TransferTo(ctx, to); err != nil {
+		mon.Log.Warn("cannot transfer leadership", "to", to, "error", err)
 	}
 }

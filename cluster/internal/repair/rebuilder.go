@@ -34,6 +34,7 @@ const (
 	maxFinalReplay = 1024
 )
 
+// ErrRebuilding rejects a snapshot that would compact entries needed by a running rebuild.
 var ErrRebuilding = errors.New("this node is being rebuilt")
 
 // SpoolRequest asks the leader to commit a marker and copy its state at that index for node ID.
@@ -153,7 +154,7 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 		err = r.install(rb, fresh)
 	}
 	if err != nil {
-		r.Log.Error("not rebuilt", "error", err)
+		r.Log.Error("rebuild failed", "error", err)
 		return r.clientError(err)
 	}
 	index := fresh.Applied().Index
@@ -276,7 +277,7 @@ func (r *Rebuilder) ReleaseCopy(from, nonce string) {
 		_, err = r.Trans.Call(ctx, from, rpc.KindChunk, req)
 	}
 	if err != nil {
-		r.Log.Debug("the leader was not told that a rebuild is over", "leader", from, "error", err)
+		r.Log.Debug("cannot release the leader's rebuild copy", "leader", from, "error", err)
 	}
 }
 

@@ -25,19 +25,19 @@ const (
 )
 
 // Abstain sets or clears one reason.
-func (s *Candidacy) Abstain(why AbstainReason, on bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.reasons[why] = on
-	s.Trans.Abstain(s.reasons != [3]bool{})
+func (c *Candidacy) Abstain(why AbstainReason, on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reasons[why] = on
+	c.Trans.Abstain(c.reasons != [3]bool{})
 }
 
 // Abstains reports whether this node must not start an election.
-func (s *Candidacy) Abstains() bool { return s.Active() != [3]bool{} }
+func (c *Candidacy) Abstains() bool { return c.Active() != [3]bool{} }
 
 // Active reports, for each reason, whether it is set.
-func (s *Candidacy) Active() [3]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.reasons
+func (c *Candidacy) Active() [3]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reasons
 }

@@ -14,7 +14,8 @@ import (
 const (
 	// HangTimeout is how long a write may take before this node gives up leadership. It is far
 	// above the latency of a busy disk and well below typical client timeouts.
-	HangTimeout       = 2 * time.Second
+	HangTimeout = 2 * time.Second
+	// HangCheckInterval is how often a write in progress is checked for a hang.
 	HangCheckInterval = ticker.Shortest
 	// maxStoreTime is how long a follower keeps answering heartbeats during one log write.
 	maxStoreTime       = time.Second

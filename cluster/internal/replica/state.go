@@ -55,26 +55,16 @@ func (a *Applied) truncated(from uint64) {
 }
 
 // AwaitApplied waits until this node has applied index.
-func (c *State) AwaitApplied(ctx context.Context, index uint64) error {
-	for {
-		moved := c.Applied.C()
-		if c.Applied.Index.Load() >= index {
-			return nil
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+func (s *State) AwaitApplied(ctx context.Context, index uint64) error {
+	return s.Applied.Until(ctx, func() bool { return s.Applied.Index.Load() >= index })
 }
 
 // Identity returns this node's identity and the state of its data directory.
-func (c *State) Identity() datadir.Identity { return c.Dir.Identity() }
+func (s *State) Identity() datadir.Identity { return s.Dir.Identity() }
 
 // WireIdentity returns the identity that this node presents in handshakes.
-func (c *State) WireIdentity() transport.Identity {
-	id := c.Identity()
+func (s *State) WireIdentity() transport.Identity {
+	id := s.Identity()
 	if id.State == datadir.Pristine {
 		return transport.Identity{ID: id.NodeID}
 	}
@@ -82,19 +72,19 @@ func (c *State) WireIdentity() transport.Identity {
 }
 
 // Self returns this node's member record with its advertised addresses.
-func (c *State) Self() system.Member {
-	m := c.SelfAsVoter()
-	if known, ok := c.Machine.Member(m.ID); ok {
+func (s *State) Self() system.Member {
+	m := s.SelfAsVoter()
+	if known, ok := s.Machine.Member(m.ID); ok {
 		m.Learner = known.Learner
 	}
 	return m
 }
 
 // SelfAsVoter is like self for a node known to be a voter. It avoids the state machine's lock.
-func (c *State) SelfAsVoter() system.Member {
+func (s *State) SelfAsVoter() system.Member {
 	return system.Member{
-		ID: c.ID, Raft: c.RaftAddr, RESP: c.RESPAddr, HTTP: c.HTTPAddr,
-		Dir: c.Identity().DirName(),
+		ID: s.ID, Raft: s.RaftAddr, RESP: s.RESPAddr, HTTP: s.HTTPAddr,
+		Dir: s.Identity().DirName(),
 	}
 }
 
@@ -105,8 +95,8 @@ type LeaderTerm struct {
 }
 
 // LeaderTerm returns the current leader and term, if a leader is known.
-func (c *State) LeaderTerm() (now LeaderTerm, known bool) {
-	r := c.Raft.Load()
+func (s *State) LeaderTerm() (now LeaderTerm, known bool) {
+	r := s.Raft.Load()
 	if r == nil {
 		return LeaderTerm{}, false
 	}
@@ -123,8 +113,8 @@ func (c *State) LeaderTerm() (now LeaderTerm, known bool) {
 
 // Servers returns the latest configuration, committed or not. hashicorp/raft does not expose its
 // index, so the prevIndex guard is unusable; the leader serializes changes with a lock instead.
-func (c *State) Servers() []raft.Server {
-	r := c.Raft.Load()
+func (s *State) Servers() []raft.Server {
+	r := s.Raft.Load()
 	if r == nil {
 		return nil
 	}
@@ -136,79 +126,66 @@ func (c *State) Servers() []raft.Server {
 }
 
 // Voters returns the IDs of all voters, including this node.
-func (c *State) Voters() (ids []string) {
-	for _, s := range c.Servers() {
-		if s.Suffrage == raft.Voter {
-			ids = append(ids, string(s.ID))
+func (s *State) Voters() (ids []string) {
+	for _, srv := range s.Servers() {
+		if srv.Suffrage == raft.Voter {
+			ids = append(ids, string(srv.ID))
 		}
 	}
 	return ids
 }
 
 // OtherVoters returns the IDs of all voters except this node.
-func (c *State) OtherVoters() []string {
-	servers := c.Servers()
-	var ids []string
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter && string(s.ID) != c.ID {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
+func (s *State) OtherVoters() []string {
+	return slices.DeleteFunc(s.Voters(), func(id string) bool { return id == s.ID })
 }
 
 // InConfig reports whether id is in the latest configuration.
-func (c *State) InConfig(id string) bool {
-	return slices.ContainsFunc(c.Servers(), func(s raft.Server) bool { return string(s.ID) == id })
+func (s *State) InConfig(id string) bool {
+	return slices.ContainsFunc(s.Servers(), func(srv raft.Server) bool { return string(srv.ID) == id })
 }
 
 // ReplicatesTo reports whether this node is the leader of term and has id in its configuration.
-func (c *State) ReplicatesTo(id string, term uint64) bool {
-	r := c.Raft.Load()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && c.InConfig(id)
+func (s *State) ReplicatesTo(id string, term uint64) bool {
+	r := s.Raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && s.InConfig(id)
 }
 
 // HasPeers reports whether the cluster has another member.
-func (c *State) HasPeers() bool { return len(c.Servers()) > 1 }
+func (s *State) HasPeers() bool { return len(s.Servers()) > 1 }
 
 // While returns a context that is canceled once holds returns false. holds is evaluated on every
 // state change.
-func (c *State) While(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+func (s *State) While(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	go func() {
 		defer cancel()
-		for changed := c.Changed.C(); ctx.Err() == nil && holds(); {
-			select {
-			case <-changed:
-				changed = c.Changed.C()
-			case <-ctx.Done():
-			}
-		}
+		_ = s.Changed.Until(ctx, func() bool { return ctx.Err() != nil || !holds() })
 	}()
 	return ctx, cancel
 }
 
 // Version returns the cluster version, or the version that an uninitialized node would bootstrap
 // with.
-func (c *State) Version() uint64 {
-	if v := c.Machine.Version(); v != 0 {
+func (s *State) Version() uint64 {
+	if v := s.Machine.Version(); v != 0 {
 		return v
 	}
-	return c.MaxVersion
+	return s.MaxVersion
 }
 
 // CheckVersion returns a final refusal if this binary does not support the given cluster version.
-func (c *State) CheckVersion(cluster uint64) error {
-	if cluster <= c.MaxVersion {
+func (s *State) CheckVersion(cluster uint64) error {
+	if cluster <= s.MaxVersion {
 		return nil
 	}
-	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", c.ID, c.MaxVersion, cluster)
+	return api.RefuseFinalf("%s runs a version of raftkv that knows cluster versions up to %d, and the cluster is at %d: start it with the version that the members run", s.ID, s.MaxVersion, cluster)
 }
 
 // BatchVersion returns the format version for an entry containing ps: the applied cluster version,
 // or the version that the entry raises it to.
-func (c *State) BatchVersion(ps []entry.Proposal) uint16 {
-	v := max(c.Machine.Version(), feature.First)
+func (s *State) BatchVersion(ps []entry.Proposal) uint16 {
+	v := max(s.Machine.Version(), feature.First)
 	for i := range ps {
 		if !ps[i].System {
 			continue

@@ -56,7 +56,7 @@ func TimingOf(n Network) (Network, Timing, error) {
 	}
 	t, ok := timings[n]
 	if !ok {
-		return "", Timing{}, fmt.Errorf("there are no timeouts for a network %q", n)
+		return "", Timing{}, fmt.Errorf("unknown network %q", n)
 	}
 	return n, t, nil
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 )
 
-// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+// Divergence reports whether this node's state has diverged.
+// It is implemented by repair.Divergence.
 type Divergence interface {
 	CanSnapshot() bool
 }

@@ -55,26 +55,26 @@ func countWrites(b *entry.Batch) (n int64) {
 }
 
 // Since returns the weighted bytes applied since the snapshot.
-func (r *Stats) Since() int64 { return r.Applied.Bytes.Load() - r.covered.Bytes.Load() }
+func (s *Stats) Since() int64 { return s.Applied.Bytes.Load() - s.covered.Bytes.Load() }
 
 // begin records the start of a snapshot and returns a function that records its end.
-func (r *Stats) begin() (end func()) {
+func (s *Stats) begin() (end func()) {
 	start := time.Now()
-	r.began.Store(start.UnixMilli())
+	s.began.Store(start.UnixMilli())
 	return func() {
-		r.took.Store(int64(time.Since(start)) | 1) // never 0
-		r.began.Store(0)
+		s.took.Store(int64(time.Since(start)) | 1) // never 0
+		s.began.Store(0)
 	}
 }
 
 // Info returns the snapshot statistics for INFO.
-func (r *Stats) Info(now time.Time) api.Snapshots {
-	f := api.Snapshots{Written: r.written.Load(), Writing: -1, Last: -1, Changes: r.Applied.writes.Load() - r.covered.writes.Load()}
-	f.Unloadable = r.unloadable.failed()
-	if at := r.began.Load(); at != 0 {
+func (s *Stats) Info(now time.Time) api.Snapshots {
+	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: s.Applied.writes.Load() - s.covered.writes.Load()}
+	f.Unloadable = s.unloadable.failed()
+	if at := s.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
 	}
-	if took := r.took.Load(); took != 0 {
+	if took := s.took.Load(); took != 0 {
 		f.Last = time.Duration(took)
 	}
 	return f
@@ -82,27 +82,27 @@ func (r *Stats) Info(now time.Time) api.Snapshots {
 
 // record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
 // meantime.
-func (r *Stats) record(covered totals, size int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if covered.bytes >= r.covered.Bytes.Load() {
-		r.unloadable.clear()
-		r.Size.Store(size)
-		r.covered.Bytes.Store(covered.bytes)
-		r.covered.writes.Store(covered.writes)
+func (s *Stats) record(covered totals, size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if covered.bytes >= s.covered.Bytes.Load() {
+		s.unloadable.clear()
+		s.Size.Store(size)
+		s.covered.Bytes.Store(covered.bytes)
+		s.covered.writes.Store(covered.writes)
 	}
 }
 
 // State returns the state advertised to peers.
-func (r *Stats) State() peer.SnapshotState {
+func (s *Stats) State() peer.SnapshotState {
 	switch {
-	case r.Writing.Load() > 0:
+	case s.Writing.Load() > 0:
 		return peer.WritesSnapshot
-	case r.Wants.Load():
+	case s.Wants.Load():
 		return peer.WantsSnapshot
 	}
 	return peer.NoSnapshot
 }
 
 // LastAt returns when the last local snapshot finished, in Unix seconds.
-func (r *Stats) LastAt() int64 { return r.at.Load() }
+func (s *Stats) LastAt() int64 { return s.at.Load() }

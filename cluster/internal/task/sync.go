@@ -23,6 +23,22 @@ func (s *Signal) C() <-chan struct{} {
 	return s.ch
 }
 
+// Until waits until cond returns true, evaluating it after each Broadcast. It returns an error if ctx
+// is done first.
+func (s *Signal) Until(ctx context.Context, cond func() bool) error {
+	for {
+		changed := s.C()
+		if cond() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // Broadcast wakes all waiters.
 func (s *Signal) Broadcast() {
 	s.mu.Lock()
@@ -41,9 +57,9 @@ type Mutex chan struct{}
 func NewMutex() Mutex { return make(Mutex, 1) }
 
 // Lock acquires the mutex, or returns an error if ctx is done first.
-func (t Mutex) Lock(ctx context.Context) error {
+func (m Mutex) Lock(ctx context.Context) error {
 	select {
-	case t <- struct{}{}:
+	case m <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -51,7 +67,7 @@ func (t Mutex) Lock(ctx context.Context) error {
 }
 
 // Unlock releases the mutex.
-func (t Mutex) Unlock() { <-t }
+func (m Mutex) Unlock() { <-m }
 
 // StoreMax atomically raises v to at least x.
 func StoreMax(v *atomic.Int64, x int64) {

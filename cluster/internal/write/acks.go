@@ -43,22 +43,22 @@ type ackWaiter struct {
 
 // Stored records that a follower has stored the log up to index. Acknowledgements from earlier
 // terms are ignored, because the log may have been truncated since.
-func (h *AckTracker) Stored(id string, term, index uint64) {
-	h.mu.Lock()
-	if term > h.term {
-		h.term, h.last = term, make(map[string]uint64)
+func (a *AckTracker) Stored(id string, term, index uint64) {
+	a.mu.Lock()
+	if term > a.term {
+		a.term, a.last = term, make(map[string]uint64)
 	}
-	before, known := h.last[id]
-	if term < h.term || known && index <= before {
-		h.mu.Unlock()
+	before, known := a.last[id]
+	if term < a.term || known && index <= before {
+		a.mu.Unlock()
 		return
 	}
-	h.last[id] = index
+	a.last[id] = index
 	if !known {
 		before = 0
 	}
-	reached := h.reachedLocked(before, index)
-	h.mu.Unlock()
+	reached := a.reachedLocked(before, index)
+	a.mu.Unlock()
 	for _, q := range reached {
 		q.notify()
 	}
@@ -66,36 +66,36 @@ func (h *AckTracker) Stored(id string, term, index uint64) {
 
 // reachedLocked removes and returns the waiters satisfied by a follower's advance between two
 // indexes. Only waiters in that range can be affected.
-func (h *AckTracker) reachedLocked(from, to uint64) (reached []*ackWaiter) {
-	if len(h.waiting) == 0 {
+func (a *AckTracker) reachedLocked(from, to uint64) (reached []*ackWaiter) {
+	if len(a.waiting) == 0 {
 		return nil
 	}
-	first, _ := slices.BinarySearchFunc(h.waiting, from, byIndex)
-	left := h.waiting[:first]
-	for i, q := range h.waiting[first:] {
+	first, _ := slices.BinarySearchFunc(a.waiting, from, byIndex)
+	left := a.waiting[:first]
+	for i, q := range a.waiting[first:] {
 		switch {
 		case q.index > to:
-			left = append(left, h.waiting[first+i:]...)
-			clear(h.waiting[len(left):])
-			h.waiting = left
+			left = append(left, a.waiting[first+i:]...)
+			clear(a.waiting[len(left):])
+			a.waiting = left
 			return reached
-		case h.countLocked(q.index) >= q.want:
+		case a.countLocked(q.index) >= q.want:
 			reached = append(reached, q)
 		default:
 			left = append(left, q)
 		}
 	}
-	clear(h.waiting[len(left):])
-	h.waiting = left
+	clear(a.waiting[len(left):])
+	a.waiting = left
 	return reached
 }
 
 func byIndex(q *ackWaiter, index uint64) int { return cmp.Compare(q.index, index) }
 
 // countLocked returns the number of followers that have stored index.
-func (h *AckTracker) countLocked(index uint64) (n int) {
-	for id, last := range h.last {
-		if _, member := h.Machine.Member(id); member && last >= index {
+func (a *AckTracker) countLocked(index uint64) (n int) {
+	for id, last := range a.last {
+		if _, member := a.Machine.Member(id); member && last >= index {
 			n++
 		}
 	}
@@ -103,43 +103,43 @@ func (h *AckTracker) countLocked(index uint64) (n int) {
 }
 
 // Count returns the number of followers that have stored index durably. It fails on a follower.
-func (h *AckTracker) Count(index uint64) (int, error) {
-	if h.State.Identity().State == datadir.Pristine {
+func (a *AckTracker) Count(index uint64) (int, error) {
+	if a.State.Identity().State == datadir.Pristine {
 		return 0, nil
 	}
-	term, ok := h.Leadership.Serving()
+	term, ok := a.Leadership.Serving()
 	if !ok {
-		if err := h.Leadership.CheckLeader(); err != nil {
+		if err := a.Leadership.CheckLeader(); err != nil {
 			return 0, err
 		}
 		return 0, api.ErrNoLeader
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.term != term {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.term != term {
 		return 0, nil
 	}
-	return h.countLocked(index), nil
+	return a.countLocked(index), nil
 }
 
 // Await calls notify once want followers have stored index, or this node is no longer the leader.
-func (h *AckTracker) Await(index uint64, want int, notify func()) (stop func()) {
+func (a *AckTracker) Await(index uint64, want int, notify func()) (stop func()) {
 	q := &ackWaiter{index, want, notify}
-	h.mu.Lock()
-	enough := h.countLocked(index) >= want
+	a.mu.Lock()
+	enough := a.countLocked(index) >= want
 	if !enough {
-		i, _ := slices.BinarySearchFunc(h.waiting, index+1, byIndex)
-		h.waiting = slices.Insert(h.waiting, i, q)
+		i, _ := slices.BinarySearchFunc(a.waiting, index+1, byIndex)
+		a.waiting = slices.Insert(a.waiting, i, q)
 	}
-	h.mu.Unlock()
-	if enough || !h.isLeader() {
+	a.mu.Unlock()
+	if enough || !a.isLeader() {
 		notify()
 	}
 	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if i := slices.Index(h.waiting, q); i >= 0 {
-			h.waiting = slices.Delete(h.waiting, i, i+1)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if i := slices.Index(a.waiting, q); i >= 0 {
+			a.waiting = slices.Delete(a.waiting, i, i+1)
 		}
 	}
 }
@@ -151,15 +151,15 @@ type AckRequest struct {
 }
 
 // Query sends q to the leader, retrying if leadership changes.
-func (h *AckTracker) Query(ctx context.Context, q AckRequest) (n int, err error) {
+func (a *AckTracker) Query(ctx context.Context, q AckRequest) (n int, err error) {
 	for tries := 0; tries < 3; tries++ {
-		was, _ := h.State.LeaderTerm()
-		same, cancel := h.State.While(ctx, func() bool {
-			now, _ := h.State.LeaderTerm()
+		was, _ := a.State.LeaderTerm()
+		same, cancel := a.State.While(ctx, func() bool {
+			now, _ := a.State.LeaderTerm()
 			return now == was || was.Leader == ""
 		})
-		err = h.Leadership.CallLeader(same, rpc.Request{Kind: rpc.KindAcks, Body: q, Result: &n}, func(ctx context.Context) (err error) {
-			n, err = h.HandleQuery(ctx, q)
+		err = a.Leadership.CallLeader(same, rpc.Request{Kind: rpc.KindAcks, Body: q, Result: &n}, func(ctx context.Context) (err error) {
+			n, err = a.HandleQuery(ctx, q)
 			return err
 		})
 		waited := errors.Is(err, api.ErrNoLeader) && same.Err() == nil
@@ -171,36 +171,36 @@ func (h *AckTracker) Query(ctx context.Context, q AckRequest) (n int, err error)
 }
 
 // HandleQuery waits up to a second for q.Want acknowledgements and returns the count.
-func (h *AckTracker) HandleQuery(ctx context.Context, q AckRequest) (int, error) {
+func (a *AckTracker) HandleQuery(ctx context.Context, q AckRequest) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	defer h.Await(q.Index, q.Want, cancel)()
+	defer a.Await(q.Index, q.Want, cancel)()
 	<-ctx.Done()
-	return h.Count(q.Index)
+	return a.Count(q.Index)
 }
 
 // IsLeader reports whether further acknowledgements can arrive.
-func (h *AckTracker) isLeader() bool {
-	r := h.State.Raft.Load()
-	return r == nil && h.Lifecycle.Standalone() || r != nil && r.State() == raft.Leader
+func (a *AckTracker) isLeader() bool {
+	r := a.State.Raft.Load()
+	return r == nil && a.Lifecycle.Standalone() || r != nil && r.State() == raft.Leader
 }
 
 // Run releases all waiters whenever this node loses leadership.
-func (h *AckTracker) Run() {
-	for h.Tasks.Ctx.Err() == nil {
-		changed := h.State.Changed.C()
-		if !h.isLeader() {
-			h.mu.Lock()
-			all := h.waiting
-			h.waiting = nil
-			h.mu.Unlock()
+func (a *AckTracker) Run() {
+	for a.Tasks.Ctx.Err() == nil {
+		changed := a.State.Changed.C()
+		if !a.isLeader() {
+			a.mu.Lock()
+			all := a.waiting
+			a.waiting = nil
+			a.mu.Unlock()
 			for _, q := range all {
 				q.notify()
 			}
 		}
 		select {
 		case <-changed:
-		case <-h.Tasks.Ctx.Done():
+		case <-a.Tasks.Ctx.Done():
 		}
 	}
 }

@@ -30,19 +30,19 @@ type Blocker struct {
 
 // Begin submits a blocking command. p.Done is called exactly once, with neither reply nor error if
 // the command was canceled.
-func (ws *Blocker) Begin(p api.Proposal) (cancel func()) {
+func (b *Blocker) Begin(p api.Proposal) (cancel func()) {
 	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
 	if w.Size > batch.Whole {
 		p.Done(nil, api.ErrTooLarge)
 	} else if p.Commands[0].Read {
-		ws.read(w)
-	} else if err := ws.Proposer.checkWritable(); err != nil {
+		b.read(w)
+	} else if err := b.Proposer.checkWritable(); err != nil {
 		p.Done(nil, err)
-	} else if ws.enlist(w) == neverBlocks {
-		ws.Proposer.Submit([]api.Proposal{p})
+	} else if b.enlist(w) == neverBlocks {
+		b.Proposer.Submit([]api.Proposal{p})
 	}
-	ws.Outbox.blockedLinger.Come(1)
-	return func() { ws.Outbox.Waiters.TakeBack(w) }
+	b.Outbox.blockedLinger.Come(1)
+	return func() { b.Outbox.Waiters.TakeBack(w) }
 }
 
 // waitState is the result of trying to block a command.
@@ -57,17 +57,17 @@ const (
 // enlist adds a command to the wait list if it must block. A write is added even if it need not
 // block, and the next entry serves it. It also joins the next entry if the local state may be
 // stale, because a key of the wrong type would never wake it.
-func (ws *Blocker) enlist(w *blocking.Waiter) (n waitState) {
+func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 	var err error
-	stale := !w.Commands[0].Read && ws.behind() // reads have passed a barrier
-	ws.Machine.Await(&w.Proposal.Proposal, ws.Clock.Now(), func(want *fsm.Wait, run bool) {
+	stale := !w.Commands[0].Read && b.behind() // reads have passed a barrier
+	b.Machine.Await(&w.Proposal.Proposal, b.Clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
 		case run && w.Commands[0].Read:
 			n = notBlocked
 		default:
 			n = blocked
-			err = ws.Outbox.Waiters.Add(w, want, run || stale)
+			err = b.Outbox.Waiters.Add(w, want, run || stale)
 		}
 	})
 	if err != nil {
@@ -78,26 +78,26 @@ func (ws *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 
 // behind reports whether an acknowledged write may not be applied locally yet. It could have been
 // acknowledged by an earlier leader, or by a forwarding follower that applied it first.
-func (ws *Blocker) behind() bool {
-	if _, ok := ws.Leadership.Serving(); !ok {
-		return !ws.Lifecycle.Standalone()
+func (b *Blocker) behind() bool {
+	if _, ok := b.Leadership.Serving(); !ok {
+		return !b.Lifecycle.Standalone()
 	}
-	committed := ws.State.Raft.Load().CommitIndex()
-	return ws.State.Applied.Index.Load() < committed && ws.Machine.Applied().Index < committed
+	committed := b.State.Raft.Load().CommitIndex()
+	return b.State.Applied.Index.Load() < committed && b.Machine.Applied().Index < committed
 }
 
 // read serves an XREAD immediately if it has data, and otherwise blocks it on later changes.
-func (ws *Blocker) read(w *blocking.Waiter) {
-	at, err := ws.Reader.LeaderBarrier(ws.Tasks.Ctx)
+func (b *Blocker) read(w *blocking.Waiter) {
+	at, err := b.Reader.LeaderBarrier(b.Tasks.Ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {
-		need := ws.enlist(w)
+		need := b.enlist(w)
 		if need == blocked {
 			return
 		}
-		err = ws.Machine.Read(&w.Proposal.Proposal, at, reply)
+		err = b.Machine.Read(&w.Proposal.Proposal, at, reply)
 		switch {
 		case errors.Is(err, fsm.ErrTickNeeded):
-			err = ws.Proposer.ReachTick(ws.Tasks.Ctx, at)
+			err = b.Proposer.ReachTick(b.Tasks.Ctx, at)
 		case err == nil && (need == neverBlocks || !isNull(reply.Bytes())): // a null means the data vanished after enlist
 			w.Done(reply.Bytes(), nil)
 			return

@@ -7,7 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Divergence reports whether this node's state has diverged. It is implemented by repair.Divergence.
+// Divergence reports whether this node's state has diverged.
+// It is implemented by repair.Divergence.
 type Divergence interface {
 	IsDiverged() bool
 }
@@ -23,7 +24,8 @@ type Reader interface {
 	LeaderBarrier(ctx context.Context) (now int64, err error)
 }
 
-// Leadership reports who leads and whether this node may serve. It is implemented by leadership.Tracker.
+// Leadership reports who leads and whether this node may serve.
+// It is implemented by leadership.Tracker.
 type Leadership interface {
 	AwaitRetry(wait context.Context, changed <-chan struct{}) bool
 	AwaitServing(ctx context.Context) error
@@ -31,6 +33,6 @@ type Leadership interface {
 	CheckLeader() error
 	CheckReadable() error
 	CheckRemoved() error
-	Leader() (m system.Member, self bool, ok bool)
+	Leader() (m system.Member, self, ok bool)
 	Serving() (term uint64, ok bool)
 }

@@ -35,51 +35,51 @@ type ProposalForwarder struct {
 }
 
 // Init creates the leader side. It must be called once, after the exported fields are set.
-func (r *ProposalForwarder) Init() {
-	r.Leader = forward.NewLeader(r)
-	r.Machine.OnUsers(func(u *system.Users) { r.Leader.Users(u.At()) })
+func (pf *ProposalForwarder) Init() {
+	pf.Leader = forward.NewLeader(pf)
+	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.Users(u.At()) })
 }
 
 // checkForwardable returns an error if this node cannot forward proposals.
-func (r *ProposalForwarder) checkForwardable() error {
-	if err := r.Leadership.CheckReadable(); err != nil {
+func (pf *ProposalForwarder) checkForwardable() error {
+	if err := pf.Leadership.CheckReadable(); err != nil {
 		return err
 	}
-	if r.Machine.Version() >= feature.Forwarding && !r.Divergence.IsDiverged() && !r.Disk.Deposed() {
+	if pf.Machine.Version() >= feature.Forwarding && !pf.Divergence.IsDiverged() && !pf.Disk.Deposed() {
 		return nil
 	}
-	if err := r.Leadership.CheckLeader(); err != nil {
+	if err := pf.Leadership.CheckLeader(); err != nil {
 		return err
 	}
 	return api.ErrOutdated // the node may just be catching up after a restart
 }
 
 // Forward queues proposals for the leader.
-func (r *ProposalForwarder) Forward(ps []api.Proposal) {
-	if err := r.checkForwardable(); err != nil {
+func (pf *ProposalForwarder) Forward(ps []api.Proposal) {
+	if err := pf.checkForwardable(); err != nil {
 		failAll(ps, err)
 		return
 	}
-	r.Outbox.Forwarded.Submit(ps)
+	pf.Outbox.Forwarded.Submit(ps)
 }
 
 // ForwardWait queues a blocking command for the leader.
-func (r *ProposalForwarder) ForwardWait(p api.Proposal) (cancel func()) {
-	if err := r.checkForwardable(); err != nil {
+func (pf *ProposalForwarder) ForwardWait(p api.Proposal) (cancel func()) {
+	if err := pf.checkForwardable(); err != nil {
 		p.Done(nil, err)
 		return func() {}
 	}
-	return r.Outbox.Forwarded.Wait(p)
+	return pf.Outbox.Forwarded.Wait(p)
 }
 
 // Run maintains a feed to the leader once the first proposal has been forwarded.
-func (r *ProposalForwarder) Run() {
-	f := r.Outbox.Forwarded
-	for r.Tasks.Ctx.Err() == nil {
-		changed := r.State.Changed.C()
-		_, leads := r.Leadership.Serving()
-		refusal := r.checkForwardable()
-		switch now, known := r.State.LeaderTerm(); {
+func (pf *ProposalForwarder) Run() {
+	f := pf.Outbox.Forwarded
+	for pf.Tasks.Ctx.Err() == nil {
+		changed := pf.State.Changed.C()
+		_, leads := pf.Leadership.Serving()
+		refusal := pf.checkForwardable()
+		switch now, known := pf.State.LeaderTerm(); {
 		case !f.Wanted():
 		case leads: // all earlier terms are applied locally
 			f.Settle()
@@ -87,28 +87,28 @@ func (r *ProposalForwarder) Run() {
 		case refusal != nil:
 			f.Abandon()
 			f.Refuse(refusal)
-		case known && now.Leader != r.State.ID:
-			r.follow(now)
+		case known && now.Leader != pf.State.ID:
+			pf.follow(now)
 			continue
 		}
 		select {
 		case <-changed:
 		case <-f.Wake():
-		case <-r.Tasks.Ctx.Done():
+		case <-pf.Tasks.Ctx.Done():
 		}
 	}
 }
 
 // follow forwards to leader until the leader changes or the feed closes.
-func (r *ProposalForwarder) follow(leader replica.LeaderTerm) {
-	ctx, cancel := r.State.While(r.Tasks.Ctx, func() bool {
-		now, _ := r.State.LeaderTerm()
-		return now == leader && r.checkForwardable() == nil
+func (pf *ProposalForwarder) follow(leader replica.LeaderTerm) {
+	ctx, cancel := pf.State.While(pf.Tasks.Ctx, func() bool {
+		now, _ := pf.State.LeaderTerm()
+		return now == leader && pf.checkForwardable() == nil
 	})
 	defer cancel()
-	feed, err := r.Trans.OpenFeed(ctx, leader.Leader, transport.Proposals)
+	feed, err := pf.Trans.OpenFeed(ctx, leader.Leader, transport.Proposals)
 	if err == nil {
-		err = r.Outbox.Forwarded.Follow(ctx, feed, leader.Term)
+		err = pf.Outbox.Forwarded.Follow(ctx, feed, leader.Term)
 	}
 	if err != nil {
 		task.Sleep(ctx, replica.RetryInterval)
@@ -116,46 +116,46 @@ func (r *ProposalForwarder) follow(leader replica.LeaderTerm) {
 }
 
 // Submit implements forward.Log.
-func (r *ProposalForwarder) Submit(groups [][]api.Proposal) {
-	if err := r.Proposer.checkWritable(); err != nil {
+func (pf *ProposalForwarder) Submit(groups [][]api.Proposal) {
+	if err := pf.Proposer.checkWritable(); err != nil {
 		for _, ps := range groups {
 			failAll(ps, err)
 		}
 		return
 	}
-	r.Outbox.Queue.AddAll(groups, time.Now().Add(r.LeaderWait))
+	pf.Outbox.Queue.AddAll(groups, time.Now().Add(pf.LeaderWait))
 }
 
 // Wait implements forward.Log.
-func (r *ProposalForwarder) Wait(p api.Proposal) (cancel func()) { return r.Blocker.Begin(p) }
+func (pf *ProposalForwarder) Wait(p api.Proposal) (cancel func()) { return pf.Blocker.Begin(p) }
 
 // Timeout implements forward.Log.
-func (r *ProposalForwarder) Timeout(args [][]byte) time.Duration {
-	ms, _ := r.Machine.Patience(args)
+func (pf *ProposalForwarder) Timeout(args [][]byte) time.Duration {
+	ms, _ := pf.Machine.Patience(args)
 	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
 // Lead implements forward.Log.
-func (r *ProposalForwarder) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
-	own := replica.LeaderTerm{Leader: r.State.ID, Term: term}
-	elected, cancel := r.State.While(ctx, func() bool {
-		now, _ := r.State.LeaderTerm()
+func (pf *ProposalForwarder) Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc) {
+	own := replica.LeaderTerm{Leader: pf.State.ID, Term: term}
+	elected, cancel := pf.State.While(ctx, func() bool {
+		now, _ := pf.State.LeaderTerm()
 		return now == own
 	})
 	defer cancel()
-	_ = r.Leadership.AwaitServing(elected) // followers learn of a leader before it is ready
-	return r.State.While(ctx, func() bool {
-		now, ok := r.Leadership.Serving()
+	_ = pf.Leadership.AwaitServing(elected) // followers learn of a leader before it is ready
+	return pf.State.While(ctx, func() bool {
+		now, ok := pf.Leadership.Serving()
 		return ok && now == term
 	})
 }
 
 // Fence implements forward.Log.
-func (r *ProposalForwarder) Fence(ctx context.Context, term uint64) (index uint64, err error) {
-	if err := r.Proposer.ProposeSystem(ctx); err != nil {
+func (pf *ProposalForwarder) Fence(ctx context.Context, term uint64) (index uint64, err error) {
+	if err := pf.Proposer.ProposeSystem(ctx); err != nil {
 		return 0, err
 	}
-	at := r.Machine.Applied()
+	at := pf.Machine.Applied()
 	if at.Term != term {
 		return 0, errors.New("the term has ended")
 	}
@@ -163,8 +163,8 @@ func (r *ProposalForwarder) Fence(ctx context.Context, term uint64) (index uint6
 }
 
 // Used implements forward.Log.
-func (r *ProposalForwarder) Used(db int, key []byte) {
-	if e := r.Proposer.Evictor; e != nil {
+func (pf *ProposalForwarder) Used(db int, key []byte) {
+	if e := pf.Proposer.Evictor; e != nil {
 		e.Used(db, key)
 	}
 }

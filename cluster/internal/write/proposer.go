@@ -38,9 +38,9 @@ type Proposer struct {
 	Tasks      *task.Group
 	Log        *slog.Logger
 	Machine    *fsm.Machine
-	EntrySteps int64
+	EntrySteps int64 // work budget of an entry; 0 means the default
 	LeaderWait time.Duration
-	OnBatch    func(proposals int)
+	OnBatch    func(proposals int) // may be nil
 
 	Clock      *clock.Clock
 	Disk       *replica.DiskHealth
@@ -129,7 +129,7 @@ func (p *Proposer) mayPropose() bool {
 			return false
 		}
 		if err := p.Lifecycle.Bootstrap(); err != nil {
-			p.Log.Error("cannot found a cluster", "error", err)
+			p.Log.Error("cannot bootstrap a cluster", "error", err)
 			p.Outbox.Queue.Refuse(p.Outbox.Queue.TakeAll(), api.ErrNoLeader)
 		}
 		return false
