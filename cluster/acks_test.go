@@ -12,16 +12,16 @@ func testHolders(t *testing.T) {
 	leader := nodes[0]
 	await := func(index uint64, want int) chan struct{} {
 		t.Helper()
-		told := make(chan struct{})
-		t.Cleanup(leader.AwaitHolders(index, want, func() { close(told) }))
-		return told
+		notified := make(chan struct{})
+		t.Cleanup(leader.AwaitHolders(index, want, func() { close(notified) }))
+		return notified
 	}
-	soon := func(told chan struct{}, what string) {
+	soon := func(notified chan struct{}, what string) {
 		t.Helper()
 		select {
-		case <-told:
+		case <-notified:
 		case <-time.After(10 * time.Second):
-			t.Fatal("not told that " + what)
+			t.Fatal("no notification that " + what)
 		}
 	}
 	leader.write(t, "SET k v")
@@ -42,7 +42,7 @@ func testHolders(t *testing.T) {
 	soon(two, "the node has caught up")
 	select {
 	case <-three:
-		t.Error("told of three holders; there are only two other nodes")
+		t.Error("notified of three acknowledgements; there are only two other nodes")
 	default:
 	}
 	if err := leader.Transfer(background(t), nodes[1].cfg.NodeID); err != nil {

@@ -226,7 +226,7 @@ func testDivergedNodeNeverServes(t *testing.T) {
 		t.Fatal(err)
 	}
 	others := []*testNode{nodes[0], nodes[2]}
-	eventually(t, "n2 hands over at once", func() bool {
+	eventually(t, "n2 transfers leadership immediately", func() bool {
 		if _, ok := nodes[1].leadership.Serving(); ok {
 			t.Fatal("n2 serves")
 		}
@@ -242,12 +242,12 @@ func testDivergedNodeNeverServes(t *testing.T) {
 		if tn != leader {
 			eventually(t, "the sound one leads", func() bool { _, ok := tn.leadership.Serving(); return ok })
 			if got, _ := tn.peers.BestSuccessor(background(t)); got != "" {
-				t.Errorf("%s would hand over to %s", tn.cfg.NodeID, got)
+				t.Errorf("%s would transfer leadership to %s", tn.cfg.NodeID, got)
 			}
 			tn.stop(t)
 		}
 	}
-	eventually(t, "the diverged node has nobody to send clients to", func() bool {
+	eventually(t, "the diverged node knows no leader to redirect to", func() bool {
 		_, err := nodes[1].FollowerBarrier(background(t))
 		return errors.Is(err, api.ErrNoLeader)
 	})
@@ -307,7 +307,7 @@ func testDivergedLearner(t *testing.T) {
 	a.run(t, "n1")
 	b.run(t, "n2")
 	if _, err := a.Audit(background(t)); err == nil || a.state.Identity().State != datadir.Pristine {
-		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and pristine", err, a.state.Identity().State)
+		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and uninitialized", err, a.state.Identity().State)
 	}
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}); err != nil {
 		t.Fatal(err)
@@ -498,7 +498,7 @@ func testCorruptMarkerCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.run(t, "n1")
-	eventually(t, "the library elects it", func() bool { return a.state.Raft.Load().State() == raft.Leader })
+	eventually(t, "Raft elects it", func() bool { return a.state.Raft.Load().State() == raft.Leader })
 	if _, err := a.do(0, words("SET k w")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write: %v, want ErrNoLeader", err)
 	}
@@ -527,7 +527,7 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 		"another sum":      func(from *rebuild.Offer) { from.Sum = strings.Repeat("0", 64) },
 		"cut off":          func(from *rebuild.Offer) { from.Size /= 2 },
 		"too long":         func(from *rebuild.Offer) { from.Size++ },
-		"nobody":           func(from *rebuild.Offer) { from.From = "n3" },
+		"unknown node":     func(from *rebuild.Offer) { from.From = "n3" },
 		"of another place": func(from *rebuild.Offer) { from.Index++ },
 	} {
 		if _, err := take(change); err == nil || n2.machine.Digest() != before {

@@ -19,7 +19,7 @@ import (
 type waitTest struct {
 	t       *testing.T
 	call    string
-	outcome chan string // its reply with the line ends as spaces, "taken back", or an error
+	outcome chan string // its reply with the line ends as spaces, "canceled", or an error
 	cancel  func()
 }
 
@@ -35,7 +35,7 @@ func (tn *testNode) waiter(t *testing.T, call string) *waitTest {
 			case err != nil:
 				w.outcome <- err.Error()
 			case len(reply) == 0:
-				w.outcome <- "taken back"
+				w.outcome <- "canceled"
 			default:
 				w.outcome <- strings.TrimSpace(strings.ReplaceAll(string(reply), "\r\n", " "))
 			}
@@ -166,14 +166,14 @@ func testWaitingIsFree(t *testing.T) {
 	}
 	for _, w := range ws {
 		w.cancel()
-		w.want("taken back")
+		w.want("canceled")
 		w.cancel()
 	}
 	if n := a.state.Raft.Load().LastIndex() - before; n != 0 {
 		t.Errorf("%d entries were logged", n)
 	}
 	if a.outbox.Waiters.Any() == false { // the first one
-		t.Error("nobody waits any more")
+		t.Error("no client is blocked")
 	}
 }
 
@@ -184,7 +184,7 @@ func testCanceledWaitConsumesNothing(t *testing.T) {
 	gone, there := a.waiter(t, "BLPOP q 0"), a.waiter(t, "BLPOP q 0")
 	gone.cancel()
 	a.write(t, "RPUSH q a")
-	gone.want("taken back")
+	gone.want("canceled")
 	there.want("*2 $1 q $1 a")
 }
 
@@ -265,7 +265,7 @@ func testWaitDuringChunkedWrite(t *testing.T) {
 		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("large"), text(1, tier.Size(16<<20, 64<<20))}}}},
 		Done:     func(_ []byte, err error) { stored <- err },
 	}})
-	eventually(t, "the first pieces are logged", func() bool { return a.state.Raft.Load().LastIndex() > before+2 })
+	eventually(t, "the first chunks are logged", func() bool { return a.state.Raft.Load().LastIndex() > before+2 })
 	a.waiter(t, "BLPOP q 0").want("*2 $1 q $1 a")
 	select {
 	case err := <-stored:

@@ -150,7 +150,7 @@ func TestNoFalseAlarm(t *testing.T) {
 	n.run(t, "n1")
 	n.write(t, "SET k v")
 	stop, found := make(chan struct{}), make(chan error, 1)
-	var looks atomic.Int64
+	var checks atomic.Int64
 	go func() {
 		w := n.dirMonitor
 		for {
@@ -164,11 +164,11 @@ func TestNoFalseAlarm(t *testing.T) {
 				found <- f.Err
 				return
 			}
-			looks.Add(1)
+			checks.Add(1)
 		}
 	}()
 	value := strings.Repeat("x", int(testSegmentSize/18))
-	for i := 0; (i < 60 || looks.Load() < 100) && len(found) == 0; i++ { // at least three segments
+	for i := 0; (i < 60 || checks.Load() < 100) && len(found) == 0; i++ { // at least three segments
 		n.write(t, fmt.Sprintf("SET k%d %s", i%3, value))
 		if i%4 == 0 {
 			must(t, n.Snapshot(t.Context()))
@@ -176,7 +176,7 @@ func TestNoFalseAlarm(t *testing.T) {
 	}
 	close(stop)
 	if err := <-found; err != nil {
-		t.Errorf("after %d looks: %v", looks.Load(), err)
+		t.Errorf("after %d checks: %v", checks.Load(), err)
 	}
 }
 

@@ -59,7 +59,7 @@ func holdWrite(t *testing.T, leader *testNode) *heldWrite {
 		_, err := leader.do(0, words("SET k new"))
 		w.answered <- err
 	}()
-	eventually(t, "a follower stores the entry, and the library commits it", func() bool { return rn.CommitIndex() == w.index })
+	eventually(t, "a follower stores the entry, and Raft commits it", func() bool { return rn.CommitIndex() == w.index })
 	return w
 }
 

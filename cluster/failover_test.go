@@ -142,15 +142,15 @@ func testNoReclaimAfterTransfer(t *testing.T) {
 // manualStalls returns a StallDetector and a function that advances its clock in steps.
 func manualStalls(t *testing.T) (p *clock.StallDetector, pass func(total, step time.Duration)) {
 	t.Helper()
-	var now, looks atomic.Int64
+	var now, checks atomic.Int64
 	p = clock.NewStallDetector(func() time.Duration { return time.Duration(now.Load()) }, ticker.Shortest)
 	ctx, cancel := context.WithCancel(background(t))
 	t.Cleanup(cancel)
 	go p.Watch(ctx, ticker.NewTicker(), func() time.Duration {
-		looks.Add(1)
+		checks.Add(1)
 		return ticker.Shortest
 	})
-	eventually(t, "the pulse watches", func() bool { return looks.Load() > 1 })
+	eventually(t, "the stall detector runs", func() bool { return checks.Load() > 1 })
 	return p, func(total, step time.Duration) {
 		for ; total > 0; total -= step {
 			now.Add(int64(step))

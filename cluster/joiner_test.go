@@ -50,7 +50,7 @@ func testJoinExitsOnFinalRefusal(t *testing.T) {
 	promised.run(t, "n8", nodes[1].addr)
 	wantFatal(t, promised, "already holds cluster")
 	if got := promised.state.Identity().State; got != datadir.Pledged {
-		t.Errorf("state = %s, want pledged", got)
+		t.Errorf("state = %s, want joining", got)
 	}
 	if got := len(nodes[0].Members()); got != 3 {
 		t.Errorf("%d members, want 3", got)
@@ -149,7 +149,7 @@ func testVoidJoinIsReleased(t *testing.T) {
 		}
 		// Check before the start, because the node may be released immediately afterward.
 		if id, err := datadir.ReadIdentity(b.Node.dir.File(datadir.IdentityFile)); err != nil || id.State != datadir.Pledged {
-			t.Fatalf("what the restart finds: %+v, %v, want it pledged", id, err)
+			t.Fatalf("what the restart finds: %+v, %v, want joining", id, err)
 		}
 		b.run(t, "n2")
 		eventually(t, "n2 is released", func() bool { return b.state.Identity().State == datadir.Pristine && b.state.Raft.Load() == nil })
@@ -196,7 +196,7 @@ func testJoinWithStateIsNotReleased(t *testing.T) {
 		t.Error("released in spite of a term")
 	}
 	if got := b.state.Identity().State; got != datadir.Pledged {
-		t.Errorf("state = %s, want pledged", got)
+		t.Errorf("state = %s, want joining", got)
 	}
 	if _, err := os.Stat(b.dir + "/" + datadir.VoteFile); err != nil {
 		t.Error(err)

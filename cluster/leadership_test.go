@@ -12,7 +12,7 @@ func TestOnlyVoterLeadsAtOnce(t *testing.T) { simulate(t, testOnlyVoterLeadsAtOn
 func testOnlyVoterLeadsAtOnce(t *testing.T) {
 	a := newNode(t, "n1")
 	a.network = replica.WAN
-	for _, start := range []string{"founding", "a restart", "another restart"} {
+	for _, start := range []string{"bootstrap", "a restart", "another restart"} {
 		a.run(t, "n1")
 		began := time.Now()
 		a.write(t, "SET k v")

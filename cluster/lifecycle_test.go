@@ -29,7 +29,7 @@ func wantNoService(t *testing.T, tn *testNode) {
 		t.Error("it says that there is a leader")
 	}
 	if got := tn.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("state = %s, want pristine", got)
+		t.Errorf("state = %s, want uninitialized", got)
 	}
 }
 
@@ -70,7 +70,7 @@ func testLateCallPreventsBootstrap(t *testing.T) {
 	}
 	a.lifecycle.Claimed(transport.Peer{ID: "n2", Cluster: "x", Addr: freeAddr()})
 	if err := a.lifecycle.Bootstrap(); err == nil {
-		t.Error("it founded a cluster")
+		t.Error("it bootstrapped a cluster")
 	}
 	wantNoService(t, a)
 	b := newNode(t, "n3")
@@ -79,7 +79,7 @@ func testLateCallPreventsBootstrap(t *testing.T) {
 		t.Error("it invited another node")
 	}
 	if got := b.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("the node that it was to invite is %s, want pristine", got)
+		t.Errorf("the node that it was to invite is %s, want uninitialized", got)
 	}
 }
 
@@ -132,7 +132,7 @@ func testFreshNodeListensFirst(t *testing.T) {
 // A node that bootstrapped under the ID of another cluster's member logs that once.
 func TestDuplicateIDIsLogged(t *testing.T) { simulate(t, testDuplicateIDIsLogged) }
 func testDuplicateIDIsLogged(t *testing.T) {
-	const told = "two clusters have a node of this name"
+	const warning = "two clusters have a node of this name"
 	nodes := trio(t)
 	var log logText
 	a := newNode(t, "n1")
@@ -142,10 +142,10 @@ func testDuplicateIDIsLogged(t *testing.T) {
 	nodes[0].stop(t)
 	a.addr, a.logs = nodes[0].addr, &log
 	a.run(t, "n1")
-	eventually(t, "it is told", func() bool { return log.count(told) > 0 })
+	eventually(t, "the conflict is logged", func() bool { return log.count(warning) > 0 })
 	a.lifecycle.Claimed(transport.Peer{ID: "n2", Cluster: nodes[1].state.Identity().Cluster, Addr: nodes[1].addr})
-	if got := log.count(told); got != 1 {
-		t.Errorf("told %d times, want once", got)
+	if got := log.count(warning); got != 1 {
+		t.Errorf("logged %d times, want once", got)
 	}
 }
 

@@ -20,7 +20,7 @@ func wantSpent(t *testing.T, what string, err error) {
 	t.Helper()
 	var refused *api.RefusedError
 	if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), "used once") || strings.Contains(err.Error(), "\n") {
-		t.Errorf("%s: %v, want a refusal for good, in one line", what, err)
+		t.Errorf("%s: %v, want a final refusal, in one line", what, err)
 	}
 }
 
@@ -153,7 +153,7 @@ func testInterruptedJoin(t *testing.T) {
 	err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: other.addr})
 	var refused *api.RefusedError
 	if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("another directory under the id of a join that was cut off: %v, want a refusal for good", err)
+		t.Errorf("another directory under the id of a join that was cut off: %v, want a final refusal", err)
 	}
 	if got := other.state.Identity().State; got != datadir.Pristine {
 		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)

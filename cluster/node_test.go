@@ -271,16 +271,16 @@ func testUninitializedServesStandalone(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
-		t.Errorf("GET on a pristine node = %q, want null", got)
+		t.Errorf("GET on an uninitialized node = %q, want null", got)
 	}
 	if got := a.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("state after a read = %s, want pristine", got)
+		t.Errorf("state after a read = %s, want uninitialized", got)
 	}
 	if got := a.write(t, "SET k v"); got != "+OK\r\n" {
 		t.Errorf("SET = %q", got)
 	}
 	if got := a.state.Identity().State; got != datadir.Founded {
-		t.Errorf("state after a write = %s, want founded", got)
+		t.Errorf("state after a write = %s, want bootstrapped", got)
 	}
 	if got := a.read(t, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("GET = %q", got)
@@ -312,7 +312,7 @@ func testRestartKeepsWrites(t *testing.T) {
 }
 
 // The last entry that a snapshot covers stays in the log. Without it, a follower that has
-// later entries which were never committed would refuse its leader's entries for ever:
+// later entries which were never committed would refuse its leader's entries forever:
 // Raft compares the term of the entry before them, and looks for it only in the log.
 func TestSnapshotKeepsTheEntryItEndsWith(t *testing.T) {
 	simulate(t, testSnapshotKeepsTheEntryItEndsWith)
@@ -659,7 +659,7 @@ func testJoiningNodeDoesNotBootstrap(t *testing.T) {
 		t.Errorf("read before there is a cluster: %v, want ErrNoLeader", err)
 	}
 	if got := b.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("state = %s, want pristine", got)
+		t.Errorf("state = %s, want uninitialized", got)
 	}
 	a.run(t, "n1")
 	eventually(t, "it joins once there is one", func() bool { return len(a.state.OtherVoters()) == 1 })

@@ -58,7 +58,7 @@ func testFastReadIndex(t *testing.T) {
 		{"an earlier term", leader, voter, -1},
 		{"a learner", leader, "n4", 0},
 		{"no member", leader, "n9", 0},
-		{"nobody", leader, "", 0},
+		{"no node", leader, "", 0},
 		{"the leader itself", leader, leader.cfg.NodeID, 0},
 		{"a follower is asked", others[1], voter, 0},
 	} {

@@ -44,7 +44,7 @@ func testSnapshotsTakeTurns(t *testing.T) {
 	}
 	second.snapshotter.Stats.Wants.Store(false)
 	if !leader.snapshotter.MyTurn() {
-		t.Error("the leader gives way to nobody")
+		t.Error("the leader yields without a contender")
 	}
 }
 
@@ -136,7 +136,7 @@ func testFailedSnapshotReleasesTurn(t *testing.T) {
 	tn.write(t, "SET k "+strings.Repeat("v", 2<<10))
 	eventually(t, "a failure", func() bool { return log.count("snapshot not written") > 0 })
 	if got := tn.snapshotter.Stats.State(); got != peer.NoSnapshot { // checked during the backoff
-		t.Errorf("others are told %d", got)
+		t.Errorf("advertised state = %d", got)
 	}
 }
 

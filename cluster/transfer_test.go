@@ -21,7 +21,7 @@ func testTransferToSlowDisk(t *testing.T) {
 	defer release()
 	ended := make(chan error, 1)
 	go func() { ended <- leader.Transfer(background(t), "n1") }()
-	eventually(t, "n1 stands for election", func() bool { return slow.state.Raft.Load().State() == raft.Candidate })
+	eventually(t, "n1 campaigns", func() bool { return slow.state.Raft.Load().State() == raft.Candidate })
 	time.Sleep(leader.timing.Heartbeat * 11 / 10) // that is how long its disk takes
 	release()
 	must(t, <-ended)

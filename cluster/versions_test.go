@@ -274,7 +274,7 @@ func testOldDataIsUpgraded(t *testing.T) {
 	a.run(t, "n1")
 	a.write(t, "SET k v")
 	if v := a.machine.Version(); v != feature.First {
-		t.Fatalf("founded at version %d", v)
+		t.Fatalf("bootstrapped at version %d", v)
 	}
 	must(t, a.Snapshot(background(t)))
 	a.upgrade(t)
@@ -365,7 +365,7 @@ func testOldBinaryCannotJoin(t *testing.T) {
 // leader would resend the snapshot forever.
 func TestNewerDataIsFatal(t *testing.T) { simulate(t, testNewerDataIsFatal) }
 func testNewerDataIsFatal(t *testing.T) {
-	const wayOut = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
+	const remedy = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
 	for name, meet := range map[string]func(a *applier){
 		"entry": func(a *applier) {
 			b := &entry.Batch{Version: feature.Newest + 1, Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.ClusterVersion(feature.Newest + 1)}}}}
@@ -382,7 +382,7 @@ func testNewerDataIsFatal(t *testing.T) {
 		before := tn.machine.Applied()
 		a := *tn.launcher.applier
 		meet(&a)
-		wantFatal(t, tn, fmt.Sprintf(wayOut, feature.Newest))
+		wantFatal(t, tn, fmt.Sprintf(remedy, feature.Newest))
 		if tn.machine.Applied() != before {
 			t.Errorf("%s: it was applied", name)
 		}

@@ -167,6 +167,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 		State: n.state, Log: n.log, Machine: n.machine, Clock: n.clock, Leadership: n.leadership,
 		Lifecycle: n.lifecycle, Proposer: n.proposer, Reader: n.reader,
 	}
+	n.tokens.Init()
 	n.quorumGuard = &membership.QuorumGuard{
 		State: n.state, Leadership: n.leadership, Lifecycle: n.lifecycle, Peers: n.peers,
 	}
@@ -175,6 +176,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 		Disk: n.disk, Guard: n.quorumGuard, Leadership: n.leadership, Lifecycle: n.lifecycle, Peers: n.peers,
 		Proposer: n.proposer, Tokens: n.tokens, Transferer: n.transferer, ChangeMu: changeMu,
 	}
+	n.admin.Init()
 	n.joiner = &membership.Joiner{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
 		JoinToken: n.cfg.JoinToken, Lifecycle: n.lifecycle,

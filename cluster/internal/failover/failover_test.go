@@ -19,7 +19,7 @@ func TestRankOf(t *testing.T) {
 		{"the longer log first", map[string]LeaderReport{"a": yes(2, 9), "b": yes(2, 10), "c": {}}, 0, true},
 		{"the later term first", map[string]LeaderReport{"a": yes(3, 8), "b": yes(2, 10), "c": {}}, 1, true},
 		{"all but one", map[string]LeaderReport{"a": yes(2, 10), "b": yes(2, 10), "c": yes(2, 11), "d": yes(1, 50), "e": {}}, 2, true},
-		{"one that may not stand counts, and has no place", map[string]LeaderReport{"a": shy, "b": yes(2, 10), "c": {}}, 0, true},
+		{"one that is ineligible counts, but has no rank", map[string]LeaderReport{"a": shy, "b": yes(2, 10), "c": {}}, 0, true},
 		{"no majority", map[string]LeaderReport{"a": {}, "b": yes(2, 10), "c": {}}, 0, false},
 		{"half is none", map[string]LeaderReport{"a": {}, "b": yes(2, 10), "c": yes(2, 1), "d": {}}, 0, false},
 		{"what has no evidence has no place", map[string]LeaderReport{"a": {Able: true, LastTerm: 5, Last: 50}, "b": yes(2, 10), "c": yes(2, 1)}, 0, true},

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -43,8 +43,13 @@ type Admin struct {
 	Transferer Transferer
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
-	warnStillLeader logadapter.OnceAMinute // rate-limits the warning that a removed node still leads
-	warnPostponed   logadapter.OnceAMinute // rate-limits the warning that a change is waiting for a quorum
+	warnStillLeader rate.Sometimes // rate-limits the warning that a removed node still leads
+	warnPostponed   rate.Sometimes // rate-limits the warning that a change is waiting for a quorum
+}
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (m *Admin) Init() {
+	m.warnStillLeader.Interval, m.warnPostponed.Interval = time.Minute, time.Minute
 }
 
 // Join adds a node at an operator's request.
@@ -259,8 +264,8 @@ func (m *Admin) explainLearner(ctx context.Context, id string, term uint64) erro
 
 // postpone logs a deferred change and sleeps, so that other changes can take ChangeMu.
 func (m *Admin) postpone(why error) {
-	if m.warnPostponed.Due() && m.Tasks.Ctx.Err() == nil {
-		m.Log.Warn("a membership change is postponed", "error", why)
+	if m.Tasks.Ctx.Err() == nil {
+		m.warnPostponed.Do(func() { m.Log.Warn("a membership change is postponed", "error", why) })
 	}
 	task.Sleep(m.Tasks.Ctx, time.Second)
 }

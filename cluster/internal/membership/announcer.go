@@ -7,10 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
-	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -41,7 +42,7 @@ type Announcer struct {
 func (a *Announcer) Run() {
 	const leaderlessTimeout = 3 * time.Second
 	led, failing := time.Now(), time.Time{}
-	var warned logadapter.OnceAMinute
+	warned := rate.Sometimes{Interval: time.Minute}
 	for a.Tasks.Ctx.Err() == nil {
 		a.Tasks.Ticker.Await(a.Tasks.Ctx, announceInterval)
 		if a.State.Identity().State == datadir.Left {
@@ -80,8 +81,10 @@ func (a *Announcer) Run() {
 			failing = time.Time{}
 		} else if failing.IsZero() {
 			failing = time.Now()
-		} else if time.Since(failing) > replica.AdminTimeout && warned.Due() {
-			a.Log.Warn("cannot announce this node's addresses, so clients may not be redirected here; check the leader's log", "error", err)
+		} else if time.Since(failing) > replica.AdminTimeout {
+			warned.Do(func() {
+				a.Log.Warn("cannot announce this node's addresses, so clients may not be redirected here; check the leader's log", "error", err)
+			})
 		}
 	}
 }

@@ -108,9 +108,9 @@ func (m *Admin) removeServer(ctx context.Context, id string) error {
 	m.Log.Info("node removed", "node", id)
 	// Notification is best effort. A node that is down has no vote and can do no harm; it learns of
 	// its removal when it next announces itself.
-	tell, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
+	notifyCtx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
-	if err := rpc.Call(tell, m.Trans, id, rpc.Request{Kind: rpc.KindRemoved, Body: m.Leadership.View()}); err != nil {
+	if err := rpc.Call(notifyCtx, m.Trans, id, rpc.Request{Kind: rpc.KindRemoved, Body: m.Leadership.View()}); err != nil {
 		m.Log.Info("cannot notify the removed node; it will find out when it reconnects", "node", id, "error", err)
 	}
 	return nil
@@ -123,9 +123,9 @@ func (m *Admin) finishLeaving(id string) error {
 	defer cancel()
 	if id == m.State.ID { // the next leader removes this node
 		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
-			if m.warnStillLeader.Due() {
+			m.warnStillLeader.Do(func() {
 				m.Log.Warn("this node was removed but cannot transfer leadership; start a voter that has all entries", "error", err)
-			}
+			})
 			task.Sleep(m.Tasks.Ctx, time.Second)
 		}
 		return nil

@@ -22,9 +22,9 @@ func TestWhoBootstraps(t *testing.T) {
 	}{
 		{"a larger id", "n3:1", 0, answers{n3}, nil, true},
 		{"a smaller id", "n1:1", 0, answers{fresh("n1")}, nil, false},
-		{"nobody", "n3:1", 0, answers{silent}, nil, false},
+		{"no node", "n3:1", 0, answers{silent}, nil, false},
 		{"a member of a cluster", "n3:1", 0, answers{{ID: "n3", Addr: "n3:1", Cluster: "x"}}, nil, false},
-		{"one that is pledged to this node", "n3:1", 0, answers{{ID: "n3", Addr: "n3:1", Cluster: "mine"}}, nil, true},
+		{"a node that accepted this node's invitation", "n3:1", 0, answers{{ID: "n3", Addr: "n3:1", Cluster: "mine"}}, nil, true},
 		{"one of several behind a name", "kv:1", 0, answers{n3}, nil, false},
 		{"a node that listens on IPv4 alone", "n3:1", 0, answers{n3}, answers{silent}, true},
 		{"all that are expected", "kv:1", 3, answers{nil, n3, n4}, nil, true},

@@ -6,10 +6,11 @@ import (
 	"log/slog"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
-	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm"
@@ -31,7 +32,7 @@ type Tokens struct {
 	Proposer   Proposer
 	Reader     Reader
 
-	warnRejected logadapter.OnceAMinute // rate-limits warnings about rejected nodes
+	warnRejected rate.Sometimes // rate-limits warnings about rejected nodes
 }
 
 // TokenRequest asks the leader to add a token hash, or to drop all tokens.
@@ -40,6 +41,9 @@ type TokenRequest struct {
 	TTL  int64 // milliseconds
 	Off  bool
 }
+
+// Init prepares the internal state. It must be called once, after the exported fields are set.
+func (t *Tokens) Init() { t.warnRejected.Interval = time.Minute }
 
 // Create creates a join token. Only its hash leaves this node.
 func (t *Tokens) Create(ctx context.Context, ttl time.Duration) (string, error) {
@@ -130,9 +134,9 @@ func (t *Tokens) check(a admission, member bool) error {
 	if err == nil {
 		return nil
 	}
-	if t.warnRejected.Due() {
+	t.warnRejected.Do(func() {
 		t.Log.Warn("rejected a join request", "node", a.ID, "raft", a.Raft, "reason", err)
-	}
+	})
 	return api.RefuseFinalf("%v", err)
 }
 

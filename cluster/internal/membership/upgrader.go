@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -41,11 +43,13 @@ type Upgrader struct {
 // version. On all nodes it records the current version in the data directory.
 func (u *Upgrader) Run() {
 	var c logadapter.Complaint
-	var unsaved logadapter.OnceAMinute
+	unsaved := rate.Sometimes{Interval: time.Minute}
 	for u.Tasks.Ctx.Err() == nil {
 		u.Tasks.Ticker.Await(u.Tasks.Ctx, versionCheckInterval)
-		if err := u.Lifecycle.RequireVersion(u.Machine.Version()); err != nil && unsaved.Due() {
-			u.Log.Warn("cannot save the cluster version in the data directory", "error", err)
+		if err := u.Lifecycle.RequireVersion(u.Machine.Version()); err != nil {
+			unsaved.Do(func() {
+				u.Log.Warn("cannot save the cluster version in the data directory", "error", err)
+			})
 		}
 		if _, ok := u.Leadership.Serving(); !ok || u.Machine.Version() >= u.State.MaxVersion {
 			c = logadapter.Complaint{}

@@ -17,7 +17,7 @@ func TestPickSuccessor(t *testing.T) {
 		voters map[string]Progress
 		want   string
 	}{
-		{"nobody", nil, ""},
+		{"no node", nil, ""},
 		{"only a diverged one", map[string]Progress{"n1": wrong}, ""},
 		{"space before length", map[string]Progress{"n1": short, "n2": right, "n3": wrong}, "n2"},
 		{"length", map[string]Progress{"n1": right, "n2": {Last: 6}}, "n2"},

@@ -38,7 +38,7 @@ func testMissedAfterFirstTimeout(t *testing.T) {
 	}
 	l.recordResponse("n2", Progress{})
 	if m := l.Status("n2"); m.Missed || m.Ports == ports || !m.Older {
-		t.Errorf("back with an older program: %+v", m)
+		t.Errorf("back with an older binary: %+v", m)
 	}
 	l.recordResponse("n2", Progress{Ending: true})
 	if m := l.Status("n2"); !m.Missed {

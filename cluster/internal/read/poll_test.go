@@ -89,7 +89,7 @@ func TestPoll(t *testing.T) {
 		{"the first is slow, the second answers", []pollVoter{{"a", 20 * far, 7}, {"b", 0, 7}}, 1, true},
 		{"one is further", []pollVoter{{"a", far, 8}, {"b", 2 * far, 7}}, 1, false},
 		{"a minority", []pollVoter{{"a", far, 7}, {"b", 0, 6}, {"c", 0, 0}}, 2, false},
-		{"nobody answers in time", []pollVoter{{"a", 3 * replica.RoundTimeout, 7}, {"b", 3 * replica.RoundTimeout, 7}}, 1, false},
+		{"all voters time out", []pollVoter{{"a", 3 * replica.RoundTimeout, 7}, {"b", 3 * replica.RoundTimeout, 7}}, 1, false},
 	} {
 		t.Run(c.name, inBubble(func(t *testing.T) {
 			p, ids := pollOf(t, c.voters)
