@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestHugeBitmap goes to the last bit that a string can have.
+// TestHugeBitmap exercises the highest valid bit offset.
 func TestHugeBitmap(t *testing.T) {
 	our := newOurs(2)
 	for _, tt := range []struct{ line, want string }{
@@ -25,7 +25,7 @@ func TestHugeBitmap(t *testing.T) {
 		{"BITCOUNT k", ":4294967295"},
 		{"BITPOS k 0", ":4294967295"},
 		{"BITPOS k 0 0 -2 BIT", ":-1"},
-		{"BITFIELD k GET u9 4294967288", "*1\r\n:508"}, // seven ones, a zero, and one bit after the end
+		{"BITFIELD k GET u9 4294967288", "*1\r\n:508"}, // seven ones, a zero, and one bit past the end
 		{"BITFIELD k SET u8 4294967289 1", "-" + string(resp.ErrStringTooLong)},
 		{"BITFIELD k SET u8 4294967288 7", "*1\r\n:254"},
 		{"STRLEN k", ":536870912"},

@@ -20,8 +20,7 @@ func (g generator) bitKey() string {
 	return "b" + strconv.Itoa(g.IntN(5))
 }
 
-// bitString returns a string that is short, or long enough to be in several chunks. Often
-// nearly all its bits are the same.
+// bitString returns a short or multi-chunk string, often with nearly uniform bits.
 func (g generator) bitString() string {
 	n := []int{0, 1, 2, 5, 9, 40, 4000, 5000, 65536, 70000, 140000}[g.IntN(11)]
 	b := bytes.Repeat([]byte{[]byte{0, 0xff, 0xa5}[g.IntN(3)]}, n)
@@ -77,7 +76,7 @@ func (g generator) fieldOps() (args []string) {
 
 func (g generator) bitCommand() []string {
 	k := g.bitKey()
-	unit := func(args ...string) []string { // sometimes without the last words
+	unit := func(args ...string) []string { // sometimes drops trailing arguments
 		return args[:len(args)-g.IntN(4)]
 	}
 	switch g.IntN(16) {
@@ -102,11 +101,10 @@ func (g generator) bitCommand() []string {
 	return append([]string{"BITFIELD", k}, g.fieldOps()...)
 }
 
-// TestSameAsRedisBitmaps runs random sequences of bitmap commands, and compares the
-// strings now and then.
+// TestSameAsRedisBitmaps runs random bitmap commands and periodically compares the strings.
 func TestSameAsRedisBitmaps(t *testing.T) {
 	steps := tier.Size(4000, 20000)
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 6))}
 		var last []string
 		errors := 0
@@ -128,11 +126,11 @@ func TestSameAsRedisBitmaps(t *testing.T) {
 				check("GET", "b"+strconv.Itoa(g.IntN(5)))
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 		if errors > steps/2 {
-			t.Errorf("%d of %d commands were refused: this shows little", errors, steps)
+			t.Errorf("%d of %d commands failed, so the test is too weak", errors, steps)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestTTLsFollowNow checks which of a view's two times each command uses.
+// TestTTLsFollowNow checks which of a View's two clocks each command uses.
 func TestTTLsFollowNow(t *testing.T) {
 	o := newOurs(2)
 	o.now = 1000
@@ -37,8 +37,6 @@ func TestTTLsFollowNow(t *testing.T) {
 	}
 }
 
-// TestEncodingIgnoresHistory checks that equal content has the same encoding, whatever
-// its history.
 func TestEncodingIgnoresHistory(t *testing.T) {
 	o := newOurs(2)
 	for _, tc := range []struct {
@@ -64,7 +62,7 @@ func TestEncodingIgnoresHistory(t *testing.T) {
 	}
 }
 
-func TestHelpListsWhatThereIs(t *testing.T) {
+func TestHelpListsSubcommands(t *testing.T) {
 	o := newOurs(2)
 	for container, words := range map[string][]string{
 		"OBJECT": {"ENCODING <key>", "FREQ <key>", "IDLETIME <key>", "REFCOUNT <key>", "HELP"},
@@ -79,7 +77,7 @@ func TestHelpListsWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestScanWalksEverything goes through SCAN as a client does.
+// TestScanWalksEverything iterates with SCAN as a client would.
 func TestScanWalksEverything(t *testing.T) {
 	o := newOurs(2)
 	for i := range 1000 {
@@ -142,8 +140,7 @@ func TestRandomKeyComesFromTheSeed(t *testing.T) {
 	}
 }
 
-// TestNilWriter runs every write without a Writer, as followers do, and compares
-// the state with that of a run with one.
+// TestNilWriter checks that writes produce the same state without a Writer, as on followers.
 func TestNilWriter(t *testing.T) {
 	with, without := newOurs(3), newOurs(3)
 	without.now, without.w = with.now, nil

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// debugSamples are sets of commands that make data of all types and forms.
+// debugSamples returns commands that create every type and encoding.
 func debugSamples() map[string][]string {
 	long := strings.Repeat("x", 70_000)
 	many := func(command, format string, n int) string {
@@ -38,7 +38,7 @@ func debugSamples() map[string][]string {
 	}
 }
 
-// TestDebugDigestIsRedis: the digests are those of a real Redis with the same data.
+// TestDebugDigestIsRedis compares digests with a real Redis that holds the same data.
 func TestDebugDigestIsRedis(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	seen := map[string]string{}
@@ -64,7 +64,7 @@ func TestDebugDigestIsRedis(t *testing.T) {
 	}
 }
 
-// TestDebugObjectIsRedis compares all of DEBUG OBJECT but the address and the clock.
+// TestDebugObjectIsRedis compares DEBUG OBJECT, except for the address and clock.
 func TestDebugObjectIsRedis(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	ownWay := regexp.MustCompile(`at:0x[0-9a-f]+|lru:\d+|lru_seconds_idle:\d+| lfu_freq:\d+| lfu_access_time_minutes:\d+`)

@@ -5,17 +5,17 @@ import (
 	"testing"
 )
 
-// TestDebugDigestOfFields: a field's expiry time counts, as in Redis 7.4.
+// TestDebugDigestOfFields checks that field expiry affects the digest, as in Redis 7.4.
 func TestDebugDigestOfFields(t *testing.T) {
 	our := newOurs(2)
 	our.do("HSET", "k", "f", "v", "g", "w")
 	before := our.do("DEBUG", "DIGEST-VALUE", "k")
 	our.do("HEXPIRE", "k", "1000", "FIELDS", "1", "f")
 	if after := our.do("DEBUG", "DIGEST-VALUE", "k"); bytes.Equal(before, after) {
-		t.Error("it does not")
+		t.Error("field expiry does not change the digest")
 	}
 	our.do("HPERSIST", "k", "FIELDS", "1", "f")
 	if after := our.do("DEBUG", "DIGEST-VALUE", "k"); !bytes.Equal(before, after) {
-		t.Error("without one again, the digest is another")
+		t.Error("removing the expiry does not restore the digest")
 	}
 }

@@ -11,15 +11,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// extended are the commands that have an argument of a newer Redis.
+// extended lists the commands that have an argument from a newer Redis.
 var extended = map[string]string{
 	"ZRANK": "WITHSCORE, of 7.2", "ZREVRANK": "WITHSCORE, of 7.2",
 	"DEBUG": "the server has the declaration that COMMAND shows",
 }
 
-// TestCommandInfoSameAsRedis compares COMMAND INFO. The lists of a container's
-// subcommands are left out: Redis has them in the order of a hash table, and the
-// subcommands of MEMORY that look at the process are not data commands.
+// TestCommandInfoSameAsRedis compares COMMAND INFO. It skips subcommand lists, because Redis
+// returns them in hash order and some MEMORY subcommands are not data commands.
 func TestCommandInfoSameAsRedis(t *testing.T) {
 	real := startRedis70(t, newOurs(2))
 	for _, c := range flat(All()) {
@@ -39,7 +38,7 @@ func TestCommandInfoSameAsRedis(t *testing.T) {
 	}
 }
 
-// newer says whether the real Redis, a 7.0, is too old to know a command.
+// newer reports whether c was added after Redis 7.0.
 func newer(c Command) bool { return c.Since > "7.1" }
 
 func cutSubcommands(info string) string {
@@ -47,10 +46,9 @@ func cutSubcommands(info string) string {
 	return info[:strings.LastIndex(info[:end], "*")]
 }
 
-// TestCommandDocsSameAsRedis compares the arguments in COMMAND DOCS. It ignores the
-// versions that introduced an argument and the names of choices, because a syntax line
-// has neither. For GEOSEARCH and GEOSEARCHSTORE, Redis attaches the words BYRADIUS and
-// BYBOX to the first value after them.
+// TestCommandDocsSameAsRedis compares the arguments in COMMAND DOCS. It ignores per-argument
+// versions and the names of choices, which a syntax line lacks. For GEOSEARCH and GEOSEARCHSTORE,
+// Redis attaches BYRADIUS and BYBOX to the value that follows.
 func TestCommandDocsSameAsRedis(t *testing.T) {
 	real := startRedis70(t, newOurs(2))
 	for _, c := range All() {
@@ -72,7 +70,7 @@ func TestCommandDocsSameAsRedis(t *testing.T) {
 		}
 		for _, name := range []string{"since", "group", "deprecated_since"} {
 			if name == "deprecated_since" && c.Group == spec.String && strings.Contains(c.Deprecated, "`SET` with the `") && c.Name != "GETSET" {
-				continue // only 7.2 says this of SETNX, SETEX and PSETEX; the server's tests compare with that
+				continue // only 7.2 deprecates SETNX, SETEX and PSETEX; the server tests cover that
 			}
 			if got, want := field(ours, name), field(theirs.([]any)[1], name); got != want {
 				t.Errorf("%s: %s is %v, want %v", c.FullName(), name, got, want)
@@ -92,7 +90,7 @@ func field(m any, name string) any {
 	return nil
 }
 
-// describe shows a list of arguments.
+// describe formats an argument list.
 func describe(args any) string {
 	list, _ := args.([]any)
 	var b strings.Builder

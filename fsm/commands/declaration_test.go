@@ -8,10 +8,10 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// TestDeclarationsHoldTogether checks what the compiler can't.
-func TestDeclarationsHoldTogether(t *testing.T) {
-	// Spec.NewTable panics on a bad syntax and on duplicates; twice, because All
-	// may be called again.
+// TestDeclarationsAreConsistent checks invariants that the compiler cannot.
+func TestDeclarationsAreConsistent(t *testing.T) {
+	// spec.NewTable panics on bad syntax and duplicates. Call All twice to check that it is
+	// repeatable.
 	All()
 	spec.NewTable(All(), func(c *Command) *spec.Command { return &c.Command })
 	for _, c := range flat(All()) {
@@ -33,7 +33,7 @@ func TestDeclarationsHoldTogether(t *testing.T) {
 	}
 }
 
-// flat lists commands and, behind each container, its subcommands.
+// flat lists commands, each followed by its subcommands.
 func flat(commands []Command) []Command {
 	var all []Command
 	for _, c := range commands {

@@ -18,8 +18,8 @@ import (
 // The differential tests run the same commands on the real redis-server and on
 // our handlers, and compare the replies byte by byte.
 
-// compareReplies says whether two replies are equal. Remaining times may differ a little,
-// because the clocks go on, and keys may be in any order.
+// compareReplies reports whether two replies match, allowing for small TTL differences and key
+// order.
 func compareReplies(args []string, got, want []byte) bool {
 	if bytes.Equal(got, want) {
 		return true
@@ -32,7 +32,7 @@ func compareReplies(args []string, got, want []byte) bool {
 	case "KEYS":
 		return slices.Equal(sortedLines(got), sortedLines(want))
 	case "MEMORY":
-		// The real Redis also counts expired keys until they are removed.
+		// Redis counts expired keys until it removes them.
 		return want[0] == ':' && (got[0] == ':' || string(got) == "$-1\r\n" || string(got) == "_\r\n")
 	case "RANDOMKEY":
 		return got[0] == '$' && want[0] == '$' && (string(got) == "$-1\r\n") == (string(want) == "$-1\r\n")
@@ -55,10 +55,9 @@ func sortedLines(b []byte) []string {
 	return lines
 }
 
-// TestSameAsRedisDirected replays the replies that need a special state or an
-// unlikely argument.
+// TestSameAsRedisDirected replays cases that need a special state or an unusual argument.
 func TestSameAsRedisDirected(t *testing.T) {
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		for _, line := range strings.Split(strings.TrimPrefix(strings.TrimSuffix(directedScript, "\n"), "\n"), "\n") {
 			args := strings.Split(line, " ")
 			if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
@@ -68,7 +67,7 @@ func TestSameAsRedisDirected(t *testing.T) {
 	})
 }
 
-// TestSameAsRedisFloats compares INCRBYFLOAT on many texts of numbers.
+// TestSameAsRedisFloats compares INCRBYFLOAT on many number formats.
 func TestSameAsRedisFloats(t *testing.T) {
 	our := newOurs(2)
 	real := startRedis70(t, our)
@@ -112,9 +111,8 @@ func TestSameAsRedisFloats(t *testing.T) {
 	}
 }
 
-// TestSameAsRedisOddNumbers gives commands that expect a number texts that Go or C
-// accepts, but Redis not always. Scores and INCRBYFLOAT have more such texts in their own
-// tests.
+// TestSameAsRedisOddNumbers passes numbers that Go or C accept but Redis may not. Scores and
+// INCRBYFLOAT have their own tests.
 func TestSameAsRedisOddNumbers(t *testing.T) {
 	our := newOurs(2)
 	real := startRedis70(t, our)
@@ -148,8 +146,8 @@ func TestSameAsRedisOddNumbers(t *testing.T) {
 	}
 }
 
-// TestSameAsRedisLCS compares LCS on random strings of few letters, which have many
-// longest common subsequences, and at the limit of its memory.
+// TestSameAsRedisLCS compares LCS at its memory limit and on random strings from a small alphabet,
+// which have many solutions.
 func TestSameAsRedisLCS(t *testing.T) {
 	our := newOurs(2)
 	real := startRedis70(t, our)
@@ -209,10 +207,9 @@ func TestSameAsRedisGlob(t *testing.T) {
 	}
 }
 
-// TestSameAsRedisRandom runs random sequences.
 func TestSameAsRedisRandom(t *testing.T) {
 	steps := tier.Size(1500, 15000)
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 99))}
 		var last []string
 		for step := range steps {
@@ -226,14 +223,14 @@ func TestSameAsRedisRandom(t *testing.T) {
 				compareState(t, our, real)
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 			our.space.RemoveDue(our.now, 1)
 		}
 	})
 }
 
-// compareState looks at every key of the database.
+// compareState compares every key in the database.
 func compareState(t *testing.T, our *ours, real *realRedis) {
 	t.Helper()
 	for _, key := range keyPool {
@@ -243,8 +240,7 @@ func compareState(t *testing.T, our *ours, real *realRedis) {
 			}
 		}
 	}
-	// This comes last, because the real Redis counts expired keys until somebody reads
-	// them.
+	// Check this last, because Redis counts expired keys until they are accessed.
 	if got, want := our.do("DBSIZE"), real.do("DBSIZE"); !bytes.Equal(got, want) {
 		t.Fatalf("DBSIZE: got %q want %q", got, want)
 	}
@@ -252,7 +248,7 @@ func compareState(t *testing.T, our *ours, real *realRedis) {
 
 var keyPool = []string{"a", "b", "c", "{a}1", "{a}2", "", "k\x00", "long"}
 
-// generator makes commands that are well formed more often than not.
+// generator produces mostly well-formed commands.
 type generator struct{ *rand.Rand }
 
 func (g generator) pick(from ...string) string { return from[g.IntN(len(from))] }
@@ -282,15 +278,14 @@ func (g generator) value() string {
 	return g.pick("abc", "abcabc", "xaybzc", "hello world")
 }
 
-// seconds returns times so far apart that the difference of the two clocks cannot change
-// their order.
+// seconds returns times far enough apart that clock skew cannot reorder them.
 func (g generator) seconds() string {
 	return g.pick(strconv.Itoa(1000+10*g.IntN(1e6)), "0", "-1", "abc", "9223372036854775807", "-9223372036854775808")
 }
 
 func (g generator) milliseconds() string { return strconv.Itoa(1000000 + 10000*g.IntN(1e6)) }
 
-func (g generator) life() []string {
+func (g generator) expiry() []string {
 	switch g.IntN(7) {
 	case 0:
 		return []string{g.pick("EX", "ex"), g.seconds()}
@@ -317,10 +312,10 @@ func (g generator) command() []string {
 	k, k2 := g.key(), g.key()
 	switch g.IntN(44) {
 	case 0, 1, 2, 3:
-		args := append([]string{"SET", k, g.value()}, g.life()...)
+		args := append([]string{"SET", k, g.value()}, g.expiry()...)
 		return g.with(args, "NX", "XX", "GET", "get", "KEEPTTL", "FOO")
 	case 4:
-		return append([]string{"GETEX", k}, append(g.life(), g.life()...)...)
+		return append([]string{"GETEX", k}, append(g.expiry(), g.expiry()...)...)
 	case 5, 6:
 		return []string{"APPEND", k, g.value()}
 	case 7, 8:

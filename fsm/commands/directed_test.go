@@ -2,8 +2,8 @@
 
 package commands
 
-// directedScript is a session that visits special states and unlikely arguments,
-// one command a line, words separated by one space each.
+// directedScript covers special states and unusual arguments. It has one command per line, with
+// arguments separated by single spaces.
 const directedScript = `
 SET k v
 SET k v nx

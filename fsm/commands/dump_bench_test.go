@@ -8,8 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-// BenchmarkRestore makes values by RESTORE, from a payload of 16 MiB or a little less,
-// and by the commands that make the same value, a thousand items at a time.
+// BenchmarkRestore compares RESTORE of a payload of up to 16 MiB with the equivalent commands, in
+// batches of 1000 items.
 func BenchmarkRestore(b *testing.B) {
 	const most = 16 << 20
 	item := func(i int) string { return fmt.Sprintf("%08x-item-%08x", uint32(i)*2654435761, i) }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestDumpBothWays moves values from the real Redis to ours and the other way.
+// TestDumpBothWays moves values between Redis and RaftKV in both directions.
 func TestDumpBothWays(t *testing.T) {
 	our := newOurs(3)
 	real := startRedis70(t, our)
@@ -24,7 +24,7 @@ func TestDumpBothWays(t *testing.T) {
 				"ours": our.do("RESTORE", "k", "0", theirs, "REPLACE"), "Redis": real.do("RESTORE", "k", "0", ours, "REPLACE"),
 			} {
 				if string(got) != "+OK\r\n" {
-					t.Fatalf("%s answers %q", end, got)
+					t.Fatalf("%s replied %q", end, got)
 				}
 			}
 			if got, want := our.do(s.show...), real.do(s.show...); !bytes.Equal(got, want) && !equalLines(got, want) {
@@ -41,9 +41,9 @@ func equalLines(a, b []byte) bool {
 	return fmt.Sprint(sortedLines(a)) == fmt.Sprint(sortedLines(b))
 }
 
-// TestDumpGroupBelowNothing: a group's count of entries may overflow. Both accept the
-// payload anyway.
-func TestDumpGroupBelowNothing(t *testing.T) {
+// TestDumpGroupReadOverflow checks that both servers accept a group whose read count has
+// overflowed.
+func TestDumpGroupReadOverflow(t *testing.T) {
 	r := newDumpRig(t, 10)
 	r.both("XADD", "k", "1-0", "f", "v")
 	r.both("XGROUP", "CREATE", "k", "g", "0", "ENTRIESREAD", "9223372036854775807")

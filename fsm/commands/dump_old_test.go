@@ -19,8 +19,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// Forms of values in earlier versions of Redis, written from their descriptions at the
-// top of ziplist.c, zipmap.c, intset.c and in rdb.h.
+// Encodings of old Redis versions, built from the descriptions in ziplist.c, zipmap.c, intset.c and
+// rdb.h.
 
 func oldString(s string) string {
 	switch n := len(s); {
@@ -95,7 +95,7 @@ func oldZipmap(pairs []string) string {
 		} else {
 			b = binary.LittleEndian.AppendUint32(append(b, 254), uint32(len(s)))
 		}
-		if i%2 == 1 { // there may be unused bytes after the value
+		if i%2 == 1 { // a value may be followed by padding
 			free := len(s) % 3
 			b = append(append(append(b, byte(free)), s...), make([]byte, free)...)
 		} else {
@@ -115,8 +115,7 @@ func oldScore(score string) string {
 	return string(rune(len(score))) + score
 }
 
-// oldForm returns the payload of a random value in an old form, and the command that
-// shows it.
+// oldForm returns a random payload in an old encoding and a command that reads the value.
 func (r *dumpRig) oldForm() (payload string, show []string) {
 	n := 1 + r.IntN([...]int{3, 30, 200}[r.IntN(3)])
 	var items, pairs, scored []string
@@ -135,7 +134,7 @@ func (r *dumpRig) oldForm() (payload string, show []string) {
 	}
 	scored = inScoreOrder(scored)
 	for i := 1; i < len(scored); i += 2 {
-		if scored[i] == "-0" { // a small set in Redis keeps it until it is set again
+		if scored[i] == "-0" { // Redis keeps -0 in a small set until the score is rewritten
 			scored[i] = "0"
 		}
 	}
@@ -165,8 +164,8 @@ func (r *dumpRig) oldForm() (payload string, show []string) {
 	return string(rdb.Seal([]byte(payload), uint16(1+r.IntN(9)))), show
 }
 
-// inScoreOrder sorts members with their scores, as a small sorted set has them. Redis
-// does not check that.
+// inScoreOrder sorts members by score, as a small sorted set requires. Redis does not check the
+// order.
 func inScoreOrder(scored []string) (sorted []string) {
 	type pair struct {
 		member, text string
@@ -184,7 +183,7 @@ func inScoreOrder(scored []string) (sorted []string) {
 	return sorted
 }
 
-// TestRestoreOldForms: we read payloads in old forms as Redis does.
+// TestRestoreOldForms checks that old encodings are decoded as in Redis.
 func TestRestoreOldForms(t *testing.T) {
 	r := newDumpRig(t, 7)
 	for round := range tier.Size(100, 400) {
@@ -195,7 +194,7 @@ func TestRestoreOldForms(t *testing.T) {
 		r.both("RESTORE", "k", "0", payload, "REPLACE")
 		theirs, ours := r.show(r.real, show...), r.show(r.our, show...)
 		if theirs != ours && (show[0] != "HGETALL" || !equalLines([]byte(theirs), []byte(ours))) {
-			ours, theirs = apart(ours, theirs)
+			ours, theirs = trimCommonPrefix(ours, theirs)
 			t.Fatalf("round %d: form %d\ngot  %.300q\nwant %.300q", round, payload[0], ours, theirs)
 		}
 		if got, want := r.our.do("OBJECT", "ENCODING", "k"), r.real.do("OBJECT", "ENCODING", "k"); !bytes.Equal(got, want) {
@@ -204,9 +203,9 @@ func TestRestoreOldForms(t *testing.T) {
 	}
 }
 
-// seeded removes from a payload of the real Redis what differs from run to run: the order
-// of a table, because its hash has a random seed, and the times since start by its clock.
-func seeded(t *testing.T, payload string, start uint64) string {
+// normalizePayload removes what varies between runs from a Redis payload: hash table order and
+// timestamps after start.
+func normalizePayload(t *testing.T, payload string, start uint64) string {
 	const footer, formSet, formHash, formStream2 = 10, 2, 4, 19
 	b := []byte(payload[:len(payload)-footer])
 	switch b[0] {
@@ -221,7 +220,7 @@ func seeded(t *testing.T, payload string, start uint64) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		each := int(b[0] / 2) // items for each member or field
+		each := int(b[0] / 2) // items per member or field
 		var entries []string
 		for i := 0; i < len(o.Items); i += each {
 			entry := ""
@@ -236,7 +235,7 @@ func seeded(t *testing.T, payload string, start uint64) string {
 	return string(rdb.Seal(b, rdb.Version))
 }
 
-// damage changes a payload a little, and gives it a right checksum again.
+// damage corrupts a payload slightly and fixes up its checksum.
 func (r *dumpRig) damage(payload string) string {
 	const footer = 10
 	b := []byte(payload[:len(payload)-footer])
@@ -269,16 +268,15 @@ func (r *dumpRig) damage(payload string) string {
 	return string(rdb.Seal(b, rdb.Version))
 }
 
-// recordedFirst matches the ID of a stream's first entry. Redis takes it from the payload
-// without a check.
+// recordedFirst matches a stream's first entry ID, which Redis loads unchecked.
 var recordedFirst = regexp.MustCompile(`recorded-first-entry-id\r\n\$\d+\r\n[0-9-]+`)
 
 // groupLag matches the lag of a group, which Redis computes from that ID.
 var groupLag = regexp.MustCompile(`\$3\r\nlag\r\n[_:$]-?\d*`)
 
-// trusting removes from two replies about a stream what depends on its first ID, because
-// Redis may have accepted a wrong one.
-func trusting(a, b string) (string, string) {
+// maskFirstID removes the parts of two stream replies that depend on the first ID, since Redis may
+// have accepted a wrong ID.
+func maskFirstID(a, b string) (string, string) {
 	lie := recordedFirst.FindString(a) != recordedFirst.FindString(b)
 	for _, s := range []*string{&a, &b} {
 		*s = recordedFirst.ReplaceAllString(*s, "")
@@ -295,15 +293,14 @@ const (
 	formZSetListpack = 17
 )
 
-// withoutMinusZero converts Redis's reply for a small restored sorted set to ours. Redis
-// keeps the texts of the scores, so it shows -0, also for numbers such as -1e-400. We
-// have no -0 there, and neither has Redis if a command has set the score.
+// withoutMinusZero replaces -0 with 0 in Redis's reply for a restored small sorted set. Redis keeps
+// the score text from the payload, so it shows -0, even for values such as -1e-400.
 func withoutMinusZero(shown string) string {
 	return strings.ReplaceAll(shown, "\r\n,-0\r\n", "\r\n,0\r\n")
 }
 
-// apart removes the common beginning of two texts.
-func apart(a, b string) (string, string) {
+// trimCommonPrefix removes the common prefix of a and b.
+func trimCommonPrefix(a, b string) (string, string) {
 	i := 0
 	for i < len(a) && i < len(b) && a[i] == b[i] {
 		i++
@@ -317,9 +314,9 @@ var showByType = map[string][]string{
 	"zset": {"ZRANGE", "k", "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", "k", "FULL", "COUNT", "0"},
 }
 
-// TestRestoreDamaged gives damaged payloads to both. We accept none that Redis refuses
-// with its full check, and refuse only few that it accepts. If both accept a payload, the
-// result is the same.
+// TestRestoreDamaged sends corrupt payloads to both servers. RaftKV must accept none that Redis
+// rejects under full sanitization, and reject few that it accepts. If both accept a payload, the
+// values must match.
 func TestRestoreDamaged(t *testing.T) {
 	r := newDumpRig(t, 8)
 	for _, s := range []string{"sanitize-dump-payload yes", "rdbcompression no"} {
@@ -337,7 +334,7 @@ func TestRestoreDamaged(t *testing.T) {
 		} else {
 			r.both("FLUSHALL")
 			r.make()
-			good = seeded(t, payload(t, r.real.do("DUMP", "k")), start)
+			good = normalizePayload(t, payload(t, r.real.do("DUMP", "k")), start)
 		}
 		if len(good) > 5000 {
 			continue
@@ -347,7 +344,7 @@ func TestRestoreDamaged(t *testing.T) {
 			theirs, ours := r.real.do("RESTORE", "k", "0", bad, "REPLACE"), r.our.do("RESTORE", "k", "0", bad, "REPLACE")
 			if theirs[0] != ours[0] {
 				if ours[0] == '+' {
-					t.Fatalf("form %d is taken, Redis says %q: %q", bad[0], theirs, bad)
+					t.Fatalf("form %d was accepted, Redis says %q: %q", bad[0], theirs, bad)
 				}
 				refused[fmt.Sprint("form ", bad[0])]++
 				continue
@@ -361,25 +358,24 @@ func TestRestoreDamaged(t *testing.T) {
 			taken++
 			kind := strings.Trim(string(r.real.do("TYPE", "k")), "+\r\n")
 			a, b := r.show(r.real, showByType[kind]...), r.show(r.our, showByType[kind]...)
-			a, b = trusting(a, b)
+			a, b = maskFirstID(a, b)
 			if bad[0] == formZSetZiplist || bad[0] == formZSetListpack {
 				a = withoutMinusZero(a)
 			}
 			if a != b && !equalLines([]byte(a), []byte(b)) {
-				a, b = apart(a, b)
+				a, b = trimCommonPrefix(a, b)
 				t.Fatalf("form %d: %q\ngot  %.300q\nwant %.300q", bad[0], bad, b, a)
 			}
 		}
 	}
-	// Redis reads on into version and checksum, ignores data after the value, and accepts
-	// scores that are not numbers, and streams whose entries are not in order (see
-	// rdb/DESIGN.md).
+	// Redis reads into the footer, ignores trailing data, and accepts NaN scores and unordered
+	// stream entries (see rdb/DESIGN.md).
 	alone := 0
 	for _, n := range refused {
 		alone += n
 	}
-	t.Logf("%d were taken by both, %d by Redis alone: %v", taken, alone, refused)
+	t.Logf("%d were accepted by both, %d by Redis alone: %v", taken, alone, refused)
 	if taken < rounds*10/3 || alone > taken {
-		t.Errorf("%d payloads were taken by both, %d by Redis alone", taken, alone)
+		t.Errorf("%d payloads were accepted by both, %d by Redis alone", taken, alone)
 	}
 }

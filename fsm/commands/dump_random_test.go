@@ -18,8 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// dumpRig has the real Redis and ours. Both get the same random commands and the same
-// random settings.
+// dumpRig sends the same random commands and settings to Redis and RaftKV.
 type dumpRig struct {
 	*rand.Rand
 	t    *testing.T
@@ -45,7 +44,7 @@ func (r *dumpRig) both(args ...string) {
 	}
 }
 
-// settings gives both ends the same thresholds.
+// settings applies the same encoding thresholds to both servers.
 func (r *dumpRig) settings() {
 	set := func(name string, choices ...int) int {
 		n := choices[r.IntN(len(choices))]
@@ -63,7 +62,7 @@ func (r *dumpRig) settings() {
 	r.our.space.SetLimits(l)
 }
 
-// number returns a number near the limit of one of the forms for numbers.
+// number returns a value near a boundary between integer encodings.
 func (r *dumpRig) number() int64 {
 	n := int64(1)<<[...]int{0, 6, 7, 12, 15, 16, 23, 31, 32, 53, 62, 63}[r.IntN(12)] + int64(r.IntN(3)) - 1
 	if r.IntN(2) == 0 {
@@ -72,7 +71,7 @@ func (r *dumpRig) number() int64 {
 	return n
 }
 
-// words returns a text of n bytes that can be compressed more or less well.
+// words returns n bytes of varying compressibility.
 func (r *dumpRig) words(n int) string {
 	b := make([]byte, n)
 	letters := 1 + r.IntN(200)
@@ -99,7 +98,7 @@ func (r *dumpRig) text() string {
 	return fmt.Sprintf("%c%d", 'a'+r.IntN(26), r.IntN(1000))
 }
 
-// make makes a key k of some type on both ends, and returns the command that shows it.
+// make creates key k with a random type on both servers and returns a command that reads it.
 func (r *dumpRig) make() (kind string, show []string) {
 	kinds := [...]string{"string", "list", "set", "zset", "hash", "stream"}
 	kind = kinds[r.IntN(len(kinds))]
@@ -150,7 +149,7 @@ func (r *dumpRig) score() string {
 	return strconv.FormatFloat(r.NormFloat64()*1000, 'g', -1, 64)
 }
 
-// stream makes a history of a stream: n commands.
+// stream runs n random stream commands.
 func (r *dumpRig) stream(n int) {
 	ms, seq := 1+r.Uint64N(100), uint64(5)
 	var ids []string
@@ -198,9 +197,8 @@ func (r *dumpRig) stream(n int) {
 	}
 }
 
-// TestDumpRandom: after the same history, both return payloads with the same content, and
-// mostly the same bytes. Each accepts the other's payload, and ours its own. After that,
-// the value is the same as before.
+// TestDumpRandom checks that the same history yields equivalent, and usually identical, payloads.
+// Each payload must restore to the original value on the other server, and RaftKV's on RaftKV too.
 func TestDumpRandom(t *testing.T) {
 	rounds := tier.Size(80, 600)
 	r := newDumpRig(t, 5)
@@ -252,22 +250,19 @@ func TestDumpRandom(t *testing.T) {
 
 var treeNodes = regexp.MustCompile(`radix-tree-nodes\r\n:\d+`)
 
-// show returns a command's reply without a number that we do not have, and one that 7.0
-// does not have.
+// show returns a reply without the fields that RaftKV or Redis 7.0 lack.
 func (r *dumpRig) show(end interface{ do(...string) []byte }, args ...string) string {
 	return treeNodes.ReplaceAllString(string(as70(end.do(args...))), "")
 }
 
-// sameEncoding: we have 7.2's small sets, which 7.0 does not have.
+// sameEncoding allows for the listpack sets of Redis 7.2, which 7.0 lacks.
 func sameEncoding(kind, got, want string) bool {
 	return got == want || kind == "set" && strings.Contains(got, "listpack") && strings.Contains(want, "hashtable") ||
 		kind == "set" && strings.Contains(want, "listpack") && strings.Contains(got, "hashtable")
 }
 
-// differs returns an error if two payloads differ more than they may. Allowed are:
-// another order of tables, other contents of deleted entries in streams, times from two
-// clocks, and other compressed data, because Redis's compressor uses a table that it does
-// not clear.
+// differs returns an error unless the payloads differ only in table order, deleted stream entries,
+// timestamps or compression.
 func (r *dumpRig) differs(kind, encoding, theirs, ours string) error {
 	a, err := rdb.Decode([]byte(theirs), math.MaxInt32)
 	if err != nil {
@@ -295,7 +290,7 @@ func (r *dumpRig) differs(kind, encoding, theirs, ours string) error {
 	return nil
 }
 
-// sortedItems are the members of a set, or the fields of a hash with their values.
+// sortedItems returns a set's members or a hash's field-value pairs, sorted.
 func sortedItems(o *rdb.Object) (all []string) {
 	for i := 0; i < len(o.Items); i++ {
 		text := strconv.Quote(string(o.Items[i]))
@@ -321,9 +316,9 @@ func maskTimes(s *rdb.StreamObject) {
 	}
 }
 
-// TestDumpStreamGoesOn: if Redis gets a stream from our payload, it goes on like Redis's
-// own: new nodes begin at the same entries.
-func TestDumpStreamGoesOn(t *testing.T) {
+// TestDumpStreamKeepsNodeBoundaries checks that a stream restored from our payload starts new nodes
+// at the same entries as Redis's original.
+func TestDumpStreamKeepsNodeBoundaries(t *testing.T) {
 	r := newDumpRig(t, 6)
 	rounds := tier.Size(30, 100)
 	for round := range rounds {

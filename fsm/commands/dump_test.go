@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// dumpSamples are commands that make a key k, and the command that shows it whole.
+// dumpSamples returns commands that create key k, each with a command that reads the whole value.
 func dumpSamples() map[string]struct{ make, show []string } {
 	type sample = struct{ make, show []string }
 	samples := map[string]sample{}
@@ -37,17 +37,17 @@ func dumpSamples() map[string]struct{ make, show []string } {
 	return samples
 }
 
-// payload is the text of a bulk string.
+// payload returns the content of a bulk string reply.
 func payload(t *testing.T, reply []byte) string {
 	t.Helper()
 	_, text, ok := bytes.Cut(reply, []byte("\r\n"))
 	if !ok || reply[0] != '$' {
-		t.Fatalf("DUMP answers %.100q", reply)
+		t.Fatalf("DUMP replied %.100q", reply)
 	}
 	return string(bytes.TrimSuffix(text, []byte("\r\n")))
 }
 
-// TestRestoreGrows: Grows predicts the size of the unpacked payload.
+// TestRestoreGrows checks that Grows bounds the size of the restored value.
 func TestRestoreGrows(t *testing.T) {
 	our := newOurs(2)
 	for name, s := range dumpSamples() {
@@ -57,12 +57,12 @@ func TestRestoreGrows(t *testing.T) {
 		before := our.space.Bytes()
 		v := our.space.View(0, keyspace.Instant{})
 		v.ClusterVersion = feature.Import
-		foretold := growsByRestore(v, args)
+		predicted := growsByRestore(v, args)
 		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)
 		}
-		if grown := our.space.Bytes() - before; grown > foretold {
-			t.Errorf("%s: %d bytes more, %d were foretold", name, grown, foretold)
+		if grown := our.space.Bytes() - before; grown > predicted {
+			t.Errorf("%s: grew by %d bytes, predicted %d", name, grown, predicted)
 		}
 	}
 }

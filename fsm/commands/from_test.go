@@ -13,21 +13,20 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// testdata/released says what each released program knew, by its cluster version. There
-// is a line for each data command: the From of its declaration, whether it writes, and if
-// it does, its syntax, because only then does it matter to replicas. To write the file
-// for a release, run this at its commit:
+// testdata/released records the data commands of each release, by cluster version. Each line has a
+// command's From, whether it writes and, for writes only, its syntax, since only writes affect
+// replicas. To record a release, run this at its commit:
 //
 //	go test ./fsm/commands -run TestNewCommandsNameTheirVersion -record 4
 var record = flag.String("record", "", "write the list of released commands of this cluster version")
 
-// newForms are the commands that got new options or arguments after a release. Each has
-// the cluster version below which its handler still refuses them.
+// newForms maps commands that gained options after a release to the cluster version below which the
+// handler rejects those options.
 var newForms = map[string]uint64{}
 
-// TestNewCommandsNameTheirVersion: in a rolling upgrade, nodes of the last release apply
-// what this program logs. They know no newer commands or options, so their state would
-// differ. Both must wait for the cluster version that introduces them.
+// TestNewCommandsNameTheirVersion guards rolling upgrades. Nodes on the previous release apply
+// entries that this binary logs, and would diverge on an unknown command or option, so both must be
+// gated by a cluster version.
 func TestNewCommandsNameTheirVersion(t *testing.T) {
 	if *record != "" {
 		writeReleased(t, *record)
@@ -48,9 +47,9 @@ func TestNewCommandsNameTheirVersion(t *testing.T) {
 	}
 }
 
-// TestForgottenVersionIsNoticed: the test above finds such a mistake, and says in one
-// sentence what to write.
-func TestForgottenVersionIsNoticed(t *testing.T) {
+// TestMissingVersionIsDetected checks that the test above catches a missing gate and explains the
+// fix.
+func TestMissingVersionIsDetected(t *testing.T) {
 	released := []declaration{{"APPEND", "0 write", "key value"}, {"GET", "0 read", ""}, {"XADD", "3 write", "key id"}}
 	for _, tt := range []struct {
 		name  string
@@ -85,7 +84,7 @@ func TestForgottenVersionIsNoticed(t *testing.T) {
 	}
 }
 
-// declaration is what must be the same for a command in programs that run together.
+// declaration is the part of a command that must match across binaries in one cluster.
 type declaration struct {
 	name  string // "SET", "XGROUP|CREATE"
 	since string // From and "write" or "read": "3 write"
@@ -98,8 +97,7 @@ func (d declaration) from() uint64 {
 	return n
 }
 
-// unannounced returns the commands of now that a released program would treat
-// differently.
+// unannounced returns the commands in now that a released binary would treat differently.
 func unannounced(now, released []declaration, version uint64, forms map[string]uint64) (faults []string) {
 	invalid := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
 	then := make(map[string]declaration)

@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// geoGenerator makes geo commands. All positions differ, so that the order of the results
-// is defined: for equal distances, Redis's order depends on its sorting.
+// geoGenerator produces geo commands. All positions are distinct, because Redis's order for equal
+// distances is unspecified.
 type geoGenerator struct{ zsetGenerator }
 
 func (g geoGenerator) key() string {
@@ -25,7 +25,7 @@ func (g geoGenerator) key() string {
 	return g.pick("city", "city", "world", "poles")
 }
 
-// point is a position around the center of a key.
+// point returns a position near the key's center.
 func (g geoGenerator) point(key string) []string {
 	if g.IntN(60) == 0 {
 		return []string{g.pick("180", "-180", "181", "abc", "nan", "0", "1e300", "inf"), g.pick("85.05112878", "-85.05112878", "86", "90", "0", "", "-1e300")}
@@ -107,10 +107,9 @@ func (g geoGenerator) next() []string {
 	return g.options(append([]string{"GEOSEARCH", key}, g.area(key)...))
 }
 
-// roundedApart counts the distances of two replies that differ by one in the last of
-// their four decimals. It is very negative if anything else differs. The sines of Redis's
-// library may be wrong in the last digit, which sometimes makes such a difference.
-func roundedApart(got, want []byte) (n int) {
+// roundingDiffs counts the distances in two replies that differ by one in the fourth decimal, which
+// last-bit errors in Redis's libm can cause. It is very negative if anything else differs.
+func roundingDiffs(got, want []byte) (n int) {
 	const wrong = math.MinInt / 2
 	if bytes.Equal(got, want) {
 		return 0
@@ -133,10 +132,9 @@ func roundedApart(got, want []byte) (n int) {
 	return n
 }
 
-// TestSameAsRedisGeo runs random sequences.
 func TestSameAsRedisGeo(t *testing.T) {
 	steps := tier.Size(3000, 30000)
-	beside(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 55))}}}
 		var last []string
 		found, rounded := 0, 0
@@ -144,7 +142,7 @@ func TestSameAsRedisGeo(t *testing.T) {
 			t.Helper()
 			last = append(last[max(0, len(last)-3):], fmt.Sprintf("%.300q", args))
 			got, want := our.do(args...), real.do(args...)
-			if rounded += roundedApart(got, want); rounded < 0 {
+			if rounded += roundingDiffs(got, want); rounded < 0 {
 				at := 0 // replies are long
 				for at < min(len(got), len(want)) && got[at] == want[at] {
 					at++
@@ -174,8 +172,8 @@ func TestSameAsRedisGeo(t *testing.T) {
 	})
 }
 
-// TestStoredDistances compares all digits of the stored distances. The sines of a
-// library, also of Redis's, may be wrong in the last digit.
+// TestStoredDistances compares stored distances at full precision, allowing for last-bit errors in
+// libm.
 func TestStoredDistances(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	g := geoGenerator{zsetGenerator{generator{rand.New(rand.NewPCG(1, 5))}}}

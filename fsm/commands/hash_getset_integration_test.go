@@ -18,9 +18,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// fieldCommand makes a command about fields that expire. Its times have long passed, or are far off
-// and the same on both sides. Only those of Redis 8 get wrong arguments: the older ones have the
-// error texts of Redis 7.4.
+// fieldCommand returns a field expiry command whose times are far in the past or future. Only Redis
+// 8 commands get invalid arguments, because the older commands use the error texts of Redis 7.4.
 func (g generator) fieldCommand() []string {
 	key := g.pick("h", "h", "h", "a", "a", "s")
 	fields := func(values bool) []string {
@@ -69,9 +68,9 @@ func (g generator) fieldCommand() []string {
 	return args
 }
 
-// TestSameAsRedis8FieldsRandom compares replies, notifications, whose WATCH breaks, and what is stored.
+// TestSameAsRedis8FieldsRandom compares replies, notifications, WATCH invalidation and stored data.
 func TestSameAsRedis8FieldsRandom(t *testing.T) {
-	places := []place{{0, "h"}, {0, "a"}, {0, "s"}}
+	places := []dbKey{{0, "h"}, {0, "a"}, {0, "s"}}
 	real, our := observeServer(t, realredis.Redis8, "An", places), observeOurs(keyspace.AllClasses|keyspace.Creations, places)
 	twin, ourTwin := &realRedis{t, realredis.Redis8.Run(t).Client(t)}, newOurs(3) // run does not return replies
 	twin.do("HELLO", "3")
@@ -87,7 +86,7 @@ func TestSameAsRedis8FieldsRandom(t *testing.T) {
 			_, got.events[i], _ = strings.Cut(e, " ") // the class
 		}
 		if got.lines() != want.lines() {
-			t.Fatalf("step %d, %q tells\n%swant\n%s", step, args, got.lines(), want.lines())
+			t.Fatalf("step %d, %q published\n%swant\n%s", step, args, got.lines(), want.lines())
 		}
 		for _, args := range [][]string{
 			args, {"HMGET", args[1], "f", "g", "i", "EX", "FIELDS"}, {"HPEXPIRETIME", args[1], "FIELDS", "5", "f", "g", "i", "EX", "FIELDS"},

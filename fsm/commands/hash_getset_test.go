@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestFieldTimesFollowNow: a relative time counts from now, in its unit.
+// TestFieldTimesFollowNow checks that relative times count from now, in the right unit.
 func TestFieldTimesFollowNow(t *testing.T) {
 	our := newOurs(2)
 	for line, ms := range map[string]int{

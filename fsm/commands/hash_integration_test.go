@@ -14,8 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// hashScript is a session of special states and unlikely arguments; replies must be
-// Redis's byte by byte.
+// hashScript covers special states and unusual arguments. Replies must match Redis byte for byte.
 const hashScript = `
 HSET h a 1
 HSET h a 2 b 3 a 4
@@ -208,7 +207,7 @@ HGETALL h
 
 // TestSameAsRedisHashesDirected replays hashScript.
 func TestSameAsRedisHashesDirected(t *testing.T) {
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		for _, line := range strings.Split(strings.TrimPrefix(strings.TrimSuffix(hashScript, "\n"), "\n"), "\n") {
 			args := strings.Split(line, " ")
 			if got, want := our.do(args...), real.do(args...); !bytes.Equal(got, want) {
@@ -218,7 +217,7 @@ func TestSameAsRedisHashesDirected(t *testing.T) {
 	})
 }
 
-// hashCommand makes a command for hashes. Some of these become large.
+// hashCommand returns a random hash command. Some of the hashes grow large.
 func (g generator) hashCommand() []string {
 	key := g.pick("h1", "h2", "h3", "large")
 	field := func() string { return "f" + strconv.Itoa(g.IntN(12)) }
@@ -286,7 +285,7 @@ func (g generator) hashCommand() []string {
 	return []string{"HLEN", key}
 }
 
-// compareHashes is compareReplies for hashes. Large ones may have another order.
+// compareHashes is like compareReplies but ignores the order of large hashes.
 func compareHashes(args []string, got, want []byte) bool {
 	if bytes.Equal(got, want) {
 		return true
@@ -295,7 +294,7 @@ func compareHashes(args []string, got, want []byte) bool {
 	case "HGETALL", "HKEYS", "HVALS":
 		return slices.Equal(sortedLines(got), sortedLines(want))
 	case "HSCAN":
-		// Redis shows some fields twice while it enlarges its table. We do not.
+		// Redis may return a field twice while rehashing.
 		return got[0] == '*' && want[0] == '*'
 	case "HRANDFIELD":
 		if len(args) > 2 && args[2] == "100000" {
@@ -306,10 +305,9 @@ func compareHashes(args []string, got, want []byte) bool {
 	return false
 }
 
-// TestSameAsRedisHashesRandom runs random sequences.
 func TestSameAsRedisHashesRandom(t *testing.T) {
 	steps := tier.Size(3000, 20000)
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 17))}
 		both := func(args ...string) {
 			t.Helper()
@@ -331,7 +329,7 @@ func TestSameAsRedisHashesRandom(t *testing.T) {
 				}
 			}
 			if step%300 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 		if large < 10 {

@@ -10,13 +10,13 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// TestHScanWalksEverything goes through HSCAN as a client does.
+// TestHScanWalksEverything iterates with HSCAN as a client would.
 func TestHScanWalksEverything(t *testing.T) {
 	o := newOurs(2)
 	for i := range 3000 {
 		o.do("HSET", "h", fmt.Sprintf("field:%d", i), strconv.Itoa(i))
 	}
-	for i := range 1000 { // these move to another table
+	for i := range 1000 { // expiry moves these fields to another table
 		o.do("HEXPIRE", "h", "100", "FIELDS", "1", fmt.Sprintf("field:%d", i*3))
 	}
 	for _, tc := range []struct {
@@ -50,9 +50,9 @@ func TestHScanWalksEverything(t *testing.T) {
 	}
 }
 
-// TestHRandFieldIsEven counts how often each field is picked: in a small and in a large
-// hash, with expiry times, and with each form of the command.
-func TestHRandFieldIsEven(t *testing.T) {
+// TestHRandFieldIsUniform checks the distribution for small and large hashes, with expiry, and for
+// each form of the command.
+func TestHRandFieldIsUniform(t *testing.T) {
 	for _, large := range []bool{false, true} {
 		o := newOurs(2)
 		const fields = 30
@@ -102,8 +102,8 @@ func TestHRandFieldIsEven(t *testing.T) {
 	}
 }
 
-// TestRandomFieldsStop: a reply that could get too long is refused.
-func TestRandomFieldsStop(t *testing.T) {
+// TestRandomFieldsLimit checks that an oversized reply is rejected.
+func TestRandomFieldsLimit(t *testing.T) {
 	o := newOurs(2)
 	o.do("HSET", "h", "f", strings.Repeat("v", 1000))
 	v := o.space.View(0, keyspace.Instant{Logged: o.now, Now: o.now})

@@ -13,8 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// hllCommand makes a command on HyperLogLogs of all sizes: the elements of key n come
-// from a pool of 10^n.
+// hllCommand returns a random HyperLogLog command. Key n draws from a pool of 10^n elements.
 func (g generator) hllCommand() []string {
 	n := 1 + g.IntN(5)
 	k := "h" + strconv.Itoa(n)
@@ -59,12 +58,12 @@ func (g generator) hllCommand() []string {
 	return args
 }
 
-// TestSameAsRedisHyperLogLogs runs random sequences and compares the strings byte by
-// byte. The first round has no PFCOUNT of one key. The second one has, and does not
-// compare the eight bytes where the real Redis then stores the cardinality.
+// TestSameAsRedisHyperLogLogs runs random commands and compares the strings byte for byte. The
+// first round avoids single-key PFCOUNT. The second uses it and masks the cardinality that Redis
+// then caches.
 func TestSameAsRedisHyperLogLogs(t *testing.T) {
 	steps := tier.Size(1500, 6000)
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 7))}
 		cache, seen := our.w.Proto() == 3, map[string]int{}
 		var last []string
@@ -95,14 +94,14 @@ func TestSameAsRedisHyperLogLogs(t *testing.T) {
 				seen[string(check("PFDEBUG", "ENCODING", k))]++
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 		for n := range 6 {
 			check("PFCOUNT", "h"+strconv.Itoa(n+1))
 		}
 		if few := steps / 30; seen["+dense\r\n"] < few || seen["+sparse\r\n"] < few {
-			t.Errorf("what was there: %v", seen)
+			t.Errorf("encodings seen: %v", seen)
 		}
 	})
 }
@@ -114,7 +113,6 @@ func maskCache(reply []byte) []byte {
 	return reply
 }
 
-// TestSameAsRedisCorruptHyperLogLogs damages them.
 func TestSameAsRedisCorruptHyperLogLogs(t *testing.T) {
 	our := newOurs(2)
 	real := startRedis70(t, our)
@@ -161,6 +159,6 @@ func TestSameAsRedisCorruptHyperLogLogs(t *testing.T) {
 		check("PFCOUNT", "h")
 	}
 	if refused < rounds/4 {
-		t.Errorf("only %d commands found what is corrupt", refused)
+		t.Errorf("only %d commands detected corruption", refused)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A cardinality that came with a string from a Redis is used until the string changes.
+// A cardinality cached by Redis is used until the string changes.
 func TestCachedCardinality(t *testing.T) {
 	our := newOurs(2)
 	our.do("PFADD", "h", "a", "b", "c")

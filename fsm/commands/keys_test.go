@@ -8,10 +8,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The ACL checks the same keys that the handler uses, even if another argument equals the
-// word before them. Redis 7.0 takes the first such word. So there, a user who may read
-// "streams" can read any stream, and one who may write to a single destination can write
-// to any.
+// The ACL must check the keys that the handler uses, even if another argument equals the keyword
+// before them. Redis 7.0 takes the first match, so a user who may read "streams" can read any
+// stream there, and a user who may write one destination can write any.
 func TestKeysThatTheHandlerUses(t *testing.T) {
 	for _, tt := range []struct{ line, want string }{
 		{"XREADGROUP GROUP streams streams STREAMS a >", "a"},
@@ -46,7 +45,7 @@ func TestKeysThatTheHandlerUses(t *testing.T) {
 	}
 }
 
-// SET with GET reads the key, whatever comes after a NUL.
+// SET with GET reads the key, even if a NUL and more bytes follow GET.
 func TestSetReadsWithGet(t *testing.T) {
 	for word, want := range map[string]bool{"GET": true, "get": true, "GET\x00": true, "gEt\x00x": true, "GETS": false, "GE\x00T": false} {
 		args := Args{[]byte("SET"), []byte("k"), []byte("v"), []byte(word)}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestSameAsRedisLists(t *testing.T) {
-	beside(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
 		for _, line := range strings.Split(strings.Trim(listDirected, "\n"), "\n") {
 			args := strings.Split(line, " ")
 			if got, want := our.do(args...), real.do(args...); !compareReplies(args, got, want) {
@@ -24,9 +24,9 @@ func TestSameAsRedisLists(t *testing.T) {
 	})
 }
 
-// If there is nothing to pop, the blocking commands answer as in a transaction.
-func TestSameAsRedisBlockingOnNothing(t *testing.T) {
-	beside(t, func(t *testing.T, real *realRedis, our *ours) {
+// With nothing to pop, blocking commands reply as they do in a transaction.
+func TestSameAsRedisBlockingOnEmptyKeys(t *testing.T) {
+	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
 		for _, line := range []string{
 			"BLPOP none 0", "BRPOP none none2 1", "BLMOVE none x LEFT LEFT 0", "BRPOPLPUSH none x 0", "BLMPOP 0 1 none LEFT",
 		} {
@@ -41,7 +41,7 @@ func TestSameAsRedisBlockingOnNothing(t *testing.T) {
 	})
 }
 
-// listGenerator makes list commands on lists of all sizes.
+// listGenerator produces commands on lists of all sizes.
 type listGenerator struct{ generator }
 
 func (g listGenerator) key() string {
@@ -124,13 +124,13 @@ func TestSameAsRedisRandomLists(t *testing.T) {
 				t.Fatalf("step %d, after %s\n got %.300q\nwant %.300q", step, strings.Join(last, "\n"), got, want)
 			}
 			if step%300 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 	}
 }
 
-// TestSameAsRedisRandomSort sorts random numbers and texts by themselves and by others.
+// TestSameAsRedisRandomSort sorts random numbers and strings, with and without BY.
 func TestSameAsRedisRandomSort(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	g := generator{rand.New(rand.NewPCG(3, 5))}

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The size of what SORT looks up is limited: a short command must not fill the memory.
+// SORT caps the data it looks up, so a short command cannot exhaust memory.
 func TestSortIsBounded(t *testing.T) {
 	o := newOurs(2)
 	o.do("SETRANGE", "w1", "100000000", "x")

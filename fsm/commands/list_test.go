@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// listDirected is a session for the list commands and SORT, as directedScript is.
+// listDirected is like directedScript for list commands and SORT.
 const listDirected = `
 LPUSH l a b c
 RPUSH l d e f
@@ -319,7 +319,7 @@ LLEN n
 DEL n4 n
 `
 
-// TestListsWithoutWriter runs a session as followers do. The resulting state is the same.
+// TestListsWithoutWriter checks that the state is the same without a Writer, as on followers.
 func TestListsWithoutWriter(t *testing.T) {
 	with, without := newOurs(2), newOurs(2)
 	without.now, without.w = with.now, nil

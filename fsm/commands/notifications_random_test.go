@@ -24,24 +24,24 @@ var notCompared = map[string]string{
 	"debug":      "not a command of clients",
 }
 
-// TestNotificationsRandom compares random commands with a real Redis: what they tell, and whose
-// WATCH they break.
+// TestNotificationsRandom compares the notifications and WATCH invalidations of random commands
+// with a real Redis.
 func TestNotificationsRandom(t *testing.T) {
 	sequences, steps := tier.Size(1, 5), 400
 	var specs []spec.Command
 	for _, c := range All() {
-		if c.Since < "7.4" && c.Group != spec.Scripting { // the real one is older, and scripts need a Machine
+		if c.Since < "7.4" && c.Group != spec.Scripting { // the reference server is older, and scripts need a Machine
 			specs = append(specs, c.Command)
 		}
 	}
 	blocking := func(name string) bool {
 		return slices.ContainsFunc(specs, func(c spec.Command) bool { return strings.EqualFold(c.Name, name) && c.Flags&spec.Blocking != 0 })
 	}
-	var places []place
+	var places []dbKey
 	for _, key := range gen.Keys() {
-		places = append(places, place{0, key})
+		places = append(places, dbKey{0, key})
 	}
-	places = append(places, place{1, "s0"}, place{1, "l0"}, place{1, "x0"})
+	places = append(places, dbKey{1, "s0"}, dbKey{1, "l0"}, dbKey{1, "x0"})
 	real := observeRedis(t, "An", places)
 	for seed := range sequences {
 		our := observeOurs(keyspace.AllClasses|keyspace.Creations, places)
@@ -70,7 +70,7 @@ func TestNotificationsRandom(t *testing.T) {
 	}
 }
 
-func observeRedis(t *testing.T, classes string, watched []place) *realObserved {
+func observeRedis(t *testing.T, classes string, watched []dbKey) *realObserved {
 	t.Helper()
 	return observeServer(t, realredis.Followed, classes, watched)
 }

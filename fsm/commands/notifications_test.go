@@ -17,34 +17,34 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// recordNotifications names a file of commands in testdata. What a real Redis tells of them is
-// written into it:
+// recordNotifications names a command file in testdata in which to record the notifications of a
+// real Redis:
 //
 //	go test ./fsm/commands -run TestNotifications -record-notifications notifications.txt
-var recordNotifications = flag.String("record-notifications", "", "write what the real Redis tells into this file of testdata")
+var recordNotifications = flag.String("record-notifications", "", "record the notifications of a real Redis in this testdata file")
 
-// place is a key of a database, written as key@db outside of database 0.
-type place struct {
+// dbKey is a key in a database, written key@db outside database 0.
+type dbKey struct {
 	db  int
 	key string
 }
 
-func (p place) String() string {
+func (p dbKey) String() string {
 	if p.db == 0 {
 		return p.key
 	}
 	return fmt.Sprintf("%s@%d", p.key, p.db)
 }
 
-// scriptPlaces are the keys whose WATCH is tested in the file.
-func scriptPlaces() (places []place) {
+// watchedKeys returns the keys whose WATCH the file tests.
+func watchedKeys() (places []dbKey) {
 	for _, key := range strings.Fields("a b c d e f h l r s x y z one none") {
-		places = append(places, place{0, key})
+		places = append(places, dbKey{0, key})
 	}
-	return append(places, place{1, "a"}, place{1, "d"}, place{1, "e"}, place{2, "a"})
+	return append(places, dbKey{1, "a"}, dbKey{1, "d"}, dbKey{1, "e"}, dbKey{2, "a"})
 }
 
-// outcome is what a command told, and whose WATCH it broke.
+// outcome holds a command's notifications and the watched keys it touched.
 type outcome struct{ events, touched []string }
 
 func (o outcome) lines() string {
@@ -58,7 +58,7 @@ func (o outcome) lines() string {
 	return b.String()
 }
 
-// script is the file: paragraphs of commands, each with the lines recorded below it.
+// scriptLine is a command in the file and the output recorded below it.
 type scriptLine struct{ text, recorded string }
 
 func readNotifications(t *testing.T, file string) (lines []scriptLine) {
@@ -77,7 +77,7 @@ func readNotifications(t *testing.T, file string) (lines []scriptLine) {
 	return lines
 }
 
-// words splits a line into arguments. Those in quotes are as Go writes strings.
+// words splits a line into arguments. Quoted arguments use Go syntax.
 func words(t *testing.T, line string) (args []string) {
 	t.Helper()
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
@@ -96,20 +96,20 @@ func words(t *testing.T, line string) (args []string) {
 	return args
 }
 
-// observed is a server whose notifications and watches are looked at.
+// observed is a server whose notifications and watches can be inspected.
 type observed interface {
 	// run runs a command in database 0.
 	run(args ...string) outcome
 }
 
-// ourObserved is ours.
+// ourObserved implements observed for RaftKV.
 type ourObserved struct {
 	*ours
-	watched []place
+	watched []dbKey
 	events  keyspace.Events
 }
 
-func observeOurs(classes keyspace.Class, watched []place) *ourObserved {
+func observeOurs(classes keyspace.Class, watched []dbKey) *ourObserved {
 	o := &ourObserved{ours: newOurs(2), watched: watched}
 	o.version = feature.Blocking
 	o.space.Notifies(classes|keyspace.ByEvent, &o.events)
@@ -133,21 +133,21 @@ func (o *ourObserved) run(args ...string) (out outcome) {
 	}
 	o.events.Take(func(_ []keyspace.Event, told []keyspace.Notification) {
 		for _, n := range told {
-			out.events = append(out.events, fmt.Sprintf("%s %s %s", n.Class, n.Event, place{n.DB, string(n.Key)}))
+			out.events = append(out.events, fmt.Sprintf("%s %s %s", n.Class, n.Event, dbKey{n.DB, string(n.Key)}))
 		}
 	})
 	return out
 }
 
-// realObserved is a real Redis with a connection for each key that is watched.
+// realObserved implements observed for Redis, with one connection per watched key.
 type realObserved struct {
 	*realRedis
 	told     *realRedis
-	watched  []place
+	watched  []dbKey
 	watchers []*realRedis
 }
 
-func observeServer(t *testing.T, ref *realredis.Reference, classes string, watched []place) *realObserved {
+func observeServer(t *testing.T, ref *realredis.Reference, classes string, watched []dbKey) *realObserved {
 	t.Helper()
 	server := ref.Run(t, "--notify-keyspace-events", "E"+classes)
 	dial := func() *realRedis { return &realRedis{t, server.Client(t)} }
@@ -166,7 +166,7 @@ func (r *realObserved) run(args ...string) (out outcome) {
 	r.eachWatcher("WATCH")
 	r.do(args...)
 	for _, p := range r.watched {
-		r.do("OBJECT", "ENCODING", p.key) // has an expired key removed, and tells nothing else
+		r.do("OBJECT", "ENCODING", p.key) // removes an expired key without other events
 	}
 	for i, reply := range r.eachWatcher("EXEC") {
 		if bytes.HasPrefix(reply, []byte("*-1")) {
@@ -191,11 +191,11 @@ func (r *realObserved) run(args ...string) (out outcome) {
 		if _, err := fmt.Sscanf(text(2), "__keyevent@%d__:%s", &db, &event); err != nil {
 			r.t.Fatalf("%q: %v", message, err)
 		}
-		out.events = append(out.events, fmt.Sprintf("%s %s", event, place{db, text(3)}))
+		out.events = append(out.events, fmt.Sprintf("%s %s", event, dbKey{db, text(3)}))
 	}
 }
 
-// eachWatcher has every key watched, or tests whether that still holds.
+// eachWatcher makes every connection watch its key, or checks whether the watch still holds.
 func (r *realObserved) eachWatcher(what string) (replies [][]byte) {
 	for i, p := range r.watched {
 		c := r.watchers[i].conn
@@ -227,7 +227,7 @@ func (r *realObserved) eachWatcher(what string) (replies [][]byte) {
 	return replies
 }
 
-// runScript runs the commands and returns what came of each.
+// runScript runs the commands and returns their outcomes.
 func runScript(t *testing.T, lines []scriptLine, on observed) (all []outcome) {
 	t.Helper()
 	for _, l := range lines {
@@ -244,18 +244,18 @@ func runScript(t *testing.T, lines []scriptLine, on observed) (all []outcome) {
 	return all
 }
 
-// classLetters are those that stand for one class.
+// classLetters are the flags that each select a single event class.
 const classLetters = "g$lshzxetdnm"
 
-// recordAll asks the real Redis: once for all classes, and once for each, because a message does
-// not say its class.
+// recordAll queries Redis once with all classes and once per class, because messages do not name
+// their class.
 func recordAll(t *testing.T, file string) {
 	t.Helper()
 	lines := readNotifications(t, file)
 	ref := cmp.Or(recordedBy[filepath.Base(file)], realredis.Followed)
-	all := runScript(t, lines, observeServer(t, ref, "Anm", scriptPlaces()))
+	all := runScript(t, lines, observeServer(t, ref, "Anm", watchedKeys()))
 	for _, letter := range classLetters {
-		for i, o := range runScript(t, lines, observeServer(t, ref, string(letter), scriptPlaces())) {
+		for i, o := range runScript(t, lines, observeServer(t, ref, string(letter), watchedKeys())) {
 			for _, event := range o.events {
 				at := slices.Index(all[i].events, event)
 				if at < 0 {
@@ -274,7 +274,7 @@ func recordAll(t *testing.T, file string) {
 	}
 }
 
-// TestNotificationsOfEveryWrite: a real Redis was asked about every command that writes.
+// TestNotificationsOfEveryWrite checks that the recordings cover every write command.
 func TestNotificationsOfEveryWrite(t *testing.T) {
 	missing := map[string]bool{}
 	for _, c := range declared(All()) {
@@ -283,11 +283,11 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		}
 	}
 	for _, name := range []string{
-		"PFDEBUG", "RESTORE-ASKING", // for tests, and an alias
-		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the commands of a script tell
+		"PFDEBUG", "RESTORE-ASKING", // a debug command and an alias
+		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the script's commands notify
 		"FCALL", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|LOAD", "FUNCTION|RESTORE",
-		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the command behind a prefix tells
-		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // and those of a step
+		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the wrapped command notifies
+		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // the step's commands notify
 	} {
 		delete(missing, name)
 	}
@@ -300,18 +300,17 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		}
 	}
 	for name := range missing {
-		t.Errorf("no recording shows what %s tells", name)
+		t.Errorf("no recording covers %s", name)
 	}
 }
 
-// recordings are what a real Redis was recorded to tell.
+// recordings are the files recorded from a real Redis.
 var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt"}
 
-// recordedBy names the server for the commands that the one we follow does not have.
+// recordedBy names the reference server for commands that the default reference lacks.
 var recordedBy = map[string]*realredis.Reference{"notifications_fields.txt": realredis.Redis74, "notifications_redis8.txt": realredis.Redis8}
 
-// TestNotifications compares what we tell with what a real Redis was recorded to tell, and
-// which watched keys a command touches.
+// TestNotifications compares notifications and touched keys with the recordings.
 func TestNotifications(t *testing.T) {
 	if *recordNotifications != "" {
 		recordAll(t, filepath.Join("testdata", *recordNotifications))
@@ -319,7 +318,7 @@ func TestNotifications(t *testing.T) {
 	}
 	for _, file := range recordings {
 		lines := readNotifications(t, file)
-		for i, o := range runScript(t, lines, observeOurs(keyspace.EveryClass, scriptPlaces())) {
+		for i, o := range runScript(t, lines, observeOurs(keyspace.EveryClass, watchedKeys())) {
 			if got := o.lines(); got != lines[i].recorded {
 				t.Errorf("%s\n got\n%swant\n%s", lines[i].text, got, lines[i].recorded)
 			}

@@ -11,33 +11,33 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// startRedis starts the Redis version that we follow.
+// startRedis starts the reference Redis version.
 func startRedis(t *testing.T) *realRedis {
 	t.Helper()
 	return &realRedis{t, realredis.Followed.Run(t).Client(t)}
 }
 
-// startRedis70 starts Redis 7.0, and sets our side to a cluster version below Redis72.
-// Much of it is the same in 7.2 but not in Valkey, which we test instead of 7.2.
+// startRedis70 starts Redis 7.0 and sets our cluster version below feature.Redis72. It covers
+// behavior that 7.2 shares with 7.0 but Valkey, our stand-in for 7.2, does not.
 func startRedis70(t *testing.T, our *ours) *realRedis {
 	t.Helper()
 	our.version = feature.Redis72 - 1
 	return &realRedis{t, realredis.Former.Run(t).Client(t)}
 }
 
-// beside runs a test in RESP2 and in RESP3, each with a real Redis and ours, both fresh.
-func beside(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {
+// withRedis runs test in RESP2 and RESP3, each time with a fresh Redis and a fresh keyspace.
+func withRedis(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {
 	t.Helper()
-	besideThis(t, func(t *testing.T, _ *ours) *realRedis { return startRedis(t) }, test)
+	withServer(t, func(t *testing.T, _ *ours) *realRedis { return startRedis(t) }, test)
 }
 
-// beside70 is beside with startRedis70.
-func beside70(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {
+// withRedis70 is like withRedis but uses startRedis70.
+func withRedis70(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {
 	t.Helper()
-	besideThis(t, startRedis70, test)
+	withServer(t, startRedis70, test)
 }
 
-func besideThis(t *testing.T, start func(*testing.T, *ours) *realRedis, test func(t *testing.T, real *realRedis, our *ours)) {
+func withServer(t *testing.T, start func(*testing.T, *ours) *realRedis, test func(t *testing.T, real *realRedis, our *ours)) {
 	t.Helper()
 	for proto := 2; proto <= 3; proto++ {
 		t.Run(fmt.Sprintf("RESP%d", proto), func(t *testing.T) {

@@ -13,13 +13,13 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// realRedis is a connection to a redis-server of its own.
+// realRedis is a connection to a dedicated redis-server.
 type realRedis struct {
 	t    *testing.T
 	conn *realredis.Conn
 }
 
-// do sends a command and returns the reply as it came.
+// do sends a command and returns the raw reply.
 func (r *realRedis) do(args ...string) []byte {
 	r.t.Helper()
 	raw := make([][]byte, len(args))
@@ -33,8 +33,8 @@ func (r *realRedis) do(args ...string) []byte {
 	return reply
 }
 
-// ours runs commands on a Space as the Machine does: it looks them up by name, checks the
-// arity, and removes the reply after an error.
+// ours runs commands on a keyspace as the Machine does: it looks them up, checks the arity and
+// discards partial replies on error.
 type ours struct {
 	table *spec.Table[Command]
 	space *keyspace.Space
@@ -42,9 +42,9 @@ type ours struct {
 	now   int64
 	seed  uint64
 	w     *resp.Writer
-	// version is the cluster's.
+	// version is the cluster version.
 	version uint64
-	// missed is the View's.
+	// missed is passed to the View.
 	missed func(db int, key []byte)
 }
 

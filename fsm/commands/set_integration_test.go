@@ -15,8 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// sortedElements returns a reply with its elements sorted, if it is a collection. For
-// SSCAN it sorts the list of elements.
+// sortedElements sorts the elements of a collection or SSCAN reply.
 func sortedElements(t *testing.T, reply []byte) string {
 	t.Helper()
 	v, err := resp.Parse(reply)
@@ -31,8 +30,7 @@ func sortedElements(t *testing.T, reply []byte) string {
 	return string(reply[:1]) + resp.FormatCLI(v)
 }
 
-// sameSetReply compares the replies of a set command. It accepts any order if Redis's is
-// that of a hash table, and any random pick.
+// sameSetReply compares set replies, ignoring hash table order and random picks.
 func sameSetReply(t *testing.T, args []string, got, want []byte) bool {
 	t.Helper()
 	if bytes.Equal(got, want) {
@@ -50,14 +48,13 @@ func sameSetReply(t *testing.T, args []string, got, want []byte) bool {
 		}
 		end := bytes.IndexByte(got, '\n')
 		return bytes.HasPrefix(want, got[:end+1])
-	case "SSCAN": // Redis may return a part of a hash table where we return all
+	case "SSCAN": // Redis may return one page where we return everything
 		return got[0] == want[0]
 	}
 	return false
 }
 
-// setMember returns a member from a pool with integers of all widths, texts that look
-// like integers, and others.
+// setMember returns an integer of any width, an integer-like string or another string.
 func (g generator) setMember(kind int) string {
 	switch {
 	case kind == 0 || kind == 1 && g.IntN(30) > 0:
@@ -126,11 +123,10 @@ func (g generator) setCommand() []string {
 	return []string{g.pick("DEL", "TYPE"), "s" + strconv.Itoa(g.IntN(6))}
 }
 
-// TestSameAsRedisSets runs random sequences of set commands, and compares members and
-// encodings of all keys now and then.
+// TestSameAsRedisSets runs random set commands and periodically compares members and encodings.
 func TestSameAsRedisSets(t *testing.T) {
 	steps := tier.Size(3000, 12000)
-	beside(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 5))}
 		var last []string
 		check := func(args ...string) {
@@ -144,7 +140,7 @@ func TestSameAsRedisSets(t *testing.T) {
 		for step := range steps {
 			args := g.setCommand()
 			check(args...)
-			if args[0] == "SPOP" { // what was picked differs
+			if args[0] == "SPOP" { // the picks differ
 				check("SCARD", args[1])
 				check("DEL", args[1])
 				check("SET", "string", "x")
@@ -156,7 +152,7 @@ func TestSameAsRedisSets(t *testing.T) {
 				}
 			}
 			if step%500 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 	})

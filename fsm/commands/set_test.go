@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestPicks checks what SPOP and SRANDMEMBER pick: only members of the set, each about
-// equally often, none twice unless that was asked for, and none is lost.
+// TestPicks checks that SPOP and SRANDMEMBER pick members uniformly, repeat only when asked to, and
+// lose none.
 func TestPicks(t *testing.T) {
 	for _, tt := range []struct {
 		name, format string
@@ -65,7 +65,7 @@ func TestPicks(t *testing.T) {
 	}
 }
 
-// The reply of a pick with repetitions has a limited size.
+// Sampling with repeats has a reply size limit.
 func TestPicksAreBounded(t *testing.T) {
 	our := newOurs(2)
 	our.do("SADD", "long", strings.Repeat("x", 1<<20))

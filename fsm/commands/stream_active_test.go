@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// TestConsumerTimes: how each command changes a consumer's two times, as in Redis 7.2:
-// when it last asked for entries, and when it last got new pending ones.
+// TestConsumerTimes checks how each command updates a consumer's seen and active times, as in Redis
+// 7.2.
 func TestConsumerTimes(t *testing.T) {
 	const start, never = 1_000_000, -1
 	for _, c := range []struct {
 		command      string
-		seen, active int64 // of consumer c afterwards, in milliseconds since start; seen never: there is none
+		seen, active int64 // of consumer c, in ms since start; seen == never means c does not exist
 	}{
 		{"XREADGROUP GROUP g c STREAMS s >", 500, 500},
 		{"XREADGROUP GROUP g c STREAMS s 18446744073709551615-18446744073709551615", 500, 500},
@@ -77,9 +77,9 @@ func TestConsumerTimes(t *testing.T) {
 	}
 }
 
-// TestConsumerTimesStay: what gives a consumer nothing, and what does not concern it,
-// leaves the time when it was active. The second kind also leaves the other time.
-func TestConsumerTimesStay(t *testing.T) {
+// TestConsumerTimesUnchanged checks that commands that deliver nothing keep the active time, and
+// that unrelated commands also keep the seen time.
+func TestConsumerTimesUnchanged(t *testing.T) {
 	for command, seen := range map[string]int64{
 		"XREADGROUP GROUP g c STREAMS s >": 7000, "XREADGROUP GROUP g c STREAMS s 0": 7000, "XCLAIM s g c 100000 1": 7000, "XAUTOCLAIM s g c 100000 0": 7000,
 		"XACK s g 1": 5000, "XGROUP CREATECONSUMER s g c": 5000, "XCLAIM s g d 0 1": 5000, "XPENDING s g - + 5 c": 5000, "XADD s 9 a 1": 5000,

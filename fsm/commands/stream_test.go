@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// streamScript visits special states and unlikely arguments; see directedScript.
+// streamScript is like directedScript for streams.
 const streamScript = `
 SET str 1
 XADD s abc a 1
@@ -374,7 +374,7 @@ DEL s3
 XLEN s3
 `
 
-// tree is a reply as values that can be compared: strings for scalars, slices.
+// tree parses a reply into strings and slices for comparison.
 func tree(b []byte) (v any, rest []byte) {
 	line, rest, _ := bytes.Cut(b, []byte("\r\n"))
 	n, _ := strconv.Atoi(string(line[1:]))
@@ -400,7 +400,7 @@ func tree(b []byte) (v any, rest []byte) {
 	return string(line), rest
 }
 
-// sameStreamReply compares replies. Times may differ a little, because the clocks go on.
+// sameStreamReply compares replies, allowing for small time differences.
 func sameStreamReply(got, want any, timed bool) bool {
 	a, ok := got.([]any)
 	b, ok2 := want.([]any)
@@ -420,9 +420,9 @@ func sameStreamReply(got, want any, timed bool) bool {
 			before = a[i-1]
 		}
 		switch before {
-		case "$radix-tree-nodes": // we count otherwise
+		case "$radix-tree-nodes": // known difference
 			continue
-		case "$idle", "$seen-time": // 7.0 only counts a consumer as seen if it gets something
+		case "$idle", "$seen-time": // 7.0 updates the seen time only on delivery
 			g, w := number(a[i]), number(b[i])
 			if late := int64(3000); before == "$idle" && g > w+late || before == "$seen-time" && g < w-late {
 				return false
@@ -449,7 +449,7 @@ func checkStream(t *testing.T, our *ours, real *realRedis, args []string) {
 	our.now = time.Now().UnixMilli()
 	want := real.do(args...)
 	b, _ := tree(want)
-	if id, is := b.(string); is && args[0] == "XADD" { // its clock goes on meanwhile
+	if id, is := b.(string); is && args[0] == "XADD" { // Redis's clock has advanced
 		text, _, _ := strings.Cut(strings.TrimPrefix(id, "$"), "-")
 		if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms > our.now && ms <= time.Now().UnixMilli() {
 			our.now = ms
@@ -464,7 +464,7 @@ func checkStream(t *testing.T, our *ours, real *realRedis, args []string) {
 }
 
 func TestStreamsSameAsRedisDirected(t *testing.T) {
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		for _, line := range strings.Split(strings.Trim(streamScript, "\n"), "\n") {
 			checkStream(t, our, real, strings.Split(line, " "))
 		}
@@ -480,11 +480,11 @@ func TestStreamsSameAsRedisDirected(t *testing.T) {
 	})
 }
 
-// TestStreamsSameAsRedisRandom runs random sequences. IDs are given, or follow a last ID
-// that is ahead of the clock.
+// TestStreamsSameAsRedisRandom runs random commands. IDs are explicit or follow a last ID in the
+// future.
 func TestStreamsSameAsRedisRandom(t *testing.T) {
 	steps := tier.Size(2000, 20000)
-	beside70(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis70(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := &streamGenerator{generator: generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 7))}}
 		var last []string
 		for step := range steps {
@@ -496,7 +496,7 @@ func TestStreamsSameAsRedisRandom(t *testing.T) {
 				t.Fatalf("step %d, after\n%s", step, strings.Join(last[max(0, len(last)-40):], "\n"))
 			}
 			if step%300 == 0 {
-				our.space.Snapshot() // from here on values are shared
+				our.space.Snapshot() // force copy-on-write
 			}
 		}
 	})
@@ -504,13 +504,13 @@ func TestStreamsSameAsRedisRandom(t *testing.T) {
 
 type streamGenerator struct {
 	generator
-	top [3]int // the last ID's first part of each key
+	top [3]int // milliseconds of each key's last ID
 }
 
 func (g *streamGenerator) next() [][]string {
 	n := g.IntN(3)
 	key := "s" + strconv.Itoa(n)
-	base := 9_000_000_000_000 // ahead of the clock, so that * is the last one's next
+	base := 9_000_000_000_000 // in the future, so that * increments the last ID
 	id := func() string {
 		ms := base + g.top[n] - g.IntN(min(g.top[n], 60)+1)
 		if g.IntN(40) == 0 {
@@ -594,7 +594,7 @@ func (g *streamGenerator) next() [][]string {
 	return append(list, info[0])
 }
 
-// add makes entries whose sizes and fields make Redis begin nodes now and then.
+// add generates entries whose sizes and fields make Redis start new nodes.
 func (g *streamGenerator) add(n int, key string, base int) []string {
 	g.top[n] += g.IntN(3)
 	args := []string{"XADD", key}
@@ -627,13 +627,13 @@ func (g *streamGenerator) add(n int, key string, base int) []string {
 	return slices.Clip(args)
 }
 
-// Consumers in the replies of XINFO, with the field that 7.0 has not.
+// activeFields match the XINFO consumer fields that Redis 7.0 lacks.
 var activeFields = []*regexp.Regexp{
 	regexp.MustCompile(`(?s)([*%])(10|5)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$9\r\nseen-time\r\n:-?\d+\r\n)\$11\r\nactive-time\r\n:-?\d+\r\n`),
 	regexp.MustCompile(`(?s)([*%])(8|4)\r\n(\$4\r\nname\r\n\$\d+\r\n.*?\r\n\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)\$8\r\ninactive\r\n:-?\d+\r\n`),
 }
 
-// as70 converts our reply to that of 7.0: without the fields of consumers that 7.2 added.
+// as70 removes the consumer fields added in Redis 7.2 from a reply.
 func as70(reply []byte) []byte {
 	less := map[string]string{"10": "8", "5": "4", "8": "6", "4": "3"}
 	for _, re := range activeFields {
@@ -645,8 +645,7 @@ func as70(reply []byte) []byte {
 	return reply
 }
 
-// makeConsumer creates a consumer on a real 7.0 if there was nothing to give to it. 7.2
-// creates it itself.
+// makeConsumer creates the consumer on Redis 7.0 after an empty read, which 7.2 does itself.
 func makeConsumer(real *realRedis, args []string, reply []byte) {
 	if reply[0] == '-' {
 		return

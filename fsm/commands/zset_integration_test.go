@@ -14,9 +14,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// zsetGenerator makes commands on sorted sets. The keys: z1 and z2 stay small and have
-// all kinds of scores; big is large; lex and lexbig have a single score each; d is for
-// results.
+// zsetGenerator produces sorted set commands. z1 and z2 are small with varied scores, big is large,
+// lex and lexbig have a single score each, and d holds results.
 type zsetGenerator struct{ generator }
 
 func (g zsetGenerator) zkey() string {
@@ -66,7 +65,7 @@ func (g zsetGenerator) rank() string {
 	return strconv.Itoa(g.IntN(60) - 30)
 }
 
-// members returns pairs for ZADD, with the key's score if it has only one.
+// members returns pairs for ZADD, respecting single-score keys.
 func (g zsetGenerator) members(key string) (pairs []string) {
 	for range 1 + g.IntN(4) {
 		score := g.score()
@@ -85,15 +84,14 @@ func (g zsetGenerator) maybe(args []string, option ...string) []string {
 	return args
 }
 
-// lexKey returns a key for which ranges by member are defined: it has only one score, or
-// is small.
+// lexKey returns a key whose lexicographic ranges are deterministic: small or with a single score.
 func (g zsetGenerator) lexKey() string { return g.pick("z1", "z2", "lex", "lexbig", "none", "string") }
 
 func (g zsetGenerator) limit(args []string) []string {
 	return g.maybe(args, g.pick("LIMIT", "limit"), g.pick("0", "1", "5", g.rank()), g.pick("0", "1", "3", "-1", g.rank()))
 }
 
-// lexLimit is limit, but only for sets with one score: if scores differ, Redis also skips
+// lexLimit is like limit but only for single-score sets. With differing scores, Redis also skips
 // members outside the range.
 func (g zsetGenerator) lexLimit(args []string) []string {
 	if strings.HasPrefix(args[1], "lex") {
@@ -208,8 +206,7 @@ func (g zsetGenerator) next() []string {
 	return g.maybe(args, g.pick("MATCH", "TYPE", "COUNT"), g.pick("m1*", "*", "zset", "10000"))
 }
 
-// sameZSetReply compares two replies: for a random pick only their shape, and for a scan
-// without the order.
+// sameZSetReply compares replies, checking only the shape of random picks and ignoring scan order.
 func sameZSetReply(args []string, got, want []byte) bool {
 	switch {
 	case bytes.Equal(got, want):
@@ -222,23 +219,21 @@ func sameZSetReply(args []string, got, want []byte) bool {
 	return false
 }
 
-// chanceful says whether a reply cannot be compared: the random levels of Redis's skip
-// list decide it, because members of "big" do not rise with their scores, or LIMIT means
-// something else in Valkey.
-func chanceful(args []string) bool {
+// nondeterministic reports whether a reply cannot be compared, because it depends on Redis's random
+// skip list levels or because Valkey treats LIMIT differently.
+func nondeterministic(args []string) bool {
 	line := strings.ToUpper(strings.Join(args, " "))
 	return strings.Contains(line, "LIMIT -") || strings.Contains(line, "LEX") && slices.Contains(args, "big")
 }
 
-// TestSameAsRedisSortedSets runs random sequences.
 func TestSameAsRedisSortedSets(t *testing.T) {
 	steps := tier.Size(4000, 40000)
-	beside(t, func(t *testing.T, real *realRedis, our *ours) {
+	withRedis(t, func(t *testing.T, real *realRedis, our *ours) {
 		g := zsetGenerator{generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), 77))}}
 		var last []string
 		check := func(args ...string) {
 			t.Helper()
-			if chanceful(args) {
+			if nondeterministic(args) {
 				return
 			}
 			last = append(last[max(0, len(last)-8):], fmt.Sprintf("%.200q", args))
@@ -249,7 +244,7 @@ func TestSameAsRedisSortedSets(t *testing.T) {
 		check("SET", "string", "x")
 		for step := range steps {
 			if step%500 == 0 {
-				our.space.Snapshot() // from here on values in place are shared
+				our.space.Snapshot() // force copy-on-write
 				for i := range 200 {
 					check("ZADD", "big", strconv.Itoa(i/3), "m"+strconv.Itoa(i))
 					check("ZADD", "lexbig", "7", "m"+strconv.Itoa(i))
@@ -266,7 +261,7 @@ func TestSameAsRedisSortedSets(t *testing.T) {
 	})
 }
 
-// TestSameAsRedisDoubles compares how texts are read as scores and as ends of ranges.
+// TestSameAsRedisDoubles compares the parsing of scores and range bounds.
 func TestSameAsRedisDoubles(t *testing.T) {
 	real, our := startRedis(t), newOurs(2)
 	rnd := rand.New(rand.NewPCG(5, 6))

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Picks without repetitions are different members, and all members get picked.
+// Sampling without repeats returns distinct members and eventually picks every member.
 func TestZRandMember(t *testing.T) {
 	o := newOurs(2)
 	for i := range 300 {

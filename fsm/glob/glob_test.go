@@ -46,7 +46,7 @@ func TestMatchWithin(t *testing.T) {
 	}
 }
 
-// What redis-server 7.0.15 of Debian 12 answers to KEYS with these patterns.
+// The expected results come from KEYS on Debian 12's redis-server 7.0.15.
 func TestTooManyStars(t *testing.T) {
 	s := strings.Repeat("a", 1501)
 	for _, tc := range []struct {
@@ -76,7 +76,7 @@ func TestNoExponentialPattern(t *testing.T) {
 	}
 }
 
-// slow is the definition, by recursion over both strings.
+// slow is a recursive reference implementation.
 func slow(pattern, s string) bool {
 	if pattern == "" {
 		return s == ""

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// nothing stands for redis.call: it takes its arguments and returns a string.
-func nothing(s *lua.State) {
+// stubRedisCall installs a redis.call that reads its arguments and returns a string.
+func stubRedisCall(s *lua.State) {
 	answer := lua.Constant("token")
 	r := lua.NewTable(s.Meter, 0, 1)
 	r.SetString("call", lua.NewFunction("call", func(c *lua.Call) error {
@@ -77,7 +77,7 @@ func BenchmarkScripts(b *testing.B) {
 	for _, script := range benchmarks {
 		b.Run(script.name, func(b *testing.B) {
 			s := sandbox(lua.Limits{Steps: 2e8, Memory: 1 << 28})
-			nothing(s)
+			stubRedisCall(s)
 			p, err := lua.Compile("@user_script", []byte(script.script))
 			if err != nil {
 				b.Fatal(err)
@@ -99,8 +99,7 @@ func BenchmarkScripts(b *testing.B) {
 	}
 }
 
-// cpuTime is the time that this process had of the processors, which a busy machine changes less than
-// the time that has passed.
+// cpuTime returns the process's CPU time, which is less sensitive to load than wall time.
 func cpuTime() int64 {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
-// sandbox returns a State with the libraries that scripts meet in Redis.
+// sandbox returns a State with Redis's libraries.
 func sandbox(l lua.Limits) *lua.State {
 	s := lua.NewState(l)
 	add := func(name string, t *lua.Table) {
@@ -31,7 +31,7 @@ func sandbox(l lua.Limits) *lua.State {
 	return s
 }
 
-// outcome runs a script, and says what it returned and what it used.
+// outcome runs a script and describes its results and resource use.
 func outcome(s *lua.State, p *lua.Proto) string {
 	s.Reset()
 	results, err := s.Run(p)
@@ -44,7 +44,7 @@ func outcome(s *lua.State, p *lua.Proto) string {
 	return fmt.Sprintf("%s, %d steps, %d bytes", text, steps, bytes)
 }
 
-// seeds gives the scripts of the corpus to a fuzzer.
+// seeds adds the script corpus to a fuzzer.
 func seeds(f *testing.F) {
 	files, err := filepath.Glob("../../tests/scripts/scripting/*.txt")
 	if err != nil || len(files) == 0 {
@@ -62,8 +62,8 @@ func seeds(f *testing.F) {
 	}
 }
 
-// FuzzScript runs any source. It must end within its limits, and a State that has run many scripts
-// must do the same as a new one.
+// FuzzScript checks that any source stops within its limits and behaves the same on a reused State
+// as on a new State.
 func FuzzScript(f *testing.F) {
 	seeds(f)
 	limits := lua.Limits{Steps: 200_000, Memory: 1 << 20}

@@ -11,8 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// TestLargeScripts compiles a long example of each kind of chain. Go ends the program if its stack gets
-// too large.
+// TestLargeScripts compiles very long chains of each kind, which must not overflow the Go stack.
 func TestLargeScripts(t *testing.T) {
 	defer debug.SetMaxStack(debug.SetMaxStack(32 << 20))
 	for _, part := range []struct{ begin, repeated, end, want string }{

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// greedy are scripts that want all the memory they can get, each in its own way.
+// greedy scripts try to exhaust memory in different ways.
 var greedy = []string{
 	`local s = "x" while true do s = s .. s end`,
 	`local t = {} while true do t[#t + 1] = "x" .. #t end`,
@@ -50,10 +50,10 @@ var greedy = []string{
 	`local t = {} while true do t[#t + 1] = tostring(#t) .. "key" t[t[#t]] = #t end`,
 }
 
-// TestGreedyScripts: whatever a script does, it does not take much more than its memory.
+// TestGreedyScripts checks that no script uses much more than its memory limit.
 func TestGreedyScripts(t *testing.T) {
-	// The heap has garbage too. A collector that runs beside the script may be late on a busy machine,
-	// so the test runs in a process whose collector stops the script.
+	// A concurrent collector may fall behind on a busy machine and inflate the heap, so rerun the
+	// test in a process with a stop-the-world collector.
 	const stopping = "gcstoptheworld=2"
 	if os.Getenv("GODEBUG") != stopping {
 		cmd := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")

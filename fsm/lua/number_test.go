@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The texts and numbers are those of Redis 7.2.
+// The expected values come from Redis 7.2.
 
 func TestFormatNumber(t *testing.T) {
 	for n, want := range map[float64]string{
@@ -51,7 +51,7 @@ func TestParseNumber(t *testing.T) {
 	}
 }
 
-// TestParseDigits compares the short way for common numbers with Go's.
+// TestParseDigits compares the fast path with strconv.
 func TestParseDigits(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 100_000 {

@@ -8,7 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// TestGarbageIsFree: a script may allocate far more than its limit, if it does not keep it.
+// TestGarbageIsFree checks that a script may allocate far more than its limit if it does not retain
+// the memory.
 func TestGarbageIsFree(t *testing.T) {
 	s := sandbox(lua.Limits{Steps: 1e8, Memory: 1 << 20})
 	for _, script := range []string{

@@ -16,7 +16,7 @@ func compile(t *testing.T, source string) *lua.Proto {
 	return p
 }
 
-// TestChanged: a State tells when a run has changed what the next one would find.
+// TestChanged checks that a State reports changes to its baseline.
 func TestChanged(t *testing.T) {
 	const library = `
 local calls, cache, matches = 0, {}, ("a b c"):gmatch("%a")
@@ -53,8 +53,8 @@ return {
 	}
 }
 
-// TestPlaceOfErrors: Redis's texts name the line of the script, also if a function in C failed.
-func TestPlaceOfErrors(t *testing.T) {
+// TestErrorPosition checks that errors carry the script's line, even if a Native failed.
+func TestErrorPosition(t *testing.T) {
 	s := sandbox(lua.Limits{Steps: 1e6, Memory: 1 << 20})
 	for _, test := range []struct {
 		script, source string
@@ -79,7 +79,7 @@ func TestPlaceOfErrors(t *testing.T) {
 	}
 }
 
-// TestLists: the lists of one run do not show in the next.
+// TestLists checks that one run's lists do not leak into the next.
 func TestLists(t *testing.T) {
 	s := sandbox(lua.Limits{Steps: 1e6, Memory: 1 << 20})
 	p := compile(t, `

@@ -12,14 +12,14 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// recordTables is the socket of a Redis 7.2 whose order of tables is written into testdata:
+// recordTables is the socket of a Redis 7.2 from which to record table order into testdata:
 //
 //	redis-server --port 0 --unixsocket /tmp/redis.sock &
 //	go test ./fsm/lua -run TestTableOrder -record-tables /tmp/redis.sock
 var recordTables = flag.String("record-tables", "", "record the order of tables from the Redis at this socket")
 
-// orderScript changes a table as replayTable does, and returns its length and its keys. The garbage
-// collector of C would change the order at times that no script can know.
+// orderScript modifies a table like replayTable and returns its length and keys. It stops the
+// collector, which would change the order unpredictably.
 const orderScript = `collectgarbage("stop")
 local t = {}
 for op, key in string.gmatch(ARGV[1], "(%a)(%S*)") do
@@ -36,7 +36,7 @@ return table.concat(result, " ")`
 
 func newMeter() *Meter { return &Meter{steps: 1 << 40, bytes: 1 << 40} }
 
-// replayTable makes changes such as n5 (t[5] = 1), N5 (t[5] = nil), sfoo and bt (t[true] = 1).
+// replayTable applies changes such as n5 (t[5] = 1), N5 (t[5] = nil), sfoo and bt (t[true] = 1).
 func replayTable(changes string) string {
 	t := NewTable(newMeter(), 0, 0)
 	for c := range strings.FieldsSeq(changes) {
@@ -161,7 +161,7 @@ func FuzzTable(f *testing.F) {
 				t.Fatalf("%v: got %v, want %v", key, got, value)
 			}
 			if n := table.Len(); n > 0 && table.GetInt(n).IsNil() || !table.GetInt(n+1).IsNil() {
-				t.Fatalf("%d is no border", n)
+				t.Fatalf("%d is not a border", n)
 			}
 		}
 		found := 0
@@ -170,7 +170,7 @@ func FuzzTable(f *testing.F) {
 				t.Fatalf("%v = %v, want %v", key, value, model[keyText(key)])
 			}
 			delete(model, keyText(key))
-			table.Set(key, Value{}) // as a script may do
+			table.Set(key, Value{}) // allowed during iteration
 		}
 		for key, value := range model {
 			if !value.IsNil() {
@@ -187,7 +187,7 @@ func TestTableNext(t *testing.T) {
 	}
 	table.SetString("a", True)
 	if _, _, ok := table.Next(StringOf("b")); ok {
-		t.Error("there is something after a key that never was")
+		t.Error("Next accepted a key that was never in the table")
 	}
 	table.SetString("a", Value{})
 	if key, _, ok := table.Next(StringOf("a")); !ok || !key.IsNil() {
@@ -213,14 +213,14 @@ func TestLookupsDoNotAllocate(t *testing.T) {
 	}
 }
 
-func TestTablePaysForMemory(t *testing.T) {
+func TestTableMemoryIsCharged(t *testing.T) {
 	m := &Meter{steps: 1 << 40, bytes: 10_000}
 	table := NewTable(m, 0, 0)
 	n := 0
 	for ; m.Step(1) == nil && n < 10_000; n++ {
 		table.SetInt(n+1, True)
 	}
-	if n != 257 { // arrays of 4, 8 … 256 values take 8 kB, and the next as much
+	if n != 257 { // arrays of 4, 8 … 256 values total 8 kB, and the next doubles that
 		t.Error("the limit came after", n, "values")
 	}
 	if big := NewTable(m, 1<<40, 0); big.size() > 200 {
@@ -228,8 +228,8 @@ func TestTablePaysForMemory(t *testing.T) {
 	}
 }
 
-// TestChosenKeysPay looks up keys that are all in one chain.
-func TestChosenKeysPay(t *testing.T) {
+// TestCollidingKeysAreCharged looks up keys that all share one chain.
+func TestCollidingKeysAreCharged(t *testing.T) {
 	m := newMeter()
 	table := NewTable(m, 0, 1024)
 	for i := range 1000 {
@@ -247,14 +247,14 @@ func TestChosenKeysPay(t *testing.T) {
 		return before - m.steps
 	}
 	if usual, long := cost(table), cost(chained); usual > 1000 || long < 10_000 {
-		t.Errorf("usual keys cost %d steps, chosen keys %d", usual, long)
+		t.Errorf("ordinary keys cost %d steps, colliding keys %d", usual, long)
 	}
 }
 
 func TestSetList(t *testing.T) {
 	table := NewTable(newMeter(), 0, 1)
 	table.SetString("x", True)
-	table.SetInt(2, True) // goes to the array with the others
+	table.SetInt(2, True) // moves to the array with the others
 	table.setList(1, []Value{False, False, False})
 	table.setList(4, []Value{False})
 	if n := table.Len(); n != 4 || len(table.array) != 4 || table.GetInt(2).Truth() || !table.GetString("x").Truth() {
@@ -262,8 +262,8 @@ func TestSetList(t *testing.T) {
 	}
 }
 
-// TestWalkPays looks for the first key of a table that had many.
-func TestWalkPays(t *testing.T) {
+// TestWalkIsCharged finds the first key of a large, mostly empty table.
+func TestWalkIsCharged(t *testing.T) {
 	m := newMeter()
 	table := NewTable(m, 10_000, 0)
 	before := m.steps

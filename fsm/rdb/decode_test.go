@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// pack makes a listpack of texts.
+// packOf returns a listpack of items.
 func packOf(items ...string) []byte {
 	var l listpack
 	for _, item := range items {
@@ -20,7 +20,7 @@ func packOf(items ...string) []byte {
 	return l.bytes()
 }
 
-// form is the inside of a payload: a form, and a string.
+// formOf returns a payload body: a form and one string.
 func formOf(form byte, text []byte) []byte {
 	return append(appendLength([]byte{form}, uint64(len(text))), text...)
 }
@@ -33,7 +33,7 @@ func fromHex(s string) []byte {
 	return b
 }
 
-// sampleStream is the payload of a stream with everything in it, deleted entries too.
+// sampleStream returns a stream payload that uses every feature, including deleted entries.
 func sampleStream() []byte {
 	w := NewStreamWriter(nil, 2)
 	f := func(texts ...string) (all [][]byte) {
@@ -61,10 +61,10 @@ func sampleStream() []byte {
 	return w.End()
 }
 
-// streamBody is a stream of one node: f v at 1-1, and a group with two consumers of
-// which each has one pending entry, in any form. change changes its pieces.
-func streamBody(form byte, change func(*streamPieces)) []byte {
-	p := &streamPieces{
+// streamBody returns a one-node stream in the given form: "f v" at 1-1, and a group of two
+// consumers with one pending entry each. change may modify its parts.
+func streamBody(form byte, change func(*streamParts)) []byte {
+	p := &streamParts{
 		pack:   []string{"1", "0", "1", "f", "0", "2", "0", "0", "v", "4"},
 		length: 1, last: ID{2, 0}, read: 1, names: "ab",
 		pending: []ID{{1, 1}, {2, 0}}, owned: [2][]ID{{{1, 1}}, {{2, 0}}},
@@ -117,7 +117,7 @@ func streamBody(form byte, change func(*streamPieces)) []byte {
 	return w.b
 }
 
-type streamPieces struct {
+type streamParts struct {
 	pack     []string
 	length   uint64
 	last     ID
@@ -128,7 +128,7 @@ type streamPieces struct {
 	released []ID
 }
 
-// samples are the insides of payloads of every form.
+// samples returns a payload body for every form.
 func samples() map[string][]byte {
 	inside := func(payload []byte) []byte { return payload[:len(payload)-footer] }
 	ziplist := fromHex("14000000 0f000000 0300 00 0161 03 f7 02 c0e803 ff")
@@ -149,18 +149,18 @@ func samples() map[string][]byte {
 		"timed hash in a listpack": append(append([]byte{formHashListpackX}, make([]byte, 8)...), formOf(0, packOf("f", "v", "0", "g", "w", "1700000000000"))[1:]...),
 		"stream":                   streamBody(formStream, nil), "second stream": streamBody(formStream2, nil), "third stream": streamBody(formStream3, nil),
 		"our stream": inside(sampleStream()), "fourth stream": streamBody(formStream4, nil),
-		"fifth stream":                   streamBody(formStream5, func(p *streamPieces) { p.released, p.owned[0] = p.owned[0], nil }),
+		"fifth stream":                   streamBody(formStream5, func(p *streamParts) { p.released, p.owned[0] = p.owned[0], nil }),
 		"early timed hash":               fromHex("16 02 00 0161 0162 810000018bcfe56800 0163 0164"),
 		"early timed hash in a listpack": formOf(formHashListpackXOld, packOf("f", "v", "0", "g", "w", "1700000000000")),
 	}
 	return all
 }
 
-// TestEveryForm: samples of all forms are read, and there is none for which there is no sample.
+// TestEveryForm checks that every form has a sample and that each sample decodes.
 func TestEveryForm(t *testing.T) {
 	seen := map[byte]bool{}
 	for name, body := range samples() {
-		o, err := Decode(Seal(bytes.Clone(body), Version), room)
+		o, err := Decode(Seal(bytes.Clone(body), Version), testBudget)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -175,15 +175,15 @@ func TestEveryForm(t *testing.T) {
 	}
 }
 
-// known says whether a form is read at all.
+// known reports whether the decoder supports form.
 func known(form byte) bool {
-	r := &reader{budget: room}
+	r := &reader{budget: testBudget}
 	o := &Object{Kind: 99}
 	r.object(form, o)
-	return o.Kind != 99 || o.Items != nil // a string's
+	return o.Kind != 99 || o.Items != nil // a string
 }
 
-// reencode writes what was read and reads it again: it is the same.
+// reencode checks that o survives a round trip.
 func reencode(t *testing.T, o *Object) {
 	t.Helper()
 	var payload []byte
@@ -236,8 +236,8 @@ func timedBy(o *Object) Timed {
 	}
 }
 
-// reencodeStream does the same for a stream. The sizes of nodes may differ, because
-// numbers may have been written in more bytes than they need.
+// reencodeStream is like reencode for streams. Node sizes may differ, because the input may use
+// non-minimal integers.
 func reencodeStream(t *testing.T, s *StreamObject) {
 	t.Helper()
 	w := NewStreamWriter(nil, len(s.Nodes))
@@ -278,10 +278,10 @@ func reencodeStream(t *testing.T, s *StreamObject) {
 	}
 }
 
-// TestStreamForms: what is in forms of three versions.
+// TestStreamForms checks the contents of three stream forms.
 func TestStreamForms(t *testing.T) {
 	for _, form := range []byte{formStream, formStream2, formStream3} {
-		o, err := Decode(Seal(streamBody(form, nil), Version), room)
+		o, err := Decode(Seal(streamBody(form, nil), Version), testBudget)
 		if err != nil {
 			t.Fatal(form, err)
 		}
@@ -298,38 +298,38 @@ func TestStreamForms(t *testing.T) {
 	}
 }
 
-// TestStreamRefuses: streams that Redis's full check refuses, and others that are
-// invalid.
-func TestStreamRefuses(t *testing.T) {
-	for name, change := range map[string]func(*streamPieces){
-		"last below an entry":   func(p *streamPieces) { p.last = ID{1, 0} },
-		"nobody's":              func(p *streamPieces) { p.owned[1] = nil },
-		"of two":                func(p *streamPieces) { p.owned[1] = []ID{{1, 1}, {2, 0}} },
-		"twice one's":           func(p *streamPieces) { p.owned[0] = []ID{{1, 1}, {1, 1}} },
-		"owned and not pending": func(p *streamPieces) { p.owned[0] = []ID{{1, 1}, {3, 0}} },
-		"pending twice":         func(p *streamPieces) { p.pending[1] = ID{1, 1} },
-		"no fields":             func(p *streamPieces) { p.pack = []string{"0", "0", "0", "0"}; p.length = 0 },
-		"no zero":               func(p *streamPieces) { p.pack[4] = "1" },
-		"a text for the zero":   func(p *streamPieces) { p.pack[4] = "" },
-		"fewer than told":       func(p *streamPieces) { p.pack[0] = "2"; p.length = 2 },
-		"more than told":        func(p *streamPieces) { p.pack[0] = "0"; p.length = 0 },
-		"below 0":               func(p *streamPieces) { p.pack[0] = "-1" },
-		"deleted and counted":   func(p *streamPieces) { p.pack[5] = "3" },
-		"below the node":        func(p *streamPieces) { p.pack[7] = "-1" },
-		"another count":         func(p *streamPieces) { p.pack[9] = "5" },
-		"flags that are none":   func(p *streamPieces) { p.pack[5] = "x" },
-		"something behind":      func(p *streamPieces) { p.pack = append(p.pack, "0") },
-		"an empty listpack":     func(p *streamPieces) { p.pack = nil },
-		"too many fields":       func(p *streamPieces) { p.pack[2] = "9223372036854775807" },
+// TestStreamRejectsInvalid covers streams that Redis's full sanitization rejects, and other invalid
+// streams.
+func TestStreamRejectsInvalid(t *testing.T) {
+	for name, change := range map[string]func(*streamParts){
+		"last below an entry":   func(p *streamParts) { p.last = ID{1, 0} },
+		"nobody's":              func(p *streamParts) { p.owned[1] = nil },
+		"of two":                func(p *streamParts) { p.owned[1] = []ID{{1, 1}, {2, 0}} },
+		"twice one's":           func(p *streamParts) { p.owned[0] = []ID{{1, 1}, {1, 1}} },
+		"owned and not pending": func(p *streamParts) { p.owned[0] = []ID{{1, 1}, {3, 0}} },
+		"pending twice":         func(p *streamParts) { p.pending[1] = ID{1, 1} },
+		"no fields":             func(p *streamParts) { p.pack = []string{"0", "0", "0", "0"}; p.length = 0 },
+		"no zero":               func(p *streamParts) { p.pack[4] = "1" },
+		"a text for the zero":   func(p *streamParts) { p.pack[4] = "" },
+		"fewer than told":       func(p *streamParts) { p.pack[0] = "2"; p.length = 2 },
+		"more than told":        func(p *streamParts) { p.pack[0] = "0"; p.length = 0 },
+		"below 0":               func(p *streamParts) { p.pack[0] = "-1" },
+		"deleted and counted":   func(p *streamParts) { p.pack[5] = "3" },
+		"below the node":        func(p *streamParts) { p.pack[7] = "-1" },
+		"another count":         func(p *streamParts) { p.pack[9] = "5" },
+		"flags that are none":   func(p *streamParts) { p.pack[5] = "x" },
+		"something behind":      func(p *streamParts) { p.pack = append(p.pack, "0") },
+		"an empty listpack":     func(p *streamParts) { p.pack = nil },
+		"too many fields":       func(p *streamParts) { p.pack[2] = "9223372036854775807" },
 	} {
-		if o, err := Decode(Seal(streamBody(formStream2, change), Version), room); err == nil {
-			t.Errorf("%s: taken for %+v", name, o.Stream)
+		if o, err := Decode(Seal(streamBody(formStream2, change), Version), testBudget); err == nil {
+			t.Errorf("%s: decoded as %+v", name, o.Stream)
 		}
 	}
 }
 
-// TestNodeSizes: a node takes as many bytes as it claims, even if entries are missing,
-// unless its entries need more.
+// TestNodeSizes checks that a node with deleted entries keeps its declared size, unless its live
+// entries need more.
 func TestNodeSizes(t *testing.T) {
 	fields := [][]byte{[]byte("a"), []byte("b"), []byte("c")}
 	for n := 1; n <= 3; n++ {
@@ -339,7 +339,7 @@ func TestNodeSizes(t *testing.T) {
 				least := 7 + 2 + 2 + 3*n + (8 + 3*n) + missing*14 + 2 + 10
 				for size := least; size < least+16_400; size++ {
 					if more := size - least; more > 140 && more < 4080 || more > 4110 && more < 16_360 {
-						continue // no lengths that a text cannot have
+						continue // no string encodes to this size
 					}
 					node.Total, node.Size = 1+missing, size
 					w := NewStreamWriter(nil, 1)
@@ -355,8 +355,7 @@ func TestNodeSizes(t *testing.T) {
 	}
 }
 
-// TestBounds: payloads with false lengths take no more memory than their own length and
-// the limit for allocations allow.
+// TestBounds checks that false lengths cannot allocate more than the payload size plus the budget.
 func TestBounds(t *testing.T) {
 	const limit, perByte = 1 << 20, 80
 	repeat := func(head []byte, chunk []byte, n int) []byte {
@@ -394,7 +393,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// withString is a packed string as it stands in a payload.
+// withString returns a compressed string as encoded in a payload.
 func (w *writer) withString(packed []byte, size int) []byte {
 	w.b = append(w.b, number<<6|codeLZF)
 	w.length(uint64(len(packed)))
@@ -402,8 +401,7 @@ func (w *writer) withString(packed []byte, size int) []byte {
 	return append(w.b, packed...)
 }
 
-// FuzzDecode: nothing panics, and an accepted value is the same after it is written and
-// read again.
+// FuzzDecode checks that decoding never panics and that accepted values round-trip.
 func FuzzDecode(f *testing.F) {
 	for _, body := range samples() {
 		f.Add(body)

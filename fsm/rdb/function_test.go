@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What Redis 7.2.11 gives for these libraries.
+// functionDumps were recorded from Redis 7.2.11.
 var functionDumps = []struct {
 	codes []string
 	dump  string
@@ -38,14 +38,14 @@ func TestFunctionDumps(t *testing.T) {
 	}
 }
 
-func TestDecodeFunctionsRefuses(t *testing.T) {
+func TestDecodeFunctionsRejectsInvalid(t *testing.T) {
 	for _, tt := range []struct {
 		inside string
 		most   int
 		want   error
 	}{
 		{"\xf6abc", 99, ErrOldFunction}, {"\x00\x01a", 99, ErrNoFunction}, {"\xf5", 99, ErrNoFunctionIn}, {"\xf5\x05ab", 99, ErrNoFunctionIn},
-		{"\xf5\xc3\x04\x40\x64\x00a\xe0\x5a", 10, ErrNoFunctionIn}, // it would be larger than most
+		{"\xf5\xc3\x04\x40\x64\x00a\xe0\x5a", 10, ErrNoFunctionIn}, // exceeds the limit
 	} {
 		if _, err := DecodeFunctions(Seal([]byte(tt.inside), functionsVersion), tt.most); !errors.Is(err, tt.want) {
 			t.Errorf("%q: got %v, want %v", tt.inside, err, tt.want)

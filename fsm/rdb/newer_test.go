@@ -62,7 +62,7 @@ func TestValkey92File(t *testing.T) {
 	}
 }
 
-// A template's fields count for each hash that has them.
+// A template's field names count toward the size of each hash that uses them.
 func TestConvertedValueHasALimit(t *testing.T) {
 	file := fileOf(versionRedis810, "\xf2\x00\x01\x3f"+strings.Repeat("f", 63), "\x20\x01k\x00\x01v")
 	got, err := lines(bytes.NewReader(file), func(r *Reader) { r.MaxValue = 70 })
@@ -71,7 +71,7 @@ func TestConvertedValueHasALimit(t *testing.T) {
 	}
 }
 
-// FuzzInspect: whatever Inspect returns as a Value has a version and a checksum that RESTORE takes.
+// FuzzInspect checks that any returned Value has a version and checksum that RESTORE accepts.
 func FuzzInspect(f *testing.F) {
 	for _, c := range newerPayloads {
 		f.Add([]byte(c.body))

@@ -13,22 +13,22 @@ import (
 	"testing"
 )
 
-const room = 64 << 20
+const testBudget = 64 << 20
 
-// roundTrip decodes what was appended behind something else.
+// roundTrip decodes a payload that was appended to a prefix.
 func roundTrip(t *testing.T, payload []byte) *Object {
 	t.Helper()
 	if err := Check(payload); err != nil {
 		t.Fatalf("%x: %v", payload, err)
 	}
-	o, err := Decode(payload, room)
+	o, err := Decode(payload, testBudget)
 	if err != nil {
 		t.Fatalf("%x: %v", payload, err)
 	}
 	return o
 }
 
-// texts returns strings for all forms in which strings are written.
+// texts returns strings that cover every string encoding.
 func texts() [][]byte {
 	all := [][]byte{
 		[]byte(""), []byte("-0"), []byte("01"), []byte("+1"), []byte("abc"), []byte("\x00\xff"),
@@ -146,8 +146,7 @@ func TestSortedSets(t *testing.T) {
 	}
 }
 
-// TestOldForms reads payloads in forms of earlier versions, made by hand from their
-// descriptions, with the checksum put in.
+// TestOldForms reads payloads built from the descriptions of old encodings.
 func TestOldForms(t *testing.T) {
 	tests := []struct {
 		name, body string
@@ -171,7 +170,7 @@ func TestOldForms(t *testing.T) {
 	}
 }
 
-// TestKnownPayload is what Redis 7.0.15 answers to SET k 10, DUMP k.
+// TestKnownPayload compares with DUMP after SET k 10 on Redis 7.0.15.
 func TestKnownPayload(t *testing.T) {
 	want := []byte("\x00\xc0\n\n\x00n\x9fWE\x0e\xaec\xbb")
 	if got := AppendString(nil, []byte("10")); !bytes.Equal(got, want) {
@@ -179,17 +178,17 @@ func TestKnownPayload(t *testing.T) {
 	}
 }
 
-func TestRefuses(t *testing.T) {
+func TestRejectsInvalid(t *testing.T) {
 	good := AppendString(nil, []byte("hello"))
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 4
 		if Check(bad) == nil {
-			t.Errorf("a bit of byte %d flipped, and nobody minds", i)
+			t.Errorf("a flipped bit in byte %d was not detected", i)
 		}
 	}
 	if Check(good[:9]) == nil || Check(nil) == nil || Check74(Seal([]byte{0, 0}, versionRedis74+1)) == nil || Check(Seal([]byte{0, 0}, versionRedis88+1)) == nil {
-		t.Error("a short or newer payload was taken")
+		t.Error("a short or newer payload was accepted")
 	}
 	for name, body := range map[string][]byte{
 		"empty": {}, "unknown form": {99, 0}, "module": {7, 0}, "rest": {0, 0, 0}, "string cut off": {0, 5, 'a'},
@@ -200,20 +199,20 @@ func TestRefuses(t *testing.T) {
 		"old score with _": []byte("\x03\x01\x01a\x031_2"),
 		// Redis reads 127 bytes of the text.
 		"long score": formOf(formZSetListpack, packOf("a", strings.Repeat("0", 127)+"1")),
-		// 254 stands for "count them", 255 is no count.
+		// 254 means an unknown count; 255 is invalid.
 		"zipmap of 255": []byte("\x09\x0d\xff\x031.5\x04\x014195\x00\xff"),
 		"zipmap with a length that is longer than need be": []byte("\x09\x0b\x01\xfe\x01\x00\x00\x00a\x01\x001\xff"),
 		"zipmap with a field cut off":                      []byte("\x09\x05\x01\x03ab\xff"),
 		"zipmap with a value cut off":                      []byte("\x09\x08\x01\x01a\x03\x00bc\xff"),
 		"zipmap with free bytes cut off":                   []byte("\x09\x08\x01\x01a\x01\x02b\x00\xff"),
 		"zipmap with no value":                             []byte("\x09\x04\x01\x01a\xff"),
-		// The first entry's size of the one before goes on for four bytes that are not there.
+		// The first entry's previous-size field announces four bytes that are missing.
 		"ziplist with a size cut off": formOf(formListZiplist, fromHex("0e000000 0a000000 0100 fe 01 61 ff")),
-		// The second entry is behind one of 255 bytes, and says so in the byte that ends a ziplist.
+		// The second entry encodes a previous size of 255 as the terminator byte.
 		"ziplist with an end inside": formOf(formListZiplist, []byte("\x0c\x01\x00\x00\x09\x01\x00\x00\x02\x00"+"\x00\x40\xfc"+strings.Repeat("x", 252)+"\xff\xf2\xff")),
 	} {
-		if o, err := Decode(Seal(body, Version), room); err == nil {
-			t.Errorf("%s: %x was taken for %q", name, body, o.Items)
+		if o, err := Decode(Seal(body, Version), testBudget); err == nil {
+			t.Errorf("%s: %x was decoded as %q", name, body, o.Items)
 		}
 	}
 }
@@ -255,7 +254,7 @@ func TestLZF(t *testing.T) {
 	}
 }
 
-// TestLZFTable: compressing a short string does not allocate much more than the string.
+// TestLZFTable checks that compressing a short string allocates little.
 func TestLZFTable(t *testing.T) {
 	in := []byte(strings.Repeat("some text ", 10))
 	const runs = 100
@@ -270,7 +269,7 @@ func TestLZFTable(t *testing.T) {
 	}
 }
 
-// BenchmarkShortStrings: a single one that can be compressed, and a set of many.
+// BenchmarkShortStrings encodes one compressible string and a set of many.
 func BenchmarkShortStrings(b *testing.B) {
 	s := []byte(strings.Repeat("some text ", 10))
 	for _, n := range []int{1, 1000} {
@@ -291,7 +290,7 @@ func BenchmarkStrings(b *testing.B) {
 	s := bytes.Repeat([]byte("some text that repeats "), 50_000)
 	b.SetBytes(int64(len(s)))
 	for b.Loop() {
-		if _, err := Decode(AppendString(nil, s), room); err != nil {
+		if _, err := Decode(AppendString(nil, s), testBudget); err != nil {
 			b.Fatal(err)
 		}
 	}

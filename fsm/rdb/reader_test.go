@@ -16,7 +16,7 @@ import (
 	"testing/iotest"
 )
 
-// fileOf makes a file by the format's description, with nothing of our writer.
+// fileOf builds a file from the format description, without using File.
 func fileOf(version int, parts ...string) []byte {
 	b := fmt.Appendf(nil, "REDIS%04d", version)
 	if version >= 80 {
@@ -29,12 +29,12 @@ func fileOf(version int, parts ...string) []byte {
 	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), crc64.MakeTable(0x95ac9329ac4bc9b5), b))
 }
 
-// keyed puts a short key into the inside of a payload.
+// keyed inserts a short key into a payload body.
 func keyed(key string, body []byte) string {
 	return string(body[:1]) + string(rune(len(key))) + key + string(body[1:])
 }
 
-// lines returns a line for each record, and the error that is not io.EOF.
+// lines returns one line per record, and any error other than io.EOF.
 func lines(in io.Reader, change func(*Reader)) (all []string, err error) {
 	r, err := NewReader(in)
 	if err == nil && change != nil {
@@ -66,18 +66,18 @@ func line(r *Record) string {
 	value := string(r.Value)
 	if r.Kind != String && r.Value != nil {
 		value = "invalid"
-		if o, err := Decode(r.Value, room); err == nil && Check(r.Value) == nil {
+		if o, err := Decode(r.Value, testBudget); err == nil && Check(r.Value) == nil {
 			value = fmt.Sprintf("%s %v %v", o.Items, o.Scores, o.Expires)
 		}
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%d %q %s @%d %s %v", r.DB, r.Key, r.Kind, r.Expires, value, r.Lost), " []")
 }
 
-// moduleID is that of the type ReJSON-RL in its version 3.
+// moduleID is the ID of version 3 of the ReJSON-RL type.
 const moduleID = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03"
 
-// history has what each version brought, and what a reader makes of it. A file of a version has
-// all parts up to it.
+// history lists the features that each version added and the expected records. A version's file
+// includes all earlier features.
 var history = []struct {
 	version    int
 	part, want string
@@ -137,7 +137,7 @@ func fileUpTo(version int) (file []byte, want []string) {
 	return fileOf(version, parts...), want
 }
 
-// TestEveryVersion reads each file in several ways, and never a byte behind it.
+// TestEveryVersion reads each file in several ways and checks that no trailing bytes are consumed.
 func TestEveryVersion(t *testing.T) {
 	for version := 1; version <= versionRedis812+1; version++ {
 		file, want := fileUpTo(version)
@@ -167,7 +167,7 @@ func TestValkeyFile(t *testing.T) {
 	}
 }
 
-// TestFramesOfAllForms: a key's payload has the bytes that stand in the file.
+// TestFramesOfAllForms checks that a key's payload has exactly the bytes from the file.
 func TestFramesOfAllForms(t *testing.T) {
 	for name, body := range samples() {
 		r, _ := NewReader(bytes.NewReader(fileOf(14, keyed("k", body))))
@@ -233,7 +233,7 @@ func TestReaderErrors(t *testing.T) {
 	}
 }
 
-// TestNoDamageGoesUnnoticed cuts a file at every byte, and changes every byte.
+// TestNoDamageGoesUnnoticed truncates a file at every offset and corrupts every byte.
 func TestNoDamageGoesUnnoticed(t *testing.T) {
 	file, whole := fileUpTo(versionRedis88)
 	for n := headerSize; n < len(file); n++ {
@@ -318,7 +318,7 @@ func BenchmarkReadMillionKeys(b *testing.B) {
 	}
 }
 
-// FuzzReader: nothing panics, and passing over values finds the same keys and the same end.
+// FuzzReader checks that reading never panics and that SkipValues finds the same keys and end.
 func FuzzReader(f *testing.F) {
 	file, _ := fileUpTo(versionRedis88)
 	f.Add(file)
@@ -337,7 +337,7 @@ func FuzzReader(f *testing.F) {
 		for {
 			a, err := full.Next()
 			b, err2 := skipping.Next()
-			if err != nil { // a compressed string that is passed over is not checked
+			if err != nil { // skipped compressed strings are not validated
 				if err == io.EOF && err2 != io.EOF || strings.Contains(err.Error(), "\n") {
 					t.Fatalf("%v, and %v", err, err2)
 				}

@@ -26,21 +26,21 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// TestRoomOfParts: a small payload cannot unpack for ever.
-func TestRoomOfParts(t *testing.T) {
+// TestDecodePartsBudget checks that a small payload cannot expand without limit.
+func TestDecodePartsBudget(t *testing.T) {
 	var zeros compressor
 	megabyte := (&writer{}).withString(zeros.compress(make([]byte, 1<<20)), 1<<20)
 	payload := Seal(append([]byte{formList, 9}, bytes.Repeat(megabyte, 9)...), Version)
 	for limit, want := range map[int64]error{10 << 20: nil, 5 << 20: ErrFormat} {
 		r := &reader{budget: partBudget, parts: &parts{budget: limit, perPart: partBudget, fn: func(o *Object) bool { return len(o.Items) == 1 }}}
 		if _, err := r.payload(payload); err != want {
-			t.Errorf("with a room of %d: %v", limit, err)
+			t.Errorf("with a budget of %d: %v", limit, err)
 		}
 	}
 }
 
-// FuzzConvert: of any version, a value is the same whole, in parts and for each target, and a
-// Reader would find its end where it is.
+// FuzzConvert checks that a value decodes the same whole, in parts and after conversion for each
+// target, and that a Reader finds its end.
 func FuzzConvert(f *testing.F) {
 	for _, body := range samples() {
 		f.Add(body, false)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// spell writes the bits as text, bit 0 first.
+// spell formats the bits of b, bit 0 first.
 func spell(b []byte) (text string) {
 	for _, c := range b {
 		text += fmt.Sprintf("%08b", c)
@@ -75,7 +75,7 @@ func TestCombine(t *testing.T) {
 	}
 }
 
-// A field is the number that its bits represent, and writing one changes no other bit.
+// Get returns the field's value, and Put changes no other bits.
 func TestGetAndPut(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	for range tier.Size(2000, 20000) {
@@ -104,7 +104,7 @@ func TestGetAndPut(t *testing.T) {
 	}
 }
 
-// This compares Add and Fit with integers of any size.
+// TestOverflow compares Add and Fit with big.Int arithmetic.
 func TestOverflow(t *testing.T) {
 	r := rand.New(rand.NewSource(4))
 	number := func() int64 { return int64(r.Uint64()) >> r.Intn(64) }
@@ -146,13 +146,13 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
-func BenchmarkCount(b *testing.B) { piece(b, func(x, _ []byte) { Count(x) }) }
-func BenchmarkFind(b *testing.B)  { piece(b, func(x, _ []byte) { Find(x, true) }) }
+func BenchmarkCount(b *testing.B) { benchChunk(b, func(x, _ []byte) { Count(x) }) }
+func BenchmarkFind(b *testing.B)  { benchChunk(b, func(x, _ []byte) { Find(x, true) }) }
 func BenchmarkCombine(b *testing.B) {
-	piece(b, func(x, y []byte) { Combine(Or, x, y) })
+	benchChunk(b, func(x, y []byte) { Combine(Or, x, y) })
 }
 
-func piece(b *testing.B, fn func(x, y []byte)) {
+func benchChunk(b *testing.B, fn func(x, y []byte)) {
 	x, y := make([]byte, 64<<10), make([]byte, 64<<10)
 	b.SetBytes(int64(len(x)))
 	for range b.N {

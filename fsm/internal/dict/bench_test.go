@@ -9,11 +9,11 @@ import (
 
 const million = 1_000_000
 
-// benchData is what the keyspace stores with a value of 64 bytes.
+// benchData is the size of a keyspace record with a 64-byte value.
 var benchData = make([]byte, 72)
 
-// filled returns a table of n records like the keyspace's, inserted in random order, and
-// their keys in another order.
+// filled returns a table of n keyspace-like records inserted in random order, and their keys in a
+// different order.
 func filled(n int) (*Table[int], [][]byte, []uint64) {
 	t := New[int]()
 	h := NewHasher([16]byte{1})
@@ -32,7 +32,7 @@ func filled(n int) (*Table[int], [][]byte, []uint64) {
 
 var sizes = []int{1000, 100_000, million}
 
-// each runs fn with one index after the other.
+// each calls fn with successive indexes.
 func each(b *testing.B, n int, fn func(i int)) {
 	b.ReportAllocs()
 	i := 0
@@ -57,9 +57,8 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// BenchmarkGetChained makes each lookup wait for the one before, as the requests of a
-// server do; the others overlap as far as the processor can look ahead. The built-in map
-// shows what this machine's memory allows.
+// BenchmarkGetChained makes each lookup depend on the previous result, as a server's requests do;
+// the other benchmarks let the CPU overlap lookups. The built-in map is the baseline.
 func BenchmarkGetChained(b *testing.B) {
 	for _, n := range sizes {
 		t, keys, pos := filled(n)
@@ -98,7 +97,7 @@ func BenchmarkPutReplace(b *testing.B) {
 	}
 }
 
-// BenchmarkPutOtherLength replaces data by data of another length.
+// BenchmarkPutOtherLength overwrites records with data of a different length.
 func BenchmarkPutOtherLength(b *testing.B) {
 	t, keys, pos := filled(100_000)
 	var c Cursor[int]
@@ -108,7 +107,7 @@ func BenchmarkPutOtherLength(b *testing.B) {
 	})
 }
 
-// This removes a record and adds another, so that the table stays at a million.
+// BenchmarkDeletePut keeps the table at a million records.
 func BenchmarkDeletePut(b *testing.B) {
 	t, keys, pos := filled(million)
 	var c Cursor[int]
@@ -168,7 +167,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	runtime.KeepAlive(last)
 }
 
-// BenchmarkPutAfterSnapshot is the most expensive write: each one copies its whole path.
+// BenchmarkPutAfterSnapshot measures the worst case, in which each write copies its whole path.
 func BenchmarkPutAfterSnapshot(b *testing.B) {
 	t, keys, pos := filled(million)
 	var c Cursor[int]
@@ -203,7 +202,7 @@ func BenchmarkHash16(b *testing.B) {
 	}
 }
 
-// BenchmarkBytes shows what a million records of 16 and 72 bytes take beyond that.
+// BenchmarkBytes reports the overhead per record for 16-byte keys and 72-byte data.
 func BenchmarkBytes(b *testing.B) {
 	for _, order := range []string{"random", "ascending"} {
 		b.Run(order, func(b *testing.B) {

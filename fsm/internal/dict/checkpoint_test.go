@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// churn changes a table and its model in all ways that there are.
+// churn applies every kind of write to a table and its model.
 type churn struct {
 	r    *rand.Rand
 	pick picker
@@ -47,14 +47,14 @@ func (w *churn) change() {
 	}
 }
 
-// some makes a few changes, and seldom one of many records at once.
+// some makes a few changes, and occasionally a bulk change.
 func (w *churn) some() {
 	switch n := w.r.Intn(400); {
 	case n == 0:
 		k := w.r.Intn(len(w.want)/8 + 1)
 		w.c.DropFirst(&w.tab, k)
 		w.want = w.want[k:]
-	case n < 3: // a range of the table is then only among the old records
+	case n < 3: // leaves a range that exists only in the saved records
 		from := w.r.Intn(len(w.want) + 1)
 		to := min(from+w.r.Intn(200), len(w.want))
 		for _, e := range w.want[from:to] {
@@ -76,7 +76,7 @@ func (w *churn) some() {
 	}
 }
 
-// held is a checkpoint and what it must show.
+// held is a checkpoint and its expected contents.
 type held struct {
 	*Checkpoint[int]
 	want model
@@ -95,8 +95,8 @@ func (h held) check(t *testing.T, drain bool, between func()) {
 	}
 }
 
-// FuzzCheckpoints keeps several checkpoints open, and changes the table before they are read and
-// while they are. Some are never released.
+// FuzzCheckpoints keeps several checkpoints open and writes before and during their reads. Some are
+// never released.
 func FuzzCheckpoints(f *testing.F) {
 	for seed := range int64(tier.Size(1, 2) * len(pickers)) {
 		f.Add(seed)
@@ -108,7 +108,7 @@ func FuzzCheckpoints(f *testing.F) {
 		var open []held
 		between := func() {
 			if w.r.Intn(8) == 0 {
-				lock.Lock() // hangs if the reader has it
+				lock.Lock() // deadlocks if the reader holds the lock
 				w.some()
 				lock.Unlock()
 			}
@@ -155,8 +155,8 @@ func spread(n int) (*Table[int], func(i int)) {
 	return tab, write
 }
 
-// TestCheckpointKeepsRecordsNotPages: a write costs about its record, and nothing once the reader
-// has passed it.
+// TestCheckpointKeepsRecordsNotPages checks that a write costs about one record, and nothing once
+// the reader has passed it.
 func TestCheckpointKeepsRecordsNotPages(t *testing.T) {
 	const n, writes = 50_000, 2000
 	tab, write := spread(n)
@@ -187,8 +187,8 @@ func TestCheckpointKeepsRecordsNotPages(t *testing.T) {
 	}
 }
 
-// TestForgottenCheckpoints: they do not add up, and neither do keys that come and go.
-func TestForgottenCheckpoints(t *testing.T) {
+// TestLeakedCheckpoints checks that neither unreleased checkpoints nor short-lived keys accumulate.
+func TestLeakedCheckpoints(t *testing.T) {
 	tab, _ := spread(100)
 	for range 3 * maxOpen {
 		tab.Checkpoint(noLock{})
@@ -209,7 +209,7 @@ func TestForgottenCheckpoints(t *testing.T) {
 	}
 }
 
-func TestCheckpointAfterItsEnd(t *testing.T) {
+func TestCheckpointReadAfterRelease(t *testing.T) {
 	first := func(uint64, Record[int]) bool { return false }
 	for name, end := range map[string]func(*Checkpoint[int]){
 		"drained":  func(c *Checkpoint[int]) { c.Drain(first) },
@@ -229,7 +229,7 @@ func TestCheckpointAfterItsEnd(t *testing.T) {
 	}
 }
 
-// TestStridesGrowWithWrites: a reader that seldom gets the lock reads more each time.
+// TestStridesGrowWithWrites checks that a reader that rarely gets the lock copies more each time.
 func TestStridesGrowWithWrites(t *testing.T) {
 	const n = 50_000
 	strides := func(writes int) (count int) {

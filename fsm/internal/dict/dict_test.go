@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// model is how a table must behave: a sorted slice that is copied for a snapshot.
+// model is the reference table: a sorted slice, copied for snapshots.
 type model []entry
 
 type entry struct {
@@ -70,7 +70,7 @@ func equal(tb testing.TB, what string, tab *Table[int], want model) {
 	check(tb, tab)
 }
 
-// check tests what the comments of node and inner promise.
+// check verifies the invariants of node and inner.
 func check(tb testing.TB, t *Table[int]) {
 	tb.Helper()
 	if t.size == 0 {
@@ -121,8 +121,7 @@ func check(tb testing.TB, t *Table[int]) {
 	}
 }
 
-// checkLeaf looks at every byte of a page: each belongs to a slot, to one record, is
-// free or dead.
+// checkLeaf verifies that each byte of a page is in one slot or record, or is free or dead.
 func checkLeaf(tb testing.TB, n *node[int]) {
 	tb.Helper()
 	if n.n == 0 || n.n > 1 && n.used() > maxPage || n.n > 1 && len(n.page) > maxPage {
@@ -154,7 +153,7 @@ func checkLeaf(tb testing.TB, n *node[int]) {
 	}
 }
 
-// picker chooses what a random operation works on.
+// picker chooses the target of a random operation.
 type picker func(r *rand.Rand) (pos uint64, key string)
 
 var pickers = []struct {
@@ -189,8 +188,8 @@ func randomData(r *rand.Rand) string {
 	return strings.Repeat(string(rune('a'+r.Intn(26))), n)
 }
 
-// Phases of growing and shrinking, with snapshots in between that must stay as they
-// were until they are released, in any order.
+// TestAgainstModel grows and shrinks a table. Snapshots must stay unchanged until they are
+// released, in any order.
 func TestAgainstModel(t *testing.T) {
 	for _, p := range pickers {
 		t.Run(p.name, func(t *testing.T) {
@@ -262,7 +261,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// checkSeek seeks a record, sometimes with one of several probes, which may be outdated.
+// checkSeek seeks a record, sometimes with a probe that may be stale.
 func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos uint64, key string) {
 	t.Helper()
 	var p *Probe[int]
@@ -271,7 +270,7 @@ func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos ui
 		Warm(probes[:1+tab.writes%3])
 		p = &probes[1]
 		if r, ok := tab.GetWarm(p, []byte(key)); ok != c.Seek(tab, pos, []byte(key), nil) || ok && asEntry(pos, r) != asEntry(pos, c.Record()) {
-			t.Fatalf("GetWarm(%d, %q) = %v, %v", pos, key, r, ok)
+			t.Fatalf("GetProbed(%d, %q) = %v, %v", pos, key, r, ok)
 		}
 		*c = Cursor[int]{}
 	}
@@ -329,7 +328,7 @@ func queries(t *testing.T, r *rand.Rand, tab *Table[int], want model, pick picke
 	}
 }
 
-// walks goes up to so many steps from a rank in both directions.
+// walks checks iteration from rank in both directions.
 func walks(t *testing.T, tab *Table[int], want model, rank, steps int) {
 	t.Helper()
 	for _, by := range []int{1, -1} {
@@ -359,14 +358,13 @@ func walks(t *testing.T, tab *Table[int], want model, rank, steps int) {
 	}
 }
 
-// put stores a record, wherever it belongs.
 func put(tab *Table[int], pos uint64, key, data string) {
 	var c Cursor[int]
 	c.Seek(tab, pos, []byte(key), nil)
 	c.Put([]byte(key), nil, []byte(data), nil)
 }
 
-// remove deletes a record and says whether it was there.
+// remove deletes a record and reports whether it existed.
 func remove(tab *Table[int], pos uint64, key string) bool {
 	var c Cursor[int]
 	c.Seek(tab, pos, []byte(key), nil)
@@ -410,8 +408,7 @@ func TestEmpty(t *testing.T) {
 	equal(t, "empty key", tab, model{{}})
 }
 
-// If another cursor has changed the table, or if a cursor has deleted its record, it must
-// not write at its old position.
+// A cursor must not write at its old position after a delete or another cursor's write.
 func TestCursorAfterOtherWrites(t *testing.T) {
 	var tab Table[int]
 	var a, b Cursor[int]
@@ -421,17 +418,16 @@ func TestCursorAfterOtherWrites(t *testing.T) {
 	a.Seek(&tab, 50, []byte("k"), nil)
 	b.Seek(&tab, 10, []byte("k"), nil)
 	if !b.Delete() || b.Delete() || a.Delete() {
-		t.Error("of three deletes, the first alone is right")
+		t.Error("only the first of three deletes should succeed")
 	}
 	if ok := a.Seek(&tab, 50, []byte("k"), nil); !ok || !a.Delete() || tab.Len() != 98 {
 		t.Errorf("after another Seek: found %v, %d left", ok, tab.Len())
 	}
-	// If no record has the position, any key belongs there. If one has, it depends on the
-	// key.
+	// If no record has the position, any key belongs there; otherwise it depends on the key.
 	a.Seek(&tab, 50, []byte("a"), nil)
 	a.Put([]byte("a"), nil, nil, nil)
 	if a.Seek(&tab, 50, []byte("b"), nil) {
-		t.Error("found what is not there")
+		t.Error("found a missing record")
 	}
 	a.Put([]byte("b"), nil, nil, nil)
 	if pos, r, _ := tab.At(tab.CountRange(0, 50) + 1); pos != 50 || string(r.Key) != "b" {
@@ -440,9 +436,8 @@ func TestCursorAfterOtherWrites(t *testing.T) {
 	check(t, &tab)
 }
 
-// Probes are warmed together and used one after the other. Each write moves, copies or
-// splits what later probes have found.
-func TestOutdatedProbes(t *testing.T) {
+// Probes are prefetched together and then used in turn, so each write can invalidate later probes.
+func TestStaleProbes(t *testing.T) {
 	r := rand.New(rand.NewSource(7))
 	var tab Table[int]
 	var c Cursor[int]
@@ -461,7 +456,7 @@ func TestOutdatedProbes(t *testing.T) {
 			got, ok := tab.GetWarm(p, []byte(key))
 			at, wantOK := want.find(p.Pos, key)
 			if ok != wantOK || ok && asEntry(p.Pos, got) != want[at] {
-				t.Fatalf("GetWarm(%d, %q) = %v, %v, want ok = %v", p.Pos, key, got, ok, wantOK)
+				t.Fatalf("GetProbed(%d, %q) = %v, %v, want ok = %v", p.Pos, key, got, ok, wantOK)
 			}
 			if c.Seek(&tab, p.Pos, []byte(key), p) != ok {
 				t.Fatalf("Seek(%d, %q) = %v", p.Pos, key, !ok)
@@ -484,7 +479,7 @@ func TestOutdatedProbes(t *testing.T) {
 	}
 }
 
-// appendTo stores a record at the end, if it belongs there.
+// appendTo appends a record if it sorts last.
 func appendTo(c *Cursor[int], t *Table[int], e entry) bool {
 	if !c.SeekEnd(t, e.pos, []byte(e.key)) {
 		return false
@@ -493,8 +488,7 @@ func appendTo(c *Cursor[int], t *Table[int], e entry) bool {
 	return true
 }
 
-// A table built from its end equals the one that Put builds, and records out of order are
-// refused.
+// SeekEnd builds the same table as Seek and rejects out-of-order records.
 func TestSeekEnd(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	var tab Table[int]
@@ -516,7 +510,7 @@ func TestSeekEnd(t *testing.T) {
 		if r.Intn(100) == 0 {
 			old := want[r.Intn(len(want))]
 			if c.SeekEnd(&tab, old.pos, []byte(old.key)) {
-				t.Fatal("a record of before was taken")
+				t.Fatal("an out-of-order record was accepted")
 			}
 			checkSeek(t, &c, &tab, want, old.pos, old.key)
 		}
@@ -529,11 +523,11 @@ func TestSeekEnd(t *testing.T) {
 	last := entry{pos: ^uint64(0), key: "z"}
 	for _, e := range []entry{{pos: last.pos}, last} {
 		if !appendTo(&c, &tab, e) || appendTo(&c, &tab, e) {
-			t.Errorf("%v is to be taken once", e)
+			t.Errorf("%v must be accepted exactly once", e)
 		}
 	}
 	if c.SeekEnd(&tab, last.pos, []byte("y")) {
-		t.Error("taken before the last one")
+		t.Error("a record below the last was accepted")
 	}
 	emptyOut(t, r, &tab, entries(&tab))
 }
@@ -544,7 +538,7 @@ func TestOccupancy(t *testing.T) {
 	cases := []struct {
 		name string
 		pos  func(i int) uint64
-		want float64 // of the pages' bytes
+		want float64 // fraction of page bytes used
 	}{
 		{"ascending", func(i int) uint64 { return uint64(i) }, 0.98},
 		{"descending", func(i int) uint64 { return uint64(n - i) }, 0.85},
@@ -558,7 +552,7 @@ func TestOccupancy(t *testing.T) {
 				put(&tab, c.pos(i), fmt.Sprintf("%08d", i), strings.Repeat("v", 64))
 			}
 			check(t, &tab)
-			if got, _ := filling(&tab.root); got < c.want {
+			if got, _ := occupancy(&tab.root); got < c.want {
 				t.Errorf("pages are filled to %.2f, want %.2f", got, c.want)
 			}
 			for i := range n {
@@ -567,15 +561,15 @@ func TestOccupancy(t *testing.T) {
 				}
 			}
 			check(t, &tab)
-			if got, used := filling(&tab.root); got < 0.5 || used < maxPage/4 {
+			if got, used := occupancy(&tab.root); got < 0.5 || used < maxPage/4 {
 				t.Errorf("after the deletes pages are filled to %.2f, with %.0f bytes each", got, used)
 			}
 		})
 	}
 }
 
-// filling returns which part of the pages is in use, and how many bytes of a page.
-func filling(n *node[int]) (part, bytes float64) {
+// occupancy returns the fraction of page bytes in use and the bytes used per page.
+func occupancy(n *node[int]) (part, bytes float64) {
 	pages, used, size := 0, 0, 0
 	var walk func(n *node[int])
 	walk = func(n *node[int]) {
@@ -591,8 +585,7 @@ func filling(n *node[int]) (part, bytes float64) {
 	return float64(used) / float64(size), float64(used) / float64(pages)
 }
 
-// If a record's length keeps changing, its page must not grow without limit, and must not
-// be reallocated each time.
+// A record whose length keeps changing must not grow or reallocate its page indefinitely.
 func TestChangingLengths(t *testing.T) {
 	var tab Table[int]
 	var c Cursor[int]
@@ -609,7 +602,7 @@ func TestChangingLengths(t *testing.T) {
 		one()
 	}
 	check(t, &tab)
-	if got, _ := filling(&tab.root); got < 0.7 {
+	if got, _ := occupancy(&tab.root); got < 0.7 {
 		t.Errorf("pages are filled to %.2f", got)
 	}
 	if n := testing.AllocsPerRun(10_000, one); n > 0 { // rounded down
@@ -617,8 +610,7 @@ func TestChangingLengths(t *testing.T) {
 	}
 }
 
-// Separators are as short as possible, to save memory, and are copies, so that they keep
-// no page alive.
+// Separators are minimal and are copies, so they do not pin pages.
 func TestSeparatorsAreShort(t *testing.T) {
 	long := strings.Repeat("x", 1000)
 	var tab Table[int]
@@ -652,13 +644,13 @@ func TestSnapshotIsReadOnly(t *testing.T) {
 	}
 }
 
-// Once all snapshots that show a page are released, it is not copied any more.
+// A page is no longer copied once all snapshots that share it are released.
 func TestReleaseEndsCopying(t *testing.T) {
 	var tab Table[int]
 	for i := range 10_000 {
 		put(&tab, uint64(i)*0x9E3779B97F4A7C15, fmt.Sprint(i), "data")
 	}
-	// copied says whether a write of the same length goes to another page.
+	// copied reports whether a same-length write moves to a new page.
 	copied := func(i int) bool {
 		pos, key := uint64(i)*0x9E3779B97F4A7C15, fmt.Sprint(i)
 		before, _ := tab.Get(pos, []byte(key))
@@ -688,19 +680,19 @@ func TestReleaseEndsCopying(t *testing.T) {
 		check(t, &tab)
 	}
 	if first.Len() != 0 {
-		t.Error("a released snapshot shows something")
+		t.Error("a released snapshot is not empty")
 	}
 }
 
-// Readers of snapshots run while the writer goes on; -race does the checking.
-func TestReadersBesideWriter(t *testing.T) {
+// Snapshot readers run concurrently with the writer, for the race detector.
+func TestConcurrentSnapshotReaders(t *testing.T) {
 	var tab Table[int]
 	var wg sync.WaitGroup
 	read := make(chan *Table[int], 15)
 	for i := range 30_000 {
 		select {
 		case s := <-read:
-			s.Release() // from here on its pages are changed in place
+			s.Release() // its pages are now modified in place
 		default:
 		}
 		put(&tab, uint64(i)*0x9E3779B97F4A7C15, fmt.Sprint(i), "data")
@@ -773,8 +765,7 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// If a record has made its page larger than maxPage, the page shrinks with the record, so
-// that no other record shares such a page.
+// An oversized page must shrink with its record, so that it is never shared with other records.
 func TestLargePageShrinks(t *testing.T) {
 	var tab Table[int]
 	put(&tab, 1, "k", strings.Repeat("x", maxPage+100))
@@ -836,8 +827,8 @@ func FuzzTable(f *testing.F) {
 	})
 }
 
-// SipHash-1-3 of 00 01 02 … under the key 00 … 0f, from the published vectors (as
-// the Rust standard library's tests print them).
+// The published SipHash-1-3 vectors for 00 01 02 … under key 00 … 0f, from Rust's standard
+// library tests.
 func TestHash(t *testing.T) {
 	want := map[int]uint64{
 		0: 0xabac0158050fc4dc, 1: 0xc9f49bf37d57ca93, 2: 0x82cb9b024dc7d44d, 3: 0x8bf80ab8e7ddf7fb,
@@ -864,11 +855,11 @@ func TestHash(t *testing.T) {
 	}
 }
 
-// firstAt against a plain count, for every size and place.
+// TestFirstAt compares firstAt with a linear count for every size and position.
 func TestFirstAt(t *testing.T) {
 	for size := 1; size <= maxInner; size++ {
 		n := &inner[int]{pos: make([]uint64, size)}
-		n.pos[0] = ^uint64(0) // never looked at
+		n.pos[0] = ^uint64(0) // never read
 		for i := 1; i < size; i++ {
 			n.pos[i] = uint64(i) / 2 * 10
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A large table of three levels, from which parts of every size are cut off.
+// Drop prefixes of every size from a three-level table.
 func TestDropFirstOfALargeTable(t *testing.T) {
 	full := New[int]()
 	var c Cursor[int]

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// This drops the first records of tables of all sizes, few and many at once, between
-// other writes. What a snapshot or a fork's original shows must stay.
+// TestDropFirst drops prefixes of all sizes between other writes. Snapshots and fork sources must
+// not change.
 func TestDropFirst(t *testing.T) {
 	for _, p := range pickers {
 		t.Run(p.name, func(t *testing.T) {

@@ -10,8 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestPoolSizes: whatever the pool has kept, a page from it is large enough, and no page
-// is given out twice.
+// TestPoolSizes checks that pooled pages are large enough and never handed out twice.
 func TestPoolSizes(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	var p pool
@@ -27,10 +26,10 @@ func TestPoolSizes(t *testing.T) {
 			t.Fatalf("a page of %d bytes for %d", len(b), size)
 		}
 		if out[&b[0]] != nil {
-			t.Fatal("a page is given out that is in use")
+			t.Fatal("the pool returned a page that is in use")
 		}
 		out[&b[0]] = b
-		for start, b := range out { // give back one or two of the pages in use
+		for start, b := range out { // return one or two pages
 			if delete(out, start); r.Intn(2) == 0 {
 				p.put(b)
 			}
@@ -46,8 +45,8 @@ func TestPoolSizes(t *testing.T) {
 	}
 }
 
-// TestPoolHasNothingInUse overwrites all pages in the pool, all the time: neither the
-// table nor a snapshot must notice.
+// TestPoolHasNothingInUse keeps overwriting pooled pages. Neither the table nor a snapshot may be
+// affected.
 func TestPoolHasNothingInUse(t *testing.T) {
 	type copied struct {
 		snap *Table[int]
@@ -76,7 +75,7 @@ func TestPoolHasNothingInUse(t *testing.T) {
 	for step := range steps {
 		key := fmt.Sprintf("key:%05d", r.Intn(4000))
 		c.Seek(table, NewHasher([16]byte{}).Hash([]byte(key)), []byte(key), nil)
-		if r.Intn(4) == 0 || step/(steps/4)%2 == 1 && r.Intn(3) > 0 { // it grows and shrinks
+		if r.Intn(4) == 0 || step/(steps/4)%2 == 1 && r.Intn(3) > 0 { // alternate growing and shrinking
 			c.Delete()
 			delete(model, key)
 		} else {
@@ -85,7 +84,7 @@ func TestPoolHasNothingInUse(t *testing.T) {
 			model[key] = data
 		}
 		for _, have := range c.pages.spare {
-			if len(have) > 0 { // the one that came last: the others had their turn
+			if len(have) > 0 { // only the newest; the others were already overwritten
 				pooled++
 				for b, i := have[len(have)-1], 0; i < len(b); i++ {
 					b[i] = 0xff
@@ -105,12 +104,12 @@ func TestPoolHasNothingInUse(t *testing.T) {
 		check(c.snap, c.want)
 	}
 	if pooled == 0 || len(copies) == 0 {
-		t.Errorf("%d pages met in the pool, %d snapshots", pooled, len(copies))
+		t.Errorf("%d pages seen in the pool, %d snapshots", pooled, len(copies))
 	}
 }
 
-// TestInsertsAllocateLittle: records that come in random order cost little more memory
-// than they take in the end.
+// TestInsertsAllocateLittle checks that random inserts allocate little more than the final table
+// size.
 func TestInsertsAllocateLittle(t *testing.T) {
 	const n = 50_000
 	keys, pos := make([][]byte, n), make([]uint64, n)

@@ -8,9 +8,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// What a log has noted of random changes, it takes back, while earlier snapshots stay as they
-// are.
-func TestLogTakesChangesBack(t *testing.T) {
+// Undo reverts random changes without affecting earlier snapshots.
+func TestUndo(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	tb, log := New[int](), &Log{}
 	tb.Track(log)
@@ -44,13 +43,13 @@ func TestLogTakesChangesBack(t *testing.T) {
 			change()
 		}
 		if log.Undo(); contents(tb) != before {
-			t.Fatalf("round %d: the table is another one than before", round)
+			t.Fatalf("round %d: the table differs after Undo", round)
 		}
 		log.Begin()
 		change()
 		after := contents(tb)
 		if log.Keep(); contents(tb) != after {
-			t.Fatalf("round %d: a change did not stay", round)
+			t.Fatalf("round %d: a committed change was lost", round)
 		}
 		if contents(snap) != before {
 			t.Fatalf("round %d: a snapshot has changed", round)
@@ -59,7 +58,7 @@ func TestLogTakesChangesBack(t *testing.T) {
 	}
 }
 
-// contents is all of a table as text.
+// contents formats the whole table.
 func contents(t *Table[int]) string {
 	text := fmt.Appendln(nil, t.Len())
 	t.Ascend(0, func(pos uint64, r Record[int]) bool {

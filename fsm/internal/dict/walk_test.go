@@ -9,9 +9,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// This forks tables, and forks of them, also two of the same table. All are written with
-// one cursor, and no table sees what is written to another. The original of a fork does
-// not change.
+// TestForks writes to nested and sibling forks through one cursor. No table may see another's
+// writes.
 func TestForks(t *testing.T) {
 	for _, p := range pickers {
 		t.Run(p.name, func(t *testing.T) {
@@ -55,7 +54,7 @@ func TestForks(t *testing.T) {
 	}
 }
 
-// A write to a fork copies the nodes on its way and nothing else, once.
+// A write to a fork copies only its own path, and only once.
 func TestWriteToForkCopiesOnlyAPath(t *testing.T) {
 	tab := New[int]()
 	for i := range 100_000 {

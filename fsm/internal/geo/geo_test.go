@@ -13,7 +13,7 @@ func randomPoint(r *rand.Rand) Point {
 	return Point{r.Float64()*360 - 180, r.Float64()*2*MaxLatitude - MaxLatitude}
 }
 
-// Positions, their scores and geohashes as Redis 7.0.15 has them.
+// The expected scores and geohashes come from Redis 7.0.15.
 func TestKnown(t *testing.T) {
 	for _, tt := range []struct {
 		p     Point
@@ -34,7 +34,7 @@ func TestKnown(t *testing.T) {
 	}
 }
 
-// A score leads back to within half a cell.
+// A score decodes to within half a cell of its position.
 func TestScores(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	for range 100_000 {
@@ -51,7 +51,7 @@ func TestScores(t *testing.T) {
 	}
 }
 
-// C's conversion, of which Go leaves more open.
+// toUint64 must match C on common CPUs, where Go leaves the result unspecified.
 func TestToUint64(t *testing.T) {
 	for f, want := range map[float64]uint64{
 		0: 0, 1.9: 1, -0.5: 0, -1: math.MaxUint64, -1 << 62: 3 << 62, -1 << 63: 1 << 63, -1e300: 1 << 63, math.Inf(-1): 1 << 63,
@@ -63,14 +63,14 @@ func TestToUint64(t *testing.T) {
 	}
 }
 
-// The ranges hold every position that is inside, each once.
+// Every position inside the area falls in exactly one range.
 func TestRanges(t *testing.T) {
 	r := rand.New(rand.NewSource(2))
 	inside := 0
 	for range 3000 {
 		a := Area{Center: randomPoint(r), Unit: 1, Box: r.Intn(2) == 0}
 		if a.Center.Latitude > 75 || a.Center.Latitude < -75 || math.Abs(a.Center.Longitude) > 150 {
-			continue // Redis, too, misses some beyond the date line and around the poles
+			continue // Redis also misses some across the date line and near the poles
 		}
 		size := math.Exp(r.Float64() * 14)
 		a.Radius, a.Width, a.Height = size, size*(0.5+r.Float64()), size*(0.5+r.Float64())
@@ -101,7 +101,7 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// Functions are right to the last digit: compared with series of 200 bits.
+// TestTrigonometry requires correct rounding, compared with high-precision series.
 func TestTrigonometry(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	for i := range tier.Size(120, 3000) {
@@ -109,7 +109,7 @@ func TestTrigonometry(t *testing.T) {
 		switch i % 4 {
 		case 0:
 			x = math.Exp(-r.Float64()*30) * math.Copysign(1, x)
-		case 1: // near a quarter or a half of a turn
+		case 1: // near π/2 or π
 			x = math.Pi/2*float64(r.Intn(5)-2) + r.NormFloat64()*1e-5
 		}
 		if got, want := sin(x), bigSin(x, 0); got != want {
@@ -143,7 +143,7 @@ func TestTrigonometry(t *testing.T) {
 
 const prec = 300
 
-// bigSin is the sine of x, or with quarter 1 its cosine, by a series.
+// bigSin computes sin(x) by series, or cos(x) if quarter is 1.
 func bigSin(x float64, quarter int) float64 {
 	f, _ := bigSinCos(new(big.Float).SetPrec(prec).SetFloat64(x), quarter).Float64()
 	return f
@@ -168,12 +168,12 @@ func bigSinCos(x *big.Float, quarter int) *big.Float {
 	return sum
 }
 
-// bigAsin solves sin(y) = x by Newton's method, from Go's own result on; near 1, where
-// that is slow, it goes by the cosine.
+// bigAsin solves sin(y) = x by Newton's method, starting from math.Asin. Near 1, where convergence
+// is slow, it uses the cosine.
 func bigAsin(x float64) float64 {
 	num := func() *big.Float { return new(big.Float).SetPrec(prec) }
 	want := num().SetFloat64(x)
-	if x > 0.9 { // asin(x) = asin(2 x sqrt(1-x²))-like identities lose nothing at this precision
+	if x > 0.9 { // identities lose nothing at this precision
 		c := num().Sqrt(num().Sub(num().SetInt64(1), num().Mul(want, want)))
 		y := num().SetFloat64(math.Acos(x))
 		for range 6 {

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// names are those of n fields.
+// names returns n field names.
 func names(n int) [][]byte {
 	list := make([][]byte, n)
 	for i := range list {
@@ -18,7 +18,7 @@ func names(n int) [][]byte {
 
 var benchLimits = &Limits{Entries: 512, Value: 64}
 
-// filled is a hash of these fields; one in every expires, if every is not 0.
+// filled returns a hash of the given fields. If every is nonzero, one field in every expires.
 func filled(list [][]byte, every int) *Map {
 	m := New(&dict.Kit{Hasher: dict.NewHasher([16]byte{1})})
 	for i, name := range list {
@@ -31,7 +31,7 @@ func filled(list [][]byte, every int) *Map {
 	return m
 }
 
-// scatter makes an order in which neighbours have nothing in common.
+// scatter permutes indexes to defeat locality.
 func scatter(i, n int) int { return int(uint64(i) * 0x9e3779b97f4a7c15 % uint64(n)) }
 
 func BenchmarkHash(b *testing.B) {

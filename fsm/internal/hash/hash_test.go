@@ -25,8 +25,7 @@ func (p pair) field() Field {
 
 func pairOf(f Field) pair { return pair{string(f.Name), string(f.Value), f.Expires} }
 
-// model is how a hash must behave: pairs in the order in which they were added. It
-// forgets expired fields at once.
+// model is the reference hash: pairs in insertion order, with expired fields dropped immediately.
 type model []pair
 
 func (m model) find(name string) int {
@@ -68,7 +67,7 @@ func sorted(m model) model {
 	return m
 }
 
-// equal compares everything that can be asked of a hash at a time.
+// equal compares every observable property of m at time now with the model.
 func equal(t *testing.T, m *Map, want model, now int64) {
 	t.Helper()
 	got := pairs(m, now)
@@ -95,11 +94,11 @@ func equal(t *testing.T, m *Map, want model, now int64) {
 	if !slices.Equal(sorted(walked), sorted(got)) {
 		t.Fatalf("Scan shows %v, want %v", walked, got)
 	}
-	sound(t, m)
+	checkInvariants(t, m)
 }
 
-// sound compares the sums and times with everything that is stored.
-func sound(t *testing.T, m *Map) {
+// checkInvariants verifies the cached sizes and times against the stored fields.
+func checkInvariants(t *testing.T, m *Map) {
 	t.Helper()
 	size, n, fading := 0, 0, 0
 	var first, last int64
@@ -138,7 +137,7 @@ func sound(t *testing.T, m *Map) {
 	}
 }
 
-// reload returns what comes out of the snapshot form.
+// reload round-trips m through its snapshot encoding.
 func reload(t *testing.T, m *Map, ws *dict.Kit) *Map {
 	t.Helper()
 	l := NewLoader(ws)
@@ -152,16 +151,15 @@ func reload(t *testing.T, m *Map, ws *dict.Kit) *Map {
 	return back
 }
 
-// Random changes against a model, with clones that must stay as they were, and with
-// replicas that go through the snapshot form, also into a keyspace with another hash.
-// Fields expire meanwhile. When they are removed must not be visible.
+// TestAgainstModel applies random changes while fields expire. Clones must not change, snapshots
+// must round-trip even to a different hash key, and the timing of removal must be unobservable.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
 	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	limits := &Limits{Entries: 20, Value: 30}
 	for round := range tier.Size(30, 120) {
-		m, lazy := New(ws), New(ws) // lazy removes no expired fields
+		m, lazy := New(ws), New(ws) // lazy never removes expired fields
 		var want model
 		type shot struct {
 			m    *Map
@@ -192,7 +190,7 @@ func TestAgainstModel(t *testing.T) {
 					want[i].expires = expires
 				}
 				if m.Size() > grow+96+8+len(name) {
-					t.Fatalf("it has %d bytes, foretold were %d", m.Size(), grow)
+					t.Fatalf("size is %d bytes, predicted %d", m.Size(), grow)
 				}
 			default:
 				limit := m.Size() + m.Enlarging() + m.Timing()
@@ -203,7 +201,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("Set(%v) = %v, %v, want %v", p, got, also, w)
 				}
 				if added := 2 * (96 + len(name) + len(value)); m.Size() > limit+added {
-					t.Fatalf("it has %d bytes, foretold were %d and %d", m.Size(), limit, added)
+					t.Fatalf("size is %d bytes, predicted %d and %d", m.Size(), limit, added)
 				}
 			}
 			before := m.Expired(now)
@@ -219,12 +217,12 @@ func TestAgainstModel(t *testing.T) {
 					small, timed := m.Small(), m.Timed()
 					equal(t, reload(t, m, other), pairs(m, now), now)
 					if m = reload(t, m, ws); m.Small() != small || m.Timed() != timed || m.Expired(now) != before {
-						t.Fatal("another kind came out of the snapshot")
+						t.Fatal("the encoding changed in a snapshot round trip")
 					}
 				}
 			case 2:
 				if m.Small() != lazy.Small() || !slices.Equal(sorted(pairs(m, now)), sorted(pairs(lazy, now))) {
-					t.Fatalf("a removal shows: %v and %v, %v and %v", m.Small(), lazy.Small(), pairs(m, now), pairs(lazy, now))
+					t.Fatalf("removal is observable: %v and %v, %v and %v", m.Small(), lazy.Small(), pairs(m, now), pairs(lazy, now))
 				}
 				equal(t, m, want, now)
 				equal(t, lazy, want, now)
@@ -237,7 +235,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// The limits decide when a hash becomes large. After that it stays large.
+// A hash becomes large at the limits and then stays large.
 func TestLimits(t *testing.T) {
 	ws := &dict.Kit{}
 	limits := &Limits{Entries: 2, Value: 3}
@@ -263,13 +261,13 @@ func TestLimits(t *testing.T) {
 	}
 	m := set(New(ws), "a", "1234")
 	if m.Delete([]byte("a"), 0); m.Small() || m.Len() != 0 {
-		t.Error("it became a small one again")
+		t.Error("it reverted to the small encoding")
 	}
 }
 
-// Fields that exist during a whole scan are seen, although others are added and removed,
-// and although some get or lose expiry times, which moves them between the two tables.
-func TestScanSeesWhatStays(t *testing.T) {
+// A scan returns every field that exists throughout, despite inserts, deletes and expiry changes
+// that move fields between tables.
+func TestScanReturnsStableFields(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	limits := &Limits{}
 	for range 50 {
@@ -294,7 +292,7 @@ func TestScanSeesWhatStays(t *testing.T) {
 	}
 }
 
-// A large hash is walked in pages of about what was asked for.
+// A large hash is scanned in pages of about the requested size.
 func TestScanPages(t *testing.T) {
 	m := New(&dict.Kit{})
 	for i := range 10_000 {
@@ -341,15 +339,15 @@ func FuzzLoader(f *testing.F) {
 		seen := model{}
 		for _, p := range pairs(m, 0) {
 			if !seen.set(p) {
-				t.Fatalf("%q is there twice", p.name)
+				t.Fatalf("duplicate %q", p.name)
 			}
 		}
 		equal(t, m, seen, 0)
 		again := reload(t, m, ws)
 		if !slices.Equal(pairs(again, 0), pairs(m, 0)) || again.Timed() != m.Timed() || again.Expired(0) != m.Expired(0) {
-			t.Fatal("another hash came out of its snapshot")
+			t.Fatal("the hash changed in a snapshot round trip")
 		}
 		m.RemoveDue(1<<62, 2, nil)
-		sound(t, m)
+		checkInvariants(t, m)
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 const sparseMax = 3000
 
-// ranks are the registers as a model: what Place says of all elements.
+// add updates the reference registers and reports whether they changed.
 func (u *Union) add(element []byte) bool {
 	register, rank := Place(element)
 	changed := u.ranks[register] < rank
@@ -36,8 +36,8 @@ func check(t *testing.T, b []byte, want *Union) {
 	}
 }
 
-// This compares HyperLogLogs with an array of registers: one that begins sparse and
-// becomes dense, and one that is dense from the start and changed by patches.
+// TestAgainstModel compares a sparse-then-dense HyperLogLog, and a dense one updated by patches,
+// with an array of registers.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	for _, among := range []int{1, 10, 500, 3000, 100_000} {
@@ -77,8 +77,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// Writing a union into a sparse HyperLogLog gives the same as adding the elements one by
-// one.
+// Merging a union into a sparse HyperLogLog equals adding its elements one by one.
 func TestInto(t *testing.T) {
 	r := rand.New(rand.NewSource(2))
 	for _, among := range []int{1, 5, 100, 700, 1500, 5000} {
@@ -106,7 +105,7 @@ func TestInto(t *testing.T) {
 				if rank > 0 && Dense(want) {
 					setDense(want[header:], register, rank)
 				} else if rank > 0 {
-					want, _, _ = setSparse(want, register, rank, sparseMax) // from the beginning each time
+					want, _, _ = setSparse(want, register, rank, sparseMax) // without resuming
 				}
 			}
 			Stale(want)
@@ -125,8 +124,7 @@ func TestSelfTest(t *testing.T) {
 	}
 }
 
-// FuzzAnyString tries arbitrary strings. The result must be an error, or registers that
-// are valid and stay so.
+// FuzzAnyString checks that arbitrary strings yield an error or registers that stay valid.
 func FuzzAnyString(f *testing.F) {
 	f.Add([]byte("\x7f\xff"), []byte("a"))
 	f.Add([]byte("\x7f\xfe\x80"), []byte("a"))
@@ -143,7 +141,7 @@ func FuzzAnyString(f *testing.F) {
 		}
 		sum, changed, err2 := Add(bytes.Clone(b), e, sparseMax)
 		if err != nil || err2 != nil {
-			return // the damage may show, or be after this register
+			return // the corruption may lie after this register
 		}
 		var want Union
 		copy(want.ranks[:], before)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// filled is a list of n different elements of 16 bytes.
+// filled returns a list of n distinct 16-byte elements.
 func filled(n int) *List {
 	l := &List{}
 	for i := range n {
@@ -15,7 +15,7 @@ func filled(n int) *List {
 	return l
 }
 
-// each runs a benchmark beside a short and a long list.
+// each runs a benchmark on a short and a long list.
 func each(b *testing.B, fn func(b *testing.B, l *List)) {
 	for _, n := range []int{100, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -84,7 +84,7 @@ func BenchmarkInsertDelete(b *testing.B) {
 	})
 }
 
-// All elements, for LPOS, LINSERT and LRANGE; the time is for each of them.
+// BenchmarkAscend reports the time per element of a full scan.
 func BenchmarkAscend(b *testing.B) {
 	each(b, func(b *testing.B, l *List) {
 		for i := 0; i < b.N; i += l.Len() {
@@ -93,7 +93,7 @@ func BenchmarkAscend(b *testing.B) {
 	})
 }
 
-// This removes every fourth element. The time is for each element compared.
+// BenchmarkRemove removes every fourth element and reports the time per comparison.
 func BenchmarkRemove(b *testing.B) {
 	const n = 1_000_000
 	for i := 0; i < b.N; i += n {
@@ -109,7 +109,7 @@ func BenchmarkRemove(b *testing.B) {
 	}
 }
 
-// This measures a clone and the first change after it.
+// BenchmarkCloneAndPush measures a clone and its first write.
 func BenchmarkCloneAndPush(b *testing.B) {
 	each(b, func(b *testing.B, l *List) {
 		for range b.N {
@@ -119,7 +119,7 @@ func BenchmarkCloneAndPush(b *testing.B) {
 	})
 }
 
-// All but 100 elements of a million go at once.
+// BenchmarkTrim trims a million elements to 100.
 func BenchmarkTrim(b *testing.B) {
 	l := filled(1_000_000)
 	b.ResetTimer()

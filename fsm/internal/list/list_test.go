@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// model is what a list must be like.
+// model is the reference list.
 type model [][]byte
 
 func (m *model) remove(v []byte, limit int, last bool) (removed int) {
@@ -43,7 +43,7 @@ func elements(l *List) (list model) {
 	return list
 }
 
-// equal compares everything that can be asked of a list, and looks at its nodes.
+// equal compares every observable property of l with the model and checks its nodes.
 func equal(t *testing.T, l *List, want model) {
 	t.Helper()
 	same := func(what string, got [][]byte, want [][]byte) {
@@ -90,7 +90,7 @@ func equal(t *testing.T, l *List, want model) {
 	check(t, l, &l.root, true)
 }
 
-// check looks at a node and all below it, and returns its height.
+// check verifies a subtree and returns its height.
 func check(t *testing.T, l *List, n *node, root bool) (height int) {
 	t.Helper()
 	if n.epoch > l.epoch {
@@ -125,13 +125,13 @@ func check(t *testing.T, l *List, n *node, root bool) (height int) {
 	return height + 1
 }
 
-// reload returns what comes out of the snapshot form, and the form's pieces.
+// reload round-trips l through its snapshot encoding and also returns the parts.
 func reload(t *testing.T, l *List) (back *List, parts [][]byte) {
 	t.Helper()
 	load := NewLoader()
 	err := l.Parts(func(part []byte) error {
 		if len(part) == 0 || len(part) > maxPart+16 {
-			t.Fatalf("a piece of %d bytes", len(part))
+			t.Fatalf("a part of %d bytes", len(part))
 		}
 		parts = append(parts, bytes.Clone(part))
 		return load.Add(part)
@@ -145,14 +145,14 @@ func reload(t *testing.T, l *List) (back *List, parts [][]byte) {
 	return back, parts
 }
 
-// element returns one of a few random elements, with one of a few lengths.
+// element returns a random element from a small pool of values and lengths.
 func element(r *rand.Rand, longest int) []byte {
 	lengths := []int{0, 1, 5, 10, 100, 125, 126, 127, 128, 1000, 4000, maxPacked, maxPacked + 1, 20000, 100000}
 	n := lengths[r.Intn(longest)]
 	return bytes.Repeat([]byte{byte('a' + r.Intn(3))}, n)
 }
 
-// step changes list and model in the same random way.
+// step applies the same random change to the list and the model.
 func step(t *testing.T, r *rand.Rand, l *List, want *model, longest int) {
 	t.Helper()
 	v := element(r, longest)
@@ -205,8 +205,8 @@ func step(t *testing.T, r *rand.Rand, l *List, want *model, longest int) {
 	}
 }
 
-// Random changes against a model, with clones that must stay as they were, and through
-// the snapshot form, whose pieces must not depend on the list's history.
+// TestAgainstModel applies random changes. Clones must not change, and the snapshot encoding must
+// not depend on history.
 func TestAgainstModel(t *testing.T) {
 	rounds := tier.Size(4, 60)
 	for round := range rounds {
@@ -225,7 +225,7 @@ func TestAgainstModel(t *testing.T) {
 			case 0:
 				shots = append(shots, shot{l, slices.Clone(want)})
 				l = l.Clone()
-			case 1: // two clones of one, as COPY makes them
+			case 1: // sibling clones, as made by COPY
 				other, wantOther := l.Clone(), slices.Clone(want)
 				l = l.Clone()
 				for range 10 {
@@ -239,7 +239,7 @@ func TestAgainstModel(t *testing.T) {
 					equal(t, l, want)
 					l = back
 					if _, again := reload(t, l); !slices.EqualFunc(parts, again, bytes.Equal) || l.Size() != size {
-						t.Fatalf("the pieces of equal lists differ, or their sizes %d and %d", size, l.Size())
+						t.Fatalf("equal lists differ in their parts or sizes: %d and %d", size, l.Size())
 					}
 				}
 			case 3:
@@ -253,8 +253,8 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// This cuts ranges out of a large tree at all levels. Small pages are joined, so that the
-// memory follows the contents.
+// TestLarge deletes ranges at all levels of a large tree. Small pages must merge, so that memory
+// tracks the contents.
 func TestLarge(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	l := &List{}
@@ -269,7 +269,7 @@ func TestLarge(t *testing.T) {
 	want := elements(l)
 	equal(t, l, want)
 	if h := check(t, l, &l.root, true); h < 2 {
-		t.Fatalf("a tree of height %d shows nothing", h)
+		t.Fatalf("a tree of height %d is too small for this test", h)
 	}
 	for len(want) > 0 {
 		old, wantOld := l, want
@@ -285,7 +285,7 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// After most elements were removed one by one, the list takes little memory.
+// Removing most elements one by one must release memory.
 func TestPagesAreJoined(t *testing.T) {
 	l := &List{}
 	for range 50_000 {
@@ -317,7 +317,7 @@ func buffers(n *node) (size int) {
 	return size + cap(n.in.kids)*64
 }
 
-// A long element is copied neither by a clone nor by changes of its neighbours.
+// Neither cloning nor changing its neighbors copies a long element.
 func TestLongElementIsShared(t *testing.T) {
 	l := &List{}
 	long := bytes.Repeat([]byte("x"), 16<<20)
@@ -337,8 +337,8 @@ func TestLongElementIsShared(t *testing.T) {
 	equal(t, l, want)
 }
 
-// A list is read, as a snapshot is written, while its clone changes: for the race detector.
-func TestReadBesideClone(t *testing.T) {
+// Read a list while its clone is written, as during a snapshot, for the race detector.
+func TestReadWhileCloneIsWritten(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	l, want := &List{}, model{}
 	for range 2000 {
@@ -391,12 +391,11 @@ func FuzzLoader(f *testing.F) {
 	})
 }
 
-// What the Loader must refuse.
-func TestLoaderRefuses(t *testing.T) {
-	large := append([]byte{2, 0x88, 0x27}, bytes.Repeat([]byte("x"), 4000)...) // of 5000
+func TestLoaderRejectsInvalid(t *testing.T) {
+	large := append([]byte{2, 0x88, 0x27}, bytes.Repeat([]byte("x"), 4000)...) // declares 5000 bytes
 	for name, parts := range map[string][][]byte{
 		"nothing":             {},
-		"an empty piece":      {{}},
+		"an empty part":       {{}},
 		"an unknown kind":     {{9, 1, 'a'}},
 		"no element":          {{1}},
 		"half an element":     {{1, 2, 'a'}},

@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// What a log has noted of random changes, it takes back.
-func TestLogTakesChangesBack(t *testing.T) {
+// Undo reverts random changes.
+func TestUndo(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	l, log := &List{}, &dict.Log{}
 	value := func() []byte { return fmt.Append(make([]byte, rnd.IntN(10)*rnd.IntN(600)), rnd.IntN(9)) }
@@ -44,13 +44,13 @@ func TestLogTakesChangesBack(t *testing.T) {
 		before := contents()
 		log.Begin()
 		if l.Track(log); round%16 == 0 {
-			log.Copy(make([]byte, 17<<20)) // now it is full
+			log.Copy(make([]byte, 17<<20)) // fill the log
 		}
 		for range rnd.IntN(100) {
 			change()
 		}
 		if log.Undo(); !slices.Equal(contents(), before) {
-			t.Fatalf("round %d: the list is another one than before", round)
+			t.Fatalf("round %d: the list differs after Undo", round)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// What comes from outside may be anything.
+// Count must handle arbitrary input.
 func FuzzCount(f *testing.F) {
 	f.Add([]byte(Seq(nil).Append([]byte("a"), []byte(""), make([]byte, 300))))
 	f.Add([]byte{0x80, 0})

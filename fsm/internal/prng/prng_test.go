@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// The first outputs of xoshiro256** from the state 1, 2, 3, 4, as the authors' C
-// program prints them, and of SplitMix64 from 1234567 as state.
+// The vectors are the first outputs of the authors' C code: xoshiro256** from state 1, 2, 3, 4 and
+// SplitMix64 from state 1234567.
 func TestPublishedVectors(t *testing.T) {
 	src := Source{[4]uint64{1, 2, 3, 4}}
 	for i, want := range []uint64{11520, 0, 1509978240, 1215971899390074240, 1216172134540287360} {
@@ -19,7 +19,7 @@ func TestPublishedVectors(t *testing.T) {
 	}
 }
 
-func TestBelowIsEvenAndInRange(t *testing.T) {
+func TestBelowIsUniform(t *testing.T) {
 	const n, rounds = 7, 70000
 	var seen [n]int
 	src := New(42)
@@ -41,8 +41,7 @@ func TestBelowIsEvenAndInRange(t *testing.T) {
 	}
 }
 
-// All numbers are picked equally often, and none twice: for few of many, for most, and
-// for all.
+// Distinct is uniform and never repeats, for small, large and complete samples.
 func TestDistinct(t *testing.T) {
 	for _, tt := range []struct{ k, n int }{{0, 0}, {0, 5}, {1, 1}, {1, 10}, {4, 10}, {5, 10}, {6, 10}, {10, 10}, {3, 1000}, {500, 1000}} {
 		src, seen := New(7), make([]int, tt.n)

@@ -16,7 +16,7 @@ import (
 
 var limits = Limits{Ints: 12, Entries: 8, Value: 30}
 
-// model is how a set must behave: members in the order in which they were added.
+// model is the reference set: members in insertion order.
 type model []string
 
 func (m *model) add(member string) bool {
@@ -49,7 +49,7 @@ func sorted(m model) model {
 	return m
 }
 
-// equal compares everything that can be asked of a set.
+// equal compares every observable property of s with the model.
 func equal(t *testing.T, s *Set, want model) {
 	t.Helper()
 	got := members(s)
@@ -72,7 +72,7 @@ func equal(t *testing.T, s *Set, want model) {
 	if s.form == formInts {
 		number := func(text string) int64 { n, _ := strconv.ParseInt(text, 10, 64); return n }
 		if !slices.IsSortedFunc(got, func(a, b string) int { return int(max(-1, min(1, number(a)/2-number(b)/2))) }) {
-			t.Fatalf("a row that is not sorted: %v", got)
+			t.Fatalf("unsorted intset: %v", got)
 		}
 	}
 	seen := model{}
@@ -87,7 +87,7 @@ func equal(t *testing.T, s *Set, want model) {
 	}
 }
 
-// reload returns what comes out of the snapshot form.
+// reload round-trips s through its snapshot encoding.
 func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	t.Helper()
 	l := NewLoader(ws)
@@ -101,7 +101,7 @@ func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	return back
 }
 
-// pool returns a source of members: integers of all widths, texts, or both.
+// pool returns a member generator: integers of all widths, strings, or both.
 func pool(r *rand.Rand) func() string {
 	kind, size := r.Intn(4), 1+r.Intn(40)
 	return func() string {
@@ -116,8 +116,8 @@ func pool(r *rand.Rand) func() string {
 	}
 }
 
-// Random changes against a model, with clones that must stay as they were, and with
-// replicas that go through the snapshot form, into a keyspace of another hash too.
+// TestAgainstModel applies random changes. Clones must not change, and snapshots must round-trip
+// even to a different hash key.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
@@ -143,7 +143,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("Add(%q) = %v", m, got)
 				}
 				if s.Size() > most+96+len(m) {
-					t.Fatalf("it has %d bytes, foretold were %d and those of %q", s.Size(), most, m)
+					t.Fatalf("size is %d bytes, predicted %d and those of %q", s.Size(), most, m)
 				}
 			}
 			if s.Has([]byte(m)) != slices.Contains(want, m) {
@@ -159,14 +159,14 @@ func TestAgainstModel(t *testing.T) {
 					old := s
 					equal(t, reload(t, s, other), want)
 					if s = reload(t, s, ws); s.form != old.form || s.Size() != old.Size() || !slices.Equal(members(s), members(old)) {
-						t.Fatal("another set came out of the snapshot")
+						t.Fatal("the set changed in a snapshot round trip")
 					}
 				}
 			}
 		}
 		equal(t, s, want)
 		if s.form == formPacked && !slices.Equal(members(s), want) && slices.ContainsFunc(want, func(m string) bool { _, ok := decimal.ParseInt([]byte(m)); return !ok }) {
-			// Members that were added while it was a row of integers are in their order.
+			// Members added while the set was an intset are in numeric order.
 			rest := slices.DeleteFunc(slices.Clone(want), func(m string) bool { _, ok := decimal.ParseInt([]byte(m)); return ok })
 			have := slices.DeleteFunc(members(s), func(m string) bool { _, ok := decimal.ParseInt([]byte(m)); return ok })
 			if !slices.Equal(rest, have) {
@@ -178,12 +178,11 @@ func TestAgainstModel(t *testing.T) {
 		}
 	}
 	if forms[formInts] < 1000 || forms[formPacked] < 1000 || forms[formLarge] < 1000 {
-		t.Errorf("how often each form was there: %v", forms[1:])
+		t.Errorf("times each form was seen: %v", forms[1:])
 	}
 }
 
-// The limits and the members decide the form, and a set never goes back to an earlier
-// one.
+// The limits and members determine the form, and a set never reverts to a smaller form.
 func TestForms(t *testing.T) {
 	ws := &dict.Kit{}
 	of := func(from, to int, more ...string) *Set {
@@ -224,7 +223,7 @@ func TestForms(t *testing.T) {
 	}
 	s := of(0, 3, "x")
 	if s.Delete([]byte("x")); s.Ints() {
-		t.Error("it became one of integers again")
+		t.Error("it reverted to an intset")
 	}
 }
 
@@ -257,12 +256,12 @@ func FuzzLoader(f *testing.F) {
 		seen := model{}
 		for _, m := range members(s) {
 			if !seen.add(m) {
-				t.Fatalf("%q is there twice", m)
+				t.Fatalf("duplicate %q", m)
 			}
 		}
 		equal(t, s, seen)
 		if again := reload(t, s, ws); !slices.Equal(members(again), members(s)) || again.Size() != s.Size() {
-			t.Fatal("another set came out of its snapshot")
+			t.Fatal("the set changed in a snapshot round trip")
 		}
 	})
 }

@@ -14,7 +14,7 @@ var (
 	benchSizes  = []int{100, 1_000_000}
 )
 
-// filled is a stream of n entries.
+// filled returns a stream of n entries.
 func filled(n int) *Stream {
 	s := New(&dict.Kit{})
 	for i := range n {
@@ -23,7 +23,7 @@ func filled(n int) *Stream {
 	return s
 }
 
-// pendingAll is filled with a group that has all entries pending with one consumer.
+// pendingAll is like filled, with all entries pending for one consumer.
 func pendingAll(n int) *Stream {
 	s := filled(n)
 	s.Create([]byte("g"), ID{}, 0)
@@ -49,7 +49,7 @@ func each(b *testing.B, make func(n int) *Stream, fn func(s *Stream, n int)) {
 	}
 }
 
-// An entry is added and the first one trimmed, so that the size stays.
+// Append one entry and trim one, keeping the size constant.
 func BenchmarkAppendAndTrim(b *testing.B) {
 	each(b, filled, func(s *Stream, n int) {
 		next, _ := s.Last().Next()
@@ -70,7 +70,7 @@ func BenchmarkGet(b *testing.B) {
 	each(b, filled, func(s *Stream, n int) { s.Get(ID{uint64(1 + r.Intn(n)), 0}) })
 }
 
-// A range of 100 entries at a random place.
+// Read 100 entries from a random position.
 func BenchmarkRange100(b *testing.B) {
 	r := rand.New(rand.NewSource(1))
 	each(b, filled, func(s *Stream, n int) {
@@ -87,7 +87,7 @@ func BenchmarkClone(b *testing.B) {
 	each(b, pendingAll, func(s *Stream, _ int) { s.Clone() })
 }
 
-// A clone and a change of its group: what the first XACK after a snapshot costs.
+// The cost of the first XACK after a snapshot.
 func BenchmarkCloneAndAck(b *testing.B) {
 	r := rand.New(rand.NewSource(1))
 	each(b, pendingAll, func(s *Stream, n int) {
@@ -108,7 +108,7 @@ func BenchmarkAckAndAssign(b *testing.B) {
 	})
 }
 
-// A consumer goes that has everything, or half of it.
+// Remove a consumer that owns all or half of the pending entries.
 func BenchmarkRemoveConsumer(b *testing.B) {
 	for _, every := range []int{1, 2} {
 		b.Run(fmt.Sprint("every ", every), func(b *testing.B) {
@@ -132,7 +132,7 @@ func BenchmarkTrimHalf(b *testing.B) {
 	each(b, filled, func(s *Stream, n int) { s.Clone().Trim(Trim{MaxLen: uint64(n / 2)}) })
 }
 
-// What a stream takes for each entry and for each pending one, beside the values.
+// Memory overhead per entry and per pending entry.
 func BenchmarkMemory(b *testing.B) {
 	for range b.N {
 		s := pendingAll(1_000_000)

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// sample is a stream with everything in it.
+// sample returns a stream that uses every feature.
 func sample() *Stream {
 	s := New(&dict.Kit{})
 	limits := Limits{Entries: 3}
@@ -62,7 +62,7 @@ func FuzzLoader(f *testing.F) {
 		}
 		reload(t, s, ws)
 		if bytes := counted(s); s.Size() != EmptySize+bytes {
-			t.Fatalf("%d bytes, counted are %d", s.Size(), EmptySize+bytes)
+			t.Fatalf("%d bytes, want %d", s.Size(), EmptySize+bytes)
 		}
 		n := 0
 		s.Ascend(ID{}, func(e Entry) bool {
@@ -93,9 +93,8 @@ func FuzzLoader(f *testing.F) {
 	})
 }
 
-// What is not a stream's form is refused.
-func TestLoaderRefuses(t *testing.T) {
-	good := pieces(t, sample())
+func TestLoaderRejectsInvalid(t *testing.T) {
+	good := snapshotParts(t, sample())
 	load := func(list []string) error {
 		l, v := NewLoader(&dict.Kit{}), NewValidator(dict.Hasher{})
 		var rejected, invalid error
@@ -116,30 +115,30 @@ func TestLoaderRefuses(t *testing.T) {
 	if err := load(good); err != nil {
 		t.Fatal(err)
 	}
-	lastNode := 0 // it may begin where an empty node does
+	lastNode := 0 // may share its first ID with an empty node
 	for i := range good {
 		if good[i][0] == partNode {
 			lastNode = i
 		}
 	}
 	if n := len(good); load(append(slices.Clone(good), good[n-3])) == nil {
-		t.Errorf("an entry that is pending for two consumers (%q) is taken", good[n-3])
+		t.Errorf("an entry that is pending for two consumers (%q) was accepted", good[n-3])
 	}
 	for i := range good {
 		if err := load(slices.Insert(slices.Clone(good), i, good[i])); err == nil && i != lastNode {
-			t.Errorf("piece %d twice (%q) is taken", i, good[i])
+			t.Errorf("part %d twice (%q) was accepted", i, good[i])
 		}
 		if err := load(slices.Insert(slices.Clone(good), i, "")); err == nil {
-			t.Errorf("an empty piece before %d is taken", i)
+			t.Errorf("an empty part before %d was accepted", i)
 		}
 	}
 	if err := load(good[1:]); err == nil {
-		t.Error("a stream without a beginning is taken")
+		t.Error("a stream without a header was accepted")
 	}
 }
 
-// TestPartsReadOverflow: a group's count of entries may overflow, as in Redis. A snapshot
-// with such a group must be readable.
+// TestPartsReadOverflow checks that a snapshot loads even if a group's read count has overflowed,
+// which Redis allows.
 func TestPartsReadOverflow(t *testing.T) {
 	s := New(&dict.Kit{})
 	s.Create([]byte("g"), ID{}, math.MaxInt64)
@@ -162,9 +161,9 @@ func TestPartsReadOverflow(t *testing.T) {
 	}
 }
 
-// TestIDsThatComeBack adds, deletes and trims a few IDs, and sets the last ID back. A stream that is
-// reloaded after each step must stay the same as one that is not.
-func TestIDsThatComeBack(t *testing.T) {
+// TestReusedIDs adds, deletes and trims a few IDs and moves the last ID backwards. Reloading after
+// each step must not change the result.
+func TestReusedIDs(t *testing.T) {
 	ids := []ID{{0, 1}, {1, math.MaxUint64}, {2, 0}, MaxID}
 	ws, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
 	for range tier.Size(500, 50_000) {
@@ -183,8 +182,8 @@ func TestIDsThatComeBack(t *testing.T) {
 				}
 			}
 			reloaded = reload(t, reloaded, ws)
-			if !slices.Equal(pieces(t, plain), pieces(t, reloaded)) || plain.Size() != reloaded.Size() {
-				t.Fatalf("got %q of %d bytes, want %q of %d", pieces(t, reloaded), reloaded.Size(), pieces(t, plain), plain.Size())
+			if !slices.Equal(snapshotParts(t, plain), snapshotParts(t, reloaded)) || plain.Size() != reloaded.Size() {
+				t.Fatalf("got %q of %d bytes, want %q of %d", snapshotParts(t, reloaded), reloaded.Size(), snapshotParts(t, plain), plain.Size())
 			}
 		}
 	}

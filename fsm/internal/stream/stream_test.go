@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// model is how a stream must behave: a slice of entries with the deleted ones, cut into
-// nodes as in Redis.
+// model is the reference stream: all entries, including deleted entries, split into nodes as in
+// Redis.
 type model struct {
 	nodes     [][]modelEntry
 	last, max ID
@@ -58,7 +58,7 @@ func (m *model) clone() *model {
 	return &c
 }
 
-// entries are those that are there.
+// entries returns the live entries.
 func (m *model) entries() (list []modelEntry) {
 	for _, n := range m.nodes {
 		for _, e := range n {
@@ -162,7 +162,7 @@ func sameEntries(a, b []modelEntry) bool {
 	return slices.EqualFunc(a, b, func(x, y modelEntry) bool { return x.id == y.id && slices.Equal(x.pairs, y.pairs) })
 }
 
-// equal compares everything that can be asked of a stream.
+// equal compares every observable property of s with the model.
 func equal(t *testing.T, what string, s *Stream, m *model) {
 	t.Helper()
 	want := m.entries()
@@ -191,7 +191,7 @@ func equal(t *testing.T, what string, s *Stream, m *model) {
 	}
 	equalGroups(t, what, s, m)
 	if bytes := counted(s); s.Size() != EmptySize+bytes {
-		t.Fatalf("%s: %d bytes, counted are %d", what, s.Size(), EmptySize+bytes)
+		t.Fatalf("%s: %d bytes, want %d", what, s.Size(), EmptySize+bytes)
 	}
 }
 
@@ -208,7 +208,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 		before := ID{}
 		g.Ascend(ID{}, func(p Pending) bool {
 			if len(got) > 0 && !before.Less(p.ID) {
-				t.Fatalf("%s: %v behind %v", what, p.ID, before)
+				t.Fatalf("%s: %v after %v", what, p.ID, before)
 			}
 			before = p.ID
 			got[p.ID] = modelPending{string(g.Owner(p).Name()), p.Time, p.Count}
@@ -217,7 +217,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 		own, lastName := 0, ""
 		g.EachConsumer(func(c *Consumer) bool {
 			if lastName != "" && lastName >= string(c.Name()) || want.consumers[string(c.Name())] != [2]int64{c.Seen, c.Active} {
-				t.Fatalf("%s: consumer %q behind %q, seen %d, active %d, want %v", what, c.Name(), lastName, c.Seen, c.Active, want.consumers)
+				t.Fatalf("%s: consumer %q after %q, seen %d, active %d, want %v", what, c.Name(), lastName, c.Seen, c.Active, want.consumers)
 			}
 			lastName = string(c.Name())
 			n := 0
@@ -231,7 +231,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 			held := 0
 			c.pending.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { held += pendingCost(len(r.Key)); return true })
 			if held != c.pendingBytes {
-				t.Fatalf("%s: %q holds %d bytes, counted are %d", what, lastName, held, c.pendingBytes)
+				t.Fatalf("%s: %q holds %d bytes, want %d", what, lastName, held, c.pendingBytes)
 			}
 			if n != c.Pending() {
 				t.Fatalf("%s: %q has %d pending, %d are counted", what, lastName, n, c.Pending())
@@ -253,7 +253,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 	}
 }
 
-// counted is what the stream's bytes must be.
+// counted recomputes s.bytes.
 func counted(s *Stream) (sum int) {
 	s.entries.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
 		sum += entryCost(len(r.Key), len(r.Data))
@@ -279,8 +279,8 @@ func counted(s *Stream) (sum int) {
 	return sum
 }
 
-// pieces is the snapshot form.
-func pieces(t *testing.T, s *Stream) (list []string) {
+// snapshotParts returns the snapshot encoding.
+func snapshotParts(t *testing.T, s *Stream) (list []string) {
 	t.Helper()
 	if err := s.Parts(func(part []byte) error { list = append(list, string(part)); return nil }); err != nil {
 		t.Fatal(err)
@@ -288,7 +288,7 @@ func pieces(t *testing.T, s *Stream) (list []string) {
 	return list
 }
 
-// reload returns what comes out of the snapshot form.
+// reload round-trips s through its snapshot encoding.
 func reload(t *testing.T, s *Stream, ws *dict.Kit) *Stream {
 	t.Helper()
 	l := NewLoader(ws)
@@ -299,8 +299,8 @@ func reload(t *testing.T, s *Stream, ws *dict.Kit) *Stream {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(pieces(t, back), pieces(t, s)) || back.Size() != s.Size() {
-		t.Fatalf("another stream came out of its snapshot, of %d bytes, not %d", back.Size(), s.Size())
+	if !slices.Equal(snapshotParts(t, back), snapshotParts(t, s)) || back.Size() != s.Size() {
+		t.Fatalf("the stream changed in a snapshot round trip: %d bytes, want %d", back.Size(), s.Size())
 	}
 	return back
 }
@@ -312,22 +312,22 @@ func asBytes(list []string) (args [][]byte) {
 	return args
 }
 
-// player makes random changes to a stream and its model.
-type player struct {
+// mutator applies random changes to a stream and its model.
+type mutator struct {
 	*rand.Rand
 	s      *Stream
 	m      *model
 	limits Limits
 }
 
-func (p *player) id() ID {
+func (p *mutator) id() ID {
 	if all := p.m.entries(); len(all) > 0 && p.Intn(10) > 0 {
 		return all[p.Intn(len(all))].id
 	}
 	return ID{uint64(p.Intn(100)), uint64(p.Intn(3))}
 }
 
-func (p *player) add() {
+func (p *mutator) add() {
 	id := p.m.last
 	switch p.Intn(4) {
 	case 0:
@@ -349,7 +349,7 @@ func (p *player) add() {
 	p.m.add(id, pairs, p.limits)
 }
 
-func (p *player) trim(t *testing.T) {
+func (p *mutator) trim(t *testing.T) {
 	trim := Trim{ByID: p.Intn(2) == 0, MaxLen: uint64(p.Intn(80)), MinID: p.id(), Whole: p.Intn(2) == 0}
 	if trim.Whole {
 		trim.Limit = p.Intn(3) * p.Intn(30)
@@ -359,7 +359,7 @@ func (p *player) trim(t *testing.T) {
 	}
 }
 
-func (p *player) group(t *testing.T) {
+func (p *mutator) group(t *testing.T) {
 	name := fmt.Sprint("group", p.Intn(3))
 	g := p.m.groups[name]
 	e, ok := p.s.Edit([]byte(name))
@@ -370,12 +370,12 @@ func (p *player) group(t *testing.T) {
 	case g == nil:
 		id := p.id()
 		if !p.s.Create([]byte(name), id, Unknown) || p.s.Create([]byte(name), id, 1) {
-			t.Fatal("Create says the opposite")
+			t.Fatal("Create returned the wrong result")
 		}
 		p.m.groups[name] = &modelGroup{id, Unknown, map[ID]modelPending{}, map[string][2]int64{}}
 	case p.Intn(40) == 0:
 		if !p.s.Destroy([]byte(name)) || p.s.Destroy([]byte(name)) {
-			t.Fatal("Destroy says the opposite")
+			t.Fatal("Destroy returned the wrong result")
 		}
 		delete(p.m.groups, name)
 	default:
@@ -383,7 +383,7 @@ func (p *player) group(t *testing.T) {
 	}
 }
 
-func (p *player) consumer(e Editor, g *modelGroup) {
+func (p *mutator) consumer(e Editor, g *modelGroup) {
 	name := strings.Repeat("consumer", p.Intn(2)) + fmt.Sprint(p.Intn(4))
 	c, ok := e.Consumer([]byte(name))
 	if !ok {
@@ -423,12 +423,11 @@ func (p *player) consumer(e Editor, g *modelGroup) {
 	}
 }
 
-// Random changes against a model, with clones that must stay as they were, and with
-// replicas that go through the snapshot form.
+// TestAgainstModel applies random changes. Clones must not change, and snapshots must round-trip.
 func TestAgainstModel(t *testing.T) {
 	ws, other := &dict.Kit{}, &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
 	for round := range tier.Size(15, 60) {
-		p := &player{rand.New(rand.NewSource(int64(round))), New(ws), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
+		p := &mutator{rand.New(rand.NewSource(int64(round))), New(ws), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
 		type shot struct {
 			s *Stream
 			m *model
@@ -448,7 +447,7 @@ func TestAgainstModel(t *testing.T) {
 			case 3, 4, 5, 6:
 				p.group(t)
 			case 7:
-				if p.Intn(8) == 0 && !p.m.last.Less(p.s.Top()) { // as XSETID does it
+				if p.Intn(8) == 0 && !p.m.last.Less(p.s.Top()) { // like XSETID
 					id := p.s.Top()
 					id.Seq += uint64(p.Intn(3))
 					p.s.SetLast(id)

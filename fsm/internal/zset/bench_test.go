@@ -10,7 +10,7 @@ import (
 
 var benchLimits = Limits{Entries: 128, Value: 64}
 
-// filled is a set of n members with random scores.
+// filled returns a set of n members with random scores.
 func filled(n int) (*Set, [][]byte) {
 	r := rand.New(rand.NewSource(1))
 	s := New(&dict.Kit{Hasher: dict.NewHasher([16]byte{1})})

@@ -18,14 +18,14 @@ type pairing struct {
 	score  float64
 }
 
-// model is how a sorted set must behave: pairs in order.
+// model is the reference sorted set: pairs in order.
 type model []pairing
 
 func (m model) find(member string) int {
 	return slices.IndexFunc(m, func(p pairing) bool { return p.member == member })
 }
 
-// plain is the model without negative zeros, as it is in a small set.
+// plain replaces -0 with 0, as a small set does.
 func plain(m model) model {
 	m = slices.Clone(m)
 	for i := range m {
@@ -81,7 +81,7 @@ func pairs(s *Set) (list model) {
 	return list
 }
 
-// equal compares everything that can be asked of a sorted set.
+// equal compares every observable property of s with the model.
 func equal(t *testing.T, r *rand.Rand, s *Set, want model) {
 	t.Helper()
 	if s.Small() {
@@ -139,7 +139,7 @@ func lengths(m model) (n int) {
 	return n
 }
 
-// equalRanges asks for random ranges by rank, by score and by member.
+// equalRanges checks random ranges by rank, score and member.
 func equalRanges(t *testing.T, r *rand.Rand, s *Set, want model) {
 	t.Helper()
 	for range 10 {
@@ -167,7 +167,7 @@ func equalRanges(t *testing.T, r *rand.Rand, s *Set, want model) {
 	}
 }
 
-// equalLex asks for ranges by member of a set whose scores are the same.
+// equalLex checks lexicographic ranges on a set with equal scores.
 func equalLex(t *testing.T, r *rand.Rand, s *Set, want model) {
 	t.Helper()
 	bound := func() *LexBound {
@@ -220,7 +220,7 @@ func randomScore(r *rand.Rand) float64 {
 	return float64(r.Intn(20) - 10)
 }
 
-// reload returns what comes out of the snapshot form.
+// reload round-trips s through its snapshot encoding.
 func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	t.Helper()
 	l := NewLoader(ws)
@@ -234,8 +234,8 @@ func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 	return back
 }
 
-// Random changes against a model, with clones that must stay as they were, and with
-// replicas that go through the snapshot form, into a keyspace of another hash too.
+// TestAgainstModel applies random changes. Clones must not change, and snapshots must round-trip
+// even to a different hash key.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
@@ -279,7 +279,7 @@ func TestAgainstModel(t *testing.T) {
 					want = plain(want)
 				}
 				if s.Size() > most {
-					t.Fatalf("it has %d bytes, foretold were %d", s.Size(), most)
+					t.Fatalf("size is %d bytes, predicted %d", s.Size(), most)
 				}
 			}
 			switch r.Intn(60) {
@@ -291,7 +291,7 @@ func TestAgainstModel(t *testing.T) {
 					small, size := s.Small(), s.Size()
 					equal(t, r, reload(t, s, other), want)
 					if s = reload(t, s, ws); s.Small() != small || s.Size() != size {
-						t.Fatal("another kind came out of the snapshot")
+						t.Fatal("the encoding changed in a snapshot round trip")
 					}
 				}
 			}
@@ -306,7 +306,7 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
-// The numbers for scores have the scores' order, and can be converted back.
+// order preserves the ordering of scores and is reversible.
 func TestOrder(t *testing.T) {
 	scores := []float64{
 		math.Inf(-1), -math.MaxFloat64, -1e10, -1.5, -1, -math.SmallestNonzeroFloat64, math.Copysign(0, -1), 0,
@@ -324,7 +324,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// The limits decide when a set becomes large. After that it stays large.
+// A set becomes large at the limits and then stays large.
 func TestLimits(t *testing.T) {
 	ws := &dict.Kit{}
 	limits := Limits{Entries: 2, Value: 3}
@@ -347,11 +347,11 @@ func TestLimits(t *testing.T) {
 	}
 	s := set("1234")
 	if s.Delete([]byte("1234")); s.Small() || s.Len() != 0 {
-		t.Error("it became a small one again")
+		t.Error("it reverted to the small encoding")
 	}
 }
 
-// A Builder gives what the same changes of a set give, small if that is within the limits.
+// A Builder produces the same set as direct updates, and a small set if it fits the limits.
 func TestBuilder(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	ws := &dict.Kit{}
@@ -371,7 +371,7 @@ func TestBuilder(t *testing.T) {
 			}
 			score := randomScore(r)
 			b.Set([]byte(member), score)
-			want.delete(member) // a Builder takes a -0 for a 0
+			want.delete(member) // in a Builder, -0 replaces 0
 			want.set(member, score)
 			if got, ok := b.Score([]byte(member)); !ok || got != score {
 				t.Fatalf("Score(%q) = %v, %v", member, got, ok)
@@ -386,7 +386,7 @@ func TestBuilder(t *testing.T) {
 	}
 }
 
-// A small set whose scores differ answers ranges by member as a walk from either end does.
+// With differing scores, a small set answers lexicographic ranges by scanning from either end.
 func TestLexOfDifferentScores(t *testing.T) {
 	s := New(&dict.Kit{})
 	for i, m := range []string{"b", "d", "a", "e", "c"} {
@@ -444,14 +444,14 @@ func FuzzLoader(f *testing.F) {
 				return // see parser
 			}
 			if !want.set(p.member, p.score) {
-				t.Fatalf("%q is there twice", p.member)
+				t.Fatalf("duplicate %q", p.member)
 			}
 		}
 		if !s.Small() || slices.EqualFunc(pairs(s), want, same) {
 			equal(t, nil, s, want)
 		}
 		if again := reload(t, s, ws); !slices.EqualFunc(pairs(again), pairs(s), same) {
-			t.Fatal("another set came out of its snapshot")
+			t.Fatal("the set changed in a snapshot round trip")
 		}
 	})
 }

@@ -12,7 +12,7 @@ var functions = []struct {
 	name string
 	one  func(x float64) float64
 	two  func(x, y float64) float64
-	off  float64 // how many last digits glibc is off
+	off  float64 // glibc's error in ulps
 }{
 	{"exp", Exp, nil, 0}, {"log", Log, nil, 0}, {"log10", Log10, nil, 1}, {"pow", nil, Pow, 0},
 	{"sin", Sin, nil, 0}, {"cos", Cos, nil, 0}, {"tan", Tan, nil, 0},
@@ -20,7 +20,7 @@ var functions = []struct {
 	{"sinh", Sinh, nil, 2}, {"cosh", Cosh, nil, 2}, {"tanh", Tanh, nil, 2},
 }
 
-// TestLikeC: testdata/functions.txt has results of glibc, as Redis 7.2 shows them.
+// TestLikeC compares with the glibc results in testdata/functions.txt, recorded through Redis 7.2.
 func TestLikeC(t *testing.T) {
 	file, err := os.ReadFile("testdata/functions.txt")
 	if err != nil {
@@ -54,8 +54,7 @@ func TestLikeC(t *testing.T) {
 	}
 }
 
-// TestSameEverywhere: the sum of the bits of many results is that of the machine on which the test was
-// written, an amd64.
+// TestSameEverywhere compares a checksum of many results with the value recorded on amd64.
 func TestSameEverywhere(t *testing.T) {
 	const want = 0xda5512089acbeb13
 	var all uint64
@@ -70,7 +69,7 @@ func TestSameEverywhere(t *testing.T) {
 				} else {
 					r = f.two(math.Abs(x), small)
 				}
-				if r == r { // machines differ in the bits of NaN
+				if r == r { // NaN bits vary by CPU
 					all = all*31 + math.Float64bits(r)
 				}
 			}

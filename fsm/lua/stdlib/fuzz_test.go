@@ -10,35 +10,34 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// bench runs functions of the libraries, each time with a new Meter.
+// bench calls library functions, each with a new Meter.
 type bench struct {
 	t      *testing.T
 	memory int
 }
 
-// call calls a function of a library. ok is false if it ended with an error. It must not take more
-// memory than it may.
+// call calls a library function and checks that it stays within its memory limit. ok is false on
+// error.
 func (b bench) call(library func(*lua.Meter) *lua.Table, name string, args ...lua.Value) (results []lua.Value, ok bool) {
 	b.t.Helper()
 	s := lua.NewState(lua.Limits{Steps: 1 << 30, Memory: b.memory})
 	f := library(s.Meter).GetString(name)
-	before := heapTaken()
+	before := heapAllocated()
 	results, err := s.Call(f, args...)
-	if took := heapTaken() - before; took > 2*b.memory {
+	if took := heapAllocated() - before; took > 2*b.memory {
 		b.t.Errorf("%s took %d bytes of memory, and may take %d (%v)", name, took, b.memory, err)
 	}
 	return results, err == nil
 }
 
-// heapTaken returns how many bytes the process has taken so far.
-func heapTaken() int {
+// heapAllocated returns the total bytes allocated by the process.
+func heapAllocated() int {
 	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
 	return int(sample[0].Value.Uint64())
 }
 
-// equal says whether two values are the same, with the same keys in their tables. The error of a
-// number may be as large as this part of it.
+// equal reports whether two values are deeply equal, with relative tolerance inexact for numbers.
 func equal(a, b lua.Value, inexact float64) bool {
 	x, y := a.Table(), b.Table()
 	if x == nil || y == nil {
@@ -62,8 +61,8 @@ func equal(a, b lua.Value, inexact float64) bool {
 	return n == 0
 }
 
-// depth is how deep a value is nested. plain is false if a key is no string or number, since such a
-// key is not found again in a copy.
+// depth returns the nesting depth of v. plain is false if a key is neither a string nor a number,
+// since a copy would not match it.
 func depth(v lua.Value) (levels int, plain bool) {
 	t := v.Table()
 	if t == nil {
@@ -78,7 +77,7 @@ func depth(v lua.Value) (levels int, plain bool) {
 	return levels + 1, plain
 }
 
-// FuzzJSON decodes any bytes. What comes out must survive being encoded and decoded again.
+// FuzzJSON checks that any decoded value survives a round trip.
 func FuzzJSON(f *testing.F) {
 	for _, s := range []string{
 		`{"a":[1,-2.5e3,null,true],"b":{"c":"\u00e9\ud83d\ude00\n"}}`, `[[[[{}]]]]`, `[1e400,nan,0x1.8p3,"\ud800"]`, "[1]\x00", `"\`,
@@ -94,7 +93,7 @@ func FuzzJSON(f *testing.F) {
 		}
 		encoded, ok := b.call(JSON, "encode", first[0])
 		if !ok {
-			return // infinity, or a sparse array: {"1":1,"100":2} has strings as keys, so there is none
+			return // infinity cannot be encoded; sparse arrays cannot occur, since JSON keys are strings
 		}
 		again, ok := b.call(JSON, "decode", encoded[0])
 		if !ok || !equal(first[0], again[0], 1e-13) {
@@ -140,8 +139,7 @@ func FuzzMessagePack(f *testing.F) {
 	})
 }
 
-// FuzzStruct reads any bytes in any format. What comes out must survive being packed and unpacked
-// again, if the format loses nothing.
+// FuzzStruct checks that values unpacked with a lossless format survive a round trip.
 func FuzzStruct(f *testing.F) {
 	f.Add("!8bhild>BHIL", []byte("0123456789012345678901234567890123456789012345678901234567890123456789"))
 	f.Add("bc0 i3 s", []byte("\x02abcdefgh\x00"))
@@ -151,9 +149,9 @@ func FuzzStruct(f *testing.F) {
 		b.call(Struct, "size", lua.StringOf(format))
 		first, ok := b.call(Struct, "unpack", lua.StringOf(format), lua.StringOf(string(data)))
 		if !ok || strings.ContainsAny(format, "0") || strings.ContainsAny(format, "iI") && strings.ContainsAny(format, "123456789") {
-			return // a length is not among the values, or an integer has more bytes than count
+			return // lossy: a length is not returned, or an integer exceeds 8 bytes
 		}
-		values := first[:len(first)-1] // and the position
+		values := first[:len(first)-1] // drop the position
 		for _, v := range values {
 			if n, ok := v.Number(); ok && math.Abs(n) >= 1<<53 && strings.ContainsAny(format, "lLT") {
 				return
@@ -169,13 +167,13 @@ func FuzzStruct(f *testing.F) {
 		}
 		for i := range values {
 			if !equal(first[i], again[i], 0) {
-				t.Errorf("%q of %q: value %d is another one", format, data, i+1)
+				t.Errorf("%q of %q: value %d differs", format, data, i+1)
 			}
 		}
 	})
 }
 
-// TestGreedyInput: a few bytes must not become gigabytes before a limit is noticed.
+// TestGreedyInput checks that a tiny input cannot allocate gigabytes before hitting a limit.
 func TestGreedyInput(t *testing.T) {
 	b := bench{t, 16 << 20}
 	sparse := lua.NewTable(lua.NewState(lua.Limits{Steps: 1000, Memory: 1 << 20}).Meter, 0, 0)
@@ -198,8 +196,8 @@ func TestGreedyInput(t *testing.T) {
 	b.call(MessagePack, "unpack", lua.StringOf("\xdd\xff\xff\xff\xff"+strings.Repeat("\xa0", 32<<20)))
 }
 
-// TestSettingsEndWithTheRun: a node that starts from a snapshot has the usual settings, so the next
-// run must not find what this one has set.
+// TestSettingsEndWithTheRun checks that settings do not leak into the next run, since a node
+// restored from a snapshot has the defaults.
 func TestSettingsEndWithTheRun(t *testing.T) {
 	for source, changes := range map[string]bool{
 		"return cjson.encode_max_depth()":         false,

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// greedy scripts try to get much time for few steps.
+// greedy scripts try to maximize CPU time per step.
 var greedy = []string{
 	"local t = {} for i = 1, 2 ^ 16 do t['k' .. i] = 1 end for i = 1, 1e9 do t['k' .. i] = nil t['x' .. i] = 1 end",
 	"local t = {} for i = 1, 2 ^ 16 do t[i] = 1 end for i = 17, 31 do t[2 ^ i] = 1 end t[2 ^ 16 + 1] = 1 while true do local n = #t end",
@@ -65,8 +65,8 @@ var greedy = []string{
 	"while true do setmetatable({}, {__index = {}}) end",
 }
 
-// TestGreedyScripts runs them until their steps are used up. A step should take about 10 ns. Only much
-// more is a mistake, because some machines are slow.
+// TestGreedyScripts runs each script to its step limit. A step should take about 10 ns; the
+// threshold is much higher to allow for slow machines.
 func TestGreedyScripts(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -89,14 +89,14 @@ func TestGreedyScripts(t *testing.T) {
 		if !errors.As(err, new(lua.Limit)) {
 			t.Errorf("%s: %v", source, err)
 		}
-		t.Logf("%4d ns for each step: %s", took/steps, source)
+		t.Logf("%4d ns per step: %s", took/steps, source)
 		if took > steps*time.Microsecond {
-			t.Errorf("%d ns for each step: %s", took/steps, source)
+			t.Errorf("%d ns per step: %s", took/steps, source)
 		}
 	}
 }
 
-// threadTime is the time that this thread had of the processor.
+// threadTime returns the CPU time of the current thread.
 func threadTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(1, &u) // RUSAGE_THREAD

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// TestMath makes these calls one after the other, with the results of Redis 7.2.
+// TestMath runs these calls in order and expects the results of Redis 7.2.
 func TestMath(t *testing.T) {
 	tests := []struct{ call, want string }{
 		{"abs -3", "3"},
@@ -140,7 +140,7 @@ func TestMath(t *testing.T) {
 	}
 }
 
-// TestMathOrder: pairs lists the library in Redis's order.
+// TestMathOrder checks that pairs lists the library in Redis's order.
 func TestMathOrder(t *testing.T) {
 	const want = "log max acos huge ldexp pi cos tanh pow deg tan cosh sinh random randomseed frexp ceil floor rad abs sqrt modf asin min mod fmod log10 atan2 exp sin atan"
 	library := Math(newMeter())

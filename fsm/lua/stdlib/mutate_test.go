@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// formatScripts decode each of their arguments, encode the result in both formats, and return what
-// they saw. Tables as keys are left out: Redis orders them by their addresses.
+// formatScripts decode each argument, re-encode it in both formats and return the results. They
+// skip table keys, which Redis orders by address.
 var formatScripts = map[string]string{
 	"JSON": `local function try(x) local v = cjson.decode(x) return v, cmsgpack.pack(v), cjson.encode(v) end `,
 	"MessagePack": `local function stable(v) if type(v) == 'table' then for k, x in pairs(v) do if type(k) == 'table' or not stable(x) then return false end end end return true end ` +
@@ -25,14 +25,14 @@ var formatScripts = map[string]string{
 	"pack":   `local function try(x) local f, d = x:match('^(.-)|(.*)$') return struct.size(f), struct.pack(f, cmsgpack.unpack(d)) end `,
 }
 
-// TestRandomFormats compares what the libraries make of random input, valid and almost valid, with a
-// real Redis.
+// TestRandomFormats compares the libraries with a real Redis on valid and nearly valid random
+// input.
 func TestRandomFormats(t *testing.T) {
 	redis := realredis.Followed.Run(t).Client(t)
 	for name, generate := range map[string]func(*rand.Rand) []byte{
 		"JSON": func(r *rand.Rand) []byte { return mutate(r, randomJSON(r, nil, 4)) },
 		"MessagePack": func(r *rand.Rand) []byte {
-			// Without nil: a table as a key is not seen then, but has its part in the order.
+			// Avoid nil, which would hide a table key that still affects the order.
 			return bytes.ReplaceAll(mutate(r, randomMessagePack(r, nil, 4)), []byte{0xc0}, []byte{0xc2})
 		},
 		"struct": func(r *rand.Rand) []byte { return append(append(randomLayout(r), '|'), randomBytes(r, r.IntN(60))...) },

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// callScript calls functions of the library string with given arguments, and describes the results.
+// callScript calls string library functions and describes the results.
 const callScript = `local out = {}
 local function show(ok, ...)
   if not ok then return "error " .. tostring((...)) end
@@ -39,7 +39,7 @@ while i < #ARGV do
 end
 return out`
 
-// stringCall is a call of a function in the library string.
+// stringCall is a call to the string library.
 type stringCall struct {
 	name string
 	args []lua.Value
@@ -160,7 +160,7 @@ func randomCall(r *rand.Rand) stringCall {
 
 var position = regexp.MustCompile(`^error user_script:\d+: `)
 
-// TestStringsAsRedis makes random calls here and in a real Redis.
+// TestStringsAsRedis compares random calls with a real Redis.
 func TestStringsAsRedis(t *testing.T) {
 	redis := realredis.Followed.Run(t).Client(t)
 	m := newMeter()

@@ -28,13 +28,13 @@ func TestRedisLibraries(t *testing.T) {
 		return reply
 	}
 	eachScript(t, *rewrite, func(t *testing.T, source string) []string {
-		do(t, "SCRIPT", "FLUSH", "SYNC") // with all that the last script has set
+		do(t, "SCRIPT", "FLUSH", "SYNC") // also resets settings from the previous script
 		reply := do(t, "EVAL", source, "0")
 		return replyTexts(t, reply)
 	})
 }
 
-// replyTexts are the elements of a reply.
+// replyTexts returns the elements of a reply.
 func replyTexts(t *testing.T, reply []byte) (texts []string) {
 	t.Helper()
 	elements, ok := realredis.Elements(reply)

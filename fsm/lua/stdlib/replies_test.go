@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// prelude makes a list of texts of what a function returns. It is on the line of the script, so that
-// errors say line 1.
+// prelude converts a function's results to a list of strings. It shares a line with the script, so
+// errors report line 1.
 const prelude = `local function show(v, n) if type(v) ~= 'table' then return type(v) == 'string' and '"' .. v .. '"' or tostring(v) end ` +
 	`if n > 20 then return '...' end local s = '{' for k, x in next, v do s = s .. show(k, n + 1) .. '=' .. show(x, n + 1) .. ';' end return s .. '}' end ` +
 	`local function list(ok, ...) local t = {} for i = 1, select('#', ...) do t[i] = (ok and '' or 'error ') .. show((select(i, ...)), 0) end return t end ` +
@@ -20,11 +20,11 @@ const prelude = `local function show(v, n) if type(v) ~= 'table' then return typ
 
 const coda = ` end))`
 
-// scripts is a file of scripts, each on a line. The results follow in lines that begin with a tab.
+// scripts is a file with one script per line, each followed by tab-indented results.
 type scripts struct {
 	path string
 	list []*script
-	rest string // comments behind the last script
+	rest string // comments after the last script
 }
 
 type script struct {
@@ -79,8 +79,7 @@ func (s *scripts) write(t *testing.T) {
 	}
 }
 
-// eachScript calls run for all scripts, and compares the results with those recorded, or records
-// them.
+// eachScript runs every script and either compares or records its results.
 func eachScript(t *testing.T, record bool, run func(t *testing.T, source string) []string) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -102,7 +101,7 @@ func eachScript(t *testing.T, record bool, run func(t *testing.T, source string)
 	}
 }
 
-// TestLibraries runs the scripts here. Each one finds new libraries, as in Redis after SCRIPT FLUSH.
+// TestLibraries runs each script with fresh libraries, as in Redis after SCRIPT FLUSH.
 func TestLibraries(t *testing.T) {
 	eachScript(t, false, func(t *testing.T, source string) []string { return runScript(t, source, nil) })
 }

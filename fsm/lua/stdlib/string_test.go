@@ -15,7 +15,7 @@ func newMeter() *lua.Meter {
 	return lua.NewState(lua.Limits{Steps: 200e6, Memory: 256 << 20}).Meter
 }
 
-// FuzzPattern searches with any pattern. It must end with a result, with an error or at its limit.
+// FuzzPattern checks that any pattern ends with a result, an error or a limit.
 func FuzzPattern(f *testing.F) {
 	f.Add(strings.Repeat("a", 40), strings.Repeat("a?", 20)+strings.Repeat("a", 40), "%1")
 	f.Add(strings.Repeat("a", 1000), strings.Repeat("a*", 30)+"b", "x")
@@ -41,7 +41,7 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-func TestPatternsEndByTheirSteps(t *testing.T) {
+func TestPatternsHitStepLimit(t *testing.T) {
 	state := lua.NewState(lua.Limits{Steps: 1e6, Memory: 1 << 20})
 	f := String(state.Meter).GetString("find").Function()
 	_, err := lua.Invoke(state.Meter, f, lua.StringOf(strings.Repeat("a", 100)), lua.StringOf(strings.Repeat("a*", 50)+"b"))
@@ -51,7 +51,7 @@ func TestPatternsEndByTheirSteps(t *testing.T) {
 	}
 }
 
-// TestDeepPatterns has so many repetitions open that Redis is near its end.
+// TestDeepPatterns backtracks almost deep enough to crash Redis.
 func TestDeepPatterns(t *testing.T) {
 	m := newMeter()
 	f := String(m).GetString("find").Function()

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// sortScript sorts a list with an order that may contradict itself, and tells what was compared.
+// sortScript sorts with a possibly inconsistent comparator and records the comparisons.
 const sortScript = `local seen, list, kind = {}, {}, ARGV[1]
 for i = 2, #ARGV do list[i - 1] = tonumber(ARGV[i]) end
 local function order(a, b)
@@ -95,7 +95,7 @@ func TestSortAsRedis(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, want, _ := strings.Cut(strings.TrimSuffix(string(reply), "\r\n"), "\r\n")
-		for _, text := range []string{"arithmetic", "compare"} { // only the interpreter knows the rest of these
+		for _, text := range []string{"arithmetic", "compare"} { // the rest of these messages comes from the interpreter
 			if i := strings.Index(want, "user_script:"); i >= 0 && strings.Contains(want[i:], text) {
 				want = want[:i] + text
 			}
@@ -106,10 +106,10 @@ func TestSortAsRedis(t *testing.T) {
 	}
 }
 
-// argument is the name of a function in an error. It depends on how a script calls it.
+// argument matches the function name in an error, which depends on the call site.
 var argument = regexp.MustCompile(`to '\w+' \(`)
 
-// changeScript calls functions of the library table one after the other on the same table.
+// changeScript applies a sequence of table library calls to one table.
 const changeScript = `collectgarbage("stop")
 local list, seen, i = {10, 20, 30, x = 1, [7] = 70}, {}, 1
 while i < #ARGV do

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua"
 )
 
-// TestConcatKeepsNoMore joins numbers, whose size is only guessed before.
-func TestConcatKeepsNoMore(t *testing.T) {
+// TestConcatReleasesSlack concatenates numbers, whose size is overestimated up front.
+func TestConcatReleasesSlack(t *testing.T) {
 	m := newMeter()
 	concat, digits := Table(m).GetString("concat").Function(), lua.NewTable(m, 1<<17, 0)
 	for i := range 100_000 {

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/tests/tier"
 )
 
-// TestIndexOf compares with Go's search, in texts that repeat themselves with a few flaws.
+// TestIndexOf compares with strings.Index on nearly periodic strings.
 func TestIndexOf(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	flawed := func(s string, flaws int) string {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/tests/cputime"
 )
 
-// TestLargeSources: no megabyte takes much longer than another.
+// TestLargeSources checks that no 1 MB source is disproportionately slow to parse.
 func TestLargeSources(t *testing.T) {
 	const size = 1 << 20
 	locals := sequence(190, "local b%d ", "")

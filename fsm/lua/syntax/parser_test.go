@@ -17,7 +17,7 @@ func message(source string) string {
 	return "fine"
 }
 
-// TestErrors: testdata/errors.txt has scripts with what Redis 7.2 says to SCRIPT LOAD.
+// TestErrors compares with the SCRIPT LOAD errors of Redis 7.2 in testdata/errors.txt.
 func TestErrors(t *testing.T) {
 	file, err := os.ReadFile("testdata/errors.txt")
 	if err != nil {
@@ -41,7 +41,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// sequence writes a form for each number from 0 to n-1.
+// sequence formats each number from 0 to n-1.
 func sequence(n int, form, separator string) string {
 	parts := make([]string, n)
 	for i := range parts {
@@ -50,7 +50,7 @@ func sequence(n int, form, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-// TestLimits: each script may have so much, as in Redis, and no more.
+// TestLimits checks each syntax limit at and just above Redis's value.
 func TestLimits(t *testing.T) {
 	const levels = "chunk has too many syntax levels"
 	tests := []struct {
@@ -85,7 +85,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestFold: literal numbers are calculated as Lua does it, and nothing else is.
+// TestFold checks that constants are folded exactly where Lua folds them.
 func TestFold(t *testing.T) {
 	for source, want := range map[string]any{
 		"-(5)": -5.0, "2 ^ 3 ^ 2": 512.0, "(1 - 1) * -1": math.Copysign(0, -1), "-7 % 3": 2.0, "7 % -3": -2.0, "1 / 4 + .25": 0.5,
@@ -105,7 +105,7 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// TestLines: a node has the line that Lua shows when it fails.
+// TestLines checks that each node has the line that Lua reports in errors.
 func TestLines(t *testing.T) {
 	chunk, err := Parse("=x", []byte("local a =\nb.c\n+\nd.e\n[f]"))
 	if err != nil {
@@ -119,7 +119,7 @@ func TestLines(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever the source is, there is a tree or an error that names it.
+// FuzzParse checks that any source yields a tree or an error with the chunk name.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"local a <b", "for i = 1, 2, 3 do x[i].y:z{1, a = 2, [3] = 4; ...} end", "repeat local x until x", "return function(...) return arg end",
