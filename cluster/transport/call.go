@@ -21,7 +21,7 @@ func (t *Transport) Call(ctx context.Context, id string, k Kind, req []byte) ([]
 	}
 	const tries = 3
 	for try := 1; ; try++ {
-		c, err := t.callerTo(ctx, id)
+		c, err := t.calls.callerTo(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ type Question struct {
 // arbitrary goroutine; done must not block. If the peer hangs, done runs when the connection is
 // closed, which may be after the timeout.
 func (t *Transport) Ask(q Question, done func([]byte, error)) {
-	if c := t.openCaller(q.ID); c != nil && len(q.Req) <= MaxMessage {
+	if c := t.calls.openCaller(q.ID); c != nil && len(q.Req) <= MaxMessage {
 		h := header{typ: frameRequest, code: uint8(q.Kind), timeout: millis(q.Timeout)}
 		if _, err := c.send(h, q.Req, func(r reply) { done(r.result()) }); err == nil {
 			return
@@ -61,6 +61,9 @@ func (t *Transport) Ask(q Question, done func([]byte, error)) {
 	}
 }
 
+// Connected reports whether a call connection to member id is open.
+func (t *Transport) Connected(id string) bool { return t.calls.openCaller(id) != nil }
+
 // CallAddr calls whichever node listens at addr (host:port), over a new connection. The handler
 // must accept non-members. Errors are as for Call. The returned Peer is valid if the handshake
 // completed, even if the call failed.
@@ -75,7 +78,7 @@ func (t *Transport) CallAddr(ctx context.Context, addr string, k Kind, req []byt
 	if err != nil {
 		return peer, nil, err
 	}
-	c, err := t.newCaller(l)
+	c, err := newCaller(l)
 	if err != nil {
 		return l.peer, nil, err
 	}
@@ -95,7 +98,7 @@ func (t *Transport) Meet(ctx context.Context, addr string) (Peer, error) {
 }
 
 func (t *Transport) dialIntro(ctx context.Context, addr string) (l *link, peer Peer, err error) {
-	if l, err = t.dial(ctx, addr, streamIntro, ""); err == nil {
+	if l, err = t.dial(ctx, dialRequest{addr: addr, stream: streamIntro}); err == nil {
 		return l, l.peer, nil
 	}
 	var refused *HandshakeError
@@ -128,10 +131,10 @@ type reply struct {
 var errNeverQueued = fmt.Errorf("%w before the request was sent", ErrConnLost)
 
 // newCaller starts the goroutines of a call stream. It closes l on error.
-func (t *Transport) newCaller(l *link) (*caller, error) {
+func newCaller(l *link) (*caller, error) {
 	c := &caller{link: l, out: newOutbox(l.Conn), created: time.Now(), pending: map[uint64]func(reply){}}
-	ok := t.spawn(c.read) && t.spawn(func() { c.out.run(l, t.limits.stuck, c.touch) }) && t.spawn(c.watch)
-	if !ok {
+	write := func() { c.out.run(l, l.t.limits.stuck, c.touch) }
+	if !l.t.spawn(c.read) || !l.t.spawn(write) || !l.t.spawn(c.watch) {
 		c.close()
 		return nil, notSent{ErrClosed}
 	}
@@ -156,7 +159,7 @@ func (c *caller) call(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 		return r.result()
 	case <-ctx.Done():
 	}
-	if !c.unregister(id) { // the response raced with the cancellation
+	if c.unregister(id) == nil { // the response raced with the cancellation
 		return (<-answer).result()
 	}
 	c.out.put(header{typ: frameCancel, id: id}, nil)
@@ -170,7 +173,7 @@ func (c *caller) send(h header, req []byte, done func(reply)) (id uint64, err er
 		return 0, notSent{errNeverQueued}
 	}
 	if err := c.out.put(h, req); err != nil {
-		if !c.unregister(h.id) { // close has already called done
+		if c.unregister(h.id) == nil { // close has already called done
 			return h.id, nil
 		}
 		if errors.Is(err, ErrConnLost) {
@@ -212,13 +215,13 @@ func (c *caller) register(done func(reply)) uint64 {
 	return c.lastID
 }
 
-// unregister abandons a call. It returns false if the callback was already taken for delivery.
-func (c *caller) unregister(id uint64) bool {
+// unregister removes a call and returns its callback, or nil if the callback was already taken.
+func (c *caller) unregister(id uint64) func(reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, ok := c.pending[id]
+	done := c.pending[id]
 	delete(c.pending, id)
-	return ok
+	return done
 }
 
 func (c *caller) closed() bool {
@@ -241,11 +244,7 @@ func (c *caller) read() {
 		if err != nil {
 			return
 		}
-		c.mu.Lock()
-		done := c.pending[h.id]
-		delete(c.pending, h.id)
-		c.mu.Unlock()
-		if done != nil {
+		if done := c.unregister(h.id); done != nil {
 			done(reply{status: h.code, body: body})
 		}
 	}

@@ -269,7 +269,7 @@ func TestPeerRestart(t *testing.T) {
 		result <- err
 	}()
 	wait(t, "the call is out", func() bool {
-		p, _ := n1.peer("node2")
+		p, _ := n1.calls.peer("node2")
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.conn.mu.Lock()
@@ -396,8 +396,8 @@ func FuzzSession(f *testing.F) {
 		for _, s := range []stream{streamIntro, streamCall} {
 			near, far := net.Pipe()
 			l := &link{Conn: far, t: n, stream: s, peer: Peer{"s", "", ""}, self: n.Identity()}
-			if n.addLink(l) != 0 {
-				t.Fatal("addLink refused the link")
+			if n.links.add(l) != 0 {
+				t.Fatal("the registry refused the link")
 			}
 			var wg sync.WaitGroup
 			wg.Go(func() { n.serveCalls(l) })

@@ -27,39 +27,39 @@ func unpin(addr string) (name, target string) {
 	return name, net.JoinHostPort(ip, port)
 }
 
-// dial connects to addr and performs the client handshake. receiver is the expected node ID, or ""
-// for any node. All errors match ErrNotSent.
-func (t *Transport) dial(ctx context.Context, addr string, s stream, receiver string) (*link, error) {
-	return t.dialWith(ctx, dialRequest{addr: addr, stream: s, receiver: receiver})
-}
-
 // Probe checks that a handshake with member id succeeds on a new connection. A non-nil secure
 // overrides TLS.Dial for this connection.
 func (t *Transport) Probe(ctx context.Context, id string, secure func(host string) *tls.Config) error {
-	addr, ok := t.cfg.Resolve(id)
-	if !ok {
-		return notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
-	}
-	l, err := t.dialWith(ctx, dialRequest{addr: addr, stream: streamCall, receiver: id, secure: secure})
+	l, err := t.dialMember(ctx, dialRequest{stream: streamCall, receiver: id, secure: secure})
 	if err == nil {
 		l.Close()
 	}
 	return err
 }
 
-// dialRequest holds the arguments of dial and an optional override of TLS.Dial.
+// dialRequest describes an outbound connection.
 type dialRequest struct {
-	addr, receiver string
-	stream         stream
-	secure         func(host string) *tls.Config
+	addr     string
+	receiver string // expected node ID; "" for any
+	stream   stream
+	secure   func(host string) *tls.Config // if set, overrides TLS.Dial
 }
 
-func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) {
-	addr, s, receiver := r.addr, r.stream, r.receiver
-	if s == streamRaft && !t.awaitAdmission(ctx, nil) {
+// dialMember is like dial but uses the current address of r.receiver.
+func (t *Transport) dialMember(ctx context.Context, r dialRequest) (*link, error) {
+	var ok bool
+	if r.addr, ok = t.cfg.Resolve(r.receiver); !ok {
+		return nil, notSent{fmt.Errorf("node %s: %w", r.receiver, ErrUnknownPeer)}
+	}
+	return t.dial(ctx, r)
+}
+
+// dial connects to r.addr and performs the client handshake. All errors match ErrNotSent.
+func (t *Transport) dial(ctx context.Context, r dialRequest) (*link, error) {
+	if r.stream == streamRaft && !t.gate.wait(ctx, t.ctx.Done(), t.limits.admission, nil) {
 		return nil, errNotAdmitted
 	}
-	name, target := unpin(addr)
+	_, target := unpin(r.addr)
 	c, err := t.connect(ctx, target)
 	if err != nil {
 		return nil, notSent{err}
@@ -69,9 +69,9 @@ func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) 
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	var l *link
-	secured, err := t.clientTLS(c, name, receiver, r.secure)
+	secured, err := t.tls.client(c, r, t.Identity)
 	if err == nil {
-		l, err = t.clientHandshake(secured, addr, s, receiver)
+		l, err = t.clientHandshake(secured, r.addr, r.stream, r.receiver)
 	}
 	if !stop() && err == nil {
 		l.Close()
@@ -80,7 +80,7 @@ func (t *Transport) dialWith(ctx context.Context, r dialRequest) (*link, error) 
 	if err != nil {
 		c.Close()
 		if cause := ctx.Err(); cause != nil {
-			err = fmt.Errorf("no handshake from %s: %w", addr, cause)
+			err = fmt.Errorf("no handshake from %s: %w", r.addr, cause)
 		}
 		return nil, notSent{err}
 	}
@@ -100,7 +100,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver string) (*link, error) {
 	self := t.Identity()
 	h := hello{version: protocolVersion, stream: s, group: raftGroup, receiver: receiver,
-		instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.dir()}
+		instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir()}
 	msg, err := h.append(nil)
 	if err != nil {
 		return nil, err
@@ -130,15 +130,15 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 	if refused.Reason == 0 {
 		refused.Reason = checkReply(a, h)
 	}
-	if refused.Reason == 0 && !t.certAllows(c, a.peer.ID) {
+	if refused.Reason == 0 && !t.tls.certAllows(c, a.peer.ID) {
 		refused.Reason = RefusedName
 	}
 	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir}
-	if l.wrongDir = !t.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s != streamIntro {
+	if l.wrongDir = !t.cfg.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s != streamIntro {
 		refused.Reason = RefusedDir
 	}
 	if refused.Reason == 0 {
-		refused.Reason = t.addLink(l)
+		refused.Reason = t.links.add(l)
 	}
 	if refused.Reason != 0 {
 		return nil, refused

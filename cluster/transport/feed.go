@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/raftkv/raftkv/resp/rawconn"
@@ -39,11 +38,7 @@ const maxReusedBody = 64 << 10
 // OpenFeed opens a feed to member id. All errors match ErrNotSent. Versions that predate the topic
 // refuse it with RefusedStream.
 func (t *Transport) OpenFeed(ctx context.Context, id string, topic Topic) (*Feed, error) {
-	addr, ok := t.cfg.Resolve(id)
-	if !ok {
-		return nil, notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
-	}
-	l, err := t.dial(ctx, addr, stream(topic), id)
+	l, err := t.dialMember(ctx, dialRequest{stream: stream(topic), receiver: id})
 	if err != nil {
 		return nil, err
 	}

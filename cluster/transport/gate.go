@@ -30,13 +30,6 @@ func newGate(open bool) *gate {
 	return g
 }
 
-// state returns whether the gate is open, and a channel closed by the next update.
-func (g *gate) state() (bool, <-chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.open.Load(), g.changed
-}
-
 // update opens the gate if open is true, and always wakes waiters so that they recheck.
 func (g *gate) update(open bool) {
 	g.mu.Lock()
@@ -48,13 +41,15 @@ func (g *gate) update(open bool) {
 	g.changed = make(chan struct{})
 }
 
-// awaitAdmission blocks until this process is admitted and the optional condition ready holds. It
-// returns false on timeout.
-func (t *Transport) awaitAdmission(ctx context.Context, ready func() bool) bool {
-	timeout := time.NewTimer(t.limits.admission)
+// wait blocks until the gate is open and the optional condition ready holds. It returns false after
+// limit, or once ctx or closed is done.
+func (g *gate) wait(ctx context.Context, closed <-chan struct{}, limit time.Duration, ready func() bool) bool {
+	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	for {
-		open, changed := t.gate.state()
+		g.mu.Lock()
+		open, changed := g.open.Load(), g.changed
+		g.mu.Unlock()
 		if open && (ready == nil || ready()) {
 			return true
 		}
@@ -64,7 +59,7 @@ func (t *Transport) awaitAdmission(ctx context.Context, ready func() bool) bool 
 			return false
 		case <-ctx.Done():
 			return false
-		case <-t.ctx.Done():
+		case <-closed:
 			return false
 		}
 	}
@@ -82,21 +77,13 @@ func (t *Transport) Admitted() bool { return t.gate.open.Load() }
 // InstanceChanged must be called when Config.IsCurrent starts accepting a different instance of
 // node id. It closes connections to the old instance and unblocks waiting traffic.
 func (t *Transport) InstanceChanged(id string) {
-	t.closeLinks(func(l *link) bool { return l.peer.ID == id && l.stream != streamIntro && !t.isCurrent(l) })
+	t.links.closeIf(func(l *link) bool { return l.peer.ID == id && l.stream != streamIntro && !l.isCurrent() })
 	t.gate.update(false)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p := t.peers[id]; p != nil {
-		p.markReachable()
-	}
+	t.calls.ifKnown(id, (*peer).markReachable)
 }
 
 // Connect ensures that a call connection to member id is open.
 func (t *Transport) Connect(ctx context.Context, id string) error {
-	_, err := t.callerTo(ctx, id)
+	_, err := t.calls.callerTo(ctx, id)
 	return err
-}
-
-func (t *Transport) isCurrent(l *link) bool {
-	return t.cfg.Counts == nil || t.cfg.Counts(l.peer.ID, l.dir, l.instance)
 }

@@ -203,8 +203,8 @@ func TestIdleHandshakesAreEvicted(t *testing.T) {
 	wantClosed(t, loris[16])
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.handshaking) > 4 {
-		t.Errorf("%d connections in their handshake, want at most 4", len(n.handshaking))
+	if len(n.acceptor.handshaking) > 4 {
+		t.Errorf("%d connections in their handshake, want at most 4", len(n.acceptor.handshaking))
 	}
 }
 

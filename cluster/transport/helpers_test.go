@@ -217,7 +217,7 @@ func countLinks(n *Transport, match func(*link) bool) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	count := 0
-	for l := range n.links {
+	for l := range n.links.open {
 		if match(l) {
 			count++
 		}

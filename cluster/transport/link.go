@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"maps"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,11 +28,7 @@ func (l *link) Close() error {
 	if l.dead.Swap(true) {
 		return nil
 	}
-	l.t.mu.Lock()
-	_, registered := l.t.links[l]
-	delete(l.t.links, l)
-	last := registered && l.fromMember() && !l.t.hasInboundLocked(l.peer.ID)
-	l.t.mu.Unlock()
+	last := l.t.links.remove(l)
 	err := l.Conn.Close()
 	if last && l.t.cfg.Lost != nil {
 		l.t.cfg.Lost(l.peer.ID)
@@ -40,53 +38,85 @@ func (l *link) Close() error {
 
 // fromMember reports whether l is an inbound connection from a cluster member.
 func (l *link) fromMember() bool {
-	return l.dialed == "" && l.stream != streamIntro && !l.wrongDir && l.t.isCurrent(l)
+	return l.dialed == "" && l.stream != streamIntro && !l.wrongDir && l.isCurrent()
 }
 
-// addLink registers l, or returns a refusal if its handshake has become stale. If the Transport is
-// closed, addLink closes l and returns 0.
-func (t *Transport) addLink(l *link) Refusal {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if l.stream != streamIntro && t.self != l.self {
+// isCurrent reports whether the peer is the legitimate process of its node; see gate.go.
+func (l *link) isCurrent() bool {
+	return l.t.cfg.Counts == nil || l.t.cfg.Counts(l.peer.ID, l.dir, l.instance)
+}
+
+// linkRegistry tracks the established connections and limits the inbound ones.
+type linkRegistry struct {
+	node     *localNode
+	limits   *limits
+	raftOpen func() bool        // reports whether Raft streams are served; called with node.mu held
+	open     map[*link]struct{} // guarded by node.mu
+}
+
+// add registers l, or returns a refusal if its handshake has become stale. If the Transport is
+// closed, add closes l and returns 0.
+func (r *linkRegistry) add(l *link) Refusal {
+	r.node.mu.Lock()
+	defer r.node.mu.Unlock()
+	switch {
+	case l.stream != streamIntro && r.node.self != l.self:
 		return RefusedCluster
-	}
-	if l.stream == streamRaft && !t.isCurrent(l) {
+	case l.stream == streamRaft && !l.isCurrent():
 		return RefusedInstance
-	}
-	if l.dialed == "" {
-		if reason := t.admitLocked(l); reason != 0 {
-			return reason
-		}
-	}
-	if t.closed {
+	case l.dialed == "" && l.stream == streamRaft && !r.raftOpen():
+		return RefusedRaft
+	case l.dialed == "" && r.fullLocked(l.stream):
+		return RefusedFull
+	case r.node.closed:
 		l.dead.Store(true)
 		l.Conn.Close()
-		return 0
+	default:
+		r.open[l] = struct{}{}
 	}
-	t.links[l] = struct{}{}
 	return 0
 }
 
-// admitLocked applies the checks specific to inbound connections. t.mu must be held.
-func (t *Transport) admitLocked(l *link) Refusal {
-	if l.stream == streamRaft && (t.raft == nil || t.raft.closed()) {
-		return RefusedRaft
-	}
+// fullLocked reports whether another inbound stream of type s would exceed the limits.
+func (r *linkRegistry) fullLocked(s stream) bool {
 	accepted, intros := 0, 0
-	for other := range t.links {
-		if other.dialed == "" {
+	for l := range r.open {
+		if l.dialed == "" {
 			accepted++
-			if other.stream == streamIntro {
+			if l.stream == streamIntro {
 				intros++
 			}
 		}
 	}
 	// Non-members have a separate limit so that they cannot crowd out members.
-	if accepted >= t.limits.accepted || l.stream == streamIntro && intros >= t.limits.intros {
-		return RefusedFull
+	return accepted >= r.limits.accepted || s == streamIntro && intros >= r.limits.intros
+}
+
+// remove unregisters l and reports whether it was the last inbound connection from a member.
+func (r *linkRegistry) remove(l *link) bool {
+	r.node.mu.Lock()
+	defer r.node.mu.Unlock()
+	_, registered := r.open[l]
+	delete(r.open, l)
+	return registered && l.fromMember() && !r.hasInboundLocked(l.peer.ID)
+}
+
+func (r *linkRegistry) hasInboundLocked(id string) bool {
+	for l := range r.open {
+		if l.peer.ID == id && l.fromMember() {
+			return true
+		}
 	}
-	return 0
+	return false
+}
+
+func (r *linkRegistry) closeIf(match func(*link) bool) {
+	r.node.mu.Lock()
+	found := slices.DeleteFunc(slices.Collect(maps.Keys(r.open)), func(l *link) bool { return !match(l) })
+	r.node.mu.Unlock()
+	for _, l := range found {
+		l.Close()
+	}
 }
 
 // noteHandshake reports the address of a peer in the same cluster. If the peer has restarted, it
@@ -99,18 +129,14 @@ func (t *Transport) noteHandshake(l *link) {
 		t.warnDuplicateID(l)
 		return
 	}
-	t.mu.Lock()
-	if p := t.peers[l.peer.ID]; p != nil {
-		p.markReachable()
-	}
-	t.mu.Unlock()
-	if !t.isCurrent(l) {
+	t.calls.ifKnown(l.peer.ID, (*peer).markReachable)
+	if !l.isCurrent() {
 		if t.cfg.Newcomer != nil {
 			t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance)
 		}
 		return
 	}
-	t.closeLinks(func(o *link) bool {
+	t.links.closeIf(func(o *link) bool {
 		return o.dialed != "" && o.peer.ID == l.peer.ID && o.stream != streamIntro && o.instance != l.instance
 	})
 	if t.cfg.Learned != nil && l.peer.Addr != "" {
@@ -130,20 +156,6 @@ func (t *Transport) warnDuplicateID(l *link) {
 	if !skip {
 		t.log.Warn("a peer uses another node's ID; restart it with a new --node-id and an empty --data-dir",
 			"node", l.peer.ID, "address", l.peer.Addr)
-	}
-}
-
-func (t *Transport) closeLinks(match func(*link) bool) {
-	var found []*link
-	t.mu.Lock()
-	for l := range t.links {
-		if match(l) {
-			found = append(found, l)
-		}
-	}
-	t.mu.Unlock()
-	for _, l := range found {
-		l.Close()
 	}
 }
 

@@ -2,31 +2,43 @@ package transport
 
 import (
 	"errors"
-	"math"
 	"net"
+	"slices"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// accept accepts connections until the listener is closed.
-func (t *Transport) accept() {
+// acceptor accepts connections and limits how many are in their handshake.
+type acceptor struct {
+	node        *localNode
+	limits      *limits
+	log         hclog.Logger
+	listener    net.Listener
+	serve       func(net.Conn) // runs on its own goroutine and must call endHandshake
+	handshaking []net.Conn     // guarded by node.mu; oldest first
+}
+
+// run accepts connections until the listener is closed.
+func (a *acceptor) run() {
 	const maxBackoff = time.Second
 	backoff := 5 * time.Millisecond
 	for {
-		c, err := t.listener.Accept()
+		c, err := a.listener.Accept()
 		if err == nil {
 			backoff = 5 * time.Millisecond
-			t.startHandshake(rawconn.Wrap(c))
+			a.startHandshake(rawconn.Wrap(c))
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		// Probably out of file descriptors, so back off.
-		t.log.Error("cannot accept a connection on the Raft port", "error", err)
+		a.log.Error("cannot accept a connection on the Raft port", "error", err)
 		select {
-		case <-t.ctx.Done():
+		case <-a.node.ctx.Done():
 			return
 		case <-time.After(backoff):
 			backoff = min(2*backoff, maxBackoff)
@@ -36,61 +48,61 @@ func (t *Transport) accept() {
 
 // startHandshake starts serving an accepted connection. If too many handshakes are in flight, it
 // closes the oldest, which is unlikely to be a member: members finish in milliseconds.
-func (t *Transport) startHandshake(c net.Conn) {
-	t.mu.Lock()
+func (a *acceptor) startHandshake(c net.Conn) {
+	a.node.mu.Lock()
 	var oldest net.Conn
-	if len(t.handshaking) >= t.limits.handshakes {
-		age := uint64(math.MaxUint64)
-		for other, n := range t.handshaking {
-			if n < age {
-				oldest, age = other, n
-			}
-		}
-		delete(t.handshaking, oldest)
+	if len(a.handshaking) >= a.limits.handshakes {
+		oldest = a.handshaking[0]
+		a.handshaking = slices.Delete(a.handshaking, 0, 1)
 	}
-	t.handshakeSeq++
-	t.handshaking[c] = t.handshakeSeq
-	t.mu.Unlock()
+	a.handshaking = append(a.handshaking, c)
+	a.node.mu.Unlock()
 	if oldest != nil {
 		oldest.Close()
 	}
-	if !t.spawn(func() { t.serveConn(c) }) {
+	if !a.node.spawn(func() { a.serve(c) }) {
 		c.Close()
 	}
 }
 
-// serveConn performs the server handshake and then serves c.
-func (t *Transport) serveConn(c net.Conn) {
-	setSocketOptions(c, t.limits.unacked)
-	c.SetDeadline(time.Now().Add(t.limits.handshake))
-	accepted := c
-	c, err := t.serverTLS(c)
+// endHandshake stops counting c against the limit. It returns false if c was evicted.
+func (a *acceptor) endHandshake(c net.Conn) bool {
+	a.node.mu.Lock()
+	defer a.node.mu.Unlock()
+	i := slices.Index(a.handshaking, c)
+	if i >= 0 {
+		a.handshaking = slices.Delete(a.handshaking, i, i+1)
+	}
+	return i >= 0
+}
+
+// serveConn performs the server handshake and then serves the stream.
+func (t *Transport) serveConn(accepted net.Conn) {
+	setSocketOptions(accepted, t.limits.unacked)
+	accepted.SetDeadline(time.Now().Add(t.limits.handshake))
+	c, err := t.tls.server(accepted)
 	var h hello
 	if err == nil {
 		h, err = readHello(c)
 	}
 	if err != nil {
 		// Log at debug level so that unauthenticated peers cannot fill the disk. The connection
-		// counts against the handshake limit until reportTLSFailure returns.
+		// counts against the handshake limit until reportFailure returns.
 		t.log.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
-		t.reportTLSFailure(c, err)
+		t.tls.reportFailure(c, err)
 	}
-	t.mu.Lock()
-	_, kept := t.handshaking[accepted]
-	delete(t.handshaking, accepted)
-	self := t.self
-	t.mu.Unlock()
-	if err != nil || !kept {
+	if !t.acceptor.endHandshake(accepted) || err != nil {
 		c.Close()
 		return
 	}
-	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, wrongDir: !t.ownsDir(h.peer.ID, h.dir)}
+	self := t.Identity()
+	l := &link{Conn: c, t: t, stream: h.stream, peer: h.peer, instance: h.instance, self: self, dir: h.dir, wrongDir: !t.cfg.ownsDir(h.peer.ID, h.dir)}
 	reason := checkHello(h, self)
-	if reason == 0 && !t.certAllows(c, h.peer.ID) {
+	if reason == 0 && !t.tls.certAllows(c, h.peer.ID) {
 		reason = RefusedName
-		t.warn("rejected a peer that shows the certificate of another node", c, "node", h.peer.ID)
+		t.tls.warn("rejected a peer that shows the certificate of another node", c, "node", h.peer.ID)
 	}
-	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.certAllows(c, h.peer.ID) {
+	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.tls.certAllows(c, h.peer.ID) {
 		t.cfg.Claimed(h.peer)
 	}
 	if reason == 0 && l.wrongDir && l.stream == streamRaft {
@@ -99,13 +111,13 @@ func (t *Transport) serveConn(c net.Conn) {
 	if reason == 0 && l.stream == streamRaft && t.cfg.Newcomer != nil && !t.Admitted() {
 		t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance) // this process may need that peer's confirmation to be admitted
 	}
-	if reason == 0 && l.stream == streamRaft && !t.awaitAdmission(t.ctx, func() bool { return t.isCurrent(l) }) {
+	if reason == 0 && l.stream == streamRaft && !t.gate.wait(t.ctx, nil, t.limits.admission, l.isCurrent) {
 		reason = RefusedInstance
 	}
 	if reason == 0 {
-		reason = t.addLink(l)
+		reason = t.links.add(l)
 	}
-	a := helloReply{version: protocolVersion, refusal: reason, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.dir()}
+	a := helloReply{version: protocolVersion, refusal: reason, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir()}
 	msg, err := a.append(nil)
 	if err == nil {
 		_, err = c.Write(msg)
@@ -117,7 +129,14 @@ func (t *Transport) serveConn(c net.Conn) {
 	}
 	c.SetDeadline(time.Time{})
 	t.noteHandshake(l)
-	t.serve(l)
+	switch l.stream {
+	case streamRaft:
+		t.currentRaft().serve(l)
+	case streamFeed, streamForward:
+		t.serveFeed(l)
+	default:
+		t.serveCalls(l)
+	}
 }
 
 // checkHello validates a client's hello against this node's identity.
@@ -140,16 +159,4 @@ func checkHello(h hello, self Identity) Refusal {
 		return RefusedGroup
 	}
 	return 0
-}
-
-// serve dispatches an inbound connection by stream type.
-func (t *Transport) serve(l *link) {
-	switch l.stream {
-	case streamRaft:
-		t.currentRaft().serve(l)
-	case streamFeed, streamForward:
-		t.serveFeed(l)
-	default:
-		t.serveCalls(l)
-	}
 }

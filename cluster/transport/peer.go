@@ -8,9 +8,18 @@ import (
 	"time"
 )
 
+// callPool keeps one call connection per member and dials it on demand.
+type callPool struct {
+	node    *localNode
+	limits  *limits
+	resolve func(id string) (addr string, ok bool)
+	dial    func(context.Context, dialRequest) (*link, error)
+	peers   map[string]*peer // guarded by node.mu; by node ID
+}
+
 // peer holds the call connection to a member and the state of dialing it.
 type peer struct {
-	mu      sync.Mutex   // guards the fields below; acquired after Transport.mu
+	mu      sync.Mutex   // guards the fields below; acquired after localNode.mu
 	conn    *caller      // nil before the first dial
 	dialing *dialAttempt // dial in flight, or nil
 	failed  *dialAttempt // last dial, if it failed
@@ -48,37 +57,34 @@ func (p *peer) markReachable() {
 }
 
 // callerTo returns an open call connection to the member's current address, dialing if needed.
-func (t *Transport) callerTo(ctx context.Context, id string) (*caller, error) {
-	p, err := t.peer(id)
+func (cp *callPool) callerTo(ctx context.Context, id string) (*caller, error) {
+	p, err := cp.peer(id)
 	if err != nil {
 		return nil, notSent{err}
 	}
-	addr, ok := t.cfg.Resolve(id)
+	addr, ok := cp.resolve(id)
 	if !ok {
 		return nil, notSent{fmt.Errorf("node %s: %w", id, ErrUnknownPeer)}
 	}
-	c, a := t.connOrDial(p, id, addr)
+	c, a := cp.connOrDial(p, id, addr)
 	if c != nil {
 		return c, nil
 	}
 	select {
 	case <-a.done:
-		if a.err != nil {
-			return nil, a.err
-		}
-		return a.conn, nil
+		return a.conn, a.err
 	case <-ctx.Done():
 		return nil, notSent{fmt.Errorf("connecting to %s: %w", addr, ctx.Err())}
 	}
 }
 
 // openCaller is like callerTo but returns nil instead of dialing.
-func (t *Transport) openCaller(id string) *caller {
-	p, err := t.peer(id)
+func (cp *callPool) openCaller(id string) *caller {
+	p, err := cp.peer(id)
 	if err != nil {
 		return nil
 	}
-	addr, ok := t.cfg.Resolve(id)
+	addr, ok := cp.resolve(id)
 	if !ok {
 		return nil
 	}
@@ -90,29 +96,35 @@ func (t *Transport) openCaller(id string) *caller {
 	return nil
 }
 
-// Connected reports whether a call connection to member id is open.
-func (t *Transport) Connected(id string) bool { return t.openCaller(id) != nil }
-
 // peer returns the state for member id, creating it if needed.
-func (t *Transport) peer(id string) (*peer, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (cp *callPool) peer(id string) (*peer, error) {
+	cp.node.mu.Lock()
+	defer cp.node.mu.Unlock()
 	switch {
-	case t.closed:
+	case cp.node.closed:
 		return nil, ErrClosed
-	case id == t.self.ID:
+	case id == cp.node.self.ID:
 		return nil, ErrSelf
 	}
-	p := t.peers[id]
+	p := cp.peers[id]
 	if p == nil {
 		p = &peer{}
-		t.peers[id] = p
+		cp.peers[id] = p
 	}
 	return p, nil
 }
 
+// ifKnown calls f with node.mu held if the pool has state for member id.
+func (cp *callPool) ifKnown(id string, f func(*peer)) {
+	cp.node.mu.Lock()
+	defer cp.node.mu.Unlock()
+	if p := cp.peers[id]; p != nil {
+		f(p)
+	}
+}
+
 // connOrDial returns either the open connection or a dial to wait for.
-func (t *Transport) connOrDial(p *peer, id, addr string) (*caller, *dialAttempt) {
+func (cp *callPool) connOrDial(p *peer, id, addr string) (*caller, *dialAttempt) {
 	p.mu.Lock()
 	old := p.conn
 	if old != nil && old.link.dialed == addr && !old.closed() {
@@ -125,7 +137,7 @@ func (t *Transport) connOrDial(p *peer, id, addr string) (*caller, *dialAttempt)
 	if old != nil {
 		old.close()
 	}
-	if fresh && !t.spawn(func() { t.runDial(p, id, a) }) {
+	if fresh && !cp.node.spawn(func() { cp.runDial(p, id, a) }) {
 		p.finish(a, nil, notSent{ErrClosed}, 0)
 	}
 	return nil, a
@@ -145,13 +157,13 @@ func (p *peer) attemptLocked(addr string) (a *dialAttempt, fresh bool) {
 }
 
 // runDial runs on its own goroutine so that one caller's deadline does not affect the others.
-func (t *Transport) runDial(p *peer, id string, a *dialAttempt) {
-	l, err := t.dial(t.ctx, a.addr, streamCall, id)
+func (cp *callPool) runDial(p *peer, id string, a *dialAttempt) {
+	l, err := cp.dial(cp.node.ctx, dialRequest{addr: a.addr, stream: streamCall, receiver: id})
 	if err != nil {
-		p.finish(a, nil, err, t.limits.dialBackoff)
+		p.finish(a, nil, err, cp.limits.dialBackoff)
 		return
 	}
-	c, err := t.newCaller(l)
+	c, err := newCaller(l)
 	p.finish(a, c, err, 0)
 }
 
@@ -173,4 +185,19 @@ func (p *peer) finish(a *dialAttempt, c *caller, err error, backoff time.Duratio
 	}
 	a.conn, a.err = c, err
 	close(a.done)
+}
+
+// nextHandshake returns a channel that is closed by the next handshake with node id. It returns nil
+// if id is this node or the Transport is closed.
+func (cp *callPool) nextHandshake(id string) <-chan struct{} {
+	p, err := cp.peer(id)
+	if err != nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.reachable == nil {
+		p.reachable = make(chan struct{})
+	}
+	return p.reachable
 }

@@ -66,9 +66,6 @@ func (s *quiesceSet) begin(id string) chan struct{} {
 	if s.wake[id] != nil {
 		return nil
 	}
-	if s.wake == nil {
-		s.wake = make(map[string]chan struct{})
-	}
 	s.wake[id] = make(chan struct{})
 	s.count.Add(1)
 	return s.wake[id]
@@ -85,18 +82,15 @@ func (s *quiesceSet) end(id string, wake chan struct{}) {
 	}
 }
 
-// holdHeartbeat blocks while the pipeline to node id is quiesced.
-func (t *Transport) holdHeartbeat(id string, term uint64) error {
-	t.quiesced.mu.Lock()
-	wake := t.quiesced.wake[id]
-	t.quiesced.mu.Unlock()
-	if wake == nil {
-		return nil
+// wait blocks while the pipeline to node id is quiesced, and reports whether it was.
+func (s *quiesceSet) wait(id string) bool {
+	s.mu.Lock()
+	wake := s.wake[id]
+	s.mu.Unlock()
+	if wake != nil {
+		<-wake
 	}
-	if <-wake; !t.cfg.Replicates(id, term) {
-		return errDeposed
-	}
-	return nil
+	return wake != nil
 }
 
 // AppendEntries sends req, or quiesces if req has nothing new for the follower. After quiescing it

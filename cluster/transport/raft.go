@@ -82,18 +82,16 @@ func (r *raftTransport) LocalAddr() raft.ServerAddress {
 // AppendEntries waits for it; see awaitPeer.
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	r.prepare(req)
-	if isHeartbeat(req) {
-		if err := r.t.holdHeartbeat(string(id), req.Term); err != nil {
-			return err
-		}
+	if isHeartbeat(req) && r.t.quiesced.wait(string(id)) && !r.t.cfg.Replicates(string(id), req.Term) {
+		return errDeposed
 	}
 	for !r.t.muted.Load() {
-		reachable := r.t.nextHandshake(string(id))
+		reachable := r.t.calls.nextHandshake(string(id))
 		err := r.roundTrip(string(id), req, resp)
 		if err == nil {
 			r.appended(string(id), req, resp)
 		}
-		if err == nil || isHeartbeat(req) || !r.awaitPeer(failedAppend{string(id), req.Term, err, reachable}) {
+		if err == nil || isHeartbeat(req) || !r.awaitPeer(string(id), req.Term, err, reachable) {
 			return err
 		}
 	}
@@ -107,7 +105,7 @@ func (r *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 	if err != nil {
 		return nil, err
 	}
-	if p, err := r.t.peer(string(id)); err == nil && p.installed.Swap(0) != c.link.instance {
+	if p, err := r.t.calls.peer(string(id)); err == nil && p.installed.Swap(0) != c.link.instance {
 		r.t.partialSyncs.Add(1)
 	}
 	return r.newPipeline(c)
@@ -138,7 +136,7 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	}
 	if remote == nil && resp.Success {
 		r.stored(string(id), req.Term, req.LastLogIndex)
-		if p, err := r.t.peer(string(id)); err == nil {
+		if p, err := r.t.calls.peer(string(id)); err == nil {
 			p.installed.Store(c.link.instance)
 			r.t.fullSyncs.Add(1)
 		}
@@ -191,7 +189,7 @@ func (r *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 func (r *raftTransport) Close() error {
 	r.once.Do(func() { close(r.done) })
 	r.pool.close()
-	r.t.closeLinks(func(l *link) bool { return l.stream == streamRaft })
+	r.t.links.closeIf(func(l *link) bool { return l.stream == streamRaft })
 	return nil
 }
 

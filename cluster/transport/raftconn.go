@@ -38,7 +38,7 @@ func (r *raftTransport) dial(id string) (*raftConn, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.t.ctx, r.t.limits.rpc)
 	defer cancel()
-	l, err := r.t.dial(ctx, addr, streamRaft, id)
+	l, err := r.t.dial(ctx, dialRequest{addr: addr, stream: streamRaft, receiver: id})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (r *raftTransport) getConn(id string) (*raftConn, error) {
 func (c *raftConn) usable() bool {
 	t := c.r.t
 	addr, ok := t.cfg.Resolve(c.id)
-	return ok && addr == c.link.dialed && !c.link.dead.Load() && t.ownsDir(c.id, c.link.dir)
+	return ok && addr == c.link.dialed && !c.link.dead.Load() && t.cfg.ownsDir(c.id, c.link.dir)
 }
 
 // roundTrip sends req and decodes the response into resp.

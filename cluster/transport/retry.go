@@ -13,44 +13,21 @@ import (
 // here and is resent after the next handshake with the peer. A handshake happens when the peer
 // dials us or a heartbeat, whose backoff is short, gets through.
 
-// failedAppend describes an AppendEntries that failed.
-type failedAppend struct {
-	id        string
-	term      uint64
-	err       error
-	reachable <-chan struct{} // closed by the first handshake with the peer after the request began
-}
-
-// nextHandshake returns a channel that is closed by the next handshake with node id. It returns nil
-// if id is this node or the Transport is closed.
-func (t *Transport) nextHandshake(id string) <-chan struct{} {
-	p, err := t.peer(id)
-	if err != nil {
-		return nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.reachable == nil {
-		p.reachable = make(chan struct{})
-	}
-	return p.reachable
-}
-
-// awaitPeer blocks until the request should be retried. It returns false if the request may have
-// been sent, or if this node has lost leadership, is muted, is shutting down or has removed the
-// peer.
-func (r *raftTransport) awaitPeer(a failedAppend) bool {
+// awaitPeer blocks until a request that failed with err should be retried; reachable comes from
+// nextHandshake, called before the request. It returns false if the request may have been sent, or
+// if this node has lost leadership, is muted, is shutting down or has removed the peer.
+func (r *raftTransport) awaitPeer(id string, term uint64, err error, reachable <-chan struct{}) bool {
 	const pollInterval = 50 * time.Millisecond
-	if !errors.Is(a.err, ErrNotSent) && !errors.Is(a.err, ErrUnknownPeer) || r.t.cfg.Replicates == nil {
+	if !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrUnknownPeer) || r.t.cfg.Replicates == nil {
 		return false
 	}
 	retry := time.NewTimer(r.t.limits.appendRetry)
 	defer retry.Stop()
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	for !r.closed() && !r.t.muted.Load() && r.t.cfg.Replicates(a.id, a.term) {
+	for !r.closed() && !r.t.muted.Load() && r.t.cfg.Replicates(id, term) {
 		select {
-		case <-a.reachable:
+		case <-reachable:
 			return true
 		case <-retry.C:
 			return true

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,9 +9,11 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 )
 
@@ -41,13 +44,20 @@ func socket(c net.Conn) net.Conn {
 	return c
 }
 
-// serverTLS performs the server TLS handshake if TLS is enabled. It returns a non-nil connection
-// even on error.
-func (t *Transport) serverTLS(c net.Conn) (net.Conn, error) {
-	if t.cfg.TLS == nil {
+// tlsLayer secures connections and diagnoses TLS failures.
+type tlsLayer struct {
+	ctx    context.Context // aborts handshakes
+	cfg    *TLS            // nil if TLS is disabled, in which case connections pass through unchanged
+	log    hclog.Logger
+	warned sync.Map // message -> *rate.Sometimes; see warn
+}
+
+// server performs the server TLS handshake. It returns a non-nil connection even on error.
+func (t *tlsLayer) server(c net.Conn) (net.Conn, error) {
+	if t.cfg == nil {
 		return c, nil
 	}
-	s := tls.Server(c, t.cfg.TLS.Accept())
+	s := tls.Server(c, t.cfg.Accept())
 	if err := s.HandshakeContext(t.ctx); err != nil {
 		return c, tlsError{err}
 	}
@@ -59,25 +69,25 @@ type tlsError struct{ error }
 
 func (e tlsError) Unwrap() error { return e.error }
 
-// clientTLS performs the client TLS handshake if TLS is enabled. receiver and secure are as in
-// dialRequest.
-func (t *Transport) clientTLS(c net.Conn, addr, receiver string, secure func(host string) *tls.Config) (net.Conn, error) {
-	if t.cfg.TLS == nil {
+// client performs the client TLS handshake. self supplies the identity for a HandshakeError.
+func (t *tlsLayer) client(c net.Conn, r dialRequest, self func() Identity) (net.Conn, error) {
+	if t.cfg == nil {
 		return c, nil
 	}
+	addr, _ := unpin(r.addr)
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
-	if secure == nil {
-		secure = t.cfg.TLS.Dial
+	if r.secure == nil {
+		r.secure = t.cfg.Dial
 	}
-	s := tls.Client(c, secure(host))
+	s := tls.Client(c, r.secure(host))
 	err = s.HandshakeContext(t.ctx)
 	if err == nil {
 		return secureConn{s}, nil
 	}
-	refused := &HandshakeError{Addr: addr, WantID: receiver, Self: t.Identity(), Cause: err}
+	refused := &HandshakeError{Addr: addr, WantID: r.receiver, Self: self(), Cause: err}
 	var header tls.RecordHeaderError
 	var op *net.OpError
 	remote := remoteTLSAlert(err)
@@ -106,30 +116,30 @@ func remoteTLSAlert(err error) error {
 }
 
 // certAllows reports whether the peer's certificate, if any, is valid for node id.
-func (t *Transport) certAllows(c net.Conn, id string) bool {
+func (t *tlsLayer) certAllows(c net.Conn, id string) bool {
 	s, ok := c.(secureConn)
 	if !ok {
 		return true
 	}
-	named := t.cfg.TLS.NodeOf(s.ConnectionState().PeerCertificates[0])
+	named := t.cfg.NodeOf(s.ConnectionState().PeerCertificates[0])
 	return named == "" || named == id
 }
 
 // isTLS reports whether head starts a TLS handshake record.
 func isTLS(head []byte) bool { return len(head) > 1 && head[0] == 0x16 && head[1] == 0x03 }
 
-// reportTLSFailure logs a failed inbound handshake that was caused by TLS. If only one side uses
+// reportFailure logs a failed inbound handshake that was caused by TLS. If only one side uses
 // TLS, it also notifies the peer.
-func (t *Transport) reportTLSFailure(c net.Conn, err error) {
+func (t *tlsLayer) reportFailure(c net.Conn, err error) {
 	var header tls.RecordHeaderError
 	var failed tlsError
 	switch {
 	case errors.Is(err, errTLS):
 		t.warn("a TLS client tried to connect to the Raft port, but this node does not use TLS; set --tls-cert-file on all nodes or on none", c)
-		t.refuseInPlaintext(c, RefusedTLS)
+		refuseInPlaintext(c, RefusedTLS)
 	case errors.As(err, &header) && strings.HasPrefix(magic, string(header.RecordHeader[:])):
 		t.warn("a node without TLS tried to connect to the Raft port, but this node requires TLS; set --tls-cert-file on all nodes or on none", c)
-		t.refuseInPlaintext(c, RefusedNoTLS)
+		refuseInPlaintext(c, RefusedNoTLS)
 	case errors.As(err, &header):
 		t.warn("rejected a plaintext connection with an unknown protocol on the Raft port", c)
 	case errors.As(err, &failed) && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !isTimeout(err) && t.ctx.Err() == nil:
@@ -144,13 +154,10 @@ func isTimeout(err error) bool {
 
 // refuseInPlaintext sends a refusal that reveals nothing about this node. It then drains the input,
 // because closing a socket with unread data could lose the refusal.
-func (t *Transport) refuseInPlaintext(c net.Conn, reason Refusal) {
+func refuseInPlaintext(c net.Conn, reason Refusal) {
 	const maxDrain, timeout = 64 << 10, 200 * time.Millisecond
 	a := helloReply{version: protocolVersion, refusal: reason}
-	msg, err := a.append(nil)
-	if err != nil {
-		return
-	}
+	msg, _ := a.append(nil) // fails only on long strings, and a has none
 	c.SetDeadline(time.Now().Add(timeout))
 	if _, err := c.Write(msg); err != nil {
 		return
@@ -161,7 +168,7 @@ func (t *Transport) refuseInPlaintext(c net.Conn, reason Refusal) {
 }
 
 // warn logs msg at most once a minute, because unauthenticated peers can trigger it.
-func (t *Transport) warn(msg string, c net.Conn, args ...any) {
+func (t *tlsLayer) warn(msg string, c net.Conn, args ...any) {
 	limiter, _ := t.warned.LoadOrStore(msg, &rate.Sometimes{Interval: time.Minute})
 	limiter.(*rate.Sometimes).Do(func() { t.log.Warn(msg, append([]any{"remote", c.RemoteAddr()}, args...)...) })
 }

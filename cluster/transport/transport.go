@@ -9,6 +9,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -105,38 +106,53 @@ type Config struct {
 	Logger hclog.Logger
 }
 
+func (c *Config) dir() string {
+	if c.Dir == nil {
+		return ""
+	}
+	return c.Dir()
+}
+
+// ownsDir calls OwnsDir. Older versions send no directory and are accepted.
+func (c *Config) ownsDir(id, dir string) bool {
+	return c.Fits == nil || dir == "" || c.Fits(id, dir)
+}
+
 // Transport is a node's endpoint for all node-to-node traffic. It is safe for concurrent use.
 type Transport struct {
+	localNode
 	cfg          Config
 	log          hclog.Logger
-	listener     net.Listener
 	advertise    string
 	instance     uint64 // random per process, so that peers notice a restart
 	limits       limits
+	acceptor     acceptor
+	tls          tlsLayer
+	links        linkRegistry
+	calls        callPool
 	handlers     [256]atomic.Pointer[registration]
 	feeds        [streamForward + 1]atomic.Pointer[func(*Feed)]
 	gate         *gate       // see Admit
 	muted        atomic.Bool // see Mute
 	abstains     atomic.Bool // see Abstain
-	warned       sync.Map    // message -> *rate.Sometimes; see warn
 	start        sync.Once
 	quiesced     quiesceSet
 	fullSyncs    atomic.Int64 // see Syncs
 	partialSyncs atomic.Int64
+	warnedDirs   map[string]bool // guarded by mu; data directories reported by warnDuplicateID
+	raft         *raftTransport  // guarded by mu; nil until Raft is called
+}
 
+// localNode is the identity and lifetime that the parts of a Transport share. Its mutex also guards
+// their tables, so that no connection is registered after Close or under a stale identity.
+type localNode struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // goroutines started by spawn
 
-	mu           sync.Mutex // guards the fields below
-	self         Identity
-	closed       bool
-	links        map[*link]struct{}  // established connections
-	handshaking  map[net.Conn]uint64 // inbound connections in their handshake, with sequence numbers
-	handshakeSeq uint64              // last sequence number issued
-	peers        map[string]*peer    // by node ID
-	warnedDirs   map[string]bool     // data directories already reported by warnDuplicateID
-	raft         *raftTransport      // nil until Raft is called
+	mu     sync.Mutex // guards the fields below
+	self   Identity
+	closed bool
 }
 
 // limits holds timeouts and connection limits. Tests lower them.
@@ -193,19 +209,20 @@ func New(cfg Config) (*Transport, error) {
 		}
 	}
 	t := &Transport{
-		cfg: cfg, log: cfg.Logger, gate: newGate(!cfg.Gated), listener: ln, advertise: cfg.Advertise, limits: defaultLimits(), self: cfg.Self,
-		links: map[*link]struct{}{}, handshaking: map[net.Conn]uint64{}, peers: map[string]*peer{}, warnedDirs: map[string]bool{},
+		localNode: localNode{self: cfg.Self}, cfg: cfg, log: cmp.Or(cfg.Logger, hclog.NewNullLogger()),
+		gate: newGate(!cfg.Gated), limits: defaultLimits(), warnedDirs: map[string]bool{},
 	}
-	if t.log == nil {
-		t.log = hclog.NewNullLogger()
-	}
-	if t.advertise == "" {
-		t.advertise = ln.Addr().String()
-	}
+	t.advertise = cmp.Or(cfg.Advertise, ln.Addr().String())
+	t.quiesced.wake = map[string]chan struct{}{}
 	var seed [8]byte
 	rand.Read(seed[:]) // crypto/rand never fails
 	t.instance = binary.LittleEndian.Uint64(seed[:])
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	node, raftOpen := &t.localNode, func() bool { return t.raft != nil && !t.raft.closed() }
+	t.acceptor = acceptor{node: node, limits: &t.limits, log: t.log, listener: ln, serve: t.serveConn}
+	t.tls = tlsLayer{ctx: t.ctx, cfg: cfg.TLS, log: t.log}
+	t.links = linkRegistry{node: node, limits: &t.limits, raftOpen: raftOpen, open: map[*link]struct{}{}}
+	t.calls = callPool{node: node, limits: &t.limits, resolve: cfg.Resolve, dial: t.dial, peers: map[string]*peer{}}
 	return t, nil
 }
 
@@ -222,19 +239,7 @@ func listen(cfg Config) (net.Listener, error) {
 }
 
 // Start starts accepting connections.
-func (t *Transport) Start() { t.start.Do(func() { t.spawn(t.accept) }) }
-
-func (t *Transport) dir() string {
-	if t.cfg.Dir == nil {
-		return ""
-	}
-	return t.cfg.Dir()
-}
-
-// ownsDir calls Config.OwnsDir. Older versions send no directory and are accepted.
-func (t *Transport) ownsDir(id, dir string) bool {
-	return t.cfg.Fits == nil || dir == "" || t.cfg.Fits(id, dir)
-}
+func (t *Transport) Start() { t.start.Do(func() { t.spawn(t.acceptor.run) }) }
 
 // Addr returns this node's advertised address.
 func (t *Transport) Addr() string { return t.advertise }
@@ -251,11 +256,11 @@ func (t *Transport) Identity() Identity {
 func (t *Transport) SetIdentity(self Identity) {
 	t.mu.Lock()
 	t.self = self
-	for _, p := range t.peers {
+	for _, p := range t.calls.peers {
 		p.resetBackoff()
 	}
 	t.mu.Unlock()
-	t.closeLinks(func(l *link) bool { return l.stream != streamIntro && l.self != self })
+	t.links.closeIf(func(l *link) bool { return l.stream != streamIntro && l.self != self })
 }
 
 // HasInbound reports whether member id has a connection open to this node. A leader keeps one open
@@ -263,16 +268,7 @@ func (t *Transport) SetIdentity(self Identity) {
 func (t *Transport) Linked(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.hasInboundLocked(id)
-}
-
-func (t *Transport) hasInboundLocked(id string) bool {
-	for l := range t.links {
-		if l.peer.ID == id && l.fromMember() {
-			return true
-		}
-	}
-	return false
+	return t.links.hasInboundLocked(id)
 }
 
 // Refuses reports whether every IP address of node id refuses connections. That cannot happen while
@@ -307,12 +303,8 @@ func (t *Transport) Refuses(ctx context.Context, id string) bool {
 // Drop closes the outbound connections to node id, so that the next message redials. It is not
 // needed when Resolve returns a new address.
 func (t *Transport) Drop(id string) {
-	t.mu.Lock()
-	if p := t.peers[id]; p != nil {
-		p.resetBackoff()
-	}
-	t.mu.Unlock()
-	t.closeLinks(func(l *link) bool { return l.dialed != "" && l.peer.ID == id && l.stream != streamIntro })
+	t.calls.ifKnown(id, (*peer).resetBackoff)
+	t.links.closeIf(func(l *link) bool { return l.dialed != "" && l.peer.ID == id && l.stream != streamIntro })
 }
 
 // Close closes the listener, all connections and the Raft transport, and waits for all goroutines
@@ -326,27 +318,27 @@ func (t *Transport) Close() error {
 	}
 	t.closed = true
 	r := t.raft
-	for c := range t.handshaking {
+	for _, c := range t.acceptor.handshaking {
 		c.Close()
 	}
 	t.mu.Unlock()
 	t.cancel()
-	err := t.listener.Close()
+	err := t.acceptor.listener.Close()
 	if r != nil {
 		r.Close()
 	}
-	t.closeLinks(func(*link) bool { return true })
+	t.links.closeIf(func(*link) bool { return true })
 	t.wg.Wait()
 	return err
 }
 
 // spawn runs f on a goroutine that Close waits for. After Close it returns false without running f.
-func (t *Transport) spawn(f func()) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
+func (n *localNode) spawn(f func()) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
 		return false
 	}
-	t.wg.Go(f)
+	n.wg.Go(f)
 	return true
 }
