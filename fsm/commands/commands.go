@@ -87,7 +87,8 @@ func from(version uint64, list []Command) []Command {
 	return list
 }
 
-// helpSubcommand declares the HELP subcommand of a container.
+// helpSubcommand declares the HELP subcommand of a container. Its reply quotes the Syntax and Summary
+// of every subcommand, and scripts can call it, so changing those texts requires a cluster version.
 func helpSubcommand(group spec.Group, since string) Command {
 	return Command{Command: spec.Command{
 		Name: "HELP", Group: group, Flags: spec.Loading | spec.Stale,

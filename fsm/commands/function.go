@@ -98,7 +98,7 @@ var declFunctionDump = Command{
 	Command: spec.Command{
 		Name: "DUMP", Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Since: "7.0.0", Cost: "O(N) with N the length of all libraries.",
-		Summary: "Serializes all libraries in Redis's format, for FUNCTION RESTORE on RaftKV or Redis.",
+		Summary: "Returns all libraries in Redis's serialized form, for FUNCTION RESTORE here or in Redis.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
@@ -141,7 +141,7 @@ var declFunctionKill = Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "7.0.0", Cost: "O(1)",
-		Summary: "Always replies NOTBUSY, because long-running functions are stopped automatically.",
+		Summary: "Says that no function runs: one that takes too long ends by itself.",
 	},
 	Plain: func(Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
@@ -237,7 +237,7 @@ var declFunctionLoad = Command{
 		Name: "LOAD", Syntax: "[REPLACE] function-code",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the code.",
-		Summary: "Loads a function library.",
+		Summary: "Keeps a library of functions.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		replace := false
@@ -268,7 +268,7 @@ var declFunctionRestore = Command{
 		Name: "RESTORE", Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the libraries.",
-		Summary: "Loads libraries from a FUNCTION DUMP payload of RaftKV or Redis.",
+		Summary: "Loads the libraries in the reply of a FUNCTION DUMP, also of Redis.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		policy := restoreAppend
@@ -312,7 +312,7 @@ var declFunctionStats = Command{
 		Name: "STATS", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy, Unmarked: true,
 		Tips:  []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 		Since: "7.0.0", Cost: "O(1)",
-		Summary: "Returns the number of libraries and functions.",
+		Summary: "Says how many libraries and functions there are.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {

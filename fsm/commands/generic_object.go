@@ -58,7 +58,7 @@ func encoding(v *keyspace.View, e keyspace.Entry) string {
 }
 
 var declObjectFreq = Command{
-	Command: objectSpec("FREQ", "4.0.0", "Returns a key's logarithmic access frequency. Requires an LFU maxmemory-policy."),
+	Command: objectSpec("FREQ", "4.0.0", "Returns how often a key is used, on a logarithmic scale, if maxmemory-policy is an LFU one."),
 	Read:    cmdObjectFreq,
 }
 
@@ -80,7 +80,7 @@ func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
 var declObjectHelp = helpSubcommand(spec.Generic, "6.2.0")
 
 var declObjectIdleTime = Command{
-	Command: objectSpec("IDLETIME", "2.2.3", "Returns the seconds since a key was last accessed under an LRU maxmemory-policy, otherwise 0."),
+	Command: objectSpec("IDLETIME", "2.2.3", "Returns for how many seconds a key was not used, if maxmemory-policy is an LRU one, otherwise 0."),
 	Read:    cmdObjectIdleTime,
 }
 

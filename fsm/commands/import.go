@@ -28,14 +28,14 @@ func importCommands() []Command {
 		From: feature.Import,
 		Sub: []Command{
 			own("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
-				"Import step that deletes the keys with a prefix from the given slots and databases."),
-			own("CLOSE", "name [owner]", 0, "Ends an import, finished or not. Clients can write again once no import remains."),
+				"As a step of an import, removes the keys with a prefix from some slots of some databases."),
+			own("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
 			helpSubcommand(spec.RaftGroup, "7.2.0"),
-			own("LIST", "", 0, "Lists the open imports and their positions."),
+			own("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
 			own("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
-				"Starts or takes over an import. Unless SHARED, it rejects other writes and requires an empty cluster or FORCE."),
+				"Begins an import, or takes it over. Unless it is shared, it has other writes refused, and needs an empty cluster or FORCE."),
 			own("RUN", "name owner step position commands", spec.DenyOOM,
-				"Import step that runs commands and records the new position, exactly once."),
+				"As a step of an import, runs commands and stores the position behind them, exactly once."),
 		},
 	}}
 }

@@ -114,7 +114,7 @@ var declScriptDebug = Command{
 		Name: "DEBUG", Syntax: "<YES | SYNC | NO>",
 		Group: spec.Scripting, Flags: spec.NoScript,
 		Since: "3.2.0", Cost: "O(1)",
-		Summary: "Accepts only NO, because script debugging is not supported.",
+		Summary: "Says that there is no debugger.",
 	},
 	Plain: func(args Args, w *resp.Writer) error {
 		switch {
@@ -134,7 +134,7 @@ var declScriptExists = Command{
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Tips:  []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
 		Since: "2.6.0", Cost: "O(N) with N the number of scripts to look for.",
-		Summary: "Reports which scripts are cached.",
+		Summary: "Says which scripts the cluster knows.",
 	},
 	Reads: true,
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
@@ -152,7 +152,7 @@ var declScriptFlush = Command{
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the number of known scripts.",
-		Summary: "Removes all scripts from the cache.",
+		Summary: "Forgets all scripts.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		if len(args) > 3 || len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
@@ -171,7 +171,7 @@ var declScriptKill = Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "2.6.0", Cost: "O(1)",
-		Summary: "Always replies NOTBUSY, because long-running scripts are stopped automatically.",
+		Summary: "Says that no script runs: one that takes too long ends by itself.",
 	},
 	Plain: func(Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
@@ -184,7 +184,7 @@ var declScriptLoad = Command{
 		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
 		Tips:  []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		Since: "2.6.0", Cost: "O(N) with N the length of the script.",
-		Summary: "Caches a script for EVALSHA until SCRIPT FLUSH.",
+		Summary: "Keeps a script for EVALSHA until SCRIPT FLUSH.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		s, err := c.Known.Load(args[2])

@@ -90,7 +90,7 @@ var declMemoryUsage = Command{
 		Name: "USAGE", Syntax: "key [SAMPLES count]",
 		Group: spec.Server, Keys: []spec.KeySpec{spec.KeyAt(2, spec.RO)},
 		Since: "4.0.0", Cost: "O(1)",
-		Summary: "Estimates the memory used by a key and its value.",
+		Summary: "Estimates how much memory a key and its value take.",
 	},
 	Read: cmdMemoryUsage,
 }
