@@ -116,7 +116,7 @@ func (n *Node) AwaitHolders(index uint64, want int, notify func()) (stop func())
 // QueryReplicaAcks is like ReplicaAcks but works on any node. The leader waits briefly for the count to reach
 // want.
 func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
-	return n.acks.Query(ctx, write.AckRequest{index, want})
+	return n.acks.Query(ctx, write.AckRequest{Index: index, Want: want})
 }
 
 // Join adds a node at an operator's request.

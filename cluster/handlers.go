@@ -78,7 +78,7 @@ func (n *Node) registerRepairHandlers() {
 	rpc.Handle(n.trans, rpc.KindAudit, false, func(ctx context.Context, _ *struct{}) (any, error) { return n.auditor.HandleAudit(ctx) })
 	rpc.Handle(n.trans, rpc.KindDigest, false, func(ctx context.Context, r *repair.DigestRequest) (any, error) {
 		sum, err := n.auditor.Digest(ctx, *r)
-		return repair.DigestReply{fsm.DigestForm, sum}, err
+		return repair.DigestReply{Form: fsm.DigestForm, Sum: sum}, err
 	})
 	rpc.Handle(n.trans, rpc.KindAuditResult, false, func(_ context.Context, r *audit.Ruling) (any, error) { return struct{}{}, n.auditor.ApplyResult(*r) })
 	rpc.Handle(n.trans, rpc.KindRebuild, false, func(ctx context.Context, _ *struct{}) (any, error) { return struct{}{}, n.rebuilder.RebuildSelf(ctx) })

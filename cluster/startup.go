@@ -34,16 +34,14 @@ func (n *Node) Scout(ctx context.Context) {
 // pollHints polls one member. It starts quickly because an election may be in progress.
 func (n *Node) pollHints(ctx context.Context, id string) {
 	const minBackoff, maxBackoff = 5 * time.Millisecond, 100 * time.Millisecond
-	for backoff := minBackoff; ctx.Err() == nil && n.canCatchUp(); backoff = min(2*backoff, maxBackoff) {
+	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+		// A removed or diverged node cannot catch up, so it keeps using the ACLs that it has.
+		if n.state.Identity().State == datadir.Left || !n.Loading() && n.divergence.IsDiverged() {
+			return
+		}
 		n.hints.Refresh(ctx, n.trans, id, n.peers.Liveness.RecordHint)
 		task.Sleep(ctx, backoff)
 	}
-}
-
-// canCatchUp reports whether waiting for the leader can bring this node up to date. A removed or
-// diverged node cannot catch up, and uses the ACLs that it has.
-func (n *Node) canCatchUp() bool {
-	return n.state.Identity().State != datadir.Left && (n.Loading() || !n.divergence.IsDiverged())
 }
 
 // handleLeaderHint returns a hint if this node is the leader and the caller is a member.

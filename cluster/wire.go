@@ -109,7 +109,11 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	n.peers = &peer.Monitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
 		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
-		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State, DropFeeds: n.dropFeeds,
+		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
+		DropFeeds: func(gone func(id string) bool) {
+			n.proposalForwarder.Leader.Drop(gone)
+			n.publisher.hub.Drop(gone)
+		},
 	}
 	n.eventLog = &peer.EventLog{
 		State: n.state, Tasks: n.tasks, Log: n.log, Timing: n.timing, Leadership: n.leadership, Peers: n.peers,
@@ -255,10 +259,4 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		retryEntry: n.cfg.RetryEntry, segmentSize: n.cfg.segmentSize, applier: applier, disk: n.disk,
 		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms,
 	}
-}
-
-// DropFeeds releases the blocked commands and subscriptions held on behalf of dead nodes.
-func (n *Node) dropFeeds(gone func(id string) bool) {
-	n.proposalForwarder.Leader.Drop(gone)
-	n.publisher.hub.Drop(gone)
 }
