@@ -12,38 +12,38 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// What HTTP, other nodes and metrics ask the server.
+// This file is the server's API for HTTP, peers and metrics.
 
-// NewLocal returns a Local, which runs commands for HTTP.
+// NewLocal returns an executor for commands that arrive over HTTP.
 func (s *Server) NewLocal() *session.Local { return s.shared.NewLocal() }
 
-// RunForwarded runs a command that a client sent to another node, see session.Shared.
+// RunForwarded runs a command forwarded by another node; see [session.Shared.RunForwarded].
 func (s *Server) RunForwarded(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 	return s.shared.RunForwarded(ctx, c, args)
 }
 
-// Deliver hands published messages to this node's clients, and sets Receivers.
+// Deliver sends published messages to this node's subscribers and sets each message's Receivers.
 func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 
-// Listening says whether any client of this node has subscribed to anything.
+// Listening reports whether this node has any subscribers.
 func (s *Server) Listening() bool { return s.shared.PubSub.Clients() > 0 }
 
-// Authenticate says which login is right, if any. An HTTP token can be read as more than one.
-// If none is right, ACL LOG gets the first one's name if there is such a user, else the last
-// one's: the first name may be the beginning of a password.
+// Authenticate returns the user of the first valid login. An HTTP token can be parsed into several
+// candidate logins. On failure, ACL LOG records the first candidate's name only if that user
+// exists, and otherwise the last candidate's, because the first name may be part of a password.
 func (s *Server) Authenticate(client string, logins ...system.Login) (user string, ok bool) {
 	s.shared.AwaitUsers()
-	if user, ok = s.login(logins); !ok && s.shared.LatestUsers(s.shared.Stopping) {
+	if user, ok = s.login(logins); !ok && s.shared.Auth.SyncUsers(s.shared.Stopping) {
 		user, ok = s.login(logins)
 	}
 	if ok {
 		return user, true
 	}
-	meant := logins[0].User
-	if s.shared.Users.Table().Get(meant) == nil {
-		meant = logins[len(logins)-1].User
+	name := logins[0].User
+	if s.shared.Users.Table().Get(name) == nil {
+		name = logins[len(logins)-1].User
 	}
-	s.shared.LogDenial(acl.Entry{Reason: acl.DeniedAuth, Object: "HTTP", User: meant, Client: "addr=" + client + " http"})
+	s.shared.Auth.LogDenial(acl.Entry{Reason: acl.DeniedAuth, Object: "HTTP", User: name, Client: "addr=" + client + " http"})
 	return "", false
 }
 
@@ -56,53 +56,53 @@ func (s *Server) login(logins []system.Login) (user string, ok bool) {
 	return "", false
 }
 
-// Open says whether clients need no password. They are the default user then.
+// Open reports whether clients may act as the default user without a password.
 func (s *Server) Open() bool {
 	s.shared.AwaitUsers()
 	return s.shared.Users.Table().Default().Open()
 }
 
-// Permits says whether a user may run a command line, without running it; the error is
-// Redis's.
+// Permits returns Redis's permission error if user may not run the command line. It does not run
+// the command.
 func (s *Server) Permits(user string, words ...string) error {
 	args := make([][]byte, len(words))
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	err := s.shared.Permits(user, args)
-	if err != nil && s.shared.LatestUsers(s.shared.Stopping) {
-		err = s.shared.Permits(user, args)
+	err := s.shared.Auth.Check(user, args)
+	if err != nil && s.shared.Auth.SyncUsers(s.shared.Stopping) {
+		err = s.shared.Auth.Check(user, args)
 	}
 	return err
 }
 
-// Connections returns how many clients are connected now, and how many were
-// accepted and refused since the start.
+// Connections returns the number of open client connections, and the totals accepted and rejected
+// since startup.
 func (s *Server) Connections() (open, accepted, rejected int64) {
 	return int64(s.shared.Clients.Len()), s.shared.Stats.Connections.Load(), s.shared.Stats.Rejected.Load()
 }
 
-// DescribeClient identifies a connection for the log: its id, and its address, name and user if it is
-// still open.
+// DescribeClient identifies a connection in the log by its ID and, if it is still open, its
+// address, name and user.
 func (s *Server) DescribeClient(id int64) string {
 	c, ok := s.shared.Clients.Get(id)
 	if !ok {
 		return fmt.Sprintf("id=%d (HTTP, or disconnected)", id)
 	}
 	user := ""
-	if account := c.Client.Account(); account != nil {
+	if account := c.Account(); account != nil {
 		user = account.Name
 	}
 	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", id, c.Addr(), c.Name(), user)
 }
 
-// Calls calls fn for each command that was ever run, with its lower-case name and
-// how often, since the start. Subcommands count for their container.
+// Calls calls fn with the lower-case name and call count of every command run since startup.
+// Subcommands count toward their container.
 func (s *Server) Calls(fn func(name string, calls int64)) { s.shared.Stats.Calls(fn) }
 
-// Commands returns the declarations of all commands, those of data included,
-// ordered by name. The caller must not change them.
+// Commands returns the declarations of all session and data commands, sorted by name. The caller
+// must not modify them.
 func (s *Server) Commands() []spec.Command { return s.shared.Catalog.All }
 
-// Evictor chooses the keys that make room for others.
+// Evictor returns the evictor that picks keys to evict at maxmemory.
 func (s *Server) Evictor() *eviction.Evictor { return s.shared.Evictor }

@@ -324,12 +324,12 @@ func TestBlockedClientKeepsNoMemory(t *testing.T) {
 	c, other := s.dial(), s.dial()
 	other.roundTrip("CONFIG SET maxmemory 1mb\r\n", "+OK\r\n")
 	s.blocks(c, "BLMOVE k "+strings.Repeat("l", 1000)+" LEFT LEFT 0\r\n")
-	if n := s.shared.Reserved(); n != 0 {
+	if n := s.shared.Admission.Reserved(); n != 0 {
 		t.Errorf("%d bytes are reserved", n)
 	}
 	other.roundTrip("RPUSH k a\r\n", ":1\r\n")
 	c.expect("$1\r\na\r\n")
-	if n := s.shared.Reserved(); n != 0 {
+	if n := s.shared.Admission.Reserved(); n != 0 {
 		t.Errorf("%d bytes are reserved afterwards", n)
 	}
 }

@@ -114,8 +114,8 @@ func TestKeysInSlotIsLinearizable(t *testing.T) {
 func TestNodesOfNoMember(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.NodeID = "node9" })
 	s.fake.set(func(f *fake) { f.self = false })
-	until(t, "the listener", func() bool { return s.listening().Port != 0 })
-	if got := nodeLines(t, s)[nodeName("node9")]; len(got) == 0 || got[0] != fmt.Sprintf(":%d@0", s.listening().Port) {
+	until(t, "the listener", func() bool { return s.mainAddr().Port != 0 })
+	if got := nodeLines(t, s)[nodeName("node9")]; len(got) == 0 || got[0] != fmt.Sprintf(":%d@0", s.mainAddr().Port) {
 		t.Errorf("got %q", got)
 	}
 }

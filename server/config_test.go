@@ -148,5 +148,5 @@ func TestConfigShowsWhereItRuns(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.DataDir = "/data"; o.Settings.Protected.Store(false) })
 	c := s.dial()
 	c.roundTrip("CONFIG GET dir bind protected-mode\r\n", "*6\r\n"+bulk("bind")+bulk("127.0.0.1")+bulk("dir")+bulk("/data")+bulk("protected-mode")+bulk("no"))
-	c.roundTrip("CONFIG GET port\r\n", "*2\r\n"+bulk("port")+bulk(fmt.Sprint(s.listening().Port)))
+	c.roundTrip("CONFIG GET port\r\n", "*2\r\n"+bulk("port")+bulk(fmt.Sprint(s.mainAddr().Port)))
 }

@@ -53,13 +53,13 @@ func testDebugSleep(t *testing.T) {
 	const nap = 300 * time.Millisecond
 	start := time.Now()
 	sleeper.send("DEBUG SLEEP 0.3\r\n")
-	until(t, "it sleeps", func() bool { return s.shared.Nap.Lasts() })
+	until(t, "it sleeps", func() bool { return s.shared.Sleep.Active() })
 	other.roundTrip("PING\r\n", "+PONG\r\n")
 	if took := time.Since(start); took < nap {
 		t.Errorf("another client was answered after %v", took)
 	}
 	sleeper.expect("+OK\r\n")
-	if s.shared.Nap.Lasts() {
+	if s.shared.Sleep.Active() {
 		t.Error("still sleeping")
 	}
 }
@@ -68,7 +68,7 @@ func testDebugSleep(t *testing.T) {
 func TestDebugSleepEnds(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	s.dial().send("DEBUG SLEEP 1e9\r\n")
-	until(t, "it sleeps", func() bool { return s.shared.Nap.Lasts() })
+	until(t, "it sleeps", func() bool { return s.shared.Sleep.Active() })
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit(t))
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {

@@ -10,22 +10,22 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// Exports are the replicas and the readers of changes.
+// Exports returns the registry of Redis replicas and change feeds.
 func (s *Server) Exports() *export.Exports { return s.commands.Exports }
 
-const errNoFeed resp.Error = "NOPERM the feed of changes needs a user who may run DUMP"
+const errFeedDenied resp.Error = "NOPERM the feed of changes needs a user who may run DUMP"
 
-// OpenFeed opens a feed of the changes that a user may see. A change shows as much of a key as
-// DUMP does, so that is the right that it needs.
+// OpenFeed opens a change feed filtered by user's permissions. A change reveals as much about a key
+// as DUMP, so the feed requires permission to run DUMP.
 func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*export.Feed, error) {
 	dump, functions := [][]byte{[]byte("DUMP"), nil}, [][]byte{[]byte("FUNCTION"), []byte("DUMP")}
-	declDump, _ := s.shared.Catalog.Called(dump)
-	declFunctions, _ := s.shared.Catalog.Called(functions)
+	declDump, _ := s.shared.Catalog.Lookup(dump)
+	declFunctions, _ := s.shared.Catalog.Lookup(functions)
 	first := s.shared.Users.Table().Get(user)
 	q.Rights = func() (export.Rights, error) {
 		a := s.shared.Users.Table().Get(user)
 		if first == nil || !first.Same(a) || a.Check(declDump, dump).Reason == acl.DeniedCommand {
-			return export.Rights{}, errNoFeed
+			return export.Rights{}, errFeedDenied
 		}
 		reads := func(key []byte) bool {
 			return a.All() || a.Check(declDump, [][]byte{dump[0], key}).Reason == acl.Allowed
@@ -38,12 +38,12 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 	return s.Exports().OpenFeed(ctx, q)
 }
 
-// allKeys says whether something holds for each key that a command names.
+// allKeys reports whether holds is true for every key of a command.
 func (s *Server) allKeys(args [][]byte, holds func(key []byte) bool) bool {
-	decl, known := s.shared.Catalog.Called(args)
+	decl, known := s.shared.Catalog.Lookup(args)
 	if !known || !decl.HasKeys() {
 		return known
 	}
-	keys, sound := spec.Keys(nil, decl, args)
-	return sound && !slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return !holds(args[k.Pos]) })
+	keys, valid := spec.Keys(nil, decl, args)
+	return valid && !slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return !holds(args[k.Pos]) })
 }

@@ -44,7 +44,7 @@ func TestInfo(t *testing.T) {
 		"connected_clients": "1", "blocked_clients": "0", "maxclients": "10000", "loading": "0",
 		"rdb_bgsave_in_progress": "0", "aof_rewrite_in_progress": "0", "total_connections_received": "1",
 		"cluster_enabled": "1", "role": "master", "raft_node_id": "node1", "raft_cluster_version": "2", "raft_known_versions": "node1=3,node2=?", "raft_term": "1",
-		"db3": "keys=1,expires=0,avg_ttl=0", "tcp_port": fmt.Sprint(s.listening().Port), "master_repl_offset": fmt.Sprint(s.shared.Machine.Applied().Index),
+		"db3": "keys=1,expires=0,avg_ttl=0", "tcp_port": fmt.Sprint(s.mainAddr().Port), "master_repl_offset": fmt.Sprint(s.shared.Machine.Applied().Index),
 	}
 	for _, sections := range [][]string{nil, {"ALL"}, {"everything"}, {"default", "cpu"}} {
 		if text := localDo(t, s, append([]string{"INFO"}, sections...)...); !strings.Contains(text, "\r\n# Modules\r\n") {

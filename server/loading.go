@@ -6,9 +6,10 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// ServeWhile lets the server be used while a node restores its state. Call it before Serve.
+// ServeWhile lets the server answer clients while l is restoring the node's state. Call it before
+// Serve.
 func (s *Server) ServeWhile(l session.Loader) {
-	s.shared.Startup.Loader = l
+	s.shared.Loader = l
 	ctx, caughtUp := context.WithCancel(s.shared.Stopping)
 	s.work.Go(func() { l.Scout(ctx) })
 	s.work.Go(func() {

@@ -84,7 +84,8 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.welcome(mainPort, conn)
+	s.work.Add(1)
+	s.shared.Serve(conn, s.work.Done)
 	c.send(inline("DBSIZE", "PUBLISH news x"))
 	until(t, "the client waits", waited.Load)
 	c.send(inline("INCR n", "PING"))

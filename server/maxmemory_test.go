@@ -58,7 +58,7 @@ func TestMaxMemory(t *testing.T) {
 		c.send(tt.in + "\r\n")
 		c.expect(tt.want)
 	}
-	if n := s.shared.Reserved(); n != 0 {
+	if n := s.shared.Admission.Reserved(); n != 0 {
 		t.Errorf("%d bytes are still reserved", n)
 	}
 	if got := infoFields(t, s, "errorstats")["errorstat_OOM"]; got != "count=7" {
@@ -124,7 +124,7 @@ func TestMaxMemoryUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	until(t, "more than fits", func() bool { return s.shared.Reserved() > limit })
+	until(t, "more than fits", func() bool { return s.shared.Admission.Reserved() > limit })
 	if n := s.shared.Machine.Bytes(); n != 0 {
 		t.Errorf("%d bytes are there already", n)
 	}
@@ -137,7 +137,7 @@ func TestMaxMemoryUnderLoad(t *testing.T) {
 	if n < limit-2*size || n > limit+size*5/4 || total == 0 {
 		t.Errorf("the keyspace has %d bytes at a limit of %d; %d writes were refused", n, limit, total)
 	}
-	if left := s.shared.Reserved(); left != 0 {
+	if left := s.shared.Admission.Reserved(); left != 0 {
 		t.Errorf("%d bytes are still reserved", left)
 	}
 }
@@ -161,7 +161,7 @@ func TestMaxMemoryReleasesReservations(t *testing.T) {
 	s.fake.set(func(f *fake) { f.refuse = func(int, *api.Proposal) error { return api.ErrUnknownOutcome } })
 	c.send("SET a b\r\n")
 	c.expect("-UNKNOWN")
-	until(t, "the reservation", func() bool { return s.shared.Reserved() == 0 })
+	until(t, "the reservation", func() bool { return s.shared.Admission.Reserved() == 0 })
 }
 
 // With an eviction policy, writes succeed at the limit, unless the policy is volatile and no key

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -199,7 +200,7 @@ func TestExternalAddresses(t *testing.T) {
 	s.change(func(ms []api.MemberStatus) { ms[2].Ports = api.Ports{} })
 	c.expectContains("CLUSTER NODES", "!6373", "!:0@0 slave")
 	s.elect(3)
-	c.expectContains("GET foo", string(session.ErrNoOutside))
+	c.expectContains("GET foo", string(route.ErrNoOutside))
 }
 
 func TestCapaRedirect(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 const (
 	errMaxClients resp.Error = "ERR max number of clients reached"
-	// errDenied is exactly Redis's text: clients and people look for it.
+	// errDenied must match Redis's text exactly, because clients and people search for it.
 	errDenied resp.Error = "DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. " +
 		"In this mode connections are only accepted from the loopback interface. " +
 		"If you want to connect from external computers to Redis you may adopt one of the following solutions: " +
@@ -22,9 +22,9 @@ const (
 		"NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside."
 )
 
-// Denies says whether protected mode refuses a client with that address (host:port): there is
-// no password, and the client is not on this machine. No node starts like that, but CONFIG
-// SET can remove the password.
+// Denies reports whether protected mode rejects a client at the given host:port, which it does for
+// non-loopback clients when the default user has no password. A node never starts in that state,
+// but CONFIG SET can remove the password.
 func (s *Server) Denies(client string) bool {
 	at, err := netip.ParseAddrPort(client)
 	if !s.shared.Settings.Protected.Load() || err == nil && at.Addr().Unmap().IsLoopback() {

@@ -145,7 +145,7 @@ func testScriptLogs(t *testing.T) {
 	})
 	s.dial().roundTrip(inline(`EVAL "redis.log(redis.LOG_DEBUG, 'no') redis.log(redis.LOG_WARNING, 'hello', 5) for i = 1, 1000 do redis.log(redis.LOG_NOTICE, 'more') end" 0`), "$-1\r\n")
 	text := log.String()
-	if strings.Contains(text, "says: no") || !strings.Contains(text, `level=WARN msg="a script says: hello 5"`) || strings.Count(text, "says: more") != 99 {
+	if strings.Contains(text, "log: no") || !strings.Contains(text, `level=WARN msg="script log: hello 5"`) || strings.Count(text, "log: more") != 99 {
 		t.Errorf("%.1000s", text)
 	}
 }

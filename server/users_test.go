@@ -21,7 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -80,7 +80,7 @@ func TestUserCreatedConcurrently(t *testing.T) {
 	before := s.shared.Users.Table()
 	c := s.dial()
 	c.roundTrip(inline("ACL SETUSER u on nopass +@all", "AUTH u x"), ok+ok)
-	s.cutGone(before)
+	s.killDeletedUsers(before)
 	c.roundTrip("ACL WHOAMI\r\n", "$1\r\nu\r\n")
 }
 
@@ -133,7 +133,7 @@ func (l isolatedAfterForward) Forward(ctx context.Context, c api.Caller, args []
 // failed.
 func TestChangeNotSeenHere(t *testing.T) {
 	here, leader := follower(t)
-	here.shared.Replicator = isolatedAfterForward{here.fake}
+	here.shared.SetReplicator(isolatedAfterForward{here.fake})
 	here.dial().roundTrip("ACL SETUSER u on >pw\r\n", "-"+string(resp.ErrUnknown)+"\r\n")
 	if !leader.accepts("u", "pw") {
 		t.Error("the leader did not apply the change")
@@ -196,11 +196,11 @@ func TestFollowerBehind(t *testing.T) {
 			set(all...)
 			var once sync.Once
 			armed := false
-			here.shared.Replicator = behind{here.fake, func() {
+			here.shared.SetReplicator(behind{here.fake, func() {
 				if armed {
 					once.Do(func() { set(append(all, tt.rules)...) })
 				}
-			}}
+			}})
 			c := here.dial()
 			switch {
 			case strings.Contains(tt.name, "makes it"):
@@ -277,7 +277,7 @@ func newLeader(t *testing.T) (*testServer, freshLeader) {
 			t.Error(got)
 		}
 	}
-	s.shared.Replicator = rep
+	s.shared.SetReplicator(rep)
 	return s, rep
 }
 
@@ -443,7 +443,7 @@ func TestLocalUser(t *testing.T) {
 			t.Errorf("%s: %s: %q, %v", tt.user, tt.line, reply, err)
 		}
 	}
-	if _, err := run(local, "nobody", []byte("PING")); !errors.Is(err, session.ErrUserGone) {
+	if _, err := run(local, "nobody", []byte("PING")); !errors.Is(err, auth.ErrUserDeleted) {
 		t.Errorf("nobody: %v", err)
 	}
 	if s.Permits("reader", "RAFT.STATUS") != nil || s.Permits("default", "RAFT.LEAVE") != nil {

@@ -6,18 +6,18 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// settlePause is the time between two attempts to catch up with the log.
-const settlePause = 200 * time.Millisecond
+// catchUpInterval is the delay between attempts to catch up with the log.
+const catchUpInterval = 200 * time.Millisecond
 
-// watchUsers waits until the Machine has caught up with the log. From then on, until the
-// server stops, it closes the connections of deleted users and keeps the file up to date.
+// watchUsers waits for the state machine to catch up with the log. Then, until shutdown, it
+// enforces ACL changes on open connections and keeps the users file up to date.
 func (s *Server) watchUsers() {
 	for settled := false; ; {
 		if !settled {
 			if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Stopping); err == nil {
 				settled = true
 				s.shared.Users.Settle()
-			} else if !s.sleep(settlePause) {
+			} else if !s.sleep(catchUpInterval) {
 				return
 			}
 		}
@@ -29,35 +29,35 @@ func (s *Server) watchUsers() {
 			}
 		}
 		t := s.shared.Users.Table()
-		s.cutGone(t)
-		s.cutListeners(t)
-		s.shared.Reconsider()
+		s.killDeletedUsers(t)
+		s.killDeniedSubscribers(t)
+		s.shared.RecheckBlocked()
 		if settled {
 			s.shared.Users.Keep(t)
 		}
 	}
 }
 
-// cutGone closes the connections of users that are not in t. A client may have authenticated
-// meanwhile as a user that was made after t, so it looks at the newest table, too.
-func (s *Server) cutGone(t *users.Table) {
-	for _, one := range s.shared.Clients.All() {
-		a := one.Account()
-		if !a.Same(t.Get(a.Name)) && !a.Same(s.shared.Users.Table().Get(a.Name)) && !one.Spared() {
-			one.Kill()
+// killDeletedUsers disconnects clients whose user is not in t. It also checks the latest table,
+// because a client may have authenticated as a user created after t.
+func (s *Server) killDeletedUsers(t *users.Table) {
+	for _, client := range s.shared.Clients.All() {
+		a := client.Account()
+		if !a.Same(t.Get(a.Name)) && !a.Same(s.shared.Users.Table().Get(a.Name)) && !client.Spared() {
+			client.Kill()
 		}
 	}
 }
 
-// cutListeners closes the connections that listen to channels of which their user may no longer
-// hear, as Redis does.
-func (s *Server) cutListeners(t *users.Table) {
+// killDeniedSubscribers disconnects clients subscribed to channels that their user may no longer
+// access, as Redis does.
+func (s *Server) killDeniedSubscribers(t *users.Table) {
 	if s.shared.PubSub.Clients() == 0 {
 		return
 	}
-	for _, one := range s.shared.Clients.All() {
-		if !one.MayListen(t) {
-			one.Kill()
+	for _, client := range s.shared.Clients.All() {
+		if !client.SubscriptionsAllowed(t) {
+			client.Kill()
 		}
 	}
 }

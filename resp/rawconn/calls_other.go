@@ -4,7 +4,8 @@ package rawconn
 
 import "syscall"
 
-// These are the ordinary calls. Only they tell the race detector that a read follows a write.
+// The portable versions use package syscall's wrappers, which also give the race detector a
+// happens-before edge from a write to the matching read.
 
 func recv(fd uintptr, b []byte, flags int) (int, error) {
 	if flags == 0 {
@@ -16,7 +17,7 @@ func recv(fd uintptr, b []byte, flags int) (int, error) {
 
 func send(fd uintptr, b []byte, _ int) (int, error) { return syscall.Write(int(fd), b) }
 
-// gathers is false, because package net does that as well.
-const gathers = false
+// hasWritev is false, so WriteAll falls back to net.Buffers.
+const hasWritev = false
 
-func sendAll(uintptr, [][]byte) (int, error) { return 0, syscall.ENOSYS }
+func writev(uintptr, [][]byte) (int, error) { return 0, syscall.ENOSYS }

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// Unlike read and write, these calls go straight to the socket, past the checks for files.
+// recvfrom and sendto skip the file-layer checks that read and write go through.
 
 func recv(fd uintptr, b []byte, flags int) (int, error) {
 	return call(syscall.SYS_RECVFROM, fd, b, flags)
@@ -17,15 +17,15 @@ func send(fd uintptr, b []byte, flags int) (int, error) {
 	return call(syscall.SYS_SENDTO, fd, b, flags|syscall.MSG_NOSIGNAL)
 }
 
-const gathers = true
+const hasWritev = true
 
-func sendAll(fd uintptr, pieces [][]byte) (int, error) {
+func writev(fd uintptr, bufs [][]byte) (int, error) {
 	var vec [16]syscall.Iovec
-	pieces = pieces[:min(len(pieces), len(vec))]
-	for i, b := range pieces {
+	bufs = bufs[:min(len(bufs), len(vec))]
+	for i, b := range bufs {
 		vec[i] = syscall.Iovec{Base: unsafe.SliceData(b), Len: uint64(len(b))}
 	}
-	msg := syscall.Msghdr{Iov: &vec[0], Iovlen: uint64(len(pieces))}
+	msg := syscall.Msghdr{Iov: &vec[0], Iovlen: uint64(len(bufs))}
 	n, _, errno := syscall.RawSyscall(syscall.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&msg)), syscall.MSG_NOSIGNAL|syscall.MSG_DONTWAIT)
 	if errno != 0 {
 		return 0, errno

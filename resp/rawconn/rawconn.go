@@ -1,7 +1,8 @@
-// Package rawconn reads and writes sockets without telling Go's scheduler. The first ordinary system
-// call after a pause wakes the runtime's monitor thread, which then looks every 20 µs whether the
-// call blocks. A call on a socket of package net never does. On a virtual machine, those wake-ups
-// cost a lone request more than its own work.
+// Package rawconn reads and writes sockets with raw system calls that bypass the Go scheduler.
+//
+// The first ordinary system call after an idle period wakes the runtime's sysmon thread, which then
+// polls every 20 µs to see whether the call blocks. Calls on non-blocking sockets never do. On a
+// virtual machine these wake-ups cost more than serving a single request.
 package rawconn
 
 import (
@@ -13,23 +14,23 @@ import (
 	"syscall"
 )
 
-// Conn is a TCP connection that reads and writes in that way.
+// A Conn is a TCP connection that uses raw system calls for Read and Write.
 type Conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
 }
 
-// transfer is a Read or a Write that is under way.
+// transfer is the state of a Read or Write in progress.
 type transfer struct {
 	mu   sync.Mutex
-	try  func(fd uintptr) (done bool) // made once; a new one for each call would cost memory
+	try  func(fd uintptr) (done bool) // bound once to avoid an allocation per call
 	b    []byte
 	done int
 	err  error
 }
 
-// Wrap returns a Conn for a TCP connection. Any other connection stays as it is.
+// Wrap returns a Conn if c is a TCP connection, and c itself otherwise.
 func Wrap(c net.Conn) net.Conn {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		return New(tcp)
@@ -37,7 +38,7 @@ func Wrap(c net.Conn) net.Conn {
 	return c
 }
 
-// New returns the Conn of an open connection.
+// New wraps an open TCP connection.
 func New(tcp *net.TCPConn) *Conn {
 	raw, _ := tcp.SyscallConn() // fails only for a connection that was never opened
 	c := &Conn{TCPConn: tcp, raw: raw}
@@ -45,7 +46,7 @@ func New(tcp *net.TCPConn) *Conn {
 	return c
 }
 
-// TCP returns the connection below, for its socket options.
+// TCP returns the underlying connection.
 func (c *Conn) TCP() *net.TCPConn { return c.TCPConn }
 
 // Read implements net.Conn.
@@ -57,50 +58,49 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
-	return n, c.explain("read", err)
+	return n, c.opError("read", err)
 }
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.out.run(b, c.raw, syscall.RawConn.Write)
-	return n, c.explain("write", err)
+	return n, c.opError("write", err)
 }
 
-// WriteAll writes pieces to any connection, and takes them out of the list. A Conn gathers them in
-// few system calls.
-func WriteAll(to net.Conn, pieces *net.Buffers) error {
+// WriteAll writes and consumes bufs. If to is a Conn, it uses vectored raw system calls.
+func WriteAll(to net.Conn, bufs *net.Buffers) error {
 	c, ok := to.(*Conn)
-	if !ok || !gathers {
-		_, err := pieces.WriteTo(to)
+	if !ok || !hasWritev {
+		_, err := bufs.WriteTo(to)
 		return err
 	}
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	var failed error
 	err := c.raw.Write(func(fd uintptr) bool {
-		for failed = nil; len(*pieces) > 0 && (failed == nil || failed == syscall.EINTR); {
+		for failed = nil; len(*bufs) > 0 && (failed == nil || failed == syscall.EINTR); {
 			var n int
-			n, failed = sendAll(fd, *pieces)
-			consume(pieces, n)
+			n, failed = writev(fd, *bufs)
+			consume(bufs, n)
 		}
 		return failed != syscall.EAGAIN
 	})
-	return c.explain("writev", cmp.Or(err, failed))
+	return c.opError("writev", cmp.Or(err, failed))
 }
 
-// consume takes n bytes from the front of the pieces.
-func consume(pieces *net.Buffers, n int) {
-	for len(*pieces) > 0 && n >= len((*pieces)[0]) {
-		n -= len((*pieces)[0])
-		*pieces = (*pieces)[1:]
+// consume removes the first n bytes from bufs.
+func consume(bufs *net.Buffers, n int) {
+	for len(*bufs) > 0 && n >= len((*bufs)[0]) {
+		n -= len((*bufs)[0])
+		*bufs = (*bufs)[1:]
 	}
 	if n > 0 {
-		(*pieces)[0] = (*pieces)[0][n:]
+		(*bufs)[0] = (*bufs)[0][n:]
 	}
 }
 
-// explain gives an error the form that it has in package net.
-func (c *Conn) explain(op string, err error) error {
+// opError wraps err the way package net does.
+func (c *Conn) opError(op string, err error) error {
 	switch e := err.(type) {
 	case nil:
 		return nil
@@ -143,17 +143,18 @@ func (t *transfer) write(fd uintptr) bool {
 	return true
 }
 
-// Read reads from a socket that does not block. It returns syscall.EAGAIN if nothing has arrived.
-func Read(fd uintptr, b []byte) (int, error) { return again(recv, fd, b, 0) }
+// Read reads from a non-blocking socket. It returns syscall.EAGAIN if no data is available.
+func Read(fd uintptr, b []byte) (int, error) { return ignoringEINTR(recv, fd, b, 0) }
 
-// Peek is Read, but leaves the bytes in the socket.
-func Peek(fd uintptr, b []byte) (int, error) { return again(recv, fd, b, syscall.MSG_PEEK) }
+// Peek is like Read but leaves the data in the socket.
+func Peek(fd uintptr, b []byte) (int, error) { return ignoringEINTR(recv, fd, b, syscall.MSG_PEEK) }
 
-// Write writes as much as a socket takes without blocking. It returns syscall.EAGAIN if that is nothing.
-func Write(fd uintptr, b []byte) (int, error) { return again(send, fd, b, 0) }
+// Write writes as much of b as a non-blocking socket accepts. It returns syscall.EAGAIN if the send
+// buffer is full.
+func Write(fd uintptr, b []byte) (int, error) { return ignoringEINTR(send, fd, b, 0) }
 
-// again repeats a call that a signal has interrupted.
-func again(call func(uintptr, []byte, int) (int, error), fd uintptr, b []byte, flags int) (int, error) {
+// ignoringEINTR retries call while it is interrupted by a signal.
+func ignoringEINTR(call func(uintptr, []byte, int) (int, error), fd uintptr, b []byte, flags int) (int, error) {
 	for {
 		if n, err := call(fd, b, flags); err != syscall.EINTR {
 			return max(n, 0), err

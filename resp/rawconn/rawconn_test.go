@@ -31,8 +31,8 @@ func pair(t *testing.T) (a, b *Conn) {
 	return Wrap(dialled).(*Conn), Wrap(accepted).(*Conn)
 }
 
-// More than the sockets hold arrives whole and in order, in one piece or in many, and then the end.
-func TestEverythingArrives(t *testing.T) {
+// Data larger than the socket buffers arrives intact, through Write or WriteAll, followed by EOF.
+func TestLargeTransfer(t *testing.T) {
 	want := make([]byte, 24<<20)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(want)
 	a, b := pair(t)
@@ -40,13 +40,13 @@ func TestEverythingArrives(t *testing.T) {
 	go func() {
 		rest := want[len(want)/2:]
 		_, err := a.Write(want[:len(want)/2])
-		pieces, random := net.Buffers{nil}, rand.New(rand.NewPCG(1, 2))
+		bufs, random := net.Buffers{nil}, rand.New(rand.NewPCG(1, 2))
 		for len(rest) > 0 {
 			n := min(len(rest), random.IntN(1<<random.IntN(21)))
-			pieces, rest = append(pieces, rest[:n]), rest[n:]
+			bufs, rest = append(bufs, rest[:n]), rest[n:]
 		}
-		pieces = append(pieces, nil)
-		sent <- errors.Join(err, WriteAll(a, &pieces), a.CloseWrite())
+		bufs = append(bufs, nil)
+		sent <- errors.Join(err, WriteAll(a, &bufs), a.CloseWrite())
 	}()
 	got, err := io.ReadAll(b)
 	if err = errors.Join(err, <-sent); err != nil || !bytes.Equal(got, want) {
@@ -54,7 +54,7 @@ func TestEverythingArrives(t *testing.T) {
 	}
 }
 
-// Callers tell errors apart as they do those of package net.
+// Errors have the same form as in package net.
 func TestErrors(t *testing.T) {
 	a, b := pair(t)
 	want := func(err, cause error, op string) {
@@ -71,7 +71,7 @@ func TestErrors(t *testing.T) {
 	_ = a.SetDeadline(time.Now().Add(20 * time.Millisecond))
 	n, err := a.Write(much)
 	if want(err, os.ErrDeadlineExceeded, "write"); n == len(much) {
-		t.Error("a write that failed counts as whole")
+		t.Error("failed write reported a full count")
 	}
 
 	_, _ = a.SetDeadline(time.Time{}), b.SetLinger(0)
@@ -88,7 +88,7 @@ func TestErrors(t *testing.T) {
 	want(err, net.ErrClosed, "read")
 }
 
-func TestPeekTakesNothing(t *testing.T) {
+func TestPeekDoesNotConsume(t *testing.T) {
 	a, b := pair(t)
 	got := make([]byte, 2)
 	peek := func(fd uintptr) bool {
@@ -97,7 +97,7 @@ func TestPeekTakesNothing(t *testing.T) {
 	}
 	_ = b.raw.Control(func(fd uintptr) {
 		if peek(fd) {
-			t.Error("something has arrived before it was sent")
+			t.Error("Peek found data before the write")
 		}
 	})
 	_, _ = a.Write([]byte("x"))

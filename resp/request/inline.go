@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// inline reads a command that was typed as a plain line and converts it to multibulk
-// form, so that the parser sees only that form. Empty lines are skipped.
+// inline reads an inline command and converts it to multibulk form, the only form the parser sees.
+// It skips empty lines.
 func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 	rest := r.buf[r.start:]
 	end := bytes.IndexByte(rest[:min(len(rest), maxLine+1)], '\n')
@@ -20,7 +20,7 @@ func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 	if !ok {
 		return f, false, ErrQuotes
 	}
-	if len(args) > unauthArgs && lim.Unauthenticated {
+	if len(args) > maxUnauthArgs && lim.Unauthenticated {
 		return f, false, ErrUnauthMultibulk
 	}
 	r.start += end + 1
@@ -32,7 +32,7 @@ func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 	return f, true, nil
 }
 
-// multibulk encodes arguments as a client library would.
+// multibulk encodes args as a RESP array of bulk strings.
 func multibulk(args [][]byte) []byte {
 	size := 16
 	for _, a := range args {
@@ -48,10 +48,10 @@ func multibulk(args [][]byte) []byte {
 	return b
 }
 
-// splitArgs splits a line into arguments by Redis's rules (sds.c:sdssplitargs). Spaces
-// separate arguments. "…" allows the escapes \n \r \t \b \a \xHH and \c for any other
-// character c; '…' allows only \'. After a closing quote comes a space or the end. ok is
-// false if the quotes are wrong.
+// splitArgs splits a line into arguments by Redis's rules (sds.c:sdssplitargs). Spaces separate
+// arguments. Double quotes allow the escapes \n \r \t \b \a \xHH, and \c for any other character c;
+// single quotes allow only \'. A closing quote must be followed by a space or the end of the line.
+// ok is false if the quotes are unbalanced.
 func splitArgs(line []byte) (args [][]byte, ok bool) {
 	if i := bytes.IndexByte(line, 0); i >= 0 {
 		line = line[:i] // Redis reads the line as a C string
@@ -71,7 +71,7 @@ func splitArgs(line []byte) (args [][]byte, ok bool) {
 	}
 }
 
-// splitOne appends the first argument of line to arg and returns what is left.
+// splitOne appends the first argument of line to arg and returns the rest of the line.
 func splitOne(arg, line []byte) (_, rest []byte, ok bool) {
 	for len(line) > 0 && !isSpace(line[0]) {
 		switch quote := line[0]; quote {
@@ -112,7 +112,7 @@ func quoted(arg, line []byte, quote byte) (_, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
-// escaped reads one escape sequence of a double-quoted string.
+// escaped decodes one escape sequence of a double-quoted string.
 func escaped(line []byte) (c byte, rest []byte) {
 	if len(line) >= 4 && line[1] == 'x' {
 		if n, err := strconv.ParseUint(string(line[2:4]), 16, 8); err == nil {

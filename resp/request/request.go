@@ -1,7 +1,7 @@
-// Package request stands between a socket and the RESP parser. It cuts the stream into
-// whole commands, checks every length against Redis's limits, and takes memory only for
-// bytes that have arrived. It hands over complete multibulk commands; inline commands are
-// converted. It does not know what a command means.
+// Package request is the framing guard between a socket and redcon's parser, which is not safe on
+// untrusted input. It splits the stream into complete commands, checks every length against Redis's
+// limits, and allocates only for bytes that have arrived. Inline commands are converted to
+// multibulk form. The package does not interpret commands.
 package request
 
 import (
@@ -14,13 +14,13 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// ProtocolError says why a stream can no longer be cut into commands. It is the text that
-// Redis sends after "ERR Protocol error: ". The connection is then closed.
+// A ProtocolError reports malformed framing, after which the connection must be closed. Its value
+// is the text that Redis sends after "ERR Protocol error: ".
 type ProtocolError string
 
 func (e ProtocolError) Error() string { return "Protocol error: " + string(e) }
 
-// Redis's texts (networking.c:processMultibulkBuffer, processInlineBuffer).
+// These match Redis's texts (networking.c:processMultibulkBuffer, processInlineBuffer).
 const (
 	ErrMultibulkLength ProtocolError = "invalid multibulk length"
 	ErrBulkLength      ProtocolError = "invalid bulk length"
@@ -32,111 +32,109 @@ const (
 	ErrUnauthBulk      ProtocolError = "unauthenticated bulk length"
 )
 
-// ErrFull is what Fill returns when too much input is waiting for Next.
+// ErrFull is returned by Fill when too much unread input is buffered.
 var ErrFull = errors.New("too much unread input")
 
-// ErrQuery is what Next returns when a command announces more than Limits.MaxQuery.
+// ErrQuery is returned by Next when a command's declared size exceeds Limits.MaxQuery.
 var ErrQuery = errors.New("a command is longer than the query buffer limit")
 
-// Limits are the limits for what a stream announces.
+// Limits bounds the sizes that a stream may declare.
 type Limits struct {
-	// MaxBulk is the longest argument: proto-max-bulk-len.
+	// MaxBulk is the maximum length of an argument (proto-max-bulk-len).
 	MaxBulk int64
-	// MaxCommand is the longest command in bytes, including its framing. A longer one is
-	// read and dropped, and its Frame says TooLarge.
+	// MaxCommand is the maximum size of a command in bytes, including framing. A larger command is
+	// read and discarded, and its Frame has TooLarge set.
 	MaxCommand int64
-	// MaxQuery is the longest command that is read at all, kept or dropped; 0 means no
-	// limit. The stream ends as soon as a command announces more. Redis waits until that
-	// many bytes have arrived.
+	// MaxQuery is the command size above which Next fails instead of discarding the command; 0
+	// means no limit. Next fails as soon as the declared size exceeds it, whereas Redis waits for
+	// the bytes to arrive.
 	MaxQuery int64
-	// Unauthenticated sets lower limits for clients that have not given a password yet.
+	// Unauthenticated applies Redis's lower limits for clients that have not authenticated.
 	Unauthenticated bool
 }
 
 const (
-	maxArgs       = 1024 * 1024 // multibulk count
-	unauthArgs    = 10
-	unauthBulk    = 16384
-	maxLine       = 64 * 1024 // an inline command, or the line of a length
-	firstBuffer   = 4 * 1024
-	steadyBuffer  = 64 * 1024   // up to here, the buffer of a busy connection grows by itself
-	keptBuffer    = 1024 * 1024 // a larger buffer is dropped once it is empty
-	pipelineBytes = 1024 * 1024
-	pipelineCount = 4096
-	maxUnread     = 1024 * 1024 // Fill keeps no more than this for Next
+	maxArgs             = 1024 * 1024 // arguments per command
+	maxUnauthArgs       = 10
+	maxUnauthBulk       = 16384
+	maxLine             = 64 * 1024 // length of an inline command or a length header
+	minBuffer           = 4 * 1024
+	steadyBuffer        = 64 * 1024   // a busy connection's buffer grows to this size
+	maxRetainedBuffer   = 1024 * 1024 // a larger buffer is freed once it is empty
+	maxPipelineBytes    = 1024 * 1024
+	maxPipelineCommands = 4096
+	maxUnread           = 1024 * 1024 // bytes that Fill may buffer
 )
 
-// Frame is one whole command.
+// A Frame is one complete command.
 type Frame struct {
 	// Raw is the command in multibulk form. Its capacity equals its length. It is valid
 	// until the next call of Next.
 	Raw []byte
 	// Argc is the number of arguments, including the name; at least 1.
 	Argc int
-	// TooLarge marks a command beyond Limits.MaxCommand, which was dropped: Raw is nil.
+	// TooLarge marks a command that was discarded for exceeding Limits.MaxCommand. Raw is nil.
 	TooLarge bool
-	// NoRoom marks a command that was dropped because other large commands use all the
-	// memory that there is for them: Raw is nil.
-	NoRoom bool
+	// NoMemory marks a command that was discarded because the Budget was exhausted. Raw is nil.
+	NoMemory bool
 }
 
-// Reader cuts one stream into commands.
+// A Reader splits one stream into commands.
 type Reader struct {
-	src    io.Reader
-	late   LateReader // src, if it is one
-	buf    []byte     // what has arrived; buf[start:] has not been handed over yet
-	start  int        // where the current command begins
-	frames []Frame
-	filled bool   // the last read filled the buffer, so a larger one would be better
-	last   int    // how much the buffer held when it was last emptied
-	spare  bool   // the buffer was abandoned and must not be written to again
-	place  *Place // counts the memory of a buffer above keptBuffer; nil if nobody counts it
-	large  bool   // place counts something now
+	src         io.Reader
+	lazy        LazyReader // src, if it supports lazy reads
+	buf         []byte     // received bytes; buf[start:] has not been returned yet
+	start       int        // offset of the current command
+	frames      []Frame
+	filled      bool         // the last read filled the buffer, so it should grow
+	lastUsed    int          // bytes in the buffer when it was last emptied
+	abandoned   bool         // buf must not be overwritten; see Abandon
+	reservation *Reservation // accounts for buffer space above maxRetainedBuffer; nil means unlimited
+	large       bool         // the reservation is not empty
 	parser
 
-	held, room atomic.Int64 // what Held returns
+	held, free atomic.Int64 // the results of Held
 }
 
-// parser is how far the current command has been parsed.
+// parser is the parse state of the current command.
 type parser struct {
-	pos      int   // the next byte to look at in buf
-	argc     int   // arguments announced; 0 between commands
-	left     int   // arguments still to come
-	bulk     int64 // bytes of the current argument still to come, with its CRLF; 0 if its length comes next
-	announce int64 // the command's size, as far as it is known
-	skipping bool  // the command is dropped as it arrives, for its size or for noRoom
-	noRoom   bool  // it is dropped because there is no memory for it
+	pos      int   // offset of the next unparsed byte in buf
+	argc     int   // declared argument count; 0 between commands
+	left     int   // arguments remaining
+	bulk     int64 // bytes remaining in the current argument, including CRLF; 0 before a length header
+	declared int64 // size of the command according to the headers seen so far
+	skipping bool  // the command is discarded as it arrives
+	noMemory bool  // the reason for skipping is an exhausted Budget
 }
 
-// NewReader returns a Reader of src.
+// NewReader returns a Reader that reads from src.
 func NewReader(src io.Reader) *Reader {
-	late, _ := src.(LateReader)
-	return &Reader{src: src, late: late}
+	lazy, _ := src.(LazyReader)
+	return &Reader{src: src, lazy: lazy}
 }
 
-// Share counts the memory of large commands in a Place. Call it before the first Next.
-func (r *Reader) Share(p *Place) { r.place = p }
+// SetReservation charges the memory of large commands to res. Call it before the first Next.
+func (r *Reader) SetReservation(res *Reservation) { r.reservation = res }
 
-// Next returns all whole commands that have arrived. It reads from the source only if
-// there is none, and returns at least one. The frames of earlier calls are no longer
-// valid. After any error the stream is over.
+// Next returns the complete commands that are buffered, reading from the source until there is at
+// least one. It invalidates the frames of earlier calls. An error ends the stream.
 func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	r.shrink()
-	r.claim(cap(r.buf))
+	r.reserve(cap(r.buf))
 	for {
-		frames, err := r.frame(lim)
-		if len(frames) > 0 && r.large && !r.place.Keep() {
+		frames, err := r.parseFrames(lim)
+		if len(frames) > 0 && r.large && !r.reservation.Pin() {
 			return nil, io.ErrClosedPipe
 		}
 		if len(frames) > 0 || err != nil {
 			return frames, err
 		}
-		if ok, err := r.readLate(); err != nil {
+		if ok, err := r.readLazy(); err != nil {
 			return nil, err
 		} else if ok {
 			continue
 		}
-		if !r.makeRoom(false) {
+		if !r.grow(false) {
 			r.drop()
 			continue
 		}
@@ -146,138 +144,134 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	}
 }
 
-// drop gives up the command that is arriving, because there is no memory for it.
-func (r *Reader) drop() { r.skipping, r.noRoom, r.start = true, true, r.pos }
+// drop discards the incoming command for lack of memory.
+func (r *Reader) drop() { r.skipping, r.noMemory, r.start = true, true, r.pos }
 
-// Fill reads once from the source and keeps the input for the next call of Next. A
-// caller that waits for something else uses it to notice that the client is gone. The
-// frames of the last Next stay valid. Fill may run in its own goroutine while no other
-// method runs.
+// Fill reads once from the source and buffers the input for Next. A caller that is waiting for
+// something else uses it to detect a disconnect. The frames of the last Next stay valid. Fill may
+// run in another goroutine, but not concurrently with other methods.
 func (r *Reader) Fill() error {
 	if len(r.buf)-r.start >= maxUnread {
 		return ErrFull
 	}
-	if ok, err := r.readLate(); ok || err != nil {
+	if ok, err := r.readLazy(); ok || err != nil {
 		return err
 	}
-	r.makeRoom(true) // never takes much, so it is not counted
+	r.grow(true) // bounded by maxUnread, so not charged to the Budget
 	return r.read()
 }
 
-// Buffered returns how many bytes have arrived but were not handed over yet.
+// Buffered returns the number of bytes received but not yet returned by Next.
 func (r *Reader) Buffered() int { return len(r.buf) - r.start }
 
-// Held returns how many bytes of the buffer are in use (by frames and newer input) and
-// how many are free. Any goroutine may call it.
-func (r *Reader) Held() (used, free int) { return int(r.held.Load()), int(r.room.Load()) }
+// Held returns the used and free bytes of the buffer. It is safe for concurrent use.
+func (r *Reader) Held() (used, free int) { return int(r.held.Load()), int(r.free.Load()) }
 
-// tell updates what Held returns.
-func (r *Reader) tell() {
+// publishSize updates the values that Held returns.
+func (r *Reader) publishSize() {
 	r.held.Store(int64(len(r.buf)))
-	r.room.Store(int64(cap(r.buf) - len(r.buf)))
+	r.free.Store(int64(cap(r.buf) - len(r.buf)))
 }
 
-// Abandon promises never to write again to the memory of the last Next's frames, so that
-// others may keep them.
-func (r *Reader) Abandon() { r.spare = true }
+// Abandon gives up ownership of the memory behind the frames of the last Next, so the caller may
+// retain them indefinitely.
+func (r *Reader) Abandon() { r.abandoned = true }
 
-// shrink empties the buffer, or drops it, if everything in it was handed over.
+// shrink resets or frees the buffer if all of it has been consumed.
 func (r *Reader) shrink() {
 	if r.start < len(r.buf) {
 		return
 	}
 	used := r.start
 	if used > 0 {
-		r.last = used
+		r.lastUsed = used
 	}
-	if c := cap(r.buf); r.spare || c > keptBuffer || c > steadyBuffer && used < c/4 {
+	if c := cap(r.buf); r.abandoned || c > maxRetainedBuffer || c > steadyBuffer && used < c/4 {
 		r.buf = nil
 	}
-	r.spare = false
+	r.abandoned = false
 	r.pos -= r.start
 	r.start, r.buf = 0, r.buf[:0]
-	r.tell()
+	r.publishSize()
 }
 
-// makeRoom makes room in the buffer for the next read. If the frames must stay valid
-// (keep) or were abandoned, it never moves bytes within the buffer. It returns false if
-// there is no memory.
-func (r *Reader) makeRoom(keep bool) bool {
-	unread, counts := len(r.buf)-r.start, !keep
-	keep = keep || r.spare
+// grow makes space in the buffer for the next read and reports whether the Budget allowed it. If
+// keep is set or the buffer was abandoned, existing bytes are left in place.
+func (r *Reader) grow(keep bool) bool {
+	unread, charged := len(r.buf)-r.start, !keep
+	keep = keep || r.abandoned
 	if r.buf != nil && len(r.buf) < cap(r.buf) && (r.start == 0 || keep) {
-		r.filledGrow(unread)
+		r.growIfFilled(unread)
 		return true
 	}
 	size := cap(r.buf)
 	switch {
 	case size == 0:
-		size = firstBuffer
-	case unread*2 > size: // doubling: never more than twice what has arrived
-		if size *= 2; size > keptBuffer {
-			size = max(unread+firstBuffer, int(min(int64(size), r.needs(size/2))))
+		size = minBuffer
+	case unread*2 > size: // double, so the buffer is at most twice the bytes received
+		if size *= 2; size > maxRetainedBuffer {
+			size = max(unread+minBuffer, int(min(int64(size), r.expectedSize(size/2))))
 		}
-	case size > keptBuffer && unread < size/4: // a large command has been handed over or dropped
+	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
 		size = max(steadyBuffer, 2*unread)
 	case r.filled && size < steadyBuffer:
 		size *= 2
 	}
-	if counts && !r.claim(size) {
+	if charged && !r.reserve(size) {
 		return false
 	}
 	if size == cap(r.buf) && !keep {
 		copy(r.buf, r.buf[r.start:])
 		r.buf = r.buf[:unread]
 	} else {
-		next := make([]byte, 0, max(size, unread+firstBuffer))
-		r.buf, r.spare = resp.AppendInSteps(next, r.buf[r.start:]), false
+		next := make([]byte, 0, max(size, unread+minBuffer))
+		r.buf, r.abandoned = resp.AppendInSteps(next, r.buf[r.start:]), false
 	}
 	r.pos -= r.start
 	r.start = 0
 	return true
 }
 
-// claim counts a buffer of that size in the Place, if it is a large one. It returns
-// false if there is no room for it.
-func (r *Reader) claim(size int) bool {
-	over := max(0, size-keptBuffer)
+// reserve charges a buffer of the given size to the reservation and reports whether it fits. The
+// first maxRetainedBuffer bytes are free.
+func (r *Reader) reserve(size int) bool {
+	over := max(0, size-maxRetainedBuffer)
 	if over == 0 && !r.large {
 		return true
 	}
-	if !r.place.Take(int64(over)) {
+	if !r.reservation.Resize(int64(over)) {
 		return false
 	}
 	r.large = over > 0
 	return true
 }
 
-// needs is the size of the arriving command, as far as it is known. If more arguments
-// follow, whose lengths are unknown, it is at least a quarter more than size.
-func (r *Reader) needs(size int) int64 {
+// expectedSize returns the known size of the incoming command. If further arguments of unknown
+// length follow, it returns at least 1.25 times size.
+func (r *Reader) expectedSize(size int) int64 {
 	if r.left > 1 {
-		return max(r.announce, int64(size+size/4))
+		return max(r.declared, int64(size+size/4))
 	}
-	return r.announce
+	return r.declared
 }
 
-// filledGrow doubles an empty buffer that the last read had filled.
-func (r *Reader) filledGrow(unread int) {
+// growIfFilled doubles an empty buffer that the last read filled.
+func (r *Reader) growIfFilled(unread int) {
 	if unread == 0 && r.start == 0 && r.filled && cap(r.buf) < steadyBuffer {
 		r.buf = make([]byte, 0, cap(r.buf)*2)
 		r.filled = false
 	}
 }
 
-// read reads once from the source into the buffer.
 func (r *Reader) read() error {
-	for range 100 { // like bufio: a source that never returns anything is broken
+	for range 100 { // like bufio, give up on a source that makes no progress
 		free := r.buf[len(r.buf):cap(r.buf)]
 		n, err := r.src.Read(free)
 		r.buf = r.buf[:len(r.buf)+n]
 		r.filled = n == len(free)
 		if n > 0 {
-			r.tell()
-			return nil // the next read returns the error again
+			r.publishSize()
+			return nil // if err is set, the next read returns it again
 		}
 		if err != nil {
 			return err
@@ -286,13 +280,13 @@ func (r *Reader) read() error {
 	return io.ErrNoProgress
 }
 
-// frame cuts the input into commands. It returns an error only after the commands before
-// it have been handed over.
-func (r *Reader) frame(lim Limits) ([]Frame, error) {
+// parseFrames splits the buffered input into commands. It reports an error only after the preceding
+// commands have been returned.
+func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	r.frames = r.frames[:0]
 	size := 0
-	for len(r.frames) < pipelineCount && size < pipelineBytes {
-		f, ok, err := r.one(lim)
+	for len(r.frames) < maxPipelineCommands && size < maxPipelineBytes {
+		f, ok, err := r.parseFrame(lim)
 		if err != nil && len(r.frames) == 0 {
 			return nil, err
 		}
@@ -305,9 +299,9 @@ func (r *Reader) frame(lim Limits) ([]Frame, error) {
 	return r.frames, nil
 }
 
-// one returns the next command; ok is false if more must arrive first. An error does not
-// move the position, so the next call finds the same error.
-func (r *Reader) one(lim Limits) (f Frame, ok bool, err error) {
+// parseFrame returns the next command; ok is false if it is incomplete. An error does not advance
+// the position, so the next call returns it again.
+func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 	for r.argc == 0 {
 		if r.start == len(r.buf) {
 			return f, false, nil
@@ -331,7 +325,7 @@ func (r *Reader) one(lim Limits) (f Frame, ok bool, err error) {
 			return f, false, err
 		}
 	}
-	f = Frame{Argc: r.argc, TooLarge: r.skipping && !r.noRoom, NoRoom: r.noRoom}
+	f = Frame{Argc: r.argc, TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory}
 	if !r.skipping {
 		f.Raw = r.buf[r.start:r.pos:r.pos]
 	}
@@ -349,7 +343,7 @@ func (r *Reader) count(lim Limits) (ok bool, err error) {
 	switch {
 	case n > maxArgs:
 		return false, ErrMultibulkLength
-	case n > unauthArgs && lim.Unauthenticated:
+	case n > maxUnauthArgs && lim.Unauthenticated:
 		return false, ErrUnauthMultibulk
 	}
 	if n <= 0 {
@@ -358,7 +352,7 @@ func (r *Reader) count(lim Limits) (ok bool, err error) {
 		r.argc, r.left = int(n), int(n)
 	}
 	r.pos = next
-	r.announce = int64(next - r.start)
+	r.declared = int64(next - r.start)
 	return true, nil
 }
 
@@ -377,23 +371,23 @@ func (r *Reader) length(lim Limits) (ok bool, err error) {
 	switch {
 	case n < 0 || n > lim.MaxBulk:
 		return false, ErrBulkLength
-	case n > unauthBulk && lim.Unauthenticated:
+	case n > maxUnauthBulk && lim.Unauthenticated:
 		return false, ErrUnauthBulk
 	}
-	size := r.announce + int64(next-r.pos) + n + 2
+	size := r.declared + int64(next-r.pos) + n + 2
 	if lim.MaxQuery > 0 && size > lim.MaxQuery {
 		return false, ErrQuery
 	}
-	r.announce = size
+	r.declared = size
 	r.bulk, r.pos = n+2, next
-	if r.announce > lim.MaxCommand {
+	if r.declared > lim.MaxCommand {
 		r.skipping = true
 	}
 	return true, nil
 }
 
-// payload reads the bytes of the current argument, or drops them as they arrive if the
-// command is being skipped.
+// payload consumes the current argument, discarding bytes as they arrive if the command is being
+// skipped.
 func (r *Reader) payload() (ok bool, err error) {
 	have := int64(len(r.buf) - r.pos)
 	if have < r.bulk && !r.skipping {
@@ -421,8 +415,7 @@ func (r *Reader) payload() (ok bool, err error) {
 	return true, nil
 }
 
-// number reads a decimal number that begins at from and ends with CRLF. next is where the
-// next line begins.
+// number parses a CRLF-terminated decimal at offset from. next is the offset of the following line.
 func (r *Reader) number(from int, tooLong, bad ProtocolError) (n int64, next int, ok bool, err error) {
 	line := r.buf[from:]
 	cr := bytes.IndexByte(line[:min(len(line), maxLine+1)], '\r')

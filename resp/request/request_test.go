@@ -12,7 +12,7 @@ import (
 
 var wide = Limits{MaxBulk: 512 << 20, MaxCommand: 16 << 20}
 
-// collect reads a stream to its end. It returns the frames as text, and the error.
+// collect reads src until it fails, and returns the frames as strings and the error.
 func collect(src io.Reader, lim Limits) (frames []string, err error) {
 	r := NewReader(src)
 	for {
@@ -105,7 +105,7 @@ func deliveries(in string) map[string]io.Reader {
 	}
 }
 
-// A password changes the limits for the commands after it, even in the same packet.
+// Authenticating changes the limits for later commands, even in the same packet.
 func TestLimitsChangeWithinPipeline(t *testing.T) {
 	r := NewReader(strings.NewReader("AUTH x\r\n*11\r\n" + strings.Repeat("$1\r\na\r\n", 11)))
 	narrow := wide
@@ -119,7 +119,7 @@ func TestLimitsChangeWithinPipeline(t *testing.T) {
 }
 
 func TestPipelineIsBounded(t *testing.T) {
-	in := strings.Repeat("*1\r\n$4\r\nPING\r\n", 3*pipelineCount)
+	in := strings.Repeat("*1\r\n$4\r\nPING\r\n", 3*maxPipelineCommands)
 	r := NewReader(strings.NewReader(in))
 	total := 0
 	for {
@@ -127,23 +127,23 @@ func TestPipelineIsBounded(t *testing.T) {
 		if err == io.EOF {
 			break
 		}
-		if err != nil || len(frames) > pipelineCount {
+		if err != nil || len(frames) > maxPipelineCommands {
 			t.Fatalf("%d frames, %v", len(frames), err)
 		}
 		total += len(frames)
 	}
-	if total != 3*pipelineCount {
-		t.Errorf("%d frames, want %d", total, 3*pipelineCount)
+	if total != 3*maxPipelineCommands {
+		t.Errorf("%d frames, want %d", total, 3*maxPipelineCommands)
 	}
 }
 
-// An announced length takes no memory until the bytes arrive.
-func TestMemoryFollowsWhatArrived(t *testing.T) {
+// A declared length allocates nothing until the bytes arrive.
+func TestAllocatesOnlyForReceivedBytes(t *testing.T) {
 	r := NewReader(strings.NewReader("*1000000\r\n$16000000\r\nabc"))
 	if _, err := r.Next(wide); err != io.EOF {
 		t.Fatal(err)
 	}
-	if got := cap(r.buf); got > 2*firstBuffer {
+	if got := cap(r.buf); got > 2*minBuffer {
 		t.Errorf("a buffer of %d bytes for 24 that arrived", got)
 	}
 	large := "*2\r\n$3\r\nGET\r\n$400000000\r\n"
@@ -168,7 +168,7 @@ type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
-func TestLargeBufferIsGivenBack(t *testing.T) {
+func TestLargeBufferIsFreed(t *testing.T) {
 	big := "*1\r\n$3000000\r\n" + strings.Repeat("x", 3000000) + "\r\n"
 	r := NewReader(io.MultiReader(strings.NewReader(big), iotest.OneByteReader(strings.NewReader("PING\r\n"))))
 	for range 2 {
@@ -176,13 +176,13 @@ func TestLargeBufferIsGivenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := cap(r.buf); got > firstBuffer {
+	if got := cap(r.buf); got > minBuffer {
 		t.Errorf("kept a buffer of %d bytes", got)
 	}
 }
 
-// Fill, and all reads after Abandon, must not change the frames.
-func TestFramesStayAsTheyAre(t *testing.T) {
+// Neither Fill nor a read after Abandon may overwrite the frames.
+func TestFramesAreNotOverwritten(t *testing.T) {
 	for _, abandon := range []bool{false, true} {
 		var in bytes.Buffer
 		for i := range 2000 {
@@ -236,8 +236,8 @@ func TestFillIsBoundedAndLosesNothing(t *testing.T) {
 	}
 }
 
-// A command, kept or dropped, may have up to MaxQuery bytes. The commands before a longer
-// one are handed over first.
+// MaxQuery applies to kept and discarded commands. The commands before an oversized one are
+// returned first.
 func TestQueryLimit(t *testing.T) {
 	lim := Limits{MaxBulk: 512 << 20, MaxCommand: 100_000, MaxQuery: 200_000}
 	for _, tt := range []struct {
@@ -266,7 +266,7 @@ func TestQueryLimit(t *testing.T) {
 	}
 }
 
-// Held is right even while a command is still arriving.
+// Held is accurate while a command is incomplete.
 func TestHeld(t *testing.T) {
 	half := "*1\r\n$90000\r\n" + strings.Repeat("x", 50_000)
 	r := NewReader(strings.NewReader(half))
@@ -283,14 +283,14 @@ func TestBrokenSource(t *testing.T) {
 	if err != io.ErrClosedPipe {
 		t.Error(err)
 	}
-	if _, err := NewReader(nothing{}).Next(wide); err != io.ErrNoProgress {
+	if _, err := NewReader(emptyReader{}).Next(wide); err != io.ErrNoProgress {
 		t.Error(err)
 	}
 }
 
-type nothing struct{}
+type emptyReader struct{}
 
-func (nothing) Read([]byte) (int, error) { return 0, nil }
+func (emptyReader) Read([]byte) (int, error) { return 0, nil }
 
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{

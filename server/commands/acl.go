@@ -27,7 +27,7 @@ func declACL() command {
 			Command: spec.Command{
 				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClient, Since: "6.0.0", Cost: "O(1)", Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	nonAdmin := func(c command) command {
@@ -39,7 +39,7 @@ func declACL() command {
 		return c
 	}
 	setuser := logged(sub("SETUSER", "username [rule [rule ...]]", "Creates or changes a user on all nodes.", cmdACLSetuser))
-	setuser.Foresee = foreseeSetuser
+	setuser.Predict = predictSetuser
 	dryrun := sub("DRYRUN", "username command [arg [arg ...]]", "Checks whether a user may run a command, without running it.", cmdACLDryrun)
 	dryrun.Since = "7.0.0"
 	return command{
@@ -128,7 +128,7 @@ func cmdACLDryrun(s caller, args [][]byte, w *resp.Writer) error {
 		return resp.Error("ERR User '" + string(args[2]) + "' not found")
 	}
 	line := args[3:]
-	decl, ok := s.Catalog.Called(line)
+	decl, ok := s.Catalog.Lookup(line)
 	switch {
 	case !ok:
 		return resp.Error("ERR Command '" + string(line[0]) + "' not found")
@@ -308,8 +308,8 @@ func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.U
 	return next, next.Stored(), nil
 }
 
-// foreseeSetuser predicts the effect of a queued ACL SETUSER on the account that runs it.
-func foreseeSetuser(s *session.Session, by *users.Account, args [][]byte) (f session.Foreseen) {
+// predictSetuser predicts the effect of a queued ACL SETUSER on the account that runs it.
+func predictSetuser(s *session.Session, by *users.Account, args [][]byte) (f session.Effects) {
 	if string(args[2]) != by.Name {
 		return f
 	}

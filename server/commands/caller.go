@@ -24,7 +24,7 @@ const raftTimeout = 2 * time.Minute
 // cancel the operation.
 func (s caller) await(do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(s.Cut, raftTimeout)
+		ctx, cancel := context.WithTimeout(s.Aborted, raftTimeout)
 		defer cancel()
 		err = do(ctx)
 	})
@@ -40,7 +40,7 @@ func (s caller) awaitOK(w *resp.Writer, do func(ctx context.Context) error) erro
 // client's permissions against the latest ACL.
 func clusterWide(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
-		if err := s.PermittedStill(args); err != nil {
+		if err := s.AuthorizeLatest(args); err != nil {
 			return err
 		}
 		return run(s, args, w)
@@ -77,11 +77,11 @@ func helpCommand(container string, group spec.Group, flags spec.Flags, since str
 			Summary: "Lists the subcommands.",
 		},
 		run: func(s caller, _ [][]byte, w *resp.Writer) error {
-			c, _ := s.Catalog.Named([]byte(container))
+			c, _ := s.Catalog.ByName([]byte(container))
 			spec.WriteHelp(w, c)
 			return nil
 		},
-		Turn: early,
+		Ordering: early,
 	}
 }
 

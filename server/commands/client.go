@@ -29,7 +29,7 @@ func declClient() command {
 			Command: spec.Command{
 				Name: name, Syntax: syntax, Group: spec.Connection, Flags: aboutClient, Since: since, Cost: "O(1)", Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	admin := func(c command) command {
@@ -90,7 +90,7 @@ func declClient() command {
 func cmdClientCapa(s caller, args [][]byte, w *resp.Writer) error {
 	for _, capability := range args[2:] {
 		if spec.Upper(capability) == "REDIRECT" {
-			s.FollowRedirects()
+			s.EnableRedirects()
 		}
 	}
 	w.OK()
@@ -215,7 +215,7 @@ func (f *killFilter) matches(s *session.Session, me caller) bool {
 	switch {
 	case f.skipMe && s == me.Session,
 		f.id != 0 && f.id != s.ID(), f.kind != "" && f.kind != kindOf(s),
-		f.addr != "" && f.addr != s.Addr(), f.local != "" && f.local != s.Local(),
+		f.addr != "" && f.addr != s.Addr(), f.local != "" && f.local != s.LocalAddr(),
 		f.user != nil && !f.user.Same(s.Account()), f.age > 0 && s.Age(me.Now()) < f.age:
 		return false
 	}
@@ -340,12 +340,12 @@ func cmdClientReply(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	switch mode {
 	case "ON":
-		s.SetReplies(session.ReplyOn)
+		s.SetReplyMode(session.ReplyOn)
 		w.OK()
 	case "OFF":
-		s.SetReplies(session.ReplyOff)
+		s.SetReplyMode(session.ReplyOff)
 	case "SKIP":
-		s.SetReplies(session.ReplySkip)
+		s.SetReplyMode(session.ReplySkip)
 	default:
 		return resp.ErrSyntax
 	}

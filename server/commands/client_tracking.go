@@ -125,7 +125,7 @@ func cmdClientCaching(s caller, args [][]byte, w *resp.Writer) error {
 	default:
 		return resp.ErrSyntax
 	}
-	s.AskCaching()
+	s.SetCaching(true)
 	w.OK()
 	return nil
 }
@@ -152,8 +152,8 @@ func cmdClientTrackinginfo(s caller, _ [][]byte, w *resp.Writer) error {
 		set  bool
 		name string
 	}{
-		{!on, "off"}, {on, "on"}, {m.Broadcast, "bcast"}, {m.OptIn, "optin"}, {m.OptIn && s.CachingAsked(), "caching-yes"},
-		{m.OptOut, "optout"}, {m.OptOut && s.CachingAsked(), "caching-no"}, {m.NoLoop, "noloop"}, {info.Broken, "broken_redirect"},
+		{!on, "off"}, {on, "on"}, {m.Broadcast, "bcast"}, {m.OptIn, "optin"}, {m.OptIn && s.Caching(), "caching-yes"},
+		{m.OptOut, "optout"}, {m.OptOut && s.Caching(), "caching-no"}, {m.NoLoop, "noloop"}, {info.Broken, "broken_redirect"},
 	} {
 		if f.set {
 			flags = append(flags, f.name)

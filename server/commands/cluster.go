@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -44,7 +45,7 @@ func inCluster(run handler) handler {
 		if s.Port().Face != session.Cluster {
 			return errNoCluster
 		}
-		s.UsesCluster()
+		s.MarkClusterClient()
 		return run(s, args, w)
 	}
 }
@@ -96,7 +97,7 @@ var declClusterKeyslot = command{
 		Name: "KEYSLOT", Syntax: "key", Group: spec.Cluster, Flags: spec.Stale, Since: "3.0.0",
 		Cost: "O(N), where N is the length of the key", Summary: "Returns a key's hash slot.",
 	},
-	run: cmdClusterKeyslot, Turn: early,
+	run: cmdClusterKeyslot, Ordering: early,
 }
 
 func cmdClusterKeyslot(_ caller, args [][]byte, w *resp.Writer) error {
@@ -109,7 +110,7 @@ var declClusterMyID = command{
 		Name: "MYID", Group: spec.Cluster, Flags: spec.Stale, Since: "3.0.0", Cost: "O(1)",
 		Summary: "Returns this node's ID in Redis Cluster format.",
 	},
-	run: cmdClusterMyID, Turn: early,
+	run: cmdClusterMyID, Ordering: early,
 }
 
 func cmdClusterMyID(s caller, _ [][]byte, w *resp.Writer) error {
@@ -135,7 +136,7 @@ func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.awaitTopology()
 	switch {
 	case t.known && !t.reachable && s.Port().Outside:
-		return session.ErrNoOutside
+		return route.ErrNoOutside
 	case !t.servable():
 		return api.ErrNoLeader
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // clusterNodeCommands returns the CLUSTER subcommands that describe nodes and slots.
@@ -67,7 +67,7 @@ func (s caller) clusterName() string {
 // "fail?" otherwise. See redis/src/cluster.c:clusterGenNodeDescription.
 func (s caller) nodeLine(m *api.MemberStatus, t *topology) string {
 	host, port := s.Endpoint(m.Member)
-	_, bus := session.HostPort(m.Raft)
+	_, bus := route.HostPort(m.Raft)
 	var flags []string
 	me := m.ID == s.NodeID
 	if me {
@@ -128,7 +128,7 @@ func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 	defer cancel()
 	applied := s.Machine.Applied().Index
 	offsets := map[string]uint64{s.NodeID: applied}
-	for _, m := range s.srv.Cluster.Status(ctx).Nodes {
+	for _, m := range s.srv.inspector.Status(ctx).Nodes {
 		if m.Reachable && m.ID != s.NodeID {
 			offsets[m.ID] = min(m.MatchIndex, applied)
 		}

@@ -79,7 +79,7 @@ func (s caller) awaitTopology() topology {
 		defer again.Stop()
 		for !t.servable() {
 			select {
-			case <-s.srv.Cluster.Changed():
+			case <-s.srv.inspector.Changed():
 			case <-again.C:
 			case <-ctx.Done():
 				return

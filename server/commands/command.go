@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
 // commandReplies caches the full replies of COMMAND and COMMAND DOCS.
@@ -43,7 +43,7 @@ func declCommand() command {
 				Name: name, Syntax: syntax, Group: spec.Server, Categories: spec.CatConnection, Flags: aboutCommands,
 				Since: since, Cost: "O(N), where N is the number of commands", Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	unordered := func(c command) command {
@@ -81,7 +81,7 @@ func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if cmd, ok := c.Named(name); ok {
+		if cmd, ok := c.ByName(name); ok {
 			spec.WriteInfo(w, cmd)
 		} else {
 			w.Null() // not NullArray, to match Redis
@@ -113,7 +113,7 @@ func cmdCommandDocs(s caller, args [][]byte, w *resp.Writer) error {
 		return nil
 	}
 	for _, name := range args[2:] {
-		if cmd, ok := c.Named(name); ok {
+		if cmd, ok := c.ByName(name); ok {
 			list = append(list, cmd)
 		}
 	}
@@ -137,8 +137,8 @@ const (
 )
 
 // keysOf returns the key positions in a command line.
-func keysOf(c *session.Catalog, line [][]byte) ([]spec.KeyPos, error) {
-	cmd, ok := c.Called(line)
+func keysOf(c *catalog.Catalog, line [][]byte) ([]spec.KeyPos, error) {
+	cmd, ok := c.Lookup(line)
 	switch {
 	case !ok:
 		return nil, errNoSuchCommand

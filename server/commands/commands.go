@@ -23,7 +23,7 @@ type handler func(s caller, args [][]byte, w *resp.Writer) error
 // command is the declaration of a session command and its handler.
 type command struct {
 	spec.Command
-	session.Turn
+	session.Ordering
 	run handler
 	// sub lists a container's subcommands. A container has a handler only if it can be called
 	// without a subcommand.
@@ -31,7 +31,7 @@ type command struct {
 }
 
 // early marks commands that need not wait for earlier data commands in the pipeline.
-var early = session.Turn{Early: true}
+var early = session.Ordering{Early: true}
 
 // all concatenates the per-file command lists.
 func all() []command {
@@ -49,7 +49,7 @@ func (srv *Server) Commands() []session.Command { return srv.bind(all()) }
 func (srv *Server) bind(list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
-		bound[i] = session.Command{Command: c.Command, Turn: c.Turn, Sub: srv.bind(c.sub)}
+		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Sub: srv.bind(c.sub)}
 		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}

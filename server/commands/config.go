@@ -27,7 +27,7 @@ func declConfig() command {
 				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClient, Since: "2.0.0",
 				Cost: "O(N), where N is the number of parameters", Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	set := sub("SET", "parameter value [parameter value ...]", "Changes settings atomically. Node settings last until restart; cluster-wide settings are persistent.", cmdConfigSet)
@@ -328,7 +328,7 @@ func (c *configChange) replicate(s caller, args [][]byte) error {
 	if len(c.replicated)+len(c.shared) == 0 {
 		return nil
 	}
-	if err := s.PermittedStill(args); err != nil {
+	if err := s.AuthorizeLatest(args); err != nil {
 		return err
 	}
 	if len(c.shared) > 0 {

@@ -26,7 +26,7 @@ var declAsking = command{
 		Name: "ASKING", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Fast, Since: "3.0.0", Cost: "O(1)",
 		Summary: "Signals that the next command follows an ASK redirect. It has no effect, because slots never migrate.",
 	},
-	run: replyOK, Turn: early,
+	run: replyOK, Ordering: early,
 }
 
 func replyOK(_ caller, _ [][]byte, w *resp.Writer) error {
@@ -40,7 +40,7 @@ var declAuth = command{
 		Flags: handshake, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Authenticates the connection.",
 	},
-	run: cmdAuth, Turn: session.Turn{Foresee: foreseeAuth}, // not early: preceding commands run as the previous user
+	run: cmdAuth, Ordering: session.Ordering{Predict: predictAuth}, // not early: preceding commands run as the previous user
 }
 
 func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
@@ -58,12 +58,12 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	if !ok {
 		return s.WrongPassword(user, args[0])
 	}
-	s.Authenticated(a)
+	s.SetAccount(a)
 	w.OK()
 	return nil
 }
 
-func foreseeAuth(s *session.Session, _ *users.Account, args [][]byte) (f session.Foreseen) {
+func predictAuth(s *session.Session, _ *users.Account, args [][]byte) (f session.Effects) {
 	if len(args) != 2 && len(args) != 3 {
 		return f
 	}
@@ -82,7 +82,7 @@ var declEcho = command{
 		Name: "ECHO", Syntax: "message", Group: spec.Connection, Flags: spec.Loading | spec.Stale | spec.Fast,
 		Since: "1.0.0", Cost: "O(1)", Summary: "Returns the message.",
 	},
-	run: cmdEcho, Turn: early,
+	run: cmdEcho, Ordering: early,
 }
 
 func cmdEcho(_ caller, args [][]byte, w *resp.Writer) error {
@@ -96,10 +96,10 @@ var declHello = command{
 		Group: spec.Connection, Flags: handshake, Since: "6.0.0", Cost: "O(1)",
 		Summary: "Selects the protocol version, and optionally authenticates and names the client.",
 	},
-	run: cmdHello, Turn: session.Turn{
+	run: cmdHello, Ordering: session.Ordering{
 		Early:   true,
 		Late:    func(args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
-		Foresee: foreseeHello,
+		Predict: predictHello,
 	},
 }
 
@@ -111,7 +111,7 @@ const (
 
 func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 	h, err := parseHello(s.Session, args)
-	if h.failedUser != nil && s.LatestUsers() {
+	if h.failedUser != nil && s.SyncUsers() {
 		h, err = parseHello(s.Session, args)
 	}
 	if h.failedUser != nil {
@@ -121,7 +121,7 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	if h.account != nil {
-		s.Authenticated(h.account)
+		s.SetAccount(h.account)
 	}
 	if h.named {
 		s.SetName(string(h.name))
@@ -186,12 +186,12 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 	return h, nil
 }
 
-func foreseeHello(s *session.Session, _ *users.Account, args [][]byte) session.Foreseen {
+func predictHello(s *session.Session, _ *users.Account, args [][]byte) session.Effects {
 	h, err := parseHello(s, args)
 	if err != nil {
-		return session.Foreseen{}
+		return session.Effects{}
 	}
-	return session.Foreseen{Proto: h.proto, Account: h.account}
+	return session.Effects{Proto: h.proto, Account: h.account}
 }
 
 // writeHello writes exactly the seven fields that Redis does, because some clients reject others.
@@ -237,7 +237,7 @@ var declPing = command{
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"}, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Returns PONG, or the message.",
 	},
-	run: cmdPing, Turn: early,
+	run: cmdPing, Ordering: early,
 }
 
 func cmdPing(s caller, args [][]byte, w *resp.Writer) error {
@@ -263,7 +263,7 @@ var declQuit = command{
 		Name: "QUIT", Arity: -1, Group: spec.Connection, Flags: handshake, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Closes the connection once the replies are written.", Deprecated: "7.2.0; just closing the connection",
 	},
-	run: cmdQuit, Turn: session.Turn{Immediate: true, EndsMulti: true},
+	run: cmdQuit, Ordering: session.Ordering{Immediate: true, EndsMulti: true},
 }
 
 func cmdQuit(s caller, _ [][]byte, w *resp.Writer) error {
@@ -305,7 +305,7 @@ var declReset = command{
 		Name: "RESET", Group: spec.Connection, Flags: handshake, Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the connection to its initial state: database 0, RESP2, no transaction, not authenticated.",
 	},
-	run: cmdReset, Turn: session.Turn{Immediate: true, EndsMulti: true},
+	run: cmdReset, Ordering: session.Ordering{Immediate: true, EndsMulti: true},
 }
 
 func cmdReset(s caller, _ [][]byte, w *resp.Writer) error {
@@ -319,7 +319,7 @@ var declSelect = command{
 		Name: "SELECT", Syntax: "index", Group: spec.Connection, Flags: spec.Loading | spec.Stale | spec.Fast,
 		Since: "1.0.0", Cost: "O(1)", Summary: "Selects the database for this connection.",
 	},
-	run: cmdSelect, Turn: session.Turn{Early: true, Foresee: foreseeSelect},
+	run: cmdSelect, Ordering: session.Ordering{Early: true, Predict: predictSelect},
 }
 
 func cmdSelect(s caller, args [][]byte, w *resp.Writer) error {
@@ -332,9 +332,9 @@ func cmdSelect(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func foreseeSelect(_ *session.Session, _ *users.Account, args [][]byte) session.Foreseen {
+func predictSelect(_ *session.Session, _ *users.Account, args [][]byte) session.Effects {
 	db, err := parseDB(args[1])
-	return session.Foreseen{Selects: err == nil, DB: db}
+	return session.Effects{Selects: err == nil, DB: db}
 }
 
 // errIntRange is Redis's error for an integer that overflows 32 bits.

@@ -22,7 +22,7 @@ var declDebug = command{
 	},
 	run: cmdDebug,
 	// Subcommands that inspect keys are data commands.
-	Turn: session.Turn{Data: func(args [][]byte) bool {
+	Ordering: session.Ordering{Data: func(args [][]byte) bool {
 		if len(args) < 2 {
 			return false
 		}
@@ -240,7 +240,7 @@ func debugMatch(_ caller, _ [][]byte, w *resp.Writer) error {
 // debugActiveExpire changes a cluster-wide setting, because all nodes must remove the same keys. As
 // in Redis, a non-numeric argument counts as 0.
 func debugActiveExpire(s caller, args [][]byte, w *resp.Writer) error {
-	if err := s.PermittedStill(args); err != nil {
+	if err := s.AuthorizeLatest(args); err != nil {
 		return err
 	}
 	on := system.Value{Name: system.ActiveExpire}

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // This file implements the slow DEBUG subcommands: SLEEP, RELOAD and POPULATE.
@@ -24,8 +24,8 @@ import (
 // RAFT.TRANSFER to force a failover.
 func debugSleep(s caller, args [][]byte, w *resp.Writer) error {
 	if d := leadingSeconds(args[2]); d > 0 {
-		s.Nap.For(d)
-		s.AwaitNap()
+		s.Sleep.For(d)
+		s.Sleep.Wait(s.Context(), s.Stopping)
 	}
 	w.OK()
 	return nil
@@ -145,7 +145,7 @@ func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 		return errPopulateQueued
 	}
 	// The generated writes skip the permission check.
-	if err := s.PermittedStill(args); err != nil {
+	if err := s.AuthorizeLatest(args); err != nil {
 		return err
 	}
 	p := populator{s: s, prefix: "key"}
@@ -162,7 +162,7 @@ func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 		}
 	}
 	if limit := s.Settings.MaxCommand.Load(); p.size > limit-1024-int64(len(p.prefix)) { // subtract to avoid overflow
-		return session.TooLarge(limit)
+		return route.TooLarge(limit)
 	}
 	var err error
 	s.Block(func(ctx context.Context) { err = p.create(ctx) })

@@ -15,6 +15,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/stats"
@@ -123,7 +125,7 @@ func (r *report) status() *api.Status {
 	if r.cachedStatus == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), roleTimeout)
 		defer cancel()
-		status := r.srv.Cluster.Status(ctx)
+		status := r.srv.inspector.Status(ctx)
 		r.cachedStatus = &status
 	}
 	return r.cachedStatus
@@ -132,7 +134,7 @@ func (r *report) status() *api.Status {
 // dataStats loads the Machine's statistics once per report.
 func (r *report) dataStats() *dataStats {
 	if r.data == nil {
-		m, cluster := r.Machine, r.srv.Cluster
+		m, cluster := r.Machine, r.srv.inspector
 		data, _ := stats.ReadUnlessStuck(
 			func() bool { return cluster.SlowEntry().Index != 0 },
 			func() dataStats { return dataStats{m.Stats(), m.Scripts(), true} })
@@ -151,7 +153,7 @@ func (r *report) dataField(name string, value any) {
 func (r *report) server() {
 	now := r.Now()
 	up := int64(now.Sub(r.Started) / time.Second)
-	_, port := session.HostPort(r.Local())
+	_, port := route.HostPort(r.LocalAddr())
 	executable, _ := os.Executable()
 	r.field("redis_version", RedisVersion)
 	r.field("redis_git_sha1", cmp.Or(r.srv.Commit, "00000000"))
@@ -189,14 +191,14 @@ func (r *report) clients() {
 	r.field("blocked_clients", blocked)
 	r.field("tracking_clients", r.Tracking.Stats().Clients)
 	r.field("pubsub_clients", r.PubSub.Clients())
-	waits := r.Clients.Waits()
+	waits := block.Count(r.Waits())
 	r.field("clients_in_timeout_table", waits.Timed)
 	r.field("total_blocking_keys", waits.Keys)
 	r.field("total_blocking_keys_on_nokey", waits.Deletion)
 }
 
 func (r *report) persistence() {
-	saves, status := r.srv.Cluster.Local().Snapshots, "ok"
+	saves, status := r.srv.inspector.Local().Snapshots, "ok"
 	if r.srv.saver.failed.Load() || saves.Unloadable {
 		status = "err"
 	}
@@ -204,7 +206,7 @@ func (r *report) persistence() {
 		saves.Writing = 0 // about to start
 	}
 	loading := r.Loading()
-	redirects := loading && r.Redirects() // ioredis sends no commands while loading is 1
+	redirects := loading && r.RedirectsWhileLoading() // ioredis sends no commands while loading is 1
 	r.field("loading", bit(loading && !redirects))
 	r.field("async_loading", bit(redirects))
 	r.field("rdb_changes_since_last_save", saves.Changes)
@@ -251,7 +253,7 @@ func (r *report) stats() {
 	r.field("instantaneous_input_kbps", fmt.Sprintf("%.2f", in/1024))
 	r.field("instantaneous_output_kbps", fmt.Sprintf("%.2f", out/1024))
 	r.field("rejected_connections", n.Rejected)
-	syncs := r.srv.Cluster.Local().Syncs
+	syncs := r.srv.inspector.Local().Syncs
 	r.field("sync_full", syncs.Full)
 	r.field("sync_partial_ok", syncs.Partial)
 	r.field("sync_partial_err", 0) // followers never request a partial sync
@@ -290,7 +292,7 @@ func keyspaceCounts(m fsm.Stats) stats.Keyspace {
 func (r *report) replication() {
 	applied := r.Machine.Applied().Index
 	leader, self, known := r.Replicator.Leader()
-	local := r.srv.Cluster.Local()
+	local := r.srv.inspector.Local()
 	switch {
 	case self:
 		r.field("role", "master")

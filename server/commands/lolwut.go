@@ -17,7 +17,7 @@ var declLolwut = command{
 		Name: "LOLWUT", Syntax: "[VERSION version]", Arity: -1, Kind: spec.Read, Group: spec.Server, Flags: spec.Fast, Since: "5.0.0", Cost: "O(1)",
 		Summary: "Draws the raft that your data is on, and prints the version.",
 	},
-	run: cmdLolwut, Turn: early,
+	run: cmdLolwut, Ordering: early,
 }
 
 // cmdLolwut draws version 1. As in Redis, other versions print only the version line, and extra

@@ -17,7 +17,7 @@ func declMemory() command {
 	sub := func(name, summary string, run handler, tips ...string) command {
 		return command{
 			Command: spec.Command{Name: name, Group: spec.Server, Since: "4.0.0", Cost: "O(1)", Summary: summary, Tips: tips},
-			run:     run, Turn: early,
+			run:     run, Ordering: early,
 		}
 	}
 	const changing, all = "nondeterministic_output", "request_policy:all_shards"

@@ -63,7 +63,7 @@ const roleTimeout = 100 * time.Millisecond
 func (s caller) followers() (others []api.MemberStatus) {
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
-	for _, m := range s.srv.Cluster.Status(ctx).Nodes {
+	for _, m := range s.srv.inspector.Status(ctx).Nodes {
 		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && m.Alive && port != 0 {
 			others = append(others, m)
 		}

@@ -67,7 +67,7 @@ func subscribe(k pubsub.Kind) handler {
 			s.Subscribe(k, name)
 			s.confirm(w, k, args[0], name)
 		}
-		s.Listen()
+		s.AwaitSubscribed()
 		return nil
 	}
 }
@@ -82,7 +82,7 @@ func unsubscribe(k pubsub.Kind) handler {
 		}
 		for _, name := range names {
 			s.Unsubscribe(k, name)
-			s.TakeMessages(w)
+			s.PushBeforeReply(w)
 			s.confirm(w, k, args[0], name)
 		}
 		if len(names) == 0 {
@@ -107,7 +107,7 @@ func (s caller) confirm(w *resp.Writer, k pubsub.Kind, command, name []byte) {
 		n = s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern)
 	}
 	w.Int(int64(n))
-	s.Speak()
+	s.ForceReply()
 }
 
 var declPublish = command{
@@ -116,7 +116,7 @@ var declPublish = command{
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
 		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node.",
 	},
-	run: publish(false), Turn: session.Turn{Between: post(false)},
+	run: publish(false), Ordering: session.Ordering{Inline: post(false)},
 }
 
 var declSpublish = command{
@@ -125,7 +125,7 @@ var declSpublish = command{
 		Keys: spec.OneKey(spec.NotKey), Since: "7.0.0", Cost: "O(N), where N is the number of clients that get the message",
 		Summary: "Like PUBLISH, for a shard channel.",
 	},
-	run: publish(true), Turn: session.Turn{Between: post(true)},
+	run: publish(true), Ordering: session.Ordering{Inline: post(true)},
 }
 
 func publish(shard bool) handler {
@@ -135,7 +135,7 @@ func publish(shard bool) handler {
 			return err
 		}
 		w.Int(int64(n))
-		s.HearNext()
+		s.PushAfterReply()
 		return nil
 	}
 }
@@ -159,7 +159,7 @@ func declPubsub() command {
 				Name: name, Syntax: syntax, Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale, Since: since,
 				Cost: "O(N), where N is the number of names", Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	help := helpCommand("PUBSUB", spec.PubSubGroup, spec.Loading|spec.Stale, "6.2.0")

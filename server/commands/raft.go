@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // statusTimeout bounds how long RAFT.STATUS waits for the other nodes.
@@ -26,7 +26,7 @@ var declRaftHelp = command{
 		Name: "RAFT.HELP", Group: spec.RaftGroup, Flags: spec.Stale, Since: "7.2.0", Cost: "O(1)",
 		Summary: "Describes the RAFT commands.",
 	},
-	run: cmdRaftHelp, Turn: early,
+	run: cmdRaftHelp, Ordering: early,
 }
 
 func cmdRaftHelp(s caller, _ [][]byte, w *resp.Writer) error {
@@ -63,10 +63,10 @@ func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 	case r.ID == "":
 		return resp.Error("ERR the node id must not be empty")
 	}
-	if _, port := session.HostPort(r.Raft); port <= 0 || port > 65535 {
+	if _, port := route.HostPort(r.Raft); port <= 0 || port > 65535 {
 		return resp.Error("ERR '" + r.Raft + "' is not a Raft address; use host:port")
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Join(ctx, r) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.membership.Join(ctx, r) })
 }
 
 var declRaftLeave = command{
@@ -78,9 +78,9 @@ var declRaftLeave = command{
 }
 
 func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
-	leave := s.srv.Cluster.Leave
+	leave := s.srv.membership.Leave
 	if len(args) == 3 && strings.EqualFold(string(args[2]), "FORCE") {
-		leave, args = s.srv.Cluster.ForceLeave, args[:2]
+		leave, args = s.srv.membership.ForceLeave, args[:2]
 	}
 	id, err := optionalID(args)
 	if err != nil {
@@ -112,7 +112,7 @@ var declRaftSnapshot = command{
 }
 
 func cmdRaftSnapshot(s caller, _ [][]byte, w *resp.Writer) error {
-	return s.awaitOK(w, s.srv.Cluster.Snapshot)
+	return s.awaitOK(w, s.srv.maintenance.Snapshot)
 }
 
 var declRaftTransfer = command{
@@ -128,7 +128,7 @@ func cmdRaftTransfer(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.membership.Transfer(ctx, id) })
 }
 
 var declRaftStatus = command{
@@ -143,7 +143,7 @@ var declRaftStatus = command{
 func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	ctx, cancel := context.WithTimeout(s.Context(), statusTimeout)
 	defer cancel()
-	status := s.srv.Cluster.Status(ctx)
+	status := s.srv.inspector.Status(ctx)
 	text := func(name, value string) {
 		w.BulkString(name)
 		w.BulkString(value)

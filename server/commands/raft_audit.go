@@ -20,7 +20,7 @@ var declRaftAudit = command{
 func cmdRaftAudit(s caller, _ [][]byte, w *resp.Writer) error {
 	var report api.AuditReport
 	err := s.await(func(ctx context.Context) (err error) {
-		report, err = s.srv.Cluster.Audit(ctx)
+		report, err = s.srv.maintenance.Audit(ctx)
 		return err
 	})
 	if err != nil {
@@ -65,5 +65,5 @@ func cmdRaftRebuild(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Rebuild(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.maintenance.Rebuild(ctx, id) })
 }

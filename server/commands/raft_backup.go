@@ -35,10 +35,10 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 		return errBackupConnection
 	}
 	user := s.Account().Name
-	if err := s.Permits(user, [][]byte{[]byte("SYNC")}); err != nil {
+	if err := s.Auth.Check(user, [][]byte{[]byte("SYNC")}); err != nil {
 		return err
 	}
-	o.Users = s.Permits(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
+	o.Users = s.Auth.Check(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
 	return s.Download(func(ctx context.Context, w io.Writer) error {
 		b, err := s.srv.Backups.Take(ctx, o)
 		if errors.Is(err, fsm.ErrFieldExpiry) {

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -55,8 +56,8 @@ var declRaftRead = command{
 		Flags: spec.NoScript | spec.NoMulti | spec.SkipMonitor | spec.SkipSlowlog | spec.Stale, Since: "7.2.0", Cost: "That of the command",
 		Summary: "Runs one read command at the given consistency level.",
 	},
-	Turn: session.Turn{Deferred: true},
-	run:  cmdRaftRead,
+	Ordering: session.Ordering{Deferred: true},
+	run:      cmdRaftRead,
 }
 
 func cmdRaftRead(s caller, args [][]byte, _ *resp.Writer) error {
@@ -87,5 +88,5 @@ func parseLevel(args [][]byte) (l api.Level, rest [][]byte, err error) {
 	case ms < 0:
 		return l, nil, errNotPositive
 	}
-	return api.Level{Kind: api.Bounded, Bound: session.Patience(ms)}, args[2:], nil
+	return api.Level{Kind: api.Bounded, Bound: block.Timeout(ms)}, args[2:], nil
 }

@@ -55,7 +55,7 @@ func cmdTokenCreate(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	var token string
 	err := s.await(func(ctx context.Context) (err error) {
-		token, err = s.srv.Cluster.CreateToken(ctx, ttl)
+		token, err = s.srv.membership.CreateToken(ctx, ttl)
 		return err
 	})
 	if err != nil {
@@ -69,7 +69,7 @@ func cmdTokenList(s caller, _ [][]byte, w *resp.Writer) error {
 	var open []system.Token
 	var required bool
 	err := s.await(func(ctx context.Context) (err error) {
-		open, required, err = s.srv.Cluster.Tokens(ctx)
+		open, required, err = s.srv.membership.Tokens(ctx)
 		return err
 	})
 	if err != nil {
@@ -91,5 +91,5 @@ func cmdTokenList(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdTokenOff(s caller, _ [][]byte, w *resp.Writer) error {
-	return s.awaitOK(w, s.srv.Cluster.DropTokens)
+	return s.awaitOK(w, s.srv.membership.DropTokens)
 }

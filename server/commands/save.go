@@ -32,7 +32,7 @@ const errSaving resp.Error = "ERR Background save already in progress"
 // ignored while the file is pending.
 func (s caller) lastSave() int64 {
 	saver := &s.srv.saver
-	snapshot, at := s.srv.Cluster.LastSnapshot(), saver.at.Load()
+	snapshot, at := s.srv.maintenance.LastSnapshot(), saver.at.Load()
 	if at != 0 && (saver.running.Load() || saver.failed.Load()) {
 		return at
 	}
@@ -51,12 +51,14 @@ func (s caller) beginSave() bool {
 }
 
 // save writes a snapshot.
-func (srv *Server) save(ctx context.Context) error { return srv.saver.end(srv.Cluster.Snapshot(ctx)) }
+func (srv *Server) save(ctx context.Context) error {
+	return srv.saver.end(srv.maintenance.Snapshot(ctx))
+}
 
 // saveFile writes a snapshot, which may free disk space, and then DumpFile. It has no timeout but
 // is canceled by shutdown.
 func (srv *Server) saveFile(sh *session.Shared) error {
-	err := srv.Cluster.Snapshot(sh.Cut)
+	err := srv.maintenance.Snapshot(sh.Aborted)
 	if err != nil || srv.DataDir == "" {
 		return srv.saver.end(err)
 	}

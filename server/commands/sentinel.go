@@ -33,7 +33,7 @@ func declSentinel() command {
 				Cost: "O(N), where N is the number of nodes", Summary: summary,
 			},
 			run: func(s caller, args [][]byte, w *resp.Writer) error {
-				defer s.UsesSentinel()
+				defer s.MarkSentinelClient()
 				return run(s, args, w)
 			},
 		}
@@ -80,7 +80,7 @@ func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 		}
 	}
 	if host := s.Host(); host != "" {
-		s.srv.Cluster.Refer(s.Context(), ids, host, as)
+		s.srv.referrer.Refer(s.Context(), ids, host, as)
 	}
 }
 
@@ -112,7 +112,7 @@ const headStart = 30 * time.Millisecond
 // Sentinels at once and sticks with the fastest; if that node dies as the master, go-redis redials
 // it for 3.5s.
 func (s caller) letFollowersAnswer() {
-	if _, leads, _ := s.Replicator.Leader(); !leads || s.UsedSentinel() || s.InExec() || len(s.sentinels()) == 0 {
+	if _, leads, _ := s.Replicator.Leader(); !leads || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
 		return
 	}
 	s.Block(func(ctx context.Context) {
@@ -148,7 +148,7 @@ func cmdSentinelFailover(s caller, _ [][]byte, w *resp.Writer) error {
 	if usable, _ := s.voters(); usable < 2 {
 		return errNoGoodSlave
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Cluster.Transfer(ctx, "") })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.membership.Transfer(ctx, "") })
 }
 
 func cmdSentinelMaster(s caller, _ [][]byte, w *resp.Writer) error {

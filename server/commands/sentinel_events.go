@@ -23,7 +23,7 @@ const (
 func (srv *Server) TellEvents(sh *session.Shared) {
 	var inside, outside view
 	for {
-		changed := srv.Cluster.Changed()
+		changed := srv.inspector.Changed()
 		leader, _, known := sh.Replicator.Leader()
 		members := sh.Replicator.Members()
 		if known && leader.ID != inside.master.id {

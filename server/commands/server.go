@@ -21,13 +21,18 @@ import (
 // first use.
 type Server struct {
 	Process
-	Cluster Cluster
 	Exports *export.Exports
 	// Listening returns the address of the first listener, or zero if it is not TCP.
 	Listening func() net.TCPAddr
 	// Background runs fn in a goroutine that shutdown waits for. It returns false if the server is
 	// already stopping.
 	Background func(fn func()) bool
+
+	inspector   Inspector
+	membership  Membership
+	maintenance Maintenance
+	durability  Durability
+	referrer    Referrer
 
 	runID    string // 40 random hex digits per process
 	replies  commandReplies
@@ -46,7 +51,7 @@ func New(p Process, c Cluster) *Server {
 	p.SentinelName = cmp.Or(p.SentinelName, DefaultSentinelName)
 	id := make([]byte, 20)
 	_, _ = rand.Read(id) // never fails
-	srv := &Server{Process: p, Cluster: c, runID: hex.EncodeToString(id)}
+	srv := &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, referrer: c, runID: hex.EncodeToString(id)}
 	srv.memory.startup = usedMemory()
 	return srv
 }
@@ -84,12 +89,31 @@ type Process struct {
 // TLSSettings holds the TLS file paths. AuthClients is "yes", "no" or "optional".
 type TLSSettings struct{ CertFile, KeyFile, CACertFile, AuthClients string }
 
-// Cluster provides cluster status and administration. Unless noted otherwise, its methods work on
-// any node.
+// Cluster is the union of the interfaces through which commands use the cluster.
 type Cluster interface {
+	Inspector
+	Membership
+	Maintenance
+	Durability
+	Referrer
+}
+
+// Inspector reports the state of the cluster.
+type Inspector interface {
 	// Status returns this node's view of the cluster. It queries the other nodes for their indexes
 	// until ctx is done.
 	Status(ctx context.Context) api.Status
+	// Local returns this node's own status without contacting peers.
+	Local() api.Local
+	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
+	SlowEntry() api.SlowEntry
+	// Changed returns a channel that is closed when the leader, the membership or a member's
+	// liveness may have changed.
+	Changed() <-chan struct{}
+}
+
+// Membership changes the members and the leader. Its methods work on any node.
+type Membership interface {
 	// Join, Leave and Transfer change the membership or the leader, and return *api.RefusedError if
 	// the request is rejected. With an empty id, Leave removes this node and Transfer picks the
 	// most up-to-date voter. ForceLeave is like Leave but proceeds even if no quorum would remain.
@@ -103,6 +127,10 @@ type Cluster interface {
 	CreateToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	Tokens(ctx context.Context) (open []system.Token, required bool, err error)
 	DropTokens(ctx context.Context) error
+}
+
+// Maintenance snapshots, verifies and repairs state. Its methods work on any node.
+type Maintenance interface {
 	// Snapshot snapshots this node's state and compacts its log.
 	Snapshot(ctx context.Context) error
 	// Audit compares the state of all members at one log index. A diverged node stops serving.
@@ -112,6 +140,10 @@ type Cluster interface {
 	Rebuild(ctx context.Context, id string) error
 	// LastSnapshot returns the Unix time of the last completed snapshot, or 0.
 	LastSnapshot() int64
+}
+
+// Durability reports how far an entry has been replicated, for WAIT.
+type Durability interface {
 	// Holders returns how many other members have synced the log up to index. AwaitHolders calls
 	// done, which must not block, once want members have or this node loses leadership. Both work
 	// only on the leader and send no messages.
@@ -120,17 +152,11 @@ type Cluster interface {
 	// AskHolders is like Holders but works on any node. The leader replies once want members have
 	// the index, or after a timeout.
 	AskHolders(ctx context.Context, index uint64, want int) (int, error)
-	// Local returns this node's own status without contacting peers.
-	Local() api.Local
-	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
-	SlowEntry() api.SlowEntry
-	// Ports returns the additional client addresses that a member has advertised.
-	Ports(id string) api.Ports
-	// Changed returns a channel that is closed when the leader, the membership or a member's
-	// liveness may have changed.
-	Changed() <-chan struct{}
+}
+
+// Referrer announces SENTINEL referrals.
+type Referrer interface {
 	// Refer notifies members that SENTINEL is directing a client on host to them, and waits briefly
-	// for their acknowledgment. Referred returns the recent referral of host to this node, if any.
+	// for their acknowledgment.
 	Refer(ctx context.Context, ids []string, host string, as api.Referral)
-	Referred(host string) api.Referral
 }

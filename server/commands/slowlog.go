@@ -15,7 +15,7 @@ func declSlowlog() command {
 				Name: name, Syntax: syntax, Group: spec.Server, Flags: spec.Admin | spec.Loading | spec.Stale, Since: "2.2.12",
 				Cost: "O(N), where N is the number of entries", Tips: append([]string{"request_policy:all_nodes"}, tips...), Summary: summary,
 			},
-			run: run, Turn: early,
+			run: run, Ordering: early,
 		}
 	}
 	return command{
@@ -93,7 +93,7 @@ func declModule() command {
 			w.Array(0)
 			return nil
 		},
-		Turn: early,
+		Ordering: early,
 	}
 	return command{
 		Command: spec.Command{

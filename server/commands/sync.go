@@ -245,7 +245,7 @@ func (s caller) mayRun(words ...string) error {
 	for i, word := range words {
 		args[i] = []byte(word)
 	}
-	return s.Permits(s.Client.Account().Name, args)
+	return s.Auth.Check(s.Account().Name, args)
 }
 
 // replyError converts err to a RESP error with the given code, unless it already is a RESP error.

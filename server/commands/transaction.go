@@ -18,7 +18,7 @@ var declDiscard = command{
 		Cost:    "O(N), where N is the number of queued commands",
 		Summary: "Discards a transaction and unwatches all keys.",
 	},
-	run: cmdDiscard, Turn: session.Turn{Early: true, Immediate: true, EndsMulti: true},
+	run: cmdDiscard, Ordering: session.Ordering{Early: true, Immediate: true, EndsMulti: true},
 }
 
 func cmdDiscard(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Discard()) }
@@ -30,7 +30,7 @@ var declExec = command{
 		Cost:    "Depends on the commands in the transaction",
 		Summary: "Runs the queued commands of a transaction, unless a watched key has changed.",
 	},
-	run: cmdExec, Turn: session.Turn{Early: true, Immediate: true, EndsMulti: true, Deferred: true},
+	run: cmdExec, Ordering: session.Ordering{Early: true, Immediate: true, EndsMulti: true, Deferred: true},
 }
 
 func cmdExec(s caller, _ [][]byte, _ *resp.Writer) error { return s.Exec() }
@@ -40,7 +40,7 @@ var declMulti = command{
 		Name: "MULTI", Group: spec.Transactions, Flags: transactionFlags, Since: "1.2.0", Cost: "O(1)",
 		Summary: "Begins a transaction: the following commands are queued until EXEC.",
 	},
-	run: cmdMulti, Turn: session.Turn{Early: true, Immediate: true},
+	run: cmdMulti, Ordering: session.Ordering{Early: true, Immediate: true},
 }
 
 func cmdMulti(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Multi()) }
@@ -50,7 +50,7 @@ var declUnwatch = command{
 		Name: "UNWATCH", Group: spec.Transactions, Flags: transactionFlags, Since: "2.2.0", Cost: "O(1)",
 		Summary: "Unwatches all keys.",
 	},
-	run: cmdUnwatch, Turn: early,
+	run: cmdUnwatch, Ordering: early,
 }
 
 func cmdUnwatch(s caller, _ [][]byte, w *resp.Writer) error {
@@ -65,7 +65,7 @@ var declWatch = command{
 		Keys: spec.AllKeys(spec.RO), Since: "2.2.0", Cost: "O(1) for every key",
 		Summary: "Watches keys, so that the next EXEC aborts if any of them changes.",
 	},
-	run: cmdWatch, Turn: session.Turn{Immediate: true},
+	run: cmdWatch, Ordering: session.Ordering{Immediate: true},
 }
 
 func cmdWatch(s caller, args [][]byte, w *resp.Writer) error { return ok(w, s.Watch(args)) }

@@ -16,8 +16,8 @@ func unsupported(c spec.Command, instead string) command {
 	c.Cost = "O(1)"
 	c.Summary = instead + "."
 	return unavailable(command{
-		Command: c,
-		Turn:    early,
+		Command:  c,
+		Ordering: early,
 		run: func(_ caller, args [][]byte, _ *resp.Writer) error {
 			name := spec.Upper(args[0])
 			if c.Container != "" {

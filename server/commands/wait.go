@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/internal/block"
 )
 
 // Every acknowledged write is already durable on a quorum. WAIT and WAITAOF can wait for more nodes
@@ -95,7 +95,7 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 // it.
 func (s caller) mustRedirect() bool {
 	_, self, known := s.Replicator.Leader()
-	return known && !self && !s.Relays()
+	return known && !self && !s.ForwardsWrites()
 }
 
 // waitTimeout parses a timeout in milliseconds. As in Redis, the deadline must fit in 64 bits.
@@ -106,10 +106,10 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 		return 0, errTimeoutInteger
 	case ms < 0:
 		return 0, resp.ErrTimeoutBelow0
-	case ms > session.LongestWait(s.Now()):
+	case ms > block.MaxTimeout(s.Now()):
 		return 0, resp.ErrTimeoutRange
 	}
-	return session.Patience(ms), nil
+	return block.Timeout(ms), nil
 }
 
 // awaitHolders waits until want other nodes have synced the connection's last write, and returns
@@ -117,21 +117,21 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 // connection is closed, like that of any blocked client.
 func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bool, err error) {
 	index := s.LastWrite()
-	if s.Relays() {
+	if s.ForwardsWrites() {
 		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
 	}
-	if n, err = s.srv.Cluster.Holders(index); err != nil {
+	if n, err = s.srv.durability.Holders(index); err != nil {
 		return 0, false, err
 	}
 	if int64(n) >= want || s.InExec() {
 		return n, true, nil
 	}
-	if s.AwaitServed(timeout, func(served func()) (stop func()) {
-		return s.srv.Cluster.AwaitHolders(index, int(want), served)
-	}) == session.Unblocked {
-		return 0, false, session.ErrUnblocked
+	if s.AwaitEvent(timeout, func(served func()) (stop func()) {
+		return s.srv.durability.AwaitHolders(index, int(want), served)
+	}) == block.Unblocked {
+		return 0, false, block.ErrUnblocked
 	}
-	if n, err = s.srv.Cluster.Holders(index); err != nil {
+	if n, err = s.srv.durability.Holders(index); err != nil {
 		s.Quit()
 		return 0, false, nil
 	}
@@ -140,24 +140,24 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bo
 
 // askHolders is like awaitHolders but works on any node and survives leader changes.
 func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
-	if n, err = s.srv.Cluster.AskHolders(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
+	if n, err = s.srv.durability.AskHolders(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
 		return n, err == nil, err
 	}
 	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()
-	if s.AwaitServed(timeout, func(served func()) (stop func()) {
+	if s.AwaitEvent(timeout, func(served func()) (stop func()) {
 		go func() {
 			defer served()
 			for {
-				if n, err := s.srv.Cluster.AskHolders(ctx, index, want); err != nil || n >= want {
+				if n, err := s.srv.durability.AskHolders(ctx, index, want); err != nil || n >= want {
 					return
 				}
 			}
 		}()
 		return cancel
-	}) == session.Unblocked {
-		return 0, false, session.ErrUnblocked
+	}) == block.Unblocked {
+		return 0, false, block.ErrUnblocked
 	}
-	n, err = s.srv.Cluster.AskHolders(s.Context(), index, 0)
+	n, err = s.srv.durability.AskHolders(s.Context(), index, 0)
 	return n, err == nil, err
 }

@@ -6,78 +6,65 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// Command is a session command: one that belongs to the connection, the server
-// or the cluster, and not to the keyspace.
+// A Command is a session command: it concerns the connection, the server or the cluster rather than
+// the keyspace.
 type Command struct {
 	spec.Command
-	Turn
-	// Run writes the reply to w. If it returns an error, what it wrote is dropped.
-	// args[0] is the command's name, and the number of arguments is right. They are valid
-	// only during the call: copy what has to stay.
+	Ordering
+	// Run writes the reply to w. If it returns an error, its output is discarded. args[0] is the
+	// command name, and the arity has been checked. Run must copy any argument that it retains.
 	Run func(s *Session, args [][]byte, w *resp.Writer) error
-	// Sub has the subcommands of a container. A container has its own Run only if it can be
-	// called alone.
+	// Sub lists a container's subcommands. A container has a Run only if it can be called without one.
 	Sub []Command
-	// denied marks the command that replaces, in a transaction, one that the user may not
-	// run. It only answers with the error, so it needs no permission.
-	denied bool
 }
 
-// Turn says when a session command runs, relative to the other commands of its pipeline
-// or transaction. The zero value suits most: the command runs after the data commands
-// before it have their outcome, and is queued within MULTI.
-type Turn struct {
-	// Early says that the command does not depend on the data commands before it in the
-	// same pipeline. So it may run while those still wait to be proposed together with
-	// later ones.
+// Ordering controls when a session command runs relative to the rest of its pipeline or
+// transaction. By default, a command runs after the preceding data commands have completed, and is
+// queued inside MULTI.
+type Ordering struct {
+	// Early marks a command that does not depend on the preceding data commands, so it can run
+	// without flushing the batch.
 	Early bool
-	// Late, if set, says whether this call of an early command is not early.
+	// Late, if set, reports whether a call of an Early command must flush the batch after all.
 	Late func(args [][]byte) bool
-	// Data, if set, says whether this call is for the Machine, which has a data command
-	// of the same name that looks at keys. Containers do not need it: a subcommand is a
-	// data command if the Machine declares it.
+	// Data, if set, reports whether a call belongs to the data command of the same name. Containers
+	// do not need it: a subcommand is a data command if the state machine declares it.
 	Data func(args [][]byte) bool
-	// Immediate commands also run at once inside MULTI, instead of being queued.
+	// Immediate marks a command that runs inside MULTI instead of being queued.
 	Immediate bool
-	// EndsMulti says that the command ends a transaction, so it must run even if there is no
-	// memory to queue another command.
+	// EndsMulti marks a command that ends a transaction, and so must run even when out of memory.
 	EndsMulti bool
-	// Deferred says that the segment writes the reply later, in its order. Run gets no
-	// Writer; only its error is answered at once (EXEC).
+	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a nil
+	// Writer, and only its error is answered immediately.
 	Deferred bool
-	// Between, if set, runs the command in its place in a transaction whose data commands write,
-	// and returns the reply. The Machine calls it while it applies them, so it must not wait,
-	// and any goroutine may run it.
-	Between func(s *Session, args [][]byte) (reply []byte)
-	// Foresee is for commands that affect how later data commands run. It says in advance
-	// what this call will change if that user makes it: the data commands of a
-	// transaction run in the log, long before the session commands between them.
-	Foresee func(s *Session, by *users.Account, args [][]byte) Foreseen
+	// Inline, if set, runs the command at its position among a transaction's writes and returns the
+	// reply. The state machine calls it on an arbitrary goroutine, so it must not block.
+	Inline func(s *Session, args [][]byte) (reply []byte)
+	// Predict, if set, returns the effects that the call will have when user by makes it. They are
+	// needed in advance because a transaction's data commands run before its session commands.
+	Predict func(s *Session, by *users.Account, args [][]byte) Effects
 }
 
-// Foreseen is what a queued command decides for the data commands after it.
-type Foreseen struct {
-	Selects bool // it chooses DB
+// Effects describes how a queued session command affects the data commands after it.
+type Effects struct {
+	Selects bool // DB is set
 	DB      int
-	Proto   int            // the protocol; 0 means unchanged
-	Account *users.Account // the user; nil means unchanged
+	Proto   int            // 0 means unchanged
+	Account *users.Account // nil means unchanged
 }
 
-// table finds session commands and their subcommands.
-type table struct {
-	byName *spec.Table[Command]
-	subs   map[string]*spec.Table[Command] // by the container's upper-case name
-	// shared has the containers, by their upper-case names, that also have subcommands of
-	// the Machine.
-	shared map[string]bool
+// commandTable indexes session commands and their subcommands.
+type commandTable struct {
+	byName      *spec.Table[Command]
+	subs        map[string]*spec.Table[Command] // by upper-case container name
+	hasDataSubs map[string]bool                 // containers that also have data subcommands
 }
 
-// newTable indexes the commands; data has the Machine's. It panics if a name is declared
-// twice.
-func newTable(all []Command, data []spec.Command) *table {
-	t := &table{subs: make(map[string]*spec.Table[Command]), shared: make(map[string]bool)}
+// newCommandTable indexes all. It panics if a name is declared twice.
+func newCommandTable(all []Command, data []spec.Command) *commandTable {
+	t := &commandTable{subs: make(map[string]*spec.Table[Command]), hasDataSubs: make(map[string]bool)}
 	for i := range data {
-		t.shared[data[i].Name] = len(data[i].Subcommands) > 0
+		t.hasDataSubs[data[i].Name] = len(data[i].Subcommands) > 0
 	}
 	decl := func(c *Command) *spec.Command { return &c.Command }
 	for i := range all {
@@ -94,9 +81,9 @@ func newTable(all []Command, data []spec.Command) *table {
 	return t
 }
 
-// find returns the session command in args, or the subcommand if args[0] is a container.
-// It checks the number of arguments. ok is false if args[0] is not a session command.
-func (t *table) find(args [][]byte) (c *Command, ok bool, err error) {
+// find returns the session command or subcommand for args and checks its arity. ok is false if args
+// is not a session command.
+func (t *commandTable) find(args [][]byte) (c *Command, ok bool, err error) {
 	c, ok = t.byName.Get(args[0])
 	if !ok || c.Data != nil && c.Data(args) {
 		return nil, false, nil
@@ -106,11 +93,12 @@ func (t *table) find(args [][]byte) (c *Command, ok bool, err error) {
 			return nil, true, resp.WrongArity(c.Name)
 		}
 		sub, found := subs.Get(args[1])
-		if !found && t.shared[c.Name] {
+		if !found && t.hasDataSubs[c.Name] {
 			return nil, false, nil
 		}
 		if !found {
-			return nil, true, unknownSubcommand(args)
+			name := args[1][:min(len(args[1]), 128)]
+			return nil, true, resp.Error("ERR unknown subcommand '" + string(name) + "'. Try " + spec.Upper(args[0]) + " HELP.")
 		}
 		c = sub
 	}
@@ -118,11 +106,4 @@ func (t *table) find(args [][]byte) (c *Command, ok bool, err error) {
 		return c, true, resp.WrongArity(c.FullName())
 	}
 	return c, true, nil
-}
-
-// unknownSubcommand is Redis's error for a container's unknown second word.
-func unknownSubcommand(args [][]byte) resp.Error {
-	const shown = 128
-	name := args[1][:min(len(args[1]), shown)]
-	return resp.Error("ERR unknown subcommand '" + string(name) + "'. Try " + spec.Upper(args[0]) + " HELP.")
 }

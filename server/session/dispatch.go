@@ -1,48 +1,68 @@
 package session
 
 import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
-// handle is where every command begins. It runs a session command, adds a data command to
-// the segment, or queues the command if there is a transaction.
-func (s *Session) handle(args [][]byte) {
-	s.current = args
-	s.AwaitNap()
-	if s.conn != nil && crossProtocol(args[0]) {
-		s.abortCrossProtocol()
+const (
+	// errMonitorKeyspace and errDebugDenied are Redis's texts. Redis treats a monitor as a replica.
+	errMonitorKeyspace resp.Error = "ERR Replica can't interact with the keyspace"
+	errDebugDenied     resp.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, " +
+		"otherwise you need to set this option in the configuration file, and then restart the server."
+
+	errNotARead resp.Error = "ERR only a command that reads keys has a level of reading"
+)
+
+// dispatch looks up and authorizes one command. It then queues the command in the open transaction,
+// runs it as a session command, or adds it to the batch.
+func (s *Session) dispatch(args [][]byte) {
+	s.args = args
+	s.Sleep.Wait(s.ctx, s.Stopping)
+	if s.nc != nil && looksLikeHTTP(args[0]) {
+		// Close without a reply before any more input runs, like Redis's securityWarningCommand.
+		s.closing = true
+		s.warnCrossProtocol(s.Addr())
 		return
 	}
-	if !s.refresh() {
+	if !s.RefreshUser() {
 		s.closing = true // without a reply, as in Redis
 		return
 	}
+	var decl *spec.Command
 	cmd, isSession, err := s.commands.find(args)
-	var data *spec.Command
 	if !isSession {
-		data, err = s.Machine.Lookup(args)
-	}
-	decl := data
-	if cmd != nil {
+		decl, err = s.Machine.Lookup(args)
+	} else if cmd != nil {
 		decl = &cmd.Command
 	}
 	if err == nil {
-		s.note(decl)
-		err = s.refuse(decl, cmd)
+		if s.nc != nil && s.LastCommand.Load() != decl {
+			s.LastCommand.Store(decl)
+		}
+		err = s.authorize(decl, cmd)
 	}
-	if err == nil && s.starting(decl, args) {
-		if err = s.awaitStart(decl, args); err == nil {
-			s.handle(args) // from the beginning: the users may be others now
+	if err == nil && s.mustAwaitLoading(decl) {
+		if err = s.awaitLoading(decl); err == nil {
+			s.dispatch(args) // start over: the users may have changed
 			return
 		}
 	}
-	if err == nil && s.Pause.holds(s, decl) {
-		if s.failure = s.awaitPause(decl); s.failure != nil {
+	if err == nil && s.activePause(decl) != nil {
+		if s.batch.Failure = s.awaitUnpause(decl); s.batch.Failure != nil {
 			s.closing = true
 			return
 		}
-		s.handle(args) // from the beginning: its user may have lost the permission
+		s.dispatch(args) // start over: the users may have changed
 		return
 	}
 	switch {
@@ -51,90 +71,218 @@ func (s *Session) handle(args [][]byte) {
 	case s.txn != nil && (cmd == nil || !cmd.Immediate):
 		s.enqueue(args, decl, cmd)
 	case cmd != nil:
-		s.runSession(cmd, args)
+		s.runCommand(cmd, args)
+	case decl.Flags&spec.Blocking != 0 && s.nc != nil: // HTTP requests never block
+		s.addBlocking(args, decl)
 	default:
-		if limit, waits := s.patience(args, data); waits {
-			s.runBlocking(args, data, limit)
+		s.add(args, decl)
+	}
+	// As in Redis, CLIENT CACHING survives other CLIENT commands and lasts through a transaction.
+	if s.Caching() && s.txn == nil && (decl == nil || decl.Container != "CLIENT") {
+		s.SetCaching(false)
+	}
+}
+
+// authorize returns an error if the session's state or its user's permissions forbid the current
+// command. cmd is nil for a data command.
+func (s *Session) authorize(decl *spec.Command, cmd *Command) error {
+	switch {
+	case s.NeedsPassword() && decl.Flags&spec.NoAuth == 0:
+		return resp.ErrNoAuth
+	case decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.nc != nil: // reserved for HTTP
+		return resp.UnknownCommand(s.args)
+	case decl.Flags&spec.Admin != 0 && decl.Name == "DEBUG" && !debugAllowed(s.Debug, s.Addr()):
+		return errDebugDenied
+	case s.txn != nil && decl.Flags&spec.NoMulti != 0 && (cmd == nil || !cmd.Immediate):
+		return resp.ErrNoMultiCommand
+	}
+	var err error
+	if a := s.Account(); !a.All() && a.Check(decl, s.args).Reason != acl.Allowed {
+		if s.SyncUsers() { // another node may have just granted the permission
+			err = s.Reauthorize(decl, s.args)
 		} else {
-			s.add(args, data)
+			err = s.Authorize(decl, s.args)
 		}
 	}
-	if s.caching.asked {
-		s.forgetAsked(decl)
+	switch {
+	case err == nil && decl.Kind != spec.Session && s.Monitoring.Load():
+		return errMonitorKeyspace
+	case err == nil && s.Subscribed() && s.Proto() == 2 && !allowedWhileSubscribed(decl):
+		return resp.Error("ERR Can't execute '" + decl.FullName() + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case s.txn == nil, err != nil && !auth.IsPatternDenial(err): // Redis reports pattern denials at EXEC
+		return err
+	case cmd != nil && cmd.EndsMulti:
+		return nil
 	}
+	return s.batch.AdmitQueued(s.txn, s.args)
 }
 
-// note keeps what CLIENT LIST shows of the command.
-func (s *Session) note(c *spec.Command) {
-	if s.conn == nil {
+// add hands a data command to the batch and reports whether it was admitted.
+func (s *Session) add(args [][]byte, decl *spec.Command) bool {
+	if err := s.batch.Add(args, decl, s.replyMode != ReplyOn); err != nil {
+		s.reject(decl, err)
+		return false
+	}
+	s.consumeSkip()
+	return true
+}
+
+// addBlocking is add for a command that may block. Such a command runs in a batch of its own, after
+// the earlier commands have been answered.
+func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
+	ms, blocks := s.Machine.Patience(args)
+	if !blocks {
+		s.add(args, decl)
 		return
 	}
-	if s.last.Load() != c {
-		s.last.Store(c)
+	s.batch.Flush()
+	s.args = cloneArgs(args) // so that the input buffer can be freed during the wait
+	if s.index == len(s.frames)-1 {
+		s.in.ReleaseBuffer()
+	}
+	if s.add(s.args, decl) {
+		s.batch.FlushBlocking(block.Timeout(ms))
 	}
 }
 
-// runSession runs a session command. If it depends on the data commands before it, those
-// are run first.
-func (s *Session) runSession(cmd *Command, args [][]byte) {
+// runCommand runs a session command, after the batched commands unless it is independent of them.
+func (s *Session) runCommand(cmd *Command, args [][]byte) {
 	start := s.Now()
-	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.Monitors.some.Load() {
-		s.segment.flush()
+	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.monitors.Active() {
+		s.batch.Flush()
 	}
-	s.waited = 0
+	s.waiter.Waited = 0
 	var err error
 	if !cmd.Deferred {
-		s.respond(func(w *resp.Writer) error {
+		s.reply(func(w *resp.Writer) error {
 			err = cmd.Run(s, args, w)
 			return err
 		})
 	} else if err = cmd.Run(s, args, nil); err != nil {
-		s.respond(func(*resp.Writer) error { return err })
+		s.replyError(err)
 	}
-	s.ran(cmd, args, s.Now().Sub(start)-s.waited, err != nil)
+	took := s.Now().Sub(start) - s.waiter.Waited
+	s.recorder.Call(&cmd.Command, took, err != nil)
+	s.recorder.ObserveLatency(&cmd.Command, took)
+	s.recorder.LogIfSlow(&s.Client, args, took)
+	if s.monitors.Active() && (!cmd.Deferred || err != nil) { // the batch reports a successful EXEC
+		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
+	}
 }
 
-// respond writes the reply of a session command. If data commands before it still wait, the
-// reply is kept until it is its turn.
-func (s *Session) respond(reply func(w *resp.Writer) error) {
-	silent := s.takeSilence()
-	w := s.segment.localWriter()
+// ReadAt runs one read command at level l instead of the session's level. The batch writes the reply.
+func (s *Session) ReadAt(l api.Level, args [][]byte) error {
+	if decl := s.Catalog.Find(args); decl != nil && decl.Kind != spec.Read && !catalog.IsReadOnlyScript(decl) {
+		return errNotARead
+	}
+	defer s.SetLevel(s.Level())
+	s.SetLevel(l)
+	if s.dispatch(args); !s.batch.Parked() { // a parked command has already been flushed
+		s.batch.Flush()
+	}
+	return nil
+}
+
+// reply calls write to produce a reply, and places the reply after those of the batched commands.
+func (s *Session) reply(write func(w *resp.Writer) error) {
+	silent := s.replyMode != ReplyOn
+	s.consumeSkip()
+	w := s.batch.ReplyWriter()
 	mark := w.Mark()
-	s.written = false
-	err := reply(w)
-	if s.written { // w was flushed: the reply begins at 0
+	s.flushed = false
+	err := write(w)
+	if s.flushed {
 		mark = 0
 	}
 	if err != nil {
 		w.Truncate(mark)
-		s.writeError(w, wireError(err, nil, s))
+		s.batch.WriteError(w, s.WireError(err, nil))
 	}
-	switch {
-	case s.loud:
-		silent, s.loud = false, false
-	case s.replies == ReplyOff:
-		silent = true
-	}
-	if silent {
+	if !s.forceReply && (silent || s.replyMode == ReplyOff) {
 		w.Truncate(mark)
 	}
-	if s.hears {
-		s.hears = false
-		s.out.takeMessages(w)
+	s.forceReply = false
+	if s.pushesAfterReply {
+		s.pushesAfterReply = false
+		s.out.MovePushes(w)
 	}
-	s.segment.addLocal(w, mark)
+	s.batch.AddReply(w, mark)
 }
 
-// takeSilence says whether the current command gets no reply, and ends CLIENT REPLY SKIP.
-func (s *Session) takeSilence() bool {
-	if s.replies == ReplySkip {
-		s.replies = ReplyOn
+func (s *Session) replyError(err error) { s.reply(func(*resp.Writer) error { return err }) }
+
+// consumeSkip ends CLIENT REPLY SKIP, which covers one command.
+func (s *Session) consumeSkip() {
+	if s.replyMode == ReplySkip {
+		s.replyMode = ReplyOn
+	}
+}
+
+// reject answers a command that did not run. Like Redis's rejectCommand, it dooms an open
+// transaction, and discards the transaction if the command is EXEC.
+func (s *Session) reject(decl *spec.Command, err error) {
+	s.markDirty()
+	if decl == nil {
+		s.recorder.Rejected(s.Catalog.Find(s.args))
+	} else {
+		s.recorder.Rejected(decl)
+	}
+	if decl != nil && decl.Name == "EXEC" {
+		if s.txn != nil {
+			s.endTransaction()
+		}
+		err = resp.ExecAbort(err)
+	}
+	s.replyError(err)
+}
+
+// debugAllowed reports whether enable-debug-command lets the client at addr run DEBUG.
+func debugAllowed(setting, addr string) bool {
+	ap, err := netip.ParseAddrPort(addr)
+	return setting == "yes" || setting == "local" && err == nil && ap.Addr().Unmap().IsLoopback()
+}
+
+// looksLikeHTTP reports whether a command name is part of an HTTP request. A web page or proxy can
+// be tricked into sending one with Redis commands in its body.
+func looksLikeHTTP(name []byte) bool {
+	switch len(name) {
+	case len("POST"), len("HOST:"):
+		return strings.EqualFold(string(name), "POST") || strings.EqualFold(string(name), "HOST:")
+	}
+	return false
+}
+
+// isSentinelCommand reports whether the Sentinel port dispatches the named command.
+func isSentinelCommand(name []byte) bool {
+	switch spec.Upper(name) {
+	case "ACL", "AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "PSUBSCRIBE", "PUNSUBSCRIBE",
+		"QUIT", "ROLE", "SENTINEL", "SHUTDOWN", "SUBSCRIBE", "UNSUBSCRIBE":
 		return true
 	}
-	return s.replies == ReplyOff
+	return looksLikeHTTP(name) // dispatch closes the connection
 }
 
-func (s *Session) writeError(w *resp.Writer, err resp.Error) {
-	s.Stats.Error(string(err))
-	w.Error(err)
+// allowedWhileSubscribed reports whether a RESP2 subscriber may run a command. The replies to these
+// commands have the same shape as messages.
+func allowedWhileSubscribed(decl *spec.Command) bool {
+	switch decl.Name {
+	case "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "PING", "QUIT", "RESET":
+		return decl.Container == ""
+	}
+	return false
+}
+
+// cloneArgs copies args into a single backing array.
+func cloneArgs(args [][]byte) [][]byte {
+	n := 0
+	for _, a := range args {
+		n += len(a)
+	}
+	flat := make([]byte, 0, n)
+	clones := make([][]byte, len(args))
+	for i, a := range args {
+		flat = append(flat, a...)
+		clones[i] = slices.Clip(flat[len(flat)-len(a):])
+	}
+	return clones
 }

@@ -3,45 +3,42 @@ package session
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
-// Loader is a node that serves clients before it has restored its state. *cluster.Node is one.
+// A Loader is a node that serves clients while it restores its state. *cluster.Node implements it.
 type Loader interface {
-	// Loading says whether the state is still being restored. Meanwhile the Replicator names the
-	// leader that Scout has found.
+	// Loading reports whether the state is still being restored. During that time the Replicator
+	// reports the leader found by Scout.
 	Loading() bool
-	// Scout asks the other nodes who leads, until ctx ends.
+	// Scout polls the other nodes for the current leader until ctx is canceled.
 	Scout(ctx context.Context)
-	// LeadersUsers returns the revision of the users that a leader has told of lately.
+	// LeadersUsers returns the revision of the users that a leader recently reported.
 	LeadersUsers() (revision uint64, ok bool)
 }
 
-// Startup is the time until a node has caught up. The zero value has no effect.
-type Startup struct {
-	Loader
-	outdated atomic.Bool // the users have changed since this node knew them last
-}
-
 const (
-	// loadWait is how long a command waits for the state before it gets LOADING. Clients mind a
-	// pause less than an error, but many give up after three seconds.
-	loadWait = 2 * time.Second
-	loadLook = 5 * time.Millisecond
-	// refusalLasts is how long LOADING goes on for a pipeline that arrives in parts. Some clients
-	// never stop sending.
-	refusalLasts = time.Second
+	// loadingTimeout is how long a command waits for the state before it fails with LOADING. Clients
+	// tolerate a delay better than an error, but many time out after three seconds.
+	loadingTimeout      = 2 * time.Second
+	loadingPollInterval = 5 * time.Millisecond
+	// maxLoadingRefusal bounds how long LOADING carries over to the later parts of a pipeline,
+	// because some clients never stop sending.
+	maxLoadingRefusal = time.Second
+	// usersTimeout is how long after startup new clients wait for the node to catch up. After that
+	// it uses the last users that it knew.
+	usersTimeout = 3 * time.Second
 )
 
 const errLoading resp.Error = "LOADING Redis is loading the dataset in memory"
 
-// stateless are the commands that need nothing of the replicated state. Clients send them to
-// connect, and to find the leader.
-var stateless = []string{
+// statelessCommands do not need the replicated state. Clients use them to connect and to find the
+// leader.
+var statelessCommands = []string{
 	"asking", "auth", "client|capa", "client|getname", "client|id", "client|setinfo", "client|setname",
 	"cluster|info", "cluster|keyslot", "cluster|myid", "cluster|nodes", "cluster|shards", "cluster|slots",
 	"discard", "echo", "hello", "info", "multi", "ping", "quit", "readonly", "readwrite", "reset", "role", "select",
@@ -49,81 +46,99 @@ var stateless = []string{
 	"sentinel|replicas", "sentinel|sentinels", "sentinel|slaves",
 }
 
-// Loading says whether the node is still restoring its state.
-func (sh *Shared) Loading() bool { return sh.Startup.Loader != nil && sh.Startup.Loading() }
+// Loading reports whether the node is still restoring its state.
+func (sh *Shared) Loading() bool { return sh.Loader != nil && sh.Loader.Loading() }
 
-// Redirects says whether a node that loads sends this client to the leader.
-func (s *Session) Redirects() bool {
+// AwaitUsers waits, after startup, until the node's users are known to be current: it has caught
+// up with the log, or the leader confirms that they have not changed.
+func (sh *Shared) AwaitUsers() {
+	if sh.Users.Settled() {
+		return
+	}
+	deadline := time.Now().Add(usersTimeout - sh.Now().Sub(sh.Started))
+	for !sh.Users.Settled() && sh.Stopping.Err() == nil {
+		if known, match := sh.compareLeaderUsers(); match || !known && time.Now().After(deadline) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(sh.Stopping, loadingPollInterval)
+		sh.Users.Await(ctx)
+		cancel()
+	}
+}
+
+// compareLeaderUsers reports whether a leader's revision of the users is known, and whether it
+// matches this node's. A mismatch is sticky until the node catches up.
+func (sh *Shared) compareLeaderUsers() (known, match bool) {
+	if sh.Loader == nil {
+		return false, false
+	}
+	revision, known := sh.Loader.LeadersUsers()
+	if known && revision != sh.Users.Revision() {
+		sh.staleUsers.Store(true)
+	}
+	return known, known && !sh.staleUsers.Load()
+}
+
+// RedirectsWhileLoading reports whether a loading node sends this client to the leader.
+func (s *Session) RedirectsWhileLoading() bool {
 	_, _, known := s.Replicator.Leader()
 	return known && !s.Forwards()
 }
 
-// vouched says whether a leader has lately told of its users, and whether this node has the same.
-// Once they have differed, only catching up helps.
-func (sh *Shared) vouched() (told, same bool) {
-	if sh.Startup.Loader == nil {
-		return false, false
-	}
-	revision, told := sh.Startup.LeadersUsers()
-	if told && revision != sh.Users.Revision() {
-		sh.Startup.outdated.Store(true)
-	}
-	return told, told && !sh.Startup.outdated.Load()
-}
-
-// starting says whether a command must wait, because the node lacks the state for it or knows
-// that its users are out of date. After LOADING, the rest of the pipeline lacks it, too.
-func (s *Session) starting(decl *spec.Command, args [][]byte) bool {
-	if s.Startup.Loader == nil || s.remote {
+// mustAwaitLoading reports whether the current command needs state that is not restored yet, or the
+// node knows that its users are stale. After one LOADING error it also holds for the rest of the
+// pipeline.
+func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
+	if s.Loader == nil || s.Trusted() {
 		return false
 	}
-	refused, settled := s.refused == error(errLoading), s.Users.Settled()
+	refused, settled := s.batch.Refusal == error(errLoading), s.Users.Settled()
 	if !settled {
-		if told, same := s.vouched(); told && !same {
-			return decl.Name != "MULTI" // if that failed, the commands after it would run one by one
+		if known, match := s.compareLeaderUsers(); known && !match {
+			return decl.Name != "MULTI" // if MULTI failed, the commands after it would run individually
 		}
 	}
 	if !refused && (settled || !s.Loading()) {
 		return false
 	}
-	if slices.Contains(stateless, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {
+	if slices.Contains(statelessCommands, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {
 		return false
 	}
 	var keyed, writes bool
 	switch {
 	case s.txn != nil && decl.Name == "EXEC":
-		keyed, writes = s.txn.keyed, s.txn.writes
+		keyed, writes = s.txn.Keyed, s.txn.Writes
 	case s.txn != nil:
-		return false // it is only queued
+		return false // the command is only queued
 	case decl.Kind != spec.Session:
-		_, keyed = spec.FirstKey(decl, args)
-		writes = decl.Kind == spec.Write && !readsOnly(decl)
+		_, keyed = spec.FirstKey(decl, s.args)
+		writes = catalog.Modifies(decl)
 	}
-	return refused || !keyed || !writes && s.readsHere() || !s.Redirects()
+	return refused || !keyed || !writes && s.ReadsLocally() || !s.RedirectsWhileLoading()
 }
 
-// awaitStart waits until a command may go on. If it takes too long, the rest of the pipeline is
-// refused, too: nothing may be done without what comes before it.
-func (s *Session) awaitStart(decl *spec.Command, args [][]byte) error {
-	if s.refused == error(errLoading) {
+// awaitLoading waits until the current command may run. On timeout it also refuses the rest of the
+// pipeline, so that no command takes effect without its predecessors.
+func (s *Session) awaitLoading(decl *spec.Command) error {
+	if s.batch.Refusal == error(errLoading) {
 		return errLoading
 	}
 	s.Block(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, loadWait)
+		ctx, cancel := context.WithTimeout(ctx, loadingTimeout)
 		defer cancel()
-		for ctx.Err() == nil && s.starting(decl, args) {
-			time.Sleep(loadLook)
+		for ctx.Err() == nil && s.mustAwaitLoading(decl) {
+			time.Sleep(loadingPollInterval)
 		}
 	})
-	if s.starting(decl, args) {
-		s.refused, s.refusedAt = errLoading, time.Now()
+	if s.mustAwaitLoading(decl) {
+		s.batch.Refusal, s.loadingAt = errLoading, time.Now()
 		return errLoading
 	}
 	return nil
 }
 
-// goesOnRefusing says, before the replies are written, whether more has arrived of a pipeline that
-// got LOADING. Clients send all of it again, so no part may be done.
-func (s *Session) goesOnRefusing() bool {
-	return s.refused == error(errLoading) && time.Since(s.refusedAt) < refusalLasts && (s.in.reader.Buffered() > 0 || s.in.arrived())
+// stillLoadingPipeline reports whether more of a pipeline that got LOADING has arrived. The client
+// will resend the whole pipeline, so no part of it may run. Call it before writing the replies.
+func (s *Session) stillLoadingPipeline() bool {
+	return s.batch.Refusal == error(errLoading) && time.Since(s.loadingAt) < maxLoadingRefusal && s.in.Pending()
 }

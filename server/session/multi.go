@@ -2,39 +2,50 @@ package session
 
 import (
 	"bytes"
-	"errors"
+	"cmp"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/admission"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/pipeline"
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// multi is the session's transaction and the keys that it watches.
+// largeTransaction is the size above which a transaction is charged to the large-command budget.
+const largeTransaction = 1 << 20
+
+// multi implements MULTI, EXEC, DISCARD and WATCH for a session.
 type multi struct {
-	s         *Session
-	txn       *transaction // nil outside MULTI
-	watches   []api.Watch
-	place     *request.Place // the memory that a large transaction takes
-	executing bool           // a queued session command runs within EXEC: nothing may wait
+	s           *Session
+	txn         *pipeline.Transaction // nil outside MULTI
+	watches     []api.Watch
+	reservation *request.Reservation
+	large       bool // txn is charged to reservation
+	executing   bool
 }
 
-// InExec says whether a queued command runs within EXEC: nothing may wait then.
+// InExec reports whether a queued command is running inside EXEC, where it must not block.
 func (m *multi) InExec() bool { return m.executing }
+
+// InTransaction reports whether a transaction is being queued or executed.
+func (m *multi) InTransaction() bool { return m.txn != nil || m.executing }
 
 // Multi begins a transaction.
 func (m *multi) Multi() error {
 	if m.txn != nil {
 		return resp.ErrNestedMulti
 	}
-	m.txn = &transaction{db: m.s.db, selected: m.s.db}
-	m.s.Client.multi.Store(0)
+	m.txn = pipeline.NewTransaction(m.s.db())
+	m.s.Queued.Store(0)
 	return nil
 }
 
-// Discard ends the transaction without running anything.
+// Discard ends the transaction without running it.
 func (m *multi) Discard() error {
 	if m.txn == nil {
 		return resp.ErrDiscardNoMulti
@@ -43,227 +54,191 @@ func (m *multi) Discard() error {
 	return nil
 }
 
-// Exec puts the transaction into the segment, which writes the reply.
+// Exec adds the transaction to the batch, which writes the reply.
 func (m *multi) Exec() error {
-	t := m.txn
+	s, t, watches := m.s, m.txn, m.watches
 	if t == nil {
 		return resp.ErrExecWithoutMulti
 	}
-	if t.large && !m.place.Keep() { // the connection is being closed: the client would not learn the outcome
-		return errNoRoom
+	if m.large && !m.reservation.Pin() { // evicted, so the client would never learn the outcome
+		return errNoMemory
 	}
-	t.watches, t.exec = m.watches, m.s.current
 	m.endTransaction()
-	if !t.dirty {
-		m.judge(t)
+	if !t.Dirty {
+		m.authorizeQueue(t)
 	}
-	if len(t.watches) > 0 && !t.keyed {
-		t.keyed, t.firstKey = true, t.watches[0].Key
-	}
-	if err := m.s.addTransaction(t); err != nil {
+	t.ExecArgs = s.args
+	t.SetWatches(watches)
+	if err := s.batch.AddTransaction(t, s.replyMode != ReplyOn); err != nil {
 		return err
 	}
-	if t.own > 0 { // a SELECT, a HELLO … in it is for what comes after
-		m.s.segment.flush()
+	s.consumeSkip()
+	if t.HasLocal() { // a queued SELECT or HELLO must take effect before the next command
+		s.batch.Flush()
 	}
 	return nil
 }
 
-// Watch notes the versions of the keys that a WATCH names. The read is linearizable at every
-// level, and a follower does it if it does a GET. The versions are the same on every node.
+// Watch records the current versions of the keys in a WATCH command. Versions are identical on all
+// nodes. A key that is already watched keeps its first version.
 func (m *multi) Watch(args [][]byte) error {
 	if m.txn != nil {
 		return resp.ErrWatchInMulti
 	}
-	now, err := m.watchBarrier()
-	if err == nil { // has keys removed that have expired: they are watched as absent
-		err = m.s.readAt(&api.Content{Atomic: true, Watches: m.watchesOf(args[1:])}, now, nil)
+	if err := m.s.batch.SyncKeys(args[1:]); err != nil {
+		return err
 	}
-	if err != nil {
-		m.s.refused = err
-		return wireError(err, &item{decl: m.s.called(args), args: args}, m.s)
-	}
-	var fresh [][]byte
+	db := m.s.db()
+	var added [][]byte
 	for _, key := range args[1:] {
-		if !m.isWatched(key) {
-			fresh = append(fresh, bytes.Clone(key))
+		if !slices.ContainsFunc(m.watches, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
+			added = append(added, bytes.Clone(key))
 		}
 	}
-	for i, version := range m.s.Machine.Versions(m.s.db, fresh) {
-		m.watches = append(m.watches, api.Watch{DB: m.s.db, Key: fresh[i], Version: version})
+	for i, version := range m.s.Machine.Versions(db, added) {
+		m.watches = append(m.watches, api.Watch{DB: db, Key: added[i], Version: version})
 	}
-	m.s.watching.Store(int32(len(m.watches)))
+	m.s.WatchedKeys.Store(int32(len(m.watches)))
 	return nil
-}
-
-// watchBarrier waits until the versions of keys may be read.
-func (m *multi) watchBarrier() (now int64, err error) {
-	var moved *api.NotLeaderError
-	if m.s.refused != nil && !(m.s.readsHere() && errors.As(m.s.refused, &moved)) {
-		return 0, m.s.refused
-	}
-	return m.s.barrier(m.s.readsHere())
-}
-
-// watchesOf returns watches without versions.
-func (m *multi) watchesOf(keys [][]byte) []api.Watch {
-	watches := make([]api.Watch, len(keys))
-	for i, key := range keys {
-		watches[i] = api.Watch{DB: m.s.db, Key: key}
-	}
-	return watches
-}
-
-// isWatched says whether a key is watched already: its first version counts.
-func (m *multi) isWatched(key []byte) bool {
-	for i := range m.watches {
-		if m.watches[i].DB == m.s.db && bytes.Equal(m.watches[i].Key, key) {
-			return true
-		}
-	}
-	return false
 }
 
 // Unwatch forgets the watched keys.
 func (m *multi) Unwatch() {
 	m.watches = nil
-	m.s.watching.Store(0)
+	m.s.WatchedKeys.Store(0)
 }
 
-// endTransaction leaves MULTI and forgets the watched keys.
 func (m *multi) endTransaction() {
-	if m.txn != nil && m.txn.large {
-		m.place.Take(0)
+	if m.large {
+		m.reservation.Resize(0)
 	}
-	m.txn = nil
-	m.s.Client.multi.Store(-1)
-	m.s.multiMem.Store(0)
+	m.txn, m.large = nil, false
+	m.s.Queued.Store(-1)
+	m.s.QueuedBytes.Store(0)
 	m.Unwatch()
 }
 
-// enqueue appends a command to the transaction. If it is refused, EXEC will abort.
+// markDirty makes EXEC abort the open transaction, if any.
+func (m *multi) markDirty() {
+	if m.txn != nil {
+		m.txn.Dirty = true
+	}
+}
+
+// enqueue appends a command to the transaction. cmd is nil for a data command.
 func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
-	t := m.txn
-	if err := m.admit(args, decl, cmd); err != nil {
-		t.dirty = true
-		m.s.respond(func(*resp.Writer) error { return err })
+	s, t := m.s, m.txn
+	if err := m.checkQueueable(args, decl, cmd); err != nil {
+		t.Dirty = true
+		s.replyError(err)
 		return
 	}
-	q := queued{args: cloneArgs(args), decl: decl, cmd: cmd}
-	m.foresee(q)
-	t.note(q)
-	m.s.Client.multi.Store(int32(len(t.queue)))
-	m.s.multiMem.Store(int64(t.size))
-	m.s.respond(func(w *resp.Writer) error {
+	q := pipeline.Queued{Args: cloneArgs(args), Decl: decl}
+	if cmd != nil {
+		c := &queuedCommand{s: s, cmd: cmd}
+		q.Local = c
+		effects := c.predict(&q, s.Account())
+		if effects.Selects {
+			t.NextDB = effects.DB
+		}
+		t.NextProto = cmp.Or(effects.Proto, t.NextProto)
+	}
+	t.Append(q)
+	s.Queued.Store(int32(len(t.Queue)))
+	s.QueuedBytes.Store(int64(t.Size))
+	s.reply(func(w *resp.Writer) error {
 		w.Simple("QUEUED")
 		return nil
 	})
 }
 
-// admit says why a command may not be queued. One that the leader has to run is redirected
-// now, not at EXEC, as in a Redis cluster.
-func (m *multi) admit(args [][]byte, decl *spec.Command, cmd *Command) error {
-	t := m.txn
-	if t.size+argBytes(args) > int(m.s.Settings.MaxCommand.Load()) {
-		return TooLarge(m.s.Settings.MaxCommand.Load())
+// checkQueueable enforces the size limits. As in Redis Cluster, it also redirects a command when it
+// is queued rather than at EXEC.
+func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) error {
+	size := int64(m.txn.Size + admission.Size(args))
+	if limit := m.s.Settings.MaxCommand.Load(); size > limit {
+		return route.TooLarge(limit)
 	}
-	if n := t.size + argBytes(args); n > largeQueue {
-		if !m.place.Take(int64(n)) {
-			return errNoRoom
+	if size > largeTransaction {
+		if !m.reservation.Resize(size) {
+			return errNoMemory
 		}
-		t.large = true
+		m.large = true
 	}
 	if cmd != nil {
 		return nil
 	}
-	if _, keyed := spec.FirstKey(decl, args); !keyed || m.s.runsHere(decl) {
-		return nil
-	}
-	if leader, self, known := m.s.Replicator.Leader(); known && !self {
-		return moved(leader, &item{decl: decl, args: args}, m.s)
+	if leader, ok := m.s.RedirectTarget(decl, args); ok {
+		key, _ := spec.FirstKey(decl, args)
+		return m.s.Redirect(leader, key)
 	}
 	return nil
 }
 
-// largeQueue is the size in bytes above which a transaction uses the memory for large
-// commands.
-const largeQueue = 1 << 20
-
-// foresee notes what a queued session command will decide for the data commands after it. A
-// HELLO that authenticates is checked against the current password.
-func (m *multi) foresee(q queued) {
-	if q.cmd == nil {
-		return
-	}
-	f := m.foreseen(m.s.access.account, &q)
-	if f.Selects {
-		m.txn.selected = f.DB
-	}
-	if f.Proto != 0 {
-		m.txn.proto = f.Proto
-	}
-}
-
-// foreseen says what a queued session command will decide if a runs it. A command that a may
-// not run decides nothing. Account is the user after it.
-func (m *multi) foreseen(a *users.Account, q *queued) (f Foreseen) {
-	if q.cmd.Foresee != nil && a.Check(q.decl, q.args).Reason == acl.Allowed {
-		f = q.cmd.Foresee(m.s, a, q.args)
-	}
-	if f.Account == nil {
-		f.Account = a
-	}
-	return f
-}
-
-// judge checks at EXEC whether the user may still run the queued commands: the rules can have
-// changed, and a queued AUTH changes the user. A command that is not permitted is replaced
-// by one that answers with the error; the others run, as in Redis.
-func (m *multi) judge(t *transaction) {
-	a, denied, db := m.s.access.account, false, t.db
-	for i := range t.queue {
-		q := &t.queue[i]
-		if q.cmd != nil {
-			f := m.foreseen(a, q)
-			if a = f.Account; f.Selects {
-				db = f.DB
+// authorizeQueue checks the queued commands again at EXEC, because the ACL may have changed and a
+// queued AUTH changes the user. As in Redis, a denied command gets an error and the others run.
+func (m *multi) authorizeQueue(t *pipeline.Transaction) {
+	s := m.s
+	a, db, denied := s.Account(), t.DB(), false
+	for i := range t.Queue {
+		q := &t.Queue[i]
+		if c, ok := q.Local.(*queuedCommand); ok {
+			effects := c.predict(q, a)
+			if a = effects.Account; effects.Selects {
+				db = effects.DB
 			}
-			q.permitted = q.cmd.Between != nil && a.Check(q.decl, q.args).Reason == acl.Allowed
+			if c.cmd.Inline != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
+				q.Inline = func(args [][]byte) []byte { return c.cmd.Inline(s, args) }
+			}
 			continue
 		}
-		q.db = db // a SELECT that is refused now chooses nothing
+		q.DB = db // a SELECT that is now denied has no effect
 		if a.All() {
 			continue
 		}
-		if err := m.s.permittedAtExec(a, q); err != nil {
-			denied = true
-			q.cmd = &Command{Command: *q.decl, Run: func(*Session, [][]byte, *resp.Writer) error { return err }, denied: true}
+		if err := s.AuthorizeQueued(a, q.Decl, q.Args); err != nil {
+			q.Local, denied = &queuedCommand{s: s, denial: err}, true
 		}
 	}
-	if !denied {
-		return
-	}
-	t.data, t.own, t.writes, t.denyOOM, t.keyed, t.firstKey = 0, 0, false, false, false, nil
-	for _, q := range t.queue {
-		t.count(q)
+	if denied {
+		t.Resummarize()
 	}
 }
 
-// runQueued runs a session command of a transaction. It must not wait for the
-// client: InExec tells it so.
-func (m *multi) runQueued(q *queued, w *resp.Writer) {
-	m.executing = true
-	defer func() { m.executing = false }()
-	mark := w.Mark()
-	var err error
-	if !q.cmd.denied && !m.s.access.account.All() {
-		err = m.s.permittedAtExec(m.s.access.account, q)
+// queuedCommand is the pipeline.LocalCommand for a session command, or for a denied data command.
+type queuedCommand struct {
+	s      *Session
+	cmd    *Command // nil if denial is set
+	denial error
+}
+
+func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
+	s := c.s
+	s.executing = true
+	defer func() { s.executing = false }()
+	mark, err := w.Mark(), c.denial
+	if err == nil && !s.Account().All() {
+		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
 	}
 	if err == nil {
-		err = q.cmd.Run(m.s, q.args, w)
+		err = c.cmd.Run(s, q.Args, w)
 	}
 	if err != nil {
 		w.Truncate(mark)
-		m.s.writeError(w, wireError(err, nil, m.s))
+		s.batch.WriteError(w, s.WireError(err, nil))
 	}
+}
+
+func (c *queuedCommand) NextAccount(q *pipeline.Queued, a *users.Account) *users.Account {
+	return c.predict(q, a).Account
+}
+
+// predict returns the command's effects if a runs it; a denied command has none. The returned
+// Account is never nil.
+func (c *queuedCommand) predict(q *pipeline.Queued, a *users.Account) (e Effects) {
+	if c.cmd != nil && c.cmd.Predict != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
+		e = c.cmd.Predict(c.s, a, q.Args)
+	}
+	e.Account = cmp.Or(e.Account, a)
+	return e
 }

@@ -6,21 +6,21 @@ import (
 	"testing"
 )
 
-// served is a Replica that only runs a function.
-type served func()
+// replicaFunc is a Replica whose Serve calls the function.
+type replicaFunc func()
 
-func (f served) Serve(context.Context, io.Writer) error {
+func (f replicaFunc) Serve(context.Context, io.Writer) error {
 	f()
 	return nil
 }
 
-func (served) Hear([][]byte) {}
+func (replicaFunc) Hear([][]byte) {}
 
-// A client is a replica before it gets its first byte, whenever its reader begins. This one has none.
+// A client counts as a replica from before its first byte until the stream ends.
 func TestReplicaWhileServed(t *testing.T) {
-	s := newSession(newShared(t), nil)
+	s := newSession(newShared(t), Port{}, nil)
 	during := false
-	err := s.Replicate(served(func() { during = s.IsReplica() }))
+	err := s.Replicate(replicaFunc(func() { during = s.IsReplica() }))
 	if err != nil || !during || s.IsReplica() {
 		t.Errorf("a replica while it is served: %v, afterwards: %v; error %v", during, s.IsReplica(), err)
 	}

@@ -1,316 +1,186 @@
-// Package session is the way of a request: from a client's connection to the log or the
-// keyspace, and back with the reply. It runs session commands that others declare (see
-// Command) and knows no Raft: everything that concerns other nodes goes through the
-// Replicator.
+// Package session serves one client: it reads pipelines, authorizes and dispatches their commands,
+// and holds the state that the client can change.
+//
+// A request starts in redcon.go or serve.go and continues in dispatch.go. Data commands then go to
+// package pipeline. Session commands run here, with handlers declared by package commands. The
+// package knows nothing about Raft.
 package session
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net"
-	"os"
-	"runtime"
-	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/clients"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/pipeline"
 )
 
-// Databases is the number of databases of a node.
-const Databases = 16
+// Databases is the number of databases.
+const Databases = pipeline.Databases
 
-// Session is one client: its connection and what the client has said about itself. One
-// goroutine at a time reads its commands, runs them in order and writes the replies; only that
-// goroutine may use the session, unless a method says otherwise.
+type (
+	// A Face is the kind of Redis server that a port imitates.
+	Face = route.Mode
+	// A Port describes the listener that a client connected to.
+	Port = route.Port
+)
+
+// The kinds of server that a port can imitate.
+const (
+	Cluster    = route.Cluster
+	Standalone = route.Standalone
+	Sentinel   = route.Sentinel
+)
+
+// A Session is the server's state for one client. One goroutine at a time serves it, and only that
+// goroutine may use it unless a method says otherwise.
+//
+// The embedded components provide most of the methods that command handlers call.
 type Session struct {
 	*Shared
-	Client
-	access
+	clients.Client
+	auth.Identity
+	route.Route
+	pipeline.Tracker
 	multi
-	manner
+	messaging
 
-	conn net.Conn // nil for a forwarded command and for HTTP
-	in   *input   // nil without a connection
-	out  *output
+	nc     net.Conn     // nil for HTTP and forwarded commands
+	in     *conn.Reader // nil if nc is
+	out    *conn.Writer
+	batch  pipeline.Batch
+	waiter block.Waiter
 
-	ctx    context.Context // ends when the session is cut
+	ctx    context.Context
 	cancel context.CancelFunc
-	ended  func() // is called last
+	onEnd  func()
 
-	db         int
-	readonly   bool // READONLY: keyed reads are answered here, even on a follower
-	replies    ReplyMode
-	loud       bool // this command's reply is not left out: CLIENT REPLY ON
-	hears      bool // messages follow this command's reply, see HearNext
-	closing    bool // the connection is closed once the replies are written
-	caching    caching
-	listener   pubsub.Client // what the client has subscribed to
-	final      bool          // nothing of the pipeline comes after the command
-	busy       bool          // its last wait was short: the next one is not worth a new goroutine
-	written    bool          // the output was flushed while the command ran
-	wrote      uint64        // the log had this index when the client's last write was answered
-	waited     time.Duration // how long the command has waited; Redis does not count that time
-	publishing publishing
-	refusedAt  time.Time // when a command last waited in vain for the state
+	replyMode  ReplyMode
+	closing    bool        // close the connection after the pending replies
+	blocked    atomic.Bool // inside Block
+	shortWaits bool        // the last blocking command waited less than shortWait
+	loadingAt  time.Time   // when a command last failed with LOADING
 
-	segment segment
-	refused error    // why a data command of this pipeline was refused: those after it are, too
-	failure error    // the last refusal, for sessions without a connection
-	current [][]byte // the command that is being handled, for the log after a panic
+	// The pipeline and command in progress.
+	frames     []request.Frame
+	index      int      // of the current command in frames
+	args       [][]byte // the current command
+	forceReply bool     // send the reply whatever the reply mode
+	flushed    bool     // the output was flushed while the command ran
 }
 
-// newSession makes the session of a connection; with conn nil, one that has none.
-func newSession(sh *Shared, conn net.Conn) *Session {
-	s := &Session{Shared: sh, conn: conn, manner: manner{face: sh.Face}}
-	s.ctx, s.cancel = context.WithCancel(sh.Cut)
-	s.out = newOutput(conn, sh.Stats, sh.Settings.Output.Load)
-	s.segment.init(s)
-	s.multi.s = s
-	s.Client.init(sh.Now())
-	s.access.init(sh.Users, &s.Client)
-	if conn != nil {
-		s.out.courier = &sh.courier
-		s.id = sh.Clients.nextID()
-		s.listener.Init(s.id, s.out)
-		s.in = newInput(sh, conn, s.giveWay)
-		s.in.listens = func() bool { return s.Subscribed() || s.monitoring.Load() }
-		s.place = sh.large.Place(s.giveWay)
-		s.out.onCut = func(why string) { sh.Log.Warn(why, "client", strings.TrimSpace(s.Describe())) }
-		s.addr = conn.RemoteAddr().String()
-		s.local = conn.LocalAddr().String()
+// newSession returns a session for nc, which may be nil.
+func newSession(sh *Shared, p Port, nc net.Conn) *Session {
+	s := &Session{Shared: sh, nc: nc}
+	s.ctx, s.cancel = context.WithCancel(sh.Aborted)
+	s.out = conn.NewWriter(nc, &sh.pushWriter, sh.Stats, sh.Settings.Output.Load)
+	s.multi.s, s.messaging.s = s, s
+	var id int64
+	if nc != nil {
+		id = sh.Clients.NextID()
+		s.in = conn.NewReader(nc, &sh.readerConfig, s.awaitsMessages, s.evict)
+		s.multi.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
+		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
+		s.subscriber.Init(id, s.out)
+		s.subscriber.Outside, s.subscriber.OnlyEvents = p.Outside, p.Face == Sentinel
 	}
+	s.subscriber.Proto.Store(2)
+	s.Client.Init(id, nc, sh.Now())
+	s.Identity.Init(&sh.Auth, s)
+	s.Route.Init(&sh.routeConfig, p, s.LocalAddr())
+	s.Tracker.Init(sh.Tracking, s.out)
+	s.waiter.Init(s.ctx, &sh.blockConfig, s.in, &s.Identity)
+	s.batch.Init(&sh.batchConfig, pipeline.Client{
+		Session: s, Info: &s.Client, Identity: &s.Identity, Route: &s.Route, Tracker: &s.Tracker, Waiter: &s.waiter, In: s.in, Out: s.out,
+	})
 	return s
 }
 
-// Serve runs the session of a connection in the background, until the client leaves or the
-// server stops. Then it calls ended. Others see the session when Serve has returned.
-func (sh *Shared) Serve(conn net.Conn, ended func()) { sh.ServeAt(Port{Face: sh.Face}, conn, ended) }
+// Context returns a context that is canceled when the session is killed.
+func (s *Session) Context() context.Context { return s.ctx }
 
-// ServeAt is Serve for a connection to any port, not only the main one.
-func (sh *Shared) ServeAt(p Port, conn net.Conn, ended func()) {
-	s := newSession(sh, conn)
-	s.enter(p)
-	s.ended = ended
-	sh.Clients.add(s)
-	go s.serve((*Session).greet)
-}
+// A ReplyMode is the setting of CLIENT REPLY.
+type ReplyMode uint8
 
-// greet comes before the first command.
-func (s *Session) greet() bool {
-	s.AwaitUsers()
-	s.beDefault()
-	return true
-}
+// The values of CLIENT REPLY.
+const (
+	ReplyOn ReplyMode = iota
+	ReplyOff
+	ReplySkip // skip the next reply only
+)
 
-// serve calls first, and runs pipelines if that returns true. Where one ends with a parked
-// command, it leaves the session to doze.
-func (s *Session) serve(first func(*Session) bool) {
-	dozes := false
-	defer func() {
-		if dozes {
-			go s.doze()
-		} else {
-			s.end()
-		}
-	}()
-	defer s.survive()
-	for more := first(s); more; more = s.answer() {
-		frames, err := s.in.next(s.NeedsPassword())
-		if err != nil {
-			s.readFailed(err)
-			return
-		}
-		if s.Subscribed() {
-			s.hearFirst()
-			s.out.beginReplies()
-		}
-		s.pipeline(frames)
-		if dozes = s.segment.parked != nil; dozes {
-			return
-		}
+// SetReplyMode implements CLIENT REPLY. The command that turns replies on gets a reply.
+func (s *Session) SetReplyMode(mode ReplyMode) {
+	if mode == ReplyOn {
+		s.ForceReply()
+	}
+	if mode != ReplySkip || s.replyMode == ReplyOn {
+		s.replyMode = mode
 	}
 }
 
-// doze waits until something happens to a blocked client. It has a new goroutine, because that
-// has the smallest stack. The one that ran the command has grown to four times as much, and would
-// be half of what a blocked client takes.
-func (s *Session) doze() {
-	if b := s.wait.Load(); b.lasts() {
-		s.in.await()
-	}
-	s.serve((*Session).resume)
+// SetProto switches to RESP version 2 or 3.
+func (s *Session) SetProto(proto int) {
+	s.batch.SetProto(proto)
+	s.subscriber.Proto.Store(int32(proto))
 }
 
-// resume ends the pipeline whose last command has waited.
-func (s *Session) resume() bool {
-	s.awaitParked()
-	return s.answer()
-}
+// Proto returns the RESP version, 2 or 3.
+func (s *Session) Proto() int { return s.out.Replies.Proto() }
 
-// answer ends a pipeline and writes its replies. It returns false if the connection ends.
-func (s *Session) answer() bool {
-	s.segment.flush()
-	s.current = nil // others use that memory from now on
-	s.publishing.end()
-	s.in.done()
-	// Decided before the client has its replies: then it begins another pipeline.
-	s.closing = s.closing || s.Stopping.Err() != nil && !s.in.finishes()
-	if !s.goesOnRefusing() {
-		s.refused = nil
-	}
-	if s.out.flush() != nil {
-		return false
-	}
-	if s.Subscribed() {
-		s.out.endReplies()
-	}
-	// The client needs a moment for its next command. If others go first, the read mostly finds it.
-	runtime.Gosched()
-	return !s.closing && !s.astray
-}
+// SetDB selects a database.
+func (s *Session) SetDB(db int) { s.DB.Store(int32(db)) }
 
-// pipeline runs whole commands in order and gathers their replies. If the last one has to wait,
-// it may stay parked.
-func (s *Session) pipeline(frames []request.Frame) {
-	s.active.Store(s.Now().UnixMilli())
-	s.in.touch()
-	s.count(frames)
-	s.publishing.frames = frames
-	for i := range frames {
-		s.final = i == len(frames)-1
-		s.publishing.at = i
-		if frames[i].TooLarge {
-			s.spoil()
-			s.respond(func(*resp.Writer) error { return TooLarge(s.Settings.MaxCommand.Load()) })
-			continue
-		}
-		if frames[i].NoRoom {
-			s.refused = api.ErrOverloaded
-			s.spoil()
-			s.respond(func(*resp.Writer) error { return errNoRoom })
-			continue
-		}
-		args, err := s.in.parse(frames[i])
-		if err != nil {
-			s.protocolError(err)
-			break
-		}
-		if s.face != Sentinel || !s.sentinelRefuses(args) {
-			s.handle(args)
-		}
-		if s.segment.parked != nil {
-			s.enlistParked()
-			if s.final && !s.busy {
-				break
-			}
-			s.awaitParked()
-		}
-		if s.closing || s.out.flushIfLarge() != nil {
-			break
-		}
-	}
-}
+func (s *Session) db() int { return int(s.DB.Load()) }
 
-// errNoRoom refuses a large command while others use all the memory for large commands.
-const errNoRoom resp.Error = "TRYAGAIN Too many large commands at once"
+// LastWrite returns a log index at or after the client's last write, or 0 if it has not written.
+func (s *Session) LastWrite() uint64 { return s.batch.LastWrite() }
 
-// giveWay ends a session whose large command arrives too slowly while others need its
-// memory.
-func (s *Session) giveWay() {
-	s.Log.Warn("Closing client because its large command arrived too slowly and others need the memory", "client", s.addr)
-	s.conn.Close()
-}
+// LastReading reports how the session's last read was served.
+func (s *Session) LastReading() api.Reading { return s.batch.LastReading() }
 
-// count adds a pipeline to the statistics, all of it at once: the counters are
-// shared by all connections.
-func (s *Session) count(frames []request.Frame) {
-	size := 0
-	for i := range frames {
-		size += len(frames[i].Raw)
-	}
-	s.Stats.BytesIn.Add(int64(size))
-	s.Stats.Commands.Add(int64(len(frames)))
-}
-
-// readFailed ends the session. If the client broke the protocol, it gets an error first.
-func (s *Session) readFailed(err error) {
-	var broken request.ProtocolError
-	switch {
-	case errors.As(err, &broken):
-		s.protocolError(broken)
-		_ = s.out.flush()
-	case errors.Is(err, request.ErrQuery):
-		// Redis logs the command's first bytes, too; they may be a password.
-		s.Stats.QueryCuts.Add(1)
-		s.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		s.Log.Debug("Closing idle client", "client", s.addr)
-	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errStopping):
-	default:
-		s.Log.Debug("client gone", "client", s.addr, "error", err)
-	}
-}
-
-func (s *Session) protocolError(err error) {
-	s.segment.flush()
-	s.writeError(s.out.w, resp.Error("ERR "+err.Error()))
-	s.closing = true
-}
-
-// survive keeps the server running when a handler panics: only this session ends.
-func (s *Session) survive() {
-	cause := recover()
-	if cause == nil {
-		return
-	}
-	var name string
-	if len(s.current) > 0 {
-		name = string(s.current[0][:min(len(s.current[0]), 64)])
-	}
-	s.Log.Error("a command made the server panic; its connection is closed",
-		"client", s.addr, "command", name, "panic", cause, "stack", string(debug.Stack()))
-	if s.conn != nil {
-		s.segment.abort()
-		_ = s.out.flush()
-	}
-}
-
-// errPanic is all that a client learns about a panic.
-const errPanic resp.Error = "ERR internal error, see the server's log"
-
-// Wake ends a wait for the client's next command, from any goroutine: the session looks
-// whether the server is stopping and whether the client was idle for too long, and waits
-// on if neither is so.
-func (s *Session) Wake() { s.in.wake() }
-
-// Kill cuts the connection, from any goroutine.
-func (s *Session) Kill() {
-	s.PubSub.Leave(&s.listener) // who sees the end must not find it among those who listen
-	s.cancel()
-	s.conn.Close()
-}
-
-// end closes the connection and forgets the session.
-func (s *Session) end() {
+// Reset implements RESET.
+func (s *Session) Reset() {
+	s.endTransaction()
+	s.SetDB(0)
+	s.SetProto(2)
+	s.SetReadonly(false)
+	s.SetLevel(api.Level{})
+	s.SetName("")
+	s.forceReply = s.replyMode == ReplyOff // as in Redis, RESET itself gets a reply
+	s.replyMode = ReplyOn
+	s.NoEvict.Store(false)
+	s.NoTouch.Store(false)
+	s.StopTracking()
+	s.PubSub.Leave(&s.subscriber)
 	s.stopMonitoring()
-	// Before the client can see the end, and ask who is connected or listens.
-	s.PubSub.Leave(&s.listener)
-	s.Tracking.Leave(s.caching.client)
-	s.Clients.remove(s)
-	if s.ctx.Err() == nil && s.out.failure() == nil {
-		s.in.linger()
-	}
-	s.conn.Close()
+	s.out.MovePushes(s.out.Replies) // the client expects no messages after the reply
+	s.ResetUser()
+}
+
+// Quit closes the connection after the pending replies.
+func (s *Session) Quit() { s.closing = true }
+
+// Wake makes an idle session recheck for shutdown and its idle timeout. It is safe for concurrent use.
+func (s *Session) Wake() { s.in.Wake() }
+
+// Kill closes the connection immediately. It is safe for concurrent use.
+func (s *Session) Kill() {
+	s.PubSub.Leave(&s.subscriber) // unsubscribe before the client can observe the disconnect
 	s.cancel()
-	s.out.fail(net.ErrClosed) // no more messages are taken
-	s.out.end()
-	s.in.place.Take(0)
-	s.place.Take(0)
-	s.Clients.open.Add(-1)
-	s.ended()
+	s.nc.Close()
+}
+
+// evict disconnects a client whose large command is arriving slowly while others need the memory.
+func (s *Session) evict() {
+	s.Log.Warn("Closing client because its large command arrived too slowly and others need the memory", "client", s.Addr())
+	s.nc.Close()
 }

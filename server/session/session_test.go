@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -13,108 +14,92 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/eviction"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/tracking"
 	"github.com/raftkv/raftkv/server/users"
 	"github.com/tidwall/redcon"
 )
 
-// newShared returns the Shared of a node that serves alone.
+// newShared returns the Shared of a one-node cluster.
 func newShared(t testing.TB) *Shared {
 	m := fsm.New()
 	sh := &Shared{
-		NodeID: "node1", Replicator: single{machine: m}, Machine: m, Settings: settings.New(), Stats: stats.New(time.Now()), Slowlog: slowlog.New(-1, 0),
+		NodeID: "node1", Machine: m, Settings: settings.New(), Stats: stats.New(time.Now()), Slowlog: slowlog.New(-1, 0),
 		Latency: new(latency.Monitor),
-		Log:     slog.New(slog.DiscardHandler), Now: time.Now, Started: time.Now(), Stopping: t.Context(), Cut: t.Context(),
+		Log:     slog.New(slog.DiscardHandler), Now: time.Now, Started: time.Now(), Stopping: t.Context(), Aborted: t.Context(),
 	}
 	sh.Evictor = eviction.New(m, sh.Settings, sh.Now)
+	sh.Tracking = tracking.New(tracking.Options{Listen: m.Listen, MaxKeys: sh.Settings.TrackedKeys.Load})
 	sh.Declare(nil)
 	sh.Users = users.New(users.Options{Commands: sh.Catalog.All, Logger: sh.Log})
+	sh.Init(singleNode{machine: m})
 	return sh
 }
 
-// single is the Replicator of a node that is alone. It has only what these tests need.
-type single struct {
+// singleNode is a partial Replicator for a one-node cluster.
+type singleNode struct {
 	Replicator
 	machine *fsm.Machine
 }
 
-func (r single) Leader() (system.Member, bool, bool) { return system.Member{ID: "node1"}, true, true }
-
-func (r single) ReadBarrier(context.Context) (int64, error) { return r.machine.Now(), nil }
-
-func parseLine(t *testing.T, raw string) [][]byte {
-	t.Helper()
-	frames, err := request.NewReader(strings.NewReader(raw)).Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	args, err := new(input).parse(frames[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return args
+func (r singleNode) Leader() (system.Member, bool, bool) {
+	return system.Member{ID: "node1"}, true, true
 }
 
-// An append to one argument must not overwrite the next.
-func TestArgumentsAreApart(t *testing.T) {
-	args := parseLine(t, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n")
-	_ = append(args[1], "overwritten"...)
-	if got := string(args[2]); got != "b" {
-		t.Errorf("got %q", got)
-	}
-	_ = append(args, nil)
-}
+func (singleNode) Referred(string) api.Referral { return api.NotReferred }
 
-// After the reply to RESET a client takes no messages: what came before must stand before it.
+func (r singleNode) ReadBarrier(context.Context) (int64, error) { return r.machine.Now(), nil }
+
+// A client expects no messages after the reply to RESET, so queued messages must precede it.
 func TestMessagesComeBeforeReset(t *testing.T) {
-	here, _ := socketPair(t)
+	local, remote := net.Pipe()
+	defer remote.Close()
 	sh := newShared(t)
-	s := newSession(sh, here)
+	s := newSession(sh, Port{}, local)
 	defer s.cancel()
-	s.PubSub.Subscribe(&s.listener, pubsub.Channel, []byte("x"))
-	sh.courier.hold() // it is slow
+	s.PubSub.Subscribe(&s.subscriber, pubsub.Channel, []byte("x"))
+	s.out.HoldPushes() // keep the message queued
 	s.PubSub.Deliver([]byte("x"), []byte("first"), 0)
 	s.Reset()
-	if got := string(s.out.w.Bytes()); !strings.HasSuffix(got, "first\r\n") {
-		t.Errorf("before the reply stands %q", got)
+	if got := string(s.out.Replies.Bytes()); !strings.HasSuffix(got, "first\r\n") {
+		t.Errorf("output before the reply = %q, want the message", got)
 	}
-	sh.courier.release()
-	s.out.end()
+	s.out.Close()
 }
 
-// children counts the contexts that wait for the end of one.
-type children struct {
+// childCounter is a context that counts its children.
+type childCounter struct {
 	context.Context
 	n *int
 }
 
-func (c children) Value(any) any { return nil }
+func (c childCounter) Value(any) any { return nil }
 
-func (c children) AfterFunc(func()) (stop func() bool) {
+func (c childCounter) AfterFunc(func()) (stop func() bool) {
 	*c.n++
 	return func() bool { *c.n--; return true }
 }
 
-// The pool drops sessions without a word. They must leave nothing behind.
-func TestLocalSessionsLeaveNothing(t *testing.T) {
+// The pool drops sessions silently, so they must not hold child contexts.
+func TestLocalSessionsDoNotLeak(t *testing.T) {
 	n := 0
 	sh := newShared(t)
-	sh.Cut = children{t.Context(), &n}
-	if s := sh.NewLocal().idle.Get().(*Session); !s.pristine() || n != 0 {
-		t.Errorf("pristine is %v, and %d contexts are left", s.pristine(), n)
+	sh.Aborted = childCounter{t.Context(), &n}
+	if s := sh.NewLocal().idle.Get().(*Session); !reusable(s) || n != 0 {
+		t.Errorf("reusable = %v with %d child contexts, want true with 0", reusable(s), n)
 	}
 }
 
 func TestWireError(t *testing.T) {
-	session := newSession(newShared(t), nil)
+	session := newSession(newShared(t), Port{}, nil)
 	defer session.cancel()
-	args := [][]byte{[]byte("GET"), []byte("foo")}
-	get := &item{decl: session.called(args), args: args}
 	at := func(respAddr, raftAddr string) error {
 		return &api.NotLeaderError{Leader: system.Member{ID: "n", RESP: respAddr, Raft: raftAddr}}
 	}
@@ -132,13 +117,13 @@ func TestWireError(t *testing.T) {
 		{"no leader", api.ErrNoLeader, resp.ErrClusterDown},
 		{"unknown", api.ErrUnknownOutcome, resp.ErrUnknown},
 		{"overloaded", api.ErrOverloaded, "TRYAGAIN Too many commands are waiting"},
-		{"too large", api.ErrTooLarge, TooLarge(session.Settings.MaxCommand.Load())},
+		{"too large", api.ErrTooLarge, route.TooLarge(session.Settings.MaxCommand.Load())},
 		{"shutdown", api.ErrShutdown, "CLUSTERDOWN This node is shutting down"},
 		{"refused", &api.RefusedError{Reason: "no"}, "ERR no"},
-		{"given up", context.Canceled, errCut},
+		{"canceled", context.Canceled, "ERR The command was given up before it ended"},
 		{"another", errors.New("disk"), "ERR disk"},
 	} {
-		if got := wireError(tt.err, get, session); got != tt.want {
+		if got := session.WireError(tt.err, []byte("foo")); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -149,7 +134,7 @@ func FuzzGuardAgreesWithRedcon(f *testing.F) {
 	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "SET a 'b'\r\nGET \"\\x00\"\r\n", "*2\r\n$0\r\n\r\n$1\r\n\n\r\n", "$3\r\nabc\r\n"} {
 		f.Add([]byte(seed))
 	}
-	s := &input{}
+	s := &conn.Reader{}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		r := request.NewReader(strings.NewReader(string(in)))
 		for {
@@ -158,7 +143,7 @@ func FuzzGuardAgreesWithRedcon(f *testing.F) {
 				return
 			}
 			for _, frame := range frames {
-				if _, err := s.parse(frame); err != nil {
+				if _, err := s.Parse(frame); err != nil {
 					t.Fatalf("%q: %v", frame.Raw, err)
 				}
 				if c, err := redcon.Parse(frame.Raw); err != nil || len(c.Args) != frame.Argc {

@@ -11,112 +11,190 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/eviction"
+	"github.com/raftkv/raftkv/server/internal/admission"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/clients"
+	"github.com/raftkv/raftkv/server/internal/cmdstats"
+	"github.com/raftkv/raftkv/server/internal/monitor"
+	"github.com/raftkv/raftkv/server/internal/pause"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/notify"
+	"github.com/raftkv/raftkv/server/pipeline"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/stats"
 	"github.com/raftkv/raftkv/server/tracking"
 	"github.com/raftkv/raftkv/server/users"
+	"golang.org/x/time/rate"
 )
 
-// Shared is what the sessions of one server have in common. The exported fields must not
-// be replaced once there is a session.
+// largeCommandBudget is the total memory that large commands may use between arrival and reply.
+const largeCommandBudget = 1 << 30
+
+// A Broadcaster distributes pub/sub messages across the cluster.
+type Broadcaster interface {
+	// Publish delivers ms consecutively to the subscribers on all nodes, in a single global order. It
+	// returns once local subscribers have the messages, and sets Receivers. After an error, no message
+	// was sent.
+	Publish(ctx context.Context, ms []api.Message) error
+	// Listen waits until this node will receive all future messages. Without a leader it gives up
+	// after a short time. Call it after a client subscribes.
+	Listen(ctx context.Context)
+}
+
+// Replicator is the union of the interfaces through which a session's components use the cluster.
+type Replicator interface {
+	pipeline.Log
+	pipeline.Barriers
+	pipeline.Notifier
+	route.Topology
+	auth.Cluster
+	Broadcaster
+}
+
+// Shared is the state common to all sessions of a server. Set its fields and then call Declare and
+// Init. They must not be replaced once a session exists.
 type Shared struct {
-	NodeID     string
-	Replicator Replicator
-	Machine    *fsm.Machine
-	Settings   *settings.Settings
-	Users      *users.Users
-	Tracking   *tracking.Table
-	Evictor    *eviction.Evictor
+	NodeID   string
+	Machine  *fsm.Machine
+	Settings *settings.Settings
+	Users    *users.Users
+	Tracking *tracking.Table
+	Evictor  *eviction.Evictor
+	Stats    *stats.Stats
+	Slowlog  *slowlog.Log
+	Latency  *latency.Monitor
+	Log      *slog.Logger
+	Now      func() time.Time
+	Started  time.Time
+	Loader   Loader // nil if the state is restored before clients are served
+
+	// Face is the mode of the main port and of HTTP.
+	Face Face
+	// Debug is enable-debug-command: "yes", "local", or any other value for no.
+	Debug string
+	// OnWrite, if set, is called on the hot path with the latency of each write.
+	OnWrite func(time.Duration)
+
+	Stopping context.Context // canceled when shutdown begins
+	Aborted  context.Context // canceled when shutdown kills the remaining connections
+
+	Catalog    *catalog.Catalog // set by Declare
+	Replicator Replicator       // set by SetReplicator
+	Auth       auth.Authority
+	Admission  admission.Controller
+	Clients    clients.Registry[*Session]
 	PubSub     pubsub.Table
 	Notify     notify.Sender
-	Stats      *stats.Stats
-	Slowlog    *slowlog.Log
-	Latency    *latency.Monitor
-	Clients    Clients
-	Nap        Nap
-	Startup    Startup
-	Pause      Pause
-	Monitors   Monitors
-	Log        *slog.Logger
-	Now        func() time.Time
-	Started    time.Time
-	// Face is that of the main port, and of HTTP.
-	Face Face
-	// Ports returns a member's further addresses for clients; nil: none has any.
-	Ports func(id string) api.Ports
-	// Referred says as what SENTINEL has just named this node to a client on a host; nil: to none.
-	Referred func(host string) api.Referral
-	// Debug is enable-debug-command: yes, local, or anything else for no.
-	Debug string
-	// Wrote, if set, is called with how long the client waited for each write. Writes in a
-	// pipeline take as long as the whole pipeline. It is called often.
-	Wrote func(took time.Duration)
+	Pause      pause.Gate
+	Sleep      pause.Sleep
 
-	Stopping context.Context // ends when the server begins to stop
-	Cut      context.Context // ends when connections are cut
+	commands     *commandTable
+	monitors     monitor.Hub
+	recorder     cmdstats.Recorder
+	keyWatcher   block.KeyWatcher
+	pushWriter   conn.PushWriter
+	readerConfig conn.ReaderConfig
+	routeConfig  route.Config
+	blockConfig  block.Config
+	batchConfig  pipeline.Config
 
-	// Catalog is made by Declare.
-	Catalog *Catalog
-
-	commands *table
-	arrivals arrivals
-	courier  courier
-	large    *request.Room // the memory for the large commands of all connections
-	underway atomic.Int64  // what admitted writes may add to the keyspace, see reserve
-	costs    scriptCosts
-	// scriptReads has an element for each read that is running a script.
-	scriptReads chan struct{}
-	warned      atomic.Int64 // Unix nanoseconds of the last warning of cross-protocol scripting, 0: none yet
+	staleUsers       atomic.Bool // during loading, the leader reported different users
+	crossProtocolLog *rate.Limiter
 }
 
-// largeRoom is how much memory all large commands together may use, from their arrival
-// until they are answered.
-const largeRoom = 1 << 30
-
-// maxScriptReads limits the reads that run a script at the same time. The next entry waits for all
-// reads that have begun, and a script may take seconds, so no more begin than there are CPUs.
-var maxScriptReads = runtime.NumCPU()
-
-// Declare sets the session commands, which are available in addition to the Machine's
-// data commands. Call it before the first session.
-func (sh *Shared) Declare(commands []Command) {
+// Declare registers the session commands and builds the Catalog.
+func (sh *Shared) Declare(list []Command) {
 	data := sh.Machine.Specs()
-	sh.commands = newTable(commands, data)
-	sh.arrivals.sh = sh
-	sh.Catalog = newCatalog(sh.commands.byName.All(), data)
-	sh.scriptReads = make(chan struct{}, maxScriptReads)
-	sh.large = request.NewRoom(largeRoom, sh.Now)
-}
-
-// called finds the declaration for a command line, or nil.
-func (sh *Shared) called(args [][]byte) *spec.Command {
-	decl, _ := sh.Catalog.Called(args)
-	return decl
-}
-
-// newcomersWait is the longest time that a client waits, after the start of a node, until
-// the node has caught up with the others. After that the node uses the users that it knew
-// last.
-const newcomersWait = 3 * time.Second
-
-// AwaitUsers waits, after the start, until the node knows the users: the Machine has caught up
-// with the log, or the leader says that they have not changed.
-func (sh *Shared) AwaitUsers() {
-	if sh.Users.Settled() {
-		return
+	sh.commands = newCommandTable(list, data)
+	var decls []spec.Command
+	for _, c := range sh.commands.byName.All() {
+		decls = append(decls, c.Command)
 	}
-	limit := time.Now().Add(newcomersWait - sh.Now().Sub(sh.Started))
-	for !sh.Users.Settled() && sh.Stopping.Err() == nil {
-		if told, same := sh.vouched(); same || !told && time.Now().After(limit) {
-			return
+	sh.Catalog = catalog.New(decls, data)
+	sh.Auth.Catalog, sh.recorder.Catalog = sh.Catalog, sh.Catalog
+}
+
+// Init wires up the components. Call it after Declare and before the first session.
+func (sh *Shared) Init(rep Replicator) {
+	sh.Auth = auth.Authority{NodeID: sh.NodeID, Users: sh.Users, Catalog: sh.Catalog, Now: sh.Now}
+	sh.Admission = admission.Controller{Machine: sh.Machine, Settings: sh.Settings, Evictor: sh.Evictor}
+	sh.monitors = monitor.Hub{Now: sh.Now}
+	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
+	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
+	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
+	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log}
+	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
+	sh.batchConfig = pipeline.Config{
+		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
+		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
+		ScriptReads: make(chan struct{}, runtime.NumCPU()),
+	}
+	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
+	sh.SetReplicator(rep)
+}
+
+// SetReplicator gives each component its view of the cluster. No command may be running.
+func (sh *Shared) SetReplicator(rep Replicator) {
+	sh.Replicator, sh.Auth.Cluster, sh.keyWatcher.Cluster, sh.routeConfig.Topology = rep, rep, rep, rep
+	c := &sh.batchConfig
+	c.Log, c.Barriers, c.Leader, c.Notifier = rep, rep, rep, rep
+}
+
+// Deliver sends published messages to this node's subscribers and sets each message's Receivers.
+// Messages for the same client share one write.
+func (sh *Shared) Deliver(ms []api.Message) {
+	if len(ms) > 1 {
+		sh.pushWriter.Cork()
+		defer sh.pushWriter.Uncork()
+	}
+	for i := range ms {
+		m := &ms[i]
+		if m.Shard {
+			m.Receivers = sh.PubSub.DeliverShard(m.Channel, m.Payload, m.Client)
+		} else {
+			m.Receivers = sh.PubSub.Deliver(m.Channel, m.Payload, m.Client)
 		}
-		ctx, cancel := context.WithTimeout(sh.Stopping, loadLook)
-		sh.Users.Await(ctx)
-		cancel()
+	}
+}
+
+// Coalesce calls deliver and combines the messages it pushes into one write per client.
+func (sh *Shared) Coalesce(deliver func()) {
+	sh.pushWriter.Cork()
+	defer sh.pushWriter.Uncork()
+	deliver()
+}
+
+// Waits returns the waits of all blocked clients.
+func (sh *Shared) Waits() (waits []*block.Wait) {
+	for _, s := range sh.Clients.All() {
+		if w := s.waiter.Current(); w != nil {
+			waits = append(waits, w)
+		}
+	}
+	return waits
+}
+
+// RecheckBlocked cancels the blocked commands that the current users no longer allow. None of them
+// can consume an element after it returns.
+func (sh *Shared) RecheckBlocked() {
+	t := sh.Users.Table()
+	for _, w := range sh.Waits() {
+		w.Recheck(t)
+	}
+}
+
+// warnCrossProtocol logs Redis's warning, rate-limited so that an attacker cannot fill the log.
+func (sh *Shared) warnCrossProtocol(addr string) {
+	if sh.crossProtocolLog.AllowN(sh.Now(), 1) {
+		sh.Log.Warn("Possible SECURITY ATTACK detected. It looks like somebody is sending POST or Host: commands to Redis. "+
+			"This is likely due to an attacker attempting to use Cross Protocol Scripting to compromise your Redis instance. Connection aborted.",
+			"client", addr)
 	}
 }

@@ -2,88 +2,168 @@ package session
 
 import (
 	"context"
-	"sync/atomic"
+	"io"
+	"net"
+	"slices"
 	"time"
+
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/pause"
+	"github.com/raftkv/raftkv/server/pipeline"
 )
 
-// Context ends when the session is cut.
-func (s *Session) Context() context.Context { return s.ctx }
+// Block flushes the pending replies and calls wait, which may take arbitrarily long. Its context is
+// canceled if the client leaves or is killed, or the server shuts down. Handlers must not block
+// inside EXEC; see InExec.
+func (s *Session) Block(wait func(ctx context.Context)) { s.blockReading(wait, nil) }
 
-// Block runs wait, which may take as long as it likes, and keeps reading meanwhile:
-// wait's context ends when the client leaves, when it is killed and when the server
-// stops. Replies made so far are written first. Within EXEC nothing may wait: the caller
-// looks at InExec.
-func (s *Session) Block(wait func(ctx context.Context)) { s.blockAnd(wait, s.in.readOn) }
-
-// hearing reads from a client until over is set, and calls gone if the client leaves.
-type hearing func(over *atomic.Bool, gone func())
-
-// blockAnd is Block with a choice of who reads meanwhile.
-func (s *Session) blockAnd(wait func(ctx context.Context), hear hearing) {
-	s.segment.flush()
-	if s.conn == nil || s.executing {
+// blockReading is Block with an onInput callback for [conn.Reader.Watch].
+func (s *Session) blockReading(wait func(ctx context.Context), onInput func(args [][]byte)) {
+	s.batch.Flush()
+	if s.nc == nil || s.executing {
 		wait(s.ctx)
 		return
 	}
-	if s.flushBeforeWait() != nil {
+	if s.FlushOutput() != nil {
 		return
 	}
-	s.written = true
+	s.flushed = true
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	defer context.AfterFunc(s.Stopping, cancel)()
-	gone := make(chan struct{})
-	var over atomic.Bool
-	_ = s.conn.SetReadDeadline(time.Time{})
-	go func() {
-		defer close(gone)
-		hear(&over, cancel)
-	}()
+	stop := s.in.Watch(onInput, cancel)
 	s.blocked.Store(true)
 	wait(ctx)
 	s.blocked.Store(false)
-	over.Store(true)
-	s.in.wake()
-	s.in.armed = true
-	<-gone
-	s.in.touch()
+	stop()
 }
 
-// Nap is DEBUG SLEEP: the server serves no client until it ends. The zero value has no
-// effect.
-type Nap struct{ until atomic.Pointer[time.Time] }
+// AwaitEvent flushes the pending replies and blocks the client until the registered event happens,
+// the timeout expires or the wait is interrupted. A timeout of 0 means forever.
+func (s *Session) AwaitEvent(timeout time.Duration, register block.RegisterFunc) block.Reason {
+	if s.FlushOutput() != nil {
+		return block.Aborted
+	}
+	s.flushed = true
+	return s.waiter.Block(new(block.Wait), timeout, register)
+}
 
-// For stops serving clients for that long, or longer if somebody else asked for more.
-func (n *Nap) For(d time.Duration) {
-	until := time.Now().Add(d)
-	for {
-		old := n.until.Load()
-		if old != nil && old.After(until) || n.until.CompareAndSwap(old, &until) {
-			return
+// Blocked reports whether the client is waiting for a command. It is safe for concurrent use.
+func (s *Session) Blocked() bool {
+	return s.blocked.Load() && !s.IsReplica() || s.waiter.Current() != nil
+}
+
+// Unblock implements CLIENT UNBLOCK and reports whether the client was blocked. It is safe for
+// concurrent use.
+func (s *Session) Unblock(withError bool) bool {
+	w := s.waiter.Current()
+	if w == nil || w.Paused {
+		return false
+	}
+	if withError {
+		return w.End(block.Unblocked)
+	}
+	return w.End(block.TimedOut)
+}
+
+// Download is like Block, but send can write raw bytes to the client. After the first write, the
+// client gets no more messages or replies, and the connection closes when send returns. Writes fail
+// if the client leaves or reads too slowly, or the server shuts down.
+//
+// Download returns send's error only if nothing was written, so that it can be used as the reply.
+// It requires a connection and must not be called inside EXEC.
+func (s *Session) Download(send func(ctx context.Context, w io.Writer) error) error {
+	return s.download(send, nil)
+}
+
+// A Replica serves a Redis server that replicates from this node.
+type Replica interface {
+	// Serve writes the replication stream, like the argument of Download.
+	Serve(ctx context.Context, w io.Writer) error
+	// Hear is called on another goroutine with each command from the replica, and with nil whenever
+	// bytes arrive.
+	Hear(args [][]byte)
+}
+
+// Replicate is like Download but passes the client's commands to r instead of running them.
+func (s *Session) Replicate(r Replica) error {
+	s.Replicating.Store(true)
+	defer s.Replicating.Store(false)
+	return s.download(r.Serve, func(args [][]byte) {
+		if args == nil {
+			s.LastActive.Store(s.Now().UnixMilli())
+		}
+		r.Hear(args)
+	})
+}
+
+func (s *Session) download(send func(ctx context.Context, w io.Writer) error, onInput func(args [][]byte)) (err error) {
+	start, started := s.Now(), false
+	s.blockReading(func(ctx context.Context) {
+		d := conn.NewDownload(ctx, s.out)
+		defer d.Close()
+		err = send(ctx, d)
+		started = d.Started()
+	}, onInput)
+	s.waiter.Waited += s.Now().Sub(start)
+	if !started {
+		return err
+	}
+	s.Quit()
+	return nil
+}
+
+// activePause returns the CLIENT PAUSE that the current command must wait for, or nil. Forwarded
+// commands and commands that will be redirected never wait. Unlike in Redis, neither does CLIENT
+// UNPAUSE.
+func (s *Session) activePause(decl *spec.Command) *pause.Pause {
+	p := s.Pause.Current()
+	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.txn) || decl.FullName() == "client|unpause" {
+		return nil
+	}
+	if decl.Kind != spec.Session {
+		if _, redirected := s.RedirectTarget(decl, s.args); redirected {
+			return nil
 		}
 	}
+	return p
 }
 
-// Lasts says whether no client is served.
-func (n *Nap) Lasts() bool { return n.until.Load() != nil }
-
-// AwaitNap returns when the server serves clients.
-func (s *Session) AwaitNap() {
-	for until := s.Nap.until.Load(); until != nil; until = s.Nap.until.Load() {
-		left := time.Until(*until)
-		if left <= 0 {
-			s.Nap.until.CompareAndSwap(until, nil)
+// awaitUnpause waits until the current command may run. It returns an error if the client is gone.
+func (s *Session) awaitUnpause(decl *spec.Command) error {
+	s.batch.Flush() // answer the earlier commands first
+	if err := s.FlushOutput(); err != nil {
+		return err
+	}
+	for p := s.activePause(decl); p != nil; p = s.activePause(decl) {
+		if s.nc == nil {
+			if err := p.Wait(s.ctx, s.Stopping); err != nil {
+				return err
+			}
 			continue
 		}
-		t := time.NewTimer(left)
-		select {
-		case <-t.C:
-		case <-s.ctx.Done():
-		case <-s.Stopping.Done():
-		}
-		t.Stop()
-		if s.ctx.Err() != nil || s.Stopping.Err() != nil {
-			return
+		reason := s.waiter.Block(&block.Wait{Paused: true}, max(time.Until(p.Until), 1), func(served func()) (cancel func()) {
+			stop := context.AfterFunc(p.Ended, served)
+			return func() { stop() }
+		})
+		if reason == block.Aborted {
+			return net.ErrClosed
 		}
 	}
+	return nil
+}
+
+// pausedAsWrite reports whether CLIENT PAUSE WRITE applies to a command. As in Redis, it also covers
+// non-writes that a master may propagate to its replicas. txn is the open transaction, or nil.
+func pausedAsWrite(decl *spec.Command, txn *pipeline.Transaction) bool {
+	switch decl.Name {
+	case "EXEC":
+		return txn != nil && slices.ContainsFunc(txn.Queue, func(q pipeline.Queued) bool { return pausedAsWrite(q.Decl, nil) })
+	case "PFCOUNT", "PUBLISH", "SPUBLISH":
+		return true
+	}
+	return catalog.Modifies(decl)
 }

@@ -1,0 +1,119 @@
+package request
+
+import (
+	"sync"
+	"time"
+)
+
+// A Budget limits the total memory used by large commands across all connections. When it is
+// exhausted, new large commands are refused. Connections whose commands have been trickling in for
+// a long time are evicted first, so that slow clients cannot hog the budget.
+type Budget struct {
+	limit int64
+	now   func() time.Time
+
+	mu     sync.Mutex
+	used   int64                  // guarded by mu
+	usages map[*Reservation]usage // guarded by mu; non-empty reservations
+}
+
+// usage is the memory held by one Reservation.
+type usage struct {
+	bytes int64
+	since time.Time // when the command started to arrive; zero once it is complete
+}
+
+// slowAfter is how long a command may take to arrive before its connection can be evicted.
+const slowAfter = 10 * time.Second
+
+// NewBudget returns a Budget of limit bytes that uses now as its clock.
+func NewBudget(limit int64, now func() time.Time) *Budget {
+	return &Budget{limit: limit, now: now, usages: map[*Reservation]usage{}}
+}
+
+// A Reservation is one connection's share of a Budget. It is not safe for concurrent use. A nil
+// Reservation is unlimited.
+type Reservation struct {
+	budget  *Budget
+	evict   func()
+	evicted bool // guarded by budget.mu
+}
+
+// NewReservation returns an empty Reservation. On eviction, evict is called in a new goroutine and
+// must close the connection.
+func (r *Budget) NewReservation(evict func()) *Reservation {
+	return &Reservation{budget: r, evict: evict}
+}
+
+// Resize sets the reservation to the given number of bytes. If they do not fit, it returns false
+// and leaves the reservation unchanged.
+func (p *Reservation) Resize(bytes int64) bool {
+	if p == nil {
+		return true
+	}
+	r := p.budget
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	u := r.usages[p]
+	if bytes <= 0 {
+		r.used -= u.bytes
+		delete(r.usages, p)
+		return true
+	}
+	for bytes > u.bytes && r.used-u.bytes+bytes > r.limit {
+		if !r.evictSlowestLocked(p) {
+			return false
+		}
+	}
+	if p.evicted {
+		return false
+	}
+	if u.since.IsZero() {
+		u.since = r.now()
+	}
+	r.used += bytes - u.bytes
+	u.bytes = bytes
+	r.usages[p] = u
+	return true
+}
+
+// Pin marks the command as complete, which protects it from eviction because it may now be running.
+// Pin returns false if the connection was already evicted; the command must not run in that case.
+func (p *Reservation) Pin() bool {
+	if p == nil {
+		return true
+	}
+	r := p.budget
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if u, takes := r.usages[p]; takes {
+		u.since = time.Time{}
+		r.usages[p] = u
+	}
+	return !p.evicted
+}
+
+// evictSlowestLocked evicts the slowest reservation other than p. It returns false if no command
+// has been arriving for slowAfter.
+func (r *Budget) evictSlowestLocked(p *Reservation) bool {
+	var slowest *Reservation
+	var minRate float64
+	now := r.now()
+	for q, at := range r.usages {
+		took := now.Sub(at.since)
+		if q == p || at.since.IsZero() || took < slowAfter {
+			continue
+		}
+		if rate := float64(at.bytes) / took.Seconds(); slowest == nil || rate < minRate {
+			slowest, minRate = q, rate
+		}
+	}
+	if slowest == nil {
+		return false
+	}
+	r.used -= r.usages[slowest].bytes
+	delete(r.usages, slowest)
+	slowest.evicted = true
+	go slowest.evict()
+	return true
+}

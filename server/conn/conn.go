@@ -1,0 +1,51 @@
+// Package conn implements the I/O of one client connection. A Reader returns complete commands
+// that have passed the framing guard and enforces the idle timeout. A Writer sends replies and
+// push messages and enforces the output buffer limits. The package does not interpret commands.
+package conn
+
+import (
+	"net"
+	"syscall"
+)
+
+// TCP returns the TCP connection underneath nc, which may use TLS.
+func TCP(nc net.Conn) (*net.TCPConn, bool) {
+	if c, ok := nc.(interface{ TCP() *net.TCPConn }); ok {
+		return c.TCP(), true
+	}
+	tcp, ok := nc.(*net.TCPConn)
+	return tcp, ok
+}
+
+// Descriptor returns the file descriptor of nc, or -1 if it has none.
+func Descriptor(nc net.Conn) int {
+	fd := -1
+	_ = control(nc, func(n uintptr) { fd = int(n) })
+	return fd
+}
+
+// control calls f with the socket underneath nc. It does nothing if nc is not a TCP connection.
+func control(nc net.Conn, f func(fd uintptr)) error {
+	tcp, ok := TCP(nc)
+	if !ok {
+		return nil
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Control(f)
+}
+
+// plaintextSocket returns the socket of nc, or nil if nc cannot be bypassed, as with TLS.
+func plaintextSocket(nc net.Conn) syscall.RawConn {
+	plain, ok := nc.(syscall.Conn)
+	if !ok {
+		return nil
+	}
+	raw, err := plain.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	return raw
+}

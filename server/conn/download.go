@@ -1,0 +1,61 @@
+package conn
+
+import (
+	"context"
+	"time"
+)
+
+// A download pins old data in memory, so the client must sustain minDownloadRate. It may fall
+// behind that rate by at most downloadSlack.
+const (
+	minDownloadRate = 128 << 10 // bytes per second
+	downloadSlack   = time.Minute
+)
+
+// A Download streams raw bytes to a client. Its first Write permanently stops push messages.
+type Download struct {
+	ctx      context.Context
+	w        *Writer
+	maxSlack time.Duration
+	slack    time.Duration // remaining
+	stop     func() bool   // detaches from ctx; nil before the first Write
+}
+
+// NewDownload returns a Download to w's client. Once it has started, canceling ctx closes the
+// connection. The caller must call Close.
+func NewDownload(ctx context.Context, w *Writer) *Download {
+	return &Download{ctx: ctx, w: w, maxSlack: downloadSlack, slack: downloadSlack}
+}
+
+// Write implements io.Writer. It disconnects a client that reads too slowly.
+func (d *Download) Write(b []byte) (int, error) {
+	if err := d.ctx.Err(); err != nil {
+		return 0, err
+	}
+	w := d.w
+	if !d.Started() {
+		w.mu.Lock()
+		w.muted, w.pushes = true, nil
+		w.mu.Unlock()
+		d.stop = context.AfterFunc(d.ctx, func() { w.nc.Close() }) // interrupts a blocked write
+	}
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	deadline := time.Now().Add(d.slack + time.Duration(len(b))*time.Second/minDownloadRate)
+	_ = w.nc.SetWriteDeadline(deadline)
+	if err := w.send(b, reasonSlowDownload); err != nil {
+		return 0, err
+	}
+	d.slack = min(d.maxSlack, time.Until(deadline))
+	return len(b), nil
+}
+
+// Started reports whether any bytes may have been sent.
+func (d *Download) Started() bool { return d.stop != nil }
+
+// Close detaches the Download from its context. It does not close the connection.
+func (d *Download) Close() {
+	if d.Started() {
+		d.stop()
+	}
+}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package conn
+
+// hungUp always returns false: on this platform a disconnect shows only after all data is read.
+func hungUp(int) bool { return false }

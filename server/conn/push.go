@@ -1,0 +1,199 @@
+package conn
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// maxRetainedPushes is the capacity above which a message buffer is freed after use.
+const maxRetainedPushes = 16 << 10
+
+// Push queues one complete RESP message, or disconnects the client if its queue would exceed the
+// limit. Push never blocks and is safe for concurrent use.
+func (w *Writer) Push(message []byte) {
+	if w.nc == nil {
+		return
+	}
+	limit := &w.limits().PubSub
+	w.mu.Lock()
+	switch {
+	case w.err != nil || w.muted:
+	case w.exceedsLocked(limit, len(message)):
+		w.muted = true
+		w.background.Go(func() { _ = w.disconnect(reasonOverLimit) }) // logging may block
+	default:
+		w.pushes = resp.AppendInSteps(w.pushes, message)
+		w.scheduleLocked()
+	}
+	w.mu.Unlock()
+}
+
+// HoldPushes delays messages until the next Flush, so that the current reply precedes them.
+func (w *Writer) HoldPushes() {
+	w.mu.Lock()
+	w.held = true
+	w.mu.Unlock()
+}
+
+// BeginPipeline marks the start of a pipeline whose commands may push messages to this client.
+func (w *Writer) BeginPipeline() {
+	w.mu.Lock()
+	w.inPipeline = true
+	w.mu.Unlock()
+}
+
+// FollowReply is like HoldPushes but has no effect outside BeginPipeline and EndPipeline. It is
+// safe for concurrent use.
+func (w *Writer) FollowReply() {
+	w.mu.Lock()
+	w.held = w.held || w.inPipeline
+	w.mu.Unlock()
+}
+
+// EndPipeline releases held messages. Call it after the pipeline's replies are flushed.
+func (w *Writer) EndPipeline() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.inPipeline, w.held = false, false
+	w.scheduleLocked()
+}
+
+// MovePushes moves the queued messages into the reply buffer dst.
+func (w *Writer) MovePushes(dst *resp.Writer) {
+	w.mu.Lock()
+	b := w.pushes
+	w.pushes = nil
+	w.mu.Unlock()
+	dst.Raw(b)
+}
+
+func (w *Writer) isHeld() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.held
+}
+
+func (w *Writer) releasePushes() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.held = false
+	w.scheduleLocked()
+	return w.err
+}
+
+// exceedsLocked reports whether queueing n more bytes would violate limit.
+func (w *Writer) exceedsLocked(limit *settings.OutputLimit, n int) bool {
+	queued := len(w.pushes) + w.sending
+	if _, limited := limit.Patience(queued); !limited { // back below the soft limit
+		w.softSince = time.Time{}
+	}
+	n += queued
+	if limit.Reached(n) {
+		return true
+	}
+	d, limited := limit.Patience(n)
+	if limited && w.softSince.IsZero() {
+		w.softSince = time.Now()
+		return false
+	}
+	return limited && time.Since(w.softSince) > d
+}
+
+// scheduleLocked starts writing the queued messages unless a write is already scheduled.
+func (w *Writer) scheduleLocked() {
+	if w.writing || w.held || len(w.pushes) == 0 || w.err != nil {
+		return
+	}
+	w.writing = true
+	w.background.Add(1)
+	if w.pushWriter != nil && w.socket == nil {
+		if w.socket = newSocketWriter(w.nc); w.socket == nil {
+			w.pushWriter = nil
+		}
+	}
+	if w.pushWriter != nil {
+		w.pushWriter.enqueue(w)
+	} else {
+		go w.drain()
+	}
+}
+
+// deliver writes queued messages without blocking, on behalf of the PushWriter. If that is not
+// possible, it leaves the work to a dedicated goroutine.
+func (w *Writer) deliver() {
+	if !w.wmu.TryLock() { // replies are being written
+		go w.drain()
+		return
+	}
+	b := w.takePushes()
+	if b == nil {
+		w.wmu.Unlock()
+		w.background.Done()
+		return
+	}
+	n := w.socket.tryWrite(b)
+	w.stats.BytesOut.Add(int64(n))
+	if n < len(b) {
+		go w.finishDelivery(b[n:])
+		return
+	}
+	more := w.recycle(b)
+	w.wmu.Unlock()
+	if more {
+		w.pushWriter.enqueue(w)
+	} else {
+		w.background.Done()
+	}
+}
+
+// finishDelivery completes a partial write. It inherits wmu from deliver, so no other write can
+// split the message.
+func (w *Writer) finishDelivery(rest []byte) {
+	if w.writeLocked(rest, &w.limits().PubSub) != nil {
+		w.nc.Close()
+	}
+	w.wmu.Unlock()
+	w.drain()
+}
+
+// drain writes messages until the queue is empty.
+func (w *Writer) drain() {
+	defer w.background.Done()
+	for more := true; more; {
+		w.wmu.Lock() // before takePushes, so that later output cannot overtake these messages
+		b := w.takePushes()
+		if more = b != nil; more && w.writeLocked(b, &w.limits().PubSub) != nil {
+			w.nc.Close()
+		}
+		w.wmu.Unlock()
+	}
+}
+
+// takePushes returns the messages to write now. If there are none, it clears w.writing and
+// returns nil. The caller holds wmu.
+func (w *Writer) takePushes() []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sending = 0
+	if w.held || len(w.pushes) == 0 || w.err != nil {
+		w.writing = false
+		return nil
+	}
+	b := w.pushes
+	w.pushes, w.spare, w.sending = w.spare, nil, len(b)
+	return b
+}
+
+// recycle keeps the written buffer b for reuse and reports whether more messages are ready.
+func (w *Writer) recycle(b []byte) (more bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sending = 0
+	if cap(b) <= maxRetainedPushes {
+		w.spare = b[:0]
+	}
+	w.writing = len(w.pushes) > 0 && !w.held && w.err == nil
+	return w.writing
+}

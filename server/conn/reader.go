@@ -1,0 +1,255 @@
+package conn
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/settings"
+	"github.com/tidwall/redcon"
+)
+
+const (
+	// drainTimeout is how long a client may take to finish its pipeline during shutdown.
+	drainTimeout = time.Second
+
+	lingerTimeout  = 200 * time.Millisecond
+	maxLingerBytes = 1 << 20
+)
+
+// ErrStopping is returned by Next when the server is shutting down.
+var ErrStopping = errors.New("the server is stopping")
+
+// ReaderConfig is the configuration shared by all Readers of a server.
+type ReaderConfig struct {
+	Settings *settings.Settings
+	Budget   *request.Budget // memory for large commands
+	Stopping context.Context // canceled when shutdown begins
+}
+
+// A Reader reads commands from one client. Only the goroutine that serves the client may use it,
+// unless a method says otherwise.
+type Reader struct {
+	cfg         *ReaderConfig
+	nc          net.Conn
+	socket      *socketReader // nil with TLS
+	guard       *request.Reader
+	reservation *request.Reservation
+	arena       *arena       // nil between pipelines
+	passive     func() bool  // reports whether the client is exempt from the idle timeout
+	lastActive  atomic.Int64 // Unix milliseconds, by the system clock
+	drainBy     time.Time    // set once shutdown is noticed
+	hasDeadline bool         // a read deadline may be set
+	inNext      bool
+}
+
+// NewReader returns a Reader for nc. The idle timeout is suspended while passive returns true.
+// evict must close the connection; it is called if a slow, large command loses its memory.
+func NewReader(nc net.Conn, cfg *ReaderConfig, passive func() bool, evict func()) *Reader {
+	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), passive: passive}
+	r.guard = request.NewReader((*source)(r))
+	r.guard.SetReservation(r.reservation)
+	r.Touch()
+	return r
+}
+
+// Next waits for the client's next pipeline. It returns os.ErrDeadlineExceeded when the idle
+// timeout expires.
+func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
+	for {
+		r.setIdleDeadline()
+		// Check after setting the deadline, which may have overwritten the one set by Wake.
+		if r.ShouldStop() {
+			return nil, ErrStopping
+		}
+		r.inNext = true
+		frames, err := r.guard.Next(request.Limits{
+			MaxBulk:         r.cfg.Settings.MaxBulk.Load(),
+			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
+			MaxQuery:        r.cfg.Settings.MaxQuery.Load(),
+			Unauthenticated: unauthenticated,
+		})
+		r.inNext = false
+		if !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
+			return frames, err
+		}
+		r.hasDeadline = true // woken, or the timeout setting changed
+	}
+}
+
+// Parse splits a frame into arguments, which are valid until EndPipeline. Their capacity is
+// clipped, so appending to one argument cannot overwrite the next.
+func (r *Reader) Parse(f request.Frame) ([][]byte, error) {
+	if r.arena == nil {
+		r.arena = arenaPool.Get().(*arena)
+	}
+	all := r.arena.args
+	if cap(all)-len(all) < f.Argc {
+		all = make([][]byte, 0, max(2*cap(all), f.Argc))
+	}
+	used := len(all)
+	ok, args, _, rest, err := redcon.ReadNextCommand(f.Raw, all[used:used:cap(all)])
+	if err != nil {
+		return nil, err
+	}
+	if !ok || len(rest) > 0 || len(args) != f.Argc {
+		return nil, request.ProtocolError("invalid command")
+	}
+	r.arena.args = all[:used+len(args)]
+	return ClipArgs(args), nil
+}
+
+// ClipArgs removes the spare capacity that redcon's parser leaves in args and in each argument.
+func ClipArgs(args [][]byte) [][]byte {
+	for i, a := range args {
+		args[i] = slices.Clip(a)
+	}
+	return slices.Clip(args)
+}
+
+// arena backs the argument slices of one pipeline.
+type arena struct{ args [][]byte }
+
+var arenaPool = sync.Pool{New: func() any { return &arena{make([][]byte, 0, 64)} }}
+
+// EndPipeline recycles the argument slices returned by Parse.
+func (r *Reader) EndPipeline() {
+	if r.arena != nil && cap(r.arena.args) <= 4096 {
+		clear(r.arena.args)
+		r.arena.args = r.arena.args[:0]
+		arenaPool.Put(r.arena)
+	}
+	r.arena = nil
+}
+
+// ReleaseBuffer is like EndPipeline but also frees the input buffer, ahead of a long wait.
+func (r *Reader) ReleaseBuffer() {
+	r.EndPipeline()
+	r.guard.Release()
+}
+
+// Abandon gives up ownership of the current pipeline's memory. A proposal with an unknown outcome
+// still refers to that memory and may be applied much later.
+func (r *Reader) Abandon() {
+	r.guard.Abandon()
+	r.arena = nil
+}
+
+// BufferSize returns the used and free bytes of the input buffer. It is safe for concurrent use.
+func (r *Reader) BufferSize() (used, free int) { return r.guard.Held() }
+
+// Touch restarts the idle timeout.
+func (r *Reader) Touch() { r.lastActive.Store(time.Now().UnixMilli()) }
+
+// Wake interrupts a pending read. It is safe for concurrent use.
+func (r *Reader) Wake() { _ = r.nc.SetReadDeadline(time.Unix(1, 0)) }
+
+// Pending reports whether unread input is waiting in the buffer or the socket.
+func (r *Reader) Pending() bool {
+	if r.guard.Buffered() > 0 {
+		return true
+	}
+	pending := false
+	_ = control(r.nc, func(fd uintptr) { pending = readable(fd) })
+	return pending
+}
+
+// Poll reports whether input arrives within d. It returns false at once for a TLS connection,
+// whose socket does not reveal whether a command is waiting.
+func (r *Reader) Poll(d time.Duration) bool {
+	if r.socket == nil {
+		return false
+	}
+	r.SetDeadline(time.Now().Add(d))
+	return r.guard.Buffered() > 0 || r.socket.awaitReadable() == nil
+}
+
+// ShouldStop reports whether the server is shutting down and the connection should close now. A
+// client in the middle of a pipeline gets drainTimeout to finish it, because a client that misses
+// some replies resends the whole pipeline, including the commands that were applied.
+func (r *Reader) ShouldStop() bool {
+	if r.cfg.Stopping.Err() == nil {
+		return false
+	}
+	if r.drainBy.IsZero() {
+		r.drainBy = time.Now().Add(drainTimeout)
+	}
+	if !time.Now().Before(r.drainBy) || !r.Pending() {
+		return true
+	}
+	_ = r.nc.SetReadDeadline(r.drainBy)
+	return false
+}
+
+// Linger half-closes the connection and discards input for a short time. Closing a socket with
+// unread input resets it, so the client would lose its last replies and resend its writes.
+func (r *Reader) Linger() {
+	tcp, ok := r.nc.(interface{ CloseWrite() error })
+	if !ok || tcp.CloseWrite() != nil {
+		return
+	}
+	_ = r.nc.SetReadDeadline(time.Now().Add(lingerTimeout))
+	_, _ = io.CopyN(io.Discard, r.nc, maxLingerBytes)
+}
+
+// Close returns the Reader's memory to the budget. It does not close the connection.
+func (r *Reader) Close() { r.reservation.Resize(0) }
+
+// idleTimeout returns the client's idle timeout in seconds, or 0 for none.
+func (r *Reader) idleTimeout() int64 {
+	t := r.cfg.Settings.Timeout.Load()
+	if t > 0 && r.passive() {
+		return 0
+	}
+	return t
+}
+
+func (r *Reader) timedOut() bool {
+	t := r.idleTimeout()
+	return t > 0 && time.Now().UnixMilli()-r.lastActive.Load() >= t*1000
+}
+
+func (r *Reader) setIdleDeadline() {
+	if t := r.idleTimeout(); t > 0 {
+		r.SetDeadline(time.UnixMilli(r.lastActive.Load()).Add(time.Duration(t) * time.Second))
+	} else if r.hasDeadline {
+		_ = r.nc.SetReadDeadline(time.Time{})
+		r.hasDeadline = false
+	}
+}
+
+// received restarts the idle timeout after a read of n bytes. As in Redis, a partial command counts.
+func (r *Reader) received(n int) {
+	if n > 0 && r.inNext && r.idleTimeout() > 0 {
+		r.Touch()
+		r.setIdleDeadline()
+		if r.cfg.Stopping.Err() != nil { // the new deadline may have overwritten the wake-up
+			r.Wake()
+		}
+	}
+}
+
+// source is the request.LazyReader that feeds a Reader's guard.
+type source Reader
+
+func (s *source) Read(b []byte) (int, error) {
+	n, err := s.nc.Read(b)
+	(*Reader)(s).received(n)
+	return n, err
+}
+
+func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err error) {
+	if s.socket == nil {
+		return 0, false, nil
+	}
+	n, err = s.socket.read(buffers)
+	(*Reader)(s).received(n)
+	return n, true, err
+}

@@ -1,0 +1,105 @@
+package conn
+
+import (
+	"io"
+	"net"
+	"os"
+	"syscall"
+
+	"github.com/raftkv/raftkv/resp/rawconn"
+	"github.com/raftkv/raftkv/resp/request"
+)
+
+// socketReader reads from a plaintext socket, taking a buffer only once data has arrived.
+type socketReader struct {
+	raw     syscall.RawConn
+	try     func(fd uintptr) bool // tryRead, bound once to avoid an allocation per read
+	vetter  vetter                // nil after the first read
+	buffers request.BufferSource
+	data    []byte
+	err     error
+}
+
+// vetter is implemented by connections that may reject a client based on its first bytes.
+type vetter interface{ Vet(first []byte) error }
+
+// newSocketReader returns nil if nc is not a plaintext socket.
+func newSocketReader(nc net.Conn) *socketReader {
+	raw := plaintextSocket(nc)
+	if raw == nil {
+		return nil
+	}
+	s := &socketReader{raw: raw}
+	s.try = s.tryRead
+	s.vetter, _ = nc.(vetter)
+	return s
+}
+
+func (s *socketReader) read(buffers request.BufferSource) (int, error) {
+	s.buffers, s.err = buffers, nil
+	if err := s.raw.Read(s.try); err != nil {
+		return 0, err
+	}
+	data := s.data
+	s.data = nil
+	if v := s.vetter; v != nil && s.err == nil {
+		s.vetter = nil
+		if err := v.Vet(data); err != nil {
+			return 0, err
+		}
+	}
+	return len(data), s.err
+}
+
+// tryRead reads once and returns false if the read would block.
+func (s *socketReader) tryRead(fd uintptr) bool {
+	b := s.buffers.Get()
+	switch n, err := rawconn.Read(fd, b); {
+	case err == syscall.EAGAIN:
+		s.buffers.Put()
+		return false
+	case err != nil:
+		s.err = os.NewSyscallError("read", err)
+	case n == 0:
+		s.err = io.EOF
+	default:
+		s.data = b[:n]
+	}
+	return true
+}
+
+func (s *socketReader) awaitReadable() error { return s.raw.Read(readable) }
+
+func readable(fd uintptr) bool {
+	var b [1]byte
+	_, err := rawconn.Peek(fd, b[:])
+	return err != syscall.EAGAIN
+}
+
+// socketWriter writes to a plaintext socket without blocking.
+type socketWriter struct {
+	raw   syscall.RawConn
+	write func(fd uintptr) // bound once to avoid an allocation per write
+	b     []byte
+	n     int
+}
+
+// newSocketWriter returns nil if nc is not a plaintext socket.
+func newSocketWriter(nc net.Conn) *socketWriter {
+	raw := plaintextSocket(nc)
+	if raw == nil {
+		return nil
+	}
+	s := &socketWriter{raw: raw}
+	s.write = func(fd uintptr) { s.n, _ = rawconn.Write(fd, s.b) }
+	return s
+}
+
+// tryWrite returns the number of bytes the kernel accepted. It ignores errors, which recur when
+// the caller writes the remainder.
+func (s *socketWriter) tryWrite(b []byte) int {
+	s.b, s.n = b, 0
+	_ = s.raw.Control(s.write)
+	s.b = nil
+	return s.n
+}

@@ -1,0 +1,214 @@
+package conn
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/stats"
+)
+
+const (
+	// FlushSize is the amount of buffered replies that triggers a write within a pipeline.
+	FlushSize = 64 * 1024
+	// MaxRetainedReply is the capacity above which a reply buffer is freed after use.
+	MaxRetainedReply = 256 * 1024
+
+	// A client that does not accept writeChunk bytes within writeTimeout is disconnected.
+	writeChunk   = 256 * 1024
+	writeTimeout = 60 * time.Second
+)
+
+var errSlowClient = errors.New("client does not read what it is sent")
+
+// Log messages for disconnecting a slow client. The first is Redis's text
+// (networking.c:closeClientOnOutputBufferLimitReached).
+const (
+	reasonOverLimit    = "Client scheduled to be closed ASAP for overcoming of output buffer limits."
+	reasonStalled      = "Client closed: it does not read its replies."
+	reasonSlowDownload = "Client closed: it reads its download too slowly."
+)
+
+// A Writer sends replies and push messages to one client.
+//
+// The goroutine that serves the client writes the replies and blocks on a slow client, which
+// applies backpressure to that client's input. Push messages come from other goroutines and never
+// block: they are queued for the PushWriter, and a client whose queue exceeds the limit is
+// disconnected.
+type Writer struct {
+	// Replies buffers replies until the next Flush.
+	Replies *resp.Writer
+	// OnSlowClient, if set, is called with a log message before a slow client is disconnected.
+	OnSlowClient func(reason string)
+
+	nc           net.Conn // nil if replies are only buffered
+	stats        *stats.Stats
+	limits       func() *settings.OutputLimits
+	disconnected atomic.Bool
+	replyBytes   atomic.Int64 // size of the reply write in progress
+
+	wmu     sync.Mutex // serializes writes to nc
+	renewAt time.Time  // guarded by wmu; when to extend the write deadline
+
+	mu         sync.Mutex    // guards the fields below
+	pushWriter *PushWriter   // nil if messages are written by a dedicated goroutine
+	socket     *socketWriter // created for the first message; used under wmu
+	pushes     []byte        // queued messages
+	spare      []byte        // recycled buffer for pushes
+	sending    int           // size of the message write in progress
+	softSince  time.Time     // when messages exceeded the soft limit; zero if they are below it
+	muted      bool          // new messages are dropped
+	held       bool          // messages wait for the next Flush
+	inPipeline bool          // see BeginPipeline
+	writing    bool          // the PushWriter or a goroutine is responsible for pushes
+	err        error         // the first failure; nothing is written after it
+
+	background sync.WaitGroup
+}
+
+// NewWriter returns a Writer for nc. If nc is nil, replies stay in Replies and messages are
+// dropped. pw may be nil.
+func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *settings.OutputLimits) *Writer {
+	return &Writer{Replies: resp.NewWriter(2, nil), nc: nc, pushWriter: pw, stats: st, limits: limits}
+}
+
+// Flush writes the buffered replies and releases the messages held behind them. It blocks until
+// the client accepts the replies.
+func (w *Writer) Flush() error {
+	if w.nc == nil || w.Replies.Mark() == 0 && !w.isHeld() {
+		return nil
+	}
+	return errors.Join(w.WriteReplies(), w.releasePushes())
+}
+
+// FlushIfLarge calls Flush if at least FlushSize bytes of replies are buffered.
+func (w *Writer) FlushIfLarge() error {
+	if w.Replies.Mark() < FlushSize {
+		return nil
+	}
+	return w.Flush()
+}
+
+// WriteReplies is like Flush but keeps holding messages, which may refer to replies yet to come.
+func (w *Writer) WriteReplies() error {
+	b := w.Replies.Bytes()
+	if w.nc == nil || len(b) == 0 {
+		return nil
+	}
+	limit := &w.limits().Normal
+	var err error
+	if limit.Reached(len(b)) {
+		err = w.disconnect(reasonOverLimit)
+	} else {
+		w.replyBytes.Store(int64(len(b)))
+		w.wmu.Lock()
+		err = w.writeLocked(b, limit)
+		w.wmu.Unlock()
+		w.replyBytes.Store(0)
+	}
+	ResetReplies(w.Replies)
+	return err
+}
+
+// ResetReplies empties a reply buffer in place and frees its memory if it is large.
+func ResetReplies(w *resp.Writer) {
+	if cap(w.Bytes()) > MaxRetainedReply {
+		*w = *resp.NewWriter(w.Proto(), nil)
+	} else {
+		w.Reset(w.Proto())
+	}
+}
+
+// Pending returns the bytes of replies and messages that the client has not accepted yet. It is
+// safe for concurrent use.
+func (w *Writer) Pending() (replies, messages int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return int(w.replyBytes.Load()), len(w.pushes) + w.sending
+}
+
+// Err returns the first write failure.
+func (w *Writer) Err() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.err
+}
+
+// Close drops queued and future messages and waits for background writes. The caller must close
+// the connection first.
+func (w *Writer) Close() {
+	w.fail(net.ErrClosed)
+	w.background.Wait()
+}
+
+// writeLocked writes complete replies or messages within the time that limit allows.
+func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
+	if err := w.Err(); err != nil {
+		return err
+	}
+	now := time.Now()
+	if d, limited := limit.Patience(len(b)); limited && d < writeTimeout {
+		excess := len(b) - int(limit.Soft) + 1 // the remainder is below the soft limit
+		w.renewAt = time.Time{}
+		_ = w.nc.SetWriteDeadline(now.Add(d))
+		if err := w.send(b[:excess], reasonOverLimit); err != nil {
+			return err
+		}
+		b, now = b[excess:], time.Now()
+	}
+	for len(b) > 0 { // in chunks, so that a slow client can receive a large reply
+		if now.After(w.renewAt) { // setting a deadline costs as much as a command
+			_ = w.nc.SetWriteDeadline(now.Add(writeTimeout))
+			w.renewAt = now.Add(writeTimeout / 4)
+		}
+		n := min(len(b), writeChunk)
+		if err := w.send(b[:n], reasonStalled); err != nil {
+			return err
+		}
+		if b = b[n:]; len(b) > 0 {
+			now = time.Now()
+		}
+	}
+	return nil
+}
+
+// send writes b, and disconnects the client with timeoutReason if the deadline expires.
+func (w *Writer) send(b []byte, timeoutReason string) error {
+	n, err := w.nc.Write(b)
+	w.stats.BytesOut.Add(int64(n))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return w.disconnect(timeoutReason)
+	}
+	if err != nil {
+		w.fail(err)
+	}
+	return err
+}
+
+// disconnect closes a slow client's connection and reports it once. w.mu must not be held.
+func (w *Writer) disconnect(reason string) error {
+	if w.Err() != nil || !w.disconnected.CompareAndSwap(false, true) {
+		return errSlowClient
+	}
+	if w.OnSlowClient != nil {
+		w.OnSlowClient(reason) // before fail, so the callback still sees the queue size
+	}
+	w.stats.OutputCuts.Add(1)
+	w.fail(errSlowClient)
+	w.nc.Close()
+	return errSlowClient
+}
+
+// fail records the first failure and drops the queued messages.
+func (w *Writer) fail(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err == nil {
+		w.err, w.pushes = err, nil
+	}
+}

@@ -1,0 +1,103 @@
+// Package auth authenticates sessions and authorizes their commands against the replicated users.
+// The ACL rules themselves are in server/acl.
+package auth
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// maxLoggedName is the number of bytes of a key or user name that ACL LOG keeps.
+const maxLoggedName = 1024
+
+// ErrUserDeleted is returned for an HTTP request whose user has just been deleted.
+var ErrUserDeleted = errors.New("the user was deleted")
+
+// Cluster is used to find out whether this node's users are current, and to catch up if not.
+type Cluster interface {
+	route.LeaderSource
+	// Settled reports whether the leader has applied everything acknowledged in earlier terms.
+	Settled() bool
+	// Members returns all members sorted by ID. It is cheap and local, and leaves Reachable,
+	// MatchIndex, Lag and LastContactMS unset.
+	Members() []api.MemberStatus
+	FollowerBarrier(ctx context.Context) (now int64, err error)
+}
+
+// An Authority is the authorization state shared by all sessions. It is safe for concurrent use.
+type Authority struct {
+	NodeID  string
+	Users   *users.Users
+	Catalog *catalog.Catalog
+	Cluster Cluster
+	Now     func() time.Time
+}
+
+// UsersCurrent reports whether this node has certainly applied every acknowledged change to the
+// users. A follower or a new leader may be behind.
+func (au *Authority) UsersCurrent() bool {
+	if _, self, _ := au.Cluster.Leader(); self && au.Cluster.Settled() {
+		return true
+	}
+	members := au.Cluster.Members()
+	return len(members) == 1 && members[0].ID == au.NodeID
+}
+
+// SyncUsers waits until this node has applied the user changes acknowledged so far, and reports
+// whether it had to wait. Call it before denying a request, because another node may have just
+// granted the permission.
+func (au *Authority) SyncUsers(ctx context.Context) (waited bool) {
+	if au.UsersCurrent() {
+		return false
+	}
+	_, _ = au.Cluster.FollowerBarrier(ctx) // without a leader, fall back on the local users
+	return true
+}
+
+// Check returns Redis's error, or ErrUserDeleted, if user may not run the command line.
+func (au *Authority) Check(user string, args [][]byte) error {
+	a := au.Users.Table().Get(user)
+	if a == nil {
+		return ErrUserDeleted
+	}
+	decl, ok := au.Catalog.Lookup(args)
+	if !ok {
+		return resp.UnknownCommand(args)
+	}
+	if d := a.Check(decl, args); d.Reason != acl.Allowed {
+		return denialError(a, d, decl, args)
+	}
+	return nil
+}
+
+// LogDenial timestamps e, truncates its names and adds it to ACL LOG.
+func (au *Authority) LogDenial(e acl.Entry) {
+	e.Context = cmp.Or(e.Context, "toplevel")
+	e.Object = e.Object[:min(len(e.Object), maxLoggedName)]
+	e.User = e.User[:min(len(e.User), maxLoggedName)]
+	e.At = au.Now()
+	au.Users.Log.Add(e)
+}
+
+// IsPatternDenial reports whether err denies only SORT's BY or GET option, not the command.
+func IsPatternDenial(err error) bool {
+	return err == resp.SortDenied("BY") || err == resp.SortDenied("GET")
+}
+
+func denialError(a *users.Account, d acl.Denial, decl *spec.Command, args [][]byte) resp.Error {
+	if d.Reason == acl.DeniedPattern {
+		return resp.SortDenied(strings.ToUpper(string(args[d.Arg])))
+	}
+	return resp.Error("NOPERM " + a.Rights().Text(d, decl))
+}

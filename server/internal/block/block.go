@@ -1,0 +1,212 @@
+// Package block suspends a client until an event, a timeout or a disconnect.
+//
+// The client's own goroutine waits in a socket read, so it notices a disconnect. The timeout is a
+// read deadline, and other goroutines end the wait by moving that deadline. A blocked client
+// therefore needs no extra goroutine and no timer.
+package block
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// ErrUnblocked is the reply to a client woken by CLIENT UNBLOCK ERROR.
+const ErrUnblocked resp.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+// A Reason says why a wait ended.
+type Reason int32
+
+// The reasons for a wait to end.
+const (
+	pending   Reason = iota
+	Served           // the awaited event happened
+	TimedOut         // the timeout expired, or CLIENT UNBLOCK TIMEOUT
+	Unblocked        // CLIENT UNBLOCK ERROR
+	Denied           // the user may no longer run the command
+	Aborted          // the client left or the server is shutting down; send no reply
+)
+
+// Timeout converts milliseconds to a Duration, saturating at about 292 years.
+func Timeout(ms int64) time.Duration {
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
+
+// MaxTimeout returns the largest timeout, in milliseconds, whose deadline fits in an int64.
+func MaxTimeout(now time.Time) int64 { return math.MaxInt64 - now.UnixMilli() }
+
+// Config is the configuration shared by all Waiters of a server.
+type Config struct {
+	Users    *users.Users
+	Stopping context.Context // canceled when shutdown begins
+	Now      func() time.Time
+}
+
+// A Waiter runs the waits of one client, one at a time.
+type Waiter struct {
+	// Waited accumulates the time spent blocked, which does not count toward a command's duration.
+	// The session resets it.
+	Waited time.Duration
+
+	cfg      *Config
+	ctx      context.Context
+	in       *conn.Reader
+	identity *auth.Identity
+	current  atomic.Pointer[Wait]
+}
+
+// Init binds w to a connection. Canceling ctx aborts its waits.
+func (w *Waiter) Init(ctx context.Context, cfg *Config, in *conn.Reader, id *auth.Identity) {
+	w.cfg, w.ctx, w.in, w.identity = cfg, ctx, in, id
+}
+
+// Current returns the wait in progress, or nil. It is safe for concurrent use.
+func (w *Waiter) Current() *Wait { return w.current.Load() }
+
+// A Wait is a single wait. Its exported fields are immutable after Begin.
+type Wait struct {
+	// Decl, Args and DB describe the blocked data command. Decl is nil for other waits.
+	Decl *spec.Command
+	Args [][]byte
+	DB   int
+	// Paused marks a wait for the end of CLIENT PAUSE.
+	Paused bool
+	// Start and Deadline are set by Begin. A zero Deadline means no timeout.
+	Start, Deadline time.Time
+
+	waiter *Waiter
+	reason atomic.Int32
+	cancel func()
+}
+
+// A RegisterFunc subscribes to the awaited event and returns a function that cancels the
+// subscription. Any goroutine may call served.
+type RegisterFunc func(served func()) (cancel func())
+
+// Begin marks the client as blocked on b. A timeout of 0 means forever. The caller must then call
+// b.Await.
+func (w *Waiter) Begin(b *Wait, timeout time.Duration, register RegisterFunc) {
+	b.waiter, b.Start = w, w.cfg.Now()
+	if timeout > 0 {
+		b.Deadline = time.Now().Add(timeout)
+	}
+	b.cancel = register(func() { b.End(Served) })
+	w.current.Store(b)
+	if !w.cfg.Users.InForce(w.identity.UserTable()) { // the ACL changed after the command was authorized
+		b.Recheck(w.cfg.Users.Table())
+	}
+}
+
+// Block calls Begin and Await.
+func (w *Waiter) Block(b *Wait, timeout time.Duration, register RegisterFunc) Reason {
+	w.Begin(b, timeout, register)
+	return b.Await()
+}
+
+// Await blocks until the wait ends. Input that arrives in the meantime is buffered.
+func (b *Wait) Await() Reason {
+	w := b.waiter
+	for b.arm() {
+		if !w.in.ReadAhead() {
+			b.End(Aborted)
+		}
+	}
+	w.current.Store(nil)
+	w.in.EndWait()
+	reason := Reason(b.reason.Load())
+	if reason != Served {
+		b.cancel()
+	}
+	w.Waited += w.cfg.Now().Sub(b.Start)
+	return reason
+}
+
+// Idle blocks, using very little stack, until the wait ends or input arrives. The caller must
+// still call Await.
+func (b *Wait) Idle() {
+	if b.arm() {
+		b.waiter.in.AwaitReadable()
+	}
+}
+
+// arm sets the read deadline and reports whether the wait is still pending.
+func (b *Wait) arm() bool {
+	w := b.waiter
+	if Reason(b.reason.Load()) != pending {
+		return false
+	}
+	// End stores the reason and then moves the deadline. Use the opposite order here, so that a
+	// wake-up cannot be lost.
+	w.in.SetDeadline(b.Deadline)
+	switch {
+	case w.cfg.Stopping.Err() != nil, w.ctx.Err() != nil:
+		b.End(Aborted)
+	case !b.Deadline.IsZero() && !time.Now().Before(b.Deadline):
+		b.End(TimedOut)
+	}
+	return Reason(b.reason.Load()) == pending
+}
+
+// End ends the wait and returns false if it had already ended. It is safe for concurrent use.
+func (b *Wait) End(reason Reason) bool {
+	if !b.reason.CompareAndSwap(int32(pending), int32(reason)) {
+		return false
+	}
+	b.waiter.in.Wake()
+	return true
+}
+
+// Recheck cancels the blocked command if t no longer allows it, so that it cannot consume an
+// element after Recheck returns. It is safe for concurrent use.
+func (b *Wait) Recheck(t *users.Table) {
+	if b.Decl != nil && !b.Allowed(t) && b.End(Denied) {
+		b.cancel()
+	}
+}
+
+// Allowed reports whether t allows the blocked data command.
+func (b *Wait) Allowed(t *users.Table) bool {
+	a := b.waiter.identity.Account()
+	latest := t.Get(a.Name)
+	return a.Same(latest) && latest.Check(b.Decl, b.Args).Reason == acl.Allowed
+}
+
+// Counts summarizes the blocked clients for INFO.
+type Counts struct {
+	Timed    int // clients with a timeout
+	Keys     int // distinct keys being waited on
+	Deletion int // keys whose deletion ends a wait (XREADGROUP)
+}
+
+// Count summarizes waits.
+func Count(waits []*Wait) (n Counts) {
+	keys := make(map[dbKey]bool) // true if deleting the key ends a wait
+	for _, b := range waits {
+		if !b.Deadline.IsZero() && !b.Paused {
+			n.Timed++
+		}
+		if b.Decl == nil {
+			continue
+		}
+		positions, _ := spec.Keys(nil, b.Decl, b.Args)
+		for _, p := range positions {
+			k := dbKey{b.DB, string(b.Args[p.Pos])}
+			keys[k] = keys[k] || b.Decl.Name == "XREADGROUP"
+		}
+	}
+	n.Keys = len(keys)
+	for _, deletion := range keys {
+		if deletion {
+			n.Deletion++
+		}
+	}
+	return n
+}

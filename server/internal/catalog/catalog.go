@@ -1,0 +1,113 @@
+// Package catalog indexes and classifies the declarations of all commands. It does not know their
+// handlers.
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// maxPrefixes is the number of prefixes a command can carry: RAFT.ONCE and RAFT.FENCE.
+const maxPrefixes = 2
+
+// A Catalog is an immutable index of the session and data commands.
+type Catalog struct {
+	All    []spec.Command // sorted by name
+	byName *spec.Table[spec.Command]
+	subs   map[string]*spec.Table[spec.Command] // by upper-case container name
+}
+
+// New returns the Catalog of the given session and data commands.
+func New(sessionCommands, dataCommands []spec.Command) *Catalog {
+	self := func(c *spec.Command) *spec.Command { return c }
+	list := slices.Clone(dataCommands)
+	for i := range list { // NewTable modifies them, and all state machines share the originals
+		list[i].Subcommands = slices.Clone(list[i].Subcommands)
+	}
+	for _, cmd := range sessionCommands {
+		if i := slices.IndexFunc(list, func(c spec.Command) bool { return c.Name == cmd.Name }); i >= 0 {
+			list[i] = merge(cmd, &list[i])
+		} else {
+			list = append(list, cmd)
+		}
+	}
+	slices.SortFunc(list, compareNames)
+	c := &Catalog{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
+	c.All = c.byName.All()
+	for i := range c.All {
+		if cmd := &c.All[i]; len(cmd.Subcommands) > 0 {
+			c.subs[cmd.Name] = spec.NewTable(slices.Clone(cmd.Subcommands), self)
+		}
+	}
+	return c
+}
+
+// merge adds to a session command the subcommands of the data command with the same name.
+func merge(cmd spec.Command, data *spec.Command) spec.Command {
+	cmd.Subcommands = slices.Clone(cmd.Subcommands)
+	for _, sub := range data.Subcommands {
+		if !slices.ContainsFunc(cmd.Subcommands, func(c spec.Command) bool { return c.Name == sub.Name }) {
+			cmd.Subcommands = append(cmd.Subcommands, sub)
+		}
+	}
+	slices.SortFunc(cmd.Subcommands, compareNames)
+	return cmd
+}
+
+func compareNames(a, b spec.Command) int { return cmp.Compare(a.Name, b.Name) }
+
+// ByName finds a command by its full name, such as "get" or "client|kill".
+func (c *Catalog) ByName(name []byte) (*spec.Command, bool) {
+	container, sub, isSub := strings.Cut(string(name), "|")
+	cmd, ok := c.byName.Get([]byte(container))
+	if !ok || !isSub {
+		return cmd, ok
+	}
+	if subs := c.subs[cmd.Name]; subs != nil {
+		return subs.Get([]byte(sub))
+	}
+	return nil, false
+}
+
+// Lookup finds the declaration for a command line. See spec.Prefixed for commands with a prefix.
+func (c *Catalog) Lookup(args [][]byte) (*spec.Command, bool) { return c.lookup(args, maxPrefixes) }
+
+// Find is like Lookup but returns nil for an unknown command.
+func (c *Catalog) Find(args [][]byte) *spec.Command {
+	decl, _ := c.Lookup(args)
+	return decl
+}
+
+func (c *Catalog) lookup(args [][]byte, prefixes int) (*spec.Command, bool) {
+	cmd, ok := c.byName.Get(args[0])
+	if !ok || len(args) == 1 {
+		return cmd, ok
+	}
+	if subs := c.subs[cmd.Name]; subs != nil {
+		return subs.Get(args[1])
+	}
+	if cmd.Words == 0 || prefixes == 0 || len(args) <= cmd.Words {
+		return cmd, true
+	}
+	inner, ok := c.lookup(args[cmd.Words:], prefixes-1)
+	if !ok {
+		return cmd, true
+	}
+	return spec.Prefixed(cmd, inner), true
+}
+
+// RunsScript reports whether a command runs a script or function. These are the only scripting
+// commands that take keys.
+func RunsScript(decl *spec.Command) bool { return decl.Group == spec.Scripting && decl.HasKeys() }
+
+// IsReadOnlyScript reports whether a command runs a script that must not write. The leader still
+// logs such a command if the script is new to the cluster, so that every node learns it.
+func IsReadOnlyScript(decl *spec.Command) bool {
+	return RunsScript(decl) && decl.Prefix == nil && strings.HasSuffix(decl.Name, "_RO")
+}
+
+// Modifies reports whether a command may change the keyspace.
+func Modifies(decl *spec.Command) bool { return decl.Kind == spec.Write && !IsReadOnlyScript(decl) }

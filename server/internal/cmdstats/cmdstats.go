@@ -1,0 +1,85 @@
+// Package cmdstats records executed commands in INFO commandstats, LATENCY and SLOWLOG.
+package cmdstats
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/clients"
+	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/stats"
+)
+
+// A Recorder records commands. It is safe for concurrent use.
+type Recorder struct {
+	Stats   *stats.Stats
+	Slowlog *slowlog.Log
+	Latency *latency.Monitor
+	Catalog *catalog.Catalog
+	Now     func() time.Time
+	// OnWrite, if set, is called with the client-observed latency of each write.
+	OnWrite func(time.Duration)
+}
+
+// Call records one call of a session command, or of a command issued by a script.
+func (r *Recorder) Call(decl *spec.Command, took time.Duration, failed bool) {
+	u := r.Stats.Of(decl)
+	u.Ran(1, took)
+	if failed {
+		u.Failed()
+	}
+}
+
+// DataCalls records n calls of a data command that took each apiece, in a batch that took total.
+func (r *Recorder) DataCalls(decl *spec.Command, n int, each, total time.Duration) {
+	u := r.Stats.Of(withoutPrefix(decl))
+	u.Ran(n, each)
+	if u.Write && r.OnWrite != nil {
+		for range n {
+			r.OnWrite(total)
+		}
+	}
+	r.ObserveLatency(decl, each)
+}
+
+// Failed records that a data command returned an error.
+func (r *Recorder) Failed(decl *spec.Command) { r.Stats.Of(withoutPrefix(decl)).Failed() }
+
+// Rejected records a command that did not run. It ignores a nil decl.
+func (r *Recorder) Rejected(decl *spec.Command) {
+	if decl != nil {
+		r.Stats.Of(withoutPrefix(decl)).Rejected()
+	}
+}
+
+// ObserveLatency reports a command's duration to the latency monitor.
+func (r *Recorder) ObserveLatency(decl *spec.Command, took time.Duration) {
+	if decl.Flags&spec.Fast != 0 {
+		r.Latency.Observe(latency.FastCommand, took)
+	} else {
+		r.Latency.Observe(latency.Command, took)
+	}
+}
+
+// LogIfSlow adds a slow command to SLOWLOG without retaining args. c is nil for a command issued
+// by a script, which has no client, as in Redis.
+func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duration) {
+	if !r.Slowlog.Slow(took) {
+		return
+	}
+	if decl := r.Catalog.Find(args); decl != nil && decl.Flags&spec.SkipSlowlog != 0 {
+		return
+	}
+	e := slowlog.Entry{At: r.Now().Unix(), Took: took.Microseconds()}
+	if c != nil {
+		e.Addr, e.Name = c.Addr(), c.Name()
+	}
+	r.Slowlog.Add(e, args)
+}
+
+func withoutPrefix(decl *spec.Command) *spec.Command {
+	bare, _ := decl.Bare()
+	return bare
+}

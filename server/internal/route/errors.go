@@ -1,0 +1,90 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// ErrNoOutside is the reply to an outside client that cannot be redirected to the leader.
+const ErrNoOutside resp.Error = "CLUSTERDOWN The leader has told no address for clients outside; start all nodes with --outside-addr"
+
+const (
+	// errRemoved uses CLUSTERDOWN so that cluster clients try another node.
+	errRemoved resp.Error = "CLUSTERDOWN This node was removed from its cluster; connect to a member"
+	// errCannotForward is for a client that does not follow MOVED, on a node that has stopped
+	// applying entries.
+	errCannotForward resp.Error = "CLUSTERDOWN This node was removed, or has a wrong state or a hanging disk; connect to another"
+	// errCanceled is the reply to a canceled read or wait. Writes are never canceled.
+	errCanceled resp.Error = "ERR The command was given up before it ended"
+)
+
+// TooLarge returns the reply to a command larger than limit bytes.
+func TooLarge(limit int64) resp.Error {
+	return resp.Error("ERR command exceeds the maximum size of " + strconv.FormatInt(limit, 10) + " bytes")
+}
+
+// WireError converts err to an error reply. key, which may be nil, selects the slot in MOVED.
+//
+// No other function turns Go errors into MOVED, CLUSTERDOWN, TRYAGAIN or UNKNOWN. Clients retry
+// automatically after the first three, so those are reserved for commands that had no effect.
+func (r *Route) WireError(err error, key []byte) resp.Error {
+	var (
+		wire      resp.Error
+		notLeader *api.NotLeaderError
+		refused   *api.RefusedError
+	)
+	switch {
+	case errors.As(err, &wire):
+		return wire
+	case errors.As(err, &notLeader) && r.ForwardsWrites():
+		r.misrouted = true // a load balancer may pick another node next time
+		return errCannotForward
+	case errors.As(err, &notLeader):
+		return r.Redirect(notLeader.Leader, key)
+	case errors.As(err, &refused):
+		return resp.Error("ERR " + refused.Reason)
+	case errors.Is(err, api.ErrUnknownOutcome):
+		return resp.ErrUnknown
+	case errors.Is(err, api.ErrNoLeader):
+		r.misrouted = r.referral == api.AsMaster // this node may be partitioned from the rest
+		return resp.ErrClusterDown
+	case errors.Is(err, api.ErrShutdown):
+		return "CLUSTERDOWN This node is shutting down"
+	case errors.Is(err, api.ErrRemoved):
+		r.misrouted = r.referral != api.NotReferred || r.Forwards()
+		return errRemoved
+	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
+		return "TRYAGAIN Too many commands are waiting"
+	case errors.Is(err, api.ErrOutdated):
+		return "TRYAGAIN The leader or the users change too often"
+	case errors.Is(err, api.ErrDiskFull):
+		return resp.ErrDiskFull
+	case errors.Is(err, api.ErrTooLarge):
+		return TooLarge(r.cfg.Settings.MaxCommand.Load())
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return errCanceled
+	}
+	r.cfg.Log.Error("a command failed", "error", err)
+	return resp.Error("ERR " + err.Error())
+}
+
+// Redirect returns the reply that sends the client to leader: MOVED, or REDIRECT after CLIENT CAPA
+// redirect. It returns CLUSTERDOWN if the leader's address is unknown.
+func (r *Route) Redirect(leader system.Member, key []byte) resp.Error {
+	host, port := r.Endpoint(leader)
+	switch {
+	case port == 0 && r.port.Outside:
+		return ErrNoOutside
+	case port == 0:
+		return resp.ErrClusterDown
+	case r.redirects:
+		return resp.Error("REDIRECT " + host + ":" + strconv.Itoa(port))
+	}
+	return resp.Error("MOVED " + strconv.Itoa(resp.Slot(key)) + " " + host + ":" + strconv.Itoa(port))
+}

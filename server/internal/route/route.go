@@ -1,0 +1,174 @@
+// Package route decides, for each client, whether a follower serves a command, forwards it or
+// redirects the client. It also maps cluster errors to replies. It does not run commands.
+package route
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// A Mode is the kind of Redis server that a port imitates.
+type Mode uint8
+
+const (
+	// Cluster imitates a Redis Cluster with one shard. A follower answers MOVED.
+	Cluster Mode = iota
+	// Standalone imitates a single Redis. A follower forwards commands to the leader.
+	Standalone
+	// Sentinel imitates a Redis Sentinel, which reports node addresses and has no keys.
+	Sentinel
+)
+
+// String returns the mode as INFO and HELLO show it.
+func (m Mode) String() string { return [...]string{"cluster", "standalone", "sentinel"}[m] }
+
+// A Port describes the listener that a client connected to.
+type Port struct {
+	Face Mode
+	// Outside marks clients in another network, which are given the members' outside addresses.
+	Outside bool
+}
+
+// A LeaderSource reports the current leader.
+type LeaderSource interface {
+	// Leader returns the leader's advertised addresses and whether the leader is this node. ok is
+	// false if no leader is known.
+	Leader() (m system.Member, self, ok bool)
+}
+
+// Topology is the view of the cluster that routing needs.
+type Topology interface {
+	LeaderSource
+	// Ports returns the additional client addresses that a member has advertised.
+	Ports(id string) api.Ports
+	// Referred returns the role in which SENTINEL recently reported this node to a client on host.
+	Referred(host string) api.Referral
+}
+
+// Config is the configuration shared by all Routes of a server.
+type Config struct {
+	NodeID   string
+	Topology Topology
+	Machine  *fsm.Machine
+	Settings *settings.Settings
+	Log      *slog.Logger
+}
+
+// A Route is the routing state of one session. Only the session's goroutine may use it, unless a
+// method says otherwise.
+type Route struct {
+	cfg       *Config
+	port      Port
+	localAddr string
+	level     api.Level
+	readonly  atomic.Bool
+	redirects bool         // the client has sent CLIENT CAPA redirect
+	referral  api.Referral // the role in which SENTINEL reported this node to the client
+	misrouted bool
+}
+
+// Init initializes r. localAddr is empty for a session without a connection.
+func (r *Route) Init(cfg *Config, p Port, localAddr string) {
+	r.cfg, r.port, r.localAddr = cfg, p, localAddr
+}
+
+// DetectReferral checks whether SENTINEL sent a new client on host to this node.
+func (r *Route) DetectReferral(host string) {
+	p, topology := r.port, r.cfg.Topology
+	if p.Face == Sentinel {
+		return
+	}
+	role := topology.Referred(host)
+	if role == api.NotReferred {
+		return
+	}
+	if p.Face == Cluster && !p.Outside && topology.Ports(r.cfg.NodeID).Forward != "" {
+		return // SENTINEL reported the forwarding port, so this is another application on that host
+	}
+	if _, isLeader, _ := topology.Leader(); isLeader != (role == api.AsMaster) {
+		return
+	}
+	r.referral = role
+	if role == api.AsReplica && p.Face == Cluster {
+		r.SetReadonly(true) // Sentinel clients read from replicas without sending READONLY
+	}
+}
+
+// Port returns the kind of port that the client connected to.
+func (r *Route) Port() Port { return r.port }
+
+// SetLevel sets the consistency level of the session's reads.
+func (r *Route) SetLevel(l api.Level) { r.level = l }
+
+// Level returns the consistency level of the session's reads.
+func (r *Route) Level() api.Level { return r.level }
+
+// SetReadonly implements READONLY and READWRITE.
+func (r *Route) SetReadonly(on bool) { r.readonly.Store(on) }
+
+// Readonly reports whether READONLY is in effect. It is safe for concurrent use.
+func (r *Route) Readonly() bool { return r.readonly.Load() }
+
+// EnableRedirects implements CLIENT CAPA redirect, after which a follower answers REDIRECT. As in
+// Valkey, RESET does not undo it.
+func (r *Route) EnableRedirects() { r.redirects = true }
+
+// RedirectsEnabled reports whether the client has sent CLIENT CAPA redirect.
+func (r *Route) RedirectsEnabled() bool { return r.redirects }
+
+// MarkClusterClient records that the client has sent a Redis Cluster command. Such a client follows
+// MOVED, so any SENTINEL referral was meant for another client on the same host.
+func (r *Route) MarkClusterClient() { r.referral = api.NotReferred }
+
+// Forwards reports whether a follower should serve this client instead of redirecting it. Sentinel
+// clients do not follow MOVED, so their master keeps serving them after it loses leadership.
+func (r *Route) Forwards() bool {
+	return !r.redirects && (r.port.Face == Standalone || r.referral == api.AsMaster)
+}
+
+// ForwardsWrites is like Forwards but also requires a cluster version with forwarded proposals.
+func (r *Route) ForwardsWrites() bool {
+	if !r.Forwards() {
+		return false
+	}
+	v := r.cfg.Machine.Version()
+	return v == 0 || v >= feature.Forwarding
+}
+
+// ReadsLocally reports whether a follower serves this client's reads.
+func (r *Route) ReadsLocally() bool {
+	return r.Readonly() || r.Forwards() || r.level.Kind != api.Linearizable
+}
+
+// ProposesWrites reports whether this node currently proposes the client's writes rather than
+// redirecting them.
+func (r *Route) ProposesWrites() bool {
+	_, self, known := r.cfg.Topology.Leader()
+	return self || !known || r.ForwardsWrites()
+}
+
+// RedirectTarget returns the leader if this node would redirect the given data command.
+func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system.Member, ok bool) {
+	if _, keyed := spec.FirstKey(decl, args); !keyed || r.ForwardsWrites() || decl.Kind != spec.Write && r.ReadsLocally() {
+		return leader, false
+	}
+	leader, self, known := r.cfg.Topology.Leader()
+	return leader, known && !self
+}
+
+// PosesAsMaster reports whether a follower presents itself to this client as a master. Many
+// applications write only to a master, but a client that asked for a replica must see "slave".
+func (r *Route) PosesAsMaster() bool {
+	return r.port.Face == Standalone && r.Forwards() && r.referral != api.AsReplica
+}
+
+// Misrouted reports whether the connection should be closed after the current pipeline, so that
+// the client looks for another node.
+func (r *Route) Misrouted() bool { return r.misrouted }

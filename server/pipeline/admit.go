@@ -1,0 +1,114 @@
+package pipeline
+
+import (
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// Add admits a data command and appends it to the batch. If silent is set, its reply is dropped.
+// Add returns an error, and writes no reply, if the command does not fit under maxmemory.
+func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
+	db := b.db()
+	reserved, err := b.memory.Admit(db, decl, args)
+	if err != nil && !b.isDuplicate(db, args, b.Credentials) {
+		return err
+	}
+	write, script := decl.Kind == spec.Write, isScriptRead(decl)
+	// A read inside a log entry runs only on this node, so the entry's budget cannot bound it.
+	// Read-only scripts therefore never share a batch with writes.
+	if (write || b.writes) && (b.reads >= maxLoggedReads || script || b.scriptReads) {
+		b.Flush()
+	}
+	b.scriptReads = b.scriptReads || script
+	if write {
+		b.writes = true
+	} else {
+		b.reads++
+	}
+	b.push(item{args: args, decl: decl, db: db, silent: silent}, 1, reserved)
+	return nil
+}
+
+// AddTransaction is Add for an EXEC.
+func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
+	var reserved int64
+	if t.denyOOM {
+		var err error
+		reserved, err = b.memory.AdmitTransaction(t.Size, func() int64 { return t.growth(b.cfg.Machine) })
+		if err != nil && !b.allDuplicates(t) {
+			return resp.ExecAbort(err)
+		}
+	}
+	if t.Dirty {
+		return resp.ErrExecAbort
+	}
+	scriptReads := t.scripts && !t.Writes // see Add
+	if t.Writes && b.scriptReads || scriptReads && b.writes {
+		b.Flush()
+	}
+	b.scriptReads = b.scriptReads || scriptReads
+	b.writes = b.writes || t.Writes
+	b.push(item{txn: t, db: t.db, silent: silent}, t.dataCount, reserved)
+	return nil
+}
+
+// push appends an item that holds the given number of data commands.
+func (b *Batch) push(it item, commands int, reserved int64) {
+	if b.dataCount == 0 {
+		b.userTable = b.Identity.UserTable()
+	}
+	b.dataCount += commands
+	it.proto, it.tracked, it.proposal = b.Out.Replies.Proto(), b.Tracker.tracksNext(), -1
+	b.items = append(b.items, it)
+	b.memory.Hold(reserved)
+}
+
+// AdmitQueued returns OOM if there is no memory to queue a command in t.
+func (b *Batch) AdmitQueued(t *Transaction, args [][]byte) error {
+	if !b.memory.OutOfMemory() {
+		return nil
+	}
+	if b.Flush(); b.memory.OutOfMemory() && !b.isDuplicate(t.NextDB, args, nil) {
+		return resp.ErrOOM
+	}
+	return nil
+}
+
+// isDuplicate reports whether a command was already applied and will only get its cached reply.
+// Rejecting it for lack of memory would make the client believe that it had no effect.
+func (e *env) isDuplicate(db int, args [][]byte, credentials []byte) bool {
+	user := e.Identity.Account().Name
+	if e.Identity.Trusted() {
+		name, _ := decodeCredentials(credentials)
+		user = string(name)
+	}
+	return e.cfg.Machine.Repeats(user, db, args)
+}
+
+// allDuplicates reports whether every DenyOOM command of t is a duplicate.
+func (e *env) allDuplicates(t *Transaction) bool {
+	for _, q := range t.dataCommands {
+		if q.Decl.Flags&spec.DenyOOM != 0 && !e.isDuplicate(q.DB, q.Args, q.credentials) {
+			return false
+		}
+	}
+	return true
+}
+
+func (e *env) db() int { return int(e.Info.DB.Load()) }
+
+// ReplyWriter returns the buffer for the reply to a session command: the client's output, unless
+// earlier commands are still in the batch. Call AddReply after writing to it.
+func (b *Batch) ReplyWriter() *resp.Writer {
+	if len(b.items) == 0 {
+		return b.Out.Replies
+	}
+	return b.buffered
+}
+
+// AddReply queues the reply written to w since mark behind the commands in the batch.
+func (b *Batch) AddReply(w *resp.Writer, mark int) {
+	if w == b.buffered && w.Mark() > mark {
+		b.items = append(b.items, item{from: mark, to: w.Mark(), proposal: -1})
+	}
+}

@@ -1,0 +1,273 @@
+package pipeline
+
+import (
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// All replies to proposals that are submitted together are in memory at once. These limits bound
+// the number of values that a small pipeline can make the server hold.
+const (
+	maxReadsPerProposal = 16  // in a batch without writes
+	maxLoggedReads      = 256 // in a batch with writes
+)
+
+// maxRetainedItems is the capacity above which per-batch slices are freed after use.
+const maxRetainedItems = 1024
+
+// A Batch collects consecutive commands of a pipeline and runs them together. It writes their
+// replies, and those of the session commands between them, in command order. Only the session's
+// goroutine may use it.
+type Batch struct {
+	// Refusal, if set, fails every further data command, so that none takes effect after an earlier
+	// command of the pipeline was refused. The session clears it between pipelines.
+	Refusal error
+	// Failure is the most recent refusal, for sessions without a connection.
+	Failure error
+	// Credentials describes the caller of a forwarded command; see DecodeCommand.
+	Credentials []byte
+
+	env
+	items       []item
+	buffered    *resp.Writer // replies to session commands that wait behind items
+	dataCount   int          // data commands, including those in transactions
+	reads       int          // read commands outside transactions
+	writes      bool
+	scriptReads bool         // some item runs a read-only script
+	userTable   *users.Table // the users that authorized the first data command
+	lastWrite   uint64
+
+	// The state of the Flush in progress.
+	flushing  bool // prevents reentry from a session command inside EXEC
+	start     time.Time
+	next      int // index of the first unanswered item
+	mark      int // offset of that item's reply in the output
+	results   results
+	barrier   sharedBarrier
+	single    singleRead
+	forwarded bool   // the proposals are for another node to log
+	revision  uint64 // revision of the users that authorized the forwarded proposals
+	blocking  blockingState
+}
+
+// An item is a data command, a transaction or a buffered reply.
+type item struct {
+	args     [][]byte
+	decl     *spec.Command // set for a data command
+	txn      *Transaction  // set for an EXEC
+	from, to int           // range of a buffered reply
+	db       int
+	proto    int
+	proposal int           // index of the proposal that carries the item, or -1
+	sent     []api.Command // the commands as proposed; the state machine fills in their run times
+	denied   error         // set if the user lost the permission after the item was added
+
+	last      bool // last item of its proposal
+	silent    bool // drop the reply
+	tracked   bool // the client may cache the result
+	monitored bool // already sent to the monitors
+	aborted   bool // an EXEC that failed because a watched key changed
+	refused   bool // not applied, or the outcome is unknown
+}
+
+// isReply reports whether the item is a buffered reply.
+func (it *item) isReply() bool { return it.decl == nil && it.txn == nil }
+
+// modifies reports whether the item may change the keyspace.
+func (it *item) modifies() bool {
+	if it.txn != nil {
+		return it.txn.Writes
+	}
+	return it.decl != nil && catalog.Modifies(it.decl)
+}
+
+// firstKey returns the key that determines the item's hash slot.
+func (it *item) firstKey() ([]byte, bool) {
+	if it.txn != nil {
+		return it.txn.firstKey, it.txn.Keyed
+	}
+	return spec.FirstKey(it.decl, it.args)
+}
+
+// Init binds b to a session.
+func (b *Batch) Init(cfg *Config, c Client) {
+	b.env = env{Client: c, cfg: cfg, memory: cfg.Admission.NewGate(c.Route, b)}
+	b.buffered = resp.NewWriter(2, nil)
+	b.results.ready = make(chan struct{}, 1)
+}
+
+// SetProto sets the RESP version for the replies to subsequent commands.
+func (b *Batch) SetProto(proto int) {
+	b.Out.Replies.SetProto(proto)
+	b.buffered.SetProto(proto)
+}
+
+// LastWrite returns a log index at or after the client's last write, or 0 if it has not written.
+func (b *Batch) LastWrite() uint64 { return b.lastWrite }
+
+// Flush runs the batched commands and appends their replies to the client's output.
+func (b *Batch) Flush() {
+	if len(b.items) == 0 || b.flushing {
+		return
+	}
+	b.flushing = true
+	defer func() { b.flushing = false }()
+	b.start = b.cfg.Now()
+	b.Waiter.Waited = 0
+	b.run()
+	if !b.Parked() {
+		b.finish()
+	}
+}
+
+// run proposes, reads, forwards or redirects the batch, depending on this node's role.
+func (b *Batch) run() {
+	b.barrier, b.forwarded, b.blocking.attempts = sharedBarrier{}, false, 0
+	b.Tracker.beginReads(b.items)
+	b.touchKeys(b.items)
+	b.next, b.mark = 0, b.Out.Replies.Mark()
+	if b.Refusal != nil {
+		b.writeReplies(func(it *item) { b.refuse(it, b.Refusal) })
+		return
+	}
+	if b.reads > 0 {
+		b.reading = api.Reading{}
+	}
+	plainReads := !b.writes && !b.blocking.enabled
+	leader, self, known := system.Member{}, false, false
+	if !plainReads || !b.Route.ReadsLocally() { // local reads do not depend on the leader
+		leader, self, known = b.cfg.Leader.Leader()
+	}
+	asLeader := self || !known
+	switch {
+	case plainReads:
+	case !self && b.Route.ReadsLocally() && !b.writes: // a blocking read
+		asLeader = false
+	case !self && b.Route.Level().Kind != api.Linearizable && !b.modifies(): // must work without a leader
+		asLeader = false
+	case !self && b.Route.ForwardsWrites():
+		asLeader, b.forwarded, b.revision = true, true, b.cfg.Users.Revision()
+		b.reauthorizeFrom(0)
+	case asLeader:
+		if err := b.awaitSettled(); err != nil {
+			b.refuseAll(err)
+			return
+		}
+	}
+	if asLeader && plainReads {
+		b.read()
+		return
+	}
+	ps := b.buildProposals(nil, nil, 0)
+	switch {
+	case len(ps) == 0:
+		b.writeReplies(b.replyUnproposed)
+	case !asLeader:
+		notLeader := &api.NotLeaderError{Leader: leader}
+		b.writeReplies(func(it *item) { b.refuse(it, notLeader) })
+	case b.blocking.enabled:
+		b.park(ps)
+	default:
+		b.propose(ps)
+	}
+}
+
+// modifies reports whether any item may change the keyspace. It differs from b.writes for a
+// read-only script, which is logged if it is new to the cluster.
+func (b *Batch) modifies() bool {
+	return slices.ContainsFunc(b.items, func(it item) bool { return it.modifies() })
+}
+
+// awaitSettled makes a new leader apply the entries of earlier terms and then authorizes the batch
+// again, because those entries may have changed the users.
+func (b *Batch) awaitSettled() error {
+	if b.Identity.Trusted() || b.cfg.Log.Settled() {
+		return nil
+	}
+	if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
+		return err
+	}
+	b.reauthorizeFrom(0)
+	return nil
+}
+
+// usersChanged reports whether the users have changed since the batch was authorized, which can
+// happen when a barrier brings a lagging node up to date.
+func (b *Batch) usersChanged() bool {
+	return !b.Identity.Trusted() && b.userTable != nil && !b.cfg.Users.InForce(b.userTable)
+}
+
+// reauthorizeFrom marks the items from index from onward that the user may no longer run.
+func (b *Batch) reauthorizeFrom(from int) {
+	if !b.usersChanged() {
+		return
+	}
+	for i := from; i < len(b.items); i++ {
+		if it := &b.items[i]; it.denied == nil && (it.decl != nil || it.txn != nil && !it.txn.empty()) {
+			it.denied = b.reauthorize(it)
+		}
+	}
+}
+
+// reauthorize checks an item again after a barrier, so that a permission revoked on another node
+// before the command arrived is enforced here too.
+func (b *Batch) reauthorize(it *item) error {
+	if !b.usersChanged() {
+		return nil
+	}
+	if it.txn == nil {
+		return b.Identity.Reauthorize(it.decl, it.args)
+	}
+	if err := b.Identity.Revalidate(); err != nil {
+		return err
+	}
+	for q, account := range it.txn.withAccounts(b.Identity.Account()) {
+		if err := b.Identity.AuthorizeQueued(account, q.Decl, q.Args); err != nil {
+			return resp.Error("EXECABORT Transaction discarded because of: " + errorText(err))
+		}
+	}
+	return nil
+}
+
+// finish records the batch and resets it, after the last reply.
+func (b *Batch) finish() {
+	b.next = len(b.items)
+	b.record(b.items, b.dataCount, b.cfg.Now().Sub(b.start)-b.Waiter.Waited)
+	if b.cfg.Monitors.Active() {
+		b.feedMonitors(b.items)
+	}
+	b.memory.Release()
+	clear(b.items)
+	b.single = singleRead{}
+	b.items, b.dataCount, b.reads, b.writes, b.scriptReads = b.items[:0], 0, 0, false, false
+	if cap(b.items) > maxRetainedItems {
+		b.items = nil
+	}
+	conn.ResetReplies(b.buffered)
+	b.Tracker.endReads()
+}
+
+// Abort answers the remaining items after a panic. Their outcome is unknown.
+func (b *Batch) Abort() {
+	b.memory.Release()
+	w := b.Out.Replies
+	if b.next < len(b.items) {
+		w.Truncate(max(b.mark, 0))
+	}
+	for ; b.next < len(b.items); b.next++ {
+		if it := &b.items[b.next]; it.isReply() {
+			w.Raw(b.buffered.Bytes()[it.from:it.to])
+		} else if !it.silent {
+			w.Error(resp.ErrUnknown)
+		}
+	}
+	b.items = nil
+}

@@ -1,0 +1,273 @@
+package pipeline
+
+import (
+	"errors"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/internal/block"
+)
+
+// blockingState is the state of a batch whose only command may block.
+type blockingState struct {
+	enabled   bool
+	timeout   time.Duration  // 0 means forever
+	parked    []api.Proposal // the command, while it is waiting
+	wrongType bool           // one of its keys had the wrong type before the wait
+	attempts  int            // consecutive misdirected attempts
+}
+
+// FlushBlocking is Flush for a batch whose only item is a blocking command. If the batch is Parked
+// afterwards, the caller must call BeginWait and then FinishWait, possibly on another goroutine.
+func (b *Batch) FlushBlocking(timeout time.Duration) {
+	b.blocking.enabled, b.blocking.timeout = true, timeout
+	b.Flush()
+	b.blocking.enabled = false
+}
+
+// Parked reports whether the batch holds a blocking command that has yet to be answered.
+func (b *Batch) Parked() bool { return b.blocking.parked != nil }
+
+func (b *Batch) park(ps []api.Proposal) {
+	it := &b.items[0]
+	if b.Session.FlushOutput() != nil {
+		b.drop(it)
+		return
+	}
+	b.mark = 0
+	b.memory.Release()           // the command may wait for days, and only moves existing data
+	if b.cfg.Monitors.Active() { // Redis also shows the command before it blocks
+		b.FeedMonitors(it.db, it.decl, it.args)
+		it.monitored = true
+	}
+	b.blocking.parked = ps
+	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.Mistyped(&ps[0].Proposal)
+}
+
+// BeginWait registers the parked command with the leader.
+func (b *Batch) BeginWait() {
+	b.Waiter.Begin(b.items[0].newWait(), b.blocking.timeout, func(served func()) (cancel func()) {
+		b.results.expect(b.blocking.parked, 0)
+		p := b.blocking.parked[0]
+		done := p.Done
+		p.Done = func(reply []byte, err error) {
+			done(reply, err)
+			served()
+		}
+		return b.cfg.Log.Wait(p)
+	})
+}
+
+func (it *item) newWait() *block.Wait { return &block.Wait{Decl: it.decl, Args: it.args, DB: it.db} }
+
+// FinishWait blocks until the parked command's wait ends, answers the command, and returns how long
+// it waited.
+func (b *Batch) FinishWait() time.Duration {
+	var reason block.Reason
+	for waiting := true; waiting; {
+		wait := b.Waiter.Current()
+		reason = wait.Await()
+		<-b.results.ready // arrives promptly: the command was served or canceled
+		if reason == block.Served && isMisdirected(b.results.list[0].err) && b.In.Disconnected() {
+			reason = block.Aborted // do not retry for a client that has left
+		}
+		waiting = b.retryWait(wait, &reason)
+	}
+	waited := b.Waiter.Waited
+	if b.Parked() {
+		b.unpark(reason)
+	}
+	b.finish()
+	return waited
+}
+
+// retryWait restarts a misdirected wait for the rest of its timeout and reports whether the command
+// is waiting again. If not, either the result and reason determine the reply, or the command has
+// been answered and is no longer parked.
+func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
+	state, r := &b.blocking, &b.results.list[0]
+	if !isMisdirected(r.err) || !b.Route.ForwardsWrites() {
+		return false
+	}
+	if state.attempts++; b.cfg.Now().Sub(wait.Start) > time.Second {
+		state.attempts = 1
+	}
+	if state.attempts > maxAttempts {
+		return false
+	}
+	if r.err = nil; *reason != block.Served { // nothing was consumed, so treat it as canceled
+		return false
+	}
+	isLeader, err := b.catchUp()
+	if err != nil {
+		r.err = err
+		return false
+	}
+	p := &state.parked[0]
+	if p.Forward, p.Users = !isLeader, b.cfg.Users.Revision(); !wait.Allowed(b.cfg.Users.Table()) {
+		*reason = block.Denied
+		return false
+	}
+	if !wait.Deadline.IsZero() {
+		state.timeout = max(time.Until(wait.Deadline), 1)
+	}
+	if isLeader || b.writes {
+		b.BeginWait()
+		return true
+	}
+	b.items[0].args = p.Commands[0].Args // keep the ID that "$" was resolved to
+	b.results.reset()
+	state.parked, state.enabled = nil, true
+	b.writeReplies(b.readOne)
+	state.enabled = false
+	return false
+}
+
+// unpark answers the parked command after its wait.
+func (b *Batch) unpark(reason block.Reason) {
+	ps := b.blocking.parked
+	b.blocking.parked = nil
+	switch r := &b.results.list[0]; {
+	case r.err == nil && len(r.reply) == 0:
+		b.results.reset()
+		if reason == block.TimedOut {
+			// Confirm that there is no data: a new leader may have accepted a write.
+			if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
+				reason = block.Aborted
+			} else if p := &ps[0].Proposal; b.canServe(p) || b.blocking.wrongType && b.cfg.Machine.Mistyped(p) {
+				// The log was slower than the timeout, which applies only if there is no data. But if
+				// this process was stalled, the client may have left long ago.
+				if !b.In.Disconnected() {
+					b.propose(ps)
+					return
+				}
+				reason = block.Aborted
+			}
+		}
+		b.writeReplies(func(it *item) { b.replyUnserved(it, reason) })
+	case isLeaderUnavailable(r.err):
+		b.redirectParked()
+	default:
+		b.replyWithResults()
+	}
+}
+
+// isLeaderUnavailable reports whether a command had no effect because this node is not the leader.
+func isLeaderUnavailable(err error) bool {
+	return isMisdirected(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
+}
+
+// redirectParked ends a wait on a node that has lost leadership. A client that understands REDIRECT
+// is sent to the new leader; any other client is disconnected.
+func (b *Batch) redirectParked() {
+	if b.Route.RedirectsEnabled() {
+		if _, err := b.readBarrier(false); isNotLeader(err) { // waits for the election
+			b.results.reset()
+			b.writeReplies(func(it *item) { b.fail(it, err) })
+			return
+		}
+	}
+	b.drop(&b.items[0])
+}
+
+// blockOnFollower waits until a blocking read has data on this follower. If it returns false, the
+// command has been answered or dropped.
+func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
+	if b.Session.FlushOutput() != nil {
+		b.drop(it)
+		return false
+	}
+	b.mark = 0
+	deadline := time.Now().Add(b.blocking.timeout)
+	keys, ready := b.probe(p)
+	for !ready {
+		timeout := b.blocking.timeout
+		if timeout > 0 {
+			timeout = max(time.Until(deadline), 1)
+		}
+		var reason block.Reason
+		b.betweenReplies(func() {
+			wait := it.newWait()
+			reason = b.Waiter.Block(wait, timeout, func(served func()) (cancel func()) {
+				cancel = b.cfg.KeyWatcher.Watch(wait, keys)
+				if b.canServe(p) { // the data arrived before Watch
+					served()
+				}
+				return cancel
+			})
+			if reason == block.TimedOut { // writes acknowledged before the timeout still count
+				if _, err := b.readBarrier(true); err != nil {
+					reason = block.Aborted
+				}
+			}
+		})
+		if reason == block.Served || reason == block.TimedOut {
+			ready = b.canServe(p)
+		}
+		if !ready && reason != block.Served {
+			b.replyUnserved(it, reason)
+			return false
+		}
+	}
+	return true
+}
+
+// replyUnserved answers a blocking command that consumed nothing.
+func (e *env) replyUnserved(it *item, reason block.Reason) {
+	switch reason {
+	case block.TimedOut:
+		e.Out.Replies.NullArray()
+		return
+	case block.Unblocked:
+		e.cfg.Recorder.Stats.Of(it.decl).Failed()
+		e.WriteError(e.Out.Replies, block.ErrUnblocked)
+		return
+	case block.Denied:
+		if !e.Identity.RefreshUser() {
+			break
+		}
+		if err := e.Identity.Authorize(it.decl, it.args); err != nil {
+			e.reject(it, err)
+			return
+		}
+	}
+	e.drop(it)
+}
+
+// drop closes the connection without a reply. The command consumed nothing, so the client can
+// reconnect and retry. Redis replies UNBLOCKED here, which some applications treat as fatal.
+func (e *env) drop(it *item) {
+	it.refused = true
+	e.Session.Quit()
+}
+
+// probe reports whether a blocking read has data now, and returns the keys that it waits on. It
+// resolves "$" in p to the stream's last ID.
+func (e *env) probe(p *api.Content) (keys [][]byte, ready bool) {
+	m := e.cfg.Machine
+	m.Await(p, m.Now(), func(w *fsm.Wait, run bool) {
+		if ready = run; w != nil {
+			keys = w.Keys
+		}
+	})
+	return keys, ready
+}
+
+// canServe reports whether a blocked command has data now. Unlike probe, it ignores keys whose type
+// has changed.
+func (e *env) canServe(p *api.Content) (ready bool) {
+	m := e.cfg.Machine
+	var wait fsm.Wait
+	m.Await(p, m.Now(), func(w *fsm.Wait, _ bool) {
+		if w != nil {
+			wait = *w
+		}
+	})
+	m.Serving(func(serves func(db int, w *fsm.Wait, i int) int) {
+		for i := range wait.Keys {
+			ready = ready || serves(p.DB, &wait, i) > 0
+		}
+	})
+	return ready
+}

@@ -1,0 +1,100 @@
+package pipeline
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/tidwall/redcon"
+)
+
+// This file defines the node-to-node encoding of forwarded commands.
+
+// Databases is the number of databases.
+const Databases = 16
+
+const (
+	// forwardedExec starts a forwarded transaction. Each further argument is one command: a byte
+	// for the database, a byte for the reply's protocol (0 for the caller's), and the command in
+	// multibulk form.
+	forwardedExec = "EXEC"
+	// forwardedAs, followed by credentials, precedes a command that needs its caller's name or
+	// permissions.
+	forwardedAs = "AS"
+)
+
+func encodeCommand(args [][]byte, caller *api.Script) [][]byte {
+	if caller == nil || len(caller.Rights) == 0 && caller.User == nil {
+		return args
+	}
+	return append([][]byte{[]byte(forwardedAs), encodeCredentials(caller)}, args...)
+}
+
+// DecodeCommand splits a forwarded command into its arguments and its caller's credentials.
+func DecodeCommand(forwarded [][]byte) (args [][]byte, credentials []byte) {
+	if len(forwarded) > 2 && string(forwarded[0]) == forwardedAs {
+		return forwarded[2:], forwarded[1]
+	}
+	return forwarded, nil
+}
+
+// encodeCredentials returns the caller's permissions, preceded by the length-prefixed user name if
+// the command needs it.
+func encodeCredentials(c *api.Script) []byte {
+	if c.User == nil {
+		return c.Rights
+	}
+	return append(append(binary.AppendUvarint(nil, uint64(len(c.User))), c.User...), c.Rights...)
+}
+
+// decodeCredentials decodes the credentials of a command that needs the user name.
+func decodeCredentials(b []byte) (user, permissions []byte) {
+	n, used := binary.Uvarint(b)
+	if used <= 0 || n > uint64(len(b)-used) {
+		return nil, b
+	}
+	return b[used : used+int(n)], b[used+int(n):]
+}
+
+// encodeTransaction encodes the data commands of t. commands are the same commands as proposed.
+func encodeTransaction(t *Transaction, commands []api.Command) [][]byte {
+	forwarded := [][]byte{[]byte(forwardedExec)}
+	for k, q := range t.dataCommands {
+		args := encodeCommand(q.Args, commands[k].Caller)
+		b := fmt.Appendf([]byte{byte(q.DB), byte(q.proto)}, "*%d\r\n", len(args))
+		for _, a := range args {
+			b = append(append(fmt.Appendf(b, "$%d\r\n", len(a)), a...), "\r\n"...)
+		}
+		forwarded = append(forwarded, b)
+	}
+	return forwarded
+}
+
+// IsTransaction reports whether forwarded arguments encode a transaction.
+func IsTransaction(forwarded [][]byte) bool {
+	return len(forwarded) > 1 && string(forwarded[0]) == forwardedExec
+}
+
+// DecodeTransaction decodes a forwarded transaction that starts in database db.
+func DecodeTransaction(m *fsm.Machine, db int, forwarded [][]byte) (*Transaction, error) {
+	malformed := &api.RefusedError{Reason: "a forwarded transaction that is broken"}
+	t := NewTransaction(db)
+	for _, f := range forwarded[1:] {
+		if len(f) < 2 || f[0] >= Databases || f[1] > 3 {
+			return nil, malformed
+		}
+		ok, args, _, rest, err := redcon.ReadNextCommand(f[2:], nil)
+		if err != nil || !ok || len(rest) > 0 || len(args) == 0 {
+			return nil, malformed
+		}
+		args, credentials := DecodeCommand(args)
+		decl, err := m.Lookup(args)
+		if err != nil {
+			return nil, &api.RefusedError{Reason: "a forwarded transaction: " + errorText(err)}
+		}
+		t.NextDB, t.NextProto = int(f[0]), int(f[1])
+		t.Append(Queued{Args: args, Decl: decl, credentials: credentials})
+	}
+	return t, nil
+}

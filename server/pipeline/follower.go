@@ -1,0 +1,121 @@
+package pipeline
+
+import "github.com/raftkv/raftkv/cluster/api"
+
+// sharedBarrier is the result of the read barrier that a batch's reads share.
+type sharedBarrier struct {
+	done bool
+	now  int64
+	err  error
+}
+
+// serveOnFollower answers one item on a follower. A command with keys is redirected unless it is a
+// read that the session may run locally. A command without keys is never redirected: a read runs
+// locally and a write is forwarded.
+func (b *Batch) serveOnFollower(it *item, notLeader *api.NotLeaderError) {
+	_, keyed := it.firstKey()
+	switch {
+	case it.txn != nil && it.txn.empty():
+		it.txn.writeReply(b.Out.Replies, nil)
+	case it.modifies() && !keyed:
+		b.forward(it)
+	case !it.modifies() && (!keyed || b.Route.ReadsLocally()):
+		b.readOne(it)
+	default:
+		b.fail(it, notLeader)
+	}
+}
+
+// readOne reauthorizes and runs a single read, on any node, at the session's read level.
+func (b *Batch) readOne(it *item) {
+	if !b.barrier.done {
+		b.barrier.done = true
+		b.betweenReplies(func() { b.barrier.now, b.barrier.err = b.awaitLevel(true) })
+	}
+	if err := b.barrier.err; err != nil {
+		if _, keyed := it.firstKey(); !keyed && isNotLeader(err) {
+			b.forward(it) // this node has diverged and must not answer
+		} else {
+			b.fail(it, err)
+		}
+		return
+	}
+	if err := b.reauthorize(it); err != nil {
+		b.reject(it, err)
+		return
+	}
+	if it.txn != nil {
+		p := b.transactionProposal(it)
+		it.sent = p.Commands
+		b.readTransaction(it, &p.Proposal, b.barrier.now)
+		return
+	}
+	it.sent = []api.Command{{Args: it.args, Read: true, Caller: b.newCaller(it.decl, it.args, b.Identity.Account(), nil)}}
+	p := api.Content{DB: it.db, Commands: it.sent}
+	if b.blocking.enabled && !b.blockOnFollower(it, &p) {
+		return
+	}
+	w := b.Out.Replies
+	mark := w.Mark()
+	if err := b.readAtLevel(&p, b.barrier.now, w); err != nil {
+		b.fail(it, err)
+	} else if reply := w.Bytes()[mark:]; mayContainError(reply) {
+		b.recordError(it.decl, it.observer(0), reply)
+	}
+}
+
+// forward runs an item without keys on the leader. The leader does not check permissions, so this
+// node first brings its users up to date.
+func (b *Batch) forward(it *item) {
+	var err error
+	b.betweenReplies(func() { _, err = b.readBarrier(true) })
+	if err != nil && !isNotLeader(err) { // a diverged node still has current users
+		b.fail(it, err)
+		return
+	}
+	if err := b.reauthorize(it); err != nil {
+		b.reject(it, err)
+		return
+	}
+	var args [][]byte
+	if it.txn != nil {
+		args = encodeTransaction(it.txn, b.transactionProposal(it).Commands)
+	} else {
+		args = encodeCommand(it.args, b.newCaller(it.decl, it.args, b.Identity.Account(), nil))
+	}
+	var reply []byte
+	b.betweenReplies(func() {
+		reply, err = b.cfg.Log.Forward(b.Session.Context(), api.Caller{DB: it.db, Proto: it.proto}, args)
+	})
+	b.barrier = sharedBarrier{}    // later reads must see this write
+	if t := b.Tracker; t.scripts { // only the leader knows which keys the script read
+		t.table.Renew(t.client)
+	}
+	switch {
+	case err != nil:
+		b.fail(it, err)
+	case it.txn != nil:
+		b.recordErrors(b.items, it, reply)
+		it.txn.writeReply(b.Out.Replies, reply)
+	default:
+		if mayContainError(reply) {
+			b.recordError(it.decl, it.observer(0), reply)
+		}
+		b.Out.Replies.Raw(reply)
+	}
+}
+
+// betweenReplies runs wait in the middle of writeReplies. It lets invalidation messages through in
+// the meantime, because the client's other cached values may go stale.
+func (b *Batch) betweenReplies(wait func()) {
+	t := b.Tracker
+	if !t.enabled() {
+		wait()
+		return
+	}
+	_ = b.Out.Flush()
+	b.mark = 0
+	t.table.Begin(t.client, t.keys)
+	wait()
+	t.settleReads()
+}

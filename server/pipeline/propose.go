@@ -1,0 +1,249 @@
+package pipeline
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/admission"
+)
+
+const (
+	// maxProposalBytes is the size at which a batch is split into several proposals. A proposal is
+	// logged atomically and Raft replicates whole entries, so a large proposal delays all others.
+	maxProposalBytes = 256 * 1024
+	// maxProposalMicros is the expected run time that the scripts of one proposal may add up to.
+	maxProposalMicros = 20_000
+	// maxAttempts limits consecutive retries of the same commands. Each retry takes another
+	// election or, for a blocked command, another ACL change.
+	maxAttempts = 16
+)
+
+// buildProposals appends to ps the proposals for the items from index from onward. Consecutive
+// commands on one database share a proposal, and each EXEC has its own. commands is optional
+// scratch space.
+func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
+	if n := countCommands(b.items); n > cap(commands) {
+		commands = make([]api.Command, 0, n)
+	}
+	open := -1 // first item of the proposal that the next command may join
+	size := 0
+	for i := from; i < len(b.items); i++ {
+		it := &b.items[i]
+		switch {
+		case it.denied != nil:
+			open, it.proposal, it.sent = -1, -1, nil
+		case it.txn != nil:
+			open = -1
+			if it.txn.empty() {
+				continue
+			}
+			p := b.transactionProposal(it)
+			p.Client = b.Info.ID()
+			if it.txn.Writes {
+				p.Between = it.txn.inlineRunner()
+			}
+			ps = append(ps, p)
+			it.proposal, it.last, it.sent = len(ps)-1, true, p.Commands
+		case it.decl != nil:
+			caller := b.newCaller(it.decl, it.args, b.Identity.Account(), b.Credentials)
+			n := admission.Size(it.args)
+			if caller != nil { // keep slow scripts in separate proposals
+				n += int(caller.Cost) * maxProposalBytes / maxProposalMicros
+			}
+			if isScriptRead(it.decl) { // takes the read lock on its own; see readAt
+				n = maxProposalBytes + 1
+			}
+			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
+				p := api.Proposal{Proto: it.proto}
+				p.DB, p.Client = it.db, b.Info.ID()
+				ps = append(ps, p)
+				open, size = i, 0
+			} else {
+				b.items[i-1].last = false
+			}
+			size += n
+			p := &ps[len(ps)-1]
+			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write, Caller: caller})
+			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]
+			it.proposal, it.last, it.sent = len(ps)-1, true, commands[len(commands)-1:]
+		default:
+			open = -1
+		}
+	}
+	for i := range ps {
+		ps[i].Forward, ps[i].Users = b.forwarded, b.revision
+	}
+	return ps
+}
+
+// countCommands returns the number of data commands outside transactions.
+func countCommands(items []item) int {
+	n := 0
+	for i := range items {
+		if items[i].decl != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// compatible reports whether two commands may share a proposal, and therefore a reply buffer.
+func (it *item) compatible(next *item) bool {
+	return it.db == next.db && it.proto == next.proto && it.silent == next.silent
+}
+
+// propose submits the proposals, waits for their results and writes the replies.
+func (b *Batch) propose(ps []api.Proposal) {
+	b.retryMisdirected(b.submit(ps, 0))
+	b.replyWithResults()
+}
+
+// submit submits ps[from:] and waits for the results. It returns ps, adjusted to line up with the
+// results if a proposal was applied only in part.
+func (b *Batch) submit(ps []api.Proposal, from int) []api.Proposal {
+	if b.results.expect(ps, from); from < len(ps) {
+		b.cfg.Log.Submit(ps[from:])
+		<-b.results.ready
+	}
+	first, err := b.results.firstError()
+	if partial, ok := errors.AsType[*api.PartialError](err); ok {
+		b.split(first, partial)
+		ps = slices.Insert(ps, first+1, api.Proposal{}) // placeholder
+	}
+	return ps
+}
+
+// split divides the partly applied proposal n in two: the applied commands with their replies, and
+// the remaining commands with the error.
+func (b *Batch) split(n int, partial *api.PartialError) {
+	b.results.list[n].err = nil
+	b.results.list = slices.Insert(b.results.list, n+1, result{err: partial.Err})
+	applied := 0
+	for i := range b.items {
+		switch it := &b.items[i]; {
+		case it.proposal == n && applied < partial.Applied:
+			applied++
+			it.last = applied == partial.Applied
+		case it.proposal >= n:
+			it.proposal++
+		}
+	}
+}
+
+// retryMisdirected resubmits from the first misdirected proposal onward, if the session forwards
+// writes.
+func (b *Batch) retryMisdirected(ps []api.Proposal) {
+	for range maxAttempts {
+		first, err := b.results.firstError()
+		if !isMisdirected(err) || !b.Route.ForwardsWrites() {
+			return
+		}
+		isLeader, err := b.catchUp()
+		if err != nil {
+			b.results.failFrom(first, err)
+			return
+		}
+		from := slices.IndexFunc(b.items, func(it item) bool { return it.proposal == first })
+		b.forwarded, b.revision = !isLeader, math.MaxUint64 // later ACL changes postdate the commands
+		b.reauthorizeFrom(from)
+		ps = b.submit(b.buildProposals(ps[:first], nil, from), first)
+	}
+}
+
+// isMisdirected reports whether a proposal was refused only because this node's view of the leader
+// or the users was stale.
+func isMisdirected(err error) bool { return isNotLeader(err) || errors.Is(err, api.ErrOutdated) }
+
+func isNotLeader(err error) bool {
+	_, ok := errors.AsType[*api.NotLeaderError](err)
+	return ok
+}
+
+// catchUp waits until this node has applied all acknowledged entries.
+func (e *env) catchUp() (isLeader bool, err error) {
+	if _, err := e.readBarrier(true); err != nil {
+		return false, err
+	}
+	_, isLeader, _ = e.cfg.Leader.Leader()
+	return isLeader, nil
+}
+
+// results collects the outcomes of a batch's proposals.
+type results struct {
+	list    []result
+	done    []func(reply []byte, err error) // callbacks, reused across batches
+	pending atomic.Int32
+	ready   chan struct{} // receives a value when pending drops to zero
+}
+
+// A result is the outcome of one proposal. The Log owns it until the proposal's Done is called.
+type result struct {
+	reply []byte
+	err   error
+}
+
+// expect sets the Done callbacks of ps[from:].
+func (rs *results) expect(ps []api.Proposal, from int) {
+	for i := len(rs.done); i < len(ps); i++ {
+		rs.done = append(rs.done, func(reply []byte, err error) {
+			r := &rs.list[i]
+			r.reply, r.err = resp.AppendInSteps(r.reply[:0], reply), err
+			if rs.pending.Add(-1) == 0 {
+				rs.ready <- struct{}{}
+			}
+		})
+	}
+	rs.list = slices.Grow(rs.list[:from], len(ps)-from)[:len(ps)]
+	rs.pending.Store(int32(len(ps) - from))
+	for i := from; i < len(ps); i++ {
+		ps[i].Done = rs.done[i]
+	}
+}
+
+func (rs *results) firstError() (index int, err error) {
+	for i := range rs.list {
+		if err := rs.list[i].err; err != nil {
+			return i, err
+		}
+	}
+	return 0, nil
+}
+
+func (rs *results) failFrom(from int, err error) {
+	for i := from; i < len(rs.list); i++ {
+		rs.list[i].err = err
+	}
+}
+
+// reset clears the errors and frees large buffers.
+func (rs *results) reset() {
+	if cap(rs.list) > maxRetainedItems {
+		rs.list, rs.done = nil, nil
+		return
+	}
+	for i := range rs.list {
+		r := &rs.list[i]
+		r.err = nil
+		if cap(r.reply) > conn.FlushSize {
+			r.reply = nil
+		}
+	}
+}
+
+// SubmitSystem logs a change to the users or settings and returns its RESP2 reply. It must run on
+// the leader.
+func SubmitSystem(log Log, args [][]byte) ([]byte, error) {
+	ps := []api.Proposal{{Proto: 2}}
+	ps[0].System, ps[0].Commands = true, []api.Command{{Args: args}}
+	rs := results{ready: make(chan struct{}, 1)}
+	rs.expect(ps, 0)
+	log.Submit(ps)
+	<-rs.ready
+	return rs.list[0].reply, rs.list[0].err
+}

@@ -1,0 +1,194 @@
+package pipeline
+
+import (
+	"errors"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// freshnessInterval is how often a node runs a barrier while clients read at the local level, so
+// that it can report the age of its state.
+const freshnessInterval = 100 * time.Millisecond
+
+// singleRead lets a batch with one read run without allocating. Proposals that only read never
+// leave the session, so the memory can be reused.
+type singleRead struct {
+	proposal [1]api.Proposal
+	command  [1]api.Command
+}
+
+// read answers a batch without writes from the local state machine, after one shared barrier.
+func (b *Batch) read() {
+	ps := b.buildProposals(b.single.proposal[:0], b.single.command[:0], 0)
+	if len(ps) == 0 {
+		b.writeReplies(b.replyUnproposed)
+		return
+	}
+	now, err := b.awaitLevel(b.Route.ReadsLocally())
+	if err != nil {
+		b.refuseAll(err)
+		return
+	}
+	if b.usersChanged() {
+		b.barrier = sharedBarrier{done: true, now: now}
+		b.writeReplies(b.readOne)
+		return
+	}
+	b.writeReplies(func(it *item) {
+		switch {
+		case it.proposal < 0:
+			it.txn.writeReply(b.Out.Replies, nil)
+		case it.txn != nil:
+			b.readTransaction(it, &ps[it.proposal].Proposal, now)
+		case it.last:
+			if err := b.readProposal(it, &ps[it.proposal].Proposal, now); err != nil {
+				forProposal(b.items, it.proposal, func(it *item) { b.refuse(it, err) })
+			}
+		}
+	})
+}
+
+// readProposal runs the read-only proposal whose last item is it, directly into the output.
+func (b *Batch) readProposal(it *item, p *api.Content, now int64) error {
+	w := b.Out.Replies
+	mark := w.Mark()
+	err := b.readAtLevel(p, now, w)
+	if err == nil {
+		b.recordErrors(b.items, it, w.Bytes()[mark:])
+	}
+	return err
+}
+
+// readTransaction answers an EXEC without writes.
+func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
+	if !it.txn.HasLocal() {
+		if err := b.readProposal(it, p, now); err != nil {
+			b.refuse(it, err)
+		}
+		return
+	}
+	w := resp.NewWriter(it.proto, nil)
+	if err := b.readAtLevel(p, now, w); err != nil {
+		b.refuse(it, err)
+		return
+	}
+	b.recordErrors(b.items, it, w.Bytes())
+	it.txn.writeReply(b.Out.Replies, w.Bytes())
+}
+
+// SyncKeys prepares the local state for WATCH to read the versions of keys. It is linearizable at
+// every read level, works wherever a GET would, and removes keys that have expired.
+func (b *Batch) SyncKeys(keys [][]byte) error {
+	local := b.Route.ReadsLocally()
+	if b.Refusal == nil || local && isNotLeader(b.Refusal) {
+		now, err := b.readBarrier(local)
+		if err == nil {
+			watches := make([]api.Watch, len(keys))
+			for i, key := range keys {
+				watches[i] = api.Watch{DB: b.db(), Key: key}
+			}
+			err = b.readAt(&api.Content{Atomic: true, Watches: watches}, now, nil)
+		}
+		if err == nil {
+			return nil
+		}
+		b.Refusal = err
+	}
+	return b.Route.WireError(b.Refusal, keys[0])
+}
+
+// LastReading reports how the session's last read was served.
+func (e *env) LastReading() api.Reading { return e.reading }
+
+// awaitLevel waits until the local state is recent enough for the session's read level, and returns
+// the time to read at.
+func (e *env) awaitLevel(allowFollower bool) (now int64, err error) {
+	if level := e.Route.Level(); level.Kind != api.Linearizable {
+		renew := freshnessInterval
+		if level.Kind == api.Bounded {
+			renew = level.Bound / 2 // so steady readers never wait
+		}
+		f, err := e.cfg.Barriers.Freshness(renew)
+		switch {
+		case err != nil:
+			return 0, err
+		case level.Kind == api.Unbounded:
+			e.reading = api.Reading{Kind: api.Unbounded, Age: f.Age}
+			if due, ok := e.cfg.Machine.NextDue(); ok { // only the leader may expire keys
+				return min(f.Now, due-1), nil
+			}
+			return f.Now, nil
+		case f.Age >= 0 && f.Age <= level.Bound:
+			e.reading = api.Reading{Kind: api.Bounded, Age: f.Age}
+			return f.Then, nil
+		}
+	}
+	e.reading = api.Reading{}
+	return e.readBarrier(allowFollower)
+}
+
+// readBarrier waits until this node has applied everything acknowledged before the call.
+func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
+	if allowFollower {
+		return e.cfg.Barriers.FollowerBarrier(e.Session.Context())
+	}
+	return e.cfg.Barriers.ReadBarrier(e.Session.Context())
+}
+
+// readAtLevel reads at the time returned by awaitLevel. If a key's expiry is not logged yet, an
+// unbounded read falls back on the logged clock instead of waiting.
+func (e *env) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
+	if e.Route.Level().Kind != api.Unbounded {
+		return e.readAt(p, now, w)
+	}
+	if e.cfg.Machine.Read(p, now, w) == nil {
+		return nil
+	}
+	return e.cfg.Machine.Read(p, 0, w)
+}
+
+// readAt reads at the time returned by a barrier. If a key has expired by then but its expiry is
+// not logged yet, readAt first waits for the logged clock to advance.
+func (e *env) readAt(p *api.Content, now int64, w *resp.Writer) error {
+	if hasScript(p) {
+		ctx := e.Session.Context()
+		select {
+		case e.cfg.ScriptReads <- struct{}{}:
+			defer func() { <-e.cfg.ScriptReads }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	for range 3 { // one tick suffices unless a snapshot is installed in between
+		err := e.cfg.Machine.Read(p, now, w)
+		if !errors.Is(err, fsm.ErrTickNeeded) {
+			return err
+		}
+		if err := e.cfg.Barriers.Tick(e.Session.Context(), now); err != nil {
+			return err
+		}
+	}
+	return api.ErrOverloaded
+}
+
+// hasScript reports whether a read-only proposal runs a script.
+func hasScript(p *api.Content) bool {
+	for i := range p.Commands {
+		if p.Commands[i].Caller != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// forProposal calls f for each item carried by the proposal with the given index.
+func forProposal(items []item, proposal int, f func(*item)) {
+	for i := range items {
+		if it := &items[i]; it.proposal == proposal {
+			f(it)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package pipeline
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
+)
+
+// replyWithResults writes the replies of a batch that went through the log.
+func (b *Batch) replyWithResults() {
+	if b.writes {
+		b.lastWrite = b.cfg.Machine.Applied().Index
+	}
+	if _, err := b.results.firstError(); err != nil {
+		if errors.Is(err, api.ErrUnknownOutcome) && b.In != nil {
+			b.In.Abandon()
+		}
+		b.Refusal = err
+	}
+	b.writeReplies(func(it *item) {
+		if it.proposal < 0 {
+			b.replyUnproposed(it)
+			return
+		}
+		switch r := &b.results.list[it.proposal]; {
+		case r.err != nil:
+			b.refuse(it, r.err)
+		case it.txn != nil:
+			b.recordErrors(b.items, it, r.reply)
+			it.txn.writeReply(b.Out.Replies, r.reply)
+		case it.last: // r.reply covers every command of the proposal
+			b.recordErrors(b.items, it, r.reply)
+			b.Out.Replies.Raw(r.reply)
+		}
+	})
+	b.results.reset()
+}
+
+// writeReplies answers all items in order. It copies buffered replies and calls reply for the rest.
+func (b *Batch) writeReplies(reply func(it *item)) {
+	w := b.Out.Replies
+	b.Tracker.settleReads()
+	for i := range b.items {
+		it := &b.items[i]
+		b.next, b.mark = i, w.Mark()
+		if it.isReply() {
+			w.Raw(b.buffered.Bytes()[it.from:it.to])
+			continue
+		}
+		proto := w.Proto()
+		w.SetProto(it.proto)
+		reply(it)
+		if it.txn == nil || !it.txn.HasLocal() { // a HELLO inside a transaction outlasts it
+			w.SetProto(proto)
+		}
+		if it.silent {
+			w.Truncate(b.mark)
+		}
+		if w.Mark() >= conn.FlushSize && b.In != nil {
+			if b.Out.WriteReplies() != nil && !b.writes {
+				return // the client is gone and nothing was proposed
+			}
+			b.mark = 0
+		}
+	}
+}
+
+// replyUnproposed answers a denied command, or a transaction without data commands.
+func (b *Batch) replyUnproposed(it *item) {
+	if it.denied != nil {
+		b.reject(it, it.denied)
+	} else {
+		it.txn.writeReply(b.Out.Replies, nil)
+	}
+}
+
+// refuseAll refuses the batch and the rest of the pipeline.
+func (b *Batch) refuseAll(err error) {
+	b.Refusal = err
+	b.writeReplies(func(it *item) { b.refuse(it, err) })
+}
+
+// refuse answers an item that the cluster did not apply, or whose outcome is unknown. If the only
+// obstacle is that this node is a follower, the item may still be served.
+func (b *Batch) refuse(it *item, err error) {
+	if notLeader, ok := errors.AsType[*api.NotLeaderError](err); ok && !b.Identity.Trusted() {
+		b.serveOnFollower(it, notLeader)
+	} else {
+		b.fail(it, err)
+	}
+}
+
+// fail is like reject, but if the node is unavailable or the outcome is unknown, it also fails the
+// data commands in the rest of the pipeline.
+func (b *Batch) fail(it *item, err error) {
+	b.Failure = err
+	if _, isReply := errors.AsType[resp.Error](err); b.Refusal == nil && !isReply && !errors.Is(err, api.ErrTooLarge) {
+		b.Refusal = err
+	}
+	b.reject(it, err)
+}
+
+// reject answers an item with an error. Later commands are not affected.
+func (e *env) reject(it *item, err error) {
+	it.refused = true
+	e.cfg.Recorder.Rejected(it.decl)
+	key, _ := it.firstKey()
+	e.WriteError(e.Out.Replies, e.Route.WireError(err, key))
+}
+
+// WriteError writes an error reply to w and counts it.
+func (e *env) WriteError(w *resp.Writer, err resp.Error) {
+	e.cfg.Recorder.Stats.Error(string(err))
+	w.Error(err)
+}
+
+// errorText returns an error's message without the ERR code, as Redis quotes it.
+func errorText(err error) string { return strings.TrimPrefix(err.Error(), "ERR ") }

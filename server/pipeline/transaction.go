@@ -1,0 +1,219 @@
+package pipeline
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/admission"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// A Transaction is the commands queued since MULTI. Its data commands form one proposal. Its
+// session commands run afterwards on this node, and their replies are spliced into EXEC's reply.
+type Transaction struct {
+	Queue     []Queued
+	Dirty     bool     // a command was rejected while queueing, so EXEC will abort
+	Size      int      // bytes of queued arguments
+	NextDB    int      // database of the next command, after any queued SELECT
+	NextProto int      // RESP version chosen by a queued HELLO, or 0
+	Writes    bool     // some data command writes
+	Keyed     bool     // some data command, or WATCH, names a key
+	ExecArgs  [][]byte // the EXEC command, for MONITOR
+
+	db        int // database at MULTI
+	dataCount int
+	denyOOM   bool // some data command may grow the keyspace
+	scripts   bool // some data command runs a script
+	firstKey  []byte
+	watches   []api.Watch
+}
+
+// A Queued is one command of a transaction. It owns its arguments.
+type Queued struct {
+	Args  [][]byte
+	Decl  *spec.Command
+	DB    int          // set by Append
+	Local LocalCommand // nil for a data command
+	// Inline, if set, runs a session command at its position among the transaction's writes and
+	// returns its reply. The state machine calls it, so it must not block.
+	Inline func(args [][]byte) (reply []byte)
+
+	proto       int    // 0 means the session's version at EXEC
+	inlineReply []byte // the result of Inline
+	credentials []byte // set if the transaction was forwarded
+}
+
+// A LocalCommand is a queued command that the session runs, rather than the state machine.
+type LocalCommand interface {
+	// Run runs the command and writes its reply or error to w.
+	Run(q *Queued, w *resp.Writer)
+	// NextAccount predicts the session's user after a runs the command.
+	NextAccount(q *Queued, a *users.Account) *users.Account
+}
+
+// NewTransaction returns an empty transaction that starts in database db.
+func NewTransaction(db int) *Transaction { return &Transaction{db: db, NextDB: db} }
+
+// DB returns the database that was selected at MULTI.
+func (t *Transaction) DB() int { return t.db }
+
+// Append queues a command.
+func (t *Transaction) Append(q Queued) {
+	t.Size += admission.Size(q.Args)
+	q.DB, q.proto = t.NextDB, t.NextProto
+	t.Queue = append(t.Queue, q)
+	t.summarize(&q)
+}
+
+// Resummarize recomputes the summary fields after the caller has changed Queue.
+func (t *Transaction) Resummarize() {
+	t.dataCount, t.Writes, t.denyOOM, t.Keyed, t.firstKey = 0, false, false, false, nil
+	for i := range t.Queue {
+		t.summarize(&t.Queue[i])
+	}
+}
+
+func (t *Transaction) summarize(q *Queued) {
+	if q.Local != nil {
+		return
+	}
+	t.dataCount++
+	t.Writes = t.Writes || q.Decl.Kind == spec.Write
+	t.denyOOM = t.denyOOM || q.Decl.Flags&spec.DenyOOM != 0
+	t.scripts = t.scripts || catalog.RunsScript(q.Decl)
+	if key, ok := spec.FirstKey(q.Decl, q.Args); ok && !t.Keyed {
+		t.Keyed, t.firstKey = true, key
+	}
+}
+
+// SetWatches makes the transaction conditional on the watched keys. Call it last.
+func (t *Transaction) SetWatches(watches []api.Watch) {
+	t.watches = watches
+	if len(watches) > 0 && !t.Keyed {
+		t.Keyed, t.firstKey = true, watches[0].Key
+	}
+}
+
+// HasLocal reports whether the transaction contains session commands.
+func (t *Transaction) HasLocal() bool { return t.dataCount < len(t.Queue) }
+
+// empty reports whether the transaction does not touch the keyspace.
+func (t *Transaction) empty() bool { return t.dataCount == 0 && len(t.watches) == 0 }
+
+// dataCommands iterates over the data commands and their indexes in the proposal.
+func (t *Transaction) dataCommands(yield func(int, *Queued) bool) {
+	k := 0
+	for i := range t.Queue {
+		if q := &t.Queue[i]; q.Local == nil {
+			if !yield(k, q) {
+				return
+			}
+			k++
+		}
+	}
+}
+
+// withAccounts iterates over the data commands and the user that runs each. The user starts as a
+// and changes with every queued AUTH.
+func (t *Transaction) withAccounts(a *users.Account) func(yield func(*Queued, *users.Account) bool) {
+	return func(yield func(*Queued, *users.Account) bool) {
+		for i := range t.Queue {
+			if q := &t.Queue[i]; q.Local != nil {
+				a = q.Local.NextAccount(q, a)
+			} else if !yield(q, a) {
+				return
+			}
+		}
+	}
+}
+
+// growth predicts the bytes that the transaction adds to the keyspace.
+func (t *Transaction) growth(m *fsm.Machine) (n int64) {
+	for _, q := range t.dataCommands {
+		if q.Decl.Flags&spec.DenyOOM != 0 {
+			n += int64(m.Growth(q.DB, q.Args))
+		}
+	}
+	return n
+}
+
+// transactionProposal returns the proposal for an EXEC.
+func (e *env) transactionProposal(it *item) api.Proposal {
+	t := it.txn
+	p := api.Proposal{Proto: it.proto}
+	p.DB, p.Atomic, p.Watches = t.db, true, t.watches
+	p.Commands = make([]api.Command, 0, t.dataCount)
+	needsCallers := t.scripts
+	for _, q := range t.dataCommands {
+		cmd := api.Command{Args: q.Args, Read: q.Decl.Kind != spec.Write, Proto: uint8(q.proto)}
+		if q.DB != t.db {
+			cmd.In(q.DB)
+		}
+		p.Commands = append(p.Commands, cmd)
+		needsCallers = needsCallers || needsUserName(q.Decl)
+	}
+	if needsCallers {
+		k := 0
+		for q, account := range t.withAccounts(e.Identity.Account()) {
+			p.Commands[k].Caller = e.newCaller(q.Decl, q.Args, account, q.credentials)
+			k++
+		}
+	}
+	return p
+}
+
+// inlineRunner returns the callback that runs the Inline commands, or nil if there are none. The
+// state machine calls it with the index of each data command before applying it, and once more
+// after the last.
+func (t *Transaction) inlineRunner() func(next int) {
+	type inline struct {
+		before int
+		*Queued
+	}
+	var list []inline
+	k := 0
+	for i := range t.Queue {
+		if q := &t.Queue[i]; q.Local == nil {
+			k++
+		} else if q.Inline != nil {
+			list = append(list, inline{k, q})
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return func(next int) {
+		for ; len(list) > 0 && list[0].before == next; list = list[1:] {
+			list[0].inlineReply = list[0].Inline(list[0].Args)
+		}
+	}
+}
+
+// writeReply runs the session commands and writes EXEC's reply. dataReply is the array of the data
+// commands' replies, a null if a watched key changed, or nil if nothing was proposed.
+func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
+	var elements []byte
+	if dataReply != nil {
+		n, rest, ok := resp.ArrayHeader(dataReply)
+		if !t.HasLocal() || !ok || n != t.dataCount { // nothing to splice in, or nothing was applied
+			w.Raw(dataReply)
+			return
+		}
+		elements = rest
+	}
+	w.Array(len(t.Queue))
+	for i := range t.Queue {
+		switch q := &t.Queue[i]; {
+		case q.Local == nil:
+			n := resp.Len(elements)
+			w.Raw(elements[:n])
+			elements = elements[n:]
+		case q.inlineReply != nil:
+			w.Raw(q.inlineReply)
+		default:
+			q.Local.Run(q, w)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package session
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/pubsub"
+)
+
+// Buffers is the memory that a client uses on the server, in bytes.
+type Buffers struct {
+	Query     int // used part of the input buffer
+	QueryFree int // free part of the input buffer
+	Multi     int // commands queued in a transaction
+	Replies   int // replies not yet accepted by the client
+	Messages  int // push messages not yet accepted by the client
+}
+
+// Total returns the sum of all buffers.
+func (b Buffers) Total() int { return b.Query + b.QueryFree + b.Multi + b.Replies + b.Messages }
+
+// Buffers returns the sizes of the client's buffers. It is safe for concurrent use.
+func (s *Session) Buffers() (b Buffers) {
+	if s.in != nil {
+		b.Query, b.QueryFree = s.in.BufferSize()
+	}
+	b.Multi = int(s.QueuedBytes.Load())
+	b.Replies, b.Messages = s.out.Pending()
+	return b
+}
+
+// Describe returns the session's CLIENT LIST line. It is safe for concurrent use. obl counts replies
+// and omem counts push messages. rbs and rbp are omitted because there is no fixed reply buffer.
+func (s *Session) Describe() string {
+	now := s.Now()
+	cmd := "NULL"
+	if decl := s.LastCommand.Load(); decl != nil {
+		cmd = decl.FullName()
+	}
+	t, tracked := s.Tracking.Info(s.ID())
+	redirect := int64(-1)
+	if tracked {
+		redirect = t.Redirect
+	}
+	var flags []byte
+	for _, f := range []struct {
+		on     bool
+		letter byte
+	}{
+		{s.Monitoring.Load(), 'O'}, {s.IsReplica(), 'S'}, {s.Subscribed(), 'P'}, {s.Queued.Load() >= 0, 'x'}, {s.Blocked(), 'b'},
+		{tracked, 't'}, {t.Broken, 'R'}, {t.Broadcast, 'B'}, {s.Readonly(), 'r'}, {s.NoEvict.Load(), 'e'}, {s.NoTouch.Load(), 'T'},
+	} {
+		if f.on {
+			flags = append(flags, f.letter)
+		}
+	}
+	b := s.Buffers()
+	libName, libVer := s.Library()
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
+		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
+		" events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
+		max(0, now.UnixMilli()-s.LastActive.Load())/1000, cmp.Or(string(flags), "N"), s.db(),
+		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
+		b.Query, b.QueryFree, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
+		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
+}

@@ -1,0 +1,227 @@
+package session
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/tidwall/redcon"
+)
+
+// shortWait is the wait below which a blocked client keeps its goroutine. Growing a new stack after
+// every wait would cost a busy leader a tenth of its CPU time.
+const shortWait = 50 * time.Millisecond
+
+const (
+	// errNoMemory refuses a large command while the budget for large commands is exhausted.
+	errNoMemory resp.Error = "TRYAGAIN Too many large commands at once"
+	errPanic    resp.Error = "ERR internal error, see the server's log"
+)
+
+// Serve starts a session on the main port for a connection that did not come from a redcon.Server.
+// The session is registered when Serve returns, and onEnd is called after it has ended.
+func (sh *Shared) Serve(nc net.Conn, onEnd func()) {
+	go sh.register(Port{Face: sh.Face}, nc, onEnd).serve((*Session).start)
+}
+
+func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
+	s := newSession(sh, p, nc)
+	s.onEnd = onEnd
+	s.DetectReferral(s.Host())
+	sh.Clients.Add(s)
+	return s
+}
+
+// start runs before the first command.
+func (s *Session) start() bool {
+	s.AwaitUsers()
+	s.ResetUser()
+	return true
+}
+
+// serve calls first and then runs pipelines until the connection closes or a pipeline ends in a
+// parked command. first returns false to close the connection.
+func (s *Session) serve(first func(*Session) bool) {
+	parked := false
+	defer func() {
+		if parked {
+			go s.idle()
+		} else {
+			s.end()
+		}
+	}()
+	defer s.recoverPanic()
+	ok := first(s)
+	for ok && !s.batch.Parked() && s.readPipeline() {
+		s.runPipeline(nil)
+		ok = s.batch.Parked() || s.endPipeline()
+	}
+	parked = ok && s.batch.Parked()
+}
+
+// readPipeline waits for the next pipeline. It returns false if the connection must close.
+func (s *Session) readPipeline() bool {
+	var err error
+	if s.frames, err = s.in.Next(s.NeedsPassword()); err == nil {
+		return true
+	}
+	switch _, malformed := errors.AsType[request.ProtocolError](err); {
+	case malformed:
+		s.protocolError(err)
+		_ = s.out.Flush()
+	case errors.Is(err, request.ErrQuery):
+		// Unlike Redis, do not log the start of the command, which may contain a password.
+		s.Stats.QueryCuts.Add(1)
+		s.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		s.Log.Debug("Closing idle client", "client", s.Addr())
+	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, conn.ErrStopping):
+	default:
+		s.Log.Debug("client disconnected", "client", s.Addr(), "error", err)
+	}
+	return false
+}
+
+// runPipeline dispatches s.frames in order. parsed holds the same commands if redcon has already
+// parsed them. If the last command blocks, runPipeline may return with the batch parked.
+func (s *Session) runPipeline(parsed []redcon.Command) {
+	if s.Subscribed() {
+		s.bufferNotifications()
+		s.out.BeginPipeline()
+	}
+	s.LastActive.Store(s.Now().UnixMilli())
+	s.in.Touch()
+	size := 0
+	for i := range s.frames {
+		size += len(s.frames[i].Raw)
+	}
+	s.Stats.BytesIn.Add(int64(size)) // once per pipeline, because all connections share the counters
+	s.Stats.Commands.Add(int64(len(s.frames)))
+	for i := range s.frames {
+		s.index = i
+		var args [][]byte
+		var err error
+		switch f := &s.frames[i]; {
+		case f.TooLarge:
+			s.markDirty()
+			s.replyError(route.TooLarge(s.Settings.MaxCommand.Load()))
+			continue
+		case f.NoMemory:
+			s.batch.Refusal = api.ErrOverloaded
+			s.markDirty()
+			s.replyError(errNoMemory)
+			continue
+		case parsed != nil:
+			args = conn.ClipArgs(parsed[i].Args)
+		default:
+			if args, err = s.in.Parse(*f); err != nil {
+				s.protocolError(err)
+				return
+			}
+		}
+		if s.Port().Face == Sentinel && !isSentinelCommand(args[0]) {
+			s.args = args
+			s.reject(nil, resp.UnknownCommand(args))
+		} else {
+			s.dispatch(args)
+		}
+		if s.batch.Parked() {
+			s.batch.BeginWait()
+			if i == len(s.frames)-1 && !s.shortWaits {
+				return
+			}
+			s.shortWaits = s.batch.FinishWait() < shortWait
+		}
+		if s.closing || s.out.FlushIfLarge() != nil {
+			return
+		}
+	}
+}
+
+// endPipeline runs the remaining batch and writes the replies. It returns false if the connection
+// must close.
+func (s *Session) endPipeline() bool {
+	s.batch.Flush()
+	s.frames, s.args = nil, nil // their memory is about to be reused
+	s.published.reset()
+	s.in.EndPipeline()
+	// Decide before writing the replies, which would prompt the client to send another pipeline.
+	s.closing = s.closing || s.in.ShouldStop()
+	if !s.stillLoadingPipeline() {
+		s.batch.Refusal = nil
+	}
+	if s.out.Flush() != nil {
+		return false
+	}
+	if s.Subscribed() {
+		s.out.EndPipeline()
+	}
+	// Yield so that the client's next command has usually arrived by the time of the next read.
+	runtime.Gosched()
+	return !s.closing && !s.Misrouted()
+}
+
+// idle waits on behalf of a blocked client. It runs on a new goroutine because the stack that ran
+// the command has grown fourfold and would be half of a blocked client's memory.
+func (s *Session) idle() {
+	s.waiter.Current().Idle()
+	s.serve((*Session).resume)
+}
+
+// resume completes a pipeline that ended in a parked command.
+func (s *Session) resume() bool {
+	s.shortWaits = s.batch.FinishWait() < shortWait
+	return s.endPipeline()
+}
+
+func (s *Session) protocolError(err error) {
+	s.batch.Flush()
+	s.batch.WriteError(s.out.Replies, resp.Error("ERR "+err.Error()))
+	s.closing = true
+}
+
+// recoverPanic confines a panic to this session, which the caller must then end. Call it with defer.
+func (s *Session) recoverPanic() {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	var name string
+	if len(s.args) > 0 {
+		name = string(s.args[0][:min(len(s.args[0]), 64)])
+	}
+	s.Log.Error("panic while serving a command; closing the connection",
+		"client", s.Addr(), "command", name, "panic", cause, "stack", string(debug.Stack()))
+	s.batch.Abort()
+	s.out.Replies.Error(errPanic)
+	_ = s.out.Flush()
+}
+
+// end closes the connection and releases the session's resources.
+func (s *Session) end() {
+	// Unregister before the client can observe the disconnect and query CLIENT LIST or PUBSUB.
+	s.stopMonitoring()
+	s.PubSub.Leave(&s.subscriber)
+	s.Tracker.Close()
+	s.Clients.Remove(s)
+	if s.ctx.Err() == nil && s.out.Err() == nil {
+		s.in.Linger()
+	}
+	s.nc.Close()
+	s.cancel()
+	s.out.Close()
+	s.in.Close()
+	s.multi.reservation.Resize(0)
+	s.Clients.SocketClosed()
+	s.onEnd()
+}
