@@ -1,10 +1,11 @@
 //go:build linux
 
-// Package bench compares the speed of RaftKV with that of systems that people might use
-// instead. They run as real processes and are reached over the loopback interface. The systems
-// take turns in rounds, so that each ratio compares measurements made right after each other.
-// This package defines the loads and the goals; package peers runs the servers, package load
-// makes the load, and package report shows the results.
+// Package bench compares the performance of RaftKV with Redis, Valkey and etcd. The systems run as
+// real processes on loopback and are measured in interleaved rounds, so each ratio compares
+// back-to-back measurements.
+//
+// This package defines the loads and the goals. Package peers runs the servers, load generates the
+// load, and report formats the results.
 package bench
 
 import (
@@ -21,65 +22,65 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Options say what to run.
+// Options configures a run.
 type Options struct {
-	Out    io.Writer // progress, a line each
+	Out    io.Writer // receives progress lines
 	RaftKV string    // the binary under test
-	Slow   string    // the same, built with the tag slowdisk; only needed for Delays above 0
-	Self   string    // a program that serves package echo where peers.EchoEnv is set
+	Slow   string    // RaftKV built with the slowdisk tag; required for nonzero Delays
+	Self   string    // a binary that runs package echo when peers.EchoEnv is set
 	Work   string    // an empty directory for data, on a real disk
 	Only   []string  // names of parts; all if empty
 	// Without names systems to leave out.
 	Without []string
-	// Delays are the times that the part "disks" adds to each wait for the disk, one after the
-	// other. Without any, it measures the disk as it is.
+	// Delays are the extra fsync latencies that the "disks" part measures, in order. If empty, it
+	// measures the disk without added latency.
 	Delays []time.Duration
-	Rounds int // 0 for each part's usual number
+	Rounds int // 0 selects each part's default
 	Scale  Scale
 }
 
-// stand says which servers a part needs.
-type stand int
+// fixture identifies the servers that a part needs.
+type fixture int
 
 const (
-	alone stand = iota // starts its own
-	field              // one of each system, with Scale.Keys keys
-	laden              // RaftKV and Redis, with Scale.Million keys
+	ownServers   fixture = iota // the part starts its own servers
+	allSystems                  // one of each system, with Scale.Keys keys
+	largeDataset                // RaftKV and Redis, with Scale.Million keys
 )
 
 // part is a group of measurements that can run alone.
 type part struct {
 	name, what string
-	stand      stand
+	stand      fixture
 	run        func(*runner, context.Context) error
 }
 
-// parts are all parts, in the order in which they run. The cold start comes before the
-// snapshots, because they change what is on the disks.
+// parts lists the parts in execution order. Cold start precedes snapshot, which changes the data on
+// disk.
 var parts = []part{
-	{"set", "SET of 64 B", field, throughput("set")},
-	{"get", "GET of 64 B", field, throughput("get")},
-	{"mix", "90 % GET, 10 % SET", field, throughput("mix")},
-	{"types", "the main commands of each type", field, (*runner).types},
-	{"scripts", "scripts beside single commands", field, (*runner).scripts},
-	{"waiting", "clients that wait for elements, messages and changes", field, (*runner).waiting},
-	{"large", "SET of 4 KB and 1 MB", field, throughput("large")},
-	{"costs", "CPU, bytes written and disk waits per write", field, (*runner).costs},
-	{"disks", "the main loads beside all peers, and what a request costs, for each delay of the disk", alone, (*runner).disks},
-	{"idle", "what servers use at rest", alone, (*runner).rest},
-	{"memory", "resident memory per key", laden, (*runner).memory},
-	{"cold", "time to the first write after a restart of all", laden, (*runner).cold},
-	{"snapshot", "latency of writes while a snapshot is written", laden, (*runner).snapshot},
-	{"overwrites", "resident memory under steady overwrites, and after a restart", alone, (*runner).overwrites},
-	{"blocked", "clients that wait while nothing happens", alone, (*runner).blocked},
-	{"kill", "kill -9 of the leader", alone, (*runner).kill},
-	{"term", "SIGTERM of the leader", alone, (*runner).term},
-	{"growth", "ten times the keys, connections and members, and five nodes", alone, (*runner).growth},
-	{"followers", "SET and GET at a follower, and reads on all nodes", alone, (*runner).followers},
-	{"tls", "throughput with TLS and ACLs beside without", alone, (*runner).tls},
+	{"set", "SET of 64 B", allSystems, throughput("set")},
+	{"get", "GET of 64 B", allSystems, throughput("get")},
+	{"mix", "90 % GET, 10 % SET", allSystems, throughput("mix")},
+	{"types", "the main commands of each type", allSystems, (*runner).types},
+	{"scripts", "scripts compared with single commands", allSystems, (*runner).scripts},
+	{"waiting", "blocked clients, subscribers and client-side caching", allSystems, (*runner).waiting},
+	{"large", "SET of 4 KB and 1 MB", allSystems, throughput("large")},
+	{"costs", "CPU, bytes written and disk waits per write", allSystems, (*runner).costs},
+	{"disks", "the main loads on all systems, with per-request costs, for each fsync delay", ownServers, (*runner).disks},
+	{"idle", "resource usage while idle", ownServers, (*runner).idleUsage},
+	{"memory", "resident memory per key", largeDataset, (*runner).memory},
+	{"cold", "time to the first write after a full restart", largeDataset, (*runner).cold},
+	{"snapshot", "latency of writes while a snapshot is written", largeDataset, (*runner).snapshot},
+	{"overwrites", "resident memory under steady overwrites, and after a restart", ownServers, (*runner).overwrites},
+	{"blocked", "idle blocked clients", ownServers, (*runner).blocked},
+	{"kill", "kill -9 of the leader", ownServers, (*runner).kill},
+	{"term", "SIGTERM of the leader", ownServers, (*runner).term},
+	{"growth", "ten times the keys, connections and members, and five nodes", ownServers, (*runner).growth},
+	{"followers", "SET and GET at a follower, and reads on all nodes", ownServers, (*runner).followers},
+	{"tls", "throughput with and without TLS and ACLs", ownServers, (*runner).tls},
 }
 
-// PartNames are the parts' names and what they measure.
+// PartNames returns the name and description of each part.
 func PartNames() (names [][2]string) {
 	for _, p := range parts {
 		names = append(names, [2]string{p.name, p.what})
@@ -87,31 +88,31 @@ func PartNames() (names [][2]string) {
 	return names
 }
 
-// runner is one run.
+// runner holds the state of a run.
 type runner struct {
 	Options
 	res     *Results
 	started time.Time
 	ticks   ticks // at the start
 	turns   int   // rounds of the part "disks"
-	dirs    int   // how many directories dir has made
+	dirs    int   // number of directories created by dir
 
-	field  []peers.Server // nil while it is not up
-	laden  *ladenServers
-	rates  map[string]float64  // last throughput, by shape and system
-	filled map[string]*filling // what the types last stored, by system
-	noPerf bool                // system calls cannot be counted here
-	certs  *peers.Certs        // nil before the part that needs them
+	allServers []peers.Server // nil unless running
+	loaded     *loadedServers
+	rates      map[string]float64  // last throughput, by shape and system
+	filled     map[string]*dataset // data last stored for the typed loads, by system
+	noPerf     bool                // system calls cannot be counted here
+	certs      *peers.Certs        // created on first use
 }
 
-// The rounds of a run that asks for no number.
+// Default numbers of rounds.
 const (
-	usualRounds = 3
-	usualTurns  = 7 // of the part "disks"
+	defaultRounds     = 3
+	defaultDiskRounds = 7 // for the "disks" part
 )
 
-// Run measures. If a part fails, the results say so and the other parts go on. Run returns an
-// error only if the run is impossible.
+// Run runs the selected parts. A failed part is recorded in the results and does not stop the
+// others. Run returns an error only if the run is impossible.
 func Run(ctx context.Context, opts Options) (*Results, error) {
 	chosen, err := choose(opts.Only)
 	if err = errors.Join(err, opts.check()); err != nil {
@@ -119,41 +120,41 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	}
 	r := &runner{Options: opts, res: &Results{}, started: time.Now(), rates: map[string]float64{}}
 	if r.turns = r.Rounds; r.Rounds == 0 {
-		r.Rounds, r.turns = usualRounds, usualTurns
+		r.Rounds, r.turns = defaultRounds, defaultDiskRounds
 	}
-	if err := r.look(); err != nil {
+	if err := r.recordConditions(); err != nil {
 		return nil, err
 	}
-	defer r.closeStands()
+	defer r.closeFixtures()
 	for _, p := range chosen {
 		r.res.Conditions.Parts = append(r.res.Conditions.Parts, p.name)
-		r.say("%s: %s", p.name, p.what)
-		if err := r.one(ctx, p); err != nil {
+		r.logf("%s: %s", p.name, p.what)
+		if err := r.runPart(ctx, p); err != nil {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
 			r.res.Failed = append(r.res.Failed, p.name+": "+err.Error())
-			r.say("%s FAILED: %v", p.name, err)
-			r.closeStands()
+			r.logf("%s FAILED: %v", p.name, err)
+			r.closeFixtures()
 		}
 	}
-	r.closeStands()
-	return r.res, r.lookAgain()
+	r.closeFixtures()
+	return r.res, r.finishConditions()
 }
 
-// one runs a part on the servers that it needs, after ending those that it does not need.
-func (r *runner) one(ctx context.Context, p part) (err error) {
-	if p.stand != field {
-		r.closeField()
+// runPart stops the servers that p does not need, starts its fixture and runs p.
+func (r *runner) runPart(ctx context.Context, p part) (err error) {
+	if p.stand != allSystems {
+		r.closeAllSystems()
 	}
-	if p.stand != laden {
-		r.closeLaden()
+	if p.stand != largeDataset {
+		r.closeLoaded()
 	}
 	switch {
-	case p.stand == field && r.field == nil:
-		err = r.startField(ctx)
-	case p.stand == laden && r.laden == nil:
-		err = r.startLaden(ctx)
+	case p.stand == allSystems && r.allServers == nil:
+		err = r.startAllSystems(ctx)
+	case p.stand == largeDataset && r.loaded == nil:
+		err = r.startLoaded(ctx)
 	}
 	if err != nil {
 		return err
@@ -161,7 +162,7 @@ func (r *runner) one(ctx context.Context, p part) (err error) {
 	return p.run(r, ctx)
 }
 
-// check refuses unknown systems, a run without RaftKV, and delays that would not be added.
+// check rejects unknown systems, a run without RaftKV, and delays that cannot be injected.
 func (o *Options) check() error {
 	others := append(slices.Clone(systems[1:]), peers.RedisWait, peers.Valkey)
 	for _, name := range o.Without {
@@ -202,18 +203,18 @@ func choose(only []string) (chosen []part, err error) {
 	return chosen, nil
 }
 
-// say writes a line of progress.
-func (r *runner) say(format string, args ...any) {
+// logf writes a line of progress.
+func (r *runner) logf(format string, args ...any) {
 	took := time.Since(r.started).Round(time.Second)
 	fmt.Fprintf(r.Out, "%6s  %s\n", took, fmt.Sprintf(format, args...))
 }
 
-// leaveOut notes what cannot run here.
-func (r *runner) leaveOut(format string, args ...any) {
+// noteSkipped records something that cannot run on this machine.
+func (r *runner) noteSkipped(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	if !slices.Contains(r.res.LeftOut, line) {
 		r.res.LeftOut = append(r.res.LeftOut, line)
-		r.say("LEFT OUT: %s", line)
+		r.logf("LEFT OUT: %s", line)
 	}
 }
 
@@ -224,22 +225,22 @@ func (r *runner) dir() (string, error) {
 	return dir, os.Mkdir(dir, 0o700)
 }
 
-// start starts a system with a directory of its own, which discard removes. If the system's
-// program is not installed, start notes this and returns nil.
+// start starts a system in its own directory, which discard removes. If the system is not
+// installed, start records that and returns nil.
 func (r *runner) start(ctx context.Context, name string, trace bool) (peers.Server, error) {
-	return r.startWith(ctx, name, with{trace: trace})
+	return r.startWith(ctx, name, startOptions{trace: trace})
 }
 
-// with is what a system is started with besides its defaults.
-type with struct {
+// startOptions overrides a system's defaults.
+type startOptions struct {
 	trace, tls     bool
 	delay          time.Duration
 	nodes, clients int
 }
 
-func (r *runner) startWith(ctx context.Context, name string, more with) (peers.Server, error) {
+func (r *runner) startWith(ctx context.Context, name string, more startOptions) (peers.Server, error) {
 	if slices.Contains(r.Without, name) {
-		r.leaveOut("%s: as asked", name)
+		r.noteSkipped("%s: as asked", name)
 		return nil, nil
 	}
 	dir, err := r.dir()
@@ -255,37 +256,37 @@ func (r *runner) startWith(ctx context.Context, name string, more with) (peers.S
 		if opts.Binary = r.RaftKV; more.delay > 0 {
 			opts.Binary = r.Slow
 		}
-		return some(peers.StartRaftKV(ctx, opts))
+		return asServer(peers.StartRaftKV(ctx, opts))
 	case peers.Echo:
 		opts.Binary = r.Self
-		return some(peers.StartEcho(ctx, opts))
+		return asServer(peers.StartEcho(ctx, opts))
 	case peers.Etcd:
 		if opts.Binary, err = peers.Find("etcd"); err != nil {
-			r.leaveOut("etcd: %v", err)
+			r.noteSkipped("etcd: %v", err)
 			return nil, nil
 		}
-		return some(peers.StartEtcd(ctx, opts))
+		return asServer(peers.StartEtcd(ctx, opts))
 	}
 	program := "redis-server"
 	if name == peers.Valkey {
 		program = "valkey-server"
 	}
 	if _, err := peers.Find(program); err != nil {
-		r.leaveOut("%s: %v", name, err)
+		r.noteSkipped("%s: %v", name, err)
 		return nil, nil
 	}
-	return some(peers.StartRedis(ctx, name, opts))
+	return asServer(peers.StartRedis(ctx, name, opts))
 }
 
-// some returns a server as an interface, which is nil if there is an error.
-func some[S peers.Server](s S, err error) (peers.Server, error) {
+// asServer converts s to a peers.Server, which is nil on error.
+func asServer[S peers.Server](s S, err error) (peers.Server, error) {
 	if err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// discard ends systems and removes their data.
+// discard stops servers and removes their data.
 func (r *runner) discard(servers ...peers.Server) error {
 	var errs []error
 	for _, s := range servers {
@@ -295,37 +296,37 @@ func (r *runner) discard(servers ...peers.Server) error {
 	return errors.Join(errs...)
 }
 
-// closeStands ends what still runs.
-func (r *runner) closeStands() {
-	r.closeField()
-	r.closeLaden()
+// closeFixtures stops any fixture that is still running.
+func (r *runner) closeFixtures() {
+	r.closeAllSystems()
+	r.closeLoaded()
 }
 
-// quiet waits until the servers are nearly idle, so that work left from the last load does not
-// disturb the next measurement. After quietLimit it gives up and says so.
-func (r *runner) quiet(ctx context.Context, servers ...peers.Server) error {
+// awaitIdle waits until the servers are nearly idle, so background work from the last load does not
+// disturb the next measurement. It logs and gives up after idleTimeout.
+func (r *runner) awaitIdle(ctx context.Context, servers ...peers.Server) error {
 	const enough = 0.1
 	look := min(r.Scale.Long, 500*time.Millisecond)
 	var pids []int
 	for _, s := range servers {
 		pids = append(pids, s.PIDs()...)
 	}
-	for end := time.Now().Add(quietLimit); ; {
-		busy, err := share(ctx, pids, look)
+	for end := time.Now().Add(idleTimeout); ; {
+		busy, err := cpuShare(ctx, pids, look)
 		if err != nil || busy < enough {
 			return err
 		}
 		if time.Now().After(end) {
-			r.say("the servers are still busy after %s: %.0f %% of a core", quietLimit, 100*busy)
+			r.logf("the servers are still busy after %s: %.0f %% of a core", idleTimeout, 100*busy)
 			return nil
 		}
 	}
 }
 
-const quietLimit = 20 * time.Second
+const idleTimeout = 20 * time.Second
 
-// share is how much of one core processes use over a time.
-func share(ctx context.Context, pids []int, over time.Duration) (float64, error) {
+// cpuShare measures the fraction of one core that the processes use over an interval.
+func cpuShare(ctx context.Context, pids []int, over time.Duration) (float64, error) {
 	before, err := peers.UsageOf(pids)
 	if err = errors.Join(err, pause(ctx, over)); err != nil {
 		return 0, err

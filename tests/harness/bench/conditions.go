@@ -17,8 +17,9 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// look notes the conditions before the run. It returns an error if they make the run impossible.
-func (r *runner) look() (err error) {
+// recordConditions records the conditions before the run. It returns an error if they make the run
+// impossible.
+func (r *runner) recordConditions() (err error) {
 	c := &r.res.Conditions
 	c.Started, c.Rounds, c.Quick = r.started, r.Rounds, r.Scale.Keys != FullScale.Keys
 	c.Go, c.Cores = runtime.Version(), runtime.NumCPU()
@@ -45,15 +46,15 @@ func (r *runner) look() (err error) {
 	c.Kernel = output("uname", "-sr")
 	c.CPU, c.MemoryGB = processor(), memoryGB()
 	c.Versions = versions()
-	r.say("load average %.2f, others use %.0f %% of the cores, fdatasync %.0f µs on %s", c.Load, 100*c.Busy, c.Fdatasync[0], c.Filesystem)
+	r.logf("load average %.2f, others use %.0f %% of the cores, fdatasync %.0f µs on %s", c.Load, 100*c.Busy, c.Fdatasync[0], c.Filesystem)
 	for _, w := range c.Warnings() {
-		r.say("WARNING: %s", w)
+		r.logf("WARNING: %s", w)
 	}
 	return nil
 }
 
-// lookAgain completes the conditions after the run.
-func (r *runner) lookAgain() (err error) {
+// finishConditions completes the conditions after the run.
+func (r *runner) finishConditions() (err error) {
 	c := &r.res.Conditions
 	c.Took = time.Since(r.started).Seconds()
 	now, err := cpuTimes()
@@ -65,8 +66,8 @@ func (r *runner) lookAgain() (err error) {
 	return err
 }
 
-// Filesystem returns the type of the file system that has a directory. It is an error if the
-// file system is in memory, because there is no disk to wait for.
+// Filesystem returns the type of the file system containing dir. It rejects in-memory file systems,
+// where fsync costs nothing.
 func Filesystem(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -78,13 +79,13 @@ func Filesystem(dir string) (string, error) {
 	}
 	kind := filesystemOf(dir, string(mounts))
 	if kind == "tmpfs" || kind == "ramfs" {
-		return "", fmt.Errorf("%s is on %s, which no write waits for: choose a directory on a disk (DATA=DIR)", dir, kind)
+		return "", fmt.Errorf("%s is on %s, an in-memory file system: choose a directory on a disk (DATA=DIR)", dir, kind)
 	}
 	return kind, nil
 }
 
-// filesystemOf finds the mount that has a directory. It is the one with the longest matching
-// mount point, and the last one if there are several.
+// filesystemOf returns the type of the mount containing dir: the longest matching mount point, and
+// the last one on a tie.
 func filesystemOf(dir, mountinfo string) (kind string) {
 	longest := 0
 	for line := range strings.Lines(mountinfo) {
@@ -110,8 +111,7 @@ func unescape(text string) string {
 	return text
 }
 
-// fdatasync is the median time of appending 64 B to a file with fdatasync, in
-// microseconds.
+// fdatasync returns the median latency of a 64 B append followed by fdatasync, in microseconds.
 func fdatasync(dir string) (micros float64, err error) {
 	const appends = 2000
 	f, err := os.CreateTemp(dir, "fdatasync-")
@@ -142,13 +142,13 @@ func loadAverage() (load float64, err error) {
 	return load, err
 }
 
-// busyShare is the share of all cores that is in use over a time.
+// busyShare measures the utilization of all cores over an interval.
 func busyShare(over time.Duration) (float64, error) {
 	before, err := cpuTimes()
 	if err != nil {
 		return 0, err
 	}
-	time.Sleep(over) // the measurement itself, nothing is waited for
+	time.Sleep(over) // the sampling interval
 	after, err := cpuTimes()
 	if err != nil || after.all == before.all {
 		return 0, err
@@ -156,7 +156,7 @@ func busyShare(over time.Duration) (float64, error) {
 	return float64(after.busy-before.busy) / float64(after.all-before.all), nil
 }
 
-// ticks are the times of all cores since the machine started. busy includes stolen.
+// ticks is the CPU time of all cores since boot. busy includes stolen.
 type ticks struct{ busy, stolen, all uint64 }
 
 func cpuTimes() (ticks, error) {
@@ -167,7 +167,7 @@ func cpuTimes() (ticks, error) {
 	return parseCPU(string(text))
 }
 
-// parseCPU adds up the first line of /proc/stat. Guests' time is in the users' too.
+// parseCPU sums the first line of /proc/stat. Guest time is already included in user time.
 func parseCPU(text string) (t ticks, err error) {
 	const idle, iowait, steal = 3, 4, 7
 	line, _, _ := strings.Cut(text, "\n")
@@ -191,7 +191,7 @@ func parseCPU(text string) (t ticks, err error) {
 	return t, nil
 }
 
-// output is what a program prints, or "unknown" if it fails.
+// output returns a command's output, or "unknown" if it fails.
 func output(name string, args ...string) string {
 	out, err := exec.Command(name, args...).Output()
 	if err != nil {
@@ -200,7 +200,7 @@ func output(name string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// infoLine is the value of the first line of a file of `name : value`.
+// infoLine returns the first value for name in a file of "name : value" lines.
 func infoLine(file, name string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -224,7 +224,7 @@ func memoryGB() (gb float64) {
 	return kib / (1 << 20)
 }
 
-// versions are those of the programs that take part.
+// versions returns the versions of the binaries under comparison.
 func versions() map[string]string {
 	found := map[string]string{}
 	for _, program := range []string{"redis-benchmark", "etcd", "strace"} {

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// costs measures the cost of writes for the servers. CPU and bytes are from /proc. Waits for
-// the disk are counted in separate runs, because strace slows the servers.
+// costs measures the resource cost of writes. CPU and bytes come from /proc. Syncs are counted in
+// separate runs, because strace slows the servers.
 func (r *runner) costs(ctx context.Context) error {
 	for _, shape := range r.Scale.costShapes() {
 		results, err := r.compare(ctx, shape)
@@ -23,9 +23,9 @@ func (r *runner) costs(ctx context.Context) error {
 		}
 		r.res.Costs = append(r.res.Costs, results...)
 	}
-	r.closeField()
+	r.closeAllSystems()
 	if _, err := peers.Find("strace"); err != nil {
-		r.leaveOut("disk waits: %v", err)
+		r.noteSkipped("disk waits: %v", err)
 		return nil
 	}
 	for _, name := range systems {
@@ -39,14 +39,14 @@ func (r *runner) costs(ctx context.Context) error {
 	return nil
 }
 
-// costShapes are the writes whose costs are shown.
+// costShapes returns the write shapes whose costs are reported.
 func (s *Scale) costShapes() []Shape {
 	return slices.DeleteFunc(s.shapesOf("set"), func(shape Shape) bool {
 		return shape.Pipeline > 16 || shape.Conns == 200
 	})
 }
 
-// syncs counts how often a system waits for the disk under each of the shapes.
+// syncs counts a system's disk syncs under each shape.
 func (r *runner) syncs(ctx context.Context, name string) error {
 	s, err := r.start(ctx, name, true)
 	if err != nil || s == nil {
@@ -60,7 +60,7 @@ func (r *runner) syncs(ctx context.Context, name string) error {
 	}
 	var windows []window
 	for _, shape := range r.Scale.costShapes() {
-		if !shape.fits(name) {
+		if !shape.appliesTo(name) {
 			continue
 		}
 		w := window{shape: shape, from: time.Now()}
@@ -70,7 +70,7 @@ func (r *runner) syncs(ctx context.Context, name string) error {
 		w.to = time.Now()
 		windows = append(windows, w)
 	}
-	s.Close() // strace writes the last lines when the process ends
+	s.Close() // strace flushes its output when the process exits
 	traced, ok := s.(interface {
 		Syncs(from, to time.Time) (int, error)
 	})
@@ -85,32 +85,32 @@ func (r *runner) syncs(ctx context.Context, name string) error {
 		r.res.Syncs = append(r.res.Syncs, Syncs{
 			System: name, Shape: w.shape.Name, PerSecond: w.out.PerSecond(), Syncs: float64(count) / w.out.Elapsed.Seconds(),
 		})
-		r.say("  %-16s %s: %d waits for the disk, %d writes", w.shape.Name, name, count, w.out.Requests)
+		r.logf("  %-16s %s: %d waits for the disk, %d writes", w.shape.Name, name, count, w.out.Requests)
 	}
 	return r.discard(s)
 }
 
-// ladenServers are RaftKV and Redis with Scale.Million keys each.
-type ladenServers struct {
+// loadedServers holds RaftKV and Redis with Scale.Million keys each.
+type loadedServers struct {
 	raftkv *peers.Raft
-	redis  *peers.Redis  // nil where it is not installed
+	redis  *peers.Redis  // nil if not installed
 	empty  map[int]int64 // resident bytes of each process before the load
 }
 
 // servers returns both, or only RaftKV if Redis is not installed.
-func (l *ladenServers) servers() []peers.Server {
+func (l *loadedServers) servers() []peers.Server {
 	if l.redis == nil {
 		return []peers.Server{l.raftkv}
 	}
 	return []peers.Server{l.raftkv, l.redis}
 }
 
-func (r *runner) startLaden(ctx context.Context) error {
+func (r *runner) startLoaded(ctx context.Context) error {
 	l, err := r.startPair(ctx)
 	if err != nil {
 		return err
 	}
-	r.laden = l
+	r.loaded = l
 	l.empty = map[int]int64{}
 	for _, s := range l.servers() {
 		for _, pid := range s.PIDs() {
@@ -125,8 +125,8 @@ func (r *runner) startLaden(ctx context.Context) error {
 }
 
 // startPair starts RaftKV and the Redis that it is compared with.
-func (r *runner) startPair(ctx context.Context) (*ladenServers, error) {
-	l := &ladenServers{}
+func (r *runner) startPair(ctx context.Context) (*loadedServers, error) {
+	l := &loadedServers{}
 	s, err := r.start(ctx, peers.RaftKV, false)
 	if err != nil {
 		return nil, err
@@ -143,28 +143,28 @@ func (r *runner) startPair(ctx context.Context) (*ladenServers, error) {
 }
 
 // fillPair stores this many keys in both, one after the other, and waits until they are idle.
-func (r *runner) fillPair(ctx context.Context, l *ladenServers, keys int) error {
+func (r *runner) fillPair(ctx context.Context, l *loadedServers, keys int) error {
 	for _, s := range l.servers() {
 		start := time.Now()
-		if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: usual}); err != nil {
+		if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: defaultValueSize}); err != nil {
 			return fmt.Errorf("fill %s: %w", s.Name(), err)
 		}
-		r.say("  %s: %d keys stored in %.1f s", s.Name(), keys, time.Since(start).Seconds())
+		r.logf("  %s: %d keys stored in %.1f s", s.Name(), keys, time.Since(start).Seconds())
 	}
 	if l.redis != nil {
 		if err := l.redis.Settled(ctx); err != nil {
 			return err
 		}
 	}
-	return r.quiet(ctx, l.servers()...)
+	return r.awaitIdle(ctx, l.servers()...)
 }
 
-func (r *runner) closeLaden() {
-	if r.laden == nil {
+func (r *runner) closeLoaded() {
+	if r.loaded == nil {
 		return
 	}
-	if err := r.discard(r.laden.servers()...); err != nil {
-		r.say("%v", err)
+	if err := r.discard(r.loaded.servers()...); err != nil {
+		r.logf("%v", err)
 	}
-	r.laden = nil
+	r.loaded = nil
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Disk has the main loads on a disk that takes Delay longer for each fsync.
+// Disk holds the results of the main loads with Delay added to each fsync.
 type Disk struct {
 	Delay  time.Duration `json:"delay_ns"`
 	Shapes []ShapeResult `json:"shapes"`
 }
 
-// Words names the disk.
-func (d *Disk) Words() string {
+// Description describes the disk for reports.
+func (d *Disk) Description() string {
 	if d.Delay == 0 {
 		return "the disk as it is"
 	}
@@ -37,14 +37,14 @@ func (r *Results) onDisk(delay time.Duration, shape, system string) *ShapeResult
 	return nil
 }
 
-// Cost is what one request costs one process. Times are in microseconds.
+// Cost is the per-request resource usage of one process. Times are in microseconds.
 type Cost struct {
 	CPU      float64 `json:"cpu_us"`
 	User     float64 `json:"user_us"` // the part of CPU in user mode
 	Switches float64 `json:"switches"`
 }
 
-// Costs are the medians over the rounds, for each process, the leader first.
+// Costs returns each process's median cost over the rounds, leader first.
 func (r *ShapeResult) Costs() (costs []Cost) {
 	if r == nil || len(r.Rounds) == 0 {
 		return nil
@@ -59,11 +59,11 @@ func (r *ShapeResult) Costs() (costs []Cost) {
 	return costs
 }
 
-// Rivals are the systems of the part "disks", in the order of their turns. The two that the goals
-// name are nearest to RaftKV.
-var Rivals = []string{peers.RaftKV, peers.RedisAlways, peers.RedisWait, peers.Valkey, peers.Etcd}
+// DiskSystems lists the systems of the "disks" part in measurement order. The two that have goals
+// run closest to RaftKV.
+var DiskSystems = []string{peers.RaftKV, peers.RedisAlways, peers.RedisWait, peers.Valkey, peers.Etcd}
 
-// maxDelay is the longest delay. No disk that people use for a database is slower.
+// maxDelay caps the added fsync latency. No realistic database disk is slower.
 const maxDelay = 50 * time.Millisecond
 
 // disks measures the main loads with each delay.
@@ -74,25 +74,25 @@ func (r *runner) disks(ctx context.Context) error {
 	}
 	for _, delay := range delays {
 		d := Disk{Delay: delay}
-		r.say("  %s", d.Words())
+		r.logf("  %s", d.Description())
 		err := r.disk(ctx, &d)
 		if len(d.Shapes) > 0 {
 			r.res.Disks = append(r.res.Disks, d)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", d.Words(), err)
+			return fmt.Errorf("%s: %w", d.Description(), err)
 		}
 	}
 	return nil
 }
 
 func (r *runner) disk(ctx context.Context, d *Disk) error {
-	st := &stage{runner: r, long: r.Scale.Turn}
+	st := &rotation{runner: r, duration: r.Scale.Turn}
 	defer st.close()
-	for _, name := range Rivals {
-		s, err := st.add(ctx, name, with{delay: d.Delay}, r.Scale.Keys)
+	for _, name := range DiskSystems {
+		s, err := st.add(ctx, name, startOptions{delay: d.Delay}, r.Scale.Keys)
 		if err == nil && s != nil && d.Delay > 0 {
-			err = r.slowed(ctx, s, d.Delay)
+			err = r.verifyDelay(ctx, s, d.Delay)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -103,23 +103,23 @@ func (r *runner) disk(ctx context.Context, d *Disk) error {
 		if err != nil {
 			return err
 		}
-		if len(r.res.Disks) == 0 { // the manual shows the costs on the first disk
+		if len(r.res.Disks) == 0 { // costs are reported for the first disk only
 			st.calls(ctx, results)
 		}
 		d.Shapes = append(d.Shapes, results...)
-		r.say("  %-17s %s", l.shape, summary(results))
+		r.logf("  %-17s %s", l.shape, summary(results))
 	}
 	return nil
 }
 
-// shape returns the one with this name.
+// shape returns the shape with the given name.
 func (s *Scale) shape(name string) Shape {
 	all := s.shapes()
 	return all[slices.IndexFunc(all, func(shape Shape) bool { return shape.Name == name })]
 }
 
-// slowed checks that a delay has taken effect: no SET can be quicker than it.
-func (r *runner) slowed(ctx context.Context, s peers.Server, delay time.Duration) error {
+// verifyDelay checks that the delay is in effect: no SET may complete faster.
+func (r *runner) verifyDelay(ctx context.Context, s peers.Server, delay time.Duration) error {
 	out, err := r.load(ctx, s, r.Scale.shape(loneSET), r.Scale.Turn/2)
 	if err != nil {
 		return err
@@ -128,13 +128,13 @@ func (r *runner) slowed(ctx context.Context, s peers.Server, delay time.Duration
 	if quickest < delay {
 		return fmt.Errorf("the delay has not taken effect: a SET took only %s", quickest)
 	}
-	r.say("  %s: the quickest of %d SETs took %.0f µs", s.Name(), out.Requests, microseconds(quickest))
+	r.logf("  %s: the quickest of %d SETs took %.0f µs", s.Name(), out.Requests, microseconds(quickest))
 	return nil
 }
 
-// calls counts the system calls of RaftKV and Redis in short runs of their own, because counting
-// makes every call on the machine a little slower.
-func (st *stage) calls(ctx context.Context, results []ShapeResult) {
+// calls counts the system calls of RaftKV and Redis. It uses separate short runs, because counting
+// slows every system call on the machine.
+func (st *rotation) calls(ctx context.Context, results []ShapeResult) {
 	for _, s := range st.servers {
 		result := Find(results, results[0].Shape.Name, s.Name())
 		if st.noPerf || s.Name() != peers.RaftKV && s.Name() != peers.RedisAlways {
@@ -142,15 +142,15 @@ func (st *stage) calls(ctx context.Context, results []ShapeResult) {
 		}
 		err := st.callsOf(ctx, s, result)
 		if st.noPerf = errors.Is(err, peers.ErrNoPerf); st.noPerf {
-			st.leaveOut("system calls: %v", err)
+			st.noteSkipped("system calls: %v", err)
 		} else if err != nil {
-			st.leaveOut("system calls of %s, %s: %v", s.Name(), result.Shape.Name, err)
+			st.noteSkipped("system calls of %s, %s: %v", s.Name(), result.Shape.Name, err)
 		}
 	}
 }
 
-func (st *stage) callsOf(ctx context.Context, s peers.Server, result *ShapeResult) error {
-	if err := st.call(ctx, s); err != nil {
+func (st *rotation) callsOf(ctx context.Context, s peers.Server, result *ShapeResult) error {
+	if err := st.activate(ctx, s); err != nil {
 		return err
 	}
 	pids, err := st.warm(ctx, s, result.Shape)
@@ -159,7 +159,7 @@ func (st *stage) callsOf(ctx context.Context, s peers.Server, result *ShapeResul
 	}
 	var out *load.Outcome
 	counts, err := peers.CountCalls(ctx, pids, func() (err error) {
-		out, err = st.load(ctx, s, result.Shape, st.long/2)
+		out, err = st.load(ctx, s, result.Shape, st.duration/2)
 		return err
 	})
 	if err == nil {

@@ -14,23 +14,23 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// The signals' names in results.
+// Signal names used in results.
 const (
 	KillSignal = "kill -9"
 	TermSignal = "SIGTERM"
 )
 
-// afterwards is how long writes are watched after another node serves.
-const afterwards = 500 * time.Millisecond
+// watchAfterFailover is how long writes are observed once another node serves.
+const watchAfterFailover = 500 * time.Millisecond
 
-// failoverLimit is the longest allowed time without an acknowledged write.
-const failoverLimit = 30 * time.Second
+// failoverTimeout is the longest allowed time without an acknowledged write.
+const failoverTimeout = 30 * time.Second
 
-// kill ends the leader as kill -9 does, again and again, and once more under a steady
-// load for the picture.
+// kill repeatedly kills the leader with SIGKILL, then once more under steady load for the latency
+// plot.
 func (r *runner) kill(ctx context.Context) error {
 	return r.failovers(ctx, KillSignal, func(c *peers.Raft) error {
-		f, err := r.endLeaders(ctx, c, KillSignal, r.Scale.Kills)
+		f, err := r.stopLeaders(ctx, c, KillSignal, r.Scale.Kills)
 		if err != nil {
 			return err
 		}
@@ -40,11 +40,11 @@ func (r *runner) kill(ctx context.Context) error {
 	})
 }
 
-// term ends the leader by SIGTERM, again and again, while a go-redis client writes.
+// term repeatedly stops the leader with SIGTERM while a go-redis client writes.
 func (r *runner) term(ctx context.Context) error {
 	return r.failovers(ctx, TermSignal, func(c *peers.Raft) error {
 		client := load.StartClusterClient(ctx, c.Addrs())
-		f, err := r.endLeaders(ctx, c, TermSignal, r.Scale.Kills)
+		f, err := r.stopLeaders(ctx, c, TermSignal, r.Scale.Kills)
 		calls, failed, slowest := client.Stop()
 		if err != nil {
 			return err
@@ -53,13 +53,13 @@ func (r *runner) term(ctx context.Context) error {
 		for _, err := range failed {
 			f.Errors = append(f.Errors, err.Error())
 		}
-		r.say("  go-redis: %d calls, %d errors, the slowest took %.0f ms", calls, len(failed), f.Slowest)
+		r.logf("  go-redis: %d calls, %d errors, the slowest took %.0f ms", calls, len(failed), f.Slowest)
 		r.res.Failovers = append(r.res.Failovers, *f)
 		return nil
 	})
 }
 
-// failovers measures failovers of RaftKV, and then the same signal on etcd.
+// failovers measures RaftKV's failover, then etcd's under the same signal.
 func (r *runner) failovers(ctx context.Context, signal string, ours func(*peers.Raft) error) error {
 	s, err := r.start(ctx, peers.RaftKV, false)
 	if err != nil {
@@ -72,7 +72,7 @@ func (r *runner) failovers(ctx context.Context, signal string, ours func(*peers.
 	if s, err = r.start(ctx, peers.Etcd, false); err != nil || s == nil {
 		return err
 	}
-	f, err := r.endLeaders(ctx, s.(*peers.EtcdCluster), signal, r.Scale.PeerKills)
+	f, err := r.stopLeaders(ctx, s.(*peers.EtcdCluster), signal, r.Scale.PeerKills)
 	if err != nil {
 		return errors.Join(err, r.discard(s))
 	}
@@ -80,21 +80,21 @@ func (r *runner) failovers(ctx context.Context, signal string, ours func(*peers.
 	return r.discard(s)
 }
 
-// endLeaders ends the leader this many times. Before each time it waits until the last one is
-// back and has caught up.
-func (r *runner) endLeaders(ctx context.Context, c peers.Cluster, signal string, times int) (*Failover, error) {
+// stopLeaders stops the leader the given number of times, each time waiting for the previous leader
+// to rejoin and catch up.
+func (r *runner) stopLeaders(ctx context.Context, c peers.Cluster, signal string, times int) (*Failover, error) {
 	f := &Failover{System: c.Name(), Signal: signal}
 	for range times {
-		if err := endLeader(ctx, c, f); err != nil {
+		if err := stopLeader(ctx, c, f); err != nil {
 			return nil, fmt.Errorf("%s of %s's leader: %w", signal, c.Name(), err)
 		}
 	}
-	r.say("  %s: next write after %.0f ms in the median, p95 %.0f ms", c.Name(), Median(f.Next), Percentile(f.Next, 0.95))
+	r.logf("  %s: next write after %.0f ms in the median, p95 %.0f ms", c.Name(), Median(f.Next), Percentile(f.Next, 0.95))
 	return f, nil
 }
 
-func endLeader(ctx context.Context, c peers.Cluster, f *Failover) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*failoverLimit)
+func stopLeader(ctx context.Context, c peers.Cluster, f *Failover) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*failoverTimeout)
 	defer cancel()
 	leader, err := c.Leader(ctx)
 	if err != nil {
@@ -109,7 +109,7 @@ func endLeader(ctx context.Context, c peers.Cluster, f *Failover) error {
 		defer p.Close()
 		probers = append(probers, p)
 	}
-	watch, stop := context.WithTimeout(ctx, failoverLimit)
+	watch, stop := context.WithTimeout(ctx, failoverTimeout)
 	defer stop()
 	acks := load.Watch(watch, probers)
 	if _, err := acks.First(watch, func(load.Ack) bool { return true }); err != nil {
@@ -122,10 +122,10 @@ func endLeader(ctx context.Context, c peers.Cluster, f *Failover) error {
 	exited := c.Signal(leader, sig)
 	next, err := acks.First(watch, func(a load.Ack) bool { return c.Served(a, leader, end) })
 	if err != nil {
-		return fmt.Errorf("no write for %s", failoverLimit)
+		return fmt.Errorf("no write for %s", failoverTimeout)
 	}
 	select {
-	case <-time.After(afterwards):
+	case <-time.After(watchAfterFailover):
 	case <-watch.Done():
 	}
 	stop()
@@ -134,12 +134,12 @@ func endLeader(ctx context.Context, c peers.Cluster, f *Failover) error {
 	select {
 	case <-exited:
 	case <-ctx.Done():
-		return errors.New("the process does not end")
+		return errors.New("process did not exit")
 	}
 	return c.Restart(ctx, leader)
 }
 
-// longestGap is the longest time without an acknowledgement, from a moment on.
+// longestGap returns the longest interval without an acknowledgement after from.
 func longestGap(acks []load.Ack, from time.Time) (longest time.Duration) {
 	last := from
 	for _, a := range acks {
@@ -151,7 +151,7 @@ func longestGap(acks []load.Ack, from time.Time) (longest time.Duration) {
 	return longest
 }
 
-// aroundRate is the load of the picture, in writes a second.
+// aroundRate is the write rate per second for the latency plot.
 const aroundRate = 250
 
 // around writes at a steady rate while the leader is killed.
@@ -160,7 +160,7 @@ func (r *runner) around(ctx context.Context, c *peers.Raft) ([]Point, error) {
 	if err != nil {
 		return nil, err
 	}
-	follow := &load.Follow{Addrs: c.Addrs(), Rate: aroundRate, Over: load.Keyspace{Keys: r.Scale.Keys, Size: usual}}
+	follow := &load.Follow{Addrs: c.Addrs(), Rate: aroundRate, Over: load.Keyspace{Keys: r.Scale.Keys, Size: defaultValueSize}}
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	var (

@@ -13,36 +13,37 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Elsewhere is the throughput of a shape at the leader, and in turns with that at other nodes.
-type Elsewhere struct {
+// FollowerResult compares a shape's throughput at the leader and at other nodes, in interleaved
+// rounds.
+type FollowerResult struct {
 	Shape  Shape   `json:"shape"`
 	Where  string  `json:"where"`
 	Leader []Round `json:"leader"`
 	There  []Round `json:"there"`
 }
 
-// Ratio is the throughput there divided by that at the leader.
-func (e *Elsewhere) Ratio() (ratio float64, ok bool) { return ratioOf(e.There, e.Leader) }
+// Ratio returns the throughput at the other nodes relative to the leader.
+func (e *FollowerResult) Ratio() (ratio float64, ok bool) { return ratioOf(e.There, e.Leader) }
 
-// place is where a load goes, and what its connections say first.
-type place struct {
+// target is the nodes that receive a load, and the command that each connection sends first.
+type target struct {
 	name  string
 	nodes []int // 0 is the leader
 	first []string
 }
 
 var (
-	atLeader   = place{name: "the leader", nodes: []int{0}}
-	atFollower = place{name: "a follower", nodes: []int{1}}
-	spread     = []place{
+	atLeader   = target{name: "the leader", nodes: []int{0}}
+	atFollower = target{name: "a follower", nodes: []int{1}}
+	spread     = []target{
 		{name: "all three", nodes: []int{0, 1, 2}},
 		{name: "all three, bounded by 100 ms", nodes: []int{0, 1, 2}, first: []string{"RAFT.LEVEL", "BOUNDED", "100"}},
 		{name: "all three, local", nodes: []int{0, 1, 2}, first: []string{"RAFT.LEVEL", "LOCAL"}},
 	}
 )
 
-// followers compares a follower that forwards with the leader, and reads on all nodes with reads on
-// the leader. All are connections to one cluster.
+// followers compares a forwarding follower with the leader, and reads spread over all nodes with
+// reads on the leader. It uses a single cluster.
 func (r *runner) followers(ctx context.Context) (err error) {
 	dir, err := r.dir()
 	if err != nil {
@@ -53,19 +54,19 @@ func (r *runner) followers(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.discard(c)) }()
-	if err := fill(ctx, c, load.Keyspace{Keys: r.Scale.Keys, Size: usual}); err != nil {
+	if err := fill(ctx, c, load.Keyspace{Keys: r.Scale.Keys, Size: defaultValueSize}); err != nil {
 		return err
 	}
 	for _, shape := range r.Scale.shapes() {
 		if shape.Part != "set" && shape.Part != "get" || shape.Conns > 50 || shape.Pipeline > 16 {
 			continue
 		}
-		places := []place{atFollower}
+		places := []target{atFollower}
 		if shape.Part == "get" && shape.Conns > 1 && shape.Pipeline == 1 {
 			places = append(places, spread...)
 		}
 		for _, p := range places {
-			if err := r.elsewhere(ctx, c, shape, p); err != nil {
+			if err := r.compareWithLeader(ctx, c, shape, p); err != nil {
 				return err
 			}
 		}
@@ -73,9 +74,9 @@ func (r *runner) followers(ctx context.Context) (err error) {
 	return nil
 }
 
-// elsewhere measures a shape at the leader and at a place, in turns.
-func (r *runner) elsewhere(ctx context.Context, c *peers.Raft, shape Shape, there place) error {
-	e := Elsewhere{Shape: shape, Where: there.name}
+// compareWithLeader measures a shape alternately at the leader and at a target.
+func (r *runner) compareWithLeader(ctx context.Context, c *peers.Raft, shape Shape, there target) error {
+	e := FollowerResult{Shape: shape, Where: there.name}
 	for range r.Rounds {
 		one, err := r.measureAt(ctx, c, shape, atLeader)
 		if err != nil {
@@ -88,14 +89,14 @@ func (r *runner) elsewhere(ctx context.Context, c *peers.Raft, shape Shape, ther
 		e.Leader, e.There = append(e.Leader, one), append(e.There, other)
 	}
 	ratio, _ := e.Ratio()
-	r.say("  %s at %s: %.2f of the throughput at the leader", shape.Name, there.name, ratio)
+	r.logf("  %s at %s: %.2f of the throughput at the leader", shape.Name, there.name, ratio)
 	r.res.Elsewhere = append(r.res.Elsewhere, e)
 	return nil
 }
 
-// measureAt takes one round. Its CPU is that of the busiest node: with a machine for each node, that
-// one would limit the throughput.
-func (r *runner) measureAt(ctx context.Context, c *peers.Raft, shape Shape, p place) (round Round, err error) {
+// measureAt measures one round. It reports the CPU of the busiest node, which would be the
+// bottleneck with one machine per node.
+func (r *runner) measureAt(ctx context.Context, c *peers.Raft, shape Shape, p target) (round Round, err error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return round, err
@@ -117,7 +118,7 @@ func (r *runner) measureAt(ctx context.Context, c *peers.Raft, shape Shape, p pl
 	}
 	used, err := cpuOfEach(c)
 	if err != nil || len(used) != len(before) {
-		return round, errors.Join(errors.New("a node has ended"), err)
+		return round, errors.Join(errors.New("a node has exited"), err)
 	}
 	for i := range used {
 		used[i] -= before[i]
@@ -139,7 +140,7 @@ func cpuOfEach(s peers.Server) (all []time.Duration, err error) {
 	return all, nil
 }
 
-// followerGoal limits what it costs that a client is at a follower.
+// followerGoal bounds the overhead of connecting to a follower.
 func followerGoal(shape string, limit float64) Goal {
 	return Goal{
 		What: fmt.Sprintf("%s, ratio to the leader, at %s", shape, atFollower.name), Limit: limit, AtLeast: true,

@@ -14,7 +14,7 @@ import (
 // Goal is a result that a run should reach.
 type Goal struct {
 	What string
-	// Limit is the goal's number. AtLeast says that it is a minimum and not a maximum.
+	// Limit is the threshold: a minimum if AtLeast is set, otherwise a maximum.
 	Limit   float64
 	AtLeast bool
 	Unit    string // "" for a ratio
@@ -35,12 +35,12 @@ type Verdict struct {
 // peerNames are the names of the systems in goals.
 var peerNames = map[string]string{peers.RedisAlways: "Redis always", peers.RedisWait: "Redis with WAIT 2", peers.Etcd: "etcd", peers.Echo: "redcon echo"}
 
-// slowDisk is the delay for which there are goals.
+// slowDisk is the added fsync latency that has goals.
 const slowDisk = time.Millisecond
 
-// mainLoads are the shapes of the part "disks", with the ratios to one Redis that they should reach
-// on the disk as it is, and with slowDisk added. Large values come last, because they replace
-// small ones.
+// mainLoads lists the shapes of the "disks" part with their target ratios to a single Redis,
+// without added latency and with slowDisk. Large values come last, because they overwrite the small
+// ones.
 var mainLoads = []struct {
 	shape        string
 	asIs, slowed float64
@@ -61,7 +61,8 @@ const (
 	manySETs = "SET c=50 P=1"
 )
 
-// Limit is the ratio to a peer that a shape should reach on this disk. ok is false if it has no goal.
+// Limit returns the target ratio to a peer for a shape on this disk. ok is false if there is no
+// goal.
 func (d *Disk) Limit(shape, peer string) (limit float64, ok bool) {
 	for _, l := range mainLoads {
 		switch {
@@ -85,7 +86,7 @@ func diskGoals() (goals []Goal) {
 				if !ok {
 					continue
 				}
-				g := Goal{What: l.shape + ", ratio to " + peerNames[peer] + ", " + d.Words(), Limit: limit, AtLeast: true}
+				g := Goal{What: l.shape + ", ratio to " + peerNames[peer] + ", " + d.Description(), Limit: limit, AtLeast: true}
 				if strings.HasSuffix(l.shape, "P=16") {
 					g.Note = "with a core for each node"
 				}
@@ -99,7 +100,8 @@ func diskGoals() (goals []Goal) {
 	return goals
 }
 
-// costGoals are for the disk as it is. Of the followers, the dearer one counts.
+// costGoals returns the cost goals, which apply without added latency. The more expensive follower
+// counts.
 func costGoals() []Goal {
 	goal := func(shape, role string, limit float64, unit string) Goal {
 		what, of := "CPU time", func(c Cost) float64 { return c.CPU }
@@ -116,17 +118,17 @@ func costGoals() []Goal {
 	}
 }
 
-func restGoals() (goals []Goal) {
+func idleGoals() (goals []Goal) {
 	for _, role := range []string{leads, follows} {
-		at := func(of func(Rest) float64) func(*Results) (float64, bool) {
+		at := func(of func(IdleUsage) float64) func(*Results) (float64, bool) {
 			return func(res *Results) (float64, bool) {
-				ours := slices.DeleteFunc(slices.Clone(res.Rest), func(r Rest) bool { return r.System != peers.RaftKV })
+				ours := slices.DeleteFunc(slices.Clone(res.Rest), func(r IdleUsage) bool { return r.System != peers.RaftKV })
 				return atRole(each(ours, of), role)
 			}
 		}
 		goals = append(goals,
-			Goal{What: "at rest, context switches, " + role, Limit: 200, Unit: "a second", measure: at(func(r Rest) float64 { return r.Switches })},
-			Goal{What: "at rest, share of a core, " + role, Limit: 0.5, Unit: "%", measure: at(func(r Rest) float64 { return 100 * r.Busy })})
+			Goal{What: "at rest, context switches, " + role, Limit: 200, Unit: "a second", measure: at(func(r IdleUsage) float64 { return r.Switches })},
+			Goal{What: "at rest, share of a core, " + role, Limit: 0.5, Unit: "%", measure: at(func(r IdleUsage) float64 { return 100 * r.Busy })})
 	}
 	return goals
 }
@@ -137,7 +139,7 @@ const (
 	follows = "follower"
 )
 
-// atRole is the leader's value, which is the first, or the largest of the followers'.
+// atRole returns the leader's value (the first) or the maximum over the followers.
 func atRole(values []float64, role string) (float64, bool) {
 	switch {
 	case len(values) < 2:
@@ -148,7 +150,7 @@ func atRole(values []float64, role string) (float64, bool) {
 	return slices.Max(values[1:]), true
 }
 
-// Goals are the goals of the project.
+// Goals returns the project's performance goals.
 func Goals() []Goal {
 	setAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("SET "+name, peer, limit) }
 	getAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("GET "+name, peer, limit) }
@@ -182,11 +184,11 @@ func Goals() []Goal {
 		shapeGoal(publish+" to 1", peers.RedisAlways, 0.8),
 		shapeGoal(publish+" to 100", peers.RedisAlways, 0.8),
 		shapeGoal(publish+" to 1000", peers.RedisAlways, 0.8),
-		besideGoal(tracked),
-		besideGoal(notified),
+		listenerGoal(tracked),
+		listenerGoal(notified),
 		oneKeyGoal(),
 	}
-	goals = slices.Concat(diskGoals(), costGoals(), restGoals(), goals)
+	goals = slices.Concat(diskGoals(), costGoals(), idleGoals(), goals)
 	for _, shape := range FullScale.scriptedShapes() {
 		if shape.typed.script != "" && shape.Command != oneScript {
 			goals = append(goals, scriptGoal(shape))
@@ -209,7 +211,7 @@ func Judge(res *Results) (verdicts []Verdict) {
 	return verdicts
 }
 
-// Wanted is the goal's number in words.
+// Wanted formats the goal's threshold.
 func (g *Goal) Wanted() string {
 	sign := "≤"
 	if g.AtLeast {
@@ -276,7 +278,7 @@ func snapshotRatio(res *Results) (float64, bool) {
 	return 0, false
 }
 
-// Ratio is the median of the rounds' ratios of p99.9 with a snapshot to without.
+// Ratio returns the median of the rounds' ratios of p99.9 with a snapshot to without.
 func (s *SnapshotLoad) Ratio() (float64, bool) {
 	var ratios []float64
 	for i := range min(len(s.With), len(s.Without)) {

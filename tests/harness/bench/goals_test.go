@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// goalNamed is the verdict whose words begin so.
+// goalNamed returns the verdict whose description starts with words.
 func goalNamed(t *testing.T, res *Results, words string) Verdict {
 	t.Helper()
 	for _, v := range Judge(res) {
@@ -45,7 +45,7 @@ func TestJudge(t *testing.T) {
 			{Shapes: []ShapeResult{costly, shape(loneSET, peers.RedisAlways, 100), shape(loneSET, peers.RedisWait, 40)}},
 			{Delay: time.Millisecond, Shapes: []ShapeResult{shape(loneSET, peers.RaftKV, 7, 6, 9), shape(loneSET, peers.RedisAlways, 10, 10, 10)}},
 		},
-		Rest: []Rest{{peers.RaftKV, 250, 0.004}, {peers.RaftKV, 90, 0.001}, {peers.RaftKV, 80, 0.002}, {peers.RedisAlways, 999, 1}},
+		Rest: []IdleUsage{{peers.RaftKV, 250, 0.004}, {peers.RaftKV, 90, 0.001}, {peers.RaftKV, 80, 0.002}, {peers.RedisAlways, 999, 1}},
 		Shapes: []ShapeResult{
 			shape("SET c=50 P=1", peers.RaftKV, 59, 60, 61),
 			shape("SET c=50 P=1", peers.Etcd, 12.1, 12.1, 12.1),
@@ -102,7 +102,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Every goal that the project names is there, with its number.
+// TestGoals pins every goal and its threshold.
 func TestGoals(t *testing.T) {
 	var all []string
 	for _, g := range Goals() {
@@ -194,7 +194,7 @@ next job of a queue c=50 P=16, ratio to Redis always by that of SET ≥ 0.80
 	if len(types) != len(typedLoads) || len(types) < 44 {
 		t.Fatalf("%d goals for the %d loads of types; there were 44", len(types), len(typedLoads))
 	}
-	// For the main commands of each type it is 0.6 of Redis, and 0.5 for ranges of 100 but in
+	// The target is 60% of Redis for each type's main commands, and 50% for ranges of 100 except in
 	// streams.
 	for i, load := range typedLoads {
 		limit := "0.60"
@@ -205,7 +205,7 @@ next job of a queue c=50 P=16, ratio to Redis always by that of SET ≥ 0.80
 			t.Errorf("got %q, want %q", types[i], want)
 		}
 	}
-	// A goal about a shape that nobody measures could never be met.
+	// A goal for an unmeasured shape could never be met.
 	scale := FullScale
 	names := map[string]bool{}
 	for _, s := range scale.shapes() {

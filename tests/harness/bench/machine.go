@@ -11,7 +11,7 @@ import (
 	"unsafe"
 )
 
-// hypervisor is the name of the one that runs this machine, or "none".
+// hypervisor returns the name of this machine's hypervisor, or "none".
 func hypervisor() string { return hypervisorIn(output("env", "LC_ALL=C", "lscpu")) }
 
 func hypervisorIn(lscpu string) string {
@@ -23,7 +23,7 @@ func hypervisorIn(lscpu string) string {
 	case strings.Contains(lscpu, " GenuineIntel"), strings.Contains(lscpu, " AuthenticAMD"):
 		return "none"
 	}
-	return "unknown" // other processors do not tell
+	return "unknown" // other architectures do not report it
 }
 
 // wakeUps measures Conditions.WakeUp. A core that has been idle for long sleeps deeper, and in a
@@ -37,8 +37,8 @@ func wakeUps() (micros [2]float64, err error) {
 	return micros, err
 }
 
-// wakeUp is the median time from a write to a pipe until a thread that has slept in read for so
-// long has got it, in microseconds.
+// wakeUp returns the median time in microseconds from a pipe write until a thread that has been
+// blocked in read for sleep receives it.
 func wakeUp(sleep time.Duration) (float64, error) {
 	const times = 200
 	var pipe [2]int
@@ -59,7 +59,7 @@ func wakeUp(sleep time.Duration) (float64, error) {
 	}()
 	err := onCore(0, func() (err error) {
 		for i := 0; i < times && err == nil; i++ {
-			for start := time.Now(); time.Since(start) < sleep; { // a sleep would take longer
+			for start := time.Now(); time.Since(start) < sleep; { // spin, because a sleep would overshoot
 			}
 			written[i] = time.Now()
 			_, err = syscall.Write(pipe[1], []byte{0})

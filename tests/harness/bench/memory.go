@@ -13,8 +13,8 @@ import (
 
 // memory measures the memory of the processes. In a cluster, the largest node counts.
 func (r *runner) memory(ctx context.Context) error {
-	for _, s := range r.laden.servers() {
-		if err := r.atRest(ctx, s); err != nil {
+	for _, s := range r.loaded.servers() {
+		if err := r.settle(ctx, s); err != nil {
 			return err
 		}
 		use := MemoryUse{System: s.Name(), Keys: r.Scale.Million}
@@ -24,11 +24,11 @@ func (r *runner) memory(ctx context.Context) error {
 				return err
 			}
 			if m.Resident > use.Resident {
-				use.Empty, use.Resident, use.Anonymous, use.Peak = r.laden.empty[pid], m.Resident, m.Anonymous, m.Peak
+				use.Empty, use.Resident, use.Anonymous, use.Peak = r.loaded.empty[pid], m.Resident, m.Anonymous, m.Peak
 			}
 		}
 		r.res.Memory = append(r.res.Memory, use)
-		r.say("  %s: %.0f bytes a key", s.Name(), use.PerKey())
+		r.logf("  %s: %.0f bytes a key", s.Name(), use.PerKey())
 	}
 	return nil
 }
@@ -39,13 +39,13 @@ func (r *runner) cold(ctx context.Context) error {
 	if err := r.coldStarts(ctx, "as the load left it"); err != nil {
 		return err
 	}
-	for node := range r.laden.raftkv.Size() {
-		if err := r.laden.raftkv.SnapshotOf(ctx, node); err != nil {
+	for node := range r.loaded.raftkv.Size() {
+		if err := r.loaded.raftkv.SnapshotOf(ctx, node); err != nil {
 			return err
 		}
 	}
-	if r.laden.redis != nil {
-		if err := r.laden.redis.Snapshot(ctx); err != nil {
+	if r.loaded.redis != nil {
+		if err := r.loaded.redis.Snapshot(ctx); err != nil {
 			return err
 		}
 	}
@@ -56,35 +56,35 @@ func (r *runner) coldStarts(ctx context.Context, state string) error {
 	raftkv := ColdStart{System: peers.RaftKV, State: state, Keys: r.Scale.Million}
 	redis := ColdStart{System: peers.RedisAlways, State: state, Keys: r.Scale.Million}
 	for range r.Rounds {
-		took, err := coldStart(ctx, coldCluster(r.laden.raftkv))
+		took, err := coldStart(ctx, coldCluster(r.loaded.raftkv))
 		if err != nil {
 			return err
 		}
 		raftkv.Seconds = append(raftkv.Seconds, took)
-		if err := r.laden.raftkv.Whole(ctx); err != nil {
+		if err := r.loaded.raftkv.AwaitHealthy(ctx); err != nil {
 			return err
 		}
-		if r.laden.redis == nil {
+		if r.loaded.redis == nil {
 			continue
 		}
-		if took, err = coldStart(ctx, coldRedis(r.laden.redis)); err != nil {
+		if took, err = coldStart(ctx, coldRedis(r.loaded.redis)); err != nil {
 			return err
 		}
 		redis.Seconds = append(redis.Seconds, took)
-		if err := r.laden.redis.Settled(ctx); err != nil {
+		if err := r.loaded.redis.Settled(ctx); err != nil {
 			return err
 		}
 	}
 	for _, c := range []ColdStart{raftkv, redis} {
 		if len(c.Seconds) > 0 {
 			r.res.Cold = append(r.res.Cold, c)
-			r.say("  %s, %s: %.2f s", c.System, state, Median(c.Seconds))
+			r.logf("  %s, %s: %.2f s", c.System, state, Median(c.Seconds))
 		}
 	}
-	return r.quiet(ctx, r.laden.servers()...)
+	return r.awaitIdle(ctx, r.loaded.servers()...)
 }
 
-// restartable has what a cold start needs to know about a system.
+// restartable is the view of a system that a cold start needs.
 type restartable struct {
 	killAll func()
 	launch  func() error // all processes
@@ -110,13 +110,13 @@ func coldRedis(s *peers.Redis) restartable {
 	return restartable{s.KillAll, s.Launch, []load.Prober{s.Probe()}}
 }
 
-// coldLimit is the longest allowed time for a cold start.
-const coldLimit = 2 * time.Minute
+// coldStartTimeout is the longest allowed time for a cold start.
+const coldStartTimeout = 2 * time.Minute
 
-// coldStart kills all processes, starts them, and returns how many seconds later the
-// first SET was acknowledged.
+// coldStart kills and restarts all processes and returns the seconds until the first acknowledged
+// SET.
 func coldStart(ctx context.Context, s restartable) (seconds float64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, coldLimit)
+	ctx, cancel := context.WithTimeout(ctx, coldStartTimeout)
 	defer cancel()
 	s.killAll()
 	start := time.Now()

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Overwritten is the resident memory of a system's largest process, in bytes, with keys that are
-// overwritten at random as fast as it can.
+// Overwritten is the resident memory, in bytes, of a system's largest process while random keys are
+// overwritten at full speed.
 type Overwritten struct {
 	System    string  `json:"system"`
 	Keys      int     `json:"keys"`
@@ -22,7 +22,7 @@ type Overwritten struct {
 	// Steady and Highest are the median and the maximum over the second half of the load.
 	Steady    int64 `json:"steady"`
 	Highest   int64 `json:"highest"`
-	Restarted int64 `json:"restarted"` // at rest, after kill -9 and a start of all processes
+	Restarted int64 `json:"restarted"` // idle, after killing and restarting all processes
 }
 
 // overwrites measures one system after the other.
@@ -43,12 +43,12 @@ func (r *runner) overwrites(ctx context.Context) error {
 			return err
 		}
 		r.res.Overwritten = append(r.res.Overwritten, o)
-		r.say("  %s: %d MB, at most %d, after a restart %d", name, o.Steady>>20, o.Highest>>20, o.Restarted>>20)
+		r.logf("  %s: %d MB, at most %d, after a restart %d", name, o.Steady>>20, o.Highest>>20, o.Restarted>>20)
 	}
 	return nil
 }
 
-// overwrite runs the load in steps, and looks at the memory after each.
+// overwrite runs the load in steps and samples memory after each.
 func (r *runner) overwrite(ctx context.Context, s peers.Server, o *Overwritten) error {
 	shape := Shape{Command: "SET", Conns: 50, Pipeline: 16, Keys: o.Keys, Size: o.Size}
 	if err := fill(ctx, s, shape.keyspace()); err != nil {
@@ -72,20 +72,20 @@ func (r *runner) overwrite(ctx context.Context, s peers.Server, o *Overwritten) 
 	return nil
 }
 
-// restarted kills and starts all processes, and returns the memory of the largest at rest.
+// restarted kills and restarts all processes and returns the idle memory of the largest.
 func (r *runner) restarted(ctx context.Context, s peers.Server) (bytes int64, err error) {
 	switch s := s.(type) {
 	case *peers.Raft:
 		if _, err = coldStart(ctx, coldCluster(s)); err == nil {
-			err = s.Whole(ctx)
+			err = s.AwaitHealthy(ctx)
 		}
 	case *peers.Redis:
-		if err = s.Settled(ctx); err == nil { // the child that rewrites would outlive it
+		if err = s.Settled(ctx); err == nil { // an AOF rewrite child would outlive the server
 			_, err = coldStart(ctx, coldRedis(s))
 		}
 	}
 	if err == nil {
-		err = r.atRest(ctx, s)
+		err = r.settle(ctx, s)
 	}
 	if err != nil {
 		return 0, err
@@ -93,18 +93,19 @@ func (r *runner) restarted(ctx context.Context, s peers.Server) (bytes int64, er
 	return largest(s)
 }
 
-// atRest waits until a system has written its files, and has had some seconds to give memory back.
-func (r *runner) atRest(ctx context.Context, s peers.Server) error {
+// settle waits for a system to finish writing its files, then allows a few seconds for it to
+// release memory.
+func (r *runner) settle(ctx context.Context, s peers.Server) error {
 	if err := pause(ctx, min(r.Scale.Idle/10, 5*time.Second)); err != nil {
 		return err
 	}
 	if err := s.Settled(ctx); err != nil {
 		return err
 	}
-	return r.quiet(ctx, s)
+	return r.awaitIdle(ctx, s)
 }
 
-// largest is the resident memory of a system's largest process.
+// largest returns the resident memory of a system's largest process.
 func largest(s peers.Server) (bytes int64, err error) {
 	for _, pid := range s.PIDs() {
 		m, err := peers.MemoryOf(pid)

@@ -9,25 +9,25 @@ import (
 
 // Results are all measurements of a run. Fields of parts that did not run are empty.
 type Results struct {
-	Conditions  Conditions     `json:"conditions"`
-	Shapes      []ShapeResult  `json:"shapes,omitempty"`
-	Disks       []Disk         `json:"disks,omitempty"`
-	Rest        []Rest         `json:"rest,omitempty"`
-	Costs       []ShapeResult  `json:"costs,omitempty"`
-	Syncs       []Syncs        `json:"syncs,omitempty"`
-	Memory      []MemoryUse    `json:"memory,omitempty"`
-	Overwritten []Overwritten  `json:"overwritten,omitempty"`
-	Cold        []ColdStart    `json:"cold,omitempty"`
-	Snapshots   []SnapshotLoad `json:"snapshots,omitempty"`
-	Failovers   []Failover     `json:"failovers,omitempty"`
-	Around      []Point        `json:"around,omitempty"` // writes around a kill -9 of the leader
-	Growth      []Growth       `json:"growth,omitempty"`
-	Encrypted   []Encrypted    `json:"encrypted,omitempty"`
-	Elsewhere   []Elsewhere    `json:"elsewhere,omitempty"`
-	Waiting     []Waiting      `json:"waiting,omitempty"`
-	Known       []KnownScripts `json:"known_scripts,omitempty"`
-	LeftOut     []string       `json:"left_out,omitempty"` // what could not run, and why
-	Failed      []string       `json:"failed,omitempty"`   // parts that ended with an error
+	Conditions  Conditions       `json:"conditions"`
+	Shapes      []ShapeResult    `json:"shapes,omitempty"`
+	Disks       []Disk           `json:"disks,omitempty"`
+	Rest        []IdleUsage      `json:"rest,omitempty"`
+	Costs       []ShapeResult    `json:"costs,omitempty"`
+	Syncs       []Syncs          `json:"syncs,omitempty"`
+	Memory      []MemoryUse      `json:"memory,omitempty"`
+	Overwritten []Overwritten    `json:"overwritten,omitempty"`
+	Cold        []ColdStart      `json:"cold,omitempty"`
+	Snapshots   []SnapshotLoad   `json:"snapshots,omitempty"`
+	Failovers   []Failover       `json:"failovers,omitempty"`
+	Around      []Point          `json:"around,omitempty"` // writes around a kill -9 of the leader
+	Growth      []Growth         `json:"growth,omitempty"`
+	Encrypted   []Encrypted      `json:"encrypted,omitempty"`
+	Elsewhere   []FollowerResult `json:"elsewhere,omitempty"`
+	Waiting     []Waiting        `json:"waiting,omitempty"`
+	Known       []KnownScripts   `json:"known_scripts,omitempty"`
+	LeftOut     []string         `json:"left_out,omitempty"` // what could not run, and why
+	Failed      []string         `json:"failed,omitempty"`   // parts that ended with an error
 }
 
 // Round is one measurement of a shape. Latencies are in milliseconds; with
@@ -40,7 +40,7 @@ type Round struct {
 	CPU float64 `json:"cpu_s_per_100k"`
 	// Written is how many bytes all of the server's processes wrote to disks per request.
 	Written float64 `json:"bytes_written_per_request"`
-	// Costs are those of each process, the leader first. Only the part "disks" has them.
+	// Costs holds the cost of each process, leader first. Only the part "disks" has them.
 	Costs []Cost `json:"costs,omitempty"`
 }
 
@@ -49,16 +49,16 @@ type ShapeResult struct {
 	Shape  Shape   `json:"shape"`
 	System string  `json:"system"`
 	Rounds []Round `json:"rounds,omitempty"`
-	// Calls are the system calls per request of each process, the leader first, if they were counted.
+	// Calls are the system calls per request of each process, leader first, if they were counted.
 	Calls []float64 `json:"calls_per_request,omitempty"`
 }
 
-// PerSecond is the median throughput, or 0 if there is none.
+// PerSecond returns the median throughput, or 0 if there is none.
 func (r *ShapeResult) PerSecond() float64 {
 	return r.Median(func(r Round) float64 { return r.PerSecond })
 }
 
-// Median is the median of a value over the rounds, or 0 if there are none.
+// Median returns the median of a value over the rounds, or 0 if there are none.
 func (r *ShapeResult) Median(of func(Round) float64) float64 {
 	if r == nil {
 		return 0
@@ -66,8 +66,8 @@ func (r *ShapeResult) Median(of func(Round) float64) float64 {
 	return Median(each(r.Rounds, of))
 }
 
-// Ratio is the median of the ratios between rounds that were measured right after each other.
-// ok is false if one of the two has no rounds.
+// Ratio returns the median of the ratios between back-to-back rounds. ok is false if either result
+// has no rounds.
 func (r *ShapeResult) Ratio(other *ShapeResult) (ratio float64, ok bool) {
 	if r == nil || other == nil {
 		return 0, false
@@ -75,7 +75,7 @@ func (r *ShapeResult) Ratio(other *ShapeResult) (ratio float64, ok bool) {
 	return ratioOf(r.Rounds, other.Rounds)
 }
 
-// Ratios are those of which Ratio is the median.
+// Ratios returns the per-round ratios behind Ratio.
 func (r *ShapeResult) Ratios(other *ShapeResult) []float64 {
 	if r == nil || other == nil {
 		return nil
@@ -107,7 +107,7 @@ func Find(results []ShapeResult, shape, system string) *ShapeResult {
 	return nil
 }
 
-// Syncs counts the calls that waited for the disk, in a separate run under strace.
+// Syncs is the number of disk syncs, counted in a separate run under strace.
 type Syncs struct {
 	System    string  `json:"system"`
 	Shape     string  `json:"shape"`
@@ -115,12 +115,12 @@ type Syncs struct {
 	Syncs     float64 `json:"syncs_per_second"`
 }
 
-// MemoryUse is the memory of a system: that of its largest process, in bytes.
+// MemoryUse is the memory of a system's largest process, in bytes.
 type MemoryUse struct {
 	System    string `json:"system"`
 	Keys      int    `json:"keys"`
 	Empty     int64  `json:"empty"`    // resident before the load
-	Resident  int64  `json:"resident"` // after the load, at rest
+	Resident  int64  `json:"resident"` // idle, after the load
 	Anonymous int64  `json:"anonymous"`
 	Peak      int64  `json:"peak"`
 }
@@ -132,14 +132,14 @@ func (m *MemoryUse) PerKey() float64 { return float64(m.Resident) / float64(m.Ke
 // acknowledged SET, in seconds, after kill -9.
 type ColdStart struct {
 	System string `json:"system"`
-	// State says what was on the disks.
+	// State describes the data on disk.
 	State   string    `json:"state"`
 	Keys    int       `json:"keys"`
 	Seconds []float64 `json:"seconds"`
 }
 
-// SnapshotLoad is how long writes took at a fixed rate, in milliseconds by round,
-// without and with a snapshot in progress.
+// SnapshotLoad holds write latencies at a fixed rate, in milliseconds by round, with and without a
+// snapshot in progress.
 type SnapshotLoad struct {
 	System  string         `json:"system"`
 	Keys    int            `json:"keys"`
@@ -161,7 +161,7 @@ type Distribution struct {
 	Curve []float64 `json:"curve"`
 }
 
-// Failover is what happened to writes when the leader ended, in milliseconds.
+// Failover records the effect of stopping the leader on writes, in milliseconds.
 type Failover struct {
 	System string `json:"system"`
 	Signal string `json:"signal"` // kill -9 or SIGTERM
@@ -171,7 +171,7 @@ type Failover struct {
 	Next []float64 `json:"next_ms"`
 	// Gap is the longest time without an acknowledgement.
 	Gap []float64 `json:"gap_ms"`
-	// What a ClusterClient of go-redis with default options saw meanwhile, if it ran.
+	// The results of a concurrent go-redis ClusterClient with default options, if one ran.
 	Calls   int      `json:"client_calls,omitempty"`
 	Errors  []string `json:"client_errors,omitempty"`
 	Slowest float64  `json:"client_slowest_ms,omitempty"`
@@ -184,7 +184,7 @@ type Point struct {
 	Latency float64 `json:"ms"`
 }
 
-// Conditions are what the figures depend on.
+// Conditions describes the environment of a run.
 type Conditions struct {
 	Started    time.Time `json:"started"`
 	Took       float64   `json:"took_s"`
@@ -202,44 +202,44 @@ type Conditions struct {
 	Hypervisor string     `json:"hypervisor"` // "none" on a real machine
 	// Steal is the share of the cores' time during the run that the hypervisor gave to others.
 	Steal float64 `json:"steal"`
-	// WakeUp is the median time to wake a thread on another core, in microseconds: one that has just
-	// gone to sleep, and one that has slept for a millisecond.
+	// WakeUp is the median time to wake a thread on another core, in microseconds: immediately
+	// after it blocks, and after it has slept for a millisecond.
 	WakeUp [2]float64 `json:"wake_up_us"`
 	// Busy is the share of all cores that other processes used just before the run.
 	Busy     float64           `json:"busy"`
 	Versions map[string]string `json:"versions"`
-	// Idle is the share of one core that all servers use together while there are no requests.
-	// This is how much the idle ones disturb the one that is being measured.
+	// Idle is the fraction of one core that the servers use without requests, which is how much
+	// idle servers disturb a measurement.
 	Idle   map[string]float64 `json:"idle,omitempty"`
 	Rounds int                `json:"rounds"`
-	Quick  bool               `json:"quick"` // sizes for development: figures mean little
+	Quick  bool               `json:"quick"` // reduced sizes for development; figures are unreliable
 	Parts  []string           `json:"parts"`
 }
 
 // Warnings lists conditions that make the figures doubtful.
 func (c *Conditions) Warnings() (warnings []string) {
 	if c.Quick {
-		warnings = append(warnings, "a quick run: sizes are for development, the figures mean little")
+		warnings = append(warnings, "quick run: sizes are reduced, so the figures are unreliable")
 	}
 	if c.Rounds < 3 {
-		warnings = append(warnings, "fewer than three rounds: no medians worth the name")
+		warnings = append(warnings, "fewer than three rounds: medians are unreliable")
 	}
 	if c.Busy > 0.1 {
 		warnings = append(warnings, "other processes were busy when the run began")
 	}
 	if c.Steal > 0.05 {
-		warnings = append(warnings, "the hypervisor gave the cores to others for much of the time")
+		warnings = append(warnings, "steal time was high")
 	}
 	if before, after := c.Fdatasync[0], c.Fdatasync[1]; before > 0 && after > 0 && max(before, after) > 1.5*min(before, after) {
-		warnings = append(warnings, "the disk's speed changed much during the run")
+		warnings = append(warnings, "disk latency changed significantly during the run")
 	}
 	return warnings
 }
 
-// Quantiles are those of a Distribution's Curve.
+// Quantiles lists the quantiles of Distribution.Curve.
 var Quantiles = []float64{0.5, 0.75, 0.9, 0.95, 0.98, 0.99, 0.995, 0.998, 0.999, 0.9995, 0.9998, 0.9999}
 
-// Median is the middle value, or the mean of the two in the middle, or 0 if there are none.
+// Median returns the middle value, or the mean of the two in the middle, or 0 if there are none.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -252,7 +252,7 @@ func Median(values []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// Percentile is the smallest value that is not exceeded by a share q of the values.
+// Percentile returns the nearest-rank q-quantile of values.
 func Percentile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -262,7 +262,7 @@ func Percentile(values []float64, q float64) float64 {
 	return sorted[min(max(rank, 0), len(sorted)-1)]
 }
 
-// each takes one field of all elements.
+// each maps every element to a number.
 func each[E any](all []E, of func(E) float64) []float64 {
 	out := make([]float64, len(all))
 	for i, e := range all {

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// The scripts are of the kind that programs send most.
+// The scripts are typical of what applications send.
 const (
 	releaseLock = `
 if redis.call('get', KEYS[1]) == ARGV[1] then
@@ -37,7 +37,7 @@ redis.call('hset', KEYS[1], 'tokens', tokens, 'at', now)
 redis.call('expire', KEYS[1], math.ceil(room / rate) * 2)
 return { allowed and 1 or 0, tostring(tokens) }`
 
-	// nextJob does what BullMQ's step from waiting to active does. The jobs go round.
+	// nextJob mimics BullMQ's move from waiting to active. The jobs are recycled.
 	nextJob = `
 local wait, active, meta, events = KEYS[1] .. ':wait', KEYS[1] .. ':active', KEYS[1] .. ':meta', KEYS[1] .. ':events'
 if redis.call('hexists', meta, 'paused') == 1 then return {} end
@@ -60,7 +60,7 @@ return { redis.call('hgetall', job), id }`
 	incr = `return redis.call('incr', KEYS[1])`
 )
 
-// The loads that others are compared with, and the script of one key, which every client uses.
+// Labels of the baseline loads, and of the script in which all clients use one key.
 const (
 	besideScripts = "SET beside scripts"
 	oneIncr       = "INCR of one key"
@@ -69,8 +69,8 @@ const (
 
 const scripted = "script"
 
-// scriptedLoads are the loads of scripts, and those that they are compared with.
-var scriptedLoads = []typed{
+// scriptedLoads lists the script loads and their baselines.
+var scriptedLoads = []typedLoad{
 	{group: scripted, label: besideScripts, command: "SET s:%r %v"},
 	{group: scripted, label: "release of a lock", script: releaseLock, command: "1 lock:%r token", fill: locks},
 	{group: scripted, label: "token bucket", script: tokenBucket, command: "1 bucket:%r 10 100 1"},
@@ -80,16 +80,16 @@ var scriptedLoads = []typed{
 	{group: scripted, label: oneScript, script: incr, command: "1 counter"},
 }
 
-// locks are held when a load begins. A round finds most of them.
-var locks = &filling{each: func(c, _, _ int) []string { return []string{"SET", digits("lock:", c), "token"} }}
+// locks creates the locks before a load. Most are still held when a round releases them.
+var locks = &dataset{each: func(c, _, _ int) []string { return []string{"SET", digits("lock:", c), "token"} }}
 
 func hashOf(script string) string {
 	sum := sha1.Sum([]byte(script))
 	return hex.EncodeToString(sum[:])
 }
 
-// scriptedShapes are the shapes of scripts. Of one key there are those with 50 clients, and with
-// pipelines to tell what a call costs.
+// scriptedShapes returns the script shapes. Single-key loads run both with 50 clients and
+// pipelined, to isolate the cost of a call.
 func (s *Scale) scriptedShapes() (all []Shape) {
 	for i := range scriptedLoads {
 		t := &scriptedLoads[i]
@@ -99,25 +99,25 @@ func (s *Scale) scriptedShapes() (all []Shape) {
 			}
 			all = append(all, Shape{
 				Name: fmt.Sprintf("%s c=%d P=%d", t.label, how[0], how[1]), Part: "scripts", Group: t.group,
-				Command: t.label, Conns: how[0], Pipeline: how[1], Size: usual, Keys: s.Keys, typed: t,
+				Command: t.label, Conns: how[0], Pipeline: how[1], Size: defaultValueSize, Keys: s.Keys, typed: t,
 			})
 		}
 	}
 	return all
 }
 
-// KnownScripts is the memory that scripts take which a system keeps.
+// KnownScripts is the memory used by a system's script cache.
 type KnownScripts struct {
 	System  string `json:"system"`
 	Scripts int    `json:"scripts"`
-	Size    int    `json:"size"`  // bytes of source, of each
+	Size    int    `json:"size"`  // source bytes per script
 	Bytes   int64  `json:"bytes"` // resident memory that they added, in one process
 }
 
 func (r *runner) scripts(ctx context.Context) error {
-	r.filled = map[string]*filling{}
-	for _, s := range r.field {
-		if !(Shape{typed: &typed{}}).fits(s.Name()) {
+	r.filled = map[string]*dataset{}
+	for _, s := range r.allServers {
+		if !(Shape{typed: &typedLoad{}}).appliesTo(s.Name()) {
 			continue
 		}
 		addr, err := s.Addr(ctx)
@@ -137,18 +137,18 @@ func (r *runner) scripts(ctx context.Context) error {
 	if err := throughput("scripts")(r, ctx); err != nil {
 		return err
 	}
-	return r.known(ctx)
+	return r.scriptCache(ctx)
 }
 
-// known measures what scripts take that are only kept, on servers that do nothing else.
-func (r *runner) known(ctx context.Context) error {
+// scriptCache measures the memory of cached scripts on otherwise unused servers.
+func (r *runner) scriptCache(ctx context.Context) error {
 	for _, name := range []string{peers.RaftKV, peers.RedisAlways} {
 		s, err := r.start(ctx, name, false)
 		if err != nil {
 			return err
 		}
 		if s != nil {
-			if err := errors.Join(r.knownAt(ctx, s), r.discard(s)); err != nil {
+			if err := errors.Join(r.scriptCacheAt(ctx, s), r.discard(s)); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -156,12 +156,12 @@ func (r *runner) known(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) knownAt(ctx context.Context, s peers.Server) error {
+func (r *runner) scriptCacheAt(ctx context.Context, s peers.Server) error {
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.quiet(ctx, s); err != nil {
+	if err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
 	before, err := residentOf(s)
@@ -179,18 +179,18 @@ func (r *runner) knownAt(ctx context.Context, s peers.Server) error {
 	if err != nil {
 		return err
 	}
-	if err := r.quiet(ctx, s); err != nil {
+	if err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
-	time.Sleep(r.Scale.Long) // for the garbage
+	time.Sleep(r.Scale.Long) // allow garbage collection
 	after, err := residentOf(s)
 	k.Bytes = (after - before) / int64(len(s.PIDs()))
 	r.res.Known = append(r.res.Known, k)
-	r.say("  %s: %d scripts of %d bytes take %.0f KB in one process", k.System, k.Scripts, k.Size, float64(k.Bytes)/1024)
+	r.logf("  %s: %d scripts of %d bytes take %.0f KB in one process", k.System, k.Scripts, k.Size, float64(k.Bytes)/1024)
 	return err
 }
 
-// scriptGoal compares a script with SET: both as a ratio to Redis, whose scripts cost something, too.
+// scriptGoal compares a script with SET, both relative to Redis, whose scripts also have overhead.
 func scriptGoal(s Shape) Goal {
 	const wanted = 0.8
 	set := besideScripts + strings.TrimPrefix(s.Name, s.Command)
@@ -221,9 +221,9 @@ func oneKeyGoal() Goal {
 	}
 }
 
-// Beyond is what a script costs beyond the one command in it: CPU in µs of each process of a
-// system, with pipelines.
-func Beyond(res *Results, system string) (µs float64, ok bool) {
+// ScriptOverhead returns the CPU cost of a pipelined script beyond its single command, in µs per
+// process.
+func ScriptOverhead(res *Results, system string) (µs float64, ok bool) {
 	const how = " c=50 P=16"
 	script, plain := Find(res.Shapes, oneScript+how, system), Find(res.Shapes, oneIncr+how, system)
 	if script == nil || plain == nil {

@@ -11,22 +11,22 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Shape is a load: a command, a number of connections, and a length of pipelines.
+// Shape describes a load: its command, number of connections and pipeline depth.
 type Shape struct {
 	Name     string `json:"name"`
 	Part     string `json:"part"`
-	Command  string `json:"command"` // in capitals; MIX for the mix; for the types, with a few more words
+	Command  string `json:"command"` // uppercase, or MIX; typed loads may add qualifiers
 	Conns    int    `json:"conns"`
 	Pipeline int    `json:"pipeline"`
 	Size     int    `json:"size"` // of a value, in bytes
 	Keys     int    `json:"keys"`
-	// Group is the type that the command belongs to, if the shape is one of the types.
-	Group string `json:"group,omitempty"`
-	typed *typed // what is sent there
+	// Group is the data type of a typed load.
+	Group string     `json:"group,omitempty"`
+	typed *typedLoad // set for typed loads
 }
 
-// Words describes the shape without abbreviations.
-func (s Shape) Words() string {
+// Description describes the shape without abbreviations.
+func (s Shape) Description() string {
 	words := s.Command
 	if s.Command == mix {
 		words = "90 % GET, 10 % SET"
@@ -62,37 +62,37 @@ const mix = "MIX"
 // mixReads is its share of GETs.
 const mixReads = 0.9
 
-// Scale says how large everything is.
+// Scale sets the sizes and durations of a run.
 type Scale struct {
-	Long      time.Duration // of one measurement
-	Turn      time.Duration // of one in the part "disks", which has many more
+	Long      time.Duration // duration of one measurement
+	Turn      time.Duration // the same for the "disks" part, which has many more
 	Keys      int           // keyspace of the throughput shapes
 	Million   int           // keys for memory, snapshots and cold starts
 	Many      int           // keys and members for growth, compared with Million
-	Steady    time.Duration // of overwrites
-	Conns     int           // the most that redis-benchmark opens; 0 for as many as a shape has
-	Kills     int           // of the leader, and as many SIGTERMs
-	PeerKills int           // of etcd's
-	Window    time.Duration // of writes without, and with a snapshot in progress
-	Rate      int           // of these writes, a second
+	Steady    time.Duration // duration of the overwrite load
+	Conns     int           // cap on redis-benchmark's connections; 0 for no cap
+	Kills     int           // leader kills, and as many SIGTERMs
+	PeerKills int           // the same for etcd
+	Window    time.Duration // duration of writes with, and without, a snapshot in progress
+	Rate      int           // writes per second during Window
 	Around    time.Duration // shown before and after a kill
-	Waiting   int           // clients that wait while nothing happens, and the most connections
-	Idle      time.Duration // for how long
+	Waiting   int           // idle blocked clients; also the maximum number of connections
+	Idle      time.Duration // how long those clients stay blocked
 }
 
-// long is how long one measurement of a shape takes. It is shorter for the types, because
-// there are many.
-func (s *Scale) long(shape Shape) time.Duration {
+// duration returns the length of one measurement of a shape. Typed loads are shorter, because there
+// are many.
+func (s *Scale) duration(shape Shape) time.Duration {
 	if shape.typed != nil {
 		return s.Long / 2
 	}
 	return s.Long
 }
 
-// conns is how many connections redis-benchmark opens for a shape.
+// conns returns how many connections redis-benchmark opens for a shape.
 func (s *Scale) conns(shape Shape) int { return min(shape.Conns, cmp.Or(s.Conns, shape.Conns)) }
 
-// FullScale has the sizes for which the goals are meant.
+// FullScale holds the sizes for which the goals are meant.
 var FullScale = Scale{
 	Long: 1500 * time.Millisecond, Turn: time.Second, Keys: 100_000, Million: 1_000_000, Many: 10_000_000, Kills: 20, PeerKills: 5,
 	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute, Steady: 40 * time.Second,
@@ -104,15 +104,15 @@ var QuickScale = Scale{
 	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second, Steady: 2 * time.Second,
 }
 
-// usual is the size of values.
-const usual = 64
+// defaultValueSize is in bytes.
+const defaultValueSize = 64
 
-// shapes are all shapes of throughput, in the order of the tables.
+// shapes returns all shapes of throughput, in the order of the tables.
 func (s *Scale) shapes() (all []Shape) {
 	add := func(part, command string, conns, pipeline int) {
 		all = append(all, Shape{
 			Name: fmt.Sprintf("%s c=%d P=%d", command, conns, pipeline),
-			Part: part, Command: command, Conns: conns, Pipeline: pipeline, Size: usual, Keys: s.Keys,
+			Part: part, Command: command, Conns: conns, Pipeline: pipeline, Size: defaultValueSize, Keys: s.Keys,
 		})
 	}
 	for _, command := range []string{"SET", "GET"} {
@@ -134,7 +134,7 @@ func (s *Scale) shapes() (all []Shape) {
 	)
 }
 
-// shapesOf are those of one part.
+// shapesOf returns the shapes of one part.
 func (s *Scale) shapesOf(part string) (some []Shape) {
 	for _, shape := range s.shapes() {
 		if shape.Part == part {
@@ -144,10 +144,10 @@ func (s *Scale) shapesOf(part string) (some []Shape) {
 	return some
 }
 
-// fits says whether a shape makes sense for a system. The echo has only SET and GET, etcd has
-// neither pipelines nor Redis's types, and reads do not depend on how Redis syncs. The types
-// are compared with one Redis only.
-func (s Shape) fits(system string) bool {
+// appliesTo reports whether a shape is measured on a system. The echo server has only SET and GET,
+// etcd has neither pipelines nor Redis types, and reads do not depend on Redis's fsync policy.
+// Typed loads are compared with one Redis only.
+func (s Shape) appliesTo(system string) bool {
 	if s.typed != nil || s.waits() {
 		return system == peers.RaftKV || system == peers.RedisAlways
 	}

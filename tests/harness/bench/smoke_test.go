@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/report"
 )
 
-// TestMain also runs the echo, because the bench starts this program as the echo's process.
+// TestMain also runs the echo server, because the benchmark re-executes this binary for it.
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(peers.EchoEnv); addr != "" {
 		fmt.Fprintln(os.Stderr, echo.Serve(addr))
@@ -45,7 +45,7 @@ func disk(t *testing.T) string {
 	return dir
 }
 
-// TestSmoke runs all parts with next to no load, against everything but etcd.
+// TestSmoke runs all parts with minimal load, against everything but etcd.
 func TestSmoke(t *testing.T) {
 	valkey, err := filepath.Abs("../../../.build/valkey/usr/bin") // where make deps unpacks it
 	if err != nil {
@@ -106,18 +106,18 @@ func checkShapes(t *testing.T, res *bench.Results) {
 	}
 }
 
-// checkDisks expects each load on RaftKV, Redis and Valkey, those that write on Redis with
-// replicas too, and what they cost each process.
+// checkDisks expects results and per-process costs for each load on RaftKV, Redis and Valkey, and
+// for write loads on Redis with replicas.
 func checkDisks(t *testing.T, res *bench.Results) {
 	counted := !slices.ContainsFunc(res.LeftOut, func(line string) bool { return strings.HasPrefix(line, "system calls") })
 	processes := map[string]int{peers.RaftKV: 3, peers.RedisAlways: 1, peers.RedisWait: 3, peers.Valkey: 1}
 	for i, d := range res.Disks {
 		if len(d.Shapes) != 3*8+6 {
-			t.Errorf("%s: %d results", d.Words(), len(d.Shapes))
+			t.Errorf("%s: %d results", d.Description(), len(d.Shapes))
 		}
 		for _, r := range d.Shapes {
 			if costs := r.Costs(); r.PerSecond() <= 0 || len(costs) != processes[r.System] || costs[0].CPU <= 0 {
-				t.Errorf("%s, %s %s: %+v", d.Words(), r.Shape.Name, r.System, r.Rounds)
+				t.Errorf("%s, %s %s: %+v", d.Description(), r.Shape.Name, r.System, r.Rounds)
 			}
 			if counted && i == 0 && r.System == peers.RaftKV && (len(r.Calls) != 3 || r.Calls[0] <= 0) {
 				t.Errorf("%s: system calls %v", r.Shape.Name, r.Calls)
@@ -129,7 +129,7 @@ func checkDisks(t *testing.T, res *bench.Results) {
 	}
 }
 
-// checkRest looks at the other parts.
+// checkRest checks the remaining parts.
 func checkRest(t *testing.T, res *bench.Results) {
 	for i := range res.Costs {
 		if c := &res.Costs[i]; c.System != peers.Echo && c.Rounds[0].Written < float64(c.Shape.Size) {
@@ -174,8 +174,7 @@ func checkRest(t *testing.T, res *bench.Results) {
 	}
 }
 
-// checkSyncs expects waits for the disk under each of the three shapes of both systems
-// that keep anything.
+// checkSyncs expects disk syncs for all three shapes on both persistent systems.
 func checkSyncs(t *testing.T, res *bench.Results) {
 	if len(res.Syncs) != 6 {
 		t.Errorf("waits for the disk were counted %d times, want 6", len(res.Syncs))

@@ -11,23 +11,23 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// snapshotConns are the connections of the writers.
+// snapshotConns is the number of writer connections.
 const snapshotConns = 50
 
-// snapshotter is a server that can be told to write all it has into one file.
+// snapshotter is a server that can write a snapshot on request.
 type snapshotter interface {
 	peers.Server
 	Snapshot(ctx context.Context) error
-	// Snapshots changes with each snapshot, including those that the server starts itself.
+	// Snapshots returns a value that changes with each snapshot, including automatic ones.
 	Snapshots(ctx context.Context) (string, error)
 }
 
-// snapshot measures how long writes take at a fixed rate, in turn without and with a snapshot
-// in progress. For Redis this is a rewrite of its append-only file.
+// snapshot measures write latency at a fixed rate, with and without a snapshot in progress. For
+// Redis, the snapshot is an AOF rewrite.
 func (r *runner) snapshot(ctx context.Context) error {
-	able := []snapshotter{r.laden.raftkv}
-	if r.laden.redis != nil {
-		able = append(able, r.laden.redis)
+	able := []snapshotter{r.loaded.raftkv}
+	if r.loaded.redis != nil {
+		able = append(able, r.loaded.redis)
 	}
 	results := make([]SnapshotLoad, len(able))
 	for i, s := range able {
@@ -41,7 +41,7 @@ func (r *runner) snapshot(ctx context.Context) error {
 		}
 	}
 	for _, l := range results {
-		r.say("  %s: p99.9 of SETs %.2f ms, with a snapshot %.2f ms", l.System,
+		r.logf("  %s: p99.9 of SETs %.2f ms, with a snapshot %.2f ms", l.System,
 			Median(each(l.Without, p999)), Median(each(l.With, p999)))
 	}
 	r.res.Snapshots = results
@@ -53,12 +53,12 @@ func p999(d Distribution) float64 { return d.P999 }
 // span is a period of time.
 type span struct{ from, to time.Time }
 
-func (s span) holds(t time.Time) bool { return !t.Before(s.from) && t.Before(s.to) }
+func (s span) contains(t time.Time) bool { return !t.Before(s.from) && t.Before(s.to) }
 
-// snapshotRound writes for a window without, and until snapshots have been in
-// progress for as long.
+// snapshotRound writes for one window without a snapshot, then until snapshots have run for as
+// long.
 func (r *runner) snapshotRound(ctx context.Context, s snapshotter, result *SnapshotLoad) error {
-	if err := r.quiet(ctx, s); err != nil {
+	if err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
 	addr, err := s.Addr(ctx)
@@ -74,7 +74,7 @@ func (r *runner) snapshotRound(ctx context.Context, s snapshotter, result *Snaps
 	)
 	go func() {
 		defer close(ended)
-		open := load.Open{Addr: addr, Conns: snapshotConns, Rate: r.Scale.Rate, Over: load.Keyspace{Keys: r.Scale.Million, Size: usual}}
+		open := load.Open{Addr: addr, Conns: snapshotConns, Rate: r.Scale.Rate, Over: load.Keyspace{Keys: r.Scale.Million, Size: defaultValueSize}}
 		samples, failed = open.Run(ctx)
 	}()
 	without, with, err := r.snapshotSpans(ctx, s, ended)
@@ -94,8 +94,8 @@ func (r *runner) snapshotRound(ctx context.Context, s snapshotter, result *Snaps
 	return nil
 }
 
-// snapshotSpans waits for a window without a snapshot, and makes snapshots then. The
-// first moments of the load are not counted.
+// snapshotSpans waits for a snapshot-free window and then triggers snapshots. It excludes the
+// load's warm-up.
 func (r *runner) snapshotSpans(ctx context.Context, s snapshotter, ended <-chan struct{}) (without span, with []span, err error) {
 	wait(ended, r.Scale.Window/4)
 	if without, err = r.undisturbed(ctx, s, ended); err != nil {
@@ -128,25 +128,25 @@ func (r *runner) undisturbed(ctx context.Context, s snapshotter, ended <-chan st
 		if err != nil || before == after {
 			return window, err
 		}
-		r.say("  %s wrote a snapshot by itself: that window does not count", s.Name())
+		r.logf("  %s wrote a snapshot by itself: that window does not count", s.Name())
 	}
-	return window, fmt.Errorf("%s writes snapshots all the time", s.Name())
+	return window, fmt.Errorf("%s never stops writing snapshots", s.Name())
 }
 
-// wait waits for a time, or until a load has ended early.
-func wait(ended <-chan struct{}, long time.Duration) {
+// wait sleeps for the duration, or until the load stops early.
+func wait(ended <-chan struct{}, duration time.Duration) {
 	select {
-	case <-time.After(long):
+	case <-time.After(duration):
 	case <-ended:
 	}
 }
 
-// distribution is of the samples that were due within the spans.
+// distribution summarizes the samples that were due within the spans.
 func distribution(samples []load.Sample, spans []span) (d Distribution) {
 	var latencies load.Latencies
 	for _, sample := range samples {
 		for _, s := range spans {
-			if s.holds(sample.Due) {
+			if s.contains(sample.Due) {
 				latencies = append(latencies, sample.Latency)
 				break
 			}

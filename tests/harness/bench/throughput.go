@@ -14,14 +14,14 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// systems are all that take part in the shapes of throughput.
+// systems lists the systems in the throughput comparison.
 var systems = []string{peers.RaftKV, peers.RedisAlways, peers.RedisEverysec, peers.Echo, peers.Etcd}
 
-// startField starts one of each system and stores Scale.Keys keys in it.
-func (r *runner) startField(ctx context.Context) error {
+// startAllSystems starts one of each system and stores Scale.Keys keys in it.
+func (r *runner) startAllSystems(ctx context.Context) error {
 	if _, err := peers.Find("redis-benchmark"); err != nil {
-		r.leaveOut("throughput of %s", err)
-		return errors.New("no redis-benchmark to drive the shapes with")
+		r.noteSkipped("throughput of %s", err)
+		return errors.New("redis-benchmark is not installed")
 	}
 	for _, name := range systems {
 		s, err := r.start(ctx, name, false)
@@ -31,22 +31,22 @@ func (r *runner) startField(ctx context.Context) error {
 		if s == nil {
 			continue
 		}
-		r.field = append(r.field, s)
-		if err := fill(ctx, s, load.Keyspace{Keys: r.Scale.Keys, Size: usual}); err != nil {
+		r.allServers = append(r.allServers, s)
+		if err := fill(ctx, s, load.Keyspace{Keys: r.Scale.Keys, Size: defaultValueSize}); err != nil {
 			return err
 		}
 	}
-	if err := r.quiet(ctx, r.field...); err != nil {
+	if err := r.awaitIdle(ctx, r.allServers...); err != nil {
 		return err
 	}
 	return r.idle(ctx)
 }
 
-// idle notes what the servers use while they do nothing.
+// idle records the servers' CPU usage without load.
 func (r *runner) idle(ctx context.Context) error {
 	r.res.Conditions.Idle = map[string]float64{}
-	for _, s := range r.field {
-		busy, err := share(ctx, s.PIDs(), time.Second)
+	for _, s := range r.allServers {
+		busy, err := cpuShare(ctx, s.PIDs(), time.Second)
 		if err != nil {
 			return err
 		}
@@ -55,14 +55,14 @@ func (r *runner) idle(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) closeField() {
-	if err := r.discard(r.field...); err != nil {
-		r.say("%v", err)
+func (r *runner) closeAllSystems() {
+	if err := r.discard(r.allServers...); err != nil {
+		r.logf("%v", err)
 	}
-	r.field = nil
+	r.allServers = nil
 }
 
-// fill stores a keyspace in a server that stores anything.
+// fill stores a keyspace in a server, except in the echo server.
 func fill(ctx context.Context, s peers.Server, over load.Keyspace) error {
 	addr, err := s.Addr(ctx)
 	if err != nil {
@@ -91,11 +91,11 @@ func throughput(part string) func(*runner, context.Context) error {
 	}
 }
 
-// compare measures one shape in rounds, on all systems for which it makes sense.
+// compare measures a shape in rounds on every system it applies to.
 func (r *runner) compare(ctx context.Context, shape Shape) (results []ShapeResult, err error) {
 	var able []peers.Server
-	for _, s := range r.field {
-		if !shape.fits(s.Name()) {
+	for _, s := range r.allServers {
+		if !shape.appliesTo(s.Name()) {
 			continue
 		}
 		if err := r.prepare(ctx, s, shape); err != nil {
@@ -108,7 +108,7 @@ func (r *runner) compare(ctx context.Context, shape Shape) (results []ShapeResul
 		for _, s := range able {
 			round, err := r.measure(ctx, s, shape)
 			if err != nil && ctx.Err() == nil {
-				r.say("  once more, %s %s: %v", s.Name(), shape.Name, err) // another node may lead now
+				r.logf("  once more, %s %s: %v", s.Name(), shape.Name, err) // the leader may have changed
 				round, err = r.measure(ctx, s, shape)
 			}
 			if err != nil {
@@ -118,11 +118,11 @@ func (r *runner) compare(ctx context.Context, shape Shape) (results []ShapeResul
 			result.Rounds = append(result.Rounds, round)
 		}
 	}
-	r.say("  %-16s %s", shape.Name, summary(results))
+	r.logf("  %-16s %s", shape.Name, summary(results))
 	return results, nil
 }
 
-// summary is a line with the results.
+// summary returns a line with the results.
 func summary(results []ShapeResult) string {
 	var words []string
 	for i := range results {
@@ -134,23 +134,23 @@ func summary(results []ShapeResult) string {
 // prepare makes a first measurement, which also warms the server up.
 func (r *runner) prepare(ctx context.Context, s peers.Server, shape Shape) (err error) {
 	if byRedisBenchmark(s, shape) {
-		return r.gauge(ctx, s, shape)
+		return r.calibrate(ctx, s, shape)
 	}
 	_, err = r.load(ctx, s, shape, r.Scale.Long/5)
 	return err
 }
 
-// byRedisBenchmark says whether redis-benchmark makes the load. It cannot mix commands.
+// byRedisBenchmark reports whether redis-benchmark makes the load. It cannot mix commands.
 func byRedisBenchmark(s peers.Server, shape Shape) bool {
 	return s.Name() != peers.Etcd && shape.Command != mix && !shape.waits()
 }
 
 func rateKey(s peers.Server, shape Shape) string { return shape.Name + " " + s.Name() }
 
-// gauge finds the number of requests for a measurement, because redis-benchmark does not take
-// a duration. It runs redis-benchmark until one run was long enough to tell.
-func (r *runner) gauge(ctx context.Context, s peers.Server, shape Shape) error {
-	long := r.Scale.long(shape).Seconds() / 5
+// calibrate finds the request count for a measurement, because redis-benchmark takes no duration.
+// It repeats until a run is long enough to estimate the rate.
+func (r *runner) calibrate(ctx context.Context, s peers.Server, shape Shape) error {
+	duration := r.Scale.duration(shape).Seconds() / 5
 	for requests := r.Scale.conns(shape) * shape.Pipeline * 2; ; {
 		if err := r.ready(ctx, s, shape, requests); err != nil {
 			return err
@@ -159,12 +159,12 @@ func (r *runner) gauge(ctx context.Context, s peers.Server, shape Shape) error {
 		if err != nil {
 			return err
 		}
-		took := float64(requests) / summary.PerSecond // 0 where it was less than a millisecond
-		if took >= long {
+		took := float64(requests) / summary.PerSecond // 0 if under a millisecond
+		if took >= duration {
 			r.rates[rateKey(s, shape)] = summary.PerSecond
 			return nil
 		}
-		requests = int(float64(requests) * min(10, 1.3*long/took))
+		requests = int(float64(requests) * min(10, 1.3*duration/took))
 	}
 }
 
@@ -183,7 +183,7 @@ func (r *runner) redisBenchmark(ctx context.Context, s peers.Server, shape Shape
 	return b.Run(ctx, requests)
 }
 
-// reads is the share of GETs.
+// reads returns the share of GETs.
 func (s Shape) reads() float64 {
 	switch s.Command {
 	case "GET":
@@ -196,9 +196,9 @@ func (s Shape) reads() float64 {
 
 func (s Shape) keyspace() load.Keyspace { return load.Keyspace{Keys: s.Keys, Size: s.Size} }
 
-// measure makes one round, and notes what it cost the server.
+// measure runs one round and records the server's resource usage.
 func (r *runner) measure(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	requests := max(r.Scale.conns(shape)*shape.Pipeline, int(r.rates[rateKey(s, shape)]*r.Scale.long(shape).Seconds()))
+	requests := max(r.Scale.conns(shape)*shape.Pipeline, int(r.rates[rateKey(s, shape)]*r.Scale.duration(shape).Seconds()))
 	if err := r.ready(ctx, s, shape, requests); err != nil {
 		return round, err
 	}
@@ -231,28 +231,28 @@ func (r *runner) measure(ctx context.Context, s peers.Server, shape Shape) (roun
 	return round, err
 }
 
-// roundOf is the throughput and the latencies of one of our own loads.
+// roundOf converts the outcome of a built-in load generator to a Round.
 func roundOf(out *load.Outcome) Round {
 	return Round{PerSecond: out.PerSecond(), P50: load.Milliseconds(out.Latency.Quantile(0.5)), P99: load.Milliseconds(out.Latency.Quantile(0.99))}
 }
 
-// load runs one of our own loads for a time.
-func (r *runner) load(ctx context.Context, s peers.Server, shape Shape, long time.Duration) (*load.Outcome, error) {
+// load runs a built-in load generator for the given duration.
+func (r *runner) load(ctx context.Context, s peers.Server, shape Shape, duration time.Duration) (*load.Outcome, error) {
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case shape.Command == handover:
-		return load.Handover{Addr: addr, Pairs: shape.Conns}.Run(ctx, long)
+		return load.Handover{Addr: addr, Pairs: shape.Conns}.Run(ctx, duration)
 	case shape.Command == publish:
-		return load.Publish{Addr: addr, Subscribers: shape.Conns, Burst: shape.Pipeline}.Run(ctx, long)
+		return load.Publish{Addr: addr, Subscribers: shape.Conns, Burst: shape.Pipeline}.Run(ctx, duration)
 	case s.Name() == peers.Etcd:
-		return load.Etcd{Endpoint: addr, Callers: shape.Conns, Reads: shape.Command == "GET", Over: shape.keyspace()}.Run(ctx, long)
+		return load.Etcd{Endpoint: addr, Callers: shape.Conns, Reads: shape.Command == "GET", Over: shape.keyspace()}.Run(ctx, duration)
 	}
 	closed := load.Closed{Addr: addr, Conns: shape.Conns, Pipeline: shape.Pipeline, Reads: shape.reads(), Over: shape.keyspace()}
 	if s.Name() == peers.RedisWait {
 		closed.Replicas = peers.Replicas
 	}
-	return closed.Run(ctx, long)
+	return closed.Run(ctx, duration)
 }

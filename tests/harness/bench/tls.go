@@ -10,9 +10,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// Encrypted is throughput without and with TLS and ACLs. With TLS, clients have certificates,
-// and the nodes of a cluster also use it between them. With ACLs, the user may run some
-// commands on some keys.
+// Encrypted holds throughput with and without TLS and ACLs. TLS is mutual and also covers traffic
+// between nodes. The ACL user is restricted in both commands and keys.
 type Encrypted struct {
 	Shape  Shape   `json:"shape"`
 	System string  `json:"system"`
@@ -20,10 +19,10 @@ type Encrypted struct {
 	TLS    []Round `json:"tls"`
 }
 
-// Ratio is the throughput with TLS and ACLs divided by that without.
+// Ratio returns the throughput with TLS and ACLs divided by that without.
 func (e *Encrypted) Ratio() (ratio float64, ok bool) { return ratioOf(e.TLS, e.Plain) }
 
-// tlsShapes are the loads of that part.
+// tlsShapes returns the loads of the "tls" part.
 func (s *Scale) tlsShapes() (all []Shape) {
 	for _, shape := range s.shapes() {
 		if shape.Part != "set" && shape.Part != "get" || shape.Conns != 50 || shape.Pipeline > 16 {
@@ -35,8 +34,8 @@ func (s *Scale) tlsShapes() (all []Shape) {
 	return all
 }
 
-// tls compares throughput with and without TLS and ACLs. One of each runs for each system, and
-// rounds take turns.
+// tls compares throughput with and without TLS and ACLs, alternating between two instances of each
+// system.
 func (r *runner) tls(ctx context.Context) (err error) {
 	pairs := map[string][2]peers.Server{}
 	names := []string{peers.RaftKV, peers.RedisAlways}
@@ -59,7 +58,7 @@ func (r *runner) tls(ctx context.Context) (err error) {
 	for _, name := range names {
 		var pair [2]peers.Server
 		for i, secret := range []bool{false, true} {
-			if pair[i], err = r.startWith(ctx, name, with{tls: secret}); err != nil {
+			if pair[i], err = r.startWith(ctx, name, startOptions{tls: secret}); err != nil {
 				return err
 			}
 			pairs[name] = pair
@@ -75,7 +74,7 @@ func (r *runner) tls(ctx context.Context) (err error) {
 	}
 	for _, shape := range r.Scale.tlsShapes() {
 		for _, name := range names {
-			if pair, there := pairs[name]; there {
+			if pair, ok := pairs[name]; ok {
 				if err := r.encrypted(ctx, name, pair, shape); err != nil {
 					return err
 				}
@@ -95,14 +94,14 @@ func (r *runner) encrypted(ctx context.Context, name string, pair [2]peers.Serve
 			into  *[]Round
 		}{{" plain", &e.Plain}, {" TLS+ACL", &e.TLS}} {
 			labelled := shape
-			labelled.Name += side.label // which the rates of gauge go by
+			labelled.Name += side.label // calibrate keys its rates by name
 			if round == 0 {
-				filling := shape // with pipelines, which are quicker
+				filling := shape // pipelined, for speed
 				filling.Command, filling.Pipeline = "SET", 16
 				if _, err := r.redisBenchmark(ctx, pair[i], filling, shape.Keys); err != nil {
 					return err
 				}
-				if err := r.gauge(ctx, pair[i], labelled); err != nil {
+				if err := r.calibrate(ctx, pair[i], labelled); err != nil {
 					return err
 				}
 			}
@@ -114,12 +113,12 @@ func (r *runner) encrypted(ctx context.Context, name string, pair [2]peers.Serve
 		}
 	}
 	ratio, _ := e.Ratio()
-	r.say("  %s %s: %.2f of the throughput without TLS and ACLs", name, shape.Name, ratio)
+	r.logf("  %s %s: %.2f of the throughput without TLS and ACLs", name, shape.Name, ratio)
 	r.res.Encrypted = append(r.res.Encrypted, e)
 	return nil
 }
 
-// restrict makes the load log in as a user with few rights.
+// restrict makes the load authenticate as a user with limited permissions.
 func restrict(ctx context.Context, s peers.Server) error {
 	addr, err := s.Addr(ctx)
 	if err != nil {
@@ -130,7 +129,7 @@ func restrict(ctx context.Context, s peers.Server) error {
 	}).Restrict(ctx, addr)
 }
 
-// userOf is the user as whom redis-benchmark logs in to a server, or nil for the default user.
+// userOf returns redis-benchmark's user for a server, or nil for the default user.
 func userOf(s peers.Server) *load.User {
 	if some, ok := s.(interface{ User() *load.User }); ok {
 		return some.User()
@@ -138,7 +137,7 @@ func userOf(s peers.Server) *load.User {
 	return nil
 }
 
-// encryption is what redis-benchmark needs for a server, nil for plaintext.
+// encryption returns what redis-benchmark needs for a server, nil for plaintext.
 func encryption(s peers.Server) *load.TLSFiles {
 	if secret, ok := s.(interface{ TLS() *load.TLSFiles }); ok {
 		return secret.TLS()
@@ -146,7 +145,7 @@ func encryption(s peers.Server) *load.TLSFiles {
 	return nil
 }
 
-// encryptedGoal limits the cost of TLS and ACLs to a tenth more than it costs Redis.
+// encryptedGoal allows TLS and ACLs to cost 10% more than they cost Redis.
 func encryptedGoal(shape string) Goal {
 	return Goal{
 		What: shape + " with TLS and ACLs by without, ratio to Redis's", Limit: 0.9, AtLeast: true,

@@ -14,46 +14,45 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// typed is a load for one of Redis's types: a command that redis-benchmark repeats, and the
-// data that the command needs.
-type typed struct {
+// typedLoad is a load for one Redis data type: a command that redis-benchmark repeats, and the data
+// it needs.
+type typedLoad struct {
 	group   string
-	label   string // its name in the tables; each is different
+	label   string // unique name in the tables
 	command string // %r is a random number, of 12 digits with leading zeros; %v a value of 64 B,
 	// %i an index, far from both ends
 	script string // if set, the command's words after EVALSHA and the script's hash
 	goal   float64
-	over   numbers
+	over   cardinality
 	read   bool
-	// The data that exists before. Without fill it is none, for writes that create it. With
-	// fill, each round finds the same collections; with supply, they are large enough for
-	// every request to remove a member.
-	fill   *filling
+	// The initial data. It is empty without fill, for writes that create their keys. With fill,
+	// each round starts from the same collections; with supply, they are large enough for every
+	// request to remove a member.
+	fill   *dataset
 	supply bool
 }
 
-// numbers is how many different values %r has.
-type numbers int
+// cardinality selects the number of distinct values of %r.
+type cardinality int
 
 const (
-	few  numbers = iota // some thousand keys
-	many                // a million, the members of a single collection
+	few  cardinality = iota // a few thousand keys
+	many                    // a million, the members of a single collection
 )
 
-// The goals are the project's: half of Redis for ranges of 100, 0.6 for all else.
+// The goals are 50% of Redis's throughput for ranges of 100, and 60% for everything else.
 const (
 	usualGoal = 0.6
 	rangeGoal = 0.5
 )
 
-// typesDB is the database of these loads. It is emptied between them, and the keys of the
-// other parts stay.
+// typesDB is the database of the typed loads, so flushing it between loads preserves the other
+// parts' keys.
 const typesDB = 1
 
-// typedLoads are all loads of types. A new one needs its row here, and nothing else.
-// redis-benchmark's random numbers have leading zeros, which Redis refuses in offsets of bits
-// and in indexes, so those cannot be random.
-var typedLoads = []typed{
+// typedLoads lists the typed loads. To add a load, add a row. Bit offsets and indexes cannot be
+// random, because redis-benchmark pads random numbers with zeros, which Redis rejects there.
+var typedLoads = []typedLoad{
 	{group: "string", label: "INCR", command: "INCR i:%r"},
 	{group: "string", label: "APPEND", command: "APPEND a:%r 0123456789abcdef"},
 	{group: "hash", label: "HSET", command: "HSET h:%r f:%r %v"},
@@ -108,32 +107,31 @@ var typedLoads = []typed{
 	{group: "stream", label: "XRANGE of 100 in 1 M", command: "XRANGE big %r + COUNT 100", read: true, over: many, fill: bigStream},
 }
 
-// filling is the data that is stored before a load.
-type filling struct {
-	// each makes the command that stores members from one number up to another in the
-	// collection of that number.
+// dataset is the data stored before a load.
+type dataset struct {
+	// each returns the command that stores a range of members in a collection.
 	each func(collection, from, to int) []string
-	// big is a single collection, with as many members as the others have together.
+	// big selects a single collection with as many members as the small ones combined.
 	big bool
-	// single says that each member needs a command of its own.
+	// single is set if each member needs its own command.
 	single bool
 }
 
 var (
-	hashes    = &filling{each: pairs("HSET h:", "f:", "0123456789abcdef")}
-	bigHash   = &filling{each: pairs("HSET big", "f:", "0123456789abcdef"), big: true}
-	lists     = &filling{each: members("RPUSH l:", "value:")}
-	bigList   = &filling{each: members("RPUSH big", "value:"), big: true}
-	sets      = &filling{each: members("SADD s:", "m:")}
-	bigSet    = &filling{each: members("SADD big", "m:"), big: true}
-	hlls      = &filling{each: members("PFADD p:", "m:")}
-	bitmaps   = &filling{each: func(c, _, _ int) []string { return []string{"SETBIT", digits("b:", c), "4999", "1"} }}
-	streams   = &filling{each: stream("x:"), single: true}
-	bigStream = &filling{each: stream("big"), single: true, big: true}
+	hashes    = &dataset{each: pairs("HSET h:", "f:", "0123456789abcdef")}
+	bigHash   = &dataset{each: pairs("HSET big", "f:", "0123456789abcdef"), big: true}
+	lists     = &dataset{each: members("RPUSH l:", "value:")}
+	bigList   = &dataset{each: members("RPUSH big", "value:"), big: true}
+	sets      = &dataset{each: members("SADD s:", "m:")}
+	bigSet    = &dataset{each: members("SADD big", "m:"), big: true}
+	hlls      = &dataset{each: members("PFADD p:", "m:")}
+	bitmaps   = &dataset{each: func(c, _, _ int) []string { return []string{"SETBIT", digits("b:", c), "4999", "1"} }}
+	streams   = &dataset{each: stream("x:"), single: true}
+	bigStream = &dataset{each: stream("big"), single: true, big: true}
 
-	zsets   = &filling{each: scored("ZADD z:")}
-	bigZSet = &filling{each: scored("ZADD big"), big: true}
-	geos    = &filling{each: func(c, from, to int) []string {
+	zsets   = &dataset{each: scored("ZADD z:")}
+	bigZSet = &dataset{each: scored("ZADD big"), big: true}
+	geos    = &dataset{each: func(c, from, to int) []string {
 		words := []string{"GEOADD", digits("g:", c)}
 		for i := from; i < to; i++ {
 			words = append(words, fmt.Sprint(i*37%50), fmt.Sprint(i*17%50), digits("m:", i))
@@ -142,8 +140,8 @@ var (
 	}}
 )
 
-// digits is a name with a number, as redis-benchmark writes it. A name that does not end in a
-// colon has no number.
+// digits appends number to name in redis-benchmark's format. A name that does not end in a colon is
+// returned unchanged.
 func digits(name string, number int) string {
 	if !strings.HasSuffix(name, ":") {
 		return name
@@ -151,8 +149,8 @@ func digits(name string, number int) string {
 	return fmt.Sprintf("%s%012d", name, number)
 }
 
-// all makes the commands of a filling. Each begins with the command and the key, and has words
-// for each member.
+// all returns a dataset.each function whose commands consist of head (command and key) followed by
+// the words of each member.
 func all(head string, words func(member int) []string) func(c, from, to int) []string {
 	command, key, _ := strings.Cut(head, " ")
 	return func(c, from, to int) []string {
@@ -181,7 +179,7 @@ func stream(key string) func(c, from, to int) []string {
 }
 
 // commands returns the commands that store this many members in each of this many collections.
-func (f *filling) commands(collections, each int) iter.Seq[[]string] {
+func (f *dataset) commands(collections, each int) iter.Seq[[]string] {
 	step := 100 // members in one command
 	if f.single {
 		step = 1
@@ -197,7 +195,7 @@ func (f *filling) commands(collections, each int) iter.Seq[[]string] {
 	}
 }
 
-// typedShapes are the shapes of the types.
+// typedShapes returns the shapes of the types.
 func (s *Scale) typedShapes() (shapes []Shape) {
 	for i := range typedLoads {
 		t := &typedLoads[i]
@@ -206,23 +204,23 @@ func (s *Scale) typedShapes() (shapes []Shape) {
 			keys = s.Million
 		}
 		shapes = append(shapes, Shape{
-			Name: t.label + " c=50 P=16", Part: "types", Group: t.group, Command: t.label, Conns: 50, Pipeline: 16, Size: usual, Keys: keys, typed: t,
+			Name: t.label + " c=50 P=16", Part: "types", Group: t.group, Command: t.label, Conns: 50, Pipeline: 16, Size: defaultValueSize, Keys: keys, typed: t,
 		})
 	}
 	return shapes
 }
 
-// limit is the goal for a load's ratio to Redis.
-func (t *typed) limit() float64 {
+// limit returns the goal for a load's ratio to Redis.
+func (t *typedLoad) limit() float64 {
 	if t.goal != 0 {
 		return t.goal
 	}
 	return usualGoal
 }
 
-// words is the command for redis-benchmark.
-func (t *typed) words(keys int) []string {
-	r := strings.NewReplacer("%r", "__rand_int__", "%v", strings.Repeat("v", usual), "%i", fmt.Sprint(keys*2/5))
+// words returns the command for redis-benchmark.
+func (t *typedLoad) words(keys int) []string {
+	r := strings.NewReplacer("%r", "__rand_int__", "%v", strings.Repeat("v", defaultValueSize), "%i", fmt.Sprint(keys*2/5))
 	words := strings.Fields(r.Replace(t.command))
 	if t.script != "" {
 		return append([]string{"EVALSHA", hashOf(t.script)}, words...)
@@ -233,15 +231,14 @@ func (t *typed) words(keys int) []string {
 // hundred is the number of members of the small collections.
 const hundred = 100
 
-// ready stores the data that a load needs for this many requests. Data that a load only reads
-// stays for the next one. So do the large collections, because a round changes only a small
-// part of them.
+// ready stores the data that a load needs for the given number of requests. Read-only data is
+// reused, as are the large collections, which a round barely changes.
 func (r *runner) ready(ctx context.Context, s peers.Server, shape Shape, requests int) error {
 	t := shape.typed
 	if t == nil {
 		return nil
 	}
-	if stays := t.fill != nil && (t.read || t.fill.big); stays && r.filled[s.Name()] == t.fill {
+	if reusable := t.fill != nil && (t.read || t.fill.big); reusable && r.filled[s.Name()] == t.fill {
 		return nil
 	}
 	addr, err := s.Addr(ctx)
@@ -249,17 +246,17 @@ func (r *runner) ready(ctx context.Context, s peers.Server, shape Shape, request
 		return err
 	}
 	r.filled[s.Name()] = t.fill
-	return load.Feed(ctx, addr, typesDB, t.before(shape.Keys, requests))
+	return load.Feed(ctx, addr, typesDB, t.setup(shape.Keys, requests))
 }
 
-// before are the commands that create the data for a load.
-func (t *typed) before(keys, requests int) iter.Seq[[]string] {
+// setup returns the commands that create a load's data.
+func (t *typedLoad) setup(keys, requests int) iter.Seq[[]string] {
 	collections, each := keys, hundred
 	switch {
 	case t.fill == nil:
 	case t.fill.big:
 		collections, each = 1, keys
-	case t.supply: // a key that comes up more often than others must not become empty
+	case t.supply: // even the most frequently drawn key must not run empty
 		mean := float64(requests) / float64(keys)
 		each = int(mean+6*math.Sqrt(mean)) + 1
 	}
@@ -273,12 +270,12 @@ func (t *typed) before(keys, requests int) iter.Seq[[]string] {
 // types measures all loads of types. At the end it removes their data, which would slow down
 // the next part.
 func (r *runner) types(ctx context.Context) error {
-	r.filled = map[string]*filling{}
+	r.filled = map[string]*dataset{}
 	if err := throughput("types")(r, ctx); err != nil {
 		return err
 	}
-	for _, s := range r.field {
-		if !(Shape{typed: &typed{}}).fits(s.Name()) {
+	for _, s := range r.allServers {
+		if !(Shape{typed: &typedLoad{}}).appliesTo(s.Name()) {
 			continue
 		}
 		addr, err := s.Addr(ctx)
@@ -289,5 +286,5 @@ func (r *runner) types(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.quiet(ctx, r.field...)
+	return r.awaitIdle(ctx, r.allServers...)
 }

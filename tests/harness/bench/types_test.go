@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// loadNamed is one of the types' loads.
-func loadNamed(t *testing.T, label string) *typed {
+// loadNamed returns the typed load with the given label.
+func loadNamed(t *testing.T, label string) *typedLoad {
 	t.Helper()
 	for i := range typedLoads {
 		if typedLoads[i].label == label {
@@ -20,8 +20,8 @@ func loadNamed(t *testing.T, label string) *typed {
 	return nil
 }
 
-// What must be there before a load, by its commands: how many, the first and the last.
-func TestBefore(t *testing.T) {
+// Each case gives the number of setup commands, and the first and last.
+func TestTypedSetup(t *testing.T) {
 	for _, tt := range []struct {
 		label          string
 		keys, requests int
@@ -34,7 +34,7 @@ func TestBefore(t *testing.T) {
 			first: "HSET h:000000000000 f:000000000000 0123456789abcdef f:000000000001",
 			last:  "HSET h:000000000002 f:000000000000",
 		},
-		{ // 100 are drawn from each on average: 161 leave room
+		{ // 100 are popped from each on average; 161 leaves a margin
 			label: "RPOP", keys: 2, requests: 200, count: 5,
 			first: "RPUSH l:000000000000 value:000000000000", last: "RPUSH l:000000000001 value:000000000100",
 		},
@@ -44,7 +44,7 @@ func TestBefore(t *testing.T) {
 		},
 		{label: "XRANGE of 100", keys: 2, requests: 9, count: 201, first: "XADD x:000000000000 1-1 f", last: "XADD x:000000000001 100-1 f"},
 	} {
-		got := slices.Collect(loadNamed(t, tt.label).before(tt.keys, tt.requests))
+		got := slices.Collect(loadNamed(t, tt.label).setup(tt.keys, tt.requests))
 		if len(got) != tt.count || got[0][0] != "FLUSHDB" {
 			t.Errorf("%s: %d commands, want %d; the first is %s", tt.label, len(got), tt.count, got[0][0])
 			continue

@@ -49,9 +49,8 @@ func rounds(perSecond ...float64) (all []Round) {
 	return all
 }
 
-// A ratio compares neighbours in time: a machine that slows down in the middle of a
-// run must not change it.
-func TestRatioIsOfNeighbours(t *testing.T) {
+// Ratios compare adjacent rounds, so a machine that slows down mid-run must not change them.
+func TestRatioComparesAdjacentRounds(t *testing.T) {
 	ours := &ShapeResult{Rounds: rounds(100, 50, 10)}
 	theirs := &ShapeResult{Rounds: rounds(200, 100, 20)}
 	if got, ok := ours.Ratio(theirs); got != 0.5 || !ok {
@@ -59,7 +58,7 @@ func TestRatioIsOfNeighbours(t *testing.T) {
 	}
 	for name, other := range map[string]*ShapeResult{"missing": nil, "without rounds": {}} {
 		if _, ok := ours.Ratio(other); ok {
-			t.Errorf("a ratio to one that is %s", name)
+			t.Errorf("got a ratio to a result that is %s", name)
 		}
 	}
 }
@@ -99,7 +98,7 @@ func TestShapes(t *testing.T) {
 		{peers.RedisEverysec, "MIX c=50 P=1", true},
 	} {
 		for _, s := range scale.shapes() {
-			if s.Name == tt.shape && s.fits(tt.system) != tt.want {
+			if s.Name == tt.shape && s.appliesTo(tt.system) != tt.want {
 				t.Errorf("%s for %s: %t", tt.shape, tt.system, !tt.want)
 			}
 		}
@@ -109,13 +108,13 @@ func TestShapes(t *testing.T) {
 	}
 }
 
-func TestWords(t *testing.T) {
+func TestShapeDescription(t *testing.T) {
 	for want, s := range map[string]Shape{
 		"SET, 1 client": {Command: "SET", Conns: 1, Pipeline: 1, Size: 64},
 		"90 % GET, 10 % SET, 50 clients, pipelines of 16": {Command: mix, Conns: 50, Pipeline: 16, Size: 64},
 		"SET of 1 MB, 4 clients":                          {Command: "SET", Conns: 4, Pipeline: 1, Size: 1 << 20},
 	} {
-		if got := s.Words(); got != want {
+		if got := s.Description(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -130,7 +129,7 @@ func TestChoose(t *testing.T) {
 		t.Errorf("%d of %d parts, %v", len(chosen), len(parts), err)
 	}
 	if _, err = choose([]string{"sett"}); err == nil || !strings.Contains(err.Error(), `no part "sett"`) {
-		t.Errorf("a part that there is not: %v", err)
+		t.Errorf("unknown part: %v", err)
 	}
 	for name, fails := range map[string]bool{peers.Etcd: false, peers.RaftKV: true, "etc": true} {
 		if err := (&Options{Without: []string{name}}).check(); (err != nil) != fails {
@@ -163,7 +162,7 @@ func TestLongestGap(t *testing.T) {
 	}
 }
 
-func TestDistributionIsOfItsSpans(t *testing.T) {
+func TestDistributionFiltersBySpan(t *testing.T) {
 	from := time.Unix(100, 0)
 	var samples []load.Sample
 	for i := range 1000 {
@@ -198,7 +197,7 @@ func TestFilesystemOf(t *testing.T) {
 		}
 	}
 	if _, err := Filesystem("/dev/shm"); err == nil || !strings.Contains(err.Error(), "tmpfs") {
-		t.Errorf("memory was taken for a disk: %v", err)
+		t.Errorf("tmpfs was accepted as a disk: %v", err)
 	}
 }
 
@@ -208,7 +207,7 @@ func TestParseCPU(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if _, err := parseCPU("intr 1 2 3 4 5\n"); err == nil {
-		t.Error("something else was taken for it")
+		t.Error("malformed input was accepted")
 	}
 }
 
@@ -279,7 +278,7 @@ func TestDelayWithoutEffectFails(t *testing.T) {
 		}
 	}()
 	r := &runner{Options: Options{Out: io.Discard, Scale: QuickScale}}
-	if err := r.slowed(t.Context(), instant{addr: ln.Addr().String()}, maxDelay); err == nil || !strings.Contains(err.Error(), "has not taken effect") {
+	if err := r.verifyDelay(t.Context(), instant{addr: ln.Addr().String()}, maxDelay); err == nil || !strings.Contains(err.Error(), "has not taken effect") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// The loads of clients that wait. Conns are the pairs of a handover, and the subscribers.
+// Loads with waiting clients. Conns counts the handover pairs or the subscribers.
 const (
 	handover = "LPUSH to BRPOP"
 	publish  = "PUBLISH"
@@ -21,14 +21,14 @@ const (
 func (s Shape) waits() bool { return s.Command == handover || s.Command == publish }
 
 func waitingShapes() (all []Shape) {
-	all = append(all, Shape{Name: handover + " c=50", Part: "waiting", Command: handover, Conns: 50, Pipeline: 1, Size: usual, Keys: 50})
+	all = append(all, Shape{Name: handover + " c=50", Part: "waiting", Command: handover, Conns: 50, Pipeline: 1, Size: defaultValueSize, Keys: 50})
 	for _, subscribers := range []int{1, 100, 1000} {
-		all = append(all, Shape{Name: fmt.Sprintf("%s to %d", publish, subscribers), Part: "waiting", Command: publish, Conns: subscribers, Pipeline: 16, Size: usual, Keys: 1})
+		all = append(all, Shape{Name: fmt.Sprintf("%s to %d", publish, subscribers), Part: "waiting", Command: publish, Conns: subscribers, Pipeline: 16, Size: defaultValueSize, Keys: 1})
 	}
 	return all
 }
 
-// Waiting is what clients cost that are blocked while nothing happens.
+// Waiting is the cost of idle blocked clients.
 type Waiting struct {
 	System  string  `json:"system"`
 	Clients int     `json:"clients"`
@@ -44,35 +44,35 @@ func (r *runner) waiting(ctx context.Context) error {
 	if err := throughput("waiting")(r, ctx); err != nil {
 		return err
 	}
-	for _, s := range r.field {
+	for _, s := range r.allServers {
 		if s.Name() != peers.RaftKV && s.Name() != peers.RedisAlways {
 			continue
 		}
-		if err := errors.Join(r.inTurns(ctx, s), r.besideListeners(ctx, s)); err != nil {
+		if err := errors.Join(r.interleave(ctx, s), r.withListeners(ctx, s)); err != nil {
 			return fmt.Errorf("%s: %w", s.Name(), err)
 		}
 	}
 	return nil
 }
 
-// The names of single requests that take turns.
+// Names of the interleaved single requests.
 const (
 	oneSet      = "SET, one at a time"
 	oneHandover = handover + ", one at a time"
 )
 
-// inTurns compares the time of a handover with that of a SET.
-func (r *runner) inTurns(ctx context.Context, s peers.Server) error {
+// interleave compares the latency of a handover and a SET.
+func (r *runner) interleave(ctx context.Context, s peers.Server) error {
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return err
 	}
 	results := []ShapeResult{
-		{Shape: Shape{Name: oneSet, Part: "waiting", Command: "SET", Conns: 1, Pipeline: 1, Size: usual, Keys: 1}, System: s.Name()},
-		{Shape: Shape{Name: oneHandover, Part: "waiting", Command: handover, Conns: 1, Pipeline: 1, Size: usual, Keys: 1}, System: s.Name()},
+		{Shape: Shape{Name: oneSet, Part: "waiting", Command: "SET", Conns: 1, Pipeline: 1, Size: defaultValueSize, Keys: 1}, System: s.Name()},
+		{Shape: Shape{Name: oneHandover, Part: "waiting", Command: handover, Conns: 1, Pipeline: 1, Size: defaultValueSize, Keys: 1}, System: s.Name()},
 	}
 	for range r.Rounds {
-		sets, handovers, err := load.Turns(ctx, addr, r.Scale.Long)
+		sets, handovers, err := load.Interleave(ctx, addr, r.Scale.Long)
 		if err != nil {
 			return err
 		}
@@ -85,26 +85,26 @@ func (r *runner) inTurns(ctx context.Context, s peers.Server) error {
 	}
 	r.res.Shapes = append(r.res.Shapes, results...)
 	for i := range results {
-		r.say("  %s %s: p50 %.2f ms, p99 %.2f ms", s.Name(), results[i].Shape.Name,
+		r.logf("  %s %s: p50 %.2f ms, p99 %.2f ms", s.Name(), results[i].Shape.Name,
 			results[i].Median(func(r Round) float64 { return r.P50 }), results[i].Median(func(r Round) float64 { return r.P99 }))
 	}
 	return nil
 }
 
-// The names of SETs beside clients that listen.
+// Names of the SET loads that run with listeners attached.
 const (
 	nobody   = "SET beside nobody"
 	tracked  = "SET beside 1,000 clients that track other keys"
 	notified = "SET beside notifications of all events"
 )
 
-// besideListeners measures SETs while others listen, in rounds that take turns.
-func (r *runner) besideListeners(ctx context.Context, s peers.Server) error {
+// withListeners measures SETs with and without listeners, in interleaved rounds.
+func (r *runner) withListeners(ctx context.Context, s peers.Server) error {
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return err
 	}
-	shape := Shape{Part: "waiting", Command: "SET", Conns: 50, Pipeline: 1, Size: usual, Keys: r.Scale.Keys}
+	shape := Shape{Part: "waiting", Command: "SET", Conns: 50, Pipeline: 1, Size: defaultValueSize, Keys: r.Scale.Keys}
 	var results []ShapeResult
 	for _, name := range []string{nobody, tracked, notified} {
 		shape.Name = name
@@ -129,12 +129,12 @@ func (r *runner) besideListeners(ctx context.Context, s peers.Server) error {
 	}
 	r.res.Shapes = append(r.res.Shapes, results...)
 	for i := range results {
-		r.say("  %s %s: %.0f/s", s.Name(), results[i].Shape.Name, results[i].PerSecond())
+		r.logf("  %s %s: %.0f/s", s.Name(), results[i].Shape.Name, results[i].PerSecond())
 	}
 	return nil
 }
 
-// listeners starts those that listen during a measurement.
+// listeners starts the listening clients for a measurement.
 func listeners(ctx context.Context, addr, name string) (done func(), err error) {
 	switch name {
 	case tracked:
@@ -153,7 +153,7 @@ func listeners(ctx context.Context, addr, name string) (done func(), err error) 
 	return func() {}, nil
 }
 
-// notifications has all events told to one client, which reads them.
+// notifications subscribes one client to all keyspace events and drains them.
 func notifications(ctx context.Context, addr string) (done func(), err error) {
 	set := func(classes string) error {
 		c, err := load.Dial(ctx, addr)
@@ -180,8 +180,8 @@ func notifications(ctx context.Context, addr string) (done func(), err error) {
 	return func() { stop(); _ = set("") }, nil
 }
 
-// blocked measures what clients cost that wait for elements which do not come. The servers are
-// new, or the clients would take memory that others have left.
+// blocked measures the cost of clients blocked on empty lists. It uses fresh servers, which have no
+// freed memory to reuse.
 func (r *runner) blocked(ctx context.Context) error {
 	for _, name := range []string{peers.RaftKV, peers.RedisAlways} {
 		s, err := r.start(ctx, name, false)
@@ -202,7 +202,7 @@ func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
 	if err != nil {
 		return err
 	}
-	if err := r.quiet(ctx, s); err != nil {
+	if err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
 	w := Waiting{System: s.Name(), Clients: r.Scale.Waiting}
@@ -210,7 +210,7 @@ func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
 	if err != nil {
 		return err
 	}
-	if w.Before, err = share(ctx, s.PIDs(), r.Scale.Idle/4); err != nil {
+	if w.Before, err = cpuShare(ctx, s.PIDs(), r.Scale.Idle/4); err != nil {
 		return err
 	}
 	done, err := load.Listen(ctx, addr, w.Clients, func(c *load.Conn, number int) error {
@@ -221,20 +221,20 @@ func (r *runner) blockedAt(ctx context.Context, s peers.Server) error {
 		return err
 	}
 	defer done()
-	if err := r.quiet(ctx, s); err != nil {
+	if err := r.awaitIdle(ctx, s); err != nil {
 		return err
 	}
-	if w.Busy, err = share(ctx, s.PIDs(), r.Scale.Idle); err != nil {
+	if w.Busy, err = cpuShare(ctx, s.PIDs(), r.Scale.Idle); err != nil {
 		return err
 	}
 	after, err := residentOf(s)
 	w.Bytes = after - before
 	r.res.Waiting = append(r.res.Waiting, w)
-	r.say("  %s: %d blocked clients take %.0f bytes each, and %.1f %% of a core (%.1f %% without)", w.System, w.Clients, w.PerClient(), 100*w.Busy, 100*w.Before)
+	r.logf("  %s: %d blocked clients take %.0f bytes each, and %.1f %% of a core (%.1f %% without)", w.System, w.Clients, w.PerClient(), 100*w.Busy, 100*w.Before)
 	return err
 }
 
-// residentOf is the memory of all processes of a system.
+// residentOf returns the memory of all processes of a system.
 func residentOf(s peers.Server) (sum int64, err error) {
 	for _, pid := range s.PIDs() {
 		m, err := peers.MemoryOf(pid)
@@ -246,8 +246,8 @@ func residentOf(s peers.Server) (sum int64, err error) {
 	return sum, nil
 }
 
-// besideGoal limits what listeners cost those who write.
-func besideGoal(name string) Goal {
+// listenerGoal bounds the slowdown that listeners cause for writers.
+func listenerGoal(name string) Goal {
 	return Goal{
 		What: name + ", ratio to SET beside nobody", Limit: 0.9, AtLeast: true,
 		measure: func(res *Results) (float64, bool) {
@@ -256,7 +256,7 @@ func besideGoal(name string) Goal {
 	}
 }
 
-// handoverGoal compares the time of a handover with that of a SET: both are one entry of the log.
+// handoverGoal compares the latency of a handover and a SET. Each is one log entry.
 func handoverGoal() Goal {
 	return Goal{
 		What: oneHandover + ", p50, ratio to a SET's", Limit: 1.5,

@@ -16,31 +16,32 @@ import (
 )
 
 const (
-	// backupTime is how long a backup may take: its node may be paused.
-	backupTime = 10 * time.Second
-	// waitingBackups is how many files may wait for their restore.
-	waitingBackups = 16
-	// leastTries is after how many tries a run without any backup has failed.
-	leastTries = 10
+	// backupTimeout bounds a backup, whose node may be paused.
+	backupTimeout = 10 * time.Second
+	// maxPendingBackups caps the files waiting to be restored.
+	maxPendingBackups = 16
+	// minBackupAttempts is the number of attempts after which a run without a successful backup
+	// fails.
+	minBackupAttempts = 10
 )
 
-// backupCount is what became of a run's backups.
+// backupCount tallies a run's backups.
 type backupCount struct{ tried, written, reads int }
 
-// backup is a file that was written.
+// backup is a completed backup file.
 type backup struct {
 	workload.Backup
 	from *fleet.Node
 	file string
 }
 
-// keepBackingUp makes and restores backups until stop is called, which waits for the last restore.
-func (r *run) keepBackingUp() (stop func()) {
+// startBackups creates and restores backups until stop is called. stop waits for the last restore.
+func (r *run) startBackups() (stop func()) {
 	if r.opts.Backups == 0 {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	written := make(chan backup, waitingBackups)
+	written := make(chan backup, maxPendingBackups)
 	var both sync.WaitGroup
 	both.Go(func() {
 		defer close(written)
@@ -70,11 +71,11 @@ func (r *run) keepBackingUp() (stop func()) {
 	}
 }
 
-// backUp may fail, because of a fault.
+// backUp attempts one backup. Failure is acceptable during a fault.
 func (r *run) backUp(n *fleet.Node, number int) (b backup, ok bool) {
 	b = backup{from: n, file: r.file(fmt.Sprintf("backup%d.rdb", number))}
 	b.Node, b.Call = n.Name, r.rec.History.Now()
-	err := n.Run(backupTime, "backup", b.file, "--node", n.RESPAddr())
+	err := n.Run(backupTimeout, "backup", b.file, "--node", n.RESPAddr())
 	b.Return = r.rec.History.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +85,7 @@ func (r *run) backUp(n *fleet.Node, number int) (b backup, ok bool) {
 	return b, err == nil
 }
 
-// restore starts a node from a backup, and adds what it has to the history.
+// restore starts a node from a backup and records its contents in the history.
 func (r *run) restore(b backup, reader *workload.BackupReader) error {
 	n, err := b.from.Restored(b.file, r.settle)
 	if err != nil {
@@ -96,20 +97,20 @@ func (r *run) restore(b backup, reader *workload.BackupReader) error {
 	r.mu.Lock()
 	r.backups.reads += reads
 	r.mu.Unlock()
-	if err := errors.Join(err, n.End(), n.Wipe()); err != nil {
+	if err := errors.Join(err, n.Stop(), n.Wipe()); err != nil {
 		return err
 	}
 	return os.Remove(b.file)
 }
 
-// judgeBackups returns a line for the summary.
-func (r *run) judgeBackups() string {
+// checkBackups checks that backups succeeded and returns a line for the summary.
+func (r *run) checkBackups() string {
 	if r.opts.Backups == 0 {
 		return ""
 	}
 	c := r.backups
-	if c.tried >= leastTries && c.written == 0 {
-		r.violate("none of %d backups was written", c.tried)
+	if c.tried >= minBackupAttempts && c.written == 0 {
+		r.violate("all %d backups failed", c.tried)
 	}
 	return fmt.Sprintf("backups: %d of %d were written and restored; %d of their values were checked as reads\n", c.written, c.tried, c.reads)
 }

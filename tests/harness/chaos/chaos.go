@@ -1,10 +1,12 @@
 //go:build linux
 
-// Package chaos runs a real cluster under faults and checks what clients see. Each node is a
-// process on a host of its own (tests/harness/chaos/network, fleet). Clients work next to every node
-// (workload), the seed decides which faults come when (nemesis), and package check examines
-// the clients' history at the end. No acknowledged write may be lost, no read may be stale, no
-// two replicas may differ, and after each fault the service must be back within ServiceLimit.
+// Package chaos runs a real cluster under faults and checks what its clients observe. Each node is
+// a process on its own virtual host (packages network and fleet) with clients next to it
+// (workload). The seed determines the fault schedule (nemesis), and package check verifies the
+// history afterwards.
+//
+// No acknowledged write may be lost, no read may be stale, replicas must not diverge, and service
+// must recover within RecoveryTimeout after each fault.
 package chaos
 
 import (
@@ -30,45 +32,45 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// ServiceLimit is how soon the service must be back after a fault is healed.
-const ServiceLimit = 10 * time.Second
+// RecoveryTimeout is the time allowed for service to recover after a fault is healed.
+const RecoveryTimeout = 10 * time.Second
 
-// settleTime limits the wait for whatever must succeed before a run can go on.
-const settleTime = time.Minute
+// settleTimeout bounds each wait that must succeed before a run can continue.
+const settleTimeout = time.Minute
 
-// Options say what to run. Binary and Dir must exist.
+// Options configures a run. Binary and Dir must exist.
 type Options struct {
 	Binary    string
-	Dir       string // for everything that the run writes
+	Dir       string // output directory
 	Nodes     int
 	Seed      uint64
-	Duration  time.Duration // of the faults, without forming the cluster and checking
+	Duration  time.Duration // of the fault phase, excluding cluster startup and checking
 	Workloads []check.Workload
 	Faults    []string // kinds; if empty, all that the binary supports
 	Short     bool     // short faults, for a test
-	// RightClocks leaves all clocks right at the start. A leader whose clock is off hands over.
+	// RightClocks disables the initial clock skew, which makes a skewed leader transfer leadership.
 	RightClocks bool
-	Planted     string // bugs to switch on in the nodes, as RAFTKV_FAULT has them
-	// Backups is the pause between two backups; with 0 there are none.
+	Planted     string // bugs to enable in the nodes, in RAFTKV_FAULT format
+	// Backups is the interval between backups; 0 disables them.
 	Backups time.Duration
-	// Untimed accepts any recovery within settleTime instead of ServiceLimit, for a busy machine.
+	// Untimed relaxes RecoveryTimeout to settleTimeout, for busy machines.
 	Untimed bool
 	Out     io.Writer
 
-	flags, env []string // added to those of the nodes
+	flags, env []string // extra flags and environment for the nodes
 }
 
 // Result is the result of a run.
 type Result struct {
-	Violations []string // everything that must not happen and did
-	Files      []string // written for people to look at
+	Violations []string
+	Files      []string // reports and pictures written by the run
 	Summary    string
 }
 
 // run is a run in progress.
 type run struct {
 	opts   Options
-	settle time.Duration // settleTime, but in tests
+	settle time.Duration // settleTimeout, unless a test overrides it
 	net    *network.Network
 	fleet  *fleet.Fleet
 	rec    *workload.Recorder
@@ -79,23 +81,23 @@ type run struct {
 	violations []string         // guarded by mu
 	faults     map[string]int   // guarded by mu; by kind
 	now        string           // guarded by mu; the current step
-	back       []unavailability // guarded by mu
-	skipped    int              // guarded by mu; faults that could not be made
+	recoveries []unavailability // guarded by mu
+	skipped    int              // guarded by mu; faults that could not be injected
 	backups    backupCount      // guarded by mu
 	log        strings.Builder  // guarded by mu
 }
 
-// unavailability is how long it took until the service was back after a step.
+// unavailability is the recovery time after a step.
 type unavailability struct {
 	step nemesis.Step
 	took time.Duration
 }
 
-// Run runs a cluster under faults. It returns an error if it could not; the Result says whether
-// the cluster misbehaved. When ctx ends, so do the faults, and the history up to then is
-// checked.
+// Run runs a cluster under faults. An error means that the run itself failed; misbehavior of the
+// cluster is reported in the Result. If ctx is canceled, Run stops injecting faults and checks the
+// history so far.
 func Run(ctx context.Context, opts Options) (*Result, error) {
-	r, err := begin(opts)
+	r, err := newRun(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -104,13 +106,13 @@ func Run(ctx context.Context, opts Options) (*Result, error) {
 		return nil, err
 	}
 	r.finish()
-	return r.judge()
+	return r.evaluate()
 }
 
-// begin makes the network and the cluster.
-func begin(opts Options) (r *run, err error) {
+// newRun creates the network and starts the cluster.
+func newRun(opts Options) (r *run, err error) {
 	logging.Disable() // go-redis logs each node that is cut off or killed
-	r = &run{opts: opts, settle: settleTime, faults: map[string]int{}, began: time.Now()}
+	r = &run{opts: opts, settle: settleTimeout, faults: map[string]int{}, began: time.Now()}
 	if r.net, err = network.New(opts.Nodes); err != nil {
 		return nil, err
 	}
@@ -123,12 +125,12 @@ func begin(opts Options) (r *run, err error) {
 		return nil, err
 	}
 	if !opts.RightClocks {
-		if err := r.missetClocks(); err != nil {
+		if err := r.skewClocks(); err != nil {
 			r.close()
 			return nil, err
 		}
 	}
-	if err := r.fleet.Start(settleTime); err != nil {
+	if err := r.fleet.Start(settleTimeout); err != nil {
 		r.close()
 		return nil, fmt.Errorf("the cluster did not form: %w", err)
 	}
@@ -142,9 +144,9 @@ func begin(opts Options) (r *run, err error) {
 	return r, nil
 }
 
-// missetClocks sets the clocks of a minority of the nodes, which the seed picks, a day ahead or
-// back for the whole run.
-func (r *run) missetClocks() error {
+// skewClocks moves the clocks of a minority of nodes, chosen by the seed, a day forward or back for
+// the whole run.
+func (r *run) skewClocks() error {
 	const day = 24 * time.Hour
 	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0xc10c))
 	nodes := slices.Clone(r.fleet.Nodes)
@@ -154,7 +156,7 @@ func (r *run) missetClocks() error {
 		if rnd.IntN(2) == 0 {
 			by = -day
 		}
-		if err := n.Misset(by); err != nil {
+		if err := n.SetBaseSkew(by); err != nil {
 			return err
 		}
 		r.logf("the clock of %s is off by %s", n.Name, by)
@@ -162,7 +164,7 @@ func (r *run) missetClocks() error {
 	return nil
 }
 
-// close ends every process of the run.
+// close stops all processes of the run.
 func (r *run) close() {
 	if r.fleet != nil {
 		r.fleet.Close()
@@ -170,7 +172,7 @@ func (r *run) close() {
 	r.net.Close()
 }
 
-// places are the clients' hosts, one for each side.
+// places returns the clients' location on each side.
 func places(f *fleet.Fleet) (all []workload.Place) {
 	names := map[string]string{}
 	for _, n := range f.Nodes {
@@ -199,11 +201,11 @@ func (r *run) work(ctx context.Context) error {
 	watchers.Go(func() { r.watch(watching) })
 	defer watchers.Wait()
 	defer unwatch()
-	crew := workload.Start(r.rec, workload.Options{
+	pool := workload.Start(r.rec, workload.Options{
 		Seed: r.opts.Seed, Places: r.env.Places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(r.opts.Nodes) * 14 * time.Millisecond,
 	})
-	defer crew.Stop()
-	defer r.keepBackingUp()()
+	defer pool.Stop()
+	defer r.startBackups()()
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
 	for ctx.Err() == nil {
 		if !r.step(ctx, schedule.Next()) {
@@ -214,26 +216,26 @@ func (r *run) work(ctx context.Context) error {
 	return nil
 }
 
-// defaultFaults are all kinds of faults that this binary supports.
+// defaultFaults returns all kinds of faults that this binary supports.
 func (r *run) defaultFaults() []string {
 	if nemesis.ClocksWork(r.opts.Binary) {
 		return nemesis.Names()
 	}
-	fmt.Fprintln(r.opts.Out, "the binary was not built with -tags faults: no clock is set")
+	fmt.Fprintln(r.opts.Out, "the binary was not built with -tags faults: skipping clock faults")
 	return nemesis.WithoutClocks()
 }
 
-// violate notes something that must not happen.
+// violate records a violation.
 func (r *run) violate(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.violations = append(r.violations, fmt.Sprintf(format, args...))
 }
 
-// finish brings the cluster back to rest and reads everything from every node.
+// finish lets the cluster settle and reads all data from every node.
 func (r *run) finish() {
-	if err := r.rest(); err != nil {
-		r.violate("the cluster did not come to rest: %v", err)
+	if err := r.quiesce(); err != nil {
+		r.violate("the cluster did not settle: %v", err)
 	}
 	if err := r.readAll(); err != nil {
 		r.violate("at the end: %v", err)
@@ -243,15 +245,15 @@ func (r *run) finish() {
 	}
 	h := r.rec.History
 	for _, n := range r.fleet.Nodes {
-		for _, end := range n.Ends() {
+		for _, end := range n.ExitTimes() {
 			h.AddFault(check.Fault{Node: n.Name, Kind: check.Ended, From: h.At(end), To: h.At(end)})
 		}
 	}
 }
 
-// rest heals what is left, and waits until every node has all data.
-func (r *run) rest() error {
-	errs := []error{r.fleet.Net.MendAll()}
+// quiesce heals the remaining faults and waits until every node has caught up.
+func (r *run) quiesce() error {
+	errs := []error{r.fleet.Net.RestoreAll()}
 	for _, n := range r.fleet.Nodes {
 		n.Resume()
 		errs = append(errs, n.SetClock(0), n.Start())
@@ -262,10 +264,10 @@ func (r *run) rest() error {
 	return r.fleet.AwaitCaughtUp(r.settle)
 }
 
-// file is the path of a file that the run writes.
+// file returns the path of an output file.
 func (r *run) file(name string) string { return filepath.Join(r.opts.Dir, name) }
 
-// base is the beginning of the names of a run's files.
+// base returns the name prefix of the run's output files.
 func (r *run) base() string { return "seed" + strconv.FormatUint(r.opts.Seed, 10) }
 
 // write creates a file with what fn writes.

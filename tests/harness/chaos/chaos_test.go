@@ -19,11 +19,11 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// seedEnv chooses another schedule than the usual one.
+// seedEnv overrides the default seed.
 const seedEnv = "RAFTKV_CHAOS_SEED"
 
 // TestMain builds the binary while the machine's network is available, in case go has to
-// download something. Then it runs the tests in a network of their own.
+// download something. Then it runs the tests in a private network.
 func TestMain(m *testing.M) { os.Exit(runTests(m)) }
 
 func runTests(m *testing.M) (code int) {
@@ -38,7 +38,7 @@ func runTests(m *testing.M) (code int) {
 	return network.Main(m.Run, proc.FaultsEnv+"="+binary)
 }
 
-// output hands the run's lines to the test's log.
+// output forwards the run's output to the test log.
 type output struct{ t *testing.T }
 
 func (o output) Write(p []byte) (int, error) {
@@ -49,7 +49,7 @@ func (o output) Write(p []byte) (int, error) {
 // TestChaos is a short run of all workloads under all kinds of faults. make chaos runs longer.
 func TestChaos(t *testing.T) { shortRun(t, true) }
 
-// shortRun keeps the files that explain a failure.
+// shortRun runs a short chaos test and keeps its files on failure.
 func shortRun(t *testing.T, untimed bool) {
 	if _, err := proc.NoteSources(); err != nil {
 		t.Fatal(err)
@@ -85,10 +85,10 @@ func shortRun(t *testing.T, untimed bool) {
 	}
 }
 
-// started is a run with a cluster, and without clients and faults.
+// started returns a run with a live cluster but no clients or faults.
 func started(t *testing.T) *run {
 	t.Helper()
-	r, err := begin(Options{Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true})
+	r, err := newRun(Options{Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestLostWriteIsNoticed(t *testing.T) {
 	op.Arg, op.Call, op.Return = "never made", r.rec.History.Now(), r.rec.History.Now()
 	r.rec.History.Record(op)
 	r.finish()
-	res, err := r.judge()
+	res, err := r.evaluate()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestDifferentKeysAreNoticed(t *testing.T) {
 	if err := odd.Replace(nil); err != nil {
 		t.Fatal(err)
 	}
-	proc.Eventually(t, settleTime, "a write to the odd one", func() error {
+	proc.Eventually(t, settleTimeout, "a write to the odd one", func() error {
 		_, err := odd.Do(context.Background(), "SET", "odd", "1")
 		return err
 	})
@@ -137,27 +137,27 @@ func TestDifferentKeysAreNoticed(t *testing.T) {
 	}
 }
 
-// A run must notice a cluster that does not come back, and a process that ended by itself.
-func TestServiceThatStaysAwayIsNoticed(t *testing.T) {
+// A run must detect a cluster that does not recover, and an unexpected process exit.
+func TestPermanentOutageIsNoticed(t *testing.T) {
 	r := started(t)
 	r.settle = 3 * time.Second
 	if found := r.fleet.Faults(); len(found) > 0 {
 		t.Fatal(found)
 	}
 	r.fleet.Nodes[0].Kill()
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
-	r.fleet.Nodes[1].Do(ctx, "SHUTDOWN") // answers nothing where it works
-	proc.Eventually(t, settleTime, "the node ended", func() error {
+	r.fleet.Nodes[1].Do(ctx, "SHUTDOWN") // no reply on success
+	proc.Eventually(t, settleTimeout, "the node ended", func() error {
 		if r.fleet.Nodes[1].Running() {
 			return errors.New("it runs")
 		}
 		return nil
 	})
 	if r.awaitService(nemesis.Step{Kinds: []string{"kill"}}) || len(r.violations) == 0 {
-		t.Error("two of three nodes are down, and the service is said to be back")
+		t.Error("service reported as recovered with two of three nodes down")
 	}
-	if found := r.fleet.Faults(); len(found) != 1 || !strings.Contains(found[0], "ended by itself") {
-		t.Errorf("faults of the nodes: %q, want the one that ended by itself", found)
+	if found := r.fleet.Faults(); len(found) != 1 || !strings.Contains(found[0], "exited unexpectedly") {
+		t.Errorf("node failures = %q, want one unexpected exit", found)
 	}
 }

@@ -19,19 +19,18 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// readings is how often the nodes are read if they differ. TCP may still deliver a command
-// whose client gave up long ago, and it may run after one node was read and before the
-// next one is. Nodes that really differ will still differ later.
-const readings = 3
+// maxFinalReads is how many times the nodes are read while they differ. TCP may still deliver a
+// long-abandoned command between the reads of two nodes. Real divergence persists across reads.
+const maxFinalReads = 3
 
-// readAll reads every key of the run from every node. These reads belong to the history, so the
-// checkers find a write that any node has lost, and stale reads. The finals, which are the
-// results of the last reading, are also compared with each other.
+// readAll reads every key from every node. The reads are part of the history, so the checkers catch
+// lost writes and stale reads on any node. The last set of reads becomes the final states, which
+// are compared with each other.
 func (r *run) readAll() error {
 	keys := r.rec.Keys()
 	h := r.rec.History
 	err := r.readNodes(keys)
-	for i := 1; err == nil && i < readings && check.Differ(h, h.Finals()); i++ {
+	for i := 1; err == nil && i < maxFinalReads && check.Differ(h, h.Finals()); i++ {
 		err = r.readNodes(keys)
 	}
 	return errors.Join(err, proc.Poll(r.settle, r.compareKeys), r.compareDigests())
@@ -93,7 +92,7 @@ func (r *run) compareDigests() error {
 	})
 }
 
-// pairs makes a map of the flat array that stands for it in RESP2.
+// pairs converts a RESP2 flat array to a map.
 func pairs(reply any) map[string]any {
 	list, _ := reply.([]any)
 	out := map[string]any{}
@@ -141,14 +140,14 @@ func allKeys(n *fleet.Node, limit time.Duration) (keys []string, err error) {
 	return keys, nil
 }
 
-// expires says whether a key belongs to a workload whose keys expire.
+// expires reports whether a key belongs to a workload whose keys expire.
 func expires(key string) bool {
 	return slices.ContainsFunc([]check.Workload{check.TTL, check.Locks, check.Limits}, func(w check.Workload) bool {
 		return strings.HasPrefix(key, string(w)+":")
 	})
 }
 
-// difference is a key that only one of two sorted lists has.
+// difference returns a key that is in only one of two sorted lists.
 func difference(a, b []string) string {
 	for _, pair := range [][2][]string{{a, b}, {b, a}} {
 		for _, key := range pair[0] {
@@ -164,12 +163,12 @@ func difference(a, b []string) string {
 const (
 	perKeyTime = 20 * time.Second
 	checkTime  = 10 * time.Minute
-	// mostUndecided is the share of keys that may stay without a verdict.
-	mostUndecided = 0.05
+	// maxUndecided is the fraction of keys allowed to remain without a verdict.
+	maxUndecided = 0.05
 )
 
-// judge checks the history and writes everything that people may want to see.
-func (r *run) judge() (*Result, error) {
+// evaluate checks the history and writes the reports.
+func (r *run) evaluate() (*Result, error) {
 	h := r.rec.History
 	ctx, cancel := context.WithTimeout(context.Background(), checkTime)
 	defer cancel()
@@ -178,16 +177,16 @@ func (r *run) judge() (*Result, error) {
 	if !report.OK() {
 		r.violate("the history is not linearizable; see below")
 	}
-	if share := report.UndecidedShare(); share > mostUndecided {
+	if share := report.UndecidedShare(); share > maxUndecided {
 		r.violate("%.1f %% of the keys got no verdict", 100*share)
 	}
 	if !audit.OK() {
 		r.violate("the audit failed; see below")
 	}
-	for text, times := range r.rec.Strange() {
-		r.violate("%d times an error reply that no fault explains: %s", times, text)
+	for text, times := range r.rec.Unexplained() {
+		r.violate("%d unexplained error replies: %s", times, text)
 	}
-	backups := r.judgeBackups()
+	backups := r.checkBackups()
 	res := &Result{Violations: r.violations}
 	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + backups
 	var errs []error
@@ -206,7 +205,7 @@ func (r *run) judge() (*Result, error) {
 	return res, errors.Join(append(errs, err)...)
 }
 
-// faultSummary tells which faults there were and how soon the service was back.
+// faultSummary describes the injected faults and the recovery times.
 func (r *run) faultSummary() string {
 	var b strings.Builder
 	kinds := make([]string, 0, len(r.faults))
@@ -216,11 +215,11 @@ func (r *run) faultSummary() string {
 		total += times
 	}
 	slices.Sort(kinds)
-	fmt.Fprintf(&b, "faults: %d, %d more could not be made: %s\n", total, r.skipped, strings.Join(kinds, ", "))
-	slices.SortFunc(r.back, func(a, b unavailability) int { return int(b.took - a.took) })
-	if len(r.back) > 0 {
-		fmt.Fprintf(&b, "service back after each of %d heals; longest %s, after %s; median %s\n", len(r.back),
-			r.back[0].took.Round(time.Millisecond), r.back[0].step, r.back[len(r.back)/2].took.Round(time.Millisecond))
+	fmt.Fprintf(&b, "faults: %d injected, %d skipped: %s\n", total, r.skipped, strings.Join(kinds, ", "))
+	slices.SortFunc(r.recoveries, func(a, b unavailability) int { return int(b.took - a.took) })
+	if len(r.recoveries) > 0 {
+		fmt.Fprintf(&b, "service recovered after each of %d heals; longest %s, after %s; median %s\n", len(r.recoveries),
+			r.recoveries[0].took.Round(time.Millisecond), r.recoveries[0].step, r.recoveries[len(r.recoveries)/2].took.Round(time.Millisecond))
 	}
 	return b.String()
 }

@@ -26,8 +26,8 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	for _, tt := range []struct {
 		bug     string
 		faults  []string
-		only    check.Workload // if one is enough, the run is shorter
-		finding string         // what the summary must say then
+		only    check.Workload // if set, only this workload runs, which is faster
+		finding string         // text expected in the summary
 	}{
 		{bug: "ack-before-disk", faults: []string{"kill-all"}},
 		{bug: "drop-tail", faults: []string{"kill-leader", "transfer"}},
@@ -66,17 +66,17 @@ func TestPlantedBugsAreFound(t *testing.T) {
 // comparison of the nodes found; and the run's summary.
 func plantedRun(t *testing.T, opts Options) (violations, summary string) {
 	t.Helper()
-	r, err := begin(opts)
+	r, err := newRun(opts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
-	r.settle = 10 * time.Second // a cluster with these bugs may never come to rest
+	r.settle = 10 * time.Second // a cluster with these bugs may never settle
 	if err := r.work(context.Background()); err != nil {
 		t.Fatal(err)
 	}
 	r.finish()
-	res, err := r.judge()
+	res, err := r.evaluate()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func Pressure(ctx context.Context, opts Options) (*Result, error) {
 	}
 	// These are the settings that a node derives from a cgroup with that limit.
 	opts.env = []string{fmt.Sprint("GOMEMLIMIT=", pressureCap*9/10), "GOGC=50"}
-	r, err := begin(opts)
+	r, err := newRun(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -91,13 +91,13 @@ func (p *pressure) load(ctx context.Context, leader *fleet.Node) {
 
 func forwardingClient(n *fleet.Node) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: n.ForwardAddr(), MaxRetries: -1, Protocol: 2, DisableIdentity: true, ReadTimeout: 2 * settleTime,
+		Addr: n.ForwardAddr(), MaxRetries: -1, Protocol: 2, DisableIdentity: true, ReadTimeout: 2 * settleTimeout,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
 	})
 }
 
-// send sends pipelines until ctx ends, and lets the last one finish.
+// send sends pipelines until ctx is done, and lets the last one finish.
 func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator) {
 	client := forwardingClient(n)
 	defer client.Close()
@@ -184,7 +184,7 @@ func (p *pressure) restart() error {
 	}
 	p.checkMemory("during snapshots")
 	p.fleet.Close()
-	if err := p.rest(); err != nil {
+	if err := p.quiesce(); err != nil {
 		return err
 	}
 	return p.compareDigests()

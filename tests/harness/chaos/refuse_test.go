@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A leader that all followers are refused by cannot lead; they replace it, and what it
-// acknowledges stays.
-func TestLeaderThatAllAreRefusedByIsReplaced(t *testing.T) {
+// A leader that refuses all its followers' connections is replaced, and its acknowledged writes
+// survive.
+func TestUnreachableLeaderIsReplaced(t *testing.T) {
 	r := started(t)
-	old := r.fleet.AwaitLeader(settleTime)
+	old := r.fleet.AwaitLeader(settleTimeout)
 	if _, err := old.Do(context.Background(), "SET", "k", "v"); err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestLeaderThatAllAreRefusedByIsReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = proc.Poll(settleTime, func() error {
+	err = proc.Poll(settleTimeout, func() error {
 		if now, _ := r.fleet.Leader(); now == nil || now == old {
 			return fmt.Errorf("no new leader")
 		}
@@ -42,7 +42,7 @@ func TestLeaderThatAllAreRefusedByIsReplaced(t *testing.T) {
 	if err := r.env.Heal(f); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.fleet.AwaitCaughtUp(settleTime); err != nil {
+	if err := r.fleet.AwaitCaughtUp(settleTimeout); err != nil {
 		t.Error(err)
 	}
 }

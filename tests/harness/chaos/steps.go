@@ -19,8 +19,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// step makes the faults of a step, heals them, and waits until the service is back.
-// It says whether to go on.
+// step injects a step's faults, heals them, and waits for service to recover. It reports whether
+// the run should continue.
 func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 	rnd := rand.New(rand.NewPCG(s.Seed, 0))
 	var active []*nemesis.Fault
@@ -30,17 +30,17 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 		}
 		f, err := r.env.Inject(kind, rnd)
 		if err != nil {
-			r.logf("%s could not be made: %v", kind, err)
-			r.count(func() { r.skipped++ })
+			r.logf("cannot inject %s: %v", kind, err)
+			r.locked(func() { r.skipped++ })
 			continue
 		}
 		active = append(active, f)
 		r.logf("begin %s", f)
 		r.setNow(describe(active))
-		r.count(func() { r.faults[kind]++ })
+		r.locked(func() { r.faults[kind]++ })
 	}
 	wait(ctx, s.Hold)
-	// Faults that wait for something, such as a new member, end after all others are healed.
+	// Heal faults that need a working cluster, such as a member replacement, last.
 	slices.SortStableFunc(active, func(a, b *nemesis.Fault) int { return boolToInt(a.Waits) - boolToInt(b.Waits) })
 	for _, f := range active {
 		if err := r.env.Heal(f); err != nil {
@@ -76,17 +76,17 @@ func describe(faults []*nemesis.Fault) string {
 }
 
 const (
-	// tryTime limits one attempt to use the service.
-	tryTime = 2 * time.Second
-	// worthTelling is how long a side may be unavailable without a line in the log.
-	worthTelling = time.Second
+	// attemptTimeout bounds one availability probe.
+	attemptTimeout = 2 * time.Second
+	// outageLogThreshold is the shortest outage of a side that is logged.
+	outageLogThreshold = time.Second
 )
 
-// awaitService waits until a client on every side gets a write through, every node forwards one and
-// answers a linearizable read, and messages reach all nodes. It says whether this happened.
+// awaitService waits until a client on every side can write, every node forwards a write and serves
+// a linearizable read, and messages reach all nodes. It reports whether service recovered.
 func (r *run) awaitService(s nemesis.Step) bool {
 	start := time.Now()
-	errs := make([]error, len(r.env.Places)+1) // the last is of messages
+	errs := make([]error, len(r.env.Places)+1) // the last is for pub/sub
 	var asking sync.WaitGroup
 	for i, place := range r.env.Places {
 		asking.Go(func() {
@@ -97,21 +97,21 @@ func (r *run) awaitService(s nemesis.Step) bool {
 			var last error
 			errs[i] = proc.Poll(r.settle, func() (err error) {
 				defer func() { last = cmp.Or(err, last) }()
-				ctx, cancel := context.WithTimeout(context.Background(), tryTime)
+				ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 				defer cancel()
 				if err := session.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
 					return fmt.Errorf("clients next to %s: %w", r.fleet.Nodes[i].Name, err)
 				}
 				if err := staying.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
-					return fmt.Errorf("clients that stay at %s: %w", r.fleet.Nodes[i].Name, err)
+					return fmt.Errorf("forwarded clients at %s: %w", r.fleet.Nodes[i].Name, err)
 				}
 				if err := r.fleet.Nodes[i].Ready(); err != nil {
 					return fmt.Errorf("%s: %w", r.fleet.Nodes[i].Name, err)
 				}
 				return nil
 			})
-			if took := time.Since(start); took > worthTelling {
-				r.logf("%s was back after %s; the last error was %v", r.fleet.Nodes[i].Name, took.Round(time.Millisecond), last)
+			if took := time.Since(start); took > outageLogThreshold {
+				r.logf("%s recovered after %s; the last error was %v", r.fleet.Nodes[i].Name, took.Round(time.Millisecond), last)
 			}
 		})
 	}
@@ -120,32 +120,32 @@ func (r *run) awaitService(s nemesis.Step) bool {
 	}
 	asking.Wait()
 	took := time.Since(start)
-	r.logf("service back after %s", took.Round(time.Millisecond))
-	r.count(func() { r.back = append(r.back, unavailability{s, took}) })
+	r.logf("service recovered after %s", took.Round(time.Millisecond))
+	r.locked(func() { r.recoveries = append(r.recoveries, unavailability{s, took}) })
 	if err := errors.Join(errs...); err != nil {
-		r.violate("the service was not back %s after %s: %v", r.settle, s, err)
+		r.violate("service had not recovered %s after %s: %v", r.settle, s, err)
 		return false
 	}
-	if took > ServiceLimit && !r.opts.Untimed {
-		r.violate("the service was back only %s after %s", took.Round(time.Millisecond), s)
+	if took > RecoveryTimeout && !r.opts.Untimed {
+		r.violate("service recovered only %s after %s", took.Round(time.Millisecond), s)
 	}
 	return true
 }
 
-// messagesArrive tries once whether messages reach all nodes from all nodes.
+// messagesArrive checks once that messages flow between all nodes.
 func (r *run) messagesArrive() error {
-	ctx, cancel := context.WithTimeout(context.Background(), tryTime)
+	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
 	return workload.MessagesArrive(ctx, r.env.Places)
 }
 
-// How often the run looks at the cluster, and prints a line.
+// Intervals for polling the cluster and printing progress.
 const (
 	watchPause = 250 * time.Millisecond
 	tellPause  = 4 * time.Second
 )
 
-// watch notes in the history who leads, and prints a line every few seconds.
+// watch records leadership in the history and prints progress every few seconds.
 func (r *run) watch(ctx context.Context) {
 	var (
 		leading   check.Fault
@@ -171,15 +171,14 @@ func (r *run) watch(ctx context.Context) {
 		}
 		if time.Since(told) >= tellPause {
 			count := r.rec.History.Len()
-			r.tell(float64(count-toldCount)/time.Since(told).Seconds(), leading.Node, term)
+			r.printProgress(float64(count-toldCount)/time.Since(told).Seconds(), leading.Node, term)
 			told, toldCount = time.Now(), count
 		}
 	}
 	end()
 }
 
-// tell prints a line about the progress.
-func (r *run) tell(rate float64, leader string, term int64) {
+func (r *run) printProgress(rate float64, leader string, term int64) {
 	if leader == "" {
 		leader = "none"
 	}
@@ -194,10 +193,10 @@ func (r *run) tell(rate float64, leader string, term int64) {
 		time.Since(r.began).Seconds(), rate, sum.OK, sum.Failed, sum.Unknown, leader, term, now)
 }
 
-func (r *run) setNow(what string) { r.count(func() { r.now = what }) }
+func (r *run) setNow(what string) { r.locked(func() { r.now = what }) }
 
-// count changes fields that mu guards.
-func (r *run) count(change func()) {
+// locked calls change with mu held.
+func (r *run) locked(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
@@ -205,12 +204,12 @@ func (r *run) count(change func()) {
 
 // logf adds a line to the run's own log.
 func (r *run) logf(format string, args ...any) {
-	r.count(func() {
+	r.locked(func() {
 		fmt.Fprintf(&r.log, "%8.3f  %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
 	})
 }
 
-// wait waits, and says whether ctx is still alive then.
+// wait sleeps for d and reports whether ctx is still active.
 func wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

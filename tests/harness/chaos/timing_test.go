@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// After each fault of TestChaos, the service is back within ServiceLimit.
+// Service recovers within RecoveryTimeout after each fault of TestChaos.
 func TestChaosRecoversInTime(t *testing.T) { shortRun(t, false) }
 
-// reign is who leads and in which term, once somebody does.
-func (r *run) reign(t *testing.T) string {
+// leaderAndTerm waits for a leader and returns its name and term.
+func (r *run) leaderAndTerm(t *testing.T) string {
 	t.Helper()
 	var text string
 	err := proc.Poll(10*time.Second, func() error {
@@ -32,11 +32,11 @@ func (r *run) reign(t *testing.T) string {
 	return text
 }
 
-// A firewall between one follower and the leader that rejects makes the leader look
-// gone from there. The other follower knows better, so nothing changes.
-func TestFollowerThatIsRefusedChangesNothing(t *testing.T) {
+// A firewall that rejects one follower's connections makes the leader look dead to that follower.
+// The other follower still reaches the leader, so leadership must not change.
+func TestRefusedFollowerKeepsLeader(t *testing.T) {
 	r := started(t)
-	before := r.reign(t)
+	before := r.leaderAndTerm(t)
 	f, err := r.env.Inject("refuse-leader", rand.New(rand.NewPCG(1, 0)))
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestFollowerThatIsRefusedChangesNothing(t *testing.T) {
 			refused = n
 		}
 	}
-	// It has noticed once it names no leader any more.
+	// The follower has noticed once it reports no leader.
 	err = proc.Poll(10*time.Second, func() error {
 		s, err := refused.Status()
 		if err == nil && s.LeaderID != "" {
@@ -58,8 +58,8 @@ func TestFollowerThatIsRefusedChangesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * time.Second) // many elections would be over
-	if after := r.reign(t); after != before {
+	time.Sleep(3 * time.Second) // long enough for several elections
+	if after := r.leaderAndTerm(t); after != before {
 		t.Errorf("%s leads, want %s", after, before)
 	}
 	if err := r.env.Heal(f); err != nil {
@@ -68,7 +68,7 @@ func TestFollowerThatIsRefusedChangesNothing(t *testing.T) {
 	if err := proc.Poll(10*time.Second, refused.Ready); err != nil {
 		t.Error(err)
 	}
-	if after := r.reign(t); after != before {
+	if after := r.leaderAndTerm(t); after != before {
 		t.Errorf("healed: %s leads, want %s", after, before)
 	}
 }

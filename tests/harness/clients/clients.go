@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package clients runs real Redis clients against RaftKV and against Redis, makes the leader fail,
-// and measures what programs see of it. It knows the libraries only through their drivers in
+// Package clients runs real Redis client libraries against RaftKV and Redis, fails the leader, and
+// measures the effect on applications. It knows the libraries only through their drivers in
 // testdata.
 package clients
 
@@ -15,19 +15,19 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Mode is a way in which a library finds its server.
+// Mode is how a library discovers its server.
 type Mode string
 
 // The modes.
 const (
-	Single    Mode = "single"    // one address: that of a follower that forwards
-	Cluster   Mode = "cluster"   // the nodes' addresses, as those of a Redis Cluster
-	Sentinel  Mode = "sentinel"  // the nodes' addresses, as those of sentinels
-	Universal Mode = "universal" // the nodes' addresses, and the library chooses
+	Single    Mode = "single"    // the address of one forwarding follower
+	Cluster   Mode = "cluster"   // all nodes, as a Redis Cluster
+	Sentinel  Mode = "sentinel"  // all nodes, as sentinels
+	Universal Mode = "universal" // all nodes; the library picks the mode
 	Redirect  Mode = "redirect"  // a follower's address, and CLIENT CAPA redirect
 )
 
-// database is the one that a driver works in.
+// database returns the database that a driver uses in this mode.
 func (m Mode) database() int {
 	if m == Single || m == Sentinel {
 		return 3
@@ -40,37 +40,37 @@ type Client struct {
 	Name  string
 	Modes []Mode
 
-	build   []string        // a driver in Go: the arguments of go build
-	command []string        // another driver: its command line
+	build   []string        // arguments to go build, for a Go driver
+	command []string        // command line, for any other driver
 	probe   []string        // a command line that fails if the library is not installed
 	lacks   map[Mode]string // a feature that the library does not have in a mode
 }
 
-// python is Debian's, for which its package of redis-py is made.
+// python is Debian's interpreter, which its redis-py package targets.
 const python = "/usr/bin/python3"
 
-var usual = []Mode{Single, Cluster, Sentinel}
+var defaultModes = []Mode{Single, Cluster, Sentinel}
 
-// All are the clients.
+// All lists the clients.
 var All = []*Client{
 	{Name: "go-redis-9.23", Modes: []Mode{Single, Cluster, Sentinel, Universal}, build: []string{"-modfile", "older.mod", "./goredis"}},
 	{Name: "go-redis", Modes: []Mode{Single, Cluster, Sentinel, Universal}, build: []string{"./goredis"}},
 	{Name: "rueidis", Modes: []Mode{Single, Cluster, Sentinel, Redirect}, build: []string{"./rueidis"}},
 	{Name: "valkey-go", Modes: []Mode{Single, Cluster, Sentinel, Redirect}, build: []string{"-tags", "valkey", "./rueidis"}},
 	{Name: "redigo", Modes: []Mode{Single}, build: []string{"./redigo"}},
-	{Name: "ioredis", Modes: usual, command: []string{"node", "ioredis.js", "ioredis"}, probe: npm("ioredis")},
-	{Name: "iovalkey", Modes: usual, command: []string{"node", "ioredis.js", "iovalkey"}, probe: npm("iovalkey")},
-	{Name: "node-redis", Modes: usual, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
+	{Name: "ioredis", Modes: defaultModes, command: []string{"node", "ioredis.js", "ioredis"}, probe: npm("ioredis")},
+	{Name: "iovalkey", Modes: defaultModes, command: []string{"node", "ioredis.js", "iovalkey"}, probe: npm("iovalkey")},
+	{Name: "node-redis", Modes: defaultModes, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
 	{
-		Name: "redis-py", Modes: usual, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
+		Name: "redis-py", Modes: defaultModes, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
 		lacks: map[Mode]string{Cluster: "transaction"},
 	},
 	{
-		Name: "phpredis", Modes: usual, command: []string{"php", "phpredis.php"}, probe: []string{"php", "--ri", "redis"},
+		Name: "phpredis", Modes: defaultModes, command: []string{"php", "phpredis.php"}, probe: []string{"php", "--ri", "redis"},
 		lacks: map[Mode]string{Cluster: "pipeline"},
 	},
-	{Name: "predis", Modes: usual, command: []string{"php", "predis.php"}, probe: []string{"php", "-r", "require 'Predis/autoload.php';"}},
-	{Name: "redis-rb", Modes: usual, command: []string{"ruby", "redis_rb.rb"}, probe: []string{"ruby", "-e", "require 'redis'"}},
+	{Name: "predis", Modes: defaultModes, command: []string{"php", "predis.php"}, probe: []string{"php", "-r", "require 'Predis/autoload.php';"}},
+	{Name: "redis-rb", Modes: defaultModes, command: []string{"ruby", "redis_rb.rb"}, probe: []string{"ruby", "-e", "require 'redis'"}},
 	{Name: "redis-lua", Modes: []Mode{Single}, command: []string{"lua5.1", "redis_lua.lua"}, probe: []string{"lua5.1", "-e", "require 'redis'"}},
 	{Name: "perl-redis", Modes: []Mode{Single, Sentinel}, command: []string{"perl", "redis_pl.pl"}, probe: []string{"perl", "-e", "use Redis"}},
 	CLI,
@@ -84,10 +84,10 @@ var CLI = &Client{
 
 func npm(name string) []string { return []string{"node", "-e", "require.resolve('" + name + "')"} }
 
-// Paths say where things are. All are absolute.
+// Paths holds the absolute paths of a run.
 type Paths struct {
 	Root   string // of the module
-	Binary string // raftkv, with the tag faults: package fleet gives each node a clock
+	Binary string // raftkv with the faults tag, which package fleet needs for clocks
 	Dir    string // for data and logs
 }
 
@@ -95,13 +95,13 @@ func (p Paths) drivers() string {
 	return filepath.Join(p.Root, "tests", "harness", "clients", "testdata")
 }
 
-// built is a path among what is installed and built for the drivers.
+// built returns a path under the drivers' build directory.
 func (p Paths) built(names ...string) string {
 	return filepath.Join(p.Root, ".build", "clients", filepath.Join(names...))
 }
 
-// Build builds raftkv, unless the environment names a binary, and the drivers in Go among these
-// clients. It may have to download modules. It returns the path of raftkv.
+// Build builds the Go drivers of clients, and raftkv unless the environment names a binary. It may
+// download modules. It returns the path of raftkv.
 func Build(clients []*Client) (binary string, err error) {
 	var p Paths
 	if p.Root, err = proc.NoteSources(); err != nil {
@@ -134,7 +134,7 @@ func (c *Client) Missing(p Paths) error {
 	return nil
 }
 
-// driver is the command line of the driver.
+// driver returns the command line of the driver.
 func (c *Client) driver(p Paths, args []string) *exec.Cmd {
 	if c.build != nil {
 		return exec.Command(p.built("bin", c.Name), args...)

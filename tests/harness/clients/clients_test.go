@@ -14,7 +14,7 @@ import (
 )
 
 // TestMain builds raftkv and the drivers while the machine's network is available, in case go has
-// to download something. Then it runs the tests in a network of their own.
+// to download something. Then it runs the tests in a private network.
 func TestMain(m *testing.M) {
 	code, err := runTests(m)
 	if err != nil {
@@ -35,7 +35,7 @@ func runTests(m *testing.M) (code int, err error) {
 	return network.Main(m.Run, proc.FaultsEnv+"="+binary), nil
 }
 
-// paths also looks at the sources and the drivers, so that go test notices when they change.
+// paths also accesses the sources and drivers, so go test's cache notices when they change.
 func paths(t *testing.T) Paths {
 	t.Helper()
 	root, err := proc.NoteSources()
@@ -52,9 +52,9 @@ func need(t *testing.T, c *Client, p Paths) {
 	}
 }
 
-// Every client in every mode has its features, loses nothing when the leader is killed, and goes on
-// afterwards. At a follower that forwards, it sees no error. The leader is started again, because some
-// libraries never leave a dead address.
+// In every mode, each client's features work, no write is lost when the leader is killed, and the
+// client recovers. Clients of a forwarding follower see no errors. The leader is restarted, because
+// some libraries never leave a dead address.
 func TestClientsThroughKill(t *testing.T) {
 	p := paths(t)
 	plan, err := NewPlan("")

@@ -19,10 +19,10 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// pace is how long a driver rests after each write, on average.
+// pace is the mean delay between a driver's writes.
 const pace = 20 * time.Millisecond
 
-// features are what every driver does first, and what it must get.
+// features lists the checks that every driver runs first, with their expected results.
 var features = []struct{ name, want string }{
 	{"string", "héllo"}, {"hash", "v"}, {"list", "a b"}, {"set", "a"}, {"zset", "a 1.5"}, {"stream", "1-1 v"},
 	{"pipeline", "1 2"}, {"transaction", "1 2"}, {"script", "7"}, {"pubsub", "hello"},
@@ -32,7 +32,7 @@ var features = []struct{ name, want string }{
 type driver struct {
 	Pair
 	version string
-	broken  error // why it never came to write
+	broken  error // why it never started writing
 
 	cmd *exec.Cmd
 	log string // the file with its standard error
@@ -44,16 +44,17 @@ type driver struct {
 	stopped bool    // guarded by mu
 }
 
-// prefix begins its keys. All drivers use one slot, which the first master of a Redis Cluster has.
+// prefix returns the driver's key prefix. All drivers use one slot, owned by the first master of a
+// Redis Cluster.
 func (d *driver) prefix() string { return fmt.Sprintf("{b}%s:%s:", d.Client.Name, d.Mode) }
 
-// start starts the process, and checks what its features gave.
+// start starts the process and verifies its feature checks.
 func (d *driver) start(side *network.Side) (err error) {
 	log, err := os.Create(d.log)
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	d.cmd.Stderr = log
 	if d.in, err = d.cmd.StdinPipe(); err != nil {
 		return err
@@ -77,10 +78,10 @@ func (d *driver) start(side *network.Side) (err error) {
 		said[name], last = value, name
 		d.version = said["version"]
 	}
-	return fmt.Errorf("the driver got no further than %s: %s", last, d.lastWords())
+	return fmt.Errorf("the driver stopped at %s: %s", last, d.logTail())
 }
 
-// checkFeatures compares what a driver said with what it must get.
+// checkFeatures compares a driver's output with the expected results.
 func checkFeatures(said map[string]string, lacks string) error {
 	var wrong []error
 	for _, f := range features {
@@ -91,16 +92,16 @@ func checkFeatures(said map[string]string, lacks string) error {
 	return errors.Join(wrong...)
 }
 
-func (d *driver) lastWords() string { return (&proc.Process{LogPath: d.log}).LogTail(12) }
+func (d *driver) logTail() string { return (&proc.Process{LogPath: d.log}).LogTail(12) }
 
-// write has the driver write 0, 1, 2 and so on, one at a time, until it is stopped.
+// write makes the driver write 0, 1, 2 and so on, one at a time, until stopped.
 func (d *driver) write() {
 	for number := 0; ; number++ {
-		fmt.Fprintln(d.in, number) // if the driver has ended, the next line finds out
+		fmt.Fprintln(d.in, number) // the next read detects an exited driver
 		alive := d.out.Scan()
 		a := answer{at: time.Now()}
 		if !alive {
-			a.err = "the program ended: " + d.lastWords()
+			a.err = "the program ended: " + d.logTail()
 		} else if line := d.out.Text(); line != "ok" {
 			a.err = cmp.Or(strings.TrimPrefix(line, "error "), "an error without a text")
 		}
@@ -112,18 +113,18 @@ func (d *driver) write() {
 		if !alive {
 			return
 		}
-		time.Sleep(pace/2 + rand.N(pace)) // or the server's batches bring all drivers into step
+		time.Sleep(pace/2 + rand.N(pace)) // jitter keeps the server's batching from synchronizing the drivers
 	}
 }
 
-// answers are those so far.
+// answers returns the results so far.
 func (d *driver) answers() history {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.history
 }
 
-// stop ends the process. It does nothing if none runs.
+// stop kills the process if it is running.
 func (d *driver) stop() {
 	d.mu.Lock()
 	again := d.stopped
@@ -132,6 +133,6 @@ func (d *driver) stop() {
 	if again || d.cmd.Process == nil {
 		return
 	}
-	d.cmd.Process.Kill() // an error means that it has ended
+	d.cmd.Process.Kill() // fails only if the process has already exited
 	d.cmd.Wait()
 }

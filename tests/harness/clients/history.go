@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A client is steady when so many writes in a row went well, and the last one not long ago.
+// A client is steady after this many consecutive successful writes, if the last was recent.
 const (
 	steadyWrites = 10
 	steadyWithin = 2 * time.Second
@@ -17,16 +17,16 @@ const (
 // The goal is no error, and no pause longer than this.
 const goalPause = time.Second
 
-// answer is how one write ended.
+// answer is the result of one write.
 type answer struct {
 	at  time.Time
 	err string // empty if it was acknowledged
 }
 
-// history has the answers of one driver. The position of each is the number that it wrote.
+// history holds one driver's results, indexed by the number written.
 type history []answer
 
-// Outcome is what one program saw of a fault.
+// Outcome is the effect of a fault on one client.
 type Outcome struct {
 	Version string // of the library
 	Broken  error  // a feature failed, and nothing was measured
@@ -34,17 +34,17 @@ type Outcome struct {
 	Errors     int
 	FirstError string
 	Pause      time.Duration // the longest time without an acknowledged write
-	Recovered  bool          // if not, the pause had not ended yet
-	Lost       int           // writes that were acknowledged, and are not there
-	Twice      int           // writes that are there more than once
+	Recovered  bool          // if false, Pause is a lower bound
+	Lost       int           // acknowledged writes that are missing
+	Twice      int           // duplicated writes
 }
 
-// Met says whether the goal is met.
+// Met reports whether the goal is met.
 func (o *Outcome) Met() bool {
 	return o.Broken == nil && o.Recovered && o.Errors == 0 && o.Pause <= goalPause && o.Lost == 0
 }
 
-// steady says whether the client has been writing without errors of late, and after since.
+// steady reports whether the client has recently been writing without errors, after since.
 func (h history) steady(since, now time.Time) bool {
 	if len(h) < steadyWrites || now.Sub(h[len(h)-1].at) > steadyWithin {
 		return false
@@ -52,8 +52,8 @@ func (h history) steady(since, now time.Time) bool {
 	return !slices.ContainsFunc(h[len(h)-steadyWrites:], func(a answer) bool { return a.err != "" || a.at.Before(since) })
 }
 
-// judge measures the time from the fault to the end. stored is what the server has afterwards.
-func (h history) judge(fault, end time.Time, stored []string) *Outcome {
+// outcome evaluates the interval from fault to end. stored is the server's data afterwards.
+func (h history) outcome(fault, end time.Time, stored []string) *Outcome {
 	times := map[string]int{}
 	o := &Outcome{Recovered: h.steady(fault, end)}
 	for _, number := range stored {

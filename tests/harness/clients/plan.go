@@ -16,8 +16,8 @@ type Plan struct {
 	Systems []*System
 }
 
-// NewPlan returns the plan for a list of clients, modes and faults, with commas between them. Of
-// a kind that the list does not name, the plan has all. The word raftkv leaves Redis out.
+// NewPlan parses a comma-separated list of clients, modes and faults. A category that the list does
+// not mention is included in full. The word raftkv excludes Redis.
 func NewPlan(only string) (*Plan, error) {
 	words := strings.FieldsFunc(only, func(r rune) bool { return r == ',' })
 	var known []string
@@ -55,7 +55,7 @@ func pick[T any](all []T, name func(T) string, words []string, known *[]string) 
 	return picked
 }
 
-// Pairs are the clients and modes of the plan that a system serves.
+// Pairs returns the clients and modes of the plan that a system serves.
 func (p *Plan) Pairs(sys *System) (pairs []Pair) {
 	for _, mode := range p.Modes {
 		for _, c := range p.Clients {

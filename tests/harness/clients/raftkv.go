@@ -28,7 +28,7 @@ func newNodes(nw *network.Network, p Paths) (servers, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Nodes = f.Nodes[:hosts] // the last side is the programs'
+	f.Nodes = f.Nodes[:hosts] // the last side is for the drivers
 	return nodes{f}, nil
 }
 
@@ -49,13 +49,13 @@ func (n nodes) start() error {
 			return err
 		}
 	}
-	return proc.Poll(proc.Patience, n.Whole)
+	return proc.Poll(proc.Patience, n.CheckVoters)
 }
 
 func (n nodes) leader() (host int, addr string, err error) {
 	node := n.AwaitLeader(proc.Patience)
 	if node == nil {
-		return 0, "", errors.New("no node leads")
+		return 0, "", errors.New("no leader")
 	}
 	return node.Index, node.RESPAddr(), nil
 }
@@ -70,7 +70,7 @@ func (n nodes) addrs(mode Mode, leader int) []string {
 	return addresses(n.Net, leader, respPort)
 }
 
-func (n nodes) end(host int, signal syscall.Signal) error {
+func (n nodes) stop(host int, signal syscall.Signal) error {
 	if signal == syscall.SIGTERM {
 		return n.Nodes[host].Term()
 	}

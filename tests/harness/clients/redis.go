@@ -25,8 +25,8 @@ const (
 	sentinelPort = 26379
 )
 
-// The settings of Redis. It writes to disk before it answers, as RaftKV does, and misses a master
-// after a second, where its defaults are 30 s for Sentinel and 15 s for Cluster.
+// Redis settings. Like RaftKV, it syncs before replying. It detects a failed master after one
+// second, rather than the default 30 s for Sentinel and 15 s for Cluster.
 const (
 	commonConf   = "protected-mode no\n"
 	serverConf   = "appendonly yes\nappendfsync always\nsave \"\"\nrepl-diskless-sync-delay 0\n"
@@ -38,23 +38,23 @@ const (
 var (
 	// RedisSentinel is a master and two replicas, with a sentinel on each host.
 	RedisSentinel = &System{Name: "Redis Sentinel", Modes: []Mode{Sentinel}, make: func(nw *network.Network, p Paths) (servers, error) {
-		return &sentinels{redises{net: nw, dir: p.Dir}}, nil
+		return &sentinels{redisProcesses{net: nw, dir: p.Dir}}, nil
 	}}
 	// RedisCluster is three masters, each with a replica on the next host.
 	RedisCluster = &System{Name: "Redis Cluster", Modes: []Mode{Cluster, Universal}, make: func(nw *network.Network, p Paths) (servers, error) {
-		return &shards{redises{net: nw, dir: p.Dir}}, nil
+		return &shards{redisProcesses{net: nw, dir: p.Dir}}, nil
 	}}
 )
 
-// redises are processes of the real Redis.
-type redises struct {
+// redisProcesses is a set of Redis processes.
+type redisProcesses struct {
 	net     *network.Network
 	dir     string
 	running map[string]*exec.Cmd // by address
 }
 
-// launch starts a process. Redis rewrites its settings, so those of an earlier start stay.
-func (r *redises) launch(host, port int, conf string) error {
+// launch starts a process. Redis rewrites its config file, so a restart keeps the earlier settings.
+func (r *redisProcesses) launch(host, port int, conf string) error {
 	addr := address(r.net, host, port)
 	dir := filepath.Join(r.dir, addr)
 	file := filepath.Join(dir, "redis.conf")
@@ -82,34 +82,34 @@ func (r *redises) launch(host, port int, conf string) error {
 	return nil
 }
 
-func (r *redises) end(host int, signal syscall.Signal) error {
+func (r *redisProcesses) stop(host int, signal syscall.Signal) error {
 	addr := address(r.net, host, respPort)
 	cmd := r.running[addr]
 	delete(r.running, addr)
 	err := cmd.Process.Signal(signal)
-	cmd.Wait() // its error is the signal
+	cmd.Wait() // the error only reports the signal
 	return err
 }
 
-func (r *redises) restart(host int) error { return r.launch(host, respPort, "") }
+func (r *redisProcesses) restart(host int) error { return r.launch(host, respPort, "") }
 
-func (r *redises) close() error {
+func (r *redisProcesses) close() error {
 	for _, cmd := range r.running {
-		cmd.Process.Kill() // an error means that it has ended
+		cmd.Process.Kill() // fails only if the process has already exited
 		cmd.Wait()
 	}
 	return nil
 }
 
 // ask runs a command on one process.
-func (r *redises) ask(addr string, args ...any) (any, error) {
+func (r *redisProcesses) ask(addr string, args ...any) (any, error) {
 	c := connect(r.net, addr, 0)
 	defer c.Close()
 	return c.Do(context.Background(), args...).Result()
 }
 
-// await repeats a command until its reply has the text so many times.
-func (r *redises) await(addr, command, text string, times int) error {
+// await repeats a command until its reply contains text the given number of times.
+func (r *redisProcesses) await(addr, command, text string, times int) error {
 	var args []any
 	for word := range strings.FieldsSeq(command) {
 		args = append(args, word)
@@ -124,12 +124,12 @@ func (r *redises) await(addr, command, text string, times int) error {
 }
 
 // hostOf returns the host that has an address.
-func (r *redises) hostOf(addr string) int {
+func (r *redisProcesses) hostOf(addr string) int {
 	ip, _, _ := net.SplitHostPort(addr)
 	return slices.Index(addresses(r.net, 0, 0), ip+":0")
 }
 
-type sentinels struct{ redises }
+type sentinels struct{ redisProcesses }
 
 func (s *sentinels) start() error {
 	master := s.net.Side(0).Host()
@@ -137,7 +137,7 @@ func (s *sentinels) start() error {
 	for host := 1; host < hosts && err == nil; host++ {
 		err = s.launch(host, respPort, serverConf+fmt.Sprintf("replicaof %s %d\n", master, respPort))
 	}
-	// A sentinel that does not find the replicas at its start looks again only after ten seconds.
+	// A sentinel that does not find the replicas at startup retries only after ten seconds.
 	for host := 1; host < hosts && err == nil; host++ {
 		err = s.await(address(s.net, host, respPort), "INFO replication", "master_link_status:up", 1)
 	}
@@ -163,7 +163,7 @@ func (s *sentinels) leader() (host int, addr string, err error) {
 
 func (s *sentinels) addrs(_ Mode, leader int) []string { return addresses(s.net, leader, sentinelPort) }
 
-type shards struct{ redises }
+type shards struct{ redisProcesses }
 
 func (s *shards) start() (err error) {
 	const slots = 16384
@@ -198,7 +198,7 @@ func (s *shards) replicate(replica, master string) error {
 		s.await(replica, "INFO replication", "master_link_status:up", 1))
 }
 
-// leader is the master of the first slots, among which is that of the drivers' keys.
+// leader returns the master of the first slot range, which contains the drivers' keys.
 func (s *shards) leader() (host int, addr string, err error) {
 	reply, err := s.ask(address(s.net, 1, respPort), "CLUSTER", "NODES")
 	for line := range strings.Lines(fmt.Sprint(reply)) {

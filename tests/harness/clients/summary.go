@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Summary writes the table as the manual has it: one for each mode, with a column for each fault.
-// Below a client's line is what it saw with Redis.
+// Summary writes a table per mode, with a column per fault. Each client's row is followed by its
+// results with Redis.
 func (t Table) Summary(w io.Writer) {
 	faults := distinct(t, func(r Row) Fault { return r.Fault })
 	pairs := distinct(t, func(r Row) Pair { return r.Pair })
@@ -47,7 +47,7 @@ func (t Table) summarize(w io.Writer, pair Pair) {
 	}
 }
 
-// brief is the errors and the pause, with a mark if acknowledged writes were lost.
+// brief formats the errors and the pause, with a mark if acknowledged writes were lost.
 func brief(o *Outcome) string {
 	if o.Broken != nil {
 		return "failed"

@@ -17,13 +17,14 @@ type Row struct {
 	Redis *Outcome // nil if Redis has no such mode, or was left out
 }
 
-// name is the client's, with its version. Some have one in their names, to tell them from the newest.
+// name returns the client's name and version. Older versions already have the version in their
+// name.
 func (r Row) name() string {
 	name, _, _ := strings.Cut(r.Client.Name, "-9.")
 	return name + " " + r.Ours.Version
 }
 
-// Table is all that was measured.
+// Table holds all results.
 type Table []Row
 
 // Print writes the table in Markdown.
@@ -68,8 +69,8 @@ func quoted(text string) string {
 	return "`" + text + "`"
 }
 
-// Failures are what must never be: a write lost by RaftKV, or a feature that does not work. On
-// Redis, that is a fault of the driver.
+// Failures returns the hard failures: writes lost by RaftKV, and broken features. A feature that is
+// broken on Redis indicates a bug in the driver.
 func (t Table) Failures() (found []string) {
 	for _, r := range t {
 		name := fmt.Sprintf("%s, %s, %s", r.Client.Name, r.Mode, r.Fault)

@@ -16,7 +16,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// toolKeys is how many keys the tools find. --pipe writes them: strings of 1, 2, 3 … bytes.
+// toolKeys is the number of keys that --pipe writes for the other tools: strings of 1, 2, 3 …
+// bytes.
 const toolKeys = 300
 
 // tools are the special modes of redis-cli, in the order in which they run, and what each must print.
@@ -29,7 +30,7 @@ var tools = []struct{ args, want string }{
 	{"--latency -i 0.2", `^\d+ \d+ [\d.]+ [1-9]\d*\n$`},
 }
 
-// ToolCheck is how one special mode of redis-cli did.
+// ToolCheck is the result of one special mode of redis-cli.
 type ToolCheck struct {
 	Name string
 	Err  error
@@ -38,7 +39,7 @@ type ToolCheck struct {
 // Tools runs the special modes of redis-cli against RaftKV: at the leader, and at a follower that
 // forwards.
 func Tools(p Paths) (checks []ToolCheck, err error) {
-	err = RaftKV.with(p, func(s *site) error {
+	err = RaftKV.with(p, func(s *deployment) error {
 		leader := s.addrs(Cluster, s.host)[0]
 		for _, at := range []struct{ name, addr string }{{"the leader", leader}, {"a follower", s.addrs(Single, s.host)[0]}} {
 			for _, tool := range tools {
@@ -58,8 +59,9 @@ func Tools(p Paths) (checks []ToolCheck, err error) {
 }
 
 // cli runs redis-cli, and compares what it prints with a pattern.
-func (s *site) cli(addr, args, want string) error {
-	// --stat never ends. It fills the buffer of its output once, which is more than the others print.
+func (s *deployment) cli(addr, args, want string) error {
+	// --stat never exits. Stop once it has flushed one output buffer, which is more than any other
+	// mode prints.
 	const enough = 4096
 	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
 	defer cancel()
@@ -78,7 +80,7 @@ func (s *site) cli(addr, args, want string) error {
 	text, err := io.ReadAll(io.LimitReader(out, enough))
 	if len(text) == enough {
 		cancel()
-		cmd.Wait() // its error is the signal
+		cmd.Wait() // the error only reports the signal
 	} else {
 		err = errors.Join(err, cmd.Wait())
 	}
@@ -88,8 +90,8 @@ func (s *site) cli(addr, args, want string) error {
 	return nil
 }
 
-// dump has redis-cli save the keys, and Redis check the file.
-func (s *site) dump(addr string) error {
+// dump saves an RDB file with redis-cli and validates it with Redis.
+func (s *deployment) dump(addr string) error {
 	file := filepath.Join(s.paths.Dir, addr+".rdb")
 	if err := s.cli(addr, "--rdb "+file, `^$`); err != nil { // it reports on standard error
 		return err
@@ -101,7 +103,7 @@ func (s *site) dump(addr string) error {
 	return nil
 }
 
-// toolInput is what --pipe sends. The other modes do not read it.
+// toolInput returns what --pipe sends. The other modes do not read it.
 func toolInput() string {
 	var in strings.Builder
 	in.WriteString("FLUSHALL\r\n")

@@ -27,46 +27,46 @@ type Fault string
 
 // The faults.
 const (
-	Kill      Fault = "kill"      // kill -9, and it stays dead
-	Restart   Fault = "restart"   // kill -9, and it is started again at once
-	Term      Fault = "term"      // SIGTERM, and it stays away
+	Kill      Fault = "kill"      // kill -9, without restart
+	Restart   Fault = "restart"   // kill -9, with immediate restart
+	Term      Fault = "term"      // SIGTERM, without restart
 	Partition Fault = "partition" // all packets to and from its host are dropped
-	Split     Fault = "split"     // only those of the other servers are: the programs still reach it
+	Split     Fault = "split"     // only packets from other servers are dropped; clients still reach it
 )
 
-// Faults are all faults.
+// Faults lists the faults.
 var Faults = []Fault{Kill, Restart, Term, Partition, Split}
 
-// The servers have a side of the network each, and the programs have the next one.
+// Each server has its own side of the network, and the drivers use the next side.
 const hosts = 3
 
-// leastWatch is how long a trial goes on once there is a new leader, even if no client seems to
-// notice it.
-const leastWatch = 3 * time.Second
+// minWatch is how long a trial continues after a new leader is elected, even if no client appears
+// affected.
+const minWatch = 3 * time.Second
 
-// errMoved says that the leader changed before the fault, as it may on a busy machine.
+// errMoved indicates that the leader changed before the fault, as can happen on a busy machine.
 var errMoved = errors.New("the leader changed before the fault")
 
-// servers are those of one system, on their hosts.
+// servers is the set of servers of one system.
 type servers interface {
-	// start returns when they would survive a fault.
+	// start starts the servers and waits until they can survive a fault.
 	start() error
 	// leader returns the host of the server that takes the drivers' writes, and its address.
 	leader() (host int, addr string, err error)
-	// addrs are what a client in this mode is given while this host leads.
+	// addrs returns the addresses to give a client in mode, given the leader's host.
 	addrs(mode Mode, leader int) []string
-	// end signals the server of a host, and waits until it is gone.
-	end(host int, signal syscall.Signal) error
+	// stop signals a host's server and waits for it to exit.
+	stop(host int, signal syscall.Signal) error
 	// restart starts the server of a host again.
 	restart(host int) error
-	// close ends all processes, and returns what went wrong in them.
+	// close stops all processes and returns their failures.
 	close() error
 }
 
 // System is what the clients run against.
 type System struct {
 	Name  string
-	Modes []Mode // those that it serves
+	Modes []Mode // supported modes
 	make  func(*network.Network, Paths) (servers, error)
 }
 
@@ -85,10 +85,10 @@ type Trial struct {
 	Watch  time.Duration // how long to wait after the fault for all clients to recover
 }
 
-// Run does the trial in a network of its own. network.Isolate must have started the process.
+// Run does the trial in a private network. network.Isolate must have started the process.
 func (t Trial) Run() (outcomes map[Pair]*Outcome, err error) {
 	for range 3 {
-		err = t.System.with(t.Paths, func(s *site) (err error) {
+		err = t.System.with(t.Paths, func(s *deployment) (err error) {
 			outcomes, err = t.run(s)
 			return err
 		})
@@ -99,17 +99,17 @@ func (t Trial) Run() (outcomes map[Pair]*Outcome, err error) {
 	return outcomes, err
 }
 
-// site is a system that runs.
-type site struct {
+// deployment is a running system.
+type deployment struct {
 	servers
 	net   *network.Network
 	paths Paths
-	host  int // that led at the start
+	host  int // host of the initial leader
 }
 
-// with starts the system, calls use, and ends it.
-func (sys *System) with(p Paths, use func(*site) error) (err error) {
-	s := &site{paths: p}
+// with starts the system, calls use, and stops the system.
+func (sys *System) with(p Paths, use func(*deployment) error) (err error) {
+	s := &deployment{paths: p}
 	if s.paths.Dir, err = os.MkdirTemp(p.Dir, "trial-"); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (sys *System) with(p Paths, use func(*site) error) (err error) {
 	return use(s)
 }
 
-func (t Trial) run(s *site) (map[Pair]*Outcome, error) {
+func (t Trial) run(s *deployment) (map[Pair]*Outcome, error) {
 	drivers := s.startDrivers(t.Pairs)
 	outcomes := map[Pair]*Outcome{}
 	var writing sync.WaitGroup
@@ -163,7 +163,7 @@ func (t Trial) run(s *site) (map[Pair]*Outcome, error) {
 			return nil, err
 		}
 	}
-	awaitSteady(writers, time.Now().Add(leastWatch), time.Until(fault.Add(t.Watch)))
+	awaitSteady(writers, time.Now().Add(minWatch), time.Until(fault.Add(t.Watch)))
 	end := time.Now()
 	stop()
 	for _, d := range writers {
@@ -171,14 +171,14 @@ func (t Trial) run(s *site) (map[Pair]*Outcome, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read what %s wrote: %w", d.Client.Name, err)
 		}
-		outcomes[d.Pair] = d.answers().judge(fault, end, stored)
+		outcomes[d.Pair] = d.answers().outcome(fault, end, stored)
 		outcomes[d.Pair].Version = d.version
 	}
 	return outcomes, nil
 }
 
 // startDrivers starts a few drivers at a time, so that the servers are not starved.
-func (s *site) startDrivers(pairs []Pair) (drivers []*driver) {
+func (s *deployment) startDrivers(pairs []Pair) (drivers []*driver) {
 	var started sync.WaitGroup
 	turns := make(chan struct{}, 4)
 	for _, pair := range pairs {
@@ -196,8 +196,8 @@ func (s *site) startDrivers(pairs []Pair) (drivers []*driver) {
 	return drivers
 }
 
-// awaitSteady waits until all drivers are steady after since, or the limit is over. The outcomes
-// show those that are not.
+// awaitSteady waits up to limit for all drivers to be steady after since. The outcomes show any
+// that are not.
 func awaitSteady(drivers []*driver, since time.Time, limit time.Duration) {
 	unsteady := func(d *driver) bool { return !d.answers().steady(since, time.Now()) }
 	for end := time.Now().Add(limit); time.Now().Before(end) && slices.ContainsFunc(drivers, unsteady); {
@@ -205,14 +205,14 @@ func awaitSteady(drivers []*driver, since time.Time, limit time.Duration) {
 	}
 }
 
-func (s *site) inject(fault Fault) error {
+func (s *deployment) inject(fault Fault) error {
 	switch fault {
 	case Kill:
-		return s.end(s.host, syscall.SIGKILL)
+		return s.stop(s.host, syscall.SIGKILL)
 	case Restart:
-		return errors.Join(s.end(s.host, syscall.SIGKILL), s.restart(s.host))
+		return errors.Join(s.stop(s.host, syscall.SIGKILL), s.restart(s.host))
 	case Term:
-		return s.end(s.host, syscall.SIGTERM)
+		return s.stop(s.host, syscall.SIGTERM)
 	}
 	var paths []network.Path
 	for other := range s.net.Len() {
@@ -223,8 +223,8 @@ func (s *site) inject(fault Fault) error {
 	return s.net.Cut(paths)
 }
 
-// failedOver returns nil if another host leads than at the start.
-func (s *site) failedOver() error {
+// failedOver returns nil if leadership has moved to another host.
+func (s *deployment) failedOver() error {
 	host, _, err := s.leader()
 	if err == nil && host == s.host {
 		return errors.New("no other server took over")
@@ -233,7 +233,7 @@ func (s *site) failedOver() error {
 }
 
 // stored reads a driver's writes from whichever server leads now.
-func (s *site) stored(d *driver) (numbers []string, err error) {
+func (s *deployment) stored(d *driver) (numbers []string, err error) {
 	err = proc.Poll(proc.Patience, func() error {
 		_, addr, err := s.leader()
 		if err != nil {
@@ -247,7 +247,7 @@ func (s *site) stored(d *driver) (numbers []string, err error) {
 	return numbers, err
 }
 
-// connect returns the harness's own client of one server, on the programs' side.
+// connect returns a client for the harness itself, dialing from the drivers' side.
 func connect(nw *network.Network, addr string, db int) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: addr, DB: db, MaxRetries: -1, DialerRetries: 1, DialTimeout: time.Second, Protocol: 2, DisableIdentity: true,
@@ -256,13 +256,13 @@ func connect(nw *network.Network, addr string, db int) *redis.Client {
 	})
 }
 
-// address is that of a port on a host. Hosts are counted round and round.
+// address returns the address of a port on a host. Host numbers wrap around.
 func address(nw *network.Network, host, port int) string {
 	return fmt.Sprintf("%s:%d", nw.Side(host%hosts).Host(), port)
 }
 
-// addresses are those of a port on all hosts. The leader comes first, which is the worst case for
-// a client that tries them in order.
+// addresses returns the address of a port on every host. The leader comes first, which is the worst
+// case for a client that tries them in order.
 func addresses(nw *network.Network, leader, port int) (all []string) {
 	for i := range hosts {
 		all = append(all, address(nw, leader+i, port))

@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-func TestJudge(t *testing.T) {
+func TestOutcome(t *testing.T) {
 	const step = 100 * time.Millisecond
 	steady := strings.Repeat("+", steadyWrites)
-	// Each letter takes a step: + is an acknowledgement, - an error, ! the fault, and a dot nothing.
+	// Each character is one time step: + is an acknowledgement, - an error, ! the fault, and .
+	// nothing.
 	for _, tc := range []struct {
 		name, steps string
-		drop, again []int // numbers that the server lacks, and has once more
+		drop, again []int // numbers that the server lost, and duplicated
 		want        Outcome
 	}{
 		{"unnoticed", "++!" + steady, nil, nil, Outcome{Pause: 2 * step, Recovered: true}},
@@ -51,7 +52,7 @@ func TestJudge(t *testing.T) {
 		for _, number := range tc.again {
 			stored = append(stored, strconv.Itoa(number))
 		}
-		if got := h.judge(fault, now, stored); *got != tc.want {
+		if got := h.outcome(fault, now, stored); *got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", tc.name, *got, tc.want)
 		}
 	}

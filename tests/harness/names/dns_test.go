@@ -53,7 +53,7 @@ func (z *zone) set(name string, records ...string) {
 	z.records[name] = records
 }
 
-// await waits until a name was looked up so many more times.
+// await waits for the given number of additional lookups of name.
 func (z *zone) await(t *testing.T, name string, more int) {
 	t.Helper()
 	count := func() int {
@@ -80,7 +80,7 @@ func (z *zone) answer(query []byte) []byte {
 	}
 	name, kind := strings.Join(labels, "."), binary.BigEndian.Uint16(query[at+1:])
 	reply := slices.Clone(query[:at+5])
-	copy(reply[2:], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}) // an authority's answer, with the question alone
+	copy(reply[2:], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}) // authoritative answer, so far with only the question
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if len(z.records[name]) == 0 {

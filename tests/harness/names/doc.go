@@ -1,3 +1,3 @@
-// Package names tests nodes that know each other by DNS, and whose IP addresses change. Its tests
-// run in a network of their own, with a DNS server of their own.
+// Package names tests nodes that discover each other through DNS while their IP addresses change.
+// The tests run in a private network with their own DNS server.
 package names

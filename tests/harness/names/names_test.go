@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// Pods start before DNS knows any of them. Later one of them gets another IP address, then all,
-// and then they get each other's.
+// Pods start before DNS lists any of them. Then one pod changes its IP address, then all do, and
+// finally they swap addresses.
 func TestPodsFindEachOther(t *testing.T) {
 	for _, tt := range []struct {
 		name, join, asked string
@@ -54,8 +54,8 @@ func TestPodsFindEachOther(t *testing.T) {
 	}
 }
 
-// While DNS shows each pair of pods only itself, neither pair begins. A pod that comes later joins.
-func TestIncompleteListsFoundNothing(t *testing.T) {
+// While DNS shows each pair of pods only itself, neither pair bootstraps. A later pod joins.
+func TestIncompleteListsDoNotBootstrap(t *testing.T) {
 	pods, c := newPods(t, 5, false, headless+":8000,expect=4")
 	first := pods[:4]
 	publish(pods[:2], pods[:2])
@@ -64,7 +64,7 @@ func TestIncompleteListsFoundNothing(t *testing.T) {
 		p.start()
 	}
 	wantNoCluster(t, first, headless)
-	publish(pods[1:], first) // all know everything, except the one that is to begin
+	publish(pods[1:], first) // every pod sees the full list, except the one that would bootstrap
 	wantNoCluster(t, first, headless)
 	publish(pods, first)
 	c.WaitVoters(4)
@@ -72,8 +72,9 @@ func TestIncompleteListsFoundNothing(t *testing.T) {
 	c.WaitVoters(5)
 }
 
-// Without a number nobody knows whether a name has all nodes. But it leads to a cluster that exists.
-func TestNameWithoutNumberOnlyJoins(t *testing.T) {
+// Without an expected node count, a name cannot bootstrap a cluster, but it can be used to join
+// one.
+func TestNameWithoutCountOnlyJoins(t *testing.T) {
 	for asked, join := range map[string]string{headless: headless + ":8000", service: "srv=" + service} {
 		t.Run(asked, func(t *testing.T) {
 			pods, c := newPods(t, 3, true, join)
@@ -89,8 +90,8 @@ func TestNameWithoutNumberOnlyJoins(t *testing.T) {
 	}
 }
 
-// The first pod comes back with an empty disk while DNS lists nobody else.
-func TestLostDiskFoundsNothing(t *testing.T) {
+// The first pod restarts with an empty disk while DNS lists no other pod.
+func TestLostDiskDoesNotBootstrap(t *testing.T) {
 	pods, c := newPods(t, 3, false, headless+":8000,expect=3")
 	publish(pods, pods)
 	for _, p := range pods {

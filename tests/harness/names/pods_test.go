@@ -24,8 +24,8 @@ const (
 	service  = "_raft._tcp.kv.test"
 )
 
-// pod is a node with an IP address and a DNS server of its own. So pods may see different
-// records, as they do behind caches.
+// pod is a node with its own IP address and DNS server, so pods can see different records, as they
+// do behind caches.
 type pod struct {
 	*proc.Node
 	ip    string
@@ -68,7 +68,8 @@ func newPods(t *testing.T, count int, named bool, join string) (pods []*pod, c *
 	return pods, c
 }
 
-// publish makes some pods' DNS list exactly these pods, as that of a headless service does.
+// publish makes the DNS servers of the pods in to list exactly the listed pods, like a headless
+// service.
 func publish(to, listed []*pod) {
 	var ips, targets []string
 	for _, p := range listed {
@@ -83,8 +84,8 @@ func publish(to, listed []*pod) {
 	}
 }
 
-// wantNoCluster lets each pod ask a few more times, and checks that none has founded or joined a
-// cluster.
+// wantNoCluster waits for each pod to retry a few times, and checks that none has bootstrapped or
+// joined a cluster.
 func wantNoCluster(t *testing.T, pods []*pod, name string) {
 	t.Helper()
 	for _, p := range pods {
@@ -92,7 +93,7 @@ func wantNoCluster(t *testing.T, pods []*pod, name string) {
 	}
 	for _, p := range pods {
 		if log := p.LogTail(100); strings.Contains(log, "founding") || strings.Contains(log, "pledged") {
-			t.Fatalf("%s has not waited", p.ID)
+			t.Fatalf("%s did not wait", p.ID)
 		}
 	}
 }

@@ -1,5 +1,4 @@
-// Package s3 gives a test an S3 server in its own process, with a bucket. Its own tests
-// check backups to S3.
+// Package s3 provides an in-process S3 server with one bucket. Its own tests cover backups to S3.
 package s3
 
 import (
@@ -20,15 +19,15 @@ const Bucket = "backups"
 // Server is a running server.
 type Server struct {
 	URL string
-	// RefuseParts makes it refuse the parts of uploads.
+	// RefuseParts makes the server reject the parts of multipart uploads.
 	RefuseParts atomic.Bool
 
 	tb      testing.TB
 	handler http.Handler
 }
 
-// Start starts one on 127.0.0.1. It replaces all of AWS's variables by its own for the time of the
-// test, so that neither the test nor its processes can reach another server.
+// Start starts a server on 127.0.0.1. It overrides all AWS environment variables for the test, so
+// neither the test nor its subprocesses can reach another server.
 func Start(tb testing.TB) *Server {
 	tb.Helper()
 	backend := s3mem.New()
@@ -59,7 +58,7 @@ func Start(tb testing.TB) *Server {
 	return s
 }
 
-// Uploads is how many uploads were begun, and neither completed nor aborted.
+// Uploads returns how many uploads were begun, and neither completed nor aborted.
 func (s *Server) Uploads() int {
 	w := httptest.NewRecorder()
 	s.handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/"+Bucket+"?uploads", nil))

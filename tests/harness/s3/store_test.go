@@ -38,11 +38,11 @@ func want(t *testing.T, s store.Store, content []byte, names ...string) {
 	}
 }
 
-func TestAFileIsTheOldOneOrTheNew(t *testing.T) {
+func TestWritesAreAtomic(t *testing.T) {
 	server := Start(t)
 	bucket, err := store.NewS3("s3://"+Bucket+"/some/path/", "")
 	proc.Must(t, err)
-	large := make([]byte, 16<<20) // two parts of an upload, so the last part is a full one
+	large := make([]byte, 16<<20) // exactly two upload parts, so the last part is full
 	rand.NewChaCha8([32]byte{}).Read(large)
 	for _, s := range []store.Store{store.Dir{Path: filepath.Join(t.TempDir(), "new"), Make: true}, bucket} {
 		old := []byte("old")
@@ -71,7 +71,7 @@ func TestAFileIsTheOldOneOrTheNew(t *testing.T) {
 	}
 }
 
-func TestWhatS3Needs(t *testing.T) {
+func TestS3ConfigErrors(t *testing.T) {
 	server := Start(t)
 	refused := func(place, endpoint, why string) {
 		t.Helper()

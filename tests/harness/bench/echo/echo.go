@@ -12,7 +12,7 @@ import (
 // ValueSize is the length of every GET's reply in bytes.
 const ValueSize = 64
 
-// Serve answers on an address until the process ends.
+// Serve serves addr until the process exits.
 func Serve(addr string) error {
 	value := bytes.Repeat([]byte("x"), ValueSize)
 	return redcon.ListenAndServe(addr, func(conn redcon.Conn, cmd redcon.Command) { answer(conn, cmd, value) },

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// Outcome is what a load measured.
+// Outcome is the result of a load.
 type Outcome struct {
 	Requests int
 	Elapsed  time.Duration
-	Latency  Latencies // of pipelines, where there are any
+	Latency  Latencies // per pipeline, if the load is pipelined
 }
 
-// PerSecond is the throughput.
+// PerSecond returns the throughput.
 func (o *Outcome) PerSecond() float64 { return float64(o.Requests) / o.Elapsed.Seconds() }
 
-// replyLimit is how long a load waits for a single reply.
-const replyLimit = 30 * time.Second
+// replyTimeout is how long a load waits for a single reply.
+const replyTimeout = 30 * time.Second
 
-// together runs callers at the same time and combines their measurements.
-func together(callers int, start time.Time, call func(caller int) (Outcome, error)) (*Outcome, error) {
+// runCallers runs callers concurrently and merges their measurements.
+func runCallers(callers int, start time.Time, call func(caller int) (Outcome, error)) (*Outcome, error) {
 	outs, errs := make([]Outcome, callers), make([]error, callers)
 	var wg sync.WaitGroup
 	for i := range callers {
@@ -37,7 +37,7 @@ func together(callers int, start time.Time, call func(caller int) (Outcome, erro
 	return sum, first(errs)
 }
 
-// first returns one of many errors, because a thousand callers usually fail for the same reason.
+// first returns a single error, because concurrent callers usually fail for the same reason.
 func first(errs []error) error {
 	failed := 0
 	var one error
@@ -64,11 +64,11 @@ func dialAll(ctx context.Context, addr string, count int) (conns []*Conn, err er
 	return conns, nil
 }
 
-// dialFor opens connections for a load that lasts so long.
-func dialFor(ctx context.Context, long time.Duration, addr string, count int) ([]*Conn, error) {
+// dialFor opens connections for a load of the given duration.
+func dialFor(ctx context.Context, duration time.Duration, addr string, count int) ([]*Conn, error) {
 	conns, err := dialAll(ctx, addr, count)
 	for _, c := range conns {
-		err = errors.Join(err, c.Deadline(time.Now().Add(long+replyLimit)))
+		err = errors.Join(err, c.Deadline(time.Now().Add(duration+replyTimeout)))
 	}
 	return conns, err
 }
@@ -99,7 +99,7 @@ func Fill(ctx context.Context, addr string, over Keyspace) error {
 					key = AppendKey(key, number)
 					c.Queue(wordSet, key, value)
 				}
-				errs[i] = errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyLimit)), c.Flush())
+				errs[i] = errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyTimeout)), c.Flush())
 				for number := from; number < to && errs[i] == nil; number++ {
 					errs[i] = c.Skip()
 				}

@@ -15,25 +15,25 @@ import (
 	"unsafe"
 )
 
-// Closed is a closed loop. Each connection sends a pipeline, waits for all replies, and sends
-// the next one. It shares the cores with the servers, so one thread polls all connections, and
-// a pipeline costs it one write and one read.
+// Closed is a closed-loop load generator: each connection sends a pipeline and waits for all
+// replies before sending the next. Because it shares cores with the servers, one thread polls all
+// connections and each pipeline costs one write and one read.
 type Closed struct {
 	Addr     string
-	Others   []string // further nodes, over which the connections are spread
-	First    []string // a command that each connection begins with, if any
+	Others   []string // additional nodes to spread the connections over
+	First    []string // optional command sent first on each connection
 	Conns    int
 	Pipeline int
 	Reads    float64 // share of GETs, from 0 to 1; the rest are SETs
-	// Replicas, if not 0, ends each pipeline that has a SET with a WAIT for so many replicas. The
-	// WAIT does not count as a request.
+	// Replicas, if nonzero, appends a WAIT for that many replicas to each pipeline containing a
+	// SET. The WAIT does not count as a request.
 	Replicas int
 	Over     Keyspace
 }
 
-// Run loads the server for this long. Any error reply ends it, because errors are fast and
-// would count as throughput.
-func (l Closed) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
+// Run loads the server for the given duration. It stops at the first error reply, because errors
+// are fast and would inflate throughput.
+func (l Closed) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
 	poller, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (l Closed) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
 			return nil, err
 		}
 	}
-	return &p.out, p.run(ctx, long)
+	return &p.out, p.run(ctx, duration)
 }
 
 func encode(words ...[]byte) []byte {
@@ -60,28 +60,28 @@ func encode(words ...[]byte) []byte {
 	return c.out
 }
 
-// loop is a Closed that runs.
+// loop is the state of a running Closed.
 type loop struct {
 	Closed
 	poller         int
 	callers        []caller
-	get, set, wait []byte // commands as they are sent, with the key of the number 0
+	get, set, wait []byte // encoded commands, with key number 0
 	random         *rand.Rand
 	in             []byte
 	out            Outcome
 }
 
-// caller is a connection with one pipeline under way.
+// caller is a connection with one pipeline in flight.
 type caller struct {
 	fd       int
 	pipeline []byte
-	unsent   []byte // the end of pipeline
-	full     bool   // the poller tells when the socket has room again
+	unsent   []byte // unwritten suffix of pipeline
+	full     bool   // waiting for the socket to become writable
 	sent     time.Time
 	replies
 }
 
-// dial connects, and takes the socket away from Go's poller, which would wake a second thread.
+// dial connects and detaches the socket from Go's netpoller, which would wake a second thread.
 func (p *loop) dial(ctx context.Context, addr string) error {
 	c, err := Dial(ctx, addr)
 	if err != nil {
@@ -93,13 +93,14 @@ func (p *loop) dial(ctx context.Context, addr string) error {
 		for _, word := range p.First {
 			first = append(first, []byte(word))
 		}
-		if err := errors.Join(c.Deadline(time.Now().Add(replyLimit)), c.Do(first...)); err != nil {
+		if err := errors.Join(c.Deadline(time.Now().Add(replyTimeout)), c.Do(first...)); err != nil {
 			return err
 		}
 	}
 	tcp := c.conn.(*net.TCPConn)
 	raw, err := tcp.SyscallConn()
-	// Without lingering, a closed connection frees its port at once. Loads with thousands would run out.
+	// Disable linger so closing frees the port immediately. Loads with thousands of connections
+	// would otherwise run out of ports.
 	if err = errors.Join(err, tcp.SetLinger(0)); err != nil {
 		return err
 	}
@@ -126,9 +127,9 @@ func (p *loop) close() {
 	syscall.Close(p.poller)
 }
 
-func (p *loop) run(ctx context.Context, long time.Duration) error {
+func (p *loop) run(ctx context.Context, duration time.Duration) error {
 	start := time.Now()
-	end := start.Add(long)
+	end := start.Add(duration)
 	for i := range p.callers {
 		if err := p.begin(i, time.Now()); err != nil {
 			return err
@@ -140,7 +141,7 @@ func (p *loop) run(ctx context.Context, long time.Duration) error {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
-		if ready == 0 && time.Since(end) > replyLimit {
+		if ready == 0 && time.Since(end) > replyTimeout {
 			return fmt.Errorf("%d of %d callers got no reply", busy, len(p.callers))
 		}
 		for _, e := range events[:ready] {
@@ -157,15 +158,15 @@ func (p *loop) run(ctx context.Context, long time.Duration) error {
 	return nil
 }
 
-// poll waits for sockets. Like read and write, it goes past Go's scheduler, whose monitor thread
-// would otherwise wake up all the time. The scheduler can still interrupt it by a signal.
+// poll waits for socket events. Like the reads and writes, it uses a raw system call, so the
+// runtime's sysmon thread does not keep waking. The scheduler can still preempt it with a signal.
 func (p *loop) poll(events []syscall.EpollEvent) (int, error) {
 	const milliseconds = 100
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.poller), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), milliseconds, 0, 0)
 	return result(n, errno)
 }
 
-// transfer reads or writes what the socket allows now.
+// transfer performs a nonblocking read or write.
 func transfer(call uintptr, fd int, data []byte) (int, error) {
 	n, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)))
 	if n == 0 {
@@ -184,7 +185,7 @@ func result(n uintptr, errno syscall.Errno) (int, error) {
 	return 0, errno
 }
 
-// serve does what a socket is ready for. It says whether the caller has got its last reply.
+// serve handles a socket event and reports whether the caller has received its last reply.
 func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error) {
 	number := int(e.Fd)
 	c := &p.callers[number]
@@ -197,7 +198,7 @@ func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error
 	if err != nil || n == 0 {
 		return false, err
 	}
-	if err := c.take(p.in[:n], p.Replicas); err != nil || c.due > 0 {
+	if err := c.consume(p.in[:n], p.Replicas); err != nil || c.due > 0 {
 		return false, err
 	}
 	now := time.Now()
@@ -213,7 +214,7 @@ func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error
 func (p *loop) begin(number int, now time.Time) error {
 	const keyAt = len("*3\r\n$3\r\nSET\r\n$16\r\n")
 	c := &p.callers[number]
-	// If the commands are always the same, only their keys are written again, and no value is copied.
+	// If the commands never vary, rewrite only their keys and avoid copying the values.
 	same := len(c.pipeline) > 0 && (p.Reads == 0 || p.Reads == 1)
 	pipeline, writes := c.pipeline[:0], false
 	for range p.Pipeline {

@@ -1,6 +1,6 @@
-// Package load makes load and measures the result. It has closed loops over raw sockets, an
-// open loop at a fixed rate, redis-benchmark, callers of etcd, and a client that follows the
-// leader of a cluster. It does not start servers.
+// Package load generates load and measures the result. It provides closed loops over raw sockets, a
+// fixed-rate open loop, a redis-benchmark wrapper, etcd clients, and a client that follows a
+// cluster's leader. It does not start servers.
 package load
 
 import (
@@ -12,13 +12,12 @@ import (
 	"time"
 )
 
-// ReplyError is an error that the server answered.
+// ReplyError is an error reply from the server.
 type ReplyError string
 
 func (e ReplyError) Error() string { return "the server answered: " + string(e) }
 
-// Conn is a raw connection with the part of RESP that load needs: it sends commands and counts
-// replies.
+// Conn is a minimal RESP connection that sends commands and discards replies.
 type Conn struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -35,10 +34,10 @@ func Dial(ctx context.Context, addr string) (*Conn, error) {
 	return &Conn{conn: conn, in: bufio.NewReaderSize(conn, 64<<10)}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Conn) Close() error { return c.conn.Close() }
 
-// Deadline limits everything that follows. The zero time means no limit.
+// Deadline sets the deadline for all later I/O. The zero time clears it.
 func (c *Conn) Deadline(at time.Time) error { return c.conn.SetDeadline(at) }
 
 // Queue adds a command for Flush to send.
@@ -92,7 +91,7 @@ func (c *Conn) Skip() error {
 		}
 		return err
 	}
-	return fmt.Errorf("a reply that load does not expect: %q", line)
+	return fmt.Errorf("unexpected reply: %q", line)
 }
 
 // Do sends one command and waits for its reply.

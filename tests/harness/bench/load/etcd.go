@@ -15,9 +15,9 @@ func EtcdClient(endpoints ...string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
 }
 
-// Etcd is a closed loop of callers of etcd, which share a few connections.
+// Etcd is a closed-loop load for etcd whose callers share a few connections.
 type Etcd struct {
-	Endpoint string // the leader's: it serves faster than its followers
+	Endpoint string // the leader, which is faster than the followers
 	Callers  int
 	Reads    bool // linearizable gets instead of puts
 	Over     Keyspace
@@ -28,8 +28,8 @@ type Etcd struct {
 // nodes were slower still.
 const etcdConns = 4
 
-// Run loads etcd for so long.
-func (l Etcd) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
+// Run loads etcd for the given duration.
+func (l Etcd) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
 	var clients []*clientv3.Client
 	defer func() {
 		for _, c := range clients {
@@ -47,11 +47,11 @@ func (l Etcd) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
 			return nil, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, long+replyLimit)
+	ctx, cancel := context.WithTimeout(ctx, duration+replyTimeout)
 	defer cancel()
 	start := time.Now()
-	return together(l.Callers, start, func(caller int) (Outcome, error) {
-		return l.call(ctx, clients[caller%len(clients)], caller, start.Add(long))
+	return runCallers(l.Callers, start, func(caller int) (Outcome, error) {
+		return l.call(ctx, clients[caller%len(clients)], caller, start.Add(duration))
 	})
 }
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// serve answers each command with what reply returns, as it stands, until the test
-// ends. An empty reply closes the connection.
+// serve answers each command with the raw result of reply until the test ends. An empty reply
+// closes the connection.
 func serve(t *testing.T, reply func(args []string) string) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

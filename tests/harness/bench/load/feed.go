@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Feed sends commands to a database of a server, in pipelines over one connection. No reply
-// may be an array, and an error reply ends it.
+// Feed pipelines commands to a database over one connection and stops at the first error reply.
+// Array replies are not supported.
 func Feed(ctx context.Context, addr string, db int, commands iter.Seq[[]string]) error {
 	c, err := Dial(ctx, addr)
 	if err != nil {
@@ -18,7 +18,7 @@ func Feed(ctx context.Context, addr string, db int, commands iter.Seq[[]string])
 	defer c.Close()
 	queued := 0
 	flush := func() error {
-		err := errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyLimit)), c.Flush())
+		err := errors.Join(ctx.Err(), c.Deadline(time.Now().Add(replyTimeout)), c.Flush())
 		for ; queued > 0 && err == nil; queued-- {
 			err = c.Skip()
 		}
@@ -41,6 +41,6 @@ func Feed(ctx context.Context, addr string, db int, commands iter.Seq[[]string])
 	return flush()
 }
 
-// feedSize is about how many bytes are in flight. Sockets must be able to hold them, because
-// replies are read only after everything was sent.
+// feedSize is the approximate number of bytes in flight. It must fit in the socket buffers, because
+// replies are read only after the whole pipeline is sent.
 const feedSize = 256 << 10

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Follow is an open loop of SETs to a cluster that may lose its leader. It sends each request
-// again, to the node that MOVED names or to the next one, until it is acknowledged.
+// Follow is an open loop of SETs against a cluster that may lose its leader. It retries each
+// request until acknowledged, following MOVED or trying the next node.
 type Follow struct {
 	Addrs []string // of all nodes
 	Rate  int      // requests a second
@@ -22,8 +22,8 @@ type Follow struct {
 	pools  []pool
 }
 
-// retryPause is what a client waits before it tries again.
-const retryPause = 5 * time.Millisecond
+// retryDelay is the wait between attempts.
+const retryDelay = 5 * time.Millisecond
 
 // pool keeps the idle connections of one node.
 type pool struct {
@@ -39,7 +39,7 @@ func (l *Follow) Run(ctx context.Context) ([]Sample, error) {
 			closeAll(l.pools[i].idle)
 		}
 	}()
-	due := make(chan time.Time, l.Rate*int(replyLimit/time.Second))
+	due := make(chan time.Time, l.Rate*int(replyTimeout/time.Second))
 	var (
 		requests sync.WaitGroup
 		mu       sync.Mutex
@@ -52,7 +52,7 @@ func (l *Follow) Run(ctx context.Context) ([]Sample, error) {
 			key = (key + 1) % l.Over.Keys
 			own := AppendKey(nil, key)
 			requests.Go(func() {
-				err := l.request(own, at.Add(replyLimit))
+				err := l.request(own, at.Add(replyTimeout))
 				mu.Lock()
 				defer mu.Unlock()
 				samples, failed = append(samples, Sample{at, time.Since(at)}), append(failed, err)
@@ -64,7 +64,7 @@ func (l *Follow) Run(ctx context.Context) ([]Sample, error) {
 	return samples, errors.Join(first(failed), err)
 }
 
-// request sends one SET until it is acknowledged or the time is up.
+// request retries one SET until it is acknowledged or end passes.
 func (l *Follow) request(key []byte, end time.Time) error {
 	value := l.Over.value()
 	for {
@@ -77,11 +77,11 @@ func (l *Follow) request(key []byte, end time.Time) error {
 			return err
 		}
 		l.leader.CompareAndSwap(int64(node), int64(l.next(node, err)))
-		time.Sleep(retryPause)
+		time.Sleep(retryDelay)
 	}
 }
 
-// next is the node to try after an error of this one.
+// next returns the node to try after node failed with err.
 func (l *Follow) next(node int, err error) int {
 	var reply ReplyError
 	if errors.As(err, &reply) {
@@ -98,7 +98,7 @@ func (l *Follow) next(node int, err error) int {
 
 func (l *Follow) try(node int, end time.Time, key, value []byte) error {
 	p := &l.pools[node]
-	c, err := p.take(l.Addrs[node])
+	c, err := p.get(l.Addrs[node])
 	if err != nil {
 		return err
 	}
@@ -110,11 +110,11 @@ func (l *Follow) try(node int, end time.Time, key, value []byte) error {
 		c.Close()
 		return err
 	}
-	p.give(c)
+	p.put(c)
 	return err
 }
 
-func (p *pool) take(addr string) (*Conn, error) {
+func (p *pool) get(addr string) (*Conn, error) {
 	p.mu.Lock()
 	if last := len(p.idle) - 1; last >= 0 {
 		c := p.idle[last]
@@ -128,7 +128,7 @@ func (p *pool) take(addr string) (*Conn, error) {
 	return Dial(ctx, addr)
 }
 
-func (p *pool) give(c *Conn) {
+func (p *pool) put(c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, c)

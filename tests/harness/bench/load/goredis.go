@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// ClusterClient writes all the time through a ClusterClient of go-redis with its
-// defaults, and notes which calls failed.
+// ClusterClient writes continuously through a default go-redis ClusterClient and records the failed
+// calls.
 type ClusterClient struct {
 	client  *redis.ClusterClient
 	cancel  context.CancelFunc
@@ -25,7 +25,7 @@ type ClusterClient struct {
 // clusterCallers is how many callers share the client.
 const clusterCallers = 4
 
-// StartClusterClient begins to write.
+// StartClusterClient starts writing in the background.
 func StartClusterClient(ctx context.Context, addrs []string) *ClusterClient {
 	ctx, cancel := context.WithCancel(ctx)
 	c := &ClusterClient{client: redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs}), cancel: cancel}
@@ -38,7 +38,7 @@ func StartClusterClient(ctx context.Context, addrs []string) *ClusterClient {
 func (c *ClusterClient) call(ctx context.Context, key string) {
 	for ctx.Err() == nil {
 		start := time.Now()
-		// Without ctx: one that is cancelled at the end would be an error of ours.
+		// Ignore cancellation, so stopping the client does not count as a failed call.
 		err := c.client.Set(context.WithoutCancel(ctx), key, "1", 0).Err()
 		c.note(err, time.Since(start))
 		select {
@@ -58,8 +58,7 @@ func (c *ClusterClient) note(err error, took time.Duration) {
 	}
 }
 
-// Stop ends it, and returns how many calls there were, the errors of those that
-// failed, and how long the slowest took.
+// Stop stops the client and returns the number of calls, their errors and the highest latency.
 func (c *ClusterClient) Stop() (calls int, failed []error, slowest time.Duration) {
 	c.cancel()
 	c.calling.Wait()

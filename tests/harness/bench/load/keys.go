@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 )
 
-// keyLength is that of every key: as redis-benchmark writes them, key:000000000042.
+// keyLength is the length of a key in redis-benchmark's format, key:000000000042.
 const keyLength = 16
 
-// AppendKey writes the key with this number over dst.
+// AppendKey overwrites dst with the key for number.
 func AppendKey(dst []byte, number int) []byte {
 	dst = append(dst[:0], "key:000000000000"...)
 	for i := keyLength - 1; number > 0 && i >= 4; i-- {
@@ -18,7 +18,7 @@ func AppendKey(dst []byte, number int) []byte {
 	return dst
 }
 
-// Keyspace says which keys load touches, and with what values.
+// Keyspace describes the keys and values of a load.
 type Keyspace struct {
 	Keys int // 0 to Keys-1
 	Size int // of each value, in bytes
@@ -26,7 +26,7 @@ type Keyspace struct {
 
 func (k Keyspace) value() []byte { return bytes.Repeat([]byte("v"), k.Size) }
 
-// random is a chooser of keys of one caller's own.
+// random returns a per-caller source for choosing keys.
 func (k Keyspace) random(caller int) *rand.Rand {
 	return rand.New(rand.NewPCG(uint64(caller)+1, uint64(k.Keys)))
 }

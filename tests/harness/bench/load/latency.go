@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Latencies are how long requests took, in any order.
+// Latencies holds request latencies in any order.
 type Latencies []time.Duration
 
-// Quantile returns the smallest latency that a share q of them, from 0 to 1, does
-// not exceed; 0 where there are none. It sorts them.
+// Quantile returns the nearest-rank q-quantile, for q in [0, 1], or 0 if l is empty. It sorts l.
 func (l Latencies) Quantile(q float64) time.Duration {
 	if len(l) == 0 {
 		return 0
@@ -21,5 +20,5 @@ func (l Latencies) Quantile(q float64) time.Duration {
 	return l[min(max(rank, 0), len(l)-1)]
 }
 
-// Milliseconds is a duration as the tables have it.
+// Milliseconds converts d to fractional milliseconds.
 func Milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -59,7 +59,7 @@ func TestSkip(t *testing.T) {
 		{"*-1\r\n", ""},
 		{">1\r\n*1\r\n+a\r\n", ""},
 		{"%1\r\n+a\r\n*0\r\n", ""},
-		{"(1\r\n", "a reply that load does not expect"},
+		{"(1\r\n", "unexpected reply"},
 		{"\r\n", "a reply that is none"},
 		{"$x\r\n", "invalid syntax"},
 	} {
@@ -80,7 +80,7 @@ func TestSkip(t *testing.T) {
 	}
 }
 
-// Values that are larger than a socket's buffers go out and come back in pieces.
+// Values larger than the socket buffers need partial reads and writes.
 func TestClosedWithLargeValues(t *testing.T) {
 	const size = 8 << 20
 	addr := serve(t, func(args []string) string {
@@ -121,14 +121,14 @@ func TestClosedWaitsForReplicas(t *testing.T) {
 	}
 }
 
-func TestRepliesAreCountedWhereverTheyAreCut(t *testing.T) {
+func TestRepliesSplitAcrossReads(t *testing.T) {
 	const text = "+OK\r\n$4\r\n-\r\n+\r\n$-1\r\n$0\r\n\r\n:2\r\n"
 	for at := range len(text) {
 		r := replies{due: 5}
-		if err := r.take([]byte(text[:at]), 2); err != nil || r.due == 0 {
+		if err := r.consume([]byte(text[:at]), 2); err != nil || r.due == 0 {
 			t.Errorf("up to %d: %d are due, %v", at, r.due, err)
 		}
-		if err := r.take([]byte(text[at:]), 2); err != nil || r.due != 0 {
+		if err := r.consume([]byte(text[at:]), 2); err != nil || r.due != 0 {
 			t.Errorf("from %d: %d are due, %v", at, r.due, err)
 		}
 	}
@@ -194,7 +194,7 @@ func TestFeedSendsInOrderAndStopsAtAnError(t *testing.T) {
 	}
 }
 
-func TestWatchSeesWhoAcknowledges(t *testing.T) {
+func TestWatchRecordsAckingNode(t *testing.T) {
 	refuses := serve(t, func([]string) string { return "-CLUSTERDOWN no leader\r\n" })
 	serves := serve(t, func([]string) string { return "+OK\r\n" })
 	probers := []Prober{NewProbe(refuses), NewProbe(serves)}
@@ -207,7 +207,7 @@ func TestWatchSeesWhoAcknowledges(t *testing.T) {
 		t.Errorf("%+v, %v", a, err)
 	}
 	if _, err := acks.First(expired(t), func(a Ack) bool { return a.Node == 0 }); err == nil {
-		t.Error("the one that refuses has acknowledged")
+		t.Error("got an ack from the refusing node")
 	}
 	cancel()
 	if all := acks.Done(); len(all) == 0 {
@@ -218,7 +218,7 @@ func TestWatchSeesWhoAcknowledges(t *testing.T) {
 	}
 }
 
-// expired is a context that ends in a moment.
+// expired returns a context that expires almost immediately.
 func expired(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	t.Cleanup(cancel)

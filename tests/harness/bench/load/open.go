@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Sample is one request of an open loop: when it was due, and how long after that
-// it was answered.
+// Sample records when an open-loop request was due and its latency from that time.
 type Sample struct {
 	Due     time.Time
 	Latency time.Duration
@@ -28,8 +27,8 @@ type Open struct {
 	Over  Keyspace
 }
 
-// Run sends requests until ctx is done, and returns those that were answered. Any
-// error reply ends it.
+// Run sends requests until ctx is done and returns a sample for each reply. It stops at the first
+// error reply.
 func (l Open) Run(ctx context.Context) ([]Sample, error) {
 	conns, err := dialAll(ctx, l.Addr, l.Conns)
 	defer closeAll(conns)
@@ -38,8 +37,8 @@ func (l Open) Run(ctx context.Context) ([]Sample, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// There is room for all requests that are due during replyLimit, because pace must never wait.
-	due := make(chan time.Time, l.Rate*int(replyLimit/time.Second))
+	// Buffer every request that can become due within replyTimeout, because pace must never block.
+	due := make(chan time.Time, l.Rate*int(replyTimeout/time.Second))
 	samples, errs := make([][]Sample, l.Conns), make([]error, l.Conns)
 	var callers sync.WaitGroup
 	for i, c := range conns {
@@ -62,7 +61,7 @@ func (l Open) call(c *Conn, caller int, due <-chan time.Time) (samples []Sample,
 	var key []byte
 	value, random := l.Over.value(), l.Over.random(caller)
 	for at := range due {
-		if err := c.Deadline(time.Now().Add(replyLimit)); err != nil {
+		if err := c.Deadline(time.Now().Add(replyTimeout)); err != nil {
 			return samples, err
 		}
 		key = AppendKey(key, random.IntN(l.Over.Keys))
@@ -74,9 +73,9 @@ func (l Open) call(c *Conn, caller int, due <-chan time.Time) (samples []Sample,
 	return samples, nil
 }
 
-// pace sends the times at which requests are due, until ctx is done. Then it closes due. It
-// sleeps in the kernel, on a thread of its own, because Go's timers round up to a millisecond,
-// which would be most of the measured time.
+// pace sends each request's due time until ctx is done, then closes due. It calls nanosleep on a
+// dedicated thread, because Go's timers round up to a millisecond, which would dominate the
+// measurement.
 func pace(ctx context.Context, rate int, due chan<- time.Time) error {
 	defer close(due)
 	runtime.LockOSThread()
@@ -85,12 +84,12 @@ func pace(ctx context.Context, rate int, due chan<- time.Time) error {
 	for next := time.Now(); ctx.Err() == nil; next = next.Add(interval) {
 		for wait := time.Until(next); wait > 0; wait = time.Until(next) {
 			sleep := syscall.NsecToTimespec(int64(wait))
-			_ = syscall.Nanosleep(&sleep, nil) // the runtime's signals cut it short
+			_ = syscall.Nanosleep(&sleep, nil) // runtime signals may interrupt the sleep
 		}
 		select {
 		case due <- next:
 		default:
-			return fmt.Errorf("nothing was answered for %s", replyLimit)
+			return fmt.Errorf("no reply for %s", replyTimeout)
 		}
 	}
 	return nil

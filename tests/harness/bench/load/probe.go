@@ -15,8 +15,7 @@ type Prober interface {
 	Close()
 }
 
-// NewProbe returns a Prober of a node that speaks RESP. It connects when it first
-// writes, and anew after an error.
+// NewProbe returns a Prober for a RESP node. It connects lazily and reconnects after an error.
 func NewProbe(addr string) Prober { return &probe{addr: addr} }
 
 type probe struct {
@@ -49,7 +48,7 @@ func (p *probe) Close() {
 	}
 }
 
-// NewEtcdProbe returns a Prober of a node of etcd.
+// NewEtcdProbe returns a Prober for an etcd node.
 func NewEtcdProbe(endpoint string) (Prober, error) {
 	c, err := EtcdClient(endpoint)
 	return &etcdProbe{c}, err
@@ -57,12 +56,12 @@ func NewEtcdProbe(endpoint string) (Prober, error) {
 
 type etcdProbe struct{ client *clientv3.Client }
 
-// etcdAttempt limits one attempt. Without a leader, etcd drops requests, and says so only
-// after seven seconds.
-const etcdAttempt = 50 * time.Millisecond
+// etcdAttemptTimeout bounds one attempt. Without a leader, etcd drops requests and takes seven
+// seconds to report it.
+const etcdAttemptTimeout = 50 * time.Millisecond
 
 func (p *etcdProbe) Write(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, etcdAttempt)
+	ctx, cancel := context.WithTimeout(ctx, etcdAttemptTimeout)
 	defer cancel()
 	_, err := p.client.Put(ctx, "probe", "1")
 	return err
@@ -76,9 +75,8 @@ type Ack struct {
 	Sent, At time.Time
 }
 
-// Watch writes through all probers at the same time, until ctx is done. Each prober sends one
-// write after the other, and waits for a moment after a failure. So it notices a cluster that
-// serves again at most that moment later.
+// Watch writes through all probers concurrently until ctx is done. Each prober writes sequentially
+// and backs off briefly after a failure, so recovery is detected within one backoff.
 func Watch(ctx context.Context, probers []Prober) *Acks {
 	w := &Acks{changed: make(chan struct{}, 1)}
 	for node, p := range probers {
@@ -101,10 +99,10 @@ func Watch(ctx context.Context, probers []Prober) *Acks {
 	return w
 }
 
-// Acks are the acknowledged writes of a Watch, in the order in which they came.
+// Acks holds the acknowledged writes of a Watch in arrival order.
 type Acks struct {
 	probing sync.WaitGroup
-	changed chan struct{} // holds one when there is something new
+	changed chan struct{} // signals new acks
 
 	mu  sync.Mutex
 	all []Ack // guarded by mu
@@ -120,7 +118,7 @@ func (w *Acks) add(a Ack) {
 	}
 }
 
-// First waits for the first one that matches.
+// First waits for the first matching Ack.
 func (w *Acks) First(ctx context.Context, fits func(Ack) bool) (Ack, error) {
 	for seen := 0; ; {
 		w.mu.Lock()
@@ -140,7 +138,7 @@ func (w *Acks) First(ctx context.Context, fits func(Ack) bool) (Ack, error) {
 	}
 }
 
-// Done returns them all once the Watch has ended.
+// Done waits for the Watch to finish and returns all Acks.
 func (w *Acks) Done() []Ack {
 	w.probing.Wait()
 	w.mu.Lock()

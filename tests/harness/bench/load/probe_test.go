@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A write fails and drops its connection just while its context ends.
-func TestProbeThatIsGivenUp(t *testing.T) {
+// A write fails and drops its connection just as its context is canceled.
+func TestProbeCanceled(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -26,6 +26,6 @@ func TestProbeThatIsGivenUp(t *testing.T) {
 		if err := p.Write(ended); err == nil || p.conn != nil {
 			t.Fatalf("got %v, and the connection %v is kept", err, p.conn)
 		}
-		runtime.Gosched() // what the context has started runs now
+		runtime.Gosched() // let the context's callback run
 	}
 }

@@ -28,19 +28,19 @@ type RedisBenchmark struct {
 	As       *User     // nil for the default user
 }
 
-// User is whom the clients log in as.
+// User holds the credentials that clients authenticate with.
 type User struct{ Name, Password string }
 
 // TLSFiles are PEM files: the CA to check the server by, and the client's certificate.
 type TLSFiles struct{ CA, Cert, Key string }
 
-// Summary is what redis-benchmark says of a run. Latencies are in milliseconds.
+// Summary is redis-benchmark's result for a run. Latencies are in milliseconds.
 type Summary struct {
 	PerSecond, Average, P50, P95, P99, Max float64
 }
 
-// Run sends this many requests and returns what redis-benchmark measured. Its clock has
-// milliseconds, so a run that takes less than one has an infinite rate.
+// Run sends the given number of requests. redis-benchmark's clock has millisecond resolution, so a
+// shorter run reports an infinite rate.
 func (b RedisBenchmark) Run(ctx context.Context, requests int) (*Summary, error) {
 	host, port, err := net.SplitHostPort(b.Addr)
 	if err != nil {
@@ -61,7 +61,7 @@ func (b RedisBenchmark) Run(ctx context.Context, requests int) (*Summary, error)
 	if len(b.Command) == 0 {
 		cmd.Args = append(cmd.Args, "-t", b.Test)
 	}
-	cmd.Args = append(cmd.Args, b.Command...) // last: all that follows belongs to it
+	cmd.Args = append(cmd.Args, b.Command...) // must come last: it consumes the remaining arguments
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	out, err := cmd.Output()
@@ -71,10 +71,10 @@ func (b RedisBenchmark) Run(ctx context.Context, requests int) (*Summary, error)
 	return parseSummary(string(out))
 }
 
-// parseSummary reads what redis-benchmark --csv prints. Older ones print no
-// latencies; they are not supported.
+// parseSummary parses the output of redis-benchmark --csv. Older versions without latency columns
+// are not supported.
 func parseSummary(text string) (*Summary, error) {
-	// Complaints about CONFIG may stand before the table.
+	// Warnings about CONFIG may precede the table.
 	at := strings.Index(text, `"test","rps"`)
 	if at < 0 {
 		return nil, fmt.Errorf("redis-benchmark printed no table: %s", lastLine(text))

@@ -8,15 +8,16 @@ import (
 	"strconv"
 )
 
-// replies counts the replies to SET, GET and WAIT, wherever reads cut them.
+// replies counts the replies to SET, GET and WAIT across arbitrary read boundaries.
 type replies struct {
 	due  int
-	line []byte // the beginning of a line whose end has not come yet
-	skip int    // bytes of a value that have not come yet
+	line []byte // incomplete line from the previous read
+	skip int    // bytes of the current value still to arrive
 }
 
-// take counts what has arrived. A number is the reply to WAIT, and must be at least replicas.
-func (r *replies) take(data []byte, replicas int) error {
+// consume counts the replies in data. An integer is the reply to WAIT and must be at least
+// replicas.
+func (r *replies) consume(data []byte, replicas int) error {
 	for len(data) > 0 {
 		if r.skip > 0 {
 			n := min(r.skip, len(data))
@@ -33,7 +34,7 @@ func (r *replies) take(data []byte, replicas int) error {
 		if !whole {
 			break
 		}
-		if err := r.begins(line, replicas); err != nil {
+		if err := r.header(line, replicas); err != nil {
 			return err
 		}
 		data, r.line = rest, r.line[:0]
@@ -41,10 +42,10 @@ func (r *replies) take(data []byte, replicas int) error {
 	return nil
 }
 
-// begins takes the first line of a reply, up to its \r.
-func (r *replies) begins(line []byte, replicas int) error {
+// header handles the first line of a reply, up to its \r.
+func (r *replies) header(line []byte, replicas int) error {
 	if len(line) < 2 || r.due == 0 {
-		return fmt.Errorf("a reply that load does not expect: %q", line)
+		return fmt.Errorf("unexpected reply: %q", line)
 	}
 	kind, rest := line[0], line[1:len(line)-1]
 	switch kind {
@@ -57,7 +58,7 @@ func (r *replies) begins(line []byte, replicas int) error {
 	n, err := strconv.Atoi(string(rest))
 	switch {
 	case err != nil || kind != '$' && kind != ':':
-		return fmt.Errorf("a reply that load does not expect: %q", line)
+		return fmt.Errorf("unexpected reply: %q", line)
 	case kind == ':' && n < replicas:
 		return fmt.Errorf("%d replicas have the write, not %d", n, replicas)
 	case kind == '$' && n >= 0:

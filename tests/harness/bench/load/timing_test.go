@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestClosedCountsWhatWasAnswered(t *testing.T) {
+func TestClosedCountsReplies(t *testing.T) {
 	var sets, gets atomic.Int64
 	addr := serve(t, func(args []string) string {
 		if args[0] == "GET" {
@@ -42,7 +42,7 @@ func TestClosedCountsWhatWasAnswered(t *testing.T) {
 
 // A stall must count for all requests that were due during it, not only for those that were
 // already sent.
-func TestOpenChargesWhatHadToWait(t *testing.T) {
+func TestOpenCountsQueueingDelay(t *testing.T) {
 	const rate, stall = 500, 300 * time.Millisecond
 	var answered atomic.Int64
 	var stalled sync.Mutex
@@ -52,7 +52,7 @@ func TestOpenChargesWhatHadToWait(t *testing.T) {
 			time.Sleep(stall) // the stall itself
 			stalled.Unlock()
 		}
-		stalled.Lock() // all connections stand still with it
+		stalled.Lock() // stalls every connection
 		defer stalled.Unlock()
 		return "+OK\r\n"
 	})
@@ -99,7 +99,7 @@ func TestFollowGoesToTheLeader(t *testing.T) {
 		t.Errorf("%d writes acknowledged, %d by way of the follower", len(samples), asked.Load())
 	}
 	slices.SortFunc(samples, func(a, b Sample) int { return a.Due.Compare(b.Due) })
-	if first := samples[0].Latency; first < 2*retryPause {
-		t.Errorf("the first write was turned away twice and took only %s", first)
+	if first := samples[0].Latency; first < 2*retryDelay {
+		t.Errorf("the first write was rejected twice but took only %s", first)
 	}
 }

@@ -8,25 +8,25 @@ import (
 	"time"
 )
 
-// Handover is a closed loop of pairs: one connection waits in BRPOP, and the other one pushes an
-// element once the first has asked for it. Latency is from the push to the element's arrival.
+// Handover is a closed loop of connection pairs: one blocks in BRPOP, then the other pushes an
+// element. Latency runs from the push to the element's arrival.
 type Handover struct {
 	Addr  string
 	Pairs int
 }
 
-// Run loads the server for this long.
-func (l Handover) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
-	conns, err := dialFor(ctx, long, l.Addr, 2*l.Pairs)
+// Run loads the server for the given duration.
+func (l Handover) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
+	conns, err := dialFor(ctx, duration, l.Addr, 2*l.Pairs)
 	defer closeAll(conns)
 	if err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	return together(l.Pairs, start, func(pair int) (out Outcome, err error) {
+	return runCallers(l.Pairs, start, func(pair int) (out Outcome, err error) {
 		taker, pusher := conns[2*pair], conns[2*pair+1]
 		queue := []byte("queue:" + strconv.Itoa(pair))
-		for end := start.Add(long); time.Now().Before(end) && ctx.Err() == nil; out.Requests++ {
+		for end := start.Add(duration); time.Now().Before(end) && ctx.Err() == nil; out.Requests++ {
 			taker.Queue([]byte("BRPOP"), queue, []byte("0"))
 			pusher.Queue([]byte("LPUSH"), queue, []byte("element"))
 			if err := taker.Flush(); err != nil {
@@ -48,11 +48,11 @@ func (l Handover) Run(ctx context.Context, long time.Duration) (*Outcome, error)
 	})
 }
 
-// Turns has a SET and a handover in turns, so that both see the same disk. Before the push, the
-// other client is given time to wait.
-func Turns(ctx context.Context, addr string, long time.Duration) (sets, handovers *Outcome, err error) {
+// Interleave alternates a SET and a handover, so both see the same disk conditions. The consumer
+// gets time to block before each push.
+func Interleave(ctx context.Context, addr string, duration time.Duration) (sets, handovers *Outcome, err error) {
 	const ahead = time.Millisecond
-	conns, err := dialFor(ctx, long, addr, 2)
+	conns, err := dialFor(ctx, duration, addr, 2)
 	defer closeAll(conns)
 	if err != nil {
 		return nil, nil, err
@@ -77,7 +77,7 @@ func Turns(ctx context.Context, addr string, long time.Duration) (sets, handover
 		return err
 	}
 	sets, handovers = &Outcome{}, &Outcome{}
-	for end := time.Now().Add(long); time.Now().Before(end) && err == nil; {
+	for end := time.Now().Add(duration); time.Now().Before(end) && err == nil; {
 		taker.Queue([]byte("BRPOP"), []byte("queue"), []byte("0"))
 		err = errors.Join(ctx.Err(), taker.Flush())
 		if err == nil {
@@ -93,17 +93,17 @@ func Turns(ctx context.Context, addr string, long time.Duration) (sets, handover
 	return sets, handovers, err
 }
 
-// Publish is one publisher that sends the next messages when all subscribers have got the last
-// ones. Latency is from a burst of messages to the last arrival.
+// Publish is a single publisher that sends the next burst once all subscribers have received the
+// previous one. Latency runs from the burst to its last delivery.
 type Publish struct {
 	Addr        string
 	Subscribers int
 	Burst       int // messages at a time, in one pipeline
 }
 
-// Run loads the server for this long.
-func (l Publish) Run(ctx context.Context, long time.Duration) (*Outcome, error) {
-	conns, err := dialFor(ctx, long, l.Addr, l.Subscribers+1)
+// Run loads the server for the given duration.
+func (l Publish) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
+	conns, err := dialFor(ctx, duration, l.Addr, l.Subscribers+1)
 	defer closeAll(conns)
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (l Publish) Run(ctx context.Context, long time.Duration) (*Outcome, error) 
 	message := make([]byte, 64)
 	out := &Outcome{}
 	start := time.Now()
-	for end := start.Add(long); time.Now().Before(end); out.Requests += l.Burst {
+	for end := start.Add(duration); time.Now().Before(end); out.Requests += l.Burst {
 		sent := time.Now()
 		for range l.Burst {
 			publisher.Queue([]byte("PUBLISH"), []byte("news"), message)
@@ -159,8 +159,8 @@ func (l Publish) Run(ctx context.Context, long time.Duration) (*Outcome, error) 
 	return out, ctx.Err()
 }
 
-// Listen opens connections that wait for something and send nothing more, until they are closed.
-// each sends what makes a connection wait.
+// Listen opens connections that stay blocked or subscribed until done is called. each sends a
+// connection's blocking or subscribing command.
 func Listen(ctx context.Context, addr string, count int, each func(c *Conn, number int) error) (done func(), err error) {
 	conns, err := dialAll(ctx, addr, count)
 	done = func() { closeAll(conns) }
@@ -172,7 +172,7 @@ func Listen(ctx context.Context, addr string, count int, each func(c *Conn, numb
 	}
 	if err != nil {
 		done()
-		return nil, fmt.Errorf("%d clients that wait: %w", count, err)
+		return nil, fmt.Errorf("%d blocked clients: %w", count, err)
 	}
 	return done, nil
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command moving measures backups, restores and imports beside a real Redis that does the like with the
-// same data. make moving runs it.
+// Command moving benchmarks backups, restores and imports against the equivalent Redis operations
+// on the same data. It is run by make moving.
 package main
 
 import (
@@ -19,10 +19,10 @@ import (
 
 func main() {
 	m := &measurement{ctx: context.Background(), figures: make(map[string][]float64), peaks: make(map[string]int64)}
-	flag.IntVar(&m.keys, "keys", 1_000_000, "how many strings there are")
-	flag.IntVar(&m.size, "size", 100, "how many random bytes each has")
-	flag.IntVar(&m.nodes, "nodes", 3, "how many nodes a cluster has")
-	rounds := flag.Int("rounds", 3, "how often all is measured")
+	flag.IntVar(&m.keys, "keys", 1_000_000, "number of string keys")
+	flag.IntVar(&m.size, "size", 100, "size of each value in bytes")
+	flag.IntVar(&m.nodes, "nodes", 3, "number of nodes per cluster")
+	rounds := flag.Int("rounds", 3, "number of rounds")
 	data := flag.String("data", "", "a directory on a disk for all files (default: one in .build)")
 	flag.Parse()
 	if err := m.run(cmp.Or(*data, ".build"), *rounds); err != nil {
@@ -57,7 +57,7 @@ func (m *measurement) run(data string, rounds int) (err error) {
 	return nil
 }
 
-// rows are the figures in the order in which they are printed, each with the one that it is compared to.
+// rows lists the figures in output order, each with its baseline.
 var rows = [][2]string{
 	{redisFetch, ""}, {backup, redisFetch}, {fetch, redisFetch},
 	{redisLoad, ""}, {restore, redisLoad}, {start, redisLoad}, {importFile, redisLoad}, {importLive, redisLoad},

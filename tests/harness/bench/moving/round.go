@@ -33,7 +33,7 @@ const (
 	cutOver    = "the cut-over stops writes, ms"
 )
 
-// rate is how many writes a second come during a backup and a cut-over.
+// rate is the writes per second during a backup or cutover.
 const rate = 5000
 
 type measurement struct {
@@ -42,17 +42,17 @@ type measurement struct {
 	dir               string
 	fileSize          int64
 	figures           map[string][]float64 // one for each round
-	peaks             map[string]int64     // the most memory that a command has taken
+	peaks             map[string]int64     // peak memory of each command
 }
 
 func (m *measurement) path(name string) string { return filepath.Join(m.dir, name) }
 
-func (m *measurement) note(figure string, value float64) {
+func (m *measurement) record(figure string, value float64) {
 	m.figures[figure] = append(m.figures[figure], value)
 	fmt.Printf("%-50s %.3f\n", figure, value)
 }
 
-// timed runs a command, and notes its time unless the figure has no name.
+// timed runs a command and records its duration unless figure is empty.
 func (m *measurement) timed(figure string, args ...string) (output []byte, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	began := time.Now()
@@ -60,13 +60,13 @@ func (m *measurement) timed(figure string, args ...string) (output []byte, err e
 		return nil, fmt.Errorf("%v: %w: %s", args, err, output)
 	}
 	if figure != "" {
-		m.note(figure, time.Since(began).Seconds())
+		m.record(figure, time.Since(began).Seconds())
 		m.peaks[figure] = max(m.peaks[figure], cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss<<10)
 	}
 	return output, nil
 }
 
-// copying runs a command that writes the file copy.rdb, and removes that.
+// copying times a command that writes copy.rdb, then removes the file.
 func (m *measurement) copying(figure string, args ...string) error {
 	_, err := m.timed(figure, append(args, m.path("copy.rdb"))...)
 	return errors.Join(err, os.RemoveAll(m.path("copy.rdb")))
@@ -74,10 +74,10 @@ func (m *measurement) copying(figure string, args ...string) error {
 
 func redisCLI(s *servers) []string { return []string{"redis-cli", "-u", "redis://" + s.addr, "--rdb"} }
 
-// round has at most one Redis and one cluster in memory at a time.
+// round runs one round, with at most one Redis and one cluster in memory at a time.
 func (m *measurement) round() error {
-	for _, part := range []func() error{m.ofRedis, m.ofNewCluster, m.ofRunningCluster} {
-		syscall.Sync() // what the last part has written must not slow this one down
+	for _, part := range []func() error{m.measureRedis, m.measureNewCluster, m.measureRunningCluster} {
+		syscall.Sync() // keep the previous step's writeback from slowing this step
 		if err := part(); err != nil {
 			return err
 		}
@@ -85,67 +85,67 @@ func (m *measurement) round() error {
 	return nil
 }
 
-func (m *measurement) ofRedis() error {
+func (m *measurement) measureRedis() error {
 	began := time.Now()
 	redis, err := m.startRedis()
-	defer redis.end()
+	defer redis.stop()
 	if err != nil {
 		return err
 	}
-	m.note(redisLoad, time.Since(began).Seconds())
+	m.record(redisLoad, time.Since(began).Seconds())
 	if err := m.copying(redisFetch, redisCLI(redis)...); err != nil {
 		return err
 	}
 	cluster, err := m.startCluster(m.nodes)
-	defer cluster.end()
+	defer cluster.stop()
 	if err != nil {
 		return err
 	}
 	if err := m.live(redis, cluster); err != nil {
 		return err
 	}
-	cluster.end()
+	cluster.stop()
 	return m.latency(redis, [2]string{redisQuiet, redisBusy}, redisCLI(redis))
 }
 
 var stopped = regexp.MustCompile(`took any for (\S+s)\.`)
 
-// live moves all data while the source is written.
+// live migrates all data while the source takes writes.
 func (m *measurement) live(redis, cluster *servers) error {
 	ctx, stop := context.WithCancel(m.ctx)
 	defer stop()
-	go func() { _, _ = m.writes(redis).Run(ctx) }() // it ends with the source's refusal
+	go func() { _, _ = m.writes(redis).Run(ctx) }() // stops when the source rejects writes
 	output, err := m.timed(importLive, m.path("raftkv"), "import", "--node", cluster.addr, "--cut-over", "redis://"+redis.addr)
 	if err != nil {
 		return err
 	}
 	found := stopped.FindSubmatch(output)
 	if found == nil {
-		return fmt.Errorf("the import does not say how long writes have stopped: %s", output)
+		return fmt.Errorf("cannot find the write pause in the import's output: %s", output)
 	}
 	pause, err := time.ParseDuration(string(found[1]))
-	m.note(cutOver, load.Milliseconds(pause))
+	m.record(cutOver, load.Milliseconds(pause))
 	return errors.Join(err, cluster.has(m.keys), redis.client.ConfigSet(m.ctx, "min-replicas-to-write", "0").Err())
 }
 
-func (m *measurement) ofNewCluster() error {
+func (m *measurement) measureNewCluster() error {
 	defer os.RemoveAll(m.path("node1"))
 	if _, err := m.timed(restore, m.path("raftkv"), "restore", "--node-id", "node1", "--data-dir", m.path("node1"), m.path("dump.rdb")); err != nil {
 		return err
 	}
 	began := time.Now()
 	node, err := m.startCluster(1)
-	defer node.end()
+	defer node.stop()
 	if err != nil {
 		return err
 	}
-	m.note(start, time.Since(began).Seconds())
+	m.record(start, time.Since(began).Seconds())
 	return node.has(m.keys)
 }
 
-func (m *measurement) ofRunningCluster() error {
+func (m *measurement) measureRunningCluster() error {
 	cluster, err := m.startCluster(m.nodes)
-	defer cluster.end()
+	defer cluster.stop()
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,8 @@ func (m *measurement) writes(s *servers) load.Open {
 	return load.Open{Addr: s.addr, Conns: 50, Rate: rate, Over: load.Keyspace{Keys: m.keys, Size: min(m.size, 100)}}
 }
 
-// latency writes for some seconds without a copy being made, and for at least as long with one.
+// latency measures write latency for a few seconds without a backup, then at least as long during
+// one.
 func (m *measurement) latency(s *servers, figures [2]string, copier []string) error {
 	const window = 3 * time.Second
 	for i, figure := range figures {
@@ -186,7 +187,7 @@ func (m *measurement) latency(s *servers, figures [2]string, copier []string) er
 		for _, sample := range samples {
 			all = append(all, sample.Latency)
 		}
-		m.note(figure, load.Milliseconds(all.Quantile(0.99)))
+		m.record(figure, load.Milliseconds(all.Quantile(0.99)))
 	}
 	return nil
 }

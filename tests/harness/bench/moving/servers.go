@@ -22,12 +22,12 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// patience is how long servers may take for anything.
-const patience = 10 * time.Minute
+// timeout bounds every wait for a server.
+const timeout = 10 * time.Minute
 
-// servers are a Redis, or the nodes of a cluster.
+// servers is a single Redis or the nodes of a cluster.
 type servers struct {
-	addr      string // of the first, which leads
+	addr      string // of the first node, which is the leader
 	client    *redis.Client
 	processes []*proc.Process
 	dirs      []string
@@ -37,22 +37,22 @@ func (s *servers) launch(cmd *exec.Cmd, log, addr string) error {
 	p := &proc.Process{Name: addr, LogPath: log}
 	s.processes = append(s.processes, p)
 	if s.client == nil {
-		s.addr, s.client = addr, redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: patience})
+		s.addr, s.client = addr, redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: timeout})
 	}
 	if err := p.Launch(cmd); err != nil {
 		return err
 	}
-	for began := time.Now(); p.Running() && time.Since(began) < patience; time.Sleep(2 * time.Millisecond) {
+	for began := time.Now(); p.Running() && time.Since(began) < timeout; time.Sleep(2 * time.Millisecond) {
 		if c, err := net.Dial("tcp", s.addr); err == nil {
 			if c.Close(); s.client.DBSize(context.Background()).Err() == nil {
 				return nil
 			}
 		}
 	}
-	return fmt.Errorf("%s does not serve: %s", addr, p.LogTail(3))
+	return fmt.Errorf("%s is not serving: %s", addr, p.LogTail(3))
 }
 
-func (s *servers) end() {
+func (s *servers) stop() {
 	for _, p := range s.processes {
 		p.KillProcess()
 	}
@@ -63,7 +63,7 @@ func (s *servers) end() {
 
 func (s *servers) has(keys int) error {
 	if got, err := s.client.DBSize(context.Background()).Result(); got != int64(keys) {
-		return errors.Join(fmt.Errorf("%d keys have come, not %d", got, keys), err)
+		return errors.Join(fmt.Errorf("got %d keys, want %d", got, keys), err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (s *servers) settle() error {
 	for _, p := range s.processes {
 		pids = append(pids, p.PID())
 	}
-	return proc.Poll(patience, func() error {
+	return proc.Poll(timeout, func() error {
 		before, _ := peers.UsageOf(pids)
 		time.Sleep(time.Second)
 		if after, err := peers.UsageOf(pids); err != nil || after.Since(before).CPU > 700*time.Millisecond {
@@ -84,7 +84,8 @@ func (s *servers) settle() error {
 	})
 }
 
-// startRedis returns when a Redis has loaded dump.rdb. It sends its replicas their file at once.
+// startRedis starts Redis and waits until it has loaded dump.rdb. Full syncs to replicas start
+// without delay.
 func (m *measurement) startRedis() (*servers, error) {
 	s := &servers{}
 	addr, err := ports.Find()
@@ -99,7 +100,7 @@ func (m *measurement) startRedis() (*servers, error) {
 	return s, s.launch(cmd, m.path("redis.log"), addr)
 }
 
-// startCluster returns when all nodes vote.
+// startCluster starts a cluster and waits until all nodes are voters.
 func (m *measurement) startCluster(nodes int) (*servers, error) {
 	s, seed := &servers{}, ""
 	for i := 1; i <= nodes; i++ {
@@ -123,19 +124,19 @@ func (m *measurement) startCluster(nodes int) (*servers, error) {
 			return s, err
 		}
 	}
-	return s, proc.Poll(patience, func() error {
+	return s, proc.Poll(timeout, func() error {
 		status, err := s.client.Do(m.ctx, "RAFT.STATUS").Result()
 		if strings.Count(fmt.Sprint(status), "voter:yes") < nodes && nodes > 1 {
-			return errors.Join(errors.New("not all nodes vote"), err)
+			return errors.Join(errors.New("not all nodes are voters"), err)
 		}
 		return nil
 	})
 }
 
-// makeFile has Redis write dump.rdb. The values cannot be compressed.
+// makeFile uses Redis to generate dump.rdb with incompressible values.
 func (m *measurement) makeFile() error {
 	s, err := m.startRedis()
-	defer s.end()
+	defer s.stop()
 	if err != nil {
 		return err
 	}

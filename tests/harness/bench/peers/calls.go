@@ -15,11 +15,11 @@ import (
 // callEvent is the kernel's tracepoint at the start of each system call.
 const callEvent = "raw_syscalls:sys_enter"
 
-// ErrNoPerf says that system calls cannot be counted here.
+// ErrNoPerf indicates that system calls cannot be counted on this machine.
 var ErrNoPerf = errors.New("perf cannot count them")
 
-// CountCalls counts the system calls of each process while during runs. perf counts in the
-// kernel. strace would stop a process at each call, and so change how much one call carries.
+// CountCalls counts the system calls of each process while during runs. It uses perf, which counts
+// in the kernel; strace would stop the process at each call and so change its batching.
 func CountCalls(ctx context.Context, pids []int, during func() error) (counts []int64, err error) {
 	var counters []*counter
 	for _, pid := range pids {
@@ -40,7 +40,7 @@ func CountCalls(ctx context.Context, pids []int, during func() error) (counts []
 	return counts, err
 }
 
-// counter is a perf that counts for as long as its cat has input.
+// counter is a "perf stat cat" process, which counts until cat's stdin is closed.
 type counter struct {
 	cmd    *exec.Cmd
 	input  io.WriteCloser
@@ -64,7 +64,7 @@ func startCounter(ctx context.Context, pid int) (*counter, error) {
 	if err := c.cmd.Start(); err != nil {
 		return nil, err
 	}
-	// perf starts cat when it has begun to count, so an echo tells that it has.
+	// perf starts cat only after it starts counting, so an echoed line means that it is ready.
 	echo := []byte("\n")
 	if _, err = c.input.Write(echo); err == nil {
 		_, err = io.ReadFull(output, echo)

@@ -79,13 +79,13 @@ func (e *EtcdCluster) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return e.Whole(ctx)
+	return e.AwaitHealthy(ctx)
 }
 
-// Size is three.
+// Size returns the number of nodes.
 func (e *EtcdCluster) Size() int { return len(e.nodes) }
 
-// Addr is the leader's.
+// Addr returns the leader's address.
 func (e *EtcdCluster) Addr(ctx context.Context) (string, error) {
 	leader, err := e.Leader(ctx)
 	if err != nil {
@@ -94,9 +94,9 @@ func (e *EtcdCluster) Addr(ctx context.Context) (string, error) {
 	return e.endpoints[leader], nil
 }
 
-// Leader waits for a node that leads.
+// Leader waits for a leader and returns its index.
 func (e *EtcdCluster) Leader(ctx context.Context) (leader int, err error) {
-	err = proc.Poll(startLimit, func() error {
+	err = proc.Poll(startTimeout, func() error {
 		for i, n := range e.nodes {
 			if !n.Running() {
 				continue
@@ -127,17 +127,17 @@ func (e *EtcdCluster) Signal(node int, sig os.Signal) <-chan struct{} {
 	return e.nodes[node].Signal(sig)
 }
 
-// Restart starts a node again, and returns once it has what the others have.
+// Restart restarts a node and waits until it has caught up.
 func (e *EtcdCluster) Restart(ctx context.Context, node int) error {
 	if err := e.launch(e.nodes[node]); err != nil {
 		return err
 	}
-	return e.Whole(ctx)
+	return e.AwaitHealthy(ctx)
 }
 
-// Whole waits until every node has applied what the leader has committed by now.
-func (e *EtcdCluster) Whole(ctx context.Context) error {
-	return e.await(ctx, 2*startLimit, func() error {
+// AwaitHealthy waits until every node has applied the leader's current commit index.
+func (e *EtcdCluster) AwaitHealthy(ctx context.Context) error {
+	return e.await(ctx, 2*startTimeout, func() error {
 		leader, err := e.Leader(ctx)
 		if err != nil {
 			return err
@@ -164,8 +164,8 @@ func (e *EtcdCluster) Probe(node int) (load.Prober, error) {
 	return load.NewEtcdProbe(e.endpoints[node])
 }
 
-// Served says whether another node acknowledged a write that was sent after the signal. If the
-// old leader still served, the node may have forwarded the write to it; a client cannot tell.
+// Served reports whether another node acknowledged a write sent after the signal. The write may
+// have been forwarded to the old leader if it was still serving; a client cannot tell.
 func (e *EtcdCluster) Served(a load.Ack, old int, signalled time.Time) bool {
 	return a.Node != old && a.Sent.After(signalled)
 }

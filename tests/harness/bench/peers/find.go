@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// sources are the names under which programs are found, including those in Debian's packages.
+// sources lists the names under which each binary may be installed, including Debian's.
 // redis-check-rdb is redis-server under another name.
 var sources = map[string]struct {
 	names   []string
@@ -24,7 +24,7 @@ var sources = map[string]struct {
 	"strace":          {[]string{"strace"}, "strace", "--version"},
 }
 
-// Find looks for a program that peers need.
+// Find returns the path of a peer's binary.
 func Find(program string) (string, error) {
 	s := sources[program]
 	for _, name := range s.names {
@@ -35,11 +35,11 @@ func Find(program string) (string, error) {
 	return "", fmt.Errorf("there is no %s here (apt-get install %s)", program, s.pkg)
 }
 
-// Version is the first line in which a program says which one it is.
+// Version returns the first line of a binary's version output.
 func Version(path, program string) (string, error) {
 	arg := sources[program].version
 	if arg == "" {
-		return "", fmt.Errorf("%s is asked by its protocol", program)
+		return "", fmt.Errorf("%s reports its version only over its protocol", program)
 	}
 	out, err := exec.Command(path, arg).CombinedOutput()
 	if err != nil {

@@ -16,11 +16,11 @@ func TestField(t *testing.T) {
 		t.Errorf("VmRSS: %d, %v", got, err)
 	}
 	if _, err := field(text, "RSS"); err == nil {
-		t.Error("a name's end was taken for it")
+		t.Error("a suffix of a name matched")
 	}
 }
 
-// The files of a real process are as they are taken to be.
+// The parsers must match the /proc files of a real process.
 func TestUsageOfThisProcess(t *testing.T) {
 	before, err := UsageOf([]int{os.Getpid()})
 	if err != nil {

@@ -1,9 +1,9 @@
 //go:build linux
 
-// Package peers runs the systems that are compared, as processes on this machine: three nodes
-// of RaftKV, Redis with and without replicas, Valkey, three nodes of etcd, and a bare redcon
-// echo. It starts, kills and restarts them, slows their disks down,
-// knows their addresses, and measures their use of CPU, memory and disk. It does not make load.
+// Package peers runs the benchmarked systems as local processes: a RaftKV cluster, Redis with and
+// without replicas, Valkey, an etcd cluster, and a bare redcon echo server. It starts, kills and
+// restarts them, adds disk latency, and measures their CPU, memory and disk usage. It does not
+// generate load.
 package peers
 
 import (
@@ -37,13 +37,13 @@ const (
 // Server is a system that is measured: one process, or the processes of a cluster.
 type Server interface {
 	Name() string
-	// Addr is the address for clients. In a cluster it is that of the leader.
+	// Addr returns the client address, which in a cluster is the leader's.
 	Addr(ctx context.Context) (string, error)
 	// PIDs are the running processes.
 	PIDs() []int
 	// Dir is the directory of its data and logs.
 	Dir() string
-	// Settled waits until no snapshot is being written, and no append-only file rewritten.
+	// Settled waits until no snapshot or AOF rewrite is in progress.
 	Settled(ctx context.Context) error
 	// SignalAll sends all processes a signal.
 	SignalAll(sig os.Signal)
@@ -51,36 +51,34 @@ type Server interface {
 	Close()
 }
 
-// Options say how to start one.
+// Options configures a Server.
 type Options struct {
 	Binary string // of raftkv, etcd or the echo; the others are looked up
 	Dir    string // for data and logs; must exist and be empty
-	// Trace makes strace write the calls that wait for the disk into a file in Dir, one for each
-	// process. See Syncs.
+	// Trace runs each process under strace, logging its disk syncs to a file in Dir. See Syncs.
 	Trace bool
-	// Flags are further ones for the nodes of RaftKV.
+	// Flags are extra flags for RaftKV nodes.
 	Flags []string
-	// Delay is added to each wait for the disk. For RaftKV, Binary must have been built with the
-	// tag slowdisk.
+	// Delay is added to each disk sync. For RaftKV, Binary must be built with the slowdisk tag.
 	Delay time.Duration
-	// Nodes is the size of a cluster of RaftKV, if it is not three.
+	// Nodes is the size of a RaftKV cluster. The default is three.
 	Nodes int
-	// Clients is maxclients of Redis and RaftKV, if it is not the default.
+	// Clients overrides maxclients for Redis and RaftKV.
 	Clients int
-	// Certs, if set, makes Redis and RaftKV, also between its nodes, use TLS only.
+	// Certs, if set, makes Redis and RaftKV require TLS, including between nodes.
 	Certs *Certs
 }
 
-// startLimit is how long a system may take until it serves.
-const startLimit = 30 * time.Second
+// startTimeout bounds the wait for a system to start serving.
+const startTimeout = 30 * time.Second
 
-// processes are those of one system, in a fixed order.
+// processes holds the processes of one system in a fixed order.
 type processes struct {
-	name   string
-	opts   Options
-	nodes  []*node
-	secret *tls.Config // what its clients need; nil for plaintext
-	user   *load.User  // the user of the load; nil for the default user
+	name      string
+	opts      Options
+	nodes     []*node
+	clientTLS *tls.Config // client TLS config; nil for plaintext
+	user      *load.User  // the user of the load; nil for the default user
 }
 
 // node is a process and how it is started.
@@ -107,7 +105,7 @@ func (p *processes) launch(n *node) error {
 	return nil
 }
 
-// add makes a process that is not started yet, with a directory for its data.
+// add registers a process and creates its data directory, without starting it.
 func (p *processes) add(name string) (n *node, data string, err error) {
 	data = filepath.Join(p.opts.Dir, name)
 	if err := os.Mkdir(data, 0o700); err != nil {
@@ -118,13 +116,13 @@ func (p *processes) add(name string) (n *node, data string, err error) {
 	return n, data, nil
 }
 
-// Name is the system's.
+// Name returns the system's name.
 func (p *processes) Name() string { return p.name }
 
-// Dir is the directory of its data and logs.
+// Dir returns the directory of its data and logs.
 func (p *processes) Dir() string { return p.opts.Dir }
 
-// PIDs are the processes that run now.
+// PIDs returns the IDs of the running processes.
 func (p *processes) PIDs() (pids []int) {
 	for _, n := range p.nodes {
 		if pid := n.PID(); pid != 0 {
@@ -141,13 +139,13 @@ func (p *processes) SignalAll(sig os.Signal) {
 	}
 }
 
-// Settled returns at once, for a system that cannot be asked.
+// Settled returns immediately. It is the default for systems that do not report background work.
 func (p *processes) Settled(context.Context) error { return nil }
 
-// saved waits until INFO shows no work on files at these addresses. Redis and RaftKV have the
-// same fields.
-func (p *processes) saved(ctx context.Context, addrs []string) error {
-	return p.await(ctx, commandLimit, func() error {
+// awaitPersisted waits until INFO shows no persistence work at addrs. Redis and RaftKV use the same
+// fields.
+func (p *processes) awaitPersisted(ctx context.Context, addrs []string) error {
+	return p.await(ctx, commandTimeout, func() error {
 		for _, addr := range addrs {
 			info, err := p.do(ctx, addr, "INFO", "persistence").Text()
 			if err != nil {
@@ -170,11 +168,11 @@ func (p *processes) Close() {
 	}
 }
 
-// await waits until check returns nil. It gives up when a process has ended.
+// await polls check until it returns nil. It gives up if a process exits.
 func (p *processes) await(ctx context.Context, limit time.Duration, check func() error) error {
 	var ended error
 	err := proc.Poll(limit, func() error {
-		if ended = errors.Join(ctx.Err(), p.ended()); ended != nil {
+		if ended = errors.Join(ctx.Err(), p.exitError()); ended != nil {
 			return nil
 		}
 		return check()
@@ -185,8 +183,8 @@ func (p *processes) await(ctx context.Context, limit time.Duration, check func()
 	return nil
 }
 
-// ended is an error with the last lines of the log of a process that does not run.
-func (p *processes) ended() error {
+// exitError returns an error with the log tail of a process that has exited, if any.
+func (p *processes) exitError() error {
 	for _, n := range p.nodes {
 		if !n.Running() {
 			return fmt.Errorf("%s has ended: %s", n.Name, n.LogTail(3))

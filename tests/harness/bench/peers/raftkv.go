@@ -21,21 +21,20 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Cluster is a Server with several nodes, and works without one of them.
+// Cluster is a Server that tolerates the loss of one node.
 type Cluster interface {
 	Server
 	Size() int
-	// Leader is the index of the node that leads.
+	// Leader returns the index of the leader.
 	Leader(ctx context.Context) (int, error)
-	// Signal sends a node's process a signal, and returns a channel that is closed
-	// when it has ended.
+	// Signal signals a node's process and returns a channel that is closed when it exits.
 	Signal(node int, sig os.Signal) <-chan struct{}
-	// Restart starts a node again, and returns once it has what the others have.
+	// Restart restarts a node and waits until it has caught up.
 	Restart(ctx context.Context, node int) error
 	// Probe returns a client of one node.
 	Probe(node int) (load.Prober, error)
-	// Served says whether a write shows that the cluster serves without its old leader, which got a
-	// signal at this time.
+	// Served reports whether a write proves that the cluster is serving without the old leader,
+	// which was signalled at the given time.
 	Served(a load.Ack, old int, signalled time.Time) bool
 }
 
@@ -70,7 +69,7 @@ func (r *Raft) start(ctx context.Context) error {
 	if err := r.launch(first); err != nil {
 		return err
 	}
-	if err := proc.Poll(startLimit, func() error { return r.ready(ctx, 0) }); err != nil {
+	if err := proc.Poll(startTimeout, func() error { return r.ready(ctx, 0) }); err != nil {
 		return fmt.Errorf("%s: %w: %s", first.Name, err, first.LogTail(3))
 	}
 	for _, n := range others {
@@ -78,10 +77,10 @@ func (r *Raft) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.await(ctx, startLimit, func() error { return r.whole(ctx) })
+	return r.await(ctx, startTimeout, func() error { return r.checkHealthy(ctx) })
 }
 
-// prepare makes a node. All nodes but the first ask the first one for admission.
+// prepare configures a node. Every node but the first joins through the first.
 func (r *Raft) prepare(name string) (err error) {
 	var a addresses
 	for _, addr := range []*string{&a.raft, &a.resp, &a.http} {
@@ -112,10 +111,10 @@ func (r *Raft) prepare(name string) (err error) {
 	return nil
 }
 
-// Size is the number of nodes.
+// Size returns the number of nodes.
 func (r *Raft) Size() int { return len(r.nodes) }
 
-// Addrs are the RESP addresses of all nodes.
+// Addrs returns the RESP addresses of all nodes.
 func (r *Raft) Addrs() (addrs []string) {
 	for _, a := range r.addrs {
 		addrs = append(addrs, a.resp)
@@ -123,7 +122,7 @@ func (r *Raft) Addrs() (addrs []string) {
 	return addrs
 }
 
-// Addr is the leader's.
+// Addr returns the leader's address.
 func (r *Raft) Addr(ctx context.Context) (string, error) {
 	leader, err := r.Leader(ctx)
 	if err != nil {
@@ -132,9 +131,10 @@ func (r *Raft) Addr(ctx context.Context) (string, error) {
 	return r.addrs[leader].resp, nil
 }
 
-// Leader waits for a leader. RAFT.STATUS tells who leads, and the highest term counts.
+// Leader waits for a leader and returns its index. If several nodes claim leadership in
+// RAFT.STATUS, the highest term wins.
 func (r *Raft) Leader(ctx context.Context) (leader int, err error) {
-	err = proc.Poll(startLimit, func() error {
+	err = proc.Poll(startTimeout, func() error {
 		var term int64 = -1
 		for i, n := range r.nodes {
 			if !n.Running() {
@@ -155,26 +155,26 @@ func (r *Raft) Leader(ctx context.Context) (leader int, err error) {
 // Signal sends a node's process a signal.
 func (r *Raft) Signal(node int, sig os.Signal) <-chan struct{} { return r.nodes[node].Signal(sig) }
 
-// Launch starts a node again and does not wait.
+// Launch restarts a node without waiting for it.
 func (r *Raft) Launch(node int) error { return r.launch(r.nodes[node]) }
 
-// Restart starts a node again, and returns once it has applied what the leader has
-// committed by now, and serves.
+// Restart restarts a node and waits until it is serving and has applied the leader's current commit
+// index.
 func (r *Raft) Restart(ctx context.Context, node int) error {
 	if err := r.Launch(node); err != nil {
 		return err
 	}
-	return r.Whole(ctx)
+	return r.AwaitHealthy(ctx)
 }
 
-// Whole waits until all nodes vote, have applied what the leader has committed by
-// now, and serve.
-func (r *Raft) Whole(ctx context.Context) error {
+// AwaitHealthy waits until all nodes are voters, are serving, and have applied the leader's current
+// commit index.
+func (r *Raft) AwaitHealthy(ctx context.Context) error {
 	s, err := r.leaderStatus(ctx)
 	if err != nil {
 		return err
 	}
-	return r.await(ctx, 2*startLimit, func() error {
+	return r.await(ctx, 2*startTimeout, func() error {
 		for i, n := range r.nodes {
 			own, err := r.status(ctx, i)
 			if err != nil {
@@ -184,14 +184,14 @@ func (r *Raft) Whole(ctx context.Context) error {
 				return fmt.Errorf("%s has applied %d of %d", n.Name, own.AppliedIndex, s.CommitIndex)
 			}
 		}
-		return r.whole(ctx)
+		return r.checkHealthy(ctx)
 	})
 }
 
-// Steady waits until all nodes have applied a new write in the leader's term. After they were
-// stopped for a while, this shows that any election is over.
+// Steady waits until all nodes have applied a new write in the leader's term. After a pause, this
+// proves that any election is over.
 func (r *Raft) Steady(ctx context.Context) error {
-	return r.await(ctx, 2*startLimit, func() error {
+	return r.await(ctx, 2*startTimeout, func() error {
 		leader, err := r.Leader(ctx)
 		if err != nil {
 			return err
@@ -221,7 +221,7 @@ func (r *Raft) Steady(ctx context.Context) error {
 // Probe returns a client of one node.
 func (r *Raft) Probe(node int) (load.Prober, error) { return load.NewProbe(r.addrs[node].resp), nil }
 
-// Served says whether another node acknowledged the write, because only a leader does.
+// Served reports whether another node acknowledged the write, because only a leader does.
 func (r *Raft) Served(a load.Ack, old int, _ time.Time) bool { return a.Node != old }
 
 // Snapshot makes the leader write a snapshot of its state.
@@ -239,9 +239,9 @@ func (r *Raft) SnapshotOf(ctx context.Context, node int) error {
 }
 
 // Settled waits until no node writes a snapshot.
-func (r *Raft) Settled(ctx context.Context) error { return r.saved(ctx, r.Addrs()) }
+func (r *Raft) Settled(ctx context.Context) error { return r.awaitPersisted(ctx, r.Addrs()) }
 
-// Snapshots changes whenever a node has written a snapshot.
+// Snapshots returns a value that changes whenever a node writes a snapshot.
 func (r *Raft) Snapshots(ctx context.Context) (string, error) {
 	var all []string
 	for i := range r.nodes {
@@ -270,8 +270,8 @@ func (r *Raft) leaderStatus(ctx context.Context) (*proc.Status, error) {
 	return r.status(ctx, leader)
 }
 
-// whole returns nil if the leader counts all nodes as voters and all of them serve.
-func (r *Raft) whole(ctx context.Context) error {
+// checkHealthy returns nil if all nodes are voters and are serving.
+func (r *Raft) checkHealthy(ctx context.Context) error {
 	s, err := r.leaderStatus(ctx)
 	if err != nil {
 		return err
@@ -311,18 +311,17 @@ func (p *processes) KillAll() {
 	}
 }
 
-// Do runs one command on a server that speaks RESP, over a connection of its own.
+// Do runs one command on a server that speaks RESP, over a new connection.
 func Do(ctx context.Context, addr string, args ...any) (any, error) {
 	return do(ctx, addr, args...).Result()
 }
 
-// do does the same and returns the command.
+// do is like Do but returns the command.
 func do(ctx context.Context, addr string, args ...any) *redis.Cmd {
 	return (&processes{}).do(ctx, addr, args...)
 }
 
-// dialLimit is the longest time for a connect.
-const dialLimit = time.Second
+const dialTimeout = time.Second
 
-// commandLimit is the longest time for a command. A snapshot of millions of keys takes a while.
-const commandLimit = 2 * time.Minute
+// commandTimeout is generous because a snapshot of millions of keys is slow.
+const commandTimeout = 2 * time.Minute

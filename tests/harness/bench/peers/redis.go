@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// Redis is a redis-server or a valkey-server that appends to a file, and its replicas if it has any.
+// Redis is a redis-server or valkey-server with AOF enabled, and any replicas.
 type Redis struct {
 	processes
 	addr  string
@@ -67,14 +67,14 @@ func (r *Redis) start(ctx context.Context) error {
 		if err := r.launch(n); err != nil {
 			return err
 		}
-		if err := r.await(ctx, startLimit, func() error { return r.do(ctx, r.addrs[i], "PING").Err() }); err != nil {
+		if err := r.await(ctx, startTimeout, func() error { return r.do(ctx, r.addrs[i], "PING").Err() }); err != nil {
 			return err
 		}
 	}
 	if count == 1 {
 		return nil
 	}
-	return r.await(ctx, startLimit, func() error {
+	return r.await(ctx, startTimeout, func() error {
 		info, err := r.do(ctx, r.addr, "INFO", "replication").Text()
 		if online := strings.Count(info, "state=online"); err == nil && online < Replicas {
 			err = fmt.Errorf("%d replicas are online", online)
@@ -83,7 +83,7 @@ func (r *Redis) start(ctx context.Context) error {
 	})
 }
 
-// prepare makes a server. All but the first are replicas of the first.
+// prepare configures a server. All but the first replicate from the first.
 func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
 	addr, err := ports.Find()
 	if err != nil {
@@ -96,7 +96,7 @@ func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
 	host, port, _ := strings.Cut(addr, ":")
 	n.args = []string{
 		binary, "--bind", host, "--dir", data, "--save", "", "--appendonly", "yes", "--appendfsync", fsync,
-		"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600", // the bench stops it while others are measured
+		"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600", // the server is paused while others are measured
 	}
 	if r.opts.Certs == nil {
 		n.args = append(n.args, "--port", port)
@@ -111,8 +111,8 @@ func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
 	return n, nil
 }
 
-// serverNamed is the path of a redis-server or a valkey-server. If the program has another name
-// here, it gets a link with this name in dir, because it looks at its name.
+// serverNamed returns the path of redis-server or valkey-server. The binary's behavior depends on
+// its name, so one installed under another name is symlinked into dir.
 func serverNamed(name, dir string) (string, error) {
 	path, err := Find(name)
 	if err != nil || filepath.Base(path) == name {
@@ -122,17 +122,16 @@ func serverNamed(name, dir string) (string, error) {
 	return link, os.Symlink(path, link)
 }
 
-// Addr is the server's.
+// Addr returns the server's address.
 func (r *Redis) Addr(context.Context) (string, error) { return r.addr, nil }
 
-// Launch starts the process again and does not wait.
+// Launch restarts the process without waiting for it.
 func (r *Redis) Launch() error { return r.launch(r.nodes[0]) }
 
 // Probe returns a client.
 func (r *Redis) Probe() load.Prober { return load.NewProbe(r.addr) }
 
-// Snapshot makes Redis rewrite its append-only file, which corresponds to a snapshot, and
-// returns when that is done.
+// Snapshot runs an AOF rewrite, Redis's equivalent of a snapshot, and waits for it to finish.
 func (r *Redis) Snapshot(ctx context.Context) error {
 	if err := r.do(ctx, r.addr, "BGREWRITEAOF").Err(); err != nil {
 		return err
@@ -140,7 +139,7 @@ func (r *Redis) Snapshot(ctx context.Context) error {
 	return r.Settled(ctx)
 }
 
-// Snapshots changes whenever a rewrite of the file begins or ends.
+// Snapshots returns a value that changes whenever an AOF rewrite starts or finishes.
 func (r *Redis) Snapshots(ctx context.Context) (string, error) {
 	info, err := r.do(ctx, r.addr, "INFO", "persistence").Text()
 	if err != nil {
@@ -156,9 +155,10 @@ func (r *Redis) Snapshots(ctx context.Context) (string, error) {
 }
 
 // Settled waits until no rewrite of an append-only file is in progress.
-func (r *Redis) Settled(ctx context.Context) error { return r.saved(ctx, r.addrs) }
+func (r *Redis) Settled(ctx context.Context) error { return r.awaitPersisted(ctx, r.addrs) }
 
-// EchoEnv makes the program run as the echo. Its value is the address.
+// EchoEnv is the environment variable that makes the binary run the echo server on the given
+// address.
 const EchoEnv = "RAFTKV_BENCH_ECHO"
 
 // EchoServer is a bare redcon server.
@@ -186,7 +186,7 @@ func (e *EchoServer) start(ctx context.Context) (err error) {
 	if err := e.launch(n); err != nil {
 		return err
 	}
-	return e.await(ctx, startLimit, func() error {
+	return e.await(ctx, startTimeout, func() error {
 		c, err := load.Dial(ctx, e.addr)
 		if err != nil {
 			return err
@@ -199,5 +199,5 @@ func (e *EchoServer) start(ctx context.Context) (err error) {
 	})
 }
 
-// Addr is the server's.
+// Addr returns the server's address.
 func (e *EchoServer) Addr(context.Context) (string, error) { return e.addr, nil }

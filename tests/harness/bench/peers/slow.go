@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// slowDiskEnv tells a RaftKV that was built with the tag slowdisk how much time to add.
+// slowDiskEnv sets the added sync latency of a RaftKV built with the slowdisk tag.
 const slowDiskEnv = "RAFTKV_SLOW_DISK"
 
 var (
@@ -21,14 +21,14 @@ var (
 	wrapperSource string
 )
 
-// preload compiles the library that adds Options.Delay to the fsyncs of a program in C, and
-// returns the entry of the environment that loads it.
+// preload compiles the library that adds Options.Delay to a C program's fsyncs, and returns the
+// environment entry that loads it.
 func (p *processes) preload(ctx context.Context) (string, error) {
 	path, err := p.compile(ctx, preloadSource, "slow.so", "-shared", "-fPIC")
 	return "LD_PRELOAD=" + path, err
 }
 
-// wrapper compiles the program that runs another one with Options.Delay added to its fsyncs.
+// wrapper compiles the launcher that adds Options.Delay to the fsyncs of the command it runs.
 func (p *processes) wrapper(ctx context.Context) (string, error) {
 	return p.compile(ctx, wrapperSource, "slow", "-pthread")
 }

@@ -40,7 +40,7 @@ func TestDelayIsAddedToEachSync(t *testing.T) {
 	}
 }
 
-func TestSwitchesAreThoseOfAllThreads(t *testing.T) {
+func TestSwitchesCoverAllThreads(t *testing.T) {
 	const threads, naps = 3, 200
 	before, err := UsageOf([]int{os.Getpid()})
 	if err != nil {
@@ -71,6 +71,6 @@ func TestParseCount(t *testing.T) {
 		t.Errorf("%d, %v", got, err)
 	}
 	if _, err := parseCount("<not supported>;;raw_syscalls:sys_enter;0;100.00;;\n"); err == nil {
-		t.Error("no count was taken for one")
+		t.Error("output without a count was accepted")
 	}
 }

@@ -39,14 +39,14 @@ func MakeCerts(ctx context.Context, raftkv, dir string) (*Certs, error) {
 
 func (c *Certs) file(name string) string { return filepath.Join(c.dir, name) }
 
-// flags are the flags of a server. Redis and RaftKV have the same.
+// flags returns a server's TLS flags, which are the same for Redis and RaftKV.
 func (c *Certs) flags(name string) []string {
 	return []string{
 		"--tls-cert-file", c.file(name + ".crt"), "--tls-key-file", c.file(name + ".key"), "--tls-ca-cert-file", c.file("ca.crt"),
 	}
 }
 
-// client is the configuration of a client of ours.
+// client returns the client's TLS configuration.
 func (c *Certs) client() (*tls.Config, error) {
 	text, err := os.ReadFile(c.file("ca.crt"))
 	if err != nil {
@@ -61,15 +61,15 @@ func (c *Certs) client() (*tls.Config, error) {
 	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
 }
 
-// encrypt notes how to talk to a system whose options ask for TLS.
+// encrypt loads the client TLS configuration if the options enable TLS.
 func (p *processes) encrypt() (err error) {
 	if p.opts.Certs != nil {
-		p.secret, err = p.opts.Certs.client()
+		p.clientTLS, err = p.opts.Certs.client()
 	}
 	return err
 }
 
-// TLS is what redis-benchmark needs for it, nil for plaintext.
+// TLS returns the files that redis-benchmark needs, or nil for plaintext.
 func (p *processes) TLS() *load.TLSFiles {
 	c := p.opts.Certs
 	if c == nil {
@@ -78,16 +78,15 @@ func (p *processes) TLS() *load.TLSFiles {
 	return &load.TLSFiles{CA: c.file("ca.crt"), Cert: c.file("client-bench.crt"), Key: c.file("client-bench.key")}
 }
 
-// Restrict creates a user who may only run commands that are not dangerous, and only on the
-// keys of redis-benchmark. The load then logs in as that user. addr is the server on which to
-// create it.
+// Restrict creates a user on the server at addr, limited to redis-benchmark's keys and to
+// non-dangerous commands. Later loads authenticate as that user.
 func (p *processes) Restrict(ctx context.Context, addr string) error {
 	p.user = &load.User{Name: "bench", Password: "of-the-bench"}
 	rules := []any{"ACL", "SETUSER", p.user.Name, "on", ">" + p.user.Password, "~key:*", "+@all", "-@dangerous", "-@admin"}
 	return p.do(ctx, addr, rules...).Err()
 }
 
-// User is the user of redis-benchmark, or nil for the default user.
+// User returns the user of redis-benchmark, or nil for the default user.
 func (p *processes) User() *load.User { return p.user }
 
 // do runs one command on a server of the system.
@@ -95,17 +94,17 @@ func (p *processes) do(ctx context.Context, addr string, args ...any) *redis.Cmd
 	client := redis.NewClient(&redis.Options{
 		Addr: addr, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		DialTimeout:              dialLimit, ReadTimeout: commandLimit, TLSConfig: p.secret,
+		DialTimeout:              dialTimeout, ReadTimeout: commandTimeout, TLSConfig: p.clientTLS,
 	})
 	defer client.Close()
 	return client.Do(ctx, args...)
 }
 
-// get asks a server of the system over HTTP and returns the status.
+// get sends an HTTP GET to one of the system's servers and returns the status code.
 func (p *processes) get(ctx context.Context, addrAndPath string) (status int, err error) {
 	scheme, client := "http://", http.DefaultClient
-	if p.secret != nil {
-		trans := &http.Transport{TLSClientConfig: p.secret}
+	if p.clientTLS != nil {
+		trans := &http.Transport{TLSClientConfig: p.clientTLS}
 		defer trans.CloseIdleConnections()
 		scheme, client = "https://", &http.Client{Transport: trans}
 	}

@@ -12,10 +12,9 @@ import (
 	"time"
 )
 
-// traced are the words before a command that make strace note each call that waits for the
-// disk, with its time, and the calls that tell which writes do so. The filter is in the
-// kernel, so other calls run at nearly full speed. strace is the child of the process, so the
-// process keeps its PID.
+// traced returns the strace command prefix that logs every disk sync with its time, plus the calls
+// that reveal which writes are synchronous. The filter runs in the kernel, so other calls keep
+// nearly full speed. strace runs as a child of the traced process, which keeps its PID.
 func traced(file string) []string {
 	return []string{
 		"strace", "-D", "-f", "--seccomp-bpf", "-ttt", "-e", "trace=fsync,fdatasync,msync,sync_file_range,syncfs,openat,pwrite64,io_uring_enter", "-e", "signal=none",
@@ -25,8 +24,8 @@ func traced(file string) []string {
 
 func (p *processes) traceFile(n *node) string { return filepath.Join(p.opts.Dir, n.Name+".trace") }
 
-// Syncs counts the calls that waited for the disk between two times. The system
-// must have been started with Trace, and closed.
+// Syncs counts the disk syncs between two times. The system must have been started with Trace and
+// then closed.
 func (p *processes) Syncs(from, to time.Time) (count int, err error) {
 	for _, n := range p.nodes {
 		f, err := os.Open(p.traceFile(n))
@@ -49,12 +48,12 @@ func (p *processes) Syncs(from, to time.Time) (count int, err error) {
 	return count, nil
 }
 
-// trace is the state after some lines of strace -f -ttt: the descriptors whose writes wait for
-// the disk, and the threads that are opening one.
+// trace is the parser state for strace -f -ttt output: the descriptors whose writes are
+// synchronous, and the threads currently opening such a descriptor.
 type trace struct{ descriptors, opening map[string]bool }
 
-// wait takes a line, which has a whole call, or its beginning or end. It says whether a call
-// that waits for the disk begins there, and when.
+// wait parses a line holding a complete, unfinished or resumed call. It reports whether a disk sync
+// starts there, and when.
 func (t *trace) wait(line string) (at float64, is bool) {
 	f := strings.Fields(line)
 	if len(f) < 3 {
@@ -76,7 +75,7 @@ func (t *trace) wait(line string) (at float64, is bool) {
 			t.opened(result, waits)
 		}
 		return 0, false
-	case name == "io_uring_enter" && (len(f) < 4 || f[3] == "0,"): // RaftKV submits only writes that wait; this submits none
+	case name == "io_uring_enter" && (len(f) < 4 || f[3] == "0,"): // submits nothing; all of RaftKV's submissions are synchronous writes
 		return 0, false
 	case name == "pwrite64" && !t.descriptors[strings.TrimSuffix(rest, ",")]:
 		return 0, false
@@ -85,7 +84,7 @@ func (t *trace) wait(line string) (at float64, is bool) {
 	return at, err == nil
 }
 
-// opened takes the result of an open: a descriptor, or a failure that ends in ")".
+// opened handles the result of an open: a descriptor, or a failure ending in ")".
 func (t *trace) opened(result string, waits bool) {
 	if _, err := strconv.Atoi(result); err == nil {
 		t.note(&t.descriptors, result, waits)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestTraceWaits checks which of strace's lines count as the beginning of a wait for the disk.
-// A write counts if its file was opened with a flag that makes it wait.
+// TestTraceWaits checks which strace lines count as the start of a disk sync. A write counts if its
+// file was opened for synchronous I/O.
 func TestTraceWaits(t *testing.T) {
 	const lines = `
 + 10 1.5 fsync(3)                          = 0

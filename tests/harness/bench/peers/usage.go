@@ -13,15 +13,15 @@ import (
 	"unsafe"
 )
 
-// Usage is what processes have used since they started, or between two times. Their children do
-// not count.
+// Usage is the resource usage of processes, excluding their children, since they started or over an
+// interval.
 type Usage struct {
 	CPU time.Duration // as the scheduler measures it, to the nanosecond
-	// The kernel only samples in which mode a process is, at each tick. So these two tell how CPU
-	// divides, but do not add up to it.
+	// The kernel samples user and system time at each tick, so these give the split of CPU but do
+	// not add up to it.
 	UserTicks, SystemTicks time.Duration
-	Switches               int64 // of all threads that still exist, voluntary or not
-	Written                int64 // bytes handed to disks
+	Switches               int64 // voluntary and involuntary, over all live threads
+	Written                int64 // bytes sent to the block layer
 }
 
 // Memory is the memory of processes, in bytes. Resident includes mapped pages of files, and
@@ -58,7 +58,7 @@ func UsageOf(pids []int) (sum Usage, err error) {
 	return sum, nil
 }
 
-// Since is the difference to an earlier Usage.
+// Since returns the usage accumulated after before.
 func (u Usage) Since(before Usage) Usage {
 	return Usage{
 		CPU: u.CPU - before.CPU, UserTicks: u.UserTicks - before.UserTicks, SystemTicks: u.SystemTicks - before.SystemTicks,
@@ -66,7 +66,7 @@ func (u Usage) Since(before Usage) Usage {
 	}
 }
 
-// User is the part of CPU that was spent in user mode.
+// User returns the part of CPU that was spent in user mode.
 func (u Usage) User() time.Duration {
 	ticks := u.UserTicks + u.SystemTicks
 	if ticks <= 0 {
@@ -86,12 +86,13 @@ const (
 func cpuClock(pid, kind int) (time.Duration, error) {
 	var t syscall.Timespec
 	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(^pid<<3|kind), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
-		return 0, fmt.Errorf("the clock of process %d: %w", pid, errno)
+		return 0, fmt.Errorf("cannot read the CPU clock of process %d: %w", pid, errno)
 	}
 	return time.Duration(t.Nano()), nil
 }
 
-// switchesOf adds up the context switches of all threads. /proc/PID/status has only the first one's.
+// switchesOf sums the context switches of all threads. /proc/PID/status covers only the main
+// thread.
 func switchesOf(pid int) (sum int64, err error) {
 	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
 	if err != nil {
@@ -100,7 +101,7 @@ func switchesOf(pid int) (sum int64, err error) {
 	for _, thread := range threads {
 		status, err := procFile(pid, filepath.Join("task", thread.Name(), "status"))
 		if err != nil {
-			continue // it has just ended
+			continue // the thread just exited
 		}
 		for _, name := range []string{"voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"} {
 			count, err := field(status, name)
@@ -113,7 +114,7 @@ func switchesOf(pid int) (sum int64, err error) {
 	return sum, nil
 }
 
-// MemoryOf is the memory of one process.
+// MemoryOf returns the memory of one process.
 func MemoryOf(pid int) (m Memory, err error) {
 	status, err := procFile(pid, "status")
 	if err != nil {
@@ -134,7 +135,7 @@ func procFile(pid int, name string) (string, error) {
 	return string(text), err
 }
 
-// field is the number that stands behind a name in a file of lines `name: number`.
+// field returns the number for name in a file of "name: number" lines.
 func field(text, name string) (int64, error) {
 	for line := range strings.Lines(text) {
 		if key, value, ok := strings.Cut(line, ":"); ok && key == name {

@@ -12,12 +12,12 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// diskTables are all tables about one disk.
+// diskTables returns all tables about one disk.
 func diskTables(d *bench.Disk) []*table {
 	return slices.Concat([]*table{rates(d)}, ratios(d), []*table{requestCosts(d)})
 }
 
-// speedOnDisks writes the manual's blocks: the ratios on each disk, and the costs on the first.
+// speedOnDisks writes the summary blocks: the ratios on each disk, and the costs on the first.
 func speedOnDisks(w io.Writer, res *bench.Results) {
 	if len(res.Disks) == 0 {
 		return
@@ -30,22 +30,22 @@ func speedOnDisks(w io.Writer, res *bench.Results) {
 	block(w, "cost of a request", &res.Conditions, requestCosts(&res.Disks[0]))
 }
 
-// rivals are the systems that took part, RaftKV first.
-func rivals(d *bench.Disk) []string {
-	return slices.DeleteFunc(slices.Clone(bench.Rivals), func(system string) bool {
+// measuredSystems returns the systems that have results, RaftKV first.
+func measuredSystems(d *bench.Disk) []string {
+	return slices.DeleteFunc(slices.Clone(bench.DiskSystems), func(system string) bool {
 		return !slices.ContainsFunc(d.Shapes, func(r bench.ShapeResult) bool { return r.System == system })
 	})
 }
 
 func rates(d *bench.Disk) *table {
-	t := &table{title: "Replies per second (p50 in ms), " + d.Words(), header: []string{"shape"}}
-	for _, system := range rivals(d) {
+	t := &table{title: "Replies per second (p50 in ms), " + d.Description(), header: []string{"shape"}}
+	for _, system := range measuredSystems(d) {
 		t.header = append(t.header, names[system])
 	}
 	t.header = append(t.header, "ratio to Redis always in each round")
 	for _, shape := range shapesOf(d.Shapes, "") {
 		row := []string{shape}
-		for _, system := range rivals(d) {
+		for _, system := range measuredSystems(d) {
 			row = append(row, reached(bench.Find(d.Shapes, shape, system)))
 		}
 		each := bench.Find(d.Shapes, shape, peers.RaftKV).Ratios(bench.Find(d.Shapes, shape, peers.RedisAlways))
@@ -54,14 +54,14 @@ func rates(d *bench.Disk) *table {
 	return t
 }
 
-// ratios has one table for the single Redis and one for the other peers. Together they would be wider
-// than a terminal.
+// ratios returns one table for the single Redis and one for the other peers. A combined table would
+// be wider than a terminal.
 func ratios(d *bench.Disk) []*table {
 	first := &table{
-		title:  fmt.Sprintf("Ratios, %s; median of %d rounds (lowest–highest)", d.Words(), len(d.Shapes[0].Rounds)),
+		title:  fmt.Sprintf("Ratios, %s; median of %d rounds (lowest–highest)", d.Description(), len(d.Shapes[0].Rounds)),
 		header: []string{"load", "RaftKV per second"},
 	}
-	all, others := []*table{first}, rivals(d)[1:]
+	all, others := []*table{first}, measuredSystems(d)[1:]
 	compare(first, d, others[:min(1, len(others))])
 	if len(others) > 1 {
 		all = append(all, &table{title: "The same beside the other peers", header: []string{"load"}})
@@ -75,7 +75,7 @@ func compare(t *table, d *bench.Disk, with []string) {
 	own := len(t.header)
 	for i, shape := range shapesOf(d.Shapes, "") {
 		ours := bench.Find(d.Shapes, shape, peers.RaftKV)
-		row := []string{ours.Shape.Words(), perSecond(ours)}[:own]
+		row := []string{ours.Shape.Description(), perSecond(ours)}[:own]
 		for _, peer := range with {
 			heads, cells := []string{"to " + names[peer]}, []string{spread(ours.Ratios(bench.Find(d.Shapes, shape, peer)))}
 			if _, hasGoals := d.Limit(d.Shapes[0].Shape.Name, peer); hasGoals {
@@ -89,7 +89,7 @@ func compare(t *table, d *bench.Disk, with []string) {
 	}
 }
 
-// spread writes the median of ratios, and their range.
+// spread formats the median and range of ratios.
 func spread(ratios []float64) string {
 	if len(ratios) == 0 {
 		return none
@@ -99,12 +99,12 @@ func spread(ratios []float64) string {
 
 func requestCosts(d *bench.Disk) *table {
 	t := &table{
-		title:  "CPU time in µs (user + system), context switches and system calls per request, " + d.Words(),
+		title:  "CPU time in µs (user + system), context switches and system calls per request, " + d.Description(),
 		header: []string{"load", "process", "CPU", "switches", "calls"},
 		notes:  []string{"Snapshots count for RaftKV; the child that rewrites Redis's file does not count."},
 	}
 	for _, shape := range shapesOf(d.Shapes, "") {
-		words := bench.Find(d.Shapes, shape, peers.RaftKV).Shape.Words()
+		words := bench.Find(d.Shapes, shape, peers.RaftKV).Shape.Description()
 		for _, system := range []string{peers.RaftKV, peers.RedisAlways} {
 			r := bench.Find(d.Shapes, shape, system)
 			for i, c := range r.Costs() {
@@ -120,7 +120,7 @@ func requestCosts(d *bench.Disk) *table {
 	return t
 }
 
-// small is like short, but has one more digit for a number below 1.
+// small is like short, with one more digit for values below 1.
 func small(value float64) string {
 	if value < 1 {
 		return fmt.Sprintf("%.3f", value)
@@ -139,7 +139,7 @@ func process(system string, nth int) string {
 	return "follower"
 }
 
-func rest(res *bench.Results) *table {
+func idleUsage(res *bench.Results) *table {
 	t := &table{title: "At rest", header: []string{"process", "context switches a second", "share of a core"}}
 	for i, r := range res.Rest {
 		t.add(process(r.System, i), thousands(r.Switches), fmt.Sprintf("%.2f %%", 100*r.Busy))

@@ -75,7 +75,7 @@ func markdown(w io.Writer, res *bench.Results, pictures []picture) {
 	}
 }
 
-// conditions are lines.
+// conditions formats the run's conditions, one per line.
 func conditions(c *bench.Conditions) []string {
 	lines := []string{
 		fmt.Sprintf("%s, commit %s, %s, %d rounds, %.0f s, parts: %s", c.Started.Format("2006-01-02 15:04"), c.Commit, c.Go, c.Rounds, c.Took,
@@ -122,8 +122,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// Speed writes what stands in the manual's page on performance, each part between the comments
-// that mark it there, ready to paste.
+// Speed writes the summary tables in Markdown, each block between marker comments.
 func Speed(w io.Writer, res *bench.Results) {
 	t := &table{header: []string{"64 B values", "RaftKV, 3 nodes", "one Redis", "ratio", "etcd, 3 nodes", "ratio"}}
 	for _, shape := range shapesOf(res.Shapes, "") {
@@ -132,7 +131,7 @@ func Speed(w io.Writer, res *bench.Results) {
 			continue
 		}
 		redis, etcd := bench.Find(res.Shapes, shape, peers.RedisAlways), bench.Find(res.Shapes, shape, peers.Etcd)
-		t.add(ours.Shape.Words(), perSecond(ours), perSecond(redis), ratio(ours.Ratio(redis)), perSecond(etcd), ratio(ours.Ratio(etcd)))
+		t.add(ours.Shape.Description(), perSecond(ours), perSecond(redis), ratio(ours.Ratio(redis)), perSecond(etcd), ratio(ours.Ratio(etcd)))
 	}
 	for _, part := range []struct {
 		mark  string
@@ -158,12 +157,12 @@ func Speed(w io.Writer, res *bench.Results) {
 		fmt.Fprintf(w, "<!-- %s: end -->\n", part.mark)
 	}
 	speedOnDisks(w, res)
-	block(w, "cost of idle", &res.Conditions, rest(res))
-	block(w, "memory", &res.Conditions, memoryBesideRedis(res))
+	block(w, "cost of idle", &res.Conditions, idleUsage(res))
+	block(w, "memory", &res.Conditions, memoryVersusRedis(res))
 	block(w, "growth", &res.Conditions, growth(res))
 }
 
-// block writes tables for the manual, with their titles as text. It writes nothing if all are empty.
+// block writes tables with their titles as text. It writes nothing if all are empty.
 func block(w io.Writer, mark string, c *bench.Conditions, tables ...*table) {
 	if tables = slices.DeleteFunc(tables, func(t *table) bool { return len(t.rows) == 0 }); len(tables) == 0 {
 		return
@@ -176,23 +175,23 @@ func block(w io.Writer, mark string, c *bench.Conditions, tables ...*table) {
 	fmt.Fprintf(w, "<!-- %s: end -->\n", mark)
 }
 
-// machine says what virtualisation costs here.
+// machine describes the virtualization overhead.
 func machine(c *bench.Conditions) string {
 	return fmt.Sprintf("Hypervisor: %s, steal time %.1f %%. A wake-up takes %.0f µs, after 1 ms of sleep %.0f µs.", c.Hypervisor, 100*c.Steal, c.WakeUp[0], c.WakeUp[1])
 }
 
-// where says when and where.
+// where describes when and where the run took place.
 func where(c *bench.Conditions) string {
 	return fmt.Sprintf("%s, commit %s: %s,\n%d cores that clients and all nodes share, %s, fdatasync %.0f µs.\n%s\n",
 		c.Started.Format("2006-01-02"), c.Commit, c.CPU, c.Cores, c.Filesystem, c.Fdatasync[0], machine(c))
 }
 
-// measured is what stands above a table of throughput.
+// measured returns the caption of a throughput table.
 func measured(c *bench.Conditions) string {
 	return where(c) + fmt.Sprintf("Replies per second, medians of %d rounds.\n", c.Rounds)
 }
 
-// speedOfTypes has a line for each of the main commands of each type.
+// speedOfTypes returns a table with a row for each of the main commands of each type.
 func speedOfTypes(res *bench.Results) *table {
 	t := &table{header: []string{"50 clients, pipelines of 16", "RaftKV, 3 nodes", "ratio to Redis"}}
 	for _, shape := range shapesOf(res.Shapes, "types") {
@@ -205,7 +204,7 @@ func speedOfTypes(res *bench.Results) *table {
 	return t
 }
 
-// speedOfWaiting has a line for each load with clients that wait or listen.
+// speedOfWaiting has a row for each load with blocked or subscribed clients.
 func speedOfWaiting(res *bench.Results) *table {
 	t := &table{header: []string{"load", "RaftKV, 3 nodes", "p50, p99 in ms", "one Redis", "p50, p99 in ms", "ratio"}}
 	latency := func(r *bench.ShapeResult) string {
@@ -217,13 +216,13 @@ func speedOfWaiting(res *bench.Results) *table {
 	for _, shape := range shapesOf(res.Shapes, "") {
 		ours, redis := bench.Find(res.Shapes, shape, peers.RaftKV), bench.Find(res.Shapes, shape, peers.RedisAlways)
 		if ours != nil && ours.Shape.Part == "waiting" {
-			t.add(ours.Shape.Words(), perSecond(ours), latency(ours), perSecond(redis), latency(redis), ratio(ours.Ratio(redis)))
+			t.add(ours.Shape.Description(), perSecond(ours), latency(ours), perSecond(redis), latency(redis), ratio(ours.Ratio(redis)))
 		}
 	}
 	return t
 }
 
-// waitingCosts say what blocked clients take while nothing happens.
+// waitingCosts describes the idle cost of blocked clients.
 func waitingCosts(res *bench.Results) (lines []string) {
 	for _, w := range res.Waiting {
 		lines = append(lines, fmt.Sprintf("%s blocked clients: %s %.1f KB each, %.1f %% of a core (%.1f %% without them)",
@@ -232,7 +231,7 @@ func waitingCosts(res *bench.Results) (lines []string) {
 	return lines
 }
 
-// speedOfScripts has a line for each script, and for each command that scripts are compared with.
+// speedOfScripts returns a table with a row for each script and each baseline command.
 func speedOfScripts(res *bench.Results) *table {
 	t := &table{header: []string{"replies per second, and the ratio to Redis", "1 client", "50 clients", "50, pipelines of 16"}}
 	last := ""
@@ -261,7 +260,7 @@ func perSecond(r *bench.ShapeResult) string {
 	return thousands(r.PerSecond())
 }
 
-// inWords are the figures that do not fit a table of throughput.
+// inWords describes the figures that do not fit in a throughput table.
 func inWords(res *bench.Results) (lines []string) {
 	for _, f := range res.Failovers {
 		if f.System != peers.RaftKV {

@@ -61,7 +61,7 @@ a note
 	}
 }
 
-// results are a run of which every part left something.
+// results returns a run with data from every part.
 func results() *bench.Results {
 	shape := bench.Shape{Name: "SET c=50 P=16", Part: "set", Command: "SET", Conns: 50, Pipeline: 16, Size: 64}
 	ofType := func(command, group string) bench.Shape {
@@ -100,7 +100,7 @@ func results() *bench.Results {
 			{Shape: shape, System: peers.RedisAlways, Rounds: []bench.Round{{PerSecond: 100}, {PerSecond: 100}, {PerSecond: 100}}},
 			of(shape, peers.Valkey, 45),
 		}}},
-		Rest:      []bench.Rest{{System: peers.RaftKV, Switches: 1200, Busy: 0.004}, {System: peers.RaftKV, Switches: 90, Busy: 0.001}},
+		Rest:      []bench.IdleUsage{{System: peers.RaftKV, Switches: 1200, Busy: 0.004}, {System: peers.RaftKV, Switches: 90, Busy: 0.001}},
 		Costs:     []bench.ShapeResult{of(shape, peers.RaftKV, 1)},
 		Syncs:     []bench.Syncs{{System: peers.RaftKV, Shape: shape.Name, PerSecond: 1000, Syncs: 60}},
 		Memory:    []bench.MemoryUse{{System: peers.RaftKV, Keys: 1_000_000, Resident: 300 << 20}},
@@ -120,8 +120,8 @@ func results() *bench.Results {
 	}
 }
 
-// lacks says which of the lines a text does not hold.
-func lacks(t *testing.T, text string, lines ...string) {
+// wantLines fails the test for each line that text does not contain.
+func wantLines(t *testing.T, text string, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
 		if !strings.Contains(text, line) {
@@ -133,7 +133,7 @@ func lacks(t *testing.T, text string, lines ...string) {
 func TestText(t *testing.T) {
 	var got bytes.Buffer
 	Text(&got, results())
-	lacks(t, strings.Join(strings.Fields(got.String()), " "),
+	wantLines(t, strings.Join(strings.Fields(got.String()), " "),
 		"SET c=50 P=16 120,000 (1.50) 240,000 (1.50) 0.50 – – – – –", "ZADD sorted set 700 (1.50; 2.00) 1,000 (1.50; 2.00) 0.70", "HSET c=50 P=16, ratio to Redis always ≥ 0.60 0.60 yes",
 		"SET c=50 P=16 RaftKV 2.00 10.0 3.33", // CPU; 800 bytes written for 16 and 64; a third of it per node
 		"SET c=50 P=16 RaftKV 60.0 1,000 60.0", "RaftKV 1,000,000 0 300 0 0 315", "RaftKV 1,000,000 after a snapshot 2.00 3.00",
@@ -146,7 +146,7 @@ func TestText(t *testing.T) {
 func TestSpeed(t *testing.T) {
 	var got bytes.Buffer
 	Speed(&got, results())
-	lacks(t, got.String(), "<!-- speed: begin; printed by make bench -->\n2026-11-26, commit abc: Some CPU,\n2 cores", "| SET, 50 clients, pipelines of 16 | 120,000 | 240,000 | 0.50 | – | – |",
+	wantLines(t, got.String(), "<!-- speed: begin; printed by make bench -->\n2026-11-26, commit abc: Some CPU,\n2 cores", "| SET, 50 clients, pipelines of 16 | 120,000 | 240,000 | 0.50 | – | – |",
 		"| hash: HGET | 500 | 0.50 |\n| hash: HSET | 600 | 0.60 |\n| sorted set: ZADD | 700 | 0.70 |\n\n<!-- speed of types: end -->", "SIGTERM of the leader, 1 times: next write after 8 ms in the median",
 		"| lock | 300 (0.30) | – | 9,000 (0.90) |\n\n- memory of 10,000 known scripts of 500 bytes: RaftKV 15.0 MB, each node\n<!-- speed of scripts: end -->")
 }
@@ -154,7 +154,7 @@ func TestSpeed(t *testing.T) {
 func TestSpeedOnDisks(t *testing.T) {
 	var got bytes.Buffer
 	Speed(&got, results())
-	lacks(t, got.String(), "Ratios, 1 ms added to each fsync; median of 3 rounds", "| load | RaftKV per second | to Redis always | goal |\n", "| load | to Valkey always |",
+	wantLines(t, got.String(), "Ratios, 1 ms added to each fsync; median of 3 rounds", "| load | RaftKV per second | to Redis always | goal |\n", "| load | to Valkey always |",
 		"| SET, 50 clients, pipelines of 16 | 60 | 0.60 (0.50–0.90) | 1.00 |\n", "| SET, 50 clients, pipelines of 16 | 2.00 (2.00–2.00) |\n\n<!-- speed on disks: end -->",
 		"| leader | 5.00 (2.00 + 3.00) | 0.060 | 0.250 |\n|  | follower | 2.00 (1.50 + 0.50) | 0.040 | 0.125 |",
 		"| leader | 1,200 | 0.40 % |\n| follower | 90 | 0.10 % |\n\n<!-- cost of idle: end -->")
@@ -163,11 +163,11 @@ func TestSpeedOnDisks(t *testing.T) {
 func TestSpeedOfSizes(t *testing.T) {
 	var got bytes.Buffer
 	Speed(&got, results())
-	lacks(t, got.String(), "| 1,000 values of 200 B, overwritten all the time | 360 | 300 | 1.20 |\n| the highest meanwhile | 450 | 300 | 1.50 |\n| after a restart | 270 | 300 | 0.90 |",
+	wantLines(t, got.String(), "| 1,000 values of 200 B, overwritten all the time | 360 | 300 | 1.20 |\n| the highest meanwhile | 450 | 300 | 1.50 |\n| after a restart | 270 | 300 | 0.90 |",
 		"<!-- memory: end -->\n<!-- growth: begin", "| 100 to 10,000 keys | SAVE in s | RaftKV | 2.00 | 20.0 | 10.00 | 0.50 |")
 }
 
-// TestSpeedOfWaiting: these loads are measured system by system, and still have one line each.
+// These loads are measured one system at a time, but must still get one row each.
 func TestSpeedOfWaiting(t *testing.T) {
 	res := &bench.Results{Waiting: []bench.Waiting{{System: peers.RaftKV, Clients: 1000, Bytes: 4096_000, Before: 0.01, Busy: 0.02}}}
 	for i, system := range []string{peers.RaftKV, peers.RedisAlways} {
@@ -180,7 +180,7 @@ func TestSpeedOfWaiting(t *testing.T) {
 	var got bytes.Buffer
 	Speed(&got, res)
 	const row = " | 100 | 1.00, 2.00 | 200 | 1.00, 2.00 | 0.50 |\n"
-	lacks(t, got.String(), ":|\n| one"+row+"| two"+row+"\n- 1,000 blocked clients: RaftKV 4.0 KB each, 2.0 % of a core (1.0 % without them)\n")
+	wantLines(t, got.String(), ":|\n| one"+row+"| two"+row+"\n- 1,000 blocked clients: RaftKV 4.0 KB each, 2.0 % of a core (1.0 % without them)\n")
 }
 
 func TestPictures(t *testing.T) {
@@ -197,7 +197,7 @@ func TestPictures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lacks(t, string(svg), want)
+		wantLines(t, string(svg), want)
 		if png, err := os.Stat(filepath.Join(dir, name+".png")); err != nil || png.Size() < 1000 {
 			t.Errorf("%s.png: %v, %v", name, png, err)
 		}
@@ -205,7 +205,7 @@ func TestPictures(t *testing.T) {
 }
 
 // A run of one part draws and shows only that.
-func TestNothingForWhatDidNotRun(t *testing.T) {
+func TestSkippedPartsAreOmitted(t *testing.T) {
 	res := &bench.Results{Memory: results().Memory}
 	dir := t.TempDir()
 	if err := Write(dir, res); err != nil {

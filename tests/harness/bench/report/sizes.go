@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// memoryBesideRedis has the memory at rest, under overwrites and after a restart.
-func memoryBesideRedis(res *bench.Results) *table {
+// memoryVersusRedis compares memory when idle, under overwrites and after a restart.
+func memoryVersusRedis(res *bench.Results) *table {
 	t := &table{title: "Resident memory of the largest node, in MB", header: []string{"state", "RaftKV", "Redis always", "ratio"}}
 	add := func(state string, bytes map[string]int64) {
 		ours, redis := bytes[peers.RaftKV], bytes[peers.RedisAlways]

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// table is a title, a header and rows of the same length. The first column has words. The
-// others have numbers and are aligned to the right.
+// table is a title, a header and rows of equal length. The first column is text; the others are
+// right-aligned numbers.
 type table struct {
 	title  string
 	header []string
@@ -48,7 +48,7 @@ func (t *table) text(w io.Writer) {
 	}
 }
 
-// markdown writes the table for a page.
+// markdown writes the table in Markdown.
 func (t *table) markdown(w io.Writer) {
 	if t.title != "" {
 		fmt.Fprintf(w, "## %s\n\n", t.title)
@@ -69,7 +69,7 @@ func (t *table) markdown(w io.Writer) {
 // none stands for a value that was not measured.
 const none = "–"
 
-// thousands writes a whole number with commas.
+// thousands formats an integer with thousands separators.
 func thousands(value float64) string {
 	digits := fmt.Sprintf("%.0f", value)
 	for at := len(digits) - 3; at > 0; at -= 3 {
@@ -78,7 +78,7 @@ func thousands(value float64) string {
 	return digits
 }
 
-// short writes a number of at least three digits' worth.
+// short formats a number with at least three significant digits.
 func short(value float64) string {
 	switch {
 	case value >= 100:
@@ -89,7 +89,7 @@ func short(value float64) string {
 	return fmt.Sprintf("%.2f", value)
 }
 
-// ratio writes a ratio, or none.
+// ratio formats a ratio, or returns none.
 func ratio(value float64, ok bool) string {
 	if !ok {
 		return none
@@ -97,5 +97,4 @@ func ratio(value float64, ok bool) string {
 	return fmt.Sprintf("%.2f", value)
 }
 
-// megabytes writes bytes.
 func megabytes(bytes int64) string { return fmt.Sprintf("%.0f", float64(bytes)/(1<<20)) }

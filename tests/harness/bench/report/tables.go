@@ -10,13 +10,13 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// tables are all tables for which a run has data.
+// tables returns all tables for which a run has data.
 func tables(res *bench.Results) (all []*table) {
 	for i := range res.Disks {
 		all = append(all, diskTables(&res.Disks[i])...)
 	}
 	for _, make := range []func(*bench.Results) *table{
-		throughput, types, scripts, costs, syncs, rest, memory, memoryBesideRedis, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
+		throughput, types, scripts, costs, syncs, idleUsage, memory, memoryVersusRedis, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
 	} {
 		if t := make(res); len(t.rows) > 0 {
 			all = append(all, t)
@@ -46,7 +46,7 @@ func throughput(res *bench.Results) *table {
 	return t
 }
 
-// shapesOf are the names of a part's shapes, in the order of the results. Without a part it is those
+// shapesOf returns the names of a part's shapes in result order. An empty part selects the shapes
 // that have no table of their own.
 func shapesOf(results []bench.ShapeResult, part string) (names []string) {
 	for i := range results {
@@ -58,7 +58,7 @@ func shapesOf(results []bench.ShapeResult, part string) (names []string) {
 	return names
 }
 
-// types are the main commands of each type.
+// types returns the main commands of each type.
 func types(res *bench.Results) *table {
 	t := &table{
 		title:  "Types, 50 clients, pipelines of 16: replies per second (p50 in ms; CPU s per 100,000), medians",
@@ -76,7 +76,7 @@ func types(res *bench.Results) *table {
 	return t
 }
 
-// scripts are the scripts, and the commands that they are compared with.
+// scripts returns the scripts, and the commands that they are compared with.
 func scripts(res *bench.Results) *table {
 	t := &table{
 		title:  "Scripts by EVALSHA: replies per second (p50 in ms; CPU s per 100,000), medians",
@@ -90,10 +90,10 @@ func scripts(res *bench.Results) *table {
 	return t
 }
 
-// scriptCosts are what scripts take besides time.
+// scriptCosts describes the CPU and memory overhead of scripts.
 func scriptCosts(res *bench.Results) (lines []string) {
 	for _, system := range []string{peers.RaftKV, peers.RedisAlways} {
-		if µs, ok := bench.Beyond(res, system); ok {
+		if µs, ok := bench.ScriptOverhead(res, system); ok {
 			lines = append(lines, fmt.Sprintf("beyond its one command, a small script takes %.1f µs of CPU: %s, each node", µs, names[system]))
 		}
 	}
@@ -104,7 +104,7 @@ func scriptCosts(res *bench.Results) (lines []string) {
 	return lines
 }
 
-// withCPU is a throughput, its latency and what it costs.
+// withCPU formats throughput, latency and CPU cost.
 func withCPU(r *bench.ShapeResult) string {
 	if r == nil {
 		return none
@@ -113,7 +113,7 @@ func withCPU(r *bench.ShapeResult) string {
 		short(r.Median(func(r bench.Round) float64 { return r.CPU })))
 }
 
-// reached is a throughput and its latency.
+// reached formats throughput and latency.
 func reached(r *bench.ShapeResult) string {
 	if r == nil {
 		return none

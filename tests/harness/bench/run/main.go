@@ -24,7 +24,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/report"
 )
 
-// settings are the command line.
+// settings holds the command-line flags.
 type settings struct {
 	bench.Options
 	results, data string
@@ -58,13 +58,13 @@ func parse() (*settings, error) {
 	var quick bool
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
-	flag.StringVar(&delays, "delay", "", "comma-separated times that the part disks adds to each fsync, such as 0,200us,1ms")
-	flag.DurationVar(&long, "long", 0, "how long one load runs (default: 1s in the part disks, else 1.5s)")
-	flag.StringVar(&only, "only", "", "comma-separated, some of the parts:\n"+list())
+	flag.StringVar(&delays, "delay", "", "comma-separated fsync delays for the disks part, such as 0,200us,1ms")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 1s for disks, otherwise 1.5s)")
+	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
 	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,echo,etcd")
-	flag.IntVar(&s.Rounds, "rounds", 0, "how often each figure is measured (default: 7 in the part disks, else 3)")
+	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for disks, otherwise 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
-	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "where a folder for the results is made")
+	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "parent directory for the results")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -115,7 +115,7 @@ func (s *settings) run() (code int, err error) {
 	if err := report.Write(dir, res); err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(s.Out, "\nFor cmd/docs/performance.md:\n\n")
+	fmt.Fprintf(s.Out, "\nSummary:\n\n")
 	report.Speed(s.Out, res)
 	fmt.Fprintf(s.Out, "\nwritten to %s\n", dir)
 	if len(res.Failed) > 0 {
@@ -124,7 +124,7 @@ func (s *settings) run() (code int, err error) {
 	return 0, nil
 }
 
-// prepare makes the directory for data and finds the programs.
+// prepare creates the data directory and locates the binaries.
 func (s *settings) prepare() (err error) {
 	if s.data == "" {
 		s.data = s.results

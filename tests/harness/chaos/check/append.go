@@ -2,7 +2,7 @@ package check
 
 import "fmt"
 
-// appendModel is a string that only grows, under APPEND, GET and EXISTS.
+// appendModel models an append-only string under APPEND, GET and EXISTS.
 func appendModel() model {
 	return model{
 		kinds: []Kind{Append, Get, Exists},
@@ -15,9 +15,9 @@ func appendModel() model {
 	}
 }
 
-// appendStep treats a missing key as the empty string, because no token is empty. The string
-// only grows, so it must agree with the longest string that was ever read, as far as both go.
-// Checking this at every step, and not only at that read, saves most of the search.
+// appendStep treats a missing key as the empty string, because tokens are never empty. The string
+// only grows, so it must share a prefix with the longest value ever read. Checking that at every
+// step, rather than only at that read, prunes most of the search.
 func appendStep(s string, e *event) (string, bool) {
 	switch e.op.Kind {
 	case Append:

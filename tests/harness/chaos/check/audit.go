@@ -8,23 +8,23 @@ import (
 	"strings"
 )
 
-// AuditReport compares the acknowledged writes with the data of the nodes at the end.
+// AuditReport compares the acknowledged writes with the nodes' final state.
 type AuditReport struct {
 	Nodes     []string
 	Workloads map[Workload]*AuditCount
 	Findings  []Finding
 }
 
-// AuditCount is what Audit counted for a workload.
+// AuditCount holds Audit's counts for a workload.
 type AuditCount struct {
 	Keys         int
 	Acknowledged int // writes
-	Lost         int // acknowledged writes that a node does not have
-	Phantom      int // values, tokens or increments that a node has and nobody wrote
+	Lost         int // acknowledged writes missing from a node
+	Phantom      int // values, tokens or increments that no client wrote
 	Differ       int // keys with different values on two nodes
 }
 
-// Finding is one lost or phantom write, or one difference.
+// Finding is a lost write, a phantom write, or a difference between nodes.
 type Finding struct {
 	What     string // "lost", "phantom" or "differ"
 	Workload Workload
@@ -33,23 +33,23 @@ type Finding struct {
 	Why      string
 }
 
-// String is the finding in one line.
+// String returns the finding in one line.
 func (f Finding) String() string {
 	return fmt.Sprintf("%s: %s %s on %s: %s", strings.ToUpper(f.What), f.Workload, f.Key, f.Node, f.Why)
 }
 
-// Audit compares every acknowledged write with the final state of every node, which was read
-// after all operations, when all nodes had caught up. It uses only the writes, and not the
-// models, so it cannot have the same mistakes.
+// Audit compares every acknowledged write with the final state of every node, read after all
+// operations finished and all nodes caught up. It is independent of the models, so it cannot share
+// their bugs.
 //
-//   - A register must hold the value of a write after which no acknowledged write was called;
-//     a TTL key may instead be gone if that write gave it a TTL, or one was set later.
-//   - A counter must lie between the sums that the unknown increments allow.
-//   - A list of tokens must hold each acknowledged one exactly once, and none that failed or
-//     that nobody appended.
-//   - Of a transaction with an unknown outcome, all tokens are there or none.
-//   - Of queues and streams, only the nodes are compared here.
-//   - All nodes must hold the same, but a TTL key may be gone on only some of them.
+//   - A register must hold the value of a write that no acknowledged write started after. A TTL key
+//     may instead be absent if that write or a later one set a TTL.
+//   - A counter must lie within the range that the unknown increments allow.
+//   - A token list must contain each acknowledged token exactly once, and no token that failed or
+//     was never appended.
+//   - A transaction with an unknown outcome must have left all of its tokens or none.
+//   - Queues and streams are only compared between nodes.
+//   - All nodes must agree, except that a TTL key may have expired on only some.
 func Audit(h *History, finals map[string]Final) *AuditReport {
 	a := &auditor{
 		report: &AuditReport{Nodes: sortedKeys(finals), Workloads: make(map[Workload]*AuditCount)},
@@ -60,19 +60,19 @@ func Audit(h *History, finals map[string]Final) *AuditReport {
 		a.key(name, keys[name])
 	}
 	a.torn(h.Ops())
-	a.strangers(keys)
+	a.unexpectedKeys(keys)
 	return a.report
 }
 
-// Differ says whether Audit would find that two nodes hold different values.
+// Differ reports whether Audit would find a difference between nodes.
 func Differ(h *History, finals map[string]Final) bool {
 	return slices.ContainsFunc(Audit(h, finals).Findings, func(f Finding) bool { return f.What == "differ" })
 }
 
-// OK says whether nothing was found.
+// OK reports whether there are no findings.
 func (r *AuditReport) OK() bool { return len(r.Findings) == 0 }
 
-// String is a line for each workload, then up to 20 findings.
+// String returns a line per workload, followed by up to 20 findings.
 func (r *AuditReport) String() string {
 	var b strings.Builder
 	for _, w := range sortedKeys(r.Workloads) {
@@ -90,7 +90,7 @@ func (r *AuditReport) String() string {
 	return b.String()
 }
 
-// auditKey has the writes to one key, including those in transactions.
+// auditKey holds the writes to one key, including those in transactions.
 type auditKey struct {
 	workload Workload
 	writes   []Op
@@ -150,8 +150,8 @@ func (a *auditor) find(f Finding, writes int) {
 	a.report.Findings = append(a.report.Findings, f)
 }
 
-// holds is the value of a key on a node.
-func (a *auditor) holds(node, key string) Value {
+// finalValue returns the final value of a key on a node.
+func (a *auditor) finalValue(node, key string) Value {
 	v, ok := a.finals[node][key]
 	if !ok {
 		return NilValue()
@@ -168,10 +168,10 @@ func (a *auditor) key(name string, k *auditKey) {
 		}
 	}
 	for _, node := range a.report.Nodes {
-		v := a.holds(node, name)
+		v := a.finalValue(node, name)
 		f := Finding{Workload: k.workload, Key: name, Node: node}
 		switch k.workload {
-		case Queue, Groups: // their own checkers know what must be there
+		case Queue, Groups: // verified by their own checkers
 		case Counter, Once:
 			a.counter(f, k.writes, v)
 		case Appends, ListAppend, Levels:
@@ -183,11 +183,11 @@ func (a *auditor) key(name string, k *auditKey) {
 	a.differences(name, k)
 }
 
-// differences reports the first node whose value differs from that of a node before it.
+// differences reports the first node whose value differs from an earlier node's.
 func (a *auditor) differences(name string, k *auditKey) {
 	first := -1
 	for i, node := range a.report.Nodes {
-		v := a.holds(node, name)
+		v := a.finalValue(node, name)
 		if v.Nil && k.workload == TTL {
 			continue
 		}
@@ -195,7 +195,7 @@ func (a *auditor) differences(name string, k *auditKey) {
 			first = i
 			continue
 		}
-		if was := a.holds(a.report.Nodes[first], name); v.String() != was.String() {
+		if was := a.finalValue(a.report.Nodes[first], name); v.String() != was.String() {
 			why := fmt.Sprintf("%s, but %s on %s", clip(v.String()), clip(was.String()), a.report.Nodes[first])
 			a.find(Finding{"differ", k.workload, name, node, why}, 1)
 			return
@@ -205,7 +205,7 @@ func (a *auditor) differences(name string, k *auditKey) {
 
 // value checks a register or a TTL key.
 func (a *auditor) value(f Finding, writes []Op, v Value) {
-	var lastCall int64 = -1 // of the acknowledged writes that certainly changed the key
+	var lastCall int64 = -1 // latest call of an acknowledged write that definitely changed the key
 	var last Op
 	for _, op := range writes {
 		if op.Outcome == OK && op.changed() && op.Call > lastCall {
@@ -233,11 +233,11 @@ func (a *auditor) value(f Finding, writes []Op, v Value) {
 		a.find(f, 1)
 		return
 	}
-	f.What, f.Why = "lost", fmt.Sprintf("it holds %s, but then came %s", v, last)
+	f.What, f.Why = "lost", fmt.Sprintf("value is %s, but was overwritten by %s", v, last)
 	a.find(f, 1)
 }
 
-// changed says whether an acknowledged write certainly changed the value.
+// changed reports whether an acknowledged write definitely changed the value.
 func (o *Op) changed() bool {
 	switch o.Kind {
 	case SetNX, CAS:
@@ -250,7 +250,7 @@ func (o *Op) changed() bool {
 	return false
 }
 
-// mayLeave says whether the key may be v after the operation.
+// mayLeave reports whether the key can have the value v after the operation.
 func (o *Op) mayLeave(v Value) bool {
 	if o.Outcome == OK && !o.changed() {
 		return false
@@ -264,8 +264,7 @@ func (o *Op) mayLeave(v Value) bool {
 	return false
 }
 
-// mayExpire says whether a write that is not older than the last certain one gave
-// the key a TTL.
+// mayExpire reports whether a TTL was set by a write no older than the last definite write.
 func mayExpire(writes []Op, lastCall int64) bool {
 	return slices.ContainsFunc(writes, func(op Op) bool {
 		return op.Outcome != Failed && op.TTL > 0 && op.end() >= lastCall
@@ -291,10 +290,10 @@ func (a *auditor) counter(f Finding, writes []Op, v Value) {
 	}
 	switch {
 	case n < low:
-		f.What, f.Why = "lost", fmt.Sprintf("it holds %d, and the acknowledged increments come to %d", n, low)
+		f.What, f.Why = "lost", fmt.Sprintf("value is %d, but the acknowledged increments sum to %d", n, low)
 		a.find(f, int(low-n))
 	case n > high:
-		f.What, f.Why = "phantom", fmt.Sprintf("it holds %d, and all increments come to %d", n, high)
+		f.What, f.Why = "phantom", fmt.Sprintf("value is %d, but all increments sum to %d", n, high)
 		a.find(f, int(n-high))
 	}
 }
@@ -328,13 +327,13 @@ func (a *auditor) tokens(f Finding, writes []Op, v Value) {
 	}
 	for _, op := range writes {
 		if op.Outcome == OK && times[op.Arg] == 0 {
-			f.What, f.Why = "lost", fmt.Sprintf("it does not hold %q: %s", op.Arg, op)
+			f.What, f.Why = "lost", fmt.Sprintf("token %q is missing: %s", op.Arg, op)
 			a.find(f, 1)
 		}
 	}
 }
 
-// torn reports transactions of which only a part was done.
+// torn reports partially applied transactions.
 func (a *auditor) torn(ops []Op) {
 	for i := range ops {
 		op := &ops[i]
@@ -342,36 +341,36 @@ func (a *auditor) torn(ops []Op) {
 			continue
 		}
 		for _, node := range a.report.Nodes {
-			var there, missing []string
+			var present, missing []string
 			for _, s := range op.Steps {
 				if s.Arg == "" {
 					continue
 				}
-				if v := a.holds(node, s.Key); strings.Contains(v.Text, s.Arg) || slices.Contains(v.List, s.Arg) {
-					there = append(there, s.Key)
+				if v := a.finalValue(node, s.Key); strings.Contains(v.Text, s.Arg) || slices.Contains(v.List, s.Arg) {
+					present = append(present, s.Key)
 				} else {
 					missing = append(missing, s.Key)
 				}
 			}
-			if len(there) > 0 && len(missing) > 0 {
-				a.find(Finding{"lost", op.Workload, missing[0], node, fmt.Sprintf("what the same transaction wrote to %v is there: %s", there, op)}, len(missing))
+			if len(present) > 0 && len(missing) > 0 {
+				a.find(Finding{"lost", op.Workload, missing[0], node, fmt.Sprintf("the same transaction's write to %v is present: %s", present, op)}, len(missing))
 			}
 		}
 	}
 }
 
-// strangers reports keys that a node has although no operation named them.
-func (a *auditor) strangers(keys map[string]*auditKey) {
+// unexpectedKeys reports keys that exist on a node but appear in no operation.
+func (a *auditor) unexpectedKeys(keys map[string]*auditKey) {
 	for _, node := range a.report.Nodes {
 		for _, name := range sortedKeys(a.finals[node]) {
 			if v := a.finals[node][name]; keys[name] == nil && !v.Nil {
-				a.find(Finding{"phantom", "none", name, node, "no operation named this key; it holds " + clip(v.String())}, 1)
+				a.find(Finding{"phantom", "none", name, node, "no operation used this key; its value is " + clip(v.String())}, 1)
 			}
 		}
 	}
 }
 
-// clip shortens a value for a line of text.
+// clip truncates a value for display.
 func clip(s string) string {
 	if len(s) > 80 {
 		return s[:38] + "…" + s[len(s)-38:]

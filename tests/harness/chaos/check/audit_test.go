@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestAudit gives final states of one node: what is wrong must be found, what the
-// history allows must not.
+// TestAudit checks that Audit flags exactly the final states that the history does not allow.
 func TestAudit(t *testing.T) {
 	text, none := TextValue, NilValue()
 	for _, tt := range []struct {
@@ -15,7 +14,7 @@ func TestAudit(t *testing.T) {
 		workload Workload
 		ops      []Op
 		final    Value
-		want     string // "what writes" of the count; "" is nothing
+		want     string // the finding and its count; "" for none
 	}{
 		{"the last value", Register, []Op{at(0, 1, Set, "a", ok), at(2, 3, Set, "b", ok)}, text("b"), ""},
 		{"an older value", Register, []Op{at(0, 1, Set, "a", ok), at(2, 3, Set, "b", ok)}, text("a"), "lost 1"},
@@ -78,11 +77,11 @@ func TestAuditComparesNodes(t *testing.T) {
 	}
 	finals["n2"]["stranger"] = TextValue("x")
 	if report := Audit(h, finals); report.OK() {
-		t.Error("a key of nobody passed")
+		t.Error("an unexpected key passed the audit")
 	}
 }
 
-// TestDiffer: only a difference between nodes is one.
+// Differ reports only differences between nodes.
 func TestDiffer(t *testing.T) {
 	h := recorded(Register, Meta{}, at(0, 1, Set, "a", ok), at(2, 3, Set, "b", ok).with(unknown))
 	for _, tt := range []struct {

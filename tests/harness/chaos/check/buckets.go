@@ -5,24 +5,24 @@ import (
 	"slices"
 )
 
-// bucket counts the operations that ended within a piece of time.
+// bucket counts the operations that finished within a time interval.
 type bucket struct {
 	ok, failed, unknown int
-	p99                 int64 // ns, of the acknowledged; 0 where there are none
+	p99                 int64 // of acknowledged operations, in ns; 0 if there are none
 }
 
 func (b bucket) total() int { return b.ok + b.failed + b.unknown }
 
-// timeline is a run cut into pieces, as both pictures show it.
+// timeline is a run divided into buckets, for the SVG and text renderings.
 type timeline struct {
-	length  int64 // ns, of the whole
-	piece   int64 // ns
-	buckets []bucket
-	nodes   []string
-	faults  []Fault // leadership included; no open end, by their beginning
+	length      int64 // total duration, in ns
+	bucketWidth int64 // duration of a bucket, in ns
+	buckets     []bucket
+	nodes       []string
+	faults      []Fault // including leadership; all closed, sorted by start
 }
 
-// newTimeline cuts a run into n pieces. An operation counts in the piece in which it ended.
+// newTimeline divides a run into n buckets. An operation counts in the bucket in which it finished.
 func newTimeline(h *History, faults []Fault, n int) *timeline {
 	ops := h.Ops()
 	t := &timeline{length: 1}
@@ -32,11 +32,11 @@ func newTimeline(h *History, faults []Fault, n int) *timeline {
 	for _, f := range faults {
 		t.length = max(t.length, f.From, f.To)
 	}
-	t.piece = t.length/int64(n) + 1
+	t.bucketWidth = t.length/int64(n) + 1
 	t.buckets = make([]bucket, n)
 	latencies := make([][]int64, n)
 	for _, op := range ops {
-		i := op.Return / t.piece
+		i := op.Return / t.bucketWidth
 		switch b := &t.buckets[i]; op.Outcome {
 		case OK:
 			b.ok++
@@ -59,8 +59,8 @@ func newTimeline(h *History, faults []Fault, n int) *timeline {
 	return t
 }
 
-// addFaults ends faults that are still open, and names the lanes: first the run's nodes in
-// their order, then others that had a fault.
+// addFaults closes open faults and assigns the lanes: the run's nodes in order, then any other node
+// that had a fault.
 func (t *timeline) addFaults(nodes []string, faults []Fault) {
 	t.nodes = slices.Clone(nodes)
 	for _, f := range faults {
@@ -78,7 +78,7 @@ func (t *timeline) addFaults(nodes []string, faults []Fault) {
 	slices.SortStableFunc(t.faults, func(a, b Fault) int { return cmp.Compare(a.From, b.From) })
 }
 
-// lane are the intervals of one node, leadership or faults.
+// lane returns one node's leadership intervals or fault intervals.
 func (t *timeline) lane(node string, leading bool) []Fault {
 	var lane []Fault
 	for _, f := range t.faults {
@@ -89,7 +89,7 @@ func (t *timeline) lane(node string, leading bool) []Fault {
 	return lane
 }
 
-// kinds are the kinds of faults by name.
+// kinds returns the fault kinds, sorted by name.
 func (t *timeline) kinds() []string {
 	var kinds []string
 	for _, f := range t.faults {
@@ -117,14 +117,14 @@ next:
 	return rows
 }
 
-// most is the largest number of operations of a piece; at least 1.
-func (t *timeline) most() int {
-	most := 1
+// maxTotal returns the largest operation count of any bucket, and at least 1.
+func (t *timeline) maxTotal() int {
+	peak := 1
 	for _, b := range t.buckets {
-		most = max(most, b.total())
+		peak = max(peak, b.total())
 	}
-	return most
+	return peak
 }
 
-// rate is n operations of a piece as operations per second.
-func (t *timeline) rate(n int) float64 { return float64(n) / (float64(t.piece) / 1e9) }
+// rate converts a bucket's count to operations per second.
+func (t *timeline) rate(n int) float64 { return float64(n) / (float64(t.bucketWidth) / 1e9) }

@@ -1,12 +1,12 @@
 package check
 
-// OpsPerKey says after how many operations clients should change to a fresh key, so that each
-// key gets its verdict well within 10 s. The time for checking grows exponentially with the
-// number of operations that overlap, and of those with an unknown outcome. So it depends on
-// how many clients use a key at a time, and on the share of their operations that end unknown
-// (0.05 is 5 %). The figures were measured with clients that hardly pause between operations:
-// ten unknown operations on a key take up to half a second, and fifteen may take more than
-// five.
+// OpsPerKey returns the number of operations after which clients should move to a fresh key, so
+// that each key can be checked well within 10 s.
+//
+// Checking time is exponential in the number of concurrent operations and of unknown outcomes, so
+// the result depends on the number of clients per key and the fraction of operations that end
+// unknown. Measured with clients that barely pause, ten unknown operations on a key take up to half
+// a second, and fifteen can take over five seconds.
 func OpsPerKey(clients int, unknown float64) int {
 	n := 400
 	switch {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// checkCached checks values that clients read from their own memory: none is older than the
-// operation allows. A value was certainly old if another write was acknowledged before the time
-// that counts, and called after the value had been written, or after it had been fetched.
-func checkCached(s *scene) DeliveryReport {
-	writes := map[string][]*Op{} // by key, the acknowledged ones by their returns
+// checkCached checks that no client-side cache hit is staler than its operation allows. A value is
+// definitely stale if another write was acknowledged before the staleness bound, and started after
+// the value was written or fetched.
+func checkCached(s *subhistory) DeliveryReport {
+	writes := map[string][]*Op{} // acknowledged writes by key, sorted by return time
 	writer := map[string]*Op{}   // by value
 	for i := range s.ops {
 		op := &s.ops[i]
@@ -36,7 +36,7 @@ func checkCached(s *scene) DeliveryReport {
 		if w := writer[op.Result.Text]; w != nil {
 			known = min(known, w.end())
 		}
-		// The first write that certainly replaced the value.
+		// Find the first write that definitely replaced the value.
 		for _, w := range writes[op.Key] {
 			if w.Call <= known || w.Arg == op.Result.Text {
 				continue
@@ -44,10 +44,10 @@ func checkCached(s *scene) DeliveryReport {
 			age := time.Duration(op.Call - w.Return)
 			oldest = max(oldest, age)
 			if age > op.TTL {
-				s.find("too old", op.Key, fmt.Sprintf("replaced %s ago", age.Round(time.Millisecond)), w, op)
+				s.addAnomaly("too old", op.Key, fmt.Sprintf("replaced %s ago", age.Round(time.Millisecond)), w, op)
 			}
 			break
 		}
 	}
-	return s.report("%d reads from clients' memory, the oldest value replaced %s ago", recalls, oldest.Round(100*time.Microsecond))
+	return s.report("%d cache hits, at most %s stale", recalls, oldest.Round(100*time.Microsecond))
 }

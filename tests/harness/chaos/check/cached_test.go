@@ -6,7 +6,8 @@ func write(from, to int64, value string) Op {
 	return during(from, to, Cached, Op{Kind: Set, Key: "k", Arg: value})
 }
 
-// recall reads a value that was fetched at a time, in ms, and may be a second old.
+// recall returns a cache hit on a value fetched at the given time in ms, with a staleness bound of
+// one second.
 func recall(at, fetched int64, value string) Op {
 	return during(at, at, Cached, Op{Kind: Recall, Key: "k", TTL: time.Second, Ready: fetched * 1e6, Result: TextValue(value)})
 }

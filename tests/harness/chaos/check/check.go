@@ -18,13 +18,13 @@ import (
 type Verdict string
 
 const (
-	// Passed: some order explains all results.
+	// Passed means that the history is linearizable.
 	Passed Verdict = "ok"
-	// Violated: no order does.
+	// Violated means that it is not.
 	Violated Verdict = "violation"
-	// Undecided: the time was up before the answer was known.
+	// Undecided means that the check timed out.
 	Undecided Verdict = "unknown"
-	// Invalid: the history itself breaks the rules of its workload, which is a mistake in the test.
+	// Invalid means that the history breaks its workload's rules, which is a bug in the test.
 	Invalid Verdict = "invalid"
 )
 
@@ -33,19 +33,18 @@ type KeyReport struct {
 	Workload Workload
 	Key      string
 	Verdict  Verdict
-	Ops      []Op // all of the key, by the time of their calls
+	Ops      []Op // the key's operations, sorted by call time
 	Took     time.Duration
-	Why      string // for people; "" where it passed
-	// Prefix is the shortest beginning of a violated history that no order explains. It has the
-	// operations that were called before the last of them returned. Those that returned
-	// later are Unknown in it.
+	Why      string // human-readable explanation; "" if passed
+	// Prefix is the shortest non-linearizable prefix of a violated history. It holds the operations
+	// called before the cutoff; any that returned after it are marked Unknown.
 	Prefix []Op
 
 	model porcupine.Model
 	info  porcupine.LinearizationInfo // of Prefix
 }
 
-// Report is what Check found.
+// Report is the result of Check.
 type Report struct {
 	Keys       []KeyReport // by workload and key
 	Txns       TxnReport
@@ -53,13 +52,13 @@ type Report struct {
 	Took       time.Duration // elapsed time
 	Outcome    map[Workload]map[Outcome]int
 	Forwarded  Forwarding
-	Repeated   int // operations that were sent again although they may have been done
+	Repeated   int // operations retried after an unknown outcome
 }
 
-// Check looks for an order of the operations of each key that explains all results,
-// and for cycles among the transactions, and checks the deliveries. It spends at most perKey on the verdict of
-// one key, and as much again on the shortest prefix of a violation. When ctx ends,
-// the keys that are left are Undecided.
+// Check verifies that each key's history is linearizable, searches the transactions for dependency
+// cycles, and runs the delivery checkers. It spends at most perKey on a key's verdict, and as long
+// again on finding a violation's shortest prefix. Keys still unchecked when ctx is done are
+// Undecided.
 func Check(ctx context.Context, h *History, perKey time.Duration) *Report {
 	began := time.Now()
 	report := &Report{Outcome: make(map[Workload]map[Outcome]int)}
@@ -101,7 +100,7 @@ func (r *Report) count(op Op) {
 	}
 }
 
-// checkKeys checks as many keys at a time as there are processors.
+// checkKeys checks keys in parallel, one per processor.
 func checkKeys(ctx context.Context, keys []KeyReport, bounds TTLBounds, perKey time.Duration) {
 	var workers sync.WaitGroup
 	next := make(chan *KeyReport)
@@ -124,7 +123,7 @@ func checkKeys(ctx context.Context, keys []KeyReport, bounds TTLBounds, perKey t
 func (k *KeyReport) check(ctx context.Context, bounds TTLBounds, perKey time.Duration) {
 	m, known := modelOf(k.Workload, bounds)
 	if !known {
-		k.Verdict, k.Why = Invalid, fmt.Sprintf("there is no workload %q", k.Workload)
+		k.Verdict, k.Why = Invalid, fmt.Sprintf("unknown workload %q", k.Workload)
 		return
 	}
 	if k.Why = invalid(k.Ops, k.Workload, m); k.Why != "" {
@@ -152,7 +151,7 @@ func (m model) check(list []*event, within time.Duration) porcupine.CheckResult 
 	return porcupine.CheckOperationsTimeout(m.porcupine(groups), ops, within)
 }
 
-// timeLeft is perKey, or less if ctx ends earlier.
+// timeLeft returns perKey, capped by ctx's deadline.
 func timeLeft(ctx context.Context, perKey time.Duration) (time.Duration, bool) {
 	if deadline, ok := ctx.Deadline(); ok {
 		perKey = min(perKey, time.Until(deadline))
@@ -160,9 +159,8 @@ func timeLeft(ctx context.Context, perKey time.Duration) (time.Duration, bool) {
 	return perKey, ctx.Err() == nil && perKey > 0
 }
 
-// shorten finds the shortest prefix that cannot be explained. All longer ones cannot be
-// explained either, so this is a binary search. When the time is up, the shortest one found so
-// far counts.
+// shorten finds the shortest non-linearizable prefix by binary search, which works because every
+// longer prefix fails too. At the deadline it keeps the shortest found so far.
 func (k *KeyReport) shorten(m model, deadline time.Time) {
 	var cuts []int64
 	for _, op := range k.Ops {
@@ -199,7 +197,7 @@ func (k *KeyReport) shorten(m model, deadline time.Time) {
 	k.Why = fmt.Sprintf("nothing explains %s after the %d operations before it", last, len(list)-1)
 }
 
-// invalid says how a key's history breaks the rules of its workload.
+// invalid describes how a key's history breaks its workload's rules, or returns "".
 func invalid(ops []Op, w Workload, m model) string {
 	for _, op := range ops {
 		switch {

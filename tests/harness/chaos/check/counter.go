@@ -11,7 +11,7 @@ type counter struct {
 	n       int64
 }
 
-// counterModel is a key under INCR, INCRBY, GET and EXISTS.
+// counterModel returns a key under INCR, INCRBY, GET and EXISTS.
 func counterModel() model {
 	return model{
 		kinds: []Kind{Incr, IncrBy, Get, Exists},
@@ -40,11 +40,11 @@ func (c counter) step(e *event) (counter, bool) {
 	return c, false
 }
 
-// delta is what the operation adds.
+// delta returns what the operation adds.
 func (o *Op) delta() int64 {
 	if o.Kind == Incr {
 		return 1
 	}
-	n, _ := strconv.ParseInt(o.Arg, 10, 64) // validate has seen it
+	n, _ := strconv.ParseInt(o.Arg, 10, 64) // already validated
 	return n
 }

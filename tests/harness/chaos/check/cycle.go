@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// masks are the kinds of edges that a cycle may have. Those that break the weakest promise
-// come first.
+// masks lists the sets of edge kinds to search for cycles, starting with those that violate the
+// weakest isolation level.
 var masks = []Edge{WW, WW | WR, WW | WR | RW, WW | RT, WW | WR | RT, WW | WR | RW | RT}
 
-// starts limits how many transactions of a component are tried as the start of its shortest cycle.
-const starts = 500
+// maxStarts caps the transactions per component that are tried as the start of its shortest cycle.
+const maxStarts = 500
 
 // cycles reports the shortest cycle of each component, once, for the first mask that shows it.
 func (s *txnSet) cycles(g *graph) []Anomaly {
@@ -18,7 +18,7 @@ func (s *txnSet) cycles(g *graph) []Anomaly {
 		return nil
 	}
 	var found []Anomaly
-	reported := make(map[int]bool) // nodes of components that are
+	reported := make(map[int]bool) // nodes of components already reported
 	for _, mask := range masks {
 		for _, component := range g.components(mask) {
 			if slices.ContainsFunc(component, func(n int) bool { return reported[n] }) {
@@ -39,8 +39,8 @@ type link struct {
 	edge edge
 }
 
-// shortest finds the shortest cycle through the component's transactions. Returns do
-// not count as steps.
+// shortest finds the shortest cycle through the component's transactions. Return nodes do not count
+// toward the length.
 func (g *graph) shortest(component []int, mask Edge) []link {
 	inside := make(map[int]bool, len(component))
 	for _, n := range component {
@@ -49,8 +49,8 @@ func (g *graph) shortest(component []int, mask Edge) []link {
 	var best []link
 	tried := 0
 	for _, n := range component {
-		if n >= g.txns || tried == starts || len(best) == 2 {
-			break // transactions stand before returns
+		if n >= g.txns || tried == maxStarts || len(best) == 2 {
+			break // transaction nodes precede return nodes
 		}
 		tried++
 		if c := g.cycleFrom(n, mask, inside, len(best)); c != nil {
@@ -60,8 +60,8 @@ func (g *graph) shortest(component []int, mask Edge) []link {
 	return best
 }
 
-// cycleFrom walks from a transaction, level by level, until it comes back to it. With a bound
-// above 0 it gives up when the cycle would not be shorter than the bound.
+// cycleFrom searches breadth-first for a cycle through start. If bound is positive, it looks only
+// for shorter cycles.
 func (g *graph) cycleFrom(start int, mask Edge, inside map[int]bool, bound int) []link {
 	came := make(map[int]link) // how each node was reached first
 	level := []int{start}
@@ -80,7 +80,7 @@ func (g *graph) cycleFrom(start int, mask Edge, inside map[int]bool, bound int) 
 					continue
 				}
 				came[e.to] = link{node, e}
-				// A step ends at a transaction; going on among returns is free.
+				// Edges to return nodes cost nothing.
 				if e.to >= g.txns {
 					level = append(level, e.to)
 				} else {
@@ -93,7 +93,7 @@ func (g *graph) cycleFrom(start int, mask Edge, inside map[int]bool, bound int) 
 	return nil
 }
 
-// trace turns the way back from the last link into a cycle of transactions.
+// trace follows the predecessors of last and returns the cycle of transactions.
 func (g *graph) trace(start int, last link, came map[int]link) []link {
 	var cycle []link
 	to := start

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// DeliveryReport is the verdict on a workload whose clients wait for what others send.
+// DeliveryReport is the verdict on a workload that is checked as a whole rather than per key.
 type DeliveryReport struct {
 	Workload  Workload
-	Counts    string // what was checked, in a few words
+	Counts    string // short description of what was checked
 	Anomalies []Anomaly
 	Took      time.Duration
 }
 
-// String is the report in one line, without the anomalies themselves.
+// String returns the report in one line, without the anomalies themselves.
 func (r DeliveryReport) String() string {
 	return fmt.Sprintf("%s, %d anomalies; checker %v", r.Counts, len(r.Anomalies), r.Took.Round(time.Millisecond))
 }
 
-// deliveries are the workloads that are checked as a whole, and how. Each checker is a pure
-// function. Locks, limits and old values are delivered, too.
-var deliveries = map[Workload]func(*scene) DeliveryReport{
+// deliveries maps each workload that is checked as a whole to its checker, a pure function. Besides
+// queues and messages, it covers locks, rate limiters and stale reads.
+var deliveries = map[Workload]func(*subhistory) DeliveryReport{
 	Queue:    checkQueues,
 	Groups:   checkGroups,
 	Messages: checkMessages,
@@ -32,17 +32,17 @@ var deliveries = map[Workload]func(*scene) DeliveryReport{
 	Levels:   checkLevels,
 }
 
-// scene is a workload's part of a history.
-type scene struct {
-	ops    []Op // by the time of their calls
+// subhistory is the part of a history that belongs to one workload.
+type subhistory struct {
+	ops    []Op // sorted by call time
 	final  Final
 	faults []Fault
 	bounds TTLBounds
 	found  []Anomaly
 }
 
-// checkDeliveries checks those workloads of which there are operations. The nodes' final states
-// are compared by Audit, so one of them is enough here.
+// checkDeliveries checks each workload that has operations. It needs only one node's final state,
+// because Audit compares the nodes.
 func checkDeliveries(byWorkload map[Workload][]Op, h *History) (reports []DeliveryReport) {
 	finals := h.Finals()
 	var final Final
@@ -52,15 +52,15 @@ func checkDeliveries(byWorkload map[Workload][]Op, h *History) (reports []Delive
 	for _, w := range sortedKeys(byWorkload) {
 		began := time.Now()
 		slices.SortStableFunc(byWorkload[w], func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
-		report := deliveries[w](&scene{ops: byWorkload[w], final: final, faults: h.Faults(), bounds: h.ttlBounds()})
+		report := deliveries[w](&subhistory{ops: byWorkload[w], final: final, faults: h.Faults(), bounds: h.ttlBounds()})
 		report.Workload, report.Took = w, time.Since(began)
 		reports = append(reports, report)
 	}
 	return reports
 }
 
-// find adds an anomaly; the operations prove it, and nil ones are left out.
-func (s *scene) find(name, key, why string, proof ...*Op) {
+// addAnomaly records an anomaly with the operations that prove it, ignoring nil operations.
+func (s *subhistory) addAnomaly(name, key, why string, proof ...*Op) {
 	a := Anomaly{Name: name, Key: key, Why: why}
 	for _, op := range proof {
 		if op != nil {
@@ -70,56 +70,57 @@ func (s *scene) find(name, key, why string, proof ...*Op) {
 	s.found = append(s.found, a)
 }
 
-// report is the verdict with everything that was found.
-func (s *scene) report(counts string, args ...any) DeliveryReport {
+// report returns the anomalies found.
+func (s *subhistory) report(counts string, args ...any) DeliveryReport {
 	return DeliveryReport{Counts: fmt.Sprintf(counts, args...), Anomalies: s.found}
 }
 
-// quiet says whether nothing was wrong anywhere during an interval.
-func (s *scene) quiet(from, to int64) bool {
+// faultFree reports whether the whole cluster was healthy during an interval.
+func (s *subhistory) faultFree(from, to int64) bool {
 	return slices.ContainsFunc(s.faults, func(f Fault) bool { return f.Kind == Quiet && f.From <= from && to <= f.To })
 }
 
-// lateNews is how much later than its clients the test may notice that a process has ended.
-const lateNews = int64(3 * time.Second)
+// maxExitLag is how much later than the clients the harness may notice a process exit.
+const maxExitLag = int64(3 * time.Second)
 
-// nothingTaken says whether a call without a reply certainly took nothing: its node closed the
-// connection in an orderly way, and its process went on. When a process ends, the kernel closes
-// its connections in the same way.
-func (s *scene) nothingTaken(op *Op) bool {
+// nothingTaken reports whether a call without a reply definitely consumed nothing: its node closed
+// the connection cleanly and kept running. A clean close alone proves nothing, because the kernel
+// closes an exiting process's connections the same way.
+func (s *subhistory) nothingTaken(op *Op) bool {
 	return op.Outcome == Failed || op.Broken == Closed && !slices.ContainsFunc(s.faults, func(f Fault) bool {
-		return f.Kind == Ended && (f.Node == op.Node || op.Node == "") && op.Call <= f.From && f.From <= op.Return+lateNews
+		return f.Kind == Ended && (f.Node == op.Node || op.Node == "") && op.Call <= f.From && f.From <= op.Return+maxExitLag
 	})
 }
 
-// oversleep is how long something may lie there although a client waits for it.
-const oversleep = int64(500 * time.Millisecond)
+// maxWakeDelay is how long data may be available while a client stays blocked on it.
+const maxWakeDelay = int64(500 * time.Millisecond)
 
-// earliness is by how much a timeout may come too early, for a clock that counts milliseconds.
-const earliness = 2 * time.Millisecond
+// timeoutSlack is how early a timeout may fire, given a millisecond clock.
+const timeoutSlack = 2 * time.Millisecond
 
-// span is a time during which something was certainly there for whoever asked.
+// span is an interval during which data was definitely available.
 type span struct{ from, to int64 }
 
-// inVain checks a client that was told that there is nothing.
-func (s *scene) inVain(op *Op, key string, spans []span) {
+// checkEmptyReply checks that an empty reply is consistent with the spans during which data was
+// available.
+func (s *subhistory) checkEmptyReply(op *Op, key string, spans []span) {
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	// The client certainly waited between these two, whenever the node began to count.
+	// The client was definitely blocked in this interval, whenever the node started its timer.
 	begin, end := max(op.Call, op.Return-int64(op.TTL)), min(op.Return, op.Call+int64(op.TTL))
-	if time.Duration(op.Return-op.Call) < op.TTL-earliness {
-		s.find("gave up early", key, "it was to wait longer", op)
+	if time.Duration(op.Return-op.Call) < op.TTL-timeoutSlack {
+		s.addAnomaly("gave up early", key, "returned before its timeout", op)
 	}
-	covered := op.Call // until here there was always something
-	for _, there := range spans {
-		if min(there.to, end)-max(there.from, begin) > oversleep {
-			s.find("slept", key, fmt.Sprintf("something lay there from %s to %s", seconds(there.from), seconds(there.to)), op)
+	covered := op.Call // data was continuously available until this time
+	for _, available := range spans {
+		if min(available.to, end)-max(available.from, begin) > maxWakeDelay {
+			s.addAnomaly("slept", key, fmt.Sprintf("data was available from %s to %s", seconds(available.from), seconds(available.to)), op)
 			return
 		}
-		if there.from <= covered {
-			covered = max(covered, there.to)
+		if available.from <= covered {
+			covered = max(covered, available.to)
 		}
 	}
 	if covered >= op.Return {
-		s.find("not empty", key, "something was there all the time", op)
+		s.addAnomaly("not empty", key, "data was available throughout", op)
 	}
 }

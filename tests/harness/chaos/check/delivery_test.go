@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// during is an acknowledged operation of a workload during [from, to] ms.
+// during returns an acknowledged operation of a workload during [from, to] ms.
 func during(from, to int64, w Workload, op Op) Op {
 	op.Workload, op.Outcome, op.Call, op.Return = w, OK, from*1e6, to*1e6
 	return op
@@ -18,7 +18,7 @@ func broken(why Broken) func(*Op) {
 	return func(o *Op) { o.Outcome, o.Broken, o.Result, o.Node = Unknown, why, Value{}, "node1" }
 }
 
-// mark is something to know about a node during [from, to] ms.
+// mark returns an event on a node during [from, to] ms.
 func mark(kind string, from, to int64) Fault {
 	return Fault{Node: "node1", Kind: kind, From: from * 1e6, To: to * 1e6}
 }
@@ -32,7 +32,7 @@ type delivery struct {
 	marks []Fault
 }
 
-// TestDeliveries shows the checkers histories that are right, and each violation.
+// TestDeliveries runs the checkers on valid histories and on each kind of violation.
 func TestDeliveries(t *testing.T) {
 	for _, tt := range slices.Concat(queueCases(), groupCases(), messageCases(), cachedCases(), lockCases(), limitCases(), levelCases()) {
 		t.Run(string(tt.ops[0].Workload)+"/"+tt.name, func(t *testing.T) {

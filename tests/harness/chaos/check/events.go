@@ -9,33 +9,31 @@ import (
 // event is an operation as the models see it.
 type event struct {
 	op      *Op
-	pending bool   // its result is unknown: it may be done at any time until end, or never
+	pending bool   // outcome unknown: may take effect at any time until end, or never
 	arg     string // op.Arg, or unseen
 	call    int64
 	end     int64
 	group   int    // of interchangeable pending operations; -1: none
-	rank    int    // its place in the group: they are done in this order
-	longest string // Append: the longest string that was read of the key
+	rank    int    // position in the group, whose operations take effect in order
+	longest string // for Append, the longest value read from the key
 }
 
 // unseen stands for every value that no operation saw. It contains a byte that no test writes.
 const unseen = "\x00unseen"
 
-// events prepares the operations of one key, as they were known at the time cut. Operations
-// that returned later are pending, and those that were called later are left out. Pending
-// reads tell nothing and are left out too.
+// events returns the operations of one key as known at time cut. Operations that returned later are
+// pending. Operations called later are omitted, as are pending reads, which carry no information.
 //
-// A pending operation is concurrent with everything after it, so the time for checking grows
-// exponentially with their number. Three changes make it short enough without changing the
-// answer:
+// A pending operation is concurrent with everything after it, so checking time is exponential in
+// their number. Three reductions keep it manageable without changing the verdict:
 //
-//   - If no other operation writes the value of a pending write, and somebody saw that value,
-//     then the write happened before the first such read returned. So it ends there.
-//   - Values that nobody saw are treated as equal.
-//   - Pending operations with the same effect can be exchanged, so it is enough to try them in
-//     the order of their calls. k of them then have k+1 choices instead of 2^k.
+//   - If a pending write's value is unique and was read, the write took effect before the first
+//     such read returned, so it ends there.
+//   - Values that were never read are treated as equal.
+//   - Pending operations with the same effect are interchangeable, so they are tried only in call
+//     order. k of them then give k+1 choices instead of 2^k.
 //
-// For appends there is a further shortcut: see appendStep.
+// Appends have a further optimization; see appendStep.
 func events(w Workload, ops []Op, cut int64) []*event {
 	var list []*event
 	for i := range ops {
@@ -63,7 +61,7 @@ func events(w Workload, ops []Op, cut int64) []*event {
 	return list
 }
 
-// writesValue says whether the operation stores its argument.
+// writesValue reports whether the operation stores its argument.
 func (e *event) writesValue() bool {
 	switch e.op.Kind {
 	case Set, SetNX, GetSet, CAS:
@@ -72,7 +70,7 @@ func (e *event) writesValue() bool {
 	return false
 }
 
-// sees returns the value that the operation certainly found.
+// sees returns the value that the operation definitely observed.
 func (e *event) sees() (string, bool) {
 	switch e.op.Kind {
 	case CAS:
@@ -86,7 +84,7 @@ func (e *event) sees() (string, bool) {
 // narrowValues ends pending writes where their value was first seen.
 func narrowValues(list []*event) {
 	writers := make(map[string]int)
-	seen := make(map[string]int64) // the earliest return of those that saw it
+	seen := make(map[string]int64) // earliest return of an operation that observed the value
 	for _, e := range list {
 		if e.writesValue() {
 			writers[e.op.Arg]++
@@ -112,8 +110,8 @@ func narrowValues(list []*event) {
 	}
 }
 
-// narrowTokens does so for tokens. Nothing removes a token, so one that the last read did not
-// see was appended later.
+// narrowTokens is narrowValues for tokens. Tokens are never removed, so a token missing from the
+// last read was appended after it.
 func narrowTokens(list []*event) {
 	noteLongest(list)
 	width := tokenWidth(list)
@@ -147,7 +145,7 @@ func narrowTokens(list []*event) {
 	}
 }
 
-// noteLongest tells each append the longest string that was read.
+// noteLongest stores the longest value read in each append event.
 func noteLongest(list []*event) {
 	longest := ""
 	for _, e := range list {
@@ -160,7 +158,7 @@ func noteLongest(list []*event) {
 	}
 }
 
-// tokenWidth is the width of all tokens; 0 if they differ or one comes twice.
+// tokenWidth returns the common width of all tokens, or 0 if widths differ or a token repeats.
 func tokenWidth(list []*event) int {
 	width := 0
 	tokens := make(map[string]bool)
@@ -179,7 +177,7 @@ func tokenWidth(list []*event) int {
 	return width
 }
 
-// cutTokens cuts a string into pieces of the width; the last may be shorter.
+// cutTokens splits s into chunks of the given width. The last may be shorter.
 func cutTokens(s string, width int) []string {
 	tokens := make([]string, 0, len(s)/width+1)
 	for ; len(s) > width; s = s[width:] {
@@ -191,8 +189,7 @@ func cutTokens(s string, width int) []string {
 	return tokens
 }
 
-// chain puts pending operations of the same effect into groups; the list is in the
-// order of calls.
+// chain groups pending operations that have the same effect. list must be in call order.
 func chain(list []*event) {
 	type effect struct {
 		kind        Kind
@@ -201,14 +198,14 @@ func chain(list []*event) {
 		ttl         int64
 	}
 	groups := make(map[effect][]*event)
-	var order []effect // so that groups are numbered the same in each run
+	var order []effect // makes group numbering deterministic
 	for _, e := range list {
 		if !e.pending || e.end != forever {
 			continue
 		}
 		kind := e.op.Kind
 		if kind == GetSet {
-			kind = Set // nobody knows what it answered
+			kind = Set // the reply is unknown
 		}
 		f := effect{kind, e.arg, e.op.Expect.Text, e.op.Expect.Nil, int64(e.op.TTL)}
 		if groups[f] == nil {

@@ -59,8 +59,8 @@ func (h *History) write(w io.Writer) error {
 	return buf.Flush()
 }
 
-// ReadFile reads what WriteFile wrote. Nothing can be recorded in step with it: its
-// Now goes on from the reading.
+// ReadFile reads a history written by WriteFile. Its clock restarts when it is read, so it cannot
+// be used to record further operations.
 func ReadFile(path string) (*History, error) {
 	f, err := os.Open(path)
 	if err != nil {

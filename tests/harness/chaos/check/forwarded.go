@@ -6,15 +6,16 @@ import (
 	"strings"
 )
 
-// Forwarding counts the operations of clients that stayed at one node. The checkers of their
-// workloads judge them like all others.
+// Forwarding counts the operations of clients pinned to one node's forwarding port. They are
+// checked like any other operation.
 type Forwarding struct {
 	Asked int // at any node
-	// Outcome counts those that were really forwarded: their node did not lead when they began.
-	// The run looks who leads only a few times a second, so some may be counted wrongly.
+	// Outcome counts the operations that were actually forwarded, because their node was not the
+	// leader when they started. Leadership is sampled only a few times a second, so the counts are
+	// approximate.
 	Outcome map[Outcome]int
-	Writes  int // of the acknowledged ones
-	Told    int // of the unknown ones, those that the node answered with UNKNOWN
+	Writes  int // acknowledged writes
+	Told    int // unknown outcomes for which the node replied UNKNOWN
 }
 
 func countForwarded(h *History) Forwarding {
@@ -39,7 +40,7 @@ func countForwarded(h *History) Forwarding {
 	return f
 }
 
-// String is the counts in one line.
+// String returns the counts in one line.
 func (f Forwarding) String() string {
 	o := f.Outcome
 	return fmt.Sprintf("%d operations at followers, %d more at leaders: %d ok (%d writes), %d failed, %d unknown (%d answered UNKNOWN, the others had no reply)",

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The summary tells what followers forwarded and what clients sent again.
+// The summary counts forwarded and retried operations.
 func TestForwardedAndRepeatedAreCounted(t *testing.T) {
 	h := NewHistory(Meta{})
 	h.AddFault(mark(Leading, 0, 15))
@@ -34,7 +34,7 @@ func TestForwardedAndRepeatedAreCounted(t *testing.T) {
 	}
 }
 
-// An increment that was sent again counts once, and the audit allows no unit more or less.
+// A retried increment counts once, and the audit requires the exact total.
 func TestOnceIsExact(t *testing.T) {
 	h := NewHistory(Meta{})
 	h.Record(during(0, 1, Once, Op{Kind: Incr, Key: "k", Result: IntValue(1)}))

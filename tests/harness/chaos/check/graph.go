@@ -7,7 +7,7 @@ import (
 	"sort"
 )
 
-// Edge is why one transaction comes before another.
+// Edge is a kind of dependency between two transactions.
 type Edge uint8
 
 const (
@@ -17,7 +17,7 @@ const (
 	RT                  // it had returned before the other was called
 )
 
-// String is the edge as papers write it.
+// String returns the conventional abbreviation.
 func (e Edge) String() string {
 	switch e {
 	case WW:
@@ -34,18 +34,17 @@ type edge struct {
 	to    int
 	kind  Edge
 	key   *list  // nil for RT
-	token string // the one that it is about
+	token string // the token that causes the dependency
 }
 
-// graph has the transactions as its first nodes. After them comes a node for each return of a
-// transaction, in the order of time. A transaction has an edge to its own return, each return
-// has one to the next return, and the last return before a call has one to the transaction
-// that was called. So n transactions need at most 3n edges, although real time orders up to
-// n*n pairs.
+// graph is the dependency graph. Its first nodes are the transactions, followed by one node per
+// transaction return in time order. Each transaction points to its own return, each return to the
+// next, and the last return before a call to the called transaction. Real-time order, which relates
+// up to n*n pairs, thus needs at most 3n edges.
 type graph struct {
 	txns  int
 	edges [][]edge
-	count map[Edge]int // of RT those that lead from a return to a transaction
+	count map[Edge]int // for RT, only edges from a return to a transaction
 }
 
 func (s *txnSet) graph() *graph {
@@ -57,7 +56,7 @@ func (s *txnSet) graph() *graph {
 		}
 	}
 	for i := range s.txns {
-		if !s.txns[i].counts() {
+		if !s.txns[i].committed() {
 			continue
 		}
 		for _, p := range s.txns[i].parts {
@@ -78,8 +77,8 @@ func (g *graph) join(from int, e edge) {
 	g.count[e.kind]++
 }
 
-// joinWrites joins the writers of a key, each with the next. A token that was certainly
-// appended but never read comes after all that were read.
+// joinWrites links each writer of a key to the next. A token that was definitely appended but never
+// read follows all tokens that were read.
 func (s *txnSet) joinWrites(g *graph, k *list) {
 	for i := 1; i < len(k.order); i++ {
 		g.join(k.writer[k.order[i-1]], edge{k.writer[k.order[i]], WW, k, k.order[i]})
@@ -93,8 +92,7 @@ func (s *txnSet) joinWrites(g *graph, k *list) {
 	}
 }
 
-// joinRead joins a reader with the writer of the last token that it read, and with the writer
-// of the first one that it did not read.
+// joinRead links a reader to the writers of the last token it read and the first token it missed.
 func (s *txnSet) joinRead(g *graph, reader int, p part) {
 	k := p.key
 	if p.external > 0 {
@@ -111,13 +109,13 @@ func (s *txnSet) joinRead(g *graph, reader int, p part) {
 	}
 }
 
-// unreadCounted are the unread tokens of transactions that certainly happened.
+// unreadCounted returns the unread tokens of committed transactions.
 func (s *txnSet) unreadCounted(k *list) []string {
 	if k.unreadDone {
 		return k.unreadSure
 	}
 	for _, token := range k.unread() {
-		if s.txns[k.writer[token]].counts() {
+		if s.txns[k.writer[token]].committed() {
 			k.unreadSure = append(k.unreadSure, token)
 		}
 	}
@@ -142,7 +140,7 @@ func (s *txnSet) joinTime(g *graph) {
 		}
 	}
 	for i := range s.txns {
-		if !s.txns[i].counts() {
+		if !s.txns[i].committed() {
 			continue
 		}
 		before := sort.Search(len(returned), func(n int) bool { return s.txns[returned[n]].op.Return >= s.txns[i].op.Call })
@@ -152,8 +150,8 @@ func (s *txnSet) joinTime(g *graph) {
 	}
 }
 
-// components are the strongly connected components of more than one node, by
-// Tarjan's algorithm, over the edges of the kinds in mask.
+// components returns the strongly connected components with more than one node, using Tarjan's
+// algorithm on the edges in mask.
 func (g *graph) components(mask Edge) [][]int {
 	t := tarjan{
 		g: g, mask: mask,
@@ -178,11 +176,10 @@ type tarjan struct {
 	found [][]int
 }
 
-// frame is a node that is being visited, and the edge to look at next.
+// frame is a node being visited and its next edge to explore.
 type frame struct{ node, edge int }
 
-// visit walks from a node without recursion: chains of returns are as long as the
-// history.
+// visit is an iterative depth-first search, because chains of returns are as long as the history.
 func (t *tarjan) visit(root int) {
 	walk := []frame{t.enter(root)}
 	for len(walk) > 0 {

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// The words with which the texts of a State begin: "entry ID TOKEN" for each entry of the
-// stream, "pending ID" for each that was delivered and not acknowledged, and "last ID" for the
-// last one that the group has delivered.
+// Prefixes of the strings in a State result: "entry ID TOKEN" for each stream entry, "pending ID"
+// for each delivered but unacknowledged entry, and "last ID" for the group's last delivered entry.
 const (
 	EntryText   = "entry"
 	PendingText = "pending"
@@ -19,45 +18,44 @@ const (
 
 // entry is what happened to one entry of a stream.
 type entry struct {
-	id      entryID
-	token   string
-	add     *Op   // who added it, as far as known
-	first   *Op   // who got it as a new one
-	given   []*Op // everybody who got it, the first one included
-	acked   *Op   // whose acknowledgement counted
-	trial   *Op   // somebody whose acknowledgement may have counted
-	held    bool  // it was in the stream at the end
-	pending bool  // at the end
+	id         entryID
+	token      string
+	add        *Op   // the XADD, if known
+	first      *Op   // its first delivery
+	deliveries []*Op // all deliveries, including the first
+	acked      *Op   // the XACK that took effect
+	maybeAcked *Op   // an XACK that may have taken effect
+	held       bool  // it was in the stream at the end
+	pending    bool  // at the end
 }
 
 // group is a stream with its group.
 type group struct {
-	*scene
-	name    string
-	entries map[entryID]*entry
-	adds    map[string]*Op     // by token
-	ids     map[string]entryID // by token
-	reads   []*Op              // of new entries, with a result
-	vain    []*Op              // those that were told that there is nothing
-	tails   []*Op              // reads without the group
-	last    entryID            // delivered at the end
+	*subhistory
+	name       string
+	entries    map[entryID]*entry
+	adds       map[string]*Op     // by token
+	ids        map[string]entryID // by token
+	reads      []*Op              // of new entries, with a result
+	emptyReads []*Op              // reads with an empty reply
+	tails      []*Op              // reads without the group
+	last       entryID            // last delivered ID in the final state
 }
 
-// checkGroups checks streams, each of which has one group of workers:
+// checkGroups checks streams that each have one consumer group:
 //
-//   - Each entry whose XADD was acknowledged is in the stream, once, and in the order of time.
-//   - New entries go to one worker each, in their order.
-//   - In the end each has been acknowledged once, or is pending, or was never delivered. After its
-//     acknowledgement nobody gets it.
-//   - Nobody takes over an entry whose worker has had it for less than he asked for.
-//   - Who reads the stream without the group gets all entries, and none out of turn.
-//   - Nobody is told that there is nothing while something is there, and nobody goes on
-//     waiting then.
-func checkGroups(s *scene) DeliveryReport {
+//   - Every entry with an acknowledged XADD is in the stream once, in real-time order.
+//   - New entries are delivered in order, each to one consumer.
+//   - In the end each entry is acknowledged once, pending, or undelivered. It is never delivered
+//     after its acknowledgement.
+//   - No entry is claimed before it has been idle for the requested time.
+//   - XREAD returns all entries in order.
+//   - No client gets an empty reply, or stays blocked, while an entry is available.
+func checkGroups(s *subhistory) DeliveryReport {
 	groups := map[string]*group{}
 	of := func(name string) *group {
 		if groups[name] == nil {
-			groups[name] = &group{scene: s, name: name, entries: map[entryID]*entry{}, adds: map[string]*Op{}, ids: map[string]entryID{}}
+			groups[name] = &group{subhistory: s, name: name, entries: map[entryID]*entry{}, adds: map[string]*Op{}, ids: map[string]entryID{}}
 		}
 		return groups[name]
 	}
@@ -86,12 +84,12 @@ func checkGroups(s *scene) DeliveryReport {
 		g.end()
 		g.order()
 		for _, e := range g.sorted() {
-			g.hands(e)
+			g.checkOwners(e)
 			entries++
 			pending += boolToInt(e.pending)
 			rest += boolToInt(e.id.compare(g.last) > 0)
 		}
-		g.empty()
+		g.checkEmptyReplies()
 		g.follow()
 	}
 	return s.report("%d entries, at the end %d of them pending and %d not delivered", entries, pending, rest)
@@ -104,7 +102,7 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-// entryID is an entry's ID.
+// entryID is a stream entry ID.
 type entryID struct{ ms, seq uint64 }
 
 func parseID(text string) (id entryID) {
@@ -125,7 +123,7 @@ func (g *group) entry(id entryID) *entry {
 	return g.entries[id]
 }
 
-// sorted are the entries in the order of their IDs.
+// sorted returns the entries in ID order.
 func (g *group) sorted() []*entry {
 	list := make([]*entry, 0, len(g.entries))
 	for _, e := range g.entries {
@@ -143,7 +141,7 @@ func (g *group) added(op *Op) {
 	e := g.entry(parseID(op.Result.Text))
 	g.ids[op.Arg] = e.id
 	if e.add != nil {
-		g.find("same ID", g.name, e.id.String(), e.add, op)
+		g.addAnomaly("same ID", g.name, e.id.String(), e.add, op)
 	}
 	e.add, e.token = op, op.Arg
 }
@@ -156,11 +154,11 @@ func (g *group) see(id entryID, token string, op *Op) *entry {
 	}
 	switch {
 	case add == nil || add.Outcome == Failed:
-		g.find("phantom", g.name, fmt.Sprintf("nobody added %s with %q", id, token), add, op)
+		g.addAnomaly("phantom", g.name, fmt.Sprintf("nobody added %s with %q", id, token), add, op)
 	case e.token != "" && e.token != token:
-		g.find("changed", g.name, fmt.Sprintf("%s is %q and %q", id, e.token, token), e.add, op)
+		g.addAnomaly("changed", g.name, fmt.Sprintf("%s is %q and %q", id, e.token, token), e.add, op)
 	case g.ids[token] != id:
-		g.find("added twice", g.name, fmt.Sprintf("%q is %s and %s", token, g.ids[token], id), add, op)
+		g.addAnomaly("added twice", g.name, fmt.Sprintf("%q is %s and %s", token, g.ids[token], id), add, op)
 	case e.add == nil:
 		e.add, e.token = add, token
 	}
@@ -174,7 +172,7 @@ func (g *group) delivered(op *Op) {
 	found := op.Result.List
 	if op.Kind == Deliver {
 		if len(found) == 0 {
-			g.vain = append(g.vain, op)
+			g.emptyReads = append(g.emptyReads, op)
 			return
 		}
 		g.reads = append(g.reads, op)
@@ -186,16 +184,16 @@ func (g *group) delivered(op *Op) {
 		}
 		e := g.see(parseID(found[1]), found[2], op)
 		if e.id.compare(last) <= 0 {
-			g.find("out of order", g.name, "within one reply", op)
+			g.addAnomaly("out of order", g.name, "within one reply", op)
 		}
 		last = e.id
 		if op.Kind == Deliver {
 			if e.first != nil {
-				g.find("delivered twice", g.name, "as a new entry: "+e.id.String(), e.first, op)
+				g.addAnomaly("delivered twice", g.name, "as a new entry: "+e.id.String(), e.first, op)
 			}
 			e.first = op
 		}
-		e.given = append(e.given, op)
+		e.deliveries = append(e.deliveries, op)
 	}
 }
 
@@ -203,47 +201,46 @@ func (g *group) acknowledged(op *Op) {
 	e := g.entry(parseID(op.Arg))
 	switch {
 	case op.Outcome == Unknown:
-		e.trial = op
+		e.maybeAcked = op
 	case op.Outcome == OK && op.Result.Int == 1:
 		if e.acked != nil {
-			g.find("acknowledged twice", g.name, e.id.String(), e.acked, op)
+			g.addAnomaly("acknowledged twice", g.name, e.id.String(), e.acked, op)
 		}
 		e.acked = op
 	}
 }
 
-// hands checks who had an entry, and what became of it.
-func (g *group) hands(e *entry) {
-	for i, op := range e.given {
+// checkOwners checks an entry's deliveries and final state.
+func (g *group) checkOwners(e *entry) {
+	for i, op := range e.deliveries {
 		if e.acked != nil && e.acked.Return < op.Call {
-			g.find("delivered after its end", g.name, e.id.String()+" was acknowledged", e.acked, op)
+			g.addAnomaly("delivered after its end", g.name, e.id.String()+" was acknowledged", e.acked, op)
 		}
-		for _, before := range e.given[:i] {
+		for _, before := range e.deliveries[:i] {
 			// The longest time that may have passed on the node's clock.
 			passed := float64(op.Return-before.Call)*(1+DefaultTTLBounds.Slack) + float64(DefaultTTLBounds.Lead)
 			if op.Kind == Claim && before.Return < op.Call && time.Duration(passed) < op.TTL {
-				g.find("claimed too early", g.name, fmt.Sprintf("%s was idle for at most %s", e.id, time.Duration(passed)), before, op)
+				g.addAnomaly("claimed too early", g.name, fmt.Sprintf("%s was idle for at most %s", e.id, time.Duration(passed)), before, op)
 			}
 		}
 	}
 	if g.last == (entryID{}) {
-		return // nobody looked at the end
+		return // no final state was read
 	}
 	undelivered := e.id.compare(g.last) > 0
 	switch {
 	case !e.held:
-		g.find("lost", g.name, e.id.String()+" is not in the stream", e.add)
+		g.addAnomaly("lost", g.name, e.id.String()+" is not in the stream", e.add)
 	case e.pending && e.acked != nil:
-		g.find("pending", g.name, e.id.String()+" was acknowledged", e.acked)
-	case undelivered && len(e.given) > 0:
-		g.find("forgotten", g.name, e.id.String()+" was delivered, and the group does not know it", e.given[0])
-	case !undelivered && !e.pending && e.acked == nil && e.trial == nil:
-		g.find("dropped", g.name, e.id.String()+" is not pending, and nobody has acknowledged it", append([]*Op{e.add}, e.given...)...)
+		g.addAnomaly("pending", g.name, e.id.String()+" was acknowledged", e.acked)
+	case undelivered && len(e.deliveries) > 0:
+		g.addAnomaly("forgotten", g.name, e.id.String()+" was delivered, but the group has no record of it", e.deliveries[0])
+	case !undelivered && !e.pending && e.acked == nil && e.maybeAcked == nil:
+		g.addAnomaly("dropped", g.name, e.id.String()+" is neither pending nor acknowledged", append([]*Op{e.add}, e.deliveries...)...)
 	}
 }
 
-// order compares the order of IDs with that of time: of entries that were added, and of new
-// ones that were delivered.
+// order checks that IDs follow real-time order, for both additions and first deliveries.
 func (g *group) order() {
 	var adds []*Op
 	for _, token := range sortedKeys(g.adds) {
@@ -267,7 +264,7 @@ func (g *group) order() {
 	})
 }
 
-// ascend checks that what was asked for later got higher IDs.
+// ascend checks that later calls got higher IDs.
 func (g *group) ascend(what string, ops []*Op, ids func(*Op) (low, high entryID)) {
 	byReturn := slices.Clone(ops)
 	slices.SortStableFunc(byReturn, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
@@ -281,12 +278,12 @@ func (g *group) ascend(what string, ops []*Op, ids func(*Op) (low, high entryID)
 			}
 		}
 		if low, _ := ids(op); low != (entryID{}) && low.compare(highest) < 0 {
-			g.find("out of order", g.name, fmt.Sprintf("%s was %s after %s", low, what, highest), holder, op)
+			g.addAnomaly("out of order", g.name, fmt.Sprintf("%s was %s after %s", low, what, highest), holder, op)
 		}
 	}
 }
 
-// end notes what is there at the end.
+// end records the final state.
 func (g *group) end() {
 	for _, text := range g.final[g.name].List {
 		word, rest, _ := strings.Cut(text, " ")
@@ -302,31 +299,31 @@ func (g *group) end() {
 	}
 }
 
-// empty checks those who were told that there is nothing.
-func (g *group) empty() {
+// checkEmptyReplies checks the reads that returned nothing.
+func (g *group) checkEmptyReplies() {
 	var spans []span
 	for _, e := range g.sorted() {
 		if e.add == nil || e.add.Outcome != OK {
 			continue
 		}
-		// An entry that only a worker with an unknown outcome got may have gone at any time.
-		there := span{e.add.Return, forever}
+		// An entry delivered only to a call with an unknown outcome may have been consumed at any
+		// time.
+		available := span{e.add.Return, forever}
 		if e.first != nil {
-			there.to = e.first.Call
+			available.to = e.first.Call
 		} else if g.last == (entryID{}) || e.id.compare(g.last) <= 0 {
 			continue
 		}
-		if there.from < there.to {
-			spans = append(spans, there)
+		if available.from < available.to {
+			spans = append(spans, available)
 		}
 	}
-	for _, op := range g.vain {
-		g.inVain(op, g.name, spans)
+	for _, op := range g.emptyReads {
+		g.checkEmptyReply(op, g.name, spans)
 	}
 }
 
-// follow checks those who read the stream without the group: each got what comes next after the
-// ID that he named.
+// follow checks that each XREAD returned the entries directly after its start ID.
 func (g *group) follow() {
 	all := g.sorted()
 	for _, op := range g.tails {
@@ -342,12 +339,12 @@ func (g *group) follow() {
 					spans = append(spans, span{e.add.Return, forever})
 				}
 			}
-			g.inVain(op, g.name, spans)
+			g.checkEmptyReply(op, g.name, spans)
 			continue
 		}
 		for found := op.Result.List; len(found) > 0; found, next = found[3:], next+1 {
 			if next == len(all) || all[next].id != parseID(found[1]) || all[next].token != found[2] {
-				g.find("gap", g.name, found[1]+" is not what comes next", op)
+				g.addAnomaly("gap", g.name, found[1]+" is not the next entry", op)
 				break
 			}
 		}

@@ -4,7 +4,7 @@ func add(from, to int64, id, token string) Op {
 	return during(from, to, Groups, Op{Kind: Add, Key: "s", Arg: token, Result: TextValue(id)})
 }
 
-// entries is the reply with entries of the stream s, each an ID and a token.
+// entries returns a reply from stream s, given alternating IDs and tokens.
 func entries(texts ...string) Value {
 	if len(texts) == 0 {
 		return NilValue()
@@ -20,7 +20,7 @@ func deliver(from, to int64, texts ...string) Op {
 	return during(from, to, Groups, Op{Kind: Deliver, Keys: []string{"s"}, Result: entries(texts...)})
 }
 
-// claim takes over what was idle for 10 s.
+// claim claims entries that have been idle for 10 s.
 func claim(from, to int64, texts ...string) Op {
 	return during(from, to, Groups, Op{Kind: Claim, Key: "s", Result: entries(texts...)}).with(expires(10000))
 }

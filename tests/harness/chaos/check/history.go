@@ -10,47 +10,46 @@ import (
 // the clients' clock advances by d, the server's clock advances by at least d*(1-Slack) - Lag
 // and at most d*(1+Slack) + Lead.
 type TTLBounds struct {
-	Slack float64       `json:"slack"` // how wrong a machine's monotonic clock may run
-	Lag   time.Duration `json:"lag"`   // what failovers may take from it, and how late an expired key may go
-	Lead  time.Duration `json:"lead"`  // what another leader, whose guess at the clock is late or early, may add to it, and rounding; a cold start adds what wall clocks jumped
+	Slack float64       `json:"slack"` // maximum rate error of a monotonic clock
+	Lag   time.Duration `json:"lag"`   // time lost in failovers, plus the delay in removing an expired key
+	Lead  time.Duration `json:"lead"`  // time gained from a new leader's clock estimate and from rounding; a cold start adds any wall clock jump
 }
 
 // DefaultTTLBounds holds for runs whose wall clocks do not jump before a cold start.
 var DefaultTTLBounds = TTLBounds{Slack: 0.01, Lag: 5 * time.Second, Lead: 100 * time.Millisecond}
 
-// Meta says what run a history is of.
+// Meta describes the run that produced a history.
 type Meta struct {
 	Seed    uint64            `json:"seed"`
 	Started time.Time         `json:"started"`
-	Nodes   []string          `json:"nodes,omitempty"` // in the order in which the pictures show them
+	Nodes   []string          `json:"nodes,omitempty"` // in display order
 	TTL     TTLBounds         `json:"ttl"`             // zero: DefaultTTLBounds
 	Notes   map[string]string `json:"notes,omitempty"` // anything worth keeping: flags, build, commit
 }
 
-// These Kinds of a Fault are no faults, but what checkers and pictures have to know.
+// These Fault kinds are not faults, but events that checkers and timelines need.
 const (
-	// Leading says that the node led during that time.
+	// Leading marks an interval in which the node was the leader.
 	Leading = "leader"
-	// Quiet says that nothing was wrong with any node, and that the service was back.
+	// Quiet marks an interval in which all nodes were healthy and service was available.
 	Quiet = "quiet"
-	// Ended is the moment in which a node's process ended, for any reason.
+	// Ended marks the exit of a node's process, for any reason.
 	Ended = "ended"
 )
 
-// Fault is something that was done to a node during an interval.
+// Fault is a fault injected on a node during an interval.
 type Fault struct {
 	Node string `json:"node"`           // "" is every node
 	Kind string `json:"kind"`           // "kill", "pause", "isolate", "clock", …, or Leading; one colour each
-	Note string `json:"note,omitempty"` // shown when the mouse rests on it
+	Note string `json:"note,omitempty"` // shown as a tooltip
 	From int64  `json:"from"`           // ns since the history began
-	To   int64  `json:"to"`             // 0: it never ended. Equal to From: a moment
+	To   int64  `json:"to"`             // 0 if never healed; equal to From for an instant
 }
 
-// Final is the data of a node at the end, by key. Keys that it does not have may be absent or Nil.
+// Final is a node's final state, by key. Missing keys may be absent or Nil.
 type Final map[string]Value
 
-// History is a run: its operations, its faults, and the data of the nodes at the end.
-// All methods may be called by several goroutines.
+// History records a run's operations, faults and final node states. It is safe for concurrent use.
 type History struct {
 	began time.Time
 
@@ -70,14 +69,13 @@ func NewHistory(meta Meta) *History {
 	return &History{began: began, meta: meta, finals: make(map[string]Final)}
 }
 
-// Now is the time that Op.Call, Op.Return and Fault count in: monotonic ns since
-// NewHistory.
+// Now returns the monotonic nanoseconds since NewHistory, the time base of Op and Fault.
 func (h *History) Now() int64 { return int64(time.Since(h.began)) }
 
-// At is what Now was, or will be, at another time.
+// At converts t to the time base of Now.
 func (h *History) At(t time.Time) int64 { return int64(t.Sub(h.began)) }
 
-// Record adds an operation that has ended, and numbers it. The slices of op must not be changed
+// Record adds a finished operation and assigns its ID. The caller must not modify op's slices
 // afterwards.
 func (h *History) Record(op Op) {
 	h.mu.Lock()
@@ -86,49 +84,49 @@ func (h *History) Record(op Op) {
 	h.ops = append(h.ops, op)
 }
 
-// AddFault adds a fault that is over.
+// AddFault records a healed fault.
 func (h *History) AddFault(f Fault) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.faults = append(h.faults, f)
 }
 
-// SetFinal notes the data of a node at the end.
+// SetFinal records a node's final state.
 func (h *History) SetFinal(node string, state Final) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.finals[node] = state
 }
 
-// Meta says what run this is.
+// Meta returns the run's metadata.
 func (h *History) Meta() Meta {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.meta
 }
 
-// Len is the number of operations so far.
+// Len returns the number of operations so far.
 func (h *History) Len() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.ops)
 }
 
-// Ops are the operations so far, in the order in which they were recorded.
+// Ops returns the operations so far, in the order in which they were recorded.
 func (h *History) Ops() []Op {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.ops)
 }
 
-// Faults are the faults so far.
+// Faults returns the faults so far.
 func (h *History) Faults() []Fault {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.faults)
 }
 
-// Finals are the final states noted so far, by node.
+// Finals returns the final states noted so far, by node.
 func (h *History) Finals() map[string]Final {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -139,7 +137,7 @@ func (h *History) Finals() map[string]Final {
 	return finals
 }
 
-// ttlBounds are the bounds of the run.
+// ttlBounds returns the bounds of the run.
 func (h *History) ttlBounds() TTLBounds {
 	if b := h.Meta().TTL; b != (TTLBounds{}) {
 		return b

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// checkLevels checks reads that may be old. Values only grow, so each shows which writes it has.
+// checkLevels checks reads at each consistency level. Values are append-only, so a value shows
+// which writes it includes.
 //
-//   - At every level a value was really there: it has only tokens that were appended by then and not
-//     refused, and the key's final value begins with it.
-//   - A linearizable read has all that was acknowledged before it began.
-//   - A bounded read has all that was acknowledged its bound before it began. The node knows its age,
-//     and that is within the bound.
-//   - A bounded or local read has all that was acknowledged as long before it began as the node told.
-//   - A connection reads its own writes, and never goes back in time: not on a key, and not from
-//     one key to another.
-func checkLevels(s *scene) DeliveryReport {
-	l := &levels{scene: s, writer: map[string]*Op{}, acknowledged: map[string][]*Op{}}
+//   - At every level the value must have existed: it contains only tokens already appended and not
+//     rejected, and it is a prefix of the key's final value.
+//   - A linearizable read includes every write acknowledged before it started.
+//   - A bounded read includes every write acknowledged more than its bound before it started. The
+//     node must report an age within the bound.
+//   - A bounded or local read includes every write older than the reported age.
+//   - A connection reads its own writes, and its reads are monotonic, even across keys.
+func checkLevels(s *subhistory) DeliveryReport {
+	l := &levels{subhistory: s, writer: map[string]*Op{}, acknowledged: map[string][]*Op{}}
 	for i := range s.ops {
 		if op := &s.ops[i]; op.Kind == Append {
 			l.writer[op.Arg], l.width = op, len(op.Arg)
@@ -48,7 +48,7 @@ func checkLevels(s *scene) DeliveryReport {
 
 // levels are the writes of the workload.
 type levels struct {
-	*scene
+	*subhistory
 	writer       map[string]*Op   // by token
 	acknowledged map[string][]*Op // by key
 	width        int              // of a token
@@ -57,8 +57,8 @@ type levels struct {
 // view is what a connection has seen so far.
 type view struct {
 	seen, wrote map[string]*Op // its last read and its last write of each key
-	time        int64          // its state has all that was acknowledged before this
-	proof       *Op            // which showed that
+	time        int64          // its state includes every write acknowledged before this time
+	proof       *Op            // the operation that established time
 }
 
 func (v *view) advance(to int64, proof *Op) {
@@ -67,8 +67,8 @@ func (v *view) advance(to int64, proof *Op) {
 	}
 }
 
-// read checks a read of a connection. It returns the write that was acknowledged first of those
-// that the read lacks, or nil.
+// read checks one read on a connection. It returns the earliest acknowledged write missing from the
+// read, or nil.
 func (l *levels) read(op *Op, v *view) (lacks *Op) {
 	has, real := l.writes(op)
 	if !real {
@@ -83,47 +83,47 @@ func (l *levels) read(op *Op, v *view) (lacks *Op) {
 	last, own := v.seen[op.Key], v.wrote[op.Key]
 	switch {
 	case op.Kind == Get && lacksBefore(op.Call):
-		l.find("stale", op.Key, lacking(op, lacks), lacks, op)
+		l.addAnomaly("stale", op.Key, lacking(op, lacks), lacks, op)
 	case op.Kind == Bounded && lacksBefore(op.Call-int64(op.TTL)):
-		l.find("beyond its bound", op.Key, fmt.Sprintf("%s; the bound is %v", lacking(op, lacks), op.TTL), lacks, op)
+		l.addAnomaly("beyond its bound", op.Key, fmt.Sprintf("%s; the bound is %v", lacking(op, lacks), op.TTL), lacks, op)
 	case op.Kind == Bounded && (op.Age < 0 || op.Age > op.TTL):
-		l.find("age beyond the bound", op.Key, fmt.Sprintf("the node told %v, and the bound is %v", op.Age, op.TTL), op)
+		l.addAnomaly("age beyond the bound", op.Key, fmt.Sprintf("the node reported %v, but the bound is %v", op.Age, op.TTL), op)
 	case op.Age >= 0 && lacksBefore(op.Call-int64(op.Age)):
-		l.find("older than told", op.Key, fmt.Sprintf("%s; the node told %v", lacking(op, lacks), op.Age), lacks, op)
+		l.addAnomaly("older than told", op.Key, fmt.Sprintf("%s; the node reported %v", lacking(op, lacks), op.Age), lacks, op)
 	case own != nil && !has[own]:
-		l.find("own write missing", op.Key, "the connection has appended "+own.Arg, own, op)
+		l.addAnomaly("own write missing", op.Key, "the connection has appended "+own.Arg, own, op)
 	case last != nil && len(op.Result.Text) < len(last.Result.Text):
-		l.find("back in time", op.Key, "the connection has read more before", last, op)
+		l.addAnomaly("back in time", op.Key, "the connection has read more before", last, op)
 	case lacksBefore(v.time):
-		l.find("back in time", op.Key, lacking(op, lacks)+"; the connection has seen a later state", lacks, v.proof, op)
+		l.addAnomaly("back in time", op.Key, lacking(op, lacks)+"; the connection has seen a later state", lacks, v.proof, op)
 	}
 	v.seen[op.Key] = op
 	if op.Age >= 0 {
 		v.advance(op.Call-int64(op.Age), op)
 	}
 	for w := range has {
-		v.advance(w.Call, op) // all that was acknowledged by then is before it in the log
+		v.advance(w.Call, op) // every write acknowledged by then precedes w in the log
 	}
 	return lacks
 }
 
-// writes returns the writes that a read has, if its value was really there.
+// writes returns the writes that a read includes, and whether its value ever existed.
 func (l *levels) writes(op *Op) (has map[*Op]bool, real bool) {
 	has = map[*Op]bool{}
 	for _, token := range cutTokens(op.Result.Text, max(l.width, 1)) {
 		w := l.writer[token]
 		switch {
 		case w == nil || w.Key != op.Key || w.Call > op.Return:
-			l.find("phantom", op.Key, fmt.Sprintf("nobody had appended %q", token), w, op)
+			l.addAnomaly("phantom", op.Key, fmt.Sprintf("no client had appended %q", token), w, op)
 			return nil, false
 		case w.Outcome == Failed:
-			l.find("refused write", op.Key, token+" was not done, its client was told", w, op)
+			l.addAnomaly("refused write", op.Key, token+" was reported to its client as not applied", w, op)
 			return nil, false
 		}
 		has[w] = true
 	}
 	if l.final != nil && !strings.HasPrefix(l.final[op.Key].Text, op.Result.Text) {
-		l.find("never committed", op.Key, "the final value does not begin with what was read", op)
+		l.addAnomaly("never committed", op.Key, "the final value does not begin with what was read", op)
 		return nil, false
 	}
 	return has, true
@@ -133,7 +133,7 @@ func lacking(read, write *Op) string {
 	return fmt.Sprintf("it lacks %s, which was acknowledged %v before", write.Arg, time.Duration(read.Call-write.Return).Round(time.Microsecond))
 }
 
-// staleness counts the reads at one level. A run in which none was old has proven little.
+// staleness counts the reads at one level. A run without stale reads proves little.
 type staleness struct {
 	reads, old, ageless int
 	oldest              time.Duration

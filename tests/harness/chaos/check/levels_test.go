@@ -7,12 +7,12 @@ func grow(from, to int64, token string) Op {
 	return during(from, to, Levels, Op{Kind: Append, Key: "k", Arg: token, Client: 1})
 }
 
-// local reads the key k at a time, and is told an age, both in ms.
+// local returns a local read of key k with the given time and reported age, in ms.
 func local(at, age int64, value string) Op {
 	return during(at, at+1, Levels, Op{Kind: Local, Key: "k", Age: time.Duration(age) * time.Millisecond, Result: TextValue(value), Client: 2})
 }
 
-// bounded does the same with a bound of 100 ms.
+// bounded is like local, with a bound of 100 ms.
 func bounded(at, age int64, value string) Op {
 	return local(at, age, value).with(func(o *Op) { o.Kind, o.TTL = Bounded, 100*time.Millisecond })
 }

@@ -7,13 +7,13 @@ import (
 	"strconv"
 )
 
-// checkLimits checks limiters that count the requests of a window of time, which begins with the
-// first one. Each request that is admitted gets its number:
+// checkLimits checks fixed-window rate limiters. A window starts with its first request, and each
+// admitted request gets a sequence number.
 //
-//   - Two windows never begin within the length of one, and no number comes three times within it.
-//     So no window admits more than the limit.
-//   - No request is refused while there were certainly fewer.
-func checkLimits(s *scene) DeliveryReport {
+//   - Within one window length, two windows never start and no number is issued three times, so no
+//     window exceeds the limit.
+//   - No request is rejected while the window is definitely below the limit.
+func checkLimits(s *subhistory) DeliveryReport {
 	byLimiter := map[string][]*Op{}
 	for i := range s.ops {
 		if op := &s.ops[i]; op.Outcome != Failed {
@@ -48,22 +48,22 @@ func (o *Op) limit() int {
 	return n
 }
 
-// tooMany looks for a window that is too short, or that gives a number twice.
-func (s *scene) tooMany(admitted []*Op) {
+// tooMany looks for a window that is too short or issues a number twice.
+func (s *subhistory) tooMany(admitted []*Op) {
 	byNumber := map[int64][]*Op{}
 	for _, op := range admitted {
 		byNumber[op.Result.Int] = append(byNumber[op.Result.Int], op)
 	}
 	for _, n := range slices.Sorted(maps.Keys(byNumber)) {
-		windows := 2 // that may overlap with the length of one
+		windows := 2 // windows that can overlap one window length
 		if n == 1 {
-			windows = 1 // that may begin in it
+			windows = 1 // windows that can start within it
 		}
 		for _, last := range byNumber[n] {
 			begin := last.Return - s.bounds.shortest(last.TTL)
 			within := slices.DeleteFunc(slices.Clone(byNumber[n]), func(op *Op) bool { return op.Call <= begin || op.Return > last.Return })
 			if len(within) > windows {
-				s.find("too many", last.Key, fmt.Sprintf("the number %d came again too soon", n), within...)
+				s.addAnomaly("too many", last.Key, fmt.Sprintf("number %d was reissued too soon", n), within...)
 				break
 			}
 		}
@@ -71,7 +71,7 @@ func (s *scene) tooMany(admitted []*Op) {
 }
 
 // tooFew checks a request that was refused.
-func (s *scene) tooFew(refused *Op, possible []*Op) {
+func (s *subhistory) tooFew(refused *Op, possible []*Op) {
 	begin := refused.Call - s.bounds.longest(refused.TTL)
 	count := 0
 	for _, op := range possible {
@@ -80,6 +80,6 @@ func (s *scene) tooFew(refused *Op, possible []*Op) {
 		}
 	}
 	if count < refused.limit() {
-		s.find("refused", refused.Key, fmt.Sprintf("at most %d requests were in the window", count), refused)
+		s.addAnomaly("refused", refused.Key, fmt.Sprintf("at most %d requests were in the window", count), refused)
 	}
 }

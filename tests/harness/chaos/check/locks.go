@@ -6,22 +6,22 @@ import (
 	"slices"
 )
 
-// hold is a client's time with a lock.
+// hold is one client's tenure of a lock.
 type hold struct {
 	lock        *Op
-	extended    *Op  // the last time that it certainly was
+	extended    *Op  // the last successful Extend
 	extending   bool // an Extend has an unknown outcome
 	unlock      *Op
-	from, until int64 // it certainly had the lock during this time
+	from, until int64 // the lock was definitely held during this interval
 }
 
-// checkLocks checks locks that expire, whose holders get fencing numbers:
+// checkLocks checks expiring locks with fencing tokens:
 //
-//   - No two holders get the same number, and a later one gets a higher one.
-//   - Two clients never have a lock at the same time, as far as it certainly has not expired.
-//   - A client that certainly still has its lock can extend and release it.
-//   - No client is refused while nobody can have the lock.
-func checkLocks(s *scene) DeliveryReport {
+//   - Fencing tokens are unique and increase over time.
+//   - Two clients never hold a lock that has definitely not expired at the same time.
+//   - A client that definitely still holds its lock can extend and release it.
+//   - No client is refused while the lock is definitely free.
+func checkLocks(s *subhistory) DeliveryReport {
 	byLock := map[string][]*hold{}
 	byToken := map[string]*hold{}
 	refused := 0
@@ -50,17 +50,17 @@ func checkLocks(s *scene) DeliveryReport {
 	}
 	for i := range s.ops {
 		if op := &s.ops[i]; op.Kind == Lock && op.Outcome == OK && op.Result.Nil {
-			s.refusedForNothing(op, byLock[op.Key])
+			s.checkRefusal(op, byLock[op.Key])
 			refused++
 		}
 	}
 	return s.report("%d holders, %d refusals", held, refused)
 }
 
-// use notes that a holder extends or releases its lock.
-func (s *scene) use(h *hold, op *Op) {
+// use records that a holder extends or releases its lock.
+func (s *subhistory) use(h *hold, op *Op) {
 	if op.Outcome == OK && op.Result.Int == 0 && h.lock.Outcome == OK && op.Return < h.until {
-		s.find("lock lost", op.Key, "it had not expired", h.lock, h.extended, op)
+		s.addAnomaly("lock lost", op.Key, "it had not expired", h.lock, h.extended, op)
 	}
 	switch {
 	case op.Kind == Unlock:
@@ -72,8 +72,8 @@ func (s *scene) use(h *hold, op *Op) {
 	}
 }
 
-// last is when the client may have had the lock for the last time.
-func (s *scene) last(h *hold) int64 {
+// last returns the latest time at which the client may have held the lock.
+func (s *subhistory) last(h *hold) int64 {
 	switch {
 	case h.unlock != nil && h.unlock.Outcome == OK:
 		return h.unlock.Return
@@ -85,16 +85,16 @@ func (s *scene) last(h *hold) int64 {
 	return h.lock.Return + s.bounds.longest(h.lock.TTL)
 }
 
-// fences checks the fencing numbers of a lock.
-func (s *scene) fences(holds []*hold) {
+// fences checks a lock's fencing tokens.
+func (s *subhistory) fences(holds []*hold) {
 	byNumber := slices.Clone(holds)
 	slices.SortStableFunc(byNumber, func(a, b *hold) int { return cmp.Compare(a.lock.Result.Int, b.lock.Result.Int) })
-	var latest *Op // of those with lower numbers, the one that was called last
+	var latest *Op // the latest call among the holds with lower tokens
 	for i, h := range byNumber {
 		if i > 0 && byNumber[i-1].lock.Result.Int == h.lock.Result.Int {
-			s.find("same number", h.lock.Key, fmt.Sprintf("two holders have the number %d", h.lock.Result.Int), byNumber[i-1].lock, h.lock)
+			s.addAnomaly("same number", h.lock.Key, fmt.Sprintf("two holders have fencing token %d", h.lock.Result.Int), byNumber[i-1].lock, h.lock)
 		} else if latest != nil && h.lock.Return < latest.Call {
-			s.find("number went back", h.lock.Key, "a later holder has a lower number", h.lock, latest)
+			s.addAnomaly("number went back", h.lock.Key, "a later holder has a lower fencing token", h.lock, latest)
 		}
 		if latest == nil || h.lock.Call > latest.Call {
 			latest = h.lock
@@ -103,7 +103,7 @@ func (s *scene) fences(holds []*hold) {
 }
 
 // exclusive looks for two clients that had a lock at the same time.
-func (s *scene) exclusive(holds []*hold) {
+func (s *subhistory) exclusive(holds []*hold) {
 	slices.SortStableFunc(holds, func(a, b *hold) int { return cmp.Compare(a.from, b.from) })
 	var longest *hold
 	for _, h := range holds {
@@ -111,7 +111,7 @@ func (s *scene) exclusive(holds []*hold) {
 			continue
 		}
 		if longest != nil && h.from < longest.until {
-			s.find("two holders", h.lock.Key, fmt.Sprintf("both had it at %s", seconds(h.from)), longest.lock, longest.extended, longest.unlock, h.lock)
+			s.addAnomaly("two holders", h.lock.Key, fmt.Sprintf("both held the lock at %s", seconds(h.from)), longest.lock, longest.extended, longest.unlock, h.lock)
 		}
 		if longest == nil || h.until > longest.until {
 			longest = h
@@ -119,9 +119,9 @@ func (s *scene) exclusive(holds []*hold) {
 	}
 }
 
-// refusedForNothing checks a client that did not get a lock.
-func (s *scene) refusedForNothing(op *Op, holds []*hold) {
+// checkRefusal checks that another client may have held the lock that op was refused.
+func (s *subhistory) checkRefusal(op *Op, holds []*hold) {
 	if !slices.ContainsFunc(holds, func(h *hold) bool { return h.lock.Call <= op.Return && s.last(h) >= op.Call }) {
-		s.find("refused", op.Key, "nobody had the lock", op)
+		s.addAnomaly("refused", op.Key, "the lock was free", op)
 	}
 }

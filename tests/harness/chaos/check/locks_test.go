@@ -1,6 +1,6 @@
 package check
 
-// locking is an operation on a lock that expires after 2.1 s: it certainly lasts 1.98 s.
+// locking returns an operation on a lock with a TTL of 2.1 s, which guarantees 1.98 s.
 func locking(from, to int64, kind Kind, token string, result Value) Op {
 	return during(from, to, Locks, Op{Kind: kind, Key: "l", Arg: token, Result: result}).with(expires(2100))
 }
@@ -33,7 +33,7 @@ func lockCases() []delivery {
 	}
 }
 
-// request asks a limiter that admits 2 requests in each 1.1 s: certainly at least 0.99 s.
+// request returns a request to a limiter that admits 2 per 1.1 s window, which guarantees 0.99 s.
 func request(from, to, number int64) Op {
 	return during(from, to, Limits, Op{Kind: Admit, Key: "r", Arg: "2", Result: IntValue(number)}).with(expires(1100))
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// How long a message may take: when nothing is wrong, and in a fault, to a subscriber who came
-// after it.
+// Maximum message delays: in a healthy cluster, and during a fault to a subscriber that subscribed
+// after the publish.
 const (
 	travel = int64(time.Second)
 	delay  = int64(10 * time.Second)
@@ -16,12 +16,10 @@ const (
 
 // checkMessages checks what subscribers received:
 //
-//   - Only what was published to their channels while they listened or just before, each message
-//     once.
-//   - In the order of time, where one was published after the other had been; and no two
-//     subscribers saw two messages in different orders.
-//   - All of it, as long as nothing is wrong with any node. A message may be lost in a fault.
-func checkMessages(s *scene) DeliveryReport {
+//   - Only messages published to their channels during or just before the subscription, each once.
+//   - In real-time order, and in the same order for all subscribers.
+//   - Every message, while the cluster is healthy. Messages may be lost during a fault.
+func checkMessages(s *subhistory) DeliveryReport {
 	published := map[string]*Op{}
 	var listeners []*listener
 	for i := range s.ops {
@@ -45,42 +43,42 @@ func checkMessages(s *scene) DeliveryReport {
 			}
 		}
 	}
-	return s.report("%d messages published, %d received by %d subscriptions, %d of them had to be", len(published), received, len(listeners), sure)
+	return s.report("%d messages published, %d received by %d subscriptions, %d of them guaranteed", len(published), received, len(listeners), sure)
 }
 
-// listener is a subscription, with the place of each message among those that came.
+// listener is a subscription and the position of each message it received.
 type listener struct {
 	op    *Op
 	place map[string]int
 }
 
-// hears says whether the subscription is to a channel. A key that ends in * is a pattern.
-func (l *listener) hears(channel string) bool {
+// subscribed reports whether the subscription covers a channel. A key ending in * is a pattern.
+func (l *listener) subscribed(channel string) bool {
 	return slices.ContainsFunc(l.op.Keys, func(key string) bool {
 		prefix, pattern := strings.CutSuffix(key, "*")
 		return key == channel || pattern && strings.HasPrefix(channel, prefix)
 	})
 }
 
-// order checks each message that came, and the order in which they did.
-func (l *listener) order(s *scene, published map[string]*Op) {
-	var latest *Op // of those so far, the one that was published last
+// order checks the received messages and their order.
+func (l *listener) order(s *subhistory, published map[string]*Op) {
+	var latest *Op // the latest publish so far
 	for i, token := range l.op.Result.List {
 		message := published[token]
-		if message == nil || message.Outcome == Failed || !l.hears(message.Key) {
-			s.find("phantom", "", fmt.Sprintf("nobody published %q to this subscriber", token), message, l.op)
+		if message == nil || message.Outcome == Failed || !l.subscribed(message.Key) {
+			s.addAnomaly("phantom", "", fmt.Sprintf("%q was never published to this subscriber", token), message, l.op)
 			continue
 		}
 		if _, twice := l.place[token]; twice {
-			s.find("received twice", message.Key, token, message, l.op)
+			s.addAnomaly("received twice", message.Key, token, message, l.op)
 			continue
 		}
 		l.place[token] = i
 		if message.end() < l.op.Call-delay {
-			s.find("from before", message.Key, token+" was published before the subscription", message, l.op)
+			s.addAnomaly("from before", message.Key, token+" was published before the subscription", message, l.op)
 		}
 		if latest != nil && message.end() < latest.Call {
-			s.find("reversed", message.Key, fmt.Sprintf("%s came after %s", token, latest.Arg), message, latest, l.op)
+			s.addAnomaly("reversed", message.Key, fmt.Sprintf("%s came after %s", token, latest.Arg), message, latest, l.op)
 		}
 		if latest == nil || message.Call > latest.Call {
 			latest = message
@@ -88,24 +86,24 @@ func (l *listener) order(s *scene, published map[string]*Op) {
 	}
 }
 
-// missing checks that everything came that had to, and returns how much that is.
-func (l *listener) missing(s *scene) (sure int) {
+// missing checks that every guaranteed message arrived, and returns their number.
+func (l *listener) missing(s *subhistory) (sure int) {
 	for i := range s.ops {
 		message := &s.ops[i]
 		arrived := message.Return + travel
-		if message.Kind != Publish || message.Outcome != OK || !l.hears(message.Key) || message.Call < l.op.Ready || arrived > l.op.Return || !s.quiet(message.Call, arrived) {
+		if message.Kind != Publish || message.Outcome != OK || !l.subscribed(message.Key) || message.Call < l.op.Ready || arrived > l.op.Return || !s.faultFree(message.Call, arrived) {
 			continue
 		}
 		sure++
 		if _, came := l.place[message.Arg]; !came {
-			s.find("missed", message.Key, message.Arg+" did not come, although nothing was wrong", message, l.op)
+			s.addAnomaly("missed", message.Key, message.Arg+" was not delivered, although the cluster was healthy", message, l.op)
 		}
 	}
 	return sure
 }
 
-// agree checks that two subscribers saw the messages that both have in the same order.
-func (l *listener) agree(s *scene, other *listener) {
+// agree checks that two subscribers received their common messages in the same order.
+func (l *listener) agree(s *subhistory, other *listener) {
 	last := ""
 	for _, token := range l.op.Result.List {
 		at, both := other.place[token]
@@ -113,7 +111,7 @@ func (l *listener) agree(s *scene, other *listener) {
 			continue
 		}
 		if last != "" && at < other.place[last] {
-			s.find("different orders", "", fmt.Sprintf("one subscriber saw %s before %s, another after it", last, token), l.op, other.op)
+			s.addAnomaly("different orders", "", fmt.Sprintf("one subscriber saw %s before %s, another after it", last, token), l.op, other.op)
 			return
 		}
 		last = token

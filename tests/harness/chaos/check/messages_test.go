@@ -4,7 +4,7 @@ func publish(from, to int64, token string) Op {
 	return during(from, to, Messages, Op{Kind: Publish, Key: "news:x", Arg: token})
 }
 
-// listen is a subscription that was confirmed after 1 ms.
+// listen returns a subscription that was confirmed after 1 ms.
 func listen(from, to int64, tokens ...string) Op {
 	op := during(from, to, Messages, Op{Kind: Listen, Keys: []string{"news:x"}, Result: Value{List: tokens}})
 	op.Ready = op.Call + 1e6

@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// model is the behaviour of one key of a workload on a single server.
+// model is the sequential specification of one key of a workload.
 type model struct {
 	kinds []Kind
 	init  any
@@ -34,14 +34,14 @@ func modelOf(w Workload, bounds TTLBounds) (model, bool) {
 	return model{}, false
 }
 
-// chained is a model's state and how many of each group of interchangeable
-// operations are done, two bytes each.
+// chained is a model's state plus the number of applied operations in each interchangeable group,
+// two bytes per group.
 type chained struct {
 	state any
 	done  string
 }
 
-// porcupine is the model in the library's form.
+// porcupine converts m to a porcupine.Model.
 func (m model) porcupine(groups int) porcupine.Model {
 	equal := m.equal
 	if equal == nil {
@@ -58,7 +58,7 @@ func (m model) porcupine(groups int) porcupine.Model {
 			next, ok := m.step(s.state, e)
 			return ok, chained{next, done}
 		},
-		// done follows from which operations are done, which porcupine compares itself.
+		// done is implied by the set of linearized operations, which porcupine compares itself.
 		Equal:                     func(a, b any) bool { return equal(a.(chained).state, b.(chained).state) },
 		DescribeOperation:         func(input, _ any) string { return input.(*event).String() },
 		DescribeState:             func(state any) string { return m.show(state.(chained).state) },
@@ -66,7 +66,7 @@ func (m model) porcupine(groups int) porcupine.Model {
 	}
 }
 
-// advance counts e as done, if it is the next of its group.
+// advance counts e as applied if it is next in its group.
 func (s chained) advance(e *event) (string, bool) {
 	if e.group < 0 {
 		return s.done, true
@@ -80,8 +80,8 @@ func (s chained) advance(e *event) (string, bool) {
 	return string(done), true
 }
 
-// operations are the events in the library's form. An operation that may be done at any later
-// time gets a separate line in the picture, because its client continued with others.
+// operations converts events to porcupine operations. A pending operation gets its own row in the
+// visualization, because its client moved on.
 func operations(list []*event) (ops []porcupine.Operation, groups int) {
 	clients := make(map[int]int)
 	for _, e := range list {
@@ -111,7 +111,7 @@ func (e *event) String() string {
 	return e.op.request() + " → " + e.op.reply()
 }
 
-// String is the operation as one line: client, times, request and reply.
+// String returns the operation as one line: client, times, request and reply.
 func (o Op) String() string {
 	reply := o.reply()
 	if o.Outcome != OK {
@@ -171,7 +171,7 @@ func (o *Op) reply() string {
 	return fmt.Sprint(o.Result.Int)
 }
 
-// String is the value as people read it: a text is quoted.
+// String formats the value, quoting text.
 func (v Value) String() string {
 	switch {
 	case v.Nil:
@@ -184,7 +184,7 @@ func (v Value) String() string {
 	return fmt.Sprintf("%q", v.Text)
 }
 
-// seconds shows a time of the history.
+// seconds formats a history timestamp.
 func seconds(ns int64) string {
 	if ns == forever {
 		return "∞"

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// at is an acknowledged operation on the key k during [from, to] ms; every operation
+// at returns an acknowledged operation on the key k during [from, to] ms; every operation
 // of these tables has a client of its own.
 func at(from, to int64, kind Kind, arg string, result Value) Op {
 	return Op{Kind: kind, Key: "k", Arg: arg, Result: result, Outcome: OK, Call: from * 1e6, Return: to * 1e6}
@@ -26,7 +26,7 @@ func expires(ms int) func(*Op)    { return func(o *Op) { o.TTL = time.Duration(m
 
 var ok = TextValue("OK")
 
-// recorded is a history of the operations, all of one workload.
+// recorded returns a history of the operations, all of one workload.
 func recorded(w Workload, meta Meta, ops ...Op) *History {
 	h := NewHistory(meta)
 	for i, op := range ops {
@@ -36,12 +36,10 @@ func recorded(w Workload, meta Meta, ops ...Op) *History {
 	return h
 }
 
-// TestModels shows each model a history that no correct server could have shown, and
-// beside it the nearest that one could.
+// TestModels gives each model a non-linearizable history and the closest linearizable one.
 func TestModels(t *testing.T) {
 	text, n, none := TextValue, IntValue, NilValue()
-	// No slack but 10 %: a TTL of 1000 ms is over after 909 ms at the earliest, 1111 ms
-	// at the latest.
+	// With only 10% slack, a TTL of 1000 ms expires after 909 ms to 1111 ms.
 	meta := Meta{TTL: TTLBounds{Slack: 0.1}}
 	for _, tt := range []struct {
 		name      string
@@ -265,7 +263,7 @@ func TestPrefixEndsWhereItFails(t *testing.T) {
 	}
 }
 
-func TestNoTimeIsUndecided(t *testing.T) {
+func TestTimeoutIsUndecided(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	report := Check(ctx, recorded(Register, Meta{}, at(0, 1, Set, "a", ok)), time.Second)

@@ -2,8 +2,8 @@ package check
 
 import "fmt"
 
-// order takes the order of a key's tokens from the longest read, and checks it. All other
-// reads must be beginnings of that read.
+// order derives a key's token order from its longest read, and checks that every other read is a
+// prefix of it.
 func (s *txnSet) order(k *list) {
 	longest := -1
 	for i, r := range k.reads {
@@ -18,7 +18,7 @@ func (s *txnSet) order(k *list) {
 	for i, token := range k.order {
 		if before, twice := k.place[token]; twice {
 			k.broken = true
-			s.find("duplicate append", k, fmt.Sprintf("token %q stands at %d and at %d", token, before+1, i+1), k.reads[longest].txn)
+			s.addAnomaly("duplicate append", k, fmt.Sprintf("token %q stands at %d and at %d", token, before+1, i+1), k.reads[longest].txn)
 			continue
 		}
 		k.place[token] = i
@@ -32,30 +32,30 @@ func (s *txnSet) order(k *list) {
 	}
 }
 
-// checkToken checks that a token that was read comes from a transaction that may have been
-// done. If its outcome was unknown, it is known now.
+// checkToken checks that a token that was read comes from a transaction that may have committed. It
+// marks an unknown transaction as committed.
 func (s *txnSet) checkToken(k *list, token string, reader int) {
 	writer, known := k.writer[token]
 	if !known {
 		k.broken = true
-		s.find("phantom token", k, fmt.Sprintf("nobody appended %q", token), reader)
+		s.addAnomaly("phantom token", k, fmt.Sprintf("nobody appended %q", token), reader)
 		return
 	}
 	switch t := &s.txns[writer]; t.op.Outcome {
 	case Failed:
 		k.broken = true
-		s.find("G1a", k, fmt.Sprintf("aborted read: %q was read, but its transaction failed", token), reader, writer)
+		s.addAnomaly("G1a", k, fmt.Sprintf("aborted read: %q was read, but its transaction failed", token), reader, writer)
 	case Unknown:
 		t.seen = true
 	}
 }
 
-// incompatible reports a read that is not a beginning of the longest one.
+// incompatible reports a read that is not a prefix of the longest read.
 func (s *txnSet) incompatible(k *list, r, longest listRead, at int) {
 	seen := make(map[string]bool)
 	for _, token := range r.tokens {
 		if seen[token] {
-			s.find("duplicate append", k, fmt.Sprintf("token %q was read twice in one list", token), r.txn)
+			s.addAnomaly("duplicate append", k, fmt.Sprintf("token %q was read twice in one list", token), r.txn)
 			return
 		}
 		seen[token] = true
@@ -67,10 +67,10 @@ func (s *txnSet) incompatible(k *list, r, longest listRead, at int) {
 	if len(s.anomalies) > before {
 		return
 	}
-	s.find("incompatible order", k, fmt.Sprintf("one read has %q at %d, another %q", r.tokens[at], at+1, longest.tokens[at]), r.txn, longest.txn)
+	s.addAnomaly("incompatible order", k, fmt.Sprintf("one read has %q at %d, another %q", r.tokens[at], at+1, longest.tokens[at]), r.txn, longest.txn)
 }
 
-// firstDifference is the first index at which a differs from b, or len(a) if b begins with a.
+// firstDifference returns the first index at which a differs from b, or len(a) if b begins with a.
 func firstDifference(a, b []string) int {
 	for i := range a {
 		if i >= len(b) || a[i] != b[i] {
@@ -80,7 +80,7 @@ func firstDifference(a, b []string) int {
 	return len(a)
 }
 
-// checkPlaces compares the lengths in the replies to appends with the places of their tokens.
+// checkPlaces checks the length returned by each append against its token's position.
 func (s *txnSet) checkPlaces(k *list) {
 	if k.broken {
 		return
@@ -89,16 +89,16 @@ func (s *txnSet) checkPlaces(k *list) {
 	for _, token := range sortedKeys(k.length) {
 		claimed, writer := k.length[token], k.writer[token]
 		if other, taken := claims[claimed]; taken {
-			s.find("lost update", k, fmt.Sprintf("%q and %q were both told that they stand at %d", other, token, claimed), k.writer[other], writer)
+			s.addAnomaly("lost update", k, fmt.Sprintf("the appends of %q and %q both returned position %d", other, token, claimed), k.writer[other], writer)
 			continue
 		}
 		claims[claimed] = token
 		at, read := k.place[token]
 		if read && at+1 != claimed {
-			s.find("bad length", k, fmt.Sprintf("%q was told that it stands at %d, but it was read at %d", token, claimed, at+1), writer)
+			s.addAnomaly("bad length", k, fmt.Sprintf("the append of %q returned position %d, but it was read at %d", token, claimed, at+1), writer)
 		}
 		if !read && claimed <= len(k.order) {
-			s.find("lost update", k, fmt.Sprintf("%q was told that it stands at %d, where %q was read", token, claimed, k.order[claimed-1]), writer, k.writer[k.order[claimed-1]])
+			s.addAnomaly("lost update", k, fmt.Sprintf("the append of %q returned position %d, where %q was read", token, claimed, k.order[claimed-1]), writer, k.writer[k.order[claimed-1]])
 		}
 	}
 }
@@ -117,12 +117,12 @@ func (s *txnSet) checkLost(k *list) {
 	for _, token := range k.unread() {
 		w := k.writer[token]
 		if t := s.txns[w].op; t.Outcome == OK && t.Return < s.txns[last].op.Call {
-			s.find("lost write", k, fmt.Sprintf("%q was acknowledged, and a read called after that does not have it", token), w, last)
+			s.addAnomaly("lost write", k, fmt.Sprintf("%q was acknowledged, and a read called after that does not have it", token), w, last)
 		}
 	}
 }
 
-// unread are the tokens that no read has, in a fixed order.
+// unread returns the tokens that appear in no read, in a deterministic order.
 func (k *list) unread() []string {
 	missing := make(map[string]bool)
 	for token := range k.writer {

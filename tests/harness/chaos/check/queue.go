@@ -7,71 +7,70 @@ import (
 	"time"
 )
 
-// farewell is how soon a node without any fault knows that a client has left.
-const farewell = int64(500 * time.Millisecond)
+// maxDisconnectLag is how long a healthy node may take to notice a client's disconnect.
+const maxDisconnectLag = int64(500 * time.Millisecond)
 
-// stay is an element's time in one list.
-type stay struct {
+// residency is an element's time in one list.
+type residency struct {
 	list, element string
-	in, out       *Op  // who put it there and who took it, as far as known
+	in, out       *Op  // the operations that added and removed it, if known
 	held          bool // it was still there at the end
 }
 
 // queues are all lists of a history.
 type queues struct {
-	*scene
-	stays  map[string]map[string]*stay // by list and element
-	pushed map[string]*Op              // by element
+	*subhistory
+	residencies map[string]map[string]*residency // by list and element
+	pushed      map[string]*Op                   // by element
 }
 
-// checkQueues checks that each element that was pushed was taken once, or is still there, or is
-// in the hands of a client whose outcome is unknown:
+// checkQueues checks that every pushed element was popped once, is still queued, or may have gone
+// to a call with an unknown outcome:
 //
-//   - None is taken twice, or taken and still there; and none that nobody pushed.
-//   - Those that are gone need a client each that may have taken them. A client whose
-//     connection a living node closed without a word has taken nothing. A client that left takes
-//     nothing of what was pushed later.
-//   - If one was pushed before another, in time, it is not taken after it.
-//   - Nobody is told that there is nothing while something is there, and nobody goes on
-//     waiting then.
-func checkQueues(s *scene) DeliveryReport {
-	q := &queues{scene: s, stays: map[string]map[string]*stay{}, pushed: map[string]*Op{}}
+//   - No element is popped twice, popped but still queued, or popped without being pushed.
+//   - Each missing element needs its own call that may have taken it. A call took nothing if a
+//     running node closed its connection without replying. A client that disconnected takes nothing
+//     pushed later.
+//   - Elements are popped in the real-time order of their pushes.
+//   - No client gets an empty reply, or stays blocked, while an element is available.
+func checkQueues(s *subhistory) DeliveryReport {
+	q := &queues{subhistory: s, residencies: map[string]map[string]*residency{}, pushed: map[string]*Op{}}
 	q.follow()
 	q.end()
 	gone, hands := q.missing()
-	for _, list := range sortedKeys(q.stays) {
+	for _, list := range sortedKeys(q.residencies) {
 		q.order(list)
 	}
-	empty := q.empty()
-	return s.report("%d elements, %d taken by clients with an unknown outcome (%d such clients), %d waits in vain", len(q.pushed), gone, hands, empty)
+	empty := q.checkEmptyReplies()
+	return s.report("%d elements, %d taken by clients with an unknown outcome (%d such clients), %d empty replies", len(q.pushed), gone, hands, empty)
 }
 
-// name makes a list known.
-func (q *queues) name(list string) {
-	if q.stays[list] == nil {
-		q.stays[list] = map[string]*stay{}
+// addList registers a list.
+func (q *queues) addList(list string) {
+	if q.residencies[list] == nil {
+		q.residencies[list] = map[string]*residency{}
 	}
 }
 
-func (q *queues) stay(list, element string) *stay {
-	q.name(list)
-	if q.stays[list][element] == nil {
-		q.stays[list][element] = &stay{list: list, element: element}
+func (q *queues) residency(list, element string) *residency {
+	q.addList(list)
+	if q.residencies[list][element] == nil {
+		q.residencies[list][element] = &residency{list: list, element: element}
 	}
-	return q.stays[list][element]
+	return q.residencies[list][element]
 }
 
-// follow notes where each element went.
+// follow records where each element went.
 func (q *queues) follow() {
 	for i := range q.ops {
 		op := &q.ops[i]
 		for _, list := range op.Stored() {
-			q.name(list)
+			q.addList(list)
 		}
 		if op.Kind == Push {
 			q.pushed[op.Arg] = op
 			if op.Outcome != Failed {
-				q.stay(op.Key, op.Arg).in = op
+				q.residency(op.Key, op.Arg).in = op
 			}
 		}
 	}
@@ -85,86 +84,86 @@ func (q *queues) follow() {
 			q.take(op, op.Result.List[0], op.Result.List[1])
 		case Move:
 			q.take(op, op.Keys[0], op.Result.Text)
-			q.stay(op.Keys[1], op.Result.Text).in = op
+			q.residency(op.Keys[1], op.Result.Text).in = op
 		}
 	}
 }
 
-// take notes that a client got an element.
+// take records that a client got an element.
 func (q *queues) take(op *Op, list, element string) {
-	s := q.stay(list, element)
+	s := q.residency(list, element)
 	if s.out != nil {
-		q.find("taken twice", list, element, s.in, s.out, op)
+		q.addAnomaly("taken twice", list, element, s.in, s.out, op)
 	}
 	if !slices.Contains(op.Keys, list) {
-		q.find("wrong list", list, "nobody asked for it", op)
+		q.addAnomaly("wrong list", list, "nobody asked for it", op)
 	}
 	s.out = op
 }
 
-// end compares what happened with what is still there.
+// end compares the operations with the final state.
 func (q *queues) end() {
-	for _, list := range sortedKeys(q.stays) {
+	for _, list := range sortedKeys(q.residencies) {
 		for _, element := range q.final[list].List {
-			s := q.stay(list, element)
+			s := q.residency(list, element)
 			switch {
 			case s.held:
-				q.find("there twice", list, element, s.in)
+				q.addAnomaly("there twice", list, element, s.in)
 			case s.out != nil:
-				q.find("taken and still there", list, element, s.in, s.out)
+				q.addAnomaly("taken and still there", list, element, s.in, s.out)
 			}
 			s.held = true
 		}
 	}
 }
 
-// order looks for elements that overtook others, as seen from outside: pushed after the other
-// push had returned, and taken before the other was asked for.
+// order looks for FIFO violations: an element pushed after another's push returned, but popped
+// before the other's pop was called.
 func (q *queues) order(list string) {
-	var stays []*stay
-	for _, element := range sortedKeys(q.stays[list]) {
-		if s := q.stays[list][element]; s.in != nil && s.in.Outcome == OK && (s.out != nil || s.held) {
-			stays = append(stays, s)
+	var residencies []*residency
+	for _, element := range sortedKeys(q.residencies[list]) {
+		if s := q.residencies[list][element]; s.in != nil && s.in.Outcome == OK && (s.out != nil || s.held) {
+			residencies = append(residencies, s)
 		}
 	}
-	byReturn := slices.Clone(stays)
-	slices.SortStableFunc(byReturn, func(a, b *stay) int { return cmp.Compare(a.in.Return, b.in.Return) })
-	slices.SortStableFunc(stays, func(a, b *stay) int { return cmp.Compare(a.in.Call, b.in.Call) })
-	var last *stay // of those that were there before, the one that was taken last
-	for _, s := range stays {
+	byReturn := slices.Clone(residencies)
+	slices.SortStableFunc(byReturn, func(a, b *residency) int { return cmp.Compare(a.in.Return, b.in.Return) })
+	slices.SortStableFunc(residencies, func(a, b *residency) int { return cmp.Compare(a.in.Call, b.in.Call) })
+	var last *residency // among earlier elements, the one popped last
+	for _, s := range residencies {
 		for ; len(byReturn) > 0 && byReturn[0].in.Return < s.in.Call; byReturn = byReturn[1:] {
-			if last == nil || byReturn[0].asked() > last.asked() {
+			if last == nil || byReturn[0].popCall() > last.popCall() {
 				last = byReturn[0]
 			}
 		}
-		if last != nil && s.out != nil && s.out.Return < last.asked() {
-			q.find("overtaken", list, fmt.Sprintf("%s was taken before %s", s.element, last.element), last.in, s.in, s.out, last.out)
+		if last != nil && s.out != nil && s.out.Return < last.popCall() {
+			q.addAnomaly("overtaken", list, fmt.Sprintf("%s was taken before %s", s.element, last.element), last.in, s.in, s.out, last.out)
 		}
 	}
 }
 
-// asked is when somebody asked for the element who then got it.
-func (s *stay) asked() int64 {
+// popCall returns the call time of the operation that took the element.
+func (s *residency) popCall() int64 {
 	if s.out == nil {
 		return forever
 	}
 	return s.out.Call
 }
 
-// there is the time during which the element was certainly in the list.
-func (s *stay) there() (from, to int64, ok bool) {
+// interval returns the time during which the element was definitely in the list.
+func (s *residency) interval() (from, to int64, ok bool) {
 	if s.in == nil || s.in.Outcome != OK || s.out == nil && !s.held {
 		return 0, 0, false
 	}
-	return s.in.Return, s.asked(), s.in.Return < s.asked()
+	return s.in.Return, s.popCall(), s.in.Return < s.popCall()
 }
 
-// empty checks those who were told that there is nothing, and returns how many they are.
-func (q *queues) empty() (count int) {
+// checkEmptyReplies checks the calls that returned nothing, and returns their number.
+func (q *queues) checkEmptyReplies() (count int) {
 	spans := map[string][]span{}
-	for list, stays := range q.stays {
-		for _, s := range stays {
-			if from, to, ok := s.there(); ok {
+	for list, residencies := range q.residencies {
+		for _, s := range residencies {
+			if from, to, ok := s.interval(); ok {
 				spans[list] = append(spans[list], span{from, to})
 			}
 		}
@@ -180,7 +179,7 @@ func (q *queues) empty() (count int) {
 			lists = lists[:1]
 		}
 		for _, list := range lists {
-			q.inVain(op, list, spans[list])
+			q.checkEmptyReply(op, list, spans[list])
 		}
 	}
 	return count

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// keyStore is a correct server of one key of any workload, written without the
-// models: what it answers must pass.
+// keyStore is a correct single-key server, written independently of the models. Its histories must
+// pass.
 type keyStore struct {
 	rng     *rand.Rand
 	held    *string
@@ -95,11 +95,11 @@ func (s *keyStore) do(op *Op, now int64) {
 	if s.held != nil {
 		was = TextValue(*s.held)
 	}
-	there := int64(0)
+	exists := int64(0)
 	if s.held != nil {
-		there = 1
+		exists = 1
 	}
-	op.Result = IntValue(there)
+	op.Result = IntValue(exists)
 	switch op.Kind {
 	case Get:
 		op.Result = was
@@ -202,8 +202,8 @@ func TestBrokenKeyIsCaught(t *testing.T) {
 	}
 }
 
-// spoil gives a read the result of one that is long over, of a value that was replaced
-// since and is never written again; a counter it takes out of reach.
+// spoil corrupts one read. It substitutes a long-overwritten value that is never written again or,
+// for a counter, an unreachable value.
 func spoil(ops []Op, rng *rand.Rand) bool {
 	for _, i := range rng.Perm(len(ops)) {
 		late := &ops[i]
@@ -224,7 +224,7 @@ func spoil(ops []Op, rng *rand.Rand) bool {
 	return false
 }
 
-// replacedBetween says whether some read between the two saw another value.
+// replacedBetween reports whether some read between the two saw another value.
 func replacedBetween(ops []Op, early, late Op) bool {
 	return slices.ContainsFunc(ops, func(op Op) bool {
 		return op.Kind == Get && op.Outcome == OK && op.Call > early.Return && op.Return < late.Call &&

@@ -8,11 +8,10 @@ type register struct {
 	value   string
 }
 
-// registerModel is a key under SET, GET, SET NX, GETSET, DEL, EXISTS and
-// compare-and-set. WATCH promises more than that the value is the one expected,
-// namely that nobody wrote; with values that differ, as the workload's do, it is the
-// same. An EXEC that answered nil says nothing: Redis may refuse for any write in
-// between, even one that left the value alone.
+// registerModel models a key under SET, GET, SET NX, GETSET, DEL, EXISTS and compare-and-set. WATCH
+// guarantees that there was no intervening write, which is equivalent to comparing values because
+// the workload's values are unique. A nil reply to EXEC proves nothing: Redis may abort on any
+// intervening write, even one that kept the value.
 func registerModel() model {
 	return model{
 		kinds: []Kind{Get, Set, SetNX, GetSet, CAS, Del, Exists},
@@ -65,7 +64,7 @@ func (r register) step(e *event) (register, bool) {
 	return r, false
 }
 
-// is says whether a read of the key would give v.
+// is reports whether a read of the key would give v.
 func (r register) is(v Value) bool {
 	if v.Nil {
 		return !r.present

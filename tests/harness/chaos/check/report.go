@@ -12,11 +12,11 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// OK says whether nothing was violated and nothing invalid. Undecided keys are OK: see
+// OK reports whether there are no violations or invalid histories. Undecided keys are allowed; see
 // UndecidedShare.
 func (r *Report) OK() bool { return len(r.Violations()) == 0 && len(r.anomalies()) == 0 }
 
-// anomalies are those of all workloads that are checked as a whole.
+// anomalies returns the anomalies of the workloads that are checked as a whole.
 func (r *Report) anomalies() map[Workload][]Anomaly {
 	all := make(map[Workload][]Anomaly)
 	for _, d := range append(r.Deliveries, DeliveryReport{Workload: ListAppend, Anomalies: r.Txns.Anomalies}) {
@@ -27,7 +27,7 @@ func (r *Report) anomalies() map[Workload][]Anomaly {
 	return all
 }
 
-// Violations are the keys that are Violated or Invalid.
+// Violations returns the keys that are Violated or Invalid.
 func (r *Report) Violations() []*KeyReport {
 	var found []*KeyReport
 	for i := range r.Keys {
@@ -38,7 +38,7 @@ func (r *Report) Violations() []*KeyReport {
 	return found
 }
 
-// UndecidedShare is the share of keys without a verdict, from 0 to 1.
+// UndecidedShare returns the share of keys without a verdict, from 0 to 1.
 func (r *Report) UndecidedShare() float64 {
 	if len(r.Keys) == 0 {
 		return 0
@@ -52,10 +52,10 @@ func (r *Report) UndecidedShare() float64 {
 	return float64(undecided) / float64(len(r.Keys))
 }
 
-// mostAnomalies is how many of a workload a summary has.
-const mostAnomalies = 20
+// maxAnomalies caps the anomalies listed per workload in a summary.
+const maxAnomalies = 20
 
-// Summary is a line for each workload, then one for each violation.
+// Summary returns a line for each workload, then one for each violation.
 func (r *Report) Summary() string {
 	var b strings.Builder
 	for _, w := range []Workload{Register, Counter, Appends, TTL, Once} {
@@ -79,7 +79,7 @@ func (r *Report) Summary() string {
 	anomalies := r.anomalies()
 	for _, w := range sortedKeys(anomalies) {
 		for i, a := range anomalies[w] {
-			if i == mostAnomalies {
+			if i == maxAnomalies {
 				fmt.Fprintf(&b, "… and %d more of %s\n", len(anomalies[w])-i, w)
 				break
 			}
@@ -91,18 +91,18 @@ func (r *Report) Summary() string {
 
 func (r *Report) summarize(b *strings.Builder, w Workload) {
 	verdicts := make(map[Verdict]int)
-	keys, most := 0, 0
+	keys, maxOps := 0, 0
 	var took, slowest time.Duration
 	for i := range r.Keys {
 		if k := &r.Keys[i]; k.Workload == w {
 			keys++
 			verdicts[k.Verdict]++
-			most = max(most, len(k.Ops))
+			maxOps = max(maxOps, len(k.Ops))
 			took += k.Took
 			slowest = max(slowest, k.Took)
 		}
 	}
-	fmt.Fprintf(b, "%-10s %s; %d keys of at most %d: %d ok", w, r.outcomes(w), keys, most, verdicts[Passed])
+	fmt.Fprintf(b, "%-10s %s; %d keys of at most %d: %d ok", w, r.outcomes(w), keys, maxOps, verdicts[Passed])
 	for _, v := range []Verdict{Violated, Undecided, Invalid} {
 		if verdicts[v] > 0 {
 			fmt.Fprintf(b, ", %d %s", verdicts[v], v)
@@ -119,10 +119,9 @@ func (r *Report) outcomes(w Workload) string {
 	return fmt.Sprintf("%d operations: %d ok, %d failed, %d unknown", o[OK]+o[Failed]+o[Unknown], o[OK], o[Failed], o[Unknown])
 }
 
-// Save writes files that show the violations of a history. For each violated key these are
-// base-<workload>-<key>.html, porcupine's picture of the shortest failing prefix, and .txt,
-// the operations. For workloads that are checked as a whole it is base-<workload>.txt. Save returns the files that it
-// wrote, and none if all is well.
+// Save writes files that explain the violations and returns their paths. Each violated key gets
+// base-<workload>-<key>.html, porcupine's visualization of the shortest failing prefix, and a .txt
+// file of its operations. A workload checked as a whole gets base-<workload>.txt.
 func (r *Report) Save(base string) ([]string, error) {
 	var files []string
 	var errs []error
@@ -158,7 +157,7 @@ func (r *Report) Save(base string) ([]string, error) {
 	return files, errors.Join(errs...)
 }
 
-// text is the key's verdict and operations, the failing prefix first.
+// text returns the key's verdict and operations, the failing prefix first.
 func (k *KeyReport) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s: %s: %s\n", k.Workload, k.Key, k.Verdict, k.Why)
@@ -175,7 +174,7 @@ func (k *KeyReport) text() string {
 	return b.String()
 }
 
-// fileName is the key with everything replaced that a file's name should not hold.
+// fileName replaces the characters of key that are unsafe in a file name.
 func fileName(key string) string {
 	name := strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) || slices.Contains([]rune("-_."), r) {

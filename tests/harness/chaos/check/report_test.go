@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// mixed is a history with a violation in a register and one among the transactions,
-// and with everything that a file must keep.
+// mixed returns a history with a register violation, a transaction anomaly, and every field that
+// must survive a round trip through a file.
 func mixed() *History {
 	h := NewHistory(Meta{Seed: 42, Nodes: []string{"n1", "n2"}, TTL: TTLBounds{Slack: 0.1, Lag: time.Second}, Notes: map[string]string{"build": "x"}})
 	for _, op := range []Op{
@@ -30,7 +30,7 @@ func mixed() *History {
 	return h
 }
 
-func TestFileKeepsEverything(t *testing.T) {
+func TestFileRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.history")
 	h := mixed()
 	if err := h.WriteFile(path); err != nil {
@@ -68,7 +68,7 @@ func TestBrokenFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestReportSaysAndSavesViolations(t *testing.T) {
+func TestReportListsAndSavesViolations(t *testing.T) {
 	report := Check(context.Background(), mixed(), time.Second)
 	if report.OK() || len(report.Violations()) != 1 || len(report.Txns.Anomalies) == 0 {
 		t.Fatalf("%+v", report)
@@ -102,7 +102,7 @@ func TestReportSaysAndSavesViolations(t *testing.T) {
 	}
 }
 
-func TestManyRecordAtOnce(t *testing.T) {
+func TestConcurrentRecord(t *testing.T) {
 	h := NewHistory(Meta{})
 	var all sync.WaitGroup
 	for client := range 8 {

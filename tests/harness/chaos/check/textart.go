@@ -11,21 +11,21 @@ const (
 	textLines  = 40
 )
 
-// TimelineText is the picture for a terminal, of at most 40 lines of 112 columns: the
-// operations per second (# acknowledged; ? above them where some are unknown, ! where
-// some failed), the latency by its power of ten, and a line for each node with the first
-// letter of its fault (a capital where it led meanwhile), = where it led without
-// one. If there are too many nodes, it leaves some out and says so.
+// TimelineText renders the timeline for a terminal, in at most 40 lines of 112 columns. It shows
+// operations per second (# acknowledged, topped by ? if some are unknown or ! if some failed), the
+// latency's order of magnitude, and a row per node. A node's row has the letter of its current
+// fault, capitalized while it leads, or = while it leads without a fault. Nodes that do not fit are
+// omitted with a note.
 func TimelineText(h *History, faults []Fault) string {
 	t := newTimeline(h, faults, textWidth)
 	var lines []string
-	most := t.most()
+	peak := t.maxTotal()
 	for row := textHeight; row > 0; row-- {
 		label := ""
 		if row == textHeight {
-			label = fmt.Sprintf("%.0f/s", t.rate(most))
+			label = fmt.Sprintf("%.0f/s", t.rate(peak))
 		}
-		lines = append(lines, fmt.Sprintf("%9s |", label)+t.rateRow(row, most))
+		lines = append(lines, fmt.Sprintf("%9s |", label)+t.rateRow(row, peak))
 	}
 	lines = append(lines, fmt.Sprintf("%9s |", "p99")+t.delayRow())
 	letters := t.letters()
@@ -46,10 +46,10 @@ func TimelineText(h *History, faults []Fault) string {
 }
 
 // rateRow is one row of the bars; rows count from 1 at the bottom.
-func (t *timeline) rateRow(row, most int) string {
+func (t *timeline) rateRow(row, peak int) string {
 	line := make([]byte, len(t.buckets))
 	for i, b := range t.buckets {
-		full := (b.ok*textHeight + most - 1) / most
+		full := (b.ok*textHeight + peak - 1) / peak
 		switch {
 		case row <= full:
 			line[i] = '#'
@@ -88,8 +88,8 @@ func (t *timeline) delayRow() string {
 	return strings.TrimRight(string(line), " ")
 }
 
-// letters gives each kind of fault a small letter, its first where that is free. If all are taken it
-// is a digit, and after those a star.
+// letters assigns each fault kind a lowercase letter, preferring its initial. It falls back to
+// digits, then to an asterisk.
 func (t *timeline) letters() map[string]byte {
 	const signs = "abcdefghijklmnopqrstuvwxyz0123456789"
 	letters := make(map[string]byte)
@@ -109,12 +109,12 @@ func (t *timeline) letters() map[string]byte {
 func (t *timeline) nodeRow(node string, letters map[string]byte) string {
 	line := []byte(strings.Repeat(".", len(t.buckets)))
 	for _, f := range t.lane(node, false) {
-		for i := f.From / t.piece; i <= f.To/t.piece; i++ {
+		for i := f.From / t.bucketWidth; i <= f.To/t.bucketWidth; i++ {
 			line[i] = letters[f.Kind]
 		}
 	}
 	for _, f := range t.lane(node, true) {
-		for i := f.From / t.piece; i <= f.To/t.piece; i++ {
+		for i := f.From / t.bucketWidth; i <= f.To/t.bucketWidth; i++ {
 			switch c := line[i]; {
 			case c == '.':
 				line[i] = '='

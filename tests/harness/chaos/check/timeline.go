@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// The picture's measures, in pixels.
+// Layout dimensions, in pixels.
 const (
-	pictureLeft  = 90 // room for the names of the lanes
+	pictureLeft  = 90 // margin for the lane labels
 	pictureWidth = 1200
 	pictureRight = 60
 	rateTop      = 68
@@ -31,15 +31,14 @@ const (
 	leaderColor  = "#222222"
 )
 
-// faultColors are given to the kinds of faults in their order by name.
+// faultColors are assigned to the fault kinds in name order.
 var faultColors = []string{
 	"#4e79a7", "#b07aa1", "#e15759", "#76b7b2", "#edc948", "#9c755f", "#ff9da7", "#8cd17d", "#86bcb6", "#d37295", "#79706e", "#499894",
 }
 
-// Timeline draws a run as an SVG: on top the operations per second by outcome, below
-// them the latency within which 99 of 100 acknowledged operations stayed, and below
-// that a lane for each node with its faults and, as a black line, its leadership. A fault
-// without a node is drawn in every lane.
+// Timeline draws a run as an SVG. From top to bottom it shows operations per second by outcome, the
+// p99 latency of acknowledged operations, and a lane per node with its faults and its leadership (a
+// black line). A fault without a node appears in every lane.
 func Timeline(h *History, faults []Fault, w io.Writer) error {
 	t := newTimeline(h, faults, pieces)
 	height := laneTop
@@ -64,7 +63,7 @@ func Timeline(h *History, faults []Fault, w io.Writer) error {
 	return p.w.Flush()
 }
 
-// laneHeight is the height of a node's lane: a row for leadership and one or more for faults.
+// laneHeight returns the height of a node's lane: a row for leadership and one or more for faults.
 func laneHeight(faults []Fault) int { return 6 + rowHeight*max(1, len(rows(faults))) }
 
 type picture struct {
@@ -75,7 +74,7 @@ type picture struct {
 
 func (p *picture) printf(format string, args ...any) { fmt.Fprintf(p.w, format+"\n", args...) }
 
-// x is where a time lies.
+// x returns the horizontal position of a time.
 func (p *picture) x(ns int64) float64 {
 	return pictureLeft + pictureWidth*float64(ns)/float64(p.t.length)
 }
@@ -84,7 +83,7 @@ func (p *picture) text(x, y float64, anchor, s string) {
 	p.printf(`<text x="%.1f" y="%.1f" text-anchor="%s">%s</text>`, x, y, anchor, html.EscapeString(s))
 }
 
-// title is the first line and the legend.
+// title draws the title and legend.
 func (p *picture) title(h *History) {
 	count := make(map[Outcome]int)
 	for _, op := range h.Ops() {
@@ -108,7 +107,7 @@ func (p *picture) title(h *History) {
 	}
 }
 
-// shade marks the time of faults behind everything.
+// shade shades the background during faults.
 func (p *picture) shade(bottom int) {
 	for _, f := range p.t.faults {
 		if f.Kind != Leading {
@@ -118,10 +117,10 @@ func (p *picture) shade(bottom int) {
 	}
 }
 
-// rates are the bars of operations per second.
+// rates draws the bars of operations per second.
 func (p *picture) rates() {
-	most := p.t.most()
-	top := niceCeiling(p.t.rate(most))
+	peak := p.t.maxTotal()
+	top := niceCeiling(p.t.rate(peak))
 	for i := 0; i <= 4; i++ {
 		y := rateTop + rateHeight - rateHeight*float64(i)/4
 		p.grid(y, fmt.Sprintf("%.4g", top*float64(i)/4))
@@ -139,7 +138,7 @@ func (p *picture) rates() {
 			}
 			high := rateHeight * p.t.rate(part.n) / top
 			if part.color != okColor {
-				high = max(high, 2) // one that went wrong must be seen among thousands that did not
+				high = max(high, 2) // keep a single failure visible among thousands of successes
 			}
 			y -= high
 			p.printf(`<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`, x, y, wide, high, part.color)
@@ -147,7 +146,7 @@ func (p *picture) rates() {
 	}
 }
 
-// delays are the latencies, on a logarithmic scale.
+// delays draws the latencies on a logarithmic scale.
 func (p *picture) delays() {
 	low, high := math.Inf(1), 0.0
 	for _, b := range p.t.buckets {
@@ -182,7 +181,7 @@ func (p *picture) grid(y float64, label string) {
 	p.text(pictureLeft-6, y+4, "end", label)
 }
 
-// lanes are the nodes.
+// lanes draws a lane per node.
 func (p *picture) lanes() {
 	p.text(pictureLeft, laneTop-8, "start", "faults by node; black: it led")
 	y := laneTop
@@ -203,7 +202,7 @@ func (p *picture) lanes() {
 	}
 }
 
-// interval draws one; where there is room for it, with its kind.
+// interval draws a fault, labelled with its kind if that fits.
 func (p *picture) interval(f Fault, y, high int, color string) {
 	x := p.x(f.From)
 	wide := max(2, p.x(f.To)-x)
@@ -214,7 +213,7 @@ func (p *picture) interval(f Fault, y, high int, color string) {
 	}
 }
 
-// times are the marks of the axis.
+// times draws the time axis.
 func (p *picture) times(y int) {
 	step := niceCeiling(float64(p.t.length) / 12e9)
 	for s := 0.0; s*1e9 <= float64(p.t.length); s += step {
@@ -224,7 +223,7 @@ func (p *picture) times(y int) {
 	}
 }
 
-// niceCeiling is the smallest of 1, 2, 5, 10, 20, … (and their tenths) not below v.
+// niceCeiling returns the smallest of 1, 2, 5, 10, 20, … (and their tenths) not below v.
 func niceCeiling(v float64) float64 {
 	scale := math.Pow(10, math.Floor(math.Log10(v)))
 	i := slices.IndexFunc([]float64{1, 2, 5}, func(m float64) bool { return v <= m*scale })

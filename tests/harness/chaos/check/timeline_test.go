@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// chaosRun is a run of 60 s: a leader that is killed after 10 s, a pause, a partition.
+// chaosRun returns a run of 60 s: a leader that is killed after 10 s, a pause, a partition.
 func chaosRun(nodes int) *History {
 	rng := rand.New(rand.NewPCG(7, 7))
 	h := NewHistory(Meta{Seed: 7, Started: time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)})

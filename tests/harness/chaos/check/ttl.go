@@ -17,27 +17,24 @@ type expiring struct {
 	lo, hi int64
 }
 
-// ttlModel is a key whose values expire. It is a register with these rules for the time.
+// ttlModel models a register whose value expires.
 //
-// Each write that gives a key a TTL was stamped by the server at some moment s within [call,
-// return] of the operation that wrote, on a clock that is not the clients': of d ns for the
-// clients it counts between d*(1-Slack)-Lag and d*(1+Slack)+Lead (see TTLBounds). An operation
-// that meets the key looked at the clock at some moment e within its own [call, return]. So
+// The server timestamps a write that sets a TTL at some moment s within the write's [call, return].
+// While the clients' clock advances by d, the server's advances by between d*(1-Slack)-Lag and
+// d*(1+Slack)+Lead (see TTLBounds). A later operation reads the clock at some moment e within its
+// own [call, return], so:
 //
-//   - if it still found the key,        e - s <= (TTL + Lag) / (1 - Slack),
-//   - if the key was gone,              e - s >= (TTL - Lead) / (1 + Slack),
-//   - if it was told p ms of TTL left,  e - s >= (TTL - p - 1 ms - Lead) / (1 + Slack) and
+//   - if it found the key,      e - s <= (TTL + Lag) / (1 - Slack);
+//   - if the key was gone,      e - s >= (TTL - Lead) / (1 + Slack);
+//   - if it saw p ms remaining, e - s >= (TTL - p - 1 ms - Lead) / (1 + Slack) and
 //     e - s <= (TTL - p + 1 ms + Lag) / (1 - Slack).
 //
-// So the key must not disappear earlier than about TTL*(1-Slack) after the earliest moment at
-// which it could have been set, and must be gone about TTL*(1+Slack)+Lag after the latest one.
-// Each observation narrows the interval in which s lies, and an empty interval is a violation.
-// A key that has expired stays absent until a write. Moments of different operations are
-// compared only through s. So the model may accept a deviation as long as an operation, but
-// never refuses correct behaviour.
+// Each observation narrows the interval containing s, and an empty interval is a violation. An
+// expired key stays absent until the next write. Operations are compared only through s, so the
+// model may accept an error as long as one operation, but never rejects correct behavior.
 //
-// Operations that do not tell what they found (a SET, anything pending) leave both
-// possibilities open, so a state is a set of expiring.
+// An operation that does not reveal whether the key existed (a SET, or anything pending) leaves
+// both possibilities open, so a state is a set of expiring values.
 func ttlModel(bounds TTLBounds) model {
 	return model{
 		kinds: []Kind{Get, Set, SetNX, PTTL, PExpire, Persist, Exists, Del},
@@ -90,12 +87,12 @@ func (s expiring) String() string {
 func (s expiring) step(e *event, bounds TTLBounds) []expiring {
 	var next []expiring
 	if alive, ok := s.alive(e, bounds); ok {
-		if n, ok := alive.meet(e, bounds); ok {
+		if n, ok := alive.apply(e, bounds); ok {
 			next = append(next, n)
 		}
 	}
 	if s.gone(e, bounds) {
-		if n, ok := (expiring{}).meet(e, bounds); ok {
+		if n, ok := (expiring{}).apply(e, bounds); ok {
 			next = append(next, n)
 		}
 	}
@@ -110,7 +107,7 @@ func (s expiring) alive(e *event, bounds TTLBounds) (expiring, bool) {
 	return s.narrow(e, 0, bounds.longest(s.ttl))
 }
 
-// gone says whether e may have found no key.
+// gone reports whether e may have found no key.
 func (s expiring) gone(e *event, bounds TTLBounds) bool {
 	if !s.present || s.ttl == 0 {
 		return !s.present
@@ -119,7 +116,7 @@ func (s expiring) gone(e *event, bounds TTLBounds) bool {
 	return ok
 }
 
-// narrow limits [lo, hi] to what lies between least and most ns before a moment of e.
+// narrow restricts [lo, hi] to between least and most ns before some moment of e.
 func (s expiring) narrow(e *event, least, most int64) (expiring, bool) {
 	if most != forever {
 		s.lo = max(s.lo, e.call-most)
@@ -130,18 +127,18 @@ func (s expiring) narrow(e *event, least, most int64) (expiring, bool) {
 	return s, s.lo <= s.hi
 }
 
-// longest is how long the server's clock may take to advance by d, on the clients' clock.
+// longest returns how long the server's clock may take to advance by d, on the clients' clock.
 func (b TTLBounds) longest(d time.Duration) int64 {
 	return int64(float64(d+b.Lag) / (1 - b.Slack))
 }
 
-// shortest is how soon the server's clock may have advanced by d, on the clients' clock.
+// shortest returns how soon the server's clock may have advanced by d, on the clients' clock.
 func (b TTLBounds) shortest(d time.Duration) int64 {
 	return max(0, int64(float64(d-b.Lead)/(1+b.Slack)))
 }
 
-// meet applies e to the key, when it is known whether the key is there.
-func (s expiring) meet(e *event, bounds TTLBounds) (expiring, bool) {
+// apply applies e to a state in which the key's existence is known.
+func (s expiring) apply(e *event, bounds TTLBounds) (expiring, bool) {
 	result, known := e.op.Result, !e.pending
 	one := known && result.Int == 1
 	switch e.op.Kind {
@@ -176,7 +173,7 @@ func (s expiring) meet(e *event, bounds TTLBounds) (expiring, bool) {
 	return s, false
 }
 
-// written is the state after e stored its argument and TTL.
+// written returns the state after e stored its argument and TTL.
 func (s expiring) written(e *event) expiring {
 	next := expiring{present: true, value: e.arg}
 	if e.op.TTL > 0 {

@@ -15,7 +15,7 @@ type Anomaly struct {
 	Ops  []Op // the transactions that prove it; of a cycle, in its order
 }
 
-// String is the anomaly in one line.
+// String returns the anomaly in one line.
 func (a Anomaly) String() string {
 	if a.Key == "" {
 		return fmt.Sprintf("%s: %s", a.Name, a.Why)
@@ -23,17 +23,17 @@ func (a Anomaly) String() string {
 	return fmt.Sprintf("%s on %s: %s", a.Name, a.Key, a.Why)
 }
 
-// TxnReport is what CheckTxns found.
+// TxnReport is the result of CheckTxns.
 type TxnReport struct {
-	Txns      int // those that count: acknowledged, or unknown and seen
+	Txns      int // committed: acknowledged, or unknown but observed
 	Keys      int
-	Tokens    int // appended by those
+	Tokens    int // tokens appended by those transactions
 	Edges     map[Edge]int
 	Anomalies []Anomaly
 	Took      time.Duration
 }
 
-// String is the report in one line, without the anomalies themselves.
+// String returns the report in one line, without the anomalies themselves.
 func (r TxnReport) String() string {
 	var edges []string
 	for _, e := range []Edge{WW, WR, RW, RT} {
@@ -43,26 +43,22 @@ func (r TxnReport) String() string {
 		r.Txns, r.Keys, r.Tokens, strings.Join(edges, " "), len(r.Anomalies), r.Took.Round(time.Millisecond))
 }
 
-// CheckTxns looks for anomalies among the transactions, single commands included, that append
-// unique tokens to lists and read whole lists. It is Elle's idea (Kingsbury and Alvaro, "Elle:
-// Inferring Isolation Anomalies from Experimental Observations", VLDB 2020): a list that only
-// grows shows in each read the whole order in which it was written, so the dependencies
-// between transactions follow from what was read, and a history that is not serializable has a
-// cycle of them. Unlike a search for an order, this takes time linear in the length of the
-// history.
+// CheckTxns looks for anomalies among transactions, including single commands, that append unique
+// tokens to lists and read whole lists. It follows Elle (Kingsbury and Alvaro, "Elle: Inferring
+// Isolation Anomalies from Experimental Observations", VLDB 2020): each read of an append-only list
+// reveals its write order, so dependencies between transactions can be inferred from reads, and a
+// non-serializable history contains a dependency cycle. Unlike a search for a serial order, this
+// takes linear time.
 //
-//   - Per key the longest read gives the order of the tokens. Each read must be a beginning of
-//     it; each token must come once, from a transaction that did not fail; an acknowledged one
-//     must be in each read called after it returned.
-//   - An acknowledged APPEND's length must be the place of its token.
-//   - Within a transaction reads and appends must agree with each other.
-//   - Transactions are joined by ww (wrote the token before), wr (read the other's last), rw
-//     (did not read the other's yet) and by real time (returned before the other was called).
-//     A cycle is an anomaly, named as Adya does: G0 of ww alone, G1c with wr, G-single with
-//     one rw, G2 with more.
+//   - The longest read of a key gives its token order. Every read must be a prefix of it. Each token
+//     must appear once and come from a transaction that did not fail. An acknowledged token must
+//     appear in every read called after its transaction returned.
+//   - The length returned by an APPEND must match its token's position.
+//   - A transaction's reads must be consistent with its own appends.
+//   - Transactions are linked by ww, wr, rw and real-time edges. A cycle is an anomaly, named as in
+//     Adya's work: G0 has only ww, G1c adds wr, G-single has one rw, and G2 has more.
 //
-// If a token of an unknown transaction was read, the transaction counts as one that may end at
-// any time.
+// An unknown transaction whose token was read counts as committed, with an unbounded return time.
 func CheckTxns(ops []Op) TxnReport {
 	began := time.Now()
 	s := newTxnSet(ops)
@@ -91,32 +87,33 @@ type txn struct {
 	parts []part
 }
 
-// counts says whether the transaction was certainly done.
-func (t *txn) counts() bool { return t.op.Outcome == OK || t.seen }
+// committed reports whether the transaction definitely committed.
+func (t *txn) committed() bool { return t.op.Outcome == OK || t.seen }
 
-// part is what a transaction did to one key. It found tokens of others, external of them if it
-// read the key, and then appended its own.
+// part is a transaction's access to one key: it found the tokens of other transactions and then
+// appended its own.
 type part struct {
 	key  *list
 	own  []string // its tokens in its order
 	read bool     // it read the key; always false where the outcome is not OK
-	// external is how many tokens of others were there before. It is known only after a read.
+	// external is the number of preceding tokens from other transactions. It is known only after a
+	// read.
 	external int
 }
 
-// list is a key that only grows.
+// list is an append-only key.
 type list struct {
 	name   string
 	width  int            // of its tokens, where strings serve as lists
 	writer map[string]int // token -> index of its transaction, failed ones included
-	length map[string]int // token -> its place as its own reply says, counted from 1
+	length map[string]int // token -> 1-based position according to its append's reply
 	reads  []listRead
 	order  []string       // the longest read
 	place  map[string]int // token -> its index in order
-	broken bool           // no order: it gives no edges
+	broken bool           // has no consistent order, so it contributes no edges
 
 	unreadDone bool
-	unreadSure []string // the tokens of counted transactions that no read has; once unreadDone
+	unreadSure []string // unread tokens of committed transactions; valid once unreadDone is set
 }
 
 // listRead is one read of a whole list.
@@ -153,7 +150,7 @@ func newTxnSet(ops []Op) *txnSet {
 	return s
 }
 
-// declare notes the token of an append before anything is read.
+// declare records the token of an append before anything is read.
 func (s *txnSet) declare(i int, step Step) {
 	k := s.byName[step.Key]
 	if k == nil {
@@ -166,17 +163,17 @@ func (s *txnSet) declare(i int, step Step) {
 	case Get, LRange:
 		return
 	default:
-		s.find("invalid", k, fmt.Sprintf("a transaction cannot hold %s", step.Kind), i)
+		s.addAnomaly("invalid", k, fmt.Sprintf("a transaction cannot hold %s", step.Kind), i)
 		return
 	}
 	if _, twice := k.writer[step.Arg]; twice || step.Arg == "" {
-		s.find("invalid", k, fmt.Sprintf("token %q is not unique", step.Arg), i)
+		s.addAnomaly("invalid", k, fmt.Sprintf("token %q is not unique", step.Arg), i)
 		return
 	}
 	k.writer[step.Arg] = i
 	if step.Kind == Append {
 		if k.width != 0 && k.width != len(step.Arg) {
-			s.find("invalid", k, fmt.Sprintf("token %q is not as wide as others", step.Arg), i)
+			s.addAnomaly("invalid", k, fmt.Sprintf("token %q is not as wide as others", step.Arg), i)
 		}
 		k.width = len(step.Arg)
 	}
@@ -213,12 +210,12 @@ func (t *txn) part(k *list) *part {
 	return &t.parts[len(t.parts)-1]
 }
 
-// tokens are the tokens that a step read.
+// tokens returns the tokens that a step read.
 func (k *list) tokens(step Step) []string {
 	if step.Kind == LRange {
 		return step.Result.List
 	}
-	if k.width == 0 { // nobody appended: what is there is a phantom as a whole
+	if k.width == 0 { // there were no appends, so the whole value is a phantom
 		return cutTokens(step.Result.Text, max(1, len(step.Result.Text)))
 	}
 	return cutTokens(step.Result.Text, k.width)
@@ -228,7 +225,7 @@ func (s *txnSet) noteLength(i int, k *list, step Step) {
 	place := int(step.Result.Int)
 	if step.Kind == Append {
 		if k.width == 0 || place%k.width != 0 {
-			s.find("bad length", k, fmt.Sprintf("APPEND %s gave %d, no multiple of the tokens' width %d", step.Arg, place, k.width), i)
+			s.addAnomaly("bad length", k, fmt.Sprintf("APPEND %s gave %d, no multiple of the tokens' width %d", step.Arg, place, k.width), i)
 			return
 		}
 		place /= k.width
@@ -240,18 +237,18 @@ func (s *txnSet) noteRead(i int, p *part, tokens []string) {
 	p.key.reads = append(p.key.reads, listRead{i, tokens})
 	external := len(tokens) - len(p.own)
 	if external < 0 || !slices.Equal(tokens[external:], p.own) {
-		s.find("internal", p.key, fmt.Sprintf("the transaction appended %v and then read %s", p.own, tail(tokens)), i)
+		s.addAnomaly("internal", p.key, fmt.Sprintf("the transaction appended %v and then read %s", p.own, tail(tokens)), i)
 		return
 	}
 	if p.read && p.external != external {
-		s.find("internal", p.key, fmt.Sprintf("two reads of the transaction differ: %d and %d tokens of others", p.external, external), i)
+		s.addAnomaly("internal", p.key, fmt.Sprintf("two reads of the transaction differ: %d and %d tokens of others", p.external, external), i)
 		return
 	}
 	p.read, p.external = true, external
 }
 
-// find notes an anomaly of a key; of each name and key the first three.
-func (s *txnSet) find(name string, k *list, why string, txns ...int) {
+// addAnomaly records an anomaly, up to three per name and key.
+func (s *txnSet) addAnomaly(name string, k *list, why string, txns ...int) {
 	if s.found[name+" "+k.name]++; s.found[name+" "+k.name] > 3 {
 		return
 	}
@@ -265,7 +262,7 @@ func (s *txnSet) find(name string, k *list, why string, txns ...int) {
 func (s *txnSet) counted() int {
 	n := 0
 	for i := range s.txns {
-		if s.txns[i].counts() {
+		if s.txns[i].committed() {
 			n++
 		}
 	}

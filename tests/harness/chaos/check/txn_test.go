@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// tx is an acknowledged transaction during [from, to] ms.
+// tx returns an acknowledged transaction during [from, to] ms.
 func tx(from, to int64, steps ...Step) Op {
 	return Op{Workload: ListAppend, Kind: Txn, Steps: steps, Outcome: OK, Call: from * 1e6, Return: to * 1e6}
 }
 
-// app appends a token of one letter that then stands at place.
+// app appends a one-letter token, which lands at position place.
 func app(key, token string, place int64) Step {
 	return Step{Kind: Append, Key: key, Arg: token, Result: IntValue(place)}
 }
@@ -27,8 +27,7 @@ func get(key, tokens string) Step {
 	return Step{Kind: Get, Key: key, Result: TextValue(tokens)}
 }
 
-// TestAnomalies shows the checker each anomaly, and beside it the nearest history
-// that is strictly serializable.
+// TestAnomalies gives the checker each anomaly and the closest strictly serializable history.
 func TestAnomalies(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -211,7 +210,7 @@ func TestSingleCommandsAreTransactions(t *testing.T) {
 	}
 }
 
-// listStore is a correct server, and the mistakes that it can be told to make.
+// listStore is a correct server with optional injected bugs.
 type listStore struct {
 	lists map[string]string
 	rng   *rand.Rand
@@ -353,8 +352,8 @@ func changeRead(ops []Op, rng *rand.Rand, change func(string) string) bool {
 	return false
 }
 
-// TestTwentyThousandTransactions leaves room for a busy machine and the race detector;
-// BenchmarkTxns measures.
+// The limit allows for a busy machine and the race detector. BenchmarkTxns measures the actual
+// time.
 func TestTwentyThousandTransactions(t *testing.T) {
 	ops := newListStore(1).history(20_000, 16)
 	report := CheckTxns(ops)

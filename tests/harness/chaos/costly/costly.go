@@ -19,7 +19,7 @@ type Generator struct {
 	maxMemory int
 }
 
-// New returns a generator for nodes with that maxmemory.
+// New returns a generator for nodes with the given maxmemory.
 func New(seed, client uint64, maxMemory int) *Generator {
 	return &Generator{rand.New(rand.NewPCG(seed, client)), maxMemory}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// restoredPorts is how far the ports of a restored node lie above those of the node on its host.
-const restoredPorts = 200
+// restoredPortOffset separates a restored node's ports from those of the node on the same host.
+const restoredPortOffset = 200
 
-// Run runs a subcommand on the node's host, and kills it after a time.
+// Run runs a raftkv subcommand on the node's host, with a timeout.
 func (n *Node) Run(limit time.Duration, args ...string) error {
 	var out bytes.Buffer
 	cmd := exec.Command(n.opts.Binary, args...)
@@ -31,13 +31,13 @@ func (n *Node) Run(limit time.Duration, args ...string) error {
 	return nil
 }
 
-// Restored makes a cluster of one node from a backup, on this node's host, and waits until it
-// serves. There can be one at a time.
+// Restored starts a single-node cluster from a backup on this node's host and waits until it
+// serves. Only one may run at a time.
 func (n *Node) Restored(file string, limit time.Duration) (*Node, error) {
 	opts := n.opts
-	opts.Env = nil // the planted bugs are those of the run's cluster
+	opts.Env = nil // planted bugs apply only to the cluster under test
 	restored := &Node{
-		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", ports: restoredPorts,
+		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", portOffset: restoredPortOffset,
 		log: filepath.Join(opts.Dir, "restored.log"),
 	}
 	if err := n.Run(limit, "restore", file, "--node-id", restored.id, "--data-dir", restored.dir); err != nil {
@@ -48,7 +48,7 @@ func (n *Node) Restored(file string, limit time.Duration) (*Node, error) {
 		err = proc.Poll(limit, restored.Ready)
 	}
 	if err != nil {
-		return nil, errors.Join(err, restored.End())
+		return nil, errors.Join(err, restored.Stop())
 	}
 	return restored, nil
 }

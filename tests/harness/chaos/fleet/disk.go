@@ -10,18 +10,17 @@ import (
 	"path/filepath"
 )
 
-// What may happen to a node's disk: it comes back empty, it is cloned, it is replaced by an older
-// copy, or it disappears while the node runs.
+// Disk faults: a data directory is wiped, cloned, rolled back to an older copy, or removed while
+// the node runs.
 
-// Excuse allows the process to end by itself from now on, because the next fault should make
-// it do so.
-func (n *Node) Excuse() {
+// ExpectExit allows the process to exit on its own, as the next fault should make it do.
+func (n *Node) ExpectExit() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.expected = true
 }
 
-// Wipe removes the data directory of a node that does not run.
+// Wipe removes the data directory of a stopped node.
 func (n *Node) Wipe() error {
 	if n.Running() {
 		return fmt.Errorf("%s still runs", n.Name)
@@ -29,8 +28,7 @@ func (n *Node) Wipe() error {
 	return os.RemoveAll(n.DataDir())
 }
 
-// CopyData copies the data directory of a node that does not run, and returns the copy's
-// path.
+// CopyData copies the data directory of a stopped node and returns the copy's path.
 func (n *Node) CopyData() (string, error) {
 	if n.Running() {
 		return "", fmt.Errorf("%s still runs", n.Name)
@@ -42,16 +40,15 @@ func (n *Node) CopyData() (string, error) {
 	return dir, copyTree(n.DataDir(), dir)
 }
 
-// PutBack replaces the data directory of a node that does not run by a copy. It moves the copy.
-func (n *Node) PutBack(copied string) error {
+// ReplaceData moves a copy into the place of a stopped node's data directory.
+func (n *Node) ReplaceData(copied string) error {
 	if err := n.Wipe(); err != nil {
 		return err
 	}
 	return os.Rename(copied, n.DataDir())
 }
 
-// copyTree copies the contents of a directory into another one. It keeps holes in files,
-// because a log reserves space.
+// copyTree copies a directory's contents. It preserves holes, because the log preallocates space.
 func copyTree(from, to string) error {
 	out, err := exec.Command("cp", "-a", "--sparse=always", filepath.Clean(from)+"/.", to).CombinedOutput()
 	if err != nil {
@@ -60,32 +57,31 @@ func copyTree(from, to string) error {
 	return nil
 }
 
-// Rejoin starts a node with its old id in an empty directory, and makes it ask the members at these
-// addresses for admission.
+// Rejoin starts the node with its old ID and an empty directory, joining through seeds.
 func (n *Node) Rejoin(seeds []string) error {
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.startMu.Lock()
+	defer n.startMu.Unlock()
 	n.Kill()
 	if err := n.Wipe(); err != nil {
 		return err
 	}
-	return n.start(joining(seeds))
+	return n.start(joinFlags(seeds))
 }
 
-// Twin is a second process with the id of this node and a copy of its data, on the same host
-// at other ports. It does not run yet.
-func (n *Node) Twin(copied string) *Node {
+// Clone returns an unstarted node with the same ID and host as n, a copy of its data, and different
+// ports.
+func (n *Node) Clone(copied string) *Node {
 	return &Node{
-		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.opts, id: n.ID(), dir: copied, ports: n.ports + twinPorts,
+		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.opts, id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
 		log: filepath.Join(n.opts.Dir, n.Name+"-twin.log"), clock: n.clock,
 	}
 }
 
-// twinPorts is how far the ports of a twin lie above the node's.
-const twinPorts = 100
+// clonePortOffset separates a clone's ports from the original's.
+const clonePortOffset = 100
 
-// End kills the process and returns what went wrong in it, except that it ended.
-func (n *Node) End() error {
+// Stop kills the process and returns its failures, other than having exited.
+func (n *Node) Stop() error {
 	n.Kill()
 	var errs []error
 	for _, fault := range n.faults() {

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Package fleet runs the nodes of one cluster. They are processes of the real binary, each on
-// its own host of a network. The package starts, kills, pauses and replaces them, sets their
-// wall clocks, and asks for their status in a way that works during partitions. It knows
-// nothing of clients.
+// Package fleet runs the nodes of one cluster as real processes, each on its own host in a private
+// network. It starts, kills, pauses and replaces them, sets their wall clocks, and queries their
+// status even during partitions. It knows nothing about clients.
 package fleet
 
 import (
@@ -19,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// Options say what to run.
+// Options configures a Fleet.
 type Options struct {
 	Binary string
 	Dir    string   // for data, logs and clocks; must exist
@@ -33,7 +32,7 @@ type Fleet struct {
 	Net   *network.Network
 }
 
-// New returns nodes that do not run yet.
+// New returns a fleet of unstarted nodes.
 func New(net *network.Network, opts Options) (*Fleet, error) {
 	f := &Fleet{Net: net}
 	for i := range net.Len() {
@@ -62,18 +61,18 @@ func (f *Fleet) Start(limit time.Duration) error {
 			return err
 		}
 	}
-	return proc.Poll(limit, f.Whole)
+	return proc.Poll(limit, f.CheckVoters)
 }
 
-// Whole returns nil if a leader has all nodes as voters, each with its present id.
-func (f *Fleet) Whole() error {
+// CheckVoters returns nil if a leader lists every node as a voter under its current ID.
+func (f *Fleet) CheckVoters() error {
 	_, s := f.Leader()
 	if s == nil {
 		return errors.New("no leader")
 	}
 	for _, n := range f.Nodes {
 		if m, ok := s.Member(n.ID()); !ok || !m.Votes() {
-			return fmt.Errorf("%s does not vote", n.ID())
+			return fmt.Errorf("%s is not a voter", n.ID())
 		}
 	}
 	if len(s.Nodes) != len(f.Nodes) {
@@ -82,8 +81,8 @@ func (f *Fleet) Whole() error {
 	return nil
 }
 
-// Leader returns the node that leads, with its status, or nil. A node that was cut off may still
-// think that it leads, so the highest term counts.
+// Leader returns the leader and its status, or nil. A partitioned node may still claim leadership,
+// so the highest term wins.
 func (f *Fleet) Leader() (leader *Node, status *proc.Status) {
 	for i, s := range f.statuses() {
 		if s != nil && s.Role == "leader" && (status == nil || s.Term > status.Term) {
@@ -104,7 +103,7 @@ func (f *Fleet) AwaitLeader(limit time.Duration) (leader *Node) {
 	return leader
 }
 
-// statuses asks all nodes at once. The status of a node that does not answer is nil.
+// statuses queries all nodes concurrently. An unreachable node's status is nil.
 func (f *Fleet) statuses() []*proc.Status {
 	all := make([]*proc.Status, len(f.Nodes))
 	var asked sync.WaitGroup
@@ -117,8 +116,7 @@ func (f *Fleet) statuses() []*proc.Status {
 	return all
 }
 
-// AwaitCaughtUp waits until every node has applied what the leader has committed
-// by now.
+// AwaitCaughtUp waits until every node has applied the leader's current commit index.
 func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 	var want int64 = -1
 	return proc.Poll(limit, func() error {
@@ -141,7 +139,7 @@ func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 	})
 }
 
-// Others are the Raft addresses of all nodes but one.
+// Others returns the Raft addresses of all nodes but one.
 func (f *Fleet) Others(not *Node) (addrs []string) {
 	for _, n := range f.Nodes {
 		if n != not {
@@ -151,7 +149,7 @@ func (f *Fleet) Others(not *Node) (addrs []string) {
 	return addrs
 }
 
-// RESPAddrs are the addresses for clients, by position.
+// RESPAddrs returns the addresses for clients, by position.
 func (f *Fleet) RESPAddrs() (addrs []string) {
 	for _, n := range f.Nodes {
 		addrs = append(addrs, n.RESPAddr())
@@ -166,8 +164,7 @@ func (f *Fleet) Close() {
 	}
 }
 
-// Faults are the failures of the nodes themselves: processes that ended without being told to,
-// panics, and data races.
+// Faults returns the nodes' own failures: unexpected exits, panics and data races.
 func (f *Fleet) Faults() (found []string) {
 	for _, n := range f.Nodes {
 		found = append(found, n.faults()...)
@@ -183,10 +180,11 @@ func writeAtomically(path, text string) error {
 	return os.Rename(path+".new", path)
 }
 
-// askTime limits a request to a node. RAFT.STATUS itself waits half a second for the other nodes.
-const askTime = 3 * time.Second
+// requestTimeout bounds a request to a node. RAFT.STATUS itself waits half a second for the other
+// nodes.
+const requestTimeout = 3 * time.Second
 
-// ask runs a command on a node over a connection of its own, from its own host.
+// ask runs a command on a node over a new connection from the node's own host.
 func ask(ctx context.Context, n *Node, args ...any) (any, error) {
 	client := n.control()
 	defer client.Close()

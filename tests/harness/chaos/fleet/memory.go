@@ -13,7 +13,7 @@ func (n *Node) PeakMemory() (int64, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.cmd == nil {
-		return 0, fmt.Errorf("%s does not run", n.Name)
+		return 0, fmt.Errorf("%s is not running", n.Name)
 	}
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
 	if err != nil {

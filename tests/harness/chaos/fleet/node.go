@@ -25,61 +25,61 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// Node is a place in the cluster: a host, and the process that runs on it. Replace puts
-// another node, with another id, at the same addresses.
+// Node is a slot in the cluster: a host and the process that runs on it. Replace installs a node
+// with a new ID at the same addresses.
 type Node struct {
-	Name  string // of the place; it never changes
+	Name  string // of the slot; never changes
 	Index int    // of its side in the network
 	Side  *network.Side
 
 	opts       Options
 	log, clock string        // files
-	ports      int           // added to the usual ones
-	misset     time.Duration // how wrong the wall clock is from the start
+	portOffset int           // offset from the default ports
+	baseSkew   time.Duration // wall clock offset for the whole run
 
-	turn sync.Mutex // held while the process is started or replaced
+	startMu sync.Mutex // held while the process is started or replaced
 
-	mu         sync.Mutex
-	id         string        // guarded by mu
-	dir        string        // guarded by mu; the data directory, if its name is not the id
-	generation int           // guarded by mu; how often it was replaced
-	cmd        *exec.Cmd     // guarded by mu; nil while none runs
-	exited     chan struct{} // guarded by mu; closed when cmd has ended
-	paused     bool          // guarded by mu
-	expected   bool          // guarded by mu; the process was told to end
-	surprises  []string      // guarded by mu; processes that ended without being told to
-	ends       []time.Time   // guarded by mu; when processes ended
+	mu              sync.Mutex
+	id              string        // guarded by mu
+	dir             string        // guarded by mu; the data directory, if its name is not the id
+	generation      int           // guarded by mu; how often it was replaced
+	cmd             *exec.Cmd     // guarded by mu; nil while none runs
+	exited          chan struct{} // guarded by mu; closed when cmd has ended
+	paused          bool          // guarded by mu
+	expected        bool          // guarded by mu; the process is expected to exit
+	unexpectedExits []string      // guarded by mu; unexpected exits
+	exitTimes       []time.Time   // guarded by mu; exit times
 }
 
-// ID is the id of the node that lives here now.
+// ID returns the current node ID.
 func (n *Node) ID() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.id
 }
 
-// RaftAddr, RESPAddr and HTTPAddr are the node's addresses.
+// RaftAddr returns the address for Raft traffic.
 func (n *Node) RaftAddr() string { return n.addr(8000) }
 
-// RESPAddr is where Redis clients are served.
+// RESPAddr returns the address for Redis clients.
 func (n *Node) RESPAddr() string { return n.addr(6379) }
 
-// ForwardAddr is where Redis clients are served that follow no redirection.
+// ForwardAddr returns the address for Redis clients that do not follow redirects.
 func (n *Node) ForwardAddr() string { return n.addr(6380) }
 
-// HTTPAddr is where HTTP is served.
+// HTTPAddr returns the address for HTTP clients.
 func (n *Node) HTTPAddr() string { return n.addr(8080) }
 
-func (n *Node) addr(port int) string { return fmt.Sprintf("%s:%d", n.Side.Host(), port+n.ports) }
+func (n *Node) addr(port int) string { return fmt.Sprintf("%s:%d", n.Side.Host(), port+n.portOffset) }
 
-// Ends are the times at which processes ended here.
-func (n *Node) Ends() []time.Time {
+// ExitTimes returns the times at which this slot's processes exited.
+func (n *Node) ExitTimes() []time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Clone(n.ends)
+	return slices.Clone(n.exitTimes)
 }
 
-// DataDir is the data directory of the node that lives here now.
+// DataDir returns the current data directory.
 func (n *Node) DataDir() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,11 +94,10 @@ func (n *Node) dataDir() string {
 	return filepath.Join(n.opts.Dir, n.id)
 }
 
-// Start starts the process; extra flags count for this start only. It does nothing
-// while one runs.
+// Start starts the process unless it is already running. The extra flags apply to this start only.
 func (n *Node) Start(extra ...string) error {
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.startMu.Lock()
+	defer n.startMu.Unlock()
 	return n.start(extra)
 }
 
@@ -112,7 +111,7 @@ func (n *Node) start(extra []string) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	args := []string{
 		"--node-id", n.id, "--data-dir", n.dataDir(), "--protected-mode", "no", "--insecure-raft", "yes",
 		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
@@ -121,7 +120,7 @@ func (n *Node) start(extra []string) error {
 	args = append(args, proc.StoreFlags()...)
 	cmd := exec.Command(n.opts.Binary, append(append(args, n.opts.Flags...), extra...)...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// The tests' own variables begin like settings of a node, and it would refuse them.
+	// Drop the tests' RAFTKV_ variables, which a node would reject as unknown settings.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "RAFTKV_") })
 	cmd.Env = append(append(cmd.Env, "RAFTKV_FAULT_CLOCK="+n.clock), n.opts.Env...)
 	if err := n.Side.Start(cmd); err != nil {
@@ -133,20 +132,21 @@ func (n *Node) start(extra []string) error {
 	return nil
 }
 
-// await notes the end of a process.
+// await waits for the process to exit and records the exit.
 func (n *Node) await(cmd *exec.Cmd, exited chan struct{}) {
 	err := cmd.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.expected {
-		n.surprises = append(n.surprises, fmt.Sprintf("%s ended by itself: %v", n.id, err))
+		n.unexpectedExits = append(n.unexpectedExits, fmt.Sprintf("%s exited unexpectedly: %v", n.id, err))
 	}
-	n.ends = append(n.ends, time.Now())
+	n.exitTimes = append(n.exitTimes, time.Now())
 	n.cmd, n.paused = nil, false
 	close(exited)
 }
 
-// signal sends a signal. The channel is closed when the process has ended; it is nil if none runs.
+// signal signals the process. It returns a channel that is closed on exit, or nil if no process is
+// running.
 func (n *Node) signal(sig syscall.Signal) <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -161,19 +161,19 @@ func (n *Node) signal(sig syscall.Signal) <-chan struct{} {
 	case syscall.SIGCONT:
 		n.paused = false
 	}
-	n.cmd.Process.Signal(sig) // an error means that it has ended, which exited tells
+	n.cmd.Process.Signal(sig) // fails only if the process has already exited
 	return n.exited
 }
 
-// Kill ends the process as kill -9 does, and returns once it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	if exited := n.signal(syscall.SIGKILL); exited != nil {
 		<-exited
 	}
 }
 
-// Term asks the process to end. If it takes longer than promised, Term kills it and returns an
-// error.
+// Term sends SIGTERM. If shutdown exceeds the documented limit, Term kills the process and returns
+// an error.
 func (n *Node) Term() error {
 	const promised = 10 * time.Second
 	exited := n.signal(syscall.SIGTERM)
@@ -189,64 +189,63 @@ func (n *Node) Term() error {
 	}
 }
 
-// Pause stops the process where it is.
+// Pause sends SIGSTOP.
 func (n *Node) Pause() { n.signal(syscall.SIGSTOP) }
 
-// Resume lets a paused process go on.
+// Resume sends SIGCONT.
 func (n *Node) Resume() { n.signal(syscall.SIGCONT) }
 
-// Running says whether a process runs, paused or not.
+// Running reports whether a process runs, paused or not.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cmd != nil
 }
 
-// Paused says whether the process is stopped.
+// Paused reports whether the process is stopped.
 func (n *Node) Paused() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.paused
 }
 
-// Replace gives the place to a fresh node with a new id and a new data directory, which asks
-// the members at these addresses for admission. The old node must have been removed from the
-// cluster. Its process is killed.
+// Replace kills the process and starts a fresh node with a new ID and data directory, joining
+// through seeds. The old node must already have been removed from the cluster.
 func (n *Node) Replace(seeds []string) error {
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.startMu.Lock()
+	defer n.startMu.Unlock()
 	n.Kill()
 	n.mu.Lock()
 	n.generation++
 	n.id = fmt.Sprintf("%s-%d", n.Name, n.generation+1)
 	n.mu.Unlock()
-	return n.start(joining(seeds))
+	return n.start(joinFlags(seeds))
 }
 
-// joining are the flags that make a node ask for admission.
-func joining(seeds []string) (flags []string) {
+// joinFlags returns the flags for joining through seeds.
+func joinFlags(seeds []string) (flags []string) {
 	for _, s := range seeds {
 		flags = append(flags, "--join", s)
 	}
 	return flags
 }
 
-// Misset makes the node's wall clock wrong for the whole run. SetClock adds to that.
-func (n *Node) Misset(by time.Duration) error {
-	n.misset = by
+// SetBaseSkew offsets the node's wall clock for the whole run. SetClock adds to this offset.
+func (n *Node) SetBaseSkew(by time.Duration) error {
+	n.baseSkew = by
 	return n.SetClock(0)
 }
 
-// SetClock makes the node's wall clock wrong by this much.
+// SetClock offsets the node's wall clock.
 func (n *Node) SetClock(offset time.Duration) error {
-	return writeAtomically(n.clock, strconv.FormatInt((n.misset+offset).Milliseconds(), 10))
+	return writeAtomically(n.clock, strconv.FormatInt((n.baseSkew+offset).Milliseconds(), 10))
 }
 
 // control returns a client on the node's own host.
 func (n *Node) control() *redis.Client { return n.client(n.RESPAddr(), "") }
 
-// Forwarding returns a client of the port that forwards, on the node's own host. Its connections
-// have that name. The caller closes it.
+// Forwarding returns a client of the forwarding port, dialing from the node's own host, with the
+// given connection name. The caller must close it.
 func (n *Node) Forwarding(name string) *redis.Client { return n.client(n.ForwardAddr(), name) }
 
 func (n *Node) client(addr, name string) *redis.Client {
@@ -254,7 +253,7 @@ func (n *Node) client(addr, name string) *redis.Client {
 		Addr: addr, ClientName: name, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
-		ReadTimeout:              -1, // the context limits it
+		ReadTimeout:              -1, // bounded by the context
 	})
 }
 
@@ -263,7 +262,7 @@ func (n *Node) Do(ctx context.Context, args ...any) (any, error) { return ask(ct
 
 // Status asks the node for RAFT.STATUS.
 func (n *Node) Status() (*proc.Status, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	reply, err := ask(ctx, n, "RAFT.STATUS")
 	if err != nil {
@@ -272,12 +271,12 @@ func (n *Node) Status() (*proc.Status, error) {
 	return proc.ParseStatus(reply)
 }
 
-// Ready returns nil if the node answers a linearizable read of its own.
+// Ready returns nil if the node serves a linearizable read itself.
 func (n *Node) Ready() error {
 	if !n.Running() {
-		return errors.New("it does not run")
+		return errors.New("not running")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	client := n.control()
 	defer client.Close()
@@ -289,10 +288,10 @@ func (n *Node) Ready() error {
 	return conn.Exists(ctx, "ready").Err()
 }
 
-// faults are the failures of the processes that ran here.
+// faults returns the failures of the processes that ran here.
 func (n *Node) faults() []string {
 	n.mu.Lock()
-	found := append([]string(nil), n.surprises...)
+	found := append([]string(nil), n.unexpectedExits...)
 	n.mu.Unlock()
 	text, err := os.ReadFile(n.log)
 	if err != nil {

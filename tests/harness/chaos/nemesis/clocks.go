@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 )
 
-// jumps are how far a clock may jump.
+// jumps lists the sizes of clock jumps.
 var jumps = []time.Duration{700 * time.Millisecond, 5 * time.Second, time.Minute, time.Hour, 30 * time.Hour}
 
 func clockForward(e *Env, r *rand.Rand) (*Fault, error) { return e.jump(r, 1) }
@@ -30,7 +30,7 @@ func (e *Env) jump(r *rand.Rand, sign time.Duration) (*Fault, error) {
 	return &Fault{Nodes: names(nodes), Note: "by " + by.String(), heal: func() error { return resetClocks(nodes) }}, errors.Join(errs...)
 }
 
-// clockDrift makes clocks run up to one half too fast or too slow, each in its own way.
+// clockDrift makes each affected clock run up to 50% fast or slow.
 func clockDrift(e *Env, r *rand.Rand) (*Fault, error) {
 	const interval = 50 * time.Millisecond
 	nodes := e.someClocks(r)
@@ -67,7 +67,7 @@ func resetClocks(nodes []*fleet.Node) error {
 	return errors.Join(errs...)
 }
 
-// ClocksWork says whether a binary was built with the tag faults, so that its clock can be set.
+// ClocksWork reports whether a binary was built with the tag faults, so that its clock can be set.
 func ClocksWork(binary string) bool {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {

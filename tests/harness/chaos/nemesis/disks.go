@@ -14,29 +14,29 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 )
 
-// Accidents that take a member's disk away, or give its data to a second process. A cluster of
-// three survives one such loss at a time. So each begins when all nodes vote and have caught
-// up, and is over when they do so again.
+// These faults destroy a member's disk or give its data to a second process. A three-node cluster
+// survives only one such loss at a time, so each fault starts and ends with all nodes voting and
+// caught up.
 
 const (
-	// settleTime is how long a fault waits for all nodes to vote and to have caught up.
-	settleTime = 30 * time.Second
-	// noticeTime is how long a node may go on without its directory, on a busy machine.
-	noticeTime = 5 * time.Second
-	// yieldTime is how long a copy may run beside its original on a busy machine. It has no
-	// vote meanwhile, and starting alone may take seconds.
-	yieldTime = 20 * time.Second
+	// settleTimeout bounds the wait for all nodes to vote and catch up.
+	settleTimeout = 30 * time.Second
+	// exitTimeout is how long a node may keep running without its directory, on a busy machine.
+	exitTimeout = 5 * time.Second
+	// yieldTimeout is how long a clone may run alongside its original on a busy machine. It has no
+	// vote meanwhile, and startup alone may take seconds.
+	yieldTimeout = 20 * time.Second
 )
 
 // settled waits until every node votes and has caught up.
 func (e *Env) settled() error {
-	if err := proc.Poll(settleTime, e.Fleet.Whole); err != nil {
+	if err := proc.Poll(settleTimeout, e.Fleet.CheckVoters); err != nil {
 		return err
 	}
-	return e.Fleet.AwaitCaughtUp(settleTime)
+	return e.Fleet.AwaitCaughtUp(settleTimeout)
 }
 
-// victim waits until all is settled, and returns any node, and the others in some order.
+// victim waits for the cluster to settle and returns a random node and the others.
 func (e *Env) victim(r *rand.Rand) (n *fleet.Node, others []*fleet.Node, err error) {
 	if err := e.settled(); err != nil {
 		return nil, nil, err
@@ -50,9 +50,8 @@ func (e *Env) victim(r *rand.Rand) (n *fleet.Node, others []*fleet.Node, err err
 	return all[at], append(all[:at:at], all[at+1:]...), nil
 }
 
-// wipeMember lets a member come back without its disk, and with the command line of a founder.
-// It must neither found a cluster nor serve. Then it is removed, and joins again under its
-// name.
+// wipeMember restarts a member with an empty disk and its bootstrap flags. It must neither
+// bootstrap a cluster nor serve. It is then removed and rejoins under the same ID.
 func wipeMember(e *Env, r *rand.Rand) (*Fault, error) {
 	n, _, err := e.victim(r)
 	if err != nil {
@@ -62,7 +61,7 @@ func wipeMember(e *Env, r *rand.Rand) (*Fault, error) {
 	if err := errors.Join(n.Wipe(), n.Start()); err != nil {
 		return nil, err
 	}
-	n.Excuse()
+	n.ExpectExit()
 	var served error
 	stop := background(func(ctx context.Context) {
 		for served == nil && pause(ctx, 20*time.Millisecond) {
@@ -80,7 +79,7 @@ func wipeMember(e *Env, r *rand.Rand) (*Fault, error) {
 // readmit removes a member that has lost its data, and makes it join again with its id.
 func (e *Env) readmit(n *fleet.Node) error {
 	n.Kill()
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	if err := e.remove(ctx, n, n.ID()); err != nil {
 		return fmt.Errorf("RAFT.LEAVE %s: %w", n.ID(), err)
@@ -91,15 +90,15 @@ func (e *Env) readmit(n *fleet.Node) error {
 	return e.settled()
 }
 
-// loseDirectory moves or deletes the data directory of a running node, which must notice and end. A
-// directory that was moved is put back.
+// loseDirectory moves or deletes the data directory of a running node, which must notice and exit.
+// A moved directory is restored afterwards.
 func loseDirectory(e *Env, r *rand.Rand) (*Fault, error) {
 	n, _, err := e.victim(r)
 	if err != nil {
 		return nil, err
 	}
 	moved := r.IntN(2) == 0
-	n.Excuse()
+	n.ExpectExit()
 	dir, note := n.DataDir(), "deleted"
 	if moved {
 		note = "moved"
@@ -115,9 +114,9 @@ func loseDirectory(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	late := proc.Poll(noticeTime, func() error {
+	late := proc.Poll(exitTimeout, func() error {
 		if n.Running() {
-			return fmt.Errorf("%s still runs %s after its directory was %s", n.Name, noticeTime, note)
+			return fmt.Errorf("%s still runs %s after its directory was %s", n.Name, exitTimeout, note)
 		}
 		return nil
 	})
@@ -131,8 +130,8 @@ func loseDirectory(e *Env, r *rand.Rand) (*Fault, error) {
 	}}, nil
 }
 
-// cloneMember starts a member and a copy of it, and kills another node after one of the two
-// has given way. Their two acknowledgements must not count as two votes.
+// cloneMember runs a member and a clone of it, and kills another node once one of the two has
+// exited. Their acknowledgements must not count as two votes.
 func cloneMember(e *Env, r *rand.Rand) (*Fault, error) {
 	n, others, err := e.victim(r)
 	if err != nil {
@@ -145,41 +144,41 @@ func cloneMember(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, errors.Join(err, n.Start())
 	}
-	twin := n.Twin(copied)
-	pair := []*fleet.Node{n, twin}
+	clone := n.Clone(copied)
+	pair := []*fleet.Node{n, clone}
 	r.Shuffle(len(pair), func(i, j int) { pair[i], pair[j] = pair[j], pair[i] })
 	for _, p := range pair {
 		if err := p.Start(); err != nil {
 			return nil, err
 		}
-		p.Excuse()
+		p.ExpectExit()
 	}
-	both := proc.Poll(yieldTime, func() error {
-		if n.Running() && twin.Running() {
-			return fmt.Errorf("%s and a copy of it both run after %s", n.Name, yieldTime)
+	both := proc.Poll(yieldTimeout, func() error {
+		if n.Running() && clone.Running() {
+			return fmt.Errorf("%s and its clone are both still running after %s", n.Name, yieldTimeout)
 		}
 		return nil
 	})
-	note := "the copy gave way"
-	if !n.Running() { // from now on the copy's log is the member's
-		note = "it gave way to its copy"
-		if err := errors.Join(twin.Term(), n.PutBack(copied), n.Start()); err != nil {
+	note := "the clone exited"
+	if !n.Running() { // the clone's log is now the member's log
+		note = "the original exited"
+		if err := errors.Join(clone.Term(), n.ReplaceData(copied), n.Start()); err != nil {
 			return nil, err
 		}
 	}
 	if err := e.settled(); err != nil {
-		twin.Kill()
+		clone.Kill()
 		return nil, err
 	}
 	others[0].Kill()
 	return &Fault{Nodes: names([]*fleet.Node{n, others[0]}), Note: note, heal: func() error {
-		err := errors.Join(both, twin.End(), os.RemoveAll(copied), others[0].Start())
+		err := errors.Join(both, clone.Stop(), os.RemoveAll(copied), others[0].Start())
 		return errors.Join(err, e.settled())
 	}}, nil
 }
 
-// oldCopy replaces a member's directory by an older copy. In half of the cases it also kills
-// the leader at that moment. A majority of the disks stays as it was.
+// oldCopy rolls a member's directory back to an older copy, and half of the time also kills the
+// leader. A majority of the disks stays intact.
 func oldCopy(e *Env, r *rand.Rand) (*Fault, error) {
 	n, others, err := e.victim(r)
 	if err != nil {
@@ -197,7 +196,7 @@ func oldCopy(e *Env, r *rand.Rand) (*Fault, error) {
 		return nil, err
 	}
 	n.Kill()
-	if err := errors.Join(n.PutBack(copied), n.Start()); err != nil {
+	if err := errors.Join(n.ReplaceData(copied), n.Start()); err != nil {
 		return nil, err
 	}
 	hit := []*fleet.Node{n}

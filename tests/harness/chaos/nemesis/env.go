@@ -18,34 +18,34 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
 
-// leaderWait is how long a fault waits for a leader if it needs one.
-const leaderWait = 4 * time.Second
+// leaderTimeout bounds a fault's wait for a leader.
+const leaderTimeout = 4 * time.Second
 
-var errNoLeader = errors.New("no leader to be found")
+var errNoLeader = errors.New("no leader")
 
-// Env is the cluster that the faults hit.
+// Env is the cluster that faults are injected into.
 type Env struct {
 	Fleet    *fleet.Fleet
 	Recorder *workload.Recorder
-	Places   []workload.Place // by the nodes' positions
+	Places   []workload.Place // by node index
 
 	mu    sync.Mutex
 	probe int // guarded by mu; numbers the keys of stale-read probes
 }
 
-// Fault is a fault that has begun.
+// Fault is an active fault.
 type Fault struct {
 	Kind  string
-	Nodes []string // the ones that it hit
+	Nodes []string // the affected nodes
 	Note  string
-	// Waits says that healing waits for something that needs a working cluster.
+	// Waits is set if healing the fault requires a working cluster.
 	Waits bool
 	heal  func() error
 
 	from int64
 }
 
-// String names the fault and the nodes that it hit.
+// String returns the fault's name and the affected nodes.
 func (f *Fault) String() string {
 	text := f.Kind + " " + strings.Join(f.Nodes, ",")
 	if f.Note != "" {
@@ -54,7 +54,7 @@ func (f *Fault) String() string {
 	return text
 }
 
-// Inject makes a fault of a kind. r decides its random choices.
+// Inject injects the named fault, using r for its random choices.
 func (e *Env) Inject(name string, r *rand.Rand) (*Fault, error) {
 	from := e.Recorder.History.Now()
 	f, err := find(name).inject(e, r)
@@ -65,7 +65,7 @@ func (e *Env) Inject(name string, r *rand.Rand) (*Fault, error) {
 	return f, nil
 }
 
-// Heal ends a fault and enters it in the history.
+// Heal ends a fault and records it in the history.
 func (e *Env) Heal(f *Fault) error {
 	err := f.heal()
 	for _, node := range f.Nodes {
@@ -77,9 +77,9 @@ func (e *Env) Heal(f *Fault) error {
 	return nil
 }
 
-// roles looks up who leads now; the others are shuffled.
+// roles returns the current leader and the other nodes in random order.
 func (e *Env) roles(r *rand.Rand) (leader *fleet.Node, others []*fleet.Node, err error) {
-	if leader = e.Fleet.AwaitLeader(leaderWait); leader == nil {
+	if leader = e.Fleet.AwaitLeader(leaderTimeout); leader == nil {
 		return nil, nil, errNoLeader
 	}
 	for _, n := range e.Fleet.Nodes {
@@ -91,10 +91,10 @@ func (e *Env) roles(r *rand.Rand) (leader *fleet.Node, others []*fleet.Node, err
 	return leader, others, nil
 }
 
-// pick returns any node.
+// pick returns a random node.
 func (e *Env) pick(r *rand.Rand) *fleet.Node { return e.Fleet.Nodes[r.IntN(len(e.Fleet.Nodes))] }
 
-// minority is the largest number of nodes that is not a majority.
+// minority returns the largest number of nodes that is not a majority.
 func (e *Env) minority() int { return (len(e.Fleet.Nodes) - 1) / 2 }
 
 // cut drops paths until the fault is healed.
@@ -102,7 +102,7 @@ func (e *Env) cut(nodes []*fleet.Node, paths []network.Path) (*Fault, error) {
 	if err := e.Fleet.Net.Cut(paths); err != nil {
 		return nil, err
 	}
-	return &Fault{Nodes: names(nodes), heal: func() error { return e.Fleet.Net.Mend(paths) }}, nil
+	return &Fault{Nodes: names(nodes), heal: func() error { return e.Fleet.Net.Restore(paths) }}, nil
 }
 
 // refuse rejects what is sent on paths until the fault is healed.
@@ -113,7 +113,7 @@ func (e *Env) refuse(nodes []*fleet.Node, paths []network.Path) (*Fault, error) 
 	return &Fault{Nodes: names(nodes), heal: func() error { return e.Fleet.Net.Allow(paths) }}, nil
 }
 
-// between are the paths from each of some nodes to each of others.
+// between returns the paths from every node in from to every node in to.
 func between(from, to []*fleet.Node) (paths []network.Path) {
 	for _, a := range from {
 		for _, b := range to {
@@ -123,8 +123,8 @@ func between(from, to []*fleet.Node) (paths []network.Path) {
 	return paths
 }
 
-// apart are the paths in both directions.
-func apart(a, b []*fleet.Node) []network.Path { return append(between(a, b), between(b, a)...) }
+// bothWays returns the paths between a and b in both directions.
+func bothWays(a, b []*fleet.Node) []network.Path { return append(between(a, b), between(b, a)...) }
 
 func names(nodes []*fleet.Node) (all []string) {
 	for _, n := range nodes {
@@ -145,7 +145,7 @@ func background(fn func(ctx context.Context)) (stop func()) {
 	}
 }
 
-// pause waits, and says whether ctx is still alive then.
+// pause sleeps for d and reports whether ctx is still active.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

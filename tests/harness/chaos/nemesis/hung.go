@@ -50,7 +50,7 @@ func hangFollower(e *Env, r *rand.Rand) (*Fault, error) {
 
 // hang runs the fault on n. The jobs are pushed and counted through another node.
 func (e *Env) hang(n, other *fleet.Node, key string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), settleTime)
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	workers := []*hungWorker{{timeout: 2}, {timeout: 2}, {timeout: 2, leaves: true}, {timeout: 2, leaves: true}, {}, {}}
 	for _, w := range workers {
@@ -95,7 +95,7 @@ func (e *Env) hang(n, other *fleet.Node, key string) error {
 func awaitWorkers(ctx context.Context, n *fleet.Node, key string, workers []*hungWorker) error {
 	client := n.Forwarding("observer")
 	defer client.Close()
-	err := proc.Poll(noticeTime, func() error {
+	err := proc.Poll(exitTimeout, func() error {
 		list, err := client.ClientList(ctx).Result()
 		pending := len(workers)
 		for line := range strings.Lines(list) {

@@ -18,14 +18,14 @@ const (
 	clocks
 )
 
-// kind is a kind of fault. inject makes it and returns which nodes it hit.
+// kind is a kind of fault. inject starts it and returns the affected nodes.
 type kind struct {
 	name   string
 	group  group
 	inject func(e *Env, r *rand.Rand) (*Fault, error)
 }
 
-// kinds are all faults. A new one needs its row here, and nothing else.
+// kinds lists all faults. To add a fault, add a row.
 var kinds = []*kind{
 	{"isolate-leader", networks, isolateLeader},
 	{"isolate-follower", networks, isolateFollower},
@@ -61,8 +61,7 @@ var kinds = []*kind{
 	{"clock-drift", clocks, clockDrift},
 }
 
-// WithoutClocks are the kinds that do not set clocks, which only binaries with the tag faults
-// allow.
+// WithoutClocks returns the kinds that do not set clocks, and so work without the faults build tag.
 func WithoutClocks() (names []string) {
 	for _, k := range kinds {
 		if k.group != clocks {

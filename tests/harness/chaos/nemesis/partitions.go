@@ -15,7 +15,7 @@ func isolateLeader(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.cut([]*fleet.Node{leader}, apart([]*fleet.Node{leader}, others))
+	return e.cut([]*fleet.Node{leader}, bothWays([]*fleet.Node{leader}, others))
 }
 
 func isolateFollower(e *Env, r *rand.Rand) (*Fault, error) {
@@ -23,7 +23,7 @@ func isolateFollower(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.cut(others[:1], apart(others[:1], append(others[1:], leader)))
+	return e.cut(others[:1], bothWays(others[:1], append(others[1:], leader)))
 }
 
 // splitLeaderMinority leaves the leader in the largest minority.
@@ -33,7 +33,7 @@ func splitLeaderMinority(e *Env, r *rand.Rand) (*Fault, error) {
 		return nil, err
 	}
 	with := append([]*fleet.Node{leader}, others[:e.minority()-1]...)
-	return e.cut(with, apart(with, others[e.minority()-1:]))
+	return e.cut(with, bothWays(with, others[e.minority()-1:]))
 }
 
 // splitLeaderMajority cuts off the largest minority, without the leader.
@@ -43,7 +43,7 @@ func splitLeaderMajority(e *Env, r *rand.Rand) (*Fault, error) {
 		return nil, err
 	}
 	off := others[:e.minority()]
-	return e.cut(off, apart(off, append(others[e.minority():], leader)))
+	return e.cut(off, bothWays(off, append(others[e.minority():], leader)))
 }
 
 // muteLeader drops everything that the leader sends, and nothing that is sent to it.
@@ -80,8 +80,8 @@ func deafenFollower(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.cut(others[:1], between(append(others[1:], leader), others[:1]))
 }
 
-// refuseLeader rejects everything that one follower sends to the leader, as if the leader's
-// process had ended. The others see that it has not.
+// refuseLeader rejects all traffic from one follower to the leader, as if the leader had exited.
+// The other followers still reach it.
 func refuseLeader(e *Env, r *rand.Rand) (*Fault, error) {
 	leader, others, err := e.roles(r)
 	if err != nil {
@@ -90,7 +90,7 @@ func refuseLeader(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.refuse(others[:1], between(others[:1], []*fleet.Node{leader}))
 }
 
-// refuseLeaderAll does so with all followers. They take a leader that lives for dead.
+// refuseLeaderAll is refuseLeader for all followers, which then consider a live leader dead.
 func refuseLeaderAll(e *Env, r *rand.Rand) (*Fault, error) {
 	leader, others, err := e.roles(r)
 	if err != nil {
@@ -99,7 +99,7 @@ func refuseLeaderAll(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.refuse([]*fleet.Node{leader}, between(others, []*fleet.Node{leader}))
 }
 
-// halves shuffles the nodes into a middle one and two halves.
+// halves randomly splits the nodes into one middle node and two halves.
 func (e *Env) halves(r *rand.Rand) (middle, left, right []*fleet.Node) {
 	all := append([]*fleet.Node(nil), e.Fleet.Nodes...)
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -107,31 +107,31 @@ func (e *Env) halves(r *rand.Rand) (middle, left, right []*fleet.Node) {
 	return all[:1], all[1:at], all[at:]
 }
 
-// bridge separates two halves, which one node still connects with both.
+// bridge partitions two halves from each other, leaving one node connected to both.
 func bridge(e *Env, r *rand.Rand) (*Fault, error) {
 	middle, left, right := e.halves(r)
-	f, err := e.cut(append(left, right...), apart(left, right))
+	f, err := e.cut(append(left, right...), bothWays(left, right))
 	if err == nil {
 		f.Note = "over " + middle[0].Name
 	}
 	return f, err
 }
 
-// flap cuts a node off and connects it again, over and over.
+// flap repeatedly disconnects and reconnects a node.
 func flap(e *Env, r *rand.Rand) (*Fault, error) {
 	all := append([]*fleet.Node(nil), e.Fleet.Nodes...)
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	return e.flapping(all[:1], apart(all[:1], all[1:]), r)
+	return e.flapping(all[:1], bothWays(all[:1], all[1:]), r)
 }
 
 func bridgeFlap(e *Env, r *rand.Rand) (*Fault, error) {
 	middle, left, right := e.halves(r)
-	f, err := e.flapping(append(left, right...), apart(left, right), r)
+	f, err := e.flapping(append(left, right...), bothWays(left, right), r)
 	f.Note = "over " + middle[0].Name
 	return f, err
 }
 
-// flapping cuts and mends paths until the fault is healed.
+// flapping repeatedly cuts and restores paths until the fault is healed.
 func (e *Env) flapping(nodes []*fleet.Node, paths []network.Path, r *rand.Rand) (*Fault, error) {
 	var failed error
 	stop := background(func(ctx context.Context) {
@@ -140,7 +140,7 @@ func (e *Env) flapping(nodes []*fleet.Node, paths []network.Path, r *rand.Rand) 
 				return
 			}
 			pause(ctx, millis(r, 150, 900))
-			failed = e.Fleet.Net.Mend(paths)
+			failed = e.Fleet.Net.Restore(paths)
 			pause(ctx, millis(r, 100, 700))
 		}
 	})

@@ -45,7 +45,7 @@ func pauseFollowers(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.paused(others), nil
 }
 
-// killed kills nodes, in this order and at once, and starts them again at the end.
+// killed kills the nodes in quick succession and restarts them when the fault is healed.
 func (e *Env) killed(nodes []*fleet.Node) *Fault {
 	for _, n := range nodes {
 		n.Kill()
@@ -75,7 +75,7 @@ func killFollower(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.killed(others[:1]), nil
 }
 
-// killMajority leaves the leader in about half of the cases.
+// killMajority spares the leader about half of the time.
 func killMajority(e *Env, r *rand.Rand) (*Fault, error) {
 	leader, others, err := e.roles(r)
 	if err != nil {
@@ -94,7 +94,7 @@ func killAll(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.killed(all), nil
 }
 
-// term restarts a node as an operator does.
+// term restarts a node gracefully.
 func term(e *Env, r *rand.Rand) (*Fault, error) {
 	n := e.pick(r)
 	n.Resume()
@@ -104,8 +104,8 @@ func term(e *Env, r *rand.Rand) (*Fault, error) {
 	return &Fault{Nodes: []string{n.Name}, heal: func() error { return n.Start() }}, nil
 }
 
-// swapTime limits a replacement after all other faults are healed.
-const swapTime = 30 * time.Second
+// swapTimeout bounds a replacement once all other faults are healed.
+const swapTimeout = 30 * time.Second
 
 // swap removes a node and puts a fresh one with a new id in its place.
 func swap(e *Env, r *rand.Rand) (*Fault, error) {
@@ -119,14 +119,14 @@ func swap(e *Env, r *rand.Rand) (*Fault, error) {
 	ended := make(chan error, 1)
 	go func() { ended <- e.replace(ctx, n) }()
 	return &Fault{Nodes: []string{n.Name}, Note: n.ID() + " replaced, " + note, Waits: true, heal: func() error {
-		late := time.AfterFunc(swapTime, cancel)
+		late := time.AfterFunc(swapTimeout, cancel)
 		defer late.Stop()
 		defer cancel()
 		return <-ended
 	}}, nil
 }
 
-// replace continues during all other faults until the new node votes.
+// replace keeps retrying, through any other faults, until the new node is a voter.
 func (e *Env) replace(ctx context.Context, n *fleet.Node) error {
 	old := n.ID()
 	if err := e.remove(ctx, n, old); err != nil {
@@ -141,13 +141,13 @@ func (e *Env) replace(ctx context.Context, n *fleet.Node) error {
 			return errNoLeader
 		}
 		if m, ok := s.Member(n.ID()); !ok || !m.Votes() {
-			return fmt.Errorf("%s does not vote", n.ID())
+			return fmt.Errorf("%s is not a voter", n.ID())
 		}
 		return nil
 	})
 }
 
-// remove asks the other nodes to remove one until the leader says that it is gone.
+// remove asks the other nodes to remove n until the leader confirms the removal.
 func (e *Env) remove(ctx context.Context, n *fleet.Node, id string) error {
 	at := 0
 	return until(ctx, func() error {
@@ -159,7 +159,7 @@ func (e *Env) remove(ctx context.Context, n *fleet.Node, id string) error {
 		asked := e.Fleet.Nodes[at%len(e.Fleet.Nodes)]
 		at++
 		if asked == n || !asked.Running() || asked.Paused() {
-			return fmt.Errorf("%s cannot be asked", asked.Name)
+			return fmt.Errorf("%s is unreachable", asked.Name)
 		}
 		const leaveTime = 15 * time.Second
 		ctx, cancel := context.WithTimeout(ctx, leaveTime)
@@ -171,7 +171,7 @@ func (e *Env) remove(ctx context.Context, n *fleet.Node, id string) error {
 	})
 }
 
-// until calls check until it returns nil. When ctx ends, until returns the last error.
+// until calls check until it returns nil. When ctx is done, until returns the last error.
 func until(ctx context.Context, check func() error) error {
 	for {
 		err := check()
@@ -181,7 +181,7 @@ func until(ctx context.Context, check func() error) error {
 	}
 }
 
-// transfers asks for another leader over and over, a named one half of the time.
+// transfers repeatedly transfers leadership, half of the time to a specific node.
 func transfers(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.requesting(r, millis(r, 200, 1500), func(r *rand.Rand) []any {
 		if r.IntN(2) == 0 {
@@ -191,13 +191,13 @@ func transfers(e *Env, r *rand.Rand) (*Fault, error) {
 	}), nil
 }
 
-// snapshots has nodes write snapshots and cut their logs over and over.
+// snapshots repeatedly makes nodes snapshot and truncate their logs.
 func snapshots(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.requesting(r, millis(r, 100, 600), func(*rand.Rand) []any { return []any{"RAFT.SNAPSHOT"} }), nil
 }
 
-// requesting sends commands to random nodes, at such intervals. Under other faults some may be
-// refused. The fault's note says how many were granted.
+// requesting sends commands to random nodes at the given interval. Other faults may make some fail,
+// so the fault's note records how many succeeded.
 func (e *Env) requesting(r *rand.Rand, interval time.Duration, args func(r *rand.Rand) []any) *Fault {
 	const requestTime = 3 * time.Second
 	sent, granted := 0, 0

@@ -1,10 +1,9 @@
 //go:build linux
 
-// Package nemesis makes the faults of a chaos run: faults of the network, of processes, of
-// disks and of clocks, and changes of the membership and of the leader. The schedule depends
-// on the seed alone. If a fault hits a role, such as the leader, the node is looked up when
-// the fault begins, and recorded. The package has no clients, except those that it needs to
-// catch a stale read.
+// Package nemesis injects the faults of a chaos run: network, process, disk and clock faults,
+// membership changes and leadership transfers. The schedule depends only on the seed. A role such
+// as the leader is resolved to a node, and recorded, when the fault starts. The package runs no
+// clients except to provoke stale reads.
 package nemesis
 
 import (
@@ -20,20 +19,20 @@ type Step struct {
 	Kinds []string
 	// Gap is the time between the first fault and the second.
 	Gap time.Duration
-	// Hold is how long the last one stays.
+	// Hold is how long the last fault lasts.
 	Hold time.Duration
-	// Quiet is how long nothing else happens after the service is back.
+	// Quiet is the fault-free time after service recovers.
 	Quiet time.Duration
 	// Seed decides the random choices of the step.
 	Seed uint64
 }
 
-// String is the step in a few words.
+// String returns the step in a few words.
 func (s Step) String() string {
 	return fmt.Sprintf("%s for %s", strings.Join(s.Kinds, " + "), s.Hold.Round(100*time.Millisecond))
 }
 
-// Names are all kinds of faults.
+// Names returns all kinds of faults.
 func Names() (names []string) {
 	for _, k := range kinds {
 		names = append(names, k.name)
@@ -41,9 +40,8 @@ func Names() (names []string) {
 	return names
 }
 
-// Schedule draws an endless list of steps. Every kind comes once before any comes again. Some
-// steps are two faults at once. short makes the steps short enough for a test of less than a
-// minute.
+// Schedule generates an endless sequence of steps. Every kind occurs once before any repeats, and
+// some steps overlap two faults. A short schedule suits a test of under a minute.
 type Schedule struct {
 	rnd   *rand.Rand
 	names []string
@@ -58,13 +56,13 @@ func NewSchedule(seed uint64, names []string, short bool) (*Schedule, error) {
 	}
 	for _, name := range names {
 		if find(name) == nil {
-			return nil, fmt.Errorf("no fault is called %q; there are %s", name, strings.Join(Names(), ", "))
+			return nil, fmt.Errorf("unknown fault %q; choose from %s", name, strings.Join(Names(), ", "))
 		}
 	}
 	return &Schedule{rnd: rand.New(rand.NewPCG(seed, 0x6e656d)), names: names, short: short}, nil
 }
 
-// overlapOdds is how rare steps with two faults are: one in so many.
+// One step in overlapOdds has two faults.
 const overlapOdds = 4
 
 // Next draws a step.
@@ -102,9 +100,9 @@ func (s *Schedule) between(low, high int) time.Duration {
 	return time.Duration(low+s.rnd.IntN(high-low)) * time.Millisecond
 }
 
-// mayOverlap says whether two kinds make sense together. If all nodes restart, the cluster
-// takes the time from a wall clock. A wrong one would rightly change the keys' times to live,
-// so no clock may be wrong then.
+// mayOverlap reports whether two kinds can be combined. After all nodes restart, the cluster takes
+// its time from a wall clock, and a skewed clock would legitimately change TTLs. Clock faults
+// therefore never overlap such a restart.
 func mayOverlap(a, b string) bool {
 	ga, gb := find(a).group, find(b).group
 	if ga > gb {

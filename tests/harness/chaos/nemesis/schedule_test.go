@@ -21,7 +21,7 @@ func steps(t *testing.T, seed uint64, count int) (all []Step) {
 }
 
 // The same seed gives the same schedule, and another seed another one.
-func TestScheduleIsTheSeeds(t *testing.T) {
+func TestScheduleIsDeterministic(t *testing.T) {
 	if a, b := steps(t, 7, 200), steps(t, 7, 200); !reflect.DeepEqual(a, b) {
 		t.Error("one seed gave two schedules")
 	}
@@ -30,7 +30,7 @@ func TestScheduleIsTheSeeds(t *testing.T) {
 	}
 }
 
-// Every kind comes, none much more often than the others.
+// Every kind occurs about equally often.
 func TestScheduleDealsEveryKind(t *testing.T) {
 	for seed := range uint64(20) {
 		times := map[string]int{}
@@ -66,7 +66,7 @@ func TestMayOverlap(t *testing.T) {
 		{"clock-forward", "pause-leader", true},
 		{"clock-forward", "bridge", true},
 		{"bridge", "flap", false},
-		{"kill-all", "clock-drift", false}, // a cold start takes the wall's time
+		{"kill-all", "clock-drift", false}, // a cold start trusts the wall clock
 		{"clock-back", "swap", false},
 		{"pause-stale", "transfer", false},
 	} {
@@ -87,6 +87,6 @@ func TestScheduleOfSomeKinds(t *testing.T) {
 		}
 	}
 	if _, err := NewSchedule(1, []string{"earthquake"}, false); err == nil {
-		t.Error("there is no such fault")
+		t.Error("an unknown fault was accepted")
 	}
 }

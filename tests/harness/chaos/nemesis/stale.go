@@ -17,23 +17,22 @@ import (
 )
 
 const (
-	// staleLead is how long the followers are paused before the leader is. What the leader
-	// sends them meanwhile waits in their sockets, and they answer it later. After 250 ms
-	// without answers the leader would step down, and there would be nothing to find.
+	// staleLead is how long the followers are paused before the leader. The leader's messages queue
+	// in their sockets and are answered later. It must stay below 250 ms, after which the leader
+	// would step down.
 	staleLead = 150 * time.Millisecond
-	// staleReads is how many clients have a read that waits for the old leader.
+	// staleReads is the number of reads queued at the old leader.
 	staleReads = 10
-	// queueTime is how long a client's read takes at most to reach a node.
+	// queueTime is the time allowed for a read to reach a node.
 	queueTime = 20 * time.Millisecond
 	writeTime = time.Second
 	electTime = 10 * time.Second
 )
 
-// pauseStale pauses the nodes in an order that would cause stale reads if the server trusted a
-// lease, or answers to old questions. It pauses the followers first, then the leader. The
-// followers resume, elect one of them and acknowledge a write. After that, clients send reads
-// to the old leader, which then resumes. The history contains what they got. This repeats
-// until the fault is healed.
+// pauseStale provokes stale reads from a server that trusts a lease or delayed heartbeat replies.
+// It pauses the followers, then the leader. The followers resume, elect a new leader and
+// acknowledge a write. Clients then send reads to the old leader, which resumes, and the results go
+// into the history. This repeats until the fault is healed.
 func pauseStale(e *Env, r *rand.Rand) (*Fault, error) {
 	rounds := 0
 	var failed error
@@ -89,14 +88,13 @@ func (e *Env) staleRound(r *rand.Rand) error {
 			s.Do(ctx, check.Op{Workload: check.Register, Kind: check.Get, Key: key})
 		})
 	}
-	time.Sleep(queueTime) // for the reads to lie in the paused node's sockets
+	time.Sleep(queueTime) // let the reads reach the paused node's sockets
 	leader.Resume()
 	reading.Wait()
 	return nil
 }
 
-// readers are clients next to a node that have connected to it, so that their next read is the next
-// thing on the connection.
+// readers returns clients already connected to n, so their next read needs no handshake.
 func (e *Env) readers(ctx context.Context, n *fleet.Node, key string) (all []*workload.Session) {
 	for range staleReads {
 		s := workload.NewSession(e.Recorder, e.Places[n.Index], workload.Plain)
@@ -106,9 +104,8 @@ func (e *Env) readers(ctx context.Context, n *fleet.Node, key string) (all []*wo
 	return all
 }
 
-// write sets a key to a new value until this is acknowledged. Each attempt is short and comes
-// from a new client, which knows no leader, because the node may still redirect it to one that
-// is paused.
+// write retries setting key to a new value until acknowledged. Each attempt is short and uses a new
+// client, because the node may still redirect to a paused leader.
 func (e *Env) write(ctx context.Context, p workload.Place, key string) error {
 	return proc.Poll(electTime, func() error {
 		s := workload.NewSession(e.Recorder, p, workload.Plain)

@@ -13,15 +13,15 @@ import (
 	"syscall"
 )
 
-// insideEnv tells a process that it was started by Isolate.
+// insideEnv marks a process started by Isolate.
 const insideEnv = "RAFTKV_CHAOS_INSIDE"
 
-// Inside says whether this process was started by Isolate.
+// Inside reports whether this process was started by Isolate.
 func Inside() bool { return os.Getenv(insideEnv) != "" }
 
-// Isolate runs this program again, with the same arguments, in a new network namespace, where it
-// may set up networks. It returns the exit code. A user who is not root becomes root in a new user
-// namespace, which changes nothing outside. env is added to the environment.
+// Isolate re-executes this binary with the same arguments in a new network namespace and returns
+// its exit code. A non-root user also gets a user namespace, which grants no privileges outside it.
+// env is added to the environment.
 func Isolate(env ...string) (code int, err error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -31,14 +31,14 @@ func Isolate(env ...string) (code int, err error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(append(os.Environ(), insideEnv+"=1"), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	if !mayAdministrate() {
+	if !hasSysAdmin() {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}}
 	}
 	runtime.LockOSThread() // the child dies with the thread that started it
 	defer runtime.UnlockOSThread()
-	// The terminal sends Ctrl-C to both: the child ends in order, and then this does.
+	// The terminal sends Ctrl-C to both processes. Let the child shut down first.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
@@ -47,7 +47,7 @@ func Isolate(env ...string) (code int, err error) {
 	}
 	go func() {
 		for s := range signals {
-			cmd.Process.Signal(s) // an error means that it has ended
+			cmd.Process.Signal(s) // fails only if the process has already exited
 		}
 	}()
 	err = cmd.Wait()
@@ -59,8 +59,8 @@ func Isolate(env ...string) (code int, err error) {
 	return 0, err
 }
 
-// Main runs a package's tests, m.Run, in a network of their own, and returns the exit code.
-// TestMain calls it. It fails on a machine that does not allow such a network.
+// Main runs a package's tests in a private network and returns the exit code. Call it from TestMain
+// with m.Run. It fails if the machine does not allow network namespaces.
 func Main(run func() int, env ...string) int {
 	if Inside() {
 		return run()
@@ -73,8 +73,8 @@ func Main(run func() int, env ...string) int {
 	return code
 }
 
-// mayAdministrate says whether this process has CAP_SYS_ADMIN. In some containers root does not.
-func mayAdministrate() bool {
+// hasSysAdmin reports whether this process has CAP_SYS_ADMIN, which root lacks in some containers.
+func hasSysAdmin() bool {
 	const sysAdmin = 21 // capabilities(7)
 	text, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -1,10 +1,9 @@
 //go:build linux
 
-// Package network is a private network for this process. Each node has a host, and so do that
-// node's clients. A host is a network namespace with one link to a hub, which routes between
-// them. A node and its clients form a side. Whatever one side sends to another can be dropped
-// silently or refused, in one direction or both, for old and new connections alike, until it is
-// allowed again. The network vanishes with the process. It knows nothing of what runs on the hosts.
+// Package network builds a private network that disappears with the process. A host is a network
+// namespace linked to a routing hub. A side is two hosts: one for a node and one for its clients.
+// Traffic between sides can be silently dropped or refused, per direction, on both existing and new
+// connections. The package does not know what runs on the hosts.
 package network
 
 import (
@@ -21,26 +20,27 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// dropPriority puts the hub's rules that drop before those that route.
+// dropPriority orders the hub's drop rules before its routes.
 const dropPriority = 100
 
 // Network is a hub and the hosts around it.
 type Network struct {
-	hub   *space
-	nl    *netlink.Handle // speaks to the hub's kernel tables
+	hub   *namespace
+	nl    *netlink.Handle // netlink handle in the hub's namespace
 	sides []*Side
 
 	mu      sync.Mutex
-	dropped map[Path]int // guarded by mu; how often each path was cut and not mended
+	dropped map[Path]int // guarded by mu; outstanding cuts per path
 	refused map[Path]int // guarded by mu; the same for Refuse and Allow
 }
 
-// Path is what one side sends to another, by their positions.
+// Path is the traffic from one side to another, by index.
 type Path struct{ From, To int }
 
-// New makes a network with this many sides. Isolate must have started the process.
+// New creates a network with the given number of sides. The process must have been started by
+// Isolate.
 func New(sides int) (*Network, error) {
-	hub, err := newSpace()
+	hub, err := newNamespace()
 	if err != nil {
 		return nil, fmt.Errorf("network namespace: %w", err)
 	}
@@ -62,11 +62,11 @@ func New(sides int) (*Network, error) {
 	return n, nil
 }
 
-// awaitLinks waits until every link carries packets. The kernel looks for links
-// that came up once a second, and drops what they are given before that.
+// awaitLinks waits until every link carries packets. The kernel polls link state once a second and
+// drops packets until then.
 func (n *Network) awaitLinks() error {
 	for _, s := range n.sides {
-		for _, host := range []*space{s.node, s.client} {
+		for _, host := range []*namespace{s.node, s.client} {
 			nl, err := host.netlink()
 			if err != nil {
 				return err
@@ -104,8 +104,8 @@ func awaitUp(nl *netlink.Handle) error {
 	}
 }
 
-// route makes the namespace of this thread forward packets. Paths may work in one direction only,
-// so the kernel must not check where answers would go.
+// route enables IP forwarding in this thread's namespace. It disables reverse path filtering,
+// because paths may be one-way.
 func route() error {
 	for _, s := range []struct{ name, value string }{
 		{"conf/all/rp_filter", "0"}, {"conf/default/rp_filter", "0"}, {"ip_forward", "1"},
@@ -120,11 +120,10 @@ func route() error {
 // Side returns a side by its position, from 0.
 func (n *Network) Side(i int) *Side { return n.sides[i] }
 
-// Len is how many sides there are.
+// Len returns how many sides there are.
 func (n *Network) Len() int { return len(n.sides) }
 
-// Cut drops, from now on, everything sent on these paths. A path that was cut twice must be mended
-// twice.
+// Cut silently drops all traffic on paths. Cuts are counted: each needs its own Restore.
 func (n *Network) Cut(paths []Path) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -139,8 +138,8 @@ func (n *Network) Cut(paths []Path) error {
 	return nil
 }
 
-// Mend reverts one Cut of the same paths.
-func (n *Network) Mend(paths []Path) error {
+// Restore reverts one Cut of the same paths.
+func (n *Network) Restore(paths []Path) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range paths {
@@ -157,8 +156,8 @@ func (n *Network) Mend(paths []Path) error {
 	return nil
 }
 
-// MendAll lets everything pass.
-func (n *Network) MendAll() error {
+// RestoreAll lets all traffic pass again.
+func (n *Network) RestoreAll() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var errs []error
@@ -177,7 +176,7 @@ func (n *Network) MendAll() error {
 	return errors.Join(errs...)
 }
 
-// rule is the hub's routing rule that drops a path.
+// rule returns the hub's routing rule that drops a path.
 func (n *Network) rule(p Path) *netlink.Rule {
 	r := netlink.NewRule()
 	r.Family, r.Priority, r.Type = netlink.FAMILY_V4, dropPriority, syscall.RTN_BLACKHOLE
@@ -185,7 +184,7 @@ func (n *Network) rule(p Path) *netlink.Rule {
 	return r
 }
 
-// Close ends the namespaces, and with them every process started in them.
+// Close destroys the namespaces and kills every process started in them.
 func (n *Network) Close() error {
 	for _, s := range n.sides {
 		s.node.close()
@@ -202,18 +201,18 @@ func (n *Network) Close() error {
 // together.
 type Side struct {
 	number       int
-	node, client *space
+	node, client *namespace
 }
 
 // addSide makes the two hosts of a side: 10.9.N.0/30 is the node's link to the
 // hub, 10.9.N.4/30 its clients'.
 func (n *Network) addSide(number int) (err error) {
 	s := &Side{number: number}
-	if s.node, err = newSpace(); err != nil {
+	if s.node, err = newNamespace(); err != nil {
 		return err
 	}
 	n.sides = append(n.sides, s)
-	if s.client, err = newSpace(); err != nil {
+	if s.client, err = newNamespace(); err != nil {
 		return err
 	}
 	if err := n.link(fmt.Sprintf("node%d", number), s.node, s.address(nodeHost)); err != nil {
@@ -222,7 +221,7 @@ func (n *Network) addSide(number int) (err error) {
 	return n.link(fmt.Sprintf("client%d", number), s.client, s.address(clientHost))
 }
 
-// The hosts of a side within its subnet; the hub's end of a link is the next one.
+// Host numbers within a side's subnet. The hub's end of each link is the next address.
 const (
 	nodeHost   = 1
 	clientHost = 5
@@ -235,7 +234,7 @@ func (s *Side) subnet() *net.IPNet {
 }
 
 // link connects a host to the hub.
-func (n *Network) link(name string, host *space, addr net.IP) error {
+func (n *Network) link(name string, host *namespace, addr net.IP) error {
 	veth := &netlink.Veth{LinkAttrs: netlink.NewLinkAttrs(), PeerName: "up", PeerNamespace: netlink.NsFd(int(host.handle))}
 	veth.Name = name
 	if err := n.nl.LinkAdd(veth); err != nil {
@@ -245,18 +244,18 @@ func (n *Network) link(name string, host *space, addr net.IP) error {
 	if err := configure(n.nl, name, gateway); err != nil {
 		return err
 	}
-	there, err := host.netlink()
+	hostNL, err := host.netlink()
 	if err != nil {
 		return err
 	}
-	defer there.Close()
-	if err := configure(there, "lo", nil); err != nil {
+	defer hostNL.Close()
+	if err := configure(hostNL, "lo", nil); err != nil {
 		return err
 	}
-	if err := configure(there, "up", addr); err != nil {
+	if err := configure(hostNL, "up", addr); err != nil {
 		return err
 	}
-	return there.RouteAdd(&netlink.Route{Gw: gateway})
+	return hostNL.RouteAdd(&netlink.Route{Gw: gateway})
 }
 
 // configure gives a link its address, if any, and brings it up.
@@ -277,7 +276,7 @@ func configure(nl *netlink.Handle, name string, addr net.IP) error {
 	return nil
 }
 
-// Host is the IP address of the side's node.
+// Host returns the IP address of the side's node.
 func (s *Side) Host() string { return s.address(nodeHost).String() }
 
 // Start starts a process on the node's host. It is killed when the network is

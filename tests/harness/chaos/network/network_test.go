@@ -22,14 +22,14 @@ func TestMain(m *testing.M) { os.Exit(Main(m.Run)) }
 
 const (
 	port = 7000
-	// passes is how long a message may take on an open path, on a busy machine; dropped is how
-	// long to wait for one that must not arrive. TCP sends it again after 200 ms, 600 ms and so
-	// on, so on an open path it would arrive in time.
+	// passes is the delivery timeout on an open path on a busy machine. dropped is how long to wait
+	// for a message that must not arrive; it is long enough to cover TCP retransmission (200 ms,
+	// 600 ms, and so on).
 	passes  = 10 * time.Second
 	dropped = 1500 * time.Millisecond
 )
 
-// lines is a listener that passes on every line that it gets from anybody.
+// lines listens on s and returns every line received on any connection.
 func lines(t *testing.T, s *Side) <-chan string {
 	t.Helper()
 	ln, err := s.Listen(port)
@@ -113,8 +113,8 @@ func lost(t *testing.T, got <-chan string) {
 	}
 }
 
-// A cut path drops what an established connection sends, and what a new one would;
-// the other direction goes on; what was sent meanwhile arrives after the mend.
+// A cut drops traffic on existing and new connections in one direction only. Data sent meanwhile
+// arrives once the path is restored.
 func TestCutIsOneWayAndSilent(t *testing.T) {
 	n := newNetwork(t, 3)
 	a, b, c := n.Side(0), n.Side(1), n.Side(2)
@@ -140,7 +140,7 @@ func TestCutIsOneWayAndSilent(t *testing.T) {
 		}
 	}
 
-	proc.Must(t, n.Mend([]Path{{0, 1}}))
+	proc.Must(t, n.Restore([]Path{{0, 1}}))
 	arrives(t, atB, "a2")
 	send(t, connect(t, a, b), "a3")
 	arrives(t, atB, "a3")
@@ -156,7 +156,7 @@ func TestClientsShareTheirSide(t *testing.T) {
 	arrives(t, atA, "own")
 	send(t, other, "other")
 	lost(t, atA)
-	proc.Must(t, n.MendAll())
+	proc.Must(t, n.RestoreAll())
 	arrives(t, atA, "other")
 }
 
@@ -168,18 +168,18 @@ func TestCutsAreCounted(t *testing.T) {
 	p := []Path{{0, 1}}
 	proc.Must(t, n.Cut(p))
 	proc.Must(t, n.Cut(p))
-	proc.Must(t, n.Mend(p))
+	proc.Must(t, n.Restore(p))
 	send(t, c, "x")
 	lost(t, atB)
-	proc.Must(t, n.Mend(p))
+	proc.Must(t, n.Restore(p))
 	arrives(t, atB, "x")
-	if err := n.Mend(p); err == nil {
-		t.Error("a path that was not cut was mended")
+	if err := n.Restore(p); err == nil {
+		t.Error("Restore succeeded on a path that was not cut")
 	}
 }
 
-// A refused path resets what is sent on an established connection, and refuses new
-// ones at once; the other direction goes on, and so do the other sides.
+// A refused path resets existing connections and refuses new ones immediately. The reverse
+// direction and other sides are unaffected.
 func TestRefuseIsOneWayAndLoud(t *testing.T) {
 	n := newNetwork(t, 3)
 	a, b, c := n.Side(0), n.Side(1), n.Side(2)
@@ -227,7 +227,7 @@ func TestRefuseIsOneWayAndLoud(t *testing.T) {
 		t.Error("a path that was not refused was allowed")
 	}
 	proc.Must(t, n.Refuse(p))
-	proc.Must(t, n.MendAll())
+	proc.Must(t, n.RestoreAll())
 	again, err = fromNode(a, b)
 	proc.Must(t, err)
 	send(t, again, "a5")

@@ -11,10 +11,9 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Refuse rejects, from now on, everything that one side's node sends to another node's host, as a
-// firewall may do. New connections end with "connection refused", and existing ones are reset
-// when it sends on them. The other direction still works. A path that was refused twice must be
-// allowed twice.
+// Refuse rejects traffic from one side's node to another's, like a firewall. New connections fail
+// with "connection refused", and existing connections are reset on the next send. The reverse
+// direction still works. Refusals are counted: each needs its own Allow.
 func (n *Network) Refuse(paths []Path) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -47,9 +46,9 @@ func (n *Network) Allow(paths []Path) error {
 	return nil
 }
 
-// shadow changes the route that makes a node's host treat another one's address as its own.
-// Whatever it sends there finds no listener, and the kernel says so. The host must still
-// accept packets from that address.
+// shadow adds or removes the route that makes a node's host treat another node's address as local.
+// Packets sent there find no listener, so the kernel resets them. The host must still accept
+// packets from that address.
 func (n *Network) shadow(p Path, change func(*netlink.Handle, *netlink.Route) error) error {
 	host := n.sides[p.From].node
 	nl, err := host.netlink()

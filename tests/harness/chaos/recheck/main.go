@@ -20,8 +20,8 @@ import (
 )
 
 func main() {
-	perKey := flag.Duration("per-key", time.Minute, "how long to look for the verdict of one key")
-	out := flag.String("out", "", "where the pictures go: a path without an ending")
+	perKey := flag.Duration("per-key", time.Minute, "time limit for checking one key")
+	out := flag.String("out", "", "output path, without extension")
 	flag.Parse()
 	if flag.NArg() != 1 || *perKey <= 0 {
 		flag.Usage()

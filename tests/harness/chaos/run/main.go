@@ -1,8 +1,7 @@
 //go:build linux
 
-// Command run puts a cluster of real nodes under faults and says whether it kept its promises:
-// make chaos. If it did not, the exit code is 1, and the seed, the history, pictures and the
-// nodes' logs are kept.
+// Command run checks a real cluster under faults. It is run by make chaos. On a violation it exits
+// with status 1 and keeps the seed, history, timelines and node logs.
 package main
 
 import (
@@ -33,7 +32,7 @@ const dirEnv = "RAFTKV_CHAOS_DIR"
 // pressure selects chaos.Pressure in the list of faults.
 const pressure = "pressure"
 
-// settings are the command line.
+// settings holds the command-line flags.
 type settings struct {
 	chaos.Options
 	keep bool
@@ -56,16 +55,16 @@ func main() {
 func parse() (*settings, error) {
 	s := &settings{Options: chaos.Options{Out: os.Stdout}}
 	var workloads, faults string
-	flag.IntVar(&s.Nodes, "nodes", 3, "how many nodes: 3, 5 or another odd number up to 9")
-	flag.Uint64Var(&s.Seed, "seed", 0, "decides the schedule and what clients do; 0 draws one")
-	flag.DurationVar(&s.Duration, "duration", time.Minute, "how long faults are made")
+	flag.IntVar(&s.Nodes, "nodes", 3, "number of nodes: 3, 5, 7 or 9")
+	flag.Uint64Var(&s.Seed, "seed", 0, "seed for the fault schedule and the clients; 0 for a random seed")
+	flag.DurationVar(&s.Duration, "duration", time.Minute, "duration of the fault phase")
 	flag.StringVar(&workloads, "workloads", "", fmt.Sprintf("comma-separated, some of %v; all if empty", workload.All))
 	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+"; all if empty")
 	flag.StringVar(&s.Dir, "dir", "", "new directory for data, logs and results; a temporary one if empty")
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
-	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "pause between two backups, each of which is restored and checked; 0 for none")
-	flag.BoolVar(&s.Short, "short", false, "make the single faults short")
-	flag.BoolVar(&s.keep, "keep", false, "keep all files, even if nothing is wrong")
+	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")
+	flag.BoolVar(&s.Short, "short", false, "use short faults")
+	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
@@ -95,7 +94,8 @@ func list(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
 }
 
-// run builds the binary, unless the environment names one, and continues in a network of its own.
+// run builds the binary, unless the environment names one, and re-executes itself in a private
+// network.
 func (s *settings) run() (code int, err error) {
 	if network.Inside() {
 		return s.inside()
@@ -126,7 +126,7 @@ func (s *settings) run() (code int, err error) {
 	return code, err
 }
 
-// inside does the run.
+// inside runs the test inside the private network.
 func (s *settings) inside() (code int, err error) {
 	s.Dir = os.Getenv(dirEnv)
 	s.Binary = os.Getenv(proc.FaultsEnv)

@@ -13,28 +13,28 @@ import (
 // inBackups are the workloads whose keys are read from backups: strings that do not expire.
 var inBackups = []check.Workload{check.Register, check.Counter, check.Appends, check.ListAppend, check.Levels, check.Once}
 
-// Backup says which node made a backup, and between which times of the history.
+// Backup identifies the node that made a backup and the interval it took, in history time.
 type Backup struct {
 	Node         string
 	Call, Return int64
 }
 
-// BackupReader adds what backups hold to a history, as reads that lasted as long as the backup.
-// One goroutine may use it, for the backups in their order.
+// BackupReader records the contents of backups in a history, as reads that span the backup. It is
+// not safe for concurrent use, and backups must be read in order.
 type BackupReader struct {
 	rec    *Recorder
-	last   map[string]check.Value // what the last backup had
-	before int64                  // when that began
+	last   map[string]check.Value // contents of the previous backup
+	before int64                  // start of the previous backup
 }
 
-// NewBackupReader returns one that has seen no backup.
+// NewBackupReader returns a reader that records into rec.
 func NewBackupReader(rec *Recorder) *BackupReader {
 	return &BackupReader{rec: rec, last: map[string]check.Value{}}
 }
 
-// Read reads all keys by ask, which runs a command on a node that was restored from the backup. It
-// returns how many values it has recorded. It leaves out what has rested since the last backup and
-// is the same: the reads of old keys would soon be most of the history.
+// Read reads all keys using ask, which runs a command on a node restored from the backup, and
+// returns the number of values recorded. It skips keys that are unused and unchanged since the
+// previous backup, because they would soon dominate the history.
 func (r *BackupReader) Read(b Backup, ask func(args ...any) (any, error)) (recorded int, err error) {
 	workloads := r.rec.Keys()
 	maps.DeleteFunc(workloads, func(_ string, w check.Workload) bool { return !slices.Contains(inBackups, w) })
@@ -68,13 +68,13 @@ func (r *BackupReader) Read(b Backup, ask func(args ...any) (any, error)) (recor
 	return recorded, nil
 }
 
-// record gives each read a client of its own, because they overlap.
+// record gives each read its own client ID, because the reads overlap.
 func (r *BackupReader) record(b Backup, op check.Op) {
 	op.Client, op.Node, op.Outcome, op.Call, op.Return = int(r.rec.clients.Add(1)), b.Node, check.OK, b.Call, b.Return
 	r.rec.History.Record(op)
 }
 
-// lastUse is when a client's last operation on a key returned.
+// lastUse returns when a client's last operation on a key returned.
 func (r *Recorder) lastUse(key string) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// Mode is how a client finds a node that answers.
+// Mode is how a client chooses a node.
 type Mode string
 
 const (
@@ -27,30 +27,30 @@ const (
 	Follower Mode = "follower"
 	// Cluster is go-redis' ClusterClient.
 	Cluster Mode = "cluster"
-	// Forwarded stays at its own side's node, at the port that forwards, whatever happens.
+	// Forwarded always uses the forwarding port of its own side's node.
 	Forwarded Mode = "forwarded"
 )
 
-// The limits of one operation. The server itself waits 3 s for a leader, and up to 10 s for the
-// outcome of what it logged. A client that gives up earlier does not know the outcome.
+// Limits of one operation. The server waits up to 3 s for a leader and up to 10 s for a logged
+// command. A client that gives up earlier does not know the outcome.
 const (
 	dialTime   = time.Second
 	replyTime  = 5 * time.Second
 	callTime   = 9 * time.Second
 	mostHops   = 4
-	ownNodeOdd = 8 // one in so many operations asks the side's own node although a leader is known
+	ownNodeOdd = 8 // one in this many operations goes to the local node even if the leader is known
 )
 
-// Place is where clients are and what they can reach.
+// Place is the clients' location in the network and the addresses they use.
 type Place struct {
 	Side    *network.Side
 	Own     string            // RESP address of the side's node
-	Forward string            // that node's address for clients that are forwarded
+	Forward string            // that node's forwarding address
 	Names   map[string]string // of the nodes, by either address
 	Addrs   []string          // all RESP addresses
 }
 
-// home is the address of the side's node for a client in a mode.
+// home returns the address of the side's node for a client in a mode.
 func (p Place) home(mode Mode) string {
 	if mode == Forwarded {
 		return p.Forward
@@ -58,8 +58,8 @@ func (p Place) home(mode Mode) string {
 	return p.Own
 }
 
-// caller sends the commands of one client, one call at a time. If a command may have been done,
-// neither the caller nor go-redis sends it again.
+// caller sends one client's commands, one call at a time. Neither it nor go-redis retries a command
+// that may have been applied.
 type caller struct {
 	place   Place
 	mode    Mode
@@ -67,7 +67,7 @@ type caller struct {
 	cluster *redis.ClusterClient     // only in the mode Cluster
 	leader  string                   // address that answered a write last, "" for none
 	calls   int
-	written atomic.Int64 // bytes that the kernel took for any of the clients' connections
+	written atomic.Int64 // bytes accepted by the kernel across all connections
 }
 
 func newCaller(p Place, mode Mode) *caller {
@@ -103,8 +103,8 @@ func (c *caller) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return &meter{Conn: conn, written: &c.written}, nil
 }
 
-// meter counts the bytes that the kernel took. A command of which it took none was certainly not
-// done.
+// meter counts the bytes accepted by the kernel. A command with no bytes sent was definitely not
+// applied.
 type meter struct {
 	net.Conn
 	written *atomic.Int64
@@ -142,11 +142,11 @@ type answer struct {
 	err     error // why it is not OK
 }
 
-// last is the last command's reply.
+// last returns the last command's reply.
 func (a *answer) last() any { return a.replies[len(a.replies)-1] }
 
-// call sends commands as one pipeline and returns the result of the last one. It asks another node
-// only after an answer that says that nothing was done.
+// call sends commands as one pipeline and returns the result of the last. It tries another node
+// only after a reply that guarantees nothing was applied.
 func (c *caller) call(ctx context.Context, reads bool, commands ...[]any) answer {
 	if c.mode == Cluster && len(commands) == 1 {
 		return c.callCluster(ctx, commands[0])
@@ -158,8 +158,8 @@ func (c *caller) call(ctx context.Context, reads bool, commands ...[]any) answer
 	return a
 }
 
-// callAndKeep does the same, and also returns the connection that answered, which the caller must
-// close. It is nil if there is none.
+// callAndKeep is like call, but also returns the connection that replied, or nil. The caller must
+// close it.
 func (c *caller) callAndKeep(ctx context.Context, reads bool, commands ...[]any) (answer, *redis.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -167,7 +167,7 @@ func (c *caller) callAndKeep(ctx context.Context, reads bool, commands ...[]any)
 		before := c.written.Load()
 		client, err := c.cluster.MasterForKey(ctx, firstKey(commands))
 		if err != nil {
-			return c.judge(nil, err, before), nil
+			return c.classify(nil, err, before), nil
 		}
 		conn := client.Conn()
 		a := c.send(ctx, conn, commands)
@@ -195,7 +195,7 @@ func (c *caller) callAndKeep(ctx context.Context, reads bool, commands ...[]any)
 	}
 }
 
-// first is the node to ask first.
+// first returns the node to ask first.
 func (c *caller) first(reads bool) string {
 	c.calls++
 	if c.leader == "" || reads && c.mode == Follower || c.calls%ownNodeOdd == 0 {
@@ -204,7 +204,7 @@ func (c *caller) first(reads bool) string {
 	return c.leader
 }
 
-// next is the node to ask after one that certainly did nothing, or "".
+// next returns the node to try after a definite failure, or "".
 func (c *caller) next(asked string, a *answer) string {
 	if a.outcome != check.Failed || c.mode == Forwarded {
 		return ""
@@ -214,7 +214,7 @@ func (c *caller) next(asked string, a *answer) string {
 	}
 	var reply redis.Error
 	if errors.As(a.err, &reply) {
-		return "" // it waited for a leader already
+		return "" // the node already waited for a leader
 	}
 	at := slices.Index(c.place.Addrs, asked)
 	return c.place.Addrs[(at+1)%len(c.place.Addrs)]
@@ -226,10 +226,10 @@ func (c *caller) callCluster(ctx context.Context, args []any) answer {
 	defer cancel()
 	before := c.written.Load()
 	reply, err := c.cluster.Do(ctx, args...).Result()
-	return c.judge([]any{reply}, err, before)
+	return c.classify([]any{reply}, err, before)
 }
 
-// firstKey is the key of the first command that has one.
+// firstKey returns the key of the first command that has one.
 func firstKey(commands [][]any) string {
 	for _, args := range commands {
 		if len(args) > 1 {
@@ -266,17 +266,17 @@ func (c *caller) send(ctx context.Context, conn *redis.Conn, commands [][]any) a
 		replies = append(replies, reply)
 	}
 	if (last == nil || errors.Is(last, redis.Nil)) && first != nil {
-		last = first // a GET does not tell whether the WATCH before it worked, which EXEC needs
+		last = first // a successful GET does not prove that the preceding WATCH, which EXEC needs, succeeded
 	}
-	a := c.judge(replies, last, before)
+	a := c.classify(replies, last, before)
 	if a.outcome == check.Failed && cause != nil {
-		a.err = cause // EXECABORT says less than the MOVED before it
+		a.err = cause // the earlier MOVED is more informative than EXECABORT
 	}
 	return a
 }
 
-// judge makes an answer from the replies and the last one's error.
-func (c *caller) judge(replies []any, err error, writtenBefore int64) answer {
+// classify builds an answer from the replies and the last command's error.
+func (c *caller) classify(replies []any, err error, writtenBefore int64) answer {
 	a := answer{replies: replies, outcome: check.OK}
 	if err != nil && !errors.Is(err, redis.Nil) {
 		a.err = err

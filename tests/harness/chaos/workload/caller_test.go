@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(network.Main(m.Run)) }
 
-// server answers each command with what reply returns, in RESP; "" closes the connection. The first
-// commands of each connection get an error, so go-redis takes it for an old server.
+// server answers each command with the raw RESP that reply returns; "" closes the connection. It
+// rejects the handshake commands, so go-redis treats it as an old server.
 type server struct{ reply func(args []string) string }
 
 func serve(t *testing.T, addr string, s *server) {
@@ -101,7 +101,7 @@ func port(addr string) (n int) {
 	return n
 }
 
-// session is a client next to the first of two nodes, and where these are.
+// session returns a client next to the first of two nodes, and both nodes' addresses.
 func session(t *testing.T, mode Mode) (s *Session, own, far string) {
 	t.Helper()
 	n, err := twoSides()
@@ -121,11 +121,11 @@ func always(reply string) *server { return &server{reply: func([]string) string 
 
 var set = check.Op{Workload: check.Register, Kind: check.Set, Key: "k", Arg: "v"}
 
-// What a client saw decides what it may say about its operation.
+// An operation's outcome follows from what its client observed.
 func TestOutcomes(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
-		own, far *server // nil: nobody listens
+		own, far *server // nil for no listener
 		want     check.Outcome
 		node     string
 	}{
@@ -153,19 +153,19 @@ func TestOutcomes(t *testing.T) {
 				if op.Outcome != tt.want || tt.node != "" && op.Node != tt.node {
 					t.Errorf("%s by %s (%s), want %s by %s", op.Outcome, op.Node, op.Error, tt.want, tt.node)
 				}
-				if got := len(s.rec.Strange()); (got > 0) != (tt.name == "any other error") {
-					t.Errorf("%d strange errors", got)
+				if got := len(s.rec.Unexplained()); (got > 0) != (tt.name == "any other error") {
+					t.Errorf("%d unexplained errors", got)
 				}
 			})
 		}
 	}
 }
 
-// A client that is forwarded asks no other node, and takes a redirection for a fault of its node.
+// A forwarded client never tries another node, and treats a redirect as a server bug.
 func TestForwardedClientStays(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		own     *server // nil: nobody listens
+		own     *server // nil for no listener
 		want    check.Outcome
 		strange int
 	}{
@@ -182,8 +182,8 @@ func TestForwardedClientStays(t *testing.T) {
 				serve(t, own, &server{reply: around(tt.own.reply, far)})
 			}
 			op := s.Do(context.Background(), set)
-			if op.Outcome != tt.want || op.Node != "node1" || !op.Forwarded || len(s.rec.Strange()) != tt.strange {
-				t.Errorf("%+v with strange errors %v, want %s at node1 with %d", op, s.rec.Strange(), tt.want, tt.strange)
+			if op.Outcome != tt.want || op.Node != "node1" || !op.Forwarded || len(s.rec.Unexplained()) != tt.strange {
+				t.Errorf("%+v with unexplained errors %v, want %s at node1 with %d", op, s.rec.Unexplained(), tt.want, tt.strange)
 			}
 		})
 	}
@@ -210,7 +210,7 @@ func TestNothingIsSentTwice(t *testing.T) {
 	if op := s.Do(context.Background(), set); op.Outcome != check.Unknown {
 		t.Errorf("%s, want unknown", op.Outcome)
 	}
-	s.Close() // so that whatever was sent has been
+	s.Close() // flush anything that was sent
 	if len(got) != 1 {
 		t.Errorf("sent %d times", len(got))
 	}
@@ -278,7 +278,7 @@ func TestCASKeepsItsConnection(t *testing.T) {
 		t.Errorf("%d commands were sent", got)
 	}
 
-	// Broken between the two halves: nothing of the second is sent.
+	// If the connection breaks between WATCH and MULTI, the transaction is not sent.
 	c := s.caller
 	ctx := context.Background()
 	_, conn := c.callAndKeep(ctx, false, []any{"WATCH", "k"}, []any{"GET", "k"})
@@ -343,7 +343,7 @@ func TestOutcomeOfErrors(t *testing.T) {
 		{redis.TxFailedErr, true, check.Unknown, true}, // no command that is sent here returns it
 	} {
 		if got := outcome(tt.err, tt.written); got != tt.want {
-			t.Errorf("%v, written %v: %s, want %s", tt.err, tt.written, got, tt.want)
+			t.Errorf("%v, written %v: got %s, want %s", tt.err, tt.written, got, tt.want)
 		}
 		if got := unexpected(tt.err); got != tt.strange {
 			t.Errorf("%v: strange %v", tt.err, got)

@@ -10,10 +10,10 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// groupName is the one group of each stream.
+// groupName is the consumer group of every stream.
 const groupName = "workers"
 
-// delivery are the commands of an operation in which something is handed over, or nil.
+// delivery returns the commands of a queue, stream or pub/sub operation, or nil for other kinds.
 func (s *Session) delivery(op *check.Op) [][]any {
 	consumer := "c" + strconv.Itoa(s.id)
 	switch op.Kind {
@@ -50,7 +50,7 @@ func (s *Session) delivery(op *check.Op) [][]any {
 	return nil
 }
 
-// Reading is the kind of operation that reads a whole key of a workload.
+// Reading returns the kind of operation that reads a whole key of a workload.
 func Reading(w check.Workload) check.Kind {
 	switch w {
 	case check.Queue:
@@ -61,7 +61,7 @@ func Reading(w check.Workload) check.Kind {
 	return check.Get
 }
 
-// take is the command of a Pop or a Move. Its name is the operation's Arg.
+// take returns the command of a Pop or a Move. Its name is the operation's Arg.
 func take(op *check.Op) []any {
 	seconds := strconv.FormatFloat(op.TTL.Seconds(), 'f', 3, 64)
 	oldest, newest := pick(op.Keys[0], "LEFT", "RIGHT"), pick(op.Keys[0], "RIGHT", "LEFT")
@@ -79,8 +79,8 @@ func take(op *check.Op) []any {
 	return append(args, seconds) // BLPOP, BRPOP, BRPOPLPUSH
 }
 
-// pick chooses by the direction in which elements go through a list. They go from right to left
-// in every other one.
+// pick chooses a word by the direction in which elements move through the list. Every other list
+// runs right to left.
 func pick(list, leftwards, rightwards string) string {
 	if strings.Contains(list, ">") {
 		return rightwards
@@ -124,7 +124,7 @@ func result(op *check.Op, replies []any) check.Value {
 	return value(last)
 }
 
-// entries are a stream's name, an ID and a token for each entry of a reply.
+// entries flattens a reply into the stream name, ID and token of each entry.
 func entries(stream string, reply any) (all []string) {
 	list, _ := reply.([]any)
 	for _, entry := range list {
@@ -153,7 +153,7 @@ func state(replies []any) check.Value {
 	return check.Value{List: all}
 }
 
-// texts are all texts and numbers of a reply, without its structure.
+// texts flattens a reply into its strings and numbers.
 func texts(reply any) []string {
 	switch r := reply.(type) {
 	case []any:

@@ -14,17 +14,17 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// habit is what a reader does: each kind as often as it is named, and bounded reads with any of
-// the bounds.
-type habit struct {
+// profile is a reader's operation mix. Kinds are weighted by repetition, and bounded reads use any
+// of the bounds.
+type profile struct {
 	kinds  []check.Kind
 	bounds []time.Duration
 }
 
-// habits are those of the readers on each side. Old values are there to be read while a node is cut
-// off, and whoever needs the leader then waits. So only the first reader writes, and the one with a
-// long bound has no other.
-var habits = []habit{
+// profiles lists the readers on each side. Stale values are visible while a node is partitioned,
+// when any operation that needs the leader blocks. So only the first reader writes, and the reader
+// with a long bound uses no other bound.
+var profiles = []profile{
 	{
 		[]check.Kind{check.Append, check.Append, check.Append, check.Append, check.Local, check.Local, check.Bounded, check.Get},
 		[]time.Duration{100 * time.Millisecond, 2 * time.Second},
@@ -34,31 +34,31 @@ var habits = []habit{
 	{[]check.Kind{check.Local}, nil},
 }
 
-// reader reads at the node of its side, at several levels. The levels promise something to a
-// connection, so each of its connections is a client of its own in the history.
+// reader reads from its side's node at several consistency levels. The guarantees are per
+// connection, so each connection is a separate client in the history.
 type reader struct {
 	*Session
 	wire *wire
-	habit
+	profile
 	keys  *keys
 	rnd   *rand.Rand
-	level []string // the connection's
+	level []string // the connection's current level
 }
 
 // startReaders starts the clients of the workload Levels.
-func (c *Crew) startReaders(ctx context.Context) {
+func (c *Pool) startReaders(ctx context.Context) {
 	keys := newKeys(check.Levels, len(c.opts.Places))
 	for side, place := range c.opts.Places {
-		for row, habit := range habits {
-			r := &reader{habit: habit, keys: keys, rnd: rand.New(rand.NewPCG(^c.opts.Seed, uint64(side*len(habits)+row)))}
+		for row, habit := range profiles {
+			r := &reader{profile: habit, keys: keys, rnd: rand.New(rand.NewPCG(^c.opts.Seed, uint64(side*len(profiles)+row)))}
 			c.working.Go(func() { r.work(ctx, c.rec, place, c.opts.Pace) })
 		}
 	}
 }
 
-// work connects again and again, until ctx ends.
+// work keeps reconnecting and reading until ctx is done.
 func (r *reader) work(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
-	for ; ctx.Err() == nil; pause(ctx, askAgain) {
+	for ; ctx.Err() == nil; pause(ctx, pingInterval) {
 		mode := Forwarded
 		if !slices.Contains(r.kinds, check.Append) && r.rnd.IntN(2) == 0 {
 			mode = Plain // a follower answers at these levels on every port, and without READONLY
@@ -75,7 +75,7 @@ func (r *reader) work(ctx context.Context, rec *Recorder, p Place, pace time.Dur
 	}
 }
 
-// step does one operation, and says whether the connection is still of use.
+// step runs one operation and reports whether the connection is still usable.
 func (r *reader) step(ctx context.Context) bool {
 	op := check.Op{Workload: check.Levels, Kind: r.kinds[r.rnd.IntN(len(r.kinds))], Key: r.keys.next(r.rnd)}
 	if op.Kind == check.Bounded {
@@ -90,7 +90,7 @@ func (r *reader) step(ctx context.Context) bool {
 	reply := len(a.replies) - 1
 	if a.outcome == check.OK && op.Kind != check.Append {
 		reply--
-		if op.Age, a.err = toldAge(&op, a.last()); a.err != nil {
+		if op.Age, a.err = reportedAge(&op, a.last()); a.err != nil {
 			a.outcome = check.Unknown
 		}
 	}
@@ -98,8 +98,8 @@ func (r *reader) step(ctx context.Context) bool {
 	return inStep
 }
 
-// requests are the commands of an operation. A read gets its level from the connection or has its
-// own, and the question how old it was follows it.
+// requests returns the commands of an operation. A read uses either the connection's level or its
+// own, and is followed by a query for its age.
 func (r *reader) requests(op *check.Op) (all [][]string) {
 	level, read := levelOf(op), []string{"GET", op.Key}
 	switch {
@@ -114,7 +114,7 @@ func (r *reader) requests(op *check.Op) (all [][]string) {
 	return append(all, read, []string{"RAFT.LEVEL"})
 }
 
-// levelOf is the level of a read, as the commands take it.
+// levelOf returns a read's level as command arguments.
 func levelOf(op *check.Op) []string {
 	switch op.Kind {
 	case check.Bounded:
@@ -125,9 +125,9 @@ func levelOf(op *check.Op) []string {
 	return []string{"LINEARIZABLE"}
 }
 
-// toldAge is the age of a read by the reply to RAFT.LEVEL. The read must have had the level that
-// was asked for, but a bounded one is linearizable if the node had to make sure.
-func toldAge(op *check.Op, reply any) (time.Duration, error) {
+// reportedAge parses a read's age from the reply to RAFT.LEVEL. The read must have used the
+// requested level, except that a bounded read may fall back to linearizable.
+func reportedAge(op *check.Op, reply any) (time.Duration, error) {
 	told := map[string]string{}
 	for pairs := texts(reply); len(pairs) >= 2; pairs = pairs[2:] {
 		told[pairs[0]] = pairs[1]
@@ -136,13 +136,13 @@ func toldAge(op *check.Op, reply any) (time.Duration, error) {
 	ms, err := strconv.Atoi(told["last_read_age_ms"])
 	madeSure := level == "linearizable" && ms == 0 && op.Kind != check.Local
 	if err != nil || !madeSure && (op.Kind == check.Get || !strings.EqualFold(level, levelOf(op)[0])) {
-		return 0, errorReply(fmt.Sprintf("RAFT.LEVEL tells %v after a read at %v", reply, levelOf(op)))
+		return 0, errorReply(fmt.Sprintf("RAFT.LEVEL reports %v after a read at %v", reply, levelOf(op)))
 	}
 	return time.Duration(ms) * time.Millisecond, nil
 }
 
-// exchange sends commands and takes their replies. The first error decides the outcome. inStep says
-// whether all replies came, so that the next one will be to the next command.
+// exchange sends commands and reads their replies. The first error decides the outcome. inStep
+// reports whether all replies arrived, leaving the connection in sync.
 func (w *wire) exchange(ctx context.Context, commands [][]string) (a answer, inStep bool) {
 	ctx, cancel := context.WithTimeout(ctx, replyTime)
 	defer cancel()

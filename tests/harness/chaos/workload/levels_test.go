@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// A node that tells another level than a read can have had is wrong.
-func TestToldAge(t *testing.T) {
+// A reply with an impossible level is an error.
+func TestReportedAge(t *testing.T) {
 	for _, tt := range []struct {
 		asked check.Kind
 		level string
@@ -34,7 +34,7 @@ func TestToldAge(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		age, err := toldAge(&check.Op{Kind: tt.asked}, f.reply)
+		age, err := reportedAge(&check.Op{Kind: tt.asked}, f.reply)
 		if unexpected(err) != tt.wrong || !tt.wrong && age != time.Duration(tt.ms)*time.Millisecond {
 			t.Errorf("%+v: %v, %v", tt, age, err)
 		}

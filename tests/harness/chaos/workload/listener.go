@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// subscriptions are what listeners ask for, in turns.
+// subscriptions are used round-robin by listeners.
 var subscriptions = []struct {
 	command string
 	keys    []string
@@ -21,18 +21,18 @@ var subscriptions = []struct {
 	{"SSUBSCRIBE", []string{shardPrefix + "a", shardPrefix + "b"}},
 }
 
-// mostListening limits a subscription, so that there are some of every kind on every node.
-const mostListening = 20 * time.Second
+// maxSubscriptionTime bounds a subscription, so every node sees every kind.
+const maxSubscriptionTime = 20 * time.Second
 
-// listen subscribes at the node next to a place again and again, until ctx ends.
+// listen repeatedly subscribes at p's node until ctx is done.
 func listen(ctx context.Context, rec *Recorder, p Place, turn int) {
 	id := int(rec.clients.Add(1))
 	for ; ctx.Err() == nil; turn++ {
 		s := subscriptions[turn%len(subscriptions)]
-		mode := staying[turn%len(staying)]
+		mode := localModes[turn%len(localModes)]
 		op := check.Op{Workload: check.Messages, Kind: check.Listen, Client: id, Node: p.Names[p.Own], Keys: s.keys, Arg: s.command}
 		op.Forwarded = mode == Forwarded
-		limited, cancel := context.WithTimeout(ctx, mostListening/2+rand.N(mostListening/2))
+		limited, cancel := context.WithTimeout(ctx, maxSubscriptionTime/2+rand.N(maxSubscriptionTime/2))
 		w, err := openWire(limited, p, mode)
 		if err == nil {
 			err = receive(limited, rec, w, &op)
@@ -89,12 +89,12 @@ func receive(ctx context.Context, rec *Recorder, w *wire, op *check.Op) error {
 	}
 }
 
-// unread returns the messages that the node has sent and the client has not looked at. If the whole
-// machine stood still, they may be older than the checker allows.
+// unread returns the messages that the node has sent but the client has not yet read. After a
+// machine-wide stall they may be older than the checker allows.
 func unread(w *wire) (messages []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = w.send("PING") // if it fails, what has arrived is still read
+	_ = w.send("PING") // on failure, still read what has arrived
 	for {
 		select {
 		case f := <-w.frames:
@@ -109,7 +109,7 @@ func unread(w *wire) (messages []string) {
 	}
 }
 
-// unconfirmed is an error if the subscription never began.
+// unconfirmed returns an error if the subscription never began.
 func unconfirmed(op *check.Op) error {
 	if op.Ready == 0 {
 		return errClosed
@@ -117,7 +117,7 @@ func unconfirmed(op *check.Op) error {
 	return nil
 }
 
-// pause waits, unless ctx ends before.
+// pause sleeps for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

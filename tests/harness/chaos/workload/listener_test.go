@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A subscription whose time is over counts what had arrived by then.
+// An expired subscription still counts the messages that had already arrived.
 func TestUnreadMessagesCount(t *testing.T) {
 	conn, other := net.Pipe()
 	other.Close()

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// repeatPause is the pause before a command is sent again.
-	repeatPause = 20 * time.Millisecond
-	// lastChance is how long a client goes on sending it after the crew was stopped.
-	lastChance = 10 * time.Second
-	// hastyTime is how long a hasty client waits for a reply at most.
-	hastyTime = 3 * time.Millisecond
+	// retryDelay is the wait before a retry.
+	retryDelay = 20 * time.Millisecond
+	// drainTimeout is how long a client keeps retrying after the pool stops.
+	drainTimeout = 10 * time.Second
+	// hastyTimeout is a hasty client's maximum wait for its first reply.
+	hastyTimeout = 3 * time.Millisecond
 )
 
-// countOnce reads a counter, or increments it and sends that again until it has the reply. So no
-// increment has an unknown outcome, and each counter must be right to the unit.
+// countOnce reads a counter, or increments it and retries until it gets a reply. No increment ends
+// unknown, so every counter must be exact.
 func (w *worker) countOnce(ctx context.Context, dice int) {
 	if w.session == "" {
 		a := w.caller.call(ctx, false, []any{"RAFT.SESSION"})
@@ -39,15 +39,15 @@ func (w *worker) countOnce(ctx context.Context, dice int) {
 	w.finish(op, &a, func() check.Value { return value(a.last()) })
 }
 
-// repeat sends an increment until it is acknowledged. A hasty client gives its first try up at once,
-// so that there are repetitions without faults, too.
+// repeat retries an increment until it is acknowledged. A hasty client abandons its first attempt
+// almost immediately, so retries occur even without faults.
 func (w *worker) repeat(ctx context.Context, op *check.Op, hasty bool) answer {
 	maybeDone := false
 	var giveUp time.Time
-	for ; ; time.Sleep(repeatPause) {
+	for ; ; time.Sleep(retryDelay) {
 		patience := callTime
 		if hasty {
-			patience, hasty = time.Duration(w.rnd.Int64N(int64(hastyTime))), false
+			patience, hasty = time.Duration(w.rnd.Int64N(int64(hastyTimeout))), false
 		}
 		if maybeDone {
 			op.Repeats++
@@ -59,10 +59,10 @@ func (w *worker) repeat(ctx context.Context, op *check.Op, hasty bool) answer {
 			return a
 		}
 		if maybeDone = maybeDone || a.outcome == check.Unknown; maybeDone {
-			a.outcome = check.Unknown // a refusal speaks only of its own try
+			a.outcome = check.Unknown // a refusal says nothing about earlier attempts
 		}
 		if giveUp.IsZero() && w.working.Err() != nil {
-			giveUp = time.Now().Add(lastChance)
+			giveUp = time.Now().Add(drainTimeout)
 		}
 		if unexplained(a.err, w.caller.mode) || !giveUp.IsZero() && time.Now().After(giveUp) {
 			return a

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// An increment is sent again with the same number, and all its tries are one operation.
-func TestOnceIsSentAgain(t *testing.T) {
+// An increment is retried with the same sequence number, and all attempts form one operation.
+func TestOnceIsRetried(t *testing.T) {
 	const refused, unknown = "-CLUSTERDOWN The cluster has no leader\r\n", "-UNKNOWN the outcome of this command is not known\r\n"
 	for _, tt := range []struct {
 		name    string

@@ -11,17 +11,16 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// refusals are the beginnings of error replies that say that a command was not done.
+// refusals are the prefixes of error replies that guarantee a command was not applied.
 var refusals = []string{
 	"MOVED ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING ", "EXECABORT ",
 	"ERR The command was given up before it ended", // only for reads
 }
 
-// unknown is the beginning of the server's error for a command that may have been done.
+// unknown is the prefix of the error reply for a command that may have been applied.
 const unknown = "UNKNOWN "
 
-// outcome says what an error means for its command. written says whether any byte of the
-// command was sent.
+// outcome classifies a command's error. written is true if any byte of the command was sent.
 func outcome(err error, written bool) check.Outcome {
 	var reply redis.Error
 	switch {
@@ -33,7 +32,7 @@ func outcome(err error, written bool) check.Outcome {
 	return check.Failed
 }
 
-// unexpected says whether an error is a reply that no fault explains.
+// unexpected reports whether an error is a reply that no fault explains.
 func unexpected(err error) bool {
 	var reply redis.Error
 	return errors.As(err, &reply) && !errors.Is(err, redis.Nil) &&
@@ -49,7 +48,7 @@ func hasPrefix(text string, prefixes []string) bool {
 	return false
 }
 
-// movedTo is the address in a MOVED reply.
+// movedTo returns the address in a MOVED reply.
 func movedTo(err error) (addr string, ok bool) {
 	if err == nil {
 		return "", false

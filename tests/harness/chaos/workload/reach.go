@@ -9,7 +9,7 @@ import (
 )
 
 // MessagesArrive returns nil if a message published at any side's node reaches a subscriber at
-// every side's node before ctx ends. The history does not contain it.
+// every side's node before ctx is done. The history does not contain it.
 func MessagesArrive(ctx context.Context, places []Place) error {
 	subscribers, publishers := make([]*wire, len(places)), make([]*wire, len(places))
 	for i, p := range places {
@@ -45,7 +45,7 @@ func MessagesArrive(ctx context.Context, places []Place) error {
 	return nil
 }
 
-// next is the next reply or message. A refusal is an error.
+// next returns the next reply or message. An error reply is returned as an error.
 func (w *wire) next(ctx context.Context) (any, error) {
 	select {
 	case <-ctx.Done():

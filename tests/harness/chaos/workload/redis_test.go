@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// redisNode is a place next to a real Redis that has all slots.
+// redisNode starts a real Redis that owns all slots and returns a Place next to it.
 func redisNode(t *testing.T) Place {
 	t.Helper()
 	n, err := twoSides()
@@ -57,7 +57,7 @@ func redisNode(t *testing.T) Place {
 	return Place{Side: n.Side(0), Own: addr, Forward: addr, Addrs: []string{addr}, Names: map[string]string{addr: "node1"}}
 }
 
-// forward connects a client with a socket in the file system.
+// forward proxies a client to a Unix socket.
 func forward(client net.Conn, socket string) {
 	defer client.Close()
 	server, err := net.Dial("unix", socket)
@@ -72,17 +72,16 @@ func forward(client net.Conn, socket string) {
 	_, _ = io.Copy(server, client)
 }
 
-// What clients see of a real Redis without any fault passes all checks of deliveries, and the
-// clients do get what they wait for.
+// A fault-free Redis must pass all delivery checks, and blocked clients must actually be served.
 func TestRedisPasses(t *testing.T) {
 	p := redisNode(t)
 	rec := NewRecorder(check.NewHistory(check.Meta{}))
 	workloads := []check.Workload{check.Queue, check.Groups, check.Messages, check.Cached, check.ListAppend, check.Locks, check.Limits}
-	crew := Start(rec, Options{Seed: 1, Places: []Place{p, p, p}, Workloads: workloads, Each: 2, Pace: 10 * time.Millisecond})
+	pool := Start(rec, Options{Seed: 1, Places: []Place{p, p, p}, Workloads: workloads, Each: 2, Pace: 10 * time.Millisecond})
 	quiet := check.Fault{Kind: check.Quiet, From: rec.History.Now()}
 	time.Sleep(4 * time.Second)
 	quiet.To = rec.History.Now()
-	crew.Stop()
+	pool.Stop()
 	rec.History.AddFault(quiet)
 
 	final := check.Final{}
@@ -99,9 +98,9 @@ func TestRedisPasses(t *testing.T) {
 	report := check.Check(context.Background(), rec.History, time.Minute)
 	t.Log(report.Summary())
 	if !report.OK() || len(report.Deliveries) != len(workloads)-1 {
-		t.Error("a real Redis is said to be wrong")
+		t.Error("the checkers rejected a real Redis")
 	}
-	for text, times := range rec.Strange() {
+	for text, times := range rec.Unexplained() {
 		t.Errorf("%d times %s", times, text)
 	}
 	results := map[check.Kind]int{}

@@ -25,15 +25,16 @@ for i, key in ipairs(KEYS) do
 end
 return results`
 
-// library has the same as a function.
+// library wraps the transaction script as a function.
 const library = "#!lua name=chaos\nredis.register_function('run', function(KEYS, ARGV)" + transaction + "\nend)"
 
-// recipe is how a client library does a lock: KEYS[1] is the lock and KEYS[2] counts its holders,
-// ARGV[1] is the client's token and ARGV[2] the time in ms. All of them agree with each other.
+// recipe is a client library's lock implementation. KEYS[1] is the lock, KEYS[2] the fencing
+// counter, ARGV[1] the client's token and ARGV[2] the TTL in ms. The recipes are mutually
+// compatible.
 type recipe struct{ take, extend, release string }
 
 var recipes = []recipe{
-	{ // redis-py takes the lock with SET NX. Only the holder gets a number.
+	{ // redis-py locks with SET NX. Only the holder gets a fencing token.
 		take: `
 if redis.call('GET', KEYS[1]) ~= ARGV[1] then return false end
 return redis.call('INCR', KEYS[2])`,
@@ -77,9 +78,8 @@ if number == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
 if number > tonumber(ARGV[1]) then return 0 end
 return number`
 
-// run runs a script by its hash, or the function of a library. The client has loaded it once, and
-// from then on every node must know it. A script without arguments only reads, so that followers
-// answer, too.
+// run calls a script by its hash, or a library function. The client loads it once, after which
+// every node must know it. A script without arguments is read-only, so followers can run it.
 func (s *Session) run(ctx context.Context, script string, keys []string, args ...any) answer {
 	hash := sha1.Sum([]byte(script))
 	load, call, reads := []any{"SCRIPT", "LOAD", script}, []any{"EVALSHA", hex.EncodeToString(hash[:])}, len(args) == 0
@@ -91,7 +91,7 @@ func (s *Session) run(ctx context.Context, script string, keys []string, args ..
 	}
 	if !s.loaded[script] {
 		if a := s.caller.call(ctx, false, load); a.outcome != check.OK {
-			a.outcome = check.Failed // whatever became of the script, it did not run
+			a.outcome = check.Failed // whatever the load's outcome, the script did not run
 			return a
 		}
 		s.loaded[script] = true
@@ -129,9 +129,9 @@ func (s *Session) Script(ctx context.Context, workload check.Workload, steps []c
 func (w *worker) useLock(ctx context.Context, dice int) {
 	r := &recipes[w.id%len(recipes)]
 	key := fmt.Sprintf("%s:{%d}", w.workload, w.keys.given.Add(1)/500)
-	op := check.Op{Workload: w.workload, Kind: check.Lock, Key: key, Arg: w.Token(), TTL: 200*time.Millisecond + w.patience()/3}
+	op := check.Op{Workload: w.workload, Kind: check.Lock, Key: key, Arg: w.Token(), TTL: 200*time.Millisecond + w.blockTimeout()/3}
 	if got := w.take(ctx, r, op); got.Outcome != check.OK || got.Result.Nil {
-		time.Sleep(w.patience() / 8)
+		time.Sleep(w.blockTimeout() / 8)
 		return
 	}
 	use := func(kind check.Kind, script string) {
@@ -142,7 +142,7 @@ func (w *worker) useLock(ctx context.Context, dice int) {
 	}
 	work := op.TTL / 10
 	if dice < 10 {
-		work = op.TTL + w.patience()/8
+		work = op.TTL + w.blockTimeout()/8
 	}
 	time.Sleep(work)
 	if dice%4 == 0 {
@@ -154,7 +154,7 @@ func (w *worker) useLock(ctx context.Context, dice int) {
 	}
 }
 
-// take takes a lock, if nobody has it.
+// take tries to acquire a lock.
 func (w *worker) take(ctx context.Context, r *recipe, op check.Op) check.Op {
 	op.Call = w.rec.History.Now()
 	if r == &recipes[0] {
@@ -165,19 +165,19 @@ func (w *worker) take(ctx context.Context, r *recipe, op check.Op) check.Op {
 	}
 	a := w.run(ctx, r.take, []string{op.Key, op.Key + ":holders"}, op.Arg, op.TTL.Milliseconds())
 	if r == &recipes[0] && (a.outcome == check.Failed || a.outcome == check.OK && a.last() == nil) {
-		a.outcome, a.err = check.Unknown, errNumberless
+		a.outcome, a.err = check.Unknown, errNoFencingToken
 	}
 	return w.finish(op, &a, func() check.Value { return value(a.last()) })
 }
 
-var errNumberless = errors.New("it had the lock, and lost it before it had a number")
+var errNoFencingToken = errors.New("lost the lock before getting a fencing token")
 
-// admission asks a limiter.
+// admission sends a request to a rate limiter.
 func (w *worker) admission(ctx context.Context) {
-	const most = 20
+	const limit = 20
 	op := check.Op{
 		Workload: w.workload, Kind: check.Admit, Key: fmt.Sprintf("%s:%d", w.workload, w.keys.given.Add(1)/1000),
-		Arg: fmt.Sprint(most), TTL: time.Second, Call: w.rec.History.Now(),
+		Arg: fmt.Sprint(limit), TTL: time.Second, Call: w.rec.History.Now(),
 	}
 	a := w.run(ctx, limiter, []string{op.Key}, op.Arg, op.TTL.Milliseconds())
 	w.finish(op, &a, func() check.Value { return value(a.last()) })

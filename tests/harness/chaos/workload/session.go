@@ -1,9 +1,9 @@
 //go:build linux
 
-// Package workload has the clients of a chaos run. Each is on one side of the network, runs
-// one kind of operations on keys that it shares with others, and records what it asked and
-// what it knows of the outcome. A client never repeats a command that may have been done, except
-// with RAFT.ONCE. The package does not make faults, and does not check histories.
+// Package workload implements the clients of a chaos run. Each client sits on one side of the
+// network, runs one workload on shared keys, and records its requests and their outcomes. It never
+// retries a command that may have been applied, except with RAFT.ONCE. The package neither injects
+// faults nor checks histories.
 package workload
 
 import (
@@ -24,23 +24,23 @@ import (
 // Tally counts the outcomes of a workload.
 type Tally struct{ OK, Failed, Unknown int }
 
-// Recorder takes the operations of all clients.
+// Recorder collects the operations of all clients.
 type Recorder struct {
 	History *check.History
 
 	clients atomic.Int64
 
-	mu      sync.Mutex
-	tallies map[check.Workload]Tally  // guarded by mu
-	strange map[string]int            // guarded by mu; error replies that no fault explains
-	keys    map[string]check.Workload // guarded by mu
-	used    map[string]int64          // guarded by mu; when each key's last operation returned
+	mu          sync.Mutex
+	tallies     map[check.Workload]Tally  // guarded by mu
+	unexplained map[string]int            // guarded by mu; error replies that no fault explains
+	keys        map[string]check.Workload // guarded by mu
+	used        map[string]int64          // guarded by mu; when each key's last operation returned
 }
 
-// NewRecorder returns a recorder into a history.
+// NewRecorder returns a Recorder that writes to h.
 func NewRecorder(h *check.History) *Recorder {
 	return &Recorder{
-		History: h, tallies: map[check.Workload]Tally{}, strange: map[string]int{}, keys: map[string]check.Workload{},
+		History: h, tallies: map[check.Workload]Tally{}, unexplained: map[string]int{}, keys: map[string]check.Workload{},
 		used: map[string]int64{},
 	}
 }
@@ -64,7 +64,7 @@ func (r *Recorder) record(op check.Op) {
 	}
 }
 
-// Tallies are the outcomes so far, by workload.
+// Tallies returns the outcomes so far, by workload.
 func (r *Recorder) Tallies() map[check.Workload]Tally {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +75,7 @@ func (r *Recorder) Tallies() map[check.Workload]Tally {
 	return out
 }
 
-// Keys are the keys of all operations so far, with their workloads.
+// Keys returns the keys of all operations so far, with their workloads.
 func (r *Recorder) Keys() map[string]check.Workload {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,35 +86,35 @@ func (r *Recorder) Keys() map[string]check.Workload {
 	return out
 }
 
-// Strange are error replies that no fault explains, and how often each came.
-func (r *Recorder) Strange() map[string]int {
+// Unexplained returns the error replies that no fault explains, with their counts.
+func (r *Recorder) Unexplained() map[string]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := make(map[string]int, len(r.strange))
-	for text, times := range r.strange {
+	out := make(map[string]int, len(r.unexplained))
+	for text, times := range r.unexplained {
 		out[text] = times
 	}
 	return out
 }
 
-// unexplained says whether no fault explains an error to a client. All members of a run can forward,
-// so nobody may redirect a client that is forwarded.
+// unexplained reports whether no fault can explain err. Every node in a run can forward, so a
+// forwarded client must never be redirected.
 func unexplained(err error, mode Mode) bool {
 	_, moved := movedTo(err)
 	return moved && mode == Forwarded || unexpected(err)
 }
 
-// note keeps an error if it is unexplained.
+// note records err if it is unexplained.
 func (r *Recorder) note(err error, p Place, mode Mode) {
 	if !unexplained(err, mode) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.strange[err.Error()+", to a "+string(mode)+" client next to "+p.Names[p.Own]]++
+	r.unexplained[err.Error()+", to a "+string(mode)+" client next to "+p.Names[p.Own]]++
 }
 
-// Session is one client, which has one operation at a time.
+// Session is one client. It runs one operation at a time.
 type Session struct {
 	rec    *Recorder
 	id     int
@@ -133,7 +133,7 @@ func (s *Session) Close() { s.caller.close() }
 
 func (s *Session) note(err error) { s.rec.note(err, s.caller.place, s.caller.mode) }
 
-// Token is a value that no client has used before. All tokens have the same length.
+// Token returns a unique value. All tokens have the same length.
 func (s *Session) Token() string {
 	s.tokens++
 	return "c" + pad(s.id, 5) + "." + pad(s.tokens, 6) + ";"
@@ -147,8 +147,8 @@ func pad(n, width int) string {
 	return text
 }
 
-// anywhere are the kinds that every node answers. A client that has said READONLY asks its own
-// side's.
+// anywhere lists the kinds that any node can serve. A READONLY client sends them to its own side's
+// node.
 var anywhere = []check.Kind{check.Get, check.Exists, check.PTTL, check.LRange, check.State, check.Tail, check.Publish}
 
 // Do runs an operation of one command, records it and returns it with its outcome.
@@ -161,7 +161,7 @@ func (s *Session) Do(ctx context.Context, op check.Op) check.Op {
 	return s.finish(op, &a, func() check.Value { return result(&op, a.replies) })
 }
 
-// broken says why there was no reply.
+// broken returns the reason that a call got no reply.
 func broken(ctx context.Context, err error) check.Broken {
 	limit, limited := ctx.Deadline()
 	switch {
@@ -173,7 +173,7 @@ func broken(ctx context.Context, err error) check.Broken {
 	return ""
 }
 
-// finish records an operation that has ended. result is called only if it was done.
+// finish records a finished operation. It calls result only on success.
 func (s *Session) finish(op check.Op, a *answer, result func() check.Value) check.Op {
 	op.Client, op.Node, op.Outcome = s.id, a.node, a.outcome
 	op.Forwarded = s.caller.mode == Forwarded
@@ -189,7 +189,7 @@ func (s *Session) finish(op check.Op, a *answer, result func() check.Value) chec
 	return op
 }
 
-// commands are the command lines of an operation. The last reply counts.
+// commands returns the commands of an operation. The last reply is its result.
 func (s *Session) commands(op *check.Op) [][]any {
 	if args := s.delivery(op); args != nil {
 		return args
@@ -197,7 +197,7 @@ func (s *Session) commands(op *check.Op) [][]any {
 	return [][]any{command(op)}
 }
 
-// command is the command line of an operation.
+// command returns the command line of an operation.
 func command(op *check.Op) []any {
 	args := []any{string(op.Kind), op.Key}
 	switch op.Kind {
@@ -275,7 +275,7 @@ func (s *Session) Txn(ctx context.Context, workload check.Workload, steps []chec
 	s.finish(op, &a, nil)
 }
 
-// Works returns nil if the client gets an answer to a write. The history does not contain it.
+// Works returns nil if a write succeeds. The write is not recorded in the history.
 func (s *Session) Works(ctx context.Context, key string) error {
 	a := s.caller.call(ctx, false, []any{"SET", key, time.Now().String()})
 	return a.err

@@ -19,23 +19,22 @@ type frame struct {
 	push  bool
 }
 
-// errorReply is an error that a node sent. To package redis it is one, too.
+// errorReply is an error reply from a node.
 type errorReply string
 
 func (e errorReply) Error() string { return string(e) }
 
-// RedisError marks it.
+// RedisError implements redis.Error.
 func (e errorReply) RedisError() {}
 
-// wire is a connection on which a node may speak first. go-redis has none that shows the order
-// of replies and messages.
+// wire is a raw connection that can receive pushes. Unlike go-redis, it preserves the order of
+// replies and messages.
 type wire struct {
 	conn   net.Conn
-	frames chan frame // closed when the connection is
+	frames chan frame // closed when the connection closes
 }
 
-// openWire connects to the node next to a place as a client in a mode does, and reads what it sends
-// until wire.close.
+// openWire connects to p's node in the given mode and reads frames until close is called.
 func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()

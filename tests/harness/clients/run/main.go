@@ -26,7 +26,7 @@ const dirEnv = "RAFTKV_CLIENTS_DIR"
 var (
 	only  = flag.String("only", "", "comma-separated clients, modes and faults, and raftkv to leave Redis out; all if empty")
 	watch = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
-	keep  = flag.Bool("keep", false, "keep the logs, even if nothing is wrong")
+	keep  = flag.Bool("keep", false, "keep the logs, even on success")
 )
 
 func main() {
@@ -40,7 +40,8 @@ func main() {
 	os.Exit(code)
 }
 
-// run builds raftkv and the drivers while the machine's network is there, and continues in one of its own.
+// run builds raftkv and the drivers while it has network access, then re-executes itself in a
+// private network.
 func run() (code int, err error) {
 	plan, err := clients.NewPlan(*only)
 	if err != nil {
@@ -72,7 +73,7 @@ func run() (code int, err error) {
 	return code, nil
 }
 
-// report prints the table, how the tools did, and what failed.
+// report prints the table, the tool checks and any failures.
 func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 	table, err := measure(plan, paths)
 	if err != nil {
@@ -95,7 +96,7 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 			fmt.Printf("| %s | %s |\n", c.Name, result)
 		}
 	}
-	fmt.Println("\nFor cmd/docs/failover.md:")
+	fmt.Println("\nSummary:")
 	table.Summary(os.Stdout)
 	for _, failure := range failures {
 		fmt.Println("\nFAILED", failure)

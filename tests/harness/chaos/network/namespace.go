@@ -12,22 +12,22 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// space is a network namespace, and a thread that stays in it. Everything that the thread
-// starts is in the namespace. A process that asked to die with its parent dies when the thread
-// that started it ends, so the thread must live as long as the namespace is used.
-type space struct {
+// namespace is a network namespace with a thread pinned inside it. Processes started by the thread
+// inherit the namespace. Pdeathsig fires when the starting thread exits, so the thread must live as
+// long as the namespace is in use.
+type namespace struct {
 	work chan func()
-	once sync.Once // closes
+	once sync.Once // guards close
 
 	mu     sync.RWMutex
-	handle netns.NsHandle // guarded by mu: somebody may dial after the end
+	handle netns.NsHandle // guarded by mu, because a dial may race with close
 }
 
-func newSpace() (*space, error) {
-	s := &space{work: make(chan func())}
+func newNamespace() (*namespace, error) {
+	s := &namespace{work: make(chan func())}
 	made := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for ever: the thread ends with this function
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		handle, err := netns.New()
 		s.handle = handle
 		made <- err
@@ -41,22 +41,21 @@ func newSpace() (*space, error) {
 	return s, <-made
 }
 
-// do runs fn in the namespace, one at a time.
-func (s *space) do(fn func() error) error {
+// do runs fn in the namespace. Calls are serialized.
+func (s *namespace) do(fn func() error) error {
 	done := make(chan error)
 	s.work <- func() { done <- fn() }
 	return <-done
 }
 
 // netlink returns a handle of the namespace's links, addresses, routes and rules.
-func (s *space) netlink() (*netlink.Handle, error) { return netlink.NewHandleAt(s.handle) }
+func (s *namespace) netlink() (*netlink.Handle, error) { return netlink.NewHandleAt(s.handle) }
 
-// dial connects from within the namespace. A socket belongs to the namespace in which its
-// thread was when it made the socket. This does not go through do, because others would have
-// to wait if the address does not answer.
-func (s *space) dial(ctx context.Context, address string) (net.Conn, error) {
+// dial connects from inside the namespace. A socket belongs to the namespace of the thread that
+// created it. dial bypasses do, because an unresponsive address would block other callers.
+func (s *namespace) dial(ctx context.Context, address string) (net.Conn, error) {
 	if _, err := net.ResolveTCPAddr("tcp4", address); err != nil {
-		return nil, err // a name would be looked up by goroutines on other threads
+		return nil, err // name resolution would run on other threads
 	}
 	runtime.LockOSThread()
 	home, err := netns.Get()
@@ -72,7 +71,7 @@ func (s *space) dial(ctx context.Context, address string) (net.Conn, error) {
 	var d net.Dialer
 	conn, dialErr := d.DialContext(ctx, "tcp4", address)
 	if err := netns.Set(home); err != nil {
-		// Still locked, so this thread ends with its goroutine and serves no other.
+		// Leave the thread locked, so it exits with this goroutine instead of being reused.
 		if conn != nil {
 			conn.Close()
 		}
@@ -83,7 +82,7 @@ func (s *space) dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // enter moves this thread into the namespace.
-func (s *space) enter() error {
+func (s *namespace) enter() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if !s.handle.IsOpen() {
@@ -92,8 +91,8 @@ func (s *space) enter() error {
 	return netns.Set(s.handle)
 }
 
-// close ends the thread. The namespace vanishes when nothing uses it any more.
-func (s *space) close() {
+// close stops the thread. The kernel frees the namespace once it is unused.
+func (s *namespace) close() {
 	if s == nil {
 		return
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// stage has systems that take turns. One runs, and the others are stopped by SIGSTOP, so that
-// neither their heartbeats nor work that they have put off take anything from it.
-type stage struct {
+// rotation runs one system at a time. The others are paused with SIGSTOP, so their heartbeats and
+// deferred work cannot disturb the measurement.
+type rotation struct {
 	*runner
-	long    time.Duration // of one load
-	servers []peers.Server
-	running peers.Server // nil if all are stopped
-	// backwards says in which order the next round goes.
+	duration time.Duration // duration of one load
+	servers  []peers.Server
+	running  peers.Server // nil if all are paused
+	// backwards is the direction of the next round.
 	backwards bool
 }
 
-// add starts a system and stores so many keys in it. It returns nil if the system is left out.
-func (st *stage) add(ctx context.Context, name string, more with, keys int) (peers.Server, error) {
-	if err := st.clear(ctx); err != nil {
+// add starts a system and stores the given number of keys. It returns nil if the system is skipped.
+func (st *rotation) add(ctx context.Context, name string, more startOptions, keys int) (peers.Server, error) {
+	if err := st.suspend(ctx); err != nil {
 		return nil, err
 	}
 	s, err := st.startWith(ctx, name, more)
@@ -35,23 +35,23 @@ func (st *stage) add(ctx context.Context, name string, more with, keys int) (pee
 		return nil, err
 	}
 	st.servers, st.running = append(st.servers, s), s
-	if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: usual}); err != nil {
+	if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: defaultValueSize}); err != nil {
 		return nil, err
 	}
 	_, err = st.load(ctx, s, st.Scale.shape(loneSET), 0) // one SET, whose WAIT lets replicas catch up
 	return s, err
 }
 
-// close ends all systems.
-func (st *stage) close() {
+// close stops all systems.
+func (st *rotation) close() {
 	if err := st.discard(st.servers...); err != nil {
-		st.say("%v", err)
+		st.logf("%v", err)
 	}
 	st.servers, st.running = nil, nil
 }
 
-// clear stops the system that runs, once it has finished with its files.
-func (st *stage) clear(ctx context.Context) error {
+// suspend pauses the running system once its persistence work is done.
+func (st *rotation) suspend(ctx context.Context) error {
 	s := st.running
 	if s == nil {
 		return nil
@@ -64,13 +64,13 @@ func (st *stage) clear(ctx context.Context) error {
 	return nil
 }
 
-// call gives a system the machine, and returns when it serves. A cluster that was stopped may elect
-// another leader first.
-func (st *stage) call(ctx context.Context, s peers.Server) error {
+// activate makes s the only running system and waits until it serves. A resumed cluster may hold an
+// election first.
+func (st *rotation) activate(ctx context.Context, s peers.Server) error {
 	if st.running == s {
 		return s.Settled(ctx)
 	}
-	if err := st.clear(ctx); err != nil {
+	if err := st.suspend(ctx); err != nil {
 		return err
 	}
 	s.SignalAll(syscall.SIGCONT)
@@ -81,10 +81,10 @@ func (st *stage) call(ctx context.Context, s peers.Server) error {
 	return nil
 }
 
-// compare measures a shape on the systems for which it makes sense. Rounds go forwards and
-// backwards in turns, so a drift of the machine favours nobody.
-func (st *stage) compare(ctx context.Context, shape Shape, rounds int) ([]ShapeResult, error) {
-	able := slices.DeleteFunc(slices.Clone(st.servers), func(s peers.Server) bool { return !shape.fits(s.Name()) })
+// compare measures a shape on every system it applies to. Rounds alternate direction to cancel
+// drift in the machine's speed.
+func (st *rotation) compare(ctx context.Context, shape Shape, rounds int) ([]ShapeResult, error) {
+	able := slices.DeleteFunc(slices.Clone(st.servers), func(s peers.Server) bool { return !shape.appliesTo(s.Name()) })
 	results := make([]ShapeResult, len(able))
 	for range rounds {
 		for i := range able {
@@ -102,14 +102,14 @@ func (st *stage) compare(ctx context.Context, shape Shape, rounds int) ([]ShapeR
 	return results, nil
 }
 
-// turn gives a system the machine and measures one round.
-func (st *stage) turn(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	if err = st.call(ctx, s); err == nil {
-		round, err = st.costed(ctx, s, shape)
+// turn activates a system and measures one round.
+func (st *rotation) turn(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
+	if err = st.activate(ctx, s); err == nil {
+		round, err = st.measureWithCosts(ctx, s, shape)
 	}
 	if err != nil && ctx.Err() == nil {
-		st.say("  once more, %s %s: %v", s.Name(), shape.Name, err) // another node may lead now
-		round, err = st.costed(ctx, s, shape)
+		st.logf("  once more, %s %s: %v", s.Name(), shape.Name, err) // the leader may have changed
+		round, err = st.measureWithCosts(ctx, s, shape)
 	}
 	if err != nil {
 		return round, fmt.Errorf("%s, %s: %w", s.Name(), shape.Name, err)
@@ -117,15 +117,15 @@ func (st *stage) turn(ctx context.Context, s peers.Server, shape Shape) (round R
 	return round, nil
 }
 
-// costed warms a system up, measures one round, and notes what it cost each process.
-func (st *stage) costed(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
+// measureWithCosts warms up a system, measures one round and records each process's usage.
+func (st *rotation) measureWithCosts(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
 	pids, err := st.warm(ctx, s, shape)
 	if err != nil {
 		return round, err
 	}
 	var out *load.Outcome
 	used, err := usedBy(pids, func() (err error) {
-		out, err = st.load(ctx, s, shape, st.long)
+		out, err = st.load(ctx, s, shape, st.duration)
 		return err
 	})
 	if err != nil {
@@ -143,15 +143,15 @@ func (st *stage) costed(ctx context.Context, s peers.Server, shape Shape) (round
 	return round, nil
 }
 
-// warm runs a load for a moment, and returns the system's processes, the leader first.
-func (st *stage) warm(ctx context.Context, s peers.Server, shape Shape) ([]int, error) {
-	if _, err := st.load(ctx, s, shape, st.long/10); err != nil {
+// warm runs a load for a moment, and returns the system's processes, leader first.
+func (st *rotation) warm(ctx context.Context, s peers.Server, shape Shape) ([]int, error) {
+	if _, err := st.load(ctx, s, shape, st.duration/10); err != nil {
 		return nil, err
 	}
 	return leaderFirst(ctx, s)
 }
 
-// leaderFirst are the processes of a system, beginning with the one that clients talk to.
+// leaderFirst returns a system's PIDs, starting with the process that clients connect to.
 func leaderFirst(ctx context.Context, s peers.Server) ([]int, error) {
 	pids := s.PIDs()
 	c, ok := s.(peers.Cluster)
@@ -159,13 +159,13 @@ func leaderFirst(ctx context.Context, s peers.Server) ([]int, error) {
 		return pids, nil
 	}
 	if len(pids) != c.Size() {
-		return nil, errors.New("a node has ended")
+		return nil, errors.New("a node has exited")
 	}
 	leader, err := c.Leader(ctx)
 	return slices.Concat(pids[leader:], pids[:leader]), err
 }
 
-// usedBy is what each process uses while during runs.
+// usedBy returns each process's resource usage while during runs.
 func usedBy(pids []int, during func() error) (used []peers.Usage, err error) {
 	used = make([]peers.Usage, len(pids))
 	look := func() error {
@@ -187,10 +187,10 @@ func usedBy(pids []int, during func() error) (used []peers.Usage, err error) {
 	return used, look()
 }
 
-// pause lets time pass, as part of a measurement.
-func pause(ctx context.Context, long time.Duration) error {
+// pause sleeps for the duration or until ctx is done.
+func pause(ctx context.Context, duration time.Duration) error {
 	select {
-	case <-time.After(long):
+	case <-time.After(duration):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

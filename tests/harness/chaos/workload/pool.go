@@ -15,35 +15,35 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// All are all workloads.
+// All lists the workloads.
 var All = []check.Workload{
 	check.Register, check.Counter, check.Appends, check.ListAppend, check.TTL,
 	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits, check.Levels, check.Once,
 }
 
-// modes are dealt to the clients of a workload in turn. Of any three in a row, one is forwarded.
+// modes are assigned to a workload's clients round-robin. Any three consecutive modes include
+// Forwarded.
 var modes = []Mode{Plain, Forwarded, Follower, Forwarded, Cluster}
 
-// staying are the modes in which a connection reads at its own side's node.
-var staying = []Mode{Follower, Forwarded}
+// localModes are the modes that read from the client's own side's node.
+var localModes = []Mode{Follower, Forwarded}
 
-// Options say how much to run.
+// Options configures a Pool.
 type Options struct {
 	Seed      uint64
 	Places    []Place
 	Workloads []check.Workload
-	// Each is how many clients a workload has on each side.
+	// Each is the number of clients per workload on each side.
 	Each int
-	// Pace is the mean pause of a client between two operations. It keeps histories short
-	// enough to be checked.
+	// Pace is the mean think time between operations. It keeps histories short enough to check.
 	Pace time.Duration
 }
 
-// contenders is how many clients want the same lock.
+// contenders is the number of clients competing for a lock.
 const contenders = 20
 
-// Crew is a set of clients that work until they are stopped.
-type Crew struct {
+// Pool is a set of clients that run until stopped.
+type Pool struct {
 	opts    Options
 	rec     *Recorder
 	stop    context.CancelFunc
@@ -51,9 +51,9 @@ type Crew struct {
 }
 
 // Start starts all clients.
-func Start(rec *Recorder, opts Options) *Crew {
+func Start(rec *Recorder, opts Options) *Pool {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Crew{opts: opts, rec: rec, stop: cancel}
+	c := &Pool{opts: opts, rec: rec, stop: cancel}
 	number, deal := 0, int(opts.Seed%uint64(len(modes)))
 	for at, w := range opts.Workloads {
 		if w == check.Levels {
@@ -81,21 +81,21 @@ func Start(rec *Recorder, opts Options) *Crew {
 			case check.Messages:
 				c.working.Go(func() { listen(ctx, rec, place, i) })
 			case check.Cached:
-				c.working.Go(func() { keepValues(ctx, rec, place, opts.Pace) })
+				c.working.Go(func() { runCachingClients(ctx, rec, place, opts.Pace) })
 			}
 		}
 	}
 	return c
 }
 
-// Stop ends each client after its current operation.
-func (c *Crew) Stop() {
+// Stop stops each client after its current operation.
+func (c *Pool) Stop() {
 	c.stop()
 	c.working.Wait()
 }
 
-// keys hands out the keys of a workload. Two are in use at a time, each for as many operations
-// as can be checked.
+// keys allocates a workload's keys. Two are active at a time, each for as many operations as can be
+// checked.
 type keys struct {
 	workload check.Workload
 	each     int64
@@ -107,37 +107,37 @@ func newKeys(w check.Workload, clients int) *keys {
 	return &keys{workload: w, each: int64(check.OpsPerKey(clients, unknownShare))}
 }
 
-// next is the key for one operation.
+// next returns the key for one operation.
 func (k *keys) next(r *rand.Rand) string {
 	at := k.given.Add(1) / (2 * k.each)
 	return fmt.Sprintf("%s:%d%c", k.workload, at, 'a'+r.IntN(2))
 }
 
-// group is three keys that belong together, in one slot.
+// group returns three related keys in one slot.
 func (k *keys) group() []string {
 	at := k.given.Add(1) / (2 * k.each)
 	name := fmt.Sprintf("{%s:%d}", k.workload, at)
 	return []string{name + "x", name + "y", name + "z"}
 }
 
-// worker is a client of the crew.
+// worker is one client of a Pool.
 type worker struct {
 	*Session
 	workload check.Workload
 	keys     *keys
 	rnd      *rand.Rand
-	first    bool              // of its workload on its side
-	groups   map[string]bool   // streams whose group certainly exists
-	read     map[string]string // the last ID that was read of each stream
-	working  context.Context   // ends when the crew is stopped
+	first    bool              // first of its workload on its side
+	groups   map[string]bool   // streams whose group is known to exist
+	read     map[string]string // last ID read from each stream
+	working  context.Context   // canceled when the pool stops
 	session  string            // for RAFT.ONCE; "" until it is open
-	seq      int               // the last number that was used in it
+	seq      int               // last sequence number used in the session
 }
 
 func (w *worker) work(ctx context.Context, pace time.Duration) {
 	defer w.Close()
 	for ctx.Err() == nil {
-		// The operation itself is not cut off: its outcome would be unknown.
+		// Let the operation finish, because canceling it would make its outcome unknown.
 		w.step(context.WithoutCancel(ctx))
 		pause := time.NewTimer(time.Duration(float64(pace) * (0.5 + w.rnd.Float64())))
 		select {
@@ -277,11 +277,11 @@ func (w *worker) expiry(ctx context.Context, dice int) {
 	}
 }
 
-// Known returns an error if one of the names does not belong to a workload.
+// Known returns an error if any name is not a workload.
 func Known(names []check.Workload) error {
 	for _, name := range names {
 		if !slices.Contains(All, name) {
-			return fmt.Errorf("no workload is called %q; there are %v", name, All)
+			return fmt.Errorf("unknown workload %q; choose from %v", name, All)
 		}
 	}
 	return nil

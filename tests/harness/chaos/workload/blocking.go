@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// patience is how long a client waits for something to come.
-func (w *worker) patience() time.Duration {
+// blockTimeout returns a timeout for a blocking command.
+func (w *worker) blockTimeout() time.Duration {
 	return time.Duration(100+w.rnd.IntN(1400)) * time.Millisecond
 }
 
@@ -32,7 +32,7 @@ func (w *worker) queue(ctx context.Context, dice int) {
 	first, second := w.keys.pair()
 	if w.first {
 		if dice < 5 {
-			time.Sleep(w.patience()) // so that the lists run empty
+			time.Sleep(w.blockTimeout()) // so that the lists run empty
 		}
 		lists := []string{first}
 		switch {
@@ -46,7 +46,7 @@ func (w *worker) queue(ctx context.Context, dice int) {
 		w.push(ctx, lists)
 		return
 	}
-	kind, op := check.Pop, check.Op{Arg: pick(first, "BLPOP", "BRPOP"), TTL: w.patience()}
+	kind, op := check.Pop, check.Op{Arg: pick(first, "BLPOP", "BRPOP"), TTL: w.blockTimeout()}
 	switch {
 	case dice < 25:
 		op.Keys = []string{first}
@@ -73,8 +73,8 @@ func (w *worker) queue(ctx context.Context, dice int) {
 	w.do(ctx, kind, op)
 }
 
-// push pushes an element to each list, as one command or one transaction. Each is an operation
-// for itself in the history.
+// push pushes an element to each list, in one command or transaction. The history records each push
+// as a separate operation.
 func (w *worker) push(ctx context.Context, lists []string) {
 	args := []any{pick(lists[0], "RPUSH", "LPUSH"), lists[0]}
 	commands := [][]any{{"MULTI"}}
@@ -94,15 +94,15 @@ func (w *worker) push(ctx context.Context, lists []string) {
 	}
 }
 
-// pair is two keys that belong together. Their names say in which direction elements go.
+// pair returns two related keys, whose names encode the direction in which elements move.
 func (k *keys) pair() (first, second string) {
 	at := k.given.Add(1) / (2 * k.each)
 	name := fmt.Sprintf("{%s:%d%c}", k.workload, at, "<>"[at%2])
 	return name + "x", name + "y"
 }
 
-// group adds entries, if the client is the first on its side. Otherwise it works on new entries,
-// or on those of workers that do not finish theirs.
+// group adds entries if the client is the first on its side. Otherwise it consumes new entries or
+// claims abandoned ones.
 func (w *worker) group(ctx context.Context, dice int) {
 	first, second := w.keys.pair()
 	if !w.ready(ctx, first) || !w.ready(ctx, second) {
@@ -110,7 +110,7 @@ func (w *worker) group(ctx context.Context, dice int) {
 	}
 	if w.first {
 		if dice < 5 {
-			time.Sleep(w.patience())
+			time.Sleep(w.blockTimeout())
 		}
 		key := first
 		if dice < 50 {
@@ -119,7 +119,7 @@ func (w *worker) group(ctx context.Context, dice int) {
 		w.do(ctx, check.Add, check.Op{Key: key, Arg: w.Token()})
 		return
 	}
-	kind, op := check.Deliver, check.Op{TTL: w.patience()}
+	kind, op := check.Deliver, check.Op{TTL: w.blockTimeout()}
 	switch {
 	case dice < 25:
 		op.Keys = []string{first, second}
@@ -141,22 +141,22 @@ func (w *worker) group(ctx context.Context, dice int) {
 	op.Kind, op.Workload = kind, w.workload
 	found := w.Do(waiting, op).Result.List
 	if w.rnd.IntN(8) == 0 {
-		return // the worker dies with what it has
+		return // simulate a worker that dies without acknowledging
 	}
 	for ; len(found) > 0; found = found[3:] {
 		w.do(ctx, check.Ack, check.Op{Key: found[0], Arg: found[1]})
 	}
 }
 
-// tail reads on in a stream, without the group.
+// tail continues reading a stream with XREAD.
 func (w *worker) tail(ctx context.Context, key string) {
-	op := check.Op{Workload: w.workload, Kind: check.Tail, Key: key, Arg: cmp.Or(w.read[key], "0"), TTL: w.patience()}
+	op := check.Op{Workload: w.workload, Kind: check.Tail, Key: key, Arg: cmp.Or(w.read[key], "0"), TTL: w.blockTimeout()}
 	if found := w.Do(ctx, op).Result.List; len(found) > 0 {
 		w.read[key] = found[len(found)-2]
 	}
 }
 
-// ready makes the group of a stream, if this client has not seen it yet.
+// ready creates a stream's group unless this client knows that it exists.
 func (w *worker) ready(ctx context.Context, key string) bool {
 	if w.groups[key] {
 		return true
@@ -184,7 +184,7 @@ func (w *worker) publish(ctx context.Context) {
 	w.do(ctx, check.Publish, check.Op{Key: prefix + string("ab"[w.rnd.IntN(2)]), Arg: w.Token()})
 }
 
-// replace writes or deletes a value that others may have in their memory.
+// replace writes or deletes a value that other clients may have cached.
 func (w *worker) replace(ctx context.Context) {
 	key := cachedKey(w.rnd.IntN(cachedKeys))
 	if w.rnd.IntN(10) == 0 {
@@ -192,10 +192,10 @@ func (w *worker) replace(ctx context.Context) {
 	} else {
 		w.do(ctx, check.Set, check.Op{Key: key, Arg: w.Token()})
 	}
-	time.Sleep(w.patience() / 2) // or else a value is replaced before anybody reads it twice
+	time.Sleep(w.blockTimeout() / 2) // give readers time for a cache hit
 }
 
-// cachedKeys is how many keys hold values that clients keep in their memory.
+// cachedKeys is the number of keys in the Cached workload.
 const cachedKeys = 4
 
 func cachedKey(i int) string { return fmt.Sprintf("%s:%d", check.Cached, i) }

@@ -37,7 +37,7 @@ var colors = map[string]color.Color{
 	peers.Etcd:          color.RGBA{R: 0x3f, G: 0x8f, B: 0x4f, A: 0xff},
 }
 
-// short names, for below the bars.
+// shortNames labels the bars.
 var shortNames = map[string]string{
 	peers.RaftKV: "RaftKV", peers.RedisAlways: "Redis\nalways", peers.RedisEverysec: "Redis\neverysec", peers.Echo: "echo", peers.Etcd: "etcd",
 }
@@ -60,7 +60,7 @@ func drawAll(dir string, res *bench.Results) (drawn []picture, err error) {
 	return drawn, nil
 }
 
-// save writes the picture in both forms.
+// save writes the picture as SVG and PNG.
 func (p *picture) save(dir string) error {
 	svg := vgsvg.New(p.width, p.height)
 	p.paint(draw.New(svg))
@@ -99,11 +99,11 @@ func (p *picture) paint(onto draw.Canvas) {
 	}
 }
 
-// barColumns is how many plots of bars stand side by side.
+// barColumns is the number of bar charts per row.
 const barColumns = 5
 
-// bars are small plots, one for each shape except those of the types. Each has its own scale,
-// because throughput differs a hundredfold between shapes, and the plots compare systems.
+// bars draws one small bar chart per shape, excluding the typed loads. Each chart has its own
+// scale, because throughput varies a hundredfold between shapes.
 func bars(res *bench.Results) (*picture, error) {
 	shapes := shapesOf(res.Shapes, "")
 	if len(shapes) == 0 {
@@ -157,14 +157,14 @@ func shapeBars(res *bench.Results, shape string) (*plot.Plot, error) {
 	one.NominalX(systems...)
 	one.X.Min, one.X.Max = -0.6, float64(len(systems))-0.4
 	one.X.Tick.Label.Font.Size = 9
-	one.Y.Max = max(1, one.Y.Max) * 1.15 // room for the labels
+	one.Y.Max = max(1, one.Y.Max) * 1.15 // leave space for the labels
 	return one, nil
 }
 
 // noTicks leaves an axis bare: the bars carry their numbers.
 type noTicks struct{}
 
-// Ticks returns none.
+// Ticks implements plot.Ticker.
 func (noTicks) Ticks(float64, float64) []plot.Tick { return nil }
 
 // around shows when writes were answered while the leader was killed.
@@ -175,7 +175,7 @@ func around(res *bench.Results) (*picture, error) {
 	one := plot.New()
 	one.Title.Text = "SETs around a kill -9 of the leader: from when each was due to its acknowledgement"
 	one.X.Label.Text = "when the write was due, seconds after the kill"
-	one.Y.Label.Text = "ms" // a long label wastes space above, because gonum takes its middle for its end
+	one.Y.Label.Text = "ms" // a long label wastes space, because gonum treats its midpoint as its end
 	var points plotter.XYs
 	lowest, highest := math.Inf(1), 0.0
 	for _, p := range res.Around {
@@ -199,10 +199,10 @@ func around(res *bench.Results) (*picture, error) {
 	return &picture{name: "kill", title: one.Title.Text, plots: [][]*plot.Plot{{one}}, width: 10 * vg.Inch, height: 4 * vg.Inch}, nil
 }
 
-// halves are ticks at every half of a unit.
+// halves places a tick at every multiple of 0.5.
 type halves struct{}
 
-// Ticks returns those from low to high.
+// Ticks implements plot.Ticker.
 func (halves) Ticks(low, high float64) (ticks []plot.Tick) {
 	for at := math.Ceil(2*low) / 2; at <= high; at += 0.5 {
 		ticks = append(ticks, plot.Tick{Value: at, Label: fmt.Sprint(at)})
@@ -210,7 +210,7 @@ func (halves) Ticks(low, high float64) (ticks []plot.Tick) {
 	return ticks
 }
 
-// decade is the power of ten below or above a value.
+// decade returns the power of ten below or above a value.
 func decade(value float64, round func(float64) float64) float64 {
 	return math.Pow(10, round(math.Log10(value)))
 }
@@ -225,7 +225,7 @@ func logY(one *plot.Plot, bottom, top float64) {
 // decades are the ticks of a logarithmic axis, labelled as plain numbers.
 type decades struct{}
 
-// Ticks returns one for each power of ten, and unlabelled ones between them.
+// Ticks returns a labelled tick for each power of ten, with minor ticks in between.
 func (decades) Ticks(low, high float64) (ticks []plot.Tick) {
 	for at := decade(low, math.Floor); at <= high*1.0001; at *= 10 {
 		ticks = append(ticks, plot.Tick{Value: at, Label: fmt.Sprintf("%.6g", at)})
@@ -278,10 +278,10 @@ func snapshotCurves(res *bench.Results) (*picture, error) {
 	return &picture{name: "snapshot", title: one.Title.Text, plots: [][]*plot.Plot{{one}}, width: 10 * vg.Inch, height: 4.5 * vg.Inch}, nil
 }
 
-// nines places a quantile: 0.9 at 1, 0.99 at 2, 0.999 at 3.
+// nines maps a quantile to its number of nines: 0.9 to 1, 0.99 to 2, 0.999 to 3.
 func nines(quantile float64) float64 { return -math.Log10(1 - quantile) }
 
-// medianCurve is the median over the rounds of the latency at each quantile.
+// medianCurve returns the median over the rounds of the latency at each quantile.
 func medianCurve(rounds []bench.Distribution) (curve plotter.XYs) {
 	for i, q := range bench.Quantiles {
 		var values []float64
@@ -293,10 +293,10 @@ func medianCurve(rounds []bench.Distribution) (curve plotter.XYs) {
 	return curve
 }
 
-// quantileTicks are those that people ask for.
+// quantileTicks marks the commonly quoted quantiles.
 type quantileTicks struct{}
 
-// Ticks returns them all.
+// Ticks implements plot.Ticker.
 func (quantileTicks) Ticks(float64, float64) (ticks []plot.Tick) {
 	for _, q := range []float64{0.5, 0.9, 0.95, 0.99, 0.995, 0.999, 0.9999} {
 		ticks = append(ticks, plot.Tick{Value: nines(q), Label: fmt.Sprintf("%.4g %%", 100*q)})
