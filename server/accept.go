@@ -26,7 +26,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		s.main = ln
 	}
 	s.mu.Unlock()
-	return s.ServeAt(session.Port{Face: s.shared.Face}, ln)
+	return s.ServeAt(session.Port{Face: s.shared.Mode}, ln)
 }
 
 // ServeAt is like Serve for an additional port. All ports share the same users and limits.

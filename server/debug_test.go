@@ -50,12 +50,12 @@ func testDebugSleep(t *testing.T) {
 	s := newTestServer(t, allowDebug)
 	other, sleeper := s.dial(), s.dial()
 	other.roundTrip("PING\r\n", "+PONG\r\n")
-	const nap = 300 * time.Millisecond
+	const sleep = 300 * time.Millisecond
 	start := time.Now()
 	sleeper.send("DEBUG SLEEP 0.3\r\n")
 	until(t, "it sleeps", func() bool { return s.shared.Sleep.Active() })
 	other.roundTrip("PING\r\n", "+PONG\r\n")
-	if took := time.Since(start); took < nap {
+	if took := time.Since(start); took < sleep {
 		t.Errorf("another client was answered after %v", took)
 	}
 	sleeper.expect("+OK\r\n")

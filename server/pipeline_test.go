@@ -117,7 +117,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"all behind it too", api.ErrOverloaded, []string{"SET a 1", "PING", "SET bad 1", "PING", "SET a 2", "INCR a"},
 			"+OK\r\n+PONG\r\n" + tryagain + "+PONG\r\n" + tryagain + tryagain},
-		{"also in the next segment", api.ErrNoLeader, []string{"SET bad 1", "INCR a", "WATCH a", "SET a 1", "GET a", "FLUSHALL"},
+		{"also in the next batch", api.ErrNoLeader, []string{"SET bad 1", "INCR a", "WATCH a", "SET a 1", "GET a", "FLUSHALL"},
 			strings.Repeat(clusterdown, 6)},
 		{"also a transaction", api.ErrUnknownOutcome, []string{"SET bad 1", "MULTI", "INCR a", "EXEC"},
 			unknown + "+OK\r\n+QUEUED\r\n" + unknown},
@@ -276,7 +276,7 @@ func TestShutdownWhileBusy(t *testing.T) {
 	}
 }
 
-func TestSegmentsAreCounted(t *testing.T) {
+func TestBatchesAreCounted(t *testing.T) {
 	s := newTestServer(t)
 	s.dial().roundTrip("SET a 1\r\nPING\r\nGET a\r\n", "+OK\r\n+PONG\r\n$1\r\n1\r\n")
 	var seen []string

@@ -100,7 +100,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s := &Server{rejecting: make(chan struct{}, maxTLSRejections)}
 	s.shared = &session.Shared{
 		NodeID: o.NodeID, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
-		Log: o.Logger, Now: o.Now, Started: now, Face: o.Face, Debug: o.DebugCommand, OnWrite: o.Wrote,
+		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Face, Debug: o.DebugCommand, OnWrite: o.Wrote,
 	}
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())

@@ -201,8 +201,8 @@ func (s caller) writeHello(w *resp.Writer) {
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
-	face := s.Port().Face
-	w.Map(6 + bit(face != session.Sentinel))
+	mode := s.Port().Face
+	w.Map(6 + bit(mode != session.Sentinel))
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -212,8 +212,8 @@ func (s caller) writeHello(w *resp.Writer) {
 	w.BulkString("id")
 	w.Int(s.ID())
 	w.BulkString("mode")
-	w.BulkString(face.String())
-	if face != session.Sentinel {
+	w.BulkString(mode.String())
+	if mode != session.Sentinel {
 		w.BulkString("role")
 		w.BulkString(role)
 	}

@@ -31,7 +31,7 @@ const (
 // Serve starts a session on the main port for a connection that did not come from a redcon.Server.
 // The session is registered when Serve returns, and onEnd is called after it has ended.
 func (sh *Shared) Serve(nc net.Conn, onEnd func()) {
-	go sh.register(Port{Face: sh.Face}, nc, onEnd).serve((*Session).start)
+	go sh.register(Port{Face: sh.Mode}, nc, onEnd).serve((*Session).start)
 }
 
 func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {

@@ -75,8 +75,8 @@ type Shared struct {
 	Started  time.Time
 	Loader   Loader // nil if the state is restored before clients are served
 
-	// Face is the mode of the main port and of HTTP.
-	Face Face
+	// Mode is the mode of the main port and of HTTP.
+	Mode Face
 	// Debug is enable-debug-command: "yes", "local", or any other value for no.
 	Debug string
 	// OnWrite, if set, is called on the hot path with the latency of each write.
