@@ -10,7 +10,7 @@ import (
 
 var loadSource = sync.OnceValues(func() (*Tree, error) { return Load(os.DirFS(filepath.Join("..", ".."))) })
 
-// source is the real module.
+// source returns the parsed repository.
 func source(t *testing.T) *Tree {
 	t.Helper()
 	tree, err := loadSource()
@@ -33,6 +33,7 @@ func report(t *testing.T, found []Violation) {
 func TestImports(t *testing.T)     { report(t, Imports(source(t))) }
 func TestDeterminism(t *testing.T) { report(t, Determinism(source(t))) }
 func TestSizes(t *testing.T)       { report(t, Sizes(source(t))) }
+func TestPackages(t *testing.T)    { report(t, Packages(source(t))) }
 func TestNames(t *testing.T)       { report(t, Names(source(t))) }
 func TestSkips(t *testing.T)       { report(t, Skips(source(t))) }
 func TestDocs(t *testing.T)        { report(t, Docs(source(t))) }
@@ -43,10 +44,10 @@ func TestSmallFunctions(t *testing.T) {
 	}
 }
 
-func TestTopLevel(t *testing.T) { report(t, TopLevel(source(t), products(t)...)) }
+func TestTopLevel(t *testing.T) { report(t, TopLevel(source(t), ignored(t)...)) }
 
-// products are the top-level names that .gitignore keeps out of the repository.
-func products(t *testing.T) []string {
+// ignored returns the top-level names listed in .gitignore.
+func ignored(t *testing.T) []string {
 	t.Helper()
 	ignore, err := os.ReadFile(filepath.Join("..", "..", ".gitignore"))
 	if err != nil {

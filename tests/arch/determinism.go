@@ -6,35 +6,34 @@ import (
 	"strings"
 )
 
-// indefinite are the packages that could make two replicas differ, including all packages below
-// them: clocks, random numbers, the machine, goroutines, and unstable sorting, for which slices has
-// a better function.
-var indefinite = []string{
+// nondeterministic lists the packages, with their subpackages, that could make replicas diverge:
+// clocks, randomness, the operating system, concurrency and unstable sorting.
+var nondeterministic = []string{
 	"time", "math/rand", "crypto/rand", "hash/maphash", "os", "net", "sync", "log", "context", "runtime",
 	"unsafe", "reflect", "sort", "maps",
 }
 
-// exempt are the exceptions, by room and package.
-var exempt = []struct{ room, name string }{
-	{"fsm", "sync"}, // the Machine's lock, the only one
+// exempt lists the allowed exceptions to nondeterministic.
+var exempt = []struct{ dir, name string }{
+	{"fsm", "sync"}, // for the Machine's lock
 }
 
-// Determinism checks that replicated code, fsm/**, is a function of the log.
+// Determinism checks that replicated code (fsm/**) depends only on the log.
 func Determinism(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
-		if f.Test || !matches("fsm/**", f.Room) {
+		if f.Test || !matches("fsm/**", f.Package) {
 			continue
 		}
 		f.imports(func(spec *ast.ImportSpec, name string) {
-			for _, bad := range indefinite {
+			for _, bad := range nondeterministic {
 				if (name == bad || strings.HasPrefix(name, bad+"/")) && !isExempt(f, name) {
-					found = append(found, f.violation(spec, "%s must not import %s: replicas would differ", f.Room, name))
+					found = append(found, f.violation(spec, "%s must not import %s: replicas would differ", f.Package, name))
 				}
 			}
 		})
 		ast.Inspect(f.AST, func(n ast.Node) bool {
-			if what := indefiniteConstruct(f, n); what != "" {
+			if what := forbiddenConstruct(f, n); what != "" {
 				found = append(found, f.violation(n, "%s: replicas would differ", what))
 			}
 			return true
@@ -45,18 +44,18 @@ func Determinism(t *Tree) []Violation {
 
 func isExempt(f *File, name string) bool {
 	for _, e := range exempt {
-		if f.Room == e.room && name == e.name {
+		if f.Package == e.dir && name == e.name {
 			return true
 		}
 	}
 	return false
 }
 
-// indefiniteConstruct says which forbidden construct a syntax node is, or "".
-func indefiniteConstruct(f *File, n ast.Node) string {
+// forbiddenConstruct names the nondeterministic construct at n, or returns "".
+func forbiddenConstruct(f *File, n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.MapType:
-		if f.Room != "fsm/internal/dict" {
+		if f.Package != "fsm/internal/dict" {
 			return "a map outside fsm/internal/dict"
 		}
 	case *ast.GoStmt:

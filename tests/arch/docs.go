@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Docs checks that every package says what it does, and that every exported name
-// outside tests has a comment that begins with it.
+// Docs checks that every package has a package comment, and that every exported name outside tests
+// has a doc comment that begins with the name.
 func Docs(t *Tree) []Violation {
 	var found []Violation
 	first := make(map[string]*File)
@@ -15,11 +15,11 @@ func Docs(t *Tree) []Violation {
 		if f.Test {
 			continue
 		}
-		if first[f.Room] == nil {
-			first[f.Room] = f
+		if first[f.Package] == nil {
+			first[f.Package] = f
 		}
 		if doc := f.AST.Doc; doc != nil && strings.HasPrefix(doc.Text(), packageOpening(f)) {
-			documented[f.Room] = true
+			documented[f.Package] = true
 		}
 		for _, d := range f.AST.Decls {
 			found = append(found, f.undocumented(d)...)
@@ -33,7 +33,7 @@ func Docs(t *Tree) []Violation {
 	return found
 }
 
-// packageOpening is how a package's comment must begin.
+// packageOpening returns the required prefix of f's package comment.
 func packageOpening(f *File) string {
 	if f.AST.Name.Name == "main" {
 		return "Command "
@@ -45,14 +45,14 @@ func (f *File) undocumented(d ast.Decl) []Violation {
 	var found []Violation
 	switch d := d.(type) {
 	case *ast.FuncDecl:
-		if d.Name.IsExported() && exportedReceiver(d) && !speaksOf(d.Doc, d.Name.Name) && !wellKnown(d) {
+		if d.Name.IsExported() && exportedReceiver(d) && !startsWithName(d.Doc, d.Name.Name) && !wellKnown(d) {
 			found = append(found, f.violation(d, "%s has no comment that begins with its name", d.Name.Name))
 		}
 	case *ast.GenDecl:
 		for _, s := range d.Specs {
 			switch s := s.(type) {
 			case *ast.TypeSpec:
-				if s.Name.IsExported() && !speaksOf(s.Doc, s.Name.Name) && !speaksOf(d.Doc, s.Name.Name) && !grouped(d) {
+				if s.Name.IsExported() && !startsWithName(s.Doc, s.Name.Name) && !startsWithName(d.Doc, s.Name.Name) && !grouped(d) {
 					found = append(found, f.violation(s, "%s has no comment that begins with its name", s.Name.Name))
 				}
 			case *ast.ValueSpec:
@@ -66,8 +66,8 @@ func (f *File) undocumented(d ast.Decl) []Violation {
 	return found
 }
 
-// speaksOf says whether a comment begins with the name. An article may come first.
-func speaksOf(doc *ast.CommentGroup, name string) bool {
+// startsWithName reports whether doc begins with name, optionally after an article.
+func startsWithName(doc *ast.CommentGroup, name string) bool {
 	if doc == nil {
 		return false
 	}
@@ -78,10 +78,10 @@ func speaksOf(doc *ast.CommentGroup, name string) bool {
 	return strings.HasPrefix(text, name)
 }
 
-// grouped says whether one comment describes several types.
+// grouped reports whether one comment documents the whole declaration group.
 func grouped(d *ast.GenDecl) bool { return d.Lparen.IsValid() && d.Doc != nil }
 
-// follows says whether a documented value comes before this one in its group, as in an enumeration.
+// follows reports whether a documented value precedes s in its group, as in an enumeration.
 func follows(d *ast.GenDecl, s *ast.ValueSpec) bool {
 	for _, other := range d.Specs {
 		v := other.(*ast.ValueSpec)
@@ -95,7 +95,7 @@ func follows(d *ast.GenDecl, s *ast.ValueSpec) bool {
 	return false
 }
 
-// wellKnown says whether a method needs no comment, because a well-known interface defines it.
+// wellKnown reports whether d implements a standard interface and so needs no comment.
 func wellKnown(d *ast.FuncDecl) bool {
 	if d.Recv == nil {
 		return false
@@ -107,24 +107,17 @@ func wellKnown(d *ast.FuncDecl) bool {
 	return false
 }
 
-// exportedReceiver says whether a function is not a method of an unexported type.
+// exportedReceiver reports whether d is a plain function or a method of an exported type.
 func exportedReceiver(d *ast.FuncDecl) bool {
-	if d.Recv == nil || len(d.Recv.List) == 0 {
-		return true
-	}
-	typ := d.Recv.List[0].Type
-	for {
-		switch t := typ.(type) {
-		case *ast.StarExpr:
-			typ = t.X
-		case *ast.IndexExpr:
-			typ = t.X
-		case *ast.IndexListExpr:
-			typ = t.X
-		case *ast.Ident:
-			return t.IsExported()
-		default:
-			return true
+	return d.Recv == nil || ast.IsExported(receiverName(d))
+}
+
+// receiverName returns the name of a method's receiver type, without pointer or type parameters.
+func receiverName(d *ast.FuncDecl) string {
+	for n := range ast.Preorder(d.Recv.List[0].Type) {
+		if id, ok := n.(*ast.Ident); ok {
+			return id.Name
 		}
 	}
+	return ""
 }

@@ -5,23 +5,23 @@ import (
 	"strings"
 )
 
-// structures are the rooms of one data structure or algorithm each.
+// structures lists the packages that each implement one data structure or algorithm.
 var structures = []string{
 	"fsm/internal/pack", "fsm/internal/hash", "fsm/internal/set", "fsm/internal/zset", "fsm/internal/list", "fsm/internal/stream", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
 }
 
-// room says which of our packages the files of a package may import. It does not apply to tests.
-type room struct {
+// rule lists the project packages that the matching packages may import. Test files are exempt.
+type rule struct {
 	pattern string
 	may     []string
 }
 
-// anyRoom may be imported by every room.
-var anyRoom = []string{"resp/decimal", "resp/bigcopy", "fsm/feature"} // numbers as Redis writes them; preemptible copies
+// shared lists the packages that any package may import.
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature"}
 
-// rooms is the table of the architecture; the first pattern that matches counts. The
-// structures, which may import the dict and packed sequences, are not repeated here.
-var rooms = []room{
+// rules is the dependency table; the first matching pattern applies. The packages in structures are
+// not listed: they may import dict and pack.
+var rules = []rule{
 	{"resp", nil},
 	{"resp/bigcopy", nil},
 	{"resp/decimal", nil},
@@ -30,8 +30,8 @@ var rooms = []room{
 	{"fsm/internal/dict", nil},
 	{"fsm/entry", nil},
 	{"fsm/feature", nil},
-	{"fsm/system", []string{"fsm/entry"}}, // its changes are commands
-	{"fsm/chunk", []string{"fsm/entry"}},  // of proposals
+	{"fsm/system", []string{"fsm/entry"}},
+	{"fsm/chunk", []string{"fsm/entry"}},
 	{"fsm/work", []string{"fsm/entry"}},
 	{"fsm/dedup", []string{"fsm/internal/dict"}},
 	{"fsm/backlog", []string{"resp"}},
@@ -41,7 +41,7 @@ var rooms = []room{
 	{"fsm/lua/libm", nil},
 	{"fsm/lua", []string{"fsm/lua/libm", "fsm/lua/syntax"}},
 	{"fsm/lua/syntax", []string{"fsm/lua/libm"}},
-	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // libraries
+	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // Lua's standard libraries
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
 	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/dedup", "fsm/chunk", "fsm/system")},
@@ -53,7 +53,7 @@ var rooms = []room{
 	{"cluster/sys/ticker", nil},
 	{"cluster/internal/broadcast", []string{"cluster/api"}},
 	{"cluster/internal/cloneguard", []string{"cluster/sys/ticker", "cluster/datadir", "cluster/internal/logadapter", "cluster/transport", "fsm", "fsm/system"}},
-	{"cluster/internal/clock", []string{"cluster/sys/ticker", "fsm", "fsm/entry"}}, // a Machine tells what was logged
+	{"cluster/internal/clock", []string{"cluster/sys/ticker", "fsm", "fsm/entry"}},
 	{"cluster/datadir", []string{"cluster/logstore", "fsm/system"}},
 	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp/spec"}},
 	{"cluster/internal/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
@@ -61,7 +61,7 @@ var rooms = []room{
 	{"cluster/sys/throttle", nil},
 	{"cluster/internal/logadapter", nil},
 	{"cluster/logstore", []string{"cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
-	// What is done to a stopped node's directory. It asks other nodes who lives, and runs none.
+	// The offline tools may query other nodes, but never start one.
 	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
 	{"cluster/pace", nil},
 	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
@@ -75,14 +75,14 @@ var rooms = []room{
 	{"cluster/sys/uring", nil},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
-	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}}, // glob: patterns of CONFIG GET and COMMAND LIST
+	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}},
 	{"server/certs", []string{"resp/rawconn", "cluster/sys/uring", "server/textfile"}},
 	{"server/session", []string{"cluster/api", "resp/rawconn", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "resp/request", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
-	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}}, // the Machine shows the keys
+	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/pubsub", []string{"fsm/glob", "resp"}},
-	{"server/tracking", []string{"fsm", "resp"}}, // the Machine tells what changes
-	{"server/notify", []string{"fsm"}},           // and what was done to which key
+	{"server/tracking", []string{"fsm", "resp"}},
+	{"server/notify", []string{"fsm"}},
 	{"server/users", []string{"fsm/system", "resp/spec", "server/acl"}},
 	{"server/acl", []string{"resp/spec", "fsm/permission"}},
 	{"server/textfile", []string{"cluster/sys/uring"}},
@@ -90,7 +90,7 @@ var rooms = []room{
 	{"server/backup/store", []string{"cluster/sys/statfs", "cluster/sys/uring", "server/textfile"}},
 	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile", "server/export"}},
 	{"cmd/internal/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
-	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}}, // files of users are read in one way
+	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}},
 	{"cmd/internal/cli", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
 	{"cmd/internal/importer/precheck", []string{"cmd/internal/importer", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings"}},
 	{"cmd/internal/importer/translate", []string{"fsm", "resp/spec"}},
@@ -98,11 +98,11 @@ var rooms = []room{
 	{"cmd/internal/progress", nil},
 	{"cmd/internal/importer/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/internal/client", []string{"resp"}},
-	{"cmd/docs", nil}, // the manual's pages, which the program shows
-	{"cmd/docs/generate", []string{"resp/spec", "server", "cmd/internal/config", "fsm"}}, // whose declarations it lists
+	{"cmd/docs", nil},
+	{"cmd/docs/generate", []string{"resp/spec", "server", "cmd/internal/config", "fsm"}},
 	{"cmd/*", []string{"cmd/internal/cli"}},
-	// The script corpus and the comparison with Redis read and print replies; what both run against
-	// has a Machine in memory, and the commands to compare are made from its declarations.
+	// Test support code sees the product from outside, except for the in-memory state machine and
+	// the command declarations.
 	{"tests/scripts", []string{"tests/**", "resp"}},
 	{"tests/scripts/golden", []string{"resp"}},
 	{"tests/scripts/script", []string{"tests/**", "resp"}},
@@ -113,13 +113,13 @@ var rooms = []room{
 	{"tests/**", []string{"tests/**"}},
 }
 
-// owners says which rooms a third-party module belongs to, test files included.
-// A module that is not here has no owner yet, and nobody may import it.
+// owners lists the packages that may import each third-party module, including in tests. An
+// unlisted module may not be imported.
 var owners = []struct {
-	module string
-	rooms  []string
+	module   string
+	packages []string
 }{
-	{"github.com/tidwall/redcon", []string{"server/session", "tests/harness/bench/echo"}}, // the bench's ceiling is a bare server of it
+	{"github.com/tidwall/redcon", []string{"server/session", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
@@ -134,39 +134,39 @@ var owners = []struct {
 	{"gopkg.in/ini.v1", []string{"server/backup/store"}},
 	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},
 	{"github.com/coreos/go-systemd", []string{"cmd/internal/cli"}},
-	// A module of its own makes the release.
+	// Release tooling, in a separate module.
 	{"github.com/goreleaser/nfpm", []string{"cmd/packaging"}},
 	{"github.com/google/go-containerregistry", []string{"cmd/packaging"}},
 	{"github.com/CycloneDX/cyclonedx-go", []string{"cmd/packaging"}},
 	{"golang.org/x/crypto/x509roots", []string{"cmd/packaging"}},
 	{"github.com/prometheus", []string{"server/metrics"}},
 	{"github.com/redis/go-redis", []string{"tests/**"}},
-	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // which keeps what it reads
+	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // tests client-side caching
 	{"github.com/anishathalye/porcupine", []string{"tests/**"}},
 	{"github.com/vishvananda", []string{"tests/harness/chaos/network"}},
-	// The bench drives etcd by its own client, which logs through zap, and draws its figures.
+	// The benchmark needs etcd's client, which logs through zap, and a plotting library.
 	{"go.etcd.io/etcd/client", []string{"tests/harness/bench/**"}},
 	{"go.uber.org/zap", []string{"tests/harness/bench/**"}},
 	{"gonum.org/v1/plot", []string{"tests/harness/bench/report"}},
 }
 
-// anyTest may be imported by every test file and by no other.
-var anyTest = []string{"go.uber.org/goleak"}
+// testOnly lists the modules that only test files may import.
+var testOnly = []string{"go.uber.org/goleak"}
 
-// slogRooms are those that may log.
-var slogRooms = []string{"server/**", "cluster/**", "cmd/**", "tests/**"}
+// mayLog lists the packages that may import log/slog.
+var mayLog = []string{"server/**", "cluster/**", "cmd/**", "tests/**"}
 
-// Imports checks who imports whom.
+// Imports reports imports that the dependency table does not allow.
 func Imports(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
-		r, known := findRoom(f.Room)
+		r, known := findRule(f.Package)
 		if !known {
-			found = append(found, f.violation(f.AST.Name, "there is no room %s in the table of the architecture", f.Room))
+			found = append(found, f.violation(f.AST.Name, "package %s is not in the dependency table", f.Package))
 			continue
 		}
 		f.imports(func(spec *ast.ImportSpec, name string) {
-			if what := importFault(f, r, name); what != "" {
+			if what := importError(f, r, name); what != "" {
 				found = append(found, f.violation(spec, "%s", what))
 			}
 		})
@@ -174,50 +174,50 @@ func Imports(t *Tree) []Violation {
 	return found
 }
 
-// importFault says why a file must not import name, or "" if it may.
-func importFault(f *File, r room, name string) string {
+// importError explains why f must not import name, or returns "" if it may.
+func importError(f *File, r rule, name string) string {
 	if ours, ok := strings.CutPrefix(name, Module); ok && (ours == "" || ours[0] == '/') {
 		ours = strings.TrimPrefix(ours, "/")
-		if !f.Test && !matchesAny(r.may, ours) && !matchesAny(anyRoom, ours) {
-			return f.Room + " must not import " + ours
+		if !f.Test && !matchesAny(r.may, ours) && !matchesAny(shared, ours) {
+			return f.Package + " must not import " + ours
 		}
 		return ""
 	}
 	if first, _, _ := strings.Cut(name, "/"); !strings.Contains(first, ".") {
-		if name == "log/slog" && !f.Test && !matchesAny(slogRooms, f.Room) {
-			return f.Room + " must not log: return an error instead"
+		if name == "log/slog" && !f.Test && !matchesAny(mayLog, f.Package) {
+			return f.Package + " must not log: return an error instead"
 		}
 		return ""
 	}
-	return ownerFault(f, name)
+	return ownerError(f, name)
 }
 
-func ownerFault(f *File, name string) string {
-	if f.Test && matchesAny(anyTest, name) {
+func ownerError(f *File, name string) string {
+	if f.Test && matchesAny(testOnly, name) {
 		return ""
 	}
 	for _, o := range owners {
 		if name != o.module && !strings.HasPrefix(name, o.module+"/") {
 			continue
 		}
-		if matchesAny(o.rooms, f.Room) {
+		if matchesAny(o.packages, f.Package) {
 			return ""
 		}
-		return o.module + " belongs to " + strings.Join(o.rooms, ", ") + "; " + f.Room + " must not import it"
+		return o.module + " belongs to " + strings.Join(o.packages, ", ") + "; " + f.Package + " must not import it"
 	}
-	return name + " has no owner: name the one room that may import it in tests/arch"
+	return name + " has no owner: list the packages that may import it in tests/arch"
 }
 
-func findRoom(dir string) (room, bool) {
-	for _, r := range rooms {
+func findRule(dir string) (rule, bool) {
+	for _, r := range rules {
 		if matches(r.pattern, dir) {
 			return r, true
 		}
 	}
 	if matchesAny(structures, dir) {
-		return room{dir, []string{"fsm/internal/dict", "fsm/internal/pack"}}, true
+		return rule{dir, []string{"fsm/internal/dict", "fsm/internal/pack"}}, true
 	}
-	return room{}, false
+	return rule{}, false
 }
 
 func with(some []string, more ...string) []string {

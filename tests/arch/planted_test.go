@@ -1,13 +1,14 @@
 package arch
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 )
 
-// plant is a tree of one file.
+// plant returns a tree with a single file.
 func plant(t *testing.T, name, src string) *Tree {
 	t.Helper()
 	tree, err := Load(fstest.MapFS{name: {Data: []byte(src)}})
@@ -17,12 +18,12 @@ func plant(t *testing.T, name, src string) *Tree {
 	return tree
 }
 
-// imports is a file that imports one package.
+// imports returns the source of a file that imports path.
 func imports(pkg, path string) string {
 	return "// Package " + pkg + " is planted.\npackage " + pkg + "\n\nimport _ \"" + path + "\"\n"
 }
 
-// body is a file with one function.
+// body returns the source of a file with one function.
 func body(pkg, src string) string {
 	return "// Package " + pkg + " is planted.\npackage " + pkg + "\n\nfunc f() {\n" + src + "\n}\n"
 }
@@ -30,39 +31,39 @@ func body(pkg, src string) string {
 // TestPlanted checks that every rule finds a planted violation, and accepts similar code that
 // is allowed.
 func TestPlanted(t *testing.T) {
-	ours := func(room string) string { return Module + "/" + room }
+	ours := func(dir string) string { return Module + "/" + dir }
 	for _, tt := range []struct {
 		rule      string
 		check     func(*Tree) []Violation
 		path, src string
-		want      string // "" where it is allowed
+		want      string // "" if the code is allowed
 	}{
 		{"a test does not skip", Skips, "fsm/x_test.go", body("fsm", `t.Skip("no Redis")`), "do not use Skip"},
 		{"nor does it depend on -short", Skips, "fsm/x_test.go", body("fsm", `_ = testing.Short()`), "do not use Short"},
 		{"a reader may skip a reply", Skips, "tests/x/x.go", body("x", `conn.Skip()`), ""},
-		{"server knows no cluster", Imports, "server/x.go", imports("server", ours("cluster")), "server must not import cluster"},
-		{"cluster knows no server", Imports, "cluster/x.go", imports("cluster", ours("server")), "cluster must not import server"},
-		{"server knows no binary form", Imports, "server/x.go", imports("server", ours("fsm/entry")), "must not import fsm/entry"},
-		{"no way up", Imports, "fsm/x.go", imports("fsm", ours("server")), "fsm must not import server"},
+		{"server must not import cluster", Imports, "server/x.go", imports("server", ours("cluster")), "server must not import cluster"},
+		{"cluster must not import server", Imports, "cluster/x.go", imports("cluster", ours("server")), "cluster must not import server"},
+		{"server must not encode entries", Imports, "server/x.go", imports("server", ours("fsm/entry")), "must not import fsm/entry"},
+		{"no upward imports", Imports, "fsm/x.go", imports("fsm", ours("server")), "fsm must not import server"},
 		{"resp stands alone", Imports, "resp/x.go", imports("resp", ours("resp/spec")), "must not import resp/spec"},
-		{"a structure knows only the dict", Imports, "fsm/internal/zset/x.go", imports("zset", ours("resp")), "must not import resp"},
+		{"a structure must not import resp", Imports, "fsm/internal/zset/x.go", imports("zset", ours("resp")), "must not import resp"},
 		{"a structure may use the dict", Imports, "fsm/internal/zset/x.go", imports("zset", ours("fsm/internal/dict")), ""},
 		{"commands may use structures", Imports, "fsm/commands/x.go", imports("commands", ours("fsm/glob")), ""},
 		{"commands don't reach past the keyspace", Imports, "fsm/commands/x.go", imports("commands", ours("fsm/internal/dict")), "must not import fsm/internal/dict"},
-		{"one concern of server knows no other", Imports, "server/httpapi/x.go", imports("httpapi", ours("cmd/internal/config")), "must not import cmd/internal/config"},
+		{"server must not import cmd", Imports, "server/httpapi/x.go", imports("httpapi", ours("cmd/internal/config")), "must not import cmd/internal/config"},
 		{"system may use entry", Imports, "fsm/system/x.go", imports("system", ours("fsm/entry")), ""},
-		{"logstore knows nothing of ours", Imports, "cluster/logstore/x.go", imports("logstore", ours("fsm/entry")), "must not import fsm/entry"},
-		{"the program wires", Imports, "cmd/internal/cli/x.go", imports("program", ours("cluster")), ""},
-		{"the program reaches for no handler", Imports, "cmd/internal/cli/x.go", imports("program", ours("fsm/commands")), "must not import fsm/commands"},
-		{"a command only runs the program", Imports, "cmd/server/x.go", imports("main", ours("server")), "must not import server"},
-		{"the way of a request knows no commands", Imports, "server/session/x.go", imports("session", ours("server/commands")), "must not import server/commands"},
+		{"logstore must not decode entries", Imports, "cluster/logstore/x.go", imports("logstore", ours("fsm/entry")), "must not import fsm/entry"},
+		{"cli may import cluster", Imports, "cmd/internal/cli/x.go", imports("program", ours("cluster")), ""},
+		{"cli must not import handlers", Imports, "cmd/internal/cli/x.go", imports("program", ours("fsm/commands")), "must not import fsm/commands"},
+		{"main imports only cli", Imports, "cmd/server/x.go", imports("main", ours("server")), "must not import server"},
+		{"session must not import commands", Imports, "server/session/x.go", imports("session", ours("server/commands")), "must not import server/commands"},
 		{"tests look from outside", Imports, "tests/cluster/x.go", imports("cluster", ours("server")), "must not import server"},
 		{"a test file may look inside", Imports, "tests/scripts/x_test.go", imports("scripts", ours("fsm")), ""},
 		{"a prefix is no module of ours", Imports, "server/x.go", imports("server", Module+"er"), "has no owner"},
-		{"no new rooms", Imports, "server/deep/er/x.go", imports("er", "fmt"), "there is no room server/deep/er"},
+		{"unlisted package", Imports, "server/deep/er/x.go", imports("er", "fmt"), "package server/deep/er is not in"},
 		{"redcon has one owner", Imports, "server/httpapi/x.go", imports("httpapi", "github.com/tidwall/redcon"), "belongs to server"},
 		{"in tests too", Imports, "cluster/x_test.go", imports("cluster", "github.com/tidwall/redcon"), "belongs to server"},
-		{"but for the bench's echo", Imports, "tests/harness/bench/echo/x.go", imports("echo", "github.com/tidwall/redcon"), ""},
+		{"except in the echo server", Imports, "tests/harness/bench/echo/x.go", imports("echo", "github.com/tidwall/redcon"), ""},
 		{"etcd's client is the bench's", Imports, "cluster/x.go", imports("cluster", "go.etcd.io/etcd/client/v3"), "belongs to tests/harness/bench"},
 		{"Raft has one owner", Imports, "server/x.go", imports("server", "github.com/hashicorp/raft"), "belongs to cluster"},
 		{"its store too", Imports, "fsm/x.go", imports("fsm", "github.com/hashicorp/raft-boltdb/v2"), "belongs to cluster"},
@@ -70,13 +71,13 @@ func TestPlanted(t *testing.T) {
 		{"go-redis in tests", Imports, "tests/harness/clients/x_test.go", imports("clients", "github.com/redis/go-redis/v9"), ""},
 		{"porcupine is for tests", Imports, "cluster/x_test.go", imports("cluster", "github.com/anishathalye/porcupine"), "belongs to tests"},
 		{"Prometheus has one owner", Imports, "server/x.go", imports("server", "github.com/prometheus/client_golang/prometheus"), "belongs to server/metrics"},
-		{"a stranger has none", Imports, "server/x.go", imports("server", "example.com/leftpad"), "has no owner"},
+		{"unlisted module", Imports, "server/x.go", imports("server", "example.com/leftpad"), "has no owner"},
 		{"leak checks are for tests", Imports, "cluster/x.go", imports("cluster", "go.uber.org/goleak"), "has no owner"},
 		{"leak checks in tests", Imports, "cluster/x_test.go", imports("cluster", "go.uber.org/goleak"), ""},
 		{"no log below", Imports, "resp/x.go", imports("resp", "log/slog"), "must not log"},
 
 		{"no clock", Determinism, "fsm/x.go", imports("fsm", "time"), "must not import time"},
-		{"no chance", Determinism, "fsm/commands/x.go", imports("commands", "math/rand/v2"), "must not import math/rand/v2"},
+		{"no randomness", Determinism, "fsm/commands/x.go", imports("commands", "math/rand/v2"), "must not import math/rand/v2"},
 		{"no secrets", Determinism, "fsm/internal/prng/x.go", imports("prng", "crypto/rand"), "must not import crypto/rand"},
 		{"no seeds", Determinism, "fsm/internal/dict/x.go", imports("dict", "hash/maphash"), "must not import hash/maphash"},
 		{"no files", Determinism, "fsm/snapshot/x.go", imports("snapshot", "os"), "must not import os"},
@@ -111,14 +112,16 @@ func TestPlanted(t *testing.T) {
 		{"another module's interface", Sizes, "cluster/transport/x.go", "package transport\n\nfunc (t *T) InstallSnapshot(a, b, c, d, e int) {}\n", ""},
 		{"not for functions", Sizes, "cluster/transport/x.go", "package transport\n\nfunc InstallSnapshot(a, b, c, d, e int) {}\n", "has 5 parameters"},
 
+		{"method count", Packages, "resp/x.go", "package resp\n" + strings.Repeat("func (t *T) m() {}\n", 61), "resp.T has more than 60 methods"},
+		{"just few enough", Packages, "resp/x.go", "package resp\n" + strings.Repeat("func (t *T) m() {}\n", 60), ""},
 		{"no init", Names, "server/x.go", "package server\n\nfunc init() {}\n", "an init function"},
-		{"a method may be called so", Names, "server/x.go", "package server\n\nfunc (r *r) init() {}\n", ""},
-		{"no util", Names, "server/util/x.go", "package util\n", "could hold anything"},
+		{"a method may be named init", Names, "server/x.go", "package server\n\nfunc (r *r) init() {}\n", ""},
+		{"no util", Names, "server/util/x.go", "package util\n", "is too vague"},
 		{"no Manager", Names, "server/x.go", "package server\n\ntype sessionManager struct{}\n", "no Manager"},
 
 		{"package comment", Docs, "server/x.go", "package server\n", "package comment"},
 		{"its opening", Docs, "server/x.go", "// The server.\npackage server\n", "package comment"},
-		{"a program's", Docs, "cmd/server/x.go", "// Command raftkv runs.\npackage main\n", ""},
+		{"command comment", Docs, "cmd/server/x.go", "// Command raftkv runs.\npackage main\n", ""},
 		{"function comment", Docs, "server/x.go", "// Package server is planted.\npackage server\n\nfunc F() {}\n", "F has no comment"},
 		{"the name first", Docs, "server/x.go", "// Package server is planted.\npackage server\n\n// Does it.\nfunc F() {}\n", "F has no comment"},
 		{"type comment", Docs, "server/x.go", "// Package server is planted.\npackage server\n\ntype T struct{}\n", "T has no comment"},
@@ -127,14 +130,14 @@ func TestPlanted(t *testing.T) {
 		{"value comment", Docs, "server/x.go", "// Package server is planted.\npackage server\n\nvar V = 1\n", "V has no comment"},
 
 		{"top level", topLevel, "helpers/x.go", "package x\n", "does not belong on the top level"},
-		{"products", topLevel, "data/x", "", ""},
+		{"ignored names", topLevel, "data/x", "", ""},
 		{"dotfiles", topLevel, ".ci/run", "", ""},
 	} {
 		t.Run(tt.rule, func(t *testing.T) {
 			found := tt.check(plant(t, tt.path, tt.src))
 			if tt.want == "" {
 				if len(found) > 0 {
-					t.Errorf("refused: %v", found)
+					t.Errorf("rejected: %v", found)
 				}
 				return
 			}
@@ -153,7 +156,21 @@ func TestPlantedLargeFunctions(t *testing.T) {
 		t.Errorf("a share of %.2f passes", share)
 	}
 	if share, ok := SmallShare(plant(t, "resp/x.go", large+"\nfunc f() {\n}\n")); !ok {
-		t.Errorf("a share of %.2f is refused", share)
+		t.Errorf("a share of %.2f is rejected", share)
+	}
+}
+
+func TestPlantedLargePackage(t *testing.T) {
+	files := fstest.MapFS{}
+	for n := 1; n <= maxFiles+1; n++ {
+		files[fmt.Sprintf("resp/x%d.go", n)] = &fstest.MapFile{Data: []byte("package resp\n")}
+		tree, err := Load(files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := Packages(tree); (len(found) > 0) != (n > maxFiles) {
+			t.Errorf("%d files: found %v", n, found)
+		}
 	}
 }
 

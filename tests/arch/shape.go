@@ -6,25 +6,27 @@ import (
 	"strings"
 )
 
-// The largest allowed sizes, and how many functions must be small.
+// Size limits, and the minimum share of functions that must be small.
 const (
 	maxFileLines     = 1000
 	maxFunctionLines = 100
 	maxParameters    = 4
+	maxFiles         = 30
+	maxMethods       = 60
 	smallFunction    = 40
 	smallShare       = 0.9
 )
 
-// imposed are the methods whose parameters an interface of hashicorp/raft dictates.
-var imposed = []string{"cluster/logstore.Create", "cluster/transport.InstallSnapshot"}
+// externalSignatures lists methods whose parameters are fixed by a hashicorp/raft interface.
+var externalSignatures = []string{"cluster/logstore.Create", "cluster/transport.InstallSnapshot"}
 
-// Sizes checks the lengths of files and functions and the number of parameters.
-// Functions in tests may be as long as their tables.
+// Sizes checks file lengths, function lengths and parameter counts. Test functions are exempt,
+// because their tables can be long.
 func Sizes(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
 		if f.Lines > maxFileLines {
-			found = append(found, Violation{f.Path, f.Lines, "more than 1000 lines: one concern a file"})
+			found = append(found, Violation{f.Path, f.Lines, "more than 1000 lines: split the file by concern"})
 		}
 		if f.Test {
 			continue
@@ -33,7 +35,7 @@ func Sizes(t *Tree) []Violation {
 			if lines > maxFunctionLines {
 				found = append(found, f.violation(fn, "%s has %d lines, at most %d are allowed", fn.Name.Name, lines, maxFunctionLines))
 			}
-			if n := fn.Type.Params.NumFields(); n > maxParameters && !(fn.Recv != nil && slices.Contains(imposed, f.Room+"."+fn.Name.Name)) {
+			if n := fn.Type.Params.NumFields(); n > maxParameters && !(fn.Recv != nil && slices.Contains(externalSignatures, f.Package+"."+fn.Name.Name)) {
 				found = append(found, f.violation(fn, "%s has %d parameters, at most %d are allowed", fn.Name.Name, n, maxParameters))
 			}
 		})
@@ -41,7 +43,8 @@ func Sizes(t *Tree) []Violation {
 	return found
 }
 
-// SmallShare is the part of all functions outside tests that have at most 40 lines.
+// SmallShare returns the fraction of non-test functions with at most 40 lines, and whether that is
+// enough.
 func SmallShare(t *Tree) (share float64, ok bool) {
 	small, all := 0, 0
 	for _, f := range t.Files {
@@ -62,7 +65,7 @@ func SmallShare(t *Tree) (share float64, ok bool) {
 	return share, share >= smallShare
 }
 
-// functions calls fn for each function and method, with its number of lines.
+// functions calls fn with each function or method and its length in lines.
 func (f *File) functions(fn func(decl *ast.FuncDecl, lines int)) {
 	for _, d := range f.AST.Decls {
 		if decl, ok := d.(*ast.FuncDecl); ok && decl.Body != nil {
@@ -71,63 +74,89 @@ func (f *File) functions(fn func(decl *ast.FuncDecl, lines int)) {
 	}
 }
 
-// emptyNames are package names that do not say what the package does.
-var emptyNames = []string{"util", "utils", "common", "types", "helper", "helpers", "misc", "base"}
+var vagueNames = []string{"util", "utils", "common", "types", "helper", "helpers", "misc", "base"}
 
-// emptySuffixes are endings that do not say what a type does.
-var emptySuffixes = []string{"Manager", "Helper", "Util", "Utils", "Base", "Impl"}
+var vagueSuffixes = []string{"Manager", "Helper", "Util", "Utils", "Base", "Impl"}
 
-// Names finds names that say nothing, and init functions.
+// Names reports vague package and type names, and init functions.
 func Names(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
-		for _, name := range emptyNames {
+		for _, name := range vagueNames {
 			if f.AST.Name.Name == name {
-				found = append(found, f.violation(f.AST.Name, "a package named %s could hold anything", name))
+				found = append(found, f.violation(f.AST.Name, "the package name %s is too vague", name))
 			}
 		}
 		for _, d := range f.AST.Decls {
 			switch d := d.(type) {
 			case *ast.FuncDecl:
 				if d.Recv == nil && d.Name.Name == "init" {
-					found = append(found, f.violation(d, "an init function runs unasked: nothing registers itself here"))
+					found = append(found, f.violation(d, "an init function is not allowed: initialize explicitly"))
 				}
 			case *ast.GenDecl:
-				found = append(found, f.emptyTypes(d)...)
+				found = append(found, f.vagueTypes(d)...)
 			}
 		}
 	}
 	return found
 }
 
-func (f *File) emptyTypes(d *ast.GenDecl) []Violation {
+func (f *File) vagueTypes(d *ast.GenDecl) []Violation {
 	var found []Violation
 	for _, s := range d.Specs {
 		ts, ok := s.(*ast.TypeSpec)
 		if !ok {
 			continue
 		}
-		for _, suffix := range emptySuffixes {
+		for _, suffix := range vagueSuffixes {
 			if strings.HasSuffix(ts.Name.Name, suffix) {
-				found = append(found, f.violation(ts, "the name %s says nothing: no %s", ts.Name.Name, suffix))
+				found = append(found, f.violation(ts, "the name %s is too vague: no %s suffix", ts.Name.Name, suffix))
 			}
 		}
 	}
 	return found
 }
 
-// topNames are the names that the top level may have, besides those that begin with a dot.
+// topNames lists the allowed top-level names, in addition to dotfiles.
 var topNames = []string{
 	"server", "resp", "cluster", "fsm", "cmd", "tests", "go.mod", "go.sum", "Makefile", "README.md", "LICENSE",
 }
 
-// TopLevel checks the names at the top level. products are files that builds and runs leave there.
-func TopLevel(t *Tree, products ...string) []Violation {
+// TopLevel reports unexpected top-level names. It allows the names in ignored, such as build
+// output.
+func TopLevel(t *Tree, ignored ...string) []Violation {
 	var found []Violation
 	for _, name := range t.Top {
-		if !strings.HasPrefix(name, ".") && !matchesAny(topNames, name) && !matchesAny(products, name) {
+		if !strings.HasPrefix(name, ".") && !matchesAny(topNames, name) && !matchesAny(ignored, name) {
 			found = append(found, Violation{name, 1, "does not belong on the top level"})
 		}
+	}
+	return found
+}
+
+// commandTables lists the packages that have one file per command group, and so no file limit.
+var commandTables = []string{"fsm/commands", "server/commands"}
+
+// Packages reports product packages with too many files and types with too many methods.
+func Packages(t *Tree) []Violation {
+	var found []Violation
+	files, methods := make(map[string]int), make(map[string]int)
+	for _, f := range t.Files {
+		if f.Test || matches("tests/**", f.Package) {
+			continue
+		}
+		if files[f.Package]++; files[f.Package] == maxFiles+1 && !slices.Contains(commandTables, f.Package) {
+			found = append(found, f.violation(f.AST.Name, "%s has more than %d files", f.Package, maxFiles))
+		}
+		f.functions(func(fn *ast.FuncDecl, _ int) {
+			if fn.Recv == nil {
+				return
+			}
+			typ := f.Package + "." + receiverName(fn)
+			if methods[typ]++; methods[typ] == maxMethods+1 {
+				found = append(found, f.violation(fn, "%s has more than %d methods", typ, maxMethods))
+			}
+		})
 	}
 	return found
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Skips finds tests that skip themselves. A skipped test looks like a passing one, so build tags
-// decide which tests run, and a test fails if something that it needs is missing.
+// Skips reports tests that skip themselves. A skipped test looks like a passing one, so build tags
+// select the tests instead, and a missing prerequisite is a failure.
 func Skips(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
@@ -20,7 +20,7 @@ func Skips(t *Tree) []Violation {
 	return found
 }
 
-// skips recognizes a test by the conventional name of its parameter.
+// skips reports whether sel is a skip call. It recognizes testing.TB by its conventional names.
 func skips(sel *ast.SelectorExpr) bool {
 	x, ok := sel.X.(*ast.Ident)
 	if !ok {

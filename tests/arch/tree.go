@@ -1,7 +1,6 @@
-// Package arch checks the project's rules in the source: which package may import which, what
-// replicated code must not use, and how large files and functions may be. Each check takes a
-// Tree and returns the violations of its rule. So the tests can run it on the real source, and on
-// planted violations.
+// Package arch enforces the project's source rules: allowed imports, determinism of replicated
+// code, and size limits. Each check takes a Tree and returns its violations, so tests can run it on
+// the real source and on planted violations.
 package arch
 
 import (
@@ -22,19 +21,19 @@ const Module = "github.com/raftkv/raftkv"
 // Tree is the source of a module.
 type Tree struct {
 	Files []*File
-	// Top are the names at the top level.
+	// Top lists the top-level files and directories.
 	Top  []string
 	fset *token.FileSet
 }
 
 // File is one Go file.
 type File struct {
-	Path  string // from the module's root, with slashes
-	Room  string // its directory
-	Test  bool
-	Lines int
-	AST   *ast.File
-	tree  *Tree
+	Path    string // slash-separated, relative to the module root
+	Package string // the package directory
+	Test    bool
+	Lines   int
+	AST     *ast.File
+	tree    *Tree
 }
 
 // Violation is a place that breaks a rule.
@@ -85,21 +84,18 @@ func (t *Tree) add(root fs.FS, name string) error {
 		return err
 	}
 	t.Files = append(t.Files, &File{
-		Path: name, Room: path.Dir(name), Test: strings.HasSuffix(name, "_test.go"),
+		Path: name, Package: path.Dir(name), Test: strings.HasSuffix(name, "_test.go"),
 		Lines: bytes.Count(src, []byte("\n")), AST: parsed, tree: t,
 	})
 	return nil
 }
 
-// line is the line of a position.
 func (f *File) line(p token.Pos) int { return f.tree.fset.Position(p).Line }
 
-// violation returns a Violation at a syntax node of the file.
 func (f *File) violation(n ast.Node, format string, args ...any) Violation {
 	return Violation{f.Path, f.line(n.Pos()), fmt.Sprintf(format, args...)}
 }
 
-// imports calls fn for each import of the file.
 func (f *File) imports(fn func(spec *ast.ImportSpec, name string)) {
 	for _, spec := range f.AST.Imports {
 		if name, err := strconv.Unquote(spec.Path.Value); err == nil {
@@ -108,8 +104,8 @@ func (f *File) imports(fn func(spec *ast.ImportSpec, name string)) {
 	}
 }
 
-// matches says whether a path matches a pattern: "a" is a itself, "a/*" everything directly
-// below it, and "a/**" a and everything below it.
+// matches reports whether name matches pattern. "a" matches only a, "a/*" matches its children, and
+// "a/**" matches a and all its descendants.
 func matches(pattern, name string) bool {
 	if base, ok := strings.CutSuffix(pattern, "/**"); ok {
 		return name == base || strings.HasPrefix(name, base+"/")

@@ -1,15 +1,14 @@
-// Package manual runs the commands that the README and the pages of the manual show, as a
-// user would who pastes them into a shell.
+// Package manual runs the examples in the README and the manual, as if pasted into a shell.
 //
-// Each block of code (between lines of ```) is run, in the order of its page, in one shell and
-// one empty directory. It may fail nowhere, and text that stands in double quotes in a comment
-// behind a command must be printed. A line above the block, which no reader sees, can change that:
+// A page's code blocks run in order, in one shell and one empty directory. Every command must
+// succeed, and must print any double-quoted text in its trailing comment. An HTML comment directly
+// above a block changes how it runs:
 //
-//	<!-- goes on -->             it is a server; the next blocks run beside it
-//	<!-- goes on until "text" --> the same, and the next block waits until it has printed that
-//	<!-- first: command -->      what has happened before in the story, such as `stop kv1`
-//	<!-- run: go -->             it is a Go program
-//	<!-- not run: reason -->     it is not run
+//	<!-- background -->              a server, which keeps running during later blocks
+//	<!-- background until "text" --> the same, and the next block waits for that output
+//	<!-- first: command -->          a step that the prose describes, such as `stop kv1`
+//	<!-- run: go -->                 a Go program
+//	<!-- not run: reason -->         not run
 package manual
 
 import (
@@ -18,15 +17,15 @@ import (
 	"strings"
 )
 
-// Block is a block of code of a page.
+// Block is a fenced code block.
 type Block struct {
-	Line     int // of its first line in the page
+	Line     int // line number of the first code line
 	Language string
 	Text     string
-	Mark     string // what the comment above it says
+	Mark     string // text of the HTML comment above the block
 }
 
-// Blocks finds the blocks of a page.
+// Blocks returns the code blocks of a page.
 func Blocks(page string) ([]Block, error) {
 	var blocks []Block
 	var open *Block
@@ -54,7 +53,7 @@ func Blocks(page string) ([]Block, error) {
 	return blocks, nil
 }
 
-// comment is what a line says that is a comment and nothing else.
+// comment returns the text of a line that is only an HTML comment, or "".
 func comment(line string) string {
 	text, ok := strings.CutPrefix(line, "<!-- ")
 	text, ended := strings.CutSuffix(text, " -->")
@@ -64,10 +63,10 @@ func comment(line string) string {
 	return text
 }
 
-// quoted finds the text that a block says it prints.
+// quoted matches the expected output in a trailing comment.
 var quoted = regexp.MustCompile(`(?m)\s(?:#|//) .*?"([^"]+)"`)
 
-// Prints returns what a block says it prints, in this order.
+// Prints returns the output that the block must print, in order.
 func (b *Block) Prints() (texts []string) {
 	for _, m := range quoted.FindAllStringSubmatch(b.Text, -1) {
 		texts = append(texts, m[1])

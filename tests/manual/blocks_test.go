@@ -6,10 +6,9 @@ import (
 	"testing"
 )
 
-var somewhere = Ports{RESP: 20000, HTTP: 21000, Raft: 22000}
+var testPorts = Ports{RESP: 20000, HTTP: 21000, Raft: 22000}
 
-// A block is run, or says why not.
-func TestEachBlockIsRunOrSaysWhyNot(t *testing.T) {
+func TestBlockMarks(t *testing.T) {
 	for _, tt := range []struct {
 		page string
 		want string // in the script, or in the error
@@ -18,8 +17,8 @@ func TestEachBlockIsRunOrSaysWhyNot(t *testing.T) {
 		{"```sh\nredis-cli PING\n```\n", "\nredis-cli PING\n"},
 		{"```python\nprint(1)\n```\n", "line 2: a block of \"python\" marked \"\" is neither run nor marked"},
 		{"<!-- not run: -->\n```\nls\n```\n", "neither run nor marked"},
-		{"<!-- goes on -->\n\n```\nserver\n```\n", "\nserver\n"}, // the mark is not above it
-		{"<!-- goes on -->\n```\nserver\n```\n", "{\nserver\n} > server0.log 2>&1 &\n"},
+		{"<!-- background -->\n\n```\nserver\n```\n", "\nserver\n"}, // the mark is not directly above the block
+		{"<!-- background -->\n```\nserver\n```\n", "{\nserver\n} > server0.log 2>&1 &\n"},
 		{"<!-- first: stop a -->\n```\nls\n```\n", "\nstop a\nls\n"},
 		{"```\ncurl http://example.com/\n```\n", "example.com is not this machine"},
 		{"```\nredis-cli -h 192.168.0.1 PING\n```\n", "192.168.0.1 is not this machine"},
@@ -28,7 +27,7 @@ func TestEachBlockIsRunOrSaysWhyNot(t *testing.T) {
 		blocks, err := Blocks(tt.page)
 		script := ""
 		if err == nil {
-			script, err = somewhere.Script(blocks)
+			script, err = testPorts.Script(blocks)
 		}
 		if err != nil {
 			script = err.Error()
@@ -37,7 +36,7 @@ func TestEachBlockIsRunOrSaysWhyNot(t *testing.T) {
 			t.Errorf("%q: %q, want %q", tt.page, script, tt.want)
 		}
 	}
-	if script, err := somewhere.Script([]Block{{Mark: "not run: it is long", Text: "long\n"}}); err != nil || strings.Contains(script, "long") {
+	if script, err := testPorts.Script([]Block{{Mark: "not run: it is long", Text: "long\n"}}); err != nil || strings.Contains(script, "long") {
 		t.Errorf("%q, %v", script, err)
 	}
 }
@@ -50,7 +49,7 @@ func TestMove(t *testing.T) {
 		"redis-cli -h 10.0.0.2 PING":              "redis-cli -h 127.0.0.1 -p 20001 PING",
 		"--host 10.0.0.1,localhost --timeout 800": "--host 127.0.0.1,localhost --timeout 800",
 	} {
-		if got := somewhere.Move(text); got != want {
+		if got := testPorts.Move(text); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/raftkv/raftkv/tests/ports"
 )
 
-// patience is for a page that takes a few seconds on an idle machine.
-const patience = 3 * time.Minute
+// pageTimeout is generous: a page takes a few seconds on an idle machine.
+const pageTimeout = 3 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
@@ -62,8 +62,8 @@ func runPage(t *testing.T, path string, programs Programs) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const inARow = 4
-	moved := Ports{RESP: ports.Row(t, inARow), HTTP: ports.Row(t, inARow), Raft: ports.Row(t, inARow)}
+	const portCount = 4
+	moved := Ports{RESP: ports.Row(t, portCount), HTTP: ports.Row(t, portCount), Raft: ports.Row(t, portCount)}
 	script, err := moved.Script(blocks)
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func runPage(t *testing.T, path string, programs Programs) {
 	if err := os.Symlink(programs.RaftKV, filepath.Join(dir, "raftkv")); err != nil {
 		t.Fatal(err)
 	}
-	// Settings of whoever runs the tests are not the page's.
+	// Keep the developer's own settings out of the examples.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
 	output := run(t, script, dir, append(env,
 		"PATH="+tools+":"+os.Getenv("PATH"), "MODULE="+programs.Module,
@@ -95,11 +95,11 @@ func runPage(t *testing.T, path string, programs Programs) {
 	}
 }
 
-// run runs a script to its end, ends what it has started, and returns what it printed.
+// run runs script, kills any processes it left behind, and returns its output.
 func run(t *testing.T, script, dir string, env []string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), pageTimeout)
 	defer cancel()
-	// Servers that go on would hold a pipe open, so the output goes to a file.
+	// Background servers would hold a pipe open, so write the output to a file.
 	file, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func run(t *testing.T, script, dir string, env []string) string {
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, env, file, file
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	err = cmd.Run()
-	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // only its own group; there may be nobody left
+	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the process group may already be empty
 	output, readErr := os.ReadFile(file.Name())
 	if err != nil || readErr != nil {
 		t.Fatalf("%v %v\n%s", err, readErr, bytes.TrimSpace(output))

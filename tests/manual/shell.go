@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// Ports are where a page's servers listen in the test. The pages use the default ports and the
-// next three of each: 6379 to 6382, 8080 to 8083, 8000 to 8003. Each of the three is moved to four
-// free ports in a row.
+// Ports holds the first of four consecutive free ports for each protocol. They replace the ports
+// that the pages use: 6379 to 6382, 8080 to 8083 and 8000 to 8003.
 type Ports struct{ RESP, HTTP, Raft int }
 
 var (
@@ -21,8 +20,8 @@ var (
 	port     = regexp.MustCompile(`\b(6379|638[012]|808[0123]|800[0123])\b`)
 )
 
-// Move replaces the ports of a block. The machines 10.0.0.1 to 10.0.0.3 become this one: the
-// second has each second port, the third each third one.
+// Move rewrites the addresses in text to free loopback ports. Host 10.0.0.n gets the nth port of
+// each range.
 func (p Ports) Move(text string) string {
 	text = machine.ReplaceAllStringFunc(text, func(s string) string {
 		m := machine.FindStringSubmatch(s)
@@ -35,10 +34,9 @@ func (p Ports) Move(text string) string {
 	return port.ReplaceAllStringFunc(text, func(s string) string { return strconv.Itoa(p.moved(s)) })
 }
 
-// next is the port of a machine that the page calls 10.0.0.n. It is a default port still; the
-// last step of Move moves it.
+// next returns the port for host 10.0.0.n, still in the default range.
 func (p Ports) next(port, n string) string {
-	base, _ := strconv.Atoi(port) // the expressions match digits only
+	base, _ := strconv.Atoi(port) // the patterns match only digits
 	i, _ := strconv.Atoi(n)
 	return strconv.Itoa(base + i - 1)
 }
@@ -54,11 +52,11 @@ func (p Ports) moved(port string) int {
 	return p.HTTP + n - 8080
 }
 
-// address finds what a command could connect to: the host of a URL, or an IP address.
+// address matches the host of a URL, or an IP address.
 var address = regexp.MustCompile(`https?://([^/:\s"']+)|\b((?:\d{1,3}\.){3}\d{1,3})\b`)
 
-// Beyond returns the first address in a block that is not this machine's own, or "".
-func Beyond(text string) string {
+// RemoteAddress returns the first non-local address in text, or "".
+func RemoteAddress(text string) string {
 	for _, m := range address.FindAllStringSubmatch(text, -1) {
 		if found := m[1] + m[2]; found != "127.0.0.1" && found != "0.0.0.0" && found != "localhost" {
 			return found
@@ -67,17 +65,15 @@ func Beyond(text string) string {
 	return ""
 }
 
-// Programs says where the programs are that the pages call.
+// Programs holds the paths of the binaries that the examples call.
 type Programs struct{ RaftKV, RedisCLI, RedisServer, Curl, Make, Module string }
 
-// WriteTools makes the commands that a page's shell finds first in its path. They do what the
-// ones of the same name do, and besides
-//   - raftkv notes its process, for `stop NODE-ID`; run-local gets the moved ports, and recover
-//     asks nobody;
-//   - redis-cli and curl fail where the server answers with an error, and redis-cli without a port
-//     goes to the moved default port;
-//   - redis-server runs under that name, which makes a server of redis-check-rdb;
-//   - make runs what the Makefile says, with the binary that the test has built.
+// WriteTools writes wrapper scripts to dir, which goes first in the examples' PATH:
+//   - raftkv records its PID for `stop NODE-ID`, passes the test ports to run-local, and passes
+//     --yes to recover;
+//   - redis-cli and curl fail on an error reply, and redis-cli defaults to the test port;
+//   - redis-server runs redis-check-rdb under that name, which makes it a server;
+//   - make runs the Makefile's recipe with the binary that the test built.
 func (p Ports) WriteTools(dir string, programs Programs) error {
 	for name, script := range map[string]string{
 		"raftkv": fmt.Sprintf(`case $1 in
@@ -101,8 +97,8 @@ exec sh make.sh`, programs.Make, programs.Module, p.RESP, p.HTTP, p.Raft),
 	return nil
 }
 
-// Script joins the blocks of a page to a script. Each block says where it is in the page before it
-// runs, and the script ends at the first one that fails.
+// Script joins a page's blocks into a shell script that prints each block's line number and stops
+// at the first failure.
 func (p Ports) Script(blocks []Block) (string, error) {
 	var b strings.Builder
 	b.WriteString("set -e -o pipefail\n")
@@ -115,12 +111,12 @@ func (p Ports) Script(blocks []Block) (string, error) {
 			continue
 		}
 		text := p.Move(block.Text)
-		if found := Beyond(text); found != "" {
+		if found := RemoteAddress(text); found != "" {
 			return "", fmt.Errorf("line %d: %s is not this machine: use 127.0.0.1, localhost or 10.0.0.1 to 10.0.0.3, or mark the block as not run", block.Line, found)
 		}
 		fmt.Fprintf(&b, "\necho '%s%d'\n", lineMark, block.Line)
 		switch kind {
-		case goesOn:
+		case background:
 			fmt.Fprintf(&b, "{\n%s} > server%d.log 2>&1 &\n", text, i)
 			if until != "" {
 				fmt.Fprintf(&b, "while ! grep -q '%s' server%d.log; do kill -0 $! || { cat server%d.log; exit 1; }; sleep 0.05; done\n", until, i, i)
@@ -137,27 +133,27 @@ func (p Ports) Script(blocks []Block) (string, error) {
 	return b.String(), nil
 }
 
-// lineMark stands in the output before the line of a block.
+// lineMark precedes a block's line number in the output.
 const lineMark = "== line "
 
 type kind int
 
 const (
 	plain kind = iota
-	goesOn
+	background
 	goProgram
 	notRun
 )
 
-// kind reads the mark of a block.
+// kind parses the block's mark.
 func (b *Block) kind() (k kind, until string, err error) {
 	switch {
 	case strings.HasPrefix(b.Mark, "not run: ") && len(b.Mark) > len("not run: "):
 		return notRun, "", nil
-	case b.Mark == "goes on":
-		return goesOn, "", nil
-	case strings.HasPrefix(b.Mark, `goes on until "`):
-		return goesOn, strings.Trim(strings.TrimPrefix(b.Mark, "goes on until "), `"`), nil
+	case b.Mark == "background":
+		return background, "", nil
+	case strings.HasPrefix(b.Mark, `background until "`):
+		return background, strings.Trim(strings.TrimPrefix(b.Mark, "background until "), `"`), nil
 	case b.Mark == "run: go" && b.Language == "go":
 		return goProgram, "", nil
 	case (b.Mark == "" || strings.HasPrefix(b.Mark, "first: ")) && (b.Language == "" || b.Language == "sh"):
