@@ -30,7 +30,7 @@ func (n *Node) Submit(ps []api.Proposal) {
 //
 // cancel may be called from any goroutine, at any time, and more than once.
 func (n *Node) Wait(p api.Proposal) (cancel func()) {
-	p.Done = faults.HandOver(p.Commands[0].Args[0], p.Done)
+	p.Done = faults.WrapReply(p.Commands[0].Args[0], p.Done)
 	if p.Forward {
 		return n.proposalForwarder.ForwardWait(p)
 	}
@@ -154,11 +154,11 @@ func (n *Node) Transfer(ctx context.Context, id string) error { return n.transfe
 
 // StepDown transfers leadership if this node is the leader and there is another voter; led reports
 // whether it tried. Commands that arrive during the transfer wait and are then redirected.
-func (n *Node) HandOver(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
+func (n *Node) StepDown(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
 
 // AnnounceShutdown notifies the other members of a graceful shutdown, so they do not log warnings. It
 // waits only briefly for them.
-func (n *Node) TakeLeave(ctx context.Context) { n.peers.AnnounceShutdown(ctx) }
+func (n *Node) AnnounceShutdown(ctx context.Context) { n.peers.AnnounceShutdown(ctx) }
 
 // CreateToken creates a join token. Only its hash leaves this node.
 func (n *Node) CreateToken(ctx context.Context, ttl time.Duration) (string, error) {

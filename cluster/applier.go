@@ -38,7 +38,7 @@ type applier struct {
 	leaderWait time.Duration
 
 	auditor           *repair.Auditor
-	book              *datadir.Book
+	book              *datadir.AddressBook
 	clock             *clock.Clock
 	disk              *replica.DiskHealth
 	divergence        *repair.Divergence
@@ -96,7 +96,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	if f != nil {
 		a.outbox.Complete(f, cut, a.replyError())
 	} else if writers != nil {
-		a.outbox.Forwarded.Answer(b, cut, writers, a.replyError())
+		a.outbox.Forwarded.Complete(b, cut, writers, a.replyError())
 	}
 	a.snapshotter.AddBytes(len(l.Data), ended.Sub(began))
 	a.state.Applied.Index.Store(l.Index)
@@ -137,10 +137,10 @@ func injectFaults(b *entry.Batch, f *write.Inflight) {
 // restart may be older than the book.
 func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 	for i := range b.Proposals {
-		if p := &b.Proposals[i]; !p.System || fsm.Evicts(p) { // at maxmemory every write carries an eviction
+		if p := &b.Proposals[i]; !p.System || fsm.IsEviction(p) { // at maxmemory every write carries an eviction
 			continue
 		}
-		a.book.Note(a.machine.Members(), index, index > a.state.Applied.Boot.Load())
+		a.book.SetMembers(a.machine.Members(), index, index > a.state.Applied.Boot.Load())
 		a.state.Changed.Broadcast()
 		return
 	}
@@ -175,7 +175,7 @@ func (a *applier) handleMarker(m auditMarker) {
 	if m.rebuild == "" {
 		a.auditor.Digests.Take(m.nonce, a.machine.Snapshot())
 	} else {
-		a.rebuilder.Spools.Reach(m.nonce, a.machine.Snapshot)
+		a.rebuilder.Spools.Capture(m.nonce, a.machine.Snapshot)
 	}
 }
 
@@ -210,7 +210,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	in := &countingReader{Reader: rc}
 	if err := a.machine.Restore(in); err != nil {
 		a.restoreErr = withUpgradeHint(err)
-		if fsm.Newer(err) { // the leader would resend it forever
+		if fsm.IsNewerVersion(err) { // the leader would resend it forever
 			a.tasks.Fail(a.restoreErr)
 		}
 		return err
@@ -224,7 +224,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.state.Applied.Restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
 	a.state.Applied.Index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
-	a.book.Note(a.machine.Members(), at, false)
+	a.book.SetMembers(a.machine.Members(), at, false)
 	a.state.Changed.Broadcast()
 	a.state.Applied.Broadcast()
 	return nil
@@ -243,7 +243,7 @@ func (c *countingReader) Read(b []byte) (int, error) {
 
 // withUpgradeHint adds a remedy to errors caused by data from a newer binary.
 func withUpgradeHint(err error) error {
-	if fsm.Newer(err) {
+	if fsm.IsNewerVersion(err) {
 		return fmt.Errorf("%w; start this node with the version of raftkv that wrote it, or a newer one", err)
 	}
 	return err

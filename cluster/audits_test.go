@@ -306,7 +306,7 @@ func testDivergedLearner(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.run(t, "n1")
 	b.run(t, "n2")
-	if _, err := a.Audit(background(t)); err == nil || a.state.Identity().State != datadir.Pristine {
+	if _, err := a.Audit(background(t)); err == nil || a.state.Identity().State != datadir.Uninitialized {
 		t.Errorf("audit of a fresh node: %v, state %s; want a refusal and uninitialized", err, a.state.Identity().State)
 	}
 	if err := a.Join(background(t), api.JoinRequest{ID: "n2", Raft: b.addr, Learner: true}); err != nil {

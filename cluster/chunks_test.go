@@ -68,7 +68,7 @@ func testLargeCommands(t *testing.T) {
 		}
 	})
 	var large sync.WaitGroup
-	sizes := []int{batch.Whole - 30, batch.Whole, batch.Whole + 1, batch.Whole + write.KeyAllowance, write.ChunkSize * 5, write.MaxCommand}
+	sizes := []int{batch.MaxUnchunked - 30, batch.MaxUnchunked, batch.MaxUnchunked + 1, batch.MaxUnchunked + write.KeyAllowance, write.ChunkSize * 5, write.MaxCommand}
 	for i, size := range append(sizes, tier.Size(nil, []int{write.MaxCommand - 1, 2*write.MaxCommand + 7})...) {
 		large.Go(func() {
 			key := fmt.Appendf(nil, "k%d", i)
@@ -170,7 +170,7 @@ func testChunksAndFailovers(t *testing.T) {
 		work.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(w), 7))
 			for seed := uint64(1); ; seed++ {
-				size := batch.Whole + rnd.IntN(tier.Size(3<<20, 8<<20))
+				size := batch.MaxUnchunked + rnd.IntN(tier.Size(3<<20, 8<<20))
 				value := text(seed<<4+uint64(w), size)
 				for {
 					select {
@@ -197,7 +197,7 @@ func testChunksAndFailovers(t *testing.T) {
 		eventually(t, "a value is stored", func() bool { return ends.Load() > seen })
 		leader := leaderOf(t, nodes)
 		eventually(t, "a proposal is under way", func() bool {
-			_, some := leader.machine.Unfinished()
+			_, some := leader.machine.PendingChunks()
 			return some
 		})
 		for _, tn := range nodes {

@@ -179,7 +179,7 @@ func testOlderCopyLeadsReturningMember(t *testing.T) {
 	old := copyOf(t, nodes[2])
 	nodes[2].run(t, "n3")
 	eventually(t, "n5 knows the new start of n3", func() bool {
-		return nodes[4].cloneGuard.Counts("n3", nodes[2].state.Identity().DirName(), nodes[2].trans.Word())
+		return nodes[4].cloneGuard.IsCurrent("n3", nodes[2].state.Identity().DirName(), nodes[2].trans.Instance())
 	})
 	nodes[4].stop(t)
 	nodes[2].stop(t)
@@ -254,14 +254,14 @@ func testStartsBelowTheirVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "n2 votes", b.cloneGuard.Votes)
-	if !a.cloneGuard.Counts("n2", b.state.Identity().DirName(), 1) {
+	if !a.cloneGuard.IsCurrent("n2", b.state.Identity().DirName(), 1) {
 		t.Error("another start would be refused")
 	}
 	a.stop(t)
 	a.maxVersion = 0
 	a.run(t, "n1")
 	eventually(t, "another start is refused", func() bool {
-		return !a.cloneGuard.Counts("n2", b.state.Identity().DirName(), 1) && a.cloneGuard.Counts("n2", b.state.Identity().DirName(), b.trans.Word())
+		return !a.cloneGuard.IsCurrent("n2", b.state.Identity().DirName(), 1) && a.cloneGuard.IsCurrent("n2", b.state.Identity().DirName(), b.trans.Instance())
 	})
 }
 

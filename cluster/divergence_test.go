@@ -16,8 +16,8 @@ import (
 )
 
 // verdictOn returns a majority audit result for one node.
-func verdictOn(id string, v api.Verdict, index uint64) audit.Ruling {
-	return audit.Ruling{Majority: true, Report: api.AuditReport{
+func verdictOn(id string, v api.Verdict, index uint64) audit.Result {
+	return audit.Result{Majority: true, Report: api.AuditReport{
 		Index: index, Digest: "right", Verdict: v, Nodes: []api.NodeDigest{{ID: id, Digest: "its own", Verdict: v}},
 	}}
 }
@@ -82,7 +82,7 @@ func testWhenAuditClearsMarker(t *testing.T) {
 	byLeader.Majority = false
 	tests := []struct {
 		name  string
-		r     audit.Ruling
+		r     audit.Result
 		taken bool // installed by a rebuild but not yet on disk
 		on    bool
 	}{

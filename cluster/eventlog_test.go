@@ -76,7 +76,7 @@ func testEventLogReportsDeadMember(t *testing.T) {
 	dead := others[0]
 	id := dead.cfg.NodeID
 	j := eventLogOf(leader)
-	j.want(t, 0, "INFO", "there is a leader", "leader="+leader.cfg.NodeID)
+	j.want(t, 0, "INFO", "leader elected", "leader="+leader.cfg.NodeID)
 	j.want(t, time.Second)
 	dead.stop(t)
 	there(id, false)
@@ -92,7 +92,7 @@ func testEventLogReportsDeadMember(t *testing.T) {
 
 	// A graceful shutdown causes no warning unless the member stays down.
 	eventually(t, "it knows the others", func() bool { return len(dead.state.Servers()) == 3 && dead.peers.Liveness.Alive(leader.cfg.NodeID) })
-	dead.TakeLeave(background(t))
+	dead.AnnounceShutdown(background(t))
 	dead.stop(t)
 	there(id, false)
 	j.want(t, 0, "INFO", "was stopped", "member="+id)

@@ -143,18 +143,18 @@ func testNoReclaimAfterTransfer(t *testing.T) {
 func manualStalls(t *testing.T) (p *clock.StallDetector, pass func(total, step time.Duration)) {
 	t.Helper()
 	var now, checks atomic.Int64
-	p = clock.NewStallDetector(func() time.Duration { return time.Duration(now.Load()) }, ticker.Shortest)
+	p = clock.NewStallDetector(func() time.Duration { return time.Duration(now.Load()) }, ticker.MinPeriod)
 	ctx, cancel := context.WithCancel(background(t))
 	t.Cleanup(cancel)
 	go p.Watch(ctx, ticker.NewTicker(), func() time.Duration {
 		checks.Add(1)
-		return ticker.Shortest
+		return ticker.MinPeriod
 	})
 	eventually(t, "the stall detector runs", func() bool { return checks.Load() > 1 })
 	return p, func(total, step time.Duration) {
 		for ; total > 0; total -= step {
 			now.Add(int64(step))
-			p.Look()
+			p.Check()
 		}
 	}
 }

@@ -21,9 +21,9 @@ func (n *Node) registerHandlers() {
 	n.registerRepairHandlers()
 	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })
 	n.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) { n.proposalForwarder.Leader.Serve(n.tasks.Ctx, f) })
-	n.trans.HandleQuick(rpc.KindFastReadIndex, n.reader.HandleFastReadIndex)
-	n.trans.HandleQuick(rpc.KindTerm, n.reader.HandleTerm)
-	n.trans.HandleQuick(rpc.KindClock, n.clockMonitor.HandleClock)
+	n.trans.HandleInline(rpc.KindFastReadIndex, n.reader.HandleFastReadIndex)
+	n.trans.HandleInline(rpc.KindTerm, n.reader.HandleTerm)
+	n.trans.HandleInline(rpc.KindClock, n.clockMonitor.HandleClock)
 	n.trans.Handle(rpc.KindLeaderHint, false, n.handleLeaderHint)
 	n.trans.Handle(rpc.KindRestart, true, n.elector.HandleRestart)
 	n.trans.Handle(rpc.KindReadIndex, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
@@ -70,7 +70,7 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(n.trans, rpc.KindMembers, false, func(context.Context, *struct{}) (any, error) { return n.leadership.View(), nil })
 	rpc.Handle(n.trans, rpc.KindLeaderReport, false, func(ctx context.Context, r *replica.LeaderTerm) (any, error) { return n.elector.Report(ctx, *r), nil })
 	rpc.Handle(n.trans, rpc.KindVoid, true, func(_ context.Context, r *membership.VoidRequest) (any, error) {
-		return n.state.Identity().Voids(r.Cluster), nil
+		return n.state.Identity().RulesOut(r.Cluster), nil
 	})
 }
 
@@ -80,7 +80,7 @@ func (n *Node) registerRepairHandlers() {
 		sum, err := n.auditor.Digest(ctx, *r)
 		return repair.DigestReply{Form: fsm.DigestForm, Sum: sum}, err
 	})
-	rpc.Handle(n.trans, rpc.KindAuditResult, false, func(_ context.Context, r *audit.Ruling) (any, error) { return struct{}{}, n.auditor.ApplyResult(*r) })
+	rpc.Handle(n.trans, rpc.KindAuditResult, false, func(_ context.Context, r *audit.Result) (any, error) { return struct{}{}, n.auditor.ApplyResult(*r) })
 	rpc.Handle(n.trans, rpc.KindRebuild, false, func(ctx context.Context, _ *struct{}) (any, error) { return struct{}{}, n.rebuilder.RebuildSelf(ctx) })
 	rpc.Handle(n.trans, rpc.KindSpool, false, func(ctx context.Context, r *repair.SpoolRequest) (any, error) {
 		return n.rebuilder.HandleSpool(ctx, *r)

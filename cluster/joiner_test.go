@@ -49,7 +49,7 @@ func testJoinExitsOnFinalRefusal(t *testing.T) {
 	promised.stop(t)
 	promised.run(t, "n8", nodes[1].addr)
 	wantFatal(t, promised, "already holds cluster")
-	if got := promised.state.Identity().State; got != datadir.Pledged {
+	if got := promised.state.Identity().State; got != datadir.Joiner {
 		t.Errorf("state = %s, want joining", got)
 	}
 	if got := len(nodes[0].Members()); got != 3 {
@@ -83,7 +83,7 @@ func testBadNodeIDIsNotDialled(t *testing.T) {
 }
 
 func TestComplaint(t *testing.T) {
-	var c logadapter.Complaint
+	var c logadapter.Dedup
 	start := time.Unix(1000, 0)
 	for i, step := range []struct {
 		after time.Duration
@@ -148,11 +148,11 @@ func testVoidJoinIsReleased(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Check before the start, because the node may be released immediately afterward.
-		if id, err := datadir.ReadIdentity(b.Node.dir.File(datadir.IdentityFile)); err != nil || id.State != datadir.Pledged {
+		if id, err := datadir.ReadIdentity(b.Node.dir.File(datadir.IdentityFile)); err != nil || id.State != datadir.Joiner {
 			t.Fatalf("what the restart finds: %+v, %v, want joining", id, err)
 		}
 		b.run(t, "n2")
-		eventually(t, "n2 is released", func() bool { return b.state.Identity().State == datadir.Pristine && b.state.Raft.Load() == nil })
+		eventually(t, "n2 is released", func() bool { return b.state.Identity().State == datadir.Uninitialized && b.state.Raft.Load() == nil })
 		if restart {
 			b.stop(t)
 			b.run(t, "n2")
@@ -195,7 +195,7 @@ func testJoinWithStateIsNotReleased(t *testing.T) {
 	if err := b.lifecycle.Release(cluster); err == nil {
 		t.Error("released in spite of a term")
 	}
-	if got := b.state.Identity().State; got != datadir.Pledged {
+	if got := b.state.Identity().State; got != datadir.Joiner {
 		t.Errorf("state = %s, want joining", got)
 	}
 	if _, err := os.Stat(b.dir + "/" + datadir.VoteFile); err != nil {

@@ -46,7 +46,7 @@ type launcher struct {
 	applier    *applier
 	disk       *replica.DiskHealth
 	elector    *failover.Elector
-	cloneGuard *cloneguard.Claims
+	cloneGuard *cloneguard.Guard
 	terms      *termOpener
 }
 
@@ -63,7 +63,7 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(err)
 	}
-	if err := snaps.Guard(votes); err != nil {
+	if err := snaps.TrackNewest(votes); err != nil {
 		return closeStores(err)
 	}
 	metas, err := snaps.List()
@@ -73,7 +73,7 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(err)
 	}
-	joint, err := logstore.Join(logs, snaps)
+	joint, err := logstore.Reconcile(logs, snaps)
 	if err != nil {
 		return closeStores(err)
 	}
@@ -85,8 +85,8 @@ func (l *launcher) start() error {
 		return closeStores(err)
 	}
 	l.state.Applied.Boot.Store(last)
-	l.machine.ReplaysWhile(func(index uint64) bool { return index <= l.state.Applied.Boot.Load() })
-	trans := l.trans.ScreenedRaft(l.screen(joint))
+	l.machine.SuppressReplay(func(index uint64) bool { return index <= l.state.Applied.Boot.Load() })
+	trans := l.trans.FilteredRaft(l.screen(joint))
 	store, stable := l.disk.Guard(joint, votes)
 	if err := l.bootstrap(store, stable, snaps); err != nil {
 		return closeStores(err)
@@ -122,12 +122,12 @@ func (l *launcher) start() error {
 
 // screen returns a filter for incoming and outgoing Raft requests. It rejects votes that this node
 // must not grant.
-func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
+func (l *launcher) screen(joint *logstore.ReconciledLog) transport.Filter {
 	return func(req any) any {
 		switch req := req.(type) {
 		case *raft.AppendEntriesRequest:
 			l.elector.ObserveAppend(req)
-			joint.Fit(req)
+			joint.AdjustRequest(req)
 		case *raft.RequestVoteRequest:
 			if !l.cloneGuard.VotesFor(string(req.ID)) {
 				return &raft.RequestVoteResponse{RPCHeader: req.RPCHeader}
@@ -144,7 +144,7 @@ func (l *launcher) screen(joint *logstore.Joint) transport.Screen {
 // restorer wraps the applier to notify the log store of each restored snapshot.
 type restorer struct {
 	*applier
-	joint *logstore.Joint
+	joint *logstore.ReconciledLog
 }
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
@@ -152,7 +152,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 	if err := r.applier.Restore(rc); err != nil {
 		return err
 	}
-	if err := r.joint.Installed(); err != nil {
+	if err := r.joint.SnapshotInstalled(); err != nil {
 		r.tasks.Fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
 		return err
 	}
@@ -170,7 +170,7 @@ func newestIndex(metas []*raft.SnapshotMeta) uint64 {
 // yet.
 func (l *launcher) bootstrap(logs raft.LogStore, votes raft.StableStore, snaps raft.SnapshotStore) error {
 	id := l.dir.Identity()
-	if id.State != datadir.Founded {
+	if id.State != datadir.Bootstrapper {
 		return nil
 	}
 	has, err := raft.HasExistingState(logs, votes, snaps)

@@ -28,7 +28,7 @@ func wantNoService(t *testing.T, tn *testNode) {
 	if _, _, ok := tn.Leader(); ok || tn.peers.Role() == api.Leader {
 		t.Error("it says that there is a leader")
 	}
-	if got := tn.state.Identity().State; got != datadir.Pristine {
+	if got := tn.state.Identity().State; got != datadir.Uninitialized {
 		t.Errorf("state = %s, want uninitialized", got)
 	}
 }
@@ -78,7 +78,7 @@ func testLateCallPreventsBootstrap(t *testing.T) {
 	if err := a.Join(background(t), api.JoinRequest{ID: "n3", Raft: b.addr}); err == nil {
 		t.Error("it invited another node")
 	}
-	if got := b.state.Identity().State; got != datadir.Pristine {
+	if got := b.state.Identity().State; got != datadir.Uninitialized {
 		t.Errorf("the node that it was to invite is %s, want uninitialized", got)
 	}
 }
@@ -159,7 +159,7 @@ func testInterruptedBootstrap(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := d.Identity()
-	id.State, id.Cluster, id.Stores, id.LogStore = datadir.Founded, id.UUID, true, testKind()
+	id.State, id.Cluster, id.Stores, id.LogStore = datadir.Bootstrapper, id.UUID, true, testKind()
 	logs, err := id.LogKind().Create(d.Path(), id.Cluster, logstore.WithTicker(ticker.NewTicker()), logstore.WithSegmentSize(testSegmentSize))
 	if err != nil {
 		t.Fatal(err)

@@ -48,9 +48,9 @@ type Node struct {
 
 	stopOnce sync.Once
 
-	book       *datadir.Book
+	book       *datadir.AddressBook
 	clock      *clock.Clock
-	cloneGuard *cloneguard.Claims
+	cloneGuard *cloneguard.Guard
 	candidacy  *replica.Candidacy
 	disk       *replica.DiskHealth
 
@@ -121,7 +121,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.maxVersion), dir.KeepsLog(cfg.LogStore)); err != nil {
+	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.maxVersion), dir.CheckLogKind(cfg.LogStore)); err != nil {
 		dir.Close()
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		return nil, err
 	}
 	n.candidacy.Abstain(replica.HasDiverged, n.divergence.IsDiverged())
-	n.state.Loading.Store(dir.Identity().State != datadir.Pristine)
+	n.state.Loading.Store(dir.Identity().State != datadir.Uninitialized)
 	n.registerHandlers()
 	n.cloneGuard.Attach(n.trans)
 	return n, nil

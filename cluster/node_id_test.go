@@ -55,8 +55,8 @@ func testIDOfRemovedNodeIsSpent(t *testing.T) {
 	for _, tn := range nodes[:2] {
 		wantSpent(t, "asked at "+tn.cfg.NodeID, tn.Join(background(t), api.JoinRequest{ID: "n3", Raft: fresh.addr}))
 	}
-	if got := fresh.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)
+	if got := fresh.state.Identity().State; got != datadir.Uninitialized {
+		t.Errorf("the one that was refused is %s, want %s", got, datadir.Uninitialized)
 	}
 	if err := nodes[0].Snapshot(background(t)); err != nil {
 		t.Fatal(err)
@@ -155,8 +155,8 @@ func testInterruptedJoin(t *testing.T) {
 	if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("another directory under the id of a join that was cut off: %v, want a final refusal", err)
 	}
-	if got := other.state.Identity().State; got != datadir.Pristine {
-		t.Errorf("the one that was refused is %s, want %s", got, datadir.Pristine)
+	if got := other.state.Identity().State; got != datadir.Uninitialized {
+		t.Errorf("the one that was refused is %s, want %s", got, datadir.Uninitialized)
 	}
 	if _, err := a.admin.Invite(background(t), api.JoinRequest{ID: "n2", Raft: b.addr}, false); err != nil {
 		t.Fatal(err)

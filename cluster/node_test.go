@@ -273,13 +273,13 @@ func testUninitializedServesStandalone(t *testing.T) {
 	if got := a.read(t, "GET k"); got != "$-1\r\n" {
 		t.Errorf("GET on an uninitialized node = %q, want null", got)
 	}
-	if got := a.state.Identity().State; got != datadir.Pristine {
+	if got := a.state.Identity().State; got != datadir.Uninitialized {
 		t.Errorf("state after a read = %s, want uninitialized", got)
 	}
 	if got := a.write(t, "SET k v"); got != "+OK\r\n" {
 		t.Errorf("SET = %q", got)
 	}
-	if got := a.state.Identity().State; got != datadir.Founded {
+	if got := a.state.Identity().State; got != datadir.Bootstrapper {
 		t.Errorf("state after a write = %s, want bootstrapped", got)
 	}
 	if got := a.read(t, "GET k"); got != "$1\r\nv\r\n" {
@@ -658,7 +658,7 @@ func testJoiningNodeDoesNotBootstrap(t *testing.T) {
 	if _, err := b.FollowerBarrier(background(t)); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("read before there is a cluster: %v, want ErrNoLeader", err)
 	}
-	if got := b.state.Identity().State; got != datadir.Pristine {
+	if got := b.state.Identity().State; got != datadir.Uninitialized {
 		t.Errorf("state = %s, want uninitialized", got)
 	}
 	a.run(t, "n1")

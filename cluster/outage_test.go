@@ -50,7 +50,7 @@ func testMembersAreKnownBeforeTheLog(t *testing.T) {
 	for _, tn := range nodes {
 		tn.stop(t)
 	}
-	path := nodes[2].dir + "/" + datadir.BookFile
+	path := nodes[2].dir + "/" + datadir.PeersFile
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the book's file: %v, %v, want mode 0600", info, err)
 	}

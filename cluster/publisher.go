@@ -36,7 +36,7 @@ func (p *publisher) run() {
 		case stillLeads != nil:
 			p.hub.Lead(now.Term, stillLeads, p.followers())
 			_ = p.state.Changed.Until(p.tasks.Ctx, func() bool { return !stillLeads() })
-			p.hub.Rest()
+			p.hub.StepDown()
 		case now.Leader != "":
 			p.follow(now)
 		default:
@@ -83,7 +83,7 @@ func (p *publisher) followers() (ids []string) {
 // exited reports whether a member's process has exited. A member that refused the last poll but has
 // connected since has restarted.
 func (p *publisher) exited(id string) bool {
-	return p.peers.Liveness.ConnRefused(id) && !p.trans.Linked(id)
+	return p.peers.Liveness.ConnRefused(id) && !p.trans.HasInbound(id)
 }
 
 // backoff waits before reconnecting to the leader.

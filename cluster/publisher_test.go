@@ -15,7 +15,7 @@ func testPublisherAwaitsFollowers(t *testing.T) {
 	leader := leaderOf(t, nodes)
 	member := nodes[slices.IndexFunc(nodes, func(tn *testNode) bool { return tn != leader })]
 	id := member.cfg.NodeID
-	eventually(t, "the member has called", func() bool { return leader.trans.Linked(id) })
+	eventually(t, "the member has called", func() bool { return leader.trans.HasInbound(id) })
 	for _, why := range []error{io.EOF, syscall.ECONNREFUSED} {
 		leader.peers.Liveness.RecordFailure(id, why, true)
 		if others := leader.publisher.followers(); !slices.Contains(others, id) {

@@ -43,7 +43,7 @@ func (tn *testNode) gate() (asked <-chan struct{}, open chan<- struct{}) {
 func (tn *testNode) prepareCopy(t *testing.T) rebuild.Offer {
 	t.Helper()
 	s := tn.rebuilder.Spools.Expect("n2", "nonce")
-	tn.rebuilder.Spools.Reach("nonce", tn.machine.Snapshot)
+	tn.rebuilder.Spools.Capture("nonce", tn.machine.Snapshot)
 	offer, err := s.Await(background(t))
 	must(t, err)
 	return offer

@@ -56,10 +56,10 @@ func testRestartOfALivingLeaderIsNoEvidence(t *testing.T) {
 func TestNoTransferToStoppingNode(t *testing.T) { simulate(t, testNoTransferToStoppingNode) }
 func testNoTransferToStoppingNode(t *testing.T) {
 	_, leader, others := longTimeoutTrio(t)
-	others[0].TakeLeave(background(t))
+	others[0].AnnounceShutdown(background(t))
 	eventually(t, "the other one is chosen", func() bool { return leader.transferer.Successor(background(t)) == others[1].cfg.NodeID })
-	others[1].TakeLeave(background(t))
-	if _, err := leader.HandOver(background(t)); err == nil {
+	others[1].AnnounceShutdown(background(t))
+	if _, err := leader.StepDown(background(t)); err == nil {
 		t.Error("leadership went to a node that stops")
 	}
 }

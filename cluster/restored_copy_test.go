@@ -109,7 +109,7 @@ func knownTo(t *testing.T, tn *testNode, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "the others know the new start", func() bool {
 		for _, other := range nodes {
-			if other != tn && other.cloneGuard.Known()[tn.cfg.NodeID].Word != tn.trans.Word() {
+			if other != tn && other.cloneGuard.Known()[tn.cfg.NodeID].Word != tn.trans.Instance() {
 				return false
 			}
 		}

@@ -34,7 +34,7 @@ type statusReporter struct {
 	hints      *leadership.HintCache
 	stats      *snapshot.Stats
 	auditor    *repair.Auditor
-	book       *datadir.Book
+	book       *datadir.AddressBook
 	divergence *repair.Divergence
 	former     *leadership.FormerCluster
 	leadership *leadership.Tracker
@@ -91,7 +91,7 @@ func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.
 		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.Heard{Index: s.state.Applied.Index.Load()}}
 	case role == api.Leader:
 		one.Alive, one.Missed = true, false
-	case !s.trans.Linked(m.ID): // detects a killed process immediately
+	case !s.trans.HasInbound(m.ID): // detects a killed process immediately
 		one.Missed = true
 	}
 	one.Member, one.Role, one.Voter = m, role, voter
@@ -125,7 +125,7 @@ func (s *statusReporter) formerMembers(leader string) []api.MemberStatus {
 func (s *statusReporter) report(ctx context.Context) api.Status {
 	id := s.state.Identity()
 	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.Role(), Nodes: s.members(), Audit: s.auditor.Report()}
-	if id.State == datadir.Pristine {
+	if id.State == datadir.Uninitialized {
 		report.ClusterID, report.ClusterVersion = id.UUID, s.state.MaxVersion
 	}
 	report.Leader, _, _ = s.leadership.Leader()

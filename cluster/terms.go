@@ -55,7 +55,7 @@ func (t *termOpener) run(r *replica.RaftNode, notify <-chan bool, observed <-cha
 				select {
 				case <-notify:
 				case <-observed:
-					t.trans.Rouse()
+					t.trans.Wake()
 				case <-r.Stopped:
 					return
 				}
@@ -63,7 +63,7 @@ func (t *termOpener) run(r *replica.RaftNode, notify <-chan bool, observed <-cha
 		}
 		if r.State() != raft.Leader {
 			t.clock.Follow()
-			t.trans.Rouse()
+			t.trans.Wake()
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
@@ -85,7 +85,7 @@ func (t *termOpener) electSelf(r *replica.RaftNode) {
 	if t.state.Changed.Until(ctx, t.trans.Admitted) != nil {
 		return
 	}
-	t.trans.Stand(ctx, func() bool { return r.State() == raft.Follower })
+	t.trans.Campaign(ctx, func() bool { return r.State() == raft.Follower })
 }
 
 // open proposes the first entry of a term. Like raft.Barrier, applying it implies that everything
@@ -94,7 +94,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 	if t.divergence.IsDiverged() { // it will step down soon, and its clock may be wrong too
 		return
 	}
-	if !t.clock.Count(t.state.OtherVoters()) { // typical after a cold start; takes one round trip
+	if !t.clock.SetVoters(t.state.OtherVoters()) { // typical after a cold start; takes one round trip
 		t.clockMonitor.SampleClocks()
 	}
 	for t.tasks.Ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
@@ -116,7 +116,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 func (t *termOpener) openingCommands() []entry.Command {
 	var cmds []entry.Command
 	id, me := t.state.Identity(), t.state.Self()
-	if id.State == datadir.Founded && t.machine.ClusterID() == "" {
+	if id.State == datadir.Bootstrapper && t.machine.ClusterID() == "" {
 		cmds = append(cmds, system.ClusterInit(id.Cluster))
 		// The state machine is also empty after a restart. If there is a log, the cluster may be at
 		// an older version and have other members.

@@ -292,7 +292,7 @@ func TestRecoveredNodeIsUpgraded(t *testing.T) {
 	defer close(dirs)
 	go func() {
 		for dir := range dirs {
-			r, err := offline.OpenRecovery(t.Context(), dir, offline.Around{}, offline.Plan{})
+			r, err := offline.OpenRecovery(t.Context(), dir, offline.PeerOptions{}, offline.Plan{})
 			if err == nil {
 				_, err = r.Apply()
 				r.Close()
@@ -347,7 +347,7 @@ func testOldBinaryCannotJoin(t *testing.T) {
 		if !errors.As(err, &refused) || !refused.Final || !strings.Contains(err.Error(), want) {
 			t.Errorf("join: %v", err)
 		}
-		if got := b.state.Identity().State; got != datadir.Pristine {
+		if got := b.state.Identity().State; got != datadir.Uninitialized {
 			t.Errorf("a node that was refused is %s", got)
 		}
 		a.write(t, "SET k v")

@@ -31,9 +31,9 @@ import (
 func (n *Node) wire() error {
 	stalls := clock.NewStallDetector(clock.Monotonic(), n.timing.Heartbeat/2-ticker.Period(n.timing.HeartbeatInterval()))
 	n.clock = clock.New(n.cfg.Clock, n.cfg.elapsed)
-	n.book = datadir.OpenBook(n.dir, n.log)
+	n.book = datadir.OpenAddressBook(n.dir, n.log)
 	n.watchdog = poison.NewWatchdog(poison.Config{Log: n.log, Ticker: n.cfg.Ticker, Client: n.cfg.DescribeClient})
-	poison.Plant(n.machine)
+	poison.InjectFault(n.machine)
 	guarded := &guardedNode{state: n.state}
 	n.cloneGuard = cloneguard.New(cloneguard.Config{
 		Node: guarded, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,
@@ -42,7 +42,7 @@ func (n *Node) wire() error {
 	})
 	n.disk = replica.NewDiskHealth(n.state, disk.Config{
 		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
-		Wrote: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Ended: n.tasks.Ctx.Done(),
+		OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
 	})
 	spools, err := rebuild.Open(rebuild.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Reserve: n.cfg.DiskReserve, Free: n.disk.Free, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
@@ -70,13 +70,13 @@ func (n *Node) bind() (err error) {
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.state.WireIdentity(),
 		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
 		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.Durable, Storing: n.disk.StoringFor,
-		Learned: n.cloneGuard.Learned, Counts: n.cloneGuard.Counts, Newcomer: n.cloneGuard.Newcomer, Fits: n.cloneGuard.Fits,
-		Gated:   true,
-		Dir:     func() string { return n.state.Identity().DirName() },
-		Beat:    func() time.Duration { return n.elector.IdleHeartbeat() },
-		Lost:    func(id string) { n.elector.Disconnected(id) },
-		Stored:  func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
-		Claimed: func(by transport.Peer) { n.lifecycle.Claimed(by) },
+		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
+		Gated:        true,
+		Dir:          func() string { return n.state.Identity().DirName() },
+		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
+		OnDisconnect: func(id string) { n.elector.Disconnected(id) },
+		OnStored:     func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
+		OnClaimed:    func(by transport.Peer) { n.lifecycle.Claimed(by) },
 	})
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (n *Node) wireRequests() {
 		lifecycle: n.lifecycle, peers: n.peers,
 	}
 	n.publisher.hub = broadcast.New(broadcast.Options{
-		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Patience: n.cfg.LeaderWait, Log: n.log,
+		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Timeout: n.cfg.LeaderWait, Log: n.log,
 	})
 }
 

@@ -216,7 +216,7 @@ type generator struct {
 func newGenerator(seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), now: start}
 	for _, c := range table().All() {
-		if c.Own || c.Name == commands.NameImport { // see prefixed and importing
+		if c.InMachine || c.Name == commands.NameImport { // see prefixed and importing
 			continue
 		}
 		if c.sub == nil {
@@ -246,7 +246,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 	case 1:
 		g.wallOffset += g.Int64N(100) - 50
 	}
-	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Ahead: g.wallOffset}
+	b := &entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, WallOffset: g.wallOffset}
 	switch g.IntN(20) {
 	case 0:
 		b.Now = 0 // first entry of a term
@@ -261,7 +261,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 		if g.IntN(4) == 0 {
 			ps := g.waiting()
 			for i := range ps {
-				ps[i].Later = ps[i].Waits && g.IntN(2) == 0
+				ps[i].Parked = ps[i].Waits && g.IntN(2) == 0
 			}
 			b.Proposals = append(b.Proposals, ps...)
 			continue

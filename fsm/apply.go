@@ -70,7 +70,7 @@ func (a *applier) setWallOffset(last int64) {
 	if a.system.Importing() == system.ReplicaImport { // the import may still need the expired keys
 		limit = 0
 	}
-	removed, _ := a.m.keys.SetWallOffset(a.batch.Ahead, last, limit)
+	removed, _ := a.m.keys.SetWallOffset(a.batch.WallOffset, last, limit)
 	a.m.expired += uint64(removed)
 }
 
@@ -289,7 +289,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	case c.Script != nil:
 		err = a.script(c, db, cmd, w)
 		t.Empty = false // scripts never block
-	case c.Own:
+	case c.InMachine:
 		err = a.runBuiltin(c, db, cmd, w)
 	case c.Write == nil:
 		err = c.read(&t.View, cmd.Args, w)
@@ -313,7 +313,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 func (a *applier) txnFor(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
-		a.txn.ClusterVersion, a.txn.Uses = a.version(), a.m.access
+		a.txn.ClusterVersion, a.txn.Access = a.version(), a.m.access
 		if a.activeImport != nil && a.activeImport.Mode == system.ReplicaImport {
 			a.txn.ExpireNothing()
 		}

@@ -45,9 +45,9 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 		return
 	}
 	v := m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: max(now, s.now)})
-	run := w.Answered(v)
+	run := w.Ready(v)
 	if !run && p.Commands[0].Read {
-		p.Commands[0].Args = w.Settled(v, p.Commands[0].Args)
+		p.Commands[0].Args = w.ResolveIDs(v, p.Commands[0].Args)
 	}
 	begin(&w, run)
 }
@@ -58,7 +58,7 @@ func (m *Machine) Mistyped(p *entry.Proposal) bool {
 	defer m.mu.RUnlock()
 	s := m.status.current
 	w, waits := s.waitFor(p.Commands[0].Args)
-	return waits && isDB(p.DB) && w.Mistyped(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
+	return waits && isDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
 // Serving calls fn under the read lock. serves returns how many clients blocked like w could be
@@ -75,7 +75,7 @@ type Fill struct {
 	DB  int
 	Key []byte
 	// Max is the most clients that the command can unblock.
-	Most int
+	Max int
 }
 
 // defaultFill is Fill.Max for a command whose arguments do not show how much it adds.

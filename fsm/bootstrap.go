@@ -48,7 +48,7 @@ func (m *Machine) Inherit(e Extras, now int64) error {
 // users, settings, position and clock are preserved, but every key is rehashed under the new UUID.
 // Old node IDs become reusable. Join tokens are dropped; if joining required a token, it still
 // does.
-func (m *Machine) Refound(uuid string, members []system.Member) error {
+func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.status.load()
@@ -70,7 +70,7 @@ func (m *Machine) Refound(uuid string, members []system.Member) error {
 	}
 	keys, old := keyspace.New(state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
-	keys.LoadWallOffset(old.Ahead())
+	keys.LoadWallOffset(old.WallOffset())
 	for _, db := range old.Databases() {
 		err := old.Each(db, func(it keyspace.Item) (err error) {
 			if it.Members != nil {

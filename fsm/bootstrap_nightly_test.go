@@ -14,7 +14,7 @@ import (
 // The fields have expired, so the test needs little memory.
 func TestOfflineMachineAcceptsOversizedPayload(t *testing.T) {
 	const hashWithTimes, size = 24, 256 << 10
-	const fields = rdb.Room/size + 2
+	const fields = rdb.MaxDecoded/size + 2
 	payload := binary.LittleEndian.AppendUint64([]byte{hashWithTimes}, 1)
 	payload = binary.BigEndian.AppendUint32(append(payload, 0x80), fields)
 	payload = append(payload, bytes.Repeat(appendZeros([]byte{1, 1, 'f'}, size), fields)...)

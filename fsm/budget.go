@@ -60,7 +60,7 @@ func (a *applier) openBudget() {
 	b.Budget = a.batch.Budget
 	b.startBytes = a.m.keys.Bytes()
 	b.bytes = b.startBytes
-	if ps := a.batch.Proposals; b.MaxMemory > 0 && len(ps) > 0 && Evicts(&ps[len(ps)-1]) {
+	if ps := a.batch.Proposals; b.MaxMemory > 0 && len(ps) > 0 && IsEviction(&ps[len(ps)-1]) {
 		b.candidates = ps[len(ps)-1].Commands[0].Args[1:]
 		b.hadCandidates = len(b.candidates) > 1
 	}
@@ -77,9 +77,9 @@ func (a *applier) measure() {
 
 // chargedWrite runs a write command and charges its work.
 func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
-	t.Searched = 0
+	t.Steps = 0
 	err := c.write(t, args, w)
-	a.budget.steps += int64(t.Searched)
+	a.budget.steps += int64(t.Steps)
 	return err
 }
 
@@ -187,7 +187,7 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 			if a.outgrows(c, v, args, b.bytes) {
 				err = resp.ErrGrowth
 			}
-			b.steps += int64(v.Searched)
+			b.steps += int64(v.Steps)
 		}
 	}
 	if err != nil && a.isDuplicate(db, cmd) {
@@ -196,7 +196,7 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	return err
 }
 
-// checkScriptGrowth returns a lua.Limit if a script's command would exceed the ceiling. The script
+// checkScriptGrowth returns a lua.LimitError if a script's command would exceed the ceiling. The script
 // pays for the estimate, which stops where the script's steps run out.
 func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
 	if a.budget.ceiling == 0 || a.activeImport != nil || c.Flags&spec.DenyOOM == 0 {
@@ -205,10 +205,10 @@ func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, 
 	v.Scripted, v.StepsLeft = true, m.StepsLeft()
 	outgrows := a.outgrows(c, v, args, a.m.keys.Bytes())
 	v.Scripted = false
-	if err := m.Step(v.Searched); err != nil || !outgrows {
+	if err := m.Step(v.Steps); err != nil || !outgrows {
 		return err
 	}
-	return lua.Limit(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
+	return lua.LimitError(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }
 
 // scriptLimits returns the limits of a logged script. A small maxmemory lowers the default memory
@@ -231,7 +231,7 @@ func (a *applier) scriptLimits() script.Limits {
 // outgrows reports whether a command would take a keyspace of the given size past the ceiling. It
 // leaves the cost of the estimate in v.Steps.
 func (a *applier) outgrows(c *command, v *keyspace.View, args [][]byte, size int64) bool {
-	if v.Searched = 0; c.Expands != nil {
+	if v.Steps = 0; c.Expands != nil {
 		size += c.Expands(v, args)
 	}
 	return c.Flags&spec.DenyOOM != 0 && size > a.budget.ceiling

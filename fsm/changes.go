@@ -66,7 +66,7 @@ func (a *applier) beginChanges() {
 	}
 	offset := a.m.keys.WallOffset()
 	if a.hasWallClock() {
-		offset = a.batch.Ahead
+		offset = a.batch.WallOffset
 	}
 	c.log.Begin(a.index, a.now+offset)
 }

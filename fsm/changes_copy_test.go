@@ -82,7 +82,7 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 	if seed%5 == 4 {
 		version = feature.Newest - 1 - seed/5%3
 	}
-	h.apply(&entry.Batch{Version: feature.Newest, Now: future, Ahead: h.wallOffset(), Proposals: []entry.Proposal{
+	h.apply(&entry.Batch{Version: feature.Newest, Now: future, WallOffset: h.wallOffset(), Proposals: []entry.Proposal{
 		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(version)}},
 	}}, nil)
 	return h
@@ -103,7 +103,7 @@ func (h *history) step(to dataCopy) {
 	g.memory = h.proposer.dedup
 	b := g.batch(h.proposer)
 	if h.steady() {
-		b.Ahead = h.wallOffset()
+		b.WallOffset = h.wallOffset()
 	}
 	// Each server has its own threshold for dense HyperLogLogs.
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool {

@@ -126,7 +126,7 @@ func TestChangeMetadata(t *testing.T) {
 	changes := follow(t, r.m)
 	apply := func(ps ...entry.Proposal) {
 		r.index++
-		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Ahead: 500, Proposals: ps}, nil)
+		r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, WallOffset: 500, Proposals: ps}, nil)
 	}
 	apply(entry.Proposal{DB: 2, Atomic: true, Commands: writes("SADD a 1", "SINTERSTORE b a", "PEXPIRE a 5", "HSET h f 1 g 2", "HPEXPIRE h 5 FIELDS 1 f")},
 		entry.Proposal{Waits: true, Commands: writes("BLMOVE l m LEFT RIGHT 0")}, entry.Proposal{Commands: writes("RPUSH l x", "MOVE m 1")})
@@ -204,7 +204,7 @@ func TestASnapshotMakesAGap(t *testing.T) {
 	}
 	for name, replace := range map[string]func(){
 		"Restore": func() { _ = r.m.Restore(bytes.NewReader(stream(t, other.m))) },
-		"Become":  func() { r.m.Become(other.copy()) },
+		"Become":  func() { r.m.Replace(other.copy()) },
 	} {
 		changes := follow(t, r.m)
 		other.index += 10

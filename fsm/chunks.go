@@ -10,7 +10,7 @@ import (
 // applyChunk buffers one chunk of a large proposal and runs the proposal once it is complete. w
 // receives OK for an intermediate chunk and the proposal's replies for the last. If the chunk is
 // rejected, w receives nothing, and neither it nor the earlier chunks have any effect.
-func (a *applier) applyChunk(i int, p chunk.Piece, w *resp.Writer) {
+func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	if a.version() < feature.Chunks {
 		return
 	}
@@ -68,7 +68,7 @@ func asLogged(original, logged *entry.Caller) *entry.Caller {
 
 // PendingChunks returns the bytes buffered for incomplete chunked proposals, and whether there are
 // any.
-func (m *Machine) Unfinished() (bytes int64, some bool) {
+func (m *Machine) PendingChunks() (bytes int64, some bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, p := range m.chunks.Parts() {

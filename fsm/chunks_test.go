@@ -35,7 +35,7 @@ func TestChunks(t *testing.T) {
 	a, at := bootstrapped(feature.Chunks)
 	b, _ := bootstrapped(feature.Chunks)
 	type sent struct {
-		*chunk.Cutter
+		*chunk.Splitter
 		p *entry.Proposal
 	}
 	var waiting []sent
@@ -46,7 +46,7 @@ func TestChunks(t *testing.T) {
 			{Args: args("STRLEN", key), Read: true},
 			{Args: args("RPUSH", "order", key)},
 		}}
-		waiting = append(waiting, sent{chunk.Cut(p, uint64(i), feature.Chunks), p})
+		waiting = append(waiting, sent{chunk.Split(p, uint64(i), feature.Chunks), p})
 	}
 	for len(waiting) > 0 {
 		i := rnd.IntN(len(waiting))
@@ -69,7 +69,7 @@ func TestChunks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b = restored; a.Digest() != b.Digest() {
-			t.Fatalf("the states differ after the chunk at %d of %d", piece.At, piece.Size)
+			t.Fatalf("the states differ after the chunk at %d of %d", piece.Offset, piece.Size)
 		}
 		key := waiting[i].p.Commands[0].Args[1]
 		want := "+OK\r\n"
@@ -89,7 +89,7 @@ func TestChunks(t *testing.T) {
 	if got := ask(t, b, "LLEN", "order"); got != ":4\r\n" {
 		t.Errorf("LLEN = %q", got)
 	}
-	if _, some := a.Unfinished(); some {
+	if _, some := a.PendingChunks(); some {
 		t.Error("a chunked proposal is still pending")
 	}
 }
@@ -103,7 +103,7 @@ func TestChunkedValue(t *testing.T) {
 	p := &entry.Proposal{Atomic: true, Commands: []entry.Command{
 		{Args: args("SET", "k", string(value))}, {Args: args("SET", "other", string(value[:9000]))},
 	}}
-	c := chunk.Cut(p, 1, feature.Chunks)
+	c := chunk.Split(p, 1, feature.Chunks)
 	whole := c.Next(1 << 20)
 	changes := entry.Proposal{Commands: []entry.Command{
 		{Args: args("COPY", "k", "copy")}, {Args: args("SETRANGE", "k", "65535", "xy")}, {Args: args("APPEND", "k", "end")}, {Args: args("APPEND", "other", "end")},
@@ -173,7 +173,7 @@ func TestIncompleteProposalsAreDropped(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m, _ := bootstrapped(tt.version)
-			c := chunk.Cut(big, 1, feature.Chunks)
+			c := chunk.Split(big, 1, feature.Chunks)
 			first := c.Next(500)
 			if got := apply(m, Position{2, 1}, 1000, first.Proposal()); got != tt.begun {
 				t.Errorf("the first chunk: %q, want %q", got, tt.begun)
@@ -194,7 +194,7 @@ func TestIncompleteProposalsAreDropped(t *testing.T) {
 func TestChunksKeepCaller(t *testing.T) {
 	caller := &entry.Caller{Full: true, Rights: []byte("few")}
 	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}
-	joined, err := chunk.Join(chunk.Cut(p, 1, feature.Newest).Next(1000).Data)
+	joined, err := chunk.Join(chunk.Split(p, 1, feature.Newest).Next(1000).Data)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func (r *clockRig) do(lines ...string) string {
 func (r *clockRig) apply(p entry.Proposal) string {
 	r.index++
 	w := resp.NewWriter(2, nil)
-	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Ahead: r.wallOffset, Proposals: []entry.Proposal{p}}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, WallOffset: r.wallOffset, Proposals: []entry.Proposal{p}}
 	r.m.Apply(Position{Index: r.index, Term: 1}, b, []*resp.Writer{w})
 	return short(w)
 }

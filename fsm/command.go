@@ -36,10 +36,10 @@ func newTable(list []commands.Command) *spec.Table[command] {
 		items[i].keyFirst = keyIsFirstArg(&list[i].Command)
 		items[i].walk = items[i].Walk()
 		items[i].effect, _ = items[i].Effect()
-		if list[i].Turns != nil {
+		if list[i].FlipsKind != nil {
 			items[i].flipped = flipKind(list[i].Command)
 		}
-		if before := list[i].Before; before != nil {
+		if before := list[i].Fallback; before != nil {
 			items[i].before, _ = newTable([]commands.Command{*before}).Get([]byte(before.Name))
 		}
 		if len(list[i].Sub) > 0 {
@@ -139,9 +139,9 @@ func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	}
 	c.effect.Begin(t)
 	err := c.Write(t, args, w)
-	spent := t.Searched // recording effects is free, because not every replica does it
+	spent := t.Steps // recording effects is free, because not every replica does it
 	c.effect.End(t, args, err)
-	t.Searched = spent
+	t.Steps = spent
 	return err
 }
 
@@ -169,7 +169,7 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	if c.Words > 0 {
 		return c.declare(args, m.status.version())
 	}
-	if c.Turns != nil && c.Turns(m.status.load().scripts, args) {
+	if c.FlipsKind != nil && c.FlipsKind(m.status.load().scripts, args) {
 		return c.flipped, nil
 	}
 	return &c.Command.Command, nil

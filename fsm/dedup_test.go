@@ -141,7 +141,7 @@ func TestSessionsOutliveTheirCluster(t *testing.T) {
 	r := newRig(t)
 	line := "RAFT.ONCE " + r.open("") + " 1 RAFT.FENCE INCR n"
 	first := r.do(line)
-	if err := r.m.Refound("other", nil); err != nil {
+	if err := r.m.Rebootstrap("other", nil); err != nil {
 		t.Fatal(err)
 	}
 	r.want("again", r.do(line, "GET n"), first+" $1 1")
@@ -195,6 +195,6 @@ func TestPrefixesKeepGrowthAndFills(t *testing.T) {
 		t.Errorf("Growth is %d", n)
 	}
 	var got string
-	Fills(&entry.Proposal{Commands: writes("RAFT.ONCE s 1 RPUSH q a b")}, func(f Fill) { got += fmt.Sprint(string(f.Key), f.Most) })
+	Fills(&entry.Proposal{Commands: writes("RAFT.ONCE s 1 RPUSH q a b")}, func(f Fill) { got += fmt.Sprint(string(f.Key), f.Max) })
 	r.want("Fills", got, "q2")
 }

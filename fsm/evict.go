@@ -34,7 +34,7 @@ func Evict(victims []Victim) entry.Proposal {
 }
 
 // IsEviction reports whether p was created by Evict.
-func Evicts(p *entry.Proposal) bool {
+func IsEviction(p *entry.Proposal) bool {
 	return p.System && len(p.Commands) == 1 && len(p.Commands[0].Args) > 0 && string(p.Commands[0].Args[0]) == system.CmdEvict
 }
 

@@ -77,7 +77,7 @@ func (e Extras) Aux() []AuxField {
 
 // ParseAux decodes one auxiliary field into e, ignoring scripts and unknown fields. Errors never
 // include the value.
-func (e *Extras) Take(name, value string) error {
+func (e *Extras) ParseAux(name, value string) error {
 	var err error
 	switch name {
 	case auxFence:

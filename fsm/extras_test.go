@@ -17,7 +17,7 @@ func TestExtrasRoundTrip(t *testing.T) {
 	}
 	var got Extras
 	for _, field := range append(want.Aux(), AuxField{"redis-ver", "7.0.15"}) {
-		if err := got.Take(field.Name, field.Value); err != nil {
+		if err := got.ParseAux(field.Name, field.Value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -25,7 +25,7 @@ func TestExtrasRoundTrip(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	for _, name := range []string{auxUser, auxSetting, auxFence} {
-		if err := got.Take(name, "secret"); err == nil || strings.Contains(err.Error(), "secret") {
+		if err := got.ParseAux(name, "secret"); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s with a bad value: %v", name, err)
 		}
 	}

@@ -140,7 +140,7 @@ func TestFieldsMove(t *testing.T) {
 		}
 		r.do(line, fmt.Sprintf("HPEXPIRE h 1000 FIELDS %d%s", fields, names), "HPEXPIRE h 500 FIELDS 1 f0", "HSET h stays v",
 			"COPY h copy", "RENAME h h2", "COPY h2 h2 DB 1", "MOVE h2 2")
-		if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
+		if err := r.m.Rebootstrap("another", []system.Member{{ID: "n1"}}); err != nil {
 			t.Fatal(err)
 		}
 		r.m = r.copy()

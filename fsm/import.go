@@ -19,7 +19,7 @@ import (
 const importLifetime = 24 * 60 * 60 * 1000
 
 var (
-	errImportText  = resp.Error(fmt.Sprintf("ERR an import's name, owner and position have at most %d bytes", system.MostImportText))
+	errImportText  = resp.Error(fmt.Sprintf("ERR an import's name, owner and position have at most %d bytes", system.MaxImportText))
 	errManyImports = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MaxImports))
 )
 
@@ -48,7 +48,7 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	switch {
 	case modeIndex < 0 || len(args) > 5 && !force:
 		return resp.ErrSyntax
-	case max(len(name), len(owner)) > system.MostImportText:
+	case max(len(name), len(owner)) > system.MaxImportText:
 		return errImportText
 	case mode == system.SharedImport && a.system.Importing() != system.SharedImport:
 		return resp.ErrImporting
@@ -105,7 +105,7 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	switch {
 	case !isNumber || step < 1:
 		return resp.ErrNotInteger
-	case len(args[5]) > system.MostImportText:
+	case len(args[5]) > system.MaxImportText:
 		return errImportText
 	case !exists:
 		return resp.ErrNoImport
@@ -241,7 +241,7 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 	case err != nil:
 	case !isDB(db):
 		err = resp.ErrDBRange
-	case c.Own || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
+	case c.InMachine || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
 		err = errNotImported
 	default:
 		a.runCommand(db, cmd, nil, hint)
@@ -266,7 +266,7 @@ func importGrowth(m *Machine, b []byte) (n int64) {
 	}
 	for r := work.NewReader(b); r.Next(importBatchSize); {
 		for _, cmd := range r.Commands {
-			if c, err := m.status.find(cmd.Args); err == nil && !c.Own {
+			if c, err := m.status.find(cmd.Args); err == nil && !c.InMachine {
 				n += m.Growth(int(cmd.OwnDB), cmd.Args)
 			}
 		}

@@ -89,7 +89,7 @@ func TestHeldKeysOutliveAClockThatGoesBack(t *testing.T) {
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
 	r.step(1, fmt.Sprint("SET a 1 PXAT ", start-10))
 	r.index++
-	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Ahead: -1000}, nil)
+	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, WallOffset: -1000}, nil)
 	r.want("expired stays expired", r.reads("GET a"), "$-1")
 	r.step(2, "PERSIST a")
 	r.want("prolonged", r.reads("GET a"), "$1 1")

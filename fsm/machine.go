@@ -27,7 +27,7 @@ type Machine struct {
 
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
-	chunks  chunk.Shelf // incomplete chunked proposals
+	chunks  chunk.Buffer // incomplete chunked proposals
 	dedup   *dedup.Store
 	scripts scripting
 

@@ -102,7 +102,7 @@ func TestReplaysDoNotNotify(t *testing.T) {
 	r := newRig(t)
 	r.system(notifyAbout("KEA"))
 	want := notified(t, r.m)
-	r.m.ReplaysWhile(func(index uint64) bool { return index <= r.index && index < 4 })
+	r.m.SuppressReplay(func(index uint64) bool { return index <= r.index && index < 4 })
 	r.do("SET old 1")
 	r.do("SET new 1")
 	want("after a start", "set new@0 by 0")

@@ -139,7 +139,7 @@ func (m *Machine) OnNotifications(fallback Class, fn func(Class, []Notification)
 
 // SuppressReplay suppresses the notifications of entries for which isReplay returns true, because
 // an earlier process may already have sent them.
-func (m *Machine) ReplaysWhile(isReplay func(index uint64) bool) {
+func (m *Machine) SuppressReplay(isReplay func(index uint64) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observers.isReplay = isReplay
@@ -151,7 +151,7 @@ func (o *observers) attachNotifications(keys *keyspace.Space, s *system.State) {
 	if o.onNotify != nil {
 		classes = o.classes(s)
 	}
-	keys.Notifies(classes, &o.events)
+	keys.SetNotifications(classes, &o.events)
 }
 
 // classes returns the notify-keyspace-events value in effect.

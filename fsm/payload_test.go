@@ -97,7 +97,7 @@ func (g *generator) streamPayload(values [][]byte) []byte {
 		n.Last, n.Total, n.Size = ids[len(ids)-1], len(n.Entries)+g.IntN(3), 1000
 		w.Node(&n)
 	}
-	w.Head(&rdb.StreamHead{Length: len(ids), Last: id, First: first, EntriesEver: uint64(len(ids) + g.IntN(3))}, 2)
+	w.Head(&rdb.StreamHead{Length: len(ids), Last: id, First: first, EntriesAdded: uint64(len(ids) + g.IntN(3))}, 2)
 	for i := range 2 {
 		pending := ids[:g.IntN(len(ids)+1)]
 		w.Group(&rdb.StreamGroup{Name: []byte("g" + strconv.Itoa(i)), Last: ids[g.IntN(len(ids))], Read: int64(g.IntN(5)) - 1}, len(pending))
@@ -214,7 +214,7 @@ func TestRestoreRepairsStreamLength(t *testing.T) {
 		for range nodes {
 			w.Node(&rdb.StreamNode{First: id, Last: id, Total: 1, Fields: text, Entries: []rdb.StreamEntry{{ID: id, Same: true, Items: text}}})
 		}
-		w.Head(&rdb.StreamHead{Length: length, Last: id, First: id, EntriesEver: 1}, 0)
+		w.Head(&rdb.StreamHead{Length: length, Last: id, First: id, EntriesAdded: 1}, 0)
 		return w.End()
 	}
 	rejected := "-" + string(resp.ErrBadFormat) + " :0"

@@ -85,17 +85,17 @@ type innerCall struct {
 // runInner runs the command that follows a prefix.
 func (a *applier) runInner(in innerCall, w *resp.Writer) error {
 	t := a.txnFor(in.db)
-	t.Uses = nil // access statistics are node-local
-	defer func() { t.Uses, t.Empty = a.m.access, false }()
+	t.Access = nil // access statistics are node-local
+	defer func() { t.Access, t.Empty = a.m.access, false }()
 	switch c := in.c; {
-	case c.Own:
+	case c.InMachine:
 		return a.runBuiltin(c, in.db, in.cmd, w)
 	case c.Script != nil:
 		return a.script(c, in.db, in.cmd, w)
 	case c.Write == nil:
-		t.Searched = 0 // every replica runs a prefixed read, so it is charged like a write
+		t.Steps = 0 // every replica runs a prefixed read, so it is charged like a write
 		err := c.read(&t.View, in.cmd.Args, w)
-		a.budget.steps += int64(t.Searched)
+		a.budget.steps += int64(t.Steps)
 		return err
 	}
 	return a.chargedWrite(in.c, t, in.cmd.Args, w)

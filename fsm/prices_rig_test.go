@@ -251,7 +251,7 @@ func (p *priceRig) entrySteps(cmds []entry.Command, w *resp.Writer) (steps, grow
 		}
 		grown += int(max(p.m.keys.Bytes()-before, 0))
 	}
-	return t.Searched, grown
+	return t.Steps, grown
 }
 
 // allOf reports whether all commands are data commands of these kinds.

@@ -36,7 +36,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		all := table.All()
 		for i := range all {
 			switch c := &all[i]; {
-			case c.Group == spec.Scripting, c.Own: // these pay for the commands that they run
+			case c.Group == spec.Scripting, c.InMachine: // these pay for the commands that they run
 			case c.Flags&spec.NoScript != 0 && c.Write == nil:
 			case c.sub != nil:
 				check(c.sub)

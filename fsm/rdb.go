@@ -129,13 +129,13 @@ func (r *RDB) Replay(emit func(db int, args [][]byte) error) error {
 }
 
 // SinglePass declares that the file will be written only once more; see Snapshot.SinglePass.
-func (r *RDB) Once() { r.s.Once() }
+func (r *RDB) Once() { r.s.SinglePass() }
 
 // WriteTo streams the file in constant memory. The bytes are the same on every call and every
 // replica.
 func (r *RDB) WriteTo(w io.Writer) (int64, error) {
 	state := &r.s.state
-	wall := state.Now + state.Keys.Ahead()
+	wall := state.Now + state.Keys.WallOffset()
 	f := rdb.NewFile(w, r.options.For, r.TimedHashes() > 0)
 	f.Aux("ctime", strconv.FormatInt(wall/1000, 10))
 	f.Aux("raftkv-cluster-id", state.System.ClusterID())

@@ -142,7 +142,7 @@ func (r *reader) openView(db int) {
 	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
 	r.w.LongDoubles(r.version() < feature.Redis72)
 	r.cache = cacheView{&r.m.cache, r.m.keys}
-	r.view.Cache, r.view.Uses = &r.cache, r.m.access
+	r.view.Cache, r.view.Access = &r.cache, r.m.access
 	r.trackMisses()
 }
 
@@ -186,7 +186,7 @@ func (r *reader) script(c *command, cmd *entry.Command) error {
 	db := r.view.DB()
 	r.host.r = r
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Known: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
 	err := c.Script(&ctx, cmd.Args, r.w)
 	r.breaker.observe(err)
 	r.host.r, r.host.cmd = nil, nil

@@ -259,8 +259,8 @@ func TestPFCountKeepsNoKeyspace(t *testing.T) {
 	r.do("PFADD k a b")
 	replaced := map[string]func() error{
 		"Restore": func() error { return r.m.Restore(bytes.NewReader(stream(t, r.m))) },
-		"Become":  func() error { r.m.Become(r.copy()); return nil },
-		"Refound": func() error { return r.m.Refound("another", nil) },
+		"Become":  func() error { r.m.Replace(r.copy()); return nil },
+		"Refound": func() error { return r.m.Rebootstrap("another", nil) },
 	}
 	for name, replace := range replaced {
 		if got, err := r.read(r.now, "PFCOUNT k"); got != ":2" || err != nil {

@@ -17,7 +17,7 @@ func TestRebootstrap(t *testing.T) {
 	var users *system.Users
 	r.m.OnUsers(func(u *system.Users) { users = u })
 	at, now := r.m.Applied(), r.m.Now()
-	if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
+	if err := r.m.Rebootstrap("another", []system.Member{{ID: "n1"}}); err != nil {
 		t.Fatal(err)
 	}
 	if r.m.ClusterID() != "another" || r.m.Applied() != at || r.m.Now() != now || len(r.m.Members()) != 1 {
@@ -55,7 +55,7 @@ func TestRebootstrapDropsTokens(t *testing.T) {
 		if required {
 			r.apply(entry.Proposal{System: true, Commands: []entry.Command{system.TokenAdd(system.Token{Hash: system.HashToken("a"), Expires: 1 << 60}, 0)}})
 		}
-		if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
+		if err := r.m.Rebootstrap("another", []system.Member{{ID: "n1"}}); err != nil {
 			t.Fatal(err)
 		}
 		if open, needed := r.m.Tokens(); len(open) != 0 || needed != required {

@@ -67,7 +67,7 @@ func (r *permissionCache) load(c *entry.Caller) {
 }
 
 // canRead reports whether a scripting command may run as a read.
-func (c *command) canRead() bool { return c.Kind != spec.Write || c.Turns != nil }
+func (c *command) canRead() bool { return c.Kind != spec.Write || c.FlipsKind != nil }
 
 // script runs a scripting command in a log entry.
 func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
@@ -85,7 +85,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	s, t := &a.m.scripts, a.txnFor(db)
 	s.host.a = a
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
-	ctx := script.Context{Host: &s.host, Runner: &s.runner, Known: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
+	ctx := script.Context{Host: &s.host, Runner: &s.runner, Cache: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
 	ctx.Limits = a.scriptLimits()
 	if !cmd.Read {
 		s.host.now = s.cache.NextTime(s.host.now)
@@ -106,7 +106,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 	}
 	s.host.a, s.host.cmd = nil, nil
 	if a.txn != nil {
-		a.txn.Uses = a.m.access
+		a.txn.Access = a.m.access
 	}
 	return err
 }
@@ -129,7 +129,7 @@ func (a *applier) finishScript(err error) {
 }
 
 func isLimit(err error) bool {
-	_, is := errors.AsType[lua.Limit](err)
+	_, is := errors.AsType[lua.LimitError](err)
 	return is
 }
 
@@ -194,7 +194,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 			return err
 		}
 	}
-	return m.Step(v.Searched)
+	return m.Step(v.Steps)
 }
 
 // chargeWrites charges the script for what its last command wrote.
@@ -282,10 +282,10 @@ func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
 // run runs c against v, and reports whether it exhausted the script's steps.
 func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool) {
 	if h.a != nil {
-		v.Seed, v.OwnedBytes, v.Uses = seed(h.seed, h.calls), 0, nil
+		v.Seed, v.OwnedBytes, v.Access = seed(h.seed, h.calls), 0, nil
 		v.Expect(nil, -1)
 	}
-	v.Scripted, v.Searched = true, 0
+	v.Scripted, v.Steps = true, 0
 	var err error
 	switch {
 	case c.conn != nil:

@@ -51,7 +51,7 @@ func TestSettingsHold(t *testing.T) {
 
 	other := &rig{t: t, m: r.copy(), index: r.index, now: r.now}
 	other.want("after a snapshot", other.do("HSET i a 1 b 2 c 3", "OBJECT ENCODING i"), ":3 $9 hashtable")
-	if err := other.m.Refound("another", nil); err != nil {
+	if err := other.m.Rebootstrap("another", nil); err != nil {
 		t.Fatal(err)
 	}
 	other.want("founded anew", other.do("HSET j a 1 b 2 c 3", "OBJECT ENCODING j"), ":3 $9 hashtable")

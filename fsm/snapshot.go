@@ -50,7 +50,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 // SinglePass declares that the snapshot, or an RDB already created from it, will be written only
 // once more. The Machine can then discard old values as soon as they are written. It must not be
 // called concurrently with a write. A second write panics.
-func (s *Snapshot) Once() { s.state.Keys.SinglePass() }
+func (s *Snapshot) SinglePass() { s.state.Keys.SinglePass() }
 
 // Release frees the snapshot; writing it afterwards panics. Until then, the Machine copies shared
 // data before modifying it.
@@ -83,7 +83,7 @@ func (s *Snapshot) Digest() [32]byte {
 func (m *Machine) Digest() [32]byte {
 	s := m.Snapshot()
 	defer s.Release()
-	s.Once()
+	s.SinglePass()
 	return s.Digest()
 }
 
@@ -127,13 +127,13 @@ func loadScripts(loaded *snapshot.Loaded) (*script.Cache, error) {
 
 // IsNewerVersion reports whether an error from Restore or entry.Decode means that a newer binary
 // wrote the data.
-func Newer(err error) bool {
+func IsNewerVersion(err error) bool {
 	return errors.Is(err, snapshot.ErrVersion) || errors.Is(err, entry.ErrVersion)
 }
 
 // Replace atomically adopts the state of other, including position and clock. other must have no
 // unreleased snapshots and must not be modified afterwards.
-func (m *Machine) Become(other *Machine) {
+func (m *Machine) Replace(other *Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replaceLocked(other)

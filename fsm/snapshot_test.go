@@ -139,7 +139,7 @@ type keptSnapshot struct {
 func (k keptSnapshot) check(t *testing.T, between func()) {
 	t.Helper()
 	defer k.Release()
-	k.Once()
+	k.SinglePass()
 	got := interrupted{between: between}
 	if _, err := k.WriteTo(&got); err != nil || !bytes.Equal(got.data, k.want) {
 		t.Fatalf("the snapshot at %v differs at byte %d, error %v", k.Position(), difference(got.data, k.want), err)

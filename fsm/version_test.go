@@ -185,7 +185,7 @@ func TestUnknownVersionStopsTheMachine(t *testing.T) {
 
 func TestRebootstrapKeepsVersion(t *testing.T) {
 	for version, r := range map[uint64]*rig{1: oldRig(t), feature.Newest: newRig(t)} {
-		if err := r.m.Refound("another", []system.Member{{ID: "n1"}}); err != nil {
+		if err := r.m.Rebootstrap("another", []system.Member{{ID: "n1"}}); err != nil {
 			t.Fatal(err)
 		}
 		if got := r.m.Version(); got != version {

@@ -93,7 +93,7 @@ func (s *waitQueues) markReady(signals []keyspace.Signal) {
 func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
 	mark := w.Mark()
-	if !p.Later && !a.runCommand(p.DBOf(0), cmd, w, hint) {
+	if !p.Parked && !a.runCommand(p.DBOf(0), cmd, w, hint) {
 		return
 	}
 	c, err := a.finder.find(cmd.Args, a.version())

@@ -14,7 +14,7 @@ import (
 func proposals(lines []string) (ps []entry.Proposal) {
 	for _, line := range lines {
 		p := entry.Proposal{}
-		line, p.Later = strings.CutPrefix(line, "later ")
+		line, p.Parked = strings.CutPrefix(line, "later ")
 		line, p.Waits = strings.CutPrefix(line, "wait ")
 		if db, rest, ok := strings.Cut(line, "> "); ok {
 			p.DB, line = int(db[0]-'0'), rest

@@ -21,7 +21,7 @@ import (
 // leader reports the commit index, but clients need the leader's address immediately.
 //
 // All of this is a hint: an unreadable file does not prevent startup.
-type Book struct {
+type AddressBook struct {
 	dir *Dir
 	log *slog.Logger
 
@@ -44,13 +44,13 @@ type addressBookFile struct {
 
 // OpenAddressBook loads the address book of dir. It starts empty if the file is missing or
 // unreadable.
-func OpenBook(dir *Dir, log *slog.Logger) *Book {
-	b := &Book{dir: dir, log: log, addrs: map[string]string{}}
-	file, err := readAddressBook(dir.File(BookFile))
+func OpenAddressBook(dir *Dir, log *slog.Logger) *AddressBook {
+	b := &AddressBook{dir: dir, log: log, addrs: map[string]string{}}
+	file, err := readAddressBook(dir.File(PeersFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		log.Warn("cannot read the address book; starting with an empty one", "file", dir.File(BookFile), "error", err)
+		log.Warn("cannot read the address book; starting with an empty one", "file", dir.File(PeersFile), "error", err)
 	default:
 		b.addrs, b.members, b.index = file.Addresses, file.Members, file.Index
 	}
@@ -84,7 +84,7 @@ func parseAddressBook(text []byte) (file addressBookFile, err error) {
 }
 
 // Address returns the address of a node.
-func (b *Book) Address(id string) (string, bool) {
+func (b *AddressBook) Address(id string) (string, bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	addr, ok := b.addrs[id]
@@ -92,7 +92,7 @@ func (b *Book) Address(id string) (string, bool) {
 }
 
 // Others returns the addresses of all nodes except the given one.
-func (b *Book) Others(except string) []string {
+func (b *AddressBook) Others(except string) []string {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	var all []string
@@ -105,7 +105,7 @@ func (b *Book) Others(except string) []string {
 }
 
 // Learn records an address seen in a handshake or request. The file is written in the background.
-func (b *Book) Learn(id, addr string) {
+func (b *AddressBook) Learn(id, addr string) {
 	b.mu.Lock()
 	changed := addr != "" && b.addrs[id] != addr
 	if changed {
@@ -119,7 +119,7 @@ func (b *Book) Learn(id, addr string) {
 
 // Members returns the cached member list and reports whether it is newer than the given applied
 // index.
-func (b *Book) Members(index uint64) (members []system.Member, newer bool) {
+func (b *AddressBook) Members(index uint64) (members []system.Member, newer bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.members, b.index > index
@@ -128,7 +128,7 @@ func (b *Book) Members(index uint64) (members []system.Member, newer bool) {
 // SetMembers records the replicated member list as of a log index. Addresses of unknown nodes are
 // always added; known addresses are replaced only if overwrite is set. The file is written in the
 // background.
-func (b *Book) Note(members []system.Member, index uint64, overwrite bool) {
+func (b *AddressBook) SetMembers(members []system.Member, index uint64, overwrite bool) {
 	b.mu.Lock()
 	changed := index > b.index && !slices.Equal(members, b.members)
 	if index > b.index {
@@ -145,7 +145,7 @@ func (b *Book) Note(members []system.Member, index uint64, overwrite bool) {
 	}
 }
 
-func (b *Book) write() {
+func (b *AddressBook) write() {
 	b.writeMu.Lock()
 	defer b.writeMu.Unlock()
 	b.mu.RLock()
@@ -153,12 +153,12 @@ func (b *Book) write() {
 	b.mu.RUnlock()
 	sum, err := sumOf(file)
 	if file.Sum = sum; err == nil {
-		err = writeJSON(b.dir.root, BookFile, file)
+		err = writeJSON(b.dir.root, PeersFile, file)
 	}
 	if err != nil {
-		b.log.Warn("cannot write the address book", "file", b.dir.File(BookFile), "error", err)
+		b.log.Warn("cannot write the address book", "file", b.dir.File(PeersFile), "error", err)
 	}
 }
 
 // Close waits for background writes. The book must not be updated afterwards.
-func (b *Book) Close() { b.writers.Wait() }
+func (b *AddressBook) Close() { b.writers.Wait() }

@@ -38,7 +38,7 @@ func TestSetMembersOverwrite(t *testing.T) {
 	d, err := Open(t.TempDir(), "n1")
 	must(t, err)
 	defer d.Close()
-	b := OpenBook(d, slog.New(slog.DiscardHandler))
+	b := OpenAddressBook(d, slog.New(slog.DiscardHandler))
 	b.Learn("n2", "moved:1")
 	members := []system.Member{{ID: "n2", Raft: "old:1"}, {ID: "n3", Raft: "third:1"}}
 	for _, c := range []struct {
@@ -46,7 +46,7 @@ func TestSetMembersOverwrite(t *testing.T) {
 		news  bool
 		n2    string
 	}{{5, false, "moved:1"}, {6, true, "old:1"}} {
-		b.Note(members, c.index, c.news)
+		b.SetMembers(members, c.index, c.news)
 		if n2, _ := b.Address("n2"); n2 != c.n2 {
 			t.Errorf("news %v: n2 is at %s, want %s", c.news, n2, c.n2)
 		}
@@ -55,7 +55,7 @@ func TestSetMembersOverwrite(t *testing.T) {
 		}
 	}
 	b.Close()
-	again := OpenBook(d, slog.New(slog.DiscardHandler))
+	again := OpenAddressBook(d, slog.New(slog.DiscardHandler))
 	if n2, _ := again.Address("n2"); n2 != "old:1" {
 		t.Errorf("after a restart n2 is at %q", n2)
 	}

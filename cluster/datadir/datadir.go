@@ -24,7 +24,7 @@ import (
 const (
 	IdentityFile   = "identity.json"
 	LockFile       = "lock"
-	BookFile       = "peers.json"
+	PeersFile      = "peers.json"
 	DivergedFile   = "diverged.json"
 	StartsFileName = "starts"
 	CrashFile      = "crashes"
@@ -98,7 +98,7 @@ func (d *Dir) load(nodeID string) error {
 	if err != nil || !fresh {
 		return err
 	}
-	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewString(), State: Pristine})
+	return d.Save(Identity{Format: plainFormat, NodeID: nodeID, UUID: uuid.NewString(), State: Uninitialized})
 }
 
 // inspect reads and validates identity.json, or reports that the directory is empty. It writes
@@ -111,7 +111,7 @@ func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	d.Assume(id)
+	d.SetUnsaved(id)
 	switch {
 	case id.NodeID != nodeID:
 		return false, fmt.Errorf("data dir %s belongs to node %q, not %q; start with --node-id %s, or choose another --data-dir", d.path, id.NodeID, nodeID, id.NodeID)
@@ -123,7 +123,7 @@ func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 
 // CheckLogKind returns an error if the directory already has a log of a different kind. An empty
 // kind matches any log.
-func (d *Dir) KeepsLog(want logstore.Kind) error {
+func (d *Dir) CheckLogKind(want logstore.Kind) error {
 	id := d.Identity()
 	if has := id.LogKind(); want != "" && id.Stores && want != has {
 		return fmt.Errorf("data dir %s has log store %q, not %q; start with --log-store %s or without it, or convert the log first: raftkv migrate --data-dir %s --log-store %s",
@@ -143,13 +143,13 @@ func (d *Dir) Save(id Identity) error {
 		err = writeJSON(d.root, IdentityFile, id)
 	}
 	if err == nil {
-		d.Assume(id)
+		d.SetUnsaved(id)
 	}
 	return err
 }
 
 // SetUnsaved publishes id without saving it, so the change is lost on restart.
-func (d *Dir) Assume(id Identity) { d.id.Store(&id) }
+func (d *Dir) SetUnsaved(id Identity) { d.id.Store(&id) }
 
 // Path returns the path passed to Open.
 func (d *Dir) Path() string { return d.path }

@@ -37,10 +37,10 @@ func (d *Dir) Divergence() (*Divergence, error) {
 }
 
 // SaveDivergence durably marks the node as diverged.
-func (d *Dir) NoteDivergence(mark Divergence) error { return writeJSON(d.root, DivergedFile, mark) }
+func (d *Dir) SaveDivergence(mark Divergence) error { return writeJSON(d.root, DivergedFile, mark) }
 
 // ClearDivergence durably removes the divergence record, if any.
-func (d *Dir) ForgetDivergence() error {
+func (d *Dir) ClearDivergence() error {
 	if err := d.root.Remove(DivergedFile); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -22,13 +22,13 @@ import (
 // pending join to a cluster that can never exist; see Identity.Reset.
 const (
 	// Uninitialized means that the directory has a UUID but no Raft state.
-	Pristine = "pristine"
+	Uninitialized = "pristine"
 	// Bootstrapper means that the node bootstraps, or has bootstrapped, a cluster under its own
 	// UUID.
-	Founded = "founded"
+	Bootstrapper = "founded"
 	// Joiner means that the node is joining, or has joined, another node's cluster. It never
 	// bootstraps.
-	Pledged = "pledged"
+	Joiner = "pledged"
 	// Left means that the node was removed from its cluster.
 	Left = "left"
 )
@@ -130,18 +130,18 @@ func (id Identity) LogKind() logstore.Kind { return cmp.Or(id.LogStore, logstore
 // RulesOut reports whether this identity proves that the given cluster was never bootstrapped and
 // never will be. Only the directory with the cluster's UUID could bootstrap it, so this holds if
 // that directory has joined another cluster or abandoned the UUID. Once true, it stays true.
-func (id Identity) Voids(cluster string) bool {
+func (id Identity) RulesOut(cluster string) bool {
 	if slices.Contains(id.Former, cluster) {
 		return true
 	}
-	return id.UUID == cluster && id.State != Pristine && id.Cluster != cluster
+	return id.UUID == cluster && id.State != Uninitialized && id.Cluster != cluster
 }
 
 // Reset returns an uninitialized identity for the same directory, for use when a pending join can
 // never complete. The old UUID moves to Former, so that RulesOut remains true for it.
-func (id Identity) Renewed() Identity {
+func (id Identity) Reset() Identity {
 	return Identity{
-		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewString(), State: Pristine,
+		Format: plainFormat, NodeID: id.NodeID, UUID: uuid.NewString(), State: Uninitialized,
 		Former: append(slices.Clone(id.Former), id.UUID), LogStore: id.LogStore,
 	}
 }

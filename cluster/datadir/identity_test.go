@@ -14,7 +14,7 @@ import (
 func TestFlippedIdentity(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, IdentityFile)
-	must(t, WriteIdentity(path, Identity{Format: 1, NodeID: "n1", UUID: "11111111-2222-3333-4444-555555555555", State: Pledged, Cluster: "c2", Seeds: []string{"h:1"}, Stores: true}))
+	must(t, WriteIdentity(path, Identity{Format: 1, NodeID: "n1", UUID: "11111111-2222-3333-4444-555555555555", State: Joiner, Cluster: "c2", Seeds: []string{"h:1"}, Stores: true}))
 	want, err := ReadIdentity(path)
 	must(t, err)
 	good, err := os.ReadFile(path)
@@ -45,7 +45,7 @@ func TestFlippedIdentity(t *testing.T) {
 // Legacy files without a checksum are accepted.
 func TestIdentityWithoutSum(t *testing.T) {
 	dir := t.TempDir()
-	want := Identity{Format: 1, NodeID: "n1", UUID: "u", State: Pristine}
+	want := Identity{Format: 1, NodeID: "n1", UUID: "u", State: Uninitialized}
 	text, err := json.Marshal(want)
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, IdentityFile), text, 0o600))
@@ -60,15 +60,15 @@ func TestRulesOut(t *testing.T) {
 		id   Identity
 		want bool
 	}{
-		{"pristine: may yet found it", Identity{UUID: "x", State: Pristine}, false},
-		{"founded it", Identity{UUID: "x", State: Founded, Cluster: "x"}, false},
+		{"pristine: may yet found it", Identity{UUID: "x", State: Uninitialized}, false},
+		{"founded it", Identity{UUID: "x", State: Bootstrapper, Cluster: "x"}, false},
 		{"founded it and left", Identity{UUID: "x", State: Left, Cluster: "x"}, false},
-		{"joined another", Identity{UUID: "x", State: Pledged, Cluster: "y"}, true},
+		{"joined another", Identity{UUID: "x", State: Joiner, Cluster: "y"}, true},
 		{"joined another and left", Identity{UUID: "x", State: Left, Cluster: "y"}, true},
-		{"gave the UUID up", Identity{UUID: "z", State: Pristine, Former: []string{"w", "x"}}, true},
-		{"somebody else", Identity{UUID: "z", State: Pledged, Cluster: "y"}, false},
+		{"gave the UUID up", Identity{UUID: "z", State: Uninitialized, Former: []string{"w", "x"}}, true},
+		{"somebody else", Identity{UUID: "z", State: Joiner, Cluster: "y"}, false},
 	} {
-		if got := tt.id.Voids("x"); got != tt.want {
+		if got := tt.id.RulesOut("x"); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}

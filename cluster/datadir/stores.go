@@ -16,7 +16,7 @@ func (d *Dir) Store(name string) string { return filepath.Join(d.Stores(), name)
 // OpenStores opens the log and the vote store. On first use it creates them, with a log of the
 // given kind, or of the default kind if that is empty. After that a missing or empty store is an
 // error, because a node that forgot its vote could vote twice.
-func (d *Dir) OpenStores(kind logstore.Kind, opts ...logstore.Option) (logstore.Store, *logstore.Vote, error) {
+func (d *Dir) OpenStores(kind logstore.Kind, opts ...logstore.Option) (logstore.Store, *logstore.VoteStore, error) {
 	id := d.Identity()
 	openLog, openVote := id.LogKind().Open, logstore.OpenVote
 	if !id.Stores {

@@ -13,7 +13,7 @@ func TestStoresAreCreatedOnce(t *testing.T) {
 		d, err := Open(t.TempDir(), "n1")
 		must(t, err)
 		id := d.Identity()
-		id.State, id.Cluster = Founded, id.UUID
+		id.State, id.Cluster = Bootstrapper, id.UUID
 		must(t, d.Save(id))
 		for _, kind := range []logstore.Kind{asked, "", logstore.Segmented} {
 			logs, votes, err := d.OpenStores(kind)

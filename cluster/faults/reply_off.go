@@ -3,6 +3,6 @@
 package faults
 
 // WrapReply returns done unchanged.
-func HandOver(command []byte, done func(reply []byte, err error)) func(reply []byte, err error) {
+func WrapReply(command []byte, done func(reply []byte, err error)) func(reply []byte, err error) {
 	return done
 }

@@ -20,7 +20,7 @@ var served = struct {
 
 // WrapReply wraps the reply callback of a blocked command. With LoseElement or DoubleElement
 // enabled, the wrapper occasionally delivers a wrong reply.
-func HandOver(command []byte, done func(reply []byte, err error)) func(reply []byte, err error) {
+func WrapReply(command []byte, done func(reply []byte, err error)) func(reply []byte, err error) {
 	if !On(LoseElement) && !On(DoubleElement) {
 		return done
 	}

@@ -144,7 +144,7 @@ func TestMissingSnapshotIsFound(t *testing.T) {
 		v, path := newVote(t)
 		dir := filepath.Join(t.TempDir(), "snapshots")
 		s := openSnapshots(t, dir, 2)
-		check(t, s.Guard(v))
+		check(t, s.TrackNewest(v))
 		writeSnapshot(t, s, 10, noise(100))
 		id := writeSnapshot(t, s, 20, noise(100))
 		if all {
@@ -154,13 +154,13 @@ func TestMissingSnapshotIsFound(t *testing.T) {
 		}
 		v = reopenVote(t, v, path)
 		s = openSnapshots(t, dir, 2)
-		err := s.Guard(v)
+		err := s.TrackNewest(v)
 		if !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), "entry 20") {
 			t.Errorf("all gone %t: %v, want ErrMissing", all, err)
 		}
 		checkOneLine(t, err, dir)
 		writeSnapshot(t, s, 30, noise(100)) // a newer snapshot from the leader
-		check(t, s.Guard(v))
+		check(t, s.TrackNewest(v))
 	}
 }
 

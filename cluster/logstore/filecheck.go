@@ -30,13 +30,13 @@ func CheckSameFile(path string, held func() (os.FileInfo, error)) error {
 }
 
 // CheckFiles implements Store.
-func (l *BoltLog) Present() error { return CheckSameFile(l.file.path, l.file.held.Stat) }
+func (l *BoltLog) CheckFiles() error { return CheckSameFile(l.file.path, l.file.held.Stat) }
 
 // CheckFiles returns an error if the vote file was removed or replaced.
-func (v *Vote) Present() error { return CheckSameFile(v.file.path, v.file.held.Stat) }
+func (v *VoteStore) CheckFiles() error { return CheckSameFile(v.file.path, v.file.held.Stat) }
 
 // CheckFiles implements Store. A missing spare segment holds no data and is recreated.
-func (s *Segments) Present() error {
+func (s *Segments) CheckFiles() error {
 	s.mu.RLock()
 	segs := slices.Clone(s.segs)
 	s.mu.RUnlock()
@@ -85,6 +85,6 @@ func (p *preallocator) recreateIfMissing() error {
 
 // CheckFiles returns an error if the snapshot directory was removed or replaced. CheckNewest checks
 // for the snapshot itself.
-func (s *Snapshots) Present() error {
+func (s *Snapshots) CheckFiles() error {
 	return CheckSameFile(s.dir, func() (os.FileInfo, error) { return s.disk.root.Stat(".") })
 }

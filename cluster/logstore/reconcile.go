@@ -15,7 +15,7 @@ type EntryID struct{ Index, Term uint64 }
 // supersedes uncommitted entries on a follower, hashicorp/raft keeps using those entries;
 // ReconciledLog hides and eventually removes them. See "Reconciling log and snapshot" in DESIGN.md.
 // It is safe for concurrent use.
-type Joint struct {
+type ReconciledLog struct {
 	Store
 	snaps *Snapshots
 
@@ -29,9 +29,9 @@ type Joint struct {
 
 // Reconcile wraps logs at startup, emptying the log if it conflicts with the newest snapshot. Call
 // Verify first.
-func Join(logs Store, snaps *Snapshots) (*Joint, error) {
-	j := &Joint{Store: logs, snaps: snaps}
-	if err := j.Installed(); err != nil {
+func Reconcile(logs Store, snaps *Snapshots) (*ReconciledLog, error) {
+	j := &ReconciledLog{Store: logs, snaps: snaps}
+	if err := j.SnapshotInstalled(); err != nil {
 		return nil, err
 	}
 	return j, j.dropConflicting()
@@ -39,7 +39,7 @@ func Join(logs Store, snaps *Snapshots) (*Joint, error) {
 
 // SnapshotInstalled must be called after the state machine is restored from the newest snapshot and
 // before Restore returns to hashicorp/raft.
-func (j *Joint) Installed() error {
+func (j *ReconciledLog) SnapshotInstalled() error {
 	metas, err := j.snaps.List()
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func matchesSnapshot(logs Store, snapshot EntryID) (bool, error) {
 
 // AdjustRequest rewrites an incoming request to work around two hashicorp/raft bugs. It must be
 // called on every request before hashicorp/raft sees it.
-func (j *Joint) Fit(req *raft.AppendEntriesRequest) {
+func (j *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 	// hashicorp/raft applies everything up to the leader's commit index, but local entries beyond
 	// this request may be divergent.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
@@ -105,7 +105,7 @@ func (j *Joint) Fit(req *raft.AppendEntriesRequest) {
 }
 
 // GetLog hides entries that the snapshot has superseded, so that they are never replicated.
-func (j *Joint) GetLog(index uint64, log *raft.Log) error {
+func (j *ReconciledLog) GetLog(index uint64, log *raft.Log) error {
 	if index <= j.conflict.Load() {
 		return raft.ErrLogNotFound
 	}
@@ -113,10 +113,10 @@ func (j *Joint) GetLog(index uint64, log *raft.Log) error {
 }
 
 // StoreLog implements raft.LogStore.
-func (j *Joint) StoreLog(log *raft.Log) error { return j.StoreLogs([]*raft.Log{log}) }
+func (j *ReconciledLog) StoreLog(log *raft.Log) error { return j.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs appends entries, first emptying the log if it conflicts with the snapshot.
-func (j *Joint) StoreLogs(logs []*raft.Log) error {
+func (j *ReconciledLog) StoreLogs(logs []*raft.Log) error {
 	if j.conflict.Load() > 0 {
 		if err := j.dropConflicting(); err != nil {
 			return err
@@ -126,13 +126,13 @@ func (j *Joint) StoreLogs(logs []*raft.Log) error {
 }
 
 // StoresEarly implements EarlyStore.
-func (j *Joint) StoresEarly() bool {
+func (j *ReconciledLog) StoresEarly() bool {
 	e, ok := j.Store.(EarlyStore)
 	return ok && e.StoresEarly()
 }
 
 // StoreLogsEarly implements EarlyStore.
-func (j *Joint) StoreLogsEarly(logs []*raft.Log, started func()) error {
+func (j *ReconciledLog) StoreLogsEarly(logs []*raft.Log, started func()) error {
 	if j.conflict.Load() > 0 {
 		return j.StoreLogs(logs)
 	}
@@ -141,7 +141,7 @@ func (j *Joint) StoreLogsEarly(logs []*raft.Log, started func()) error {
 
 // DeleteRange implements raft.LogStore. A conflicting log is deleted entirely or not at all,
 // because a partial deletion could remove the evidence of the conflict.
-func (j *Joint) DeleteRange(from, to uint64) error {
+func (j *ReconciledLog) DeleteRange(from, to uint64) error {
 	if j.conflict.Load() == 0 {
 		return j.Store.DeleteRange(from, to)
 	}
@@ -152,7 +152,7 @@ func (j *Joint) DeleteRange(from, to uint64) error {
 }
 
 // dropConflicting empties the log if it conflicts with the snapshot.
-func (j *Joint) dropConflicting() error {
+func (j *ReconciledLog) dropConflicting() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.conflict.Load() == 0 {

@@ -35,7 +35,7 @@ type Snapshots struct {
 	deleter *deleter
 
 	mu    sync.Mutex // held while files are added or removed
-	votes *Vote      // records the newest snapshot's index; may be nil; guarded by mu
+	votes *VoteStore // records the newest snapshot's index; may be nil; guarded by mu
 	// readers counts the open readers by snapshot ID. Guarded by mu.
 	readers map[string]int
 }
@@ -75,7 +75,7 @@ var keySnapshot = []byte("raftkv.snapshot")
 // TrackNewest records the newest snapshot's index in votes, now and after every new snapshot,
 // before older snapshots or log entries are deleted. It fails if the previously recorded snapshot
 // is missing, since the node would then have lost acknowledged writes.
-func (s *Snapshots) Guard(votes *Vote) error {
+func (s *Snapshots) TrackNewest(votes *VoteStore) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	newest, err := s.checkNewestLocked(votes)
@@ -87,7 +87,7 @@ func (s *Snapshots) Guard(votes *Vote) error {
 }
 
 // CheckNewest returns an error if the snapshot recorded by TrackNewest is missing.
-func (s *Snapshots) Against(votes *Vote) error {
+func (s *Snapshots) CheckNewest(votes *VoteStore) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, err := s.checkNewestLocked(votes)
@@ -96,7 +96,7 @@ func (s *Snapshots) Against(votes *Vote) error {
 
 // checkNewestLocked returns the newest snapshot's index, or an error if votes records a newer
 // snapshot.
-func (s *Snapshots) checkNewestLocked(votes *Vote) (newest uint64, err error) {
+func (s *Snapshots) checkNewestLocked(votes *VoteStore) (newest uint64, err error) {
 	recorded, err := votes.GetUint64(keySnapshot)
 	if err != nil && !errors.Is(err, errNotFound) {
 		return 0, err

@@ -38,7 +38,7 @@ type Store interface {
 	Each(after uint64, fn func(*raft.Log) error) error
 	// CheckFiles returns an error if the log's open files were removed or replaced. See
 	// CheckSameFile.
-	Present() error
+	CheckFiles() error
 	// Bytes returns the log's size on disk.
 	Bytes() (int64, error)
 	Close() error

@@ -28,7 +28,7 @@ var (
 //
 // A missing key yields the error text "not found", which hashicorp/raft matches. After a failed
 // write, all writes fail. VoteStore is safe for concurrent use.
-type Vote struct {
+type VoteStore struct {
 	file *boltFile
 
 	mu     sync.Mutex
@@ -36,7 +36,7 @@ type Vote struct {
 }
 
 // CreateVote creates and opens an empty store for the given cluster, like CreateLog.
-func CreateVote(path, uuid string) (*Vote, error) {
+func CreateVote(path, uuid string) (*VoteStore, error) {
 	if err := createFile(path, voteFile(uuid)); err != nil {
 		return nil, err
 	}
@@ -44,23 +44,23 @@ func CreateVote(path, uuid string) (*Vote, error) {
 }
 
 // OpenVote opens an existing store. It returns the same errors as OpenLog.
-func OpenVote(path, uuid string) (*Vote, error) {
+func OpenVote(path, uuid string) (*VoteStore, error) {
 	return openVote(path, voteFile(uuid))
 }
 
 // ReadVote is like OpenVote but read-only.
-func ReadVote(path, uuid string) (*Vote, error) {
+func ReadVote(path, uuid string) (*VoteStore, error) {
 	spec := voteFile(uuid)
 	spec.readOnly = true
 	return openVote(path, spec)
 }
 
-func openVote(path string, spec fileSpec) (*Vote, error) {
+func openVote(path string, spec fileSpec) (*VoteStore, error) {
 	f, err := openFile(path, spec)
 	if err != nil {
 		return nil, err
 	}
-	return &Vote{file: f}, nil
+	return &VoteStore{file: f}, nil
 }
 
 // voteFile describes the vote file. It is created with a zero term and vote, so a missing key means
@@ -73,9 +73,9 @@ func voteFile(uuid string) fileSpec {
 			string(sealedKey(keyCurrentTerm)): sealValue(keyCurrentTerm, zero),
 			string(sealedKey(keyVote)):        sealValue(keyVote, zero),
 		},
-		check: func(f *boltFile) error { return (&Vote{file: f}).check() },
+		check: func(f *boltFile) error { return (&VoteStore{file: f}).check() },
 		hasState: func(f *boltFile) (bool, error) {
-			v := &Vote{file: f}
+			v := &VoteStore{file: f}
 			_, termErr := v.Get(keyCurrentTerm)
 			_, voteErr := v.Get(keyLastVoteTerm)
 			// Unreadable values count as state, so that such a file is never replaced.
@@ -86,7 +86,7 @@ func voteFile(uuid string) fileSpec {
 
 // check verifies that the term and the vote are present and intact. A legacy file without checksums
 // may lack the vote.
-func (v *Vote) check() error {
+func (v *VoteStore) check() error {
 	_, legacyErr := v.file.get(keyCurrentTerm)
 	for _, key := range [][]byte{keyCurrentTerm, keyVote} {
 		_, err := v.get(key)
@@ -101,10 +101,10 @@ func (v *Vote) check() error {
 }
 
 // Close closes the file.
-func (v *Vote) Close() error { return v.file.Close() }
+func (v *VoteStore) Close() error { return v.file.Close() }
 
 // SetUint64 stores a number. LastVoteTerm is only staged.
-func (v *Vote) SetUint64(key []byte, val uint64) error {
+func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 	switch string(key) {
 	case string(keyLastVoteTerm):
 		v.mu.Lock()
@@ -120,7 +120,7 @@ func (v *Vote) SetUint64(key []byte, val uint64) error {
 
 // Set stores a value. Setting LastVoteCand writes the whole vote, and returns ErrNoStagedTerm
 // unless LastVoteTerm was set first.
-func (v *Vote) Set(key, val []byte) error {
+func (v *VoteStore) Set(key, val []byte) error {
 	switch string(key) {
 	case string(keyLastVoteTerm):
 		return fmt.Errorf("%s is a number", key)
@@ -139,7 +139,7 @@ func (v *Vote) Set(key, val []byte) error {
 }
 
 // GetUint64 returns a stored number.
-func (v *Vote) GetUint64(key []byte) (uint64, error) {
+func (v *VoteStore) GetUint64(key []byte) (uint64, error) {
 	val, err := v.Get(key)
 	if err != nil {
 		return 0, err
@@ -151,7 +151,7 @@ func (v *Vote) GetUint64(key []byte) (uint64, error) {
 }
 
 // Get returns a stored value.
-func (v *Vote) Get(key []byte) ([]byte, error) {
+func (v *VoteStore) Get(key []byte) ([]byte, error) {
 	term := string(key) == string(keyLastVoteTerm)
 	if !term && string(key) != string(keyLastVoteCand) {
 		val, err := v.get(key)
@@ -180,7 +180,7 @@ func (v *Vote) Get(key []byte) ([]byte, error) {
 }
 
 // put stores val with a checksum over key and value.
-func (v *Vote) put(key, val []byte) error {
+func (v *VoteStore) put(key, val []byte) error {
 	return v.file.write(func() error { return v.file.store.Set(sealedKey(key), sealValue(key, val)) })
 }
 
@@ -197,7 +197,7 @@ func unsealValue(key, sealed []byte) (val []byte, ok bool) {
 }
 
 // get returns the value stored by put, falling back to a legacy value without a checksum.
-func (v *Vote) get(key []byte) ([]byte, error) {
+func (v *VoteStore) get(key []byte) ([]byte, error) {
 	sealed, err := v.file.get(sealedKey(key))
 	if errors.Is(err, errNotFound) {
 		return v.file.get(key)

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-func newVote(t *testing.T) (*Vote, string) {
+func newVote(t *testing.T) (*VoteStore, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "raft.vote")
 	v, err := CreateVote(path, uuid)
@@ -21,7 +21,7 @@ func newVote(t *testing.T) (*Vote, string) {
 	return v, path
 }
 
-func reopenVote(t *testing.T, v *Vote, path string) *Vote {
+func reopenVote(t *testing.T, v *VoteStore, path string) *VoteStore {
 	t.Helper()
 	check(t, v.Close())
 	v, err := OpenVote(path, uuid)
@@ -31,7 +31,7 @@ func reopenVote(t *testing.T, v *Vote, path string) *Vote {
 }
 
 // state formats the values that hashicorp/raft would read.
-func state(v *Vote) string {
+func state(v *VoteStore) string {
 	show := func(val any, err error) string {
 		if err != nil {
 			return err.Error()
@@ -42,14 +42,14 @@ func state(v *Vote) string {
 	return "term " + show(v.GetUint64(keyCurrentTerm)) + ", vote " + show(v.GetUint64(keyLastVoteTerm)) + " " + show(string(cand), candErr)
 }
 
-func checkState(t *testing.T, v *Vote, want string) {
+func checkState(t *testing.T, v *VoteStore, want string) {
 	t.Helper()
 	if got := state(v); got != want {
 		t.Errorf("state = %q, want %q", got, want)
 	}
 }
 
-func vote(t *testing.T, v *Vote, term uint64, cand string) {
+func vote(t *testing.T, v *VoteStore, term uint64, cand string) {
 	t.Helper()
 	check(t, v.SetUint64(keyLastVoteTerm, term))
 	check(t, v.Set(keyLastVoteCand, []byte(cand)))

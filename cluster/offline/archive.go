@@ -52,7 +52,7 @@ func (r *Recovery) resume() error {
 // archiveDir; the last step marks the recovery as complete.
 func (r *Recovery) archiveSteps(storesIn string) []step {
 	return []step{
-		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.BookFile))) }},
+		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.PeersFile))) }},
 		{"crashes", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
 		{"directory", func() error { return os.MkdirAll(r.archiveDir(), 0o700) }},
 		{"keep vote", func() error { return r.archive(datadir.VoteFile) }},

@@ -47,7 +47,7 @@ func (r *Recovery) Apply() (string, error) {
 func (r *Recovery) newIdentity() datadir.Identity {
 	old := r.Report.id
 	id := datadir.Identity{
-		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Founded,
+		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
 		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
 	// A bootstrapper's UUID is its cluster's UUID. Keeping the old UUID would falsely prove that
@@ -109,7 +109,7 @@ func writeLog(stores string, id datadir.Identity) error {
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied its own addition
 	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
-	if err := r.machine.Refound(id.Cluster, []system.Member{me}); err != nil {
+	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{me}); err != nil {
 		return err
 	}
 	return writeSnapshot(stores, id, r.machine, r.Report.Last())
@@ -126,7 +126,7 @@ func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Posi
 	if err != nil {
 		return err
 	}
-	if err := snaps.Guard(votes); err != nil {
+	if err := snaps.TrackNewest(votes); err != nil {
 		return err
 	}
 	alone := raft.Configuration{Servers: []raft.Server{{

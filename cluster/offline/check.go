@@ -50,7 +50,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	r.id = id
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
 	r.Crashes = poison.ReadHistory(dir, id.Cluster)
-	r.readAddresses(filepath.Join(dir, datadir.BookFile))
+	r.readAddresses(filepath.Join(dir, datadir.PeersFile))
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
 		r.addFinding(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
@@ -92,7 +92,7 @@ func (r *Report) readStores(dir string) {
 	r.readLog(dir, newest)
 }
 
-func (r *Report) readVote(votes *logstore.Vote) {
+func (r *Report) readVote(votes *logstore.VoteStore) {
 	r.Term, _ = votes.GetUint64([]byte("CurrentTerm")) // 0 if absent; ReadVote has verified the values
 	r.Vote.Term, _ = votes.GetUint64([]byte("LastVoteTerm"))
 	candidate, _ := votes.Get([]byte("LastVoteCand"))
@@ -100,7 +100,7 @@ func (r *Report) readVote(votes *logstore.Vote) {
 }
 
 // readSnapshots verifies all snapshots and returns the last entry of the newest.
-func (r *Report) readSnapshots(dir string, votes *logstore.Vote) (newest logstore.EntryID, err error) {
+func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest logstore.EntryID, err error) {
 	snaps, ids, err := logstore.ReadSnapshots(dir)
 	if err != nil {
 		return newest, err
@@ -114,7 +114,7 @@ func (r *Report) readSnapshots(dir string, votes *logstore.Vote) (newest logstor
 		if err != nil && i > 0 {
 			err = fmt.Errorf("%w; it is not the newest, so the node does not need it: delete it", err)
 		}
-		s := SnapshotReport{File: filepath.Join(dir, id), Whole: err == nil}
+		s := SnapshotReport{File: filepath.Join(dir, id), Intact: err == nil}
 		if err != nil {
 			r.addFinding(err)
 		}
@@ -130,7 +130,7 @@ func (r *Report) readSnapshots(dir string, votes *logstore.Vote) (newest logstor
 	if votes == nil {
 		return newest, nil
 	}
-	return newest, snaps.Against(votes)
+	return newest, snaps.CheckNewest(votes)
 }
 
 // logKind returns the log format named in identity.json or, if that file is corrupt, the format

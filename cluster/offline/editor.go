@@ -115,7 +115,7 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 		p := &b.Proposals[c.proposal]
 		p.Commands = slices.Delete(p.Commands, c.command, c.command+1)
 	}
-	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.Evicts(&p) })
+	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.IsEviction(&p) })
 	// Evictions use current versions, so a key that this entry rewrites survives.
 	var victims []fsm.Victim
 	m.Choose(func(keys *fsm.Choices) {
@@ -132,7 +132,7 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 
 // assembler reassembles chunked proposals the same way as the state machine.
 type assembler struct {
-	shelf chunk.Shelf
+	shelf chunk.Buffer
 	term  uint64
 }
 

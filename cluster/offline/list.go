@@ -108,7 +108,7 @@ func (p *printer) entry(l *raft.Log) error {
 		return p.line(0, "-", fmt.Sprintf("(cannot be decoded: %v)", err))
 	}
 	if b.Now != 0 {
-		p.time = time.UnixMilli(b.Now + b.Ahead).UTC().Format("2006-01-02T15:04:05.000Z")
+		p.time = time.UnixMilli(b.Now + b.WallOffset).UTC().Format("2006-01-02T15:04:05.000Z")
 	}
 	n := 0
 	for i := range b.Proposals {
@@ -130,7 +130,7 @@ func (p *printer) entry(l *raft.Log) error {
 func (p *printer) proposal(first int, proposal, whole *entry.Proposal) (err error) {
 	step := 1
 	if chunk, is := chunk.Of(proposal); is {
-		err = p.line(first, "chunk", fmt.Sprintf("(bytes %d to %d of %d, of large command %016x)", chunk.At, chunk.At+len(chunk.Data), chunk.Size, chunk.ID))
+		err = p.line(first, "chunk", fmt.Sprintf("(bytes %d to %d of %d, of large command %016x)", chunk.Offset, chunk.Offset+len(chunk.Data), chunk.Size, chunk.ID))
 		if whole == nil {
 			return err
 		}

@@ -11,14 +11,14 @@ import (
 // loadSnapshot restores the newest snapshot, as a starting node does. Checksums alone do not show
 // that its content loads.
 func (r *Report) loadSnapshot() {
-	if len(r.Snapshots) == 0 || !r.Snapshots[0].Whole {
+	if len(r.Snapshots) == 0 || !r.Snapshots[0].Intact {
 		return
 	}
 	s := &r.Snapshots[0]
 	switch err := restoreFile(fsm.New(), s.File); {
 	case err == nil:
 		s.Loaded = true
-	case fsm.Newer(err):
+	case fsm.IsNewerVersion(err):
 		r.addFinding(fmt.Errorf("%s: %w; use the version of raftkv that wrote it, or a newer one", s.File, err))
 	default:
 		r.addFinding(fmt.Errorf("%s has valid checksums but does not load: %w; restore this node from the others, or the cluster from a backup", s.File, err))

@@ -40,7 +40,7 @@ func TestCheckLoadsTheSnapshot(t *testing.T) {
 
 	report, err = Check(dir)
 	must(t, err)
-	if s := report.Snapshots[0]; !s.Whole || s.Loaded || len(report.Findings) != 1 || !strings.Contains(report.Findings[0], `user "u" has no rules`) {
+	if s := report.Snapshots[0]; !s.Intact || s.Loaded || len(report.Findings) != 1 || !strings.Contains(report.Findings[0], `user "u" has no rules`) {
 		t.Errorf("a snapshot with valid checksums that does not load: %+v", report)
 	}
 }

@@ -62,7 +62,7 @@ func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 		d, err := datadir.Open(dir, "n1")
 		must(t, err)
 		for _, asked := range append([]logstore.Kind{""}, logstore.Kinds...) {
-			err := d.KeepsLog(asked)
+			err := d.CheckLogKind(asked)
 			if refused := asked != "" && asked != has; (err != nil) != refused {
 				t.Errorf("%q asked for, %q there: %v", asked, has, err)
 			}

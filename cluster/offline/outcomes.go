@@ -52,7 +52,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	cut := m.Apply(at, b, writers)
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
-		if fsm.Evicts(p) {
+		if fsm.IsEviction(p) {
 			out.evicted = append(out.evicted, absent(m, fsm.Victims(p))...)
 			continue
 		}

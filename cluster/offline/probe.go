@@ -79,7 +79,7 @@ func (q *prober) addTransport(id string, secure *transport.TLS) error {
 // probe tries each transport until the listener identifies itself. ok is false if nothing listens.
 func (q *prober) probe(ctx context.Context, addr string) (a probeResult, ok bool) {
 	for _, t := range q.transports {
-		peer, err := t.Meet(ctx, addr)
+		peer, err := t.Identify(ctx, addr)
 		if peer.ID != "" {
 			return probeResult{Peer: peer}, true
 		}
@@ -92,7 +92,7 @@ func (q *prober) probe(ctx context.Context, addr string) (a probeResult, ok bool
 		var refused *transport.HandshakeError
 		if errors.As(err, &refused) {
 			switch refused.Reason {
-			case transport.RefusedForeign, transport.RefusedTheirs, transport.RefusedOurs: // any TLS server can cause these
+			case transport.RefusedForeign, transport.RefusedPeerCert, transport.RefusedOwnCert: // any TLS server can cause these
 			default:
 				a.node = true
 			}

@@ -37,7 +37,7 @@ func survivor(t *testing.T, snapshot bool) string {
 	dir := filepath.Join(t.TempDir(), "data")
 	must(t, os.Mkdir(dir, 0o700))
 	file := func(name string) string { return filepath.Join(dir, name) }
-	must(t, datadir.WriteIdentity(file(datadir.IdentityFile), datadir.Identity{Format: 1, NodeID: "n1", UUID: oldCluster, State: datadir.Founded, Cluster: oldCluster, Stores: true, Bootstrapped: true}))
+	must(t, datadir.WriteIdentity(file(datadir.IdentityFile), datadir.Identity{Format: 1, NodeID: "n1", UUID: oldCluster, State: datadir.Bootstrapper, Cluster: oldCluster, Stores: true, Bootstrapped: true}))
 	writeAddressBook(t, dir, map[string]string{"n2": "127.0.0.1:1"})
 	votes, err := logstore.CreateVote(file(datadir.VoteFile), oldCluster)
 	must(t, err)
@@ -65,7 +65,7 @@ func survivor(t *testing.T, snapshot bool) string {
 	if snapshot {
 		snaps, err := logstore.OpenSnapshots(file(datadir.SnapshotDir), 2, nil)
 		must(t, err)
-		must(t, snaps.Guard(votes))
+		must(t, snaps.TrackNewest(votes))
 		m := fsm.New()
 		for _, e := range entries[:8] {
 			if b, err := entry.Decode(e.Data); e.Type == raft.LogCommand {
@@ -88,7 +88,7 @@ func writeAddressBook(t *testing.T, dir string, addresses map[string]string) {
 	t.Helper()
 	text, err := json.Marshal(map[string]any{"addresses": addresses})
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, datadir.BookFile), text, 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, datadir.PeersFile), text, 0o600))
 }
 
 func set(key, value string) entry.Proposal {
@@ -137,7 +137,7 @@ func TestRecoverCrashes(t *testing.T) {
 		steps, switched := []string{}, false
 		for at := 0; ; at++ {
 			dir := survivor(t, snapshot)
-			r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
+			r, err := OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 			must(t, err)
 			crashed, n := errors.New("crash"), 0
 			r.crash = func(step string) error {
@@ -183,7 +183,7 @@ func checkFinishes(t *testing.T, dir, cluster string) {
 	t.Helper()
 	crashed := errors.New("crash")
 	for at := 0; ; at++ {
-		r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
+		r, err := OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 		must(t, err)
 		if r.Unfinished != oldCluster {
 			t.Fatalf("%q is said to be unfinished, want %s", r.Unfinished, oldCluster)
@@ -231,7 +231,7 @@ func checkArchived(t *testing.T, dir string) {
 	if want := []string{filepath.Base(before), datadir.IdentityFile}; !slices.Equal(left, want) {
 		t.Errorf("the data dir holds %q, want %q", left, want)
 	}
-	_, err = OpenRecovery(context.Background(), dir, Around{}, Plan{})
+	_, err = OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 	if err == nil || !strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("recover of a recovered node: %v", err)
 	}
@@ -241,7 +241,7 @@ func checkArchived(t *testing.T, dir string) {
 // archived too.
 func TestRecoverTwice(t *testing.T) {
 	dir := survivor(t, true)
-	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
+	r, err := OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 	must(t, err)
 	first, err := r.Apply()
 	r.Close()
@@ -258,7 +258,7 @@ func TestRecoverTwice(t *testing.T) {
 	if _, err := again.Apply(); err == nil {
 		t.Fatal("it was to crash")
 	}
-	r, err = OpenRecovery(context.Background(), dir, Around{}, Plan{})
+	r, err = OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 	must(t, err)
 	if r.Unfinished != first {
 		t.Errorf("unfinished %q, want %q", r.Unfinished, first)
@@ -279,7 +279,7 @@ func TestRecoverTwice(t *testing.T) {
 // checkAgain reruns an interrupted recovery.
 func checkAgain(t *testing.T, dir string) {
 	t.Helper()
-	r, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
+	r, err := OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 	must(t, err)
 	id, err := r.Apply()
 	r.Close()
@@ -296,7 +296,7 @@ func checkAgain(t *testing.T, dir string) {
 func checkRecovered(t *testing.T, r *Recovery) {
 	t.Helper()
 	rep := r.Report
-	if !slices.Equal(rep.Configuration.Voters, []string{"n1"}) || rep.Last() != (Position{13, 4}) || rep.State != datadir.Founded {
+	if !slices.Equal(rep.Configuration.Voters, []string{"n1"}) || rep.Last() != (Position{13, 4}) || rep.State != datadir.Bootstrapper {
 		t.Errorf("voters %q, last %v, %s", rep.Configuration.Voters, rep.Last(), rep.State)
 	}
 	if rep.Term != 7 || rep.Vote != (VoteReport{6, "n2"}) {
@@ -308,7 +308,7 @@ func checkRecovered(t *testing.T, r *Recovery) {
 	if got := r.machine.Members(); r.machine.ClusterID() != rep.ClusterID || len(got) != 1 || got[0].Dir != rep.ClusterID {
 		t.Errorf("cluster %s, members %v", r.machine.ClusterID(), got)
 	}
-	if rep.id.Voids(oldCluster) {
+	if rep.id.RulesOut(oldCluster) {
 		t.Error("the directory claims that the old cluster was never bootstrapped")
 	}
 }
@@ -356,7 +356,7 @@ func TestRecoverRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := c.make(t)
 			before := listing(t, dir)
-			_, err := OpenRecovery(context.Background(), dir, Around{}, Plan{})
+			_, err := OpenRecovery(context.Background(), dir, PeerOptions{}, Plan{})
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("error %v, want one line with %q", err, c.want)
 			}
@@ -383,13 +383,13 @@ func TestRecoverCountsUnidentifiedPeer(t *testing.T) {
 			for _, at := range []struct {
 				name  string
 				book  map[string]string
-				know  Around
+				know  PeerOptions
 				alive string // empty if it does not count as alive
 			}{
-				{"a voter's address", map[string]string{"n2": addr}, Around{}, "n2 at " + addr},
-				{"an address to ask", map[string]string{}, Around{Ask: []string{addr}}, addr},
-				{"known to be foreign", map[string]string{"n2": addr}, Around{Foreign: []string{addr}}, ""},
-				{"nobody's address", map[string]string{"n9": addr}, Around{}, ""},
+				{"a voter's address", map[string]string{"n2": addr}, PeerOptions{}, "n2 at " + addr},
+				{"an address to ask", map[string]string{}, PeerOptions{Ask: []string{addr}}, addr},
+				{"known to be foreign", map[string]string{"n2": addr}, PeerOptions{Foreign: []string{addr}}, ""},
+				{"nobody's address", map[string]string{"n9": addr}, PeerOptions{}, ""},
 			} {
 				if c.node && at.know.Foreign != nil {
 					at.alive = "n2 at " + addr
@@ -418,7 +418,7 @@ func TestRecoverCountsStalledPeer(t *testing.T) {
 	writeAddressBook(t, dir, map[string]string{"n2": ln.Addr().String()})
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := OpenRecovery(ctx, dir, Around{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
+	if _, err := OpenRecovery(ctx, dir, PeerOptions{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -494,7 +494,7 @@ func initDataDir(t *testing.T, dir string) {
 func TestCheckUninitialized(t *testing.T) {
 	dir := t.TempDir()
 	initDataDir(t, dir)
-	if r, err := Check(dir); err != nil || r.State != datadir.Pristine || r.NodeID != "n1" || len(r.Findings) > 0 {
+	if r, err := Check(dir); err != nil || r.State != datadir.Uninitialized || r.NodeID != "n1" || len(r.Findings) > 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

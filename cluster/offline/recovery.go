@@ -35,7 +35,7 @@ type Recovery struct {
 // OpenRecovery checks a stopped node's data directory, probes the other voters, and replays the
 // log. It fails if the directory is corrupt, if this node and the live voters form a quorum, or if
 // any voter is alive while the plan omits entries. The caller must Close the result.
-func OpenRecovery(ctx context.Context, dir string, peers Around, plan Plan) (_ *Recovery, err error) {
+func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan) (_ *Recovery, err error) {
 	release, err := datadir.LockExclusive(dir)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func OpenRecovery(ctx context.Context, dir string, peers Around, plan Plan) (_ *
 	case r.Report.State == datadir.Left:
 		return nil, fmt.Errorf("%s was removed from cluster %s, which continued without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a member, nothing was changed",
 			r.Report.NodeID, r.Report.ClusterID, dir)
-	case r.Report.State == datadir.Pristine || r.Report.Last().Index == 0:
+	case r.Report.State == datadir.Uninitialized || r.Report.Last().Index == 0:
 		return nil, fmt.Errorf("%s holds nothing to recover: its node never took part in a cluster", dir)
 	}
 	if err := r.resume(); err != nil || r.Unfinished != "" {

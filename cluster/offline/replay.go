@@ -120,7 +120,7 @@ func (r *Recovery) replayWith(how pass) (*fsm.Machine, error) {
 	if err := r.loadBase(m); err != nil {
 		return nil, err
 	}
-	poison.Plant(m)
+	poison.InjectFault(m)
 	watchdog, stop := r.watch()
 	defer stop()
 	var decoder entry.Decoder
@@ -192,7 +192,7 @@ func (r *Recovery) loadBase(m *fsm.Machine) error {
 		return nil
 	}
 	dir := r.stores(datadir.SnapshotDir)
-	if err := restoreFile(m, r.base.File); fsm.Newer(err) {
+	if err := restoreFile(m, r.base.File); fsm.IsNewerVersion(err) {
 		return fmt.Errorf("%s: %w; start this node with the version of raftkv that wrote it, or a newer one", dir, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)

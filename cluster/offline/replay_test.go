@@ -28,7 +28,7 @@ func TestReplacedEntriesAreNotRead(t *testing.T) {
 	must(t, err)
 	snaps, err := logstore.OpenSnapshots(filepath.Join(dir, datadir.SnapshotDir), 2, nil)
 	must(t, err)
-	must(t, snaps.Guard(votes))
+	must(t, snaps.TrackNewest(votes))
 	sink, err := snaps.Create(1, 10, 9, raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}, 9, nil)
 	must(t, err)
 	_, err = m.Snapshot().WriteTo(sink)

@@ -51,11 +51,11 @@ type LogReport struct {
 
 // SnapshotReport describes a snapshot.
 type SnapshotReport struct {
-	File  string `json:"file"`
-	Index uint64 `json:"index"`
-	Term  uint64 `json:"term"`
-	Bytes int64  `json:"bytes"` // content size
-	Whole bool   `json:"whole"` // all checksums match
+	File   string `json:"file"`
+	Index  uint64 `json:"index"`
+	Term   uint64 `json:"term"`
+	Bytes  int64  `json:"bytes"` // content size
+	Intact bool   `json:"whole"` // all checksums match
 	// Loaded is set if the snapshot was restored successfully. Only the newest is tried.
 	Loaded bool `json:"loaded"`
 }

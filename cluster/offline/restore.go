@@ -70,15 +70,15 @@ func (r *Restore) prepare(nodeID string) error {
 		}
 	case err != nil:
 		return err
-	case old.State != datadir.Pristine:
+	case old.State != datadir.Uninitialized:
 		return fmt.Errorf("%s holds node %q of cluster %s: restore into an empty directory, or into the running cluster with --node; nothing was changed", r.dir, old.NodeID, old.Cluster)
 	case old.NodeID != nodeID:
 		return fmt.Errorf("%s belongs to node %q, not %q; nothing was changed", r.dir, old.NodeID, nodeID)
 	default: // a peer may be waiting to join this UUID, and must learn that it is ruled out
-		old = old.Renewed()
+		old = old.Reset()
 	}
 	r.id = datadir.Identity{
-		Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: datadir.Founded,
+		Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
 		Stores: true, Bootstrapped: true, Former: old.Former,
 	}
 	r.id.Cluster, r.id.StoresIn = r.id.UUID, datadir.RestoredPrefix+r.id.UUID
@@ -122,7 +122,7 @@ func (r *Restore) clean() error {
 func (r *Restore) ClusterID() string { return r.id.Cluster }
 
 // Member returns the new cluster's only member. The node announces its addresses when it starts.
-func (r *Restore) Founder() system.Member { return system.Member{ID: r.id.NodeID, Dir: r.id.DirName()} }
+func (r *Restore) Member() system.Member { return system.Member{ID: r.id.NodeID, Dir: r.id.DirName()} }
 
 // Apply writes m, which must already belong to ClusterID and Member, and commits by writing
 // identity.json.

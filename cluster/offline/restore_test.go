@@ -24,7 +24,7 @@ func restoreInto(dir, dieAt string) error {
 		}
 		return nil
 	}
-	m, err := fsm.Found(r.ClusterID(), r.Founder())
+	m, err := fsm.Found(r.ClusterID(), r.Member())
 	return errors.Join(err, os.WriteFile(filepath.Join(dir, "users.json"), nil, 0o600), r.Apply(m))
 }
 
@@ -77,7 +77,7 @@ func TestRestoreOverAFreshNode(t *testing.T) {
 	if err := restoreInto(dir, ""); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile)); err != nil || !id.Voids(fresh.Identity().UUID) {
+	if id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile)); err != nil || !id.RulesOut(fresh.Identity().UUID) {
 		t.Errorf("%+v, %v: the old UUID is not ruled out", id, err)
 	}
 }

@@ -94,7 +94,7 @@ func countCommands(b *entry.Batch) (all, writes, clients int) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		all += len(p.Commands)
-		if !fsm.Evicts(p) {
+		if !fsm.IsEviction(p) {
 			writes += len(p.Commands)
 		}
 		if _, chunk := chunk.Of(p); chunk || !p.System {

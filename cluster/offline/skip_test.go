@@ -58,7 +58,7 @@ func (h *history) logData(data []byte) uint64 {
 
 // logChunks logs a proposal in two chunks, and returns the index of the second.
 func (h *history) logChunks(p entry.Proposal) uint64 {
-	cutter := chunk.Cut(&p, h.last, feature.Newest)
+	cutter := chunk.Split(&p, h.last, feature.Newest)
 	for _, size := range []int{10, 1 << 20} {
 		chunk := cutter.Next(size)
 		h.log(chunk.Proposal())
@@ -92,7 +92,7 @@ func (h *history) crashIn(index uint64) {
 
 // open opens a recovery and closes it again; its Machine and notes remain.
 func (h *history) open(plan Plan) (*Recovery, error) {
-	r, err := OpenRecovery(h.t.Context(), h.dir, Around{}, plan)
+	r, err := OpenRecovery(h.t.Context(), h.dir, PeerOptions{}, plan)
 	if err == nil {
 		r.Close()
 	}
@@ -213,7 +213,7 @@ func TestUntil(t *testing.T) {
 	h.log(commands("FLUSHALL"))
 	h.log(commands("SET later 1"))
 	h.recovers(Plan{Until: 8}, "k4=v k5=") // the snapshot alone
-	r, err := OpenRecovery(t.Context(), h.dir, Around{}, Plan{Until: kept})
+	r, err := OpenRecovery(t.Context(), h.dir, PeerOptions{}, Plan{Until: kept})
 	must(t, err)
 	_, err = r.Apply()
 	r.Close()
@@ -235,7 +235,7 @@ func TestSkipBeforeNewestSnapshot(t *testing.T) {
 		must(t, err)
 		snaps, err := logstore.OpenSnapshots(filepath.Join(h.dir, datadir.SnapshotDir), 2, nil)
 		must(t, err)
-		must(t, snaps.Guard(votes))
+		must(t, snaps.TrackNewest(votes))
 		sink, err := snaps.Create(1, h.last, 4, raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}, h.last, nil)
 		must(t, err)
 		_, err = h.machine.Snapshot().WriteTo(sink)

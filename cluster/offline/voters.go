@@ -12,7 +12,7 @@ import (
 )
 
 // PeerOptions is what the operator knows about the other members.
-type Around struct {
+type PeerOptions struct {
 	Ask []string // additional addresses to probe
 	// Foreign lists addresses now used by other services. Whatever answers there is ignored, unless
 	// it speaks the node protocol.
@@ -26,7 +26,7 @@ type Around struct {
 // checkVoters probes the other voters and returns an error if recovery is unsafe or unnecessary. An
 // unidentified listener counts as the voter at that address: a voter wrongly presumed dead could
 // keep the old cluster alive alongside the new.
-func (r *Recovery) checkVoters(ctx context.Context, peers Around) error {
+func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
 	owners := r.votersByAddr(peers.Ask)
 	found, err := probeAll(ctx, r.Report.NodeID, peers.TLS, slices.Sorted(maps.Keys(owners)))
 	if err != nil {

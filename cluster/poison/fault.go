@@ -7,7 +7,7 @@ import (
 
 // InjectFault installs the poison fault in m if it is enabled. Listeners run inside Apply, under
 // the Machine's lock, so the fault behaves like a bug in a command.
-func Plant(m *fsm.Machine) {
+func InjectFault(m *fsm.Machine) {
 	if !faults.On(faults.Poison) {
 		return
 	}

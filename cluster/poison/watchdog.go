@@ -111,7 +111,7 @@ func (w *Watchdog) Watch(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		for active := true; active && ctx.Err() == nil; {
-			w.cfg.Ticker.Await(ctx, ticker.Shortest)
+			w.cfg.Ticker.Await(ctx, ticker.MinPeriod)
 			last, active = w.poll(last)
 		}
 	}

@@ -23,7 +23,7 @@ type asyncResult struct {
 func callAsync(t *testing.T, n *Transport, id string, k Kind, req []byte) asyncResult {
 	t.Helper()
 	answers := make(chan asyncResult, 2)
-	n.Ask(Question{id, k, req, hangTimeout}, func(body []byte, err error) { answers <- asyncResult{body, err} })
+	n.CallAsync(Request{id, k, req, hangTimeout}, func(body []byte, err error) { answers <- asyncResult{body, err} })
 	select {
 	case a := <-answers:
 		t.Cleanup(func() {
@@ -40,7 +40,7 @@ func callAsync(t *testing.T, n *Transport, id string, k Kind, req []byte) asyncR
 
 func TestCallAsync(t *testing.T) {
 	_, n1, n2 := pair(t)
-	n2.HandleQuick(kindInline, func(req []byte) []byte {
+	n2.HandleInline(kindInline, func(req []byte) []byte {
 		return []byte{req[2], req[1], req[0]}
 	})
 	for range 3 { // the first call dials
@@ -64,7 +64,7 @@ func TestCallAsync(t *testing.T) {
 		t.Errorf("too large: %v", a.err)
 	}
 	lost := make(chan error, 1)
-	n1.Ask(Question{"node2", kindWait, nil, hangTimeout}, func(_ []byte, err error) { lost <- err })
+	n1.CallAsync(Request{"node2", kindWait, nil, hangTimeout}, func(_ []byte, err error) { lost <- err })
 	n2.Close()
 	if err := <-lost; err == nil {
 		t.Error("no error though the node is gone")

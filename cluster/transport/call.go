@@ -34,7 +34,7 @@ func (t *Transport) Call(ctx context.Context, id string, k Kind, req []byte) ([]
 }
 
 // Request holds the arguments of CallAsync. Timeout covers both dialing and the handler.
-type Question struct {
+type Request struct {
 	ID      string
 	Kind    Kind
 	Req     []byte
@@ -44,7 +44,7 @@ type Question struct {
 // CallAsync is like Call but returns immediately. It passes the result to done exactly once, on an
 // arbitrary goroutine; done must not block. If the peer hangs, done runs when the connection is
 // closed, which may be after the timeout.
-func (t *Transport) Ask(q Question, done func([]byte, error)) {
+func (t *Transport) CallAsync(q Request, done func([]byte, error)) {
 	if c := t.calls.openCaller(q.ID); c != nil && len(q.Req) <= MaxMessage {
 		h := header{typ: frameRequest, code: uint8(q.Kind), timeout: millis(q.Timeout)}
 		if _, err := c.send(h, q.Req, func(r reply) { done(r.result()) }); err == nil {
@@ -89,7 +89,7 @@ func (t *Transport) CallAddr(ctx context.Context, addr string, k Kind, req []byt
 
 // Identify returns the identity of the node at addr (host:port). If that node refuses the
 // handshake, Identify may return both a Peer and an error.
-func (t *Transport) Meet(ctx context.Context, addr string) (Peer, error) {
+func (t *Transport) Identify(ctx context.Context, addr string) (Peer, error) {
 	l, peer, err := t.dialIntro(ctx, addr)
 	if err == nil {
 		l.Close()

@@ -63,7 +63,7 @@ func (r *raftTransport) commit(cancel <-chan struct{}) {
 	c.next.LeaderCommitIndex = index
 	req := c.next
 	c.mu.Unlock()
-	if !r.t.Linked(string(req.ID)) { // Raft would count the request as contact from a dead leader
+	if !r.t.HasInbound(string(req.ID)) { // Raft would count the request as contact from a dead leader
 		return
 	}
 	select {

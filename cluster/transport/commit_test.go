@@ -121,6 +121,6 @@ func TestCommittedRequiresLiveLeader(t *testing.T) {
 	l.append(2, 5, 4, true)
 	l.awaitStored(2, 5)
 	n1.Close()
-	wait(t, "the leader is missed", func() bool { return !n2.Linked("node1") })
+	wait(t, "the leader is missed", func() bool { return !n2.HasInbound("node1") })
 	l.committed(2, 5, "")
 }

@@ -113,7 +113,7 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 	if remote := remoteTLSAlert(err); remote != nil {
 		// In TLS 1.3 the client finishes its handshake before the server verifies the client
 		// certificate, so a rejection surfaces only now.
-		refused.Reason, refused.Cause = RefusedOurs, remote
+		refused.Reason, refused.Cause = RefusedOwnCert, remote
 		return nil, refused
 	}
 	if errors.Is(err, errForeign) {

@@ -14,8 +14,8 @@ func TestDirBelongsToID(t *testing.T) {
 	b := newBook()
 	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) {
 		n.cfg.Dir = func() string { return "d1" }
-		n.cfg.Fits = func(id, dir string) bool { return id != "node2" || dir == "d2" }
-		n.cfg.Learned = func(id, addr string) {
+		n.cfg.OwnsDir = func(id, dir string) bool { return id != "node2" || dir == "d2" }
+		n.cfg.OnAddress = func(id, addr string) {
 			mu.Lock()
 			defer mu.Unlock()
 			learned[id] = addr
@@ -31,7 +31,7 @@ func TestDirBelongsToID(t *testing.T) {
 		t.Errorf("introduction to it: %v", err)
 	}
 	mustEcho(t, stray, "node1") // its calls are served, so that it can learn what is wrong
-	if has("node2") || n.Linked("node2") {
+	if has("node2") || n.HasInbound("node2") {
 		t.Error("the impostor's address was learned, or its connection counted as a member's")
 	}
 	right := start(t, b, Identity{"node2", "X"}, "", func(n *Transport) { n.cfg.Dir = func() string { return "d2" } })

@@ -49,8 +49,8 @@ const (
 	RefusedNoTLS                       // the peer uses TLS but this node does not
 	RefusedTLS                         // this node uses TLS but the peer does not
 	RefusedName                        // one side presented another node's certificate
-	RefusedTheirs                      // this node rejects the peer's certificate; never sent
-	RefusedOurs                        // the peer rejects this node's certificate; never sent
+	RefusedPeerCert                    // this node rejects the peer's certificate; never sent
+	RefusedOwnCert                     // the peer rejects this node's certificate; never sent
 	RefusedInstance                    // one of the two processes is not admitted
 )
 
@@ -91,9 +91,9 @@ func (e *HandshakeError) Error() string {
 		return e.Addr + " does not use TLS between nodes, but this node does: start that one with --tls-cert-file, --tls-key-file and --tls-ca-cert-file too"
 	case RefusedName:
 		return fmt.Sprintf("%s (node %s) or this node (%s) shows the certificate of another node", e.Addr, e.Peer.ID, e.Self.ID)
-	case RefusedTheirs:
+	case RefusedPeerCert:
 		return fmt.Sprintf("the certificate of %s is not accepted: %v", e.Addr, e.Cause)
-	case RefusedOurs:
+	case RefusedOwnCert:
 		return fmt.Sprintf("%s does not accept this node's certificate: %v", e.Addr, e.Cause)
 	case RefusedInstance:
 		return fmt.Sprintf("%s (node %s) or this process (node %s) is not yet known to be the only process of its node", e.Addr, e.Peer.ID, e.Self.ID)

@@ -66,7 +66,7 @@ func (g *gate) wait(ctx context.Context, closed <-chan struct{}, limit time.Dura
 }
 
 // Instance returns the random ID that this process picked at startup.
-func (t *Transport) Word() uint64 { return t.instance }
+func (t *Transport) Instance() uint64 { return t.instance }
 
 // Admit enables Raft traffic.
 func (t *Transport) Admit() { t.gate.update(true) }

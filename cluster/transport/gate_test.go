@@ -18,12 +18,12 @@ func TestRaftWaitsForAdmission(t *testing.T) {
 		gated := func(n *Transport) { n.gate, n.limits.admission = newGate(false), 200*time.Millisecond }
 		n1 := start(t, b, Identity{"node1", "X"}, "", gated)
 		n2 := start(t, b, Identity{"node2", "X"}, "", gated, func(n *Transport) {
-			n.cfg.Counts = func(id, _ string, start uint64) bool { return id != "node1" || start == current.Load() }
-			n.cfg.Newcomer = func(_, _ string, start uint64) { seen.Store(start) }
+			n.cfg.IsCurrent = func(id, _ string, start uint64) bool { return id != "node1" || start == current.Load() }
+			n.cfg.OnNewInstance = func(_, _ string, start uint64) { seen.Store(start) }
 			follow(t, n)
 		})
 		mustEcho(t, n1, "node2")
-		wait(t, "node2 sees an unadmitted instance", func() bool { return seen.Load() == n1.Word() })
+		wait(t, "node2 sees an unadmitted instance", func() bool { return seen.Load() == n1.Instance() })
 		trans := n1.Raft()
 		vote := func() error {
 			var resp raft.RequestVoteResponse
@@ -42,7 +42,7 @@ func TestRaftWaitsForAdmission(t *testing.T) {
 		refused("node1's start does not count")
 		done := make(chan error, 1)
 		go func() { done <- vote() }()
-		current.Store(n1.Word())
+		current.Store(n1.Instance())
 		n2.InstanceChanged("node1")
 		if err := <-done; err != nil {
 			t.Errorf("vote request failed after node1 was admitted: %v", err)

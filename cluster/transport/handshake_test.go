@@ -310,7 +310,7 @@ func TestOnAddress(t *testing.T) {
 	facts := map[fact]bool{}
 	learn := func(at string) func(*Transport) {
 		return func(n *Transport) {
-			n.cfg.Learned = func(id, addr string) {
+			n.cfg.OnAddress = func(id, addr string) {
 				mu.Lock()
 				defer mu.Unlock()
 				facts[fact{at, id, addr}] = true

@@ -14,13 +14,13 @@ type inbox struct {
 	t      *Transport
 	out    chan raft.RPC // unbuffered: a completed send means the main loop has the RPC
 	done   <-chan struct{}
-	filter Screen // may be nil
+	filter Filter // may be nil
 }
 
 // Filter intercepts incoming Raft RPCs other than heartbeats, and this node's outgoing pre-vote
 // requests. It may modify the request, or return a response to short-circuit it. It is called
 // concurrently and must not block.
-type Screen func(req any) (answer any)
+type Filter func(req any) (answer any)
 
 // intercept returns the filter's response to req, or nil to let req through.
 func (b *inbox) intercept(req any) any {
@@ -101,7 +101,7 @@ func (t *Transport) header() raft.RPCHeader {
 // That could depose a healthy leader, so Campaign calls allowed right before each attempt and
 // delivers the RPC only to an idle main loop, which cannot be processing an event that allowed
 // missed. It returns false if allowed does or if ctx is done first.
-func (t *Transport) Stand(ctx context.Context, allowed func() bool) bool {
+func (t *Transport) Campaign(ctx context.Context, allowed func() bool) bool {
 	const again = time.Millisecond
 	r := t.currentRaft()
 	if r == nil {

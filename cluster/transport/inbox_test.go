@@ -102,21 +102,21 @@ func TestHeartbeatsAreAnsweredWhileEntriesAreStored(t *testing.T) {
 func TestCampaign(t *testing.T) {
 	_, f := storingPair(t, nil)
 	yes := func() bool { return true }
-	if f.Stand(callCtx(t), yes) {
+	if f.Campaign(callCtx(t), yes) {
 		t.Error("campaigned without Raft")
 	}
 	requests := f.Raft().Consumer()
 	brief, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 	defer cancel()
-	if f.Stand(brief, yes) {
+	if f.Campaign(brief, yes) {
 		t.Error("campaigned while the main loop was busy")
 	}
 	asked := 0
-	if f.Stand(callCtx(t), func() bool { asked++; return asked < 5 }) || asked != 5 {
+	if f.Campaign(callCtx(t), func() bool { asked++; return asked < 5 }) || asked != 5 {
 		t.Errorf("campaigned although disallowed, or the callback ran %d times, want 5", asked)
 	}
 	done := make(chan bool, 1)
-	go func() { done <- f.Stand(callCtx(t), yes) }()
+	go func() { done <- f.Campaign(callCtx(t), yes) }()
 	rpc := <-requests
 	req, ok := rpc.Command.(*raft.TimeoutNowRequest)
 	if !ok || req.ProtocolVersion != raft.ProtocolVersionMax || string(req.ID) != "node2" {
@@ -140,7 +140,7 @@ func TestOnDisconnect(t *testing.T) {
 	}
 	b := newBook()
 	a := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) {
-		n.cfg.Lost = func(id string) {
+		n.cfg.OnDisconnect = func(id string) {
 			mu.Lock()
 			defer mu.Unlock()
 			lost = append(lost, id)
@@ -156,13 +156,13 @@ func TestOnDisconnect(t *testing.T) {
 	wait(t, "both count", func() bool { return countLinks(a, (*link).fromMember) == 2 })
 	call.Close()
 	wait(t, "one ended", func() bool { return countLinks(a, (*link).fromMember) == 1 })
-	if got := reported(); len(got) > 0 || !a.Linked("node2") {
+	if got := reported(); len(got) > 0 || !a.HasInbound("node2") {
 		t.Errorf("OnDisconnect got %v with a connection left", got)
 	}
 	second.Close()
 	wait(t, "the other ended, too", func() bool { return len(reported()) > 0 })
 	a.Drop("node2")
-	if got := reported(); len(got) != 1 || got[0] != "node2" || a.Linked("node2") {
+	if got := reported(); len(got) != 1 || got[0] != "node2" || a.HasInbound("node2") {
 		t.Errorf("OnDisconnect got %v, want node2 once", got)
 	}
 }

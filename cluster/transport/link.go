@@ -30,8 +30,8 @@ func (l *link) Close() error {
 	}
 	last := l.t.links.remove(l)
 	err := l.Conn.Close()
-	if last && l.t.cfg.Lost != nil {
-		l.t.cfg.Lost(l.peer.ID)
+	if last && l.t.cfg.OnDisconnect != nil {
+		l.t.cfg.OnDisconnect(l.peer.ID)
 	}
 	return err
 }
@@ -43,7 +43,7 @@ func (l *link) fromMember() bool {
 
 // isCurrent reports whether the peer is the legitimate process of its node; see gate.go.
 func (l *link) isCurrent() bool {
-	return l.t.cfg.Counts == nil || l.t.cfg.Counts(l.peer.ID, l.dir, l.instance)
+	return l.t.cfg.IsCurrent == nil || l.t.cfg.IsCurrent(l.peer.ID, l.dir, l.instance)
 }
 
 // linkRegistry tracks the established connections and limits the inbound ones.
@@ -131,16 +131,16 @@ func (t *Transport) noteHandshake(l *link) {
 	}
 	t.calls.ifKnown(l.peer.ID, (*peer).markReachable)
 	if !l.isCurrent() {
-		if t.cfg.Newcomer != nil {
-			t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance)
+		if t.cfg.OnNewInstance != nil {
+			t.cfg.OnNewInstance(l.peer.ID, l.peer.Addr, l.instance)
 		}
 		return
 	}
 	t.links.closeIf(func(o *link) bool {
 		return o.dialed != "" && o.peer.ID == l.peer.ID && o.stream != streamIntro && o.instance != l.instance
 	})
-	if t.cfg.Learned != nil && l.peer.Addr != "" {
-		t.cfg.Learned(l.peer.ID, l.peer.Addr)
+	if t.cfg.OnAddress != nil && l.peer.Addr != "" {
+		t.cfg.OnAddress(l.peer.ID, l.peer.Addr)
 	}
 }
 

@@ -102,14 +102,14 @@ func (t *Transport) serveConn(accepted net.Conn) {
 		reason = RefusedName
 		t.tls.warn("rejected a peer that shows the certificate of another node", c, "node", h.peer.ID)
 	}
-	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.Claimed != nil && t.tls.certAllows(c, h.peer.ID) {
-		t.cfg.Claimed(h.peer)
+	if reason == RefusedCluster && h.receiver == self.ID && t.cfg.OnClaimed != nil && t.tls.certAllows(c, h.peer.ID) {
+		t.cfg.OnClaimed(h.peer)
 	}
 	if reason == 0 && l.wrongDir && l.stream == streamRaft {
 		reason = RefusedDir
 	}
-	if reason == 0 && l.stream == streamRaft && t.cfg.Newcomer != nil && !t.Admitted() {
-		t.cfg.Newcomer(l.peer.ID, l.peer.Addr, l.instance) // this process may need that peer's confirmation to be admitted
+	if reason == 0 && l.stream == streamRaft && t.cfg.OnNewInstance != nil && !t.Admitted() {
+		t.cfg.OnNewInstance(l.peer.ID, l.peer.Addr, l.instance) // this process may need that peer's confirmation to be admitted
 	}
 	if reason == 0 && l.stream == streamRaft && !t.gate.wait(t.ctx, nil, t.limits.admission, l.isCurrent) {
 		reason = RefusedInstance

@@ -33,13 +33,13 @@ type quiesceSet struct {
 func (t *Transport) Appending(last uint64) {
 	t.quiesced.last.Store(last)
 	if t.quiesced.count.Load() > 0 {
-		t.Rouse()
+		t.Wake()
 	}
 }
 
 // Wake wakes all quiesced pipelines. Call it on losing leadership: Raft's shutdown waits for the
 // replication goroutines, which would otherwise not notice until the next idle interval.
-func (t *Transport) Rouse() {
+func (t *Transport) Wake() {
 	s := &t.quiesced
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +54,7 @@ func (t *Transport) Rouse() {
 // Raft may ask the pipeline of a caught-up follower to send, and waits until it does.
 func (t *Transport) KeepAwake() (release func()) {
 	t.quiesced.awake.Add(1)
-	t.Rouse()
+	t.Wake()
 	return func() { t.quiesced.awake.Add(-1) }
 }
 
@@ -106,7 +106,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 // marked the end of the log as committed, and Raft has consumed that response.
 func (p *pipeline) upToDate(req *raft.AppendEntriesRequest) bool {
 	t, f := p.c.r.t, p.last
-	if f == nil || t.cfg.Beat == nil || t.cfg.Replicates == nil || t.quiesced.awake.Load() > 0 {
+	if f == nil || t.cfg.IdleInterval == nil || t.cfg.Replicates == nil || t.quiesced.awake.Load() > 0 {
 		return false
 	}
 	p.mu.Lock()
@@ -129,7 +129,7 @@ func (p *pipeline) quiesce(req *raft.AppendEntriesRequest) (raft.AppendFuture, e
 	}
 	for {
 		select {
-		case <-t.cfg.Ticker.Next(t.cfg.Beat()):
+		case <-t.cfg.Ticker.Next(t.cfg.IdleInterval()):
 		case <-wake:
 			return p.last, nil
 		case <-p.failed:

@@ -24,7 +24,7 @@ func newQuiesceRig(t *testing.T, beat time.Duration) *quiesceRig {
 	b, r := newBook(), &quiesceRig{}
 	r.leads.Store(true)
 	r.from = start(t, b, Identity{"node1", "X"}, "", func(n *Transport) {
-		n.cfg.Beat = func() time.Duration { return beat }
+		n.cfg.IdleInterval = func() time.Duration { return beat }
 		n.cfg.Replicates = func(string, uint64) bool { return r.leads.Load() }
 	})
 	r.to = start(t, b, Identity{"node2", "X"}, "")
@@ -96,7 +96,7 @@ func TestQuiescedPipelineWakes(t *testing.T) {
 		fails bool
 	}{
 		{"an entry", func(r *quiesceRig) { r.from.Appending(6) }, false},
-		{"the end of the term", func(r *quiesceRig) { r.leads.Store(false); r.from.Rouse() }, false},
+		{"the end of the term", func(r *quiesceRig) { r.leads.Store(false); r.from.Wake() }, false},
 		{"the end of the follower", func(r *quiesceRig) { r.to.Close() }, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestKeepAwake(t *testing.T) {
 	release()
 	r.offer(5, 5)
 	wait(t, "the pipeline quiesces", func() bool { return r.from.quiesced.count.Load() == 1 })
-	r.from.Rouse()
+	r.from.Wake()
 }
 
 // A heartbeat is held until the pipeline wakes, and dropped if the term has ended by then.
@@ -140,7 +140,7 @@ func TestHeartbeatsHeldWhileQuiesced(t *testing.T) {
 		case <-time.After(100 * time.Millisecond):
 		}
 		r.leads.Store(leads)
-		r.from.Rouse()
+		r.from.Wake()
 		err := returned(t, beat)
 		sent := isHeartbeat(f.last().(*raft.AppendEntriesRequest))
 		if leads && !sent || sent == errors.Is(err, errDeposed) {

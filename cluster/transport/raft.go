@@ -23,10 +23,10 @@ const (
 // Raft returns the transport for raft.NewRaft and starts accepting Raft streams. Its
 // raft.ServerAddress values are node IDs. Raft returns the same transport until a Raft shutdown
 // closes it, and a new one after that. Calls between members are unaffected.
-func (t *Transport) Raft() raft.Transport { return t.ScreenedRaft(nil) }
+func (t *Transport) Raft() raft.Transport { return t.FilteredRaft(nil) }
 
 // FilteredRaft is like Raft but installs f if it creates a new transport.
-func (t *Transport) ScreenedRaft(f Screen) raft.Transport {
+func (t *Transport) FilteredRaft(f Filter) raft.Transport {
 	t.mu.Lock()
 	if t.raft == nil || t.raft.closed() && !t.closed {
 		done := make(chan struct{})
@@ -152,8 +152,8 @@ func (r *raftTransport) appended(id string, req *raft.AppendEntriesRequest, resp
 }
 
 func (r *raftTransport) stored(id string, term, index uint64) {
-	if r.t.cfg.Stored != nil && index > 0 {
-		r.t.cfg.Stored(id, term, index)
+	if r.t.cfg.OnStored != nil && index > 0 {
+		r.t.cfg.OnStored(id, term, index)
 	}
 }
 

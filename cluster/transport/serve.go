@@ -24,7 +24,7 @@ func (t *Transport) Handle(k Kind, intro bool, fn Handler) {
 
 // HandleInline registers a members-only handler that runs on the connection's read goroutine. fn
 // must not block or retain req.
-func (t *Transport) HandleQuick(k Kind, fn func(req []byte) []byte) {
+func (t *Transport) HandleInline(k Kind, fn func(req []byte) []byte) {
 	t.handlers[k].Store(&registration{inline: fn})
 }
 

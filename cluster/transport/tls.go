@@ -97,11 +97,11 @@ func (t *tlsLayer) client(c net.Conn, r dialRequest, self func() Identity) (net.
 	case errors.As(err, &header):
 		refused.Reason = RefusedForeign
 	case remote != nil:
-		refused.Reason = RefusedOurs
+		refused.Reason = RefusedOwnCert
 	case errors.Is(err, io.EOF), errors.As(err, &op):
 		return nil, fmt.Errorf("no handshake from %s: %w", addr, err) // disconnect or timeout
 	default:
-		refused.Reason = RefusedTheirs
+		refused.Reason = RefusedPeerCert
 	}
 	return nil, refused
 }

@@ -142,9 +142,9 @@ func TestSecureHandshakes(t *testing.T) {
 	}{
 		{"its own certificate", dir, "node2", "X", 0, 0, ""},
 		{"another node's", dir, "node1", "X", RefusedName, RefusedName, "shows the certificate of another node"},
-		{"a client's", dir, "client-app", "X", RefusedOurs, RefusedTheirs, "a TLS handshake on the Raft port failed"},
-		{"another CA's", mixed, "node2", "X", RefusedOurs, RefusedTheirs, "a TLS handshake on the Raft port failed"},
-		{"another CA, both ways", foreign, "node2", "X", RefusedTheirs, RefusedTheirs, "a TLS handshake on the Raft port failed"},
+		{"a client's", dir, "client-app", "X", RefusedOwnCert, RefusedPeerCert, "a TLS handshake on the Raft port failed"},
+		{"another CA's", mixed, "node2", "X", RefusedOwnCert, RefusedPeerCert, "a TLS handshake on the Raft port failed"},
+		{"another CA, both ways", foreign, "node2", "X", RefusedPeerCert, RefusedPeerCert, "a TLS handshake on the Raft port failed"},
 		{"none, in plaintext", dir, "", "X", RefusedNoTLS, RefusedTLS, "a node without TLS tried to connect"},
 		{"another cluster", dir, "node2", "Y", RefusedCluster, RefusedCluster, ""},
 	} {

@@ -65,26 +65,26 @@ type Config struct {
 	Resolve func(id string) (addr string, ok bool)
 	// OnAddress is called after every handshake with a node of the same cluster, with the address
 	// that the node advertises. It may call Drop and SetIdentity.
-	Learned func(id, addr string)
+	OnAddress func(id, addr string)
 	// Replicates reports whether this node is the leader of term and has node id in its
 	// configuration. While that holds, appends to an unreachable node wait in the transport.
 	Replicates func(id string, term uint64) bool
 	// IdleInterval returns the maximum interval between requests to an up-to-date follower. Setting
 	// it along with Replicates enables quiescing; see Appending.
-	Beat func() time.Duration
+	IdleInterval func() time.Duration
 	// Dir returns the UUID of this node's data directory, which is sent in handshakes.
 	Dir func() string
 	// OwnsDir reports whether data directory dir belongs to node id, as far as this node knows. If
 	// not, the peer is sent no Raft traffic or calls, and its address is ignored.
-	Fits func(id, dir string) bool
+	OwnsDir func(id, dir string) bool
 	// OnClaimed is called when a node of another cluster addresses this node as one of its members,
 	// before the refusal is sent.
-	Claimed func(by Peer)
+	OnClaimed func(by Peer)
 	// IsCurrent reports whether instance is the legitimate process of node id, in case several
 	// share that identity; see gate.go. It must not call the Transport.
-	Counts func(id, dir string, start uint64) bool
+	IsCurrent func(id, dir string, start uint64) bool
 	// OnNewInstance is called instead of OnAddress for a process that IsCurrent rejects.
-	Newcomer func(id, addr string, start uint64)
+	OnNewInstance func(id, addr string, start uint64)
 	// Gated blocks Raft traffic until Admit is called.
 	Gated bool
 	// Storing returns the leader and term of the entries that Raft's main loop is writing to the
@@ -96,9 +96,9 @@ type Config struct {
 	Durable func(index uint64) uint64
 	// OnStored is called when a follower acknowledges that it has durably stored this leader's log
 	// up to index.
-	Stored func(id string, term, index uint64)
+	OnStored func(id string, term, index uint64)
 	// OnDisconnect is called when the last inbound connection from a member closes; see HasInbound.
-	Lost func(id string)
+	OnDisconnect func(id string)
 	// TLS secures all connections. Without it, anyone who can reach the port and knows the cluster
 	// UUID can act as a member.
 	TLS *TLS
@@ -115,7 +115,7 @@ func (c *Config) dir() string {
 
 // ownsDir calls OwnsDir. Older versions send no directory and are accepted.
 func (c *Config) ownsDir(id, dir string) bool {
-	return c.Fits == nil || dir == "" || c.Fits(id, dir)
+	return c.OwnsDir == nil || dir == "" || c.OwnsDir(id, dir)
 }
 
 // Transport is a node's endpoint for all node-to-node traffic. It is safe for concurrent use.
@@ -265,7 +265,7 @@ func (t *Transport) SetIdentity(self Identity) {
 
 // HasInbound reports whether member id has a connection open to this node. A leader keeps one open
 // to each follower, and it closes as soon as the leader's process dies, long before any timeout.
-func (t *Transport) Linked(id string) bool {
+func (t *Transport) HasInbound(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.links.hasInboundLocked(id)

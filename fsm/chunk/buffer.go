@@ -4,7 +4,7 @@ import "slices"
 
 const (
 	// MaxSize caps one serialized proposal, and all incomplete proposals combined.
-	Most = 1 << 30
+	MaxSize = 1 << 30
 	// timeout is how long an incomplete proposal waits for its next chunk, in milliseconds of log
 	// time. The leader gives up much sooner.
 	timeout = 120_000
@@ -20,16 +20,16 @@ type Part struct {
 
 // Buffer reassembles proposals, which it keeps in order of their first chunk. It is deterministic.
 // The zero value is empty.
-type Shelf struct{ parts []Part }
+type Buffer struct{ parts []Part }
 
 // Put adds a chunk at log time now. taken is false if the chunk is out of sequence. For the last
 // chunk, Put removes the serialized proposal from the buffer and returns it; the caller owns it.
-func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
+func (s *Buffer) Put(p Chunk, now int64) (whole []byte, taken bool) {
 	if len(p.Data) == 0 {
 		return nil, false
 	}
 	i := slices.IndexFunc(s.parts, func(q Part) bool { return q.ID == p.ID })
-	if p.At == 0 {
+	if p.Offset == 0 {
 		if i >= 0 {
 			s.parts = slices.Delete(s.parts, i, i+1)
 		}
@@ -38,7 +38,7 @@ func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
 		// Preallocating is safe, because the leader already holds the whole proposal.
 		s.parts = append(s.parts, Part{ID: p.ID, Size: p.Size, Data: make([]byte, 0, p.Size)})
 	}
-	if i < 0 || s.parts[i].Size != p.Size || len(s.parts[i].Data) != p.At {
+	if i < 0 || s.parts[i].Size != p.Size || len(s.parts[i].Data) != p.Offset {
 		return nil, false
 	}
 	part := &s.parts[i]
@@ -55,7 +55,7 @@ func (s *Shelf) Put(p Piece, now int64) (whole []byte, taken bool) {
 }
 
 // makeRoom drops the longest-idle proposals until size more bytes fit.
-func (s *Shelf) makeRoom(size int) {
+func (s *Buffer) makeRoom(size int) {
 	for {
 		total, longest := size, 0
 		for i, p := range s.parts {
@@ -64,7 +64,7 @@ func (s *Shelf) makeRoom(size int) {
 				longest = i
 			}
 		}
-		if total <= Most || len(s.parts) == 0 {
+		if total <= MaxSize || len(s.parts) == 0 {
 			return
 		}
 		s.parts = slices.Delete(s.parts, longest, longest+1)
@@ -72,14 +72,14 @@ func (s *Shelf) makeRoom(size int) {
 }
 
 // Expire drops the proposals that have timed out.
-func (s *Shelf) Expire(now int64) {
+func (s *Buffer) Expire(now int64) {
 	if len(s.parts) > 0 {
 		s.parts = slices.DeleteFunc(s.parts, func(p Part) bool { return p.Last+timeout <= now })
 	}
 }
 
 // Due returns the log time at which the next proposal times out.
-func (s *Shelf) Due() (ms int64, ok bool) {
+func (s *Buffer) Due() (ms int64, ok bool) {
 	for i, p := range s.parts {
 		if end := p.Last + timeout; i == 0 || end < ms {
 			ms = end
@@ -89,10 +89,10 @@ func (s *Shelf) Due() (ms int64, ok bool) {
 }
 
 // Clear drops all proposals.
-func (s *Shelf) Clear() { s.parts = nil }
+func (s *Buffer) Clear() { s.parts = nil }
 
 // Parts returns a snapshot of the incomplete proposals.
-func (s *Shelf) Parts() []Part { return slices.Clone(s.parts) }
+func (s *Buffer) Parts() []Part { return slices.Clone(s.parts) }
 
 // Load returns a Buffer that takes ownership of parts.
-func Load(parts []Part) Shelf { return Shelf{parts} }
+func Load(parts []Part) Buffer { return Buffer{parts} }

@@ -44,13 +44,13 @@ func TestSplitAndJoin(t *testing.T) {
 	for seed := range tier.Size[uint64](10, 300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		p, want := proposal(rnd)
-		c := Cut(p, seed, feature.Newest)
-		var s Shelf
+		c := Split(p, seed, feature.Newest)
+		var s Buffer
 		most := 1 + rnd.IntN(3000)
 		for n := 0; ; n++ {
 			chunk := c.Next(most)
 			if len(chunk.Data) == 0 {
-				t.Fatalf("seed %d: an empty chunk at %d of %d", seed, chunk.At, chunk.Size)
+				t.Fatalf("seed %d: an empty chunk at %d of %d", seed, chunk.Offset, chunk.Size)
 			}
 			switch rnd.IntN(40) {
 			case 0:
@@ -64,11 +64,11 @@ func TestSplitAndJoin(t *testing.T) {
 			wire := chunk.Proposal()
 			got, is := Of(&wire)
 			if !is || !reflect.DeepEqual(got, chunk) {
-				t.Fatalf("seed %d: a chunk at %d of %d became one at %d of %d", seed, chunk.At, chunk.Size, got.At, got.Size)
+				t.Fatalf("seed %d: a chunk at %d of %d became one at %d of %d", seed, chunk.Offset, chunk.Size, got.Offset, got.Size)
 			}
 			whole, taken := s.Put(got, int64(n))
 			if !taken {
-				t.Fatalf("seed %d: the chunk at %d was not taken", seed, chunk.At)
+				t.Fatalf("seed %d: the chunk at %d was not taken", seed, chunk.Offset)
 			}
 			c.Advance()
 			if !chunk.Last() {
@@ -89,16 +89,16 @@ func TestSplitAndJoin(t *testing.T) {
 	}
 }
 
-func piece(id uint64, size, at, n int) Piece {
-	return Piece{ID: id, Size: size, At: at, Data: bytes.Repeat([]byte{byte(id)}, n)}
+func piece(id uint64, size, at, n int) Chunk {
+	return Chunk{ID: id, Size: size, Offset: at, Data: bytes.Repeat([]byte{byte(id)}, n)}
 }
 
 func TestBuffer(t *testing.T) {
-	var s Shelf
-	put := func(p Piece, now int64, want bool) {
+	var s Buffer
+	put := func(p Chunk, now int64, want bool) {
 		t.Helper()
 		if _, taken := s.Put(p, now); taken != want {
-			t.Errorf("piece %d of proposal %d: taken is %v", p.At, p.ID, taken)
+			t.Errorf("piece %d of proposal %d: taken is %v", p.Offset, p.ID, taken)
 		}
 	}
 	put(piece(1, 10, 4, 2), 1, false) // no first chunk
@@ -119,7 +119,7 @@ func TestBuffer(t *testing.T) {
 	s.Expire(3 + timeout)
 	put(piece(1, 10, 6, 1), 5, false)
 	put(piece(2, 10, 3, 1), 5, true)
-	put(piece(3, Most, 0, 1), 6, true) // evicts all others
+	put(piece(3, MaxSize, 0, 1), 6, true) // evicts all others
 	put(piece(2, 10, 4, 1), 7, false)
 	s.Clear()
 	if _, left := s.Due(); left {
@@ -132,7 +132,7 @@ func FuzzJoin(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 5 {
 		p, _ := proposal(rnd)
-		f.Add(Cut(p, 1, feature.Newest).Next(1 << 20).Data)
+		f.Add(Split(p, 1, feature.Newest).Next(1 << 20).Data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p, err := Join(data)

@@ -13,7 +13,7 @@ import (
 
 // Splitter produces a proposal's chunks one at a time, directly from its arguments, without
 // serializing the whole.
-type Cutter struct {
+type Splitter struct {
 	id     uint64
 	logged []entry.Command // excludes reads
 	head   []byte
@@ -32,8 +32,8 @@ type cursor struct {
 
 // Split returns a Splitter for p, which must not be modified afterwards. id must be random, and
 // version is the cluster version.
-func Cut(p *entry.Proposal, id uint64, version uint16) *Cutter {
-	c := &Cutter{id: id}
+func Split(p *entry.Proposal, id uint64, version uint16) *Splitter {
+	c := &Splitter{id: id}
 	bare := *p
 	bare.Commands = nil
 	for i := range p.Commands {
@@ -64,13 +64,13 @@ func numberSize(n int) int {
 }
 
 // Restart rewinds to the first chunk.
-func (c *Cutter) Restart() { c.from = cursor{rest: c.head, arg: -1} }
+func (c *Splitter) Restart() { c.from = cursor{rest: c.head, arg: -1} }
 
 // Advance moves past the chunk that Next last returned. Until then, Next starts at the same offset.
-func (c *Cutter) Advance() { c.from = c.to }
+func (c *Splitter) Advance() { c.from = c.to }
 
 // Next returns a non-empty chunk of about size bytes.
-func (c *Cutter) Next(size int) Piece {
+func (c *Splitter) Next(size int) Chunk {
 	data := make([]byte, 0, min(size, c.size-c.from.at)+2*binary.MaxVarintLen64)
 	p := c.from
 	for len(data) < size && p.at+len(data) < c.size {
@@ -91,7 +91,7 @@ func (c *Cutter) Next(size int) Piece {
 			p.command, p.arg = p.command+1, -1
 		}
 	}
-	chunk := Piece{ID: c.id, Size: c.size, At: p.at, Data: data}
+	chunk := Chunk{ID: c.id, Size: c.size, Offset: p.at, Data: data}
 	p.at += len(data)
 	c.to = p
 	return chunk

@@ -49,7 +49,7 @@ func cmdBitCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	default:
 		return resp.ErrSyntax
 	}
-	v.Searched += r.steps()
+	v.Steps += r.steps()
 	w.Int(countBits(text, r))
 	return nil
 }
@@ -93,7 +93,7 @@ func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	if at >= 0 {
 		searched.end = at
 	}
-	v.Searched += searched.steps()
+	v.Steps += searched.steps()
 	if at < 0 && bit == 0 && len(args) < 5 && r.start < r.end {
 		at = r.end // with no end given, the string is padded with zeros
 	}
@@ -179,7 +179,7 @@ func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	old := bitAt(text, offset)
 	if at >= text.Len() || old != (on == 1) { // a no-op must not bump the key's version
 		var b [1]byte
-		copy(b[:], text.Piece(at))
+		copy(b[:], text.Chunk(at))
 		bits.Field{Width: 1}.Put(b[:], int(offset%8), on)
 		if _, err := t.WriteString(args[1], at, b[:]); err != nil {
 			return err
@@ -205,7 +205,7 @@ func parseBitOffset(arg []byte, width int) (int64, error) {
 
 func bitAt(text keyspace.Text, offset int64) bool {
 	at := int(offset / 8)
-	return at < text.Len() && text.Piece(at)[0]>>(7-offset%8)&1 == 1
+	return at < text.Len() && text.Chunk(at)[0]>>(7-offset%8)&1 == 1
 }
 
 // bitRange is the half-open range of bits [start, end). It is empty if start >= end.
@@ -274,7 +274,7 @@ func eachChunk(text keyspace.Text, r bitRange, other bool, fn func(at int64, chu
 		if at+8 > r.end {
 			in &= 0xff << (at + 8 - r.end)
 		}
-		return []byte{text.Piece(int(at / 8))[0]&in | fill&^in}
+		return []byte{text.Chunk(int(at / 8))[0]&in | fill&^in}
 	}
 	at := r.start &^ 7
 	if at < r.end && (at < r.start || at+8 > r.end) {
@@ -284,7 +284,7 @@ func eachChunk(text keyspace.Text, r bitRange, other bool, fn func(at int64, chu
 		at += 8
 	}
 	for whole := r.end &^ 7; at < whole; {
-		chunk := text.Piece(int(at / 8))
+		chunk := text.Chunk(int(at / 8))
 		chunk = chunk[:min(int64(len(chunk)), (whole-at)/8)]
 		if !fn(at, chunk) {
 			return

@@ -190,7 +190,7 @@ func parseField(arg []byte) (f bits.Field, err error) {
 func (op *fieldOp) window(text keyspace.Text) (b [bits.Window]byte, n int) {
 	at := int(op.offset / 8)
 	for n < len(b) {
-		chunk := text.Piece(at + n)
+		chunk := text.Chunk(at + n)
 		if len(chunk) == 0 {
 			break
 		}

@@ -93,7 +93,7 @@ func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
 // copyPadded fills dst from text, starting at offset at, and zeroes the remainder.
 func copyPadded(dst []byte, text keyspace.Text, at int) {
 	n := 0
-	for chunk := text.Piece(at); n < len(dst) && len(chunk) > 0; chunk = text.Piece(at + n) {
+	for chunk := text.Chunk(at); n < len(dst) && len(chunk) > 0; chunk = text.Chunk(at + n) {
 		n += copy(dst[n:], chunk)
 	}
 	clear(dst[n:])

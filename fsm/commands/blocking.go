@@ -25,17 +25,17 @@ type Wait struct {
 
 // Ready reports whether the call must run now: it would find data, fail, or need to refresh its
 // consumer's seen time.
-func (w *Wait) Answered(v *keyspace.View) bool {
+func (w *Wait) Ready(v *keyspace.View) bool {
 	for i := range w.Keys {
 		if w.Serves(v, i) > 0 {
 			return true
 		}
 	}
-	return w.Mistyped(v) || w.Group != nil && w.seenStale(v)
+	return w.WrongType(v) || w.Group != nil && w.seenStale(v)
 }
 
 // WrongType reports whether any key holds a value of an unexpected type.
-func (w *Wait) Mistyped(v *keyspace.View) bool {
+func (w *Wait) WrongType(v *keyspace.View) bool {
 	for _, key := range w.Keys {
 		if e, ok := v.Peek(key); ok && e.Type() != w.For {
 			return true
@@ -110,7 +110,7 @@ func (w *Wait) seenStale(v *keyspace.View) bool {
 
 // ResolveIDs returns XREAD's arguments with each "$" replaced by the stream's current last ID, so
 // that a retry sees entries added from now on. It does not modify args.
-func (w *Wait) Settled(v *keyspace.View, args Args) Args {
+func (w *Wait) ResolveIDs(v *keyspace.View, args Args) Args {
 	first := len(args) - len(w.IDs)
 	for i, id := range w.IDs {
 		if !is(id, "$") {

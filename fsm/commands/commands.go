@@ -6,6 +6,7 @@ package commands
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -56,20 +57,20 @@ type Command struct {
 	Reads bool
 	// FlipsKind, if set, reports whether a Script call has the opposite Kind: a write whose script
 	// is read-only, or a read that must first cache a new script.
-	Turns func(script.Catalog, Args) bool
+	FlipsKind func(script.Catalog, Args) bool
 	// InMachine marks a logged command that fsm.Machine executes itself.
-	Own bool
+	InMachine bool
 	// Sub lists the subcommands of a container.
 	Sub []Command
 	// Fallback, if set, holds read-only handlers that reply as older binaries do while the cluster
 	// version is below From.
-	Before *Command
+	Fallback *Command
 }
 
 // All returns all data commands, with Kind, Container and Subcommands set.
 func All() []Command {
 	all := slices.Concat(
-		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(3, streamCommands()),
+		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(feature.Streams, streamCommands()),
 		geoCommands(), bitmapCommands(), hyperLogLogCommands(), genericCommands(), serverCommands(),
 		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
 	)
@@ -101,16 +102,16 @@ func (c *Command) complete() {
 	switch {
 	case c.Read != nil, c.Script != nil && c.Reads:
 		c.Kind = spec.Read
-	case c.Write != nil, c.Script != nil, c.Own:
+	case c.Write != nil, c.Script != nil, c.InMachine:
 		c.Kind = spec.Write
 	default:
 		c.Kind = spec.Session
 	}
-	if c.Before != nil {
-		before := *c.Before
+	if c.Fallback != nil {
+		before := *c.Fallback
 		before.Command = c.Command
 		before.complete()
-		c.Before = &before
+		c.Fallback = &before
 	}
 	c.Sub = slices.Clone(c.Sub) // copy, because All may be called again
 	for i := range c.Sub {

@@ -12,7 +12,7 @@ import (
 
 // This file holds the costs of cluster versions before feature.Prices, which must never change.
 // They are estimated from key sizes before a command runs. Costs that handlers add directly to
-// keyspace.View.Searched apply in all versions.
+// keyspace.View.Steps apply in all versions.
 
 const (
 	// memberSteps is the cost of visiting a collection member, in steps of 10 ns.
@@ -84,11 +84,11 @@ func legacyTotal(c *Command, v *keyspace.View, args Args) int {
 // legacyMatches is matches before feature.Prices. It charges only for work beyond the cost of
 // visiting a member.
 func legacyMatches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
-	if v.Searched > maxSearched {
+	if v.Steps > maxSearched {
 		return false
 	}
 	ok, examined := glob.MatchWithin(pattern, name, globBytes*maxSearched+stringBytesPerMember+globBytes)
-	v.Searched += max(examined-stringBytesPerMember, 0) / globBytes
+	v.Steps += max(examined-stringBytesPerMember, 0) / globBytes
 	return ok
 }
 

@@ -16,7 +16,7 @@ func TestDeclarationsAreConsistent(t *testing.T) {
 	spec.NewTable(All(), func(c *Command) *spec.Command { return &c.Command })
 	for _, c := range flat(All()) {
 		handlers := 0
-		for _, set := range []bool{c.Read != nil, c.Write != nil, c.Script != nil, c.Plain != nil, c.Own, len(c.Sub) > 0} {
+		for _, set := range []bool{c.Read != nil, c.Write != nil, c.Script != nil, c.Plain != nil, c.InMachine, len(c.Sub) > 0} {
 			if set {
 				handlers++
 			}

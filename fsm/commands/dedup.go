@@ -31,7 +31,7 @@ var declFence = Command{
 		Since: "7.2.0", Cost: "That of the command.",
 		Summary: "Runs a command, and returns its reply with a strictly increasing fencing token.",
 	},
-	Own: true,
+	InMachine: true,
 }
 
 var declOnce = Command{
@@ -41,7 +41,7 @@ var declOnce = Command{
 		Since: "7.2.0", Cost: "That of the command.",
 		Summary: "Runs a command at most once per session and sequence number. A retry returns the original reply.",
 	},
-	Own: true,
+	InMachine: true,
 }
 
 var declSession = Command{
@@ -51,7 +51,7 @@ var declSession = Command{
 		Since: "7.2.0", Cost: "O(1)",
 		Summary: "Opens a session for RAFT.ONCE and returns its id, or closes one.",
 	},
-	Own: true,
+	InMachine: true,
 }
 
 // Idempotent returns the prefix command for HTTP requests with an Idempotency-Key. It is not part
@@ -60,7 +60,7 @@ var declSession = Command{
 func Idempotent() Command {
 	c := Command{
 		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
-		From:    feature.Dedup, Own: true,
+		From:    feature.Dedup, InMachine: true,
 	}
 	c.complete()
 	return c
@@ -130,7 +130,7 @@ func Sequence(arg []byte) (uint64, error) {
 func (c *Command) Prefixable(prefix string, args Args) error {
 	switch {
 	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
-	case c.Flags&spec.Admin != 0, c.Own, c.Plain != nil, c.Script != nil && !c.HasKeys():
+	case c.Flags&spec.Admin != 0, c.InMachine, c.Plain != nil, c.Script != nil && !c.HasKeys():
 		return NotPrefixable(prefix, c.FullName())
 	case c.Waits != nil:
 		if _, waits := c.Waits(args, math.MaxInt64); waits {

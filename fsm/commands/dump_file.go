@@ -131,7 +131,7 @@ func (k *FileKeys) streamTime(ms int64) int64 {
 	if ms == stream.Never {
 		return ms
 	}
-	return ms + k.keys.Ahead()
+	return ms + k.keys.WallOffset()
 }
 
 func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
@@ -152,5 +152,5 @@ func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {
 // hasFieldTTL reports whether h has a live field with an expiry time.
 func (k *FileKeys) hasFieldTTL(h keyspace.HashValue) bool {
 	expired := h.Len() - h.Count(k.now)
-	return h.Fading() > expired
+	return h.Expiring() > expired
 }

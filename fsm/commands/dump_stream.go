@@ -27,7 +27,7 @@ func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, wall func(ms int64
 		w.Node(&node)
 	})
 	w.Head(&rdb.StreamHead{
-		Length: s.Len(), Last: rdb.ID(s.Last()), First: rdb.ID(s.First()), MaxDeleted: rdb.ID(s.MaxDeleted()), EntriesEver: s.Added(),
+		Length: s.Len(), Last: rdb.ID(s.Last()), First: rdb.ID(s.First()), MaxDeleted: rdb.ID(s.MaxDeleted()), EntriesAdded: s.Added(),
 	}, s.Groups())
 	s.EachGroup(func(name []byte, g *stream.Group) { dumpGroup(w, name, g, wall) })
 }
@@ -76,7 +76,7 @@ func restoreStream(t *keyspace.Txn, o *rdb.Object) restorer {
 // finishStream restores the metadata and groups that follow the nodes.
 func finishStream(t *keyspace.Txn, b *stream.Builder, o *rdb.Object) keyspace.Collection {
 	h := &o.Stream.StreamHead
-	s, err := b.Done(stream.ID(h.Last), stream.ID(h.MaxDeleted), h.EntriesEver)
+	s, err := b.Done(stream.ID(h.Last), stream.ID(h.MaxDeleted), h.EntriesAdded)
 	if err != nil {
 		return nil
 	}

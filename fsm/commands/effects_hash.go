@@ -10,7 +10,7 @@ import (
 // fields.
 func emitFields(t *keyspace.Txn, args Args) {
 	key, changed := args[1], t.Effects().Fields()
-	if t.Effects().Stated() { // the key was deleted, along with its expired fields
+	if t.Effects().HasPending() { // the key was deleted, along with its expired fields
 		return
 	}
 	e, _ := t.Get(key)

@@ -42,7 +42,7 @@ type consumerOp struct {
 
 func (c consumerOp) xgroup(sub string) *keyspace.Effects {
 	about := keyspace.Written{DB: c.t.DB(), Key: c.key, Type: keyspace.Stream}
-	return c.t.Effects().State(about).Word("XGROUP").Word(sub).Arg(c.key, c.group)
+	return c.t.Effects().Start(about).Word("XGROUP").Word(sub).Arg(c.key, c.group)
 }
 
 func (c consumerOp) emitCreate() { c.xgroup("CREATECONSUMER").Arg(c.consumer) }

@@ -15,7 +15,7 @@ func TestEveryWriteDeclaresEffects(t *testing.T) {
 				t.Errorf("%s writes but declares no Effects", c.FullName())
 			case c.Write == nil && c.Effects.emit != nil:
 				t.Errorf("%s declares Effects but has no Write handler", c.FullName())
-			case (c.Own || c.Script != nil && !c.Reads) && !slices.Contains(inMachine, top.Name):
+			case (c.InMachine || c.Script != nil && !c.Reads) && !slices.Contains(inMachine, top.Name):
 				t.Errorf("%s writes in the Machine; make sure its effects reach the backlog, then list it here", c.FullName())
 			}
 		}

@@ -56,7 +56,7 @@ func emitRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
 
 // flatten returns text as one slice, valid until the next write.
 func flatten(text keyspace.Text) []byte {
-	if first := text.Piece(0); len(first) == text.Len() {
+	if first := text.Chunk(0); len(first) == text.Len() {
 		return first
 	}
 	b := make([]byte, 0, text.Len())

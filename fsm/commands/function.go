@@ -22,7 +22,7 @@ var declFCall = Command{
 	},
 	From:   feature.Blocking,
 	Script: fcall(0),
-	Turns: func(c script.Catalog, args Args) bool {
+	FlipsKind: func(c script.Catalog, args Args) bool {
 		f := c.Libraries.Function(args[1]) // an unknown function may be loaded before this call is applied
 		return f != nil && f.Flags&script.NoWrites != 0
 	},
@@ -42,7 +42,7 @@ var declFCallRO = Command{
 // fcall returns the handler of FCALL or FCALL_RO.
 func fcall(flags script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	return func(c *script.Context, args Args, w *resp.Writer) error {
-		f := c.Known.Libraries.Function(args[1])
+		f := c.Cache.Libraries.Function(args[1])
 		if f == nil {
 			return resp.Error("ERR Function not found")
 		}
@@ -70,7 +70,7 @@ var declFunction = Command{
 		declFunctionDelete, declFunctionDump, declFunctionFlush, declFunctionHelp, declFunctionKill, declFunctionList,
 		declFunctionLoad, declFunctionRestore, declFunctionStats,
 	},
-	Before: &functionFallback,
+	Fallback: &functionFallback,
 }
 
 // toAllShards are the tips of subcommands that a cluster client sends to every shard.
@@ -84,11 +84,11 @@ var declFunctionDelete = Command{
 		Summary: "Deletes a library and its functions.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		rest, ok := c.Known.Libraries.Without(string(args[2]))
+		rest, ok := c.Cache.Libraries.Without(string(args[2]))
 		if !ok {
 			return resp.Error("ERR Library not found")
 		}
-		c.Known.Libraries = rest
+		c.Cache.Libraries = rest
 		w.OK()
 		return nil
 	},
@@ -102,7 +102,7 @@ var declFunctionDump = Command{
 	},
 	Reads: true,
 	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
-		w.Bulk(rdb.AppendFunctions(nil, c.Known.Libraries.Codes()))
+		w.Bulk(rdb.AppendFunctions(nil, c.Cache.Libraries.Codes()))
 		return nil
 	},
 }
@@ -117,7 +117,7 @@ var declFunctionFlush = Command{
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		err := parseFunctionFlush(args, w)
 		if err == nil {
-			c.Known.Libraries = script.Libraries{}
+			c.Cache.Libraries = script.Libraries{}
 		}
 		return err
 	},
@@ -162,7 +162,7 @@ var declFunctionList = Command{
 			return err
 		}
 		var found []*script.Library
-		for _, l := range c.Known.Libraries.List() {
+		for _, l := range c.Cache.Libraries.List() {
 			if glob.Match(pattern, strings.ToLower(l.Name)) {
 				found = append(found, l)
 			}
@@ -247,7 +247,7 @@ var declFunctionLoad = Command{
 			}
 			replace = true
 		}
-		l, err := c.LoadLibrary(&c.Known.Libraries, args[len(args)-1], replace)
+		l, err := c.LoadLibrary(&c.Cache.Libraries, args[len(args)-1], replace)
 		if err != nil {
 			return err
 		}
@@ -286,7 +286,7 @@ var declFunctionRestore = Command{
 		if !validPayload(c.ClusterVersion, args[2]) {
 			return resp.ErrPayload
 		}
-		codes, err := rdb.DecodeFunctions(args[2], script.MostLibraries)
+		codes, err := rdb.DecodeFunctions(args[2], script.MaxLibraryBytes)
 		if err != nil {
 			return resp.Error("ERR " + err.Error())
 		}
@@ -297,11 +297,11 @@ var declFunctionRestore = Command{
 			}
 		}
 		if policy != restoreFlush {
-			if restored, err = c.Known.Libraries.Join(restored, policy == restoreReplace); err != nil {
+			if restored, err = c.Cache.Libraries.Join(restored, policy == restoreReplace); err != nil {
 				return err
 			}
 		}
-		c.Known.Libraries = restored
+		c.Cache.Libraries = restored
 		w.OK()
 		return nil
 	},
@@ -324,9 +324,9 @@ var declFunctionStats = Command{
 		w.BulkString("LUA")
 		w.Map(2)
 		w.BulkString("libraries_count")
-		w.Int(int64(len(c.Known.Libraries.List())))
+		w.Int(int64(len(c.Cache.Libraries.List())))
 		w.BulkString("functions_count")
-		w.Int(int64(c.Known.Libraries.Count()))
+		w.Int(int64(c.Cache.Libraries.Count()))
 		return nil
 	},
 }

@@ -68,8 +68,8 @@ func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
-	if v.Uses != nil {
-		if n, ok := v.Uses.Frequency(v.DB(), args[2]); ok {
+	if v.Access != nil {
+		if n, ok := v.Access.Frequency(v.DB(), args[2]); ok {
 			w.Int(n)
 			return nil
 		}
@@ -92,9 +92,9 @@ func cmdObjectIdleTime(v *keyspace.View, args Args, w *resp.Writer) error {
 		return nil
 	}
 	var idle int64
-	if v.Uses != nil {
-		idle, _ = v.Uses.Idle(v.DB(), args[2])
-		if _, counts := v.Uses.Frequency(v.DB(), args[2]); counts {
+	if v.Access != nil {
+		idle, _ = v.Access.Idle(v.DB(), args[2])
+		if _, counts := v.Access.Frequency(v.DB(), args[2]); counts {
 			return resp.ErrLFU
 		}
 	}

@@ -195,7 +195,7 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoResult) {
 			v.Spend(decodeSteps + 2*rankSteps)
 		}
 		s.z.Ascend(from, to, func(member []byte, score float64) bool {
-			v.Searched += 2 * memberSteps
+			v.Steps += 2 * memberSteps
 			if s.area.Box { // a box test computes up to three distances
 				v.Spend(5 * distanceSteps)
 			}

@@ -29,7 +29,7 @@ func cmdHRandField(v *keyspace.View, args Args, w *resp.Writer) error {
 			return err
 		case h.Exists():
 			fields := h.Pick()
-			w.Bulk(fields.At(int(v.Chance().Below(uint64(fields.Len())))).Name)
+			w.Bulk(fields.At(int(v.Rand().Below(uint64(fields.Len())))).Name)
 		default:
 			w.Null()
 		}
@@ -69,13 +69,13 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		v.Spend(int(count) * 2 * rankSteps)
 		w.begin(count)
 		fields := h.Pick()
-		for _, i := range v.Chance().Distinct(int(count), fields.Len()) {
+		for _, i := range v.Rand().Distinct(int(count), fields.Len()) {
 			w.write(fields.At(i))
 		}
 	case -count > int64(w.maxBytes/minBulkLen):
 		return resp.ErrReplyTooLong
 	default:
-		fields, rnd := h.Pick(), v.Chance()
+		fields, rnd := h.Pick(), v.Rand()
 		if err := prepay(v, int(-count)*rankSteps); err != nil || w.Writer == nil { // skip the work if the reply is discarded
 			return err
 		}

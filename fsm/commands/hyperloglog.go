@@ -57,7 +57,7 @@ func cmdPFAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return resp.ErrWrongType
 		case !isHLL(text):
 			return resp.ErrNotHLL
-		case hll.Dense(text.Piece(0)):
+		case hll.Dense(text.Chunk(0)):
 			return addToDense(t, args, w)
 		}
 		t.Spend(copySteps(text.Len()))
@@ -115,7 +115,7 @@ func addToDense(t *keyspace.Txn, args Args, w *resp.Writer) error {
 // the key is next written.
 func denseHLL(t *keyspace.Txn, key []byte) []byte {
 	text, _, _ := t.String(key)
-	return text.Piece(0)
+	return text.Chunk(0)
 }
 
 var declPFCount = Command{
@@ -344,7 +344,7 @@ func sparseAddSteps(b []byte) int {
 	return len(b) / 16
 }
 
-func isHLL(text keyspace.Text) bool { return hll.Valid(text.Piece(0), text.Len()) }
+func isHLL(text keyspace.Text) bool { return hll.Valid(text.Chunk(0), text.Len()) }
 
 // findHLL returns the HyperLogLog at key, or nil if the key is missing.
 func findHLL(v *keyspace.View, key []byte) ([]byte, error) {

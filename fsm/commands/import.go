@@ -17,7 +17,7 @@ func importCommands() []Command {
 				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.NoMulti | flags, Unmarked: true,
 				Since: "7.2.0", Cost: "O(N) with N the size of what it changes", Summary: summary,
 			},
-			Own: true,
+			InMachine: true,
 		}
 	}
 	return []Command{{

@@ -86,7 +86,7 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		return !found
 	})
-	t.Searched += i
+	t.Steps += i
 	if !found {
 		w.Int(-1)
 		return nil
@@ -222,7 +222,7 @@ func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byt
 	} else {
 		l.Descend(i, visit)
 	}
-	v.Searched += int(examined)
+	v.Steps += int(examined)
 	return matches
 }
 
@@ -297,7 +297,7 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		measured := t.ClusterVersion >= feature.Prices
 		if limit == l.Len() && (len(args[3]) < longElement || !measured) {
-			t.Searched += limit
+			t.Steps += limit
 		} else if t.Scripted || measured { // charge by element: Remove works by page, and page layout differs between replicas
 			(&lposOptions{rank: rank, count: int64(limit)}).find(&t.View, l, args[3])
 		}

@@ -112,7 +112,7 @@ type ourObserved struct {
 func observeOurs(classes keyspace.Class, watched []dbKey) *ourObserved {
 	o := &ourObserved{ours: newOurs(2), watched: watched}
 	o.version = feature.Blocking
-	o.space.Notifies(classes|keyspace.ByEvent, &o.events)
+	o.space.SetNotifications(classes|keyspace.ByEvent, &o.events)
 	o.missed = func(db int, key []byte) { o.space.Txn(db, 0, 0).Notify(keyspace.Misses, "keymiss", key) }
 	return o
 }

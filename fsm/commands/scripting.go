@@ -31,9 +31,9 @@ var declEval = Command{
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a Lua script atomically.",
 	},
-	From:   feature.Blocking,
-	Script: evalHandler((*script.Context).Eval, 0),
-	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]).OnlyReads() },
+	From:      feature.Blocking,
+	Script:    evalHandler((*script.Context).Eval, 0),
+	FlipsKind: func(c script.Catalog, args Args) bool { return c.FindText(args[1]).OnlyReads() },
 }
 
 var declEvalRO = Command{
@@ -44,8 +44,8 @@ var declEvalRO = Command{
 		Summary: "Runs a read-only Lua script.",
 	},
 	From: feature.Blocking, Reads: true,
-	Script: evalHandler((*script.Context).Eval, script.NoWrites),
-	Turns:  func(c script.Catalog, args Args) bool { return c.FindText(args[1]) == nil },
+	Script:    evalHandler((*script.Context).Eval, script.NoWrites),
+	FlipsKind: func(c script.Catalog, args Args) bool { return c.FindText(args[1]) == nil },
 }
 
 var declEvalSHA = Command{
@@ -55,9 +55,9 @@ var declEvalSHA = Command{
 		Since: "2.6.0", Cost: "Depends on the script.",
 		Summary: "Runs a cached script by its SHA-1 digest.",
 	},
-	From:   feature.Blocking,
-	Script: evalSHAHandler(0),
-	Turns:  func(c script.Catalog, args Args) bool { return c.Find(args[1]).OnlyReads() },
+	From:      feature.Blocking,
+	Script:    evalSHAHandler(0),
+	FlipsKind: func(c script.Catalog, args Args) bool { return c.Find(args[1]).OnlyReads() },
 }
 
 var declEvalSHARO = Command{
@@ -95,7 +95,7 @@ func evalHandler(run func(*script.Context, script.Call, *resp.Writer) error, f s
 		case n < 0:
 			return resp.Error("ERR Number of keys can't be negative")
 		}
-		return run(c, script.Call{What: args[1], Flags: f, Keys: args[3 : 3+n], Args: args[3+n:]}, w)
+		return run(c, script.Call{Script: args[1], Flags: f, Keys: args[3 : 3+n], Args: args[3+n:]}, w)
 	}
 }
 
@@ -140,7 +140,7 @@ var declScriptExists = Command{
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		w.Array(len(args) - 2)
 		for _, name := range args[2:] {
-			writeBool(w, c.Known.Find(name) != nil)
+			writeBool(w, c.Cache.Find(name) != nil)
 		}
 		return nil
 	},
@@ -158,7 +158,7 @@ var declScriptFlush = Command{
 		if len(args) > 3 || len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
 			return resp.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		}
-		c.Known.Flush()
+		c.Cache.Flush()
 		w.OK()
 		return nil
 	},
@@ -187,7 +187,7 @@ var declScriptLoad = Command{
 		Summary: "Keeps a script for EVALSHA until SCRIPT FLUSH.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		s, err := c.Known.Load(args[2])
+		s, err := c.Cache.Load(args[2])
 		if err == nil {
 			w.BulkString(s.Name)
 		}

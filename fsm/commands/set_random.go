@@ -84,7 +84,7 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopSink) {
 		return
 	}
 	t.Spend(n * (setRankSteps(s) + setChangeSteps(s)))
-	rnd := t.Chance()
+	rnd := t.Rand()
 	var held []byte
 	for range n {
 		held = bigcopy.Append(held[:0], s.At(int(rnd.Below(uint64(s.Len())))))
@@ -104,7 +104,7 @@ func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopSink) (res
 	if !s.Ints() && t.ClusterVersion >= feature.Redis72 {
 		rest.Mix(t.Limits().Set)
 	}
-	s.Sample(left, t.Chance().Below, func(member []byte) { addMember(&t.View, rest, member) })
+	s.Sample(left, t.Rand().Below, func(member []byte) { addMember(&t.View, rest, member) })
 	s.Each(func(member []byte) bool {
 		if !hasMember(&t.View, rest, member) {
 			out.add(member)
@@ -145,7 +145,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		return err
 	case len(args) == 2 && ok:
 		v.Spend(setRankSteps(s))
-		w.Bulk(s.At(int(v.Chance().Below(uint64(s.Len())))))
+		w.Bulk(s.At(int(v.Rand().Below(uint64(s.Len())))))
 	case len(args) == 2:
 		w.Null()
 	case !ok || count == 0:
@@ -156,7 +156,7 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		n := int(min(count, int64(s.Len())))
 		v.Spend(min(n*(setRankSteps(s)+rankSteps), s.Len()*lookupSteps))
 		w.Array(n)
-		s.Sample(n, v.Chance().Below, w.Bulk)
+		s.Sample(n, v.Rand().Below, w.Bulk)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func randomMembers(v *keyspace.View, s keyspace.SetValue, count int64, w *resp.W
 		return err
 	}
 	w.Array(int(count))
-	rnd := v.Chance()
+	rnd := v.Rand()
 	for ; count > 0 && !w.Over(); count-- {
 		w.Bulk(s.At(int(rnd.Below(uint64(s.Len())))))
 	}

@@ -344,7 +344,7 @@ func markMetaChanged(t *keyspace.Txn, key []byte, event string) {
 	if t.ClusterVersion < feature.Blocking {
 		t.Changed(key)
 	} else {
-		t.Used(key)
+		t.ChangedSilently(key)
 	}
 	if event != "" {
 		t.Notify(keyspace.Streams, event, key)

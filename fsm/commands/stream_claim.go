@@ -155,7 +155,7 @@ func (c *claimer) autoClaim(o autoClaimOptions) (next stream.ID) {
 			found = append(found, p.ID)
 			return len(found) < chunk
 		})
-		c.t.Searched += memberSteps * len(found)
+		c.t.Steps += memberSteps * len(found)
 		for _, id := range found {
 			if attempts == 0 || int64(len(c.claimed)+len(c.deleted)) == o.count {
 				return id
@@ -400,7 +400,7 @@ func cmdXPending(v *keyspace.View, args Args, w *resp.Writer) error {
 	case !ok:
 		return resp.NoGroup(args[1], args[2])
 	case len(args) == 3:
-		v.Searched += memberSteps * g.Consumers()
+		v.Steps += memberSteps * g.Consumers()
 		writePendingSummary(w, g)
 	default:
 		writePendingRange(v, w, g, r)
@@ -444,7 +444,7 @@ func writePendingRange(v *keyspace.View, w *resp.Writer, g *stream.Group, r pend
 		if int64(len(found)) >= r.count || r.end.Less(p.ID) {
 			return false
 		}
-		v.Searched += memberSteps
+		v.Steps += memberSteps
 		if r.idle == 0 || now-p.Time >= r.idle {
 			found = append(found, p)
 		}

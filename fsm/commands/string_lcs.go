@@ -31,7 +31,7 @@ func cmdLCS(v *keyspace.View, args Args, w *resp.Writer) error {
 	if 4*(uint64(a.Len())+1)*(uint64(b.Len())+1) > keyspace.MaxString {
 		return resp.ErrLCSMemory
 	}
-	v.Searched += a.Len() * b.Len() / 10
+	v.Steps += a.Len() * b.Len() / 10
 	v.Spend((a.Len() + b.Len()) / 16)
 	l := newLCS(a.String(), b.String(), !o.length || o.idx)
 	switch {

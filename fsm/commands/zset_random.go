@@ -30,7 +30,7 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 			w.Null()
 			return nil
 		}
-		member, _, _ := z.At(int(v.Chance().Below(uint64(z.Len()))))
+		member, _, _ := z.At(int(v.Rand().Below(uint64(z.Len()))))
 		w.Bulk(member)
 		return nil
 	}
@@ -65,10 +65,10 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 			return err
 		}
 		writeMembersHeader(w, int(-count), withScores)
-		rnd := v.Chance()
+		rnd := v.Rand()
 		return writeSamples(w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
 	}
-	picks := v.Chance().Distinct(int(min(count, int64(z.Len()))), z.Len())
+	picks := v.Rand().Distinct(int(min(count, int64(z.Len()))), z.Len())
 	v.Spend(len(picks) * (zsetLookupSteps(z) + rankSteps))
 	writeMembersHeader(w, len(picks), withScores)
 	for _, rank := range picks {

@@ -84,7 +84,7 @@ func Append(dst []byte, b *Batch) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, b.ID)
 	dst = binary.AppendVarint(dst, b.Now)
 	if flags&flagWallOffset != 0 {
-		dst = binary.AppendVarint(dst, b.Ahead)
+		dst = binary.AppendVarint(dst, b.WallOffset)
 	}
 	if flags&flagSteps != 0 {
 		dst = binary.AppendVarint(dst, b.Budget.Steps)
@@ -109,7 +109,7 @@ func Append(dst []byte, b *Batch) []byte {
 }
 
 func (b *Batch) flags() (flags uint64) {
-	flags = flagIf(b.Ahead != 0 && b.Version >= feature.WallClock, flagWallOffset)
+	flags = flagIf(b.WallOffset != 0 && b.Version >= feature.WallClock, flagWallOffset)
 	if b.Version >= feature.Budgets {
 		flags |= flagIf(b.Budget.Steps != 0, flagSteps) | flagIf(b.Budget.MaxMemory != 0, flagMaxMemory) |
 			flagIf(b.Budget.Evicts, flagEvicts)
@@ -176,7 +176,7 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.severalDBs(), flagSeveralDBs) |
 		flagIf(p.hasTicket(version), flagTicket)
 	if version >= feature.Blocking {
-		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Later, flagParked) | flagIf(p.hasCallers(version), flagCallers)
+		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Parked, flagParked) | flagIf(p.hasCallers(version), flagCallers)
 	}
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagTicket != 0 {
@@ -323,7 +323,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Proposals: ps}
 	if flags&flagWallOffset != 0 {
-		b.Ahead = d.varint()
+		b.WallOffset = d.varint()
 	}
 	b.Budget = d.budget(flags)
 	n := d.count()
@@ -358,7 +358,7 @@ func (d *decoder) budget(flags uint64) Budget {
 
 func (d *decoder) proposal() Proposal {
 	flags := d.flags(d.proposalFlags)
-	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Later: flags&flagParked != 0}
+	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Parked: flags&flagParked != 0}
 	if flags&flagTicket != 0 {
 		if p.Ticket = (Ticket{Term: d.uvarint(), Number: d.fixed64()}); p.Ticket.Term == 0 {
 			d.corrupt("a ticket has no term")

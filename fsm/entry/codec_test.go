@@ -93,8 +93,8 @@ func TestRoundTrip(t *testing.T) {
 		},
 		{
 			name: "one that waits",
-			in:   []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Commands: []Command{read("XREAD")}}, {Waits: true, Later: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
-			want: []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Later: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
+			in:   []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Commands: []Command{read("XREAD")}}, {Waits: true, Parked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
+			want: []Proposal{{Waits: true, DB: 1, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Waits: true, Parked: true, Commands: []Command{cmd("BLPOP", "k", "0")}}},
 		},
 		{
 			name: "callers of scripts",
@@ -169,13 +169,13 @@ func TestEncoding(t *testing.T) {
 		feature.WallClock - 1: "\x03\x00" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\x00",
 		feature.WallClock:     "\x04\x01" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x04" + "\xab\x02" + "\x00", // the wall offset follows now
 	} {
-		b := &Batch{Version: version, ID: 1, Now: 2, Ahead: -150}
+		b := &Batch{Version: version, ID: 1, Now: 2, WallOffset: -150}
 		got := Append(nil, b)
 		if string(got) != want {
 			t.Errorf("version %d: got  %x\nwant %x", version, got, want)
 		}
 		if version < feature.WallClock {
-			b.Ahead = 0
+			b.WallOffset = 0
 		}
 		if back, err := Decode(got); err != nil || !reflect.DeepEqual(back, b) {
 			t.Errorf("version %d: got back %+v, %v", version, back, err)

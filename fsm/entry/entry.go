@@ -15,7 +15,7 @@ type Batch struct {
 	Now int64
 	// WallOffset is the leader's wall-clock time minus Now, in milliseconds. It is not encoded
 	// below feature.WallClock.
-	Ahead int64
+	WallOffset int64
 	// Budget limits the cost of applying the entry.
 	Budget    Budget
 	Proposals []Proposal
@@ -36,7 +36,7 @@ type Proposal struct {
 	Waits bool
 	// Parked marks a blocking command that was already blocked before this entry. It runs only
 	// after another command signals one of its keys.
-	Later bool
+	Parked bool
 	// Ticket is set if a follower forwarded the proposal. It is not encoded below
 	// feature.Forwarding.
 	Ticket   Ticket

@@ -15,6 +15,8 @@ const Access = 2
 // Version 3.
 const (
 	Settings     = 3 // replicated cluster settings
+	Streams      = 3 // the stream commands
+	Dump         = 3 // DUMP and RESTORE
 	ScaledExpiry = 3 // an entry removes more expired keys if it has many commands, or none
 )
 

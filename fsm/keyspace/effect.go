@@ -79,16 +79,16 @@ func (e *Effects) Hidden() bool { return len(e.hidden) > 0 }
 func (e *Effects) Fields() []ChangedField { return e.fields }
 
 // HasPending reports whether an effect was started and not yet flushed.
-func (e *Effects) Stated() bool { return len(e.pending) > 0 }
+func (e *Effects) HasPending() bool { return len(e.pending) > 0 }
 
 // Effect starts an effect of the running command on key; append its arguments to the result. If
 // recording is disabled, the result is nil and its methods do nothing.
 func (t *Txn) Effect(name string, key []byte, of Type) *Effects {
-	return t.effects.State(Written{t.index, key, of}).Word(name).Arg(key)
+	return t.effects.Start(Written{t.index, key, of}).Word(name).Arg(key)
 }
 
 // Start starts an effect on a key, with no arguments yet.
-func (e *Effects) State(about Written) *Effects {
+func (e *Effects) Start(about Written) *Effects {
 	if e != nil {
 		e.pending = append(e.pending, pendingEffect{about, len(e.words)})
 	}
@@ -240,7 +240,7 @@ func (e *Effects) wroteField(name []byte, set bool) {
 // replacesField writes the HDEL for an expired field that is about to be overwritten.
 func (h *HashEdit) replacesField(name []byte) {
 	e := h.t.effects
-	if e == nil || h.m.Fading() == 0 {
+	if e == nil || h.m.Expiring() == 0 {
 		return
 	}
 	if old, stored := h.m.Get(name, 0); stored && h.t.expired(Deadline(old.Expires)) {
@@ -254,7 +254,7 @@ func (t *Txn) removeDueFields(key []byte, h HashValue, limit int) (removed int) 
 	if e == nil {
 		return h.RemoveDue(t.at.Logged, limit, nil)
 	}
-	e.State(Written{t.index, key, Hash}).Arg(wordHDel, key)
+	e.Start(Written{t.index, key, Hash}).Arg(wordHDel, key)
 	removed = h.RemoveDue(t.at.Logged, limit, func(name []byte) { e.Copy(name) })
 	e.flush(backlog.Expired)
 	e.End()

@@ -85,7 +85,7 @@ func (s *Space) SetEvents(e *Events) { s.events = e }
 
 // SetNotifications makes s collect notifications of the given classes in e. A nil e stops
 // collection.
-func (s *Space) Notifies(classes Class, e *Events) {
+func (s *Space) SetNotifications(classes Class, e *Events) {
 	if e == nil || classes&(ByKey|ByEvent) == 0 { // no channel is enabled
 		classes = 0
 	}

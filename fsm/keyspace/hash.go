@@ -95,7 +95,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 		return 0
 	}
 	h.checkAll()
-	if h.m.Fading() > 0 { // charge for the expired fields, which fn never sees
+	if h.m.Expiring() > 0 { // charge for the expired fields, which fn never sees
 		h.v.Spend(min(count, h.m.Len()-h.m.Count(h.v.at.Logged)))
 	}
 	return h.m.Scan(cursor, count, h.v.at.Logged, fn)
@@ -208,7 +208,7 @@ func (h *HashEdit) Done() (removed bool) {
 	case live:
 		h.t.Set(h.key, HashValue{h.m}, 0)
 	case existed:
-		if h.m.Fading() > 0 { // a replica still has the expired fields
+		if h.m.Expiring() > 0 { // a replica still has the expired fields
 			h.t.Effect("DEL", h.key, Hash)
 		}
 		h.t.drop(h.key)
@@ -240,7 +240,7 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {
-			return h.Enlarging(), h.Timing()
+			return h.ConversionGrowth(), h.ExpiryGrowth()
 		}
 	}
 	return 0, 0
@@ -250,7 +250,7 @@ func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 func TimedHashGrowth(v *View, key []byte) int {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {
-			return h.EnlargingTimed() + 2*h.Timing()
+			return h.TimedConversionGrowth() + 2*h.ExpiryGrowth()
 		}
 	}
 	return 0

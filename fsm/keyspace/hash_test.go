@@ -221,7 +221,7 @@ func reloaded(t *testing.T, s *Space) *Space {
 	snap := s.Snapshot()
 	defer snap.Release()
 	back.SetCounter(snap.Counter())
-	back.LoadWallOffset(snap.Ahead())
+	back.LoadWallOffset(snap.WallOffset())
 	for _, db := range snap.Databases() {
 		err := snap.Each(db, func(it Item) (err error) {
 			if it.Members, err = back.Adopt(it.Members); err == nil {

@@ -35,7 +35,7 @@ func TestClasses(t *testing.T) {
 func TestExpiriesNotify(t *testing.T) {
 	s := newSpace()
 	var events Events
-	s.Notifies(EveryClass, &events)
+	s.SetNotifications(EveryClass, &events)
 	want := func(what, want string) {
 		t.Helper()
 		var got []string
@@ -63,7 +63,7 @@ func TestExpiriesNotify(t *testing.T) {
 	want("deleted before its removal", "new gone")
 	s.RemoveDue(21, 10)
 	want("deleted and removed", "expired gone")
-	s.Notifies(EveryClass&^(ByKey|ByEvent), &events)
+	s.SetNotifications(EveryClass&^(ByKey|ByEvent), &events)
 	set("x", 0)
 	want("nobody could get it", "")
 }

@@ -51,7 +51,7 @@ func (a *Prefetch) Add(s *Space, db int, key []byte) int {
 }
 
 // Warm loads the keys' records into the CPU cache.
-func (a *Prefetch) Warm() { a.sum += dict.Warm(a.probes[:a.n]) }
+func (a *Prefetch) Warm() { a.sum += dict.Prefetch(a.probes[:a.n]) }
 
 // AddMember supplies the arguments of the collection command in slot i. They must not be modified
 // until Drop.
@@ -87,7 +87,7 @@ func (a *Prefetch) WarmMembers(s *Space) {
 			}
 		}
 	}
-	a.sum += dict.Warm(a.memberProbes[:a.numProbes])
+	a.sum += dict.Prefetch(a.memberProbes[:a.numProbes])
 }
 
 // maxWarmBytes caps how much of a small collection is prefetched, so that a full Prefetch fits in
@@ -102,11 +102,11 @@ func (a *Prefetch) locate(s *Space, i int, obj *object) (memory [2][]byte) {
 	var large *dict.Table[dict.None]
 	switch v := obj.value.(type) {
 	case SetValue:
-		large, memory[0] = v.Lies()
+		large, memory[0] = v.Storage()
 	case HashValue:
-		large, memory[0] = v.Lies()
+		large, memory[0] = v.Storage()
 	case ZSetValue:
-		large, memory[0] = v.Lies()
+		large, memory[0] = v.Storage()
 		if n := len(args); n == 4 || n == 5 { // the member follows a score, or a longitude and latitude
 			member = args[n-1]
 		}

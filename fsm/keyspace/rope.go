@@ -14,7 +14,7 @@ const chunkSize = 64 << 10
 type rope struct {
 	chunks []chunk
 	size   int
-	log    *dict.Log // undo log, or nil
+	log    *dict.UndoLog // undo log, or nil
 }
 
 // chunk holds chunkSize bytes, except that a rope's last chunk may be shorter. It is never empty.
@@ -82,7 +82,7 @@ func (r *rope) each(from, to int, fn func([]byte)) {
 
 // write writes data at offset, zero-filling any gap.
 func (r *rope) write(offset int, data []byte) {
-	if r.log.On() {
+	if r.log.Active() {
 		r.saveUndo(offset, len(data))
 	}
 	r.extend(offset + len(data))
@@ -94,7 +94,7 @@ func (r *rope) write(offset int, data []byte) {
 }
 
 // Track implements Value.
-func (r *rope) Track(log *dict.Log) { r.log = log }
+func (r *rope) Track(log *dict.UndoLog) { r.log = log }
 
 // maxUndoBytes is the largest overwrite that is saved byte by byte in the undo log.
 const maxUndoBytes = 4096
@@ -104,14 +104,14 @@ func (r *rope) saveUndo(offset, n int) {
 	old := *r
 	if n > maxUndoBytes || r.log.Full() { // fall back to copy-on-write chunks
 		*r = *r.Clone().(*rope)
-		old.log.Note(func() { *r = old })
+		old.log.OnUndo(func() { *r = old })
 		return
 	}
 	var part []byte
 	if offset < r.size {
 		part = r.log.Copy(r.appendTo(nil, offset, min(offset+n, r.size)))
 	}
-	r.log.Note(func() {
+	r.log.OnUndo(func() {
 		r.write(offset, part)
 		r.truncate(old.size)
 	})

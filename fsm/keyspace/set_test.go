@@ -66,7 +66,7 @@ func TestTextChunks(t *testing.T) {
 		for _, from := range []int{0, size / 3, size} {
 			var got []byte
 			for at := from; ; {
-				piece := text.Piece(at)
+				piece := text.Chunk(at)
 				if len(piece) == 0 {
 					break
 				}

@@ -156,7 +156,7 @@ func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) erro
 func (s *Snapshot) Counter() uint64 { return s.counter }
 
 // WallOffset returns wall-clock time minus log time, in milliseconds.
-func (s *Snapshot) Ahead() int64 { return s.wallOffset }
+func (s *Snapshot) WallOffset() int64 { return s.wallOffset }
 
 // SetCounter restores what Snapshot.Counter returned.
 func (s *Space) SetCounter(n uint64) { s.counter = n }

@@ -33,8 +33,8 @@ type Space struct {
 	hasher dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
 	counter uint64
-	epochs  dict.Epochs // copy-on-write epochs of objects
-	kit     dict.Kit    // shared by all collections
+	epochs  dict.Epochs    // copy-on-write epochs of objects
+	kit     dict.Workspace // shared by all collections
 	limits  Limits
 	offline bool
 	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
@@ -44,7 +44,7 @@ type Space struct {
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
 	// log and savepoint hold the state for Undo; see undo.go.
-	log       dict.Log
+	log       dict.UndoLog
 	savepoint savepoint
 	// See Written and Shared.
 	written int

@@ -9,14 +9,14 @@ import (
 // feature.Prices, Spend does nothing.
 func (v *View) Spend(steps int) {
 	if v.ClusterVersion >= feature.Prices {
-		v.Searched += steps
+		v.Steps += steps
 	}
 }
 
 // Exhausted reports whether the running command has spent more steps than its script has left. The
 // script will be undone, so the command may stop with any result.
 func (v *View) Exhausted() bool {
-	return v.Scripted && v.Searched > v.StepsLeft && v.ClusterVersion >= feature.Prices
+	return v.Scripted && v.Steps > v.StepsLeft && v.ClusterVersion >= feature.Prices
 }
 
 const (
@@ -58,7 +58,7 @@ func (h HashView) spendOnChange(name []byte) {
 	switch {
 	case h.m.Small():
 		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + deadlineScanSteps(h.m))
-	case h.m.Fading() > 0: // expiring fields are in two more tables
+	case h.m.Expiring() > 0: // expiring fields are in two more tables
 		h.v.Spend(3 * (fieldChangeSteps + len(name)/16))
 	default:
 		h.v.Spend(fieldChangeSteps + len(name)/16)

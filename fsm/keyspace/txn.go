@@ -81,7 +81,7 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 		return
 	}
 	if h, is := value.(HashValue); is {
-		t.space.fieldExpiries += h.Fading()
+		t.space.fieldExpiries += h.Expiring()
 	}
 	t.store(key, nil, t.newObject(value), expireAt)
 }
@@ -148,7 +148,7 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
 	if s.epochs.Owns(e.obj.epoch) {
-		if s.log.On() && e.obj.epoch != s.epochs.Now() {
+		if s.log.Active() && e.obj.epoch != s.epochs.Now() {
 			s.track(e.obj)
 		}
 		return e
@@ -176,7 +176,7 @@ func (t *Txn) Changed(key []byte) (removed bool) {
 }
 
 // ChangedSilently is like Changed but keeps the version, so WATCH does not see the change.
-func (t *Txn) Used(key []byte) {
+func (t *Txn) ChangedSilently(key []byte) {
 	if e, ok := t.Get(key); ok {
 		t.emit(Changed, key)
 		t.wrote(key, e.Type())

@@ -30,14 +30,14 @@ type SetValue struct{ *set.Set }
 func (t *Txn) NewSet() SetValue { return SetValue{set.New(&t.space.kit)} }
 
 // NewSet returns an empty temporary set, which is safe to fill concurrently with other readers.
-func (v *View) NewSet() SetValue { return SetValue{set.New(&dict.Kit{Hasher: v.space.hasher})} }
+func (v *View) NewSet() SetValue { return SetValue{set.New(&dict.Workspace{Hasher: v.space.hasher})} }
 
 // Type implements Value.
 func (s SetValue) Type() Type { return Set }
 
 // Encoding implements Value. The names are those of Redis 7.2.
 func (s SetValue) Encoding() string {
-	large, _ := s.Lies()
+	large, _ := s.Storage()
 	switch {
 	case s.Ints():
 		return "intset"
@@ -62,7 +62,7 @@ func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.kit) }
 
 // BuildZSet returns a Builder of a temporary sorted set.
 func (v *View) BuildZSet() *zset.Builder {
-	return zset.NewBuilder(&dict.Kit{Hasher: v.space.kit.Hasher}) // the shared Kit is not safe for concurrent readers
+	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.kit.Hasher}) // the shared Kit is not safe for concurrent readers
 }
 
 // Type implements Value.

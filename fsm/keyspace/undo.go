@@ -1,7 +1,7 @@
 package keyspace
 
 // A script that hits a limit must leave no writes behind. Between Begin and Undo or Commit, tables
-// and values therefore save their old contents in an undo log (dict.Log). A database's tables are
+// and values therefore save their old contents in an undo log (dict.UndoLog). A database's tables are
 // always attached to the log. A collection or long string is attached on its first write, which is
 // detected by its epoch predating Begin.
 
@@ -47,7 +47,7 @@ const (
 )
 
 // Commit keeps the changes made since Begin.
-func (s *Space) Commit() { s.log.Keep() }
+func (s *Space) Commit() { s.log.Commit() }
 
 // Undo rolls back all changes since Begin, including signals and notifications. Events are kept,
 // because they only mean that a key may have changed. The version counter is kept, because caches
@@ -71,7 +71,7 @@ func (s *Space) Undo() {
 
 // saveDatabases adds the database pointers and their creation buckets to the undo log.
 func (s *Space) saveDatabases() {
-	if !s.log.On() {
+	if !s.log.Active() {
 		return
 	}
 	dbs := s.dbs
@@ -79,7 +79,7 @@ func (s *Space) saveDatabases() {
 	for i, d := range dbs {
 		created[i] = d.created
 	}
-	s.log.Note(func() {
+	s.log.OnUndo(func() {
 		s.dbs = dbs
 		for i, d := range dbs {
 			d.created = created[i]
@@ -89,7 +89,7 @@ func (s *Space) saveDatabases() {
 
 // track attaches an object that predates Begin to the undo log.
 func (s *Space) track(o *object) {
-	s.log.Note(func() { o.size = o.value.Size() })
+	s.log.OnUndo(func() { o.size = o.value.Size() })
 	o.value.Track(&s.log)
 	o.epoch = s.epochs.Now()
 }

@@ -44,7 +44,7 @@ type Value interface {
 	// deep copy.
 	Clone() Value
 	// Track records later changes in log while it is on, so that they can be undone.
-	Track(log *dict.Log)
+	Track(log *dict.UndoLog)
 }
 
 // Text is the value of a string key. It aliases the stored bytes, so it is cheap to pass and valid
@@ -80,7 +80,7 @@ func (t Text) Each(fn func(chunk []byte)) {
 }
 
 // Chunk returns the contiguous bytes that start at index at, or nil at the end.
-func (t Text) Piece(at int) []byte {
+func (t Text) Chunk(at int) []byte {
 	switch {
 	case at >= t.Len():
 		return nil

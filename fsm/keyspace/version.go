@@ -63,9 +63,9 @@ func (d *database) recordCreation(bucket, version uint64) {
 		d.space.saveDatabases()
 		d.created = make([]uint64, buckets)
 	}
-	if log := &d.space.log; log.On() && d.created[bucket] <= d.space.savepoint.counter { // only the first change needs an undo record
+	if log := &d.space.log; log.Active() && d.created[bucket] <= d.space.savepoint.counter { // only the first change needs an undo record
 		at, old := &d.created[bucket], d.created[bucket]
-		log.Note(func() { *at = old })
+		log.OnUndo(func() { *at = old })
 	}
 	d.space.written += creationCost
 	d.created[bucket] = version

@@ -27,7 +27,7 @@ type View struct {
 	Scripted bool
 	// Steps is the work that commands have reported with Spend, in units of 10 ns. It is charged to
 	// a script or entry, so it must not depend on memory layout.
-	Searched int
+	Steps int
 	// StepsLeft is the script's remaining budget at the start of the command, if Scripted is set.
 	StepsLeft int
 	// Empty is set by a blocking command that found nothing and replied with a null.
@@ -35,7 +35,7 @@ type View struct {
 	// Cache, if set, holds results of earlier reads.
 	Cache Cache
 	// Access, if set, reports how this node's clients use keys. Only reads may consult it.
-	Uses AccessStats
+	Access AccessStats
 
 	space *Space
 	index int
@@ -73,7 +73,7 @@ func (v *View) seed() uint64 {
 }
 
 // Rand returns the command's random source, which is identical on all replicas.
-func (v *View) Chance() *prng.Source { return prng.New(v.seed()) }
+func (v *View) Rand() *prng.Source { return prng.New(v.seed()) }
 
 // DB returns the database number.
 func (v *View) DB() int { return v.index }
@@ -134,7 +134,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 func (v *View) lookup(key []byte) (dict.Record[object], bool) {
 	at := v.place(key)
 	if at.probe != nil && at.probe.Table == v.data().keys {
-		return v.data().keys.GetWarm(at.probe, key)
+		return v.data().keys.GetProbed(at.probe, key)
 	}
 	return v.data().keys.Get(at.pos, key)
 }
@@ -244,7 +244,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 		return nil, false
 	}
 	const tries = 100 // if all fail, at least 95% of the keys have almost certainly expired
-	rnd, d := v.Chance(), v.data()
+	rnd, d := v.Rand(), v.data()
 	stored := uint64(d.keys.Len())
 	var pos uint64
 	for range tries {

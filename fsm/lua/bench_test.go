@@ -16,7 +16,7 @@ func stubRedisCall(s *lua.State) {
 		return nil
 	}))
 	s.Globals.SetString("redis", lua.TableOf(r))
-	s.Keep()
+	s.SetBaseline()
 }
 
 var benchmarks = []struct{ name, script string }{

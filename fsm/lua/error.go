@@ -53,7 +53,7 @@ func (t *coroutine) raise(v Value) error {
 // nativeError converts an error returned by a Native to a script error.
 func (t *coroutine) nativeError(err error) error {
 	switch e := err.(type) {
-	case Limit:
+	case LimitError:
 		return e
 	case *Error:
 		if e.Line != 0 {

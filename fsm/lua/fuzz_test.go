@@ -27,7 +27,7 @@ func sandbox(l lua.Limits) *lua.State {
 	s.Strings = lua.NewTable(s.Meter, 0, 1)
 	s.Strings.SetString("__index", lua.TableOf(text))
 	s.Globals.ReadOnly = true
-	s.Keep()
+	s.SetBaseline()
 	return s
 }
 

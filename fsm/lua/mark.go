@@ -26,7 +26,7 @@ func (s *State) liveBytes(wanted int64) int64 {
 
 func (s *State) mark() *marker {
 	if s.recounts++; s.recounts == 0 {
-		s.Meter.err = Limit("script fills its memory too often")
+		s.Meter.err = LimitError("script fills its memory too often")
 	}
 	c := &marker{mark: s.recounts}
 	s.visit(c)
@@ -34,7 +34,7 @@ func (s *State) mark() *marker {
 }
 
 // SetBaseline makes all current objects shared by every future run, and starts a new run.
-func (s *State) Keep() {
+func (s *State) SetBaseline() {
 	limits := s.limits
 	s.limits.Steps, s.baseline = 1<<62, nil
 	s.Reset()

@@ -89,7 +89,7 @@ func TestGreedyScripts(t *testing.T) {
 		_, err = s.Run(p)
 		took := time.Since(begin)
 		most := <-stop
-		var limit lua.Limit
+		var limit lua.LimitError
 		var e *lua.Error
 		if !errors.As(err, &limit) && !errors.As(err, &e) && err != nil {
 			t.Errorf("%s: %v", script, err)

@@ -3,9 +3,9 @@ package lua
 import "strconv"
 
 // LimitError is the error of a script that exceeded a limit. pcall cannot catch it.
-type Limit string
+type LimitError string
 
-func (l Limit) Error() string { return string(l) }
+func (l LimitError) Error() string { return string(l) }
 
 // Meter tracks a script's steps and memory. The counts are the same on all replicas.
 type Meter struct {
@@ -35,7 +35,7 @@ type Meter struct {
 // advance.
 func (m *Meter) Step(n int) error {
 	if m.steps -= int64(n); m.steps < 0 && m.err == nil {
-		m.err = Limit("script takes more than " + thousands(m.limits().Steps) + " steps" + m.limits().StepsHint)
+		m.err = LimitError("script takes more than " + thousands(m.limits().Steps) + " steps" + m.limits().StepsHint)
 	}
 	return m.err
 }
@@ -85,7 +85,7 @@ func (m *Meter) recount(wanted int64) {
 	}
 	if alive > limit {
 		if m.err == nil {
-			m.err = Limit("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory" + m.limits().MemoryHint)
+			m.err = LimitError("script takes more than " + strconv.Itoa(m.limits().Memory>>20) + " MB of memory" + m.limits().MemoryHint)
 		}
 		return
 	}

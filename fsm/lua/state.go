@@ -46,7 +46,7 @@ func NewState(l Limits) *State {
 		s.kinds[k] = Constant(Kind(k).String())
 	}
 	s.base()
-	s.Keep()
+	s.SetBaseline()
 	return s
 }
 
@@ -55,7 +55,7 @@ func NewState(l Limits) *State {
 func (s *State) Changed() bool { return s.Meter.changed }
 
 // SetLimits sets the limits of later runs.
-func (s *State) Limit(l Limits) {
+func (s *State) SetLimits(l Limits) {
 	s.limits = l
 	s.Reset()
 }

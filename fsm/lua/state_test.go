@@ -40,7 +40,7 @@ return {
 		}
 		functions := results[0]
 		s.Globals.SetString("functions", functions)
-		s.Keep()
+		s.SetBaseline()
 		if s.Changed() {
 			t.Error("changed at once")
 		}

@@ -46,7 +46,7 @@ func sampleStream() []byte {
 		{ID{5, 1}, true, f("x", "1")}, {ID{5, 300}, false, f("b", "long value", "c", "", "d", "-5000")},
 	}})
 	w.Node(&StreamNode{First: ID{10, 0}, Last: ID{10, 0}, Total: 1, Size: 22, Fields: f("f"), Entries: []StreamEntry{{ID{10, 0}, true, f("v")}}})
-	w.Head(&StreamHead{Length: 3, Last: ID{20, 0}, First: ID{5, 1}, MaxDeleted: ID{9, 0}, EntriesEver: 6}, 2)
+	w.Head(&StreamHead{Length: 3, Last: ID{20, 0}, First: ID{5, 1}, MaxDeleted: ID{9, 0}, EntriesAdded: 6}, 2)
 	w.Group(&StreamGroup{Name: []byte("g"), Last: ID{9, 0}, Read: 5}, 2)
 	w.Pending(StreamPending{ID: ID{5, 1}, Time: 1000, Count: 1})
 	w.Pending(StreamPending{ID: ID{5, 300}, Time: 2000, Count: 70})
@@ -291,7 +291,7 @@ func TestStreamForms(t *testing.T) {
 			active = 88
 		}
 		g := s.Groups[0]
-		if s.Uncounted != (form == formStream) || s.Last != (ID{2, 0}) || s.EntriesEver != 1 || len(s.Nodes) != 1 ||
+		if s.Uncounted != (form == formStream) || s.Last != (ID{2, 0}) || s.EntriesAdded != 1 || len(s.Nodes) != 1 ||
 			g.Consumers[1].Seen != 77 || g.Consumers[1].Active != active || g.Pending[1] != (StreamPending{ID{2, 0}, 1, 3, 1}) {
 			t.Errorf("form %d: %+v", form, s)
 		}
@@ -344,7 +344,7 @@ func TestNodeSizes(t *testing.T) {
 					node.Total, node.Size = 1+missing, size
 					w := NewStreamWriter(nil, 1)
 					w.Node(&node)
-					w.Head(&StreamHead{Length: 1, Last: last, First: ID{7, 7}, EntriesEver: 2}, 0)
+					w.Head(&StreamHead{Length: 1, Last: last, First: ID{7, 7}, EntriesAdded: 2}, 0)
 					got := roundTrip(t, w.End()).Stream.Nodes[0]
 					if !reflect.DeepEqual(got, node) {
 						t.Fatalf("%d fields, %d missing: got %+v, want %+v", n, missing, got, node)

@@ -34,7 +34,7 @@ func (f *File) Guard() {
 	s.onlyFilled = false
 	id := ID{Seq: 1}
 	s.Node(&StreamNode{First: id, Last: id, Total: 1, Fields: [][]byte{nil}})
-	s.Head(&StreamHead{Last: id, MaxDeleted: id, EntriesEver: 1}, 0)
+	s.Head(&StreamHead{Last: id, MaxDeleted: id, EntriesAdded: 1}, 0)
 }
 
 func (r *Record) isGuard() bool {
@@ -68,7 +68,7 @@ func Replay(restore [][]byte, t Target, emit func(args [][]byte)) (replayed bool
 		return false, err
 	}
 	// Redis checks that no group has read more entries than were ever added.
-	empty := &StreamObject{StreamHead: StreamHead{EntriesEver: stream.EntriesEver}, Groups: stream.Groups}
+	empty := &StreamObject{StreamHead: StreamHead{EntriesAdded: stream.EntriesAdded}, Groups: stream.Groups}
 	w := &writer{}
 	w.object(&Object{Kind: Stream, Stream: empty}, t, false)
 	emit(slices.Concat(restore[:3], [][]byte{w.end(uint16(t.version(false)))}, restore[4:]))
@@ -78,7 +78,7 @@ func Replay(restore [][]byte, t Target, emit func(args [][]byte)) (replayed bool
 		}
 		return true
 	})
-	words := "XSETID key " + stream.Last.text() + " ENTRIESADDED " + strconv.FormatUint(stream.EntriesEver, 10) + " MAXDELETEDID " + stream.MaxDeleted.text()
+	words := "XSETID key " + stream.Last.text() + " ENTRIESADDED " + strconv.FormatUint(stream.EntriesAdded, 10) + " MAXDELETEDID " + stream.MaxDeleted.text()
 	setID := bytes.Fields([]byte(words))
 	setID[1] = key
 	emit(setID)

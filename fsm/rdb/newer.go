@@ -207,7 +207,7 @@ func (r *Reader) texts() (all [][]byte) {
 
 // listpack reads a listpack and returns its items.
 func (r *Reader) listpack() [][]byte {
-	inner := reader{budget: Room}
+	inner := reader{budget: MaxDecoded}
 	items := inner.unpack(r.text(nil), nil)
 	if inner.bad {
 		r.s.damaged("a listpack cannot be read")

@@ -92,7 +92,7 @@ func Decode(payload []byte, limit int) (*Object, error) {
 
 // MaxDecoded limits the decoded size of a value in DecodeParts. Each item counts as 24 bytes (44
 // for an integer), plus its uncompressed length if it was compressed.
-const Room = 3 << 30
+const MaxDecoded = 3 << 30
 
 const (
 	// partSize is the decoded size at which a part is passed to the callback.
@@ -121,7 +121,7 @@ func (r *reader) all(payload []byte) error {
 }
 
 func inParts(fn func(*Object) bool) *reader {
-	return &reader{budget: partBudget, parts: &parts{fn: fn, budget: Room, perPart: partBudget}}
+	return &reader{budget: partBudget, parts: &parts{fn: fn, budget: MaxDecoded, perPart: partBudget}}
 }
 
 // parts is the state of a streaming decode.

@@ -26,11 +26,11 @@ type StreamObject struct {
 
 // StreamHead is a stream's metadata.
 type StreamHead struct {
-	Length      int // live entries
-	Last        ID
-	First       ID // ID of the first live entry
-	MaxDeleted  ID
-	EntriesEver uint64
+	Length       int // live entries
+	Last         ID
+	First        ID // ID of the first live entry
+	MaxDeleted   ID
+	EntriesAdded uint64
 }
 
 // StreamNode is a run of entries that Redis stores in one listpack.
@@ -104,7 +104,7 @@ func NewStreamWriter(dst []byte, nodes int) *StreamWriter {
 // Head writes the stream's metadata and the number of groups.
 func (s *StreamWriter) Head(h *StreamHead, groups int) {
 	for _, n := range [...]uint64{
-		uint64(h.Length), h.Last.MS, h.Last.Seq, h.First.MS, h.First.Seq, h.MaxDeleted.MS, h.MaxDeleted.Seq, h.EntriesEver, uint64(groups),
+		uint64(h.Length), h.Last.MS, h.Last.Seq, h.First.MS, h.First.Seq, h.MaxDeleted.MS, h.MaxDeleted.Seq, h.EntriesAdded, uint64(groups),
 	} {
 		s.w.length(n)
 	}
@@ -196,13 +196,13 @@ func (r *reader) stream(form byte, value *Object) {
 	o.Length, o.StoredLength = entries, r.length()
 	o.Last = r.id()
 	if o.Uncounted {
-		o.EntriesEver = uint64(o.Length)
+		o.EntriesAdded = uint64(o.Length)
 	} else {
-		o.First, o.MaxDeleted, o.EntriesEver = r.id(), r.id(), r.length()
+		o.First, o.MaxDeleted, o.EntriesAdded = r.id(), r.id(), r.length()
 	}
 	if o.WrongLength() {
 		r.failIf(r.only74 || nodes == 0) // Redis also rejects a wrong length if there are no nodes
-		o.EntriesEver = max(o.EntriesEver, uint64(entries))
+		o.EntriesAdded = max(o.EntriesAdded, uint64(entries))
 	}
 	r.failIf(o.Last.less(last))
 	for range r.count(5) {

@@ -125,7 +125,7 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 		}
 		return Seal(slices.Clone(payload[:len(payload)-footer]), uint16(to)), nil
 	}
-	o, err := Decode(payload, Room)
+	o, err := Decode(payload, MaxDecoded)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import "github.com/raftkv/raftkv/resp"
 type Context struct {
 	Host   Host
 	Runner *Runner
-	Known  *Cache
+	Cache  *Cache
 	Limits Limits
 	// Index is the index of the log entry.
 	Index uint64
@@ -21,14 +21,14 @@ type Context struct {
 
 // Eval runs the script whose source is call.Script.
 func (c *Context) Eval(call Call, w *resp.Writer) error {
-	text := call.What
-	s := c.Known.FindText(text)
+	text := call.Script
+	s := c.Cache.FindText(text)
 	var err error
 	switch {
 	case c.ReadOnly && s == nil:
 		s, err = c.Runner.localScript(text)
 	case !c.ReadOnly:
-		s, err = c.Known.Add(text, c.Index)
+		s, err = c.Cache.Add(text, c.Index)
 	}
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ const ErrNoScript resp.Error = "NOSCRIPT No matching script. Please use EVAL."
 
 // EvalSHA runs the script whose SHA-1 is call.Script.
 func (c *Context) EvalSHA(call Call, w *resp.Writer) error {
-	s := c.Known.Find(call.What)
+	s := c.Cache.Find(call.Script)
 	if s == nil {
 		return ErrNoScript
 	}

@@ -13,9 +13,9 @@ import (
 // library at once.
 const (
 	// MaxLibraryBytes caps the total source size.
-	MostLibraries = 64 << 20
-	maxFunctions  = 10_000
-	maxLoadSteps  = 200_000_000
+	MaxLibraryBytes = 64 << 20
+	maxFunctions    = 10_000
+	maxLoadSteps    = 200_000_000
 )
 
 // Library is an immutable function library.
@@ -155,7 +155,7 @@ func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 func (l Libraries) with(lib *Library) (Libraries, error) {
 	l, _ = l.Without(lib.Name)
 	switch {
-	case l.bytes+len(lib.Code) > MostLibraries:
+	case l.bytes+len(lib.Code) > MaxLibraryBytes:
 		return l, resp.Error("ERR the libraries of functions would take more than 64 MB")
 	case len(l.functions)+len(lib.Functions) > maxFunctions:
 		return l, resp.Error("ERR there would be more than 10,000 functions")

@@ -72,14 +72,14 @@ func (r *Runner) load(lib *Library) (*libraryInstance, error) {
 	// scripts cannot see them.
 	inCalls.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values)))
 	s.Globals = l.globals()
-	s.Limit(loadLimits)
+	s.SetLimits(loadLimits)
 	if _, err := s.Run(lib.proto); err != nil {
 		return nil, err
 	}
 	steps, allocated := s.Used()
 	l.done, l.steps, l.size = true, steps, stateSize+len(lib.Code)+allocated
 	s.Globals = inCalls
-	s.Keep()
+	s.SetBaseline()
 	return l, nil
 }
 

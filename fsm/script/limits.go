@@ -27,16 +27,16 @@ func (r *Runner) useLimits(l *Limits) {
 	}
 }
 
-// CheckWritten returns a lua.Limit if bytes exceeds the script's write limit.
+// CheckWritten returns a lua.LimitError if bytes exceeds the script's write limit.
 func (r *Runner) CheckWritten(bytes int) error {
 	if bytes > r.limits.Written {
-		return lua.Limit("script writes more than " + megabytes(r.limits.Written) + r.limits.WrittenHint)
+		return lua.LimitError("script writes more than " + megabytes(r.limits.Written) + r.limits.WrittenHint)
 	}
 	return nil
 }
 
 func (r *Runner) errLongReply() error {
-	return lua.Limit("the script's reply would be longer than " + megabytes(r.limits.Reply) + r.limits.ReplyHint)
+	return lua.LimitError("the script's reply would be longer than " + megabytes(r.limits.Reply) + r.limits.ReplyHint)
 }
 
 func megabytes(bytes int) string { return strconv.Itoa(bytes>>20) + " MB" }

@@ -71,7 +71,7 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 	r.reply.Truncate(0)
 	r.reply.Limit(r.limits.Memory / 2) // the script gets a copy
 	if err := r.host.Call(c.Meter, r.args, r.flags, &r.reply); err != nil {
-		if limit, is := err.(lua.Limit); is {
+		if limit, is := err.(lua.LimitError); is {
 			return limit
 		}
 		return refuse(c, r.commandError(err.Error()), raise)

@@ -18,7 +18,7 @@ const chunkName = "@user_script"
 type Host interface {
 	// Call runs a command for a script with flags f and writes its reply. It charges m for the
 	// command's work, but not for the arguments or the reply. If the command did not run, the error
-	// is a resp.Error for the script or a lua.Limit that aborts it.
+	// is a resp.Error for the script or a lua.LimitError that aborts it.
 	Call(m *lua.Meter, args [][]byte, f Flags, w *resp.Writer) error
 	// Permits reports whether the user may run a command. known is false if the command does not
 	// exist.
@@ -52,14 +52,14 @@ type Runner struct {
 
 // Call is an invocation of a script or function.
 type Call struct {
-	What       []byte // script source, SHA-1 or function name, as sent by the client
+	Script     []byte // script source, SHA-1 or function name, as sent by the client
 	Name       string // SHA-1 or function name, for error messages
 	Flags      Flags
 	Keys, Args [][]byte
 }
 
 // run runs a script and writes its result. The error is a resp.Error with Redis's text, or a
-// lua.Limit, after which the caller must roll back the script's writes.
+// lua.LimitError, after which the caller must roll back the script's writes.
 func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 	r.begin(h, c.Flags)
 	keys, err := r.state.Meter.List(c.Keys)
@@ -113,7 +113,7 @@ func (r *Runner) begin(h Host, f Flags) {
 	if r.state == nil || r.state.Changed() {
 		r.state = r.newState()
 	}
-	r.state.Limit(r.limits.Limits)
+	r.state.SetLimits(r.limits.Limits)
 	r.state.Meter.Random = h.Seed()
 	r.host, r.flags = h, f
 	r.reply.Reset(2)

@@ -32,7 +32,7 @@ func (r *Runner) newState() *lua.State {
 	}
 	protect(s.Strings)
 	protect(s.Globals)
-	s.Keep()
+	s.SetBaseline()
 	return s
 }
 

@@ -29,7 +29,7 @@ func (l *loader) readPending() {
 		size := l.uvarint()
 		p.Last = l.varint()
 		have := l.uvarint()
-		if l.err == nil && (size > chunk.Most || have >= size) {
+		if l.err == nil && (size > chunk.MaxSize || have >= size) {
 			l.corrupt("invalid size of an incomplete proposal")
 			return
 		}

@@ -211,11 +211,11 @@ func (c *chunkWriter) settings(s *Frozen) {
 
 // wall writes the wall-clock offset, unless it is 0.
 func (c *chunkWriter) wall(s *Frozen) {
-	if s.Keys.Ahead() == 0 {
+	if s.Keys.WallOffset() == 0 {
 		return
 	}
 	c.begin(secWall)
-	c.varint(s.Keys.Ahead())
+	c.varint(s.Keys.WallOffset())
 	c.end()
 }
 

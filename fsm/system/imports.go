@@ -45,7 +45,7 @@ const (
 	// MaxImports allows one import from each master of the largest Redis Cluster.
 	MaxImports = 1024
 	// MaxImportText is the maximum length of a name, owner or position.
-	MostImportText = 512
+	MaxImportText = 512
 )
 
 // Imports returns all imports, ordered by name. The caller must not change the slice.

@@ -222,7 +222,7 @@ func (s *State) setMember(m Member) (*State, error) {
 	departed := s.Departures()
 	if former, ok := s.Departure(m.ID); ok {
 		if !s.CanRejoin(former, m.Dir) {
-			return s, errors.New(IDIsSpent(m.ID, s.Version()))
+			return s, errors.New(RemovedIDMessage(m.ID, s.Version()))
 		}
 		i, _ := findDeparture(departed, m.ID)
 		departed = slices.Delete(slices.Clone(departed), i, i+1)
@@ -243,7 +243,7 @@ func (s *State) setMember(m Member) (*State, error) {
 }
 
 // RemovedIDMessage explains why a node cannot join under a former member's ID, and what to do.
-func IDIsSpent(id string, version uint64) string {
+func RemovedIDMessage(id string, version uint64) string {
 	if version >= feature.ReusedNodeIDs {
 		return fmt.Sprintf("node id %q was removed from this cluster, and a data dir is used once: what it holds cannot come back; start the node with a fresh --data-dir", id)
 	}

@@ -10,6 +10,17 @@ var structures = []string{
 	"fsm/internal/pack", "fsm/internal/hash", "fsm/internal/set", "fsm/internal/zset", "fsm/internal/list", "fsm/internal/stream", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
 }
 
+// nodeParts lists the packages that every part of a cluster node may import.
+var nodeParts = []string{
+	"cluster/api", "cluster/datadir", "cluster/internal/clock", "cluster/internal/logadapter", "cluster/internal/replica",
+	"cluster/internal/rpc", "cluster/internal/task", "cluster/transport", "fsm", "fsm/entry", "fsm/system",
+}
+
+// requestPath lists the packages that every stage of a request may import.
+var requestPath = []string{
+	"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/conn", "server/eviction", "server/settings", "server/users",
+}
+
 // rule lists the project packages that the matching packages may import. Test files are exempt.
 type rule struct {
 	pattern string
@@ -50,44 +61,54 @@ var rules = []rule{
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
 	{"cluster/internal/audit", []string{"fsm", "cluster/api"}},
 	{"cluster/internal/batch", []string{"fsm/entry", "fsm/chunk", "cluster/api"}},
-	{"cluster/sys/ticker", nil},
 	{"cluster/internal/broadcast", []string{"cluster/api"}},
 	{"cluster/internal/cloneguard", []string{"cluster/sys/ticker", "cluster/datadir", "cluster/internal/logadapter", "cluster/transport", "fsm", "fsm/system"}},
 	{"cluster/internal/clock", []string{"cluster/sys/ticker", "fsm", "fsm/entry"}},
-	{"cluster/datadir", []string{"cluster/logstore", "fsm/system"}},
+	{"cluster/datadir", []string{"cluster/sys/atomicfile", "cluster/logstore", "fsm/system"}},
 	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp/spec"}},
 	{"cluster/internal/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
 	{"cluster/faults", nil},
-	{"cluster/sys/throttle", nil},
 	{"cluster/internal/logadapter", nil},
-	{"cluster/logstore", []string{"cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
+	{"cluster/logstore", []string{"cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
-	{"cluster/offline", []string{"cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
-	{"cluster/pace", nil},
+	{"cluster/offline", []string{"cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
 	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
-	{"cluster/sys/maxprocs", nil},
 	{"cluster/internal/quorum", nil},
 	{"cluster/internal/forward", []string{"cluster/api", "cluster/internal/batch", "cluster/faults", "fsm/entry", "fsm/chunk", "resp"}},
 	{"cluster/internal/rebuild", []string{"cluster/datadir", "fsm"}},
 	{"resp/rawconn", nil},
-	{"cluster/sys/statfs", nil},
+	{"cluster/sys/*", nil},
+	{"cluster/internal/task", []string{"cluster/sys/ticker"}},
+	{"cluster/internal/rpc", []string{"cluster/api", "cluster/transport"}},
+	{"cluster/internal/replica", []string{"cluster/api", "cluster/datadir", "cluster/internal/disk", "cluster/internal/task", "cluster/logstore", "cluster/sys/ticker", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
+	// The parts of a node reach each other through interfaces, and import only package peer.
+	{"cluster/internal/peer", with(nodeParts, "cluster/internal/cloneguard", "cluster/poison")},
+	{"cluster/internal/write", with(nodeParts, "cluster/internal/batch", "cluster/internal/blocking", "cluster/internal/forward", "cluster/logstore", "fsm/chunk", "resp")},
+	{"cluster/internal/read", with(nodeParts, "cluster/faults", "cluster/internal/cloneguard")},
+	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer")},
+	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer")},
+	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},
+	{"cluster/internal/repair", with(nodeParts, "cluster/internal/audit", "cluster/internal/peer", "cluster/internal/rebuild", "cluster/logstore")},
+	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk")},
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
-	{"cluster/sys/uring", nil},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
+	{"server/conn", []string{"resp", "resp/rawconn", "resp/request", "server/settings", "server/stats"}},
+	{"server/pipeline", with(requestPath, "server/internal/*", "server/tracking")},
+	{"server/internal/*", with(requestPath, "server/internal/*", "server/latency", "server/slowlog", "server/stats")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
-	{"server/commands", []string{"cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}},
+	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}},
 	{"server/certs", []string{"resp/rawconn", "cluster/sys/uring", "server/textfile"}},
-	{"server/session", []string{"cluster/api", "resp/rawconn", "fsm", "fsm/system", "resp", "resp/spec", "server/acl", "server/eviction", "resp/request", "server/latency", "server/notify", "server/pubsub", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users"}},
+	{"server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/tracking")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/pubsub", []string{"fsm/glob", "resp"}},
 	{"server/tracking", []string{"fsm", "resp"}},
 	{"server/notify", []string{"fsm"}},
-	{"server/users", []string{"fsm/system", "resp/spec", "server/acl"}},
+	{"server/users", []string{"cluster/sys/atomicfile", "fsm/system", "resp/spec", "server/acl"}},
 	{"server/acl", []string{"resp/spec", "fsm/permission"}},
 	{"server/textfile", []string{"cluster/sys/uring"}},
 	{"server/backup", []string{"cluster/api", "fsm", "resp", "server/backup/store"}},
-	{"server/backup/store", []string{"cluster/sys/statfs", "cluster/sys/uring", "server/textfile"}},
+	{"server/backup/store", []string{"cluster/sys/atomicfile", "cluster/sys/statfs", "cluster/sys/uring", "server/textfile"}},
 	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/backup", "server/textfile", "server/export"}},
 	{"cmd/internal/config", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}},
@@ -96,6 +117,7 @@ var rules = []rule{
 	{"cmd/internal/importer/translate", []string{"fsm", "resp/spec"}},
 	{"cmd/internal/importer", []string{"cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/work", "resp"}},
 	{"cmd/internal/progress", nil},
+	{"cmd/internal/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
 	{"cmd/internal/importer/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/internal/client", []string{"resp"}},
 	{"cmd/docs", nil},
@@ -119,7 +141,7 @@ var owners = []struct {
 	module   string
 	packages []string
 }{
-	{"github.com/tidwall/redcon", []string{"server/session", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
+	{"github.com/tidwall/redcon", []string{"server", "server/conn", "server/pipeline", "server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/tracking")},
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
@@ -129,7 +151,10 @@ var owners = []struct {
 	{"golang.org/x/sys", []string{"cluster/**"}},
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
 	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/packaging"}},
-	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/cli"}},
+	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/gctune"}},
+	{"github.com/dustin/go-humanize", []string{"cmd/**"}},
+	{"github.com/mattn/go-isatty", []string{"cmd/internal/progress"}},
+	{"golang.org/x/time", []string{"cluster/**", "server/**", "cmd/**"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},
 	{"gopkg.in/ini.v1", []string{"server/backup/store"}},
 	{"github.com/johannesboyne/gofakes3", []string{"tests/harness/s3"}},

@@ -102,7 +102,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	}
 	link := filepath.Join(t.TempDir(), "link.rdb")
 	proc.Must(t, os.Symlink("unmounted/b.rdb", link))
-	wantOutput(t, 1, "which is not there", "backup", link, "--node", n.RESP)
+	wantOutput(t, 1, "which does not exist", "backup", link, "--node", n.RESP)
 	fillLarge(n, 48) // more than the socket buffers hold
 	wantOutput(t, 1, "no space left", "backup", file, "--node", n.RESP)
 	unchanged("a full disk")
@@ -126,7 +126,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	var res *http.Response
 	other := filepath.Join(t.TempDir(), "b.rdb")
 	proc.Eventually(t, proc.Patience, "other backups finish", func() error {
-		if log := n.LogTail(100); strings.Count(log, "not sent to its end") < 2 {
+		if log := n.LogTail(100); strings.Count(log, "backup transfer failed") < 2 {
 			return errors.New(log)
 		}
 		res = getBackup(t, n, "")
@@ -139,7 +139,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	if _, err := io.Copy(io.Discard, res.Body); err == nil || res.StatusCode != http.StatusOK {
 		t.Errorf("over HTTP the break went unnoticed: %s", res.Status)
 	}
-	if cmd.Wait() == nil || !strings.Contains(out.String(), "did not arrive whole") {
+	if cmd.Wait() == nil || !strings.Contains(out.String(), "incomplete backup") {
 		t.Errorf("after the node's death: %s", out)
 	}
 	if files, _ := filepath.Glob(other + "*"); files != nil {

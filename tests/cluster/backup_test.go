@@ -147,8 +147,8 @@ func TestBackupAndRestore(t *testing.T) {
 	node := c.Follower().RESP
 	wantOutput(t, 0, "Nothing was changed", "restore", file, "--dry-run")
 	wantOutput(t, 0, "Loaded 1 key ", "restore", file, "--node", node, "--db", "3", "--replace")
-	wantOutput(t, 1, "has kept its own", "restore", file, "--node", node, "--prefix", "l")
-	wantOutput(t, 0, "a running one keeps its own", "restore", file, "--node", node, "--flush")
+	wantOutput(t, 1, "already existed in the cluster", "restore", file, "--node", node, "--prefix", "l")
+	wantOutput(t, 0, "a running cluster keeps its own", "restore", file, "--node", node, "--flush")
 	if got := c.Leader().MustDo("DEBUG", "DIGEST"); got != digest {
 		t.Errorf("after --flush: the digest is %v, want %v", got, digest)
 	}
@@ -176,14 +176,14 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 	}
 	hasUsers := func(file []byte) bool { return bytes.Contains(file, []byte("\x0braftkv-user")) }
 	wantOutput(t, 1, "NOPERM", as("none")...)
-	wantOutput(t, 0, "the users are not in it", as("data")...)
+	wantOutput(t, 0, "does not include users", as("data")...)
 	if hasUsers(readFile(t, in("b.rdb"))) {
 		t.Error("the file has the users")
 	}
-	wantOutput(t, 1, "would let anybody in", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
-	wantOutput(t, 0, "The new one has none", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"), "--allow-loss")
+	wantOutput(t, 1, "would not require authentication", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"))
+	wantOutput(t, 0, "The new cluster has no users", "restore", in("b.rdb"), "--node-id", "n2", "--data-dir", in("n2"), "--allow-loss")
 	wantOutput(t, 1, `1 hash has fields that expire, which valkey-8 cannot hold: "timed"`, as("all", "--for", "valkey-8")...)
-	wantOutput(t, 0, "stay for ever", as("all", "--for", "valkey-8", "--drop-field-expiry")...)
+	wantOutput(t, 0, "never expire", as("all", "--for", "valkey-8", "--drop-field-expiry")...)
 	if !hasUsers(readFile(t, in("b.rdb"))) {
 		t.Error("the file lacks the users")
 	}

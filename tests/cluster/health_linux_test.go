@@ -38,7 +38,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 	_, port, _ := net.SplitHostPort(n.HTTP)
 	wantHealth(t, "0.0.0.0:"+port, "--voter --wait 1m --config "+file, 0, "ready")
 	wantHealth(t, n.HTTP, "--safe-to-stop --wait 1h --config "+file, 4, "needs 1 of 1 voters")
-	wantHealth(t, n.HTTP, "--safe-to-stop --voter", 2, "leave out")
+	wantHealth(t, n.HTTP, "--safe-to-stop --voter", 2, "cannot be combined")
 	wantHealth(t, n.HTTP, "", 1, "TLS")
 	// A rejected client certificate is no reason to restart the node.
 	refused := " --tls-cert-file " + dir + "/theirs/node1.crt --tls-key-file " + dir + "/theirs/node1.key"
@@ -47,7 +47,7 @@ func TestHealthReadsTheSettings(t *testing.T) {
 
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer other.Close()
-	wantHealth(t, other.Listener.Addr().String(), "", 1, "not that of a node")
+	wantHealth(t, other.Listener.Addr().String(), "", 1, "not from a RaftKV node")
 	released := httptest.NewServer(http.NotFoundHandler())
 	defer released.Close()
 	wantHealth(t, released.Listener.Addr().String(), "--safe-to-stop", 4, "a release without this check")

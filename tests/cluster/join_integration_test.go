@@ -19,7 +19,7 @@ func TestJoinUnreachableSeed(t *testing.T) {
 	n := proc.NewNode(t, "node2", "--join", first.Raft+","+outsider.RESP).Start()
 	warnings := func() (count int, line string) {
 		for l := range strings.Lines(n.LogTail(1000)) {
-			if strings.Contains(l, "keeps trying") {
+			if strings.Contains(l, "not admitted to a cluster yet") {
 				count, line = count+1, l
 			}
 		}

@@ -240,7 +240,7 @@ func startDamaged(t *testing.T, n *proc.Node, d damaged) string {
 }
 
 func hasRemedy(line string) bool {
-	for _, words := range []string{"restore", "choose another", "put it back", "use the version", "start a new node", "start it with", "was it removed"} {
+	for _, words := range []string{"restore", "choose another", "put it back", "use the version", "start a new node", "start this node with a new", "start it with", "was it removed"} {
 		if strings.Contains(line, words) {
 			return true
 		}

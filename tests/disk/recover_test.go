@@ -67,7 +67,7 @@ func TestRecover(t *testing.T) {
 
 	simulateInterruption(t, survivor.Dir, old.ClusterID, now.ClusterID)
 	out, status := raftkv(t, "recover", "--data-dir", survivor.Dir)
-	if status != 0 || !strings.Contains(out, "It is complete now") {
+	if status != 0 || !strings.Contains(out, "It is now complete") {
 		t.Errorf("recover after one that was interrupted: status %d, %q", status, out)
 	}
 	if kept := report(t, filepath.Join(survivor.Dir, "before-recover-"+old.ClusterID)); kept.ClusterID != old.ClusterID {

@@ -88,7 +88,7 @@ func TestMoveFromARedisCluster(t *testing.T) {
 	do(t, m[1].Client, "CLUSTER SETSLOT 3300 IMPORTING "+m[0].id)
 	migrate := "MIGRATE " + strings.Replace(m[1].Addr, ":", " ", 1)
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id, migrate+" {b}moves 0 60000", migrate+" {b} 0 60000")
-	run.awaitOutput("slots of the source move")
+	run.awaitOutput("is migrating slots")
 	for _, i := range []int{1, 0, 2} {
 		do(t, m[i].Client, "CLUSTER SETSLOT 3300 NODE "+m[1].id)
 	}
@@ -122,7 +122,7 @@ func TestAbortEndsAnImportThatWaitsForSlots(t *testing.T) {
 	ours := client(t, n.RESP, 0)
 	run := start(t, n, "--flush", "redis://"+m[0].Addr).awaitOutput("Following")
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 MIGRATING "+m[1].id)
-	run.awaitOutput("slots of the source move")
+	run.awaitOutput("is migrating slots")
 	start(t, n, "--abort").wantExit(0)
 	do(t, ours, "SET ours 1")
 	do(t, m[0].Client, "CLUSTER SETSLOT 3300 STABLE")

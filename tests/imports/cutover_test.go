@@ -42,7 +42,7 @@ func TestOvertakenCutOverLeavesTheFence(t *testing.T) {
 	resume()
 	first.wantExit(1)
 	wantError(t, old, "SET late 1", "NOREPLICAS")
-	if strings.Contains(first.output(), "takes no writes") {
+	if strings.Contains(first.output(), "the cluster refuses writes") {
 		t.Error("import reports that the cluster refuses writes")
 	}
 }
@@ -55,7 +55,7 @@ func TestCutOverSeesThatItsFenceIsGone(t *testing.T) {
 	run, _, resume := pausedCutOver(t, source.Addr, n)
 	do(t, old, "CONFIG SET min-replicas-to-write 0", "SET k w")
 	resume()
-	run.wantExit(1, "takes writes again")
+	run.wantExit(1, "accepts writes again")
 	wantError(t, client(t, n.RESP, 0), "SET k here", "READONLY")
 }
 

@@ -105,7 +105,7 @@ func TestLiveImportThroughFaults(t *testing.T) {
 				t.Fatal("import exited unexpectedly")
 			}
 			run.kill()
-			run = start(t, c.Follower(), url).awaitOutput("Going on")
+			run = start(t, c.Follower(), url).awaitOutput("Resuming from")
 		}
 		w.await(t, 20+rnd.Int64N(60))
 	}
@@ -136,7 +136,7 @@ func TestCutOverAbortsWithoutCluster(t *testing.T) {
 		n.Kill()
 		do(t, old, "SET k last")
 	})
-	start(t, n, "--flush", "--cut-over", "redis://"+way).wantExit(1, "given up, and the source takes writes as before")
+	start(t, n, "--flush", "--cut-over", "redis://"+way).wantExit(1, "aborted, and the source still accepts writes")
 	do(t, old, "SET k afterwards")
 	n.Start().WaitReady(timeout)
 	wantError(t, client(t, n.RESP, 0), "SET k here", "READONLY")
@@ -183,10 +183,10 @@ func TestImportResumesAfterFullDisk(t *testing.T) {
 	if err := os.WriteFile(filler, make([]byte, 200<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
-	run.wantExit(1, "No space is left", "Run this command again")
+	run.wantExit(1, "No space is left", "Rerun this command")
 	proc.Must(t, os.Remove(filler))
 	proc.Eventually(t, timeout, "the node stores again", func() error { return n.Client().Do(ctx, "RAFT.IMPORT", "CLOSE", "none").Err() })
-	start(t, n, "--cut-over", url).wantExit(0, "Going on")
+	start(t, n, "--cut-over", url).wantExit(0, "Resuming from")
 	w.stop()
 	wantSameKeys(t, n, source.Addr)
 }

@@ -82,7 +82,7 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 		"checksum":          bytes.Replace(whole, []byte("k:string"), []byte("k:strong"), 1),
 		"gunzip":            append([]byte("\x1f\x8b"), whole...),
 		"it is empty":       nil,
-		"so it is an AOF":   append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
+		"so this is an AOF":   append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
 		"not a command":     []byte("*1\r\n$4\r\nPING\r\nnonsense\r\n*1\r\n$4\r\nPING\r\n"),
 		"of a newer server": append([]byte("REDIS0030\x63"), whole[9:]...),
 	} {
@@ -111,11 +111,11 @@ func TestModuleKeysAreReported(t *testing.T) {
 	path, n := filepath.Join(t.TempDir(), "dump.rdb"), node(t)
 	file := "REDIS0010\xfe\x00" + module("doc:1") + module("doc:2") + "\x00\x01k\x01v" + "\xff" + strings.Repeat("\x00", 8)
 	proc.Must(t, os.WriteFile(path, []byte(file), 0o600))
-	start(t, n, "--dry-run", path).wantExit(1, `"doc:1"`, `"doc:2"`, "ReJSON-RL", "left out: 2", "Nothing was changed")
+	start(t, n, "--dry-run", path).wantExit(1, `"doc:1"`, `"doc:2"`, "ReJSON-RL", "skipped keys or commands: 2", "Nothing was changed")
 	if got := do(t, client(t, n.RESP, 0), "DBSIZE"); got != int64(0) {
 		t.Errorf("%v keys after a dry run", got)
 	}
-	start(t, n, path).wantExit(1, `"doc:1"`, "left out: 2", "Loaded 1 key")
+	start(t, n, path).wantExit(1, `"doc:1"`, "skipped keys or commands: 2", "Loaded 1 key")
 }
 
 // A full cluster reports the error, keeps no partial values, and accepts the file once it has

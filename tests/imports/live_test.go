@@ -48,7 +48,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 				start(t, n, "--cut-over", url).wantExit(1, "older than Redis 7", "SCRIPT FLUSH")
 				do(t, old, "SCRIPT FLUSH", "SET still 1")
 			}
-			start(t, n, "--cut-over", url).wantExit(0, "Going on", "Cut over", "CONFIG SET min-replicas-to-write 0")
+			start(t, n, "--cut-over", url).wantExit(0, "Resuming from", "Cut over", "CONFIG SET min-replicas-to-write 0")
 			wantSameKeys(t, n, source.Addr)
 			wantError(t, old, "SET late 1", "NOREPLICAS")
 			if !strings.HasPrefix(info(t, old, "redis_version"), "6.") {
@@ -63,7 +63,7 @@ func TestMoveFromEveryServer(t *testing.T) {
 			}
 			first.wantExit(0, "Another process")
 
-			start(t, n, "--flush", "--cut-over", url).wantExit(1, "was cut over already")
+			start(t, n, "--flush", "--cut-over", url).wantExit(1, "was already cut over")
 			do(t, old, "CONFIG SET min-replicas-to-write 0", "SET undone 1")
 		})
 	}
@@ -104,7 +104,7 @@ func TestExtendedTTLSurvivesLaggingImport(t *testing.T) {
 		}
 		return nil
 	})
-	start(t, n, "--cut-over", url).wantExit(0, "Going on")
+	start(t, n, "--cut-over", url).wantExit(0, "Resuming from")
 	wantSameKeys(t, n, source.Addr)
 }
 
@@ -123,15 +123,15 @@ func TestImportOverTLSAsRestrictedUser(t *testing.T) {
 	fill(t, old, "k:")
 	certs := []string{"--source-cacert", file("ca.crt"), "--source-cert", file("client-mover.crt"), "--source-key", file("client-mover.key")}
 
-	start(t, n, "redis://"+secure).wantExit(1, "for TLS, write rediss://")
+	start(t, n, "redis://"+secure).wantExit(1, "for TLS, use rediss://")
 	if wrong := start(t, n, append(certs, "rediss://mover:guess@"+secure)...).wantExit(1, "WRONGPASS"); strings.Contains(wrong.output(), "guess") {
 		t.Error("the password is shown")
 	}
 	url := "rediss://mover:p%2Fw@" + secure
-	start(t, n, append(certs, url)...).awaitOutput("Following").awaitOutput("not known how far")
+	start(t, n, append(certs, url)...).awaitOutput("Following").awaitOutput("Cannot determine the replication lag")
 	do(t, old, "INCR k:number")
 	awaitSameKeys(t, n, source.Addr)
-	start(t, n, append(certs, "--cut-over", url)...).wantExit(1, "NOPERM", "takes no writes")
+	start(t, n, append(certs, "--cut-over", url)...).wantExit(1, "NOPERM", "the cluster refuses writes")
 	do(t, old, "SET still 1", "ACL SETUSER mover +info +config +client")
 	start(t, n, append(certs, "--cut-over", url)...).wantExit(0)
 	wantSameKeys(t, n, source.Addr)
@@ -144,10 +144,10 @@ func TestMistakesDestroyNothing(t *testing.T) {
 	do(t, client(t, source.Addr, 0), "SET theirs 1")
 	do(t, ours, "SET ours 1")
 	start(t, n, url).wantExit(1, "--flush")
-	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the cluster")
+	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the destination cluster")
 	start(t, n, "--flush", "redis://"+ports.Free(t)).wantExit(1, "cannot connect")
-	start(t, nil, "--node", other.Addr, url).wantExit(1, "is not a node of RaftKV")
-	start(t, n, url+"/3").wantExit(2, "copied whole")
+	start(t, nil, "--node", other.Addr, url).wantExit(1, "is not a RaftKV node")
+	start(t, n, url+"/3").wantExit(2, "copies all databases")
 	start(t, n, "--dry-run", url).wantExit(2, "--check")
 	if do(t, ours, "INCR ours") != int64(2) {
 		t.Fatal("the key is gone")
@@ -159,7 +159,7 @@ func TestMistakesDestroyNothing(t *testing.T) {
 	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
 	run.wantExit(0, "--abort")
 	wantError(t, ours, "SET ours 1", "READONLY")
-	start(t, n, "--abort").wantExit(0, "takes writes again")
+	start(t, n, "--abort").wantExit(0, "accepts writes again")
 	do(t, ours, "SET ours 1")
 	start(t, n, url).wantExit(1, "--flush")
 }
@@ -174,7 +174,7 @@ func TestCutOverRequiresFullCopy(t *testing.T) {
 	do(t, client(t, source.Addr, 0), "SET near 1")
 	proc.Eventually(t, timeout, "key arrives", func() error { return client(t, n.RESP, 0).Get(ctx, "near").Err() })
 	run.awaitOutput("instream").kill()
-	start(t, n, "--cut-over", url).wantExit(1, "left out: 2", "--allow-loss")
+	start(t, n, "--cut-over", url).wantExit(1, "skipped keys or commands: 2", "--allow-loss")
 	do(t, far, "PERSIST instream")
 	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "Cut over")
 }
@@ -188,7 +188,7 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 		fill(t, old, "a:")
 		fill(t, client(t, source.Addr, 9), "b:")
 		do(t, old, library)
-		run := start(t, n, url).awaitOutput("refuses PSYNC").awaitOutput("never its state of any one moment").awaitOutput("Pass 1")
+		run := start(t, n, url).awaitOutput("refuses PSYNC").awaitOutput("not a consistent snapshot").awaitOutput("Pass 1")
 		wantSameKeys(t, n, source.Addr)
 		do(t, old, "DEL a:list", "SET new 1")
 		do(t, client(t, source.Addr, 9), "FLUSHDB")
@@ -197,7 +197,7 @@ func TestServerThatRefusesPSYNC(t *testing.T) {
 
 		if len(flags) == len(managed) {
 			w := startWriters(t, source.Addr)
-			start(t, n, "--cut-over", url).wantExit(1, "cannot be made to refuse writes", "was written during the pass")
+			start(t, n, "--cut-over", url).wantExit(1, "Cannot block writes on the source", "was modified during the pass")
 			w.stop()
 			do(t, old, "DEL sliding")
 		}
@@ -223,7 +223,7 @@ func TestMoveBetweenClusters(t *testing.T) {
 	fill(t, old, "file:")
 	do(t, old, library)
 
-	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).wantExit(1, "cannot be cut over")
+	start(t, n, "--flush", "--cut-over", "redis://"+source.RESP).wantExit(1, "does not support cut-over")
 	run := start(t, n, "--flush", "redis://"+source.RESP).awaitOutput("Following")
 	fill(t, client(t, source.RESP, 3), "stream:")
 	do(t, old, "DEL file:number", "MOVE file:list 7", "SWAPDB 3 4", "PEXPIRE file:set 1")

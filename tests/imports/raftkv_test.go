@@ -18,8 +18,8 @@ func TestLiveImportFromANode(t *testing.T) {
 	do(t, old, library)
 	do(t, ours, "SET ours 1")
 	start(t, n, url).wantExit(1, "--flush")
-	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the cluster")
-	start(t, n, "--flush", "--cut-over", url).wantExit(1, "cannot be cut over")
+	start(t, n, "--flush", "redis://"+n.RESP).wantExit(1, "is a node of the destination cluster")
+	start(t, n, "--flush", "--cut-over", url).wantExit(1, "does not support cut-over")
 
 	run := start(t, n, "--flush", url).awaitOutput("Following")
 	fill(t, client(t, source.Addr, 3), "stream:")
@@ -30,11 +30,11 @@ func TestLiveImportFromANode(t *testing.T) {
 	run.kill()
 
 	do(t, old, "INCR missed")
-	run = start(t, n, url).awaitOutput("Going on")
+	run = start(t, n, url).awaitOutput("Resuming from")
 	awaitSameKeys(t, n, source.Addr)
 	proc.Must(t, run.cmd.Process.Signal(os.Interrupt))
 	run.wantExit(0, "--abort")
-	start(t, n, "--abort").wantExit(0, "takes writes again")
+	start(t, n, "--abort").wantExit(0, "accepts writes again")
 	do(t, ours, "FCALL seven 0", "SET late 1")
 }
 
@@ -60,7 +60,7 @@ func TestCheckOfANode(t *testing.T) {
 	source := nodeOrigin(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET a 1", "RPUSH l a", library)
-	start(t, nil, "--check", "redis://"+source.Addr).wantExit(1, "with 2 keys", "looked at: 2.", "cannot be cut over", "block the move: 1")
+	start(t, nil, "--check", "redis://"+source.Addr).wantExit(1, "with 2 keys", "sampled: 2.", "does not support cut-over", "block the migration: 1")
 	if got := do(t, old, "DBSIZE"); got != int64(2) {
 		t.Errorf("the source has %v keys after the check, want 2", got)
 	}

@@ -18,8 +18,8 @@ func TestScanFindsDatabasesThatInfoOmits(t *testing.T) {
 	do(t, client(t, source.Addr, 0), "SET a 1")
 	do(t, client(t, source.Addr, 15), "SET b 2")
 	url := newProxy(t, source.Addr, withoutInfo)
-	start(t, nil, "--check", url).awaitOutput("looked at: 2.")
-	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "may lack data (writes to the source during the pass)")
+	start(t, nil, "--check", url).awaitOutput("sampled: 2.")
+	start(t, n, "--cut-over", "--allow-loss", url).wantExit(0, "may be missing data (writes to the source during the pass)")
 	wantSameKeys(t, n, source.Addr)
 }
 
@@ -32,7 +32,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 	file := "REDIS0018\x00\x01k\x01v\x63"
 	for i, c := range []struct{ command, reply, wantText string }{
 		{"PSYNC", fmt.Sprintf("+FULLRESYNC id 0\r\n$%d\r\n%s", len(file), file), "unknown type 99"},
-		{"PSYNC", "+NONSENSE\r\n", "answers PSYNC with"},
+		{"PSYNC", "+NONSENSE\r\n", "unexpected PSYNC reply"},
 		{"DUMP", "-NOPERM no DUMP\r\n", "no DUMP"},
 	} {
 		url := newProxy(t, source.Addr, func(line string) string {
@@ -62,7 +62,7 @@ func TestPayloadsFromNewerServer(t *testing.T) {
 	}
 	url := newProxy(t, source.Addr, func(line string) string { return cmp.Or(replies[line], withoutInfo(line)) })
 	start(t, nil, "--check", url).wantExit(0)
-	run := start(t, n, url).awaitOutput("Pass 1 has copied 1 key")
+	run := start(t, n, url).awaitOutput("Pass 1 copied 1 key")
 	wantSameKeys(t, n, source.Addr)
 	do(t, old, "SET unknown 1")
 	start(t, nil, "--check", url).wantExit(1, `"unknown"`)
@@ -92,7 +92,7 @@ func TestLiveImportEvictsNothing(t *testing.T) {
 	run.wantExit(1, "OOM", "Raise maxmemory")
 
 	do(t, ours, "CONFIG SET maxmemory 0")
-	run = start(t, n, url).awaitOutput("Going on")
+	run = start(t, n, url).awaitOutput("Resuming from")
 	awaitSameKeys(t, n, source.Addr)
 	run.kill()
 	do(t, ours, "CONFIG SET maxmemory 1mb")

@@ -50,7 +50,7 @@ func TestShutdownOfTheSourceIsNotDelayed(t *testing.T) {
 	run := start(t, n, "redis://"+source.Addr).awaitOutput("Following")
 	do(t, old, "SET a 1")
 	_, _ = try(old, "SHUTDOWN NOSAVE") // exits without replying
-	run.awaitOutput("Connecting to")
+	run.awaitOutput("Reconnecting to")
 }
 
 // A fake Redis 8.12 sends a file with a hash template, followed by its new commands.
@@ -76,7 +76,7 @@ func TestStreamFromNewerServer(t *testing.T) {
 		}
 		return cmp.Or(map[string]string{"PSYNC ? 1": sync}[line], withoutInfo(line))
 	})
-	start(t, n, url).awaitOutput("members of sets do not expire here")
+	start(t, n, url).awaitOutput("does not support expiry of set members")
 	awaitSameKeys(t, n, source.Addr)
 }
 
@@ -126,7 +126,7 @@ func TestClusterWhoseCertificatesHaveOnlyNames(t *testing.T) {
 	n, source := node(t), []string{"--source-cacert", ca, "rediss://localhost:" + seedPort}
 
 	// The importer has not been configured to accept the name other.test yet.
-	start(t, nil, append(source, "--check")...).wantExit(1, "A master cannot be asked")
+	start(t, nil, append(source, "--check")...).wantExit(1, "Cannot query a master")
 	start(t, n, source...).wantExit(1, "certificate")
 	do(t, client(t, n.RESP, 0), "SET ours 1", "DEL ours")
 

@@ -118,7 +118,7 @@ func TestImage(t *testing.T) {
 	proc.Must(t, err)
 	wantIn(t, string(status), "Uid:\t65532\t")
 	proc.Must(t, c.end(syscall.SIGTERM))
-	if strings.Contains(c.printed(), "secret files") {
+	if strings.Contains(c.printed(), "sensitive files") {
 		t.Error(c.printed())
 	}
 	e.run(c)

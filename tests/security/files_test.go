@@ -75,7 +75,7 @@ const onDisk = "files"
 // such as files created or restored by an operator.
 func TestWarnsOfReadableFiles(t *testing.T) {
 	t.Parallel()
-	const warning = "every user of this machine can read or change secret files"
+	const warning = "sensitive files are accessible to all local users"
 	wantWarning := func(t *testing.T, n *proc.Node, files ...string) (string, string) {
 		t.Helper()
 		n.Start().WaitReady(proc.Patience)

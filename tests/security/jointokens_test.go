@@ -31,7 +31,7 @@ func TestJoinTokens(t *testing.T) {
 			return "raftkv --join, at the leader and at a follower", did
 		})
 	}
-	awaitLog(t, w.leader, "a node that asks to join was turned away", "member=node4")
+	awaitLog(t, w.leader, "rejected a join request", "member=node4")
 
 	n4 := joiner(t, "node4", follower.Raft, first).Start()
 	c.Add(n4)

@@ -159,7 +159,7 @@ func TestCertificateReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Signal(syscall.SIGHUP)
-	awaitLog(t, n, "SIGHUP: the certificates cannot be loaded")
+	awaitLog(t, n, "SIGHUP: cannot reload certificates")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
 	n.Signal(syscall.SIGHUP)
 	awaitLog(t, n, "certificates loaded")

@@ -76,7 +76,7 @@ func (ds *Digests) work() {
 			return
 		}
 		h, sum := sha256.New(), ""
-		d.state.Once()
+		d.state.SinglePass()
 		if _, err := d.state.WriteTo(ctxWriter{ds.ctx, h}); err == nil {
 			sum = hex.EncodeToString(h.Sum(nil))
 		}

@@ -15,7 +15,7 @@ type Answer struct {
 }
 
 // Result is the outcome of an audit. It is sent as JSON.
-type Ruling struct {
+type Result struct {
 	Report   api.AuditReport
 	Majority bool // a majority of voters has the reference digest
 }
@@ -24,7 +24,7 @@ type Ruling struct {
 // of voters. If all voters responded and there is no majority, it is the leader's, because clients
 // have seen the leader's replies. If a missing voter could form a majority against the leader, the
 // audit is undecided and no member is marked as diverged.
-func Judge(leader string, answers []Answer) Ruling {
+func Judge(leader string, answers []Answer) Result {
 	held, voters := map[string]int{}, 0
 	for _, a := range answers {
 		if a.Voter {
@@ -32,7 +32,7 @@ func Judge(leader string, answers []Answer) Ruling {
 			held[a.Sum]++
 		}
 	}
-	var r Ruling
+	var r Result
 	for _, a := range answers {
 		if a.ID == leader && !r.Majority {
 			r.Report.Digest = a.Sum

@@ -26,7 +26,7 @@ type Item struct {
 	taken    uint64 // the last Take that returned the item; guarded by Queue.mu
 	// Chunks splits a proposal that is too large for one entry. The proposer sets it when it logs
 	// the first chunk.
-	Pieces *chunk.Cutter
+	Chunks *chunk.Splitter
 }
 
 // large reports whether the proposal is logged in entries of its own.
@@ -79,12 +79,12 @@ type Queue struct {
 }
 
 // MaxUnchunked is the size of the largest proposal that is never split into chunks.
-const Whole = 1 << 20
+const MaxUnchunked = 1 << 20
 
 // MaxLarge limits the total size of unanswered proposals above MaxUnchunked. It is slightly below
 // the capacity of the state machine's reassembly buffer; otherwise two proposals could evict each
 // other's chunks indefinitely.
-const MaxLarge = chunk.Most - 1<<20
+const MaxLarge = chunk.MaxSize - 1<<20
 
 // New returns an empty queue with a capacity of maxBytes, plus MaxLarge for proposals above
 // MaxUnchunked. maxItem returns the current size limit of a single proposal. If onAdd is non-nil,
@@ -154,7 +154,7 @@ func (q *Queue) notify(added int) {
 // for until it is answered, because it stays in memory while its chunks are logged. q.mu must be
 // held.
 func (q *Queue) reserve(it *Item) bool {
-	if it.Size <= Whole {
+	if it.Size <= MaxUnchunked {
 		return q.bytes == 0 || q.bytes+it.Size <= q.maxBytes
 	}
 	size, done := int64(it.Size), it.Done
@@ -171,7 +171,7 @@ func (q *Queue) reserve(it *Item) bool {
 
 // tally updates the totals for an added (n = 1) or removed (n = -1) item. q.mu must be held.
 func (q *Queue) tally(it *Item, n int) {
-	if it.Size <= Whole {
+	if it.Size <= MaxUnchunked {
 		q.bytes += n * it.Size
 	}
 	if it.large() {
@@ -373,7 +373,7 @@ func (q *Queue) Continue(it *Item, took time.Duration, deadline time.Time) {
 // NextChunkAt returns the earliest time for the next chunk. While small proposals are also being
 // logged, chunks are throttled to half the time, leaving the disks and CPUs free for the other
 // half.
-func (q *Queue) Rest() time.Time {
+func (q *Queue) NextChunkAt() time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.nextChunkAt

@@ -193,10 +193,10 @@ func TestNoExpiryBehindLargeProposal(t *testing.T) {
 	q := New(1<<20, upTo(64<<20), nil)
 	begin := time.Now()
 	ps := append(one(func(error) {}), one(func(error) {})...)
-	ps[0].Commands = []entry.Command{{Args: [][]byte{make([]byte, 2*Whole)}}}
+	ps[0].Commands = []entry.Command{{Args: [][]byte{make([]byte, 2*MaxUnchunked)}}}
 	q.Add(ps, begin.Add(time.Second))
 	large := q.Take(1 << 20)
-	if len(large) != 1 || large[0].Size < Whole {
+	if len(large) != 1 || large[0].Size < MaxUnchunked {
 		t.Fatalf("took %v", large)
 	}
 	q.Continue(large[0], time.Millisecond, begin.Add(time.Hour))
@@ -255,7 +255,7 @@ func TestSlowScripts(t *testing.T) {
 func TestSizeOfReads(t *testing.T) {
 	p := entry.Proposal{
 		Commands: []entry.Command{{Read: true, Args: [][]byte{[]byte("GET"), []byte("k")}}},
-		Watches:  []entry.Watch{{Key: make([]byte, 2*Whole)}},
+		Watches:  []entry.Watch{{Key: make([]byte, 2*MaxUnchunked)}},
 	}
 	if size := Size(&p); size > 100 {
 		t.Errorf("it takes %d bytes", size)

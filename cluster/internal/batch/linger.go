@@ -49,7 +49,7 @@ func (l *Linger) Expect(n int) {
 }
 
 // Arrive records the arrival of n clients.
-func (l *Linger) Come(n int) {
+func (l *Linger) Arrive(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.missing, l.arrived = max(l.missing-n, 0), l.arrived+n

@@ -14,7 +14,7 @@ type lingerTest struct {
 
 // after schedules n clients to arrive after d.
 func (c *lingerTest) after(d time.Duration, n int) {
-	time.AfterFunc(d, func() { c.g.Come(n) })
+	time.AfterFunc(d, func() { c.g.Arrive(n) })
 }
 
 // await replies to last clients and checks that Await then takes want.
@@ -44,13 +44,13 @@ func TestAwait(t *testing.T) {
 			c.takes(time.Second, 0) // no replies since the last Await
 		},
 		"beside those that wait already": func(c *lingerTest) {
-			c.g.Come(4)
+			c.g.Arrive(4)
 			c.after(100*time.Microsecond, 3)
 			c.await(3, 500*time.Microsecond, 100*time.Microsecond)
 		},
 		"not for those that are back before the wait": func(c *lingerTest) {
 			c.g.Expect(5)
-			c.g.Come(2)
+			c.g.Arrive(2)
 			c.after(100*time.Microsecond, 3)
 			c.takes(time.Second, 100*time.Microsecond)
 		},
@@ -89,11 +89,11 @@ func TestAwait(t *testing.T) {
 			const rounds, took, each = 1000, 500 * time.Microsecond, 5
 			waited, waiting := time.Duration(0), each
 			for range rounds {
-				c.g.Come(each) // while the batch is in flight
+				c.g.Arrive(each) // while the batch is in flight
 				c.g.Expect(waiting)
 				var next []*time.Timer
 				for i := range waiting {
-					next = append(next, time.AfterFunc(time.Duration(i+1)*took/each, func() { c.g.Come(1) }))
+					next = append(next, time.AfterFunc(time.Duration(i+1)*took/each, func() { c.g.Arrive(1) }))
 				}
 				start := time.Now()
 				c.g.Await(c.t.Context(), took)

@@ -156,7 +156,7 @@ func (l *List) remove(w *Waiter) {
 
 // Cancel ends a wait. Once it returns, w will not be picked again. If w is already in flight, the
 // outcome of its entry decides.
-func (l *List) TakeBack(w *Waiter) {
+func (l *List) Cancel(w *Waiter) {
 	l.mu.Lock()
 	waited := w.state == waiting
 	if waited {

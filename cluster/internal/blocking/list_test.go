@@ -117,7 +117,7 @@ func TestNotDueWithoutWaiters(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.l.Signal(left)
-	r.l.TakeBack(w)
+	r.l.Cancel(w)
 	if r.l.Due() {
 		t.Error("Due is true after the waiter was canceled")
 	}
@@ -131,7 +131,7 @@ func TestDepartedWaitersArePruned(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.l.TakeBack(w)
+		r.l.Cancel(w)
 	}
 	if n := len(r.l.urgent); n == 0 || n > 4 {
 		t.Errorf("%d are still there", n)

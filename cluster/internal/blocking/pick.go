@@ -57,11 +57,11 @@ func (p *picker) take(w *Waiter, later bool) bool {
 	if len(p.taken) == maxPicked || len(p.taken) > 0 && w.Size > p.bytes {
 		return false
 	}
-	w.state, w.Later = inFlight, later
+	w.state, w.Parked = inFlight, later
 	p.taken = append(p.taken, w)
 	p.bytes -= w.Size
 	if w.want.To != nil {
-		p.moved = append(p.moved, fsm.Fill{DB: w.DB, Key: w.want.To, Most: 1})
+		p.moved = append(p.moved, fsm.Fill{DB: w.DB, Key: w.want.To, Max: 1})
 	}
 	return true
 }
@@ -98,7 +98,7 @@ func (p *picker) fill(f fsm.Fill) {
 		if l.first.w.readOnly() {
 			p.serve(l, maxPicked, true)
 		} else {
-			p.serve(l, f.Most, true)
+			p.serve(l, f.Max, true)
 		}
 	}
 }

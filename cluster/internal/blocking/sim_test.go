@@ -144,7 +144,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 	}
 	if mayFail && len(ws) > 0 && s.IntN(4) == 0 {
 		w := ws[s.IntN(len(ws))]
-		s.l.TakeBack(w)
+		s.l.Cancel(w)
 		defer func() {
 			if s.done[w] != 1 {
 				s.t.Fatalf("%s was canceled during its entry, and then answered %d times", w.Commands[0].Args, s.done[w])
@@ -243,7 +243,7 @@ func TestEachElementOnce(t *testing.T) {
 				s.block()
 			case 3:
 				if len(s.waiting) > 0 {
-					s.l.TakeBack(s.waiting[s.IntN(len(s.waiting))])
+					s.l.Cancel(s.waiting[s.IntN(len(s.waiting))])
 				}
 			case 4:
 				s.drain()

@@ -34,8 +34,8 @@ type Options struct {
 	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
 	// Timeout is how long a message waits for a leader.
-	Patience time.Duration
-	Log      *slog.Logger
+	Timeout time.Duration
+	Log     *slog.Logger
 }
 
 // Hub is a node's broadcast endpoint. At any time it is leading, following or waiting for a leader.
@@ -86,7 +86,7 @@ func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	p := &publication{ms: ms, done: make(chan struct{})}
 	h.forwardLocked(p)
 	h.mu.Unlock()
-	t := time.NewTimer(h.Patience)
+	t := time.NewTimer(h.Timeout)
 	defer t.Stop()
 	select {
 	case <-p.done:
@@ -108,7 +108,7 @@ func (h *Hub) Post(m api.Message) {
 		return
 	}
 	p := copyMessage(m)
-	time.AfterFunc(h.Patience, func() { _ = h.expire(p) })
+	time.AfterFunc(h.Timeout, func() { _ = h.expire(p) })
 	h.forwardLocked(p)
 }
 

@@ -82,7 +82,7 @@ type node struct {
 
 func newNode(t *testing.T, id string) *node {
 	n := &node{t: t, id: id}
-	n.Hub = New(Options{Listening: always, Patience: 20 * time.Second, Log: slog.New(slog.DiscardHandler), Deliver: func(ms []api.Message) {
+	n.Hub = New(Options{Listening: always, Timeout: 20 * time.Second, Log: slog.New(slog.DiscardHandler), Deliver: func(ms []api.Message) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		for i := range ms {
@@ -174,7 +174,7 @@ func TestNothingIsLostWhenLeadersChange(t *testing.T) {
 		for a.holds() < 2 {
 			time.Sleep(time.Millisecond)
 		}
-		a.Rest()
+		a.StepDown()
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
@@ -251,11 +251,11 @@ func TestNothingIsSentTwice(t *testing.T) {
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newNode(t, "a")
-		a.Patience = 20 * time.Millisecond
+		a.Timeout = 20 * time.Millisecond
 		if _, err := a.publish("1"); !errors.Is(err, api.ErrNoLeader) {
 			t.Fatalf("error %v", err)
 		}
-		a.Patience = 20 * time.Second
+		a.Timeout = 20 * time.Second
 		a.Post(api.Message{Channel: []byte("p"), Payload: []byte("2")})
 		go a.Lead(1, always, nil)
 		a.mustPublish(t, "3")
@@ -267,7 +267,7 @@ func TestNoLeader(t *testing.T) {
 func TestLateMessageDoesNotArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newNode(t, "b")
-		b.Patience = 20 * time.Millisecond
+		b.Timeout = 20 * time.Millisecond
 		ours, theirs := feed("b", "a")
 		go b.Follow(ours, 1)
 		if code, _, err := theirs.Receive(); code != codeJoin || err != nil {
@@ -317,7 +317,7 @@ func TestHeldAgain(t *testing.T) {
 		_, ended := b.follow(a, 1)
 		b.Listen(context.Background())
 		b.Post(api.Message{Channel: []byte("p"), Payload: []byte("12")})
-		a.Rest()
+		a.StepDown()
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}

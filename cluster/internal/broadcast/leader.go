@@ -52,7 +52,7 @@ func (h *Hub) openLocked(l *leaderState) {
 }
 
 // StepDown undoes Lead and notifies the followers.
-func (h *Hub) Rest() {
+func (h *Hub) StepDown() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stepDownLocked()

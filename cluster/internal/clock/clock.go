@@ -43,7 +43,7 @@ func New(wall func() time.Time, mono func() time.Duration) *Clock {
 }
 
 // Local returns this machine's wall clock time, uncorrected.
-func (c *Clock) Own() time.Time { return c.wall() }
+func (c *Clock) Local() time.Time { return c.wall() }
 
 // Elapsed returns the monotonic time since an arbitrary origin.
 func (c *Clock) Elapsed() time.Duration { return c.mono() }

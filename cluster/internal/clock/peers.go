@@ -96,7 +96,7 @@ func (c *Clock) IsRight(id string) bool {
 
 // SetVoters sets the other voters and reports whether a majority is known to agree with the local
 // wall clock.
-func (c *Clock) Count(others []string) (known bool) {
+func (c *Clock) SetVoters(others []string) (known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
@@ -107,7 +107,7 @@ func (c *Clock) Count(others []string) (known bool) {
 
 // RecordPeer records a voter's wall time. sent and received are the Elapsed times of the request
 // and the response.
-func (c *Clock) Hear(id string, wall time.Time, sent, received time.Duration) {
+func (c *Clock) RecordPeer(id string, wall time.Time, sent, received time.Duration) {
 	c.recordOffset(id, wallMS(wall)-ms(sent+received)/2, ms(received-sent))
 }
 

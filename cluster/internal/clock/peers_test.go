@@ -38,7 +38,7 @@ func TestMajorityClockWins(t *testing.T) {
 			c := New(w.now, w.mono)
 			c.Observe(fsm.Clocks{Now: right, Ahead: tt.log * hour, Version: feature.WallClock})
 			ids := []string{"a", "b", "c", "d"}[:tt.voters-1]
-			c.Count(ids)
+			c.SetVoters(ids)
 			for i, o := range tt.others {
 				c.recordOffset(ids[i], float64(right+o*hour), 1)
 			}

@@ -40,7 +40,7 @@ func (d *StallDetector) Watch(ctx context.Context, t *ticker.Ticker, period func
 
 // setInterval runs a check and sets the maximum time until the next.
 func (d *StallDetector) setInterval(interval time.Duration) {
-	d.Look()
+	d.Check()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.interval = interval
@@ -48,7 +48,7 @@ func (d *StallDetector) setInterval(interval time.Duration) {
 
 // Check returns the elapsed time excluding stalls, and the time since the last stall. The first
 // call after a stall detects it.
-func (d *StallDetector) Look() (now, since time.Duration) {
+func (d *StallDetector) Check() (now, since time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now = d.clock()
@@ -74,6 +74,6 @@ func (d *StallDetector) Steady() bool {
 
 // Awake returns the elapsed time excluding stalls.
 func (d *StallDetector) Awake() time.Duration {
-	now, _ := d.Look()
+	now, _ := d.Check()
 	return now
 }

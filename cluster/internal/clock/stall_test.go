@@ -26,7 +26,7 @@ func TestStallDetector(t *testing.T) {
 		if tt.begin {
 			p.setInterval(40 * ms)
 		}
-		if now, awake := p.Look(); now != tt.now || awake != tt.awake {
+		if now, awake := p.Check(); now != tt.now || awake != tt.awake {
 			t.Errorf("at %s: Check() = %s, %s; want %s, %s", tt.at, now, awake, tt.now, tt.awake)
 		}
 	}
@@ -41,7 +41,7 @@ func TestSteady(t *testing.T) {
 	after := func(looks int, gap time.Duration) bool {
 		for range looks {
 			clock += gap
-			p.Look()
+			p.Check()
 		}
 		return p.Steady()
 	}

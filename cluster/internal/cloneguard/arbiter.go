@@ -72,7 +72,7 @@ func (a *arbiter) handleCalls() {
 // self describes this process.
 func (a *arbiter) self() Process {
 	t, id := a.trans, a.Node.Identity()
-	return Process{Instance: t.Word(), Dir: id.DirName(), Addr: t.Addr(), Admitted: t.Admitted(), Left: id.State == datadir.Left}
+	return Process{Instance: t.Instance(), Dir: id.DirName(), Addr: t.Addr(), Admitted: t.Admitted(), Left: id.State == datadir.Left}
 }
 
 // judge decides on a process's claim to be member id. Claims by new instances are serialized, so
@@ -253,7 +253,7 @@ func (a *arbiter) own() (count uint64, instances []uint64) {
 func (a *arbiter) begin() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k, cluster, instance := &a.state, a.Node.Identity().Cluster, a.trans.Word()
+	k, cluster, instance := &a.state, a.Node.Identity().Cluster, a.trans.Instance()
 	if k.Cluster == cluster && slices.Contains(k.Words, instance) {
 		return
 	}
@@ -277,7 +277,7 @@ func (a *arbiter) saveCatchUp(index uint64) {
 	if k.Owes = index; index == 0 {
 		// The node has caught up, so a missing instance no longer indicates lost data. Advance the
 		// count past the history window, for members that were down and still expect that instance.
-		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{a.trans.Word()}
+		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{a.trans.Instance()}
 	}
 	a.saveLocked(true)
 }

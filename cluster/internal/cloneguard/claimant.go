@@ -358,7 +358,7 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 // isJoining reports whether this process started empty and is receiving its log from a leader. If
 // it reuses the ID of the bootstrap node, it appears as the only voter early in the log.
 func (c *claimant) isJoining() bool {
-	return !c.Node.HadLog() && c.Node.Identity().State == datadir.Pledged
+	return !c.Node.HadLog() && c.Node.Identity().State == datadir.Joiner
 }
 
 func (c *claimant) isOnlyVoter() bool {

@@ -55,7 +55,7 @@ type Config struct {
 	Node    Node
 	NodeID  string
 	Dir     *datadir.Dir
-	Book    *datadir.Book
+	Book    *datadir.AddressBook
 	Machine *fsm.Machine
 	Log     *slog.Logger
 	Ticker  *ticker.Ticker // nil means the process-wide ticker
@@ -70,7 +70,7 @@ type Config struct {
 }
 
 // Guard claims this node's identity and arbitrates the claims of other members.
-type Claims struct {
+type Guard struct {
 	*shared
 	claimant *claimant
 	arbiter  *arbiter
@@ -85,22 +85,22 @@ type shared struct {
 }
 
 // New returns a Guard initialized from the data directory's starts file.
-func New(cfg Config) *Claims {
+func New(cfg Config) *Guard {
 	s := &shared{Config: cfg}
 	starts := newArbiter(s)
-	return &Claims{shared: s, arbiter: starts, claimant: newClaimant(s, starts)}
+	return &Guard{shared: s, arbiter: starts, claimant: newClaimant(s, starts)}
 }
 
 // Attach sets the transport and registers the call handlers. It must be called before any other
 // method.
-func (c *Claims) Attach(t *transport.Transport) {
+func (c *Guard) Attach(t *transport.Transport) {
 	c.trans = t
 	c.arbiter.handleCalls()
 }
 
 // Watch gets this process admitted, then reports its log position to the other members until the
 // node stops.
-func (c *Claims) Watch() { c.claimant.watch() }
+func (c *Guard) Watch() { c.claimant.watch() }
 
 // Votes reports whether this node may vote and confirm a leader.
 func (s *shared) Votes() bool { return s.trans.Admitted() && s.catchUp.Load() == 0 }
@@ -113,30 +113,30 @@ func (s *shared) VotesFor(id string) bool {
 
 // IsCurrent reports whether instance is the admitted process of member id, as far as this node
 // knows. It does not check that dir belongs to the member; see OwnsDir.
-func (c *Claims) Counts(id, dir string, instance uint64) bool {
+func (c *Guard) IsCurrent(id, dir string, instance uint64) bool {
 	return c.arbiter.isCurrent(id, dir, instance)
 }
 
 // OwnsDir reports whether data directory dir belongs to node id, as far as this node knows.
-func (c *Claims) Fits(id, dir string) bool { return c.arbiter.ownsDir(id, dir) }
+func (c *Guard) OwnsDir(id, dir string) bool { return c.arbiter.ownsDir(id, dir) }
 
 // OnAddress records the address of a member's current instance.
-func (c *Claims) Learned(id, addr string) {
+func (c *Guard) OnAddress(id, addr string) {
 	c.Book.Learn(id, addr)
 	c.claimant.noteCaller(id)
 }
 
 // OnNewInstance handles a connection from a process that is not admitted yet.
-func (c *Claims) Newcomer(id, addr string, instance uint64) {
+func (c *Guard) OnNewInstance(id, addr string, instance uint64) {
 	c.claimant.noteCaller(id)
 	c.arbiter.onNewInstance(id, addr, instance)
 }
 
 // Known returns the current instance of each other member, by node ID.
-func (c *Claims) Known() map[string]datadir.Start { return *c.arbiter.others.Load() }
+func (c *Guard) Known() map[string]datadir.Start { return *c.arbiter.others.Load() }
 
 // Close waits for background checks and closes the starts file. The transport must be closed first.
-func (c *Claims) Close() { c.arbiter.close() }
+func (c *Guard) Close() { c.arbiter.close() }
 
 // voters returns the IDs of all voters.
 func (s *shared) voters() (ids []string) {

@@ -36,7 +36,7 @@ func TestClaimQuorum(t *testing.T) {
 type voters []string
 
 func (v voters) Identity() datadir.Identity {
-	return datadir.Identity{UUID: "u", State: datadir.Pledged, Cluster: "c"}
+	return datadir.Identity{UUID: "u", State: datadir.Joiner, Cluster: "c"}
 }
 func (v voters) CommitIndex() uint64                 { return 0 }
 func (v voters) Raft() *raft.Raft                    { return nil }
@@ -58,7 +58,7 @@ func (silent) C() <-chan struct{} { return nil }
 func (silent) Broadcast()         {}
 
 // newTestGuard returns the Guard of n1, which is the leader and knows an instance of n3.
-func newTestGuard(t *testing.T, ids ...string) (*Claims, datadir.Start) {
+func newTestGuard(t *testing.T, ids ...string) (*Guard, datadir.Start) {
 	t.Helper()
 	dir, err := datadir.Open(t.TempDir(), "n1")
 	if err != nil {
@@ -70,7 +70,7 @@ func newTestGuard(t *testing.T, ids ...string) (*Claims, datadir.Start) {
 	}}, nil)
 	log := slog.New(slog.DiscardHandler)
 	c := New(Config{
-		Node: voters(ids), NodeID: "n1", Dir: dir, Book: datadir.OpenBook(dir, log), Machine: m, Log: log,
+		Node: voters(ids), NodeID: "n1", Dir: dir, Book: datadir.OpenAddressBook(dir, log), Machine: m, Log: log,
 		Ctx: t.Context(), Changed: silent{}, Fail: func(err error) { t.Error(err) }, Behind: func(bool) {},
 	})
 	trans, err := transport.New(transport.Config{
@@ -119,7 +119,7 @@ func TestJudge(t *testing.T) {
 			if v.Behind != c.behind || v.Persisted || next.NeedsLeader != (v.LeaderCommit == 30) {
 				t.Errorf("judged %+v, want behind %v", v, c.behind)
 			}
-			if !judge.Counts("n3", known.Dir, 7) || judge.Counts("n3", known.Dir, 8) {
+			if !judge.IsCurrent("n3", known.Dir, 7) || judge.IsCurrent("n3", known.Dir, 8) {
 				t.Error("an unpersisted instance is current")
 			}
 		})
@@ -132,7 +132,7 @@ type joined struct {
 	hadLog bool
 }
 
-func (j joined) Identity() datadir.Identity { return datadir.Identity{State: datadir.Pledged} }
+func (j joined) Identity() datadir.Identity { return datadir.Identity{State: datadir.Joiner} }
 func (j joined) Raft() *raft.Raft           { return new(raft.Raft) }
 func (j joined) HadLog() bool               { return j.hadLog }
 

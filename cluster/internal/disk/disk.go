@@ -38,12 +38,12 @@ type Config struct {
 	// Ballast is the size of the ballast file in bytes; 0 means 4 MiB.
 	Ballast int64
 	// OnTruncate is called after the log's tail is deleted, starting at index from.
-	Cut func(from uint64)
+	OnTruncate func(from uint64)
 	// OnWrite, if set, is called with the latency of each durable write.
-	Wrote func(took time.Duration)
+	OnWrite func(took time.Duration)
 	// Fail makes the process exit with an error. Stopped is closed when the node has stopped.
-	Fail  func(error)
-	Ended <-chan struct{}
+	Fail    func(error)
+	Stopped <-chan struct{}
 }
 
 // Disk monitors the disk that holds the Raft log and vote.
@@ -108,8 +108,8 @@ func (d *Disk) timed(fn func() error) error {
 	d.writeStart.Store(max(1, int64(start)))
 	err := fn()
 	d.writeStart.Store(0)
-	if d.cfg.Wrote != nil {
-		d.cfg.Wrote(d.cfg.Now() - start)
+	if d.cfg.OnWrite != nil {
+		d.cfg.OnWrite(d.cfg.Now() - start)
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (d *Disk) fatal(err error) error {
 		return err
 	}
 	d.cfg.Fail(err)
-	<-d.cfg.Ended // the process exits first, except in tests
+	<-d.cfg.Stopped // the process exits first, except in tests
 	runtime.Goexit()
 	return err
 }
@@ -206,7 +206,7 @@ func (g *guardedLog) DeleteRange(min, max uint64) error {
 	case err == nil:
 		if max >= last {
 			g.d.truncated.Store(true)
-			g.d.cfg.Cut(min)
+			g.d.cfg.OnTruncate(min)
 		}
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace):

@@ -34,8 +34,8 @@ func newTestDisk(t *testing.T) *testDisk {
 	d.Disk = New(Config{
 		Dir: dir, Reserve: 64 << 20, Log: slog.New(slog.DiscardHandler), Now: func() time.Duration { return d.now },
 		Leads: func() bool { return d.leads }, Proposes: func() bool { return d.leads },
-		Cut:  func(from uint64) { d.cut = append(d.cut, from) },
-		Fail: func(err error) { d.failed <- err }, Ended: d.ended,
+		OnTruncate: func(from uint64) { d.cut = append(d.cut, from) },
+		Fail:       func(err error) { d.failed <- err }, Stopped: d.ended,
 	})
 	return d
 }
@@ -67,7 +67,7 @@ func TestFullDiskAndConfigurations(t *testing.T) {
 			t.Errorf("leads %v, a %v: %v, want that there is no space", c.leads, c.kind, err)
 		}
 	}
-	if !d.Short() {
+	if !d.Low() {
 		t.Error("the disk is not short of space")
 	}
 	d.leads = true
@@ -124,8 +124,8 @@ func TestFewInodes(t *testing.T) {
 		short       bool
 	}{{1000, 500, false}, {1000, 15, true}, {1000, 17, true}, {1000, 20, false}, {0, 0, false}, {1000, 0, false}} {
 		fs = unix.Statfs_t{Bsize: 4096, Bavail: 1 << 30, Files: c.files, Ffree: c.free}
-		if d.Measure(); d.Short() != c.short {
-			t.Errorf("%d of %d inodes free: short is %v", c.free, c.files, d.Short())
+		if d.Measure(); d.Low() != c.short {
+			t.Errorf("%d of %d inodes free: short is %v", c.free, c.files, d.Low())
 		}
 	}
 }
@@ -138,14 +138,14 @@ func TestDeniedSpace(t *testing.T) {
 	must(t, os.Mkdir(in, 0o700)) // makes the probe fail
 	d.deny(1 << 20)
 	for range 3 {
-		if d.now += 2 * probeInterval; !d.Short() {
+		if d.now += 2 * probeInterval; !d.Low() {
 			t.Fatal("there is space again, though nothing can be written")
 		}
 		d.Measure()
 	}
 	must(t, os.Remove(in))
 	d.now += 2 * probeInterval
-	if d.Measure(); d.Short() {
+	if d.Measure(); d.Low() {
 		t.Error("what can be written again is still short of space")
 	}
 }

@@ -56,17 +56,17 @@ func (d *Disk) reserve(s *unix.Statfs_t) int64 {
 }
 
 // Start removes a leftover probe file, measures free space and creates the ballast.
-func (d *Disk) Begin() {
+func (d *Disk) Start() {
 	_ = d.cfg.Dir.Root().Remove(probeFile)
 	d.Measure()
-	if !d.Short() {
+	if !d.Low() {
 		_ = d.createBallast() // best effort; retried later
 	}
 }
 
 // Low reports whether free space was below the reserve at the last Measure, or a write has failed
 // for lack of space since.
-func (d *Disk) Short() bool { return d.low.Load() }
+func (d *Disk) Low() bool { return d.low.Load() }
 
 // Measure compares free space with the reserve. Leaving the low state requires 25% more than the
 // reserve, so that leadership does not flap at the threshold.
@@ -75,7 +75,7 @@ func (d *Disk) Measure() {
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
 		return // the next write will report the problem
 	}
-	was := d.Short()
+	was := d.Low()
 	limit, inodes := d.reserve(&s), uint64(inodeReserve)
 	if was {
 		limit, inodes = limit+limit/4, inodes+inodes/4

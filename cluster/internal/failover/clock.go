@@ -34,7 +34,7 @@ type ClockMonitor struct {
 
 // HandleClock returns the local wall clock in Unix microseconds.
 func (m *ClockMonitor) HandleClock([]byte) []byte {
-	return binary.LittleEndian.AppendUint64(nil, uint64(m.Clock.Own().UnixMicro()))
+	return binary.LittleEndian.AppendUint64(nil, uint64(m.Clock.Local().UnixMicro()))
 }
 
 // SampleClocks queries the other voters' clocks. It returns when all have responded, or enough of
@@ -49,7 +49,7 @@ func (m *ClockMonitor) SampleClocks() {
 		})
 	}
 	for range others {
-		if <-answers; m.Clock.Count(others) {
+		if <-answers; m.Clock.SetVoters(others) {
 			return
 		}
 	}
@@ -62,7 +62,7 @@ func (m *ClockMonitor) sampleClock(id string) {
 	sent := m.Clock.Elapsed()
 	answer, err := m.Trans.Call(ctx, id, rpc.KindClock, nil)
 	if got := m.Clock.Elapsed(); err == nil && len(answer) == 8 {
-		m.Clock.Hear(id, time.UnixMicro(int64(binary.LittleEndian.Uint64(answer))), sent, got)
+		m.Clock.RecordPeer(id, time.UnixMicro(int64(binary.LittleEndian.Uint64(answer))), sent, got)
 	}
 }
 

@@ -85,19 +85,19 @@ func (mon *DiskMonitor) findSuccessor(term uint64) {
 // remaining space is left for elections.
 func (mon *DiskMonitor) WatchSpace() {
 	led := mon.Disk.Now()
-	mon.Disk.Begin()
+	mon.Disk.Start()
 	var quiet replica.IdleFilter
 	for mon.Tasks.Ctx.Err() == nil {
 		mon.Tasks.Ticker.Await(mon.Tasks.Ctx, replica.SpaceCheckInterval)
-		if mon.Disk.Short() || !quiet.Skip(mon.State, mon.Tasks.Ticker) {
+		if mon.Disk.Low() || !quiet.Skip(mon.State, mon.Tasks.Ticker) {
 			mon.Disk.Measure()
 		}
 		if _, _, ok := mon.Leadership.Leader(); ok {
 			led = mon.Disk.Now()
 		}
-		if !mon.Disk.Short() || mon.State.Raft.Load() == nil {
+		if !mon.Disk.Low() || mon.State.Raft.Load() == nil {
 			mon.Candidacy.Abstain(replica.LacksSpace, false)
-			mon.Disk.Rejecting.Store(mon.Disk.Short())
+			mon.Disk.Rejecting.Store(mon.Disk.Low())
 			continue
 		}
 		// Let nodes with more space win the election, but not forever: they may lack entries that

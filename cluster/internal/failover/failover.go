@@ -125,7 +125,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 		if !agreed || !e.due(rank) {
 			continue
 		}
-		if e.Trans.Stand(ctx, func() bool { return e.Vacant(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower }) {
+		if e.Trans.Campaign(ctx, func() bool { return e.Vacant(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower }) {
 			e.Log.Info("the leader's process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
 		}
 		return
@@ -180,7 +180,7 @@ func (e *Elector) due(rank int) bool {
 // of its requests have been handled by then, because EOF is read only after the last response.
 func (e *Elector) orphaned(gone replica.LeaderTerm) bool {
 	now, ok := e.State.LeaderTerm()
-	return ok && now == gone && !e.Trans.Linked(gone.Leader)
+	return ok && now == gone && !e.Trans.HasInbound(gone.Leader)
 }
 
 // Vacant reports whether this node has evidence that the leader is dead and has neither heard from

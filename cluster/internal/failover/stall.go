@@ -36,7 +36,7 @@ func (e *Elector) BecameLeader(term uint64) {
 // delay is capped at one heartbeat timeout, because a starved host stalls repeatedly and may really
 // have lost its leader.
 func (e *Elector) DelaysPreVote(req *raft.RequestPreVoteRequest) bool {
-	now, since := e.Stalls.Look()
+	now, since := e.Stalls.Check()
 	last := e.Sender.Load()
 	if since >= e.Timing.Heartbeat || last == nil || *last == (replica.LeaderTerm{Leader: string(req.ID), Term: req.Term - 1}) {
 		return false
@@ -72,7 +72,7 @@ func (e *Elector) Reclaim(term uint64) {
 			task.Sleep(ctx, backoff)
 			continue
 		}
-		if e.Trans.Stand(ctx, func() bool { return e.canReclaim(term) }) {
+		if e.Trans.Campaign(ctx, func() bool { return e.canReclaim(term) }) {
 			e.Log.Info("briefly lost the quorum and no other leader was elected; starting an election", "term", term)
 		}
 		return
@@ -83,7 +83,7 @@ func (e *Elector) Reclaim(term uint64) {
 // campaign.
 func (e *Elector) canReclaim(term uint64) bool {
 	r := e.State.Raft.Load()
-	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Short() || !e.eligible() {
+	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Low() || !e.eligible() {
 		return false
 	}
 	_, leader := r.LeaderWithID()

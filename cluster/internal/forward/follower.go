@@ -67,7 +67,7 @@ type group struct {
 	applying bool // the group is in the entry being applied
 }
 
-func (g *group) large() bool { return g.size > batch.Whole }
+func (g *group) large() bool { return g.size > batch.MaxUnchunked }
 
 // maxPendingBytes limits the total size of pending proposals. It is half of a feed's send buffer.
 const maxPendingBytes = 32 << 20
@@ -83,9 +83,9 @@ func NewFollower(o Options) *Follower {
 // caller must not modify a proposal until its Done is called.
 func (f *Follower) Submit(ps []api.Proposal) {
 	n, size := 0, 0
-	for ; n < len(ps) && size <= batch.Whole; n++ {
+	for ; n < len(ps) && size <= batch.MaxUnchunked; n++ {
 		next := batch.Size(&ps[n].Proposal)
-		if n > 0 && size+next > batch.Whole {
+		if n > 0 && size+next > batch.MaxUnchunked {
 			break
 		}
 		size += next
@@ -112,7 +112,7 @@ func (f *Follower) Submit(ps []api.Proposal) {
 // cancel, until the cancellation reaches the leader.
 func (f *Follower) Wait(p api.Proposal) (cancel func()) {
 	g := &group{ps: []api.Proposal{p}, blocking: true}
-	if batch.Size(&p.Proposal) > batch.Whole {
+	if batch.Size(&p.Proposal) > batch.MaxUnchunked {
 		p.Done(nil, api.ErrTooLarge)
 		return func() {}
 	}
@@ -141,7 +141,7 @@ func (f *Follower) add(g *group) {
 	f.countLocked(g, 1)
 	f.queue = append(f.queue, g)
 	f.mu.Unlock()
-	f.linger.Come(1)
+	f.linger.Arrive(1)
 	f.signal()
 }
 
@@ -248,7 +248,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 		if logged.System { // last chunk of a large proposal
 			logged.Whole, logged.Client = &g.ps[i].Proposal, own.Client
 		} else {
-			own.Waits, own.Later = logged.Waits, logged.Later
+			own.Waits, own.Parked = logged.Waits, logged.Parked
 			*logged = own
 		}
 	}
@@ -258,7 +258,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 // Complete delivers the replies, or err if it is non-nil, to the claimed proposals once the entry
 // has been applied. Commands from cut onward and proposals without a reply remain pending at the
 // leader.
-func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
+func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
 	f.mu.Lock()
@@ -295,7 +295,7 @@ func (f *Follower) Answer(b *entry.Batch, cut entry.Cut, writers []*resp.Writer,
 
 // Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they
 // will never be applied, and there must be no link.
-func (f *Follower) Settle() {
+func (f *Follower) Requeue() {
 	var failed failures
 	f.mu.Lock()
 	for _, g := range f.sent {
@@ -398,7 +398,7 @@ func (f *Follower) Used(db int, key []byte) {
 
 // HasWork reports whether there is anything to send or any outcome to learn. Wake signals when this
 // becomes true.
-func (f *Follower) Wanted() bool {
+func (f *Follower) HasWork() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.queue)+len(f.sent)+len(f.used) > 0

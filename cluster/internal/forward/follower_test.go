@@ -124,16 +124,16 @@ func TestSweep(t *testing.T) {
 func TestFollowerLimits(t *testing.T) {
 	f := newFollower(nil)
 	var first chan error
-	for i := range maxPendingBytes/batch.Whole + 1 {
-		p, outcome := proposal(batch.Whole - 100)
+	for i := range maxPendingBytes/batch.MaxUnchunked + 1 {
+		p, outcome := proposal(batch.MaxUnchunked - 100)
 		if f.Submit([]api.Proposal{p}); i == 0 {
 			first = outcome
 		}
-		if full := i == maxPendingBytes/batch.Whole; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
+		if full := i == maxPendingBytes/batch.MaxUnchunked; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
 			t.Fatalf("megabyte %d has the wrong outcome", i+1)
 		}
 	}
-	p, outcome := proposal(batch.Whole)
+	p, outcome := proposal(batch.MaxUnchunked)
 	if f.Wait(p); await(t, "a refusal", outcome) != api.ErrTooLarge {
 		t.Error("a large blocking command was accepted")
 	}
@@ -145,7 +145,7 @@ func TestFollowerLimits(t *testing.T) {
 	}
 	f.Close(api.ErrShutdown)
 	f.Submit([]api.Proposal{p})
-	if await(t, "the end", first) != api.ErrShutdown || await(t, "a refusal", outcome) != api.ErrShutdown || f.Wanted() {
+	if await(t, "the end", first) != api.ErrShutdown || await(t, "a refusal", outcome) != api.ErrShutdown || f.HasWork() {
 		t.Error("a closed follower has proposals")
 	}
 	wantEmpty(t, f)
@@ -170,7 +170,7 @@ func TestNoOutcomeWhileApplying(t *testing.T) {
 		if f.Abandon(); len(outcome) > 0 {
 			t.Error("Done was called while the entry was being applied")
 		}
-		f.Answer(b, entry.Cut{}, writers, nil)
+		f.Complete(b, entry.Cut{}, writers, nil)
 		if synctest.Wait(); len(outcome) != 1 || <-outcome != nil {
 			t.Error("the waiter was not canceled")
 		}

@@ -182,7 +182,7 @@ func readGroups(body []byte) ([][]api.Proposal, error) {
 func readChunk(body []byte, buf *[]byte) ([]api.Proposal, error) {
 	r := decoder{rest: body}
 	h, size, at := r.head(), r.uvarint(), r.uvarint()
-	if r.bad || len(h.costs) != 1 || size > chunk.Most || at+uint64(len(r.rest)) > size {
+	if r.bad || len(h.costs) != 1 || size > chunk.MaxSize || at+uint64(len(r.rest)) > size {
 		return nil, errMalformed
 	}
 	if at == 0 {

@@ -130,7 +130,7 @@ func (l *Leader) Committed(term, index uint64) {
 
 // SetACLRevision records an ACL change. It cancels all forwarded blocking commands, so that their
 // followers authorize them again.
-func (l *Leader) Users(revision uint64) {
+func (l *Leader) SetACLRevision(revision uint64) {
 	l.aclRevision.Store(revision)
 	for _, in := range l.busy() {
 		in.cancelAll(true)

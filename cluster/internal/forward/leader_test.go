@@ -72,9 +72,9 @@ func ticketed(number, users uint64) []byte {
 func chunkBodies(size, maxChunk int) (bodies [][]byte) {
 	p, _ := proposal(size)
 	p.Ticket = entry.Ticket{Term: 1, Number: 1}
-	for c := chunk.Cut(&p.Proposal, 0, feature.Newest); ; c.Advance() {
+	for c := chunk.Split(&p.Proposal, 0, feature.Newest); ; c.Advance() {
 		part := c.Next(maxChunk)
-		bodies = append(bodies, slices.Concat(appendHead(nil, []api.Proposal{p}), uvarints(uint64(part.Size), uint64(part.At)), part.Data))
+		bodies = append(bodies, slices.Concat(appendHead(nil, []api.Proposal{p}), uvarints(uint64(part.Size), uint64(part.Offset)), part.Data))
 		if part.Last() {
 			return bodies
 		}
@@ -112,7 +112,7 @@ func TestACLChange(t *testing.T) {
 	}
 	_ = follower.Send(codeWait, ticketed(1, 0))
 	<-d.got
-	l.Users(5)
+	l.SetACLRevision(5)
 	outdated(1)
 	_ = follower.Send(codeWait, ticketed(2, 4))
 	outdated(2)

@@ -18,10 +18,10 @@ type link struct {
 	term  uint64
 	close context.CancelFunc
 
-	large        *group        // guarded by mu; the group being sent in chunks
-	cutter       *chunk.Cutter // guarded by mu; splits large
-	awaitingMore bool          // guarded by mu; the next chunk must wait for codeMore
-	body         []byte        // encoding buffer, used only by send
+	large        *group          // guarded by mu; the group being sent in chunks
+	cutter       *chunk.Splitter // guarded by mu; splits large
+	awaitingMore bool            // guarded by mu; the next chunk must wait for codeMore
+	body         []byte          // encoding buffer, used only by send
 }
 
 // chunkSize is how much of a large proposal is sent at a time. It bounds the delay for other
@@ -50,9 +50,9 @@ func (f *Follower) Follow(ctx context.Context, feed Feed, term uint64) error {
 	if err := f.o.Await(ctx, fence); err != nil {
 		return err
 	}
-	f.Settle()
+	f.Requeue()
 	if faults.On(faults.NoFence) {
-		defer f.Settle()
+		defer f.Requeue()
 	}
 	f.setLink(l)
 	defer f.setLink(nil)
@@ -122,7 +122,7 @@ func (l *link) next() (code uint8) {
 	var groups []*group
 	size, scanned, kept := 0, 0, 0
 	for _, g := range l.queue {
-		if len(groups) > 0 && (g.blocking || groups[0].blocking || size > batch.Whole) {
+		if len(groups) > 0 && (g.blocking || groups[0].blocking || size > batch.MaxUnchunked) {
 			break
 		}
 		switch scanned++; {
@@ -171,11 +171,11 @@ func (l *link) nextChunkLocked() (code uint8) {
 	g := l.queue[0]
 	if l.large != g {
 		g.ps[0].Ticket.Term = l.term
-		l.large, l.cutter = g, chunk.Cut(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
+		l.large, l.cutter = g, chunk.Split(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
 	}
 	part := l.cutter.Next(chunkSize)
 	l.cutter.Advance()
-	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.At))...)
+	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.Offset))...)
 	l.body, l.awaitingMore = append(l.body, part.Data...), true
 	if part.Last() {
 		l.queue, l.large, l.cutter = slices.Delete(l.queue, 0, 1), nil, nil

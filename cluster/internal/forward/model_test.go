@@ -152,12 +152,12 @@ func (w *world) appendLocked(qs []*queued) (replies []string) {
 	b, e := entry.Batch{Version: feature.Newest}, logged{term: w.term}
 	for _, q := range qs {
 		p, reply := q.Proposal.Proposal, ""
-		if len(p.Commands) > 0 && p.Ticket.Term == w.term && !p.Later {
+		if len(p.Commands) > 0 && p.Ticket.Term == w.term && !p.Parked {
 			reply = name(&p)
 			w.effects = append(w.effects, reply)
 		}
-		if batch.Size(&p) > batch.Whole {
-			p = (&chunk.Piece{Size: 1, Data: []byte("x")}).Proposal()
+		if batch.Size(&p) > batch.MaxUnchunked {
+			p = (&chunk.Chunk{Size: 1, Data: []byte("x")}).Proposal()
 			p.Ticket = q.Ticket
 		}
 		if replies = append(replies, reply); len(p.Commands) > 0 {
@@ -177,9 +177,9 @@ func (n *node) proposeLocked(ts *callbacks, known bool) {
 		if n.rand.IntN(2) == 0 {
 			return false
 		}
-		q.Waits, q.Later = true, n.rand.IntN(2) == 0
+		q.Waits, q.Parked = true, n.rand.IntN(2) == 0
 		qs = append(qs, q)
-		return !known || !q.Later && q.Ticket.Term == n.term
+		return !known || !q.Parked && q.Ticket.Term == n.term
 	})
 	waiters, taken := len(qs), min(1+n.rand.IntN(4), len(n.queue))
 	qs, n.queue = append(qs, n.queue[:taken]...), n.queue[taken:]
@@ -277,7 +277,7 @@ func (w *world) apply(e logged) {
 		writer.Raw([]byte(e.replies[k]))
 	}
 	if writers != nil {
-		w.follower.Answer(b, entry.Cut{}, writers, nil)
+		w.follower.Complete(b, entry.Cut{}, writers, nil)
 	}
 }
 

@@ -75,7 +75,7 @@ func (w *world) follow(ctx context.Context, chance *rand.Rand) {
 			var opened uint64
 			w.change(func(*callbacks) { w.electLocked(w.leader); opened = uint64(len(w.log)) })
 			if w.awaitApplied(ctx, opened) == nil {
-				w.follower.Settle()
+				w.follower.Requeue()
 				w.follower.Refuse(api.ErrOutdated)
 			}
 		}
@@ -108,7 +108,7 @@ type submission struct {
 	outcomes    int
 }
 
-var filling = make([]byte, batch.Whole+chunkSize)
+var filling = make([]byte, batch.MaxUnchunked+chunkSize)
 
 func (c *client) run() {
 	for range 20 {
@@ -153,7 +153,7 @@ func (c *client) propose(waits bool, done chan<- struct{}) api.Proposal {
 	if n := c.chance.IntN(100); n < 2 && !waits {
 		size = len(filling)
 	} else if n < 8 && !waits {
-		size = batch.Whole / 2 // two of these do not fit in one group
+		size = batch.MaxUnchunked / 2 // two of these do not fit in one group
 	}
 	commands := []entry.Command{{Args: [][]byte{[]byte("SET"), []byte(a.name), filling[:size]}}, {Read: true}}
 	return api.Proposal{Proposal: entry.Proposal{Commands: commands}, Proto: 2, Done: func(reply []byte, err error) {

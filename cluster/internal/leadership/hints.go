@@ -79,7 +79,7 @@ func (h *HintCache) leader() (m system.Member, self, ok bool) {
 
 // Members returns the member list while the node is loading. Without a hint it falls back to the
 // address book and reports no member as alive.
-func (h *HintCache) Members(book *datadir.Book) (all []api.MemberStatus) {
+func (h *HintCache) Members(book *datadir.AddressBook) (all []api.MemberStatus) {
 	if b := h.latest(); b != nil {
 		return append(all, b.Members...)
 	}

@@ -29,7 +29,7 @@ type Tracker struct {
 	LeaderWait time.Duration
 
 	Hints      *HintCache
-	Book       *datadir.Book
+	Book       *datadir.AddressBook
 	Disk       *replica.DiskHealth
 	Divergence Divergence
 	Former     *FormerCluster
@@ -83,7 +83,7 @@ func (t *Tracker) Leader() (m system.Member, self, ok bool) {
 	case string(id) == t.State.ID:
 		return t.State.SelfAsVoter(), true, true
 	}
-	if !t.Trans.Linked(string(id)) {
+	if !t.Trans.HasInbound(string(id)) {
 		// The leader's process is gone. Make clients wait for the next leader instead of
 		// redirecting them.
 		return system.Member{}, false, false
@@ -180,7 +180,7 @@ func (t *Tracker) CallLeader(ctx context.Context, req rpc.Request, local func(co
 		leader, self, ok := t.Leader()
 		err := error(api.ErrNoLeader)
 		switch _, serving := t.Serving(); {
-		case ok && self && serving, t.State.Identity().State == datadir.Pristine:
+		case ok && self && serving, t.State.Identity().State == datadir.Uninitialized:
 			err = local(ctx)
 		case ok && !self:
 			err = rpc.Call(ctx, t.Trans, leader.ID, req)

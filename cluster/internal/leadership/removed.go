@@ -26,7 +26,7 @@ type FormerCluster struct {
 	Machine *fsm.Machine
 	Trans   *transport.Transport
 
-	Book   *datadir.Book
+	Book   *datadir.AddressBook
 	latest atomic.Pointer[timedView] // latest response from a member
 }
 

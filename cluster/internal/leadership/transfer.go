@@ -35,7 +35,7 @@ type Transferer struct {
 
 // Transfer asks the leader to transfer leadership to id; "" picks the best candidate.
 func (t *Transferer) Transfer(ctx context.Context, id string) error {
-	if t.State.Identity().State == datadir.Pristine {
+	if t.State.Identity().State == datadir.Uninitialized {
 		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
 	}
 	return t.Leadership.AtLeader(ctx, rpc.KindTransfer, TransferRequest{id}, func(ctx context.Context) error { return t.HandleTransfer(ctx, id) })

@@ -32,7 +32,7 @@ type Admin struct {
 	Trans   *transport.Transport
 	Dir     *datadir.Dir
 
-	Book       *datadir.Book
+	Book       *datadir.AddressBook
 	Disk       *replica.DiskHealth
 	Guard      *QuorumGuard
 	Leadership Leadership
@@ -75,7 +75,7 @@ func (m *Admin) admit(ctx context.Context, r admission) error {
 // HandleJoin handles a node's own request for admission, possibly forwarded by a member. If this
 // node is itself waiting to join, it accepts only nodes with which it may bootstrap.
 func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
-	if id := m.State.Identity(); id.State == datadir.Pristine && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
+	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return api.Refusef("%s is itself waiting to join a cluster", m.State.ID)
 	}
 	return m.admit(ctx, admission{r, true})
@@ -97,7 +97,7 @@ func (m *Admin) addNode(ctx context.Context, r admission) error {
 // checkSpace rejects membership changes on a nearly full disk, because hashicorp/raft would adopt a
 // configuration that it failed to store.
 func (m *Admin) checkSpace() error {
-	if m.Disk.Short() {
+	if m.Disk.Low() {
 		return api.Refusef("the disk of the leader, %s, is nearly full: make space first", m.State.ID)
 	}
 	return nil
@@ -122,7 +122,7 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 	}
 	gone, rejoining := m.Machine.Departure(r.ID)
 	if version := m.Machine.Version(); rejoining && version < feature.ReusedNodeIDs {
-		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, version))
+		return api.RefuseFinalf("%s", system.RemovedIDMessage(r.ID, version))
 	}
 	if rejoining && at >= 0 { // finish its interrupted removal
 		if err := m.Guard.allowRemoval(ctx, r.ID); err != nil {
@@ -146,7 +146,7 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 		return api.RefuseFinalf("node id %q is in use by another node, at %s; start this one with a fresh --data-dir and another --node-id; if the other is lost, remove it with RAFT.LEAVE %s", r.ID, known.Raft, r.ID)
 	}
 	if rejoining && system.Incarnation(member.Dir) <= system.Incarnation(gone.Dir) {
-		return api.RefuseFinalf("%s", system.IDIsSpent(r.ID, m.Machine.Version()))
+		return api.RefuseFinalf("%s", system.RemovedIDMessage(r.ID, m.Machine.Version()))
 	}
 	for _, other := range m.Machine.Members() {
 		in := slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other.ID })
@@ -178,7 +178,7 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	defer cancel()
 	m.Lifecycle.mu.Lock()
 	id := m.Dir.Identity()
-	fresh := id.State == datadir.Pristine
+	fresh := id.State == datadir.Uninitialized
 	if fresh {
 		m.Lifecycle.inviting = r.ID
 	}
@@ -212,7 +212,7 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	if err := m.Lifecycle.Bootstrap(); err != nil {
 		return member, err
 	}
-	if m.State.Identity().State != datadir.Founded {
+	if m.State.Identity().State != datadir.Bootstrapper {
 		return member, api.Refusef("%s has joined another cluster meanwhile", m.State.ID)
 	}
 	return member, m.Leadership.AwaitServing(ctx)
@@ -274,7 +274,7 @@ func (m *Admin) postpone(why error) {
 // learners that have caught up and removes departed nodes from the configuration.
 func (m *Admin) Reconcile() {
 	for m.Tasks.Ctx.Err() == nil {
-		m.Tasks.AwaitTick(m.State.HasPeers(), 2*ticker.Shortest)
+		m.Tasks.AwaitTick(m.State.HasPeers(), 2*ticker.MinPeriod)
 		term, ok := m.Leadership.Serving()
 		if !ok {
 			continue

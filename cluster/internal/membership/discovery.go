@@ -38,7 +38,7 @@ type discovery struct {
 // Listen holds an uninitialized node back for ListenTime. A node that is configured to join skips
 // the wait.
 func (l *Lifecycle) Listen() {
-	if id := l.State.Identity(); id.State == datadir.Pristine && !l.shouldJoin(id) && !l.NewAddress {
+	if id := l.State.Identity(); id.State == datadir.Uninitialized && !l.shouldJoin(id) && !l.NewAddress {
 		task.Sleep(l.Tasks.Ctx, ListenTime)
 	}
 	l.Discovery.Listened.Store(true)
@@ -49,7 +49,7 @@ func (l *Lifecycle) Listen() {
 func (l *Lifecycle) AwaitDiscovery() {
 	_ = l.State.Changed.Until(l.Tasks.Ctx, func() bool {
 		id := l.State.Identity()
-		return id.State != datadir.Pristine || l.shouldJoin(id) || l.Discovery.Listened.Load()
+		return id.State != datadir.Uninitialized || l.shouldJoin(id) || l.Discovery.Listened.Load()
 	})
 }
 
@@ -69,11 +69,11 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 	case by.Cluster == "" || by.Addr == "" || by.Cluster == id.UUID || slices.Contains(id.Former, by.Cluster):
 		// Only this data directory could have bootstrapped that cluster, so it has no other
 		// members.
-	case id.State == datadir.Pristine:
+	case id.State == datadir.Uninitialized:
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
 			l.recordCaller(by)
 		}
-	case id.State == datadir.Founded && !l.Discovery.duplicate.Swap(true):
+	case id.State == datadir.Bootstrapper && !l.Discovery.duplicate.Swap(true):
 		l.Log.Error("two clusters have a node of this name; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
 	}
@@ -92,7 +92,7 @@ func (l *Lifecycle) recordCaller(by transport.Peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := l.Dir.Identity()
-	if id.State != datadir.Pristine || slices.Contains(id.Seeds, by.Addr) || len(id.Seeds) == maxCallers {
+	if id.State != datadir.Uninitialized || slices.Contains(id.Seeds, by.Addr) || len(id.Seeds) == maxCallers {
 		return
 	}
 	if len(id.Seeds) == 0 {
@@ -102,7 +102,7 @@ func (l *Lifecycle) recordCaller(by transport.Peer) {
 	id.Seeds = append(slices.Clone(id.Seeds), by.Addr)
 	if err := l.Dir.Save(id); err != nil {
 		l.Log.Warn("cannot save the calling member's address; it will be forgotten at the next restart", "error", err)
-		l.Dir.Assume(id)
+		l.Dir.SetUnsaved(id)
 	}
 	l.State.Changed.Broadcast()
 }

@@ -47,19 +47,19 @@ type Joiner struct {
 // admitted.
 func (j *Joiner) Run() {
 	j.warnOfForeignSeeds()
-	var c logadapter.Complaint
+	var c logadapter.Dedup
 	invited, wait := false, minJoinBackoff
 	for j.Tasks.Ctx.Err() == nil {
 		changed := j.State.Changed.C()
 		id := j.State.Identity()
 		switch {
 		case !j.wantsToJoin(id):
-			invited = id.State == datadir.Pristine
+			invited = id.State == datadir.Uninitialized
 			select {
 			case <-changed:
 			case <-j.Tasks.Ctx.Done():
 			}
-		case invited && id.State == datadir.Pledged:
+		case invited && id.State == datadir.Joiner:
 			invited = false
 			task.Sleep(j.Tasks.Ctx, inviterTimeout)
 		default:
@@ -75,9 +75,9 @@ func (j *Joiner) Run() {
 // and must not ask again, because it may have been removed since.
 func (j *Joiner) wantsToJoin(id datadir.Identity) bool {
 	switch id.State {
-	case datadir.Pristine:
+	case datadir.Uninitialized:
 		return j.Lifecycle.shouldJoin(id)
-	case datadir.Pledged:
+	case datadir.Joiner:
 		r := j.State.Raft.Load()
 		return r != nil && r.Untouched()
 	}
@@ -85,14 +85,14 @@ func (j *Joiner) wantsToJoin(id datadir.Identity) bool {
 }
 
 // attempt tries each seed once. A final refusal is fatal.
-func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Complaint) {
+func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Dedup) {
 	reasons, final := j.TrySeeds(id)
 	now := j.State.Identity()
 	switch {
 	case reasons == "" || j.Tasks.Ctx.Err() != nil:
 	case now.State != id.State || now.Cluster != id.Cluster || !j.wantsToJoin(now):
 		// An invitation arrived in the meantime, so the responses are obsolete.
-	case id.State == datadir.Pledged && j.releaseIfVoid(id):
+	case id.State == datadir.Joiner && j.releaseIfVoid(id):
 	case final != nil:
 		j.Tasks.Fail(final)
 	case c.Due(reasons, time.Now()):
@@ -134,7 +134,7 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 	if len(all) == 0 {
 		all = append(all, "the list has only this node's own address")
 	}
-	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Pristine && len(id.Seeds) == 0 {
+	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Uninitialized && len(id.Seeds) == 0 {
 		all = append(all, doubt)
 	}
 	return strings.Join(all, "; "), final
@@ -147,7 +147,7 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 		return nil
 	}
 	final := fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
-	if id.State == datadir.Pledged {
+	if id.State == datadir.Joiner {
 		return fmt.Errorf("%w (this node is already joining cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
 	}
 	return final
@@ -173,11 +173,11 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, 
 func (j *Joiner) logAttrs(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
-	case id.State == datadir.Pristine && len(id.Seeds) == 0:
+	case id.State == datadir.Uninitialized && len(id.Seeds) == 0:
 		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it or says how many they are (expect=N), or start one of them without --join the first time")
-	case id.State == datadir.Pristine:
+	case id.State == datadir.Uninitialized:
 		args = append(args, "hint", "a cluster lists this node as a member, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.Dir.Path()+", which holds nothing, and start it again")
-	case id.State == datadir.Pledged:
+	case id.State == datadir.Joiner:
 		args = append(args, "cluster", id.Cluster, "invited-by", id.Inviter,
 			"hint", "if that cluster does not exist, stop this node, remove its data dir "+j.Dir.Path()+", which holds nothing yet, and start it again")
 	}
@@ -209,7 +209,7 @@ func describeFailure(seed string, err error) string {
 // The node keeps serving its own.
 func (j *Joiner) warnOfForeignSeeds() {
 	id := j.State.Identity()
-	if id.State != datadir.Founded {
+	if id.State != datadir.Bootstrapper {
 		return
 	}
 	for _, seed := range seedAddresses(j.Tasks.Ctx, j.JoinAddrs) {

@@ -26,7 +26,7 @@ func (m *Admin) Leave(ctx context.Context, r LeaveRequest) error {
 	if r.ID == "" {
 		r.ID = m.State.ID
 	}
-	if m.State.Identity().State == datadir.Pristine {
+	if m.State.Identity().State == datadir.Uninitialized {
 		return api.Refusef("%s is alone; there is no cluster to leave", m.State.ID)
 	}
 	if _, self, ok := m.Leadership.Leader(); ok && !self && m.Machine.Version() < feature.QuorumGuard {

@@ -44,7 +44,7 @@ type Lifecycle struct {
 func (l *Lifecycle) Start() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Dir.Identity().State == datadir.Pristine {
+	if l.Dir.Identity().State == datadir.Uninitialized {
 		return nil
 	}
 	return l.StartRaft()
@@ -99,7 +99,7 @@ func (l *Lifecycle) RequireVersion(version uint64) error {
 // Standalone reports whether this node is uninitialized and serving as a cluster of one.
 func (l *Lifecycle) Standalone() bool {
 	id := l.State.Identity()
-	return id.State == datadir.Pristine && !l.shouldJoin(id) && l.Discovery.Listened.Load()
+	return id.State == datadir.Uninitialized && !l.shouldJoin(id) && l.Discovery.Listened.Load()
 }
 
 // shouldJoin reports whether an uninitialized node should join a cluster instead of bootstrapping.
@@ -123,7 +123,7 @@ func (l *Lifecycle) seeds(id datadir.Identity) []string {
 func (l *Lifecycle) checkBootstrap() error {
 	id := l.State.Identity()
 	switch {
-	case id.State != datadir.Pristine:
+	case id.State != datadir.Uninitialized:
 		return nil
 	case len(id.Seeds) > 0:
 		return api.Refusef("%s has no data, but members of a cluster (%s) take it for one of theirs: it waits to join them", id.NodeID, id.Seeds[0])
@@ -140,14 +140,14 @@ func (l *Lifecycle) Bootstrap() error {
 	if l.Tasks.Ctx.Err() != nil {
 		return api.ErrShutdown
 	}
-	if l.Dir.Identity().State != datadir.Pristine {
+	if l.Dir.Identity().State != datadir.Uninitialized {
 		return nil
 	}
 	if err := l.checkBootstrap(); err != nil {
 		return err
 	}
 	id := l.Dir.Identity()
-	id.State, id.Cluster = datadir.Founded, id.UUID
+	id.State, id.Cluster = datadir.Bootstrapper, id.UUID
 	if err := l.transition(id.WithVersion(l.State.MaxVersion)); err != nil {
 		return err
 	}
@@ -191,11 +191,11 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, api.ErrShutdown
 	case r.ID != id.NodeID:
 		return system.Member{}, api.Refusef("the node at that address is %q, not %q", id.NodeID, r.ID)
-	case id.State != datadir.Pristine && id.Cluster != r.Cluster:
+	case id.State != datadir.Uninitialized && id.Cluster != r.Cluster:
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Pledged && r.Incarnation > id.Incarnation && l.State.Raft.Load().Untouched():
+	case id.State == datadir.Joiner && r.Incarnation > id.Incarnation && l.State.Raft.Load().Untouched():
 		// The previous join was canceled before the node received any data.
 		id.Incarnation = r.Incarnation
 		if err := l.transition(id); err != nil {
@@ -203,7 +203,7 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		}
 		l.invitations.Add(1)
 		return l.State.Self(), nil
-	case id.State == datadir.Founded || id.State == datadir.Pledged:
+	case id.State == datadir.Bootstrapper || id.State == datadir.Joiner:
 		l.invitations.Add(1)
 		return l.State.Self(), nil
 	case r.Known:
@@ -211,7 +211,7 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 	case l.inviting != "" && (l.inviting != r.Inviter || id.NodeID < r.Inviter):
 		return system.Member{}, api.Refusef("%s is inviting a node itself; if two nodes invite each other, the smaller id wins", id.NodeID)
 	}
-	id.State, id.Cluster, id.Seeds, id.Learner, id.Inviter = datadir.Pledged, r.Cluster, r.Seeds, r.Learner, r.Inviter
+	id.State, id.Cluster, id.Seeds, id.Learner, id.Inviter = datadir.Joiner, r.Cluster, r.Seeds, r.Learner, r.Inviter
 	id.Incarnation = r.Incarnation
 	if err := l.transition(id.WithVersion(r.Version)); err != nil {
 		return system.Member{}, err
@@ -227,11 +227,11 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 
 // lostDiskAdvice returns the remedy for a member that came back without its data.
 func lostDiskAdvice(id string, version uint64) string {
-	backoff := "start this node again"
+	restart := "start this node again"
 	if version < feature.ReusedNodeIDs {
-		backoff = "start this node with a new --node-id and --join"
+		restart = "start this node with a new --node-id and --join"
 	}
-	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, backoff)
+	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, restart)
 }
 
 // Release cancels a pending join to a cluster that will never exist, making the node uninitialized
@@ -241,7 +241,7 @@ func (l *Lifecycle) Release(cluster string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id, r := l.Dir.Identity(), l.State.Raft.Load()
-	if l.Tasks.Ctx.Err() != nil || id.State != datadir.Pledged || id.Cluster != cluster {
+	if l.Tasks.Ctx.Err() != nil || id.State != datadir.Joiner || id.Cluster != cluster {
 		return nil
 	}
 	if err := r.Stop(); err != nil {
@@ -256,7 +256,7 @@ func (l *Lifecycle) Release(cluster string) error {
 	}
 	// A crash after this point leaves empty stores behind, which the next bootstrap or join
 	// replaces.
-	if err := l.transition(id.Renewed()); err != nil {
+	if err := l.transition(id.Reset()); err != nil {
 		return err
 	}
 	l.State.Raft.Store(nil)

@@ -82,7 +82,7 @@ func (t *Tokens) send(ctx context.Context, r TokenRequest) error {
 // HandleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps
 // first.
 func (t *Tokens) HandleToken(ctx context.Context, r TokenRequest) error {
-	if t.State.Identity().State == datadir.Pristine {
+	if t.State.Identity().State == datadir.Uninitialized {
 		if r.Off {
 			return nil // no cluster, so no tokens
 		}
@@ -108,7 +108,7 @@ func (t *Tokens) bootstrap(ctx context.Context) error {
 	if err := t.Lifecycle.Bootstrap(); err != nil {
 		return err
 	}
-	if t.State.Identity().State != datadir.Founded {
+	if t.State.Identity().State != datadir.Bootstrapper {
 		return api.Refusef("%s has joined another cluster in the meantime", t.State.ID)
 	}
 	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)

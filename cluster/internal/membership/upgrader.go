@@ -42,7 +42,7 @@ type Upgrader struct {
 // Run raises the cluster version, on the leader, once every member's binary supports a newer
 // version. On all nodes it records the current version in the data directory.
 func (u *Upgrader) Run() {
-	var c logadapter.Complaint
+	var c logadapter.Dedup
 	unsaved := rate.Sometimes{Interval: time.Minute}
 	for u.Tasks.Ctx.Err() == nil {
 		u.Tasks.Ticker.Await(u.Tasks.Ctx, versionCheckInterval)
@@ -52,7 +52,7 @@ func (u *Upgrader) Run() {
 			})
 		}
 		if _, ok := u.Leadership.Serving(); !ok || u.Machine.Version() >= u.State.MaxVersion {
-			c = logadapter.Complaint{}
+			c = logadapter.Dedup{}
 			continue
 		}
 		ctx, cancel := context.WithTimeout(u.Tasks.Ctx, replica.AdminTimeout)

@@ -74,7 +74,7 @@ func (e *EventLog) Check(now time.Time) {
 		e.lastLeaderAt = now
 		if term := r.CurrentTerm(); leader.ID != "" && (leader.ID != e.leader || term != e.term) {
 			e.leader, e.term = leader.ID, term
-			e.Log.Info("there is a leader", "leader", leader.ID, "term", term)
+			e.Log.Info("leader elected", "leader", leader.ID, "term", term)
 		}
 	}
 	e.updateOutages(now)

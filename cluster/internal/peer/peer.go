@@ -39,7 +39,7 @@ type Monitor struct {
 	Divergence    Divergence
 	Lifecycle     Lifecycle
 	SnapshotState func() SnapshotState
-	CloneGuard    *cloneguard.Claims
+	CloneGuard    *cloneguard.Guard
 	// DropFeeds releases what the leader holds on behalf of nodes for which gone returns true.
 	DropFeeds func(gone func(id string) bool)
 
@@ -83,7 +83,7 @@ func (p *Monitor) Progress() Progress {
 	}
 	own := Progress{
 		Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
-		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Short() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
+		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Low() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
@@ -122,7 +122,7 @@ func (p *Monitor) Role() api.Role {
 			return api.Learner
 		}
 	}
-	if len(servers) == 0 && p.State.Identity().State == datadir.Pledged && r.State() != raft.Shutdown {
+	if len(servers) == 0 && p.State.Identity().State == datadir.Joiner && r.State() != raft.Shutdown {
 		return api.Learner // just joined; no configuration received yet
 	}
 	return api.Follower

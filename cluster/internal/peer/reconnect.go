@@ -33,7 +33,7 @@ type ReconnectMonitor struct {
 
 // Run reports members that respond on an open connection but fail two probes in a row.
 func (m *ReconnectMonitor) Run() {
-	failing := map[string]*logadapter.Complaint{}
+	failing := map[string]*logadapter.Dedup{}
 	for wait := reconnectInterval; m.Tasks.Ctx.Err() == nil; {
 		m.Tasks.Ticker.Await(m.Tasks.Ctx, wait)
 		failing = m.check(failing)
@@ -45,20 +45,20 @@ func (m *ReconnectMonitor) Run() {
 
 // check probes the responsive members. It takes the failures of the previous check and returns the
 // current failures.
-func (m *ReconnectMonitor) check(before map[string]*logadapter.Complaint) (failing map[string]*logadapter.Complaint) {
+func (m *ReconnectMonitor) check(before map[string]*logadapter.Dedup) (failing map[string]*logadapter.Dedup) {
 	var ids []string
 	for _, s := range m.State.Servers() {
 		if _, answers := m.Peers.Liveness.LastContact(string(s.ID)); answers {
 			ids = append(ids, string(s.ID))
 		}
 	}
-	failing, confirmed := map[string]*logadapter.Complaint{}, map[string]error{}
+	failing, confirmed := map[string]*logadapter.Dedup{}, map[string]error{}
 	for id, err := range m.Peers.Probe(m.Tasks.Ctx, ids, nil) {
 		if err == nil || m.Tasks.Ctx.Err() != nil {
 			continue
 		}
 		if failing[id] = before[id]; failing[id] == nil {
-			failing[id] = new(logadapter.Complaint)
+			failing[id] = new(logadapter.Dedup)
 			continue
 		}
 		confirmed[id] = err

@@ -35,7 +35,7 @@ type Reader struct {
 	Divergence Divergence
 	Leadership Leadership
 	Lifecycle  Lifecycle
-	CloneGuard *cloneguard.Claims
+	CloneGuard *cloneguard.Guard
 	Proposer   Proposer
 
 	leading   roundQueue   // rounds on the leader, including those requested by followers

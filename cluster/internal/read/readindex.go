@@ -61,7 +61,7 @@ func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 	}
 	var answer []byte
 	done := make(chan error, 1)
-	r.Trans.Ask(transport.Question{ID: leader.ID, Kind: k, Req: req, Timeout: r.LeaderWait}, func(body []byte, err error) {
+	r.Trans.CallAsync(transport.Request{ID: leader.ID, Kind: k, Req: req, Timeout: r.LeaderWait}, func(body []byte, err error) {
 		answer = body
 		done <- err
 	})

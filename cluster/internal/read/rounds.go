@@ -226,8 +226,8 @@ func (p *termPoll) run(ids []string, need int) bool {
 // send requests the terms of ids. The replies arrive on p.replies.
 func (p *termPoll) send(ids []string) {
 	for _, id := range ids {
-		q := transport.Question{ID: id, Kind: rpc.KindTerm, Req: binary.LittleEndian.AppendUint64(nil, p.number), Timeout: replica.RoundTimeout}
-		p.r.Trans.Ask(q, func(body []byte, err error) {
+		q := transport.Request{ID: id, Kind: rpc.KindTerm, Req: binary.LittleEndian.AppendUint64(nil, p.number), Timeout: replica.RoundTimeout}
+		p.r.Trans.CallAsync(q, func(body []byte, err error) {
 			a := termReply{id: id}
 			if err == nil && len(body) == 16 && binary.LittleEndian.Uint64(body) == p.number {
 				a.term = binary.LittleEndian.Uint64(body[8:])

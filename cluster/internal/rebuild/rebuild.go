@@ -87,7 +87,7 @@ func Open(cfg Config) (*Spools, error) {
 }
 
 // CheckSpace returns an error unless size bytes fit on the disk without using the reserve.
-func (sp *Spools) Room(size int64) error {
+func (sp *Spools) CheckSpace(size int64) error {
 	free, err := sp.cfg.Free()
 	if err == nil && free < size+sp.cfg.Reserve {
 		err = ErrNoSpace
@@ -110,7 +110,7 @@ func (sp *Spools) Expect(node, nonce string) *Spool {
 
 // Capture must be called when the entry marked with nonce is applied. If a spool expects that
 // nonce, Capture starts writing the state to it.
-func (sp *Spools) Reach(nonce string, state func() *fsm.Snapshot) {
+func (sp *Spools) Capture(nonce string, state func() *fsm.Snapshot) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	if s := sp.find(nonce); s != nil && !s.reached.Swap(true) {
@@ -127,7 +127,7 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	var size int64
 	if err == nil {
 		b := bufio.NewWriterSize(spoolWriter{sp, file}, MaxPart)
-		state.Once()
+		state.SinglePass()
 		if size, err = state.WriteTo(io.MultiWriter(b, sum)); err == nil {
 			err = b.Flush()
 		}
@@ -155,7 +155,7 @@ func (f spoolWriter) Write(b []byte) (int, error) {
 	if err := f.sp.cfg.Ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := f.sp.Room(int64(len(b))); err != nil {
+	if err := f.sp.CheckSpace(int64(len(b))); err != nil {
 		return 0, err
 	}
 	return f.file.Write(b)

@@ -61,11 +61,11 @@ func TestStateIsReadWhole(t *testing.T) {
 	m := state(t)
 	sp, files := open(t, func() int64 { return 1 << 40 })
 	s := sp.Expect("n2", "nonce")
-	sp.Reach("another", m.Snapshot)
+	sp.Capture("another", m.Snapshot)
 	if s.Reached() {
 		t.Error("spool reached by a different nonce")
 	}
-	sp.Reach("nonce", m.Snapshot)
+	sp.Capture("nonce", m.Snapshot)
 	offer, err := s.Await(t.Context())
 	must(t, err)
 	if offer.From != "n1" || offer.Index != 7 || !s.Reached() {
@@ -107,9 +107,9 @@ func TestSpoolLeavesTheReserve(t *testing.T) {
 	m := state(t)
 	left := int64(2 * MaxPart)
 	sp, files := open(t, func() int64 { left -= MaxPart; return left }) // simulate other writers
-	must(t, sp.Room(MaxPart))
+	must(t, sp.CheckSpace(MaxPart))
 	s := sp.Expect("n2", "nonce")
-	sp.Reach("nonce", m.Snapshot)
+	sp.Capture("nonce", m.Snapshot)
 	if _, err := s.Await(t.Context()); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("disk fills during the write: got %v, want ErrNoSpace", err)
 	}

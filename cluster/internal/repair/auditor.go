@@ -70,7 +70,7 @@ func (a *Auditor) Init() {
 
 // Audit runs an audit on the leader and returns its report. It may be called on any node.
 func (a *Auditor) Audit(ctx context.Context) (report api.AuditReport, err error) {
-	if a.State.Identity().State == datadir.Pristine {
+	if a.State.Identity().State == datadir.Uninitialized {
 		return report, api.Refusef("%s is alone, and nothing was written; there is nothing to compare", a.State.ID)
 	}
 	if err := a.Leadership.CheckRemoved(); err != nil {
@@ -188,7 +188,7 @@ func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest)
 // broadcastResult sends the result to every member that responded. On return, each diverged member
 // has persisted its marker, or an error has been logged. This node goes last because it may have to
 // give up leadership.
-func (a *Auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
+func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
 	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
 	defer cancel()
 	if r.Report.Verdict == api.AuditUndecided {
@@ -217,7 +217,7 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Ruling) {
 // ApplyResult marks this node diverged if its digest was wrong, and clears the marker if it matched
 // a majority. It relies only on the result, because the node may have restarted since it computed
 // the digest.
-func (a *Auditor) ApplyResult(r audit.Ruling) error {
+func (a *Auditor) ApplyResult(r audit.Result) error {
 	a.record(r.Report)
 	for _, d := range r.Report.Nodes {
 		switch {

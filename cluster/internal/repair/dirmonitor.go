@@ -109,10 +109,10 @@ func (m *DirMonitor) Check() DirFault {
 		return DirFault{Err: err}
 	}
 	if r != nil {
-		if err := cmp.Or(r.Votes.Present(), r.Logs.Present(), r.Snaps.Present()); err != nil {
+		if err := cmp.Or(r.Votes.CheckFiles(), r.Logs.CheckFiles(), r.Snaps.CheckFiles()); err != nil {
 			return DirFault{Err: err}
 		}
-		if err := r.Snaps.Against(r.Votes); errors.Is(err, logstore.ErrMissing) {
+		if err := r.Snaps.CheckNewest(r.Votes); errors.Is(err, logstore.ErrMissing) {
 			return DirFault{err, func() error { return m.writeSnapshot(r) }}
 		}
 	}
@@ -152,7 +152,7 @@ func (m *DirMonitor) writeSnapshot(r *replica.RaftNode) error {
 	select {
 	case err := <-m.writing:
 		m.writing = nil
-		return m.logRecreated("the newest snapshot", cmp.Or(err, r.Snaps.Against(r.Votes)))
+		return m.logRecreated("the newest snapshot", cmp.Or(err, r.Snaps.CheckNewest(r.Votes)))
 	default:
 		return nil
 	}

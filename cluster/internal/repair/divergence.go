@@ -84,7 +84,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	if m := d.Marker.Load(); m == nil || *m != mark {
 		return nil // superseded concurrently
 	}
-	return d.Dir.NoteDivergence(mark)
+	return d.Dir.SaveDivergence(mark)
 }
 
 // Replaced records that a rebuild replaced the state at index. The marker stays until the new state
@@ -129,7 +129,7 @@ func (d *Divergence) clearAfterAudit(index uint64) error {
 
 // remove deletes the marker, from disk first. The caller must hold mu.
 func (d *Divergence) remove() error {
-	if err := d.Dir.ForgetDivergence(); err != nil {
+	if err := d.Dir.ClearDivergence(); err != nil {
 		return err
 	}
 	d.swapped = false

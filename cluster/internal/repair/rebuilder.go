@@ -56,7 +56,7 @@ type Rebuilder struct {
 	Machine *fsm.Machine
 	Trans   *transport.Transport
 
-	Book        *datadir.Book
+	Book        *datadir.AddressBook
 	Clock       *clock.Clock
 	Disk        *replica.DiskHealth
 	Divergence  *Divergence
@@ -317,10 +317,10 @@ func (r *Rebuilder) SwapIn() error {
 		err = api.Refusef("%s leads now; run it again", r.State.ID)
 	}
 	if err == nil {
-		r.Machine.Become(fresh)
+		r.Machine.Replace(fresh)
 		r.Divergence.Replaced(at.Index)
 		r.Clock.Observe(r.Machine.Clocks())
-		r.Book.Note(r.Machine.Members(), at.Index, false)
+		r.Book.SetMembers(r.Machine.Members(), at.Index, false)
 		r.State.Changed.Broadcast()
 		r.State.Applied.Broadcast()
 		rb.Installed = true
@@ -337,7 +337,7 @@ func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (rebuild.
 	case req.ID == r.State.ID || !r.State.InConfig(req.ID):
 		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
 	}
-	if size := r.Machine.Stats().Bytes; r.Disk.Short() || r.Spools.Room(size) != nil {
+	if size := r.Machine.Stats().Bytes; r.Disk.Low() || r.Spools.CheckSpace(size) != nil {
 		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.State.ID, size>>20)
 	}
 	s := r.Spools.Expect(req.ID, req.Nonce)

@@ -16,7 +16,7 @@ const (
 	// above the latency of a busy disk and well below typical client timeouts.
 	HangTimeout = 2 * time.Second
 	// HangCheckInterval is how often a write in progress is checked for a hang.
-	HangCheckInterval = ticker.Shortest
+	HangCheckInterval = ticker.MinPeriod
 	// maxStoreTime is how long a follower keeps answering heartbeats during one log write.
 	maxStoreTime       = time.Second
 	SpaceCheckInterval = 250 * time.Millisecond
@@ -45,7 +45,7 @@ func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
 		r := c.Raft.Load()
 		return r != nil && r.State() == raft.Leader
 	}
-	cfg.Cut = c.Applied.truncated
+	cfg.OnTruncate = c.Applied.truncated
 	return &DiskHealth{state: c, Now: cfg.Now, Disk: disk.New(cfg)}
 }
 

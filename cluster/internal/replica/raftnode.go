@@ -22,7 +22,7 @@ type RaftNode struct {
 	*raft.Raft
 	Disk  *disk.Disk
 	Logs  logstore.Store
-	Votes *logstore.Vote
+	Votes *logstore.VoteStore
 	Snaps *logstore.Snapshots
 
 	pending  sync.RWMutex // read-locked while a caller waits on a future

@@ -65,7 +65,7 @@ func (s *State) Identity() datadir.Identity { return s.Dir.Identity() }
 // WireIdentity returns the identity that this node presents in handshakes.
 func (s *State) WireIdentity() transport.Identity {
 	id := s.Identity()
-	if id.State == datadir.Pristine {
+	if id.State == datadir.Uninitialized {
 		return transport.Identity{ID: id.NodeID}
 	}
 	return transport.Identity{ID: id.NodeID, Cluster: id.Cluster}

@@ -12,7 +12,7 @@ import (
 // Timeouts and intervals that do not depend on the network.
 const (
 	RetryInterval  = 20 * time.Millisecond
-	SweepInterval  = ticker.Shortest
+	SweepInterval  = ticker.MinPeriod
 	OutcomeTimeout = 10 * time.Second // for an entry's outcome after leadership is lost
 	RoundTimeout   = time.Second      // for one round of RPCs, such as a quorum check
 	AdminTimeout   = 10 * time.Second

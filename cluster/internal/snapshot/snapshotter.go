@@ -49,7 +49,7 @@ func (s *Snapshotter) Init() {
 // Run writes a snapshot whenever one is due and no other member is writing its own.
 func (s *Snapshotter) Run() {
 	idle, before := 0, int64(0)
-	var c logadapter.Complaint
+	var c logadapter.Dedup
 	for s.Tasks.Ctx.Err() == nil {
 		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
 		behind, size := s.Stats.Since(), s.Stats.Size.Load()
@@ -71,7 +71,7 @@ func (s *Snapshotter) Run() {
 		s.Stats.Wants.Store(false) // before the backoff, so peers do not wait for this node
 		switch {
 		case err == nil:
-			c = logadapter.Complaint{}
+			c = logadapter.Dedup{}
 		case s.BackingOff(): // already logged by Persist
 		case s.Tasks.Ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
@@ -200,7 +200,7 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	s.s.Stats.Writing.Add(1)
 	defer s.s.Stats.Writing.Add(-1)
 	defer s.s.Stats.begin()()
-	s.state.Once()
+	s.state.SinglePass()
 	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.Tasks.Ctx, sink, s.Urgency))
 	if errors.Is(err, fsm.ErrUnloadable) {
 		s.s.Log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+

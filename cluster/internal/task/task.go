@@ -14,7 +14,7 @@ import (
 // they have work. See "Idle nodes" in cluster/DESIGN.md.
 const (
 	// IdleInterval is the polling interval of a loop with no pending work.
-	IdleInterval = 4 * ticker.Shortest
+	IdleInterval = 4 * ticker.MinPeriod
 	// QuiescentInterval is the interval of checks that cost system calls or RPCs while the log is
 	// not growing.
 	QuiescentInterval = 4 * IdleInterval

@@ -104,7 +104,7 @@ func (a *AckTracker) countLocked(index uint64) (n int) {
 
 // Count returns the number of followers that have stored index durably. It fails on a follower.
 func (a *AckTracker) Count(index uint64) (int, error) {
-	if a.State.Identity().State == datadir.Pristine {
+	if a.State.Identity().State == datadir.Uninitialized {
 		return 0, nil
 	}
 	term, ok := a.Leadership.Serving()

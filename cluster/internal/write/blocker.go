@@ -32,7 +32,7 @@ type Blocker struct {
 // the command was canceled.
 func (b *Blocker) Begin(p api.Proposal) (cancel func()) {
 	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
-	if w.Size > batch.Whole {
+	if w.Size > batch.MaxUnchunked {
 		p.Done(nil, api.ErrTooLarge)
 	} else if p.Commands[0].Read {
 		b.read(w)
@@ -41,8 +41,8 @@ func (b *Blocker) Begin(p api.Proposal) (cancel func()) {
 	} else if b.enlist(w) == neverBlocks {
 		b.Proposer.Submit([]api.Proposal{p})
 	}
-	b.Outbox.blockedLinger.Come(1)
-	return func() { b.Outbox.Waiters.TakeBack(w) }
+	b.Outbox.blockedLinger.Arrive(1)
+	return func() { b.Outbox.Waiters.Cancel(w) }
 }
 
 // waitState is the result of trying to block a command.

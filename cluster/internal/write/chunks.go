@@ -37,7 +37,7 @@ func maxProposal(version uint64) int {
 
 // needsChunking reports whether a proposal must be split into chunks.
 func (p *Proposer) needsChunking(it *batch.Item) bool {
-	whole := batch.Whole
+	whole := batch.MaxUnchunked
 	if it.Ticket.Term == 0 { // forwarding followers rely on the exact limit
 		whole += KeyAllowance
 	}
@@ -60,15 +60,15 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 		p.Outbox.Queue.PutBack([]*batch.Item{it})
 		return
 	}
-	if it.Pieces == nil {
+	if it.Chunks == nil {
 		p.startChunking(it)
 	}
 	start := time.Now()
 	size := ChunkSize
-	if p.Outbox.Queue.Rest().IsZero() {
+	if p.Outbox.Queue.NextChunkAt().IsZero() {
 		size = maxEntry
 	}
-	next := it.Pieces.Next(size)
+	next := it.Chunks.Next(size)
 	part := next.Proposal()
 	f := &Inflight{Writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
 	if next.Last() {
@@ -80,18 +80,18 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 		return
 	}
 	if len(f.Writers[0].Bytes()) == 0 {
-		it.Pieces.Restart()
+		it.Chunks.Restart()
 		p.Outbox.Queue.PutBack([]*batch.Item{it})
 		return
 	}
-	it.Pieces.Advance()
+	it.Chunks.Advance()
 	p.Outbox.Queue.Continue(it, time.Since(start), time.Now().Add(p.LeaderWait))
 }
 
 // awaitChunkDelay waits until the next chunk is due. It returns false if another proposal arrives
 // first.
 func (p *Proposer) awaitChunkDelay() bool {
-	rest := time.Until(p.Outbox.Queue.Rest())
+	rest := time.Until(p.Outbox.Queue.NextChunkAt())
 	if rest <= 0 {
 		return true
 	}
@@ -110,11 +110,11 @@ func (p *Proposer) awaitChunkDelay() bool {
 // chunk that is out of sequence, as after a leader change. Nothing was applied in that case, so all
 // chunks are sent again.
 func (p *Proposer) startChunking(it *batch.Item) {
-	it.Pieces = chunk.Cut(&it.Proposal.Proposal, rand.Uint64(), p.State.BatchVersion(nil))
+	it.Chunks = chunk.Split(&it.Proposal.Proposal, rand.Uint64(), p.State.BatchVersion(nil))
 	done := it.Done
 	it.Done = func(reply []byte, err error) {
 		if err == nil && len(reply) == 0 {
-			it.Pieces.Restart()
+			it.Chunks.Restart()
 			p.Outbox.Queue.PutBack([]*batch.Item{it})
 			return
 		}

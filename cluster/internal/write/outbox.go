@@ -36,7 +36,7 @@ type Outbox struct {
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
 	o := &Outbox{linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueued)}
 	m.OnSignals(o.Waiters)
-	o.Queue = batch.New(maxQueued, func() int { return maxProposal(c.Version()) }, o.linger.Come)
+	o.Queue = batch.New(maxQueued, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
 		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,

@@ -37,7 +37,7 @@ type ProposalForwarder struct {
 // Init creates the leader side. It must be called once, after the exported fields are set.
 func (pf *ProposalForwarder) Init() {
 	pf.Leader = forward.NewLeader(pf)
-	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.Users(u.At()) })
+	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.SetACLRevision(u.At()) })
 }
 
 // checkForwardable returns an error if this node cannot forward proposals.
@@ -80,9 +80,9 @@ func (pf *ProposalForwarder) Run() {
 		_, leads := pf.Leadership.Serving()
 		refusal := pf.checkForwardable()
 		switch now, known := pf.State.LeaderTerm(); {
-		case !f.Wanted():
+		case !f.HasWork():
 		case leads: // all earlier terms are applied locally
-			f.Settle()
+			f.Requeue()
 			f.Refuse(api.ErrOutdated)
 		case refusal != nil:
 			f.Abandon()

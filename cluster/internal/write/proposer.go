@@ -124,7 +124,7 @@ func (p *Proposer) hasWork() bool {
 // mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
 // another node leads, all pending proposals are redirected to it.
 func (p *Proposer) mayPropose() bool {
-	if p.State.Identity().State == datadir.Pristine {
+	if p.State.Identity().State == datadir.Uninitialized {
 		if !p.hasWork() || !p.Lifecycle.Standalone() {
 			return false
 		}
@@ -250,7 +250,7 @@ func (p *Proposer) seal(f *Inflight, ps []entry.Proposal) {
 func (p *Proposer) NewBatch(ps []entry.Proposal) entry.Batch {
 	now, ahead, _ := p.Clock.Stamp()
 	return entry.Batch{
-		Version: p.State.BatchVersion(ps), ID: rand.Uint64(), Now: max(now, p.Machine.Now()), Ahead: ahead, Proposals: ps,
+		Version: p.State.BatchVersion(ps), ID: rand.Uint64(), Now: max(now, p.Machine.Now()), WallOffset: ahead, Proposals: ps,
 	}
 }
 

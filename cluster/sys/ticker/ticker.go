@@ -10,7 +10,7 @@ import (
 
 // MinPeriod is the shortest period. All periods are power-of-two multiples of it, so every tick of
 // a long period coincides with a tick of each shorter period.
-const Shortest = 60 * time.Millisecond
+const MinPeriod = 60 * time.Millisecond
 
 // Ticker drives all periods from one timer. It has no goroutine, and the timer runs only while a
 // tick is pending, so it need not be stopped.
@@ -36,7 +36,7 @@ func NewTicker() *Ticker {
 
 // Period rounds d down to a supported period, but not below MinPeriod.
 func Period(d time.Duration) time.Duration {
-	p := Shortest
+	p := MinPeriod
 	for p <= d/2 {
 		p *= 2
 	}

@@ -22,18 +22,18 @@ func TestPeriod(t *testing.T) {
 func TestTicksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ticker, start := NewTicker(), time.Now()
-		never, long := ticker.Next(1000*time.Hour), ticker.Next(2*Shortest)
-		time.Sleep(Shortest / 3)
-		<-ticker.Next(Shortest)
-		if got := time.Since(start); got != Shortest {
-			t.Errorf("the first short tick came after %s, want %s", got, Shortest)
+		never, long := ticker.Next(1000*time.Hour), ticker.Next(2*MinPeriod)
+		time.Sleep(MinPeriod / 3)
+		<-ticker.Next(MinPeriod)
+		if got := time.Since(start); got != MinPeriod {
+			t.Errorf("the first short tick came after %s, want %s", got, MinPeriod)
 		}
-		if ticker.Next(Shortest) != long {
+		if ticker.Next(MinPeriod) != long {
 			t.Error("the second short tick is not the first long tick")
 		}
 		<-long
-		if got := time.Since(start); got != 2*Shortest {
-			t.Errorf("the long tick came after %s, want %s", got, 2*Shortest)
+		if got := time.Since(start); got != 2*MinPeriod {
+			t.Errorf("the long tick came after %s, want %s", got, 2*MinPeriod)
 		}
 		select {
 		case <-never:
@@ -59,5 +59,5 @@ func TestNilTickerIsTheProcessTicker(t *testing.T) {
 	if ticker.Next(1000*time.Hour) != Next(1000*time.Hour) {
 		t.Error("a nil Ticker and the process-wide ticker have different ticks")
 	}
-	Await(t.Context(), Shortest)
+	Await(t.Context(), MinPeriod)
 }

@@ -52,7 +52,7 @@ func printReport(out io.Writer, r *offline.Report) error {
 	for i, s := range r.Snapshots {
 		state := "whole"
 		switch {
-		case !s.Whole:
+		case !s.Intact:
 			state = "DAMAGED"
 		case s.Loaded:
 			state += ", loads"

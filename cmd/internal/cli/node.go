@@ -245,10 +245,10 @@ func (p *process) shutdownGracefully() error {
 	}
 	// Announce the shutdown first, while still serving clients, so that no leader transfers
 	// leadership to this node.
-	p.node.TakeLeave(context.Background())
+	p.node.AnnounceShutdown(context.Background())
 	// The transfer fails if all nodes are stopping at once.
 	within(transferTimeout, "leadership transfer failed", func(ctx context.Context) error {
-		led, err := p.node.HandOver(ctx)
+		led, err := p.node.StepDown(ctx)
 		if led && err == nil {
 			// Some cluster clients refresh their slot map only periodically and would hit a closed
 			// port. Stay up briefly to redirect them with MOVED.

@@ -25,7 +25,7 @@ func runRecover(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	around := offline.Around{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
+	around := offline.PeerOptions{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
 	if around.TLS, err = recoveryTLS(cfg); err != nil {
 		return err
 	}

@@ -87,7 +87,7 @@ func (r *restorer) aux(name, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.origin.Take(name, value)
-	r.err = cmp.Or(r.err, r.extras.Take(name, value))
+	r.err = cmp.Or(r.err, r.extras.ParseAux(name, value))
 }
 
 func (r *restorer) printf(format string, args ...any) {
@@ -126,7 +126,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
-	m, err := fsm.Found(dir.ClusterID(), dir.Founder())
+	m, err := fsm.Found(dir.ClusterID(), dir.Member())
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	if l.DryRun {
 		to = dryRunDestination(&l.memory)
 	}
-	l.w, err = newWriter(ctx, to, l.out, name[:min(len(name), system.MostImportText)])
+	l.w, err = newWriter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
 	return err
 }
 
@@ -263,7 +263,7 @@ func (l *Load) finish(start time.Time) error {
 		missing = append(missing, lost)
 	}
 	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
-		missing = append(missing, fmt.Sprintf("that value is corrupt, or expands to more than %d GB: %s", rdb.Room>>30, offlineHint))
+		missing = append(missing, fmt.Sprintf("that value is corrupt, or expands to more than %d GB: %s", rdb.MaxDecoded>>30, offlineHint))
 	}
 	if kept > 0 {
 		missing = append(missing, fmt.Sprintf("kept %s that already existed in the cluster (use --replace to overwrite)", plural(kept, "key")))

@@ -23,7 +23,7 @@ func TestLoadRepairsStreamsAndCountsOnlyStoredKeys(t *testing.T) {
 	})
 	s, id, text := f.Stream(rdb.Key{Name: []byte("s")}, 1), rdb.ID{MS: 1}, [][]byte{[]byte("x")}
 	s.Node(&rdb.StreamNode{First: id, Last: id, Total: 1, Fields: text, Entries: []rdb.StreamEntry{{ID: id, Same: true, Items: text}}})
-	s.Head(&rdb.StreamHead{Length: 5, Last: id, First: id, EntriesEver: 5}, 0)
+	s.Head(&rdb.StreamHead{Length: 5, Last: id, First: id, EntriesAdded: 5}, 0)
 	f.Aux("lua", "no script")
 	if _, err := f.Close(); err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ type churn struct {
 	tab  Table[int]
 	want model
 	c    Cursor[int]
-	log  Log
+	log  UndoLog
 }
 
 func (w *churn) change() {

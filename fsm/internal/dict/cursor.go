@@ -195,11 +195,11 @@ func (c *Cursor[P]) seekLast() {
 }
 
 // watched reports whether a checkpoint or undo log needs old records.
-func (t *Table[P]) watched() bool { return t.open != nil || t.log.On() }
+func (t *Table[P]) watched() bool { return t.open != nil || t.log.Active() }
 
 // beforeWrite saves the record at the cursor in the undo log and the checkpoints.
 func (c *Cursor[P]) beforeWrite(key []byte, deleting bool) {
-	if c.t.log.On() {
+	if c.t.log.Active() {
 		c.logRecord(key)
 	}
 	c.preserve(key, deleting)

@@ -22,7 +22,7 @@ type Table[P any] struct {
 	epochs Epochs
 	writes uint64         // incremented by every write; invalidates cursors
 	moves  uint64         // incremented by writes that move nodes; invalidates probes
-	log    *Log           // may be nil
+	log    *UndoLog       // may be nil
 	open   *Checkpoint[P] // newest checkpoint that needs old records, or nil
 
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is

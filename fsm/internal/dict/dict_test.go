@@ -267,9 +267,9 @@ func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos ui
 	var p *Probe[int]
 	if tab.writes%3 > 0 {
 		probes := []Probe[int]{{Table: tab, Pos: pos + 1}, {Table: tab, Pos: pos}, {Table: New[int](), Pos: pos}}
-		Warm(probes[:1+tab.writes%3])
+		Prefetch(probes[:1+tab.writes%3])
 		p = &probes[1]
-		if r, ok := tab.GetWarm(p, []byte(key)); ok != c.Seek(tab, pos, []byte(key), nil) || ok && asEntry(pos, r) != asEntry(pos, c.Record()) {
+		if r, ok := tab.GetProbed(p, []byte(key)); ok != c.Seek(tab, pos, []byte(key), nil) || ok && asEntry(pos, r) != asEntry(pos, c.Record()) {
 			t.Fatalf("GetProbed(%d, %q) = %v, %v", pos, key, r, ok)
 		}
 		*c = Cursor[int]{}
@@ -450,10 +450,10 @@ func TestStaleProbes(t *testing.T) {
 			pos, key := pick(r)
 			probes, keys = append(probes, Probe[int]{Table: &tab, Pos: pos}), append(keys, key)
 		}
-		Warm(probes)
+		Prefetch(probes)
 		for i := range probes {
 			p, key := &probes[i], keys[i]
-			got, ok := tab.GetWarm(p, []byte(key))
+			got, ok := tab.GetProbed(p, []byte(key))
 			at, wantOK := want.find(p.Pos, key)
 			if ok != wantOK || ok && asEntry(p.Pos, got) != want[at] {
 				t.Fatalf("GetProbed(%d, %q) = %v, %v, want ok = %v", p.Pos, key, got, ok, wantOK)

@@ -9,7 +9,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	if n <= 0 {
 		return
 	}
-	if t.log.On() {
+	if t.log.Active() {
 		t.logFirst(min(n, t.size))
 	}
 	t.freeze(0) // checkpoints cannot track a bulk removal

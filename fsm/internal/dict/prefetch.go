@@ -19,7 +19,7 @@ type Probe[P any] struct {
 // in a large table is a chain of dependent cache misses; interleaving many searches lets the misses
 // overlap. Prefetch only reads, so a wrong guess is harmless. The result exists only to keep the
 // compiler from eliminating the loads.
-func Warm[P any](probes []Probe[P]) (sum byte) {
+func Prefetch[P any](probes []Probe[P]) (sum byte) {
 	for i := range probes {
 		p := &probes[i]
 		p.node, p.span, p.moves = &p.Table.root, fullSpan, p.Table.moves
@@ -93,7 +93,7 @@ func (p *Probe[P]) Ref(key []byte) *P {
 }
 
 // GetProbed is like Get but uses a prefetched probe.
-func (t *Table[P]) GetWarm(p *Probe[P], key []byte) (r Record[P], ok bool) {
+func (t *Table[P]) GetProbed(p *Probe[P], key []byte) (r Record[P], ok bool) {
 	if p.hits(t, p.Pos, key) {
 		return p.node.record(p.i), true
 	}

@@ -6,7 +6,7 @@ import (
 
 // UndoLog records how to roll back changes to tables and other values. The zero value is inactive
 // and ready to use.
-type Log struct {
+type UndoLog struct {
 	on      bool
 	changes []change // oldest first
 	atEnd   []func() // run on both commit and rollback
@@ -42,30 +42,30 @@ const (
 )
 
 // Begin activates the log, which must be inactive.
-func (l *Log) Begin() { l.on = true }
+func (l *UndoLog) Begin() { l.on = true }
 
 // Active reports whether changes must be logged. It accepts a nil log.
-func (l *Log) On() bool { return l != nil && l.on }
+func (l *UndoLog) Active() bool { return l != nil && l.on }
 
 // Full reports whether callers should snapshot values instead of logging individual changes.
-func (l *Log) Full() bool { return l.size > maxLogSize }
+func (l *UndoLog) Full() bool { return l.size > maxLogSize }
 
 // OnUndo registers a function that reverts a change. Undo calls such functions in reverse order,
 // with the log inactive.
-func (l *Log) Note(undo func()) { l.add(change{of: undoFunc(undo)}) }
+func (l *UndoLog) OnUndo(undo func()) { l.add(change{of: undoFunc(undo)}) }
 
-func (l *Log) add(c change) {
+func (l *UndoLog) add(c change) {
 	l.changes = append(l.changes, c)
 	l.size += changeCost
 }
 
 // AtEnd registers a function to run after either Commit or Undo.
-func (l *Log) AtEnd(fn func()) { l.atEnd = append(l.atEnd, fn) }
+func (l *UndoLog) AtEnd(fn func()) { l.atEnd = append(l.atEnd, fn) }
 
 // Copy returns a copy of b that is valid until Commit or Undo.
-func (l *Log) Copy(b []byte) []byte { return l.copy(b, nil) }
+func (l *UndoLog) Copy(b []byte) []byte { return l.copy(b, nil) }
 
-func (l *Log) copy(a, b []byte) []byte {
+func (l *UndoLog) copy(a, b []byte) []byte {
 	if len(a)+len(b) == 0 {
 		return nil
 	}
@@ -76,23 +76,23 @@ func (l *Log) copy(a, b []byte) []byte {
 }
 
 // Undo reverts all changes and deactivates the log.
-func (l *Log) Undo() {
+func (l *UndoLog) Undo() {
 	l.on = false
 	for i := len(l.changes) - 1; i >= 0; i-- {
 		l.changes[i].of.undo(&l.changes[i])
 	}
-	l.Keep()
+	l.Commit()
 }
 
 // Commit keeps all changes and deactivates the log.
-func (l *Log) Keep() {
+func (l *UndoLog) Commit() {
 	l.on = false
 	for _, fn := range l.atEnd {
 		fn()
 	}
 	const maxRetained = 4096 // larger buffers are not reused
 	if cap(l.changes) > maxRetained || cap(l.buf) > maxRetained*64 {
-		*l = Log{}
+		*l = UndoLog{}
 		return
 	}
 	clear(l.changes)
@@ -101,7 +101,7 @@ func (l *Log) Keep() {
 }
 
 // Track logs the table's changes to l whenever l is active. It is a no-op on a nil table.
-func (t *Table[P]) Track(l *Log) {
+func (t *Table[P]) Track(l *UndoLog) {
 	if t != nil {
 		t.log = l
 	}
@@ -153,7 +153,7 @@ func (t *Table[P]) logFirst(n int) {
 func (t *Table[P]) logAll() {
 	l, before := t.log, t.Snapshot()
 	t.log = nil
-	l.Note(func() {
+	l.OnUndo(func() {
 		t.freeze(0)
 		t.root, t.size = before.root, before.size
 		t.writes++

@@ -11,7 +11,7 @@ import (
 // Undo reverts random changes without affecting earlier snapshots.
 func TestUndo(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
-	tb, log := New[int](), &Log{}
+	tb, log := New[int](), &UndoLog{}
 	tb.Track(log)
 	var c Cursor[int]
 	change := func() {
@@ -48,7 +48,7 @@ func TestUndo(t *testing.T) {
 		log.Begin()
 		change()
 		after := contents(tb)
-		if log.Keep(); contents(tb) != after {
+		if log.Commit(); contents(tb) != after {
 			t.Fatalf("round %d: a committed change was lost", round)
 		}
 		if contents(snap) != before {

@@ -6,7 +6,7 @@ type None = struct{}
 // Workspace is the state shared by all collection tables in a keyspace: the hasher that assigns
 // member positions, and the writer's cursor, which is too large to keep per table. It supports one
 // writer at a time.
-type Kit struct {
+type Workspace struct {
 	Hasher Hasher
 	Cursor Cursor[None]
 
@@ -19,18 +19,18 @@ type Kit struct {
 
 // Expect supplies a prefetched probe for the member that will be used next. The member is matched
 // by slice identity, not by content; nil clears it. Only the writer may call Expect.
-func (k *Kit) Expect(member []byte, at *Probe[None]) {
+func (k *Workspace) Expect(member []byte, at *Probe[None]) {
 	if k.member, k.probe = member, at; at != nil {
 		k.pos = at.Pos
 	}
 }
 
-func (k *Kit) expects(member []byte) bool {
+func (k *Workspace) expects(member []byte) bool {
 	return len(member) == len(k.member) && len(member) > 0 && &member[0] == &k.member[0]
 }
 
 // Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
-func (k *Kit) Seek(t *Table[None], member []byte) bool {
+func (k *Workspace) Seek(t *Table[None], member []byte) bool {
 	if k.expects(member) {
 		return k.Cursor.Seek(t, k.pos, member, k.probe)
 	}
@@ -42,7 +42,7 @@ func (k *Kit) Seek(t *Table[None], member []byte) bool {
 const memberBits = 53
 
 // Position returns the position of member in a hash-ordered table.
-func (k *Kit) Position(member []byte) uint64 {
+func (k *Workspace) Position(member []byte) uint64 {
 	if k.expects(member) {
 		return k.pos
 	}

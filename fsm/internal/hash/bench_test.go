@@ -20,7 +20,7 @@ var benchLimits = &Limits{Entries: 512, Value: 64}
 
 // filled returns a hash of the given fields. If every is nonzero, one field in every expires.
 func filled(list [][]byte, every int) *Map {
-	m := New(&dict.Kit{Hasher: dict.NewHasher([16]byte{1})})
+	m := New(&dict.Workspace{Hasher: dict.NewHasher([16]byte{1})})
 	for i, name := range list {
 		f := Field{Name: name, Value: []byte("a value of twenty b.")}
 		if every > 0 && i%every == 0 {

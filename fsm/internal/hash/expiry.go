@@ -106,7 +106,7 @@ func (m *Map) eachTime(fn func(expires int64)) {
 }
 
 // Expiring returns the number of stored fields that have an expiry time.
-func (m *Map) Fading() (n int) {
+func (m *Map) Expiring() (n int) {
 	if m.due != nil {
 		return m.due.Len()
 	}

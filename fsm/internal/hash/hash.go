@@ -30,7 +30,7 @@ func (f *Field) alive(now int64) bool { return f.Expires == 0 || f.Expires > now
 // Map is a Redis hash. Slices returned by its methods alias its storage and are valid until the
 // next write.
 type Map struct {
-	ws    *dict.Kit
+	ws    *dict.Workspace
 	small pack.Seq               // alternating names and values; nil if large is set
 	large *dict.Table[dict.None] // fields without expiry; nil if the hash is small
 	n     int                    // number of fields if the hash is small
@@ -46,7 +46,7 @@ type Map struct {
 }
 
 // New returns an empty small hash.
-func New(ws *dict.Kit) *Map { return &Map{ws: ws} }
+func New(ws *dict.Workspace) *Map { return &Map{ws: ws} }
 
 // Len returns the number of stored fields, including expired fields.
 func (m *Map) Len() int {
@@ -98,7 +98,7 @@ func (m *Map) Size() int {
 }
 
 // Storage returns the table of a large hash or the bytes of a small hash, for prefetching.
-func (m *Map) Lies() (large *dict.Table[dict.None], small []byte) { return m.large, m.small }
+func (m *Map) Storage() (large *dict.Table[dict.None], small []byte) { return m.large, m.small }
 
 // Get returns the named field if it is live.
 func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
@@ -199,15 +199,15 @@ func (m *Map) enlarge() {
 }
 
 // ConversionGrowth bounds the increase in Size from converting to the large encoding.
-func (m *Map) Enlarging() int {
+func (m *Map) ConversionGrowth() int {
 	if m.timed {
-		return m.EnlargingTimed()
+		return m.TimedConversionGrowth()
 	}
 	return m.n*(dict.RecordCost(0, 0)+1) + len(m.small)/10
 }
 
 // TimedConversionGrowth is like ConversionGrowth for expiring fields, which need a second record.
-func (m *Map) EnlargingTimed() int { return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5 }
+func (m *Map) TimedConversionGrowth() int { return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5 }
 
 // Delete removes a field and reports whether it was live. A large hash stays large.
 func (m *Map) Delete(name []byte, now int64) bool {
@@ -247,13 +247,13 @@ func (m *Map) Clone() *Map {
 }
 
 // Track records all further changes in log, which must be active.
-func (m *Map) Track(log *dict.Log) {
+func (m *Map) Track(log *dict.UndoLog) {
 	before := *m
 	before.small = log.Copy(m.small)
 	for _, t := range [...]*dict.Table[dict.None]{m.large, m.expiring, m.due} {
 		t.Track(log)
 	}
-	log.Note(func() {
+	log.OnUndo(func() {
 		*m = before
 		m.small = bytes.Clone(before.small)
 	})

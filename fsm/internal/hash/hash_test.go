@@ -138,7 +138,7 @@ func checkInvariants(t *testing.T, m *Map) {
 }
 
 // reload round-trips m through its snapshot encoding.
-func reload(t *testing.T, m *Map, ws *dict.Kit) *Map {
+func reload(t *testing.T, m *Map, ws *dict.Workspace) *Map {
 	t.Helper()
 	l := NewLoader(ws)
 	if err := m.Parts(l.Add); err != nil {
@@ -155,8 +155,8 @@ func reload(t *testing.T, m *Map, ws *dict.Kit) *Map {
 // must round-trip even to a different hash key, and the timing of removal must be unobservable.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
-	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
+	ws := &dict.Workspace{Hasher: dict.NewHasher([16]byte{1})}
+	other := &dict.Workspace{Hasher: dict.NewHasher([16]byte{2})}
 	limits := &Limits{Entries: 20, Value: 30}
 	for round := range tier.Size(30, 120) {
 		m, lazy := New(ws), New(ws) // lazy never removes expired fields
@@ -183,7 +183,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("Delete(%q) = %v, %v, want %v", name, got, also, w)
 				}
 			case 2:
-				grow := m.Size() + m.Timing()
+				grow := m.Size() + m.ExpiryGrowth()
 				m.SetExpiry(name, expires, now)
 				lazy.SetExpiry(name, expires, now)
 				if i := want.find(string(name)); i >= 0 {
@@ -193,7 +193,7 @@ func TestAgainstModel(t *testing.T) {
 					t.Fatalf("size is %d bytes, predicted %d", m.Size(), grow)
 				}
 			default:
-				limit := m.Size() + m.Enlarging() + m.Timing()
+				limit := m.Size() + m.ConversionGrowth() + m.ExpiryGrowth()
 				value := strings.Repeat("v", []int{0, 1, 29, 30, 31, 500}[min(r.Intn(40), 5)*r.Intn(2)])
 				p := pair{string(name), value, expires}
 				w := want.set(p)
@@ -237,7 +237,7 @@ func TestAgainstModel(t *testing.T) {
 
 // A hash becomes large at the limits and then stays large.
 func TestLimits(t *testing.T) {
-	ws := &dict.Kit{}
+	ws := &dict.Workspace{}
 	limits := &Limits{Entries: 2, Value: 3}
 	set := func(m *Map, pairs ...string) *Map {
 		for i := 0; i < len(pairs); i += 2 {
@@ -271,7 +271,7 @@ func TestScanReturnsStableFields(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
 	limits := &Limits{}
 	for range 50 {
-		m := New(&dict.Kit{})
+		m := New(&dict.Workspace{})
 		for i := range 300 {
 			m.Set(pair{fmt.Sprint("stays", i), "v", int64(r.Intn(2) * 1000)}.field(), 1, limits)
 		}
@@ -294,7 +294,7 @@ func TestScanReturnsStableFields(t *testing.T) {
 
 // A large hash is scanned in pages of about the requested size.
 func TestScanPages(t *testing.T) {
-	m := New(&dict.Kit{})
+	m := New(&dict.Workspace{})
 	for i := range 10_000 {
 		m.Set(pair{fmt.Sprint(i), "v", int64(i % 2 * 1000)}.field(), 1, &Limits{})
 	}
@@ -318,7 +318,7 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{2}, []byte{1, 'a', 1, 'b', 8, 1, 2, 3, 0, 0, 0, 0, 0}, []byte{1, 'b', 0, 8, 1, 2, 3, 0, 0, 0, 0, 0})
 	f.Add([]byte{3}, []byte{1, 'a', 1, 'b', 8, 1, 2, 3, 0, 0, 0, 0, 0, 1, 'c', 0, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		ws := &dict.Kit{}
+		ws := &dict.Workspace{}
 		l, v := NewLoader(ws), NewValidator(ws.Hasher)
 		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {

@@ -92,7 +92,7 @@ func (m *Map) addTimes() {
 
 // ExpiryGrowth returns the increase in Size when a field first gets an expiry, excluding the time
 // itself.
-func (m *Map) Timing() int {
+func (m *Map) ExpiryGrowth() int {
 	if m.large != nil || m.timed {
 		return 0
 	}

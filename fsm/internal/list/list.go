@@ -11,10 +11,10 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 type List struct {
 	root  node
 	n     int
-	epoch uint64    // nodes of this epoch may be changed in place
-	bytes int       // encoded size of the elements
-	large int       // number of elements with a dedicated page
-	log   *dict.Log // may be nil
+	epoch uint64        // nodes of this epoch may be changed in place
+	bytes int           // encoded size of the elements
+	large int           // number of elements with a dedicated page
+	log   *dict.UndoLog // may be nil
 }
 
 // Len returns the number of elements.
@@ -54,7 +54,7 @@ func (l *List) PushBack(v []byte) { l.Insert(l.n, v) }
 
 // Insert adds an element before index i.
 func (l *List) Insert(i int, v []byte) {
-	if l.log.On() {
+	if l.log.Active() {
 		l.logInsert(i)
 	}
 	l.account(v)
@@ -91,7 +91,7 @@ func (l *List) Set(i int, v []byte) {
 		l.Insert(i, v)
 		return
 	}
-	if l.log.On() {
+	if l.log.Active() {
 		l.logReplace(i, old)
 	}
 	n, at = l.edit(i, false, 0)
@@ -104,7 +104,7 @@ func (l *List) Delete(from, to int) {
 	switch {
 	case from >= to:
 		return
-	case l.log.On():
+	case l.log.Active():
 		l.logDelete(from, to)
 	}
 	if to-from == l.n {

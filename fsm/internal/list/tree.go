@@ -353,7 +353,7 @@ func (l *List) removeIn(i int, r removal) (removed int) {
 		at := start + n.find(r)
 		l.Delete(at, at+1)
 	default:
-		if l.log.On() {
+		if l.log.Active() {
 			l.logAll()
 		}
 		n, _ = l.edit(i, false, -r.limit)

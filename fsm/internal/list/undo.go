@@ -3,14 +3,14 @@ package list
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
 // Track records all further changes in log, which must be active.
-func (l *List) Track(log *dict.Log) { l.log = log }
+func (l *List) Track(log *dict.UndoLog) { l.log = log }
 
 func (l *List) logInsert(i int) {
 	if l.log.Full() {
 		l.logAll()
 		return
 	}
-	l.log.Note(func() { l.Delete(i, i+1) })
+	l.log.OnUndo(func() { l.Delete(i, i+1) })
 }
 
 // logReplace logs element i before it is replaced.
@@ -20,7 +20,7 @@ func (l *List) logReplace(i int, old []byte) {
 		return
 	}
 	old = l.log.Copy(old)
-	l.log.Note(func() { l.Set(i, old) })
+	l.log.OnUndo(func() { l.Set(i, old) })
 }
 
 // maxLoggedDeletes is the largest deletion that is logged element by element.
@@ -33,7 +33,7 @@ func (l *List) logDelete(from, to int) {
 	}
 	l.Ascend(from, func(v []byte) bool {
 		v = l.log.Copy(v)
-		l.log.Note(func() { l.Insert(from, v) }) // undone in reverse order
+		l.log.OnUndo(func() { l.Insert(from, v) }) // undone in reverse order
 		to--
 		return to > from
 	})
@@ -42,7 +42,7 @@ func (l *List) logDelete(from, to int) {
 // logAll snapshots the list by starting a new epoch, and stops logging individual changes.
 func (l *List) logAll() {
 	before := *l
-	l.log.Note(func() { *l = before })
+	l.log.OnUndo(func() { *l = before })
 	l.log = nil
 	l.epoch++
 }

@@ -13,7 +13,7 @@ import (
 // Undo reverts random changes.
 func TestUndo(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
-	l, log := &List{}, &dict.Log{}
+	l, log := &List{}, &dict.UndoLog{}
 	value := func() []byte { return fmt.Append(make([]byte, rnd.IntN(10)*rnd.IntN(600)), rnd.IntN(9)) }
 	change := func() {
 		from := rnd.IntN(l.Len() + 1)

@@ -30,7 +30,7 @@ const (
 
 // Set is a Redis set. Slices returned by its methods are valid until the next call.
 type Set struct {
-	ws     *dict.Kit
+	ws     *dict.Workspace
 	form   uint8
 	width  uint8                  // integer width of an intset
 	n      int                    // member count of a packed set
@@ -40,7 +40,7 @@ type Set struct {
 }
 
 // New returns an empty intset.
-func New(ws *dict.Kit) *Set { return &Set{ws: ws, form: formInts, width: 2} }
+func New(ws *dict.Workspace) *Set { return &Set{ws: ws, form: formInts, width: 2} }
 
 func (s *Set) ints() ints { return ints{s.memory, s.width} }
 
@@ -68,7 +68,7 @@ func (s *Set) Size() int {
 }
 
 // Storage returns the table of a large set or the bytes of a small set, for prefetching.
-func (s *Set) Lies() (large *dict.Table[dict.None], small []byte) { return s.large, s.memory }
+func (s *Set) Storage() (large *dict.Table[dict.None], small []byte) { return s.large, s.memory }
 
 // Has reports whether the set contains member.
 func (s *Set) Has(member []byte) (ok bool) {
@@ -278,11 +278,11 @@ func (s *Set) Clone() *Set {
 }
 
 // Track records all further changes in log, which must be active.
-func (s *Set) Track(log *dict.Log) {
+func (s *Set) Track(log *dict.UndoLog) {
 	before := *s
 	before.memory = log.Copy(s.memory)
 	s.large.Track(log)
-	log.Note(func() {
+	log.OnUndo(func() {
 		*s = before
 		s.memory = bytes.Clone(before.memory)
 	})

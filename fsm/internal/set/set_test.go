@@ -88,7 +88,7 @@ func equal(t *testing.T, s *Set, want model) {
 }
 
 // reload round-trips s through its snapshot encoding.
-func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
+func reload(t *testing.T, s *Set, ws *dict.Workspace) *Set {
 	t.Helper()
 	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
@@ -120,8 +120,8 @@ func pool(r *rand.Rand) func() string {
 // even to a different hash key.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
-	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
+	ws := &dict.Workspace{Hasher: dict.NewHasher([16]byte{1})}
+	other := &dict.Workspace{Hasher: dict.NewHasher([16]byte{2})}
 	forms := [4]int{}
 	for range 300 {
 		s, member := New(ws), pool(r)
@@ -184,7 +184,7 @@ func TestAgainstModel(t *testing.T) {
 
 // The limits and members determine the form, and a set never reverts to a smaller form.
 func TestForms(t *testing.T) {
-	ws := &dict.Kit{}
+	ws := &dict.Workspace{}
 	of := func(from, to int, more ...string) *Set {
 		s := New(ws)
 		for i := from; i < to; i++ {
@@ -235,7 +235,7 @@ func FuzzLoader(f *testing.F) {
 	f.Add([]byte{3}, []byte{1, 'a'}, []byte{0})
 	f.Add([]byte{3}, []byte{1, 'a'}, []byte{1, 'a'})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
-		ws := &dict.Kit{}
+		ws := &dict.Workspace{}
 		l, v := NewLoader(ws), NewValidator(ws.Hasher)
 		var rejected, invalid error
 		for _, part := range [][]byte{a, b, c} {
@@ -269,7 +269,7 @@ func FuzzLoader(f *testing.F) {
 func BenchmarkAdd(b *testing.B) {
 	for _, n := range []int{100, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			ws := &dict.Kit{}
+			ws := &dict.Workspace{}
 			var s *Set
 			for i := range b.N {
 				if i%n == 0 {
@@ -282,7 +282,7 @@ func BenchmarkAdd(b *testing.B) {
 }
 
 func full(n int, format string) *Set {
-	s := New(&dict.Kit{})
+	s := New(&dict.Workspace{})
 	for i := range n {
 		s.Add(fmt.Appendf(nil, format, i), Limits{512, 128, 64})
 	}

@@ -16,7 +16,7 @@ var (
 
 // filled returns a stream of n entries.
 func filled(n int) *Stream {
-	s := New(&dict.Kit{})
+	s := New(&dict.Workspace{})
 	for i := range n {
 		s.Append(ID{uint64(i + 1), 0}, benchPairs, benchLimits)
 	}

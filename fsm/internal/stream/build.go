@@ -63,7 +63,7 @@ type Builder struct {
 }
 
 // NewBuilder returns a Builder.
-func NewBuilder(ws *dict.Kit) *Builder { return &Builder{s: New(ws)} }
+func NewBuilder(ws *dict.Workspace) *Builder { return &Builder{s: New(ws)} }
 
 // Node starts a node, whose entries must follow. n is not retained.
 func (b *Builder) Node(n Node) error {

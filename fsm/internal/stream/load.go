@@ -21,7 +21,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(ws *dict.Kit) *Loader { return &Loader{s: New(ws)} }
+func NewLoader(ws *dict.Workspace) *Loader { return &Loader{s: New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {

@@ -14,7 +14,7 @@ import (
 
 // sample returns a stream that uses every feature.
 func sample() *Stream {
-	s := New(&dict.Kit{})
+	s := New(&dict.Workspace{})
 	limits := Limits{Entries: 3}
 	for i := range uint64(10) {
 		s.Append(ID{i + 1, i * 300}, asBytes([]string{"f", "v", "g", "w"}), limits)
@@ -41,13 +41,13 @@ func FuzzLoader(f *testing.F) {
 		return all
 	}
 	f.Add(list(sample()))
-	f.Add(list(New(&dict.Kit{})))
+	f.Add(list(New(&dict.Workspace{})))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		parts := pack.Seq(data)
 		if _, ok := parts.Count(); !ok {
 			return
 		}
-		ws := &dict.Kit{}
+		ws := &dict.Workspace{}
 		l := NewLoader(ws)
 		for at := 0; at < len(parts); {
 			var part []byte
@@ -96,7 +96,7 @@ func FuzzLoader(f *testing.F) {
 func TestLoaderRejectsInvalid(t *testing.T) {
 	good := snapshotParts(t, sample())
 	load := func(list []string) error {
-		l, v := NewLoader(&dict.Kit{}), NewValidator(dict.Hasher{})
+		l, v := NewLoader(&dict.Workspace{}), NewValidator(dict.Hasher{})
 		var rejected, invalid error
 		for _, part := range list {
 			if rejected == nil {
@@ -140,7 +140,7 @@ func TestLoaderRejectsInvalid(t *testing.T) {
 // TestPartsReadOverflow checks that a snapshot loads even if a group's read count has overflowed,
 // which Redis allows.
 func TestPartsReadOverflow(t *testing.T) {
-	s := New(&dict.Kit{})
+	s := New(&dict.Workspace{})
 	s.Create([]byte("g"), ID{}, math.MaxInt64)
 	e, _ := s.Edit([]byte("g"))
 	s.added = 1
@@ -148,7 +148,7 @@ func TestPartsReadOverflow(t *testing.T) {
 	if e.Read() != math.MinInt64 {
 		t.Fatalf("read %d, want the lowest number", e.Read())
 	}
-	l := NewLoader(&dict.Kit{})
+	l := NewLoader(&dict.Workspace{})
 	if err := s.Parts(l.Add); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestPartsReadOverflow(t *testing.T) {
 // each step must not change the result.
 func TestReusedIDs(t *testing.T) {
 	ids := []ID{{0, 1}, {1, math.MaxUint64}, {2, 0}, MaxID}
-	ws, r := &dict.Kit{}, rand.New(rand.NewPCG(1, 2))
+	ws, r := &dict.Workspace{}, rand.New(rand.NewPCG(1, 2))
 	for range tier.Size(500, 50_000) {
 		plain, reloaded := New(ws), New(ws)
 		for range 30 {

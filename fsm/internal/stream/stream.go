@@ -21,7 +21,7 @@ type Limits struct{ Bytes, Entries int }
 // Stream is a Redis stream. Slices returned by its methods alias its storage and are valid until
 // the next write.
 type Stream struct {
-	ws      *dict.Kit
+	ws      *dict.Workspace
 	entries *dict.Table[dict.None]
 	nodes   *dict.Table[dict.None] // all nodes except the tail, by first ID
 	tail    node                   // node that receives new entries; tail.n is 0 if there is none
@@ -35,12 +35,12 @@ type Stream struct {
 	bytes      int
 	scratch    []byte
 
-	log    *dict.Log // may be nil
-	shared bool      // the epoch has advanced since Track
+	log    *dict.UndoLog // may be nil
+	shared bool          // the epoch has advanced since Track
 }
 
 // New returns an empty stream.
-func New(ws *dict.Kit) *Stream {
+func New(ws *dict.Workspace) *Stream {
 	return &Stream{ws: ws, entries: dict.New[dict.None](), nodes: dict.New[dict.None]()}
 }
 
@@ -174,13 +174,13 @@ func (s *Stream) Clone() *Stream {
 }
 
 // Track records all further changes in log, which must be active.
-func (s *Stream) Track(log *dict.Log) {
+func (s *Stream) Track(log *dict.UndoLog) {
 	before := *s
 	s.entries.Track(log)
 	s.nodes.Track(log)
 	s.groups.Track(log)
 	s.log, s.shared = log, false
-	log.Note(func() {
+	log.OnUndo(func() {
 		*s = before
 		s.scratch = nil
 	})
@@ -188,7 +188,7 @@ func (s *Stream) Track(log *dict.Log) {
 
 // share starts a new epoch if the undo log is active, so groups and consumers are copied on write.
 func (s *Stream) share() {
-	if !s.shared && s.log.On() {
+	if !s.shared && s.log.Active() {
 		s.epoch++
 		s.shared = true
 	}

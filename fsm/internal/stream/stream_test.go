@@ -289,7 +289,7 @@ func snapshotParts(t *testing.T, s *Stream) (list []string) {
 }
 
 // reload round-trips s through its snapshot encoding.
-func reload(t *testing.T, s *Stream, ws *dict.Kit) *Stream {
+func reload(t *testing.T, s *Stream, ws *dict.Workspace) *Stream {
 	t.Helper()
 	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
@@ -425,7 +425,7 @@ func (p *mutator) consumer(e Editor, g *modelGroup) {
 
 // TestAgainstModel applies random changes. Clones must not change, and snapshots must round-trip.
 func TestAgainstModel(t *testing.T) {
-	ws, other := &dict.Kit{}, &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
+	ws, other := &dict.Workspace{}, &dict.Workspace{Hasher: dict.NewHasher([16]byte{2})}
 	for round := range tier.Size(15, 60) {
 		p := &mutator{rand.New(rand.NewSource(int64(round))), New(ws), &model{groups: map[string]*modelGroup{}}, Limits{Entries: []int{1, 4, 30}[round%3]}}
 		type shot struct {

@@ -13,7 +13,7 @@ var benchLimits = Limits{Entries: 128, Value: 64}
 // filled returns a set of n members with random scores.
 func filled(n int) (*Set, [][]byte) {
 	r := rand.New(rand.NewSource(1))
-	s := New(&dict.Kit{Hasher: dict.NewHasher([16]byte{1})})
+	s := New(&dict.Workspace{Hasher: dict.NewHasher([16]byte{1})})
 	members := make([][]byte, n)
 	for i := range members {
 		members[i] = fmt.Appendf(nil, "member:%08d", i)

@@ -9,14 +9,14 @@ import (
 
 // Builder constructs a set from unordered members whose scores may still change, as in a union.
 type Builder struct {
-	ws      *dict.Kit
+	ws      *dict.Workspace
 	scores  *dict.Table[dict.None] // same layout as Set.byMember
 	longest int                    // longest member so far, including deleted members
 	bytes   int
 }
 
 // NewBuilder returns an empty Builder, which has exclusive use of ws until Done.
-func NewBuilder(ws *dict.Kit) *Builder { return &Builder{ws: ws, scores: dict.New[dict.None]()} }
+func NewBuilder(ws *dict.Workspace) *Builder { return &Builder{ws: ws, scores: dict.New[dict.None]()} }
 
 // Len returns the number of members.
 func (b *Builder) Len() int { return b.scores.Len() }

@@ -47,7 +47,7 @@ type Loader struct {
 }
 
 // NewLoader returns a Loader.
-func NewLoader(ws *dict.Kit) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
+func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {

@@ -21,7 +21,7 @@ type Limits struct{ Entries, Value int }
 // Set is a Redis sorted set. Scores are never NaN. Slices returned by its methods alias its storage
 // and are valid until the next write.
 type Set struct {
-	ws    *dict.Kit
+	ws    *dict.Workspace
 	small pack.Seq // alternating members and scores, in order; nil if the set is large
 	n     int      // number of members if the set is small
 
@@ -32,7 +32,7 @@ type Set struct {
 }
 
 // New returns an empty small sorted set.
-func New(ws *dict.Kit) *Set { return &Set{ws: ws} }
+func New(ws *dict.Workspace) *Set { return &Set{ws: ws} }
 
 // Len returns the number of members.
 func (s *Set) Len() int {
@@ -51,7 +51,7 @@ func (s *Set) Size() int { return emptySize + len(s.small) + s.bytes }
 const emptySize = 128
 
 // Storage returns the member table of a large set or the bytes of a small set, for prefetching.
-func (s *Set) Lies() (large *dict.Table[dict.None], small []byte) { return s.byMember, s.small }
+func (s *Set) Storage() (large *dict.Table[dict.None], small []byte) { return s.byMember, s.small }
 
 // Score returns the score of a member.
 func (s *Set) Score(member []byte) (score float64, ok bool) {
@@ -271,12 +271,12 @@ func (s *Set) Clone() *Set {
 }
 
 // Track records all further changes in log, which must be active.
-func (s *Set) Track(log *dict.Log) {
+func (s *Set) Track(log *dict.UndoLog) {
 	before := *s
 	before.small = log.Copy(s.small)
 	s.byMember.Track(log)
 	s.byScore.Track(log)
-	log.Note(func() {
+	log.OnUndo(func() {
 		*s = before
 		s.small = bytes.Clone(before.small)
 	})

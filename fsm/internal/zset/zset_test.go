@@ -221,7 +221,7 @@ func randomScore(r *rand.Rand) float64 {
 }
 
 // reload round-trips s through its snapshot encoding.
-func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
+func reload(t *testing.T, s *Set, ws *dict.Workspace) *Set {
 	t.Helper()
 	l := NewLoader(ws)
 	if err := s.Parts(l.Add); err != nil {
@@ -238,8 +238,8 @@ func reload(t *testing.T, s *Set, ws *dict.Kit) *Set {
 // even to a different hash key.
 func TestAgainstModel(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
-	ws := &dict.Kit{Hasher: dict.NewHasher([16]byte{1})}
-	other := &dict.Kit{Hasher: dict.NewHasher([16]byte{2})}
+	ws := &dict.Workspace{Hasher: dict.NewHasher([16]byte{1})}
+	other := &dict.Workspace{Hasher: dict.NewHasher([16]byte{2})}
 	limits := Limits{Entries: 20, Value: 30}
 	for round := range 100 {
 		s := New(ws)
@@ -326,7 +326,7 @@ func TestOrder(t *testing.T) {
 
 // A set becomes large at the limits and then stays large.
 func TestLimits(t *testing.T) {
-	ws := &dict.Kit{}
+	ws := &dict.Workspace{}
 	limits := Limits{Entries: 2, Value: 3}
 	set := func(members ...string) *Set {
 		s := New(ws)
@@ -354,7 +354,7 @@ func TestLimits(t *testing.T) {
 // A Builder produces the same set as direct updates, and a small set if it fits the limits.
 func TestBuilder(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
-	ws := &dict.Kit{}
+	ws := &dict.Workspace{}
 	limits := Limits{Entries: 20, Value: 30}
 	for range 200 {
 		b := NewBuilder(ws)
@@ -388,7 +388,7 @@ func TestBuilder(t *testing.T) {
 
 // With differing scores, a small set answers lexicographic ranges by scanning from either end.
 func TestLexOfDifferentScores(t *testing.T) {
-	s := New(&dict.Kit{})
+	s := New(&dict.Workspace{})
 	for i, m := range []string{"b", "d", "a", "e", "c"} {
 		s.Set([]byte(m), float64(i), Limits{10, 10})
 	}
@@ -405,7 +405,7 @@ func TestLexOfDifferentScores(t *testing.T) {
 
 // FuzzLoader loads arbitrary bytes. The result must be an error or a valid set.
 func FuzzLoader(f *testing.F) {
-	ws := &dict.Kit{}
+	ws := &dict.Workspace{}
 	for _, limits := range []Limits{{10, 10}, {0, 0}} {
 		s := New(ws)
 		s.Set([]byte("a"), 1, limits)

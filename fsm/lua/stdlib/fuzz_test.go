@@ -185,7 +185,7 @@ func TestGreedyInput(t *testing.T) {
 		if len(args) == 1 {
 			name = "encode"
 		}
-		if _, err := lua.Invoke(m, json.GetString(name).Function(), args...); len(args) == 1 && !errors.As(err, new(lua.Limit)) {
+		if _, err := lua.Invoke(m, json.GetString(name).Function(), args...); len(args) == 1 && !errors.As(err, new(lua.LimitError)) {
 			t.Errorf("2 billion nulls: %v", err)
 		}
 	}
@@ -210,7 +210,7 @@ func TestSettingsEndWithTheRun(t *testing.T) {
 		"cjson.encode_sparse_array(true)":         true,
 	} {
 		s := newScriptState()
-		s.Keep()
+		s.SetBaseline()
 		p, err := lua.Compile("@user_script", []byte(source))
 		if err != nil {
 			t.Fatal(err)

@@ -78,7 +78,7 @@ func TestGreedyScripts(t *testing.T) {
 		}
 		s.Strings = lua.NewTable(s.Meter, 0, 1)
 		s.Strings.SetString("__index", s.Globals.GetString("string"))
-		s.Keep()
+		s.SetBaseline()
 		p, err := lua.Compile("@user_script", []byte(source))
 		if err != nil {
 			t.Fatalf("%s: %v", source, err)
@@ -86,7 +86,7 @@ func TestGreedyScripts(t *testing.T) {
 		begin := threadTime()
 		_, err = s.Run(p)
 		took := threadTime() - begin
-		if !errors.As(err, new(lua.Limit)) {
+		if !errors.As(err, new(lua.LimitError)) {
 			t.Errorf("%s: %v", source, err)
 		}
 		t.Logf("%4d ns per step: %s", took/steps, source)
