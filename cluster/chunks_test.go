@@ -212,10 +212,10 @@ func testChunksAndFailovers(t *testing.T) {
 			continue
 		}
 		leader.stop(t)
-		backoff := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, snapshotPolicy: leader.snapshotPolicy, diskLatency: leader.diskLatency}
-		backoff.run(t, id)
+		restarted := &testNode{dir: leader.dir, addr: leader.addr, wall: leader.wall, wait: leader.wait, snapshotPolicy: leader.snapshotPolicy, diskLatency: leader.diskLatency}
+		restarted.run(t, id)
 		swap.Lock()
-		nodes[slices.Index(nodes, leader)] = backoff
+		nodes[slices.Index(nodes, leader)] = restarted
 		swap.Unlock()
 	}
 	eventually(t, "each writer has stored a value", func() bool { return acked.Load() == 1<<writers-1 })

@@ -18,7 +18,6 @@ import (
 // wantNoService checks that a node serves neither writes nor reads and has not bootstrapped.
 func wantNoService(t *testing.T, tn *testNode) {
 	t.Helper()
-	tn.cfg.LeaderWait = 100 * time.Millisecond
 	if reply, err := tn.do(0, words("SET order 17")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("SET = %q, %v, want ErrNoLeader", reply, err)
 	}

@@ -529,7 +529,6 @@ func testMinorityRefusesInTime(t *testing.T) {
 	nodes := trio(t)
 	nodes[1].stop(t)
 	nodes[2].stop(t)
-	nodes[0].cfg.LeaderWait = 300 * time.Millisecond
 	eventually(t, "the leader steps down", func() bool { _, ok := nodes[0].leadership.Serving(); return !ok })
 	if _, err := nodes[0].do(0, words("SET k v")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write in a minority: %v, want ErrNoLeader", err)
@@ -651,7 +650,6 @@ func TestJoiningNodeDoesNotBootstrap(t *testing.T) { simulate(t, testJoiningNode
 func testJoiningNodeDoesNotBootstrap(t *testing.T) {
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.run(t, "n2", a.addr)
-	b.cfg.LeaderWait = 200 * time.Millisecond
 	if _, err := b.do(0, words("SET k v")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("write before there is a cluster: %v, want ErrNoLeader", err)
 	}

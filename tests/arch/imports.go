@@ -141,7 +141,7 @@ var owners = []struct {
 	module   string
 	packages []string
 }{
-	{"github.com/tidwall/redcon", []string{"server", "server/conn", "server/pipeline", "server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/tracking")},
+	{"github.com/tidwall/redcon", []string{"server", "server/conn", "server/pipeline", "server/session", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
