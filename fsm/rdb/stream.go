@@ -3,7 +3,6 @@ package rdb
 import (
 	"encoding/binary"
 	"slices"
-	"sort"
 )
 
 // ID is a stream entry ID.
@@ -317,7 +316,14 @@ func (r *reader) released(g *StreamGroup) {
 // own reads a pending ID and assigns it to consumer i.
 func (r *reader) own(g *StreamGroup, i int) {
 	id := r.rawID()
-	at := sort.Search(len(g.Pending), func(j int) bool { return !g.Pending[j].ID.less(id) })
+	at, end := 0, len(g.Pending)
+	for at < end {
+		if mid := int(uint(at+end) >> 1); g.Pending[mid].ID.less(id) {
+			at = mid + 1
+		} else {
+			end = mid
+		}
+	}
 	if at == len(g.Pending) || g.Pending[at].ID != id || g.Pending[at].Owner >= 0 {
 		r.bad = true
 		return

@@ -2,7 +2,6 @@ package zset
 
 import (
 	"bytes"
-	"sort"
 )
 
 // LexBound is one end of a lexicographic range. Edge is -1 for "-", 1 for "+", and 0 for a bound at
@@ -244,10 +243,16 @@ func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 // partitionPoint binary-searches for a rank at which passed changes from true to false. It returns
 // 0 if no member passes and Len if all do.
 func (s *Set) partitionPoint(passed func(member []byte) bool) int {
-	return sort.Search(s.Len(), func(rank int) bool {
-		m, _, _ := s.At(rank)
-		return !passed(m)
-	})
+	lo, hi := 0, s.Len()
+	for lo < hi {
+		mid := lo + (hi-lo)/2
+		if m, _, _ := s.At(mid); passed(m) {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	return lo
 }
 
 // nearest returns the rank of the first member of a small set that satisfies low or, if reverse is

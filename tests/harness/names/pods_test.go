@@ -92,7 +92,7 @@ func wantNoCluster(t *testing.T, pods []*pod, name string) {
 		p.dns.await(t, name, 5)
 	}
 	for _, p := range pods {
-		if log := p.LogTail(100); strings.Contains(log, "founding") || strings.Contains(log, "pledged") {
+		if log := p.LogTail(100); strings.Contains(log, "bootstrapping a single-node cluster") || strings.Contains(log, "accepted an invitation") {
 			t.Fatalf("%s did not wait", p.ID)
 		}
 	}

@@ -44,7 +44,7 @@ func TestWritesAreAtomic(t *testing.T) {
 	proc.Must(t, err)
 	large := make([]byte, 16<<20) // exactly two upload parts, so the last part is full
 	rand.NewChaCha8([32]byte{}).Read(large)
-	for _, s := range []store.Store{store.Dir{Path: filepath.Join(t.TempDir(), "new"), Make: true}, bucket} {
+	for _, s := range []store.Store{store.Dir{Path: filepath.Join(t.TempDir(), "new"), AutoCreate: true}, bucket} {
 		old := []byte("old")
 		proc.Must(t, begin(t.Context(), t, s, "a", old).Commit())
 		proc.Must(t, begin(t.Context(), t, s, "other", old).Commit())
@@ -79,9 +79,9 @@ func TestS3ConfigErrors(t *testing.T) {
 			t.Errorf("%s at %q: %v; want %q", place, endpoint, err, why)
 		}
 	}
-	refused("s3://", "", "cannot name a bucket")
-	refused("s3://me:hunter2@backups", "", "keys do not belong")
-	refused("s3://me:hunter2/+x@backups", "", "keys do not belong")
+	refused("s3://", "", "is not a valid bucket name")
+	refused("s3://me:hunter2@backups", "", "must not contain keys")
+	refused("s3://me:hunter2/+x@backups", "", "must not contain keys")
 	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "needs its server")
 	t.Setenv("AWS_ENDPOINT_URL", "")
 	refused("s3://backups", "", "needs its server")

@@ -108,7 +108,7 @@ func (m *measurement) measureRedis() error {
 	return m.latency(redis, [2]string{redisQuiet, redisBusy}, redisCLI(redis))
 }
 
-var stopped = regexp.MustCompile(`took any for (\S+s)\.`)
+var stopped = regexp.MustCompile(`were blocked for (\S+s)\.`)
 
 // live migrates all data while the source takes writes.
 func (m *measurement) live(redis, cluster *servers) error {
