@@ -13,7 +13,7 @@ func testHolders(t *testing.T) {
 	await := func(index uint64, want int) chan struct{} {
 		t.Helper()
 		notified := make(chan struct{})
-		t.Cleanup(leader.AwaitHolders(index, want, func() { close(notified) }))
+		t.Cleanup(leader.AwaitReplicaAcks(index, want, func() { close(notified) }))
 		return notified
 	}
 	soon := func(notified chan struct{}, what string) {
@@ -27,14 +27,14 @@ func testHolders(t *testing.T) {
 	leader.write(t, "SET k v")
 	index := leader.machine.Applied().Index
 	soon(await(index, 2), "both followers have the write")
-	if n, err := leader.Holders(index); n != 2 || err != nil {
+	if n, err := leader.ReplicaAcks(index); n != 2 || err != nil {
 		t.Errorf("%d holders, %v", n, err)
 	}
 
 	nodes[2].stop(t)
 	leader.write(t, "SET k w")
 	later := leader.machine.Applied().Index
-	if n, err := leader.Holders(later); n != 1 || err != nil {
+	if n, err := leader.ReplicaAcks(later); n != 1 || err != nil {
 		t.Errorf("with one node stopped: %d holders, %v", n, err)
 	}
 	three, two := await(later, 3), await(later, 2)

@@ -105,17 +105,17 @@ func (n *Node) Members() []api.MemberStatus { return n.status.members() }
 func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
 
 // ReplicaAcks returns the number of followers that have stored index durably. It fails on a follower.
-func (n *Node) Holders(index uint64) (int, error) { return n.acks.Count(index) }
+func (n *Node) ReplicaAcks(index uint64) (int, error) { return n.acks.Count(index) }
 
 // AwaitReplicaAcks calls notify once want followers have stored index, or this node is no longer the
 // leader.
-func (n *Node) AwaitHolders(index uint64, want int, notify func()) (stop func()) {
+func (n *Node) AwaitReplicaAcks(index uint64, want int, notify func()) (stop func()) {
 	return n.acks.Await(index, want, notify)
 }
 
 // QueryReplicaAcks is like ReplicaAcks but works on any node. The leader waits briefly for the count to reach
 // want.
-func (n *Node) AskHolders(ctx context.Context, index uint64, want int) (int, error) {
+func (n *Node) QueryReplicaAcks(ctx context.Context, index uint64, want int) (int, error) {
 	return n.acks.Query(ctx, write.AckRequest{Index: index, Want: want})
 }
 

@@ -17,10 +17,10 @@ import (
 func (n *Node) Loading() bool { return n.state.Loading.Load() }
 
 // LeaderACLRevision returns the ACL revision from a recent leader hint.
-func (n *Node) LeadersUsers() (revision uint64, ok bool) { return n.hints.UsersRevision() }
+func (n *Node) LeaderACLRevision() (revision uint64, ok bool) { return n.hints.UsersRevision() }
 
 // PollLeaderHints polls the other members for leader hints until ctx is done. It may be called before Start.
-func (n *Node) Scout(ctx context.Context) {
+func (n *Node) PollLeaderHints(ctx context.Context) {
 	members, _ := n.book.Members(0)
 	var scouts sync.WaitGroup
 	for _, m := range members {

@@ -32,7 +32,7 @@ func (tn *testNode) scout(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		tn.Scout(ctx)
+		tn.PollLeaderHints(ctx)
 	}()
 	t.Cleanup(func() {
 		cancel()
@@ -77,11 +77,11 @@ func testACLHintOutlastsLeader(t *testing.T) {
 		_, _, known := tn.Leader()
 		return !known
 	})
-	if _, ok := tn.LeadersUsers(); !ok && time.Since(start) < 3*time.Second {
+	if _, ok := tn.LeaderACLRevision(); !ok && time.Since(start) < 3*time.Second {
 		t.Error("it has forgotten what the leader said of the users")
 	}
 	eventually(t, "it gives up that word in the end", func() bool {
-		_, ok := tn.LeadersUsers()
+		_, ok := tn.LeaderACLRevision()
 		return !ok
 	})
 }
@@ -94,7 +94,7 @@ func testDivergedNodeStopsPolling(t *testing.T) {
 	others[0].divergence.Marker.Store(&datadir.Divergence{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if others[0].Scout(ctx); ctx.Err() != nil {
+	if others[0].PollLeaderHints(ctx); ctx.Err() != nil {
 		t.Error("it goes on asking")
 	}
 }

@@ -302,9 +302,9 @@ func (g *generator) limit(b *entry.Batch, m *Machine) {
 	b.Budget.MaxMemory, b.Budget.Evicts = max(1, m.Bytes()-2000+g.Int64N(4000)), g.IntN(2) == 0
 	b.Budget.Threshold = b.Budget.MaxMemory + g.Int64N(2)*1000
 	var victims []Victim
-	m.Choose(func(c *Choices) {
+	m.WithCandidates(func(c *Candidates) {
 		c.Draw = g.Uint64
-		c.Sample(0, g.IntN(4), false, func(one Choice) {
+		c.Sample(0, g.IntN(4), false, func(one Candidate) {
 			victims = append(victims, Victim{one.DB, bytes.Clone(one.Key), one.Version})
 		})
 	})

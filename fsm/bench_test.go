@@ -43,7 +43,7 @@ func BenchmarkApply(b *testing.B) {
 	for _, keys := range []int{100_000, 1_000_000} {
 		r := newRig(b)
 		fill(b, r, keys)
-		r.m.KeepChanges(*benchBacklog)
+		r.m.EnableBacklog(*benchBacklog)
 		for _, pipeline := range []int{1, 16, 128} {
 			rnd := rand.New(rand.NewPCG(1, 2))
 			batches := make([]*entry.Batch, benchEntries)

@@ -14,7 +14,7 @@ type Wait = commands.Wait
 // BlockTimeout returns the timeout of a blocking command in milliseconds; 0 means forever. waits is
 // false if the arguments are invalid, the command does not block, or the cluster version is below
 // feature.Blocking.
-func (m *Machine) Patience(args [][]byte) (timeout int64, waits bool) {
+func (m *Machine) BlockTimeout(args [][]byte) (timeout int64, waits bool) {
 	w, waits := m.status.load().waitFor(args)
 	return w.Timeout, waits
 }
@@ -53,7 +53,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 }
 
 // HasWrongType reports whether a key of a blocking command holds the wrong type.
-func (m *Machine) Mistyped(p *entry.Proposal) bool {
+func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.status.current

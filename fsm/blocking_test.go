@@ -44,7 +44,7 @@ func TestBlockTimeout(t *testing.T) {
 		{"LPOP a", never},
 		{"NOSUCH a", never},
 	} {
-		timeout, waits := m.Patience(bytes.Fields([]byte(tt.call)))
+		timeout, waits := m.BlockTimeout(bytes.Fields([]byte(tt.call)))
 		if waits != (tt.want != never) || waits && timeout != tt.want {
 			t.Errorf("%s: waits %v, timeout %d; want %d", tt.call, waits, timeout, tt.want)
 		}
@@ -60,7 +60,7 @@ func TestNothingWaitsBelowItsVersion(t *testing.T) {
 	if m.Version() != feature.Blocking-1 {
 		t.Fatalf("the cluster version is %d", m.Version())
 	}
-	if _, waits := m.Patience(bytes.Fields([]byte("BLPOP a 0"))); waits {
+	if _, waits := m.BlockTimeout(bytes.Fields([]byte("BLPOP a 0"))); waits {
 		t.Error("BLPOP waits")
 	}
 }

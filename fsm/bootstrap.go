@@ -11,7 +11,7 @@ import (
 
 // Bootstrap returns an empty Machine for a new single-member cluster, at the newest cluster version
 // and log index 1. A restore fills it before any log exists.
-func Found(uuid string, founder system.Member) (*Machine, error) {
+func Bootstrap(uuid string, founder system.Member) (*Machine, error) {
 	state, err := system.NewState(uuid, feature.Newest, []system.Member{founder}, nil)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ func TestOfflineMachineAcceptsOversizedPayload(t *testing.T) {
 	payload := binary.LittleEndian.AppendUint64([]byte{hashWithTimes}, 1)
 	payload = binary.BigEndian.AppendUint32(append(payload, 0x80), fields)
 	payload = append(payload, bytes.Repeat(appendZeros([]byte{1, 1, 'f'}, size), fields)...)
-	m, err := Found("test", system.Member{ID: "a"})
+	m, err := Bootstrap("test", system.Member{ID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -219,10 +219,10 @@ func (a *applier) scriptLimits() script.Limits {
 		return l
 	}
 	limit := int(MaxGrowth(a.budget.MaxMemory))
-	if _, set := a.system.Chosen(system.ScriptMaxMemory); !set {
+	if _, set := a.system.Override(system.ScriptMaxMemory); !set {
 		l.Memory = min(l.Memory, limit)
 	}
-	if _, set := a.system.Chosen(system.ScriptMaxWritten); !set {
+	if _, set := a.system.Override(system.ScriptMaxWritten); !set {
 		l.Written = min(l.Written, limit)
 	}
 	return l

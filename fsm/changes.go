@@ -12,7 +12,7 @@ import (
 // EnableBacklog records the effects of later entries in a replication backlog of size bytes; 0
 // disables it. Call it before replaying the log, so that the backlog includes the replayed entries.
 // Readers of a previous backlog fail.
-func (m *Machine) KeepChanges(size int64) {
+func (m *Machine) EnableBacklog(size int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	applied := m.status.load().at.Index
@@ -29,7 +29,7 @@ func (m *Machine) KeepChanges(size int64) {
 
 // Backlog returns the replication backlog, or nil if it is disabled. Restoring a snapshot does not
 // replace it. Backlog never waits for Apply.
-func (m *Machine) Journal() *backlog.Backlog {
+func (m *Machine) Backlog() *backlog.Backlog {
 	m.status.mu.Lock()
 	defer m.status.mu.Unlock()
 	return m.status.backlog
@@ -41,7 +41,7 @@ func (m *Machine) Journal() *backlog.Backlog {
 func (m *Machine) Follow(o backlog.Options) (*Snapshot, *backlog.Reader, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, err := m.Journal().Open(backlog.After(m.status.load().at.Index), o)
+	r, err := m.Backlog().Open(backlog.After(m.status.load().at.Index), o)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,8 +17,8 @@ import (
 // follow enables the backlog and returns a reader of later changes.
 func follow(t testing.TB, m *Machine) *backlog.Reader {
 	t.Helper()
-	if m.Journal() == nil {
-		m.KeepChanges(1 << 20)
+	if m.Backlog() == nil {
+		m.EnableBacklog(1 << 20)
 	}
 	s, r, err := m.Follow(backlog.Options{})
 	if err != nil {
@@ -183,7 +183,7 @@ func TestEffectsOfAnImport(t *testing.T) {
 	r := newRig(t)
 	r.do("RAFT.IMPORT OPEN i me REPLICA")
 	r.step(1, "SET a 1 PXAT 5", "SET b 1 PXAT 5")
-	r.m.KeepChanges(1 << 20)
+	r.m.EnableBacklog(1 << 20)
 	s, changes, err := r.m.Follow(backlog.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -225,7 +225,7 @@ func TestBacklogAddsNoAllocations(t *testing.T) {
 		"RPUSH l a", "BLPOP l 0", "XADD x MAXLEN 1 * f v", "DEL k")}
 	count := func(size int64) float64 {
 		r := newRig(t)
-		r.m.KeepChanges(size)
+		r.m.EnableBacklog(size)
 		b := &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}
 		return testing.AllocsPerRun(2000, func() {
 			r.index++

@@ -79,7 +79,7 @@ func (m *Machine) PendingChunks() (bytes int64, some bool) {
 
 // AcceptsChunks reports whether large proposals may be chunked, and whether that is permanent: an
 // uninitialized node may still join an older cluster.
-func (m *Machine) TakesPieces() (now, stays bool) {
+func (m *Machine) AcceptsChunks() (now, stays bool) {
 	s := m.status.load().system
 	return s.Effective() >= feature.Chunks, s.Version() >= feature.Chunks
 }

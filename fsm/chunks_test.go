@@ -192,13 +192,13 @@ func TestIncompleteProposalsAreDropped(t *testing.T) {
 
 // A chunked script keeps its caller.
 func TestChunksKeepCaller(t *testing.T) {
-	caller := &entry.Caller{Full: true, Rights: []byte("few")}
+	caller := &entry.Caller{Full: true, Permissions: []byte("few")}
 	p := &entry.Proposal{Commands: []entry.Command{{Args: args("EVAL", "return 1", "0"), Caller: caller}}}
 	joined, err := chunk.Join(chunk.Split(p, 1, feature.Newest).Next(1000).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := joined.Commands[0].Caller; got == nil || !got.Full || string(got.Rights) != "few" {
+	if got := joined.Commands[0].Caller; got == nil || !got.Full || string(got.Permissions) != "few" {
 		t.Errorf("got the caller %+v, want %+v", got, caller)
 	}
 }

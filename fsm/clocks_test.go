@@ -73,11 +73,11 @@ func TestExpiredStaysExpired(t *testing.T) {
 	r.want("the clock has come", r.do("DBSIZE", "HGET h f"), ":1 $-1")
 	r.wallOffset = 0
 	r.want("at once behind it", r.do("DBSIZE", "HGET h f"), ":1 $-1")
-	if got := r.m.Clocks().Ahead; got != day {
+	if got := r.m.Clocks().WallOffset; got != day {
 		t.Errorf("the wall clock went back to %d with keys stored that it would bring back", got)
 	}
 	r.want("then", r.do("DBSIZE", "HGET h f", "EXISTS k1"), ":1 $-1 :0")
-	if got := r.m.Clocks().Ahead; got != 0 {
+	if got := r.m.Clocks().WallOffset; got != 0 {
 		t.Errorf("the wall clock is ahead by %d still", got)
 	}
 }

@@ -250,7 +250,7 @@ func checksum(db int, args [][]byte) uint64 {
 
 // IsDuplicate reports whether a user's deduplicated command was already applied, in which case it
 // needs no memory.
-func (m *Machine) Repeats(user string, db int, args [][]byte) bool {
+func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
 	if !deduplicated(args) {
 		return false
 	}

@@ -82,14 +82,14 @@ func (m *Machine) BytesBeforeEviction() int64 {
 }
 
 // Candidates gives access to the keys that could be evicted.
-type Choices struct {
+type Candidates struct {
 	Draw func() uint64 // source of random numbers for Sample
 	keys *keyspace.Space
 	now  int64
 }
 
 // Candidate is a key that could be evicted. It is valid until WithCandidates returns.
-type Choice struct {
+type Candidate struct {
 	Victim
 	Size int64
 	// Expires is the deadline in log time, or 0 for none. An Expired key is invisible to readers
@@ -99,20 +99,20 @@ type Choice struct {
 }
 
 // WithCandidates calls fn under the read lock. fn must not retain keys or call the Machine.
-func (m *Machine) Choose(fn func(*Choices)) {
+func (m *Machine) WithCandidates(fn func(*Candidates)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	fn(&Choices{keys: m.keys, now: m.status.current.now})
+	fn(&Candidates{keys: m.keys, now: m.status.current.now})
 }
 
-func (c *Choices) candidate(db int, e keyspace.Entry) Choice {
+func (c *Candidates) candidate(db int, e keyspace.Entry) Candidate {
 	end := c.keys.Expiry(e)
-	return Choice{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
+	return Candidate{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
 }
 
 // Len returns the number of stored keys in db. If volatile is set, it counts only keys with a
 // deadline.
-func (c *Choices) Len(db int, volatile bool) int {
+func (c *Candidates) Len(db int, volatile bool) int {
 	if volatile {
 		return c.keys.Volatile(db)
 	}
@@ -121,7 +121,7 @@ func (c *Choices) Len(db int, volatile bool) int {
 
 // Sample calls fn for up to n random keys in db. If volatile is set, it samples only keys with a
 // deadline.
-func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
+func (c *Candidates) Sample(db, n int, volatile bool, fn func(Candidate)) {
 	if !volatile {
 		c.keys.Sample(db, c.Draw(), n, func(e keyspace.Entry) { fn(c.candidate(db, e)) })
 		return
@@ -135,7 +135,7 @@ func (c *Choices) Sample(db, n int, volatile bool, fn func(Choice)) {
 
 // Soonest calls fn for the keys in db with the earliest deadlines, up to n for each of the two
 // clocks. It includes expired keys.
-func (c *Choices) Soonest(db, n int, fn func(Choice)) {
+func (c *Candidates) Soonest(db, n int, fn func(Candidate)) {
 	c.keys.Soonest(db, n, func(e keyspace.Entry) {
 		if candidate := c.candidate(db, e); candidate.Expired || e.ExpireAt() != 0 {
 			fn(candidate)
@@ -144,16 +144,16 @@ func (c *Choices) Soonest(db, n int, fn func(Choice)) {
 }
 
 // Find looks up a stored key.
-func (c *Choices) Find(db int, key []byte) (Choice, bool) {
+func (c *Candidates) Find(db int, key []byte) (Candidate, bool) {
 	e, ok := c.keys.Find(db, key)
 	if !ok {
-		return Choice{}, false
+		return Candidate{}, false
 	}
 	return c.candidate(db, e), true
 }
 
 // Named calls fn for each stored key that a command in ps names.
-func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
+func (c *Candidates) Named(ps []entry.Proposal, fn func(Candidate)) {
 	var f finder
 	var keys []spec.KeyPos
 	for i := range ps {
@@ -174,7 +174,7 @@ func (c *Choices) Named(ps []entry.Proposal, fn func(Choice)) {
 }
 
 // SetAccessStats sets the source of the idle times and access frequencies that reads report.
-func (m *Machine) SetUses(u keyspace.AccessStats) {
+func (m *Machine) SetAccessStats(u keyspace.AccessStats) {
 	m.mu.Lock()
 	m.access = u
 	m.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // victim returns a key as the leader would choose it now.
 func (r *rig) victim(db int, key string) (v Victim) {
 	r.t.Helper()
-	r.m.Choose(func(c *Choices) {
+	r.m.WithCandidates(func(c *Candidates) {
 		found, ok := c.Find(db, []byte(key))
 		if !ok {
 			r.t.Fatalf("no key %s", key)
@@ -68,7 +68,7 @@ func TestEvictNeedsItsVersion(t *testing.T) {
 	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Eviction-1))
 	r.do("SET a 1")
 	p := Evict([]Victim{r.victim(0, "a")})
-	if r.m.Admits(p.Commands[0].Args) == nil {
+	if r.m.CheckSupported(p.Commands[0].Args) == nil {
 		t.Error("CheckSupported accepted the command")
 	}
 	r.want("evict", r.apply(entry.Proposal{System: true, Commands: p.Commands})[0], `-ERR unknown system command "EVICT" of 3 words`)

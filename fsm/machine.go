@@ -116,13 +116,15 @@ func (m *Machine) ClusterID() string { return m.status.load().system.ClusterID()
 func (m *Machine) Version() uint64 { return m.status.load().system.Version() }
 
 // CheckSupported returns an error if a system command is too new for the cluster version.
-func (m *Machine) Admits(args [][]byte) error { return m.status.load().system.CheckSupported(args) }
+func (m *Machine) CheckSupported(args [][]byte) error {
+	return m.status.load().system.CheckSupported(args)
+}
 
 // HasAccess reports whether the cluster version supports users and join tokens.
 func (m *Machine) HasAccess() bool { return m.status.load().system.HasAccess() }
 
 // UsersRevision returns the number of changes made to the users.
-func (m *Machine) UsersRevision() uint64 { return m.status.load().system.Users().At() }
+func (m *Machine) UsersRevision() uint64 { return m.status.load().system.Users().Rev() }
 
 // Members returns the members, sorted by ID.
 func (m *Machine) Members() []system.Member {
@@ -192,8 +194,8 @@ func (m *Machine) KeysInSlot(slot, limit int) [][]byte {
 
 // Clocks holds the time of the last applied entry.
 type Clocks struct {
-	Now   int64 // log time, in Unix milliseconds
-	Ahead int64 // wall-clock time minus log time on the leader
+	Now        int64 // log time, in Unix milliseconds
+	WallOffset int64 // wall-clock time minus log time on the leader
 	// Version is the cluster version. Below feature.WallClock, WallOffset is 0.
 	Version uint64
 }

@@ -63,12 +63,12 @@ func TestNotificationsFallBackToNodeSetting(t *testing.T) {
 	told := 0
 	r.m.OnNotifications(ByEvent|keyspace.Strings, func(classes Class, _ []Notification) { told++ })
 	r.do("SET a 1")
-	if got := r.m.Notifies().String(); told != 1 || got != "$E" {
+	if got := r.m.NotifyClasses().String(); told != 1 || got != "$E" {
 		t.Errorf("%d calls, with the classes %s", told, got)
 	}
 	r.system(notifyAbout(""))
 	r.do("SET a 1")
-	if got := r.m.Notifies(); told != 1 || got != 0 {
+	if got := r.m.NotifyClasses(); told != 1 || got != 0 {
 		t.Errorf("after the cluster's setting: %d calls, with the classes %s", told, got)
 	}
 }

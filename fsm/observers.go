@@ -156,14 +156,14 @@ func (o *observers) attachNotifications(keys *keyspace.Space, s *system.State) {
 
 // classes returns the notify-keyspace-events value in effect.
 func (o *observers) classes(s *system.State) Class {
-	if chosen, ok := s.Chosen(system.NotifyKeyspaceEvents); ok {
+	if chosen, ok := s.Override(system.NotifyKeyspaceEvents); ok {
 		return Class(chosen)
 	}
 	return o.fallback
 }
 
 // NotifyClasses returns the notify-keyspace-events value in effect.
-func (m *Machine) Notifies() Class {
+func (m *Machine) NotifyClasses() Class {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.observers.classes(m.status.current.system)

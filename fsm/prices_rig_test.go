@@ -76,7 +76,7 @@ func (p *priceRig) fill() {
 			p.system(system.SettingsSet(system.Value{Name: name, N: 1 << 20}))
 		}
 	}
-	p.m.KeepChanges(16 << 20) // as a node does by default
+	p.m.EnableBacklog(16 << 20) // as a node does by default
 	length := max(10*p.members, p.width)
 	p.must(1, []string{"SET", "string", p.text(length)}, []string{"SETRANGE", "zeros", strconv.Itoa(length), "\x00"},
 		[]string{"SET", "short", p.text(min(length, 1000))}, []string{"SET", "number", "1"}, []string{"SADD", "one", "m1"})
@@ -216,7 +216,7 @@ func (c priceCase) eval(rounds int) entry.Proposal {
 		args = append(args, call...)
 	}
 	cmds := commandsOf([][]string{append(args, strconv.Itoa(rounds))})
-	cmds[0].Caller = &entry.Caller{Witness: idleObserver{}}
+	cmds[0].Caller = &entry.Caller{Observer: idleObserver{}}
 	return entry.Proposal{Commands: cmds}
 }
 

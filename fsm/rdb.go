@@ -129,7 +129,7 @@ func (r *RDB) Replay(emit func(db int, args [][]byte) error) error {
 }
 
 // SinglePass declares that the file will be written only once more; see Snapshot.SinglePass.
-func (r *RDB) Once() { r.s.SinglePass() }
+func (r *RDB) SinglePass() { r.s.SinglePass() }
 
 // WriteTo streams the file in constant memory. The bytes are the same on every call and every
 // replica.

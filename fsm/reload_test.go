@@ -180,7 +180,7 @@ func (g *boundaryGenerator) anyWrite() [][]byte {
 
 func (g *boundaryGenerator) setting() entry.Proposal {
 	s := system.Settings()[g.IntN(len(system.Settings()))]
-	n := [...]int64{s.Least, s.Most, 1, 2}[g.IntN(4)]
+	n := [...]int64{s.Min, s.Max, 1, 2}[g.IntN(4)]
 	return entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: s.Name, N: n})}}
 }
 

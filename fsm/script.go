@@ -53,13 +53,13 @@ func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
 // every script.
 type permissionCache struct {
 	encoded []byte
-	decoded *permission.Rights
+	decoded *permission.Permissions
 }
 
 func (r *permissionCache) load(c *entry.Caller) {
 	var encoded []byte
 	if c != nil {
-		encoded = c.Rights
+		encoded = c.Permissions
 	}
 	if !bytes.Equal(encoded, r.encoded) {
 		r.encoded, r.decoded = bytes.Clone(encoded), permission.Decode(encoded)
@@ -317,7 +317,7 @@ func (h *host) observer() entry.Observer {
 	if h.cmd.Caller == nil {
 		return nil
 	}
-	return h.cmd.Caller.Witness
+	return h.cmd.Caller.Observer
 }
 
 // Permits implements script.Host.

@@ -40,7 +40,7 @@ func TestSubstringsDoNotPinParents(t *testing.T) {
 			pieces[i] = s
 		end
 		redis.log(redis.LOG_NOTICE, 'now')`), []byte("0")}}
-	cmd.Caller = &entry.Caller{Witness: onLog{do: func() { during = heapInUse() }}}
+	cmd.Caller = &entry.Caller{Observer: onLog{do: func() { during = heapInUse() }}}
 	r.want("the script", r.apply(entry.Proposal{Commands: []entry.Command{cmd}})[0], "$-1")
 	if more := during - before; during == 0 || more > 8<<20 {
 		t.Errorf("40 short strings take %d MB", more>>20)

@@ -31,7 +31,7 @@ func TestSmallFormsAreBounded(t *testing.T) {
 	}
 	limit := newRig(t)
 	for _, s := range system.Settings() {
-		limit.system(system.SettingsSet(system.Value{Name: s.Name, N: s.Most}))
+		limit.system(system.SettingsSet(system.Value{Name: s.Name, N: s.Max}))
 	}
 	for _, tt := range tests {
 		for n, want := range map[int]string{tt.fits: tt.small, tt.beyond: tt.large} {

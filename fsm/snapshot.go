@@ -140,7 +140,7 @@ func (m *Machine) Replace(other *Machine) {
 }
 
 // ReplaceAt calls Replace only if m is at the given position, and reports whether it was.
-func (m *Machine) BecomeAt(other *Machine, at Position) bool {
+func (m *Machine) ReplaceAt(other *Machine, at Position) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.status.load().at != at {

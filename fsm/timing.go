@@ -7,7 +7,7 @@ import (
 
 // SetClock sets the nanosecond clock used to measure entry.Command.Took. The state never depends on
 // it. Call SetClock before the first entry; without it, commands are not timed.
-func (m *Machine) Time(clock func() int64) { m.timer.clock = clock }
+func (m *Machine) SetClock(clock func() int64) { m.timer.clock = clock }
 
 // commandTimer measures how long commands take.
 type commandTimer struct {

@@ -157,7 +157,7 @@ func TestNoCommandExceedsNewestVersion(t *testing.T) {
 func TestUsersOfVersionOne(t *testing.T) {
 	r := oldRig(t)
 	users := system.UsersSet(0, system.UserChange{Name: "bob", Rules: "on"})
-	if err := r.m.Admits(users.Args); err == nil || !strings.Contains(err.Error(), "knows cluster version 2, and the cluster is at 1") || r.m.HasAccess() {
+	if err := r.m.CheckSupported(users.Args); err == nil || !strings.Contains(err.Error(), "knows cluster version 2, and the cluster is at 1") || r.m.HasAccess() {
 		t.Errorf("admitted at version 1: %v", err)
 	}
 	r.want("in the log", r.system(users), "+OK")
@@ -165,7 +165,7 @@ func TestUsersOfVersionOne(t *testing.T) {
 		t.Errorf("a snapshot of it gives a different state, of version %d", got.Version())
 	}
 	r.want("the raise", r.system(system.ClusterVersion(2)), "+OK")
-	if err := r.m.Admits(users.Args); err != nil || !r.m.HasAccess() {
+	if err := r.m.CheckSupported(users.Args); err != nil || !r.m.HasAccess() {
 		t.Errorf("at version 2: %v", err)
 	}
 	r.want("never back", r.system(system.ClusterVersion(1)), "-ERR the cluster is at version 2 already")

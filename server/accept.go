@@ -26,7 +26,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		s.main = ln
 	}
 	s.mu.Unlock()
-	return s.ServeAt(session.Port{Face: s.shared.Mode}, ln)
+	return s.ServeAt(session.Port{Mode: s.shared.Mode}, ln)
 }
 
 // ServeAt is like Serve for an additional port. All ports share the same users and limits.
@@ -71,7 +71,7 @@ func (s *Server) addListener(ln net.Listener) bool {
 	}
 	if s.listeners = append(s.listeners, ln); len(s.listeners) == 1 {
 		s.work.Go(func() { s.commands.Watch(s.shared.Stopping) })
-		s.work.Go(func() { s.commands.TellEvents(s.shared) })
+		s.work.Go(func() { s.commands.PublishSentinelEvents(s.shared) })
 		s.work.Go(s.watchUsers)
 		if schedule := s.commands.Schedule; schedule != nil {
 			s.work.Go(func() { schedule.Run(s.shared.Stopping) })
@@ -87,7 +87,7 @@ func (s *Server) admit(p session.Port, c redcon.Conn) bool {
 	case s.shared.Clients.Open() >= s.shared.Settings.MaxClients.Load():
 		s.reject(nc, errMaxClients)
 		return false
-	case s.Denies(c.RemoteAddr()):
+	case s.ProtectedModeRejects(c.RemoteAddr()):
 		s.reject(nc, errDenied)
 		return false
 	}

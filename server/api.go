@@ -25,8 +25,8 @@ func (s *Server) RunForwarded(ctx context.Context, c api.Caller, args [][]byte) 
 // Deliver sends published messages to this node's subscribers and sets each message's Receivers.
 func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 
-// Listening reports whether this node has any subscribers.
-func (s *Server) Listening() bool { return s.shared.PubSub.Clients() > 0 }
+// HasSubscribers reports whether this node has any subscribers.
+func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Clients() > 0 }
 
 // Authenticate returns the user of the first valid login. An HTTP token can be parsed into several
 // candidate logins. On failure, ACL LOG records the first candidate's name only if that user

@@ -14,7 +14,7 @@ import (
 // occupy takes every RDB transfer slot.
 func occupy(t *testing.T, s *backup.Source) (release func()) {
 	t.Helper()
-	for range backup.MostAtOnce {
+	for range backup.MaxConcurrent {
 		b, err := s.Take(t.Context(), backup.Options{})
 		if err != nil {
 			t.Fatal(err)

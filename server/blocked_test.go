@@ -225,7 +225,7 @@ func TestShutdownDisconnectsBlockedClients(t *testing.T) {
 func TestBlockedClientsAreShown(t *testing.T) {
 	var now atomic.Int64
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000+now.Load(), 0) } })
-	s.shared.Machine.Time(nil) // only the wait could take time
+	s.shared.Machine.SetClock(nil) // only the wait could take time
 	c, other := s.dial(), s.dial()
 	id := c.id()
 	other.roundTrip("CONFIG SET slowlog-log-slower-than 20000\r\n", "+OK\r\n")

@@ -28,7 +28,7 @@ func newFeedServer(t *testing.T) *feedServer {
 	s := &feedServer{testServer: newTestServer(t)}
 	s.c = s.dial()
 	s.http = httpapi.New(httpapi.Options{
-		Denies: s.Denies, Users: s.Server, Feeds: s.Server, MaxConnections: 1000, Logger: slog.New(slog.DiscardHandler),
+		Denies: s.ProtectedModeRejects, Users: s.Server, Feeds: s.Server, MaxConnections: 1000, Logger: slog.New(slog.DiscardHandler),
 	})
 	ln := listen(t)
 	go func() { _ = s.http.Serve(ln) }()
@@ -204,7 +204,7 @@ func TestFeedRefusals(t *testing.T) {
 	s.run(setCommand("k", strings.Repeat("x", 100_000)), "SET b 2")
 	until(t, "room in the journal", func() bool { return s.Exports().Oldest() >= 2 })
 	oldest := refused("from="+cursor, 410, "GET /backup").Oldest
-	for s.Exports().Counts().Readers < export.MostReaders {
+	for s.Exports().Counts().Readers < export.MaxReaders {
 		if f := s.open("from=" + oldest); f.StatusCode != 200 {
 			t.Fatal(f.Status)
 		}
@@ -218,7 +218,7 @@ func TestFeedEndsAtAGap(t *testing.T) { simulate(t, testFeedEndsAtAGap) }
 func testFeedEndsAtAGap(t *testing.T) {
 	s := newFeedServer(t)
 	f := s.open("")
-	s.fake.machine.KeepChanges(1 << 20)
+	s.fake.machine.EnableBacklog(1 << 20)
 	if e := f.change(); e.Event != "end" || e.Status != 410 || e.Oldest == "" {
 		t.Errorf("%+v", e)
 	}

@@ -15,7 +15,7 @@ import (
 func TestCounts(t *testing.T) {
 	var wrote atomic.Int64
 	s := newTestServer(t, func(o *Options) {
-		o.Wrote = func(took time.Duration) {
+		o.OnWrite = func(took time.Duration) {
 			if took >= 0 {
 				wrote.Add(1)
 			}

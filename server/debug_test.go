@@ -107,7 +107,7 @@ func TestDebugReload(t *testing.T) {
 	snap := s.shared.Machine.Snapshot()
 	defer snap.Release()
 	c.roundTrip("SET a 3\r\n", "+OK\r\n")
-	if s.shared.Machine.BecomeAt(s.shared.Machine, snap.Position()) {
+	if s.shared.Machine.ReplaceAt(s.shared.Machine, snap.Position()) {
 		t.Error("a state took the place of a newer one")
 	}
 }

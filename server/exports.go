@@ -22,15 +22,15 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 	declDump, _ := s.shared.Catalog.Lookup(dump)
 	declFunctions, _ := s.shared.Catalog.Lookup(functions)
 	first := s.shared.Users.Table().Get(user)
-	q.Rights = func() (export.Rights, error) {
+	q.Permissions = func() (export.Permissions, error) {
 		a := s.shared.Users.Table().Get(user)
 		if first == nil || !first.Same(a) || a.Check(declDump, dump).Reason == acl.DeniedCommand {
-			return export.Rights{}, errFeedDenied
+			return export.Permissions{}, errFeedDenied
 		}
 		reads := func(key []byte) bool {
 			return a.All() || a.Check(declDump, [][]byte{dump[0], key}).Reason == acl.Allowed
 		}
-		return export.Rights{
+		return export.Permissions{
 			Key: reads, Command: func(args [][]byte) bool { return a.All() || s.allKeys(args, reads) },
 			Functions: a.Check(declFunctions, functions).Reason == acl.Allowed,
 		}, nil

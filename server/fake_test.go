@@ -289,7 +289,7 @@ func (f *fake) Audit(context.Context) (api.AuditReport, error) {
 func (f *fake) LastSnapshot() int64      { return f.snapshotAt.Load() }
 func (f *fake) SlowEntry() api.SlowEntry { return api.SlowEntry{} }
 func (f *fake) Local() api.Local         { return *f.local.Load() }
-func (f *fake) Holders(index uint64) (int, error) {
+func (f *fake) ReplicaAcks(index uint64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.self {
@@ -348,7 +348,7 @@ func newTestServer(t *testing.T, change ...func(*Options)) *testServer {
 		}
 	})
 	until(t, "the users that count", func() bool {
-		return s.shared.Users.Settled()
+		return s.shared.Users.CaughtUp()
 	})
 	f.set(func(f *fake) { f.followers = 0 })
 	return &testServer{Server: s, fake: f, addr: ln.Addr().String(), t: t}

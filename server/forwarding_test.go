@@ -16,7 +16,7 @@ import (
 
 // forwarding returns a forwarding follower of node2. Its fake applies proposals marked Forward.
 func forwarding(t *testing.T) *testServer {
-	s := newTestServer(t, func(o *Options) { o.Face = session.Standalone })
+	s := newTestServer(t, func(o *Options) { o.Mode = session.Standalone })
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	return s
 }
@@ -112,7 +112,7 @@ func (b *slowBarrier) Wait(p api.Proposal) (takeBack func()) {
 func withSlowBarrier(t *testing.T) (*testServer, *slowBarrier) {
 	b := &slowBarrier{fake: newFake(t)}
 	b.released, b.release = context.WithCancel(t.Context())
-	s := New(Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler), Face: session.Standalone}, b, b.machine)
+	s := New(Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler), Mode: session.Standalone}, b, b.machine)
 	b.own = s
 	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
 	return &testServer{Server: s, fake: b.fake, t: t}, b

@@ -11,7 +11,7 @@ import (
 func (s *Server) ServeWhile(l session.Loader) {
 	s.shared.Loader = l
 	ctx, caughtUp := context.WithCancel(s.shared.Stopping)
-	s.work.Go(func() { l.Scout(ctx) })
+	s.work.Go(func() { l.PollLeaderHints(ctx) })
 	s.work.Go(func() {
 		defer caughtUp()
 		s.shared.Users.Await(ctx)

@@ -14,9 +14,9 @@ import (
 // changedUsers is a loading node whose leader has a different ACL.
 type changedUsers struct{ asked func() }
 
-func (changedUsers) Loading() bool         { return true }
-func (changedUsers) Scout(context.Context) {}
-func (l changedUsers) LeadersUsers() (uint64, bool) {
+func (changedUsers) Loading() bool                   { return true }
+func (changedUsers) PollLeaderHints(context.Context) {}
+func (l changedUsers) LeaderACLRevision() (uint64, bool) {
 	l.asked()
 	return 1, true
 }
@@ -28,10 +28,10 @@ func TestProtectedModeWhileLoading(t *testing.T) {
 	s := New(Options{NodeID: node1.ID, RequirePass: "secret"}, f, f.machine)
 	s.shared.Settings.Protected.Store(true)
 	s.ServeWhile(changedUsers{sync.OnceFunc(func() {
-		s.shared.Users.Learn(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass"}}})
-		s.shared.Users.Settle()
+		s.shared.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass"}}})
+		s.shared.Users.MarkCaughtUp()
 	})})
-	if !s.Denies("192.0.2.1:1") {
+	if !s.ProtectedModeRejects("192.0.2.1:1") {
 		t.Error("remote client was admitted")
 	}
 	if err := s.Shutdown(t.Context()); err != nil {
@@ -45,8 +45,8 @@ type slowLoader struct {
 	onCheck func() // called after each Loading call
 }
 
-func (*slowLoader) Scout(context.Context)        {}
-func (*slowLoader) LeadersUsers() (uint64, bool) { return 0, false }
+func (*slowLoader) PollLeaderHints(context.Context)   {}
+func (*slowLoader) LeaderACLRevision() (uint64, bool) { return 0, false }
 func (l *slowLoader) Loading() bool {
 	defer l.onCheck()
 	return !l.ended.Load()

@@ -33,8 +33,8 @@ type clusterFixture struct {
 
 var (
 	mainPort     = session.Port{}
-	forwardPort  = session.Port{Face: session.Standalone}
-	sentinelPort = session.Port{Face: session.Sentinel}
+	forwardPort  = session.Port{Mode: session.Standalone}
+	sentinelPort = session.Port{Mode: session.Sentinel}
 	outsidePort  = session.Port{Outside: true}
 )
 

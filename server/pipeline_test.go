@@ -220,7 +220,7 @@ func TestPanic(t *testing.T) {
 		Command: spec.Command{Name: "PANIC", Since: "1.0.0", Group: spec.Server, Cost: "O(1)", Summary: "Panics."},
 		Run:     func(*session.Session, [][]byte, *resp.Writer) error { panic("planted") },
 	}))
-	s.shared.Users.Settle()
+	s.shared.Users.MarkCaughtUp()
 	other, c := s.dialPipe(), s.dialPipe()
 	c.send("SET a 1\r\nPANIC\r\nPING\r\n")
 	c.expect("+OK\r\n-" + string(errPanic) + "\r\n")

@@ -22,10 +22,10 @@ const (
 		"NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside."
 )
 
-// Denies reports whether protected mode rejects a client at the given host:port, which it does for
+// ProtectedModeRejects reports whether protected mode rejects a client at the given host:port, which it does for
 // non-loopback clients when the default user has no password. A node never starts in that state,
 // but CONFIG SET can remove the password.
-func (s *Server) Denies(client string) bool {
+func (s *Server) ProtectedModeRejects(client string) bool {
 	at, err := netip.ParseAddrPort(client)
 	if !s.shared.Settings.Protected.Load() || err == nil && at.Addr().Unmap().IsLoopback() {
 		return false

@@ -77,7 +77,7 @@ func TestDenies(t *testing.T) {
 		"127.0.0.1:1": false, "127.9.9.9:1": false, "[::1]:1": false, "[::ffff:127.0.0.1]:1": false,
 		"192.0.2.1:1": true, "[::ffff:192.0.2.1]:1": true, "[fe80::1%eth0]:1": true, "0.0.0.0:1": true, "": true, "localhost:1": true,
 	} {
-		if got := s.Denies(client); got != want {
+		if got := s.ProtectedModeRejects(client); got != want {
 			t.Errorf("%q: %v, want %v", client, got, want)
 		}
 	}

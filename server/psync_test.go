@@ -280,7 +280,7 @@ func TestPsyncRefusals(t *testing.T) {
 	c := s.dial()
 	refused(s, "this node keeps no changes")
 	c.roundTrip("CONFIG SET repl-backlog-size 1mb\r\n", "+OK\r\n")
-	for range export.MostReplicas {
+	for range export.MaxReplicas {
 		s.follow(s.dial())
 		until(t, "the end of the file", func() bool { all := s.Exports().Replicas(); return all[len(all)-1].Online })
 	}

@@ -271,7 +271,7 @@ func TestSlowSubscriber(t *testing.T) {
 		quick.expect(one)
 	}
 	until(t, "the end of the slow client", func() bool { return s.shared.PubSub.Clients() == 1 })
-	if n := s.shared.Stats.OutputCuts.Load(); n != 1 {
+	if n := s.shared.Stats.OutputDisconnects.Load(); n != 1 {
 		t.Errorf("%d clients were disconnected", n)
 	}
 	publisher.roundTrip("PUBLISH x 1\r\n", ":1\r\n")

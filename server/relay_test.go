@@ -15,7 +15,7 @@ func (f *fake) Freshness(time.Duration) (api.Freshness, error) {
 
 func (f *fake) Used(int, []byte) {}
 
-func (f *fake) AskHolders(_ context.Context, index uint64, _ int) (int, error) {
+func (f *fake) QueryReplicaAcks(_ context.Context, index uint64, _ int) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if index > f.stored {

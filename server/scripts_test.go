@@ -15,7 +15,7 @@ import (
 // returns it.
 func TestScriptIsCounted(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000, 12000) } })
-	s.shared.Slowlog.Slower.Store(0)
+	s.shared.Slowlog.Threshold.Store(0)
 	m, c := s.dial(), s.dial()
 	m.send("MONITOR\r\n")
 	m.expect("+OK\r\n")

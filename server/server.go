@@ -46,15 +46,15 @@ type Options struct {
 	RequirePass string
 	// UsersFile caches the most recent users across restarts. Empty disables the cache.
 	UsersFile string
-	// Face is the mode of the main port and of HTTP.
-	Face session.Face
+	// Mode is the mode of the main port and of HTTP.
+	Mode session.Mode
 	// DebugCommand is enable-debug-command: "yes", "local", or any other value for no.
 	DebugCommand string
-	// Wrote, if set, is called on the hot path with the latency of each write. Every write in a
+	// OnWrite, if set, is called on the hot path with the latency of each write. Every write in a
 	// batch reports the latency of the whole batch.
-	Wrote  func(took time.Duration)
-	Logger *slog.Logger     // nil means slog.Default()
-	Now    func() time.Time // nil means time.Now
+	OnWrite func(took time.Duration)
+	Logger  *slog.Logger     // nil means slog.Default()
+	Now     func() time.Time // nil means time.Now
 }
 
 // A Server accepts client connections and runs their commands.
@@ -100,7 +100,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s := &Server{rejecting: make(chan struct{}, maxTLSRejections)}
 	s.shared = &session.Shared{
 		NodeID: o.NodeID, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
-		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Face, Debug: o.DebugCommand, OnWrite: o.Wrote,
+		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
@@ -112,24 +112,24 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 			return err
 		},
 	})
-	s.shared.Notify.Listened = func() bool { return s.shared.PubSub.Clients() > 0 }
-	s.shared.Notify.Deliver, s.shared.Notify.Together = s.shared.PubSub.Deliver, s.shared.Coalesce
+	s.shared.Notify.HasSubscribers = func() bool { return s.shared.PubSub.Clients() > 0 }
+	s.shared.Notify.Deliver, s.shared.Notify.Coalesce = s.shared.PubSub.Deliver, s.shared.Coalesce
 	s.shared.Notify.Lost = func(n int) {
 		o.Logger.Warn("dropping keyspace notifications: keys change faster than notifications can be sent", "dropped", n)
 	}
-	m.OnNotifications(o.Notify, s.shared.Notify.Tell)
+	m.OnNotifications(o.Notify, s.shared.Notify.Enqueue)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)
-	s.commands.Exports.ShareFiles(o.Backups.Turns())
+	s.commands.Exports.ShareFiles(o.Backups.Slots())
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})
 	s.shared.Init(rep)
-	o.Settings.MaxCommand.TakesPieces = m.TakesPieces
-	m.OnUsers(s.shared.Users.Learn)
+	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
+	m.OnUsers(s.shared.Users.Update)
 	started := time.Now()
-	m.Time(func() int64 { return int64(time.Since(started)) })
+	m.SetClock(func() int64 { return int64(time.Since(started)) })
 	return s
 }
 

@@ -11,7 +11,7 @@ import (
 func TestSlowCommandAttribution(t *testing.T) {
 	s := newTestServer(t, func(o *Options) { o.Now = func() time.Time { return time.Unix(1700000000, 0) } })
 	at := int64(0)
-	s.shared.Machine.Time(func() int64 { // each command that is timed takes 50 ms
+	s.shared.Machine.SetClock(func() int64 { // each command that is timed takes 50 ms
 		at += int64(50 * time.Millisecond)
 		return at
 	})

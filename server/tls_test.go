@@ -20,7 +20,7 @@ import (
 func listenTLS(t *testing.T, s *testServer) (addr string, config *tls.Config) {
 	t.Helper()
 	dir := t.TempDir()
-	if _, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"node1"}, Hosts: []string{"127.0.0.1"}, Days: 1}); err != nil {
+	if _, err := certs.Generate(certs.GenerateOptions{Dir: dir, Nodes: []string{"node1"}, Hosts: []string{"127.0.0.1"}, Days: 1}); err != nil {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
@@ -35,7 +35,7 @@ func listenTLS(t *testing.T, s *testServer) (addr string, config *tls.Config) {
 	}
 	ended := make(chan error, 1)
 	go func() {
-		ended <- s.Serve(certs.NewPort(ln.(*net.TCPListener), store.Clients(), certs.RESPWords, log))
+		ended <- s.Serve(certs.NewPort(ln.(*net.TCPListener), store.Clients(), certs.RESPRejections, log))
 	}()
 	t.Cleanup(func() {
 		ln.Close() // Shutdown may have closed it already
@@ -100,7 +100,7 @@ func TestPlaintextEndsATLSSession(t *testing.T) {
 	if _, err := io.WriteString(conn, "SET k v\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := io.ReadAll(conn); err != nil || string(got) != certs.RESPWords.UseTLS {
+	if got, err := io.ReadAll(conn); err != nil || string(got) != certs.RESPRejections.UseTLS {
 		t.Errorf("got %q, %v", got, err)
 	}
 	s.dial().roundTrip("EXISTS k\r\n", ":0\r\n")

@@ -99,8 +99,8 @@ func testTrackingOnStaleNode(t *testing.T) {
 	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
 	start := time.Now()
 	a.expect(invalidate())
-	if took := time.Since(start); took > tracking.Oldest {
-		t.Errorf("that took %v, more than %v", took, tracking.Oldest)
+	if took := time.Since(start); took > tracking.MaxStaleness {
+		t.Errorf("that took %v, more than %v", took, tracking.MaxStaleness)
 	}
 	s.fake.set(func(f *fake) { f.barrierErr = nil })
 	a.roundTrip("GET k\r\n", "$1\r\n1\r\n")

@@ -355,26 +355,26 @@ func TestRestartedNode(t *testing.T) {
 	s := &testServer{Server: New(Options{UsersFile: path, Logger: slog.New(slog.DiscardHandler)}, f, f.machine), fake: f, t: t}
 	f.own = s.Server
 	s.shared.Started = s.shared.Started.Add(-time.Hour)
-	if s.Open() || s.Denies("192.0.2.7:1") {
+	if s.Open() || s.ProtectedModeRejects("192.0.2.7:1") {
 		t.Error("unauthenticated client admitted before log replay")
 	}
 	if !s.accepts("u", "pw") || s.accepts("u", "other") {
 		t.Error("u is not known")
 	}
-	s.shared.Users.Learn(&system.Users{Revision: 1}) // from log replay
+	s.shared.Users.Update(&system.Users{Revision: 1}) // from log replay
 	if s.Open() {
 		t.Error("log replay restored an outdated ACL")
 	}
-	s.shared.Users.Learn(&system.Users{Revision: 3, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
+	s.shared.Users.Update(&system.Users{Revision: 3, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
 	if s.accepts("u", "pw") || !s.accepts("v", "") {
 		t.Error("newer ACL was not applied")
 	}
 	// A client admitted early must authenticate as soon as the node learns of a password.
 	early := s.dialPipe()
 	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n")
-	s.shared.Users.Learn(&system.Users{Revision: 4, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 4}}})
+	s.shared.Users.Update(&system.Users{Revision: 4, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 4}}})
 	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n") // before the ACL is confirmed
-	s.shared.Users.Settle()
+	s.shared.Users.MarkCaughtUp()
 	early.send("PING\r\n")
 	early.expect("-" + string(resp.ErrNoAuth) + "\r\n")
 }
@@ -393,19 +393,19 @@ func TestUnreadableUsers(t *testing.T) {
 		t.Errorf("log: %s", log.String())
 	}
 	s.shared.Started = s.shared.Started.Add(-time.Hour)
-	s.shared.Users.Learn(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass\n+@all", Born: 1}}})
+	s.shared.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass\n+@all", Born: 1}}})
 	c := (&testServer{Server: s, fake: f, t: t}).dialPipe()
 	c.send("PING\r\n")
 	c.expect("-" + string(resp.ErrNoAuth) + "\r\n")
 	if s.Open() || s.accepts("default", "") || s.accepts("default", "flag") {
 		t.Error("a client was admitted")
 	}
-	s.shared.Users.Settle()
+	s.shared.Users.MarkCaughtUp()
 	c.roundTrip("PING\r\n", "+PONG\r\n")
 	if !s.Open() {
 		t.Error("the cluster's ACL was not applied")
 	}
-	s.shared.Users.Keep(s.shared.Users.Table())
+	s.shared.Users.Persist(s.shared.Users.Table())
 	if kept, err := os.ReadFile(path); err != nil || !bytes.Contains(kept, []byte(`"Revision":1`)) {
 		t.Errorf("the file: %s, %v", kept, err)
 	}

@@ -98,12 +98,12 @@ func (f *fake) try(w *waiter) (served bool) {
 	return !nothing && err == nil
 }
 
-// AwaitHolders polls, because tests change the fake without notification.
-func (f *fake) AwaitHolders(index uint64, want int, tell func()) (stop func()) {
+// AwaitReplicaAcks polls, because tests change the fake without notification.
+func (f *fake) AwaitReplicaAcks(index uint64, want int, tell func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		for {
-			if n, err := f.Holders(index); err != nil || n >= want {
+			if n, err := f.ReplicaAcks(index); err != nil || n >= want {
 				tell()
 				return
 			}

@@ -16,7 +16,7 @@ func (s *Server) watchUsers() {
 		if !settled {
 			if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Stopping); err == nil {
 				settled = true
-				s.shared.Users.Settle()
+				s.shared.Users.MarkCaughtUp()
 			} else if !s.sleep(catchUpInterval) {
 				return
 			}
@@ -33,7 +33,7 @@ func (s *Server) watchUsers() {
 		s.killDeniedSubscribers(t)
 		s.shared.RecheckBlocked()
 		if settled {
-			s.shared.Users.Keep(t)
+			s.shared.Users.Persist(t)
 		}
 	}
 }

@@ -62,7 +62,7 @@ type Heard struct {
 }
 
 // AnswerTimeout is how long a member has to respond before it is Missed.
-const AnswerWait = 500 * time.Millisecond
+const AnswerTimeout = 500 * time.Millisecond
 
 // Status is the content of RAFT.STATUS. It is one node's view and is not confirmed by a quorum.
 type Status struct {

@@ -118,7 +118,7 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.IsEviction(&p) })
 	// Evictions use current versions, so a key that this entry rewrites survives.
 	var victims []fsm.Victim
-	m.Choose(func(keys *fsm.Choices) {
+	m.WithCandidates(func(keys *fsm.Candidates) {
 		for _, v := range out.evicted {
 			if key, ok := keys.Find(v.DB, v.Key); ok {
 				victims = append(victims, fsm.Victim{DB: v.DB, Key: v.Key, Version: key.Version})

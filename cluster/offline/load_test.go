@@ -16,7 +16,7 @@ import (
 
 // unloadable returns a state with a user without rules, which no command can produce.
 func unloadable(t *testing.T) *fsm.Machine {
-	m, err := fsm.Found(oldCluster, system.Member{ID: "n1"})
+	m, err := fsm.Bootstrap(oldCluster, system.Member{ID: "n1"})
 	must(t, err)
 	must(t, m.Inherit(fsm.Extras{Users: []system.User{{Name: "u", Rules: "on"}}}, 1))
 	m.OnUsers(func(u *system.Users) { u.List[0].Rules = "" })

@@ -101,7 +101,7 @@ func isRejection(reply resp.Value) bool {
 
 // absent returns copies of the victims that no longer exist in m.
 func absent(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
-	m.Choose(func(keys *fsm.Choices) {
+	m.WithCandidates(func(keys *fsm.Candidates) {
 		for _, v := range victims {
 			if _, stored := keys.Find(v.DB, v.Key); !stored {
 				gone = append(gone, fsm.Victim{DB: v.DB, Key: bytes.Clone(v.Key)})

@@ -18,7 +18,7 @@ import (
 func newCA(t *testing.T) func(id string) *transport.TLS {
 	t.Helper()
 	dir := t.TempDir()
-	_, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"n1", "n2"}, Hosts: []string{"127.0.0.1"}, Days: 1})
+	_, err := certs.Generate(certs.GenerateOptions{Dir: dir, Nodes: []string{"n1", "n2"}, Hosts: []string{"127.0.0.1"}, Days: 1})
 	must(t, err)
 	return func(id string) *transport.TLS {
 		file := func(name string) string { return filepath.Join(dir, name) }

@@ -24,7 +24,7 @@ func restoreInto(dir, dieAt string) error {
 		}
 		return nil
 	}
-	m, err := fsm.Found(r.ClusterID(), r.Member())
+	m, err := fsm.Bootstrap(r.ClusterID(), r.Member())
 	return errors.Join(err, os.WriteFile(filepath.Join(dir, "users.json"), nil, 0o600), r.Apply(m))
 }
 

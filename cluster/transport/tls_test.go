@@ -44,7 +44,7 @@ func testTLS(t testing.TB) *TLS {
 			return
 		}
 		defer os.RemoveAll(dir)
-		if _, shared.err = certs.Make(certs.Order{Dir: dir, Nodes: []string{"any"}, Hosts: []string{"127.0.0.1"}, Days: 1}); shared.err != nil {
+		if _, shared.err = certs.Generate(certs.GenerateOptions{Dir: dir, Nodes: []string{"any"}, Hosts: []string{"127.0.0.1"}, Days: 1}); shared.err != nil {
 			return
 		}
 		shared.tls, shared.err = tlsOf(dir, "any")
@@ -73,7 +73,7 @@ func tlsOf(dir, name string) (*TLS, error) {
 func makeCerts(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if _, err := certs.Make(certs.Order{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1"}, Clients: []string{"app"}, Days: 1}); err != nil {
+	if _, err := certs.Generate(certs.GenerateOptions{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1"}, Clients: []string{"app"}, Days: 1}); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -129,7 +129,7 @@ func TestUnreadChangesAreRetained(t *testing.T) {
 	const size = 4 * chunkSize
 	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
 	woken := false
-	patient, short := open(t, j, After(0), Options{}), open(t, j, After(0), Options{Keep: 1 << 20, Wake: func() { woken = true }})
+	patient, short := open(t, j, After(0), Options{}), open(t, j, After(0), Options{MaxLag: 1 << 20, Wake: func() { woken = true }})
 	entry(w, 1, 500_000)
 	woken = false
 	w.Begin(2, 0)

@@ -10,7 +10,7 @@ type Options struct {
 	// MaxLag is how many bytes the Reader may leave unread before it fails with ErrBehind. The
 	// Backlog grows to retain them. 0 means DefaultMaxLag. It is raised to at least the Backlog's
 	// size.
-	Keep int64
+	MaxLag int64
 	// Wake, if set, is called after every entry, even one without changes, and when the Reader
 	// fails. It must not block or call the Backlog, a Reader or the Machine. Typically it does a
 	// non-blocking channel send.
@@ -52,8 +52,8 @@ func (j *Backlog) Open(from Cursor, o Options) (*Reader, error) {
 	if j == nil {
 		return nil, ErrOff
 	}
-	if o.Keep == 0 {
-		o.Keep = DefaultMaxLag
+	if o.MaxLag == 0 {
+		o.MaxLag = DefaultMaxLag
 	}
 	if o.Wake == nil {
 		o.Wake = func() {}
@@ -64,7 +64,7 @@ func (j *Backlog) Open(from Cursor, o Options) (*Reader, error) {
 	if !ok {
 		return nil, &GoneError{Cursor{Index: j.oldestLocked().index}}
 	}
-	r := &Reader{j: j, from: from, maxLag: max(o.Keep, j.size), wake: o.Wake, pos: b.pos, offset: b.offset, seen: b.index - 1}
+	r := &Reader{j: j, from: from, maxLag: max(o.MaxLag, j.size), wake: o.Wake, pos: b.pos, offset: b.offset, seen: b.index - 1}
 	j.readers = append(j.readers, r)
 	return r, nil
 }

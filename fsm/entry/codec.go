@@ -146,7 +146,7 @@ func (p *Proposal) Size() int {
 			n += number + len(arg)
 		}
 		if c := p.Commands[i].Caller; c != nil {
-			n += 3*number + len(c.Rights) + len(c.User)
+			n += 3*number + len(c.Permissions) + len(c.User)
 		}
 	}
 	return n
@@ -221,7 +221,7 @@ func (c *Caller) flags(version uint16) uint64 {
 	if c == nil {
 		return 0
 	}
-	return flagIf(c.Full, flagFull) | flagIf(len(c.Rights) > 0, flagPermissions) |
+	return flagIf(c.Full, flagFull) | flagIf(len(c.Permissions) > 0, flagPermissions) |
 		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser)
 }
 
@@ -249,7 +249,7 @@ func appendCaller(dst []byte, c *Caller, version uint16) []byte {
 	flags := c.flags(version)
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagPermissions != 0 {
-		dst = appendBytes(dst, c.Rights)
+		dst = appendBytes(dst, c.Permissions)
 	}
 	if flags&flagUser != 0 {
 		dst = appendBytes(dst, c.User)
@@ -407,7 +407,7 @@ func (d *decoder) caller() *Caller {
 	}
 	c := &Caller{Full: flags&flagFull != 0}
 	if flags&flagPermissions != 0 {
-		c.Rights = d.bytes()
+		c.Permissions = d.bytes()
 	}
 	if flags&flagUser != 0 {
 		c.User = d.bytes()

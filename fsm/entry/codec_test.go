@@ -99,10 +99,10 @@ func TestRoundTrip(t *testing.T) {
 		{
 			name: "callers of scripts",
 			in: []Proposal{{Commands: []Command{
-				cmd("A"), by(&Caller{Rights: []byte("r\x00"), Full: true}), by(&Caller{Full: true}), by(&Caller{Rights: []byte("r")}), by(&Caller{}),
+				cmd("A"), by(&Caller{Permissions: []byte("r\x00"), Full: true}), by(&Caller{Full: true}), by(&Caller{Permissions: []byte("r")}), by(&Caller{}),
 			}}, {Commands: []Command{by(&Caller{})}}, {Commands: []Command{{Args: cmd("R").Args, Read: true, Caller: &Caller{Full: true}}, cmd("A")}}},
 			want: []Proposal{{Commands: []Command{
-				cmd("A"), by(&Caller{Rights: []byte("r\x00"), Full: true}), by(&Caller{Full: true}), by(&Caller{Rights: []byte("r")}), by(nil),
+				cmd("A"), by(&Caller{Permissions: []byte("r\x00"), Full: true}), by(&Caller{Full: true}), by(&Caller{Permissions: []byte("r")}), by(nil),
 			}}, {Commands: []Command{by(nil)}}, {Commands: []Command{cmd("A")}}},
 		},
 		{
@@ -112,8 +112,8 @@ func TestRoundTrip(t *testing.T) {
 		},
 		{
 			name: "users",
-			in:   []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Rights: []byte("r")}), cmd("A")}}},
-			want: []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Rights: []byte("r")}), cmd("A")}}},
+			in:   []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Permissions: []byte("r")}), cmd("A")}}},
+			want: []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Permissions: []byte("r")}), cmd("A")}}},
 		},
 		{
 			name: "databases that cannot be",
@@ -304,7 +304,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(Append(nil, &Batch{Version: feature.Newest, ID: 1, Now: 2, Proposals: []Proposal{{
 		DB: 1, Atomic: true, System: true, Watches: []Watch{{DB: 1, Key: []byte("w"), Version: 300}},
 		Commands: []Command{cmd("SET", "k", "v"), cmd("GET", "k")},
-	}, {Commands: []Command{cmd("PING"), in(7, cmd("PING"))}}, {Waits: true, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Commands: []Command{by(&Caller{Rights: []byte("r"), Full: true})}}}}))
+	}, {Commands: []Command{cmd("PING"), in(7, cmd("PING"))}}, {Waits: true, Commands: []Command{cmd("BLPOP", "k", "0")}}, {Commands: []Command{by(&Caller{Permissions: []byte("r"), Full: true})}}}}))
 	f.Add(Append(nil, &Batch{Version: feature.Newest, Proposals: []Proposal{
 		{Ticket: Ticket{3, 9}, Commands: []Command{by(&Caller{User: []byte("u")})}}, {Ticket: Ticket{4, 1}},
 	}}))

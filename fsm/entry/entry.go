@@ -93,12 +93,12 @@ type Caller struct {
 	// feature.Dedup.
 	User []byte
 	// Permissions is the user's ACL, as encoded by package permission. Empty means unrestricted.
-	Rights []byte
+	Permissions []byte
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. The
 	// script may then not run commands that need memory.
 	Full bool
 	// Observer, if set, receives the script's activity. It is not encoded.
-	Witness Observer
+	Observer Observer
 	// Cost is the script's expected run time in microseconds. It is not encoded.
 	Cost uint32
 }

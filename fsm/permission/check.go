@@ -12,7 +12,7 @@ const stackKeys = 16
 
 // Check decides whether the user may run a command. A single selector must allow the whole call.
 // Among several denials, Check picks the same one as acl.c:ACLCheckAllUserCommandPerm.
-func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
+func (r *Permissions) Check(decl *spec.Command, args [][]byte) Denial {
 	if r == nil {
 		return Denial{}
 	}
@@ -39,7 +39,7 @@ func (r *Rights) Check(decl *spec.Command, args [][]byte) Denial {
 
 // checkPrefixed is Check for a prefixed call. Each prefix must be an allowed command, and the inner
 // command is checked on its own.
-func (r *Rights) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
+func (r *Permissions) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 	skip := 0
 	for ; decl.Inner != nil; decl = decl.Inner {
 		prefix, words := decl.Prefix, args[skip:]

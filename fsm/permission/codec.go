@@ -10,7 +10,7 @@ const (
 )
 
 // Encode serializes r for a log entry. A nil r encodes as empty.
-func (r *Rights) Encode() []byte {
+func (r *Permissions) Encode() []byte {
 	if r == nil {
 		return nil
 	}
@@ -57,17 +57,17 @@ func appendText(b []byte, text string) []byte {
 
 // Decode is the inverse of Encode. The result does not alias b. Malformed input deterministically
 // yields permissions that allow nothing.
-func Decode(b []byte) *Rights {
+func Decode(b []byte) *Permissions {
 	if len(b) == 0 {
 		return nil
 	}
 	d := decoder{rest: b}
-	r := &Rights{User: d.text()}
+	r := &Permissions{User: d.text()}
 	for len(d.rest) > 0 {
 		r.Selectors = append(r.Selectors, d.selector())
 	}
 	if d.failed {
-		return &Rights{}
+		return &Permissions{}
 	}
 	return r
 }

@@ -13,7 +13,7 @@ import (
 
 // Permissions is the immutable set of things that one user may do. The zero value allows nothing,
 // and nil allows everything.
-type Rights struct {
+type Permissions struct {
 	User      string
 	Selectors []Selector // a single selector must allow the whole call
 }
@@ -110,7 +110,7 @@ func (d Denial) Object(decl *spec.Command, args [][]byte) string {
 }
 
 // Text returns Redis's message for a denial, without an error code.
-func (r *Rights) Text(d Denial, decl *spec.Command) string {
+func (r *Permissions) Text(d Denial, decl *spec.Command) string {
 	switch d.Reason {
 	case DeniedKey:
 		return "No permissions to access a key"
@@ -121,7 +121,7 @@ func (r *Rights) Text(d Denial, decl *spec.Command) string {
 }
 
 // InScript returns the error that a script gets for a denial. Source: redis/src/script.c (7.2).
-func (r *Rights) InScript(d Denial, decl *spec.Command, args [][]byte) resp.Error {
+func (r *Permissions) InScript(d Denial, decl *spec.Command, args [][]byte) resp.Error {
 	if d.Reason == DeniedPattern { // in Redis, SORT itself returns this error
 		return resp.SortDenied(strings.ToUpper(string(args[d.Arg])))
 	}

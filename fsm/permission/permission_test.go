@@ -8,7 +8,7 @@ import (
 )
 
 // some uses every feature of the encoding.
-var some = Rights{User: "bob", Selectors: []Selector{
+var some = Permissions{User: "bob", Selectors: []Selector{
 	{
 		Commands: Commands{Except: true, List: []uint32{1, 1 << 31}, FirstArgs: []FirstArg{{7, "0"}, {8, ""}}},
 		Keys:     []KeyPattern{{"a*", Reading}, {"", Reading | Writing}}, Channels: []string{"c*", "d"},
@@ -18,7 +18,7 @@ var some = Rights{User: "bob", Selectors: []Selector{
 }}
 
 func TestEncode(t *testing.T) {
-	for _, r := range []*Rights{nil, &some, {}, {User: "x"}} {
+	for _, r := range []*Permissions{nil, &some, {}, {User: "x"}} {
 		if got := Decode(r.Encode()); !reflect.DeepEqual(got, r) {
 			t.Errorf("got %+v, want %+v", got, r)
 		}
@@ -31,7 +31,7 @@ func TestDecodeBroken(t *testing.T) {
 	if err := get.Resolve(); err != nil {
 		t.Fatal(err)
 	}
-	whole := Rights{User: "x", Selectors: []Selector{{Commands: Commands{List: []uint32{get.ID}}, Keys: []KeyPattern{{"a", Reading}}}}}
+	whole := Permissions{User: "x", Selectors: []Selector{{Commands: Commands{List: []uint32{get.ID}}, Keys: []KeyPattern{{"a", Reading}}}}}
 	form := whole.Encode()
 	line := [][]byte{[]byte("GET"), []byte("a")}
 	if d := Decode(form).Check(&get, line); d.Reason != Allowed {

@@ -15,13 +15,13 @@ import (
 // threshold, and that is therefore cluster-wide. Where Redis has the setting, the name, range and
 // default match.
 type Setting struct {
-	Name           string
-	Alias          string // the name before Redis 7.0, if any
-	Default, Least int64
-	Most           int64
-	Bytes          bool   // a size in bytes, which may be given with a unit
-	Hidden         bool   // not exposed by CONFIG
-	From           uint64 // cluster version that added it; 0 means feature.Settings
+	Name         string
+	Alias        string // the name before Redis 7.0, if any
+	Default, Min int64
+	Max          int64
+	Bytes        bool   // a size in bytes, which may be given with a unit
+	Hidden       bool   // not exposed by CONFIG
+	From         uint64 // cluster version that added it; 0 means feature.Settings
 }
 
 // MaxMemoryPolicy names the eviction policy setting. Its value is an index into Policies.
@@ -48,24 +48,24 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 // settings is sorted by name. Adding a setting requires a new cluster version, because older
 // binaries reject it.
 var settings = [...]Setting{
-	{Name: ActiveExpire, Default: 1, Least: 0, Most: 1, Hidden: true},
-	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Most: math.MaxInt64},
-	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Most: math.MaxInt64, Bytes: true},
-	{Name: "hll-sparse-max-bytes", Default: 3000, Most: math.MaxInt64, Bytes: true},
-	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Least: math.MinInt32, Most: math.MaxInt32},
-	{Name: MaxMemoryPolicy, Default: 7, Most: 7, From: feature.Eviction},
-	{Name: NotifyKeyspaceEvents, Most: 1<<15 - 1, From: feature.Notifications},
-	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: feature.ScriptLimits},
-	{Name: ScriptMaxReply, Default: defaultScriptReply, Least: 1 << 20, Most: 4 << 30, Bytes: true, From: feature.ScriptLimits},
-	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Least: 100_000, Most: 100_000_000_000, From: feature.ScriptLimits},
-	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Least: 1 << 20, Most: 64 << 30, Bytes: true, From: feature.ScriptLimits},
-	{Name: "set-max-intset-entries", Default: 512, Most: math.MaxInt64},
-	{Name: "set-max-listpack-entries", Default: 128, Most: math.MaxInt64},           // 7.2
-	{Name: "set-max-listpack-value", Default: 64, Most: math.MaxInt64, Bytes: true}, // 7.2
-	{Name: "stream-node-max-bytes", Default: 4096, Most: math.MaxInt64, Bytes: true},
-	{Name: "stream-node-max-entries", Default: 100, Most: math.MaxInt64},
-	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Most: math.MaxInt64},
-	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Most: math.MaxInt64, Bytes: true},
+	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
+	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
+	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
+	{Name: "hll-sparse-max-bytes", Default: 3000, Max: math.MaxInt64, Bytes: true},
+	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Min: math.MinInt32, Max: math.MaxInt32},
+	{Name: MaxMemoryPolicy, Default: 7, Max: 7, From: feature.Eviction},
+	{Name: NotifyKeyspaceEvents, Max: 1<<15 - 1, From: feature.Notifications},
+	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Min: 100_000, Max: 100_000_000_000, From: feature.ScriptLimits},
+	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Min: 1 << 20, Max: 64 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: "set-max-intset-entries", Default: 512, Max: math.MaxInt64},
+	{Name: "set-max-listpack-entries", Default: 128, Max: math.MaxInt64},           // 7.2
+	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // 7.2
+	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
+	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
+	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},
+	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 }
 
 // Settings returns all settings, sorted by name. The caller must not modify the slice.
@@ -96,14 +96,14 @@ func (s *State) Setting(name string) int64 {
 	if !ok {
 		return 0
 	}
-	if n, chosen := s.Chosen(name); chosen {
+	if n, chosen := s.Override(name); chosen {
 		return n
 	}
 	return settings[i].Default
 }
 
 // Override returns a setting's value if it was set explicitly.
-func (s *State) Chosen(name string) (n int64, ok bool) {
+func (s *State) Override(name string) (n int64, ok bool) {
 	for _, v := range s.Overrides() {
 		if v.Name == name {
 			return v.N, true
@@ -117,7 +117,7 @@ func (s *State) ExpiresActively() bool {
 	if s.Importing() == ReplicaImport {
 		return false
 	}
-	n, ok := s.Chosen(ActiveExpire)
+	n, ok := s.Override(ActiveExpire)
 	return !ok || n != 0
 }
 
@@ -165,7 +165,7 @@ func (v *Value) check() error {
 	switch {
 	case !ok:
 		return fmt.Errorf("unknown setting %q", v.Name)
-	case v.N < settings[i].Least || v.N > settings[i].Most:
+	case v.N < settings[i].Min || v.N > settings[i].Max:
 		return fmt.Errorf("setting %s cannot be %d", v.Name, v.N)
 	}
 	return nil

@@ -52,7 +52,7 @@ func (u *Users) Get(name string) (User, bool) {
 }
 
 // Rev returns the revision, or 0 if u is nil.
-func (u *Users) At() uint64 {
+func (u *Users) Rev() uint64 {
 	if u == nil {
 		return 0
 	}
@@ -62,7 +62,7 @@ func (u *Users) At() uint64 {
 // Equal reports whether u and o have the same users and revision.
 func (u *Users) Equal(o *Users) bool {
 	if u == nil || o == nil {
-		return u.At() == o.At()
+		return u.Rev() == o.Rev()
 	}
 	return u.Revision == o.Revision && slices.Equal(u.List, o.List)
 }
@@ -121,10 +121,10 @@ func IsUsersSet(args [][]byte) bool {
 // setUsers applies a UsersSet. words are its arguments after the name.
 func (s *State) setUsers(words []string) (*State, error) {
 	have := s.Users()
-	if words[0] != strconv.FormatUint(have.At(), 10) {
+	if words[0] != strconv.FormatUint(have.Rev(), 10) {
 		return s, ErrUsersChanged
 	}
-	next := &Users{Revision: have.At() + 1}
+	next := &Users{Revision: have.Rev() + 1}
 	if have != nil {
 		next.List = slices.Clone(have.List)
 	}

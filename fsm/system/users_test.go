@@ -56,7 +56,7 @@ func TestUsers(t *testing.T) {
 		}
 	}
 	var none *State
-	if _, ok := none.Users().Get("a"); ok || none.Users().At() != 0 {
+	if _, ok := none.Users().Get("a"); ok || none.Users().Rev() != 0 {
 		t.Error("a nil State has users")
 	}
 }
@@ -85,7 +85,7 @@ func TestWithUsers(t *testing.T) {
 		}
 	}
 	with, err := s.WithUsers(&Users{Revision: 3, List: []User{{"b", "on", 1}, {"a", "on", 3}}})
-	if err != nil || with.ClusterID() != "u" || with.Users().At() != 3 || with.Users().List[0].Name != "a" || s.Users() != nil {
+	if err != nil || with.ClusterID() != "u" || with.Users().Rev() != 3 || with.Users().List[0].Name != "a" || s.Users() != nil {
 		t.Errorf("%v, %v", with, err)
 	}
 }

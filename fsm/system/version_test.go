@@ -81,7 +81,7 @@ func TestNewCommandsInAnOldCluster(t *testing.T) {
 		}
 	}
 	for _, s := range []*State{nil, old, apply(t, old, ClusterVersion(feature.Access))} {
-		if got := apply(t, s, all...); got.Users().At() != 1 || len(got.Members()) != 1 {
+		if got := apply(t, s, all...); got.Users().Rev() != 1 || len(got.Members()) != 1 {
 			t.Errorf("what was logged at version %d has no effect", s.Version())
 		}
 	}

@@ -145,7 +145,7 @@ func TestDescribe(t *testing.T) {
 		if got := strings.Join(user(t, words...).Rules(), " "); got != tt.want {
 			t.Errorf("%s\ngot  %s\nwant %s", tt.in, got, tt.want)
 		}
-		u, err := commands.NewUser("u").ModifyFormer(words)
+		u, err := commands.NewUser("u").ModifyLegacy(words)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -60,7 +60,7 @@ func (u *User) Modify(words []string) (*User, error) { return u.modify(words, fa
 
 // ModifyLegacy is Modify for clusters below version 4. Every binary in such a cluster can parse the
 // result's Rules.
-func (u *User) ModifyFormer(words []string) (*User, error) { return u.modify(words, true) }
+func (u *User) ModifyLegacy(words []string) (*User, error) { return u.modify(words, true) }
 
 func (u *User) modify(words []string, legacy bool) (*User, error) {
 	rules, err := join(words)

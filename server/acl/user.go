@@ -23,7 +23,7 @@ type User struct {
 	passwords    []Hash
 	selectors    []*selector // never empty; the first is the root selector
 	all          bool        // some selector is unrestricted
-	compiled     permission.Rights
+	compiled     permission.Permissions
 	encoded      []byte // compiled, encoded for log entries
 }
 
@@ -46,11 +46,11 @@ func (c *Commands) NewUser(name string) *User {
 // compile rebuilds the derived fields. It must be called after the rules change.
 func (u *User) compile() {
 	u.all = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
-	u.compiled = permission.Rights{User: u.Name}
+	u.compiled = permission.Permissions{User: u.Name}
 	for _, s := range u.selectors {
 		u.compiled.Selectors = append(u.compiled.Selectors, s.compile(u.commands))
 	}
-	u.encoded = u.Rights().Encode()
+	u.encoded = u.Permissions().Encode()
 }
 
 // DefaultUser returns the initial default user: unrestricted and without a password.
@@ -142,7 +142,7 @@ func (u *User) Open() bool { return u.on && u.noPass }
 func (u *User) All() bool { return u.all }
 
 // CanSubscribe reports whether any selector allows subscribing to the channel or pattern.
-func (u *User) Hears(name string, pattern bool) bool {
+func (u *User) CanSubscribe(name string, pattern bool) bool {
 	return slices.ContainsFunc(u.compiled.Selectors, func(s permission.Selector) bool { return s.AllowsChannel([]byte(name), pattern) })
 }
 
@@ -165,13 +165,13 @@ func (u *User) Flags() []string {
 func (u *User) Passwords() []Hash { return u.passwords }
 
 // SelectorText is a selector formatted for ACL GETUSER.
-type Described struct{ Commands, Keys, Channels string }
+type SelectorText struct{ Commands, Keys, Channels string }
 
 // Selectors returns the user's selectors, starting with the root selector.
-func (u *User) Selectors() []Described {
-	list := make([]Described, 0, len(u.selectors))
+func (u *User) Selectors() []SelectorText {
+	list := make([]SelectorText, 0, len(u.selectors))
 	for _, s := range u.selectors {
-		list = append(list, Described{
+		list = append(list, SelectorText{
 			Commands: strings.Join(s.describeCommands(), " "),
 			Keys:     strings.Join(s.describeKeys(), " "),
 			Channels: strings.Join(s.describeChannels(), " "),
@@ -257,7 +257,7 @@ func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 func (u *User) Encoded() []byte { return u.encoded }
 
 // Permissions returns the user's compiled permissions, or nil if the user is unrestricted.
-func (u *User) Rights() *permission.Rights {
+func (u *User) Permissions() *permission.Permissions {
 	if u.all {
 		return nil
 	}

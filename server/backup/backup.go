@@ -19,10 +19,10 @@ import (
 
 // MaxConcurrent limits the RDB files that a node writes at once, for all purposes combined. Each
 // file pins the old versions of all data modified while it is written.
-const MostAtOnce = 2
+const MaxConcurrent = 2
 
 // ErrBusy is returned when MaxConcurrent files are already being written.
-var ErrBusy = resp.Error(fmt.Sprintf("ERR this node sends %d RDB files already; try again later, or ask another node", MostAtOnce))
+var ErrBusy = resp.Error(fmt.Sprintf("ERR this node sends %d RDB files already; try again later, or ask another node", MaxConcurrent))
 
 // auxTaken is the auxiliary field for Summary.Time, in Unix milliseconds. The file's own timestamp
 // is that of the last log entry, which can be old in an idle cluster.
@@ -44,14 +44,14 @@ type Source struct {
 	// to skip.
 	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
 	// Reserve is the number of bytes that a backup leaves free on disk.
-	Spare int64
+	Reserve int64
 
 	slots chan struct{} // semaphore of MaxConcurrent slots
 }
 
 // NewSource returns an unthrottled Source.
 func NewSource(m *fsm.Machine, c Cluster) *Source {
-	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, slots: make(chan struct{}, MostAtOnce)}
+	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, slots: make(chan struct{}, MaxConcurrent)}
 }
 
 // Options selects a backup's content and target format.
@@ -94,7 +94,7 @@ type Backup struct {
 }
 
 // Slots returns the semaphore that enforces MaxConcurrent, for other writers of RDB files to share.
-func (s *Source) Turns() chan struct{} { return s.slots }
+func (s *Source) Slots() chan struct{} { return s.slots }
 
 // acquireSlot takes one of the MaxConcurrent slots. Unless wait is set, it returns ErrBusy
 // instead of blocking.
@@ -129,7 +129,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	snap, clocks := s.Snapshot(), s.Machine.Clocks()
 	b = &Backup{source: s, staleErr: staleErr, release: sync.OnceFunc(func() { snap.Release(); <-s.slots })}
 	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
-	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.Ahead).UTC()
+	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.WallOffset).UTC()
 	if b.Index == 0 { // an empty log has no timestamp
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
@@ -139,7 +139,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		b.Release()
 		return nil, err
 	}
-	b.file.Once()
+	b.file.SinglePass()
 	b.Keys, b.UsersWithheld = b.file.Keys(), extras.UsersWithheld
 	if o.For.HasOldListpacks() {
 		b.EdgeStreams = b.file.EdgeStreams()
@@ -190,7 +190,7 @@ func (b *Backup) logResult(log *slog.Logger, what string, size int64, start time
 // Save replaces a file in dir with a backup that includes users, waiting for a slot if necessary.
 // Like a Redis replica, a node that cannot reach a leader saves its local state.
 func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) error {
-	to := store.Dir{Path: dir, Spare: s.Spare}
+	to := store.Dir{Path: dir, Reserve: s.Reserve}
 	out, err := to.Create(ctx, name, 0)
 	if err != nil {
 		return err

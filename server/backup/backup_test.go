@@ -37,7 +37,7 @@ func must(t *testing.T, err error) {
 }
 
 func newSource(t *testing.T) (*Source, *leader) {
-	m, err := fsm.Found("c1", system.Member{ID: "a"})
+	m, err := fsm.Bootstrap("c1", system.Member{ID: "a"})
 	must(t, err)
 	l := &leader{}
 	return NewSource(m, l), l
@@ -46,7 +46,7 @@ func newSource(t *testing.T) (*Source, *leader) {
 func TestOnlySaveWorksWithoutLeader(t *testing.T) {
 	s, l := newSource(t)
 	l.err = api.ErrNoLeader
-	for range MostAtOnce + 1 {
+	for range MaxConcurrent + 1 {
 		if _, err := s.Take(t.Context(), Options{}); !errors.Is(err, api.ErrNoLeader) {
 			t.Fatalf("got %v", err)
 		}
@@ -61,7 +61,7 @@ func TestOnlySaveWorksWithoutLeader(t *testing.T) {
 func TestConcurrencyLimit(t *testing.T) {
 	s, _ := newSource(t)
 	var last *Backup
-	for range MostAtOnce {
+	for range MaxConcurrent {
 		b, err := s.Take(t.Context(), Options{})
 		must(t, err)
 		if last = b; !b.Time.Equal(noon) {

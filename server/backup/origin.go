@@ -17,7 +17,7 @@ type Origin struct {
 var clusterID = regexp.MustCompile(`^[0-9a-f-]{36}$`)
 
 // AddField records an auxiliary field.
-func (o *Origin) Take(name, value string) {
+func (o *Origin) AddField(name, value string) {
 	switch name {
 	case "raftkv-cluster-id":
 		o.Cluster = clusterID.FindString(value)

@@ -7,7 +7,7 @@ import (
 
 // ClientConfig returns the TLS configuration for dialing a server. Without a CA file it trusts the
 // system roots. The client certificate is optional.
-func Dialing(files Files, log *slog.Logger) (c *tls.Config, err error) {
+func ClientConfig(files Files, log *slog.Logger) (c *tls.Config, err error) {
 	s := &Store{files: files, log: log}
 	c = &tls.Config{MinVersion: tls.VersionTLS12}
 	if files.Cert != "" {

@@ -31,7 +31,7 @@ const (
 )
 
 // GenerateOptions specifies the certificates that Generate creates.
-type Order struct {
+type GenerateOptions struct {
 	Dir string
 	// Nodes lists node IDs. Each gets a certificate valid only for that node.
 	Nodes []string
@@ -45,7 +45,7 @@ type Order struct {
 // Generate writes NAME.crt and NAME.key files to o.Dir and returns their paths. It signs with the
 // directory's CA (ca.crt and ca.key), creating the CA if necessary. It writes nothing if any output
 // file already exists.
-func Make(o Order) (paths []string, err error) {
+func Generate(o GenerateOptions) (paths []string, err error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
 	}

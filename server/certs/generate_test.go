@@ -34,7 +34,7 @@ func TestGeneratePermissions(t *testing.T) {
 func TestGenerateNeverOverwrites(t *testing.T) {
 	dir := newCertDir(t)
 	before := contents(t, dir)
-	for _, o := range []Order{
+	for _, o := range []GenerateOptions{
 		{Dir: dir, Nodes: []string{"node1"}, Days: 1},
 		{Dir: dir, Nodes: []string{"node3", "node2"}, Days: 1},
 		{Dir: dir, Clients: []string{"app"}, Days: 1},
@@ -42,7 +42,7 @@ func TestGenerateNeverOverwrites(t *testing.T) {
 		{Dir: dir, Nodes: []string{"node4", "node4"}, Days: 1},
 		{Dir: dir, Nodes: []string{"node5"}, Days: 2 * caDays},
 	} {
-		if paths, err := Make(o); err == nil {
+		if paths, err := Generate(o); err == nil {
 			t.Errorf("%+v wrote %v", o, paths)
 		}
 	}
@@ -59,7 +59,7 @@ func TestGenerateNeverOverwrites(t *testing.T) {
 
 func TestGenerateReusesCA(t *testing.T) {
 	dir := newCertDir(t)
-	paths, err := Make(Order{Dir: dir, Nodes: []string{"node3"}, Hosts: []string{"127.0.0.1"}, Days: 30})
+	paths, err := Generate(GenerateOptions{Dir: dir, Nodes: []string{"node3"}, Hosts: []string{"127.0.0.1"}, Days: 30})
 	if err != nil || len(paths) != 2 {
 		t.Fatalf("%v, %v; want two more files", paths, err)
 	}
@@ -73,14 +73,14 @@ func TestGenerateRejectsIncompleteCA(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Make(Order{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "missing") {
+	if _, err := Generate(GenerateOptions{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "missing") {
 		t.Errorf("%v, want an error that a file is missing", err)
 	}
 	other := newCertDir(t)
 	if err := os.Rename(filepath.Join(other, "ca.key"), filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Make(Order{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "not a CA and its key") {
+	if _, err := Generate(GenerateOptions{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "not a CA and its key") {
 		t.Errorf("%v, want an error that they do not belong together", err)
 	}
 }

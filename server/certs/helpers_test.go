@@ -41,13 +41,13 @@ func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(
 func newCertDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
-	mustGenerate(t, Order{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1", "localhost"}, Clients: []string{"app"}, Days: 90})
+	mustGenerate(t, GenerateOptions{Dir: dir, Nodes: []string{"node1", "node2"}, Hosts: []string{"127.0.0.1", "localhost"}, Clients: []string{"app"}, Days: 90})
 	return dir
 }
 
-func mustGenerate(t *testing.T, o Order) {
+func mustGenerate(t *testing.T, o GenerateOptions) {
 	t.Helper()
-	if _, err := Make(o); err != nil {
+	if _, err := Generate(o); err != nil {
 		t.Fatal(err)
 	}
 }

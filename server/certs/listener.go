@@ -30,7 +30,7 @@ const (
 )
 
 // Rejections holds a port's plaintext replies to clients that use the wrong protocol.
-type Words struct {
+type Rejections struct {
 	Port string // port name for the log
 	// UseTLS is the reply to plaintext on a TLS port, NoTLS to TLS on a plaintext port.
 	UseTLS, NoTLS string
@@ -40,14 +40,14 @@ type Words struct {
 type Port struct {
 	*net.TCPListener
 	tls        *tls.Config // nil for plaintext
-	rejections Words
+	rejections Rejections
 	log        *slog.Logger
 
 	protocolWarning, handshakeWarning rate.Sometimes
 }
 
 // NewPort wraps ln. The port uses TLS unless config is nil.
-func NewPort(ln *net.TCPListener, config *tls.Config, rejections Words, log *slog.Logger) *Port {
+func NewPort(ln *net.TCPListener, config *tls.Config, rejections Rejections, log *slog.Logger) *Port {
 	return &Port{
 		TCPListener: ln, tls: config, rejections: rejections, log: log,
 		protocolWarning: rate.Sometimes{Interval: warnInterval}, handshakeWarning: rate.Sometimes{Interval: warnInterval},
@@ -190,14 +190,14 @@ func (p *Port) reject(c *net.TCPConn, answer, why string) {
 }
 
 // RESPRejections are the replies of a RESP port.
-var RESPWords = Words{
+var RESPRejections = Rejections{
 	Port:   "resp",
 	UseTLS: "-ERR this port accepts only TLS; connect with TLS (redis-cli --tls)\r\n",
 	NoTLS:  "-ERR this port does not use TLS; connect without it, or start the node with --tls-cert-file\r\n",
 }
 
 // HTTPRejections are the replies of an HTTP port.
-var HTTPWords = Words{
+var HTTPRejections = Rejections{
 	Port:   "http",
 	UseTLS: httpRejection("this port accepts only TLS: use https"),
 	NoTLS:  httpRejection("this port does not use TLS: use http"),

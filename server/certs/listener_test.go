@@ -16,7 +16,7 @@ func echo(t *testing.T, config *tls.Config, log *logBuffer) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewPort(ln.(*net.TCPListener), config, RESPWords, log.logger())
+	p := NewPort(ln.(*net.TCPListener), config, RESPRejections, log.logger())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -75,8 +75,8 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(c)
-		if err != nil || string(got) != RESPWords.UseTLS {
-			t.Errorf("%.20q: %q, %v; want %q", text, got, err, RESPWords.UseTLS)
+		if err != nil || string(got) != RESPRejections.UseTLS {
+			t.Errorf("%.20q: %q, %v; want %q", text, got, err, RESPRejections.UseTLS)
 		}
 	}
 	if n := strings.Count(log.String(), "uses plaintext"); n != 1 {

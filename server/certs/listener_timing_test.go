@@ -17,7 +17,7 @@ func TestClosingDoesNotWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewPort(ln.(*net.TCPListener), s.Clients(), RESPWords, (&logBuffer{}).logger())
+	p := NewPort(ln.(*net.TCPListener), s.Clients(), RESPRejections, (&logBuffer{}).logger())
 	defer p.Close()
 	client := tls.Client(dial(t, ln.Addr().String()), trusting(t, dir))
 	go client.Write([]byte("x"))

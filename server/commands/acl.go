@@ -197,7 +197,7 @@ func cmdACLGetuser(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func writeSelector(w *resp.Writer, d acl.Described) {
+func writeSelector(w *resp.Writer, d acl.SelectorText) {
 	for _, text := range []string{"commands", d.Commands, "keys", d.Keys, "channels", d.Channels} {
 		w.BulkString(text)
 	}
@@ -300,7 +300,7 @@ func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.U
 		return nil, nil, err
 	}
 	if version < feature.VerbatimRules {
-		if next, err = user.ModifyFormer(rules); err != nil {
+		if next, err = user.ModifyLegacy(rules); err != nil {
 			return nil, nil, err
 		}
 		return next, next.Rules(), nil

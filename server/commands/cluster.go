@@ -42,7 +42,7 @@ const errNoCluster resp.Error = "ERR This instance has cluster support disabled"
 // inCluster wraps the handler of a command that exists only in cluster mode.
 func inCluster(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
-		if s.Port().Face != session.Cluster {
+		if s.Port().Mode != session.Cluster {
 			return errNoCluster
 		}
 		s.MarkClusterClient()

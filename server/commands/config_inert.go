@@ -32,9 +32,9 @@ func inert() (all []parameter) {
 func inertAs(name string, p *settings.Inert) parameter {
 	return parameter{
 		name: name,
-		get:  func(s caller) string { return s.Settings.Kept.Get(p) },
+		get:  func(s caller) string { return s.Settings.Inert.Get(p) },
 		check: func(s caller, value string) (func(), error) {
-			shown, err := p.Read(value)
+			shown, err := p.Parse(value)
 			return func() { s.storeInert(p, shown) }, err
 		},
 	}
@@ -42,8 +42,8 @@ func inertAs(name string, p *settings.Inert) parameter {
 
 // storeInert records the value of a no-op setting and logs once that it has no effect.
 func (s caller) storeInert(p *settings.Inert, shown string) {
-	if s.Settings.Kept.Set(p, shown) {
-		p.Tell(s.Log)
+	if s.Settings.Inert.Set(p, shown) {
+		p.LogIgnored(s.Log)
 	}
 }
 

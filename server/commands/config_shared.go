@@ -40,7 +40,7 @@ func sharedAs(name string, setting system.Setting) parameter {
 			case system.MaxMemoryPolicy:
 				return s.Evictor.Policy()
 			case system.NotifyKeyspaceEvents:
-				return s.Machine.Notifies().String()
+				return s.Machine.NotifyClasses().String()
 			}
 			return form.format(s.Machine.Setting(setting.Name))
 		},
@@ -84,7 +84,7 @@ func numberCodec(setting system.Setting) sharedCodec {
 		parse = settings.Size
 	}
 	return sharedCodec{
-		parse:  func(value string) (int64, error) { return parse(value, setting.Least, setting.Most) },
+		parse:  func(value string) (int64, error) { return parse(value, setting.Min, setting.Max) },
 		format: func(n int64) string { return strconv.FormatInt(n, 10) },
 	}
 }
@@ -116,7 +116,7 @@ func (s caller) catchUp() {
 // changeSettings replicates cluster-wide settings. It returns once this node has applied them.
 func (s caller) changeSettings(values []system.Value) error {
 	values = slices.DeleteFunc(values, func(v system.Value) bool {
-		return s.Machine.Admits(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // no-op that the cluster version does not support yet
+		return s.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // no-op that the cluster version does not support yet
 	})
 	if len(values) == 0 {
 		return nil

@@ -201,7 +201,7 @@ func (s caller) writeHello(w *resp.Writer) {
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
-	mode := s.Port().Face
+	mode := s.Port().Mode
 	w.Map(6 + bit(mode != session.Sentinel))
 	w.BulkString("server")
 	w.BulkString("redis")

@@ -133,7 +133,7 @@ func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, 
 	if fresh.Digest() != [sha256.Size]byte(sum.Sum(nil)) {
 		return false, errors.New(errReloadMismatch)
 	}
-	return s.Machine.BecomeAt(fresh, snap.Position()), nil
+	return s.Machine.ReplaceAt(fresh, snap.Position()), nil
 }
 
 const errPopulateQueued resp.Error = "ERR DEBUG POPULATE is not available inside a transaction: it writes separate log entries, which the transaction would not see"

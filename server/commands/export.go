@@ -88,7 +88,7 @@ func (r *report) exports() {
 	}
 	r.field("export_sync_full", counts.Full)
 	r.field("export_sync_partial_ok", counts.Continued)
-	if err := x.Refusal(); err != nil { // clients parse a value containing '=' as a field list
+	if err := x.Rejection(); err != nil { // clients parse a value containing '=' as a field list
 		r.field("export_refused", strings.ReplaceAll(err.Error(), "=", `\x3d`))
 	}
 	r.field("changes_readers", counts.Readers)

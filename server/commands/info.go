@@ -78,7 +78,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	standard := len(args) == 1 || all || asked["default"]
 	r := &report{caller: s}
 	sections := infoSections
-	if s.Port().Face == session.Sentinel {
+	if s.Port().Mode == session.Sentinel {
 		sections = sentinelSections
 	}
 	for _, section := range sections {
@@ -157,7 +157,7 @@ func (r *report) server() {
 	executable, _ := os.Executable()
 	r.field("redis_version", RedisVersion)
 	r.field("redis_git_sha1", cmp.Or(r.srv.Commit, "00000000"))
-	r.field("redis_mode", r.Port().Face)
+	r.field("redis_mode", r.Port().Mode)
 	r.field("raftkv_version", r.srv.Version)
 	r.field("os", runtime.GOOS+" "+runtime.GOARCH)
 	r.field("arch_bits", strconv.IntSize)
@@ -275,8 +275,8 @@ func (r *report) stats() {
 	r.field("tracking_total_items", t.Items)
 	r.field("tracking_total_prefixes", t.Prefixes)
 	r.field("total_error_replies", n.Errors)
-	r.field("client_query_buffer_limit_disconnections", n.QueryCuts)
-	r.field("client_output_buffer_limit_disconnections", n.OutputCuts)
+	r.field("client_query_buffer_limit_disconnections", n.QueryDisconnects)
+	r.field("client_output_buffer_limit_disconnections", n.OutputDisconnects)
 	denied := r.Users.Log.Denied()
 	r.field("acl_access_denied_auth", denied[acl.DeniedAuth])
 	r.field("acl_access_denied_cmd", denied[acl.DeniedCommand])
@@ -401,7 +401,7 @@ func (r *report) errorstats() {
 	}
 }
 
-func (r *report) cluster() { r.field("cluster_enabled", bit(r.Port().Face == session.Cluster)) }
+func (r *report) cluster() { r.field("cluster_enabled", bit(r.Port().Mode == session.Cluster)) }
 
 func (r *report) keyspace() {
 	for i, db := range r.dataStats().Databases {

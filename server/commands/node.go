@@ -29,7 +29,7 @@ func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
 	applied := s.Machine.Applied().Index
 	leader, self, known := s.Replicator.Leader()
 	switch {
-	case s.Port().Face == session.Sentinel:
+	case s.Port().Mode == session.Sentinel:
 		w.Array(2)
 		w.BulkString("sentinel")
 		writeStrings(w, []string{s.srv.SentinelName})

@@ -205,7 +205,7 @@ func numSubscribers(k pubsub.Kind) handler {
 		w.Array(2 * (len(args) - 2))
 		for _, name := range args[2:] {
 			w.Bulk(name)
-			w.Int(int64(s.PubSub.Listeners(k, name)))
+			w.Int(int64(s.PubSub.Subscribers(k, name)))
 		}
 		return nil
 	}

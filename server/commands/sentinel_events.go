@@ -20,7 +20,7 @@ const (
 
 // PublishSentinelEvents publishes Sentinel events to local subscribers until the server stops. It
 // is idle while the leader and membership are stable.
-func (srv *Server) TellEvents(sh *session.Shared) {
+func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
 	var inside, outside view
 	for {
 		changed := srv.inspector.Changed()

@@ -30,7 +30,7 @@ func down(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
 // dataEndpoint returns the address to which internal or external Sentinel clients send data
 // commands for m. It prefers the forwarding address.
 func dataEndpoint(m *api.MemberStatus, outside bool) (host string, port int) {
-	return session.Port{Face: session.Standalone, Outside: outside}.Endpoint(m.Member, m.Ports)
+	return session.Port{Mode: session.Standalone, Outside: outside}.Endpoint(m.Member, m.Ports)
 }
 
 // dataAddr returns the dataEndpoint of m for this client.
@@ -64,7 +64,7 @@ func (in instance) fields() fields {
 		"name", in.name, "ip", in.host, "port", in.port, "runid", nodeName(in.ID), "flags", flags,
 		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silence, "last-ping-reply", silence,
 	}
-	return append(append(f, since...), "down-after-milliseconds", api.AnswerWait.Milliseconds())
+	return append(append(f, since...), "down-after-milliseconds", api.AnswerTimeout.Milliseconds())
 }
 
 // roleFields returns the fields of masters and replicas. Every role dates from the last leader

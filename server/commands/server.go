@@ -144,14 +144,14 @@ type Maintenance interface {
 
 // Durability reports how far an entry has been replicated, for WAIT.
 type Durability interface {
-	// Holders returns how many other members have synced the log up to index. AwaitHolders calls
+	// ReplicaAcks returns how many other members have synced the log up to index. AwaitReplicaAcks calls
 	// done, which must not block, once want members have or this node loses leadership. Both work
 	// only on the leader and send no messages.
-	Holders(index uint64) (int, error)
-	AwaitHolders(index uint64, want int, done func()) (stop func())
-	// AskHolders is like Holders but works on any node. The leader replies once want members have
+	ReplicaAcks(index uint64) (int, error)
+	AwaitReplicaAcks(index uint64, want int, done func()) (stop func())
+	// QueryReplicaAcks is like Holders but works on any node. The leader replies once want members have
 	// the index, or after a timeout.
-	AskHolders(ctx context.Context, index uint64, want int) (int, error)
+	QueryReplicaAcks(ctx context.Context, index uint64, want int) (int, error)
 }
 
 // Referrer announces SENTINEL referrals.

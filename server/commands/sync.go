@@ -33,7 +33,7 @@ type handshakes struct {
 
 // replconf holds the options a client has set with REPLCONF.
 type replconf struct {
-	export.Wish
+	export.Handshake
 	filtered bool
 }
 
@@ -114,9 +114,9 @@ func (w *replconf) set(option, value []byte) error {
 	n, isNumber := decimal.ParseInt(value)
 	switch spec.Upper(option) {
 	case "CAPA":
-		w.TellCapability(string(value))
+		w.SetCapability(string(value))
 	case "VERSION":
-		if !w.TellVersion(string(value)) {
+		if !w.SetVersion(string(value)) {
 			return errReplicaVersion
 		}
 	case "LISTENING-PORT":
@@ -234,8 +234,8 @@ func (s caller) exportClient(w replconf, command ...string) (*export.Client, err
 		return nil, errSyncFilter
 	}
 	return &export.Client{
-		Wish: w.Wish, Log: s.Log.With("client", s.Addr(), "user", s.Account().Name),
-		Permitted: func() error { return s.mayRun(command...) }, Cut: s.Kill,
+		Handshake: w.Handshake, Log: s.Log.With("client", s.Addr(), "user", s.Account().Name),
+		Permitted: func() error { return s.mayRun(command...) }, Disconnect: s.Kill,
 	}, nil
 }
 

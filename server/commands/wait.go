@@ -120,18 +120,18 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bo
 	if s.ForwardsWrites() {
 		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
 	}
-	if n, err = s.srv.durability.Holders(index); err != nil {
+	if n, err = s.srv.durability.ReplicaAcks(index); err != nil {
 		return 0, false, err
 	}
 	if int64(n) >= want || s.InExec() {
 		return n, true, nil
 	}
 	if s.AwaitEvent(timeout, func(served func()) (stop func()) {
-		return s.srv.durability.AwaitHolders(index, int(want), served)
+		return s.srv.durability.AwaitReplicaAcks(index, int(want), served)
 	}) == block.Unblocked {
 		return 0, false, block.ErrUnblocked
 	}
-	if n, err = s.srv.durability.Holders(index); err != nil {
+	if n, err = s.srv.durability.ReplicaAcks(index); err != nil {
 		s.Quit()
 		return 0, false, nil
 	}
@@ -140,7 +140,7 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bo
 
 // askHolders is like awaitHolders but works on any node and survives leader changes.
 func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
-	if n, err = s.srv.durability.AskHolders(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
+	if n, err = s.srv.durability.QueryReplicaAcks(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
 		return n, err == nil, err
 	}
 	ctx, cancel := context.WithCancel(s.Context())
@@ -149,7 +149,7 @@ func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int
 		go func() {
 			defer served()
 			for {
-				if n, err := s.srv.durability.AskHolders(ctx, index, want); err != nil || n >= want {
+				if n, err := s.srv.durability.QueryReplicaAcks(ctx, index, want); err != nil || n >= want {
 					return
 				}
 			}
@@ -158,6 +158,6 @@ func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int
 	}) == block.Unblocked {
 		return 0, false, block.ErrUnblocked
 	}
-	n, err = s.srv.durability.AskHolders(s.Context(), index, 0)
+	n, err = s.srv.durability.QueryReplicaAcks(s.Context(), index, 0)
 	return n, err == nil, err
 }

@@ -28,8 +28,8 @@ func TestDownloadTooSlow(t *testing.T) {
 	for i := 0; i < 100 && err == nil; i++ {
 		_, err = d.Write([]byte("x"))
 	}
-	if !errors.Is(err, errSlowClient) || d.w.stats.OutputCuts.Load() != 1 {
-		t.Errorf("%v, %d clients disconnected", err, d.w.stats.OutputCuts.Load())
+	if !errors.Is(err, errSlowClient) || d.w.stats.OutputDisconnects.Load() != 1 {
+		t.Errorf("%v, %d clients disconnected", err, d.w.stats.OutputDisconnects.Load())
 	}
 }
 

@@ -86,14 +86,14 @@ func (w *Writer) releasePushes() error {
 // exceedsLocked reports whether queueing n more bytes would violate limit.
 func (w *Writer) exceedsLocked(limit *settings.OutputLimit, n int) bool {
 	queued := len(w.pushes) + w.sending
-	if _, limited := limit.Patience(queued); !limited { // back below the soft limit
+	if _, limited := limit.SoftTimeout(queued); !limited { // back below the soft limit
 		w.softSince = time.Time{}
 	}
 	n += queued
 	if limit.Reached(n) {
 		return true
 	}
-	d, limited := limit.Patience(n)
+	d, limited := limit.SoftTimeout(n)
 	if limited && w.softSince.IsZero() {
 		w.softSince = time.Now()
 		return false

@@ -152,7 +152,7 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 		return err
 	}
 	now := time.Now()
-	if d, limited := limit.Patience(len(b)); limited && d < writeTimeout {
+	if d, limited := limit.SoftTimeout(len(b)); limited && d < writeTimeout {
 		excess := len(b) - int(limit.Soft) + 1 // the remainder is below the soft limit
 		w.renewAt = time.Time{}
 		_ = w.nc.SetWriteDeadline(now.Add(d))
@@ -198,7 +198,7 @@ func (w *Writer) disconnect(reason string) error {
 	if w.OnSlowClient != nil {
 		w.OnSlowClient(reason) // before fail, so the callback still sees the queue size
 	}
-	w.stats.OutputCuts.Add(1)
+	w.stats.OutputDisconnects.Add(1)
 	w.fail(errSlowClient)
 	w.nc.Close()
 	return errSlowClient

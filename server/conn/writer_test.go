@@ -57,7 +57,7 @@ func TestWriterLimit(t *testing.T) {
 	if _, n := o.Pending(); n > 1000 {
 		t.Errorf("%d bytes pending", n)
 	}
-	if n := o.stats.OutputCuts.Load(); n != 1 {
+	if n := o.stats.OutputDisconnects.Load(); n != 1 {
 		t.Errorf("%d clients disconnected", n)
 	}
 }

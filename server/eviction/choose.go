@@ -12,7 +12,7 @@ import (
 // selection chooses the victims for one log entry.
 type selection struct {
 	*Evictor
-	keys       *fsm.Choices
+	keys       *fsm.Candidates
 	policy     *policy
 	access     *accessTable
 	now        time.Time
@@ -39,7 +39,7 @@ func (s *selection) run() {
 func (s *selection) done() bool { return s.need <= 0 || len(s.victims) >= s.maxVictims }
 
 // take adds a key to the victims unless it is already chosen.
-func (s *selection) take(c fsm.Choice) {
+func (s *selection) take(c fsm.Candidate) {
 	if s.chosen[c.Version] {
 		return
 	}
@@ -53,15 +53,15 @@ func (s *selection) take(c fsm.Choice) {
 // expired.
 func (s *selection) soonest(expired bool) {
 	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
-		var found []fsm.Choice
+		var found []fsm.Candidate
 		for db := range fsm.Databases {
-			s.keys.Soonest(db, n, func(c fsm.Choice) {
+			s.keys.Soonest(db, n, func(c fsm.Candidate) {
 				if c.Expired || !expired {
 					found = append(found, c)
 				}
 			})
 		}
-		slices.SortFunc(found, func(a, b fsm.Choice) int { return cmp.Compare(a.Expires, b.Expires) })
+		slices.SortFunc(found, func(a, b fsm.Candidate) int { return cmp.Compare(a.Expires, b.Expires) })
 		for _, c := range found[:min(n, len(found))] { // only the first n are globally ordered
 			if s.done() {
 				return
@@ -107,7 +107,7 @@ func (s *selection) leastUsed() {
 	for misses := 0; !s.done() && misses < maxMisses; {
 		for db := range fsm.Databases {
 			if s.keys.Len(db, s.policy.volatile) > 0 {
-				s.keys.Sample(db, samples, s.policy.volatile, func(c fsm.Choice) {
+				s.keys.Sample(db, samples, s.policy.volatile, func(c fsm.Candidate) {
 					if !s.chosen[c.Version] {
 						s.pool.offer(c.Victim, s.score(c.Victim))
 					}
@@ -129,11 +129,11 @@ func (s *selection) score(v fsm.Victim) uint64 {
 }
 
 // best pops the best pooled key that still exists and has not been accessed since it was sampled.
-func (s *selection) best() (fsm.Choice, bool) {
+func (s *selection) best() (fsm.Candidate, bool) {
 	for {
 		v, score, ok := s.pool.pop()
 		if !ok {
-			return fsm.Choice{}, false
+			return fsm.Candidate{}, false
 		}
 		c, found := s.keys.Find(v.DB, v.Key)
 		if found && !s.chosen[c.Version] && s.score(v) >= score {

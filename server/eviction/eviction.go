@@ -49,7 +49,7 @@ func parsePolicy(name string) *policy {
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	e := &Evictor{machine: m, settings: s, now: now, chosen: make(map[uint64]bool)}
 	m.OnSettings(e.updatePolicy)
-	m.SetUses(e)
+	m.SetAccessStats(e)
 	return e
 }
 
@@ -57,7 +57,7 @@ func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 // the cluster version supports it.
 func (e *Evictor) updatePolicy(state *system.State) {
 	name := cmp.Or(e.settings.Policy, system.NoEviction)
-	if n, set := state.Chosen(system.MaxMemoryPolicy); set {
+	if n, set := state.Override(system.MaxMemoryPolicy); set {
 		name = system.Policies[n]
 	}
 	if state.Effective() < feature.Eviction {
@@ -79,7 +79,7 @@ func (e *Evictor) updatePolicy(state *system.State) {
 func (e *Evictor) Policy() string { return e.policy.Load().name }
 
 // TracksAccess reports whether the policy needs access statistics.
-func (e *Evictor) Counts() bool { return e.access.Load() != nil }
+func (e *Evictor) TracksAccess() bool { return e.access.Load() != nil }
 
 // Used records an access to a key.
 func (e *Evictor) Used(db int, key []byte) {
@@ -119,12 +119,12 @@ func (e *Evictor) EvictsAny() bool {
 }
 
 // CanEvict reports whether evictable keys exist, so that a write can be admitted at maxmemory.
-func (e *Evictor) MakesRoom() bool {
+func (e *Evictor) CanEvict() bool {
 	if p := e.policy.Load(); !p.volatile || !p.evicts {
 		return p.evicts
 	}
 	found := false
-	e.machine.Choose(func(c *fsm.Choices) {
+	e.machine.WithCandidates(func(c *fsm.Candidates) {
 		for db := range fsm.Databases {
 			found = found || c.Len(db, true) > 0
 		}
@@ -142,10 +142,10 @@ func (e *Evictor) excess() int64 {
 }
 
 // Overfull reports whether the keyspace exceeds maxmemory and has evictable keys.
-func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.MakesRoom() }
+func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.CanEvict() }
 
 // grow resizes the access table to fit the keyspace.
-func (e *Evictor) grow(u *accessTable, c *fsm.Choices) *accessTable {
+func (e *Evictor) grow(u *accessTable, c *fsm.Candidates) *accessTable {
 	keys := 0
 	for db := range fsm.Databases {
 		keys += c.Len(db, false)

@@ -135,7 +135,7 @@ func TestPolicies(t *testing.T) {
 			r.log()
 			stay, expire := r.left(n)
 			if policy == system.NoEviction {
-				if stay+expire != n || r.e.MakesRoom() || r.e.Overfull() {
+				if stay+expire != n || r.e.CanEvict() || r.e.Overfull() {
 					t.Errorf("%d keys are left of %d", stay+expire, n)
 				}
 				return
@@ -345,7 +345,7 @@ func TestIdleAndFrequency(t *testing.T) {
 		t.Error("Idle succeeded under an LFU policy")
 	}
 	r.policy(system.NoEviction)
-	if _, ok := r.e.Idle(0, []byte("a")); ok || r.e.Counts() {
+	if _, ok := r.e.Idle(0, []byte("a")); ok || r.e.TracksAccess() {
 		t.Error("accesses are tracked although the policy does not need them")
 	}
 }

@@ -80,7 +80,7 @@ func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims
 	if need <= 0 && u == nil {
 		return nil, 0
 	}
-	e.machine.Choose(func(c *fsm.Choices) {
+	e.machine.WithCandidates(func(c *fsm.Candidates) {
 		if u != nil {
 			u = e.grow(u, c)
 		}
@@ -88,7 +88,7 @@ func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims
 			c.Draw = rand.Uint64
 			s := selection{Evictor: e, keys: c, policy: e.policy.Load(), access: u, now: e.now(), need: need, maxVictims: maxKeys}
 			clear(e.chosen)
-			c.Named(spared, func(key fsm.Choice) { e.chosen[key.Version] = true })
+			c.Named(spared, func(key fsm.Candidate) { e.chosen[key.Version] = true })
 			s.run()
 			victims, size = s.victims, need-s.need
 		}

@@ -53,7 +53,7 @@ func targetByName(name string) fsm.RDBTarget {
 
 // SetVersion handles REPLCONF version, which only Valkey 8.0 and later send. It returns false if
 // version is malformed.
-func (w *Wish) TellVersion(version string) bool {
+func (w *Handshake) SetVersion(version string) bool {
 	parts := strings.Split(version, ".")
 	for _, part := range parts {
 		if _, err := strconv.ParseUint(part, 10, 8); err != nil || len(parts) != 3 {
@@ -72,7 +72,7 @@ func (w *Wish) TellVersion(version string) bool {
 }
 
 // SetCapability handles REPLCONF capa. Unknown capabilities are ignored.
-func (w *Wish) TellCapability(name string) {
+func (w *Handshake) SetCapability(name string) {
 	switch strings.ToLower(name) {
 	case "eof":
 		w.EOF = true

@@ -22,9 +22,9 @@ import (
 const (
 	// MaxFiles limits concurrent RDB transfers. Each retains the old version of all data that
 	// changes while it runs.
-	MaxFiles     = 2
-	MostReplicas = 16
-	MostReaders  = 64
+	MaxFiles    = 2
+	MaxReplicas = 16
+	MaxReaders  = 64
 )
 
 // Cluster is the part of session.Replicator that exports need.
@@ -59,7 +59,7 @@ type Counts struct {
 
 // New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
-	m.KeepChanges(s.Backlog.Load())
+	m.EnableBacklog(s.Backlog.Load())
 	return &Exports{machine: m, cluster: c, settings: s, files: make(chan struct{}, MaxFiles), acked: make(chan struct{})}
 }
 
@@ -68,10 +68,10 @@ func (x *Exports) SetBacklog(size int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.settings.Backlog.Store(size)
-	if j := x.machine.Journal(); j != nil {
+	if j := x.machine.Backlog(); j != nil {
 		j.Resize(size)
 	} else {
-		x.machine.KeepChanges(size)
+		x.machine.EnableBacklog(size)
 	}
 }
 
@@ -84,7 +84,7 @@ func (x *Exports) Counts() Counts {
 
 // Oldest returns the log index after which all changes are retained.
 func (x *Exports) Oldest() uint64 {
-	if j := x.machine.Journal(); j != nil {
+	if j := x.machine.Backlog(); j != nil {
 		return j.Stats().Oldest.Index - 1
 	}
 	return x.machine.Applied().Index
@@ -101,7 +101,7 @@ var (
 	ErrOff     = errors.New("this node keeps no changes, because repl-backlog-size is 0")
 	ErrStale   = errors.New("this node cannot tell whether it is up to date")
 	ErrSlow    = errors.New("more changes are unread than client-output-buffer-limit allows for a replica")
-	ErrReaders = fmt.Errorf("this node has %d readers of changes already", MostReaders)
+	ErrReaders = fmt.Errorf("this node has %d readers of changes already", MaxReaders)
 
 	errDiverged = fmt.Errorf("%w: it serves no reads", ErrStale)
 )
@@ -147,7 +147,7 @@ func (f *tailer) options() backlog.Options {
 	if keep == 0 {
 		keep = math.MaxInt64
 	}
-	return backlog.Options{Keep: keep, Wake: f.wake}
+	return backlog.Options{MaxLag: keep, Wake: f.wake}
 }
 
 func (f *tailer) wake() { signal(f.woken) }
@@ -207,7 +207,7 @@ func (f *tailer) watch(ctx context.Context, check func() error) error {
 		if err := cmp.Or(check(), translateErr(f.Err())); err != nil { // the sender may be blocked in a write
 			return err
 		}
-		timeout, limited := f.x.settings.Output.Load().Replica.Patience(int(f.Unread()))
+		timeout, limited := f.x.settings.Output.Load().Replica.SoftTimeout(int(f.Unread()))
 		if !limited {
 			below = time.Now()
 		} else if time.Since(below) > timeout {

@@ -20,11 +20,11 @@ type Query struct {
 	DBs      []int
 	// Permissions returns the user's current permissions, or an error if the user may not read the
 	// feed.
-	Rights func() (Rights, error)
+	Permissions func() (Permissions, error)
 }
 
 // Permissions describes what a feed reader may see.
-type Rights struct {
+type Permissions struct {
 	Key func(key []byte) bool
 	// Command reports whether the user may read every key in a command, including its source keys.
 	Command   func(args [][]byte) bool
@@ -72,7 +72,7 @@ type Feed struct {
 
 	inStep   bool // the last backlog change did not end its step
 	stepOpen bool // the reader has seen More and awaits the end of the step
-	perms    Rights
+	perms    Permissions
 	change   Change // reused between events
 	args     [][]byte
 }
@@ -80,14 +80,14 @@ type Feed struct {
 // OpenFeed returns a Feed, which the caller must close. It first waits until this node has every
 // change that another node could have delivered.
 func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
-	j := x.machine.Journal()
+	j := x.machine.Backlog()
 	if j == nil {
 		return nil, ErrOff
 	}
 	if _, err := x.barrier(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := q.Rights(); err != nil {
+	if _, err := q.Permissions(); err != nil {
 		return nil, err
 	}
 	f := &Feed{Query: q, x: x, from: x.newTailer()}
@@ -104,7 +104,7 @@ func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.counts.Readers >= MostReaders {
+	if x.counts.Readers >= MaxReaders {
 		f.from.Close()
 		return nil, ErrReaders
 	}
@@ -165,7 +165,7 @@ func (f *Feed) catchUp(ctx context.Context, to Sink, confirmed bool) error {
 	for entry := uint64(0); ctx.Err() == nil; {
 		c, err := f.from.next()
 		if err == nil && (c == nil || c.Cursor.Index != entry) { // permissions must be at least as new as the entry
-			f.perms, err = f.Rights()
+			f.perms, err = f.Permissions()
 		}
 		if err != nil {
 			return err

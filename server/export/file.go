@@ -12,7 +12,7 @@ import (
 )
 
 // Handshake holds the options that a client has set with REPLCONF.
-type Wish struct {
+type Handshake struct {
 	EOF     bool // accepts an EOF marker instead of a length prefix
 	Psync2  bool // accepts an ID in +CONTINUE
 	RDBOnly bool // wants no commands after the file
@@ -25,12 +25,12 @@ type Wish struct {
 
 // Client is a connection that has sent SYNC or PSYNC.
 type Client struct {
-	Wish
+	Handshake
 	Log *slog.Logger
 	// Permitted returns an error once the user may no longer run that command.
 	Permitted func() error
 	// Disconnect closes the connection.
-	Cut func()
+	Disconnect func()
 }
 
 // ErrFiles is returned when MaxFiles transfers are in progress.
@@ -102,7 +102,7 @@ func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB
 func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uint64) (err error) {
 	if c.EOF {
 		if !file.Omitted() {
-			file.Once()
+			file.SinglePass()
 		}
 		err = sendMarked(w, file)
 	} else {

@@ -50,7 +50,7 @@ func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
 const replicaTimeout = time.Minute
 
 var (
-	errReplicas       = fmt.Errorf("this node has %d replicas already; ask another node", MostReplicas)
+	errReplicas       = fmt.Errorf("this node has %d replicas already; ask another node", MaxReplicas)
 	errReplicaTimeout = errors.New("replica timed out after a minute of silence")
 )
 
@@ -58,7 +58,7 @@ var (
 // was written, the error is the reason for rejecting the replica.
 func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	defer close(r.ended)
-	if r.x.machine.Journal() == nil {
+	if r.x.machine.Backlog() == nil {
 		return ErrOff
 	}
 	if _, err := r.x.barrier(ctx); err != nil {
@@ -75,7 +75,7 @@ func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	}
 	if err == nil {
 		defer r.from.Close()
-		err = r.from.supervise(ctx, r.check, r.Cut, func(ctx context.Context) error {
+		err = r.from.supervise(ctx, r.check, r.Disconnect, func(ctx context.Context) error {
 			if err := begin(ctx, w); err != nil {
 				return err
 			}
@@ -111,7 +111,7 @@ func (r *Replica) closePrevious() {
 	}
 	r.x.mu.Unlock()
 	if old != nil && old.Host == r.Host && old.Port == r.Port { // chained replicas know the same ID
-		old.Cut()
+		old.Disconnect()
 		<-old.ended
 	}
 }
@@ -128,7 +128,7 @@ func (r *Replica) wantedLocked() *stream {
 func (r *Replica) register() bool {
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
-	if len(r.x.replicas) >= MostReplicas {
+	if len(r.x.replicas) >= MaxReplicas {
 		return false
 	}
 	r.x.replicas = append(r.x.replicas, r)
@@ -151,7 +151,7 @@ func (r *Replica) partialSync(d dialect) syncFunc {
 		return nil
 	}
 	var err error
-	if r.from.Reader, err = r.x.machine.Journal().Open(s.next, r.from.options()); err != nil {
+	if r.from.Reader, err = r.x.machine.Backlog().Open(s.next, r.from.options()); err != nil {
 		return nil
 	}
 	s.replica, r.stream, r.online = r, s, true
@@ -251,7 +251,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 
 // keepLocked makes s resumable. At the limit, it evicts the oldest disconnected stream.
 func (x *Exports) keepLocked(s *stream) {
-	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.replica == nil }); i >= 0 && len(x.streams) >= MostReplicas {
+	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.replica == nil }); i >= 0 && len(x.streams) >= MaxReplicas {
 		x.streams = slices.Delete(x.streams, i, i+1)
 	}
 	x.streams = append(x.streams, s)

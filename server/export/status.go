@@ -86,7 +86,7 @@ const (
 )
 
 // Rejection returns the error of a recent rejection caused by hash field TTLs, or nil.
-func (x *Exports) Refusal() error {
+func (x *Exports) Rejection() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if time.Since(x.rejection.at) > rejectionReportTTL {

@@ -6,7 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type Exports struct {
 	Replicas, Readers int64
 	Lag               uint64 // log entries not acknowledged by the slowest replica
-	JournalBytes      int64
+	BacklogBytes      int64
 	OldestIndex       uint64 // the lowest valid "from" of the feed
 	// Cumulative counters.
 	Full, Continued, Slow, Changes, Gone int64
@@ -37,7 +37,7 @@ func (src exportCollector) Collect(out chan<- prometheus.Metric) {
 	e := src()
 	for d, v := range map[*prometheus.Desc]float64{
 		descReplicas: float64(e.Replicas), descLag: float64(e.Lag), descReaders: float64(e.Readers),
-		descBacklog: float64(e.JournalBytes), descOldest: float64(e.OldestIndex),
+		descBacklog: float64(e.BacklogBytes), descOldest: float64(e.OldestIndex),
 	} {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v)
 	}

@@ -14,12 +14,12 @@ import (
 // non-empty, so that the Machine never blocks on a subscriber.
 type Sender struct {
 	// HasSubscribers reports whether any client has a subscription.
-	Listened func() bool
+	HasSubscribers func() bool
 	// Deliver sends a message to a channel's subscribers. by is the ID of the client that caused
 	// it, or 0.
 	Deliver func(channel, message []byte, by int64) (receivers int)
 	// Coalesce calls deliver and combines the messages for each client into one write.
-	Together func(deliver func())
+	Coalesce func(deliver func())
 	// Lost is called when notifications are dropped because the queue is full.
 	Lost func(n int)
 
@@ -64,8 +64,8 @@ const itemBytes = 48
 func (b *batch) size() int { return len(b.keys) + itemBytes*len(b.list) }
 
 // Enqueue queues notifications for the channels selected by classes. It never blocks.
-func (s *Sender) Tell(classes fsm.Class, events []fsm.Notification) {
-	if !s.Listened() {
+func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
+	if !s.HasSubscribers() {
 		return
 	}
 	s.mu.Lock()
@@ -102,7 +102,7 @@ func (s *Sender) Send() (more bool) {
 	s.mu.Unlock()
 	key := b.keys
 	for burst := range slices.Chunk(b.list, maxCoalesced) {
-		s.Together(func() {
+		s.Coalesce(func() {
 			for i := range burst {
 				n := &burst[i]
 				s.send(n, key[:n.length])

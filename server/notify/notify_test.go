@@ -44,9 +44,9 @@ func notifications(events ...string) (all []fsm.Notification) {
 func TestSenderKeepsOrder(t *testing.T) {
 	var in inbox
 	listened := true
-	s := Sender{Listened: func() bool { return listened }, Deliver: in.deliver, Together: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
-	s.Tell(fsm.ByKey|fsm.ByEvent, notifications("set a"))
-	s.Tell(fsm.ByEvent, notifications("del b", "lpush c"))
+	s := Sender{HasSubscribers: func() bool { return listened }, Deliver: in.deliver, Coalesce: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
+	s.Enqueue(fsm.ByKey|fsm.ByEvent, notifications("set a"))
+	s.Enqueue(fsm.ByEvent, notifications("del b", "lpush c"))
 	s.Send()
 	want := []string{"__keyspace@0__:a set 0", "__keyevent@0__:set a 0", "__keyevent@0__:del b 0", "__keyevent@1__:lpush c 1"}
 	if !slices.Equal(in.got, want) {
@@ -54,7 +54,7 @@ func TestSenderKeepsOrder(t *testing.T) {
 	}
 	in.got, want = nil, nil
 	for i := range 1000 {
-		s.Tell(fsm.ByEvent, notifications(fmt.Sprintf("set %d", i)))
+		s.Enqueue(fsm.ByEvent, notifications(fmt.Sprintf("set %d", i)))
 		want = append(want, fmt.Sprintf("__keyevent@0__:set %d 0", i))
 		if i%100 == 0 {
 			s.Send()
@@ -65,7 +65,7 @@ func TestSenderKeepsOrder(t *testing.T) {
 		t.Errorf("got %d messages, want %d in the order of the calls", len(in.got), len(want))
 	}
 	listened = false
-	s.Tell(fsm.ByEvent, notifications("set x"))
+	s.Enqueue(fsm.ByEvent, notifications("set x"))
 	if s.Send() || len(in.got) != len(want) {
 		t.Error("a message was built without subscribers")
 	}
@@ -75,8 +75,8 @@ func TestSenderKeepsOrder(t *testing.T) {
 // delayed.
 func TestSenderDeliversInBursts(t *testing.T) {
 	var in inbox
-	s := Sender{Listened: func() bool { return true }, Deliver: in.deliver, Together: in.together}
-	s.Tell(fsm.ByEvent, notifications(slices.Repeat([]string{"set k"}, maxCoalesced+50)...))
+	s := Sender{HasSubscribers: func() bool { return true }, Deliver: in.deliver, Coalesce: in.together}
+	s.Enqueue(fsm.ByEvent, notifications(slices.Repeat([]string{"set k"}, maxCoalesced+50)...))
 	s.Send()
 	if want := []int{maxCoalesced, 50}; !slices.Equal(in.bursts, want) {
 		t.Errorf("bursts of %v messages, want %v", in.bursts, want)
@@ -87,16 +87,16 @@ func TestSenderDeliversInBursts(t *testing.T) {
 func TestSenderDropsOnOverflow(t *testing.T) {
 	hold := make(chan struct{})
 	lost, sent := 0, 0
-	s := Sender{Listened: func() bool { return true }, Lost: func(n int) { lost += n }, Deliver: func([]byte, []byte, int64) int {
+	s := Sender{HasSubscribers: func() bool { return true }, Lost: func(n int) { lost += n }, Deliver: func([]byte, []byte, int64) int {
 		<-hold
 		sent++
 		return 1
 	}}
-	s.Together = func(deliver func()) { deliver() }
+	s.Coalesce = func(deliver func()) { deliver() }
 	one := notifications("set " + strings.Repeat("k", 1<<20))
 	const calls = 200
 	for range calls {
-		s.Tell(fsm.ByEvent, one)
+		s.Enqueue(fsm.ByEvent, one)
 	}
 	close(hold)
 	s.Send()

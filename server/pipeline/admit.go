@@ -82,7 +82,7 @@ func (e *env) isDuplicate(db int, args [][]byte, credentials []byte) bool {
 		name, _ := decodeCredentials(credentials)
 		user = string(name)
 	}
-	return e.cfg.Machine.Repeats(user, db, args)
+	return e.cfg.Machine.IsDuplicate(user, db, args)
 }
 
 // allDuplicates reports whether every DenyOOM command of t is a duplicate.

@@ -202,7 +202,7 @@ func (b *Batch) awaitSettled() error {
 // usersChanged reports whether the users have changed since the batch was authorized, which can
 // happen when a barrier brings a lagging node up to date.
 func (b *Batch) usersChanged() bool {
-	return !b.Identity.Trusted() && b.userTable != nil && !b.cfg.Users.InForce(b.userTable)
+	return !b.Identity.Trusted() && b.userTable != nil && !b.cfg.Users.IsCurrent(b.userTable)
 }
 
 // reauthorizeFrom marks the items from index from onward that the user may no longer run.

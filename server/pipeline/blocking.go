@@ -42,7 +42,7 @@ func (b *Batch) park(ps []api.Proposal) {
 		it.monitored = true
 	}
 	b.blocking.parked = ps
-	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.Mistyped(&ps[0].Proposal)
+	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.HasWrongType(&ps[0].Proposal)
 }
 
 // BeginWait registers the parked command with the leader.
@@ -135,7 +135,7 @@ func (b *Batch) unpark(reason block.Reason) {
 			// Confirm that there is no data: a new leader may have accepted a write.
 			if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
 				reason = block.Aborted
-			} else if p := &ps[0].Proposal; b.canServe(p) || b.blocking.wrongType && b.cfg.Machine.Mistyped(p) {
+			} else if p := &ps[0].Proposal; b.canServe(p) || b.blocking.wrongType && b.cfg.Machine.HasWrongType(p) {
 				// The log was slower than the timeout, which applies only if there is no data. But if
 				// this process was stalled, the client may have left long ago.
 				if !b.In.Disconnected() {

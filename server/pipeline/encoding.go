@@ -25,7 +25,7 @@ const (
 )
 
 func encodeCommand(args [][]byte, caller *api.Script) [][]byte {
-	if caller == nil || len(caller.Rights) == 0 && caller.User == nil {
+	if caller == nil || len(caller.Permissions) == 0 && caller.User == nil {
 		return args
 	}
 	return append([][]byte{[]byte(forwardedAs), encodeCredentials(caller)}, args...)
@@ -43,9 +43,9 @@ func DecodeCommand(forwarded [][]byte) (args [][]byte, credentials []byte) {
 // the command needs it.
 func encodeCredentials(c *api.Script) []byte {
 	if c.User == nil {
-		return c.Rights
+		return c.Permissions
 	}
-	return append(append(binary.AppendUvarint(nil, uint64(len(c.User))), c.User...), c.Rights...)
+	return append(append(binary.AppendUvarint(nil, uint64(len(c.User))), c.User...), c.Permissions...)
 }
 
 // decodeCredentials decodes the credentials of a command that needs the user name.

@@ -89,7 +89,7 @@ func (b *Batch) forward(it *item) {
 	})
 	b.barrier = sharedBarrier{}    // later reads must see this write
 	if t := b.Tracker; t.scripts { // only the leader knows which keys the script read
-		t.table.Renew(t.client)
+		t.table.Flush(t.client)
 	}
 	switch {
 	case err != nil:

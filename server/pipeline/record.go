@@ -160,7 +160,7 @@ func (e *env) feedMonitors(items []item) {
 // touchKeys reports the keys that items access to the evictor. A follower that serves the reads
 // itself also reports them to the leader.
 func (e *env) touchKeys(items []item) {
-	if !e.cfg.Evictor.Counts() || e.Info.NoTouch.Load() {
+	if !e.cfg.Evictor.TracksAccess() || e.Info.NoTouch.Load() {
 		return
 	}
 	_, isLeader, _ := e.cfg.Leader.Leader()

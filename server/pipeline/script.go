@@ -54,9 +54,9 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 	}
 	_, skip := decl.Bare()
 	o := &scriptObserver{env: e, prefixWords: skip, account: a, monitored: e.cfg.Monitors.Active() && !e.Identity.Trusted()}
-	o.caller = api.Script{User: user, Rights: a.Encoded(), Witness: o, Cost: e.cfg.scriptCosts.estimate(args[skip:])}
+	o.caller = api.Script{User: user, Permissions: a.Encoded(), Observer: o, Cost: e.cfg.scriptCosts.estimate(args[skip:])}
 	if e.Identity.Trusted() {
-		o.caller.Rights = credentials
+		o.caller.Permissions = credentials
 	}
 	if e.Tracker.scripts {
 		o.tracker = e.Tracker.client
@@ -94,7 +94,7 @@ func (it *item) observer(k int) *scriptObserver {
 	if k >= len(it.sent) || it.sent[k].Caller == nil {
 		return nil
 	}
-	o, _ := it.sent[k].Caller.Witness.(*scriptObserver)
+	o, _ := it.sent[k].Caller.Observer.(*scriptObserver)
 	return o
 }
 

@@ -27,7 +27,7 @@ func (t *Tracker) StartTracking(c tracking.Conn, m tracking.Mode, inExec bool) {
 	t.client = t.table.Enable(t.client, c, m)
 	if inExec { // the transaction's later reads have already run
 		t.out.HoldPushes()
-		t.table.Renew(t.client)
+		t.table.Flush(t.client)
 	}
 }
 
@@ -113,7 +113,7 @@ func (t *Tracker) addKeys(decl *spec.Command, args [][]byte) {
 func (t *Tracker) settleReads() {
 	if t.enabled() {
 		t.out.HoldPushes()
-		t.table.Settle(t.client)
+		t.table.End(t.client)
 	}
 }
 

@@ -40,7 +40,7 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 		return 0
 	}
 	if shard {
-		return t.Listeners(Shard, channel)
+		return t.Subscribers(Shard, channel)
 	}
 	if isEvent(channel) {
 		return 0

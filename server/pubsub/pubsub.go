@@ -52,7 +52,7 @@ func (c *Client) Init(id int64, conn Conn) { c.id, c.conn = id, conn }
 func (c *Client) Count(k Kind) int { return int(c.counts[k].Load()) }
 
 // Subscribed reports whether the client has any subscription. It is safe for concurrent use.
-func (c *Client) Listens() bool {
+func (c *Client) Subscribed() bool {
 	return c.counts[Channel].Load()|c.counts[Pattern].Load()|c.counts[Shard].Load() != 0
 }
 
@@ -93,7 +93,7 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 	if c.names[k] == nil {
 		c.names[k] = make(map[string]int)
 	}
-	if !c.Listens() {
+	if !c.Subscribed() {
 		t.clients.Add(1)
 	}
 	c.names[k][tp.name] = len(tp.clients)
@@ -153,14 +153,14 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 		c.names[k] = nil
 	}
 	c.counts[k].Add(-1)
-	if !c.Listens() {
+	if !c.Subscribed() {
 		t.clients.Add(-1)
 	}
 }
 
 // Leave removes all of c's subscriptions.
 func (t *Table) Leave(c *Client) {
-	if !c.Listens() {
+	if !c.Subscribed() {
 		return
 	}
 	t.mu.Lock()
@@ -194,7 +194,7 @@ func (t *Table) Size(k Kind) int {
 }
 
 // Subscribers returns the number of clients subscribed to name.
-func (t *Table) Listeners(k Kind, name []byte) int {
+func (t *Table) Subscribers(k Kind, name []byte) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if tp := t.topics[k][string(name)]; tp != nil {

@@ -143,7 +143,7 @@ func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, clie
 		if all > 0 {
 			listening++
 		}
-		if c.listener.Listens() != (all > 0) {
+		if c.listener.Subscribed() != (all > 0) {
 			t.Fatalf("client %d: Listens is wrong", i)
 		}
 	}
@@ -159,7 +159,7 @@ func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, clie
 					n++
 				}
 			}
-			if got := table.Listeners(k, []byte(name)); got != n {
+			if got := table.Subscribers(k, []byte(name)); got != n {
 				t.Fatalf("%d listen to %q, want %d", got, name, n)
 			}
 		}

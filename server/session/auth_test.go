@@ -20,7 +20,7 @@ func TestProvisionalLogin(t *testing.T) {
 	reset.ResetUser() // RESET
 	given.SetAccount(sh.Users.Table().Default())
 	all := map[string]*Session{"open": open, "reset": reset, "given": given}
-	sh.Users.Learn(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 1}}})
+	sh.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 1}}})
 	for name, session := range all {
 		if !session.RefreshUser() || session.NeedsPassword() {
 			t.Errorf("%s: rejected before the node caught up", name)
@@ -28,7 +28,7 @@ func TestProvisionalLogin(t *testing.T) {
 	}
 	local := sh.NewLocal()
 	local.idle.Put(newSession(sh, Port{}, nil)) // created before the node caught up
-	sh.Users.Settle()
+	sh.Users.MarkCaughtUp()
 	for name, session := range all {
 		if !session.RefreshUser() || session.NeedsPassword() != (name != "given") {
 			t.Errorf("%s: needs a password %v", name, session.NeedsPassword())

@@ -130,7 +130,7 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 // addBlocking is add for a command that may block. Such a command runs in a batch of its own, after
 // the earlier commands have been answered.
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
-	ms, blocks := s.Machine.Patience(args)
+	ms, blocks := s.Machine.BlockTimeout(args)
 	if !blocks {
 		s.add(args, decl)
 		return

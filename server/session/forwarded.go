@@ -22,7 +22,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 		defer sh.RecheckBlocked()
 		return pipeline.SubmitSystem(sh.Replicator, args)
 	}
-	s := newSession(sh, Port{Face: Cluster}, nil)
+	s := newSession(sh, Port{Mode: Cluster}, nil)
 	defer s.cancel()
 	s.Trust()
 	s.SetDB(c.DB)
@@ -53,7 +53,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 // RunAll runs data commands in the session's database without permission checks, and returns their
 // RESP2 replies.
 func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) {
-	worker := newSession(s.Shared, Port{Face: s.Mode}, nil)
+	worker := newSession(s.Shared, Port{Mode: s.Mode}, nil)
 	defer worker.cancel()
 	worker.Trust()
 	worker.SetDB(s.db())

@@ -15,10 +15,10 @@ type Loader interface {
 	// Loading reports whether the state is still being restored. During that time the Replicator
 	// reports the leader found by Scout.
 	Loading() bool
-	// Scout polls the other nodes for the current leader until ctx is canceled.
-	Scout(ctx context.Context)
-	// LeadersUsers returns the revision of the users that a leader recently reported.
-	LeadersUsers() (revision uint64, ok bool)
+	// PollLeaderHints polls the other nodes for the current leader until ctx is canceled.
+	PollLeaderHints(ctx context.Context)
+	// LeaderACLRevision returns the revision of the users that a leader recently reported.
+	LeaderACLRevision() (revision uint64, ok bool)
 }
 
 const (
@@ -52,11 +52,11 @@ func (sh *Shared) Loading() bool { return sh.Loader != nil && sh.Loader.Loading(
 // AwaitUsers waits, after startup, until the node's users are known to be current: it has caught
 // up with the log, or the leader confirms that they have not changed.
 func (sh *Shared) AwaitUsers() {
-	if sh.Users.Settled() {
+	if sh.Users.CaughtUp() {
 		return
 	}
 	deadline := time.Now().Add(usersTimeout - sh.Now().Sub(sh.Started))
-	for !sh.Users.Settled() && sh.Stopping.Err() == nil {
+	for !sh.Users.CaughtUp() && sh.Stopping.Err() == nil {
 		if known, match := sh.compareLeaderUsers(); match || !known && time.Now().After(deadline) {
 			return
 		}
@@ -72,7 +72,7 @@ func (sh *Shared) compareLeaderUsers() (known, match bool) {
 	if sh.Loader == nil {
 		return false, false
 	}
-	revision, known := sh.Loader.LeadersUsers()
+	revision, known := sh.Loader.LeaderACLRevision()
 	if known && revision != sh.Users.Revision() {
 		sh.staleUsers.Store(true)
 	}
@@ -92,7 +92,7 @@ func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
 	if s.Loader == nil || s.Trusted() {
 		return false
 	}
-	refused, settled := s.batch.Refusal == error(errLoading), s.Users.Settled()
+	refused, settled := s.batch.Refusal == error(errLoading), s.Users.CaughtUp()
 	if !settled {
 		if known, match := s.compareLeaderUsers(); known && !match {
 			return decl.Name != "MULTI" // if MULTI failed, the commands after it would run individually

@@ -26,7 +26,7 @@ type messaging struct {
 }
 
 // Subscribed reports whether the client has any subscriptions. It is safe for concurrent use.
-func (m *messaging) Subscribed() bool { return m.subscriber.Listens() }
+func (m *messaging) Subscribed() bool { return m.subscriber.Subscribed() }
 
 // Subscriptions returns the number of subscriptions of one kind. It is safe for concurrent use.
 func (m *messaging) Subscriptions(k pubsub.Kind) int { return m.subscriber.Count(k) }
@@ -42,7 +42,7 @@ func (m *messaging) Subscribe(k pubsub.Kind, name []byte) {
 	}
 	s.out.FollowReply()
 	s.PubSub.Subscribe(&m.subscriber, k, name)
-	if !s.Users.InForce(s.UserTable()) && !m.SubscriptionsAllowed(s.Users.Table()) { // the ACL changed after authorization
+	if !s.Users.IsCurrent(s.UserTable()) && !m.SubscriptionsAllowed(s.Users.Table()) { // the ACL changed after authorization
 		s.Quit()
 	}
 }
@@ -75,7 +75,7 @@ func (m *messaging) SubscriptionsAllowed(t *users.Table) bool {
 	}
 	for _, k := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern, pubsub.Shard} {
 		for _, name := range m.SubscribedTo(k) {
-			if !a.Hears(name, k == pubsub.Pattern) {
+			if !a.CanSubscribe(name, k == pubsub.Pattern) {
 				return false
 			}
 		}

@@ -50,7 +50,7 @@ func TestDetach(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			sh := newShared(t)
-			sh.Users.Settle()
+			sh.Users.MarkCaughtUp()
 			client, released := dialRedcon(t, sh)
 			_ = client.SetDeadline(time.Now().Add(time.Minute))
 			roundTrip := func(send, want string) {

@@ -31,7 +31,7 @@ const (
 // Serve starts a session on the main port for a connection that did not come from a redcon.Server.
 // The session is registered when Serve returns, and onEnd is called after it has ended.
 func (sh *Shared) Serve(nc net.Conn, onEnd func()) {
-	go sh.register(Port{Face: sh.Mode}, nc, onEnd).serve((*Session).start)
+	go sh.register(Port{Mode: sh.Mode}, nc, onEnd).serve((*Session).start)
 }
 
 func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
@@ -81,7 +81,7 @@ func (s *Session) readPipeline() bool {
 		_ = s.out.Flush()
 	case errors.Is(err, request.ErrQuery):
 		// Unlike Redis, do not log the start of the command, which may contain a password.
-		s.Stats.QueryCuts.Add(1)
+		s.Stats.QueryDisconnects.Add(1)
 		s.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		s.Log.Debug("Closing idle client", "client", s.Addr())
@@ -129,7 +129,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 				return
 			}
 		}
-		if s.Port().Face == Sentinel && !isSentinelCommand(args[0]) {
+		if s.Port().Mode == Sentinel && !isSentinelCommand(args[0]) {
 			s.args = args
 			s.reject(nil, resp.UnknownCommand(args))
 		} else {

@@ -27,8 +27,8 @@ import (
 const Databases = pipeline.Databases
 
 type (
-	// A Face is the kind of Redis server that a port imitates.
-	Face = route.Mode
+	// A Mode is the kind of Redis server that a port imitates.
+	Mode = route.Mode
 	// A Port describes the listener that a client connected to.
 	Port = route.Port
 )
@@ -90,7 +90,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 		s.multi.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.subscriber.Init(id, s.out)
-		s.subscriber.Outside, s.subscriber.OnlyEvents = p.Outside, p.Face == Sentinel
+		s.subscriber.Outside, s.subscriber.OnlyEvents = p.Outside, p.Mode == Sentinel
 	}
 	s.subscriber.Proto.Store(2)
 	s.Client.Init(id, nc, sh.Now())

@@ -76,7 +76,7 @@ type Shared struct {
 	Loader   Loader // nil if the state is restored before clients are served
 
 	// Mode is the mode of the main port and of HTTP.
-	Mode Face
+	Mode Mode
 	// Debug is enable-debug-command: "yes", "local", or any other value for no.
 	Debug string
 	// OnWrite, if set, is called on the hot path with the latency of each write.

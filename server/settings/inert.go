@@ -21,7 +21,7 @@ type Inert struct {
 }
 
 // Parse validates a value and returns it as CONFIG GET reports it.
-func (p *Inert) Read(value string) (shown string, err error) {
+func (p *Inert) Parse(value string) (shown string, err error) {
 	shown, err = p.parse(value)
 	if err == nil && p.rejects != nil && p.rejects(shown) {
 		err = Error(p.Why)
@@ -30,7 +30,7 @@ func (p *Inert) Read(value string) (shown string, err error) {
 }
 
 // LogIgnored logs that the setting has no effect.
-func (p *Inert) Tell(log *slog.Logger) {
+func (p *Inert) LogIgnored(log *slog.Logger) {
 	about := []any{"setting", p.Name}
 	if p.Why != "" {
 		about = append(about, "because", p.Why)

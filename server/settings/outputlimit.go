@@ -78,7 +78,7 @@ func (l *OutputLimit) Reached(n int) bool { return l.Hard > 0 && int64(n) >= l.H
 
 // SoftTimeout returns how long n bytes may stay buffered. limited is false if n is below the soft
 // limit or there is none.
-func (l *OutputLimit) Patience(n int) (d time.Duration, limited bool) {
+func (l *OutputLimit) SoftTimeout(n int) (d time.Duration, limited bool) {
 	if l.Soft == 0 || int64(n) < l.Soft {
 		return 0, false
 	}

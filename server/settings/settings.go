@@ -37,7 +37,7 @@ type Settings struct {
 	// not change while the server runs.
 	Policy string
 
-	Kept InertValues // settings with no effect
+	Inert InertValues // settings with no effect
 }
 
 // LargestBulk is the maximum length of a value.
@@ -74,23 +74,23 @@ func New() *Settings {
 // CommandLimit is the maximum size of a command. It rises once the cluster can split large commands
 // into chunks. The exported fields must not change after first use.
 type CommandLimit struct {
-	Whole, InPieces int64                         // the limit without and with chunking
-	TakesPieces     func() (now bool, stays bool) // reports whether chunking is enabled, and whether permanently
-	raised          atomic.Bool                   // caches that chunking is permanently enabled
+	Whole, Chunked int64                         // the limit without and with chunking
+	Chunking       func() (now bool, stays bool) // reports whether chunking is enabled, and whether permanently
+	raised         atomic.Bool                   // caches that chunking is permanently enabled
 }
 
 // Load returns the current limit in bytes.
 func (l *CommandLimit) Load() int64 {
 	if l.raised.Load() {
-		return l.InPieces
+		return l.Chunked
 	}
-	if l.InPieces <= l.Whole {
+	if l.Chunked <= l.Whole {
 		return l.Whole
 	}
-	now, stays := l.TakesPieces()
+	now, stays := l.Chunking()
 	if !now {
 		return l.Whole
 	}
 	l.raised.Store(stays)
-	return l.InPieces
+	return l.Chunked
 }

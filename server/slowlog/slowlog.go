@@ -12,8 +12,8 @@ import (
 
 // Log is the slow log. It is safe for concurrent use.
 type Log struct {
-	Slower atomic.Int64 // microseconds; 0 logs every command, negative logs none
-	Keep   atomic.Int64 // maximum number of entries
+	Threshold atomic.Int64 // microseconds; 0 logs every command, negative logs none
+	MaxLen    atomic.Int64 // maximum number of entries
 
 	mu      sync.Mutex
 	next    int64   // guarded by mu; the next ID
@@ -33,14 +33,14 @@ type Entry struct {
 // New returns an empty log. Redis's defaults are 10,000 microseconds and 128 entries.
 func New(threshold, maxLen int64) *Log {
 	l := &Log{}
-	l.Slower.Store(threshold)
-	l.Keep.Store(maxLen)
+	l.Threshold.Store(threshold)
+	l.MaxLen.Store(maxLen)
 	return l
 }
 
 // Slow reports whether took reaches the threshold.
 func (l *Log) Slow(took time.Duration) bool {
-	threshold := l.Slower.Load()
+	threshold := l.Threshold.Load()
 	return threshold >= 0 && took.Microseconds() >= threshold
 }
 
@@ -52,7 +52,7 @@ func (l *Log) Add(e Entry, args [][]byte) {
 	e.ID = l.next
 	l.next++
 	l.entries = append(l.entries, e)
-	if extra := int64(len(l.entries)) - l.Keep.Load(); extra > 0 {
+	if extra := int64(len(l.entries)) - l.MaxLen.Load(); extra > 0 {
 		l.entries = slices.Delete(l.entries, 0, int(extra))
 	}
 }

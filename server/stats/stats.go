@@ -14,14 +14,14 @@ import (
 
 // Stats holds a server's cumulative counters. It is safe for concurrent use.
 type Stats struct {
-	Connections atomic.Int64 // accepted
-	Rejected    atomic.Int64 // by maxclients or protected mode
-	Commands    atomic.Int64
-	BytesIn     atomic.Int64
-	BytesOut    atomic.Int64
-	QueryCuts   atomic.Int64 // disconnects for client-query-buffer-limit
-	OutputCuts  atomic.Int64 // disconnects for client-output-buffer-limit or a stalled reader
-	errors      atomic.Int64 // error replies
+	Connections       atomic.Int64 // accepted
+	Rejected          atomic.Int64 // by maxclients or protected mode
+	Commands          atomic.Int64
+	BytesIn           atomic.Int64
+	BytesOut          atomic.Int64
+	QueryDisconnects  atomic.Int64 // disconnects for client-query-buffer-limit
+	OutputDisconnects atomic.Int64 // disconnects for client-output-buffer-limit or a stalled reader
+	errors            atomic.Int64 // error replies
 
 	commands commands
 	codes    errorCodes
@@ -46,7 +46,7 @@ type Keyspace struct {
 // Counts is a snapshot of the counters.
 type Counts struct {
 	Connections, Rejected, Commands, Errors, BytesIn, BytesOut int64
-	QueryCuts, OutputCuts                                      int64
+	QueryDisconnects, OutputDisconnects                        int64
 	Keyspace
 }
 
@@ -54,7 +54,7 @@ func (s *Stats) snapshot(k Keyspace) Counts {
 	return Counts{
 		Connections: s.Connections.Load(), Rejected: s.Rejected.Load(), Commands: s.Commands.Load(),
 		Errors: s.errors.Load(), BytesIn: s.BytesIn.Load(), BytesOut: s.BytesOut.Load(),
-		QueryCuts: s.QueryCuts.Load(), OutputCuts: s.OutputCuts.Load(),
+		QueryDisconnects: s.QueryDisconnects.Load(), OutputDisconnects: s.OutputDisconnects.Load(),
 		Keyspace: k,
 	}
 }
@@ -68,7 +68,7 @@ func (s *Stats) SinceReset(k Keyspace) Counts {
 	return Counts{
 		Connections: n.Connections - b.Connections, Rejected: n.Rejected - b.Rejected, Commands: n.Commands - b.Commands,
 		Errors: n.Errors - b.Errors, BytesIn: n.BytesIn - b.BytesIn, BytesOut: n.BytesOut - b.BytesOut,
-		QueryCuts: n.QueryCuts - b.QueryCuts, OutputCuts: n.OutputCuts - b.OutputCuts,
+		QueryDisconnects: n.QueryDisconnects - b.QueryDisconnects, OutputDisconnects: n.OutputDisconnects - b.OutputDisconnects,
 		Keyspace: Keyspace{Expired: n.Expired - b.Expired, Evicted: n.Evicted - b.Evicted, Hits: n.Hits - b.Hits, Misses: n.Misses - b.Misses},
 	}
 }

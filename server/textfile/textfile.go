@@ -73,7 +73,7 @@ var invisible = map[rune]string{
 
 // FindInvisible returns the line and description of the first invisible or invalid character in
 // text; what is "" if there is none. plain is text with all such characters replaced by spaces.
-func Stray(text []byte) (line int, what string, plain []byte) {
+func FindInvisible(text []byte) (line int, what string, plain []byte) {
 	at := 1
 	for _, r := range string(text) { // invalid UTF-8 appears as U+FFFD
 		name := invisible[r]

@@ -46,7 +46,7 @@ func TestFindInvisible(t *testing.T) {
 		"a: b\n": {}, "a: grün\n": {}, "a: b\nc:\u00a0d\n": {2, "a no-break space (U+00A0)"},
 		"a\u200b: b": {1, "an invisible space (U+200B)"}, "\n\na: caf\xe9": {3, "a character that is not valid UTF-8 (U+FFFD)"},
 	} {
-		line, what, plain := Stray([]byte(text))
+		line, what, plain := FindInvisible([]byte(text))
 		if line != want.line || what != want.what || want.what == "" && string(plain) != text {
 			t.Errorf("%q: line %d, %q, plainly %q", text, line, what, plain)
 		}
@@ -54,7 +54,7 @@ func TestFindInvisible(t *testing.T) {
 }
 
 func TestInvisibleBecomesSpace(t *testing.T) {
-	if _, _, plain := Stray([]byte("a:\u00a0b\u200b\xff")); string(plain) != "a: b  " {
+	if _, _, plain := FindInvisible([]byte("a:\u00a0b\u200b\xff")); string(plain) != "a: b  " {
 		t.Errorf("%q", plain)
 	}
 }

@@ -165,7 +165,7 @@ func (t *Table) invalidateAll(by int64) {
 }
 
 // Flush invalidates the client's entire cache.
-func (t *Table) Renew(c *Client) {
+func (t *Table) Flush(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
 	t.send(c, &payload{all: true}, false)

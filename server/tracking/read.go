@@ -66,7 +66,7 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 
 // End completes Begin, just before the client's replies are written. The caller must hold back push
 // messages from before End until the replies are written.
-func (t *Table) Settle(c *Client) {
+func (t *Table) End(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
 	for _, message := range c.resend {

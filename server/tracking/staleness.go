@@ -16,7 +16,7 @@ const (
 
 	// MaxStaleness bounds the time from a write's acknowledgment to its invalidation. The manual
 	// guarantees this bound.
-	Oldest = staleTimeout + 100*time.Millisecond // slack for a busy machine
+	MaxStaleness = staleTimeout + 100*time.Millisecond // slack for a busy machine
 )
 
 // watchStaleness flushes all client caches whenever this node may have missed changes.

@@ -51,7 +51,7 @@ func TestStalenessWithSlowChecks(t *testing.T) {
 				client := table.Enable(nil, c, Mode{})
 				read := func() {
 					table.Begin(client, [][]byte{[]byte("k")})
-					table.Settle(client)
+					table.End(client)
 				}
 				read()
 				time.Sleep(10 * time.Second)
@@ -64,7 +64,7 @@ func TestStalenessWithSlowChecks(t *testing.T) {
 					time.Sleep(10 * time.Millisecond)
 					synctest.Wait()
 				}
-				if after := time.Since(time.Unix(0, lastBegan.Load())); after > Oldest || after < staleTimeout {
+				if after := time.Since(time.Unix(0, lastBegan.Load())); after > MaxStaleness || after < staleTimeout {
 					t.Errorf("that took %v after the last check that succeeded began", after)
 				}
 				read() // may cache a stale value
@@ -93,13 +93,13 @@ func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 	for i := range 100 { // races with deliver
 		key := fmt.Appendf(nil, "k%d", i)
 		table.Begin(client, [][]byte{key})
-		table.Settle(client)
+		table.End(client)
 		notify([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: 7}})
 		table.Begin(client, nil)
 		if got := table.received(c); !slices.Equal(got, []string{string(key)}) {
 			t.Errorf("when the next command begins, the client received %q, want %q", got, key)
 		}
-		table.Settle(client)
+		table.End(client)
 	}
 }
 

@@ -58,7 +58,7 @@ func testManyChangesWhileReading(t *testing.T) {
 		t.Errorf("%d bytes are kept", kept)
 	}
 	c.got = nil
-	table.Settle(client)
+	table.End(client)
 	if !slices.Contains(c.got, "_") {
 		t.Error("the client's cache was not flushed")
 	}
@@ -87,18 +87,18 @@ func testChangeWhileReading(t *testing.T) {
 			c.got = nil
 		}
 		table.Begin(client, [][]byte{[]byte("old")})
-		table.Settle(client)
+		table.End(client)
 		table.Begin(client, [][]byte{[]byte("k")})
 		changed(1, "k")
 		changed(1, "old")
 		want("before the reply", "k", "old")
-		table.Settle(client)
+		table.End(client)
 		want("after the reply", "k")
 
 		table.Begin(client, [][]byte{[]byte("k")})
 		changed(7, "k")
 		want("its own change, before the reply")
-		table.Settle(client)
+		table.End(client)
 		want("its own change, after the reply", "k")
 		table.Disable(client)
 	}
@@ -110,7 +110,7 @@ func testChangeWhileReading(t *testing.T) {
 	defer table.Disable(client)
 	table.Begin(client, [][]byte{[]byte("k")})
 	changed(1, "k")
-	table.Settle(client)
+	table.End(client)
 	changed(1, "k")
 	table.drainMu.Lock()
 	defer table.drainMu.Unlock()
@@ -136,7 +136,7 @@ func testChangeAfterScriptHasRead(t *testing.T) {
 		notify([]fsm.Event{{Kind: fsm.Changed, Key: []byte(tt.changed)}, {Kind: fsm.Changed, Key: []byte("other")}})
 		table.drainMu.Unlock()
 		table.drain()
-		table.Settle(client)
+		table.End(client)
 		if want := []string{tt.want, tt.want}; !slices.Equal(c.got, want) {
 			t.Errorf("%s: got %q, want %q", tt.name, c.got, want)
 		}

@@ -55,7 +55,7 @@ func read(path string) (*system.Users, error) {
 
 // Persist writes t to the file if it has changed. Calls must be serialized and must follow
 // MarkCaughtUp.
-func (u *Users) Keep(t *Table) {
+func (u *Users) Persist(t *Table) {
 	if u.file == "" || t.raw.Equal(u.persisted) {
 		return
 	}
@@ -68,7 +68,7 @@ func (u *Users) Keep(t *Table) {
 
 // Write atomically replaces the users file.
 func Write(path string, u *system.Users) error {
-	out := usersJSON{Revision: u.At()}
+	out := usersJSON{Revision: u.Rev()}
 	if u != nil {
 		for _, user := range u.List {
 			out.List = append(out.List, userJSON{[]byte(user.Name), []byte(user.Rules), user.Born})

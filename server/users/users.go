@@ -85,10 +85,10 @@ func New(o Options) *Users {
 
 // Update records the state machine's users. Revisions older than the effective list, which appear
 // during log replay, do not take effect.
-func (u *Users) Learn(from *system.Users) {
+func (u *Users) Update(from *system.Users) {
 	u.mu.Lock()
 	u.machine = from
-	forward := u.caughtUp || from.At() >= u.raw.Load().At()
+	forward := u.caughtUp || from.Rev() >= u.raw.Load().Rev()
 	if forward {
 		u.raw.Store(from)
 	}
@@ -100,7 +100,7 @@ func (u *Users) Learn(from *system.Users) {
 
 // MarkCaughtUp makes the state machine's users authoritative. Call it once, when the state machine
 // has caught up.
-func (u *Users) Settle() {
+func (u *Users) MarkCaughtUp() {
 	u.mu.Lock()
 	u.caughtUp = true
 	u.raw.Store(u.machine)
@@ -117,7 +117,7 @@ func (u *Users) notify() {
 }
 
 // CaughtUp reports whether MarkCaughtUp has been called.
-func (u *Users) Settled() bool {
+func (u *Users) CaughtUp() bool {
 	select {
 	case <-u.caughtUpCh:
 		return true
@@ -138,10 +138,10 @@ func (u *Users) Await(ctx context.Context) {
 func (u *Users) Changed() <-chan struct{} { return u.changed }
 
 // IsCurrent reports whether t is still the effective table.
-func (u *Users) InForce(t *Table) bool { return u.raw.Load() == t.raw }
+func (u *Users) IsCurrent(t *Table) bool { return u.raw.Load() == t.raw }
 
 // Revision returns the revision of the effective users.
-func (u *Users) Revision() uint64 { return u.raw.Load().At() }
+func (u *Users) Revision() uint64 { return u.raw.Load().Rev() }
 
 // Table returns the effective users.
 func (u *Users) Table() *Table {
@@ -215,7 +215,7 @@ func (t *Table) Default() *Account { return t.byName[Default] }
 func (t *Table) Names() []string { return slices.Sorted(maps.Keys(t.byName)) }
 
 // Revision returns the table's revision.
-func (t *Table) Revision() uint64 { return t.raw.At() }
+func (t *Table) Revision() uint64 { return t.raw.Rev() }
 
 // Logged reports whether the named user is defined in the replicated state.
 func (t *Table) Logged(name string) bool {

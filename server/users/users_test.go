@@ -17,9 +17,9 @@ func TestForeignFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := New(Options{File: path, Logger: slog.New(slog.DiscardHandler)})
-	u.Learn(&system.Users{Revision: 1, List: []system.User{{Name: "ours", Rules: "on", Born: 1}}})
-	u.Settle()
-	u.Keep(u.Table())
+	u.Update(&system.Users{Revision: 1, List: []system.User{{Name: "ours", Rules: "on", Born: 1}}})
+	u.MarkCaughtUp()
+	u.Persist(u.Table())
 	kept, err := read(path)
 	if err != nil || len(kept.List) != 1 || kept.List[0].Name != "ours" {
 		t.Errorf("kept %v, %v", kept, err)
@@ -30,13 +30,13 @@ func TestForeignFile(t *testing.T) {
 // even with a lower revision, because the cluster may have been recovered.
 func TestMarkCaughtUp(t *testing.T) {
 	u := New(Options{Logger: slog.New(slog.DiscardHandler)})
-	u.Learn(&system.Users{Revision: 4, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
-	u.Learn(&system.Users{Revision: 2})
-	if u.Settled() || u.Revision() != 4 || u.Table().Get("v") == nil {
-		t.Errorf("settled %v, revision %d", u.Settled(), u.Revision())
+	u.Update(&system.Users{Revision: 4, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
+	u.Update(&system.Users{Revision: 2})
+	if u.CaughtUp() || u.Revision() != 4 || u.Table().Get("v") == nil {
+		t.Errorf("settled %v, revision %d", u.CaughtUp(), u.Revision())
 	}
-	u.Settle()
-	if !u.Settled() || u.Revision() != 2 || u.Table().Get("v") != nil || !u.Table().Default().Open() {
-		t.Errorf("settled %v, revision %d", u.Settled(), u.Revision())
+	u.MarkCaughtUp()
+	if !u.CaughtUp() || u.Revision() != 2 || u.Table().Get("v") != nil || !u.Table().Default().Open() {
+		t.Errorf("settled %v, revision %d", u.CaughtUp(), u.Revision())
 	}
 }

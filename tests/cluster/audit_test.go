@@ -46,7 +46,7 @@ func verdict(t *testing.T, n *proc.Node) (all string, nodes map[string]string) {
 // awaitDiverged waits until the node reports that it has diverged.
 func awaitDiverged(t *testing.T, n *proc.Node) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, n.ID+" has diverged", func() error {
+	proc.Eventually(t, proc.Timeout, n.ID+" has diverged", func() error {
 		s, err := n.Status()
 		if err == nil && s.Role != "diverged" {
 			err = errors.New(s.Role)
@@ -61,9 +61,9 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 	t.Parallel()
 	c, bad := startDroppingCluster(t)
 	w := startWriters(t, c, 8) // so that entries hold several proposals
-	w.awaitWrite(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Timeout, "at first")
 	began := time.Now()
-	proc.Eventually(t, proc.Patience, "an audit finds node3", func() error {
+	proc.Eventually(t, proc.Timeout, "an audit finds node3", func() error {
 		all, nodes := verdict(t, c.Nodes[0])
 		if all != "differs" || nodes["node3"] != "differs" || nodes["node1"] != "ok" || nodes["node2"] != "ok" {
 			return fmt.Errorf("%s: %v", all, nodes)
@@ -90,14 +90,14 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 	if err := bad.Ready(); err == nil {
 		t.Error("the diverged node is ready after a restart")
 	}
-	w.awaitWrite(t, proc.Patience, "with node3 diverged")
+	w.awaitWrite(t, proc.Timeout, "with node3 diverged")
 
 	began = time.Now()
 	if reply := c.Nodes[0].MustDo("RAFT.REBUILD", bad.ID); reply != "OK" {
 		t.Fatalf("RAFT.REBUILD: %v", reply)
 	}
 	t.Logf("rebuilt in %.2f s", time.Since(began).Seconds())
-	w.awaitWrite(t, proc.Patience, "after the rebuild")
+	w.awaitWrite(t, proc.Timeout, "after the rebuild")
 	w.end()
 	c.WaitCaughtUp(bad)
 	if all, nodes := verdict(t, bad); all != "ok" {
@@ -105,7 +105,7 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 	}
 	proc.WantKeys(t, c.Nodes, w.acked)
 	bad.Kill()
-	bad.Start().WaitReady(proc.Patience)
+	bad.Start().WaitReady(proc.Timeout)
 	c.WaitCaughtUp(bad)
 	if all, nodes := verdict(t, bad); all != "ok" {
 		t.Errorf("after a restart: %s: %v", all, nodes)
@@ -118,12 +118,12 @@ func TestAutomaticAudit(t *testing.T) {
 	t.Parallel()
 	c, bad := startDroppingCluster(t, "--audit-interval", "1s")
 	w := startWriters(t, c, 8)
-	w.awaitWrite(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Timeout, "at first")
 	began := time.Now()
 	awaitDiverged(t, bad)
 	t.Logf("found after %.1f s", time.Since(began).Seconds())
 	// The node marks itself as diverged before the leader receives its response.
-	proc.Eventually(t, proc.Patience, "the leader shows it", func() error {
+	proc.Eventually(t, proc.Timeout, "the leader shows it", func() error {
 		info := c.Nodes[0].Client().Info(ctx, "raft").Val()
 		lines := strings.Split(info, "\r\n")
 		if !slices.Contains(lines, "raft_last_audit_verdict:differs") || slices.Contains(lines, "raft_last_audit_index:0") {

@@ -43,7 +43,7 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 		t.Errorf("besides the lock there are %q", left)
 	}
 	wantOutput(t, 0, "only node", append([]string{"restore", file, "--allow-loss"}, into...)...)
-	if got := n.Start().WaitReady(proc.Patience).MustDo("EXISTS", "a", "l"); got != int64(2) {
+	if got := n.Start().WaitReady(proc.Timeout).MustDo("EXISTS", "a", "l"); got != int64(2) {
 		t.Errorf("%v of 2 keys", got)
 	}
 }
@@ -88,7 +88,7 @@ func stallingProxy(t *testing.T, n *proc.Node) (addr string, stalled <-chan stru
 
 func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", longLeaderWait).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "n1", longLeaderWait).Start().WaitReady(proc.Timeout)
 	small := proc.NewNode(t, "disk")
 	proc.SmallDisk(t, small, "size=8000000")
 	file := filepath.Join(small.Dir, "b.rdb")
@@ -125,7 +125,7 @@ func TestBrokenBackupLeavesTheOldFile(t *testing.T) {
 
 	var res *http.Response
 	other := filepath.Join(t.TempDir(), "b.rdb")
-	proc.Eventually(t, proc.Patience, "other backups finish", func() error {
+	proc.Eventually(t, proc.Timeout, "other backups finish", func() error {
 		if log := n.LogTail(100); strings.Count(log, "backup transfer failed") < 2 {
 			return errors.New(log)
 		}
@@ -151,7 +151,7 @@ func TestBackupOfAnOlderNode(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "n1", longLeaderWait)
 	n.Binary = proc.BuildReleased(t)
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	wantOutput(t, 1, "an older RaftKV", "backup", filepath.Join(t.TempDir(), "b.rdb"), "--node", n.RESP)
 }
 

@@ -52,7 +52,7 @@ func getBackup(t *testing.T, n *proc.Node, query string, login ...string) *http.
 	t.Helper()
 	client, done := n.HTTPClient()
 	t.Cleanup(done)
-	client.Timeout = proc.Patience
+	client.Timeout = proc.Timeout
 	req, err := http.NewRequest(http.MethodGet, n.URL("/backup"+query), nil)
 	proc.Must(t, err)
 	if login != nil {
@@ -113,7 +113,7 @@ func TestBackupAndRestore(t *testing.T) {
 	wantOutput(t, 0, "new1", "check", "--data-dir", first.Dir)
 	wantOutput(t, 1, "nothing was changed", "restore", file, "--node-id", first.ID, "--data-dir", first.Dir)
 	readFile(t, filepath.Join(first.Dir, "users.json"))
-	first.Start().WaitReady(proc.Patience)
+	first.Start().WaitReady(proc.Timeout)
 	if tokens := fmt.Sprint(first.MustDo("RAFT.TOKEN", "LIST")); !strings.Contains(tokens, "required:yes") {
 		t.Errorf("joining needs no token any more: %s", tokens)
 	}
@@ -166,7 +166,7 @@ func testBackupWithTLSAndUsers(t *testing.T) string {
 	wantOutput(t, 0, "", "certs", "--dir", dir, "--node-id", "n1")
 	n := proc.NewNode(t, "n1", longLeaderWait, "--tls-auth-clients", "no", "--tls-ca-cert-file", in("ca.crt"), "--tls-cert-file", in("n1.crt"), "--tls-key-file", in("n1.key"))
 	n.TLS = &tls.Config{InsecureSkipVerify: true}
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	for _, line := range []string{"HSET timed f v", "HEXPIRE timed 100000 FIELDS 1 f", "ACL SETUSER all on >pw +raft.backup +sync +acl|list",
 		"ACL SETUSER data on >pw +raft.backup +sync", "ACL SETUSER none on >pw +@all -sync"} {
 		n.MustDo(argsOfRDB(line)...)
@@ -215,7 +215,7 @@ func keepCounting(t *testing.T, client *redis.ClusterClient) (acknowledged *atom
 		}
 		return err
 	}
-	proc.Eventually(t, proc.Patience, "the first write", count)
+	proc.Eventually(t, proc.Timeout, "the first write", count)
 	var over atomic.Bool
 	var writer sync.WaitGroup
 	writer.Go(func() {

@@ -16,7 +16,7 @@ import (
 // awaitBlocked waits until n has count blocked clients.
 func awaitBlocked(t *testing.T, n *proc.Node, count int) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "a client waits", func() error {
+	proc.Eventually(t, proc.Timeout, "a client waits", func() error {
 		info, err := n.Do("INFO", "clients")
 		if err == nil && !strings.Contains(fmt.Sprint(info), fmt.Sprintf("blocked_clients:%d\r\n", count)) {
 			err = errors.New("not yet")
@@ -31,7 +31,7 @@ func receive(t *testing.T, from <-chan string) string {
 	select {
 	case got := <-from:
 		return got
-	case <-time.After(proc.Patience):
+	case <-time.After(proc.Timeout):
 		t.Fatal("the client got nothing")
 		return ""
 	}

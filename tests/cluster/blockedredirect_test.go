@@ -16,7 +16,7 @@ func TestBlockedClientIsRedirected(t *testing.T) {
 	proc.Must(t, conn.Do(ctx, "CLIENT", "CAPA", "redirect").Err())
 	ended := make(chan error, 1)
 	go func() { ended <- conn.BLPop(ctx, 0, "jobs").Err() }()
-	proc.Eventually(t, proc.Patience, "it waits", func() error { return has(leader.MustDo("INFO", "clients"), "blocked_clients:1") })
+	proc.Eventually(t, proc.Timeout, "it waits", func() error { return has(leader.MustDo("INFO", "clients"), "blocked_clients:1") })
 	leader.MustDo("RAFT.TRANSFER", next.ID)
 	proc.Must(t, has(<-ended, "REDIRECT "+next.RESP))
 	proc.Must(t, conn.Ping(ctx).Err())

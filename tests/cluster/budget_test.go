@@ -17,7 +17,7 @@ func TestDeferredPipelineSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := forwarding(t, "--network", "wan")
 	leader, node := c.Leader(), c.Follower()
-	client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: proc.Patience})
+	client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	// The script is fast at first, so that all calls share one proposal.
 	const script, calls = "for i = 1, ARGV[1] do end return redis.call('INCR', KEYS[1])", 12
@@ -36,7 +36,7 @@ func TestDeferredPipelineSurvivesFailover(t *testing.T) {
 		results, err = pipe.Exec(ctx)
 		done <- err
 	}()
-	proc.Eventually(t, proc.Patience, "the first call is applied", func() error {
+	proc.Eventually(t, proc.Timeout, "the first call is applied", func() error {
 		if leader.MustDo("EXISTS", "n") != int64(1) {
 			return errors.New("not yet")
 		}

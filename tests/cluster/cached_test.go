@@ -109,7 +109,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 					hit.Store(value)
 				}
 				age := a.age(int(value), start)
-				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > tracking.Oldest {
+				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > tracking.MaxStaleness {
 					t.Errorf("%s: a value was %v old", name, age)
 				}
 				time.Sleep(200 * time.Microsecond)
@@ -118,7 +118,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 	}
 	progress := func() {
 		want := a.count() + lim.size(50, 200)
-		proc.Eventually(t, proc.Patience, "writes make progress", func() error {
+		proc.Eventually(t, proc.Timeout, "writes make progress", func() error {
 			if got := a.count(); got < want {
 				return fmt.Errorf("%d of %d writes", got, want)
 			}
@@ -136,7 +136,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 	progress()
 	lastWrite.Store(true)
 	for name, hit := range lastHit {
-		proc.Eventually(t, proc.Patience, name+": the last value comes from the cache", func() error {
+		proc.Eventually(t, proc.Timeout, name+": the last value comes from the cache", func() error {
 			select {
 			case <-written:
 			default:

@@ -27,7 +27,7 @@ type feedReader struct {
 
 // read consumes the feed at n until enough returns true or the stream ends.
 func (f *feedReader) read(n *proc.Node, enough func() bool) error {
-	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(limited, "GET", n.URL("/changes?prefix=list&from="+f.cursor), nil)
 	res, err := http.DefaultClient.Do(req)
@@ -60,7 +60,7 @@ func (f *feedReader) read(n *proc.Node, enough func() bool) error {
 // readUpTo consumes the feed at n until count elements have been seen.
 func (f *feedReader) readUpTo(n *proc.Node, count int) {
 	f.t.Helper()
-	proc.Eventually(f.t, proc.Patience, "changes from "+n.ID, func() error {
+	proc.Eventually(f.t, proc.Timeout, "changes from "+n.ID, func() error {
 		return f.read(n, func() bool { return len(f.seen) >= count })
 	})
 }
@@ -104,7 +104,7 @@ func TestFeedAcrossNodes(t *testing.T) {
 	over.Store(true)
 	<-ended
 	var want []string
-	proc.Eventually(t, proc.Patience, "the list", func() (err error) { // a busy machine can exceed --leader-wait
+	proc.Eventually(t, proc.Timeout, "the list", func() (err error) { // a busy machine can exceed --leader-wait
 		want, err = c.Leader().Client().LRange(ctx, "list", 0, -1).Result()
 		return err
 	})

@@ -64,7 +64,7 @@ func TestBootstrapClockAhead(t *testing.T) {
 	}
 
 	c.Nodes[0].Start()
-	proc.Eventually(t, proc.Patience, "the true time from the node whose clock is wrong", func() error {
+	proc.Eventually(t, proc.Timeout, "the true time from the node whose clock is wrong", func() error {
 		reply, err := c.Nodes[0].Do("TIME")
 		if err != nil {
 			return err
@@ -79,10 +79,10 @@ func TestBootstrapClockAhead(t *testing.T) {
 // A single node's clock is 30 days behind at bootstrap and is corrected afterwards.
 func TestClockCorrected(t *testing.T) {
 	t.Parallel()
-	n := withClockOffset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Patience)
+	n := withClockOffset(t, proc.NewNode(t, "single", longLeaderWait), -30*day).Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "relative", "v", "EX", "1000")
 	setClock(t, n, 0)
-	proc.Eventually(t, proc.Patience, "the right TTL of a key that expires in a minute", func() error {
+	proc.Eventually(t, proc.Timeout, "the right TTL of a key that expires in a minute", func() error {
 		n.MustDo("SET", "t", "v", "EXAT", time.Now().Unix()+60)
 		if got := n.MustDo("TTL", "t").(int64); got < 55 || got > 60 {
 			return fmt.Errorf("it is %d", got)

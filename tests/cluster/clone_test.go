@@ -120,7 +120,7 @@ func TestDataDirRolledBack(t *testing.T) {
 	client := fastReloadClient(t, c)
 	for i := range 100 {
 		key := fmt.Sprint("k", i)
-		proc.Eventually(t, proc.Patience, "a write", func() error { return client.Set(ctx, key, key, 0).Err() })
+		proc.Eventually(t, proc.Timeout, "a write", func() error { return client.Set(ctx, key, key, 0).Err() })
 		acked = append(acked, key)
 	}
 	b.Kill()
@@ -129,7 +129,7 @@ func TestDataDirRolledBack(t *testing.T) {
 	a.Kill()
 	a.Start()
 	b.Start()
-	proc.Eventually(t, proc.Patience, "b learns from a that its data is outdated", func() error {
+	proc.Eventually(t, proc.Timeout, "b learns from a that its data is outdated", func() error {
 		if !strings.Contains(b.LogTail(50), "older copy") {
 			return errors.New("not yet")
 		}

@@ -54,7 +54,7 @@ type writers struct {
 
 func startWriters(t *testing.T, c *proc.Cluster, count int) *writers {
 	// A client timeout would hide the error that the node sends.
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ReadTimeout: proc.Patience})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { client.Close() })
 	w := &writers{client: client, codes: map[string]time.Time{}}
 	ctx, cancel := context.WithCancel(ctx)
@@ -143,7 +143,7 @@ func testFullDisk(t *testing.T, lim limits) {
 	}
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
-	w.awaitWrite(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Timeout, "at first")
 
 	old := c.Leader()
 	fillDisk(t, old)
@@ -215,7 +215,7 @@ func testHungDisk(t *testing.T, lim limits) {
 	nodes := hangingNodes(t, lim.network())
 	c := proc.StartClusterOf(t, nodes...)
 	w := startWriters(t, c, 4)
-	w.awaitWrite(t, proc.Patience, "at first")
+	w.awaitWrite(t, proc.Timeout, "at first")
 
 	old := c.Leader()
 	hangDisk(t, old)
@@ -265,7 +265,7 @@ func testHungFollowerLearnsOfTheNextLeader(t *testing.T, lim limits) {
 	hangDisk(t, hung)
 	defer freeDisk(t, hung)
 	old.MustDo("SET", "k", "v")
-	proc.Eventually(t, proc.Patience, "the follower notices", func() error {
+	proc.Eventually(t, proc.Timeout, "the follower notices", func() error {
 		if log := hung.LogTail(10); !strings.Contains(log, "the disk hangs") {
 			return errors.New(log)
 		}

@@ -18,7 +18,7 @@ import (
 // or not at all, and exactly the answered commands are applied. The drain lasts only a few seconds,
 // so this test needs a quiet machine.
 func TestDrainCompletesPipelines(t *testing.T) {
-	t.Run("alone", func(t *testing.T) { drain(t, proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)) })
+	t.Run("alone", func(t *testing.T) { drain(t, proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)) })
 	t.Run("leader", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Leader()) })
 	t.Run("follower", func(t *testing.T) { drain(t, proc.StartCluster(t, 3, "--follower-mode", "forward").Follower()) })
 }
@@ -51,7 +51,7 @@ func drain(t *testing.T, n *proc.Node) {
 			}
 		})
 	}
-	proc.Eventually(t, proc.Patience, "traffic", func() error {
+	proc.Eventually(t, proc.Timeout, "traffic", func() error {
 		if answered.Load() < 3*clients*length {
 			return errNoTraffic
 		}
@@ -59,9 +59,9 @@ func drain(t *testing.T, n *proc.Node) {
 	})
 	n.Signal(syscall.SIGTERM)
 	workers.Wait()
-	proc.Must(t, n.Wait(proc.Patience))
+	proc.Must(t, n.Wait(proc.Timeout))
 	n.Kill()
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	if got, err := n.Client().Get(ctx, "count").Int64(); got != answered.Load() {
 		t.Errorf("%d were done (%v), and %d answered", got, err, answered.Load())
 	}

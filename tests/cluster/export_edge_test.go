@@ -70,7 +70,7 @@ func wantSameStreams(t *testing.T, n *proc.Node, server *redis.Client, keys []st
 
 func TestReplicasReadStreamsWithEdgeSizes(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", exporting...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "n1", exporting...).Start().WaitReady(proc.Timeout)
 	keys := append(writeEdgeStreams(n), writeDeletedEntries(n)...)
 	var replicas []*redisReplica
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Redis8, realredis.Valkey9} {
@@ -90,7 +90,7 @@ func TestReplicasReadStreamsWithEdgeSizes(t *testing.T) {
 
 func TestBackupsOfStreamsWithEdgeSizes(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "n1", exporting...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "n1", exporting...).Start().WaitReady(proc.Timeout)
 	backup := func(flags ...string) (loading []string, output string) {
 		dir := t.TempDir()
 		out, err := exec.Command(proc.Build(t), append([]string{"backup", "--node", n.RESP, filepath.Join(dir, "dump.rdb")}, flags...)...).CombinedOutput()
@@ -100,9 +100,9 @@ func TestBackupsOfStreamsWithEdgeSizes(t *testing.T) {
 		return []string{"--dir", dir}, string(out)
 	}
 	loads := func(ref *realredis.Reference, loading, keys []string) {
-		c := redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Run(t, loading...).Socket, ReadTimeout: proc.Patience})
+		c := redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Run(t, loading...).Socket, ReadTimeout: proc.Timeout})
 		defer c.Close()
-		proc.Eventually(t, proc.Patience, "the file is loaded", func() error { return c.DBSize(ctx).Err() })
+		proc.Eventually(t, proc.Timeout, "the file is loaded", func() error { return c.DBSize(ctx).Err() })
 		if got := c.DBSize(ctx).Val(); got != int64(len(keys)) {
 			t.Errorf("%s has %d keys, want %d", ref.Name, got, len(keys))
 		}

@@ -18,7 +18,7 @@ import (
 // raftkv_ prefix.
 func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "the metrics", func() error {
+	proc.Eventually(t, proc.Timeout, "the metrics", func() error {
 		res, err := http.Get(n.URL("/metrics"))
 		if err != nil {
 			return err
@@ -37,7 +37,7 @@ func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
 func TestExportFlagsAndMetrics(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", longLeaderWait, "--export-target", "Redis-7.2", "--export-drop-field-expiry", "yes", "--repl-backlog-size", "64kb")
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("HSETEX", "visits", "EX", 10000, "FIELDS", 1, "a", 1)
 	r := follow(t, realredis.Redis72, n)
 	awaitExports(t, n, 1)

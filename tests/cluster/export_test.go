@@ -28,7 +28,7 @@ type redisReplica struct {
 
 func follow(t *testing.T, ref *realredis.Reference, n *proc.Node, flags ...string) *redisReplica {
 	t.Helper()
-	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Listen(t, flags...).Socket, ReadTimeout: proc.Patience}), t}
+	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Listen(t, flags...).Socket, ReadTimeout: proc.Timeout}), t}
 	t.Cleanup(func() { r.Close() })
 	r.follow(n)
 	return r
@@ -49,7 +49,7 @@ func (r *redisReplica) awaitLink(state string) {
 // wantEqual waits until the replica has n's data, and checks that no replicated command failed.
 func (r *redisReplica) wantEqual(n *proc.Node) {
 	r.t.Helper()
-	proc.Eventually(r.t, proc.Patience, "equal digests", func() error {
+	proc.Eventually(r.t, proc.Timeout, "equal digests", func() error {
 		ours, err := n.Do("DEBUG", "DIGEST")
 		if theirs := r.Do(ctx, "DEBUG", "DIGEST").Val(); err == nil && ours != theirs {
 			err = fmt.Errorf("%v has %v, the node %v", r.Options().Addr, theirs, ours)
@@ -63,7 +63,7 @@ func (r *redisReplica) wantEqual(n *proc.Node) {
 
 func awaitReplication(t *testing.T, client *redis.Client, want string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, want, func() error {
+	proc.Eventually(t, proc.Timeout, want, func() error {
 		info, err := client.Info(ctx, "replication").Result()
 		if err == nil && !strings.Contains(info, want) {
 			err = fmt.Errorf("unexpected INFO: %s", info)
@@ -75,7 +75,7 @@ func awaitReplication(t *testing.T, client *redis.Client, want string) {
 // awaitExports waits until count replicas have acknowledged all writes.
 func awaitExports(t *testing.T, n *proc.Node, count int64) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "the replicas' confirmation", func() error {
+	proc.Eventually(t, proc.Timeout, "the replicas' confirmation", func() error {
 		got, err := n.Do("RAFT.WAITEXPORT", count, 1000)
 		if err == nil && got != count {
 			err = fmt.Errorf("%v of %d have confirmed", got, count)
@@ -133,7 +133,7 @@ func keepWriting(t *testing.T, n *proc.Node) (more func(int64), stop func()) {
 	return func(count int64) {
 		t.Helper()
 		goal := done.Load() + count
-		proc.Eventually(t, proc.Patience, "more writes", func() error {
+		proc.Eventually(t, proc.Timeout, "more writes", func() error {
 			if done.Load() < goal {
 				return fmt.Errorf("%d of %d", done.Load(), goal)
 			}
@@ -189,7 +189,7 @@ func TestReplicaOutlivesItsNode(t *testing.T) {
 	awaitExports(t, n, 1)
 	n.Kill()
 	more(200)
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	awaitExports(t, n, 1)
 	more(200)
 	r.follow(leader)
@@ -263,7 +263,7 @@ func TestMigrateBackToRedis(t *testing.T) {
 // mid-stream, until the setting allows dropping it.
 func TestExportOfFieldExpiry(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Timeout)
 	n.MustDo("HSET", "visits", "a", 1, "b", 2, "c", 3)
 	old := follow(t, realredis.Former, n)
 	newer := []*redisReplica{follow(t, realredis.Redis8, n), follow(t, realredis.Valkey9, n)}
@@ -296,7 +296,7 @@ func TestExportOfFieldExpiry(t *testing.T) {
 	n.MustDo("RESTORE", "copy", 0, n.MustDo("DUMP", "copy"), "REPLACE")
 	n.MustDo("HPERSIST", "visits", "FIELDS", 3, "a", "d", "e")
 	n.MustDo("HPERSIST", "copy", "FIELDS", 2, "a", "d")
-	proc.Eventually(t, proc.Patience, "the end of a field", func() error {
+	proc.Eventually(t, proc.Timeout, "the end of a field", func() error {
 		if got := old.HGetAll(ctx, "visits").Val(); len(got) != 4 || got["b"] != "" || got["e"] != "5" {
 			return fmt.Errorf("%v", got)
 		}
@@ -309,11 +309,11 @@ func TestExportOfFieldExpiry(t *testing.T) {
 // given in the manual.
 func TestExportOfLargeValue(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", append(exporting, "--repl-backlog-size", "1mb")...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", append(exporting, "--repl-backlog-size", "1mb")...).Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "k", "v")
 	r := follow(t, realredis.Former, n)
 	awaitExports(t, n, 1)
-	client := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Patience})
+	client := redis.NewClient(&redis.Options{Addr: n.RESP, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	proc.Must(t, client.Set(ctx, "large", bytes.Repeat([]byte("0123456789abcdef"), proc.EnvInt(t, "EXPORT_MB", 20)<<16), 0).Err())
 	awaitExports(t, n, 1)

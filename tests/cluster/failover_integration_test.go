@@ -51,7 +51,7 @@ func TestRollingRestart(t *testing.T) {
 	progress := func() {
 		t.Helper()
 		want := done.Load() + 500
-		proc.Eventually(t, proc.Patience, "commands make progress", func() error {
+		proc.Eventually(t, proc.Timeout, "commands make progress", func() error {
 			if got := done.Load(); got < want {
 				return fmt.Errorf("%d of %d", got, want)
 			}

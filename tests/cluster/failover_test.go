@@ -113,7 +113,7 @@ func TestKillUnderLoad(t *testing.T) {
 // go-redis 9.23 reloads after MOVED or a minute, but not after a refused connection, so it would
 // keep dialing a dead leader.
 func fastReloadClient(t *testing.T, c *proc.Cluster) redis.UniversalClient {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Patience})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { client.Close() })
 	return client
 }
@@ -122,7 +122,7 @@ func fastReloadClient(t *testing.T, c *proc.Cluster) redis.UniversalClient {
 func (a *audit) waitProgress(t *testing.T, more int) {
 	t.Helper()
 	want := a.count() + more
-	proc.Eventually(t, proc.Patience, "writes make progress", func() error {
+	proc.Eventually(t, proc.Timeout, "writes make progress", func() error {
 		if got := a.count(); got < want {
 			return fmt.Errorf("%d of %d writes", got, want)
 		}

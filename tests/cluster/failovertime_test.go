@@ -99,8 +99,8 @@ func signalLeader(t *testing.T, c *proc.Cluster, sig syscall.Signal) (first, gap
 	select {
 	case at := <-answered:
 		first = at.Sub(began)
-	case <-time.After(proc.Patience):
-		t.Errorf("no write acknowledged %s after signal %d to the leader", proc.Patience, sig)
+	case <-time.After(proc.Timeout):
+		t.Errorf("no write acknowledged %s after signal %d to the leader", proc.Timeout, sig)
 	}
 	a.waitProgress(t, 100)
 	<-exited
@@ -141,7 +141,7 @@ func TestTermWithUnresponsiveFollower(t *testing.T) {
 	leader.Signal(syscall.SIGTERM)
 	select {
 	case <-answered:
-	case <-time.After(proc.Patience):
+	case <-time.After(proc.Timeout):
 		t.Error("the other node is not the leader")
 	}
 	a.waitProgress(t, 10)

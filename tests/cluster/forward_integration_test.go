@@ -54,7 +54,7 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 		replaceLeader(t, c, node, round)
 	}
 	stopPushing()
-	proc.Eventually(t, proc.Patience, "all are taken", func() error {
+	proc.Eventually(t, proc.Timeout, "all are taken", func() error {
 		if n := count.Load(); n < pushed.Load() && !t.Failed() {
 			return fmt.Errorf("%d of %d, and %d are in the list", n, pushed.Load(), client.LLen(ctx, "jobs").Val())
 		}
@@ -245,7 +245,7 @@ func traffic(t *testing.T, workers int, step func(worker int) error) (steps *ato
 func awaitSteps(t *testing.T, steps *atomic.Int64, more int64) {
 	t.Helper()
 	want := steps.Load() + more
-	proc.Eventually(t, proc.Patience, "clients make progress", func() error {
+	proc.Eventually(t, proc.Timeout, "clients make progress", func() error {
 		if steps.Load() < want && !t.Failed() {
 			return errors.New("not yet")
 		}

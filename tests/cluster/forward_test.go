@@ -19,7 +19,7 @@ func forwarding(t *testing.T, flags ...string) *proc.Cluster {
 
 // plain returns a single-node client that neither follows redirects nor retries.
 func plain(t *testing.T, n *proc.Node, change ...func(*redis.Options)) *redis.Client {
-	o := &redis.Options{Addr: n.RESP, MaxRetries: -1, ReadTimeout: proc.Patience, WriteTimeout: proc.Patience, PoolSize: 32}
+	o := &redis.Options{Addr: n.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout, WriteTimeout: proc.Timeout, PoolSize: 32}
 	for _, c := range change {
 		c(o)
 	}
@@ -129,7 +129,7 @@ func TestRemovedNodeForwardsNothing(t *testing.T) {
 	conn := plain(t, node).Conn()
 	proc.Must(t, conn.Set(ctx, "k", "v", 0).Err())
 	c.Leader().MustDo("RAFT.LEAVE", node.ID)
-	proc.Eventually(t, proc.Patience, "the node knows of it", func() error {
+	proc.Eventually(t, proc.Timeout, "the node knows of it", func() error {
 		if s, err := node.Status(); err != nil || s.Role != "removed" {
 			return errors.New("not yet")
 		}

@@ -64,7 +64,7 @@ func TestSystemdNotify(t *testing.T) {
 	defer systemd.Close()
 	hear := func(want string) {
 		t.Helper()
-		proc.Must(t, systemd.SetDeadline(time.Now().Add(proc.Patience)))
+		proc.Must(t, systemd.SetDeadline(time.Now().Add(proc.Timeout)))
 		got := make([]byte, 1024)
 		size, _, err := systemd.ReadFrom(got)
 		if string(got[:size]) != want {
@@ -76,7 +76,7 @@ func TestSystemdNotify(t *testing.T) {
 	n.Start()
 	listening := "READY=1\nSTATUS=Listening on " + n.RESP
 	hear(listening)
-	n.WaitReady(proc.Patience).MustDo("SET", "k", "v")
+	n.WaitReady(proc.Timeout).MustDo("SET", "k", "v")
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Kill()
 	finish := startLoading(t, n)
@@ -85,6 +85,6 @@ func TestSystemdNotify(t *testing.T) {
 	wantHealth(t, n.HTTP, "--voter", 1, "not ready")
 	finish()
 	hear(listening)
-	n.WaitReady(proc.Patience).Term()
+	n.WaitReady(proc.Timeout).Term()
 	hear("STOPPING=1\nSTATUS=Stopping")
 }

@@ -38,7 +38,7 @@ func (l limits) within(d time.Duration) time.Duration {
 	if l == strict {
 		return d
 	}
-	return proc.Patience
+	return proc.Timeout
 }
 
 // network returns the flag that sets the election timeout.
@@ -60,7 +60,7 @@ func argsOfRDB(line string) (args []any) {
 // short that a busy machine can exceed it.
 func retry(t *testing.T, n *proc.Node, args ...any) (reply any) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, fmt.Sprintf("%s: %v", n.ID, args), func() (err error) {
+	proc.Eventually(t, proc.Timeout, fmt.Sprintf("%s: %v", n.ID, args), func() (err error) {
 		reply, err = n.Do(args...)
 		return err
 	})

@@ -46,7 +46,7 @@ func TestPausedFollowerLosesNoJobs(t *testing.T) {
 			t.Errorf("BRPOP after the pause: %v", err)
 		}
 	}
-	proc.Eventually(t, proc.Patience, "the workers that left are gone", func() error {
+	proc.Eventually(t, proc.Timeout, "the workers that left are gone", func() error {
 		list, err := staying.ClientList(ctx).Result()
 		if n := strings.Count(list, "cmd=brpop"); err == nil && n > 1 {
 			err = fmt.Errorf("%d connections are left", n)

@@ -15,7 +15,7 @@ import (
 func TestJoinUnreachableSeed(t *testing.T) {
 	t.Parallel()
 	first := proc.NewNode(t, "node1", longLeaderWait)
-	outsider := proc.NewNode(t, "stranger").Start().WaitReady(proc.Patience)
+	outsider := proc.NewNode(t, "stranger").Start().WaitReady(proc.Timeout)
 	n := proc.NewNode(t, "node2", "--join", first.Raft+","+outsider.RESP).Start()
 	warnings := func() (count int, line string) {
 		for l := range strings.Lines(n.LogTail(1000)) {
@@ -25,14 +25,14 @@ func TestJoinUnreachableSeed(t *testing.T) {
 		}
 		return count, line
 	}
-	proc.Eventually(t, proc.Patience, "it warns", func() error {
+	proc.Eventually(t, proc.Timeout, "it warns", func() error {
 		if count, _ := warnings(); count == 0 {
 			return errors.New("no warning yet")
 		}
 		return nil
 	})
-	first.Start().WaitReady(proc.Patience)
-	proc.Eventually(t, proc.Patience, "node joins", func() error { return n.Ready() })
+	first.Start().WaitReady(proc.Timeout)
+	proc.Eventually(t, proc.Timeout, "node joins", func() error { return n.Ready() })
 	count, line := warnings()
 	for _, part := range []string{"cannot reach " + first.Raft, outsider.RESP + " is not the Raft address"} {
 		if !strings.Contains(line, part) {
@@ -55,19 +55,19 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 	old.Kill()
 	asking := proc.NewNode(t, old.ID, stable, "--join", leader.Raft).Start()
 	var status *exec.ExitError
-	if err := asking.Wait(proc.Patience); !errors.As(err, &status) {
+	if err := asking.Wait(proc.Timeout); !errors.As(err, &status) {
 		t.Errorf("before removal, node exited with %v, want nonzero status", err)
 	}
 	if line := asking.LogTail(1); !strings.Contains(line, "RAFT.LEAVE "+old.ID) {
 		t.Errorf("last log line is %q", line)
 	}
 	leader.MustDo("RAFT.LEAVE", old.ID)
-	asking.Start().WaitReady(proc.Patience)
+	asking.Start().WaitReady(proc.Timeout)
 	c.Nodes = append(without(c.Nodes, old), asking)
 	c.WaitVoters(3)
 
 	old.Start()
-	proc.Eventually(t, proc.Patience, "old node detects its removal", func() error {
+	proc.Eventually(t, proc.Timeout, "old node detects its removal", func() error {
 		s, err := old.Status()
 		if err == nil && s.Role != "removed" {
 			err = errors.New(s.Role)

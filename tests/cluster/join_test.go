@@ -21,7 +21,7 @@ func TestJoinUnderTakenID(t *testing.T) {
 	for _, taken := range []string{"node1", "node3"} {
 		n := proc.NewNode(t, taken, "--join", c.Nodes[0].Raft).Start()
 		var status *exec.ExitError
-		if err := n.Wait(proc.Patience); !errors.As(err, &status) {
+		if err := n.Wait(proc.Timeout); !errors.As(err, &status) {
 			t.Errorf("%s: exited with %v, want nonzero status", taken, err)
 		}
 		if line := n.LogTail(1); !strings.Contains(line, "in use") || !strings.Contains(line, "--node-id") {
@@ -40,7 +40,7 @@ func TestClientsOfRemovedNode(t *testing.T) {
 	leader := c.Leader()
 	leader.MustDo("SET", "k", "v")
 	leader.MustDo("RAFT.LEAVE", gone.ID)
-	proc.Eventually(t, proc.Patience, "node detects its removal", func() error {
+	proc.Eventually(t, proc.Timeout, "node detects its removal", func() error {
 		s, err := gone.Status()
 		if err == nil && (s.Role != "removed" || s.Leader != leader.RESP || len(s.Nodes) != 2) {
 			err = errors.New(s.Role + " " + s.Leader)
@@ -60,7 +60,7 @@ func TestClientsOfRemovedNode(t *testing.T) {
 	if got, err := client.Get(ctx, "k").Result(); got != "v" || err != nil {
 		t.Errorf("a cluster client that knows the removed node only: %q, %v", got, err)
 	}
-	proc.Eventually(t, proc.Patience, "slot map lists the remaining two", func() error {
+	proc.Eventually(t, proc.Timeout, "slot map lists the remaining two", func() error {
 		reply, err := gone.Do("CLUSTER", "SLOTS")
 		if err != nil {
 			return err

@@ -148,7 +148,7 @@ func TestNetworkProfileLatency(t *testing.T) {
 			follower := c.Follower()
 			began := time.Now()
 			leader.Kill()
-			proc.Eventually(t, proc.Patience, "a write", func() error {
+			proc.Eventually(t, proc.Timeout, "a write", func() error {
 				_, err := follower.Do("SET", "k", "w")
 				if err != nil && strings.HasPrefix(err.Error(), "MOVED ") {
 					for _, n := range nodes {

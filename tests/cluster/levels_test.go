@@ -24,7 +24,7 @@ func TestLevelsWithoutALeader(t *testing.T) {
 		reported, _ := conn.Do(ctx, "RAFT.LEVEL").Val().(map[any]any)
 		return value, reported["last_read_level"].(string), reported["last_read_age_ms"].(int64), err
 	}
-	proc.Eventually(t, proc.Patience, "a read within 0 ms", func() error {
+	proc.Eventually(t, proc.Timeout, "a read within 0 ms", func() error {
 		value, how, age, err := read("BOUNDED", 0)
 		if redis.HasErrorPrefix(err, "CLUSTERDOWN") { // a busy machine can exceed --leader-wait
 			return err
@@ -42,7 +42,7 @@ func TestLevelsWithoutALeader(t *testing.T) {
 	if value, how, _, err := read("BOUNDED", 3_600_000); value != "v" || how != "bounded" {
 		t.Errorf("within an hour: %q, %s, %v", value, how, err)
 	}
-	proc.Eventually(t, proc.Patience, "the state gets too old", func() error {
+	proc.Eventually(t, proc.Timeout, "the state gets too old", func() error {
 		if _, _, _, err := read("BOUNDED", 100); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
 			return errors.Join(errors.New("no CLUSTERDOWN"), err)
 		}

@@ -43,8 +43,8 @@ func TestSentinelClients(t *testing.T) {
 			}
 			write := func(value string) {
 				t.Helper()
-				proc.Eventually(t, proc.Patience, "go-redis writes", func() error { return failover.Set(ctx, "k", value, 0).Err() })
-				proc.Eventually(t, proc.Patience, "rueidis writes", func() error {
+				proc.Eventually(t, proc.Timeout, "go-redis writes", func() error { return failover.Set(ctx, "k", value, 0).Err() })
+				proc.Eventually(t, proc.Timeout, "rueidis writes", func() error {
 					old, err := rue.Do(ctx, rue.B().Getset().Key("k").Value(value).Build()).ToString()
 					if err == nil && old != value {
 						t.Errorf("rueidis reads %q, want %q", old, value)
@@ -82,7 +82,7 @@ func TestSentinelClients(t *testing.T) {
 // awaitEvent discards messages until a message on channel contains part.
 func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 	t.Helper()
-	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	for {
 		m, err := events.ReceiveMessage(limited)
@@ -110,7 +110,7 @@ func TestSentinelClientsFindReplicas(t *testing.T) {
 	}
 	proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), "slave"))
 	// Other clients on this host are still redirected afterwards.
-	proc.Eventually(t, proc.Patience, "MOVED", func() error {
+	proc.Eventually(t, proc.Timeout, "MOVED", func() error {
 		c := redis.NewClient(&redis.Options{Addr: f.Follower().RESP, MaxRetries: -1, ReadTimeout: time.Minute})
 		defer c.Close()
 		return has(c.Get(ctx, "k").Err(), "MOVED")

@@ -32,7 +32,7 @@ func startMultiPortCluster(t *testing.T, kinds ...string) multiPortCluster {
 	}
 	f.Cluster = proc.StartClusterOf(t, nodes...)
 	for _, n := range nodes {
-		proc.Eventually(t, proc.Patience, n.ID+" has discovered its peers", func() error {
+		proc.Eventually(t, proc.Timeout, n.ID+" has discovered its peers", func() error {
 			return has(fmt.Sprint(n.Do("SENTINEL", "CKQUORUM", "mymaster")), "OK 3 ")
 		})
 	}
@@ -55,7 +55,7 @@ func has(reply any, part string) error {
 }
 
 func plainAt(t *testing.T, addr string) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: proc.Patience})
+	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -109,7 +109,7 @@ func TestExtraPortsShareLimits(t *testing.T) {
 	n := proc.NewNode(t, "node1", longLeaderWait, "--forward-addr", forward, "--sentinel-addr", sentinel, "--outside-addr", outside,
 		"--requirepass", "secret", "--sentinel-name", "shop")
 	n.Password = "secret"
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	proc.Must(t, has(n.MustDo("SENTINEL", "MASTER", "shop"), portOf(forward)))
 	for _, addr := range []string{forward, sentinel, outside} {
 		proc.Must(t, has(plainAt(t, addr).Do(ctx, "SENTINEL", "MASTERS").Err(), "NOAUTH"))

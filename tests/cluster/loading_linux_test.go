@@ -37,7 +37,7 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	}
 	fcntl(syscall.F_SETLEASE, syscall.F_WRLCK)
 	n.Start()
-	proc.Eventually(t, proc.Patience, "node opens its snapshot", func() error {
+	proc.Eventually(t, proc.Timeout, "node opens its snapshot", func() error {
 		if fcntl(syscall.F_GETLEASE, 0) == syscall.F_WRLCK {
 			return errors.New("the lease is not asked for")
 		}
@@ -58,7 +58,7 @@ func dialInline(t *testing.T, n *proc.Node) inlineConn {
 	conn, err := net.Dial("tcp", n.RESP)
 	proc.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
 	return inlineConn{t, conn, bufio.NewReader(conn)}
 }
 
@@ -88,7 +88,7 @@ func wantStatus(t *testing.T, n *proc.Node, path string, want int) {
 
 func awaitInfo(t *testing.T, n *proc.Node, line string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, line, func() error {
+	proc.Eventually(t, proc.Timeout, line, func() error {
 		if info, err := n.Do("INFO", "persistence"); !strings.Contains(fmt.Sprint(info), "\n"+line) {
 			return fmt.Errorf("%v, %v", info, err)
 		}
@@ -108,7 +108,7 @@ func TestLoadingNodeRedirects(t *testing.T) {
 	one := dialInline(t, n)
 	one.send("PING\r\nGET k\r\n", "+PONG", "-MOVED")
 	one.send("MULTI\r\nSET k w\r\nEXEC\r\n", "+OK", "-MOVED", "-EXECABORT")
-	proc.Eventually(t, proc.Patience, "slot map lists the leader", func() error {
+	proc.Eventually(t, proc.Timeout, "slot map lists the leader", func() error {
 		//lint:ignore SA1019 most cluster clients ask this way
 		slots, err := n.Client().ClusterSlots(ctx).Result()
 		if err != nil || slots[0].Nodes[0].Addr != proc.ClusterOf(t, otherNodes(c, n)...).Leader().RESP {
@@ -120,7 +120,7 @@ func TestLoadingNodeRedirects(t *testing.T) {
 	dialInline(t, n).send("RAFT.READ LOCAL GET k\r\n", "-LOADING")
 	one.send("READONLY\r\nGET k\r\nDBSIZE\r\n", "+OK", "-LOADING", "-LOADING")
 	finish()
-	n.WaitReady(proc.Patience)
+	n.WaitReady(proc.Timeout)
 	one.send("GET k\r\n", "$1", "v")
 	awaitInfo(t, n, "async_loading:0")
 }
@@ -139,7 +139,7 @@ func TestLoadingNodeThatForwards(t *testing.T) {
 	one := dialInline(t, n)
 	one.send("GET k\r\nSET k w\r\n", "-LOADING", "-LOADING")
 	finish()
-	n.WaitReady(proc.Patience)
+	n.WaitReady(proc.Timeout)
 	one.send("GET k\r\n", "$1", "v")
 }
 
@@ -156,7 +156,7 @@ func TestLoadingNodeWithoutLeader(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", longLeaderWait, "--requirepass", "secret")
 	n.Password = "secret"
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "k", "v")
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Kill()
@@ -169,6 +169,6 @@ func TestLoadingNodeWithoutLeader(t *testing.T) {
 	one.send("PING\r\nAUTH secret\r\nPING\r\n", "-NOAUTH", "+OK", "+PONG")
 	one.send("GET k\r\nSET k w\r\nSAVE\r\nMULTI\r\nSET k x\r\nEXEC\r\n", "-LOADING", "-LOADING", "-LOADING", "+OK", "+QUEUED", "-EXECABORT")
 	finish()
-	n.WaitReady(proc.Patience)
+	n.WaitReady(proc.Timeout)
 	one.send("GET k\r\n", "$1", "v")
 }

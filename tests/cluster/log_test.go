@@ -57,7 +57,7 @@ func TestRoutineOperationsLogNoWarnings(t *testing.T) {
 func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
 	c := proc.StartCluster(t, 4, lim.network(), "--log-format", "json")
 	for range 3 {
-		proc.Eventually(t, proc.Patience, "another leader", func() error {
+		proc.Eventually(t, proc.Timeout, "another leader", func() error {
 			_, err := c.Leader().Do("RAFT.TRANSFER")
 			return err
 		})
@@ -71,7 +71,7 @@ func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
 		n.Signal(syscall.SIGTERM)
 	}
 	for _, n := range c.Nodes {
-		proc.Must(t, n.Wait(proc.Patience))
+		proc.Must(t, n.Wait(proc.Timeout))
 		n.Start()
 	}
 	c.WaitVoters(4)
@@ -106,7 +106,7 @@ func TestDeadMemberIsLoggedOnce(t *testing.T) {
 		}
 		return n
 	}
-	proc.Eventually(t, proc.Patience, "a warning", func() error { return want(1, count("WARN", "does not answer")) })
+	proc.Eventually(t, proc.Timeout, "a warning", func() error { return want(1, count("WARN", "does not answer")) })
 	for _, ask := range []struct{ command, has, lacks string }{
 		{"ROLE", "master", port(dead.RESP)},
 		{"CLUSTER NODES", "slave,fail ", ""},
@@ -131,7 +131,7 @@ func TestDeadMemberIsLoggedOnce(t *testing.T) {
 		t.Errorf("/status: %s", body)
 	}
 	dead.Start()
-	proc.Eventually(t, proc.Patience, "its return", func() error { return want(1, count("INFO", "answers again")) })
+	proc.Eventually(t, proc.Timeout, "its return", func() error { return want(1, count("INFO", "answers again")) })
 	if n := count("WARN", ""); n != 1 {
 		t.Errorf("%d warnings, want 1", n)
 	}

@@ -14,7 +14,7 @@ import (
 func TestLearner(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)
-	learner := proc.NewNode(t, "learner", stable).Start().WaitReady(proc.Patience)
+	learner := proc.NewNode(t, "learner", stable).Start().WaitReady(proc.Timeout)
 	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft, "LEARNER")
 	keys := proc.Fill(t, c.Client(), "k", 200)
 	c.WaitCaughtUp(learner)
@@ -50,7 +50,7 @@ func TestLearner(t *testing.T) {
 
 	c.Add(learner)
 	c.Leader().MustDo("RAFT.JOIN", "learner", learner.Raft) // promote to voter
-	proc.Eventually(t, proc.Patience, "the learner is a voter", func() error {
+	proc.Eventually(t, proc.Timeout, "the learner is a voter", func() error {
 		s, err := c.Leader().Status()
 		if err == nil && s.Voters() != 4 {
 			err = fmt.Errorf("%d voters", s.Voters())

@@ -17,7 +17,7 @@ func TestJoinAndLeave(t *testing.T) {
 	c := startStable(t, 3)
 	keys := proc.Fill(t, c.Client(), "k", 300)
 
-	n4 := proc.NewNode(t, "node4", stable).Start().WaitReady(proc.Patience)
+	n4 := proc.NewNode(t, "node4", stable).Start().WaitReady(proc.Timeout)
 	c.Follower().MustDo("RAFT.JOIN", "node4", n4.Raft)
 	c.Add(n4)
 	c.WaitVoters(4)
@@ -73,7 +73,7 @@ func waitGone(t *testing.T, c *proc.Cluster, left *proc.Node) {
 // its quorum.
 func TestJoinUnreachable(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "k", "v")
 	dead := ports.Free(t)
 	_, err := n.Do("RAFT.JOIN", "node2", dead)
@@ -86,12 +86,12 @@ func TestJoinUnreachable(t *testing.T) {
 	}
 
 	// Try a wrong ID for a live node, and an ID that is already in use.
-	other := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
+	other := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
 	if _, err := n.Do("RAFT.JOIN", "wrong", other.Raft); err == nil || !strings.Contains(err.Error(), "node2") {
 		t.Errorf("RAFT.JOIN with a wrong id: %v, want an error that names node2", err)
 	}
 	n.MustDo("RAFT.JOIN", "node2", other.Raft)
-	impostor := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
+	impostor := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
 	if _, err := n.Do("RAFT.JOIN", "node2", impostor.Raft); err == nil {
 		t.Error("a second node2 was taken in")
 	}
@@ -101,8 +101,8 @@ func TestJoinUnreachable(t *testing.T) {
 // Two nodes that both have data refuse to merge in either direction, and both keep serving.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	t.Parallel()
-	a := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Patience)
-	b := proc.NewNode(t, "node2", longLeaderWait).Start().WaitReady(proc.Patience)
+	a := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Timeout)
+	b := proc.NewNode(t, "node2", longLeaderWait).Start().WaitReady(proc.Timeout)
 	a.MustDo("SET", "k", "a")
 	b.MustDo("SET", "k", "b")
 	for _, c := range []struct{ asked, joining *proc.Node }{{a, b}, {b, a}} {
@@ -116,7 +116,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 	}
 	// A node with data of its own is also refused when it uses --join, and keeps serving that data.
 	b.Term()
-	b.Start("--join", a.Raft).WaitReady(proc.Patience)
+	b.Start("--join", a.Raft).WaitReady(proc.Timeout)
 	if got := b.MustDo("GET", "k"); got != "b" {
 		t.Errorf("k = %v, want b", got)
 	}
@@ -125,10 +125,10 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 // One fresh node adds another before any write.
 func TestTwoFreshNodes(t *testing.T) {
 	t.Parallel()
-	a := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
-	b := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
+	a := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Timeout)
+	b := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
 	a.MustDo("RAFT.JOIN", "node2", b.Raft)
-	proc.Eventually(t, proc.Patience, "both are voters", func() error {
+	proc.Eventually(t, proc.Timeout, "both are voters", func() error {
 		s, err := b.Status()
 		if err == nil && (s.Voters() != 2 || s.LeaderID != "node1") {
 			err = fmt.Errorf("%d voters, leader %q", s.Voters(), s.LeaderID)

@@ -23,7 +23,7 @@ func wantReply(t *testing.T, c redis.UniversalClient, line, want string) {
 }
 
 func connectAs(t *testing.T, n *proc.Node, user string, proto int) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "secret", Protocol: proto, PoolSize: 1, ReadTimeout: proc.Patience})
+	c := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "secret", Protocol: proto, PoolSize: 1, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -39,13 +39,13 @@ func onceOf(t *testing.T, c redis.UniversalClient) string {
 // A prefixed command is subject to the same rules as the bare command.
 func TestOnceKeepsTheRules(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", longLeaderWait).Start().WaitReady(proc.Timeout)
 	n.MustDo("ACL", "SETUSER", "ann", "on", ">secret", "~a*", "+@all", "-del", "-raft.fence")
 	admin, ann := n.Client(), connectAs(t, n, "ann", 3)
 	once := onceOf(t, ann)
 	eventually := func(what, section, want string) {
 		t.Helper()
-		proc.Eventually(t, proc.Patience, what, func() error {
+		proc.Eventually(t, proc.Timeout, what, func() error {
 			if info := admin.Info(ctx, section).Val(); !strings.Contains(info, want) {
 				return fmt.Errorf("unexpected INFO: %s", info)
 			}

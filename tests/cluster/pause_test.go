@@ -56,7 +56,7 @@ func pauseNodes(t *testing.T, nodes []*proc.Node, stopped []int, apart, pause ti
 	t.Helper()
 	leader := nodes[0]
 	client := func() *redis.Client {
-		return redis.NewClient(&redis.Options{Addr: leader.RESP, MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Patience})
+		return redis.NewClient(&redis.Options{Addr: leader.RESP, MaxRetries: -1, DisableIdentity: true, ReadTimeout: proc.Timeout})
 	}
 	busy, probe := client(), client()
 	defer busy.Close()

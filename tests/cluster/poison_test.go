@@ -43,7 +43,7 @@ func startPoisonable(t *testing.T, size int, flags ...string) *proc.Cluster {
 		nodes = append(nodes, n)
 	}
 	if size == 1 { // a single node has no term before its first write
-		return proc.ClusterOf(t, nodes[0].Start().WaitReady(proc.Patience))
+		return proc.ClusterOf(t, nodes[0].Start().WaitReady(proc.Timeout))
 	}
 	return proc.StartClusterOf(t, nodes...)
 }
@@ -63,12 +63,12 @@ func offlineCommand(t *testing.T, args ...string) (output string, status int) {
 // index that their messages name, and the highest number of crashes of one node.
 func supervise(t *testing.T, nodes []*proc.Node) (index string, maxCrashes int) {
 	crashes, down := map[*proc.Node]int{}, map[*proc.Node]bool{}
-	proc.Eventually(t, proc.Patience, "a majority refuses to start", func() error {
+	proc.Eventually(t, proc.Timeout, "a majority refuses to start", func() error {
 		for _, n := range nodes {
 			if down[n] || n.Running() {
 				continue
 			}
-			if exit, ok := errors.AsType[*exec.ExitError](n.Wait(proc.Patience)); !ok || exit.ExitCode() != exitPoison {
+			if exit, ok := errors.AsType[*exec.ExitError](n.Wait(proc.Timeout)); !ok || exit.ExitCode() != exitPoison {
 				crashes[n]++
 				maxCrashes = max(maxCrashes, crashes[n])
 				n.Kill() // closes its client
@@ -118,7 +118,7 @@ func TestPoisonRunbook(t *testing.T) {
 	}
 	keys = append(keys, proc.Fill(t, client, "late", 100)...)
 	planted := time.Now()
-	proc.Eventually(t, proc.Patience, "the poison entry is logged", func() error {
+	proc.Eventually(t, proc.Timeout, "the poison entry is logged", func() error {
 		_, err := c.Leader().Do("SET", "poison:panic", "private")
 		if _, refused := errors.AsType[redis.Error](err); refused && !strings.HasPrefix(err.Error(), "UNKNOWN") {
 			return err
@@ -187,9 +187,9 @@ func TestPoisonRetry(t *testing.T) {
 	if again, crashes := supervise(t, c.Nodes); again != index || crashes != 0 {
 		t.Errorf("a plain restart: entry %s after %d crashes", again, crashes)
 	}
-	n.Start("--retry-entry", index).WaitReady(proc.Patience)
+	n.Start("--retry-entry", index).WaitReady(proc.Timeout)
 	n.Kill()
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	if got := n.MustDo("EXISTS", "before"); got != int64(1) {
 		t.Errorf("EXISTS before: %v", got)
 	}
@@ -203,12 +203,12 @@ func TestSlowEntryIsVisible(t *testing.T) {
 	gate := filepath.Join(t.TempDir(), "gate")
 	proc.Must(t, os.WriteFile(gate, nil, 0o600))
 	n.MustDo("SET", "before", "1")
-	culprit := redis.NewClient(&redis.Options{Addr: n.RESP, ClientName: "culprit", MaxRetries: -1, ReadTimeout: proc.Patience})
+	culprit := redis.NewClient(&redis.Options{Addr: n.RESP, ClientName: "culprit", MaxRetries: -1, ReadTimeout: proc.Timeout})
 	defer culprit.Close()
 	go culprit.Set(ctx, "poison:stall:"+gate, "private", 0)
 
 	index := awaitSlowEntry(t, n)
-	proc.Eventually(t, proc.Patience, "the log line", func() error {
+	proc.Eventually(t, proc.Timeout, "the log line", func() error {
 		pattern := `WARN.* index=` + index + ` running=\S+ commands="SET \\"poison:stall:.* client="id=\d+ addr=\S+ name=culprit user=default"`
 		if log := n.LogTail(5); !regexp.MustCompile(pattern).MatchString(log) || strings.Contains(log, "private") {
 			return errors.New(log)
@@ -240,7 +240,7 @@ func TestSlowEntryIsVisible(t *testing.T) {
 	}
 	n.Kill()
 	proc.Must(t, os.Remove(gate))
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	if info := n.MustDo("INFO").(string); !strings.Contains(info, "raft_slow_entry_index:0\r\n") || !strings.Contains(info, "db0:keys=2") {
 		t.Errorf("INFO afterwards: %s", info)
 	}
@@ -248,7 +248,7 @@ func TestSlowEntryIsVisible(t *testing.T) {
 
 // awaitSlowEntry returns the index of the slow entry, once RAFT.STATUS shows it.
 func awaitSlowEntry(t *testing.T, n *proc.Node) (index string) {
-	proc.Eventually(t, proc.Patience, "a slow entry", func() error {
+	proc.Eventually(t, proc.Timeout, "a slow entry", func() error {
 		reply, err := n.Do("RAFT.STATUS")
 		if err != nil {
 			return err

@@ -51,13 +51,13 @@ func TestMessagesWhileLeadersAreKilled(t *testing.T) {
 		leader.Kill()
 		c.Leader() // wait for the next leader
 		p.more(t)
-		leader.Start().WaitReady(proc.Patience)
+		leader.Start().WaitReady(proc.Timeout)
 		c.WaitCaughtUp(leader)
 	}
 	p.end()
 	late := 0 // messages from an additional publisher
 	for _, l := range listeners {
-		proc.Eventually(t, proc.Patience, "a late message on "+l.node, func() error {
+		proc.Eventually(t, proc.Timeout, "a late message on "+l.node, func() error {
 			late++
 			proc.Must(t, c.Nodes[0].Client().Publish(ctx, "news", fmt.Sprintf("99:%d", late)).Err())
 			if got := l.messages(); len(got) == 0 || !strings.HasPrefix(got[len(got)-1], "99:") {
@@ -75,7 +75,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 	path := redisCLI(t)
 	c := startStable(t, 2)
 	host, port, _ := strings.Cut(c.Follower().RESP, ":")
-	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	for _, proto := range []string{"-2", "-3"} {
 		cmd := exec.CommandContext(limited, path, "-h", host, "-p", port, proto, "--csv", "PSUBSCRIBE", "ne*")
@@ -104,7 +104,7 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 	var next atomic.Int64 // the number of the message that is being published
 	var stop atomic.Bool
 	var work sync.WaitGroup
-	publisher := redis.NewClient(&redis.Options{Addr: c.Leader().RESP, MaxRetries: -1, ReadTimeout: proc.Patience})
+	publisher := redis.NewClient(&redis.Options{Addr: c.Leader().RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
 	defer publisher.Close()
 	work.Go(func() {
 		for !stop.Load() {
@@ -117,7 +117,7 @@ func TestSubscribeDuringTraffic(t *testing.T) {
 	})
 	defer work.Wait()
 	defer stop.Store(true)
-	limited, cancel := context.WithTimeout(ctx, proc.Patience)
+	limited, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	for round := range 30 {
 		n := c.Nodes[round%3]
@@ -173,7 +173,7 @@ func TestMessagesOfScriptsInTheSameOrder(t *testing.T) {
 		proc.Must(t, err)
 	}
 	for _, l := range listeners {
-		proc.Eventually(t, proc.Patience, "all messages", func() error {
+		proc.Eventually(t, proc.Timeout, "all messages", func() error {
 			if got := len(l.messages()); got < len(want) {
 				return fmt.Errorf("%s got %d of %d messages", l.node, got, len(want))
 			}

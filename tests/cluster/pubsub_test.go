@@ -77,7 +77,7 @@ type publishers struct {
 func publish(c *proc.Cluster, channel string) *publishers {
 	p := &publishers{}
 	for i := range 6 {
-		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%len(c.Nodes)].RESP, MaxRetries: -1, ReadTimeout: proc.Patience}) // a retry could duplicate a message
+		client := redis.NewClient(&redis.Options{Addr: c.Nodes[i%len(c.Nodes)].RESP, MaxRetries: -1, ReadTimeout: proc.Timeout}) // a retry could duplicate a message
 		p.work.Go(func() {
 			defer client.Close()
 			for k := 0; !p.stop.Load(); k++ {
@@ -96,7 +96,7 @@ func publish(c *proc.Cluster, channel string) *publishers {
 func (p *publishers) more(t *testing.T) {
 	t.Helper()
 	before := p.sent.Load()
-	proc.Eventually(t, proc.Patience, "more messages", func() error {
+	proc.Eventually(t, proc.Timeout, "more messages", func() error {
 		if n := p.sent.Load() - before; n < 100 {
 			return fmt.Errorf("only %d", n)
 		}
@@ -115,7 +115,7 @@ func (p *publishers) wantAllDelivered(t *testing.T, listeners []*listener) {
 	t.Helper()
 	p.end()
 	for _, l := range listeners {
-		proc.Eventually(t, proc.Patience, "all messages", func() error {
+		proc.Eventually(t, proc.Timeout, "all messages", func() error {
 			if got := len(l.messages()); int64(got) != p.sent.Load() {
 				return fmt.Errorf("%s got %d of %d messages", l.node, got, p.sent.Load())
 			}

@@ -98,7 +98,7 @@ func startFrom(t *testing.T, ref *realredis.Reference, path string) *redis.Clien
 	server := ref.Run(t, "--dir", filepath.Dir(path), "--dbfilename", filepath.Base(path))
 	client := redis.NewClient(&redis.Options{Network: "unix", Addr: server.Socket})
 	t.Cleanup(func() { client.Close() })
-	proc.Eventually(t, proc.Patience, "the end of loading", func() error { return client.DBSize(ctx).Err() })
+	proc.Eventually(t, proc.Timeout, "the end of loading", func() error { return client.DBSize(ctx).Err() })
 	return client
 }
 

@@ -32,7 +32,7 @@ func TestMinorityAnswersNothing(t *testing.T) {
 			}
 		}
 	}
-	proc.Eventually(t, proc.Patience, "CLUSTERDOWN", func() error {
+	proc.Eventually(t, proc.Timeout, "CLUSTERDOWN", func() error {
 		_, err := follower.Do("SET", "k", "w")
 		if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") {
 			return fmt.Errorf("got %v", err)

@@ -13,19 +13,19 @@ import (
 // A cluster of one is killed after each of its first steps, and must keep all acknowledged writes.
 func TestKillSingle(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "single", longLeaderWait).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "single", longLeaderWait).Start().WaitReady(proc.Timeout)
 	n.Kill() // still uninitialized
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "a", "1")
 	n.Kill()
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	if got := n.MustDo("GET", "a"); got != "1" {
 		t.Errorf("GET a = %v, want 1", got)
 	}
 	n.MustDo("RAFT.SNAPSHOT")
 	n.MustDo("SET", "b", "2")
 	n.Kill()
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	if a, b := n.MustDo("GET", "a"), n.MustDo("GET", "b"); a != "1" || b != "2" {
 		t.Errorf("after a snapshot and a kill: a = %v, b = %v, want 1 and 2", a, b)
 	}
@@ -42,7 +42,7 @@ func TestRestartWithNewAddresses(t *testing.T) {
 	moved.Raft, moved.RESP, moved.HTTP = ports.Free(t), ports.Free(t), ports.Free(t)
 	moved.Start()
 	c.WaitCaughtUp(moved)
-	proc.Eventually(t, proc.Patience, "all nodes know the new addresses", func() error {
+	proc.Eventually(t, proc.Timeout, "all nodes know the new addresses", func() error {
 		for _, n := range c.Nodes {
 			s, err := n.Status()
 			if err != nil {
@@ -60,7 +60,7 @@ func TestRestartWithNewAddresses(t *testing.T) {
 // A node that cannot start must exit with an error and a one-line reason.
 func TestRefusedStarts(t *testing.T) {
 	t.Parallel()
-	running := proc.NewNode(t, "running", longLeaderWait).Start().WaitReady(proc.Patience)
+	running := proc.NewNode(t, "running", longLeaderWait).Start().WaitReady(proc.Timeout)
 	running.MustDo("SET", "k", "v")
 	for _, c := range []struct {
 		name  string
@@ -87,7 +87,7 @@ func TestRefusedStarts(t *testing.T) {
 			n := proc.NewNode(t, "refused")
 			c.setup(n)
 			n.Start()
-			if err := n.Wait(proc.Patience); err == nil {
+			if err := n.Wait(proc.Timeout); err == nil {
 				t.Error("node exited with status 0")
 			} else if n.Running() {
 				t.Errorf("it runs: %v", err)

@@ -31,13 +31,13 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	for _, n := range nodes[:2] {
 		n.Term()
 		n.Binary = ""
-		n.Start().WaitReady(proc.Patience)
+		n.Start().WaitReady(proc.Timeout)
 	}
 	usersWork := func(when string, users ...string) {
 		t.Helper()
 		for _, n := range nodes {
 			for _, user := range users {
-				proc.Eventually(t, proc.Patience, fmt.Sprintf("%s: %s works on %s", when, user, n.ID), func() error {
+				proc.Eventually(t, proc.Timeout, fmt.Sprintf("%s: %s works on %s", when, user, n.ID), func() error {
 					client := redis.NewClient(&redis.Options{Addr: n.RESP, Username: user, Password: "pw", MaxRetries: -1, DisableIdentity: true})
 					defer client.Close()
 					if err := client.Do(ctx, "ECHO", "x").Err(); err != nil {
@@ -70,7 +70,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 
 	nodes[2].Term()
 	nodes[2].Binary = ""
-	nodes[2].Start().WaitReady(proc.Patience)
+	nodes[2].Start().WaitReady(proc.Timeout)
 	_, knows, err := versions(nodes)
 	proc.Must(t, err)
 	newest := []int64{knows[0], knows[0], knows[0]}
@@ -84,7 +84,7 @@ func TestUsersDuringUpgrade(t *testing.T) {
 		n.Start()
 	}
 	for _, n := range nodes {
-		n.WaitReady(proc.Patience)
+		n.WaitReady(proc.Timeout)
 		if list := fmt.Sprint(n.MustDo("ACL", "LIST")); !strings.Contains(list, "-monitor +script|kill (resetchannels -@all +subscribe)") {
 			t.Errorf("%s has lost rules: %s", n.ID, list)
 		}

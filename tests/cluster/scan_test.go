@@ -100,7 +100,7 @@ func restoreFollower(t *testing.T, c *proc.Cluster, follower *proc.Node) {
 	proc.Must(t, err)
 	killedAt := s.AppliedIndex
 	follower.Kill()
-	proc.Eventually(t, proc.Patience, "log advances", func() error {
+	proc.Eventually(t, proc.Timeout, "log advances", func() error {
 		s, err := c.Leader().Status()
 		if err == nil && s.AppliedIndex < killedAt+200 {
 			err = fmt.Errorf("applied %d, the follower was killed at %d", s.AppliedIndex, killedAt)

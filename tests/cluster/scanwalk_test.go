@@ -191,7 +191,7 @@ func throughFollower(t *testing.T, c *proc.Cluster, n *proc.Node) *route {
 }
 
 func (r *route) do(args []any) (reply any, err error) {
-	for deadline := time.Now().Add(2 * proc.Patience); time.Now().Before(deadline); r.retries++ {
+	for deadline := time.Now().Add(2 * proc.Timeout); time.Now().Before(deadline); r.retries++ {
 		client := r.client
 		if client == nil {
 			client = r.at.Client()

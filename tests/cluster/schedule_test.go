@@ -18,7 +18,7 @@ import (
 // awaitPersistence waits until INFO persistence contains line.
 func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, line, func() error {
+	proc.Eventually(t, proc.Timeout, line, func() error {
 		if info := n.Client().Info(ctx, "persistence").Val(); !strings.Contains(info, line+"\r\n") {
 			return errors.New(info)
 		}
@@ -30,7 +30,7 @@ func TestSaveWritesWhereRedisDoes(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "n1", longLeaderWait, "--disk-reserve", "32mb")
 	proc.SmallDisk(t, n, "size=200000000")
-	n.Start().WaitReady(proc.Patience).MustDo("SET", "k", "v")
+	n.Start().WaitReady(proc.Timeout).MustDo("SET", "k", "v")
 	where := n.Client().ConfigGet(ctx, "d*").Val()
 	file := filepath.Join(where["dir"], where["dbfilename"])
 	n.MustDo("BGSAVE")
@@ -51,7 +51,7 @@ func TestSaveWritesWhereRedisDoes(t *testing.T) {
 	}
 	size, _ := filler.Seek(0, io.SeekEnd)
 	proc.Must(t, errors.Join(filler.Truncate(size-45<<20), filler.Close()))
-	proc.Eventually(t, proc.Patience, "a write", func() error { return n.Client().Set(ctx, "k", "new", 0).Err() })
+	proc.Eventually(t, proc.Timeout, "a write", func() error { return n.Client().Set(ctx, "k", "new", 0).Err() })
 	last := n.MustDo("LASTSAVE")
 	if _, err := n.Do("SAVE"); err == nil || !strings.Contains(err.Error(), "must stay free") {
 		t.Errorf("SAVE: %v", err)

@@ -49,7 +49,7 @@ func TestSentinelMatchesRedis(t *testing.T) {
 			for word := range strings.FieldsSeq(line) {
 				args = append(args, word)
 			}
-			proc.Eventually(t, proc.Patience, line, func() error { // until the Sentinel has discovered all nodes
+			proc.Eventually(t, proc.Timeout, line, func() error { // until the Sentinel has discovered all nodes
 				got, err := ours.Do(ctx, args...).Result()
 				want, wantErr := theirs.Do(ctx, args...).Result()
 				if g, w := fmt.Sprint(shape(got), err), fmt.Sprint(shape(want), wantErr); g != w {
@@ -97,7 +97,7 @@ func TestSentinelWithOlderMember(t *testing.T) {
 	old, fresh := proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable, "--forward-addr", ports.Free(t))
 	old.Binary = proc.BuildReleased(t)
 	proc.StartClusterOf(t, old, fresh)
-	proc.Eventually(t, proc.Patience, "the older member is no Sentinel", func() error {
+	proc.Eventually(t, proc.Timeout, "the older member is no Sentinel", func() error {
 		return has(fresh.MustDo("SENTINEL", "MASTER", "mymaster"), "num-other-sentinels:0")
 	})
 	proc.Must(t, has(fmt.Sprint(fresh.MustDo("SENTINEL", "MASTERS"), fresh.MustDo("SENTINEL", "REPLICAS", "mymaster")), portOf(old.RESP)))

@@ -64,7 +64,7 @@ func shakeScans(t *testing.T, from, to *redis.Client) {
 
 func TestRedisShakeWritesAndScans(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Timeout)
 	r := &redisReplica{redis.NewClient(&redis.Options{Network: "unix", Addr: realredis.Followed.Run(t).Socket}), t}
 	defer r.Close()
 	shakeWrites(t, n.Client(), shakeData)
@@ -135,13 +135,13 @@ func (l shakeLink) marked(mark string) (file []byte) {
 
 func TestRedisShakeSyncs(t *testing.T) {
 	t.Parallel()
-	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Timeout)
 	shakeWrites(t, n.Client(), shakeData)
 	for _, diskless := range []bool{false, true} {
 		conn, err := net.Dial("tcp", n.RESP)
 		proc.Must(t, err)
 		defer conn.Close()
-		proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+		proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
 		l := shakeLink{t, conn, bufio.NewReader(conn)}
 		l.ask("ping", "+PONG")
 		l.ask("info server", "redis_version:7.")

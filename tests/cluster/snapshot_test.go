@@ -35,7 +35,7 @@ func TestSnapshotAndInstall(t *testing.T) {
 	c.WaitCaughtUp(lagging)
 	proc.WantKeys(t, []*proc.Node{lagging}, keys)
 
-	fresh := proc.NewNode(t, "fresh", stable).Start().WaitReady(proc.Patience)
+	fresh := proc.NewNode(t, "fresh", stable).Start().WaitReady(proc.Timeout)
 	c.Leader().MustDo("RAFT.JOIN", "fresh", fresh.Raft)
 	c.Add(fresh)
 	c.WaitVoters(4)

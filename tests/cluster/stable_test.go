@@ -49,7 +49,7 @@ func TestLeaderStaysUnderFullLoad(t *testing.T) {
 		t.Cleanup(func() { loop.Process.Kill(); loop.Wait() })
 	}
 	const connections, depth = 200, 16
-	client := redis.NewClient(&redis.Options{Addr: c.Leader().RESP, MaxRetries: -1, PoolSize: connections, ReadTimeout: proc.Patience})
+	client := redis.NewClient(&redis.Options{Addr: c.Leader().RESP, MaxRetries: -1, PoolSize: connections, ReadTimeout: proc.Timeout})
 	defer client.Close()
 	var all sync.WaitGroup
 	var done atomic.Int64

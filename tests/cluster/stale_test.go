@@ -88,12 +88,12 @@ func startStaleProbe(t *testing.T, nodes []*proc.Node) *staleProbe {
 	t.Helper()
 	c := proc.StartClusterOf(t, nodes[:3:3]...)
 	for _, n := range nodes[3:] {
-		n.Start().WaitReady(proc.Patience)
-		proc.Eventually(t, proc.Patience, "the learner joins", func() error {
+		n.Start().WaitReady(proc.Timeout)
+		proc.Eventually(t, proc.Timeout, "the learner joins", func() error {
 			_, err := c.Leader().Do("RAFT.JOIN", n.ID, n.Raft, "LEARNER")
 			return err
 		})
-		n.WaitReady(proc.Patience)
+		n.WaitReady(proc.Timeout)
 	}
 	return &staleProbe{c: c}
 }
@@ -102,7 +102,7 @@ func startStaleProbe(t *testing.T, nodes []*proc.Node) *staleProbe {
 func (p *staleProbe) roles() (leader *proc.Node, others []*proc.Node) {
 	leader = p.c.Leader()
 	for _, n := range p.c.Nodes {
-		if n.WaitReady(proc.Patience); n != leader {
+		if n.WaitReady(proc.Timeout); n != leader {
 			others = append(others, n)
 		}
 	}
@@ -148,7 +148,7 @@ func (p *staleProbe) pause(t *testing.T, i int) {
 	before, after := fmt.Sprint("old", i), fmt.Sprint("new", i)
 	var old *proc.Node
 	var others []*proc.Node
-	proc.Eventually(t, proc.Patience, "the leader acknowledges", func() error { // leadership may move
+	proc.Eventually(t, proc.Timeout, "the leader acknowledges", func() error { // leadership may move
 		old, others = p.roles()
 		_, err := old.Do("SET", "k", before)
 		return err
@@ -171,7 +171,7 @@ func (p *staleProbe) pause(t *testing.T, i int) {
 // overwrite sets k on whichever of nodes becomes leader.
 func overwrite(t *testing.T, nodes []*proc.Node, value string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "a new leader acknowledges", func() (err error) {
+	proc.Eventually(t, proc.Timeout, "a new leader acknowledges", func() (err error) {
 		for _, n := range nodes {
 			if _, err = n.Do("SET", "k", value); err == nil {
 				return nil
@@ -204,7 +204,7 @@ func (p *staleProbe) count(t *testing.T, conns []net.Conn, before, after string)
 	t.Helper()
 	for _, conn := range conns {
 		defer conn.Close()
-		proc.Must(t, conn.SetReadDeadline(time.Now().Add(proc.Patience)))
+		proc.Must(t, conn.SetReadDeadline(time.Now().Add(proc.Timeout)))
 		in := bufio.NewReader(conn)
 		line, err := in.ReadString('\n')
 		proc.Must(t, err)

@@ -118,7 +118,7 @@ func TestStoredData(t *testing.T) {
 			want, err := os.ReadFile(file)
 			proc.Must(t, err)
 			for _, when := range []string{"as it was stored", "after a restart"} {
-				n.Start().WaitReady(proc.Patience)
+				n.Start().WaitReady(proc.Timeout)
 				if got := transcript(t, n, version); got != asToday.Replace(string(want)) {
 					t.Errorf("%s:\n%s\nwant\n%s", when, got, want)
 				}
@@ -137,7 +137,7 @@ var asToday = strings.NewReplacer("1) \"on\"\n 3)", "1) \"on\"\n    2) \"sanitiz
 func recordStored(t *testing.T, kind string) {
 	n := proc.NewNode(t, "node1", "--log-store", kind)
 	n.Binary = *by
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	session := "" // most recently opened
 	do := func(line string) {
 		if reply := n.MustDo(words(strings.ReplaceAll(line, "{session}", session))...); strings.HasPrefix(line, "RAFT.SESSION") {
@@ -156,7 +156,7 @@ func recordStored(t *testing.T, kind string) {
 	served := make(chan error, 1)
 	if version >= 5 { // block a client, so that the log records serving it
 		go func() { served <- n.Client().BLMove(ctx, "queue", "served", "left", "left", 0).Err() }()
-		proc.Eventually(t, proc.Patience, "a client to wait", func() error {
+		proc.Eventually(t, proc.Timeout, "a client to wait", func() error {
 			if info := n.Client().Info(ctx, "clients").Val(); !strings.Contains(info, "blocked_clients:1") {
 				return errors.New(info)
 			}
@@ -227,7 +227,7 @@ func transcript(t *testing.T, n *proc.Node, version int) string {
 	conn, err := net.Dial("tcp", n.RESP)
 	proc.Must(t, err)
 	defer conn.Close()
-	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
 	replies := resp.NewReader(conn)
 	var b strings.Builder
 	for _, line := range upTo(version, reads, readsOf) {

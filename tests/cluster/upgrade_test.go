@@ -36,7 +36,7 @@ func versions(nodes []*proc.Node) (at, knows []int64, err error) {
 // awaitVersions waits until versions returns at and knows.
 func awaitVersions(t *testing.T, nodes []*proc.Node, at, knows []int64) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, fmt.Sprintf("cluster versions %d with binaries that support %d", at, knows), func() error {
+	proc.Eventually(t, proc.Timeout, fmt.Sprintf("cluster versions %d with binaries that support %d", at, knows), func() error {
 		gotAt, gotKnows, err := versions(nodes)
 		if err == nil && (fmt.Sprint(gotAt) != fmt.Sprint(at) || fmt.Sprint(gotKnows) != fmt.Sprint(knows)) {
 			err = fmt.Errorf("%d and %d", gotAt, gotKnows)
@@ -105,7 +105,7 @@ func TestRollingUpgrade(t *testing.T) {
 	restart := func(n *proc.Node, binary string) {
 		n.Term()
 		n.Binary = binary
-		n.Start().WaitReady(proc.Patience)
+		n.Start().WaitReady(proc.Timeout)
 	}
 	c.Leader().MustDo("FUNCTION", "LOAD", "#!lua name=kept\nredis.register_function('double', function(_, args) return 2 * args[1] end)")
 	end := counters(t, c.Client())
@@ -122,7 +122,7 @@ func TestRollingUpgrade(t *testing.T) {
 	c.Leader().MustDo("SET", "k", "v")
 	awaitVersions(t, c.Nodes[:2], []int64{old, old}, []int64{old + 1, old + 1, -1})
 	c.Nodes[2].Binary = next
-	c.Nodes[2].Start().WaitReady(proc.Patience)
+	c.Nodes[2].Start().WaitReady(proc.Timeout)
 	awaitVersions(t, c.Nodes, same(old+1), same(old+1))
 	want := end()
 	for _, n := range c.Nodes {
@@ -148,7 +148,7 @@ func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 	ends := func(n *proc.Node, parts ...string) {
 		t.Helper()
 		var status *exec.ExitError
-		if err := n.Wait(proc.Patience); !errors.As(err, &status) {
+		if err := n.Wait(proc.Timeout); !errors.As(err, &status) {
 			t.Errorf("%s exited with %v, want nonzero status", n.ID, err)
 		}
 		line := n.LogTail(1)
@@ -168,9 +168,9 @@ func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 	n.Binary = proc.BuildReleased(t)
 	ends(n.Start(), "identity.json has format 2", "use the version that wrote it")
 	n.Binary = next
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Term()
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	c.WaitVoters(3)
 }

@@ -26,7 +26,7 @@ func TestUsers(t *testing.T) {
 	list := fmt.Sprint(follower.MustDo("ACL", "LIST"))
 	for _, n := range c.Nodes {
 		n := n
-		proc.Eventually(t, proc.Patience, n.ID+" knows the user", func() error {
+		proc.Eventually(t, proc.Timeout, n.ID+" knows the user", func() error {
 			if got := fmt.Sprint(n.MustDo("ACL", "LIST")); got != list {
 				return errors.New(got)
 			}
@@ -46,7 +46,7 @@ func TestUsers(t *testing.T) {
 	}
 
 	for _, n := range c.Nodes {
-		proc.Eventually(t, proc.Patience, n.ID+" has persisted its users", func() error {
+		proc.Eventually(t, proc.Timeout, n.ID+" has persisted its users", func() error {
 			text, err := os.ReadFile(filepath.Join(n.Dir, "users.json"))
 			if err == nil && !strings.Contains(string(text), `"ZGVmYXVsdA=="`) { // default
 				err = errors.New(string(text))
@@ -60,7 +60,7 @@ func TestUsers(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Start()
 		// Check the first node alone too. Without a leader, it uses its last known ACL.
-		proc.Eventually(t, proc.Patience, n.ID+" answers", func() error {
+		proc.Eventually(t, proc.Timeout, n.ID+" answers", func() error {
 			anonymous := redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, MaxRetries: -1, DisableIdentity: true})
 			defer anonymous.Close()
 			err := anonymous.Do(ctx, "CONFIG", "GET", "port").Err()
@@ -75,7 +75,7 @@ func TestUsers(t *testing.T) {
 	}
 	admin := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Password: "sesame"})
 	defer admin.Close()
-	proc.Eventually(t, proc.Patience, "user is restored", func() error { return app.Get(ctx, "app:1").Err() })
+	proc.Eventually(t, proc.Timeout, "user is restored", func() error { return app.Get(ctx, "app:1").Err() })
 	leader = leaderBy(t, c, "sesame")
 	for _, tt := range []struct {
 		user, path string
@@ -111,7 +111,7 @@ func TestUsers(t *testing.T) {
 		t.Fatal(n, err)
 	}
 	for i, conn := range open {
-		proc.Eventually(t, proc.Patience, c.Nodes[i].ID+" cuts the connection", func() error {
+		proc.Eventually(t, proc.Timeout, c.Nodes[i].ID+" cuts the connection", func() error {
 			switch err := conn.Ping(ctx).Err(); {
 			case err == nil:
 				return errors.New("it answers")
@@ -129,7 +129,7 @@ func TestUsers(t *testing.T) {
 // leaderBy finds the leader among password-protected nodes.
 func leaderBy(t *testing.T, c *proc.Cluster, password string) (leader *proc.Node) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "a leader", func() error {
+	proc.Eventually(t, proc.Timeout, "a leader", func() error {
 		for _, n := range c.Nodes {
 			one := redis.NewClient(&redis.Options{Addr: n.RESP, Password: password})
 			role, err := one.Do(ctx, "ROLE").Slice()

@@ -48,8 +48,8 @@ func expectJSON(t *testing.T, method, url, body string, status int, field, want 
 // unchanged.
 func TestCurlWalkthrough(t *testing.T) {
 	t.Parallel()
-	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
-	n2 := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Patience)
+	n1 := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Timeout)
+	n2 := proc.NewNode(t, "node2", stable).Start().WaitReady(proc.Timeout)
 	expectJSON(t, "POST", "http://"+n1.HTTP+"/join", `{"node_id": "node2", "raft_address": "`+n2.Raft+`"}`, 200, "", "")
 	expectJSON(t, "PUT", "http://"+n1.HTTP+"/key/mykey", `{"value": "myvalue"}`, 200, "", "")
 	expectJSON(t, "GET", "http://"+n1.HTTP+"/key/mykey", "", 200, "value", "myvalue")
@@ -74,7 +74,7 @@ func TestCurlWalkthrough(t *testing.T) {
 	n2.Kill()
 	n1.Start()
 	n2.Start()
-	n1.WaitReady(proc.Patience)
+	n1.WaitReady(proc.Timeout)
 	s, err := n1.Status()
 	proc.Must(t, err)
 	if m, _ := s.Member("node2"); m.RESP != n2.RESP || m.HTTP != n2.HTTP {

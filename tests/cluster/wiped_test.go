@@ -17,11 +17,11 @@ import (
 // keep running.
 func TestBootstrapNodeLosesDisk(t *testing.T) {
 	t.Parallel()
-	first := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Patience)
+	first := proc.NewNode(t, "node1", stable).Start().WaitReady(proc.Timeout)
 	first.MustDo("SET", "balance", "100")
 	others := []*proc.Node{proc.NewNode(t, "node2", stable, "--join", first.Raft), proc.NewNode(t, "node3", stable, "--join", first.Raft)}
 	for _, n := range others {
-		n.Start().WaitReady(proc.Patience)
+		n.Start().WaitReady(proc.Timeout)
 	}
 	proc.ClusterOf(t, first, others[0], others[1]).WaitVoters(3)
 	first.Kill()
@@ -30,7 +30,7 @@ func TestBootstrapNodeLosesDisk(t *testing.T) {
 	}
 	first.Start()
 	var status *exec.ExitError
-	if err := first.Wait(proc.Patience); !errors.As(err, &status) {
+	if err := first.Wait(proc.Timeout); !errors.As(err, &status) {
 		t.Errorf("node exited with %v, want nonzero status", err)
 	}
 	if line := first.LogTail(1); !strings.Contains(line, "RAFT.LEAVE node1") {

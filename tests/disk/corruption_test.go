@@ -161,7 +161,7 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 	}
 	fmt.Println(strings.Join(table, "\n"))
 	victim.Dir = good
-	victim.Start().WaitReady(proc.Patience)
+	victim.Start().WaitReady(proc.Timeout)
 	proc.WantKeys(t, []*proc.Node{victim}, keys)
 }
 
@@ -169,7 +169,7 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 	t.Helper()
 	if size == 1 {
-		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 		n.MustDo("SET", "first", "1") // bootstraps the cluster
 		return []*proc.Node{n}, n
 	}
@@ -180,7 +180,7 @@ func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 // awaitKeys waits until a node has all keys.
 func awaitKeys(t *testing.T, n *proc.Node, keys []string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, n.ID+" has all", func() error {
+	proc.Eventually(t, proc.Timeout, n.ID+" has all", func() error {
 		if missing := n.Lost(keys); len(missing) > 0 {
 			return fmt.Errorf("it lacks %d keys", len(missing))
 		}
@@ -202,7 +202,7 @@ func startDamaged(t *testing.T, n *proc.Node, d damaged) string {
 	}
 	mark := n.LogTail(1 << 20)
 	n.Start()
-	err := proc.Poll(proc.Patience, func() error {
+	err := proc.Poll(proc.Timeout, func() error {
 		if !n.Running() {
 			return nil
 		}
@@ -229,8 +229,8 @@ func startDamaged(t *testing.T, n *proc.Node, d damaged) string {
 		file = filepath.Dir(file) // the error can only name the directory
 	}
 	named := strings.Contains(line, file) || d.file == "identity.json" && strings.Contains(line, "identity.json")
-	if n.Wait(proc.Patience) == nil || !strings.HasPrefix(line, "raftkv: ") || !named || strings.Contains(said, "goroutine ") || strings.Count(said, "raftkv: ") != 1 {
-		t.Errorf("%s: it ended without one clear line: %v\n%s", d.what, n.Wait(proc.Patience), said)
+	if n.Wait(proc.Timeout) == nil || !strings.HasPrefix(line, "raftkv: ") || !named || strings.Contains(said, "goroutine ") || strings.Count(said, "raftkv: ") != 1 {
+		t.Errorf("%s: it ended without one clear line: %v\n%s", d.what, n.Wait(proc.Timeout), said)
 		return "UNCLEAR"
 	}
 	if !hasRemedy(line) {
@@ -315,7 +315,7 @@ func TestCorruptionWhileRunning(t *testing.T) {
 		t.Fatal("the entry is not in the file")
 	}
 	away.Start()
-	if err := leader.Wait(proc.Patience); err == nil || leader.Running() {
+	if err := leader.Wait(proc.Timeout); err == nil || leader.Running() {
 		t.Errorf("the leader read a damaged entry and ended with %v", err)
 	}
 	if line := leader.LogTail(1); !strings.HasPrefix(line, "raftkv: ") || !strings.Contains(line, path) || !hasRemedy(line) {

@@ -23,7 +23,7 @@ func TestNoInodes(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", "--disk-reserve", "8mb")
 	proc.SmallDisk(t, n, "size=300m,nr_inodes=60")
-	n.Start().WaitReady(proc.Patience)
+	n.Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "k", "v")
 	before, err := n.Status()
 	proc.Must(t, err)
@@ -45,7 +45,7 @@ func TestNoInodes(t *testing.T) {
 		}
 		return err != nil
 	}
-	proc.Eventually(t, proc.Patience, "a write is refused", func() error {
+	proc.Eventually(t, proc.Timeout, "a write is refused", func() error {
 		if !refused() {
 			return errors.New("it was accepted")
 		}
@@ -66,7 +66,7 @@ func TestNoInodes(t *testing.T) {
 	for _, name := range fillers {
 		proc.Must(t, os.Remove(name))
 	}
-	proc.Eventually(t, proc.Patience, "a write with inodes again", func() error {
+	proc.Eventually(t, proc.Timeout, "a write with inodes again", func() error {
 		_, err := n.Do("SET", "k", "w")
 		return err
 	})

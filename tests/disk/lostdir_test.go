@@ -35,7 +35,7 @@ func TestDataDirGone(t *testing.T) {
 		for i := range 4 {
 			w.run(c.Nodes, fmt.Sprint(how.name, i, "-"))
 		}
-		proc.Eventually(t, proc.Patience, "writes go on", func() error {
+		proc.Eventually(t, proc.Timeout, "writes go on", func() error {
 			if got := w.acked.Load(); got < 200 {
 				return fmt.Errorf("%d writes", got)
 			}
@@ -44,7 +44,7 @@ func TestDataDirGone(t *testing.T) {
 		old := c.Leader()
 		proc.Must(t, how.do(old.Dir))
 		from := time.Now()
-		if err := old.Wait(proc.Patience); err == nil || old.Running() {
+		if err := old.Wait(proc.Timeout); err == nil || old.Running() {
 			t.Fatalf("%s: the leader ended with %v", how.name, err)
 		}
 		t.Logf("%s: the leader ended after %.2f s", how.name, time.Since(from).Seconds())
@@ -53,7 +53,7 @@ func TestDataDirGone(t *testing.T) {
 			t.Errorf("%s: output %q", how.name, line)
 		}
 		after := w.acked.Load()
-		proc.Eventually(t, proc.Patience, "writes go on without it", func() error {
+		proc.Eventually(t, proc.Timeout, "writes go on without it", func() error {
 			if got := w.acked.Load(); got < after+100 {
 				return fmt.Errorf("%d writes", got-after)
 			}

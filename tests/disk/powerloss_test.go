@@ -80,7 +80,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 		t.Cleanup(n.Kill) // before its disk is unmounted
 	}
 	if len(nodes) == 1 {
-		nodes[0].Start().WaitReady(proc.Patience)
+		nodes[0].Start().WaitReady(proc.Timeout)
 	} else {
 		proc.StartClusterOf(t, nodes...)
 	}
@@ -92,7 +92,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 			n.Start()
 		}
 		for _, n := range nodes {
-			n.WaitReady(proc.Patience)
+			n.WaitReady(proc.Timeout)
 			if missing := n.Lost(keys); len(missing) > 0 {
 				gone = append(gone, fmt.Sprintf("after %d rounds %s lacks %d of %d acknowledged writes, first %s", round, n.ID, len(missing), len(keys), missing[0]))
 			}
@@ -110,7 +110,7 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 	for i := range powerWriters {
 		w.run(nodes, fmt.Sprintf("r%d-w%d-", round, i))
 	}
-	proc.Eventually(t, proc.Patience, "writes go on", func() error {
+	proc.Eventually(t, proc.Timeout, "writes go on", func() error {
 		if got := w.acked.Load(); got < 200 {
 			return fmt.Errorf("%d writes", got)
 		}
@@ -174,7 +174,7 @@ func (d *disk) unmount(t *testing.T) {
 		return
 	}
 	d.mounted = false
-	if err := proc.Poll(proc.Patience, func() error { return exec.Command("umount", d.mount).Run() }); err != nil {
+	if err := proc.Poll(proc.Timeout, func() error { return exec.Command("umount", d.mount).Run() }); err != nil {
 		t.Errorf("umount %s: %v", d.mount, err)
 	}
 }

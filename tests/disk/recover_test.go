@@ -78,21 +78,21 @@ func TestRecover(t *testing.T) {
 	}
 
 	survivor.Flags = slowElections
-	survivor.Start().WaitReady(proc.Patience)
+	survivor.Start().WaitReady(proc.Timeout)
 	proc.WantKeys(t, []*proc.Node{survivor}, keys)
 	if got, err := survivor.Do("GET", "only-there"); err != redis.Nil {
 		t.Errorf("what only the lost nodes had: %v, %v", got, err)
 	}
 	r := proc.ClusterOf(t, survivor)
 	for _, id := range []string{"fresh1", "fresh2"} {
-		fresh := proc.NewNode(t, id, slowElections...).Start().WaitReady(proc.Patience)
+		fresh := proc.NewNode(t, id, slowElections...).Start().WaitReady(proc.Timeout)
 		r.Leader().MustDo("RAFT.JOIN", id, fresh.Raft)
 		r.Add(fresh)
 	}
 	oldMemberReturns(t, returns, returnsDir, survivor)
 	keys = append(keys, proc.Fill(t, r.Leader().Client(), "after", 100)...)
 	for _, n := range r.Nodes {
-		proc.Eventually(t, proc.Patience, n.ID+" has all", func() error {
+		proc.Eventually(t, proc.Timeout, n.ID+" has all", func() error {
 			if missing := n.Lost(keys); len(missing) > 0 {
 				return errors.New("it lacks " + missing[0])
 			}
@@ -100,7 +100,7 @@ func TestRecover(t *testing.T) {
 		})
 	}
 	survivor.Kill()
-	survivor.Start().WaitReady(proc.Patience)
+	survivor.Start().WaitReady(proc.Timeout)
 	proc.WantKeys(t, []*proc.Node{survivor}, keys)
 }
 
@@ -145,7 +145,7 @@ func oldMemberReturns(t *testing.T, n *proc.Node, dir string, member *proc.Node)
 	n.Flags = []string{"--join", member.Raft}
 	term := status(t, member).Term
 	n.Start()
-	proc.Eventually(t, proc.Patience, "the old member hears why", func() error {
+	proc.Eventually(t, proc.Timeout, "the old member hears why", func() error {
 		if log := n.LogTail(200); !strings.Contains(log, "of cluster") {
 			return errors.New(lastLine(log))
 		}

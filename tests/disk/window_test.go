@@ -116,13 +116,13 @@ func (w *window) losePower() (gone []string) {
 
 	leader.Start()
 	away.Start()
-	leader.WaitReady(proc.Patience)
+	leader.WaitReady(proc.Timeout)
 	if len(leader.Lost([]string{key})) == 0 {
 		t.Errorf("%s survived: the leader's write was not in flight", key)
 	}
 	ahead.Start()
 	for _, n := range nodes {
-		if missing := n.WaitReady(proc.Patience).Lost(w.keys); len(missing) > 0 {
+		if missing := n.WaitReady(proc.Timeout).Lost(w.keys); len(missing) > 0 {
 			gone = append(gone, fmt.Sprintf("%s lacks acknowledged writes: %s", n.ID, strings.Join(missing, ", ")))
 		}
 	}
@@ -132,7 +132,7 @@ func (w *window) losePower() (gone []string) {
 // lead transfers leadership to n and waits until it acknowledges a write.
 func (w *window) lead(n *proc.Node) {
 	key := fmt.Sprint("before-", len(w.keys))
-	proc.Eventually(w.t, proc.Patience, n.ID+" takes a write", func() error {
+	proc.Eventually(w.t, proc.Timeout, n.ID+" takes a write", func() error {
 		if other := w.cluster.Leader(); other != n {
 			_, _ = other.Do("RAFT.TRANSFER", n.ID) // a failure shows up in the write
 		}
@@ -157,7 +157,7 @@ func (w *window) cutInWindow(leader, follower *proc.Node) (key string) {
 	answer := make(chan error, 1)
 	w.frozen(func() {
 		go func() { answer <- client.Set(ctx, key, key, 0).Err() }()
-		proc.Eventually(t, proc.Patience, "the follower stores what the leader's disk has not", func() error {
+		proc.Eventually(t, proc.Timeout, "the follower stores what the leader's disk has not", func() error {
 			s, err := follower.Status()
 			if err == nil && s.LastLogIndex <= before.LastLogIndex {
 				err = fmt.Errorf("its log ends at %d", s.LastLogIndex)

@@ -103,7 +103,7 @@ func (e *engine) probe(c *container, command []string) error {
 func (e *engine) awaitProbe(command []string, all ...*container) {
 	e.t.Helper()
 	for _, c := range all {
-		proc.Eventually(e.t, 2*proc.Patience, c.ip+" passes its probe", func() error { return e.probe(c, command) })
+		proc.Eventually(e.t, 2*proc.Timeout, c.ip+" passes its probe", func() error { return e.probe(c, command) })
 	}
 }
 

@@ -91,7 +91,7 @@ func newCgroup(t *testing.T) *os.File {
 			return nil
 		})
 		for _, group := range slices.Backward(groups) {
-			proc.Eventually(t, proc.Patience, "the control group is removed", func() error { return os.Remove(group) })
+			proc.Eventually(t, proc.Timeout, "the control group is removed", func() error { return os.Remove(group) })
 		}
 	})
 	group, err := os.Open(dir)
@@ -125,7 +125,7 @@ func (m machine) want(script, want string) {
 // until runs a script until it succeeds.
 func (m machine) until(script string) {
 	m.t.Helper()
-	proc.Eventually(m.t, proc.Patience, script, func() error { _, err := m.try(script); return err })
+	proc.Eventually(m.t, proc.Timeout, script, func() error { _, err := m.try(script); return err })
 }
 
 func (m machine) install(deb string) string {

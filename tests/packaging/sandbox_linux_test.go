@@ -54,7 +54,7 @@ func (n *network) ip(pid int, lines string) {
 // wantReply runs redis-cli from the bridge until it gets the expected reply.
 func (n *network) wantReply(want string, args ...string) {
 	n.t.Helper()
-	proc.Eventually(n.t, proc.Patience, strings.Join(args, " "), func() error {
+	proc.Eventually(n.t, proc.Timeout, strings.Join(args, " "), func() error {
 		out, err := inNetworkOf(n.pid, append([]string{"redis-cli", "--no-auth-warning"}, args...)...).CombinedOutput()
 		if strings.TrimSpace(string(out)) != want {
 			return fmt.Errorf("got %q, %v, want %q", out, err, want)
@@ -107,7 +107,7 @@ func (s *sandbox) printed() string {
 // await waits until the script has printed text.
 func (s *sandbox) await(text string) {
 	s.t.Helper()
-	proc.Eventually(s.t, proc.Patience, text, func() error {
+	proc.Eventually(s.t, proc.Timeout, text, func() error {
 		if !strings.Contains(s.printed(), text) {
 			return fmt.Errorf("%s has not printed the text", s.ip)
 		}

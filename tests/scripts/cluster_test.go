@@ -106,7 +106,7 @@ func (c *threeNodes) between(t *testing.T, _ *script.Step) {
 	case transfer:
 		old := c.leader
 		old.MustDo("RAFT.TRANSFER")
-		proc.Eventually(t, proc.Patience, "another leader", func() error {
+		proc.Eventually(t, proc.Timeout, "another leader", func() error {
 			if c.find(); c.leader == old {
 				return errors.New("still " + old.ID)
 			}

@@ -35,7 +35,7 @@ func TestOneNode(t *testing.T) {
 }
 
 func runOnOneNode(t *testing.T, scripts []*script.Script) {
-	n := proc.NewNode(t, "node1", "--enable-debug-command", "yes").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1", "--enable-debug-command", "yes").Start().WaitReady(proc.Timeout)
 	for _, s := range scripts {
 		t.Run(s.Path, func(t *testing.T) { run(t, &oneNode{node: n}, s) })
 	}

@@ -49,7 +49,7 @@ func startRedisCluster(t *testing.T) *realRedis {
 	if v, err := c.Do(2, []string{"CLUSTER", "ADDSLOTSRANGE", "0", "16383"}); err != nil || v.Err() != nil {
 		t.Fatal(resp.FormatCLI(v), err)
 	}
-	proc.Eventually(t, proc.Patience, "the real cluster is up", func() error {
+	proc.Eventually(t, proc.Timeout, "the real cluster is up", func() error {
 		v, err := c.Do(2, []string{"CLUSTER", "INFO"})
 		if err == nil && !strings.Contains(v.Text(), "cluster_state:ok") {
 			err = errors.New(v.Text())

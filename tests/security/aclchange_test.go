@@ -48,7 +48,7 @@ func (w revokedUser) execAfterChange(t *testing.T) {
 				if queued := c.send(line("READONLY")); queued != "+OK\r\n" {
 					t.Fatalf("%q", queued)
 				}
-				proc.Eventually(t, proc.Patience, "the user may", func() error {
+				proc.Eventually(t, proc.Timeout, "the user may", func() error {
 					if got := c.send(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
 						return fmt.Errorf("%q", got)
 					}
@@ -78,7 +78,7 @@ func (w revokedUser) readBehind(t *testing.T) {
 		c.send(line("READONLY"))
 		for range tries {
 			w.grant("+get")
-			proc.Eventually(t, proc.Patience, "the follower allows it", func() error {
+			proc.Eventually(t, proc.Timeout, "the follower allows it", func() error {
 				if got := c.send(line("GET", "key1")); got != "$6\r\nvalue1\r\n" {
 					return fmt.Errorf("%q", got)
 				}
@@ -101,7 +101,7 @@ func (w revokedUser) forwardBehind(t *testing.T) {
 		c.send(line("SELECT", "5"))
 		for range tries {
 			w.grant("+flushdb")
-			proc.Eventually(t, proc.Patience, "the follower forwards it", func() error {
+			proc.Eventually(t, proc.Timeout, "the follower forwards it", func() error {
 				if got := c.send(line("FLUSHDB")); got != "+OK\r\n" {
 					return fmt.Errorf("%q", got)
 				}
@@ -175,7 +175,7 @@ func (w revokedUser) deletedUser(t *testing.T) {
 			if got := c.send(line("READONLY") + line("GET", "key1")); strings.Contains(got, "value1") {
 				t.Errorf("%q", got)
 			}
-			proc.Eventually(t, proc.Patience, "connection is closed", func() error {
+			proc.Eventually(t, proc.Timeout, "connection is closed", func() error {
 				if got := c.send(""); !c.gone {
 					return fmt.Errorf("it answers %q", got)
 				}

@@ -70,7 +70,7 @@ var marks atomic.Int64
 // connection.
 func (c *client) send(raw string) string {
 	c.t.Helper()
-	_ = c.SetDeadline(time.Now().Add(proc.Patience))
+	_ = c.SetDeadline(time.Now().Add(proc.Timeout))
 	ask, end := c.ask, c.end
 	if ask == "" {
 		text := fmt.Sprint(mark, marks.Add(1)) // unique, because a reply may quote the previous mark
@@ -88,7 +88,7 @@ func (c *client) send(raw string) string {
 		if err != nil {
 			var late net.Error
 			if errors.As(err, &late) && late.Timeout() {
-				c.t.Fatalf("%.60q: after %s only %.200q", raw, proc.Patience, got.String())
+				c.t.Fatalf("%.60q: after %s only %.200q", raw, proc.Timeout, got.String())
 			}
 			c.gone = true
 			return got.String()

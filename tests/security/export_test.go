@@ -18,7 +18,7 @@ import (
 func TestExportsWithTLS(t *testing.T) {
 	t.Parallel()
 	a := certs(t)
-	n := a.node(t, "node1").Start().WaitReady(proc.Patience)
+	n := a.node(t, "node1").Start().WaitReady(proc.Timeout)
 	n.MustDo("SET", "early", "v")
 	host, port, _ := net.SplitHostPort(n.RESP)
 	server := realredis.Former.Run(t, "--tls-replication", "yes", "--tls-ca-cert-file", a.file("ca.crt"),
@@ -29,7 +29,7 @@ func TestExportsWithTLS(t *testing.T) {
 	defer done()
 	for _, key := range []string{"first", "second"} {
 		n.MustDo("SET", key, "v")
-		proc.Eventually(t, proc.Patience, "the replica's confirmation", func() error {
+		proc.Eventually(t, proc.Timeout, "the replica's confirmation", func() error {
 			if got := n.MustDo("RAFT.WAITEXPORT", 1, 1000); got != int64(1) {
 				return fmt.Errorf("%v have confirmed", got)
 			}

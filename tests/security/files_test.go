@@ -22,14 +22,14 @@ func TestFilesArePrivate(t *testing.T) {
 			before := syscall.Umask(0)
 			n.Start()
 			syscall.Umask(before)
-			n.WaitReady(proc.Patience)
+			n.WaitReady(proc.Timeout)
 			for range 3 {
 				n.MustDo("SET", "k", "v")
 				n.MustDo("RAFT.SNAPSHOT")
 			}
 			n.MustDo("RAFT.TOKEN", "CREATE")
 			n.MustDo("ACL", "SETUSER", "bob", "on", ">hush-bob")
-			proc.Eventually(t, proc.Patience, "users.json", func() error {
+			proc.Eventually(t, proc.Timeout, "users.json", func() error {
 				_, err := os.Stat(filepath.Join(n.Dir, "users.json"))
 				return err
 			})
@@ -78,7 +78,7 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 	const warning = "sensitive files are accessible to all local users"
 	wantWarning := func(t *testing.T, n *proc.Node, files ...string) (string, string) {
 		t.Helper()
-		n.Start().WaitReady(proc.Patience)
+		n.Start().WaitReady(proc.Timeout)
 		if len(files) == 0 {
 			if text := read(t, n.LogPath); strings.Contains(text, warning) {
 				t.Errorf("it warns: %s", text)
@@ -105,10 +105,10 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 		return wantWarning(t, a.node(t, "node1"), a.file("node1.key"))
 	})
 	standalone(t, onDisk, "a data dir and a users.json that others can read", func(t *testing.T) (string, string) {
-		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 		n.MustDo("ACL", "SETUSER", "bob", "on", ">hush-bob")
 		users := filepath.Join(n.Dir, "users.json")
-		proc.Eventually(t, proc.Patience, "the file", func() error {
+		proc.Eventually(t, proc.Timeout, "the file", func() error {
 			_, err := os.Stat(users)
 			return err
 		})

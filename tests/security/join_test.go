@@ -36,7 +36,7 @@ func joiner(t *testing.T, id, at, token string) *proc.Node {
 func refused(t *testing.T, n *proc.Node, words ...string) string {
 	t.Helper()
 	n.Start()
-	if err := n.Wait(proc.Patience); err == nil {
+	if err := n.Wait(proc.Timeout); err == nil {
 		t.Errorf("%s exited with status 0", n.ID)
 	}
 	line := n.LogTail(1)
@@ -69,7 +69,7 @@ func noSecrets(t *testing.T, c *proc.Cluster, tokens ...string) {
 // TestTokenOnFreshNode checks that creating a token can be a cluster's first write.
 func TestTokenOnFreshNode(t *testing.T) {
 	t.Parallel()
-	n1 := proc.NewNode(t, "node1", longTimeouts...).Start().WaitReady(proc.Patience)
+	n1 := proc.NewNode(t, "node1", longTimeouts...).Start().WaitReady(proc.Timeout)
 	none := n1.MustDo("RAFT.TOKEN", "LIST").(map[any]any)
 	if none["required"] != "no" || len(none["tokens"].([]any)) != 0 {
 		t.Errorf("RAFT.TOKEN LIST at first: %v", none)
@@ -79,7 +79,7 @@ func TestTokenOnFreshNode(t *testing.T) {
 	// A node with a pending join must not create a token, because that would bootstrap a new
 	// cluster.
 	waits := joiner(t, "node3", ports.Free(t), "").Start()
-	proc.Eventually(t, proc.Patience, "node3 refuses to make a token", func() error {
+	proc.Eventually(t, proc.Timeout, "node3 refuses to make a token", func() error {
 		_, err := waits.Do("RAFT.TOKEN", "CREATE")
 		if err == nil || !strings.Contains(err.Error(), "waiting to join") {
 			return fmt.Errorf("it answers %v", err)
@@ -88,7 +88,7 @@ func TestTokenOnFreshNode(t *testing.T) {
 	})
 	n2 := joiner(t, "node2", n1.Raft, secret).Start()
 	c := proc.ClusterOf(t, n1, n2)
-	proc.Eventually(t, proc.Patience, "two voters", func() error {
+	proc.Eventually(t, proc.Timeout, "two voters", func() error {
 		s, err := n1.Status()
 		if err == nil && s.Voters() != 2 {
 			err = fmt.Errorf("%d voters", s.Voters())

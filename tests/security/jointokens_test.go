@@ -43,7 +43,7 @@ func TestJoinTokens(t *testing.T) {
 
 	// Expiry follows the log's clock, so the test has to wait for it.
 	second := token(t, w.leader, 1)
-	proc.Eventually(t, proc.Patience, "the token expires", func() error {
+	proc.Eventually(t, proc.Timeout, "the token expires", func() error {
 		open := w.leader.MustDo("RAFT.TOKEN", "LIST").(map[any]any)["tokens"].([]any)
 		expires := open[0].(map[any]any)["expires"].(int64)
 		if time.Now().Unix() <= expires+1 {
@@ -78,7 +78,7 @@ func TestJoinTokens(t *testing.T) {
 	noSecrets(t, c, first, second, third)
 
 	// An operator needs no token, and can turn tokens off.
-	n6 := proc.NewNode(t, "node6", longTimeouts...).Start().WaitReady(proc.Patience)
+	n6 := proc.NewNode(t, "node6", longTimeouts...).Start().WaitReady(proc.Timeout)
 	leader.MustDo("RAFT.JOIN", "node6", n6.Raft)
 	c.Add(n6)
 	c.WaitVoters(6)

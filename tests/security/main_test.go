@@ -126,7 +126,7 @@ func (a authority) cluster(t *testing.T, flags ...string) *proc.Cluster {
 // awaitLog waits until a line of n's log contains all words.
 func awaitLog(t *testing.T, n *proc.Node, words ...string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, fmt.Sprintf("%s logs %q", n.ID, words), func() error {
+	proc.Eventually(t, proc.Timeout, fmt.Sprintf("%s logs %q", n.ID, words), func() error {
 		text, err := os.ReadFile(n.LogPath)
 		if err != nil {
 			return err
@@ -147,7 +147,7 @@ func awaitLog(t *testing.T, n *proc.Node, words ...string) {
 // clientOf returns a single-node client with the given TLS configuration.
 func clientOf(t *testing.T, addr string, config *tls.Config) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: addr, TLSConfig: config, MaxRetries: -1, DisableIdentity: true, DialTimeout: proc.Patience, ReadTimeout: proc.Patience, DialerRetries: 1})
+	c := redis.NewClient(&redis.Options{Addr: addr, TLSConfig: config, MaxRetries: -1, DisableIdentity: true, DialTimeout: proc.Timeout, ReadTimeout: proc.Timeout, DialerRetries: 1})
 	t.Cleanup(func() { c.Close() })
 	return c
 }

@@ -29,7 +29,7 @@ func TestProtectedMode(t *testing.T) {
 		for _, flag := range []string{"--resp-addr", "--http-addr"} {
 			n := proc.NewNode(t, "node1")
 			n.Start(flag, "0.0.0.0:1", flag[:len("--resp-")]+"advertise", "127.0.0.1:1")
-			if err := n.Wait(proc.Patience); err == nil || !strings.Contains(n.LogTail(1), flag+" 0.0.0.0:1 can be reached from other machines and no password is set") {
+			if err := n.Wait(proc.Timeout); err == nil || !strings.Contains(n.LogTail(1), flag+" 0.0.0.0:1 can be reached from other machines and no password is set") {
 				t.Errorf("%s: %v, %s", flag, err, n.LogTail(1))
 			}
 		}
@@ -81,7 +81,7 @@ func insideNamespace(t *testing.T) string {
 // sendInNamespace sends bytes to a port in n's namespace and returns the response up to EOF.
 func sendInNamespace(t *testing.T, n *proc.Node, host, port, say string) string {
 	t.Helper()
-	late, cancel := context.WithTimeout(ctx, proc.Patience)
+	late, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	script := fmt.Sprintf("exec 3<>/dev/tcp/%s/%s && cat >&3 && cat <&3", host, port)
 	cmd := exec.CommandContext(late, "nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", n.PID()), "bash", "-c", script)

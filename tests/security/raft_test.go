@@ -57,7 +57,7 @@ func (f forgery) entries() []byte {
 func (f forgery) attack(t *testing.T, c net.Conn) []byte {
 	t.Helper()
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(proc.Patience))
+	c.SetDeadline(time.Now().Add(proc.Timeout))
 	if _, err := c.Write(append(f.hello(), f.entries()...)); err != nil {
 		return nil
 	}
@@ -99,7 +99,7 @@ func handshakeResult(got []byte) string {
 // awaitForgedTerm waits until the leader has seen forgedTerm.
 func awaitForgedTerm(t *testing.T, w *observer) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, "the forged term counts", func() error {
+	proc.Eventually(t, proc.Timeout, "the forged term counts", func() error {
 		s, err := w.leader.Status()
 		if err == nil && s.Term < forgedTerm {
 			err = fmt.Errorf("term %d", s.Term)
@@ -270,7 +270,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 		w.attack(t, where, try.name, func(t *testing.T) (string, string) {
 			n := proc.NewNode(t, "node4", append(try.flags, "--join", w.leader.Raft)...)
 			n.Start()
-			if err := n.Wait(proc.Patience); err == nil {
+			if err := n.Wait(proc.Timeout); err == nil {
 				t.Error("node exited with status 0")
 			}
 			got := n.LogTail(1)

@@ -93,14 +93,14 @@ func TestPasswordsDoNotLeak(t *testing.T) {
 	standalone(t, inOutputs, "/proc/PID/cmdline, password in a file", func(t *testing.T) (string, string) {
 		n := proc.NewNode(t, "node1")
 		passwordFile(t, n, 0o600)
-		cmdline := fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Patience).PID())
+		cmdline := fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Timeout).PID())
 		if got := read(t, cmdline); !strings.Contains(got, "--config") || strings.Contains(got, secret) {
 			t.Errorf("%q", got)
 		}
 		// Flags are world-readable, so pass the password in the environment.
 		n.Kill()
 		n.Flags = []string{"--requirepass", password}
-		if got := read(t, fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Patience).PID())); !strings.Contains(got, secret) {
+		if got := read(t, fmt.Sprintf("/proc/%d/cmdline", n.Start().WaitReady(proc.Timeout).PID())); !strings.Contains(got, secret) {
 			t.Errorf("%q", got)
 		}
 		return "--config FILE with requirepass", "none; by the flag it is there, as --help says"
@@ -163,7 +163,7 @@ func shows(t *testing.T, name, text string) string {
 func watched(t *testing.T, n *proc.Node, monitor *client) string {
 	last := fmt.Sprint("the-last-", marks.Add(1))
 	dialAs(t, n, "default", password).send(line("ECHO", last))
-	proc.Eventually(t, proc.Patience, "MONITOR to show the last command", func() error {
+	proc.Eventually(t, proc.Timeout, "MONITOR to show the last command", func() error {
 		monitor.send("")
 		if !strings.Contains(monitor.all.String(), last) {
 			return fmt.Errorf("%.300q", monitor.all.String())
@@ -265,7 +265,7 @@ func leaksInConfigErrors(t *testing.T) (leaks int) {
 		tries := 0
 		start := func(env []string, args ...string) {
 			tries++
-			late, cancel := context.WithTimeout(ctx, proc.Patience)
+			late, cancel := context.WithTimeout(ctx, proc.Timeout)
 			defer cancel()
 			cmd := exec.CommandContext(late, proc.Build(t), append([]string{"--node-id", "node1", "--data-dir", filepath.Join(t.TempDir(), "data")}, args...)...)
 			cmd.Env = append(proc.Environ(), env...)

@@ -44,7 +44,7 @@ const tolerance = 0.03
 // Attempts are interleaved and compared with their neighbors to cancel out external load. To rule
 // out noise, a difference counts only if it appears in all five series.
 func TestAuthTakesConstantTime(t *testing.T) {
-	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Patience)
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
 	long := func(size int) string {
 		rnd := rand.New(rand.NewPCG(3, uint64(size)))
 		b := make([]byte, size)

@@ -25,7 +25,7 @@ func TestClusterWithTLS(t *testing.T) {
 	c := a.cluster(t)
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, ClusterStateReloadInterval: 250 * time.Millisecond, DialerRetries: 1, // see cmd/docs/clients.md
-		DialTimeout: proc.Patience, ReadTimeout: proc.Patience,
+		DialTimeout: proc.Timeout, ReadTimeout: proc.Timeout,
 	})
 	defer client.Close()
 	for _, key := range []string{"a", "b", "c"} {
@@ -59,7 +59,7 @@ func TestClusterWithTLS(t *testing.T) {
 	old := c.Leader()
 	old.Kill()
 	for _, key := range []string{"a", "b", "c"} {
-		proc.Eventually(t, proc.Patience, "a read after the leader's death", func() error {
+		proc.Eventually(t, proc.Timeout, "a read after the leader's death", func() error {
 			got, err := client.Get(ctx, key).Result()
 			if err == nil && got != strings.Repeat(key, 100_000) {
 				t.Errorf("%s has %d bytes", key, len(got))
@@ -83,7 +83,7 @@ const withTLS = "client ports, TLS"
 func TestPlaintextOnATLSPort(t *testing.T) {
 	t.Parallel()
 	a := certs(t)
-	n := a.node(t, "node1").Start().WaitReady(proc.Patience)
+	n := a.node(t, "node1").Start().WaitReady(proc.Timeout)
 	for _, c := range []struct{ name, addr, say, want string }{
 		{"RESP", n.RESP, "*1\r\n$4\r\nPING\r\n", "-ERR this port accepts only TLS"},
 		{"inline", n.RESP, "PING\r\n", "-ERR this port accepts only TLS"},
@@ -101,7 +101,7 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=resp")
 	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=http")
 
-	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Patience)
+	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Timeout)
 	if err := clientOf(t, plain.RESP, a.client(t, "client-app")).Ping(ctx).Err(); err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		t.Errorf("TLS on a plaintext port: %v", err)
 	}
@@ -119,7 +119,7 @@ func sendRaw(t *testing.T, addr, say string) string {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(proc.Patience))
+	c.SetDeadline(time.Now().Add(proc.Timeout))
 	if _, err := c.Write([]byte(say)); err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func sendRaw(t *testing.T, addr, say string) string {
 func TestCertificateReload(t *testing.T) {
 	t.Parallel()
 	a, fresh := certs(t), certs(t)
-	n := a.node(t, "node1").Start().WaitReady(proc.Patience)
+	n := a.node(t, "node1").Start().WaitReady(proc.Timeout)
 	pid := n.PID()
 	before := serial(t, n)
 	// Renew the node's certificate under the same CA.
@@ -148,7 +148,7 @@ func TestCertificateReload(t *testing.T) {
 	renewed.make(t, "--node-id", "node1")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
 	replace(t, renewed.file("node1.key"), a.file("node1.key"))
-	proc.Eventually(t, proc.Patience, "the new certificate is shown", func() error {
+	proc.Eventually(t, proc.Timeout, "the new certificate is shown", func() error {
 		if serial(t, n) == before {
 			return os.ErrExist
 		}
@@ -171,7 +171,7 @@ func TestCertificateReload(t *testing.T) {
 		replace(t, fresh.file(name), a.file(name))
 	}
 	n.Signal(syscall.SIGHUP)
-	proc.Eventually(t, proc.Patience, "clients of the new CA are served", func() error {
+	proc.Eventually(t, proc.Timeout, "clients of the new CA are served", func() error {
 		return clientOf(t, n.RESP, fresh.client(t, "client-app")).Ping(ctx).Err()
 	})
 	oldCA := fresh.client(t)

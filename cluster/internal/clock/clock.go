@@ -58,7 +58,7 @@ func Monotonic() func() time.Duration {
 func (c *Clock) Observe(logged fsm.Clocks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead, c.hasOffset = logged.Ahead, logged.Version >= feature.WallClock
+	c.ahead, c.hasOffset = logged.WallOffset, logged.Version >= feature.WallClock
 	c.adopt(logged.Now)
 }
 

@@ -183,7 +183,7 @@ func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 func TestClockTakesOverAfterLongIdle(t *testing.T) {
 	w := at(1_000_000_000)
 	c := New(w.now, w.mono)
-	logged := fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock}
+	logged := fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock}
 	c.Observe(logged)
 	c.Sync(logged.Now)
 	w.pass(10 * time.Hour)
@@ -202,7 +202,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 	var nodes []*Clock
 	for range 3 {
 		c := New(w.now, w.mono)
-		c.Observe(fsm.Clocks{Now: 900_000_000, Ahead: ahead, Version: feature.WallClock})
+		c.Observe(fsm.Clocks{Now: 900_000_000, WallOffset: ahead, Version: feature.WallClock})
 		c.Sync(900_000_000)
 		nodes = append(nodes, c)
 	}
@@ -216,7 +216,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 			}
 			w.pass(20 * time.Millisecond)
 			for _, c := range nodes {
-				c.Observe(fsm.Clocks{Now: now, Ahead: got, Version: feature.WallClock})
+				c.Observe(fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
 			}
 			if now, _, _ = leader.Stamp(); !near(now, w.t.UnixMilli()-ahead, 1) {
 				t.Fatalf("leader %d went to %d by its own entry", i, now)
@@ -227,7 +227,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 		w.pass(20 * time.Millisecond)
 		leader.Follow()
 		for _, c := range nodes {
-			c.Observe(fsm.Clocks{Now: now, Ahead: got, Version: feature.WallClock})
+			c.Observe(fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
 		}
 	}
 }
@@ -236,7 +236,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 func TestClockSkewDoesNotShiftTTLs(t *testing.T) {
 	w := at(1_000_000_500)
 	c := New(w.now, w.mono)
-	c.Observe(fsm.Clocks{Now: 900_000_000, Ahead: 100_000_000, Version: feature.WallClock})
+	c.Observe(fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock})
 	c.Sync(900_000_000)
 	c.Lead()
 	if now, ahead, _ := c.Stamp(); now != 900_000_000 || ahead != 100_000_500 {

@@ -67,7 +67,7 @@ func (t *Tokens) List(ctx context.Context) (open []system.Token, required bool, 
 	}
 	open, required = t.Machine.Tokens()
 	for i := range open { // convert from the log clock to wall time
-		open[i].Expires += t.Machine.Clocks().Ahead
+		open[i].Expires += t.Machine.Clocks().WallOffset
 	}
 	return open, required, nil
 }

@@ -44,7 +44,7 @@ type contact struct {
 const (
 	pollInterval = 250 * time.Millisecond
 	// PollTimeout is how long a member has to respond to a poll.
-	PollTimeout = api.AnswerWait
+	PollTimeout = api.AnswerTimeout
 	// livenessTTL is how long a response counts as proof of life. It tolerates two late responses.
 	livenessTTL = 2 * time.Second
 )

@@ -37,7 +37,7 @@ type ProposalForwarder struct {
 // Init creates the leader side. It must be called once, after the exported fields are set.
 func (pf *ProposalForwarder) Init() {
 	pf.Leader = forward.NewLeader(pf)
-	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.SetACLRevision(u.At()) })
+	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.SetACLRevision(u.Rev()) })
 }
 
 // checkForwardable returns an error if this node cannot forward proposals.
@@ -131,7 +131,7 @@ func (pf *ProposalForwarder) Wait(p api.Proposal) (cancel func()) { return pf.Bl
 
 // Timeout implements forward.Log.
 func (pf *ProposalForwarder) Timeout(args [][]byte) time.Duration {
-	ms, _ := pf.Machine.Patience(args)
+	ms, _ := pf.Machine.BlockTimeout(args)
 	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 

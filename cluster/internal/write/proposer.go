@@ -313,7 +313,7 @@ func (p *Proposer) rejectUnsupported(items []*batch.Item) (rest []*batch.Item) {
 			if !it.System {
 				break
 			}
-			if why := p.Machine.Admits(it.Commands[i].Args); why != nil {
+			if why := p.Machine.CheckSupported(it.Commands[i].Args); why != nil {
 				p.Outbox.Queue.Refuse([]*batch.Item{it}, &api.RefusedError{Reason: why.Error()})
 				return true
 			}

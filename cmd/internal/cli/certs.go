@@ -22,7 +22,7 @@ func runCerts(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	paths, err := certs.Make(certs.Order{Dir: cfg.Dir, Nodes: cfg.NodeIDs, Hosts: cfg.Hosts, Clients: cfg.Clients, Days: cfg.Days})
+	paths, err := certs.Generate(certs.GenerateOptions{Dir: cfg.Dir, Nodes: cfg.NodeIDs, Hosts: cfg.Hosts, Clients: cfg.Clients, Days: cfg.Days})
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (s *certStores) configSettings(cfg *config.Config) *commands.TLSSettings {
 
 // listenClients opens a client port, with TLS if configured. flag names the setting in error
 // messages.
-func (p *process) listenClients(flag, addr string, words certs.Words) (net.Listener, error) {
+func (p *process) listenClients(flag, addr string, words certs.Rejections) (net.Listener, error) {
 	ln, err := listen(flag, addr)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ func (p *process) exportMetrics() metrics.Exports {
 	x := p.server.Exports()
 	replicas, n := x.Replicas(), x.Counts()
 	e := metrics.Exports{
-		Replicas: int64(len(replicas)), Readers: n.Readers, JournalBytes: p.machine.Journal().Stats().Bytes, OldestIndex: x.Oldest(),
+		Replicas: int64(len(replicas)), Readers: n.Readers, BacklogBytes: p.machine.Backlog().Stats().Bytes, OldestIndex: x.Oldest(),
 		Full: n.Full, Continued: n.Continued, Slow: n.Slow, Changes: n.Changes, Gone: n.Gone,
 	}
 	applied := p.machine.Applied().Index

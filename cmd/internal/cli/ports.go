@@ -24,7 +24,7 @@ type extraPort struct {
 }
 
 // mode returns the mode of the main RESP port.
-func (p *process) mode() session.Face {
+func (p *process) mode() session.Mode {
 	if p.cfg.FollowerMode == "forward" {
 		return session.Standalone
 	}
@@ -41,23 +41,23 @@ func (p *process) advertised() api.Ports {
 
 // openPorts binds the client ports. Connections queue in the kernel until servePorts is called.
 func (p *process) openPorts() (err error) {
-	if p.ports.resp, err = p.listenClients("--resp-addr", p.cfg.RESPAddr, certs.RESPWords); err != nil {
+	if p.ports.resp, err = p.listenClients("--resp-addr", p.cfg.RESPAddr, certs.RESPRejections); err != nil {
 		return err
 	}
-	if p.ports.http, err = p.listenClients("--http-addr", p.cfg.HTTPAddr, certs.HTTPWords); err != nil {
+	if p.ports.http, err = p.listenClients("--http-addr", p.cfg.HTTPAddr, certs.HTTPRejections); err != nil {
 		return err
 	}
 	p.cfg.RESPAdvertise = advertisedAddr(p.cfg.RESPAdvertise, p.ports.resp)
 	p.cfg.HTTPAdvertise = advertisedAddr(p.cfg.HTTPAdvertise, p.ports.http)
 	for _, f := range []extraPort{
-		{name: "forward", addr: p.cfg.ForwardAddr, advertise: &p.cfg.ForwardAdvertise, kind: session.Port{Face: session.Standalone}},
-		{name: "sentinel", addr: p.cfg.SentinelAddr, advertise: &p.cfg.SentinelAdvertise, kind: session.Port{Face: session.Sentinel}},
-		{name: "outside", addr: p.cfg.OutsideAddr, advertise: &p.cfg.OutsideAdvertise, kind: session.Port{Face: p.mode(), Outside: true}},
+		{name: "forward", addr: p.cfg.ForwardAddr, advertise: &p.cfg.ForwardAdvertise, kind: session.Port{Mode: session.Standalone}},
+		{name: "sentinel", addr: p.cfg.SentinelAddr, advertise: &p.cfg.SentinelAdvertise, kind: session.Port{Mode: session.Sentinel}},
+		{name: "outside", addr: p.cfg.OutsideAddr, advertise: &p.cfg.OutsideAdvertise, kind: session.Port{Mode: p.mode(), Outside: true}},
 	} {
 		if f.addr == "" {
 			continue
 		}
-		if f.ln, err = p.listenClients("--"+f.name+"-addr", f.addr, certs.RESPWords); err != nil {
+		if f.ln, err = p.listenClients("--"+f.name+"-addr", f.addr, certs.RESPRejections); err != nil {
 			return err
 		}
 		*f.advertise = advertisedAddr(*f.advertise, f.ln)

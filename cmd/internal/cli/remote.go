@@ -37,7 +37,7 @@ func withCredentials(a client.Address, files config.ClientTLS, variable string, 
 	}
 	if files != (config.ClientTLS{}) {
 		log := slog.New(slog.NewTextHandler(env.stderr, nil))
-		a.TLS, err = certs.Dialing(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert}, log)
+		a.TLS, err = certs.ClientConfig(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert}, log)
 	}
 	return a, err
 }

@@ -86,7 +86,7 @@ func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 func (r *restorer) aux(name, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.origin.Take(name, value)
+	r.origin.AddField(name, value)
 	r.err = cmp.Or(r.err, r.extras.ParseAux(name, value))
 }
 
@@ -126,7 +126,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
-	m, err := fsm.Found(dir.ClusterID(), dir.Member())
+	m, err := fsm.Bootstrap(dir.ClusterID(), dir.Member())
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (b *backups) open(cfg *config.Config) error {
 		}
 		b.store = s3
 	case cfg.BackupTo != "":
-		b.store = store.Dir{Path: absolute(cfg.BackupTo), Make: true, Spare: minFreeSpace(cfg)}
+		b.store = store.Dir{Path: absolute(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (b *backups) open(cfg *config.Config) error {
 func (p *process) initBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)
-	b.source.Spare = minFreeSpace(p.cfg)
+	b.source.Reserve = minFreeSpace(p.cfg)
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
 		return throttle.NewWriter(ctx, w, urgency)
 	}

@@ -55,9 +55,9 @@ func (p *process) openNode() (err error) {
 func (p *process) newServers() {
 	p.initBackups()
 	p.server = server.New(server.Options{
-		Face: p.mode(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Mode: p.mode(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), usersFile),
-		DebugCommand: p.cfg.DebugCommand, Wrote: p.metrics.Write, Logger: p.log,
+		DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
@@ -69,7 +69,7 @@ func (p *process) newServers() {
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
-		Denies: p.server.Denies, Users: p.server, Feeds: p.server,
+		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,
 	})
@@ -83,13 +83,13 @@ func (p *process) settings() *settings.Settings {
 	s.Timeout.Store(int64(p.cfg.Timeout))
 	s.KeepAlive.Store(int64(p.cfg.TCPKeepAlive))
 	s.MaxBulk.Store(min(int64(p.cfg.MaxBulk), settings.LargestBulk))
-	s.MaxCommand.Whole, s.MaxCommand.InPieces = cluster.MaxCommand, cluster.MaxLarge
+	s.MaxCommand.Whole, s.MaxCommand.Chunked = cluster.MaxCommand, cluster.MaxLarge
 	s.MaxMemory.Store(int64(p.cfg.MaxMemory))
 	s.Policy = p.cfg.Policy
 	for i := range settings.Inerts {
 		inert := &settings.Inerts[i]
-		if value, given := p.cfg.Kept[inert.Name]; given && s.Kept.Set(inert, value) {
-			inert.Tell(p.log)
+		if value, given := p.cfg.Kept[inert.Name]; given && s.Inert.Set(inert, value) {
+			inert.LogIgnored(p.log)
 		}
 	}
 	s.MaxQuery.Store(int64(p.cfg.QueryLimit))

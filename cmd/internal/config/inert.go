@@ -75,9 +75,9 @@ func (s *resolver) readInert() (map[string]string, error) {
 	}
 	kept := make(map[string]string)
 	for name, value := range s.inert {
-		shown, err := findInert(name).Read(value)
+		shown, err := findInert(name).Parse(value)
 		if other, ok := synonyms[strings.ToLower(value)]; err != nil && ok {
-			shown, err = findInert(name).Read(other)
+			shown, err = findInert(name).Parse(other)
 		}
 		if err != nil {
 			return nil, s.withOrigin(Usagef("--%s: %v", name, err))

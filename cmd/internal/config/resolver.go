@@ -187,7 +187,7 @@ func (s *resolver) load(ctx *kong.Context) error {
 func parseYAML(path string, data []byte, known []string) (map[string]fileSetting, error) {
 	file, err := parser.ParseBytes(data, 0)
 	if err != nil {
-		line, what, plain := textfile.Stray(data)
+		line, what, plain := textfile.FindInvisible(data)
 		if _, otherwise := parser.ParseBytes(plain, 0); what != "" && otherwise == nil {
 			return nil, Usagef("%s, line %d: found %s: replace it with an ordinary space, or remove it", path, line, what)
 		}

@@ -24,10 +24,10 @@ const syncBytes = 4 << 20
 type Dir struct {
 	Path string
 	// AutoCreate makes Create create a missing directory.
-	Make bool
+	AutoCreate bool
 	// Reserve is the number of bytes that must stay free on the disk. Writes that would use them
 	// fail.
-	Spare int64
+	Reserve int64
 }
 
 // Location implements Store.
@@ -39,7 +39,7 @@ func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
 }
 
 func (d Dir) create(name string) (File, error) {
-	if d.Make {
+	if d.AutoCreate {
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return nil, err
 		}
@@ -76,7 +76,7 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) 
 // List implements Store. It returns only regular files.
 func (d Dir) List(_ context.Context, prefix string) (names []string, err error) {
 	files, err := uring.Isolated(func() ([]fs.DirEntry, error) { return os.ReadDir(d.Path) })
-	if d.Make && errors.Is(err, fs.ErrNotExist) {
+	if d.AutoCreate && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, f := range files {
@@ -127,11 +127,11 @@ func (f *dirFile) write(b []byte) (int, error) {
 
 // checkSpace returns an error if writing the given number of bytes would eat into the reserve.
 func (d Dir) checkSpace(bytes int64) error {
-	if d.Spare == 0 {
+	if d.Reserve == 0 {
 		return nil
 	}
-	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Spare { // if statfs fails, let the write report the problem
-		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Spare)
+	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Reserve { // if statfs fails, let the write report the problem
+		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Reserve)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, 
 }
 
 // OutOfMemory reports whether the keyspace is above maxmemory and eviction cannot help.
-func (g *Gate) OutOfMemory() bool { return g.enforced() && g.c.full() && !g.c.Evictor.MakesRoom() }
+func (g *Gate) OutOfMemory() bool { return g.enforced() && g.c.full() && !g.c.Evictor.CanEvict() }
 
 // Hold keeps a reservation until the next Release.
 func (g *Gate) Hold(reserved int64) { g.held += reserved }
@@ -130,7 +130,7 @@ func (g *Gate) reserve(n int64) (int64, error) {
 		if g.c.tryReserve(n) {
 			return n, nil
 		}
-		if g.c.Evictor.MakesRoom() {
+		if g.c.Evictor.CanEvict() {
 			return 0, nil
 		}
 		g.batch.Flush()

@@ -99,5 +99,5 @@ func denialError(a *users.Account, d acl.Denial, decl *spec.Command, args [][]by
 	if d.Reason == acl.DeniedPattern {
 		return resp.SortDenied(strings.ToUpper(string(args[d.Arg])))
 	}
-	return resp.Error("NOPERM " + a.Rights().Text(d, decl))
+	return resp.Error("NOPERM " + a.Permissions().Text(d, decl))
 }

@@ -45,7 +45,7 @@ func (id *Identity) Init(au *Authority, s Session) {
 
 // ResetUser switches to the default user, authenticated if that user needs no password.
 func (id *Identity) ResetUser() {
-	settled := id.authority.Users.Settled() // read first, so the table is at least as recent
+	settled := id.authority.Users.CaughtUp() // read first, so the table is at least as recent
 	id.table = id.authority.Users.Table()
 	account := id.table.Default()
 	id.account.Store(account)
@@ -91,11 +91,11 @@ func (id *Identity) NeedsPassword() bool { return !id.authenticated && !id.table
 
 // RefreshUser reloads the user if the users have changed. It returns false if the user was deleted.
 func (id *Identity) RefreshUser() bool {
-	return id.trusted || !id.provisional && id.authority.Users.InForce(id.table) || id.reload()
+	return id.trusted || !id.provisional && id.authority.Users.IsCurrent(id.table) || id.reload()
 }
 
 func (id *Identity) reload() bool {
-	settled := id.authority.Users.Settled()
+	settled := id.authority.Users.CaughtUp()
 	id.table = id.authority.Users.Table()
 	if id.provisional && settled { // the node now knows whether a password is required
 		id.provisional, id.authenticated = false, id.table.Default().Open()

@@ -100,7 +100,7 @@ func (w *Waiter) Begin(b *Wait, timeout time.Duration, register RegisterFunc) {
 	}
 	b.cancel = register(func() { b.End(Served) })
 	w.current.Store(b)
-	if !w.cfg.Users.InForce(w.identity.UserTable()) { // the ACL changed after the command was authorized
+	if !w.cfg.Users.IsCurrent(w.identity.UserTable()) { // the ACL changed after the command was authorized
 		b.Recheck(w.cfg.Users.Table())
 	}
 }

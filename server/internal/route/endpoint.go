@@ -13,7 +13,7 @@ import (
 // uses now. Port 0 means that there is no such address. An empty host tells the client to keep its
 // current host.
 func (r *Route) Endpoint(m system.Member) (host string, port int) {
-	return r.EndpointAt(r.port.Face, m)
+	return r.EndpointAt(r.port.Mode, m)
 }
 
 // EndpointAt is like Endpoint but selects the port with the given mode.
@@ -37,9 +37,9 @@ func (p Port) Endpoint(m system.Member, ports api.Ports) (host string, port int)
 	switch {
 	case p.Outside:
 		return HostPort(ports.Outside)
-	case p.Face == Standalone:
+	case p.Mode == Standalone:
 		address = cmp.Or(ports.Forward, address)
-	case p.Face == Sentinel:
+	case p.Mode == Sentinel:
 		address = cmp.Or(ports.Sentinel, address)
 	}
 	host, port = HostPort(address)

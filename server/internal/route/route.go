@@ -31,7 +31,7 @@ func (m Mode) String() string { return [...]string{"cluster", "standalone", "sen
 
 // A Port describes the listener that a client connected to.
 type Port struct {
-	Face Mode
+	Mode Mode
 	// Outside marks clients in another network, which are given the members' outside addresses.
 	Outside bool
 }
@@ -82,21 +82,21 @@ func (r *Route) Init(cfg *Config, p Port, localAddr string) {
 // DetectReferral checks whether SENTINEL sent a new client on host to this node.
 func (r *Route) DetectReferral(host string) {
 	p, topology := r.port, r.cfg.Topology
-	if p.Face == Sentinel {
+	if p.Mode == Sentinel {
 		return
 	}
 	role := topology.Referred(host)
 	if role == api.NotReferred {
 		return
 	}
-	if p.Face == Cluster && !p.Outside && topology.Ports(r.cfg.NodeID).Forward != "" {
+	if p.Mode == Cluster && !p.Outside && topology.Ports(r.cfg.NodeID).Forward != "" {
 		return // SENTINEL reported the forwarding port, so this is another application on that host
 	}
 	if _, isLeader, _ := topology.Leader(); isLeader != (role == api.AsMaster) {
 		return
 	}
 	r.referral = role
-	if role == api.AsReplica && p.Face == Cluster {
+	if role == api.AsReplica && p.Mode == Cluster {
 		r.SetReadonly(true) // Sentinel clients read from replicas without sending READONLY
 	}
 }
@@ -130,7 +130,7 @@ func (r *Route) MarkClusterClient() { r.referral = api.NotReferred }
 // Forwards reports whether a follower should serve this client instead of redirecting it. Sentinel
 // clients do not follow MOVED, so their master keeps serving them after it loses leadership.
 func (r *Route) Forwards() bool {
-	return !r.redirects && (r.port.Face == Standalone || r.referral == api.AsMaster)
+	return !r.redirects && (r.port.Mode == Standalone || r.referral == api.AsMaster)
 }
 
 // ForwardsWrites is like Forwards but also requires a cluster version with forwarded proposals.
@@ -166,7 +166,7 @@ func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system
 // PosesAsMaster reports whether a follower presents itself to this client as a master. Many
 // applications write only to a master, but a client that asked for a replica must see "slave".
 func (r *Route) PosesAsMaster() bool {
-	return r.port.Face == Standalone && r.Forwards() && r.referral != api.AsReplica
+	return r.port.Mode == Standalone && r.Forwards() && r.referral != api.AsReplica
 }
 
 // Misrouted reports whether the connection should be closed after the current pipeline, so that

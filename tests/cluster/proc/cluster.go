@@ -30,7 +30,7 @@ func StartCluster(tb testing.TB, size int, flags ...string) *Cluster {
 func StartClusterOf(tb testing.TB, nodes ...*Node) *Cluster {
 	tb.Helper()
 	c := ClusterOf(tb, nodes...)
-	first := c.Nodes[0].Start().WaitReady(Patience)
+	first := c.Nodes[0].Start().WaitReady(Timeout)
 	for _, n := range c.Nodes[1:] {
 		n.Flags = append(n.Flags, "--join", first.Raft)
 		n.Start()
@@ -74,7 +74,7 @@ func (c *Cluster) Client() *redis.ClusterClient {
 func (c *Cluster) Leader() *Node {
 	c.tb.Helper()
 	var leader *Node
-	Eventually(c.tb, Patience, "a leader", func() error {
+	Eventually(c.tb, Timeout, "a leader", func() error {
 		leader = nil
 		var term int64
 		for _, n := range c.Nodes {
@@ -111,7 +111,7 @@ func (c *Cluster) Follower() *Node {
 // ready.
 func (c *Cluster) WaitVoters(count int) {
 	c.tb.Helper()
-	Eventually(c.tb, Patience, fmt.Sprint(count, " voters"), func() error {
+	Eventually(c.tb, Timeout, fmt.Sprint(count, " voters"), func() error {
 		s, err := c.Leader().Status()
 		if err != nil {
 			return err
@@ -123,7 +123,7 @@ func (c *Cluster) WaitVoters(count int) {
 	})
 	for _, n := range c.Nodes {
 		if n.Running() {
-			n.WaitReady(Patience)
+			n.WaitReady(Timeout)
 		}
 	}
 }
@@ -132,14 +132,14 @@ func (c *Cluster) WaitVoters(count int) {
 func (c *Cluster) WaitCaughtUp(n *Node) {
 	c.tb.Helper()
 	var want int64
-	Eventually(c.tb, Patience, "the leader's commit index", func() error {
+	Eventually(c.tb, Timeout, "the leader's commit index", func() error {
 		s, err := c.Leader().Status()
 		if err == nil {
 			want = s.CommitIndex
 		}
 		return err
 	})
-	Eventually(c.tb, Patience, n.ID+" caught up", func() error {
+	Eventually(c.tb, Timeout, n.ID+" caught up", func() error {
 		s, err := n.Status()
 		if err != nil {
 			return err
@@ -149,7 +149,7 @@ func (c *Cluster) WaitCaughtUp(n *Node) {
 		}
 		return nil
 	})
-	n.WaitReady(Patience)
+	n.WaitReady(Timeout)
 }
 
 // ReadOnly returns a client whose connections send READONLY, so that the node serves reads locally.

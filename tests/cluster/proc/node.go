@@ -104,7 +104,7 @@ func (n *Node) Term() {
 	if exited == nil {
 		n.tb.Fatalf("%s does not run", n.ID)
 	}
-	if err := n.Wait(Patience); err != nil {
+	if err := n.Wait(Timeout); err != nil {
 		n.tb.Fatalf("%s after SIGTERM: %v", n.ID, err)
 	}
 	n.closeClient()

@@ -10,7 +10,7 @@ import (
 )
 
 // Timeout bounds waits for operations that take about a second on an idle machine.
-const Patience = time.Minute
+const Timeout = time.Minute
 
 // Must fails the test immediately if err is not nil.
 func Must(tb testing.TB, err error) {

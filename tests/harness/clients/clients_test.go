@@ -62,7 +62,7 @@ func TestClientsThroughKill(t *testing.T) {
 	for _, c := range All {
 		need(t, c, p)
 	}
-	outcomes, err := Trial{Paths: p, System: RaftKV, Fault: Restart, Pairs: plan.Pairs(RaftKV), Watch: proc.Patience}.Run()
+	outcomes, err := Trial{Paths: p, System: RaftKV, Fault: Restart, Pairs: plan.Pairs(RaftKV), Watch: proc.Timeout}.Run()
 	proc.Must(t, err)
 	for _, pair := range plan.Pairs(RaftKV) {
 		t.Run(pair.Client.Name+"/"+string(pair.Mode), func(t *testing.T) {

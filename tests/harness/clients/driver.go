@@ -67,7 +67,7 @@ func (d *driver) start(side *network.Side) (err error) {
 	if err := side.Start(d.cmd); err != nil {
 		return err
 	}
-	late := time.AfterFunc(proc.Patience, func() { out.Close() })
+	late := time.AfterFunc(proc.Timeout, func() { out.Close() })
 	defer late.Stop()
 	said, last := map[string]string{}, "its start"
 	for d.out.Scan() {

@@ -45,15 +45,15 @@ func (n nodes) start() error {
 		if err := node.Start(flags...); err != nil {
 			return err
 		}
-		if err := proc.Poll(proc.Patience, node.Ready); err != nil {
+		if err := proc.Poll(proc.Timeout, node.Ready); err != nil {
 			return err
 		}
 	}
-	return proc.Poll(proc.Patience, n.CheckVoters)
+	return proc.Poll(proc.Timeout, n.CheckVoters)
 }
 
 func (n nodes) leader() (host int, addr string, err error) {
-	node := n.AwaitLeader(proc.Patience)
+	node := n.AwaitLeader(proc.Timeout)
 	if node == nil {
 		return 0, "", errors.New("no leader")
 	}

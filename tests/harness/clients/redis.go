@@ -114,7 +114,7 @@ func (r *redisProcesses) await(addr, command, text string, times int) error {
 	for word := range strings.FieldsSeq(command) {
 		args = append(args, word)
 	}
-	return proc.Poll(proc.Patience, func() error {
+	return proc.Poll(proc.Timeout, func() error {
 		reply, err := r.ask(addr, args...)
 		if err != nil || strings.Count(fmt.Sprint(reply), text) != times {
 			return fmt.Errorf("%s at %s: %v, %v", command, addr, reply, err)

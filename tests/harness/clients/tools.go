@@ -63,7 +63,7 @@ func (s *deployment) cli(addr, args, want string) error {
 	// --stat never exits. Stop once it has flushed one output buffer, which is more than any other
 	// mode prints.
 	const enough = 4096
-	ctx, cancel := context.WithTimeout(context.Background(), proc.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), proc.Timeout)
 	defer cancel()
 	host, port, _ := net.SplitHostPort(addr)
 	cmd := exec.CommandContext(ctx, "redis-cli", append([]string{"-h", host, "-p", port}, strings.Fields(args)...)...)

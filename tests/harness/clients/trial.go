@@ -159,7 +159,7 @@ func (t Trial) run(s *deployment) (map[Pair]*Outcome, error) {
 		return nil, err
 	}
 	if t.Fault != Restart {
-		if err := proc.Poll(proc.Patience, s.failedOver); err != nil {
+		if err := proc.Poll(proc.Timeout, s.failedOver); err != nil {
 			return nil, err
 		}
 	}
@@ -234,7 +234,7 @@ func (s *deployment) failedOver() error {
 
 // stored reads a driver's writes from whichever server leads now.
 func (s *deployment) stored(d *driver) (numbers []string, err error) {
-	err = proc.Poll(proc.Patience, func() error {
+	err = proc.Poll(proc.Timeout, func() error {
 		_, addr, err := s.leader()
 		if err != nil {
 			return err

@@ -62,7 +62,7 @@ func (z *zone) await(t *testing.T, name string, more int) {
 		return z.asked[name]
 	}
 	want := count() + more
-	proc.Eventually(t, proc.Patience, "lookups of "+name, func() error {
+	proc.Eventually(t, proc.Timeout, "lookups of "+name, func() error {
 		if count() < want {
 			return errNotYet
 		}

@@ -32,8 +32,8 @@ func TestScheduledBackups(t *testing.T) {
 	}
 	awaitTwoWith := func(value string) {
 		t.Helper()
-		proc.Eventually(t, proc.Patience, "a write", func() error { return c.Leader().Client().Set(ctx, "k", value, 0).Err() })
-		proc.Eventually(t, proc.Patience, "two backups with "+value+", and no others", func() error {
+		proc.Eventually(t, proc.Timeout, "a write", func() error { return c.Leader().Client().Set(ctx, "k", value, 0).Err() })
+		proc.Eventually(t, proc.Timeout, "two backups with "+value+", and no others", func() error {
 			names := finished()
 			for _, name := range names {
 				in, _, err := bucket.Open(ctx, name)
@@ -73,7 +73,7 @@ func TestScheduledBackups(t *testing.T) {
 	}
 	server.RefuseParts.Store(false)
 	awaitPersistence(t, n, "backup_last_status:ok")
-	proc.Eventually(t, proc.Patience, "no upload is left", func() error {
+	proc.Eventually(t, proc.Timeout, "no upload is left", func() error {
 		if left := server.Uploads(); left > 0 {
 			return fmt.Errorf("%d are", left)
 		}
@@ -86,7 +86,7 @@ func TestScheduledBackups(t *testing.T) {
 	fresh := proc.NewNode(t, "fresh")
 	restore := []string{"restore", place + "/" + slices.Max(finished()), "--node-id", fresh.ID, "--data-dir", fresh.Dir}
 	prints(t, "only node", append(restore, proc.StoreFlags()...)...)
-	if got := fresh.Start().WaitReady(proc.Patience).MustDo("GET", "k"); got != "second" {
+	if got := fresh.Start().WaitReady(proc.Timeout).MustDo("GET", "k"); got != "second" {
 		t.Errorf("restored: %v", got)
 	}
 	prints(t, "1 key", "restore", place+"/by-hand.rdb", "--dry-run")
@@ -95,7 +95,7 @@ func TestScheduledBackups(t *testing.T) {
 // awaitPersistence waits until INFO persistence has a line.
 func awaitPersistence(t *testing.T, n *proc.Node, line string) {
 	t.Helper()
-	proc.Eventually(t, proc.Patience, line, func() error {
+	proc.Eventually(t, proc.Timeout, line, func() error {
 		if info := n.Client().Info(t.Context(), "persistence").Val(); !strings.Contains(info, line+"\r\n") {
 			return errors.New(info)
 		}

@@ -49,7 +49,7 @@ func (s *checker) checkSettings(n *node) {
 		if !has || value == p.Default || value == cmp.Or(redisDefaults[p.Name], p.Default) || p.Secret && value == "" {
 			continue
 		}
-		if _, err := p.Read(value); err != nil && value != "" && err.Error() == p.Why {
+		if _, err := p.Parse(value); err != nil && value != "" && err.Error() == p.Why {
 			s.add(note, "RaftKV rejects the value of %s: %s.", p.Name, p.Why) // omit the value, which may be a password
 		} else {
 			inert = append(inert, p.Name)
