@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -443,4 +444,12 @@ func until(t *testing.T, what string, ok func() bool) {
 			t.Fatal("timed out waiting for " + what)
 		}
 	}
+}
+
+// setReplicator replaces the cluster of a running server. The lock orders the change before the
+// next accepted connection.
+func (s *testServer) setReplicator(rep session.Replicator) {
+	s.Server.mu.Lock()
+	defer s.Server.mu.Unlock()
+	s.shared.SetReplicator(rep)
 }

@@ -126,7 +126,7 @@ func TestLeadershipLostInFlight(t *testing.T) {
 			f.barrierErr = nil
 			f.refuse = func(int, *api.Proposal) error { return &api.NotLeaderError{Leader: node2} }
 		})
-		here.shared.SetReplicator(lostLeader{here.fake})
+		here.setReplicator(lostLeader{here.fake})
 		here.dial().roundTrip(inline(tt.in...), tt.want)
 	}
 }

@@ -133,7 +133,7 @@ func (l isolatedAfterForward) Forward(ctx context.Context, c api.Caller, args []
 // failed.
 func TestChangeNotSeenHere(t *testing.T) {
 	here, leader := follower(t)
-	here.shared.SetReplicator(isolatedAfterForward{here.fake})
+	here.setReplicator(isolatedAfterForward{here.fake})
 	here.dial().roundTrip("ACL SETUSER u on >pw\r\n", "-"+string(resp.ErrUnknown)+"\r\n")
 	if !leader.accepts("u", "pw") {
 		t.Error("the leader did not apply the change")
@@ -196,7 +196,7 @@ func TestFollowerBehind(t *testing.T) {
 			set(all...)
 			var once sync.Once
 			armed := false
-			here.shared.SetReplicator(behind{here.fake, func() {
+			here.setReplicator(behind{here.fake, func() {
 				if armed {
 					once.Do(func() { set(append(all, tt.rules)...) })
 				}
@@ -277,7 +277,7 @@ func newLeader(t *testing.T) (*testServer, freshLeader) {
 			t.Error(got)
 		}
 	}
-	s.shared.SetReplicator(rep)
+	s.setReplicator(rep)
 	return s, rep
 }
 
