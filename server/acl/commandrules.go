@@ -20,20 +20,20 @@ func (s *selector) addCommands(c *Commands, op string) error {
 		return err
 	}
 	if len(s.rules) >= maxRules {
-		return errTooMany
+		return errTooManyRules
 	}
 	s.granted = s.granted.clone()
 	c.apply(&s.granted, rule)
-	c.updateEvery(&s.granted, s.fromAll)
+	c.updateAllowsAll(&s.granted, s.fromAll)
 	s.rules = replaceRule(s.rules, rule)
 	return nil
 }
 
 // replaceRule returns a copy of rules with rule appended and the rules it supersedes removed.
 func replaceRule(rules []string, rule string) []string {
-	target, below := rule[1:], rule[1:]+"|"
+	target, subPrefix := rule[1:], rule[1:]+"|"
 	rest := slices.DeleteFunc(slices.Clone(rules), func(old string) bool {
-		return old[1:] == target || strings.HasPrefix(old[1:], below)
+		return old[1:] == target || strings.HasPrefix(old[1:], subPrefix)
 	})
 	return append(rest, rule)
 }

@@ -18,7 +18,7 @@ type Commands struct {
 	list          []commandInfo
 	byName        map[string]int  // full name ("get", "config|set") → index in list
 	ordered       []int           // indexes in list, sorted by command ID
-	unimplemented map[string]bool // unimplemented Redis commands by full name; true for containers
+	unimplemented map[string]bool // Redis commands that RaftKV lacks, by full name; true if the command has subcommands
 }
 
 // commandInfo describes a command or subcommand.
@@ -26,8 +26,8 @@ type commandInfo struct {
 	name       string
 	id         uint32 // spec.Command.ID
 	categories spec.Categories
-	parent     int   // index of the container, or -1
-	subs       []int // subcommands of a container
+	parent     int   // index of the parent command, or -1
+	subs       []int // indexes of the subcommands
 }
 
 // NewCommands builds the table from list, including subcommands. The declarations must be resolved;
@@ -48,7 +48,7 @@ func NewCommands(list []spec.Command) *Commands {
 	c.unimplemented = make(map[string]bool)
 	for _, name := range spec.Redis72() {
 		container, _, isSub := strings.Cut(name, "|")
-		if _, here := c.byName[name]; here {
+		if _, implemented := c.byName[name]; implemented {
 			continue
 		}
 		c.unimplemented[name] = false
@@ -61,15 +61,15 @@ func NewCommands(list []spec.Command) *Commands {
 
 // exists reports whether name is a command in RaftKV or Redis 7.2.
 func (c *Commands) exists(name string) bool {
-	_, here := c.byName[name]
-	_, later := c.unimplemented[name]
-	return here || later
+	_, implemented := c.byName[name]
+	_, unimplemented := c.unimplemented[name]
+	return implemented || unimplemented
 }
 
-// hasSubcommands reports whether an existing command is a container.
+// hasSubcommands reports whether the named command has subcommands.
 func (c *Commands) hasSubcommands(name string) bool {
-	i, here := c.byName[name]
-	return here && len(c.list[i].subs) > 0 || c.unimplemented[name]
+	i, implemented := c.byName[name]
+	return implemented && len(c.list[i].subs) > 0 || c.unimplemented[name]
 }
 
 // has reports whether decl is in the table.
@@ -106,8 +106,8 @@ func (c *Commands) each(i int, fn func(i int)) {
 }
 
 // eachIn calls fn for each command in category. As in Redis 7.0
-// (acl.c:ACLSetSelectorCommandBitsForCategory), a container in the category brings in all its
-// subcommands, whatever their own categories.
+// (acl.c:ACLSetSelectorCommandBitsForCategory), if a parent command is in the category, all its
+// subcommands are included, whatever their own categories.
 func (c *Commands) eachIn(category spec.Categories, fn func(i int)) {
 	for i := range c.list {
 		if c.list[i].categories&category != 0 {

@@ -81,7 +81,7 @@ func TestRedisCommandNames(t *testing.T) {
 		}
 		legacy := tt.want
 		if legacy == nil {
-			legacy = errNotYet
+			legacy = errNeedsVersion4
 		}
 		if _, err := commands.NewUser("u").ModifyLegacy([]string{"(" + tt.rule + ")"}); !errors.Is(err, legacy) {
 			t.Errorf("%s below version 4: %v, want %v", tt.rule, err, legacy)

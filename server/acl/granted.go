@@ -12,11 +12,12 @@ import (
 // granted is the set of commands allowed by a list of rules, indexed like Commands.list.
 type granted struct {
 	allowed   []uint64         // bitmap with one bit per command
-	every     bool             // started from +@all, and nothing was denied
+	allowsAll bool             // the rules start from +@all and deny no command
 	firstArgs map[int][]string // permitted first arguments of otherwise denied commands
 }
 
-// grant evaluates canonical rules.
+// grant returns the commands that the canonical rules allow, starting from +@all if fromAll is set
+// and from -@all otherwise.
 func (c *Commands) grant(fromAll bool, rules []string) granted {
 	g := granted{allowed: make([]uint64, (len(c.list)+63)/64)}
 	if fromAll {
@@ -27,20 +28,21 @@ func (c *Commands) grant(fromAll bool, rules []string) granted {
 	for _, rule := range rules {
 		c.apply(&g, rule)
 	}
-	c.updateEvery(&g, fromAll)
+	c.updateAllowsAll(&g, fromAll)
 	return g
 }
 
-// updateEvery recomputes g.every.
-func (c *Commands) updateEvery(g *granted, fromAll bool) {
-	g.every = fromAll
+// updateAllowsAll sets g.allowsAll if the rules started from +@all and g still allows every
+// command.
+func (c *Commands) updateAllowsAll(g *granted, fromAll bool) {
+	g.allowsAll = fromAll
 	for i := range c.list {
-		g.every = g.every && g.has(i)
+		g.allowsAll = g.allowsAll && g.has(i)
 	}
 }
 
 func (g *granted) clone() granted {
-	n := granted{allowed: slices.Clone(g.allowed), every: g.every, firstArgs: maps.Clone(g.firstArgs)}
+	n := granted{allowed: slices.Clone(g.allowed), allowsAll: g.allowsAll, firstArgs: maps.Clone(g.firstArgs)}
 	for i, args := range n.firstArgs {
 		n.firstArgs[i] = slices.Clip(args) // force a copy on append
 	}
@@ -49,17 +51,17 @@ func (g *granted) clone() granted {
 
 // apply applies a canonical rule and reports whether g changed. A rule for an unimplemented command
 // is a no-op.
-func (c *Commands) apply(g *granted, rule string) (changes bool) {
-	put := func(i int) { changes = g.put(i, rule[0] == '+') || changes }
+func (c *Commands) apply(g *granted, rule string) (changed bool) {
+	put := func(i int) { changed = g.put(i, rule[0] == '+') || changed }
 	if category, ok := strings.CutPrefix(rule[1:], "@"); ok {
 		cat, _ := spec.CategoryByName(category)
 		c.eachIn(cat, put)
 	} else if i, ok := c.byName[rule[1:]]; ok {
 		c.each(i, put)
 	} else if name, arg, _ := strings.Cut(rule[1:], "|"); !c.isUnimplemented(rule) {
-		changes = g.allowFirstArg(c.byName[name], arg)
+		changed = g.allowFirstArg(c.byName[name], arg)
 	}
-	return changes
+	return changed
 }
 
 // compile converts g to the form used by permission checks. It lists the allowed or the denied
@@ -86,20 +88,20 @@ func (c *Commands) compile(g *granted) (set permission.Commands) {
 func (g *granted) has(i int) bool { return i >= 0 && g.allowed[i/64]&(1<<(i%64)) != 0 }
 
 // put allows or denies command i and reports whether g changed.
-func (g *granted) put(i int, on bool) (changes bool) {
-	changes = g.has(i) != on || len(g.firstArgs[i]) > 0
+func (g *granted) put(i int, on bool) (changed bool) {
+	changed = g.has(i) != on || len(g.firstArgs[i]) > 0
 	delete(g.firstArgs, i)
 	if on {
 		g.allowed[i/64] |= 1 << (i % 64)
 	} else {
 		g.allowed[i/64] &^= 1 << (i % 64)
 	}
-	return changes
+	return changed
 }
 
 // allowFirstArg allows command i with the given first argument and reports whether g changed. It is
 // a no-op if the whole command is allowed.
-func (g *granted) allowFirstArg(i int, arg string) (changes bool) {
+func (g *granted) allowFirstArg(i int, arg string) (changed bool) {
 	if g.has(i) || slices.ContainsFunc(g.firstArgs[i], func(have string) bool { return strings.EqualFold(have, arg) }) {
 		return false
 	}
@@ -111,5 +113,5 @@ func (g *granted) allowFirstArg(i int, arg string) (changes bool) {
 }
 
 func (g *granted) equal(o *granted) bool {
-	return g.every == o.every && slices.Equal(g.allowed, o.allowed) && maps.EqualFunc(g.firstArgs, o.firstArgs, slices.Equal)
+	return g.allowsAll == o.allowsAll && slices.Equal(g.allowed, o.allowed) && maps.EqualFunc(g.firstArgs, o.firstArgs, slices.Equal)
 }

@@ -11,28 +11,29 @@ import (
 // names a command it does not know. In such a cluster, rules naming newer commands are rejected and
 // no-op rules are dropped.
 
-// addLegacy is addCommands for clusters below version 4. It re-evaluates the remaining rules only
-// if the new rule superseded some, because rule parsing stalls every node.
+// addLegacy is like addCommands, for clusters below version 4. To save time, it re-evaluates the
+// earlier rules only if the new rule superseded some of them: every node stalls while it parses
+// rules.
 func (s *selector) addLegacy(c *Commands, op string) error {
 	rule, err := c.canonical(op)
 	if err != nil {
 		return err
 	}
 	if c.isUnimplemented(rule) || isAddedInV4(rule) {
-		return errNotYet
+		return errNeedsVersion4
 	}
 	if len(s.rules) >= maxRules {
-		return errTooMany
+		return errTooManyRules
 	}
 	wanted := s.granted.clone()
-	changes := c.apply(&wanted, rule)
-	c.updateEvery(&wanted, s.fromAll)
-	if rule[1] != '@' && !changes {
+	changed := c.apply(&wanted, rule)
+	c.updateAllowsAll(&wanted, s.fromAll)
+	if rule[1] != '@' && !changed {
 		return nil
 	}
 	rest := replaceRule(s.rules, rule)
 	rest = rest[:len(rest)-1]
-	keep := changes
+	keep := changed
 	if len(rest) < len(s.rules) {
 		without := c.grant(s.fromAll, rest)
 		keep = !without.equal(&wanted)
@@ -53,8 +54,9 @@ func (c *Commands) dropNoOps(fromAll bool, rules []string) []string {
 	return slices.DeleteFunc(rules, func(rule string) bool { return !c.apply(&g, rule) && c.mayDrop(fromAll, rule) })
 }
 
-// mayDrop reports whether a no-op rule can be dropped. A category rule must stay, since later
-// versions may add commands to the category, unless it only restores the initial state.
+// mayDrop reports whether a rule that has no effect can be dropped. A category rule must be kept,
+// since later versions may add commands to the category. The exception is a rule for a non-empty
+// category that has the same sign as the initial +@all or -@all.
 func (c *Commands) mayDrop(fromAll bool, rule string) bool {
 	return rule[1] != '@' || (rule[0] == '+') == fromAll && !c.isEmpty(rule[2:])
 }
@@ -64,8 +66,8 @@ func (c *Commands) isEmpty(category string) bool {
 	return len(c.In(cat)) == 0
 }
 
-// addedInV4 lists the commands unknown to binaries below cluster version 4. A container covers its
-// subcommands.
+// addedInV4 lists the commands unknown to binaries below cluster version 4. Listing a command also
+// covers its subcommands.
 var addedInV4 = strings.Fields("client|caching client|getredir client|pause client|tracking client|trackinginfo client|unblock client|unpause " +
 	"eval eval_ro evalsha evalsha_ro fcall fcall_ro function latency lolwut monitor psubscribe publish pubsub punsubscribe spublish ssubscribe script subscribe sunsubscribe unsubscribe waitaof")
 
@@ -81,18 +83,18 @@ func (c *Commands) isUnimplemented(rule string) bool {
 		return false
 	}
 	name, _, _ := strings.Cut(rule[1:], "|")
-	i, here := c.byName[name]
-	if !here {
+	i, implemented := c.byName[name]
+	if !implemented {
 		return true
 	}
-	_, here = c.byName[rule[1:]]
-	return !here && len(c.list[i].subs) > 0
+	_, implemented = c.byName[rule[1:]]
+	return !implemented && len(c.list[i].subs) > 0
 }
 
-// restoreWriteDenial re-adds a -@write rule that may have been dropped from a legacy selector.
-// @scripting was empty before version 4, so -@write after +@scripting was a no-op; without it, the
-// user could now run FUNCTION FLUSH. The original rules are lost, so -@write is added wherever it
-// denies no other command.
+// restoreWriteDenial re-adds a -@write rule that may have been dropped from a selector stored below
+// cluster version 4. @scripting was empty then, so a -@write that followed +@scripting had no
+// effect and was dropped; without it, the user could now run FUNCTION FLUSH. Because the original
+// rules are lost, -@write is added wherever it denies only scripting commands.
 func (s *selector) restoreWriteDenial(c *Commands) {
 	if s.fromAll {
 		return
@@ -103,7 +105,7 @@ func (s *selector) restoreWriteDenial(c *Commands) {
 		if rule[1:] == "@scripting" {
 			scripts = rule[0] == '+'
 		}
-		if scripts && !c.writes(&g) {
+		if scripts && !c.allowsWrites(&g) {
 			at = i + 1
 		}
 	}
@@ -114,8 +116,8 @@ func (s *selector) restoreWriteDenial(c *Commands) {
 	s.granted = c.grant(false, s.rules)
 }
 
-// writes reports whether g allows any write command outside @scripting.
-func (c *Commands) writes(g *granted) bool {
+// allowsWrites reports whether g allows any write command outside @scripting.
+func (c *Commands) allowsWrites(g *granted) bool {
 	for i := range c.list {
 		if c.list[i].categories&(spec.CatWrite|spec.CatScripting) == spec.CatWrite && g.has(i) {
 			return true

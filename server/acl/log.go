@@ -28,18 +28,18 @@ type Entry struct {
 	ID      int64     // sequential from 0
 	Created time.Time // time of the first denial
 	At      time.Time // time of the latest denial
-	Client  string    // CLIENT LIST line at the latest denial
+	Client  string    // the client's CLIENT LIST line as of the latest denial
 }
 
-// Grouping and retention follow redis/src/acl.c:addACLLogEntry.
+// The limits for grouping and retaining entries match redis/src/acl.c:addACLLogEntry.
 const (
 	groupWindow    = 60 * time.Second
 	groupScanLimit = 10
-	defaultMax     = 128
+	defaultMaxLen  = 128
 )
 
 // NewLog returns a Log with Redis's default length.
-func NewLog() *Log { return &Log{maxLen: defaultMax} }
+func NewLog() *Log { return &Log{maxLen: defaultMaxLen} }
 
 // Denied returns the denial counts since startup.
 func (l *Log) Denied() Denials {

@@ -13,12 +13,12 @@ type redisError string
 func (f redisError) Error() string { return string(f) }
 
 const (
-	errSyntax     redisError = "Syntax error"
-	errUnknown    redisError = "Unknown command or category name in ACL"
-	errNoSuchPass redisError = "The password you are trying to remove from the user does not exist"
-	errHash       redisError = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
-	errTooMany    redisError = "Too many command rules" // not a Redis error
-	errNotYet     redisError = "A rule can name a command that is not here yet once all nodes run a version of raftkv that knows cluster version 4: " +
+	errSyntax        redisError = "Syntax error"
+	errUnknown       redisError = "Unknown command or category name in ACL"
+	errNoSuchPass    redisError = "The password you are trying to remove from the user does not exist"
+	errHash          redisError = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
+	errTooManyRules  redisError = "Too many command rules" // not a Redis error
+	errNeedsVersion4 redisError = "A rule can name a command that is not here yet once all nodes run a version of raftkv that knows cluster version 4: " +
 		"upgrade the nodes that know less in RAFT.STATUS" // not a Redis error
 	errFirstArgOfSub redisError = "Allowing first-arg of a subcommand is not supported"
 	errAfterAllKeys  redisError = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
@@ -29,7 +29,7 @@ const (
 
 // RuleError reports an invalid ACL SETUSER rule. It never contains a password.
 type RuleError struct {
-	Rule string // redacted
+	Rule string // the invalid rule, with passwords redacted
 	Err  error
 }
 
@@ -58,12 +58,12 @@ func CheckName(name string) error {
 // a *RuleError or *UnmatchedError.
 func (u *User) Modify(words []string) (*User, error) { return u.modify(words, false) }
 
-// ModifyLegacy is Modify for clusters below version 4. Every binary in such a cluster can parse the
-// result's Rules.
+// ModifyLegacy is like Modify, for clusters below version 4. It produces only rules that every
+// binary in such a cluster can parse.
 func (u *User) ModifyLegacy(words []string) (*User, error) { return u.modify(words, true) }
 
 func (u *User) modify(words []string, legacy bool) (*User, error) {
-	rules, err := join(words)
+	rules, err := joinSelectors(words)
 	if err != nil {
 		return nil, err
 	}
@@ -95,26 +95,26 @@ func redact(rule string) string {
 	return rule
 }
 
-// join merges selectors that were sent as several arguments. See
+// joinSelectors merges selectors that were sent as several arguments. See
 // redis/src/acl.c:ACLMergeSelectorArguments.
-func join(words []string) ([]string, error) {
+func joinSelectors(words []string) ([]string, error) {
 	rules := make([]string, 0, len(words))
-	open, begun := "", ""
+	open, firstWord := "", ""
 	for _, w := range words {
 		switch {
 		case strings.HasPrefix(w, "(") && !strings.HasSuffix(w, ")"): // discards an unclosed selector, as Redis does
-			open, begun = w, w
-		case begun != "":
+			open, firstWord = w, w
+		case firstWord != "":
 			open += " " + w
 			if strings.HasSuffix(w, ")") {
-				rules, begun = append(rules, open), ""
+				rules, firstWord = append(rules, open), ""
 			}
 		default:
 			rules = append(rules, w)
 		}
 	}
-	if begun != "" {
-		return nil, &UnmatchedError{redact(begun)}
+	if firstWord != "" {
+		return nil, &UnmatchedError{redact(firstWord)}
 	}
 	return rules, nil
 }
@@ -186,8 +186,8 @@ func parseHash(text string) (h Hash, ok bool) {
 	return h, err == nil
 }
 
-// addSelector adds a selector, given the text between its parentheses. It rejects unbalanced
-// quotes, from which Redis would create an empty selector.
+// addSelector adds a selector, given the text between its parentheses. Unbalanced quotes are an
+// error, whereas Redis would create an empty selector.
 func (u *User) addSelector(inner string, legacy bool) error {
 	words, ok := split(inner)
 	if !ok {

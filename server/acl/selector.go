@@ -47,10 +47,10 @@ func (s *selector) clone() *selector {
 }
 
 // unrestricted reports whether the selector allows everything.
-func (s *selector) unrestricted() bool { return s.every && s.allKeys && s.allChannels }
+func (s *selector) unrestricted() bool { return s.allowsAll && s.allKeys && s.allChannels }
 
-// set applies one key, channel or command rule. legacy selects the behavior below cluster version
-// 4. See redis/src/acl.c:ACLSetSelector (7.2).
+// set applies one key, channel or command rule. legacy is set if the cluster version is below 4.
+// See redis/src/acl.c:ACLSetSelector (7.2).
 func (s *selector) set(c *Commands, op string, legacy bool) error {
 	switch lower := strings.ToLower(op); {
 	case lower == "allkeys" || lower == "~*":
@@ -97,7 +97,7 @@ func (s *selector) addKeys(op string) error {
 	if op[0] == '%' {
 		letters, rest, _ := strings.Cut(text, "~") // a missing ~ means the empty key, as in Redis
 		var ok bool
-		if access, ok = accessOf(letters); !ok {
+		if access, ok = parseAccess(letters); !ok {
 			return errSyntax
 		}
 		text = rest
@@ -115,8 +115,8 @@ func (s *selector) addKeys(op string) error {
 	return nil
 }
 
-// accessOf parses the letters between % and ~.
-func accessOf(letters string) (access permission.Access, ok bool) {
+// parseAccess parses the R and W flags of a key rule such as %RW~pattern.
+func parseAccess(letters string) (access permission.Access, ok bool) {
 	for _, l := range strings.ToUpper(letters) {
 		bit := permission.Access(0)
 		switch l {

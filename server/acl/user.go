@@ -22,9 +22,9 @@ type User struct {
 	skipSanitize bool // skip-sanitize-payload; stored and reported, but RESTORE always validates
 	passwords    []Hash
 	selectors    []*selector // never empty; the first is the root selector
-	all          bool        // some selector is unrestricted
+	unrestricted bool        // at least one selector is unrestricted
 	compiled     permission.Permissions
-	encoded      []byte // compiled, encoded for log entries
+	encoded      []byte // the compiled permissions, encoded for Raft log entries
 }
 
 // Hash is the SHA-256 of a password.
@@ -45,7 +45,7 @@ func (c *Commands) NewUser(name string) *User {
 
 // compile rebuilds the derived fields. It must be called after the rules change.
 func (u *User) compile() {
-	u.all = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
+	u.unrestricted = slices.ContainsFunc(u.selectors, (*selector).unrestricted)
 	u.compiled = permission.Permissions{User: u.Name}
 	for _, s := range u.selectors {
 		u.compiled.Selectors = append(u.compiled.Selectors, s.compile(u.commands))
@@ -67,18 +67,18 @@ func (c *Commands) everything(name string) *User {
 	return u
 }
 
-// asGiven is the first stored rule of users written at cluster version 4 or later. It marks that no
-// rule was dropped.
-const asGiven = "as-given"
+// verbatimMarker precedes the stored rules of a user written at cluster version 4 or later. It
+// indicates that rules without effect were kept rather than dropped.
+const verbatimMarker = "as-given"
 
 // Stored returns the rules in the form that Load accepts.
-func (u *User) Stored() []string { return append([]string{asGiven}, u.Rules()...) }
+func (u *User) Stored() []string { return append([]string{verbatimMarker}, u.Rules()...) }
 
-// Load builds a user from the result of Stored, or of Rules below cluster version 4. If a rule is
-// unknown to this binary, Load returns an error naming it, along with a user that has at most the
-// intended permissions.
+// Load builds a user from stored rules: the result of Stored or, below cluster version 4, of Rules.
+// If this binary does not know a rule, Load returns an error that names the rule, along with a user
+// that has no more than the intended permissions.
 func (c *Commands) Load(name string, rules []string) (*User, error) {
-	if len(rules) > 0 && rules[0] == asGiven {
+	if len(rules) > 0 && rules[0] == verbatimMarker {
 		return c.load(name, rules[1:])
 	}
 	u, err := c.load(name, rules)
@@ -107,8 +107,8 @@ func (c *Commands) load(name string, rules []string) (*User, error) {
 	return u, first
 }
 
-// skipUnknown returns u after an unknown rule. An unknown denial could cover any command, so it
-// denies them all.
+// skipUnknown returns the user that results from skipping an unknown rule. An unknown deny rule
+// could cover any command, so in that case all commands are denied.
 func (u *User) skipUnknown(rule string) *User {
 	if strings.HasPrefix(rule, "-") {
 		next := u.clone()
@@ -139,7 +139,7 @@ func (u *User) NoPass() bool { return u.noPass }
 func (u *User) Open() bool { return u.on && u.noPass }
 
 // All reports whether the user is unrestricted, so that checks can be skipped.
-func (u *User) All() bool { return u.all }
+func (u *User) All() bool { return u.unrestricted }
 
 // CanSubscribe reports whether any selector allows subscribing to the channel or pattern.
 func (u *User) CanSubscribe(name string, pattern bool) bool {
@@ -217,11 +217,11 @@ func (u *User) Matches(password []byte) bool {
 		subtle.ConstantTimeCompare(given[:], dummyHash[:])
 		return u != nil && u.Open()
 	}
-	right := 0
+	matched := 0
 	for i := range u.passwords {
-		right |= subtle.ConstantTimeCompare(given[:], u.passwords[i][:])
+		matched |= subtle.ConstantTimeCompare(given[:], u.passwords[i][:])
 	}
-	return (right == 1 || u.noPass) && u.on
+	return (matched == 1 || u.noPass) && u.on
 }
 
 // Reason is the cause of a denial.
@@ -243,7 +243,7 @@ const (
 // Check checks whether the user may run a command. Restricted users may not run commands that are
 // missing from the table.
 func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
-	if u.all {
+	if u.unrestricted {
 		return Denial{}
 	}
 	if decl.Flags&spec.NoAuth == 0 && !u.commands.has(decl) {
@@ -258,7 +258,7 @@ func (u *User) Encoded() []byte { return u.encoded }
 
 // Permissions returns the user's compiled permissions, or nil if the user is unrestricted.
 func (u *User) Permissions() *permission.Permissions {
-	if u.all {
+	if u.unrestricted {
 		return nil
 	}
 	return &u.compiled

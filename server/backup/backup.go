@@ -17,16 +17,16 @@ import (
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// MaxConcurrent limits the RDB files that a node writes at once, for all purposes combined. Each
-// file pins the old versions of all data modified while it is written.
+// MaxConcurrent limits how many RDB files a node writes at once, counting both backups and exports.
+// While a file is being written, the old versions of all modified data stay in memory.
 const MaxConcurrent = 2
 
 // ErrBusy is returned when MaxConcurrent files are already being written.
 var ErrBusy = resp.Error(fmt.Sprintf("ERR this node sends %d RDB files already; try again later, or ask another node", MaxConcurrent))
 
-// auxTaken is the auxiliary field for Summary.Time, in Unix milliseconds. The file's own timestamp
-// is that of the last log entry, which can be old in an idle cluster.
-const auxTaken = "raftkv-taken-ms"
+// auxBackupTime names the RDB auxiliary field that holds Summary.Time, in Unix milliseconds. The
+// file's own timestamp is the time of the last log entry, which can be old in an idle cluster.
+const auxBackupTime = "raftkv-taken-ms"
 
 // Cluster is the part of the cluster node that backups need.
 type Cluster interface {
@@ -38,10 +38,11 @@ type Cluster interface {
 type Source struct {
 	Machine *fsm.Machine
 	Cluster Cluster
-	// Snapshot is Machine.Snapshot, except under fault injection.
+	// Snapshot takes a snapshot of the data. It is Machine.Snapshot unless fault injection replaces
+	// it.
 	Snapshot func() *fsm.Snapshot
-	// Pace, if set, wraps w in a throttled writer. urgency returns the fraction of the throttling
-	// to skip.
+	// Pace, if set, wraps w in a throttled writer. urgency returns a value from 0 (fully throttled)
+	// to 1 (unthrottled).
 	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
 	// Reserve is the number of bytes that a backup leaves free on disk.
 	Reserve int64
@@ -70,14 +71,15 @@ type Options struct {
 type Summary struct {
 	Cluster string `json:"cluster_id"`
 	Index   uint64 `json:"index"`
-	// Time is an instant at which the cluster had this state.
+	// Time is a point in time at which the cluster held exactly the data in the backup.
 	Time time.Time `json:"time"`
 	Keys int       `json:"keys"`
 	// UsersWithheld is set if the cluster has users that the file omits.
 	UsersWithheld bool `json:"users_withheld,omitempty"`
 	// TimedHashes counts the hashes that have expiring fields.
 	TimedHashes int `json:"hashes_with_field_expiry,omitempty"`
-	// EdgeStreams counts the streams that are incompatible with Redis 8.8 and Valkey 9.1.
+	// EdgeStreams counts the streams that contain a value whose encoding changed in Redis 8.8 and
+	// Valkey 9.1, which makes the file incompatible with those servers.
 	EdgeStreams int `json:"streams_not_for_redis_8_8,omitempty"`
 	// Dropped describes the hashes whose field expiry times were dropped.
 	Dropped string `json:"dropped,omitempty"`
@@ -134,7 +136,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
 	extras := snap.Extras(o.Users)
-	aux := append([]fsm.AuxField{{Name: auxTaken, Value: strconv.FormatInt(b.Time.UnixMilli(), 10)}}, extras.Aux()...)
+	aux := append([]fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(b.Time.UnixMilli(), 10)}}, extras.Aux()...)
 	if b.file, err = snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: aux}); err != nil {
 		b.Release()
 		return nil, err
@@ -152,11 +154,11 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	return b, nil
 }
 
-// awaitCurrent waits until this node has applied all acknowledged writes and the log's clock has
-// expired all due keys. It returns that clock.
+// awaitCurrent waits until this node has applied all acknowledged writes and has removed the keys
+// that have expired. It returns the leader's current time.
 func (s *Source) awaitCurrent(ctx context.Context) (now int64, err error) {
 	now, err = s.Cluster.FollowerBarrier(ctx)
-	if due, some := s.Machine.NextDue(); err == nil && some && due <= now {
+	if due, hasDue := s.Machine.NextDue(); err == nil && hasDue && due <= now {
 		err = s.Cluster.Tick(ctx, now)
 	}
 	return now, err
@@ -173,15 +175,15 @@ func (b *Backup) Write(ctx context.Context, w io.Writer, log *slog.Logger) error
 		log.Warn("backup transfer failed", "error", err)
 		return err
 	}
-	b.logResult(log, "a backup was sent", size, start)
+	b.logResult(log, "backup sent", size, start)
 	return nil
 }
 
-func (b *Backup) logResult(log *slog.Logger, what string, size int64, start time.Time) {
+func (b *Backup) logResult(log *slog.Logger, msg string, size int64, start time.Time) {
 	if b.EdgeStreams > 0 {
-		log.Warn("this backup is incompatible with Redis 8.8 or Valkey 9.1, which changed the encoding of a value in a stream; see raftkv help backup", "streams", b.EdgeStreams)
+		log.Warn("backup is incompatible with Redis 8.8 and Valkey 9.1, which encode some stream values differently; see raftkv help backup", "streams", b.EdgeStreams)
 	}
-	log.Info(what, "index", b.Index, "keys", b.Keys, "bytes", size, "took", time.Since(start).Round(time.Millisecond))
+	log.Info(msg, "index", b.Index, "keys", b.Keys, "bytes", size, "took", time.Since(start).Round(time.Millisecond))
 	if b.staleErr != nil {
 		log.Warn("backup was taken from local state and may lack the newest writes", "reason", b.staleErr)
 	}
@@ -199,7 +201,7 @@ func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) e
 	return s.save(ctx, out, Options{allowStale: true}, log.With("file", to.Location(name)))
 }
 
-// save writes a backup with users to out and commits it.
+// save writes a backup that includes the ACL users to out, and commits the file.
 func (s *Source) save(ctx context.Context, out store.File, o Options, log *slog.Logger) error {
 	o.Users, o.wait = true, true
 	b, err := s.Take(ctx, o)
@@ -213,7 +215,7 @@ func (s *Source) save(ctx context.Context, out store.File, o Options, log *slog.
 		err = out.Commit()
 	}
 	if err == nil {
-		b.logResult(log, "a backup was written", size, start)
+		b.logResult(log, "backup written", size, start)
 	}
 	return err
 }

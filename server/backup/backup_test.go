@@ -154,7 +154,7 @@ func TestScheduleTry(t *testing.T) {
 			if tt.cutOff {
 				l.err = api.ErrNoLeader
 			}
-			has, err := s.try(t.Context(), s.Wall())
+			has, err := s.backUpIfDue(t.Context(), s.Wall())
 			got, _ := s.Store.List(t.Context(), "")
 			if want := expand(strings.Fields(tt.after)...); has != tt.has || err != l.err || !slices.Equal(got, want) {
 				t.Errorf("%v, %v, and %q; want %v and %q", has, err, got, tt.has, want)
@@ -186,7 +186,7 @@ func TestConcurrentStartsMakeAtMostOneBackup(t *testing.T) {
 		s, _ := newSchedule(t, id, dir)
 		s.Store, s.Keep = barrierStore{s.Store, &all}, 0
 		tries.Go(func() {
-			if _, err := s.try(t.Context(), s.Wall()); err != nil {
+			if _, err := s.backUpIfDue(t.Context(), s.Wall()); err != nil {
 				t.Error(err)
 			}
 		})

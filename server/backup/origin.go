@@ -13,7 +13,7 @@ type Origin struct {
 	Time    time.Time
 }
 
-// clusterID validates the cluster ID, since a file can contain anything.
+// clusterID matches a well-formed cluster ID. The contents of an RDB file are untrusted.
 var clusterID = regexp.MustCompile(`^[0-9a-f-]{36}$`)
 
 // AddField records an auxiliary field.
@@ -23,7 +23,7 @@ func (o *Origin) AddField(name, value string) {
 		o.Cluster = clusterID.FindString(value)
 	case "raftkv-index":
 		o.Index, _ = strconv.ParseUint(value, 10, 64)
-	case "raftkv-time-ms", auxTaken: // auxTaken comes later in the file and wins
+	case "raftkv-time-ms", auxBackupTime: // auxBackupTime comes later in the file, so it takes precedence
 		ms, _ := strconv.ParseInt(value, 10, 64)
 		o.Time = time.UnixMilli(ms).UTC()
 	}

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// busyRate is the log rate, in entries per second, at which backups are fully throttled.
-	// Throttling falls linearly to none on an idle node.
+	// busyRate is the number of log entries applied per second at which backups are fully
+	// throttled. Below this rate, throttling decreases linearly to zero.
 	busyRate = 200
-	// busyWindow is the sampling interval for that rate.
+	// busyWindow is the interval over which the rate of applied entries is measured.
 	busyWindow = 50 * time.Millisecond
 )
 
@@ -23,8 +23,8 @@ func (s *Source) Paced(ctx context.Context, w io.Writer) io.Writer {
 	return s.Pace(ctx, w, idleness(func() uint64 { return s.Machine.Applied().Index }, time.Now))
 }
 
-// idleness returns a function that measures how idle the log is, from 0 to 1. It returns 0 until
-// the first window has elapsed.
+// idleness returns a function that reports how idle the node is, from 0 (at busyRate or above) to 1
+// (no entries applied). The function returns 0 until the first busyWindow has elapsed.
 func idleness(applied func() uint64, now func() time.Time) func() float64 {
 	index, since, idle := applied(), now(), 0.0
 	return func() float64 {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxJitter scales the random delay between polls, which keeps nodes from starting a backup
-	// simultaneously.
+	// maxJitter caps the base delay between polls of the store. The actual delay is randomized so
+	// that nodes do not start a backup simultaneously.
 	maxJitter = time.Second
 	// maxBackoff caps the delay between retries.
 	maxBackoff = time.Minute
@@ -77,24 +77,24 @@ func (s *Schedule) Run(ctx context.Context) {
 		if now.Truncate(s.Every).Equal(done) || s.Source.Machine.ClusterID() == "" {
 			continue
 		}
-		has, err := s.try(ctx, now)
+		exists, err := s.backUpIfDue(ctx, now)
 		if ctx.Err() != nil {
 			return
 		}
-		if has {
+		if exists {
 			done = now.Truncate(s.Every)
 		}
 		if err == nil {
 			backoff = 0
-			s.updateStatus(func(st *Status) { st.Failing = st.Failing && !has })
+			s.updateStatus(func(st *Status) { st.Failing = st.Failing && !exists })
 			continue
 		}
 		backoff = min(2*backoff+s.jitter(), s.Every/2, maxBackoff)
 		s.updateStatus(func(st *Status) { st.Failing, st.Failures = true, st.Failures+1 })
-		if has {
+		if exists {
 			s.Log.Error("cannot remove old backups; will retry after the next backup", "error", err)
 		} else {
-			s.Log.Error("a scheduled backup failed; will retry", "error", err)
+			s.Log.Error("scheduled backup failed; will retry", "error", err)
 		}
 	}
 }
@@ -117,16 +117,16 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// try takes this period's backup unless another node has taken or started it. has reports whether
-// the store now holds the backup.
-func (s *Schedule) try(ctx context.Context, now time.Time) (has bool, err error) {
+// backUpIfDue takes this period's backup unless another node has taken or started it. exists
+// reports whether the store now holds the backup.
+func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool, err error) {
 	files, err := s.list(ctx)
 	if err != nil {
 		return false, err
 	}
 	s.removeAbandoned(ctx, files, now)
-	if has, started := s.periodState(files, now); has || started {
-		return has, nil
+	if exists, started := s.periodState(files, now); exists || started {
+		return exists, nil
 	}
 	name := fmt.Sprintf("%s%s-%s.rdb", s.prefix(), now.UTC().Format(nameTimeLayout), s.NodeID)
 	out, err := s.Store.Create(ctx, name, s.Source.Machine.Bytes())
@@ -138,8 +138,8 @@ func (s *Schedule) try(ctx context.Context, now time.Time) (has bool, err error)
 	if files, err = s.list(ctx); err != nil {
 		return false, err
 	}
-	if has, started := s.periodState(files, now); has || started {
-		return has, nil
+	if exists, started := s.periodState(files, now); exists || started {
+		return exists, nil
 	}
 	s.updateStatus(func(st *Status) { st.Running = true })
 	defer s.updateStatus(func(st *Status) { st.Running = false })
@@ -189,14 +189,14 @@ func (s *Schedule) list(ctx context.Context) (files []file, err error) {
 
 // periodState reports whether this period has a finished backup, and whether another live node has
 // started one.
-func (s *Schedule) periodState(files []file, now time.Time) (has, started bool) {
+func (s *Schedule) periodState(files []file, now time.Time) (exists, started bool) {
 	for _, f := range files {
 		if f.start.Truncate(s.Every).Equal(now.Truncate(s.Every)) {
-			has = has || f.finished
+			exists = exists || f.finished
 			started = started || !f.finished && f.node != s.NodeID && s.alive(f.node)
 		}
 	}
-	return has, started
+	return exists, started
 }
 
 func (s *Schedule) alive(id string) bool {
@@ -227,12 +227,12 @@ func (s *Schedule) removeAbandoned(ctx context.Context, files []file, now time.T
 // prune removes the oldest backups beyond s.Keep. It ignores files that sort after the backup just
 // made, so that two nodes never remove each other's backups and future-dated files cannot crowd out
 // valid backups.
-func (s *Schedule) prune(ctx context.Context, made string) error {
+func (s *Schedule) prune(ctx context.Context, newest string) error {
 	if s.Keep == 0 {
 		return nil
 	}
 	files, err := s.list(ctx)
-	files = slices.DeleteFunc(files, func(f file) bool { return !f.finished || f.name >= made })
+	files = slices.DeleteFunc(files, func(f file) bool { return !f.finished || f.name >= newest })
 	for _, f := range files[min(len(files), s.Keep-1):] {
 		err = errors.Join(err, s.Store.Remove(ctx, f.name))
 	}

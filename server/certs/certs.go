@@ -37,8 +37,9 @@ const (
 const (
 	// reloadCheckInterval is the minimum time between checks for changed files.
 	reloadCheckInterval = time.Second
-	// expiryWarning is how long before a certificate expires warnings start.
-	expiryWarning = 30 * 24 * time.Hour
+	// expiryWarningPeriod is how long before a certificate's expiry the node starts logging
+	// warnings.
+	expiryWarningPeriod = 30 * 24 * time.Hour
 )
 
 // Store holds the certificates currently loaded from Files. It is safe for concurrent use.
@@ -53,10 +54,10 @@ type Store struct {
 	changed   chan struct{}          // wakes Watch
 	lastCheck atomic.Int64           // Unix nanoseconds
 
-	mu    sync.Mutex // held while checking the files
-	seen  fileStats  // guarded by mu; as of the last read, even if it failed
-	node  string     // guarded by mu; set by CheckNode
-	peers *Peers     // guarded by mu; set by VerifyWith, else changes apply immediately
+	mu        sync.Mutex // held while checking the files
+	lastStats fileStats  // guarded by mu; file metadata at the last load attempt
+	nodeID    string     // guarded by mu; this node's ID, set by CheckNode
+	peers     *Peers     // guarded by mu; set by VerifyWith; if nil, new certificates apply immediately
 }
 
 // bundle is one loaded version of the files.
@@ -89,7 +90,7 @@ func (s fileStats) same(o fileStats) bool {
 // Open loads the files. Errors are single lines that name the offending file.
 func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 	s := &Store{files: files, auth: auth, log: log, now: time.Now, changed: make(chan struct{}, 1)}
-	s.seen = files.stat()
+	s.lastStats = files.stat()
 	l, err := s.load()
 	if err != nil {
 		return nil, err
@@ -105,7 +106,7 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	s.lastCheck.Store(s.now().UnixNano())
-	s.seen = s.files.stat()
+	s.lastStats = s.files.stat()
 	err := s.replaceLocked()
 	s.mu.Unlock()
 	if err != nil {
@@ -138,21 +139,22 @@ func (s *Store) reloadIfChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.files.stat()
-	if now.same(s.seen) {
+	if now.same(s.lastStats) {
 		return
 	}
-	s.seen = now
+	s.lastStats = now
 	if err := s.replaceLocked(); err != nil {
 		s.log.Warn("cannot load changed certificate files; the old certificates stay in use", "error", err)
 	}
 	s.wakeWatch()
 }
 
-// replaceLocked loads the files, and leaves them pending if the peers must accept them first.
+// replaceLocked reloads the files. The new certificates take effect immediately or, if VerifyWith
+// was called, stay pending until the peers accept them.
 func (s *Store) replaceLocked() error {
 	l, err := s.load()
-	if err == nil && s.node != "" {
-		err = s.checkNode(l, s.node)
+	if err == nil && s.nodeID != "" {
+		err = s.checkNode(l, s.nodeID)
 	}
 	switch {
 	case err != nil:
@@ -177,8 +179,8 @@ func (s *Store) warnIfExpiring(l *bundle) {
 	switch left := end.Sub(s.now()); {
 	case left < 0:
 		s.log.Error("certificate has expired; clients and peers that verify it cannot connect", "file", s.files.Cert, "expired", end.UTC().Format(time.RFC3339))
-	case left < expiryWarning:
-		s.log.Warn("the certificate expires soon", "file", s.files.Cert, "expires", end.UTC().Format(time.RFC3339))
+	case left < expiryWarningPeriod:
+		s.log.Warn("certificate expires soon", "file", s.files.Cert, "expires", end.UTC().Format(time.RFC3339))
 	}
 }
 
@@ -205,7 +207,7 @@ func (s *Store) load() (*bundle, error) {
 	}
 	cert, err := tls.X509KeyPair(certText, keyText)
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are not a certificate and its key: %w", s.files.Cert, s.files.Key, err)
+		return nil, fmt.Errorf("cannot load key pair from %s and %s: %w", s.files.Cert, s.files.Key, err)
 	}
 	l := &bundle{cert: &cert}
 	if s.files.CA != "" {

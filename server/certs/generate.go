@@ -25,7 +25,8 @@ import (
 const (
 	// caDays is the validity period of a new CA.
 	caDays = 3650
-	// backdate allows for clock skew between machines.
+	// backdate is subtracted from a certificate's start time, to allow for clock skew between
+	// machines.
 	backdate = 5 * time.Minute
 	caName   = "ca"
 )
@@ -62,7 +63,7 @@ func Generate(o GenerateOptions) (paths []string, err error) {
 	}
 	end := now.AddDate(0, 0, o.Days)
 	if end.After(ca.cert.NotAfter) {
-		return nil, fmt.Errorf("the CA expires %s, before a certificate of %d days would: choose fewer --days, or start with a new CA in another --dir",
+		return nil, fmt.Errorf("the CA expires on %s, in less than the requested %d days: reduce --days, or create a new CA in another --dir",
 			ca.cert.NotAfter.UTC().Format(time.DateOnly), o.Days)
 	}
 	for _, id := range o.Nodes {
@@ -99,14 +100,14 @@ func loadCA(dir string) (*authority, error) {
 	case noCert && noKey:
 		return nil, nil
 	case noCert != noKey:
-		return nil, fmt.Errorf("one of %s and %s is missing, and a CA needs both: put it back, or choose another --dir", certPath, keyPath)
+		return nil, fmt.Errorf("incomplete CA: either %s or %s is missing; restore the file, or choose another --dir", certPath, keyPath)
 	case certErr != nil || keyErr != nil:
-		return nil, fmt.Errorf("%s and %s cannot be read: %w", certPath, keyPath, errors.Join(certErr, keyErr))
+		return nil, fmt.Errorf("cannot read the CA files %s and %s: %w", certPath, keyPath, errors.Join(certErr, keyErr))
 	}
 	certPEM, _ := pem.Decode(certText)
 	keyPEM, _ := pem.Decode(keyText)
 	if certPEM == nil || keyPEM == nil {
-		return nil, fmt.Errorf("%s and %s are not both PEM", certPath, keyPath)
+		return nil, fmt.Errorf("invalid CA: %s and %s must both be PEM files", certPath, keyPath)
 	}
 	cert, err := x509.ParseCertificate(certPEM.Bytes)
 	if err != nil {
@@ -119,7 +120,7 @@ func loadCA(dir string) (*authority, error) {
 	signer, ok := key.(crypto.Signer)
 	public, comparable := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
 	if !ok || !cert.IsCA || !comparable || !public.Equal(signer.Public()) {
-		return nil, fmt.Errorf("%s and %s are not a CA and its key", certPath, keyPath)
+		return nil, fmt.Errorf("invalid CA: %s and %s must be a CA certificate and its private key", certPath, keyPath)
 	}
 	return &authority{cert, signer}, nil
 }
@@ -178,10 +179,10 @@ func (w *writer) add(name string, der []byte, key *ecdsa.PrivateKey) error {
 	} {
 		f.name = filepath.Join(w.dir, f.name)
 		if _, err := os.Lstat(f.name); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s already exists and is not replaced: remove it first, or choose another --dir", f.name)
+			return fmt.Errorf("%s already exists: remove it first, or choose another --dir", f.name)
 		}
 		if slices.ContainsFunc(w.files, func(other file) bool { return other.name == f.name }) {
-			return fmt.Errorf("two certificates would have the same file %s: choose another name for one", f.name)
+			return fmt.Errorf("duplicate output file %s: give each certificate a different name", f.name)
 		}
 		w.files = append(w.files, f)
 	}

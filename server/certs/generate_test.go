@@ -80,7 +80,7 @@ func TestGenerateRejectsIncompleteCA(t *testing.T) {
 	if err := os.Rename(filepath.Join(other, "ca.key"), filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Generate(GenerateOptions{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "not a CA and its key") {
+	if _, err := Generate(GenerateOptions{Dir: dir, Nodes: []string{"node3"}, Days: 30}); err == nil || !strings.Contains(err.Error(), "must be a CA certificate and its private key") {
 		t.Errorf("%v, want an error that they do not belong together", err)
 	}
 }

@@ -32,7 +32,8 @@ const (
 // Rejections holds a port's plaintext replies to clients that use the wrong protocol.
 type Rejections struct {
 	Port string // port name for the log
-	// UseTLS is the reply to plaintext on a TLS port, NoTLS to TLS on a plaintext port.
+	// UseTLS is sent to a plaintext client on a TLS port. NoTLS is sent to a TLS client on a
+	// plaintext port.
 	UseTLS, NoTLS string
 }
 
@@ -90,7 +91,7 @@ func (c *plainConn) Read(b []byte) (int, error) {
 func (c *plainConn) Vet(first []byte) error {
 	c.vetted = true
 	if bytes.HasPrefix(first, []byte{0x16, 0x03}) {
-		c.port.reject(c.TCPConn, c.port.rejections.NoTLS, "a client uses TLS on a port without TLS")
+		c.port.reject(c.TCPConn, c.port.rejections.NoTLS, "rejected TLS client on a plaintext port")
 		return errWrongProtocol
 	}
 	return nil
@@ -111,8 +112,8 @@ type Conn struct {
 // TCP returns the underlying connection, for setting socket options.
 func (c *Conn) TCP() *net.TCPConn { return c.tcp }
 
-// Shaken reports whether the handshake has succeeded. Until then, writes block on the
-// client.
+// Shaken reports whether the TLS handshake has completed successfully. Until then, a write blocks
+// waiting for the client's side of the handshake.
 func (c *Conn) Shaken() bool { return c.done.Load() }
 
 // Read implements net.Conn.
@@ -169,11 +170,11 @@ func (p *Port) handshakeFailed(c *Conn, err error) {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header) && header.Conn != nil:
-		p.reject(c.tcp, p.rejections.UseTLS, "a client uses plaintext on a TLS port")
+		p.reject(c.tcp, p.rejections.UseTLS, "rejected plaintext client on a TLS port")
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, syscall.ECONNRESET): // the client left
 	default:
 		p.handshakeWarning.Do(func() {
-			p.log.Warn("a client's TLS handshake failed", "port", p.rejections.Port, "client", c.RemoteAddr().String(), "error", err)
+			p.log.Warn("client TLS handshake failed", "port", p.rejections.Port, "client", c.RemoteAddr().String(), "error", err)
 		})
 	}
 }

@@ -79,7 +79,7 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 			t.Errorf("%.20q: %q, %v; want %q", text, got, err, RESPRejections.UseTLS)
 		}
 	}
-	if n := strings.Count(log.String(), "uses plaintext"); n != 1 {
+	if n := strings.Count(log.String(), "rejected plaintext client"); n != 1 {
 		t.Errorf("%d lines about it, want 1 a minute:\n%s", n, log)
 	}
 }
@@ -91,7 +91,7 @@ func TestTLSOnPlaintextPort(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		t.Errorf("the client's error is %v", err)
 	}
-	if !strings.Contains(log.String(), "uses TLS on a port without TLS") {
+	if !strings.Contains(log.String(), "rejected TLS client on a plaintext port") {
 		t.Errorf("the log says nothing:\n%s", log)
 	}
 }

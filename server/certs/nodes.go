@@ -13,28 +13,28 @@ import (
 // A certificate identifies its node by the URI raftkv:node:ID.
 const (
 	nodeScheme = "raftkv"
-	nodeName   = "node:"
+	nodePrefix = "node:"
 )
 
 // NodeOf returns the node ID in c, or "". A certificate with a node ID is valid only for that node,
 // at any address.
 func NodeOf(c *x509.Certificate) string {
 	for _, u := range c.URIs {
-		if id, ok := strings.CutPrefix(u.Opaque, nodeName); ok && u.Scheme == nodeScheme {
+		if id, ok := strings.CutPrefix(u.Opaque, nodePrefix); ok && u.Scheme == nodeScheme {
 			return id
 		}
 	}
 	return ""
 }
 
-func nodeURI(id string) *url.URL { return &url.URL{Scheme: nodeScheme, Opaque: nodeName + id} }
+func nodeURI(id string) *url.URL { return &url.URL{Scheme: nodeScheme, Opaque: nodePrefix + id} }
 
 // CheckNode returns a single-line error if peers would reject this node's certificate, so that the
 // operator sees the cause locally. From then on, reloaded files must pass the same check.
 func (s *Store) CheckNode(id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.node = id
+	s.nodeID = id
 	return s.checkNode(s.current.Load(), id)
 }
 
@@ -42,15 +42,15 @@ func (s *Store) checkNode(l *bundle, id string) error {
 	if named := NodeOf(l.cert.Leaf); named != "" && named != id {
 		return fmt.Errorf("%s is the certificate of node %q, but this node is %q", s.files.Cert, named, id)
 	}
-	if err := l.verifyOwn(l); err != nil {
-		return fmt.Errorf("%s is not a certificate that other nodes accept: %w", s.files.Cert, err)
+	if err := l.verifyBundle(l); err != nil {
+		return fmt.Errorf("other nodes would reject the certificate in %s: %w", s.files.Cert, err)
 	}
 	return nil
 }
 
-// verifyOwn verifies own's certificate against l's CAs.
-func (l *bundle) verifyOwn(own *bundle) error {
-	chain, err := x509.ParseCertificates(slices.Concat(own.cert.Certificate...))
+// verifyBundle verifies the certificate in other against the CAs in l.
+func (l *bundle) verifyBundle(other *bundle) error {
+	chain, err := x509.ParseCertificates(slices.Concat(other.cert.Certificate...))
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *Store) AcceptNode() *tls.Config {
 		if l := s.pending.Load(); l != nil && slices.Contains(hello.SupportedProtos, pendingProto) {
 			return l.acceptConfig(), nil
 		}
-		return nil, nil // use c
+		return nil, nil // keep the default configuration, c
 	}
 	return c
 }

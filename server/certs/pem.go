@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"regexp"
 
@@ -23,7 +22,7 @@ var (
 func (s *Store) readPEM(path string) ([]byte, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", path, err)
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	text = indent.ReplaceAll(text, nil)
 	// Files concatenated without a newline have two markers on one line.
@@ -55,7 +54,7 @@ func (s *Store) readRoots(path string) (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, errors.New(path + " has no certificate in PEM form")
+		return nil, fmt.Errorf("no PEM certificate found in %s", path)
 	}
 	return roots, nil
 }

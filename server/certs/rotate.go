@@ -29,8 +29,8 @@ type Peers struct {
 	Probe func(ctx context.Context, secure func(host string) *tls.Config) map[string]error
 }
 
-// VerifyWith makes changed files stay pending until the peers accept them. The caller must run
-// Watch.
+// VerifyWith enables peer verification: from now on, reloaded certificates take effect only after
+// the peers accept them. The caller must run Watch.
 func (s *Store) VerifyWith(p Peers) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,14 +80,15 @@ func (s *Store) verifyPending(ctx context.Context) error {
 	return nil
 }
 
-// accept returns nil if switching from old to next loses connectivity to no peer.
+// accept returns nil if every peer that is reachable with the old certificates stays reachable with
+// the next certificates.
 func (p *Peers) accept(ctx context.Context, old, next *bundle) error {
 	withNext := p.Probe(ctx, next.dialConfig)
 	if len(withNext) == 0 {
 		return nil
 	}
 	if err := next.verifyHost(p.Host); err != nil && old.verifyHost(p.Host) == nil {
-		return fmt.Errorf("the other members dial this node at %s: %w", p.Host, err)
+		return fmt.Errorf("new certificate is not valid for this node's advertised host %s: %w", p.Host, err)
 	}
 	if errors.Join(slices.Collect(maps.Values(withNext))...) == nil {
 		return nil
@@ -100,28 +101,29 @@ func (p *Peers) accept(ctx context.Context, old, next *bundle) error {
 	})
 	withOld := p.Probe(ctx, old.dialConfig)
 	var unverified error
-	gains := false
+	reachesMorePeers := false
 	for _, id := range slices.Sorted(maps.Keys(withNext)) {
 		pendingErr, probed := withPending[id]
 		switch err := withNext[id]; {
 		case err == nil || probed && pendingErr == nil:
-			gains = gains || withOld[id] != nil
+			reachesMorePeers = reachesMorePeers || withOld[id] != nil
 		case withOld[id] == nil:
-			return fmt.Errorf("member %s cannot be reached with the new certificates: %w", id, err)
+			return fmt.Errorf("cannot reach member %s with the new certificates: %w", id, err)
 		default:
 			unverified = fmt.Errorf("cannot verify that member %s trusts the new CA: %w", id, err)
 		}
 	}
-	if gains || safeUnverified(old, next) {
+	if reachesMorePeers || safeWithoutProbe(old, next) {
 		return nil
 	}
 	return unverified
 }
 
-// safeUnverified reports whether next is safe for an unreachable peer, assuming the peer shares
-// old's CA. If old has expired, there is nothing to lose.
-func safeUnverified(old, next *bundle) bool {
-	return old.verifyOwn(old) != nil || old.verifyOwn(next) == nil && next.verifyOwn(old) == nil
+// safeWithoutProbe reports whether switching to next is safe even though a peer could not be
+// probed. It assumes that the peer trusts the same CA as old. If old is no longer valid, switching
+// cannot make things worse.
+func safeWithoutProbe(old, next *bundle) bool {
+	return old.verifyBundle(old) != nil || old.verifyBundle(next) == nil && next.verifyBundle(old) == nil
 }
 
 // verifyHost returns nil if a peer dialing host would accept the certificate's name.

@@ -101,13 +101,13 @@ func TestRotation(t *testing.T) {
 		b.write(filesOf(old, b.id), old, fresh)
 		b.reload("")
 		a.write(filesOf(fresh, a.id), fresh)
-		a.reload("member node2 cannot be reached with the new certificates")
+		a.reload("cannot reach member node2 with the new certificates")
 		wantConnected(t, a, b)
 	})
 	t.Run("all files replaced on one node, then on the other", func(t *testing.T) {
 		a, b := pair(t, old)
 		a.write(filesOf(fresh, a.id), fresh)
-		a.reload("member node2 cannot be reached with the new certificates")
+		a.reload("cannot reach member node2 with the new certificates")
 		wantConnected(t, a, b)
 		b.write(filesOf(fresh, b.id), fresh)
 		b.reload("")
@@ -127,6 +127,6 @@ func TestRotation(t *testing.T) {
 	t.Run("without the node's host", func(t *testing.T) {
 		a, _ := pair(t, old)
 		a.write(signed(t, old, "elsewhere", func(c *x509.Certificate) { c.IPAddresses, c.DNSNames = nil, []string{"db.example"} }), old)
-		a.reload("the other members dial this node at 127.0.0.1")
+		a.reload("not valid for this node's advertised host 127.0.0.1")
 	})
 }

@@ -18,7 +18,7 @@ type accessTable struct {
 	shift int // the top bits of the hash select the row
 }
 
-// row fills one cache line.
+// row is one set of the table. Its eight records fill a cache line.
 type row [8]atomic.Uint64
 
 const (
@@ -39,11 +39,13 @@ func (m record) tag() uint64   { return uint64(m) >> 40 }
 func (m record) at() uint32    { return uint32(m >> 8) }
 func (m record) count() uint32 { return uint32(m & 255) }
 
-// maxAhead is how many ticks a record may be ahead of a caller's clock reading.
+// maxAhead is the furthest, in ticks, that a record's access time can be ahead of the caller's
+// clock. A larger difference is treated as a time in the past.
 const maxAhead = uint32(time.Hour / tick)
 
-// idle returns the ticks between the last access and at. Callers read the clock before the record,
-// so a concurrent access may be later than at; idle then returns 0.
+// idle returns the number of ticks from the key's last access until the given time. Callers read
+// the clock before they load the record, so a concurrent access can appear to be in the future;
+// idle then returns 0.
 func (m record) idle(at uint32) uint32 {
 	if m.at()-at <= maxAhead {
 		return 0
@@ -64,7 +66,7 @@ func (u *accessTable) grown(keys int) *accessTable {
 	}
 	next := newAccessTable(keys, u.epoch)
 	for i, each := 0, len(next.rows)/len(u.rows); i < len(next.rows); i++ {
-		for j := range next.rows[i] { // records that belong to sibling rows age out
+		for j := range next.rows[i] { // records copied into the wrong row are eventually replaced
 			next.rows[i][j].Store(u.rows[i/each][j].Load())
 		}
 	}
@@ -77,7 +79,7 @@ var seed = maphash.MakeSeed()
 // record.
 func (u *accessTable) find(db int, key []byte) (r *row, tag uint64, m record, at int) {
 	h := maphash.Bytes(seed, key) ^ uint64(db)*0x9e3779b97f4a7c15
-	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // a zero record means empty
+	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // tags are nonzero, because a zero record marks an empty slot
 	for i := range r {
 		if m := record(r[i].Load()); m.tag() == tag {
 			return r, tag, m, i
@@ -101,7 +103,7 @@ func (u *accessTable) touch(db int, key []byte, now time.Time, f scorer) {
 	}
 }
 
-// leastUsed returns the index of the record to replace.
+// chooseLeastUsed returns the index of the record to replace.
 func (r *row) leastUsed(at uint32, f scorer) int {
 	best, worst := 0, uint64(0)
 	for i := range r {
@@ -119,8 +121,8 @@ func (r *row) leastUsed(at uint32, f scorer) int {
 func (u *accessTable) ticks(now time.Time) uint32 { return uint32(now.Sub(u.epoch) / tick) }
 
 // scorer updates and compares access statistics. It uses Redis's logarithmic LFU counter, which
-// grows probabilistically according to Factor (lfu-log-factor) and drops by 1 per Decay idle
-// minutes. See redis/src/evict.c:LFULogIncr and LFUDecrAndReturn.
+// grows probabilistically according to Factor (lfu-log-factor) and drops by one for every Decay
+// minutes without an access. See redis/src/evict.c:LFULogIncr and LFUDecrAndReturn.
 type scorer struct {
 	Factor, Decay int64
 	LFU           bool // rank by counter first, then by idle time
@@ -128,7 +130,7 @@ type scorer struct {
 
 const initialCounter = 5 // keeps new keys from being evicted immediately
 
-// decayed returns m's counter as of tick at.
+// decayed returns m's LFU counter after applying the decay up to the given time.
 func (f scorer) decayed(m record, at uint32) uint32 {
 	if f.Decay <= 0 {
 		return m.count()

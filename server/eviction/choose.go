@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// selection chooses the victims for one log entry.
+// selection chooses the keys to evict (the victims) for one log entry.
 type selection struct {
 	*Evictor
 	keys       *fsm.Candidates
@@ -24,15 +24,15 @@ type selection struct {
 // run chooses victims until they free enough memory, starting with expired keys.
 func (s *selection) run() {
 	if due, ok := s.machine.NextDue(); ok && due <= s.machine.Now() {
-		s.soonest(true)
+		s.chooseByExpiry(true)
 	}
 	switch {
 	case s.policy.ttl:
-		s.soonest(false)
+		s.chooseByExpiry(false)
 	case s.access != nil:
-		s.leastUsed()
+		s.chooseLeastUsed()
 	default:
-		s.random()
+		s.chooseRandom()
 	}
 }
 
@@ -49,9 +49,9 @@ func (s *selection) take(c fsm.Candidate) {
 	s.need -= c.Size
 }
 
-// soonest chooses keys in expiry order. If expired is set, it takes only keys that have already
+// chooseByExpiry chooses keys in expiry order. If expired is set, it takes only keys that have already
 // expired.
-func (s *selection) soonest(expired bool) {
+func (s *selection) chooseByExpiry(expired bool) {
 	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
 		var found []fsm.Candidate
 		for db := range fsm.Databases {
@@ -62,7 +62,7 @@ func (s *selection) soonest(expired bool) {
 			})
 		}
 		slices.SortFunc(found, func(a, b fsm.Candidate) int { return cmp.Compare(a.Expires, b.Expires) })
-		for _, c := range found[:min(n, len(found))] { // only the first n are globally ordered
+		for _, c := range found[:min(n, len(found))] { // beyond the first n, keys from some database may be missing
 			if s.done() {
 				return
 			}
@@ -74,8 +74,8 @@ func (s *selection) soonest(expired bool) {
 	}
 }
 
-// random chooses random keys, round-robin across databases.
-func (s *selection) random() {
+// chooseRandom chooses random keys, round-robin across databases.
+func (s *selection) chooseRandom() {
 	for misses := 0; !s.done() && misses < maxMisses; {
 		misses++
 		for db := range fsm.Databases {
@@ -93,16 +93,16 @@ func (s *selection) random() {
 	}
 }
 
-// maxMisses is the number of consecutive fruitless samples after which nearly all keys are assumed
-// chosen.
+// maxMisses limits consecutive sampling rounds that find no new victim. At the limit, nearly all
+// keys are assumed to have been chosen already.
 const maxMisses = 100
 
 // maxSamples caps maxmemory-samples; larger samples do not improve the choice.
 const maxSamples = 64
 
-// leastUsed approximates LRU or LFU as Redis does: it samples a few keys per victim and keeps the
+// chooseLeastUsed approximates LRU or LFU as Redis does: it samples a few keys per victim and keeps the
 // best candidates in a pool.
-func (s *selection) leastUsed() {
+func (s *selection) chooseLeastUsed() {
 	samples := int(min(s.settings.Samples.Load(), maxSamples))
 	for misses := 0; !s.done() && misses < maxMisses; {
 		for db := range fsm.Databases {
@@ -114,7 +114,7 @@ func (s *selection) leastUsed() {
 				})
 			}
 		}
-		if c, ok := s.best(); ok {
+		if c, ok := s.popBest(); ok {
 			s.take(c)
 			misses = 0
 		} else {
@@ -128,8 +128,8 @@ func (s *selection) score(v fsm.Victim) uint64 {
 	return s.scorer().score(m, s.access.ticks(s.now))
 }
 
-// best pops the best pooled key that still exists and has not been accessed since it was sampled.
-func (s *selection) best() (fsm.Candidate, bool) {
+// popBest pops the best pooled key that still exists and has not been accessed since it was sampled.
+func (s *selection) popBest() (fsm.Candidate, bool) {
 	for {
 		v, score, ok := s.pool.pop()
 		if !ok {

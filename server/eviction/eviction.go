@@ -26,10 +26,10 @@ type Evictor struct {
 	access   atomic.Pointer[accessTable] // nil unless the policy is LRU or LFU
 
 	// The remaining fields are used only by Plan.
-	budget api.Budget // of the previous entry
+	budget api.Budget // memory budget of the previous log entry
 	growth forecast
 	pool   pool
-	chosen map[uint64]bool // versions of the keys already chosen or spared
+	chosen map[uint64]bool // keys already chosen or protected from eviction, identified by version
 }
 
 // policy is a parsed maxmemory-policy.
@@ -53,8 +53,8 @@ func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	return e
 }
 
-// updatePolicy adopts the cluster's policy, falling back to this node's. Eviction is disabled until
-// the cluster version supports it.
+// updatePolicy switches to the cluster-wide maxmemory-policy or, if none is set, to this node's
+// own. Eviction is disabled until the cluster version supports it.
 func (e *Evictor) updatePolicy(state *system.State) {
 	name := cmp.Or(e.settings.Policy, system.NoEviction)
 	if n, set := state.Override(system.MaxMemoryPolicy); set {
@@ -64,7 +64,8 @@ func (e *Evictor) updatePolicy(state *system.State) {
 		name = system.NoEviction
 	}
 	p := parsePolicy(name)
-	// An exclusive import could later modify an evicted key and so recreate part of it.
+	// Do not evict during an exclusive import: the import could later modify an evicted key and
+	// thereby recreate only part of it.
 	p.evicts = p.evicts && state.Importing() == system.SharedImport
 	if old := e.policy.Swap(p); old != nil && *old == *p {
 		return
@@ -112,7 +113,8 @@ func (e *Evictor) Frequency(db int, key []byte) (n int64, ok bool) {
 	return int64(e.scorer().decayed(m, u.ticks(e.now()))), true
 }
 
-// EvictsAny reports whether every key is evictable, in which case writes are always admitted.
+// EvictsAny reports whether the policy may evict any key, with or without a TTL. If so, writes are
+// always admitted.
 func (e *Evictor) EvictsAny() bool {
 	p := e.policy.Load()
 	return p.evicts && !p.volatile

@@ -11,25 +11,26 @@ import (
 // Limits on the keys evicted per entry, since eviction stalls all clients.
 const (
 	maxVictims        = 2048
-	victimsPerCommand = 2 // lets many small keys make way for large keys
+	victimsPerCommand = 2 // added per command, so that many small keys can be evicted to fit large ones
 )
 
 const (
-	// The forecast growth is capped at maxmemory/maxForecastShare. Candidates beyond that would be
-	// worse victims than the keys the entry creates.
-	maxForecastShare = 16
-	// If an entry grows the keyspace by maxmemory/largeGrowthShare or more, turnover is too fast
-	// for LRU, so the next entry spares the keys it accesses. Below that, finding those keys costs
-	// more than it saves.
-	largeGrowthShare = 64
+	// The growth forecast is capped at maxmemory/maxForecastDivisor. Beyond that, the chosen keys
+	// would be worse to evict than the keys that the entry itself creates.
+	maxForecastDivisor = 16
+	// If an entry grows the keyspace by maxmemory/largeGrowthDivisor or more, keys turn over too
+	// fast for LRU to protect those in use, so the keys that the next entry accesses are excluded
+	// from eviction. With less growth, finding those keys is not worth the cost.
+	largeGrowthDivisor = 64
 )
 
-// Plan returns the memory budget for an entry with the given proposals, and the keys to evict, best
-// first. The leader calls it for each entry after applying the previous entry.
+// Plan returns the memory budget for a log entry with the given proposals, and the keys to evict,
+// in eviction order. The leader calls it for each entry after applying the previous entry.
 //
-// The victims cover the excess over maxmemory plus the entry's expected growth. The entry evicts
-// only as many as it needs, and defers its remaining commands if it runs out. Below feature.Budgets
-// an entry evicts all its victims, so they cover only the excess.
+// The victims free enough memory for the excess over maxmemory plus the entry's expected growth.
+// The entry evicts only as many as it needs, and defers its remaining commands if it runs out of
+// victims. If the cluster version is below feature.Budgets, an entry evicts all its victims, so
+// Plan chooses only enough for the excess.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
 	if limit == 0 {
@@ -46,10 +47,10 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	if evicts {
 		need = size - limit
 		if budgeted {
-			need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastShare)
+			need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastDivisor)
 		}
 	}
-	if e.growth.last < limit/largeGrowthShare {
+	if e.growth.last < limit/largeGrowthDivisor {
 		ps = nil
 	}
 	maxKeys := maxVictims + victimsPerCommand*commands
@@ -73,8 +74,8 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	return b, victims
 }
 
-// choose returns up to maxKeys victims that free need bytes, and their total size. It skips keys
-// named by the spared proposals.
+// choose returns up to maxKeys victims, enough to free the needed number of bytes, and their total
+// size. It never chooses a key that a proposal in spared accesses.
 func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
 	u := e.access.Load()
 	if need <= 0 && u == nil {
@@ -100,7 +101,7 @@ func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims
 // next entry; an overestimate wastes selection work.
 type forecast struct {
 	total      int64 // fsm.Machine.BytesBeforeEviction before the previous entry
-	commands   int   // of the previous entry
+	commands   int   // number of commands in the previous entry
 	last       int64 // growth of the last non-empty entry
 	perCommand int64
 }
@@ -113,6 +114,6 @@ func (f *forecast) expect(total int64, commands int) int64 {
 		f.perCommand = max(f.last/int64(f.commands), f.perCommand*3/4)
 	}
 	f.total, f.commands = total, commands
-	// The last command is free, because a single command may exceed maxmemory.
+	// Do not count the last command, because a single command is allowed to exceed maxmemory.
 	return f.perCommand * int64(max(commands-1, 0)) * 5 / 4
 }

@@ -11,18 +11,19 @@ import (
 )
 
 // Cursor is a position in the change feed: just after a log entry, or just after one change within
-// an entry. Its text form is CLUSTER.INDEX or CLUSTER.INDEX.PLACE.FORM.
+// an entry. Its text form is CLUSTER.INDEX or CLUSTER.INDEX.PLACE.FORM, where PLACE is the position
+// of the change within the entry and FORM is the version of the scheme that numbers the changes.
 type Cursor struct {
 	cluster string // prefix of the cluster ID; empty for a bare index
 	index   uint64
 	place   uint32
-	form    uint64 // the backlog.Form that place refers to; 0 at the end of an entry
+	form    uint64 // version of the numbering of changes (backlog.Form); 0 at the end of an entry
 }
 
 // clusterDigits is the length of the cluster ID prefix in a cursor.
 const clusterDigits = 8
 
-var errCursor = errors.New("it is neither a log index nor a cursor")
+var errMalformedCursor = errors.New("it is neither a log index nor a cursor")
 
 // ParseCursor parses a cursor or a bare log index.
 func ParseCursor(text string) (c Cursor, err error) {
@@ -30,18 +31,18 @@ func ParseCursor(text string) (c Cursor, err error) {
 	if len(parts) > 1 {
 		c.cluster, parts = parts[0], parts[1:]
 		if len(c.cluster) == 0 || len(c.cluster) > clusterDigits {
-			return c, errCursor
+			return c, errMalformedCursor
 		}
 	}
 	var numbers [4]uint64
 	for i, part := range parts {
 		if numbers[i], err = strconv.ParseUint(part, 10, [...]int{63, 32, 32, 32}[i]); err != nil {
-			return c, errCursor
+			return c, errMalformedCursor
 		}
 	}
 	c.index, c.place, c.form = numbers[0], uint32(numbers[1]), numbers[2]
 	if len(parts) != 1 && (len(parts) != 3 || c.form == 0 || c.index == 0) {
-		return c, errCursor
+		return c, errMalformedCursor
 	}
 	return c, nil
 }
@@ -68,7 +69,8 @@ func (c Cursor) entry() backlog.Cursor {
 // must not precede c.entry().
 func (c Cursor) covers(at backlog.Cursor) bool { return at.Index == c.index && at.Place <= c.place }
 
-// noCluster is the placeholder ID of an uninitialized node. No change precedes the real ID.
+// noCluster stands in for the cluster ID on an uninitialized node. Such a cursor is valid in any
+// cluster, because no change is made before the ID is assigned.
 const noCluster = "new"
 
 func shortID(cluster string) string {
@@ -78,7 +80,7 @@ func shortID(cluster string) string {
 // ErrInvalidCursor is wrapped by errors for cursors that this node cannot resume from.
 var ErrInvalidCursor = errors.New("this node cannot go on from there")
 
-// validate checks that c belongs to this cluster's log, which ends at applied.
+// validate checks that c is a position in the given cluster's log, at or before the applied index.
 func (c Cursor) validate(cluster string, applied uint64) error {
 	switch {
 	case c.cluster != "" && c.cluster != noCluster && c.cluster != shortID(cluster):

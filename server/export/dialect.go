@@ -14,18 +14,20 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// dialect describes what a replica understands. It is fixed for the life of a stream.
+// dialect describes the RDB format and commands that a replica supports. It is fixed for the life
+// of a stream.
 type dialect struct {
 	target   fsm.RDBTarget
 	dropTTLs bool // hash field TTLs may be dropped
 }
 
-// oldestReplica is the target assumed for an unidentified replica.
-const oldestReplica = "redis-7.0"
+// defaultReplicaTarget is the server version assumed for a replica whose version is unknown.
+const defaultReplicaTarget = "redis-7.0"
 
 const ttlLossHint = "name a later server with export-target, or allow the loss with export-drop-field-expiry"
 
-// dialectOf picks the target from the client's handshake, then export-target, then fallback.
+// dialectOf returns the dialect for a client. The target server version comes from the client's
+// handshake if known, otherwise from the export-target setting, otherwise from fallback.
 func (x *Exports) dialectOf(announced fsm.RDBTarget, fallback string) dialect {
 	chosen := targetByName(*x.settings.ExportTarget.Load())
 	if announced == targetByName("redis-8.0") && chosen == targetByName("redis-8") { // all Redis 8 releases send the same handshake
@@ -86,7 +88,7 @@ func (w *Handshake) SetCapability(name string) {
 // translate returns the command to send for c, or nil if the replica needs none. lost reports that
 // hash field TTLs were dropped. args is scratch space.
 func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
-	switch string(nameOf(c.RESP)) {
+	switch string(commandName(c.RESP)) {
 	case "HPEXPIREAT":
 		if !d.target.HoldsFieldExpiry() {
 			return nil, true, d.checkTTLLoss(c)
@@ -101,15 +103,15 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	return c.RESP, false, nil
 }
 
-// nameOf returns the name of a RESP-encoded command.
-func nameOf(command []byte) []byte {
+// commandName returns the name of a RESP-encoded command.
+func commandName(command []byte) []byte {
 	_, command, _ = bytes.Cut(command, []byte("\n"))
 	_, command, _ = bytes.Cut(command, []byte("\n"))
 	name, _, _ := bytes.Cut(command, []byte("\r"))
 	return name
 }
 
-// restore converts the payload of RESTORE key ttl payload.
+// restore converts the payload of a RESTORE command to a format that the replica can load.
 func (d dialect) restore(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	w := resp.NewWriter(2, nil)
 	if replayed, err := fsm.ReplayRestore(args, d.target, func(args [][]byte) { writeCommand(w, args) }); replayed || err != nil {
@@ -145,9 +147,9 @@ func (d dialect) checkTTLLoss(c *backlog.Change) error {
 	if d.dropTTLs {
 		return nil
 	}
-	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, subjectOf(c), ttlLossHint)
+	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, describeKey(c), ttlLossHint)
 }
 
-func subjectOf(c *backlog.Change) string {
+func describeKey(c *backlog.Change) string {
 	return fmt.Sprintf("%.100q in database %d", c.Keys[0], c.DB)
 }

@@ -20,8 +20,8 @@ import (
 
 // Per-node limits.
 const (
-	// MaxFiles limits concurrent RDB transfers. Each retains the old version of all data that
-	// changes while it runs.
+	// MaxFiles limits concurrent RDB transfers. While a transfer runs, the old versions of all
+	// modified data stay in memory.
 	MaxFiles    = 2
 	MaxReplicas = 16
 	MaxReaders  = 64
@@ -35,15 +35,15 @@ type Cluster interface {
 
 // Exports manages a node's replicas and feed readers. It is safe for concurrent use.
 type Exports struct {
-	machine  *fsm.Machine
-	cluster  Cluster
-	settings *settings.Settings
-	files    chan struct{} // semaphore for RDB transfers
+	machine   *fsm.Machine
+	cluster   Cluster
+	settings  *settings.Settings
+	fileSlots chan struct{} // semaphore for RDB transfers
 
 	mu        sync.Mutex // guards the fields below, and the marked fields of Replica and stream
 	replicas  []*Replica
 	streams   []*stream     // resumable streams, oldest first
-	acked     chan struct{} // closed and replaced when a replica may have confirmed more
+	acked     chan struct{} // closed and replaced whenever a replica's acknowledged index may have advanced
 	rejection rejection
 	counts    Counts
 }
@@ -54,13 +54,13 @@ type Counts struct {
 	Slow            int64 // replicas and readers disconnected as too slow
 	Readers         int64
 	Changes         int64 // sent to readers
-	Gone            int64 // readers that fell out of the backlog
+	Gone            int64 // readers whose position was no longer in the backlog
 }
 
 // New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.EnableBacklog(s.Backlog.Load())
-	return &Exports{machine: m, cluster: c, settings: s, files: make(chan struct{}, MaxFiles), acked: make(chan struct{})}
+	return &Exports{machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{})}
 }
 
 // SetBacklog changes repl-backlog-size.
@@ -68,8 +68,8 @@ func (x *Exports) SetBacklog(size int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.settings.Backlog.Store(size)
-	if j := x.machine.Backlog(); j != nil {
-		j.Resize(size)
+	if changes := x.machine.Backlog(); changes != nil {
+		changes.Resize(size)
 	} else {
 		x.machine.EnableBacklog(size)
 	}
@@ -84,8 +84,8 @@ func (x *Exports) Counts() Counts {
 
 // Oldest returns the log index after which all changes are retained.
 func (x *Exports) Oldest() uint64 {
-	if j := x.machine.Backlog(); j != nil {
-		return j.Stats().Oldest.Index - 1
+	if changes := x.machine.Backlog(); changes != nil {
+		return changes.Stats().Oldest.Index - 1
 	}
 	return x.machine.Applied().Index
 }
@@ -98,10 +98,10 @@ func (x *Exports) count(n *int64, by int64) {
 
 // Errors that reject or end an export.
 var (
-	ErrOff     = errors.New("this node keeps no changes, because repl-backlog-size is 0")
-	ErrStale   = errors.New("this node cannot tell whether it is up to date")
-	ErrSlow    = errors.New("more changes are unread than client-output-buffer-limit allows for a replica")
-	ErrReaders = fmt.Errorf("this node has %d readers of changes already", MaxReaders)
+	ErrBacklogDisabled = errors.New("this node keeps no changes, because repl-backlog-size is 0")
+	ErrStale           = errors.New("this node cannot tell whether it is up to date")
+	ErrSlow            = errors.New("more changes are unread than client-output-buffer-limit allows for a replica")
+	ErrTooManyReaders  = fmt.Errorf("this node has %d readers of changes already", MaxReaders)
 
 	errDiverged = fmt.Errorf("%w: it serves no reads", ErrStale)
 )
@@ -109,7 +109,8 @@ var (
 const (
 	// heartbeatInterval is how often an export confirms that this node is up to date.
 	heartbeatInterval = time.Second
-	// barrierTimeout bounds that confirmation. A barrier usually fails sooner, after leader-wait.
+	// barrierTimeout bounds each read barrier. A failing barrier usually returns sooner, when the
+	// leader-wait timeout expires.
 	barrierTimeout = 15 * time.Second
 )
 
@@ -130,7 +131,8 @@ func (x *Exports) barrier(ctx context.Context) (now int64, err error) {
 	return 0, ErrStale
 }
 
-// tailer is a backlog reader with a watchdog.
+// tailer reads the backlog for one export. Its watchdog ends the export if this node is stale or
+// the client is too slow.
 type tailer struct {
 	*backlog.Reader
 	x         *Exports
@@ -190,7 +192,8 @@ func (f *tailer) supervise(ctx context.Context, check func() error, interrupt fu
 	return err
 }
 
-// watch returns when the export must end.
+// watch is the watchdog. It checks the export on every heartbeat, and returns an error when the
+// export must end.
 func (f *tailer) watch(ctx context.Context, check func() error) error {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Query selects the changes for a reader. An empty list matches everything.
+// Query selects the changes that a feed reader receives. An empty filter list matches everything.
 type Query struct {
 	After    *Cursor // nil starts at the current index
 	Prefixes [][]byte
@@ -38,7 +38,7 @@ type Change struct {
 	DB          int
 	Keys        [][]byte // only the keys that the user may read
 	Type, Cause string
-	More        bool     // more changes follow in the same atomic step
+	More        bool     // more changes follow in the same atomic step, such as a transaction
 	Command     [][]byte // nil if it names a key that the user may not read
 }
 
@@ -46,7 +46,7 @@ type Change struct {
 type Sink interface {
 	Change(c *Change) error
 	// Progress reports that all matching changes up to c have been sent. It is never called in the
-	// middle of a step. idle means that c has not advanced.
+	// middle of an atomic step. idle means that c has not advanced since the previous event.
 	Progress(c Cursor, idle bool) error
 	// Flush is called before the feed blocks.
 	Flush() error
@@ -66,12 +66,12 @@ func (e *GoneError) Error() string {
 // Feed is one reader's stream of changes.
 type Feed struct {
 	Query
-	x    *Exports
-	from *tailer
-	last Cursor // of the last event sent
+	x      *Exports
+	tailer *tailer
+	last   Cursor // cursor of the last event sent
 
-	inStep   bool // the last backlog change did not end its step
-	stepOpen bool // the reader has seen More and awaits the end of the step
+	inStep   bool // the last change read from the backlog did not end its atomic step
+	stepOpen bool // the reader was sent a change with More set and awaits the end of the step
 	perms    Permissions
 	change   Change // reused between events
 	args     [][]byte
@@ -80,9 +80,9 @@ type Feed struct {
 // OpenFeed returns a Feed, which the caller must close. It first waits until this node has every
 // change that another node could have delivered.
 func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
-	j := x.machine.Backlog()
-	if j == nil {
-		return nil, ErrOff
+	changes := x.machine.Backlog()
+	if changes == nil {
+		return nil, ErrBacklogDisabled
 	}
 	if _, err := x.barrier(ctx); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 	if _, err := q.Permissions(); err != nil {
 		return nil, err
 	}
-	f := &Feed{Query: q, x: x, from: x.newTailer()}
+	f := &Feed{Query: q, x: x, tailer: x.newTailer()}
 	applied := x.machine.Applied().Index
 	if f.last = x.cursor(applied); q.After != nil {
 		if err := q.After.validate(x.machine.ClusterID(), applied); err != nil {
@@ -99,20 +99,20 @@ func (x *Exports) OpenFeed(ctx context.Context, q Query) (*Feed, error) {
 		f.last = *q.After
 	}
 	var err error
-	if f.from.Reader, err = j.Open(f.last.entry(), f.from.options()); err != nil {
+	if f.tailer.Reader, err = changes.Open(f.last.entry(), f.tailer.options()); err != nil {
 		return nil, x.translateGone(err)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.counts.Readers >= MaxReaders {
-		f.from.Close()
-		return nil, ErrReaders
+		f.tailer.Close()
+		return nil, ErrTooManyReaders
 	}
 	x.counts.Readers++
 	return f, nil
 }
 
-// cursor returns the cursor just after entry index.
+// cursor returns the cursor just after the log entry at index.
 func (x *Exports) cursor(index uint64) Cursor {
 	return Cursor{cluster: shortID(x.machine.ClusterID()), index: index}
 }
@@ -128,14 +128,14 @@ func (x *Exports) translateGone(err error) error {
 
 // Close releases the reader's slot.
 func (f *Feed) Close() {
-	f.from.Close()
+	f.tailer.Close()
 	f.x.count(&f.x.counts.Readers, -1)
 }
 
-// Run sends changes to a Sink until it fails, and returns the cause. It calls check from another
-// goroutine on every heartbeat.
+// Run sends changes to a Sink until an error occurs, and returns that error. It calls check from
+// another goroutine on every heartbeat.
 func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
-	return f.x.translateGone(f.from.supervise(ctx, check, to.Interrupt, func(ctx context.Context) (err error) {
+	return f.x.translateGone(f.tailer.supervise(ctx, check, to.Interrupt, func(ctx context.Context) (err error) {
 		if f.last.form == 0 { // give the reader a cursor even if nothing changes
 			f.last = f.x.cursor(f.last.index)
 			err = to.Progress(f.last, false)
@@ -145,9 +145,9 @@ func (f *Feed) Run(ctx context.Context, to Sink, check func() error) error {
 				break
 			}
 			select {
-			case <-f.from.woken:
+			case <-f.tailer.woken:
 				confirmed = false
-			case <-f.from.confirmed:
+			case <-f.tailer.confirmed:
 				confirmed = true
 			case <-ctx.Done():
 				err = context.Cause(ctx)
@@ -163,7 +163,7 @@ func (f *Feed) catchUp(ctx context.Context, to Sink, confirmed bool) error {
 	var sent int64
 	defer func() { f.x.count(&f.x.counts.Changes, sent) }()
 	for entry := uint64(0); ctx.Err() == nil; {
-		c, err := f.from.next()
+		c, err := f.tailer.next()
 		if err == nil && (c == nil || c.Cursor.Index != entry) { // permissions must be at least as new as the entry
 			f.perms, err = f.Permissions()
 		}
@@ -174,11 +174,11 @@ func (f *Feed) catchUp(ctx context.Context, to Sink, confirmed bool) error {
 			return f.idle(to, confirmed)
 		}
 		entry = c.Cursor.Index
-		did, err := f.emit(c, to)
+		emitted, err := f.emit(c, to)
 		if err != nil {
 			return err
 		}
-		if did {
+		if emitted {
 			sent++
 		}
 	}
@@ -187,7 +187,7 @@ func (f *Feed) catchUp(ctx context.Context, to Sink, confirmed bool) error {
 
 func (f *Feed) idle(to Sink, confirmed bool) error {
 	f.change, f.args = Change{}, nil // do not pin a large change
-	if seen := f.from.Seen(); confirmed && seen >= f.last.index {
+	if seen := f.tailer.Seen(); confirmed && seen >= f.last.index {
 		at := f.x.cursor(seen)
 		idle := at == f.last
 		f.last = at

@@ -27,7 +27,7 @@ type Handshake struct {
 type Client struct {
 	Handshake
 	Log *slog.Logger
-	// Permitted returns an error once the user may no longer run that command.
+	// Permitted returns an error if the user has lost permission to run SYNC or PSYNC.
 	Permitted func() error
 	// Disconnect closes the connection.
 	Disconnect func()
@@ -44,9 +44,9 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 		return err
 	}
 	defer release()
-	// Advance the logged clock so that expired keys are left out.
+	// If any keys have expired, advance the replicated clock so that the file omits them.
 	now, err := x.cluster.FollowerBarrier(ctx)
-	if due, some := x.machine.NextDue(); err == nil && some && due <= now {
+	if due, hasDue := x.machine.NextDue(); err == nil && hasDue && due <= now {
 		err = x.cluster.Tick(ctx, now)
 	}
 	if err != nil {
@@ -55,7 +55,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	snap := x.machine.Snapshot()
 	defer snap.Release()
 	d := x.dialectOf(c.MinTarget, "")
-	file, err := c.file(snap, d, fsm.RDBOptions{Aux: aux(snap)})
+	file, err := c.prepareRDB(snap, d, fsm.RDBOptions{Aux: aux(snap)})
 	if err != nil {
 		return err
 	}
@@ -68,21 +68,21 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	return c.send(ctx, w, file, snap.Position().Index)
 }
 
-// ShareFiles replaces the RDB transfer semaphore with sem, which must have capacity MaxFiles, so
-// that other users count toward the limit. It must be called before the first export.
-func (x *Exports) ShareFiles(sem chan struct{}) { x.files = sem }
+// ShareFiles replaces the semaphore that limits RDB transfers, so that backups can count toward the
+// same limit. sem must have capacity MaxFiles. ShareFiles must be called before the first export.
+func (x *Exports) ShareFiles(sem chan struct{}) { x.fileSlots = sem }
 
 func (x *Exports) acquireFile() (release func(), err error) {
 	select {
-	case x.files <- struct{}{}:
-		return func() { <-x.files }, nil
+	case x.fileSlots <- struct{}{}:
+		return func() { <-x.fileSlots }, nil
 	default:
 		return nil, ErrFiles
 	}
 }
 
-// file prepares the RDB file for snap and logs any data loss.
-func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
+// prepareRDB prepares the RDB file for snap and logs any data loss.
+func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
 	file, err := snap.RDB(o)
 	if errors.Is(err, fsm.ErrFieldExpiry) {
@@ -93,7 +93,7 @@ func (c *Client) file(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB
 		return nil, err
 	}
 	if lost := file.Dropped(); lost != nil {
-		c.Log.Warn("export drops hash field TTLs", "hashes", lost.Hashes, "which", lost.Error())
+		c.Log.Warn("dropping hash field TTLs from export", "hashes", lost.Hashes, "which", lost.Error())
 	}
 	return file, nil
 }
@@ -104,9 +104,9 @@ func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uin
 		if !file.Omitted() {
 			file.SinglePass()
 		}
-		err = sendMarked(w, file)
+		err = sendWithEOFMarker(w, file)
 	} else {
-		err = sendSized(&keepAlive{ctx: ctx, w: w, now: time.Now, last: time.Now()}, file)
+		err = sendWithLength(&keepAlive{ctx: ctx, w: w, now: time.Now, last: time.Now()}, file)
 	}
 	log := c.Log.With("index", index, "keys", file.Keys())
 	if err != nil {

@@ -27,8 +27,8 @@ type Position struct {
 type Replica struct {
 	*Client
 	x         *Exports
-	wanted    *Position // nil for SYNC
-	from      *tailer
+	requested *Position // position requested with PSYNC; nil for SYNC
+	tailer    *tailer
 	lastHeard atomic.Int64  // Unix milliseconds of the last input
 	wantAck   atomic.Uint64 // log index that Await needs acknowledged, or 0
 	firstAck  chan struct{} // signaled on the first ACK
@@ -40,8 +40,8 @@ type Replica struct {
 }
 
 // NewReplica returns a Replica ready to Serve. wanted is nil for SYNC.
-func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
-	r := &Replica{Client: c, x: x, wanted: wanted, from: x.newTailer(), firstAck: make(chan struct{}, 1), ended: make(chan struct{})}
+func (x *Exports) NewReplica(c *Client, requested *Position) *Replica {
+	r := &Replica{Client: c, x: x, requested: requested, tailer: x.newTailer(), firstAck: make(chan struct{}, 1), ended: make(chan struct{})}
 	r.Hear(nil)
 	return r
 }
@@ -50,8 +50,8 @@ func (x *Exports) NewReplica(c *Client, wanted *Position) *Replica {
 const replicaTimeout = time.Minute
 
 var (
-	errReplicas       = fmt.Errorf("this node has %d replicas already; ask another node", MaxReplicas)
-	errReplicaTimeout = errors.New("replica timed out after a minute of silence")
+	errTooManyReplicas = fmt.Errorf("this node has %d replicas already; ask another node", MaxReplicas)
+	errReplicaTimeout  = errors.New("replica timed out after a minute of silence")
 )
 
 // Serve syncs the replica and then streams changes. It always returns a non-nil error; if nothing
@@ -59,23 +59,23 @@ var (
 func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	defer close(r.ended)
 	if r.x.machine.Backlog() == nil {
-		return ErrOff
+		return ErrBacklogDisabled
 	}
 	if _, err := r.x.barrier(ctx); err != nil {
 		return err
 	}
-	d := r.x.dialectOf(r.MinTarget, oldestReplica)
+	d := r.x.dialectOf(r.MinTarget, defaultReplicaTarget)
 	r.closePrevious()
 	if !r.register() {
-		return errReplicas
+		return errTooManyReplicas
 	}
 	begin, err := r.partialSync(d), error(nil)
 	if begin == nil {
 		begin, err = r.fullSync(d)
 	}
 	if err == nil {
-		defer r.from.Close()
-		err = r.from.supervise(ctx, r.check, r.Disconnect, func(ctx context.Context) error {
+		defer r.tailer.Close()
+		err = r.tailer.supervise(ctx, r.check, r.Disconnect, func(ctx context.Context) error {
 			if err := begin(ctx, w); err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ func (r *Replica) Hear(args [][]byte) {
 	}
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
-	if offset, ok := decimal.ParseInt(args[2]); ok && r.wanted != nil && r.stream != nil {
+	if offset, ok := decimal.ParseInt(args[2]); ok && r.requested != nil && r.stream != nil {
 		r.stream.tail.ack(offset)
 		r.x.notifyAckLocked()
 	}
@@ -106,19 +106,19 @@ func (r *Replica) Hear(args [][]byte) {
 func (r *Replica) closePrevious() {
 	var old *Replica
 	r.x.mu.Lock()
-	if s := r.wantedLocked(); s != nil {
+	if s := r.requestedStreamLocked(); s != nil {
 		old = s.replica
 	}
 	r.x.mu.Unlock()
-	if old != nil && old.Host == r.Host && old.Port == r.Port { // chained replicas know the same ID
+	if old != nil && old.Host == r.Host && old.Port == r.Port { // the stream ID alone is not enough: the replica's own replicas use it too
 		old.Disconnect()
 		<-old.ended
 	}
 }
 
-func (r *Replica) wantedLocked() *stream {
+func (r *Replica) requestedStreamLocked() *stream {
 	for _, s := range r.x.streams {
-		if r.wanted != nil && s.id == r.wanted.ID {
+		if r.requested != nil && s.id == r.requested.ID {
 			return s
 		}
 	}
@@ -142,23 +142,23 @@ type syncFunc func(ctx context.Context, w io.Writer) error
 func (r *Replica) partialSync(d dialect) syncFunc {
 	r.x.mu.Lock()
 	defer r.x.mu.Unlock()
-	s := r.wantedLocked()
+	s := r.requestedStreamLocked()
 	if s == nil || r.RDBOnly || s.replica != nil || s.dialect != d {
 		return nil
 	}
-	missed, ok := s.tail.after(r.wanted.Offset - 1)
+	missed, ok := s.tail.after(r.requested.Offset - 1)
 	if !ok {
 		return nil
 	}
 	var err error
-	if r.from.Reader, err = r.x.machine.Backlog().Open(s.next, r.from.options()); err != nil {
+	if r.tailer.Reader, err = r.x.machine.Backlog().Open(s.next, r.tailer.options()); err != nil {
 		return nil
 	}
 	s.replica, r.stream, r.online = r, s, true
 	r.x.counts.Continued++
 	r.x.notifyAckLocked()
 	return func(_ context.Context, w io.Writer) error {
-		r.Log.Info("starting partial resync of replica", "offset", r.wanted.Offset)
+		r.Log.Info("starting partial resync of replica", "offset", r.requested.Offset)
 		reply := "+CONTINUE"
 		if r.Psync2 {
 			reply += " " + s.id
@@ -176,12 +176,12 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	snap, reader, err := r.x.machine.Follow(r.from.options())
+	snap, reader, err := r.x.machine.Follow(r.tailer.options())
 	if err != nil {
 		free()
 		return nil, err
 	}
-	file, err := r.file(snap, d, fsm.RDBOptions{Replica: !r.RDBOnly})
+	file, err := r.prepareRDB(snap, d, fsm.RDBOptions{Replica: !r.RDBOnly})
 	r.x.recordRejection(d, err)
 	if err != nil {
 		snap.Release()
@@ -190,14 +190,14 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 		return nil, err
 	}
 	s := newStream(d, snap.Position().Index)
-	if s.torn = file.Omitted(); !s.torn { // otherwise the copy is complete only after replay
+	if s.incomplete = file.Omitted(); !s.incomplete { // if the file omits keys, the replica is complete only once they are replayed
 		s.tail.addMark(firstOffset, snap.Position().Index)
 	}
 	if lost := file.Dropped(); lost != nil {
 		s.dropped = int64(lost.Hashes)
 	}
 	r.x.mu.Lock()
-	s.replica, r.stream, r.from.Reader = r, s, reader
+	s.replica, r.stream, r.tailer.Reader = r, s, reader
 	r.x.counts.Full++
 	r.x.mu.Unlock()
 	return func(ctx context.Context, w io.Writer) error {
@@ -218,13 +218,13 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 }
 
 func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *fsm.RDB) error {
-	if r.wanted != nil {
+	if r.requested != nil {
 		if _, err := fmt.Fprintf(w, "+FULLRESYNC %s %d\r\n", r.stream.id, firstOffset); err != nil {
 			return err
 		}
 	}
 	r.Log.Info("starting full sync of replica", "target", r.stream.dialect.target.String())
-	return r.send(ctx, w, file, r.from.Seen())
+	return r.send(ctx, w, file, r.tailer.Seen())
 }
 
 // goOnline completes a full sync. A replica detects the EOF marker only at the end of a read, so
@@ -233,7 +233,7 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	r.Hear(nil)
 	r.x.mu.Lock()
 	r.online = true
-	if r.wanted != nil {
+	if r.requested != nil {
 		r.x.keepLocked(r.stream)
 	}
 	r.x.notifyAckLocked() // the first ACK may already have arrived
@@ -249,7 +249,8 @@ func (r *Replica) goOnline(ctx context.Context) error {
 	}
 }
 
-// keepLocked makes s resumable. At the limit, it evicts the oldest disconnected stream.
+// keepLocked retains s for partial resyncs. If MaxReplicas streams are already retained, it evicts
+// the oldest disconnected one.
 func (x *Exports) keepLocked(s *stream) {
 	if i := slices.IndexFunc(x.streams, func(s *stream) bool { return s.replica == nil }); i >= 0 && len(x.streams) >= MaxReplicas {
 		x.streams = slices.Delete(x.streams, i, i+1)
@@ -259,16 +260,17 @@ func (x *Exports) keepLocked(s *stream) {
 
 func (r *Replica) newSender(w io.Writer) *sender {
 	s := &sender{Replica: r, w: w, end: r.stream.tail.end} // only the sender advances tail.end
-	if r.wanted != nil {
+	if r.requested != nil {
 		s.maxTail = r.x.settings.Backlog.Load()
 	}
 	return s
 }
 
-// check runs on every heartbeat. SYNC replicas never send ACKs, so they do not time out.
+// check returns an error if the replica has timed out or lost its permissions. It runs on every
+// heartbeat. SYNC replicas never send ACKs, so they do not time out.
 func (r *Replica) check() error {
 	r.x.mu.Lock()
-	sendsAcks := r.online && r.wanted != nil
+	sendsAcks := r.online && r.requested != nil
 	r.x.mu.Unlock()
 	if sendsAcks && time.Since(time.UnixMilli(r.lastHeard.Load())) > replicaTimeout {
 		return errReplicaTimeout
@@ -284,8 +286,8 @@ func (r *Replica) logEnd(why error) {
 	}
 }
 
-// leave unregisters the replica. Its stream stays resumable unless it is incomplete or may be
-// wrong.
+// leave unregisters the replica. Its stream stays resumable unless changes are missing from it or
+// this node has diverged.
 func (r *Replica) leave(why error) {
 	var gone *backlog.GoneError
 	x := r.x
@@ -297,7 +299,7 @@ func (r *Replica) leave(why error) {
 		return
 	}
 	s.replica, r.stream = nil, nil
-	if errors.Is(why, errDiverged) || errors.As(why, &gone) || s.torn {
+	if errors.Is(why, errDiverged) || errors.As(why, &gone) || s.incomplete {
 		x.streams = slices.DeleteFunc(x.streams, func(other *stream) bool { return other == s })
 	}
 }

@@ -29,7 +29,7 @@ func (x *Exports) Replicas() (all []Status) {
 		if s := r.stream; s != nil {
 			all = append(all, Status{
 				Host: r.Host, Port: r.Port, Target: s.dialect.target.String(), Online: r.online, Index: s.tail.confirmed,
-				Silence: time.Since(time.UnixMilli(r.lastHeard.Load())), Unread: r.from.Unread(), Dropped: s.dropped,
+				Silence: time.Since(time.UnixMilli(r.lastHeard.Load())), Unread: r.tailer.Unread(), Dropped: s.dropped,
 			})
 		}
 	}
@@ -45,13 +45,13 @@ func (x *Exports) Await(ctx context.Context, index uint64, want int64) (have int
 		x.mu.Lock()
 		for _, r := range x.replicas {
 			switch {
-			case !r.online || r.wanted == nil:
+			case !r.online || r.requested == nil:
 			case r.stream.tail.acked > 0 && r.stream.tail.confirmed >= index:
 				have++
 			case !slices.Contains(asked, r): // request an ACK; replicas otherwise send one per second
 				asked = append(asked, r)
 				r.wantAck.Store(index)
-				r.from.wake()
+				r.tailer.wake()
 			}
 		}
 		acked := x.acked
@@ -80,7 +80,8 @@ type rejection struct {
 }
 
 const (
-	// rejectionCacheTTL avoids scanning all keys each time the replica retries, once per second.
+	// rejectionCacheTTL is how long a rejection is reused. A rejected replica retries every second,
+	// and each attempt would otherwise scan all keys.
 	rejectionCacheTTL  = 5 * time.Second
 	rejectionReportTTL = time.Minute
 )

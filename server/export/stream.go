@@ -23,20 +23,22 @@ type stream struct {
 	replica *Replica // nil while disconnected
 	dropped int64    // number of times a hash lost field TTLs
 
-	// Owned by the connected Replica; these describe the end of the tail.
-	next    backlog.Cursor // first change not in the tail
-	db      int            // selected database; initially -1
-	changed int64          // end offset of the last change; PINGs may follow
-	torn    bool           // changes are missing, so the stream cannot be resumed
+	// The remaining fields are owned by the connected Replica. They describe the state of the
+	// stream after the last byte in tail.
+	next          backlog.Cursor // first change not in the tail
+	db            int            // selected database; initially -1
+	lastChangeEnd int64          // end offset of the last change; PINGs may follow
+	incomplete    bool           // changes are missing, so the stream cannot be resumed
 }
 
-// firstOffset is 1 because RedisShake never acknowledges offset 0 and would hang.
+// firstOffset is the initial replication offset of a stream. It is not 0, because RedisShake never
+// acknowledges offset 0 and would hang.
 const firstOffset = 1
 
 func newStream(d dialect, index uint64) *stream {
 	return &stream{
 		id: randomID(), dialect: d, tail: tail{start: firstOffset, end: firstOffset},
-		next: backlog.After(index), db: -1, changed: firstOffset,
+		next: backlog.After(index), db: -1, lastChangeEnd: firstOffset,
 	}
 }
 
@@ -56,7 +58,7 @@ type sender struct {
 	w       io.Writer
 	buf     []byte
 	chunks  [][]byte // output that precedes buf
-	end     int64    // offset after chunks and buf
+	end     int64    // replication offset at the end of the buffered output
 	maxTail int64    // size limit of the tail
 	warned  bool
 }
@@ -65,12 +67,12 @@ type sender struct {
 func (s *sender) run(ctx context.Context) error {
 	for {
 		if err := s.catchUp(); err != nil {
-			s.stream.torn = s.stream.torn || len(s.buf) > 0
+			s.stream.incomplete = s.stream.incomplete || len(s.buf) > 0
 			return err
 		}
 		select {
-		case <-s.from.woken:
-		case <-s.from.confirmed: // ping only while this node is known to be up to date
+		case <-s.tailer.woken:
+		case <-s.tailer.confirmed: // ping only while this node is known to be up to date
 			s.appendRaw(respPing)
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -82,7 +84,7 @@ func (s *sender) run(ctx context.Context) error {
 func (s *sender) catchUp() error {
 	var words [8][]byte
 	for {
-		c, err := s.from.next()
+		c, err := s.tailer.next()
 		if err != nil {
 			return err
 		}
@@ -90,7 +92,7 @@ func (s *sender) catchUp() error {
 			break
 		}
 		if err := s.add(c, words[:0]); err != nil {
-			s.stream.torn = true
+			s.stream.incomplete = true
 			return err
 		}
 		if len(s.chunks) > 0 || len(s.buf) >= flushThreshold {
@@ -99,7 +101,7 @@ func (s *sender) catchUp() error {
 			}
 		}
 	}
-	seen := s.from.Seen()
+	seen := s.tailer.Seen()
 	s.stream.next = backlog.After(seen)
 	if asked := s.wantAck.Load(); asked != 0 && asked <= seen && s.wantAck.CompareAndSwap(asked, 0) {
 		s.appendRaw(respGetAck)
@@ -123,7 +125,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 		s.x.count(&s.stream.dropped, 1)
 		if !s.warned {
 			s.warned = true
-			s.Log.Warn("export drops hash field TTLs; further drops are counted in INFO replication", "which", subjectOf(c))
+			s.Log.Warn("dropping hash field TTLs from export; further drops are counted in INFO replication", "which", describeKey(c))
 		}
 	}
 	s.selectDB(c.DB)
@@ -143,7 +145,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	if c.Ends {
 		s.appendRaw(respExec)
 	}
-	s.stream.next, s.stream.changed = c.Cursor.Next(), s.end
+	s.stream.next, s.stream.lastChangeEnd = c.Cursor.Next(), s.end
 	return nil
 }
 
@@ -155,8 +157,8 @@ func (s *sender) selectDB(db int) {
 	}
 }
 
-// replay sends, as commands, the stream keys omitted from file. The replication stream is torn
-// until it succeeds.
+// replay sends commands that recreate the keys of type stream that the RDB file omitted. The
+// replication stream cannot be resumed until replay succeeds.
 func (s *sender) replay(file *fsm.RDB) error {
 	w := resp.NewWriter(2, nil)
 	err := file.Replay(func(db int, args [][]byte) error {
@@ -172,7 +174,7 @@ func (s *sender) replay(file *fsm.RDB) error {
 	if err != nil {
 		return err
 	}
-	s.stream.torn, s.stream.changed = false, s.end
+	s.stream.incomplete, s.stream.lastChangeEnd = false, s.end
 	return s.flush()
 }
 
@@ -194,8 +196,8 @@ func (s *sender) flush() error {
 	}
 	t.trim(s.maxTail)
 	before := t.confirmed
-	if !s.stream.torn {
-		t.addMark(s.stream.changed, s.from.Seen())
+	if !s.stream.incomplete {
+		t.addMark(s.stream.lastChangeEnd, s.tailer.Seen())
 	}
 	if t.confirmed != before {
 		s.x.notifyAckLocked()

@@ -8,7 +8,7 @@ type tail struct {
 	start  int64    // offset just before the first chunk
 	end    int64    // offset of the last byte
 	chunks [][]byte // immutable
-	marks  []mark   // ascending, all above acked
+	marks  []mark   // in ascending order; all offsets are greater than acked
 	acked  int64
 	// confirmed is the log index up to which the replica has acknowledged all changes.
 	confirmed uint64
@@ -20,7 +20,8 @@ type mark struct {
 	index  uint64
 }
 
-// maxMarks bounds memory for a replica that never acknowledges.
+// maxMarks caps the number of marks, which bounds the memory used for a replica that never
+// acknowledges.
 const maxMarks = 4096
 
 // add appends b without copying it.

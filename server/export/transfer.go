@@ -18,8 +18,8 @@ func randomID() string {
 	return hex.EncodeToString(random[:])
 }
 
-// sendMarked sends file between two copies of a random EOF marker.
-func sendMarked(w io.Writer, file io.WriterTo) error {
+// sendWithEOFMarker sends file between two copies of a random EOF marker.
+func sendWithEOFMarker(w io.Writer, file io.WriterTo) error {
 	mark := randomID()
 	if _, err := io.WriteString(w, "$EOF:"+mark+"\r\n"); err != nil {
 		return err
@@ -31,9 +31,9 @@ func sendMarked(w io.Writer, file io.WriterTo) error {
 	return err
 }
 
-// sendSized sends file with a length prefix. It encodes the file twice, first to measure it, so it
+// sendWithLength sends file with a length prefix. It encodes the file twice, first to measure it, so it
 // needs neither memory nor disk space.
-func sendSized(k *keepAlive, file io.WriterTo) error {
+func sendWithLength(k *keepAlive, file io.WriterTo) error {
 	size, err := file.WriteTo(k)
 	if err != nil {
 		return err

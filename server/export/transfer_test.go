@@ -30,12 +30,12 @@ func TestKeepAlive(t *testing.T) {
 		return clock
 	}}
 	file := chunkedFile{"a", "b", "c", "d", "e"}
-	if err := sendSized(k, file); err != nil || sent.String() != "\n\n$5\r\nabcde" {
+	if err := sendWithLength(k, file); err != nil || sent.String() != "\n\n$5\r\nabcde" {
 		t.Errorf("%q, %v", sent.String(), err)
 	}
 	sent.Reset()
 	leave()
-	if err := sendSized(k, file); err == nil || strings.Contains(sent.String(), "$") {
+	if err := sendWithLength(k, file); err == nil || strings.Contains(sent.String(), "$") {
 		t.Errorf("after the client has left: %q, %v", sent.String(), err)
 	}
 }

@@ -16,9 +16,9 @@ import (
 type Users interface {
 	// Open reports whether the default user needs no password.
 	Open() bool
-	// Authenticate returns the user of the first valid login; ambiguous credentials yield one login
-	// per interpretation. client is the remote address, for ACL LOG. All failures take the same
-	// time.
+	// Authenticate tries each login in turn and returns the user of the first that is valid.
+	// Callers pass several logins when the credentials can be parsed in more than one way. client
+	// is the remote address, for ACL LOG. All failures take the same time.
 	Authenticate(client string, logins ...system.Login) (user string, ok bool)
 	// Permits returns nil if user may run the command, or else the Redis error.
 	Permits(user string, words ...string) error

@@ -78,8 +78,8 @@ func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	}
 }
 
-// download extends the write deadline after every progressBytes. It leaves the read deadline alone,
-// since its expiry would cancel the request.
+// download is a writer that extends the write deadline each time it has sent progressBytes. It sets
+// no read deadline, because an expired read deadline would cancel the request.
 type download struct {
 	w    http.ResponseWriter
 	sent int

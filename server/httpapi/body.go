@@ -16,10 +16,10 @@ import (
 
 const (
 	octetStream = "application/octet-stream"
-	// jsonSlack is the allowance for the rest of a JSON body besides the value.
-	jsonSlack = 4096
-	// jsonGrowth is the worst-case JSON expansion of one byte: \u0000.
-	jsonGrowth = 6
+	// jsonOverhead is the number of bytes allowed in a JSON body in addition to the value.
+	jsonOverhead = 4096
+	// maxJSONExpansion is the worst-case JSON expansion of one byte: \u0000.
+	maxJSONExpansion = 6
 	// maxJSONBytes limits JSON bodies, since parsing takes several times their size in memory.
 	// Larger values must be sent as raw bytes.
 	maxJSONBytes = 100 << 20
@@ -31,7 +31,7 @@ type bodyFormat int
 const (
 	asJSON     bodyFormat = iota // {"value": …}
 	asBytes                      // the body is the value
-	autoDetect                   // asJSON if the body is such an object, else asBytes
+	autoDetect                   // JSON if the body parses as {"value": …}, otherwise raw bytes
 )
 
 // formatOf derives the body format from Content-Type. curl -d sends x-www-form-urlencoded by
@@ -65,7 +65,7 @@ func (s *Server) readValue(w http.ResponseWriter, r *http.Request, key string) (
 		return nil, false
 	}
 	largest := s.MaxValue(len(key))
-	bound, inJSON := largest, min(jsonGrowth*largest+jsonSlack, maxJSONBytes)
+	bound, inJSON := largest, min(maxJSONExpansion*largest+jsonOverhead, maxJSONBytes)
 	switch f {
 	case asJSON:
 		bound = inJSON
@@ -178,8 +178,8 @@ func readAll(r io.Reader, announced int64, progress func()) ([]byte, error) {
 	}
 }
 
-// progressBytes is the transfer volume after which a request's deadlines are extended. A client
-// that transfers less within readTimeout is too slow.
+// progressBytes is how many bytes a request must transfer to get its deadlines extended. A client
+// that transfers less within readTimeout times out.
 const progressBytes = 16 << 20
 
 // extendDeadlines restarts the timeouts of a request that is making progress.

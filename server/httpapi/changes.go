@@ -31,11 +31,11 @@ const (
 
 var valueTypes = []string{"string", "list", "set", "zset", "hash", "stream"}
 
-var errLogin = errors.New("the user's password is no longer valid")
+var errLoginRevoked = errors.New("the user's password is no longer valid")
 
 // changes handles GET /changes.
 func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
-	q, sse, err := queryOf(r)
+	q, sse, err := parseFeedQuery(r)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err.Error())
 		return
@@ -45,7 +45,7 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 	defer context.AfterFunc(s.stopping, func() { stop(api.ErrShutdown) })()
 	feed, err := s.Feeds.OpenFeed(ctx, userOf(r), q)
 	if err != nil {
-		end := endOf(err)
+		end := endEventFor(err)
 		if end.Status == http.StatusServiceUnavailable {
 			w.Header().Set("Retry-After", "1")
 		}
@@ -54,16 +54,16 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 	}
 	defer feed.Close()
 	out := beginEvents(w, sse)
-	out.end(endOf(feed.Run(ctx, out, func() error {
+	out.end(endEventFor(feed.Run(ctx, out, func() error {
 		if user, ok := s.authenticate(r); !ok || user != userOf(r) {
-			return errLogin
+			return errLoginRevoked
 		}
 		return nil
 	})))
 }
 
-// queryOf parses a feed request. sse reports whether the client wants server-sent events.
-func queryOf(r *http.Request) (q export.Query, sse bool, err error) {
+// parseFeedQuery parses a feed request. sse reports whether the client wants server-sent events.
+func parseFeedQuery(r *http.Request) (q export.Query, sse bool, err error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return q, false, fmt.Errorf("the query cannot be read: %w", err)
@@ -133,7 +133,7 @@ type feedErrorJSON struct {
 
 const goneHint = "; another node may still have them; if none has, take a backup (GET /backup), and go on with its Backup-Index as from"
 
-func endOf(err error) endJSON {
+func endEventFor(err error) endJSON {
 	end := endJSON{Event: "end", Status: http.StatusServiceUnavailable, feedErrorJSON: feedErrorJSON{Error: err.Error()}}
 	var gone *export.GoneError
 	var denied resp.Error
@@ -145,9 +145,9 @@ func endOf(err error) endJSON {
 		end.Status = http.StatusTooManyRequests
 	case errors.Is(err, export.ErrInvalidCursor):
 		end.Status = http.StatusConflict
-	case errors.Is(err, export.ErrOff):
+	case errors.Is(err, export.ErrBacklogDisabled):
 		end.Status = http.StatusNotImplemented
-	case errors.Is(err, errLogin):
+	case errors.Is(err, errLoginRevoked):
 		end.Status = http.StatusUnauthorized
 	case errors.As(err, &denied):
 		end.Status = http.StatusForbidden

@@ -51,7 +51,8 @@ func (e *events) begin(name string, at export.Cursor) {
 	fmt.Fprintf(e.out, `{"event":"%s","cursor":"%s","index":%d`, name, at, at.Index())
 }
 
-// finish writes the last line of an event and its terminator.
+// finish writes the remaining text of an event and, for server-sent events, the blank line that
+// ends it.
 func (e *events) finish(last string) error {
 	if e.sse {
 		last += "\n"
@@ -85,9 +86,9 @@ func (e *events) writeList(name, encoding string, list [][]byte) {
 		e.out.WriteByte('"')
 		switch {
 		case !binary:
-			eachText(word, write)
+			eachTextChunk(word, write)
 		case len(word) > longValue:
-			eachBase64(word, write)
+			eachBase64Chunk(word, write)
 		default:
 			write(base64.StdEncoding.AppendEncode(e.out.AvailableBuffer(), word))
 		}

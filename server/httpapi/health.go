@@ -25,7 +25,7 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
-	if reason := s.stuck(); reason != "" {
+	if reason := s.slowEntryReason(); reason != "" {
 		unavailable(w, "not ready: "+reason)
 		return
 	}
@@ -40,8 +40,9 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, healthJSON{"ready"})
 }
 
-// safeToStop reports whether the cluster keeps its quorum if this node stops. It is not a parameter
-// of /readyz because older releases would ignore the parameter and return 200.
+// safeToStop handles /safe-to-stop, which reports whether the cluster keeps its quorum if this node
+// stops. It is a separate endpoint because older releases would ignore a new /readyz parameter and
+// return 200.
 func (s *Server) safeToStop(w http.ResponseWriter, r *http.Request) {
 	var refused *api.RefusedError
 	switch err := s.Cluster.SafeToStop(r.Context()); {
@@ -63,9 +64,9 @@ func (s *Server) isVoter(ctx context.Context) bool {
 	return slices.ContainsFunc(status.Nodes, func(n api.MemberStatus) bool { return n.ID == status.NodeID && n.Voter })
 }
 
-// stuck describes the slow log entry being applied, or returns "". It omits key names because
-// /readyz is unauthenticated.
-func (s *Server) stuck() string {
+// slowEntryReason describes the slow log entry being applied, or returns "" if there is none. It
+// omits key names because /readyz is unauthenticated.
+func (s *Server) slowEntryReason() string {
 	slow := s.Cluster.SlowEntry()
 	if slow.Index == 0 {
 		return ""
@@ -80,7 +81,7 @@ func (s *Server) notReadyReason(ctx context.Context, err error) string {
 	if errors.Is(err, api.ErrShutdown) {
 		return err.Error()
 	}
-	if reason := s.stuck(); reason != "" {
+	if reason := s.slowEntryReason(); reason != "" {
 		return reason
 	}
 	leader, self, known := s.Cluster.Leader()

@@ -53,7 +53,7 @@ type Options struct {
 	Backups  *backup.Source
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
-	// Denies reports whether protected mode rejects a client at host:port.
+	// Denies reports whether protected mode rejects the client with the given host:port address.
 	Denies func(client string) bool
 	Users  Users
 	Feeds  Feeds
@@ -83,8 +83,9 @@ const (
 	readyTimeout   = 2 * time.Second
 )
 
-// maxHeaderBytes limits the request line, which contains the key, plus the headers; net/http adds 4
-// KiB. With the 1 MiB default, 10,000 unauthenticated clients could consume 10 GB.
+// maxHeaderBytes limits the combined size of the request line, which contains the key, and the
+// headers. net/http allows 4 KiB more. With its default of 1 MiB, 10,000 unauthenticated clients
+// could consume 10 GB.
 const maxHeaderBytes = 64 << 10
 
 // Server is the HTTP API server.

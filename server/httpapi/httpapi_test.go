@@ -375,7 +375,7 @@ func TestBadRequests(t *testing.T) {
 		{"POST", "/leave", "x", "", 400, `{"error":"the body is not valid JSON…`},
 		{"POST", "/leave", "{}", "", 400, `{"error":"\"node_id\" is missing…`},
 		{"POST", "/leave", `{"node_id":["n2"]}`, "", 400, `{"error":"\"node_id\" must be a string, not an array"}`},
-		{"POST", "/leave", strings.Repeat(" ", maxRequest+1), "", 413, `{"error":"the body is too large: at most 65536 bytes are allowed"}`},
+		{"POST", "/leave", strings.Repeat(" ", maxMemberRequestBytes+1), "", 413, `{"error":"the body is too large: at most 65536 bytes are allowed"}`},
 	} {
 		res := expect(t, tt.method, url+tt.path, tt.body, tt.status, tt.want, "Content-Type: "+tt.kind)
 		if got := res.Header.Get("Content-Type"); got != "application/json" {
@@ -792,7 +792,7 @@ func TestWaitsForIdleConnection(t *testing.T) {
 		accepted <- err
 	}()
 	for waits := false; !waits; time.Sleep(time.Millisecond) {
-		ln := ln.(*limited)
+		ln := ln.(*limitListener)
 		ln.mu.Lock()
 		waits = ln.wanted
 		ln.mu.Unlock()

@@ -10,10 +10,10 @@ import (
 )
 
 // idempotencyKey is the request header defined by draft-ietf-httpapi-idempotency-key-header.
-// replayed marks a response that repeats an earlier result.
+// replayedHeader is set on a response that repeats an earlier result.
 const (
 	idempotencyKey = "Idempotency-Key"
-	replayed       = "Idempotent-Replayed"
+	replayedHeader = "Idempotent-Replayed"
 )
 
 const maxIdempotencyKeyLen = 255
@@ -79,7 +79,7 @@ func (s *Server) execute(ctx context.Context, w http.ResponseWriter, r *http.Req
 	case err != nil || len(reply.Elems) != 2:
 		return reply, err
 	case reply.Elems[0].Int == 1:
-		w.Header().Set(replayed, "true")
+		w.Header().Set(replayedHeader, "true")
 	}
 	return reply.Elems[1], nil
 }

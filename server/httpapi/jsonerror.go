@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// jsonErrorConn rewrites as JSON the plain-text errors that net/http sends, without calling a
-// handler, for malformed requests.
+// jsonErrorConn converts net/http's own error responses to JSON. net/http answers a malformed
+// request in plain text, without calling a handler.
 type jsonErrorConn struct {
 	net.Conn
 	// inHandler disables rewriting while a handler is responding, because a stored value could look
@@ -34,8 +34,8 @@ func enterHandler(r *http.Request) {
 	}
 }
 
-// onConnState is the http.Server's ConnState hook. An idle connection has finished its response and
-// may be displaced.
+// onConnState is the http.Server's ConnState hook. Once a connection is idle, its handler has
+// finished and it may be closed to admit a new connection.
 func onConnState(c net.Conn, state http.ConnState) {
 	if c, ok := c.(interface{ state(http.ConnState) }); ok {
 		c.state(state)

@@ -52,7 +52,7 @@ type keyName struct {
 	KeyEncoding string `json:"key_encoding,omitempty"`
 }
 
-func showKey(key string) keyName {
+func encodeKey(key string) keyName {
 	if utf8.ValidString(key) {
 		return keyName{Key: key}
 	}
@@ -61,7 +61,7 @@ func showKey(key string) keyName {
 
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, key string) {
 	if _, ok := levelOf(r); !ok {
-		writeError(w, http.StatusBadRequest, readLevel+" must be linearizable, local, or bounded=MILLISECONDS")
+		writeError(w, http.StatusBadRequest, readLevelHeader+" must be linearizable, local, or bounded=MILLISECONDS")
 		return
 	}
 	reply, ok := s.do(w, r, key, []byte("GET"), []byte(key))
@@ -72,7 +72,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, key string) {
 		writeJSON(w, http.StatusNotFound, struct {
 			Error string `json:"error"`
 			keyName
-		}{"no such key", showKey(key)})
+		}{"no such key", encodeKey(key)})
 		return
 	}
 	if acceptsRaw(r) {
@@ -80,14 +80,14 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, key string) {
 		return
 	}
 	if len(reply.Str) > longValue {
-		writeLong(w, showKey(key), reply.Str)
+		writeLong(w, encodeKey(key), reply.Str)
 		return
 	}
 	out := struct {
 		keyName
 		Value    string `json:"value"`
 		Encoding string `json:"encoding,omitempty"`
-	}{keyName: showKey(key)}
+	}{keyName: encodeKey(key)}
 	if utf8.Valid(reply.Str) {
 		out.Value = string(reply.Str)
 	} else {
@@ -102,7 +102,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, key string) {
 		return
 	}
 	if _, ok := s.do(w, r, key, []byte("SET"), []byte(key), value); ok {
-		writeJSON(w, http.StatusOK, showKey(key))
+		writeJSON(w, http.StatusOK, encodeKey(key))
 	}
 }
 
@@ -114,7 +114,7 @@ func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, key string) {
 	writeJSON(w, http.StatusOK, struct {
 		keyName
 		Deleted bool `json:"deleted"`
-	}{showKey(key), reply.Int != 0})
+	}{encodeKey(key), reply.Int != 0})
 }
 
 // do runs a command. On an error or redirect it writes the response and returns false.

@@ -14,13 +14,13 @@ import (
 // A request selects its consistency level with Read-Level. The response reports the level used and
 // an upper bound on staleness.
 const (
-	readLevel = "Read-Level"
-	readAge   = "Read-Age-Ms"
+	readLevelHeader = "Read-Level"
+	readAgeHeader   = "Read-Age-Ms"
 )
 
 // levelOf returns the requested consistency level. ok is false if the header is malformed.
 func levelOf(r *http.Request) (l api.Level, ok bool) {
-	word, number, bound := strings.Cut(strings.ToLower(strings.Join(r.Header.Values(readLevel), ",")), "=")
+	word, number, bound := strings.Cut(strings.ToLower(strings.Join(r.Header.Values(readLevelHeader), ",")), "=")
 	switch strings.TrimSpace(word) {
 	case "", "linearizable":
 		return l, !bound
@@ -38,8 +38,8 @@ func (s *Server) read(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	level, _ := levelOf(r)
 	reply, how, err := s.Executor.DoAt(ctx, userOf(r), level, args...)
 	if err == nil && reply.Err() == nil {
-		w.Header().Set(readLevel, how.Kind.String())
-		w.Header().Set(readAge, strconv.FormatInt(how.Milliseconds(), 10))
+		w.Header().Set(readLevelHeader, how.Kind.String())
+		w.Header().Set(readAgeHeader, strconv.FormatInt(how.Milliseconds(), 10))
 	}
 	return reply, err
 }

@@ -24,7 +24,7 @@ func TestLevelOf(t *testing.T) {
 		"stale":                        nil,
 	} {
 		r := httptest.NewRequest("GET", "/key/k", nil)
-		r.Header.Set(readLevel, header)
+		r.Header.Set(readLevelHeader, header)
 		if got, ok := levelOf(r); ok != (want != nil) || ok && got != *want {
 			t.Errorf("%q: got %v, %v, want %v", header, got, ok, want)
 		}

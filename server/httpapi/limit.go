@@ -14,10 +14,10 @@ import (
 // displaces the longest-idle connection, or waits if all are active. Idle clients therefore cannot
 // lock others out, and slow clients only until they time out.
 func limit(ln net.Listener, n int) net.Listener {
-	return &limited{Listener: ln, slots: make(chan struct{}, n), closed: make(chan struct{})}
+	return &limitListener{Listener: ln, slots: make(chan struct{}, n), closed: make(chan struct{})}
 }
 
-type limited struct {
+type limitListener struct {
 	net.Listener
 	slots  chan struct{}
 	once   sync.Once
@@ -28,7 +28,7 @@ type limited struct {
 	wanted bool      // guarded by mu; Accept is waiting for a connection to become idle
 }
 
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limitListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -50,14 +50,14 @@ func (l *limited) Accept() (net.Conn, error) {
 	return &limitedConn{jsonErrorConn: jsonErrorConn{Conn: c}, ln: l, release: sync.OnceFunc(func() { <-l.slots })}, nil
 }
 
-func (l *limited) Close() error {
+func (l *limitListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return l.Listener.Close()
 }
 
 // shed closes the longest-idle connection. If none is idle, setState closes the next connection
 // that becomes idle.
-func (l *limited) shed() {
+func (l *limitListener) shed() {
 	l.mu.Lock()
 	var c *limitedConn
 	if first := l.idle.Front(); first != nil {
@@ -73,7 +73,7 @@ func (l *limited) shed() {
 }
 
 // setState records a connection's state, and closes an idle connection if Accept needs its slot.
-func (l *limited) setState(c *limitedConn, state http.ConnState) {
+func (l *limitListener) setState(c *limitedConn, state http.ConnState) {
 	l.mu.Lock()
 	l.removeLocked(c)
 	idle := state == http.StateNew || state == http.StateIdle
@@ -89,7 +89,7 @@ func (l *limited) setState(c *limitedConn, state http.ConnState) {
 	}
 }
 
-func (l *limited) removeLocked(c *limitedConn) {
+func (l *limitListener) removeLocked(c *limitedConn) {
 	if c.elem != nil {
 		l.idle.Remove(c.elem)
 		c.elem = nil
@@ -98,7 +98,7 @@ func (l *limited) removeLocked(c *limitedConn) {
 
 type limitedConn struct {
 	jsonErrorConn
-	ln      *limited
+	ln      *limitListener
 	release func()
 	elem    *list.Element // guarded by ln.mu; element in ln.idle, or nil
 }
@@ -121,15 +121,17 @@ type budget struct {
 
 // wrap returns a body whose bytes count against the budget until release. Read fails with errBusy
 // if the budget is exceeded.
-func (b *budget) wrap(body io.ReadCloser) *budgeted { return &budgeted{ReadCloser: body, budget: b} }
+func (b *budget) wrap(body io.ReadCloser) *budgetedBody {
+	return &budgetedBody{ReadCloser: body, budget: b}
+}
 
-type budgeted struct {
+type budgetedBody struct {
 	io.ReadCloser
 	budget *budget
 	taken  int64
 }
 
-func (r *budgeted) Read(p []byte) (int, error) {
+func (r *budgetedBody) Read(p []byte) (int, error) {
 	n, err := r.ReadCloser.Read(p)
 	r.taken += int64(n)
 	if r.budget.used.Add(int64(n)) > r.budget.max {
@@ -139,4 +141,4 @@ func (r *budgeted) Read(p []byte) (int, error) {
 }
 
 // release must be called when the request is done.
-func (r *budgeted) release() { r.budget.used.Add(-r.taken) }
+func (r *budgetedBody) release() { r.budget.used.Add(-r.taken) }

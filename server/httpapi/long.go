@@ -7,17 +7,17 @@ import (
 	"unicode/utf8"
 )
 
-// longValue is the size above which a value is JSON-encoded in chunks, to avoid copying it whole.
-// It is a multiple of 3 so that base64 chunks concatenate.
+// longValue is the size above which a value is JSON-encoded in chunks, to avoid copying all of it
+// at once. It is a multiple of 3 so that base64 chunks need no padding and can be concatenated.
 const longValue = 768 << 10
 
 // writeLong streams a key and its large value as JSON.
 func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	before := jsonLine(key)
 	before = append(before[:len(before)-len("}\n")], `,"value":"`...)
-	each, after := eachText, "\"}\n"
+	each, after := eachTextChunk, "\"}\n"
 	if !utf8.Valid(value) {
-		each, after = eachBase64, "\",\"encoding\":\"base64\"}\n"
+		each, after = eachBase64Chunk, "\",\"encoding\":\"base64\"}\n"
 	}
 	size := len(before) + len(after)
 	each(value, func(part []byte) bool {
@@ -42,8 +42,8 @@ func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	_, _ = w.Write([]byte(after))
 }
 
-// eachText JSON-escapes value in chunks and calls fn for each, until fn returns false.
-func eachText(value []byte, fn func(part []byte) bool) {
+// eachTextChunk JSON-escapes value in chunks and calls fn for each, until fn returns false.
+func eachTextChunk(value []byte, fn func(part []byte) bool) {
 	for more := true; more && len(value) > 0; {
 		n := min(len(value), longValue)
 		for n < len(value) && !utf8.RuneStart(value[n]) {
@@ -55,8 +55,8 @@ func eachText(value []byte, fn func(part []byte) bool) {
 	}
 }
 
-// eachBase64 is like eachText but encodes as base64.
-func eachBase64(value []byte, fn func(part []byte) bool) {
+// eachBase64Chunk is like eachTextChunk but encodes as base64.
+func eachBase64Chunk(value []byte, fn func(part []byte) bool) {
 	coded := make([]byte, 0, base64.StdEncoding.EncodedLen(longValue))
 	for more := true; more && len(value) > 0; {
 		n := min(len(value), longValue)

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// maxRequest limits the body size of membership requests.
-const maxRequest = 64 << 10
+// maxMemberRequestBytes limits the body size of membership requests.
+const maxMemberRequestBytes = 64 << 10
 
 // join handles POST /join with {"node_id": "node2", "raft_address": "host:port"}. "learner" adds a
 // non-voter; "force" promotes the node even if that leaves no reachable quorum.
@@ -76,12 +76,13 @@ func readFields(w http.ResponseWriter, r *http.Request, form string, known ...st
 	if rejectQuery(w, r, "send everything in the body") {
 		return nil, false
 	}
-	body, err := readBody(w, r, maxRequest)
+	body, err := readBody(w, r, maxMemberRequestBytes)
 	if err != nil {
 		writeBodyError(w, err)
 		return nil, false
 	}
-	// curl -d "$UNSET" sends an empty form, which must not remove this node.
+	// An empty body asks to remove this node. Do not accept an empty form as such a request: curl
+	// -d "$VAR" sends one by accident if VAR is unset.
 	isForm := strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
 	if len(body) == 0 && r.URL.Path == "/leave" && !isForm {
 		return nil, true

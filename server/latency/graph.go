@@ -9,10 +9,10 @@ import (
 
 // A graph has one column per spike. Each row shows three height levels.
 const (
-	graphWidth = 80
-	graphRows  = 4
-	heights    = "_o#"
-	below      = '|' // fills a column below its top
+	graphWidth  = 80
+	graphRows   = 4
+	heightChars = "_o#"
+	fillChar    = '|' // fills a column below its top
 )
 
 // Graph renders the spikes for LATENCY GRAPH. Each column is labeled vertically with the spike's
@@ -46,16 +46,16 @@ func (b *graph) columns(spikes []Spike) {
 		}
 		b.WriteByte('\n')
 	}
-	const steps = int64(graphRows * len(heights))
-	for floor := steps - int64(len(heights)); floor >= 0; floor -= int64(len(heights)) {
+	const steps = int64(graphRows * len(heightChars))
+	for floor := steps - int64(len(heightChars)); floor >= 0; floor -= int64(len(heightChars)) {
 		row(func(s Spike) byte {
 			switch height := min((s.Took-b.low)*steps/b.span, steps-1) - floor; {
 			case height < 0:
 				return ' '
-			case height < int64(len(heights)):
-				return heights[height]
+			case height < int64(len(heightChars)):
+				return heightChars[height]
 			}
-			return below
+			return fillChar
 		})
 	}
 	row(func(Spike) byte { return ' ' })

@@ -7,7 +7,7 @@ type Exports struct {
 	Replicas, Readers int64
 	Lag               uint64 // log entries not acknowledged by the slowest replica
 	BacklogBytes      int64
-	OldestIndex       uint64 // the lowest valid "from" of the feed
+	OldestIndex       uint64 // the lowest log index from which a feed reader can start
 	// Cumulative counters.
 	Full, Continued, Slow, Changes, Gone int64
 }

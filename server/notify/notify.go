@@ -53,10 +53,11 @@ type item struct {
 // deliver them.
 const maxQueuedBytes = 64 << 20
 
-// maxCoalesced limits the notifications per coalesced write, which also delays published messages.
+// maxCoalesced limits the notifications per coalesced write, because published messages are held
+// back until that write is done.
 const maxCoalesced = 256
 
-// maxSpareBytes limits the size of a recycled queue.
+// maxSpareBytes is the size of the largest queue buffer that is kept for reuse.
 const maxSpareBytes = 256 << 10
 
 const itemBytes = 48
@@ -90,8 +91,8 @@ func (s *Sender) run() {
 	}
 }
 
-// Send delivers the queued notifications and reports whether there were any. Calling it before
-// replying to a subscriber orders earlier notifications before the reply.
+// Send delivers the queued notifications and reports whether there were any. Call it before
+// replying to a subscriber, so that earlier notifications arrive before the reply.
 func (s *Sender) Send() (more bool) {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()

@@ -10,15 +10,15 @@ import (
 // or 0; that client gets its command's reply first. Deliver never blocks on a client, and all
 // clients see messages in call order.
 func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
-	if t.Clients() == 0 || isEvent(channel) {
+	if t.Clients() == 0 || isSentinelChannel(channel) {
 		return 0
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	receivers = t.sendLocked(t.topics[Channel][string(channel)].ordinary(), by, "message", channel, message)
+	receivers = t.sendLocked(t.topics[Channel][string(channel)].withoutSentinelClients(), by, "message", channel, message)
 	for _, tp := range t.patterns {
 		if glob.Match(tp.name, channel) {
-			receivers += t.sendLocked(tp.ordinary(), by, "pmessage", []byte(tp.name), channel, message)
+			receivers += t.sendLocked(tp.withoutSentinelClients(), by, "pmessage", []byte(tp.name), channel, message)
 		}
 	}
 	return receivers
@@ -42,7 +42,7 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	if shard {
 		return t.Subscribers(Shard, channel)
 	}
-	if isEvent(channel) {
+	if isSentinelChannel(channel) {
 		return 0
 	}
 	t.mu.Lock()
@@ -58,7 +58,7 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	return n
 }
 
-// maxBufSize limits the size of the retained encoding buffer.
+// maxBufSize is the size of the largest encoding buffer that is kept for reuse.
 const maxBufSize = 64 << 10
 
 // sendLocked sends a message to the subscribers of a topic, which may be nil. The message is

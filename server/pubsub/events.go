@@ -2,9 +2,9 @@ package pubsub
 
 import "github.com/raftkv/raftkv/fsm/glob"
 
-// isEvent reports whether channel carries Sentinel events. Clients may not publish there, or they
-// could redirect other clients to any address.
-func isEvent(channel []byte) bool {
+// isSentinelChannel reports whether channel carries Sentinel events. Clients may not publish there,
+// or they could redirect other clients to any address.
+func isSentinelChannel(channel []byte) bool {
 	switch string(channel) {
 	case "+switch-master", "+slave", "+sdown", "-sdown", "+sentinel", "+reboot":
 		return true
@@ -12,9 +12,10 @@ func isEvent(channel []byte) bool {
 	return false
 }
 
-// Announce sends a Sentinel event to the internal or the external subscribers. A pattern matches
-// only if it spells out the channel's leading sign or its client is known to use Sentinel, so an
-// application subscribed to * sees only application messages.
+// Announce sends a Sentinel event to the subscribers on the external port if outside is set, and to
+// the other subscribers otherwise. A pattern matches only if it requires the channel's leading + or
+// -, or if its client is known to use Sentinel. An application subscribed to * therefore sees only
+// application messages.
 func (t *Table) Announce(channel, message string, outside bool) {
 	if t.Clients() == 0 {
 		return
@@ -24,7 +25,7 @@ func (t *Table) Announce(channel, message string, outside bool) {
 	name, text, unsigned := []byte(channel), []byte(message), []byte("x"+channel[1:])
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.sendLocked(t.topics[Channel][channel].only(sameNetwork), 0, "message", name, text)
+	t.sendLocked(t.topics[Channel][channel].filter(sameNetwork), 0, "message", name, text)
 	for _, tp := range t.patterns {
 		if !glob.Match(tp.name, name) {
 			continue
@@ -33,12 +34,12 @@ func (t *Table) Announce(channel, message string, outside bool) {
 		if glob.Match(tp.name, unsigned) {
 			wants = usesSentinel
 		}
-		t.sendLocked(tp.only(wants), 0, "pmessage", []byte(tp.name), name, text)
+		t.sendLocked(tp.filter(wants), 0, "pmessage", []byte(tp.name), name, text)
 	}
 }
 
-// only returns a copy of o with the clients that satisfy keep. o may be nil.
-func (o *topic) only(keep func(*Client) bool) *topic {
+// filter returns a copy of o with the clients that satisfy keep. o may be nil.
+func (o *topic) filter(keep func(*Client) bool) *topic {
 	if o == nil {
 		return nil
 	}
@@ -51,10 +52,11 @@ func (o *topic) only(keep func(*Client) bool) *topic {
 	return some
 }
 
-// ordinary returns o without its OnlyEvents clients. o may be nil.
-func (o *topic) ordinary() *topic {
+// withoutSentinelClients returns o without the clients that receive only Sentinel events. o may be
+// nil.
+func (o *topic) withoutSentinelClients() *topic {
 	if o == nil || o.onlyEvents == 0 {
 		return o
 	}
-	return o.only(func(c *Client) bool { return !c.OnlyEvents })
+	return o.filter(func(c *Client) bool { return !c.OnlyEvents })
 }

@@ -17,7 +17,7 @@ const (
 	Channel Kind = iota
 	Pattern
 	Shard
-	kinds
+	numKinds
 )
 
 // Conn is the output side of a client connection. It must be safe for concurrent use.
@@ -39,10 +39,10 @@ type Client struct {
 	Outside, OnlyEvents bool
 	// AllEvents lets any of the client's patterns match Sentinel events; see Announce.
 	AllEvents atomic.Bool
-	counts    [kinds]atomic.Int32
+	counts    [numKinds]atomic.Int32
 	// names maps each subscription to the client's index in topic.clients. It is guarded by
 	// Table.mu.
-	names [kinds]map[string]int
+	names [numKinds]map[string]int
 }
 
 // Init sets the client's ID and connection. It must be called first.
@@ -70,9 +70,9 @@ type Table struct {
 	clients atomic.Int64 // number of subscribed clients
 
 	mu       sync.Mutex
-	topics   [kinds]map[string]*topic // guarded by mu
-	patterns []*topic                 // guarded by mu; scanned for each message
-	buf      []byte                   // guarded by mu; encoding buffer
+	topics   [numKinds]map[string]*topic // guarded by mu
+	patterns []*topic                    // guarded by mu; scanned for each message
+	buf      []byte                      // guarded by mu; encoding buffer
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
@@ -165,7 +165,7 @@ func (t *Table) Leave(c *Client) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for k := range kinds {
+	for k := range numKinds {
 		for name := range c.names[k] {
 			t.removeLocked(c, k, name)
 		}

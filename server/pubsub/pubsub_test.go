@@ -53,7 +53,7 @@ func TestTableAgreesWithAList(t *testing.T) {
 			clients[i] = c
 		}
 		for step := range 400 {
-			i, kind, name := rnd.IntN(len(clients)), Kind(rnd.IntN(int(kinds))), names[rnd.IntN(len(names))]
+			i, kind, name := rnd.IntN(len(clients)), Kind(rnd.IntN(int(numKinds))), names[rnd.IntN(len(names))]
 			c, one := clients[i], pair{i, kind, name}
 			switch rnd.IntN(8) {
 			case 0, 1, 2:
@@ -132,7 +132,7 @@ func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, clie
 	listening := 0
 	for i, c := range clients {
 		all := 0
-		for k := range kinds {
+		for k := range numKinds {
 			want := listed(k, i)
 			all += len(want)
 			slices.Sort(want)
@@ -150,7 +150,7 @@ func check(t *testing.T, table *Table, clients []*conn, listed func(k Kind, clie
 	if table.Clients() != listening {
 		t.Fatalf("%d clients listen, want %d", table.Clients(), listening)
 	}
-	for k := range kinds {
+	for k := range numKinds {
 		want := listed(k, -1)
 		for _, name := range want {
 			n := 0

@@ -17,16 +17,16 @@ type Inert struct {
 	Why         string // why it has no effect, or why some values are rejected
 	Secret      bool   // CONFIG GET hides the value
 	parse       parser
-	rejects     func(shown string) bool // nil accepts every valid value
+	rejects     func(canonical string) bool // nil accepts every valid value
 }
 
 // Parse validates a value and returns it as CONFIG GET reports it.
-func (p *Inert) Parse(value string) (shown string, err error) {
-	shown, err = p.parse(value)
-	if err == nil && p.rejects != nil && p.rejects(shown) {
+func (p *Inert) Parse(value string) (canonical string, err error) {
+	canonical, err = p.parse(value)
+	if err == nil && p.rejects != nil && p.rejects(canonical) {
 		err = Error(p.Why)
 	}
-	return shown, err
+	return canonical, err
 }
 
 // LogIgnored logs that the setting has no effect.
@@ -38,15 +38,15 @@ func (p *Inert) LogIgnored(log *slog.Logger) {
 	log.Info("Redis setting has no effect", about...)
 }
 
-// allBut rejects every value except the given values.
+// allBut returns a predicate that rejects everything except the given values.
 func allBut(values ...string) func(string) bool {
-	return func(shown string) bool { return !slices.Contains(values, shown) }
+	return func(canonical string) bool { return !slices.Contains(values, canonical) }
 }
 
-// below rejects numbers below lo.
+// below returns a predicate that rejects numbers less than lo.
 func below(lo int64) func(string) bool {
-	return func(shown string) bool {
-		n, _ := strconv.ParseInt(shown, 10, 64)
+	return func(canonical string) bool {
+		n, _ := strconv.ParseInt(canonical, 10, 64)
 		return n < lo
 	}
 }
@@ -73,16 +73,16 @@ func (k *InertValues) Get(p *Inert) string {
 
 // Set stores a value returned by Parse. It reports whether this is the first non-default value of
 // p, in which case the caller should call LogIgnored.
-func (k *InertValues) Set(p *Inert, shown string) (first bool) {
+func (k *InertValues) Set(p *Inert, canonical string) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, set := k.values[p.Name]
-	if !set && shown == p.Default {
+	if !set && canonical == p.Default {
 		return false
 	}
 	if k.values == nil {
 		k.values = make(map[string]string)
 	}
-	k.values[p.Name] = shown
+	k.values[p.Name] = canonical
 	return !set
 }

@@ -35,8 +35,8 @@ const (
 	errLimitNumber Error = "Error in hard, soft or soft_seconds setting in buffer limit configuration."
 )
 
-// ParseOutputLimits parses a list such as "normal 0 0 0 pubsub 32mb 8mb 60". Classes that are not
-// named keep their value from before.
+// ParseOutputLimits parses a list such as "normal 0 0 0 pubsub 32mb 8mb 60". Client classes that
+// the list omits keep their previous limits.
 func ParseOutputLimits(text string, before OutputLimits) (OutputLimits, error) {
 	words := strings.Fields(text)
 	if len(words)%4 != 0 {

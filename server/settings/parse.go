@@ -12,7 +12,7 @@ import (
 
 // A parser validates a setting's value and returns it as CONFIG GET reports it. Syntax and errors
 // follow Redis.
-type parser func(value string) (shown string, err error)
+type parser func(value string) (canonical string, err error)
 
 // YesNo parses a boolean setting.
 func YesNo(value string) (yes bool, err error) {
@@ -66,15 +66,15 @@ func sizeOrPercent(value string) (string, error) {
 			return value, nil
 		}
 	}
-	shown, err := size(0)(value)
+	canonical, err := size(0)(value)
 	if err != nil {
 		err = fmt.Errorf("argument must be a memory or percent value")
 	}
-	return shown, err
+	return canonical, err
 }
 
-// integer parses a number like C: a plus sign and leading zeros are allowed, and the empty string
-// is 0.
+// integer parses a number as C's strtoll does: a plus sign and leading zeros are allowed, and the
+// empty string is 0.
 func integer(word string) (int64, bool) {
 	if word == "" {
 		return 0, true
@@ -140,7 +140,7 @@ func oomScores(value string) (string, error) {
 // shutdownWords are the flags of shutdown-on-sigint and shutdown-on-sigterm.
 var shutdownWords = []string{"default", "save", "nosave", "now", "force"}
 
-func onSignal(value string) (string, error) {
+func shutdownFlags(value string) (string, error) {
 	given := map[string]bool{}
 	for _, word := range strings.Split(value, " ") {
 		known, err := OneOf(word, shutdownWords)
@@ -152,9 +152,9 @@ func onSignal(value string) (string, error) {
 	if given["save"] && given["nosave"] {
 		return "", Error("shutdown options SAVE and NOSAVE can't be used simultaneously")
 	}
-	shown := slices.DeleteFunc(slices.Clone(shutdownWords[1:]), func(word string) bool { return !given[word] })
-	if len(shown) == 0 {
+	canonical := slices.DeleteFunc(slices.Clone(shutdownWords[1:]), func(word string) bool { return !given[word] })
+	if len(canonical) == 0 {
 		return "default", nil
 	}
-	return strings.Join(shown, " "), nil
+	return strings.Join(canonical, " "), nil
 }

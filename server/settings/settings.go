@@ -25,7 +25,7 @@ type Settings struct {
 	LatencyTracking atomic.Bool // latency-tracking: report per-command latency in INFO and LATENCY
 	// Percentiles is latency-tracking-info-percentiles, a space-separated list.
 	Percentiles atomic.Pointer[string]
-	MinReplicas atomic.Int64 // min-replicas-to-write; never above what a quorum guarantees
+	MinReplicas atomic.Int64 // min-replicas-to-write; cannot exceed the replicas that a quorum write reaches
 	// Eviction tuning: maxmemory-samples, lfu-log-factor and lfu-decay-time (minutes).
 	Samples, LFUFactor, LFUDecay atomic.Int64
 	Backlog                      atomic.Int64 // repl-backlog-size, in bytes; 0 disables the backlog
@@ -43,7 +43,8 @@ type Settings struct {
 // LargestBulk is the maximum length of a value.
 const LargestBulk = resp.MaxBulk
 
-// AutoTarget is the export-target that detects the server version.
+// AutoTarget is the value of export-target that detects each replica's server version
+// automatically.
 const AutoTarget = "auto"
 
 // New returns Redis's defaults, except for a larger backlog and the command size limit imposed by

@@ -18,7 +18,7 @@ type Command struct {
 
 	name      string    // lower case, such as "client|list"
 	container string    // the top-level command's name
-	took      histogram // calls by duration
+	took      histogram // histogram of call durations
 	nanos     atomic.Int64
 	rejected  atomic.Int64 // rejected before execution
 	failed    atomic.Int64 // replied with an error
@@ -124,8 +124,8 @@ func (s *Stats) Usage() []Usage {
 	return list
 }
 
-// Calls calls fn with the lower-case name and cumulative call count of each command that has run.
-// Subcommands count toward their container.
+// Calls invokes fn with the lower-case name and cumulative call count of each command that has run.
+// Subcommands count toward their parent command.
 func (s *Stats) Calls(fn func(name string, calls int64)) {
 	l := &s.commands
 	l.mu.Lock()

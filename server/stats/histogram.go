@@ -9,19 +9,19 @@ import (
 // A histogram has 16 buckets per doubling of the duration, so a bucket is at most 6% wide. Below
 // 1µs buckets are 64ns wide; the last bucket holds everything above 68s.
 const (
-	unit     = 6 // converts nanoseconds to units of 64ns
-	maxUnits = 1<<30 - 1
-	buckets  = 16*25 + 32
+	unitShift  = 6 // shift that converts nanoseconds to units of 64ns
+	maxUnits   = 1<<30 - 1
+	numBuckets = 16*25 + 32
 )
 
 // histogram counts calls by duration.
-type histogram [buckets]atomic.Int64
+type histogram [numBuckets]atomic.Int64
 
 // Histogram is a snapshot of a latency histogram.
-type Histogram [buckets]int64
+type Histogram [numBuckets]int64
 
 func bucketOf(took time.Duration) int {
-	n := min(uint64(max(took, 0))>>unit, maxUnits)
+	n := min(uint64(max(took, 0))>>unitShift, maxUnits)
 	if n < 32 {
 		return int(n)
 	}
@@ -29,13 +29,13 @@ func bucketOf(took time.Duration) int {
 	return 16*e + int(n>>e)
 }
 
-// endOf returns the exclusive upper bound of a bucket.
-func endOf(bucket int) time.Duration {
+// bucketUpperBound returns the exclusive upper bound of a bucket.
+func bucketUpperBound(bucket int) time.Duration {
 	if bucket < 32 {
-		return time.Duration(bucket+1) << unit
+		return time.Duration(bucket+1) << unitShift
 	}
 	e := bucket/16 - 1
-	return time.Duration(bucket-16*e+1) << e << unit
+	return time.Duration(bucket-16*e+1) << e << unitShift
 }
 
 func (h *histogram) calls() (n int64) {
@@ -48,11 +48,12 @@ func (h *histogram) calls() (n int64) {
 // Step is the number of calls that took at most Micros microseconds.
 type Step struct{ Micros, Calls int64 }
 
-// Steps returns the cumulative distribution for LATENCY HISTOGRAM, with one step per non-empty
-// doubling from 1µs. The bounds match Redis's, which are slightly above powers of two.
+// Steps returns the cumulative distribution for LATENCY HISTOGRAM. The bounds start at 1µs and
+// double with each step; steps that add no calls are omitted. As in Redis, the bounds are slightly
+// above powers of two.
 func (h *Histogram) Steps() (steps []Step) {
 	sum := int64(0)
-	for i := 0; i < buckets; i += 16 {
+	for i := 0; i < numBuckets; i += 16 {
 		before := sum
 		for _, n := range h[i : i+16] {
 			sum += n
@@ -72,7 +73,7 @@ func (h *Histogram) Percentile(p float64) time.Duration {
 	}
 	for i, n := range h {
 		if sum += n; n > 0 && float64(sum)*100 >= p*float64(all) {
-			return endOf(i) - 1
+			return bucketUpperBound(i) - 1
 		}
 	}
 	return 0

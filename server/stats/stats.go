@@ -14,8 +14,8 @@ import (
 
 // Stats holds a server's cumulative counters. It is safe for concurrent use.
 type Stats struct {
-	Connections       atomic.Int64 // accepted
-	Rejected          atomic.Int64 // by maxclients or protected mode
+	Connections       atomic.Int64 // connections accepted
+	Rejected          atomic.Int64 // connections rejected by maxclients or protected mode
 	Commands          atomic.Int64
 	BytesIn           atomic.Int64
 	BytesOut          atomic.Int64

@@ -43,15 +43,15 @@ func TestReset(t *testing.T) {
 func TestHistogram(t *testing.T) {
 	for took := time.Microsecond; took < time.Minute; took += took / 7 {
 		i := bucketOf(took)
-		if end := endOf(i); took >= end || float64(end) > 1.07*float64(took)+64 {
+		if end := bucketUpperBound(i); took >= end || float64(end) > 1.07*float64(took)+64 {
 			t.Fatalf("%v is in a bucket that ends at %v", took, end)
 		}
-		if i > 0 && took < endOf(i-1) {
+		if i > 0 && took < bucketUpperBound(i-1) {
 			t.Fatalf("%v is above its bucket", took)
 		}
 	}
-	if i := bucketOf(time.Hour); i != buckets-1 {
-		t.Errorf("an hour is in bucket %d of %d", i, buckets)
+	if i := bucketOf(time.Hour); i != numBuckets-1 {
+		t.Errorf("an hour is in bucket %d of %d", i, numBuckets)
 	}
 	var h Histogram
 	for took, n := range map[time.Duration]int64{0: 1, 3 * time.Microsecond: 90, 12 * time.Millisecond: 8, 5 * time.Millisecond: 1} {

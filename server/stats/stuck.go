@@ -2,9 +2,10 @@ package stats
 
 import "time"
 
-// ReadUnlessStuck returns the result of read, which may block on a lock held by a slow log entry.
-// It gives up and returns false once stuck reports true. An abandoned read finishes in the
-// background; none is started while stuck reports true, so they do not pile up.
+// ReadUnlessStuck calls read, which may block on a lock held while a slow log entry is applied, and
+// returns its result. If stuck reports true first, ReadUnlessStuck returns false and lets read
+// finish in the background. It does not call read while stuck reports true, so abandoned calls do
+// not pile up.
 func ReadUnlessStuck[T any](stuck func() bool, read func() T) (value T, ok bool) {
 	const pollInterval = 50 * time.Millisecond
 	if stuck() {

@@ -71,8 +71,9 @@ var invisible = map[rune]string{
 	'\ufffd': "a character that is not valid UTF-8",
 }
 
-// FindInvisible returns the line and description of the first invisible or invalid character in
-// text; what is "" if there is none. plain is text with all such characters replaced by spaces.
+// FindInvisible returns the line number and a description of the first invisible or invalid
+// character in text. The description is empty if there is none. plain is a copy of text with all
+// such characters replaced by spaces.
 func FindInvisible(text []byte) (line int, what string, plain []byte) {
 	at := 1
 	for _, r := range string(text) { // invalid UTF-8 appears as U+FFFD

@@ -17,7 +17,7 @@ type inbox struct {
 	keys   []byte  // guarded by mu; the events' keys, concatenated
 }
 
-// event is a key change or a script read.
+// event records that a key was changed, or was read by a script.
 type event struct {
 	length int   // length of the key
 	all    bool  // invalidates all keys
@@ -126,9 +126,9 @@ func (t *Table) unlock() {
 	}
 }
 
-// invalidate notifies the readers of key and stops tracking it for them. by is the client that
-// changed the key. With NOLOOP that client stays tracked, because it may have reread the key in the
-// same pipeline. The caller holds mu.
+// invalidate notifies the clients that have read key, and stops tracking it for them. by is the ID
+// of the client that changed the key. If that client uses NOLOOP, the key stays tracked for it,
+// because it may have reread the key in the same pipeline. The caller holds mu.
 func (t *Table) invalidate(key string, by int64) {
 	list := t.keys[key]
 	p := &payload{keys: []string{key}}
@@ -139,7 +139,7 @@ func (t *Table) invalidate(key string, by int64) {
 		case c.mode.NoLoop && c.id == by:
 			stay = append(stay, c)
 		default:
-			if c.mode.Redirect != 0 && c.mustResend(p) { // the reply may carry the new value
+			if c.mode.Redirect != 0 && c.mustResend(p) { // keep tracking: the pending reply may already contain the new value
 				stay = append(stay, c)
 			}
 			t.send(c, p, c.id == by)
@@ -178,7 +178,7 @@ func (t *Table) send(c *Client, p *payload, own bool) {
 	if r := c.mode.Redirect; r != 0 && r != c.id {
 		other, ok := t.Find(r)
 		if !ok {
-			c.broken = true
+			c.redirectBroken = true
 			if c.conn.PushProto() > 2 {
 				t.outgoing = append(t.outgoing, delivery{c.conn, redirectBroken(r)})
 			}

@@ -10,8 +10,8 @@ import (
 type prefix struct {
 	name    string
 	clients []*Client
-	// keys maps each key changed since the last broadcast to the client that changed it, or to 0
-	// for none or several.
+	// keys maps each key changed since the last broadcast to the ID of the client that changed it.
+	// The ID is 0 if no local client, or more than one, changed the key.
 	keys map[string]int64
 }
 

@@ -10,8 +10,8 @@ import (
 // its key is tracked. The client would then cache the stale value forever. Invalidations for keys
 // being read are therefore sent again after the reply.
 
-// maxResendBytes limits the invalidations held for resending, since a blocked client may be reading
-// for days. Beyond it they collapse into a single flush.
+// maxResendBytes limits the invalidations held for resending, since a blocking command may wait for
+// days. Above the limit, they are replaced by one message that invalidates all keys.
 const maxResendBytes = 4 << 20
 
 // Begin starts tracking the keys that the client's next commands will read. It must be called
@@ -42,15 +42,15 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 // holds the Machine's lock, which orders the read among the changes. ScriptRead never blocks and is
 // safe for concurrent use.
 func (t *Table) ScriptRead(c *Client, key []byte) {
-	c.scripted.Store(true)
+	c.scriptHasRead.Store(true)
 	t.inbox.mu.Lock()
 	t.inbox.addLocked(event{read: true, client: c.id}, key)
 	t.inbox.mu.Unlock()
 	t.inbox.signal()
 }
 
-// scriptRead is Begin for a key read by a script. c is nil if the client has stopped tracking. The
-// caller holds mu.
+// scriptRead tracks a key that a script has read, as Begin does for ordinary commands. c is nil if
+// the client has stopped tracking. The caller holds mu.
 func (t *Table) scriptRead(c *Client, key []byte) {
 	if c == nil {
 		return
@@ -64,8 +64,9 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 	}
 }
 
-// End completes Begin, just before the client's replies are written. The caller must hold back push
-// messages from before End until the replies are written.
+// End finishes the reads started by Begin. Call it just before writing the client's replies. The
+// caller must pause push messages before calling End, and resume them after the replies are
+// written.
 func (t *Table) End(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
@@ -73,16 +74,16 @@ func (t *Table) End(c *Client) {
 		t.outgoing = append(t.outgoing, delivery{c.conn, message})
 	}
 	clear(c.reading)
-	c.scripted.Store(false)
+	c.scriptHasRead.Store(false)
 	c.busy, c.reading, c.resend, c.resendBytes = false, c.reading[:0], nil, 0
 }
 
 // mustResend reports whether p may invalidate a read that the client has in flight.
 func (c *Client) mustResend(p *payload) bool {
-	if !c.busy || len(c.reading) == 0 && !c.scripted.Load() { // script reads are lost if the inbox overflows
+	if !c.busy || len(c.reading) == 0 && !c.scriptHasRead.Load() { // script reads are lost if the inbox overflows
 		return false
 	}
-	const limit = 1024 // beyond this, a redundant message is cheaper
+	const limit = 1024 // above this many comparisons, resending is cheaper than checking
 	if p.all || len(p.keys)*len(c.reading) > limit {
 		return true
 	}

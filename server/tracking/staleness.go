@@ -10,8 +10,9 @@ import (
 // overlap.
 const (
 	checkInterval = 250 * time.Millisecond
-	// staleTimeout is the maximum time since the start of the last successful check. All writes
-	// acknowledged before that start are applied here.
+	// staleTimeout is how long after the start of the last successful check client caches are
+	// flushed. A successful check proves that this node has applied all writes acknowledged before
+	// the check started.
 	staleTimeout = 900 * time.Millisecond
 
 	// MaxStaleness bounds the time from a write's acknowledgment to its invalidation. The manual
@@ -49,7 +50,8 @@ func (t *Table) watchStaleness(ctx context.Context) {
 	}
 }
 
-// check sends began to done once all writes acknowledged before it have been invalidated.
+// check runs a read barrier and sends the pending invalidations. On success it sends its start
+// time, began, to done.
 func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Time) {
 	limited, cancel := context.WithDeadline(ctx, began.Add(staleTimeout))
 	defer cancel()

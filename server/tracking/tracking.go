@@ -52,15 +52,15 @@ type Mode struct {
 type Client struct {
 	conn Conn
 	id   int64
-	// scripted records that a script has read a key since the last End.
-	scripted atomic.Bool
+	// scriptHasRead records that a script has read a key since the last End.
+	scriptHasRead atomic.Bool
 
 	// The remaining fields are guarded by Table.mu. The connection's goroutine is the only writer
 	// of on and mode, and may read them without the lock.
 
-	on     bool
-	mode   Mode
-	broken bool // the redirect target has disconnected
+	on             bool
+	mode           Mode
+	redirectBroken bool // the redirect target has disconnected
 
 	busy        bool     // between Begin and End
 	reading     [][]byte // keys being read while busy
@@ -92,7 +92,7 @@ type Table struct {
 	prefixes prefixes             // guarded by mu
 	cached   bool                 // guarded by mu; a key was read since the last flush
 	outgoing []delivery           // guarded by mu; pushed by unlock
-	stop     func()               // guarded by mu; undoes start
+	stop     func()               // guarded by mu; stops what start began
 }
 
 // delivery is a message waiting to be pushed.
@@ -131,7 +131,7 @@ func (t *Table) Enable(c *Client, conn Conn, mode Mode) *Client {
 		slices.Sort(mode.Prefixes)
 		mode.Prefixes = slices.Compact(mode.Prefixes)
 	}
-	c.on, c.mode, c.broken = true, mode, false
+	c.on, c.mode, c.redirectBroken = true, mode, false
 	t.clients[c.id] = c
 	return c
 }
@@ -147,7 +147,7 @@ func (t *Table) Disable(c *Client) {
 	for _, p := range c.mode.Prefixes {
 		t.unsubscribe(c, p)
 	}
-	c.on, c.mode, c.broken = false, Mode{}, false
+	c.on, c.mode, c.redirectBroken = false, Mode{}, false
 	c.busy, c.reading, c.resend, c.resendBytes = false, nil, nil, 0
 	delete(t.clients, c.id)
 	if len(t.clients) == 0 {
@@ -194,7 +194,7 @@ func (t *Table) Info(id int64) (i Info, on bool) {
 	if c == nil {
 		return Info{}, false
 	}
-	return Info{c.mode, c.broken}, true
+	return Info{c.mode, c.redirectBroken}, true
 }
 
 // Stats holds the tracking counters for INFO.
@@ -207,18 +207,18 @@ func (t *Table) Stats() Stats {
 	return Stats{len(t.clients), len(t.keys), t.items, t.prefixes.Len()}
 }
 
-// Overlap finds the first added prefix p that overlaps another prefix. old reports whether other is
-// from existing.
-func Overlap(existing, added []string) (p, other string, old, found bool) {
-	alike := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+// Overlap finds the first prefix p in added that overlaps another prefix, meaning that one starts
+// with the other. inExisting reports whether that other prefix is in existing rather than in added.
+func Overlap(existing, added []string) (p, other string, inExisting, found bool) {
+	overlaps := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 	for i, p := range added {
 		for _, other := range existing {
-			if alike(p, other) {
+			if overlaps(p, other) {
 				return p, other, true, true
 			}
 		}
 		for _, other := range added[i+1:] {
-			if alike(p, other) {
+			if overlaps(p, other) {
 				return p, other, false, true
 			}
 		}

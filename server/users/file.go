@@ -15,8 +15,9 @@ import (
 // replaying the log. It therefore caches the last effective users in a file. The log remains the
 // source of truth.
 
-// denyAll is in effect from startup until catch-up if the file is unreadable. Older users, such as
-// those in a snapshot, may have been revoked.
+// denyAll is a user list that rejects every login. If the users file is unreadable, it applies
+// until the node has caught up with the log, because older users, such as those in a snapshot, may
+// have been revoked.
 var denyAll = &system.Users{Revision: math.MaxUint64, List: []system.User{{Name: Default, Rules: "off"}}}
 
 // usersJSON is the file format. Names and rules are arbitrary bytes.
@@ -60,7 +61,7 @@ func (u *Users) Persist(t *Table) {
 		return
 	}
 	if err := Write(u.file, t.raw); err != nil {
-		u.logger.Warn("cannot write the users file; the users remain in the log", "error", err)
+		u.logger.Warn("cannot write the users file; users are still stored in the Raft log", "error", err)
 		return
 	}
 	u.persisted = t.raw

@@ -33,15 +33,16 @@ type Users struct {
 	requirePass *acl.Hash // --requirepass, or nil
 	logger      *slog.Logger
 
-	// raw is the effective user list. While it is unchanged, commands need no other state.
+	// raw is the user list in effect. As long as this pointer is unchanged, a cached Table is still
+	// valid, so commands need no lock.
 	raw     atomic.Pointer[system.Users]
 	changed chan struct{} // signaled after a change; capacity 1
 
 	caughtUpCh chan struct{} // closed when the state machine has caught up
 
-	mu       sync.Mutex
-	machine  *system.Users // the state machine's users; guarded by mu
-	caughtUp bool          // the state machine has caught up; guarded by mu
+	mu           sync.Mutex
+	machineUsers *system.Users // the state machine's users; guarded by mu
+	caughtUp     bool          // the state machine has caught up; guarded by mu
 
 	// buildMu is separate from mu so that the state machine never waits for a table to be built.
 	buildMu sync.Mutex
@@ -83,11 +84,11 @@ func New(o Options) *Users {
 	return u
 }
 
-// Update records the state machine's users. Revisions older than the effective list, which appear
-// during log replay, do not take effect.
+// Update records the state machine's users. During log replay, a revision older than the list in
+// effect is recorded but does not take effect.
 func (u *Users) Update(from *system.Users) {
 	u.mu.Lock()
-	u.machine = from
+	u.machineUsers = from
 	forward := u.caughtUp || from.Rev() >= u.raw.Load().Rev()
 	if forward {
 		u.raw.Store(from)
@@ -103,7 +104,7 @@ func (u *Users) Update(from *system.Users) {
 func (u *Users) MarkCaughtUp() {
 	u.mu.Lock()
 	u.caughtUp = true
-	u.raw.Store(u.machine)
+	u.raw.Store(u.machineUsers)
 	u.mu.Unlock()
 	close(u.caughtUpCh)
 	u.notify()
@@ -175,7 +176,7 @@ func (u *Users) buildLocked(raw *system.Users) *Table {
 		t.byName[Default] = &Account{User: user}
 	} else if u.requirePass != nil && raw != denyAll && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
 		u.warned[Default] = true
-		u.logger.Warn("--requirepass is not used: the cluster has its own password for the default user (CONFIG SET requirepass or ACL SETUSER default changes it)")
+		u.logger.Warn("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default")
 	}
 	return t
 }

@@ -33,7 +33,8 @@ type Dir struct {
 // Location implements Store.
 func (d Dir) Location(name string) string { return filepath.Join(d.Path, name) }
 
-// Create implements Store. It replaces an unfinished file of the same name, whose Commit then fails.
+// Create implements Store. If another writer has an unfinished file of the same name, Create
+// replaces that file and the other writer's Commit fails.
 func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
 	return uring.Isolated(func() (File, error) { return d.create(name) })
 }
@@ -55,8 +56,8 @@ func (d Dir) create(name string) (File, error) {
 	return &dirFile{dir: d, file: f, path: path}, nil
 }
 
-// Open implements Store. It needs no isolation: only raftkv restore reads backups, and no log is
-// open then.
+// Open implements Store. It does not need uring.Isolate, because only raftkv restore reads backups,
+// and that command has no Raft log open.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	f, err := os.Open(d.Location(name))
 	if err != nil {
@@ -101,10 +102,10 @@ func remove(path string) error {
 }
 
 type dirFile struct {
-	dir  Dir
-	file *os.File
-	path string
-	left int // bytes until the next sync
+	dir       Dir
+	file      *os.File
+	path      string
+	untilSync int // bytes until the next sync
 }
 
 func (f *dirFile) Write(b []byte) (int, error) {
@@ -112,16 +113,16 @@ func (f *dirFile) Write(b []byte) (int, error) {
 }
 
 func (f *dirFile) write(b []byte) (int, error) {
-	if len(b) > f.left {
+	if len(b) > f.untilSync {
 		if err := f.file.Sync(); err != nil {
 			return 0, err
 		}
-		f.left = max(syncBytes, len(b))
-		if err := f.dir.checkSpace(int64(f.left)); err != nil {
+		f.untilSync = max(syncBytes, len(b))
+		if err := f.dir.checkSpace(int64(f.untilSync)); err != nil {
 			return 0, err
 		}
 	}
-	f.left -= len(b)
+	f.untilSync -= len(b)
 	return f.file.Write(b)
 }
 
@@ -165,7 +166,7 @@ func (f *dirFile) Abort() { uring.Isolate(f.abort) }
 
 func (f *dirFile) abort() {
 	if f.ownsName() {
-		_ = os.Remove(f.file.Name()) // the next Create retries
+		_ = os.Remove(f.file.Name()) // if this fails, the next Create removes the file
 	}
 	f.file.Close()
 }

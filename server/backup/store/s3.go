@@ -22,9 +22,9 @@ import (
 
 const (
 	s3Scheme = "s3://"
-	// minPartSize is the smallest part of a multipart upload; one part is buffered in memory. S3
-	// allows 10,000 parts and some servers require equal sizes, so parts grow to keep the expected
-	// count within targetParts.
+	// minPartSize is the minimum part size of a multipart upload; one part at a time is buffered in
+	// memory. S3 allows 10,000 parts and some servers require them to be equal in size, so Create
+	// picks a size that splits the file into at most about targetParts parts.
 	minPartSize = 8 << 20
 	targetParts = 4000
 	// requestTimeout limits a request, including retries. abortTimeout limits cleanup after a
@@ -57,21 +57,21 @@ func NewS3(location, endpoint string) (*S3, error) {
 func newS3(location, endpoint string, transport http.RoundTripper) (*S3, error) {
 	bucket, path, _ := strings.Cut(strings.TrimPrefix(location, s3Scheme), "/")
 	if strings.ContainsAny(bucket, ":@") && strings.Contains(location, "@") { // a secret key may contain slashes
-		return nil, errors.New("an s3:// URL must not contain keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return nil, errors.New("S3 URL must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {
-		return nil, fmt.Errorf("%q is not a valid bucket name: %w", bucket, err)
+		return nil, fmt.Errorf("invalid S3 bucket name %q: %w", bucket, err)
 	}
 	if path = strings.Trim(path, "/"); path != "" {
 		path += "/"
 	}
 	u, err := url.Parse(cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
-		return nil, errors.New("s3:// needs its server as https://HOST[:PORT] or http://HOST[:PORT], in --s3-endpoint or AWS_ENDPOINT_URL")
+		return nil, errors.New("missing or invalid S3 endpoint: set --s3-endpoint or AWS_ENDPOINT_URL to https://HOST[:PORT] or http://HOST[:PORT]")
 	}
 	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, fileCredentials{}})
 	if found, err := keys.GetWithContext(nil); err != nil || found.AccessKeyID == "" || found.SecretAccessKey == "" {
-		return nil, errors.New("s3:// needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a credentials file in AWS_SHARED_CREDENTIALS_FILE")
+		return nil, errors.New("missing S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set AWS_SHARED_CREDENTIALS_FILE to a credentials file")
 	}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds: keys, Secure: u.Scheme == "https", MaxRetries: maxAttempts, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
