@@ -27,7 +27,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 		panic(fmt.Sprintf("fsm: entry %d has version %d, but this binary supports up to %d", at.Index, b.Version, feature.Newest))
 	}
 	if replies != nil && len(replies) != len(b.Proposals) {
-		panic(fmt.Sprintf("fsm: %d writers for %d proposals", len(replies), len(b.Proposals)))
+		panic(fmt.Sprintf("fsm: got %d reply writers for %d proposals", len(replies), len(b.Proposals)))
 	}
 	m.mu.Lock()
 	before := m.advance(at)
@@ -37,15 +37,15 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	a.beginChanges()
 	a.setWallOffset(before.now)
 	m.keys.EmitExpired(before.now, before.wallOffset, a.now)
-	a.removeDue(dueBeforeCommands)
-	a.openBudget()
+	a.removeExpired(expireBeforeCommands)
+	a.initBudget()
 	for i := range b.Proposals {
 		a.applyProposal(i)
 	}
-	m.observers.events.Client = 0 // no client causes the expiry below or at the start of the next entry
+	m.observers.events.Client = 0 // the expiry below, and at the start of the next entry, is not attributed to a client
 	m.prefetch.drop()
-	m.prefetch.keys.ExpectMember(m.keys, -1) // the hint must not leak to later reads
-	a.removeMore()
+	m.prefetch.keys.ExpectMember(m.keys, -1) // later reads must not use this entry's prefetch slot
+	a.expireAfterCommands()
 	m.observers.deliverSignals(m.keys)
 	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
 		m.scripts.usageHash = seed(m.scripts.usageHash, uint64(a.budget.steps))
@@ -55,9 +55,9 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	return a.budget.cut
 }
 
-// maxRewindRemovals caps the keys an entry removes before the wall clock may move back; they have
-// expired and must not reappear. Removing this many takes a few milliseconds. The clock moves back
-// once none remain.
+// maxRewindRemovals caps how many expired keys one entry removes when the wall clock moves back.
+// Those keys must be removed first, or they would reappear. Removing this many takes a few
+// milliseconds, and the new offset takes effect only once none remain.
 const maxRewindRemovals = 4096
 
 // setWallOffset adopts the leader's wall-clock offset if the entry carries it. last is the log time
@@ -74,8 +74,8 @@ func (a *applier) setWallOffset(last int64) {
 	a.m.expired += uint64(removed)
 }
 
-// hasWallClock reports whether the entry carries wall-clock time. The first entry of a term has no
-// time at all.
+// hasWallClock reports whether the entry carries wall-clock time. The first entry of a term carries
+// no timestamp.
 func (a *applier) hasWallClock() bool {
 	return a.batch.Version >= feature.WallClock && a.version() >= feature.WallClock && a.batch.Now != 0
 }
@@ -93,7 +93,7 @@ func (m *Machine) Skip(at Position) {
 func (m *Machine) advance(at Position) *published {
 	s := m.status.load()
 	if at.Index <= s.at.Index || at.Term < s.at.Term {
-		panic(fmt.Sprintf("fsm: entry %d of term %d after entry %d of term %d", at.Index, at.Term, s.at.Index, s.at.Term))
+		panic(fmt.Sprintf("fsm: entry out of order: index %d (term %d) follows index %d (term %d)", at.Index, at.Term, s.at.Index, s.at.Term))
 	}
 	if at.Term > s.at.Term { // a new leader cannot finish its predecessor's chunked proposals
 		m.chunks.Clear()
@@ -113,14 +113,15 @@ type applier struct {
 	txn     *keyspace.Txn // for the last database used; nil at first
 	finder  finder
 	budget  budget
-	// logged and local count the commands so far. They are separate because a logged command's
-	// random seed must not depend on reads, which other nodes never see.
+	// logged and local count the replicated commands and the node-local reads run so far. They are
+	// separate because a logged command's random seed must not depend on reads, which other nodes
+	// never see.
 	logged, local uint64
 	ownedBytes    int // see keyspace.View.OwnedBytes
 	blocked       waitQueues
 	breakers      struct{ logged, local breaker } // for the current proposal
 	atomic        bool                            // the current proposal is an EXEC
-	untrimmed     []uint64                        // sessions used by the current EXEC
+	untrimmed     []uint64                        // sessions used by the current EXEC, to be trimmed when it ends
 	replyBytes    int                             // reply bytes the current EXEC added to those sessions
 	activeImport  *system.Import                  // the import whose step is running, or nil
 	lastErr       error                           // error of the last command
@@ -133,40 +134,40 @@ func (a *applier) applyProposal(i int) {
 		a.m.observers.events.Client = p.Client
 	}
 	switch c, isChunk := chunk.Of(p); {
-	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // stale ticket: the follower may have resent the proposal
+	case p.Ticket.Term != 0 && p.Ticket.Term != a.term && a.batch.Version >= feature.Forwarding: // forwarded in another term; skip it, because the follower may have resent it
 	case a.budget.cut.Set && (isChunk || !p.System):
 	case isChunk:
 		a.applyChunk(i, c, w)
 	case p.System:
 		for j := range p.Commands {
-			a.systemCommand(p.Commands[j].Args, w)
+			a.runSystemCommand(p.Commands[j].Args, w)
 		}
 	default:
-		a.run(i, p, w)
+		a.runProposal(i, p, w)
 	}
 }
 
-// run runs client proposal p, which is at index i in the batch.
-func (a *applier) run(i int, p *entry.Proposal, w *resp.Writer) {
+// runProposal runs client proposal p, which is at index i in the batch.
+func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
 	a.breakers.logged, a.breakers.local = breaker{armed: p.Atomic}, breaker{armed: p.Atomic}
 	switch {
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case p.Atomic:
-		a.transaction(i, p, w)
+		a.runTransaction(i, p, w)
 	case p.Waits && len(p.Commands) == 1 && a.batch.Version >= feature.Blocking:
 		if w != nil || !p.Commands[0].Read {
-			a.await(p, w, a.hint(i, p, 0))
-			a.serve()
+			a.runBlocking(p, w, a.prefetchHint(i, p, 0))
+			a.serveWaiters()
 		}
 	default:
-		a.pipeline(i, p, w)
+		a.runPipeline(i, p, w)
 	}
 }
 
-// pipeline runs p's commands in order until the entry's budget runs out.
-func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
+// runPipeline runs p's commands in order until the entry's budget runs out.
+func (a *applier) runPipeline(i int, p *entry.Proposal, w *resp.Writer) {
 	for j := range p.Commands {
 		if a.budget.enabled() && !p.Commands[j].Read {
 			fits, err := a.admit(p, j, j+1)
@@ -180,11 +181,11 @@ func (a *applier) pipeline(i int, p *entry.Proposal, w *resp.Writer) {
 			}
 		}
 		a.runAdmitted(i, p, j, w)
-		a.serve()
+		a.serveWaiters()
 	}
 }
 
-func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
+func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
 	if a.budget.enabled() && slices.ContainsFunc(p.Commands, isLogged) {
 		fits, err := a.admit(p, 0, len(p.Commands))
 		if !fits {
@@ -196,7 +197,7 @@ func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 			return
 		}
 	}
-	if !watchesHold(a.m.keys, p.Watches, a.now) {
+	if !watchesUnchanged(a.m.keys, p.Watches, a.now) {
 		w.NullArray()
 		return
 	}
@@ -215,8 +216,8 @@ func (a *applier) transaction(i int, p *entry.Proposal, w *resp.Writer) {
 		p.Between(len(p.Commands))
 	}
 	a.m.changes.endGroup()
-	a.trim()
-	a.serve()
+	a.trimSessions()
+	a.serveWaiters()
 }
 
 // runAdmitted runs command j of proposal i, unless it exceeds a limit.
@@ -234,16 +235,16 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 			return
 		}
 	}
-	a.runCommand(db, cmd, w, a.hint(i, p, j))
+	a.runCommand(db, cmd, w, a.prefetchHint(i, p, j))
 }
 
-// hint returns the prefetch slot of command j of proposal i, or -1.
-func (a *applier) hint(i int, p *entry.Proposal, j int) int {
+// prefetchHint returns the prefetch slot of command j of proposal i, or -1.
+func (a *applier) prefetchHint(i int, p *entry.Proposal, j int) int {
 	return a.m.prefetch.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
 }
 
-// watchesHold reports whether every watched key still has its version.
-func watchesHold(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
+// watchesUnchanged reports whether every watched key still has the version it had at WATCH.
+func watchesUnchanged(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
 	for i := range watches {
 		w := &watches[i]
 		if !isDB(w.DB) || keys.Version(w.DB, w.Key, now) != w.Version {
@@ -253,8 +254,8 @@ func watchesHold(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
 	return true
 }
 
-// runCommand runs one command. hint is its prefetch slot, or -1. empty reports that a blocking
-// command found nothing.
+// runCommand runs one command. hint is its prefetch slot, or -1. empty is true if the command is a
+// blocking command that found no data.
 func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint int) (empty bool) {
 	if cmd.Read {
 		a.local++
@@ -287,7 +288,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	case a.blockedByImport(c):
 		err = resp.ErrImporting
 	case c.Script != nil:
-		err = a.script(c, db, cmd, w)
+		err = a.runScript(c, db, cmd, w)
 		t.Empty = false // scripts never block
 	case c.InMachine:
 		err = a.runBuiltin(c, db, cmd, w)
@@ -324,7 +325,7 @@ func (a *applier) txnFor(db int) *keyspace.Txn {
 // version returns the cluster version in effect.
 func (a *applier) version() uint64 { return a.system.Effective() }
 
-func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
+func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
 	if len(args) > 0 && string(args[0]) == system.CmdEvict && a.version() >= feature.Eviction {
 		a.evict(args, w)
 		return
@@ -341,7 +342,7 @@ func (a *applier) systemCommand(args [][]byte, w *resp.Writer) {
 		return
 	}
 	if settingsDiffer(next, a.system) {
-		a.m.keys.SetLimits(limits(next))
+		a.m.keys.SetLimits(encodingLimits(next))
 		a.m.observers.attachNotifications(a.m.keys, next)
 	}
 	if next.Version() != a.system.Version() {

@@ -250,12 +250,12 @@ func TestBrokenInvariantsPanic(t *testing.T) {
 		apply func(m *Machine)
 		want  string
 	}{
-		{"the same entry again", func(m *Machine) { m.Apply(Position{Index: 5, Term: 3}, good, nil) }, "fsm: entry 5 of term 3 after entry 5 of term 3"},
-		{"an earlier term", func(m *Machine) { m.Skip(Position{Index: 6, Term: 2}) }, "fsm: entry 6 of term 2 after entry 5 of term 3"},
+		{"the same entry again", func(m *Machine) { m.Apply(Position{Index: 5, Term: 3}, good, nil) }, "fsm: entry out of order: index 5 (term 3) follows index 5 (term 3)"},
+		{"an earlier term", func(m *Machine) { m.Skip(Position{Index: 6, Term: 2}) }, "fsm: entry out of order: index 6 (term 2) follows index 5 (term 3)"},
 		{"unknown version", func(m *Machine) { m.Apply(at, &entry.Batch{Version: feature.Newest + 1}, nil) },
 			fmt.Sprintf("fsm: entry 6 has version %d, but this binary supports up to %d", feature.Newest+1, feature.Newest)},
 		{"no version", func(m *Machine) { m.Apply(at, &entry.Batch{}, nil) }, fmt.Sprintf("fsm: entry 6 has version 0, but this binary supports up to %d", feature.Newest)},
-		{"writers missing", func(m *Machine) { m.Apply(at, good, []*resp.Writer{}) }, "fsm: 0 writers for 1 proposals"},
+		{"writers missing", func(m *Machine) { m.Apply(at, good, []*resp.Writer{}) }, "fsm: got 0 reply writers for 1 proposals"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

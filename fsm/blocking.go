@@ -30,9 +30,9 @@ func (s *published) waitFor(args [][]byte) (w Wait, waits bool) {
 }
 
 // Await checks whether a blocking command must run now and passes the result to begin. run is true
-// if the command would find data, fail, or not block at all (then w is nil). Otherwise the client
-// must wait for w, and Await replaces "$" in p's arguments with the stream's last ID. now is the
-// leader's log time.
+// if the command would find data, fail, or not block at all; in the last case w is nil. Otherwise
+// the client must block as w describes, and Await replaces "$" in p's arguments with the stream's
+// last ID. now is the leader's log time.
 //
 // begin runs under the read lock and must not call the Machine.
 func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bool)) {
@@ -61,8 +61,8 @@ func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 	return waits && isDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
-// Serving calls fn under the read lock. serves returns how many clients blocked like w could be
-// served now from w's key i. fn must not call the Machine.
+// Serving calls fn under the read lock, passing a function that returns how many clients waiting
+// for w could be served now from w.Keys[i]. fn must not call the Machine.
 func (m *Machine) Serving(fn func(serves func(db int, w *Wait, i int) int)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -70,16 +70,16 @@ func (m *Machine) Serving(fn func(serves func(db int, w *Wait, i int) int)) {
 	fn(func(db int, w *Wait, i int) int { return w.Serves(m.keys.View(db, at), i) })
 }
 
-// Fill names a key to which a command may add data for blocked clients.
+// Fill identifies a key to which a command may add data, possibly unblocking clients.
 type Fill struct {
 	DB  int
 	Key []byte
-	// Max is the most clients that the command can unblock.
+	// Max is the maximum number of clients that the command can unblock.
 	Max int
 }
 
-// defaultFill is Fill.Max for a command whose arguments do not show how much it adds.
-const defaultFill = 64
+// defaultFillMax is Fill.Max for a command whose arguments do not show how much it adds.
+const defaultFillMax = 64
 
 // Fills calls fn for each key to which p may add data, judging by the arguments alone.
 func Fills(p *entry.Proposal, fn func(Fill)) {
@@ -125,5 +125,5 @@ func (c *command) maxUnblocked(args [][]byte) int {
 	case single && (c.Group == spec.SortedSet || c.Group == spec.Geo):
 		return (len(args) - 2) / 2
 	}
-	return defaultFill
+	return defaultFillMax
 }

@@ -10,9 +10,9 @@ import (
 )
 
 // Bootstrap returns an empty Machine for a new single-member cluster, at the newest cluster version
-// and log index 1. A restore fills it before any log exists.
-func Bootstrap(uuid string, founder system.Member) (*Machine, error) {
-	state, err := system.NewState(uuid, feature.Newest, []system.Member{founder}, nil)
+// and log index 1. Restoring a backup loads keys into this Machine before the Raft log is created.
+func Bootstrap(uuid string, member system.Member) (*Machine, error) {
+	state, err := system.NewState(uuid, feature.Newest, []system.Member{member}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -27,9 +27,9 @@ func Bootstrap(uuid string, founder system.Member) (*Machine, error) {
 // Inherit gives a Machine from Bootstrap the users and settings of a backup. Call it before loading
 // keys, whose encodings depend on the settings. now is in Unix microseconds.
 //
-// Fencing tokens continue from now, because the tokens issued after the backup are unknown. That
-// exceeds all of them unless a million were issued per second, and is still exact as a Lua or
-// JavaScript number.
+// New fencing tokens start at the timestamp now, because the tokens issued after the backup are
+// unknown. The timestamp exceeds all of them unless a million were issued per second, and is small
+// enough to be exact as a Lua or JavaScript number.
 func (m *Machine) Inherit(e Extras, now int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -38,7 +38,7 @@ func (m *Machine) Inherit(e Extras, now int64) error {
 	if err != nil {
 		return err
 	}
-	m.keys.SetLimits(limits(state))
+	m.keys.SetLimits(encodingLimits(state))
 	m.dedup.Fence(max(e.Fence, uint64(now)))
 	m.publish(before.at, before.now, state)
 	return nil
@@ -78,8 +78,8 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 			}
 			return errors.Join(err, keys.LoadItem(db, it))
 		})
-		// The creation buckets depend on the old hash, so collapse them into one lower bound. That
-		// suffices to keep versions from being reused.
+		// Creation versions are tracked per hash bucket, and the buckets change with the hash key.
+		// Keep only the highest version, which suffices to prevent versions from being reused.
 		newest := uint64(0)
 		if err == nil {
 			err = old.EachCreation(db, func(_ int, version uint64) error { newest = max(newest, version); return nil })

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// bytesPerStep converts keyspace growth into steps.
+	// bytesPerStep is how many bytes of keyspace growth count as one step of work.
 	bytesPerStep = 16
-	// minGrowthLimit keeps a small maxmemory from rejecting commands that any machine can afford.
+	// minGrowthLimit is the lower bound of MaxGrowth. It keeps a small maxmemory from rejecting
+	// commands that any host has the memory for.
 	minGrowthLimit = 64 << 20
 )
 
-// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace
-// under a maxmemory that is not 0.
+// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
+// given a non-zero maxmemory.
 func MaxGrowth(maxMemory int64) int64 { return max(maxMemory, minGrowthLimit) }
 
 // budget tracks how much of its entry.Budget an entry has spent. Every replica must stop at the
@@ -36,23 +37,24 @@ type budget struct {
 	startBytes int64 // keyspace size before the first command
 	bytes      int64 // keyspace size at the last measurement
 
-	candidates    [][]byte // unused arguments of the entry's EVICT command
+	candidates    [][]byte // eviction candidates not yet used, from the entry's EVICT command
 	hadCandidates bool
 
-	// These describe the running command or transaction.
+	// The remaining fields describe the running command or transaction.
 	full    bool  // the keyspace exceeds maxmemory, and nothing can be evicted
 	ceiling int64 // maximum keyspace size; 0 means no limit
 	spent   transactionSteps
 }
 
-// transactionSteps is the work of a transaction, which cannot be split across entries.
+// transactionSteps tracks the steps used by a transaction. Transactions need their own limit
+// because they cannot be split across entries.
 type transactionSteps struct {
 	start    int64 // budget.steps when the transaction began
 	previous int64 // budget.steps when its previous command began
 	largest  int64 // the steps of its most expensive command
 }
 
-func (a *applier) openBudget() {
+func (a *applier) initBudget() {
 	if a.batch.Version < feature.Budgets || a.batch.Budget.Steps == 0 {
 		return
 	}
@@ -68,8 +70,8 @@ func (a *applier) openBudget() {
 
 func (b *budget) enabled() bool { return b.Steps != 0 }
 
-// measure charges the growth of the keyspace since the last call.
-func (a *applier) measure() {
+// chargeGrowth charges the budget for the growth of the keyspace since the last call.
+func (a *applier) chargeGrowth() {
 	b, now := &a.budget, a.m.keys.Bytes()
 	b.steps += max(now-b.bytes, 0) / bytesPerStep
 	b.bytes = now
@@ -88,7 +90,7 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 // If err is set, they are rejected.
 func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) {
 	b := &a.budget
-	a.measure()
+	a.chargeGrowth()
 	// A proposal that was logged in chunks is deferred as a whole or not at all.
 	deferrable := a.ownedBytes == 0 || !slices.ContainsFunc(p.Commands[:from], isLogged)
 	if b.steps >= b.Steps && deferrable {
@@ -105,8 +107,9 @@ func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) 
 	if need != needsNothing {
 		grown := b.bytes > b.startBytes
 		a.evictTo(b.Threshold)
-		// The leader chose the candidates for the state before this entry. Only if it found none,
-		// and nothing has been added since, is it certain that no key can be evicted.
+		// The leader chose the eviction candidates before this entry ran, so a later entry may
+		// bring more. It is certain that no key can be evicted only if the leader found none and
+		// the keyspace has not grown since.
 		if b.bytes > b.Threshold && b.Evicts && (b.hadCandidates || grown) && deferrable {
 			return false, nil
 		}
@@ -164,7 +167,7 @@ func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
 // isDuplicate reports whether a deduplicated command was already applied. Such a command only
 // returns the stored reply; rejecting it would wrongly tell the client that it never ran.
 func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
-	return deduplicated(cmd.Args) && a.dedupView(cmd).isDuplicate(db, cmd.Args)
+	return isDeduplicated(cmd.Args) && a.dedupView(cmd).isDuplicate(db, cmd.Args)
 }
 
 // checkLimits returns an error if an admitted command would exceed the transaction's step limit or
@@ -172,7 +175,7 @@ func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
 func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	b := &a.budget
 	if a.atomic {
-		a.measure()
+		a.chargeGrowth()
 		// The most expensive command does not count, so that the commands after one long script or
 		// SUNIONSTORE still run.
 		b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
@@ -184,7 +187,7 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	if err == nil && b.ceiling != 0 && isDB(db) {
 		if c, args := a.resolve(cmd); c != nil {
 			v := &a.txnFor(db).View
-			if a.outgrows(c, v, args, b.bytes) {
+			if a.exceedsCeiling(c, v, args, b.bytes) {
 				err = resp.ErrGrowth
 			}
 			b.steps += int64(v.Steps)
@@ -196,16 +199,17 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	return err
 }
 
-// checkScriptGrowth returns a lua.LimitError if a script's command would exceed the ceiling. The script
-// pays for the estimate, which stops where the script's steps run out.
+// checkScriptGrowth returns a lua.LimitError if a script's command would grow the keyspace past the
+// ceiling. Estimating the growth is charged to the script, and stops if the script runs out of
+// steps.
 func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
 	if a.budget.ceiling == 0 || a.activeImport != nil || c.Flags&spec.DenyOOM == 0 {
 		return nil
 	}
 	v.Scripted, v.StepsLeft = true, m.StepsLeft()
-	outgrows := a.outgrows(c, v, args, a.m.keys.Bytes())
+	exceeds := a.exceedsCeiling(c, v, args, a.m.keys.Bytes())
 	v.Scripted = false
-	if err := m.Step(v.Steps); err != nil || !outgrows {
+	if err := m.Step(v.Steps); err != nil || !exceeds {
 		return err
 	}
 	return lua.LimitError(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
@@ -228,9 +232,9 @@ func (a *applier) scriptLimits() script.Limits {
 	return l
 }
 
-// outgrows reports whether a command would take a keyspace of the given size past the ceiling. It
-// leaves the cost of the estimate in v.Steps.
-func (a *applier) outgrows(c *command, v *keyspace.View, args [][]byte, size int64) bool {
+// exceedsCeiling reports whether a command would grow a keyspace of the given size past the
+// ceiling. It leaves the cost of the estimate in v.Steps.
+func (a *applier) exceedsCeiling(c *command, v *keyspace.View, args [][]byte, size int64) bool {
 	if v.Steps = 0; c.Expands != nil {
 		size += c.Expands(v, args)
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// cache memoizes numbers that reads compute from values (PFCOUNT), keyed by value version. It is
-// not replicated: a hit or miss affects only speed.
+// cache memoizes the numeric results of expensive reads (PFCOUNT), keyed by the version of the
+// value. It is not replicated: a hit or miss affects only speed.
 type cache struct {
 	mu    sync.Mutex
 	space *keyspace.Space // guarded by mu; versions are unique only within one keyspace

@@ -104,7 +104,8 @@ func (c *changeWriter) commit(index uint64) {
 	}
 }
 
-// reset fails all readers, because the state at index does not follow from the recorded changes.
+// reset restarts the backlog and fails all readers. It is called when the state at index cannot be
+// derived from the recorded changes.
 func (c *changeWriter) reset(index uint64) {
 	if c.log != nil {
 		c.log.Reset(index)
@@ -135,11 +136,10 @@ func (c *changeWriter) addLibraryChanges(db int, before, after script.Libraries)
 	}
 }
 
-// subtractLibraries returns the libraries in these that are absent from others or have different
-// code.
-func subtractLibraries(these, others script.Libraries) (list []*script.Library) {
-	rest := others.List()
-	for _, l := range these.List() {
+// subtractLibraries returns the libraries in a that are absent from b or have different code there.
+func subtractLibraries(a, b script.Libraries) (list []*script.Library) {
+	rest := b.List()
+	for _, l := range a.List() {
 		for len(rest) > 0 && rest[0].Name < l.Name {
 			rest = rest[1:]
 		}

@@ -14,16 +14,16 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	if a.version() < feature.Chunks {
 		return
 	}
-	whole, taken := a.m.chunks.Put(p, a.now)
+	whole, accepted := a.m.chunks.Put(p, a.now)
 	switch {
-	case !taken:
+	case !accepted:
 		return
 	case whole == nil:
 		w.OK()
 		return
 	}
 	q, err := chunk.Join(whole)
-	if err != nil { // deterministic: every replica has the same bytes
+	if err != nil { // every replica fails the same way, because all have the same bytes
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
 	}
@@ -32,9 +32,9 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	}
 	mark := w.Mark()
 	a.ownedBytes = len(whole)
-	a.run(i, q, w)
+	a.runProposal(i, q, w)
 	a.ownedBytes = 0
-	if a.budget.cut.Set { // deferred: treat the chunk as rejected
+	if a.budget.cut.Set { // the proposal was deferred, so treat the chunk as rejected
 		w.Truncate(mark)
 	}
 }
@@ -47,7 +47,7 @@ func restoreReads(original, logged *entry.Proposal) *entry.Proposal {
 	next := 0
 	for i, c := range original.Commands {
 		if !c.Read {
-			c.Args, c.Caller = logged.Commands[next].Args, asLogged(c.Caller, logged.Commands[next].Caller)
+			c.Args, c.Caller = logged.Commands[next].Args, callerAsLogged(c.Caller, logged.Commands[next].Caller)
 			next++
 		}
 		p.Commands[i] = c
@@ -55,9 +55,9 @@ func restoreReads(original, logged *entry.Proposal) *entry.Proposal {
 	return &p
 }
 
-// asLogged clears the caller's user if the log omits it, which happens when the proposal was split
-// before the cluster version rose.
-func asLogged(original, logged *entry.Caller) *entry.Caller {
+// callerAsLogged returns the original caller, but without its user if the logged caller has none.
+// That happens when the proposal was split before the cluster version was raised.
+func callerAsLogged(original, logged *entry.Caller) *entry.Caller {
 	if original == nil || len(original.User) == 0 || logged != nil && len(logged.User) > 0 {
 		return original
 	}
@@ -68,18 +68,18 @@ func asLogged(original, logged *entry.Caller) *entry.Caller {
 
 // PendingChunks returns the bytes buffered for incomplete chunked proposals, and whether there are
 // any.
-func (m *Machine) PendingChunks() (bytes int64, some bool) {
+func (m *Machine) PendingChunks() (bytes int64, pending bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, p := range m.chunks.Parts() {
-		bytes, some = bytes+int64(len(p.Data)), true
+		bytes, pending = bytes+int64(len(p.Data)), true
 	}
-	return bytes, some
+	return bytes, pending
 }
 
-// AcceptsChunks reports whether large proposals may be chunked, and whether that is permanent: an
-// uninitialized node may still join an older cluster.
-func (m *Machine) AcceptsChunks() (now, stays bool) {
+// AcceptsChunks reports whether large proposals may be chunked now, and whether that will stay
+// true: an uninitialized node may still join an older cluster.
+func (m *Machine) AcceptsChunks() (now, permanent bool) {
 	s := m.status.load().system
 	return s.Effective() >= feature.Chunks, s.Version() >= feature.Chunks
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// command is a data command's declaration together with the facts derived from it.
+// command is a data command's declaration together with properties precomputed from it.
 type command struct {
 	commands.Command
-	sub      *spec.Table[command] // subcommands of a container, or nil
-	conn     connHandler          // set for connection commands that scripts may call
-	walk     commands.Walk        // estimates the steps a script pays up front; may be nil
-	effect   commands.Effect      // how a write is recorded in the backlog
-	fast     bool                 // see isFast
-	keyFirst bool                 // see keyIsFirstArg
-	before   *command             // the implementation below version From, or nil
-	flipped  *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
+	sub           *spec.Table[command] // subcommands of a container, or nil
+	conn          connHandler          // set for connection commands that scripts may call
+	estimateSteps commands.Walk        // estimates the steps to charge a script before the call; may be nil
+	effect        commands.Effect      // how a write is recorded in the backlog
+	fast          bool                 // see isFast
+	keyFirst      bool                 // see keyIsFirstArg
+	fallback      *command             // the implementation for cluster versions below From, or nil
+	oppositeKind  *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
 }
 
 // table holds all data commands and is shared by all Machines. Only tests modify it.
@@ -34,16 +34,16 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	for i := range list {
 		items[i].Command, items[i].fast = list[i], isFast(&list[i].Command)
 		items[i].keyFirst = keyIsFirstArg(&list[i].Command)
-		items[i].walk = items[i].Walk()
+		items[i].estimateSteps = items[i].Walk()
 		items[i].effect, _ = items[i].Effect()
 		if list[i].FlipsKind != nil {
-			items[i].flipped = flipKind(list[i].Command)
+			items[i].oppositeKind = flipKind(list[i].Command)
 		}
 		if before := list[i].Fallback; before != nil {
-			items[i].before, _ = newTable([]commands.Command{*before}).Get([]byte(before.Name))
+			items[i].fallback, _ = newTable([]commands.Command{*before}).Get([]byte(before.Name))
 		}
 		if len(list[i].Sub) > 0 {
-			items[i].sub = newTable(withContainer(&list[i]))
+			items[i].sub = newTable(subcommands(&list[i]))
 		}
 	}
 	return spec.NewTable(items, func(c *command) *spec.Command { return &c.Command.Command })
@@ -60,8 +60,8 @@ func flipKind(c spec.Command) *spec.Command {
 	return &c
 }
 
-// withContainer returns c's subcommands, with From raised to at least the container's.
-func withContainer(c *commands.Command) []commands.Command {
+// subcommands returns c's subcommands, with each From version raised to at least c.From.
+func subcommands(c *commands.Command) []commands.Command {
 	sub := slices.Clone(c.Sub)
 	for i := range sub {
 		sub[i].From = max(sub[i].From, c.From)
@@ -82,7 +82,7 @@ func find(args [][]byte, version uint64) (*command, error) {
 	}
 	c, ok := table().Get(args[0])
 	if ok && c.From > version {
-		c = c.before
+		c = c.fallback
 	}
 	if !ok || c == nil {
 		return nil, resp.UnknownCommand(args)
@@ -139,7 +139,7 @@ func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	}
 	c.effect.Begin(t)
 	err := c.Write(t, args, w)
-	spent := t.Steps // recording effects is free, because not every replica does it
+	spent := t.Steps // recording effects is not charged, because not every replica does it
 	c.effect.End(t, args, err)
 	t.Steps = spent
 	return err
@@ -155,12 +155,12 @@ func writeError(w *resp.Writer, mark int, err error) {
 	w.Error(reply)
 }
 
-// Lookup returns the declaration of the data command or subcommand that args name, and checks its
+// Lookup returns the declaration of the data command or subcommand named by args, and checks its
 // arity. The error is a resp.Error with Redis's text. A command that is too new for the cluster
-// version is unknown.
+// version is reported as unknown.
 //
-// The Kind is that of this call, which for a script depends on its flags. For a prefixed call, see
-// spec.Prefixed.
+// The returned Kind applies to this particular call; for a script it depends on the script's flags.
+// For a command wrapped in a prefix such as RAFT.ONCE, see spec.Prefixed.
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	c, err := m.status.find(args)
 	if err != nil {
@@ -170,7 +170,7 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 		return c.declare(args, m.status.version())
 	}
 	if c.FlipsKind != nil && c.FlipsKind(m.status.load().scripts, args) {
-		return c.flipped, nil
+		return c.oppositeKind, nil
 	}
 	return &c.Command.Command, nil
 }

@@ -57,7 +57,7 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 	return nil
 }
 
-// dedupView reads the deduplication store as one owner at one time.
+// dedupView is a view of the deduplication store for one owner at a fixed log time.
 type dedupView struct {
 	store *dedup.Store
 	owner []byte
@@ -113,8 +113,8 @@ func (a *applier) once(cmd *entry.Command, in innerCall, w *resp.Writer) error {
 	if t.done {
 		replay(t.reply, w)
 	} else {
-		// A transaction trims nothing until it ends, so cap the replies it stores.
-		if text := a.record(in, w); !a.atomic || a.replyBytes <= dedup.MaxSessionBytes {
+		// Sessions are not trimmed until a transaction ends, so cap the reply bytes it stores.
+		if text := a.runAndRecord(in, w); !a.atomic || a.replyBytes <= dedup.MaxSessionBytes {
 			t.reply.Text, a.replyBytes = text, a.replyBytes+len(text)
 		}
 		a.m.dedup.Put(t.session, t.seq, t.reply)
@@ -128,9 +128,9 @@ func (a *applier) once(cmd *entry.Command, in innerCall, w *resp.Writer) error {
 	return nil
 }
 
-// checkAttempts reports whether every RAFT.ONCE in a transaction may run, and writes the error if
-// not: one rejection must abort them all. The result holds for the whole transaction, because no
-// reply is dropped before trim.
+// checkAttempts reports whether every RAFT.ONCE in a transaction may run. If one may not, it writes
+// the error and the whole transaction is aborted. The result holds for the whole transaction,
+// because no stored reply is dropped before trimSessions.
 func (a *applier) checkAttempts(p *entry.Proposal, w *resp.Writer) bool {
 	var all []attempt
 	for j := range p.Commands {
@@ -152,8 +152,8 @@ func (a *applier) checkAttempts(p *entry.Proposal, w *resp.Writer) bool {
 	return true
 }
 
-// hasConflict reports whether two attempts use one sequence number for different commands. It sorts
-// all.
+// hasConflict reports whether two attempts use the same sequence number for different commands. It
+// sorts its argument in place.
 func hasConflict(all []attempt) bool {
 	order := func(a, b attempt) int { return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.seq, b.seq)) }
 	slices.SortFunc(all, order)
@@ -171,8 +171,8 @@ func isKeyword(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
 }
 
-// trim enforces the size limits of the sessions that a transaction used.
-func (a *applier) trim() {
+// trimSessions enforces the size limits of the sessions that a transaction used.
+func (a *applier) trimSessions() {
 	for _, id := range a.untrimmed {
 		a.m.dedup.Trim(id)
 	}
@@ -196,13 +196,13 @@ func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) e
 		return nil
 	}
 	w.Int(0)
-	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Text: a.record(in, w)}, a.now)
+	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Text: a.runAndRecord(in, w)}, a.now)
 	return nil
 }
 
-// record runs a command, writes its reply to w, and returns the recording to store, or nil if it is
+// runAndRecord runs a command, writes its reply to w, and returns the recording to store, or nil if it is
 // too long. The recording is identical on all replicas and valid until the next call.
-func (a *applier) record(in innerCall, w *resp.Writer) []byte {
+func (a *applier) runAndRecord(in innerCall, w *resp.Writer) []byte {
 	r := &a.m.recorder
 	r.Record(dedup.MaxReply, w != nil)
 	err := a.runInner(in, r)
@@ -227,9 +227,10 @@ func replay(stored dedup.Reply, w *resp.Writer) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum detects a sequence number that was accidentally reused for another command. Only the
-// sender could gain from a collision, so two CRCs suffice; a cryptographic hash of a large value
-// would stall all writes. Checksums are stored, so the algorithm must not change.
+// checksum returns a fingerprint of a command, used to detect a sequence number that was
+// accidentally reused for another command. A forged collision would affect only its sender, so two
+// CRCs suffice; a cryptographic hash of a large value would stall all writes. Checksums are stored,
+// so the algorithm must not change.
 func checksum(db int, args [][]byte) uint64 {
 	var c, ieee uint32
 	add := func(b []byte) {
@@ -251,7 +252,7 @@ func checksum(db int, args [][]byte) uint64 {
 // IsDuplicate reports whether a user's deduplicated command was already applied, in which case it
 // needs no memory.
 func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
-	if !deduplicated(args) {
+	if !isDeduplicated(args) {
 		return false
 	}
 	m.mu.RLock()
@@ -259,8 +260,9 @@ func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
 	return dedupView{m.dedup, ownerOf([]byte(user), m.status.current.system), m.status.current.now}.isDuplicate(db, args)
 }
 
-// deduplicated reports whether a command has a prefix that keeps it from being applied twice.
-func deduplicated(args [][]byte) bool {
+// isDeduplicated reports whether a command is wrapped in RAFT.ONCE or RAFT.IDEMPOTENT, which keep
+// it from being applied twice.
+func isDeduplicated(args [][]byte) bool {
 	return isOnce(args) || len(args) > 2 && isKeyword(args[0], resp.Idempotent)
 }
 

@@ -42,14 +42,14 @@ func TestEvents(t *testing.T) {
 	r.do("GET h")
 	want("a field's time", "expired 0 h")
 
-	for i := range 3 * dueBeforeCommands {
+	for i := range 3 * expireBeforeCommands {
 		r.do(fmt.Sprintf("SET due%d 1 PX 1000", i))
 	}
 	told = nil
 	r.now += 1000
 	r.do("SET x 1")
-	if len(told) != 3*dueBeforeCommands+1 {
-		t.Errorf("%d events came when %d keys expired and one was set", len(told), 3*dueBeforeCommands)
+	if len(told) != 3*expireBeforeCommands+1 {
+		t.Errorf("%d events came when %d keys expired and one was set", len(told), 3*expireBeforeCommands)
 	}
 	told = nil
 	r.do("SWAPDB 0 1")

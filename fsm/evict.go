@@ -42,7 +42,7 @@ func IsEviction(p *entry.Proposal) bool {
 // remaining candidates as maxmemory requires.
 func (a *applier) evict(args [][]byte, w *resp.Writer) {
 	if a.budget.MaxMemory > 0 {
-		a.measure()
+		a.chargeGrowth()
 		a.evictTo(a.budget.MaxMemory)
 	} else {
 		for i := 1; i+1 < len(args); i += 2 {
@@ -56,7 +56,7 @@ func (a *applier) evict(args [][]byte, w *resp.Writer) {
 func (a *applier) evictTo(size int64) {
 	b := &a.budget
 	client := a.m.observers.events.Client
-	a.m.observers.events.Client = 0 // a client with NOLOOP must be notified too
+	a.m.observers.events.Client = 0 // eviction is not the client's own write, so NOLOOP must not suppress its invalidation
 	for b.bytes > size && len(b.candidates) > 1 {
 		a.evictKey(b.candidates[0], b.candidates[1])
 		b.candidates = b.candidates[2:]
@@ -74,8 +74,8 @@ func (a *applier) evictKey(key, encodedStamp []byte) {
 	}
 }
 
-// BytesBeforeEviction returns Bytes plus all that entries with a memory budget have evicted since
-// this process started. Its change over an entry is the growth that the commands caused.
+// BytesBeforeEviction returns Bytes plus the bytes evicted to meet memory budgets since this
+// process started. The difference across an entry is therefore the growth caused by its commands.
 func (m *Machine) BytesBeforeEviction() int64 {
 	s := m.status.load()
 	return s.bytes + s.evictedBytes
@@ -133,8 +133,8 @@ func (c *Candidates) Sample(db, n int, volatile bool, fn func(Candidate)) {
 	}
 }
 
-// Soonest calls fn for the keys in db with the earliest deadlines, up to n for each of the two
-// clocks. It includes expired keys.
+// Soonest calls fn for the keys in db with the earliest deadlines: up to n with a log-time deadline
+// and n with a wall-clock deadline. It includes expired keys.
 func (c *Candidates) Soonest(db, n int, fn func(Candidate)) {
 	c.keys.Soonest(db, n, func(e keyspace.Entry) {
 		if candidate := c.candidate(db, e); candidate.Expired || e.ExpireAt() != 0 {
@@ -152,7 +152,7 @@ func (c *Candidates) Find(db int, key []byte) (Candidate, bool) {
 	return c.candidate(db, e), true
 }
 
-// Named calls fn for each stored key that a command in ps names.
+// Named calls fn for each stored key that is an argument of a command in ps.
 func (c *Candidates) Named(ps []entry.Proposal, fn func(Candidate)) {
 	var f finder
 	var keys []spec.KeyPos

@@ -4,20 +4,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// Upper bounds on the overhead of one argument of a write. The argument may become a key (such a
-// write has at least two arguments), or turn a short string into a long one.
+// These constants give an upper bound on the memory overhead of one argument of a write. In the
+// worst case the argument becomes a new key (such a write has at least two arguments), or converts
+// a short string to the long representation.
 const (
-	argumentCost  = 96
-	argumentSlack = 8 // tables are not full, so add 1/8 of the length
+	argumentOverhead = 96
+	argumentSlack    = 8 // add 1/8 of the length for unused table capacity
 )
 
 // Growth returns an upper bound on how much a write would add to Bytes in the current state,
-// ignoring what it frees. If other writes run first, a copy may be larger by what they add to its
-// source.
+// ignoring what it frees. A command that copies a value may exceed the bound if other writes
+// enlarge its source first.
 func (m *Machine) Growth(db int, args [][]byte) int64 {
 	n := int64(0)
 	for _, a := range args {
-		n += argumentCost + int64(len(a)) + int64(len(a))/argumentSlack
+		n += argumentOverhead + int64(len(a)) + int64(len(a))/argumentSlack
 	}
 	c, err := m.status.find(args)
 	if err == nil && isImportRun(c) {

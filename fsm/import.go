@@ -19,8 +19,8 @@ import (
 const importLifetime = 24 * 60 * 60 * 1000
 
 var (
-	errImportText  = resp.Error(fmt.Sprintf("ERR an import's name, owner and position have at most %d bytes", system.MaxImportText))
-	errManyImports = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MaxImports))
+	errImportTextTooLong = resp.Error(fmt.Sprintf("ERR an import's name, owner and position have at most %d bytes", system.MaxImportText))
+	errTooManyImports    = resp.Error(fmt.Sprintf("ERR there are %d imports already: see RAFT.IMPORT LIST", system.MaxImports))
 )
 
 // importCommand implements RAFT.IMPORT.
@@ -40,7 +40,8 @@ func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error
 	return a.importStep(sub, args, w)
 }
 
-// openImport is idempotent for the current owner, which may have lost the first reply.
+// openImport implements RAFT.IMPORT OPEN. It is idempotent for the current owner, which may have
+// lost the first reply.
 func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	name, owner := string(args[2]), string(args[3])
 	modeIndex := slices.IndexFunc(system.ImportModes, func(mode string) bool { return isKeyword(args[4], mode) })
@@ -49,10 +50,10 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	case modeIndex < 0 || len(args) > 5 && !force:
 		return resp.ErrSyntax
 	case max(len(name), len(owner)) > system.MaxImportText:
-		return errImportText
+		return errImportTextTooLong
 	case mode == system.SharedImport && a.system.Importing() != system.SharedImport:
 		return resp.ErrImporting
-	case mode != system.SharedImport && a.system.Importing() == system.SharedImport && !force && !a.empty():
+	case mode != system.SharedImport && a.system.Importing() == system.SharedImport && !force && !a.isEmpty():
 		return resp.ErrNotEmpty
 	}
 	a.system = a.system.WithoutImports(func(imp system.Import) bool {
@@ -60,10 +61,10 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	})
 	imp, exists := a.system.Import(name)
 	if !exists && len(a.system.Imports()) == system.MaxImports {
-		return errManyImports
+		return errTooManyImports
 	}
 	if !exists || mode != imp.Mode || mode == system.SharedImport && owner != imp.Owner {
-		imp = system.Import{Name: name, Mode: mode} // the old position no longer describes the keys
+		imp = system.Import{Name: name, Mode: mode} // start over, because the old position no longer matches the keys
 	}
 	if owner != imp.Owner {
 		imp.Owner, imp.Step = owner, 0
@@ -72,8 +73,8 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// empty reports whether there are no keys and no functions.
-func (a *applier) empty() bool {
+// isEmpty reports whether there are no keys and no functions.
+func (a *applier) isEmpty() bool {
 	for db := range Databases {
 		if a.txnFor(db).Len() > 0 {
 			return false
@@ -106,7 +107,7 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	case !isNumber || step < 1:
 		return resp.ErrNotInteger
 	case len(args[5]) > system.MaxImportText:
-		return errImportText
+		return errImportTextTooLong
 	case !exists:
 		return resp.ErrNoImport
 	case string(args[3]) != imp.Owner:
@@ -123,7 +124,7 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	if sub == "RUN" {
 		err = a.runImportStep(args[6])
 	} else {
-		err = a.clear(args[6:])
+		err = a.clearKeys(args[6:])
 	}
 	a.activeImport, a.txn = nil, nil
 	if err == nil {
@@ -164,8 +165,8 @@ func (a *applier) blockedByImport(c *command) bool {
 // isImportRun reports whether c is RAFT.IMPORT RUN.
 func isImportRun(c *command) bool { return c.Container == commands.NameImport && c.Name == "RUN" }
 
-// clear removes keys. args are a database bitmap, the first and last slot, and a key prefix.
-func (a *applier) clear(args [][]byte) error {
+// clearKeys removes keys. args are a database bitmap, the first and last slot, and a key prefix.
+func (a *applier) clearKeys(args [][]byte) error {
 	databases, ok1 := decimal.ParseInt(args[0])
 	first, ok2 := decimal.ParseInt(args[1])
 	last, ok3 := decimal.ParseInt(args[2])
@@ -195,15 +196,15 @@ func (a *applier) clear(args [][]byte) error {
 const importBatchSize = 64
 
 const (
-	errBadStep     resp.Error = "ERR the commands of this step are damaged"
-	errNotImported resp.Error = "ERR an import cannot run this command"
+	errMalformedStep resp.Error = "ERR the commands of this step are damaged"
+	errNotImportable resp.Error = "ERR an import cannot run this command"
 )
 
 // runImportStep runs the commands of a step. Their replies are discarded, so errors are counted
 // instead.
 func (a *applier) runImportStep(b []byte) error {
 	if !work.Valid(b) {
-		return errBadStep
+		return errMalformedStep
 	}
 	saved := a.breakers
 	a.breakers.logged = breaker{armed: true}
@@ -242,7 +243,7 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 	case !isDB(db):
 		err = resp.ErrDBRange
 	case c.InMachine || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
-		err = errNotImported
+		err = errNotImportable
 	default:
 		a.runCommand(db, cmd, nil, hint)
 		err = a.lastErr

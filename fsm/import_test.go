@@ -125,7 +125,7 @@ func TestImportCountsWhatItKeptAndWhatFailed(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	damaged := append(words("RAFT.IMPORT RUN i me 2 p"), append(workOf("SET half 1"), 0, 9))
-	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal(errBadStep))
+	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal(errMalformedStep))
 	r.want("nothing of it", r.reads("EXISTS half"), ":0")
 }
 
@@ -144,11 +144,11 @@ func TestClearTakesDatabasesSlotsAndAPrefix(t *testing.T) {
 
 func TestImportsHaveLimits(t *testing.T) {
 	r := newRig(t)
-	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(errImportText))
+	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(errImportTextTooLong))
 	for i := range system.MaxImports {
 		r.do(fmt.Sprint("RAFT.IMPORT OPEN ", i, " me SHARED"))
 	}
-	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(errManyImports))
+	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(errTooManyImports))
 	r.now += importLifetime + 1
 	if r.do("RAFT.IMPORT OPEN i me SHARED"); len(r.m.status.load().system.Imports()) != 1 {
 		t.Error("abandoned imports are kept")

@@ -57,14 +57,14 @@ func New() *Machine {
 // replace installs a new keyspace, configured from state. It drops every reference to the old
 // keyspace, which may be large. The caller must hold mu.
 func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
-	had := m.keys.Counter() > 0
+	hadKeys := m.keys.Counter() > 0
 	m.keys = keys
 	m.observers.signalAll()
-	m.keys.SetLimits(limits(state))
+	m.keys.SetLimits(encodingLimits(state))
 	m.cache.clear()
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)
-	if had || keys.Counter() > 0 {
+	if hadKeys || keys.Counter() > 0 {
 		m.keys.EmitReplaced()
 	}
 }
@@ -74,10 +74,10 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 func (m *Machine) publish(at Position, now int64, state *system.State) {
 	due, ok := m.keys.NextDue()
 	ok = ok && state.ExpiresActively()
-	if end, waits := m.chunks.Due(); waits && (!ok || end < due) {
+	if end, hasDue := m.chunks.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
 	}
-	if end, some := m.dedup.Due(); some && (!ok || end < due) {
+	if end, hasDue := m.dedup.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
 	}
 	m.observers.deliverEvents(at, state)

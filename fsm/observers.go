@@ -16,18 +16,18 @@ type observers struct {
 	waiters    Waiters // may be nil
 
 	onNotify func(Class, []Notification) // may be nil
-	fallback Class                       // applies until the cluster has a setting
+	fallback Class                       // used until notify-keyspace-events is set cluster-wide
 	isReplay func(index uint64) bool     // may be nil
 
-	// Both are empty between entries.
+	// events and signals are empty between entries.
 	events  keyspace.Events
 	signals keyspace.Signals
 }
 
 type listener struct{ fn func([]Event) }
 
-// OnUsers calls fn with the users now and after each change, before the change is acknowledged. fn
-// must not block or call the Machine.
+// OnUsers calls fn with the current users, and again after each change, before the change is
+// acknowledged. fn must not block or call the Machine.
 func (m *Machine) OnUsers(fn func(*system.Users)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,7 +115,7 @@ type Notification = keyspace.Notification
 // Class is a set of notification classes: the value of notify-keyspace-events.
 type Class = keyspace.Class
 
-// The classes that select the channels.
+// The classes that select the __keyspace__ and __keyevent__ channels.
 const (
 	ByKey   = keyspace.ByKey
 	ByEvent = keyspace.ByEvent
@@ -125,8 +125,8 @@ const (
 func ParseClasses(text string) (c Class, ok bool) { return keyspace.ParseClasses(text) }
 
 // OnNotifications registers fn to receive the keyspace notifications enabled by
-// notify-keyspace-events, along with that setting. fallback applies until the setting is set for
-// the cluster.
+// notify-keyspace-events, along with the value of that setting. fallback is used until a
+// cluster-wide value is configured.
 //
 // fn is called after each entry, before its replies are sent, and after reads that miss a key,
 // possibly concurrently. It must not block, call the Machine or retain the keys.
@@ -156,8 +156,8 @@ func (o *observers) attachNotifications(keys *keyspace.Space, s *system.State) {
 
 // classes returns the notify-keyspace-events value in effect.
 func (o *observers) classes(s *system.State) Class {
-	if chosen, ok := s.Override(system.NotifyKeyspaceEvents); ok {
-		return Class(chosen)
+	if value, ok := s.Override(system.NotifyKeyspaceEvents); ok {
+		return Class(value)
 	}
 	return o.fallback
 }
@@ -206,7 +206,7 @@ func (o *observers) deliverSignals(keys *keyspace.Space) {
 	}
 }
 
-// signalAll signals every database, after the keyspace was replaced.
+// signalAll signals every database. It is called when the keyspace is replaced.
 func (o *observers) signalAll() {
 	if o.waiters == nil || !o.waiters.Any() {
 		return

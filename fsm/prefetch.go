@@ -7,14 +7,15 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// prefetcher loads the keys of the next few commands into the CPU cache together; see
-// keyspace.Prefetch. It keeps the commands that it resolves, so that they are looked up only once.
+// prefetcher loads the keys of the next few commands into the CPU cache in one batch; see
+// keyspace.Prefetch. It remembers the commands that it resolves, so that they are looked up only
+// once.
 type prefetcher struct {
 	keys    keyspace.Prefetch
 	slots   [keyspace.PrefetchSize]prefetchSlot // parallel to keys
 	next    int                                 // first slot whose command has not run
 	finder  finder
-	members bool // also prefetch collection members; only the writer may
+	members bool // also prefetch collection members; allowed only under the write lock
 }
 
 type prefetchSlot struct {
@@ -44,8 +45,8 @@ func (h *prefetcher) candidate(p *entry.Proposal, j int) *command {
 }
 
 // hint returns the slot of command j of p, or -1 if its key cannot be prefetched. If the command
-// has no slot yet, hint prefetches its key along with those of the commands that follow it in p
-// and in later.
+// has no slot yet, hint prefetches its key along with the keys of the following commands, first
+// from p and then from the later proposals.
 func (h *prefetcher) hint(s *keyspace.Space, p *entry.Proposal, j int, later []entry.Proposal) int {
 	for i := h.next; i < h.keys.Len(); i++ { // an aborted EXEC skips its slots
 		if h.slots[i].call == &p.Commands[j] {
@@ -91,7 +92,8 @@ func (h *prefetcher) warm(s *keyspace.Space) {
 	h.keys.WarmMembers(s)
 }
 
-// find is f.find, but reuses the command in slot hint if it exists at the given version.
+// find is like f.find, but reuses the command already resolved in the hinted slot if the given
+// cluster version has it.
 func (h *prefetcher) find(f *finder, hint int, args [][]byte, version uint64) (*command, error) {
 	if hint >= 0 && h.slots[hint].cmd.From <= version {
 		return h.slots[hint].cmd, nil

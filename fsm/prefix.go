@@ -11,7 +11,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// unwrap resolves the command that follows prefix c, and returns it with its arguments.
+// unwrap resolves the command that follows the prefix command c (such as RAFT.ONCE), and returns it
+// with its arguments.
 func (c *command) unwrap(args [][]byte, version uint64) (*command, [][]byte, error) {
 	args = args[c.Words:]
 	inner, err := find(args, version)
@@ -26,7 +27,8 @@ func (c *command) unwrap(args [][]byte, version uint64) (*command, [][]byte, err
 	return inner, args, err
 }
 
-// declare returns the declaration for a call of c, including any prefixed command.
+// declare returns the declaration for a call of c. If c is a prefix, the declaration covers the
+// command that it wraps.
 func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) {
 	if c.Words == 0 {
 		return &c.Command.Command, nil
@@ -42,7 +44,8 @@ func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) 
 	return spec.Prefixed(&c.Command.Command, decl), nil
 }
 
-// stripPrefixes takes the results of find and returns the innermost command.
+// stripPrefixes takes the results of find, removes prefixes such as RAFT.ONCE, and returns the
+// innermost command.
 func stripPrefixes(c *command, args [][]byte, err error) (*command, [][]byte, error) {
 	for err == nil && c.Words > 0 {
 		c, args, err = c.unwrap(args, feature.Newest)
@@ -91,9 +94,9 @@ func (a *applier) runInner(in innerCall, w *resp.Writer) error {
 	case c.InMachine:
 		return a.runBuiltin(c, in.db, in.cmd, w)
 	case c.Script != nil:
-		return a.script(c, in.db, in.cmd, w)
+		return a.runScript(c, in.db, in.cmd, w)
 	case c.Write == nil:
-		t.Steps = 0 // every replica runs a prefixed read, so it is charged like a write
+		t.Steps = 0 // every replica runs a read inside a prefix command, so it is charged like a write
 		err := c.read(&t.View, in.cmd.Args, w)
 		a.budget.steps += int64(t.Steps)
 		return err

@@ -28,8 +28,8 @@ type RDBOptions struct {
 	// DropFieldExpiry permits a target that does not support hash field expiry. The fields then
 	// never expire.
 	DropFieldExpiry bool
-	// Replica is set if a command stream follows the file. EdgeStreams are then omitted from the
-	// file, and the caller must send the commands from Replay.
+	// Replica is set if a command stream follows the file. The streams counted by EdgeStreams are
+	// then omitted from the file, and the caller must send the commands from Replay.
 	Replica bool
 	// Aux is written after the standard auxiliary fields.
 	Aux []AuxField
@@ -81,7 +81,7 @@ func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 	if o.Content&RDBKeys != 0 {
 		now := s.state.Now
 		if s.state.System.Importing() == system.ReplicaImport {
-			now = 0 // the source controls expiry and may still extend a deadline
+			now = 0 // the import's source controls expiry and may still extend a deadline
 		}
 		r.keys = commands.CountFileKeys(s.state.Keys, now)
 	}
@@ -110,13 +110,13 @@ func (r *RDB) Dropped() *FieldExpiryError {
 // Keys returns the number of keys in the file.
 func (r *RDB) Keys() int { return r.keys.Len() }
 
-// TimedHashes returns the number of hashes with expiring fields. With the default target, a file
-// that has any requires Redis 7.4.
+// TimedHashes returns the number of hashes with expiring fields. If it is not zero, a file written
+// for the default target needs Redis 7.4 or later.
 func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
 
 // EdgeStreams returns the number of streams with a field or value whose encoding changed
-// incompatibly in Redis 8.8. A file with such streams loads only on the target's side of that
-// change.
+// incompatibly in Redis 8.8. A file with such streams loads either before 8.8 or from 8.8 on,
+// depending on the target, but not both.
 func (r *RDB) EdgeStreams() int { return r.keys.EdgeStreams }
 
 // Omitted reports whether the file omits streams that Replay must supply.
@@ -191,8 +191,8 @@ func ConvertPayload(payload []byte, t RDBTarget, drop bool) ([]byte, error) {
 	return rdb.Convert(payload, t, drop)
 }
 
-// ReplayRestore emits equivalent commands for a RESTORE whose payload would crash some servers, and
-// reports whether it did.
+// ReplayRestore checks whether a RESTORE has a payload that would crash some servers. If so, it
+// emits equivalent commands and returns true.
 func ReplayRestore(args [][]byte, t RDBTarget, emit func(args [][]byte)) (bool, error) {
 	return rdb.Replay(args, t, emit)
 }

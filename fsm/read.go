@@ -12,7 +12,8 @@ import (
 )
 
 // ErrTickNeeded is returned by Read if a key has expired by the leader's clock but not yet by log
-// time. Retry once log time has caught up.
+// time, the timestamp of the last applied entry. Retry after a new entry (a tick) has advanced log
+// time.
 var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not yet by log time")
 
 // Read runs a read-only proposal against the current state. Reads may run concurrently. now is this
@@ -31,16 +32,16 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	switch {
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
-	case p.Atomic && !r.watchesHold(p.Watches):
+	case p.Atomic && !r.watchesUnchanged(p.Watches):
 		w.NullArray()
 	default:
 		if p.Atomic {
 			w.Array(len(p.Commands))
 		}
 		r.client = p.Client
-		r.commands(p)
+		r.runCommands(p)
 	}
-	if r.tick {
+	if r.tickNeeded {
 		w.Truncate(mark)
 		w.SetProto(proto)
 		return ErrTickNeeded
@@ -52,10 +53,10 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 
 // reader runs one read-only proposal while holding the Machine's read lock.
 type reader struct {
-	m    *Machine
-	at   keyspace.Instant
-	w    *resp.Writer
-	tick bool
+	m          *Machine
+	at         keyspace.Instant
+	w          *resp.Writer
+	tickNeeded bool
 
 	hits, misses uint64
 	missed       []Notification // keymiss notifications, if enabled
@@ -80,24 +81,25 @@ func (r *reader) release() {
 	r.prefetch.drop()
 	r.view.Reset(nil, 0, keyspace.Instant{})
 	r.cache = cacheView{}
-	r.m, r.w, r.tick, r.hits, r.misses, r.missed = nil, nil, false, 0, 0, nil
+	r.m, r.w, r.tickNeeded, r.hits, r.misses, r.missed = nil, nil, false, 0, 0, nil
 	readers.Put(r)
 }
 
-// watchesHold reports whether the watched keys are unchanged. Expiry of a key or field counts as a
-// change only once log time reaches it, so a pending expiry requests a tick.
-func (r *reader) watchesHold(watches []entry.Watch) bool {
+// watchesUnchanged reports whether the watched keys are unchanged. Expiry of a key or field counts
+// as a change only once log time reaches the deadline. If it has not yet, the read fails with
+// ErrTickNeeded.
+func (r *reader) watchesUnchanged(watches []entry.Watch) bool {
 	for i := range watches {
 		if w := &watches[i]; isDB(w.DB) {
 			v := r.m.keys.View(w.DB, r.at)
 			v.Watch(w.Key)
-			r.tick = r.tick || v.TickNeeded()
+			r.tickNeeded = r.tickNeeded || v.TickNeeded()
 		}
 	}
-	return watchesHold(r.m.keys, watches, r.at.Logged)
+	return watchesUnchanged(r.m.keys, watches, r.at.Logged)
 }
 
-func (r *reader) commands(p *entry.Proposal) {
+func (r *reader) runCommands(p *entry.Proposal) {
 	v := &r.view
 	r.openView(p.DB)
 	r.breaker = breaker{armed: p.Atomic}
@@ -123,7 +125,7 @@ func (r *reader) commands(p *entry.Proposal) {
 		if err == nil {
 			began := r.m.timer.start(c, &p.Commands[i])
 			if c.Script != nil {
-				err = r.script(c, &p.Commands[i])
+				err = r.runScript(c, &p.Commands[i])
 			} else {
 				err = c.read(v, p.Commands[i].Args, r.w)
 			}
@@ -149,10 +151,11 @@ func (r *reader) openView(db int) {
 // version returns the cluster version in effect.
 func (r *reader) version() uint64 { return r.m.status.current.system.Effective() }
 
-// closeView accumulates the view's counters and tick request.
+// closeView adds the view's hit and miss counts to r, and records whether the read must fail with
+// ErrTickNeeded.
 func (r *reader) closeView() {
 	v := &r.view
-	r.tick = r.tick || v.TickNeeded()
+	r.tickNeeded = r.tickNeeded || v.TickNeeded()
 	r.hits, r.misses = r.hits+v.Hits, r.misses+v.Misses
 }
 
@@ -172,13 +175,13 @@ func (r *reader) notifyMisses() {
 	}
 }
 
-// script runs a scripting command as a read.
-func (r *reader) script(c *command, cmd *entry.Command) error {
+// runScript runs a scripting command as a read.
+func (r *reader) runScript(c *command, cmd *entry.Command) error {
 	if !c.canRead() {
 		return errNotARead
 	}
 	if r.breaker.rejects(c) {
-		return errAfterLimit
+		return errSkippedAfterLimit
 	}
 	if r.runner == nil {
 		r.runner = new(script.Runner)

@@ -20,8 +20,9 @@ type scripting struct {
 	cache  *script.Cache
 	runner script.Runner
 	host   host
-	// usageHash hashes the steps and bytes that entries and scripts have used. Tests compare it
-	// across replicas, because the state itself would diverge only at a limit.
+	// usageHash is a running hash of the steps and bytes that entries and scripts have used. Tests
+	// compare it across replicas, because an accounting difference would otherwise show only when a
+	// limit is reached.
 	usageHash uint64
 }
 
@@ -69,8 +70,8 @@ func (r *permissionCache) load(c *entry.Caller) {
 // canRead reports whether a scripting command may run as a read.
 func (c *command) canRead() bool { return c.Kind != spec.Write || c.FlipsKind != nil }
 
-// script runs a scripting command in a log entry.
-func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
+// runScript runs a scripting command in a log entry.
+func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read && !c.canRead() {
 		return errNotARead
 	}
@@ -80,7 +81,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 		brk = &a.breakers.local
 	}
 	if brk.rejects(c) {
-		return errAfterLimit
+		return errSkippedAfterLimit
 	}
 	s, t := &a.m.scripts, a.txnFor(db)
 	s.host.a = a
@@ -115,7 +116,7 @@ func (a *applier) script(c *command, db int, cmd *entry.Command, w *resp.Writer)
 // the messages.
 func (a *applier) finishScript(err error) {
 	h := &a.m.scripts.host
-	if isLimit(err) {
+	if isLimitError(err) {
 		a.m.keys.Undo()
 		a.m.changes.undoScript()
 		a.txn = nil
@@ -128,7 +129,7 @@ func (a *applier) finishScript(err error) {
 	h.messages = nil
 }
 
-func isLimit(err error) bool {
+func isLimitError(err error) bool {
 	_, is := errors.AsType[lua.LimitError](err)
 	return is
 }
@@ -137,11 +138,11 @@ func isLimit(err error) bool {
 // transaction of a thousand infinite loops would stall every node for an hour.
 type breaker struct{ armed, tripped bool }
 
-const errAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
+const errSkippedAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
 
 func (f *breaker) rejects(c *command) bool { return f.tripped && c.HasKeys() } // only the commands that run a script take keys
 
-func (f *breaker) observe(err error) { f.tripped = f.tripped || f.armed && isLimit(err) }
+func (f *breaker) observe(err error) { f.tripped = f.tripped || f.armed && isLimitError(err) }
 
 // full reports whether the script began while the keyspace was full and nothing could be evicted.
 func (h *host) full() bool {
@@ -150,10 +151,10 @@ func (h *host) full() bool {
 
 // Errors for commands that a script cannot run. Source: redis/src/script.c (7.2).
 const (
-	errNotInScripts  resp.Error = "ERR Unknown Redis command called from script"
-	errScriptArity   resp.Error = "ERR Wrong number of args calling Redis command from script"
-	errNotFromScript resp.Error = "ERR This Redis command is not allowed from script"
-	errReadScript    resp.Error = "ERR Write commands are not allowed from read-only scripts."
+	errUnknownScriptCommand  resp.Error = "ERR Unknown Redis command called from script"
+	errScriptArity           resp.Error = "ERR Wrong number of args calling Redis command from script"
+	errForbiddenInScript     resp.Error = "ERR This Redis command is not allowed from script"
+	errWriteInReadOnlyScript resp.Error = "ERR Write commands are not allowed from read-only scripts."
 )
 
 // Call implements script.Host.
@@ -166,8 +167,8 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		return err
 	}
 	v := h.view()
-	if c.walk != nil {
-		if err := m.Step(c.walk(v, args)); err != nil {
+	if c.estimateSteps != nil {
+		if err := m.Step(c.estimateSteps(v, args)); err != nil {
 			return err
 		}
 	}
@@ -241,13 +242,13 @@ func (h *host) find(args [][]byte) (*command, error) {
 	c, err := h.finder.find(args, h.version())
 	switch {
 	case err == nil && c.Flags&spec.NoScript != 0 && c.Waits == nil: // blocking commands run without blocking
-		return nil, errNotFromScript
+		return nil, errForbiddenInScript
 	case err == nil:
 		return c, nil
 	case c == nil:
 		return findConnCommand(args)
 	case c.sub != nil && len(args) > 1:
-		return nil, errNotInScripts
+		return nil, errUnknownScriptCommand
 	}
 	return nil, errScriptArity
 }
@@ -263,7 +264,7 @@ func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
 		}
 	}
 	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // Redis treats PFCOUNT as a write
-		return errReadScript
+		return errWriteInReadOnlyScript
 	}
 	if h.a != nil && h.a.blockedByImport(c) {
 		return resp.ErrImporting
@@ -322,11 +323,11 @@ func (h *host) observer() entry.Observer {
 
 // Permits implements script.Host.
 func (h *host) Permits(args [][]byte) (ok, known bool) {
-	c, _ := find(args, h.version()) // older binaries do not know newer commands
+	c, _ := find(args, h.version()) // use the cluster version, because older binaries lack newer commands
 	if c == nil {
 		var err error
 		if c, err = findConnCommand(args); err != nil {
-			return false, errors.Is(err, errNotFromScript)
+			return false, errors.Is(err, errForbiddenInScript)
 		}
 	}
 	reason := h.perms.decoded.Check(&c.Command.Command, args).Reason

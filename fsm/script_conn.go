@@ -56,9 +56,9 @@ func findConnCommand(args [][]byte) (*command, error) {
 		return c, nil
 	}
 	if slices.Contains(redisCommands(), strings.ToLower(string(args[0]))) {
-		return nil, errNotFromScript
+		return nil, errForbiddenInScript
 	}
-	return nil, errNotInScripts
+	return nil, errUnknownScriptCommand
 }
 
 // message is a PUBLISH from a script. It is held until the script ends, because a limit may roll
@@ -68,15 +68,15 @@ type message struct {
 	channel, payload []byte
 }
 
-// messageSize is the accounted overhead of a message.
-const messageSize = 128
+// messageOverhead is the accounted overhead of a message.
+const messageOverhead = 128
 
 // publishCommand declares PUBLISH or SPUBLISH. The proposing node sends the message through the
 // normal pub/sub path, which keeps all messages in one order. The reply must be deterministic, so
 // it is always 0.
 func publishCommand(name, syntax string, shard bool) command {
 	c := connCommand(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
-		h.published += len(args[1]) + len(args[2]) + messageSize
+		h.published += len(args[1]) + len(args[2]) + messageOverhead
 		if h.observer() != nil {
 			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
 		}

@@ -49,7 +49,7 @@ func TestScriptsEnd(t *testing.T) {
 // A transaction hits a limit only once, however many scripts it has.
 func TestLimitInTransaction(t *testing.T) {
 	r := newRig(t)
-	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(errAfterLimit)
+	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(errSkippedAfterLimit)
 	lines := []string{greedy, "EVAL return(1) 0", "PERSIST k"}
 	got := r.apply(entry.Proposal{Atomic: true, Commands: writes(lines...)}, entry.Proposal{Commands: writes(lines...)})
 	r.want("a transaction", got[0], "*3 "+limit+stopped+" :0")

@@ -13,8 +13,8 @@ import (
 // Setting returns the value of a cluster setting.
 func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
 
-// limits returns the encoding thresholds from the cluster settings.
-func limits(s *system.State) keyspace.Limits {
+// encodingLimits returns the encoding thresholds from the cluster settings.
+func encodingLimits(s *system.State) keyspace.Limits {
 	l := keyspace.DefaultLimits
 	if len(s.Overrides()) == 0 {
 		return l
@@ -33,8 +33,9 @@ func limits(s *system.State) keyspace.Limits {
 	return l
 }
 
-// scriptLimits returns the script limits from the cluster settings. RAFT.ONCE stores error texts,
-// so they name a setting only in cluster versions that have it.
+// scriptLimits returns the script limits from the cluster settings. RAFT.ONCE stores error texts in
+// the replicated state, so a limit error mentions its setting only in cluster versions that have
+// that setting.
 func scriptLimits(s *system.State) script.Limits {
 	set := s.ScriptLimits()
 	l := script.Limits{Limits: lua.Limits{Steps: int(set.Steps), Memory: int(set.Memory)}, Written: int(set.Written), Reply: int(set.Reply)}

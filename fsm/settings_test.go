@@ -11,15 +11,15 @@ import (
 
 // Each setting changes exactly one limit.
 func TestSettingsAreLimits(t *testing.T) {
-	if limits(nil) != keyspace.DefaultLimits {
+	if encodingLimits(nil) != keyspace.DefaultLimits {
 		t.Error("without settings the limits are not the defaults")
 	}
 	base, err := (*system.State)(nil).Apply(system.SettingsSet(system.Value{Name: "hash-max-listpack-entries", N: 512}).Args)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if limits(base) != keyspace.DefaultLimits {
-		t.Errorf("the settings' defaults are %+v, the limits' %+v", limits(base), keyspace.DefaultLimits)
+	if encodingLimits(base) != keyspace.DefaultLimits {
+		t.Errorf("the settings' defaults are %+v, the limits' %+v", encodingLimits(base), keyspace.DefaultLimits)
 	}
 	seen := map[keyspace.Limits]string{}
 	for _, s := range system.Settings() {
@@ -33,7 +33,7 @@ func TestSettingsAreLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(s.Name, err)
 		}
-		l := limits(next)
+		l := encodingLimits(next)
 		if other := seen[l]; other != "" || l == keyspace.DefaultLimits {
 			t.Errorf("%s does nothing, or what %q does", s.Name, other)
 		}

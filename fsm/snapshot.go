@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
 
-// DigestForm must be incremented whenever the same state serializes to different bytes. Members
-// compare digests only if their forms match.
+// DigestForm is the version of the serialization that Digest hashes. Increment it whenever the same
+// state would serialize to different bytes. Members compare digests only if their versions match.
 const DigestForm = 2
 
 // Snapshot is the state at one log position. Until it is released, any goroutine may write it, any
@@ -139,7 +139,7 @@ func (m *Machine) Replace(other *Machine) {
 	m.replaceLocked(other)
 }
 
-// ReplaceAt calls Replace only if m is at the given position, and reports whether it was.
+// ReplaceAt calls Replace if m is at the given position, and reports whether it did.
 func (m *Machine) ReplaceAt(other *Machine, at Position) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,8 +161,8 @@ func (m *Machine) replaceLocked(other *Machine) {
 // freeze returns the cached scripts in snapshot form.
 func (s *scripting) freeze() snapshot.Scripts {
 	frozen := snapshot.Scripts{LastTime: s.cache.LastTime(), List: make([]snapshot.Script, 0, s.cache.Len())}
-	s.cache.Each(func(one *script.Script) {
-		frozen.List = append(frozen.List, snapshot.Script{Text: one.Text, Loaded: one.Loaded, Used: one.Used})
+	s.cache.Each(func(sc *script.Script) {
+		frozen.List = append(frozen.List, snapshot.Script{Text: sc.Text, Loaded: sc.Loaded, Used: sc.Used})
 	})
 	return frozen
 }

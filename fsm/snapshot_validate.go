@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
 
-// ErrUnloadable means that Restore would reject the snapshot of a state. It is a bug: every state
-// that Apply can reach must load.
+// ErrUnloadable means that Restore would reject a snapshot that was just written. It indicates a
+// bug, because every state that Apply can reach must be loadable.
 var ErrUnloadable = errors.New("this state would not load from its snapshot")
 
 // WriteValidated is like WriteTo, but also runs Restore's checks on the bytes as they are written,
@@ -26,13 +26,13 @@ func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
 		_, invalid = loadScripts(loaded)
 	}
 	stop()
-	if invalid != nil && (err == nil || errors.Is(err, errLoaderStopped)) {
+	if invalid != nil && (err == nil || errors.Is(err, errValidationStopped)) {
 		return n, fmt.Errorf("%w: %w", ErrUnloadable, invalid)
 	}
 	return n, err
 }
 
-var errLoaderStopped = errors.New("the loader has stopped reading")
+var errValidationStopped = errors.New("snapshot validation stopped early")
 
 // tee writes to w, and then yields the same bytes.
 type tee struct {
@@ -43,7 +43,7 @@ type tee struct {
 func (t tee) Write(b []byte) (int, error) {
 	n, err := t.w.Write(b)
 	if err == nil && !t.yield(b) {
-		err = errLoaderStopped
+		err = errValidationStopped
 	}
 	return n, err
 }

@@ -25,7 +25,7 @@ type published struct {
 	at         Position
 	now        int64 // log time; only Restore moves it back
 	wallOffset int64 // wall-clock time minus log time
-	due        int64 // earliest deadline that an entry will act on, if hasDue
+	due        int64 // time of the next expiry, if hasDue; see NextDue
 	hasDue     bool
 	bytes      int64 // accounted size of the keyspace
 	system     *system.State

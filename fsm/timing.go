@@ -14,15 +14,15 @@ type commandTimer struct {
 	clock func() int64 // nil disables timing
 }
 
-// manyArgs is the argument count at which even a fast command is timed.
-const manyArgs = 32
+// minTimedArgs is the argument count at which even a fast command is timed.
+const minTimedArgs = 32
 
 // isFast reports whether c is so cheap that reading the clock would add noticeable overhead.
 func isFast(c *spec.Command) bool { return c.Flags&spec.Fast != 0 || c.Cost == "O(1)" }
 
 // start returns the current time, or 0 if the command is not worth timing.
 func (t commandTimer) start(c *command, cmd *entry.Command) (at int64) {
-	if t.clock == nil || c.fast && len(cmd.Args) < manyArgs {
+	if t.clock == nil || c.fast && len(cmd.Args) < minTimedArgs {
 		return 0
 	}
 	return t.clock()

@@ -87,10 +87,10 @@ func (s *waitQueues) markReady(signals []keyspace.Signal) {
 	s.seen = len(signals)
 }
 
-// await runs a blocking command and, if it finds nothing, queues it for the rest of the entry. A
+// runBlocking runs a blocking command and, if it finds nothing, queues it for the rest of the entry. A
 // command that was already blocked is queued without running, so that a key that has since changed
 // type does not unblock it.
-func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
+func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
 	mark := w.Mark()
 	if !p.Parked && !a.runCommand(p.DBOf(0), cmd, w, hint) {
@@ -112,11 +112,11 @@ func (a *applier) await(p *entry.Proposal, w *resp.Writer, hint int) {
 	a.blocked.add(&waiter{p: p, w: w, want: want})
 }
 
-// serve retries the waiters whose keys were signaled by the last command, EXEC or script. As in
+// serveWaiters retries the waiters whose keys were signaled by the last command, EXEC or script. As in
 // Redis, keys are served in the order they became ready, and each key's waiters oldest first.
 // Serving a waiter may make another key ready. Source:
 // redis/src/blocked.c:handleClientsBlockedOnKeys (7.2).
-func (a *applier) serve() {
+func (a *applier) serveWaiters() {
 	s := &a.blocked
 	if len(s.queues) == 0 {
 		return

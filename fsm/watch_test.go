@@ -89,7 +89,7 @@ func TestWatch(t *testing.T) {
 // As in Redis 7, removing a key that had already expired at WATCH is not a change.
 func TestWatchExpired(t *testing.T) {
 	r := newRig(t)
-	for i := range dueBeforeCommands + dueWhenIdle { // these are due earlier and go first
+	for i := range expireBeforeCommands + expireWhenIdle { // these are due earlier and go first
 		r.do(fmt.Sprintf("SET x%d v PX 10", i))
 	}
 	r.do("SET k 1 PX 20")

@@ -62,8 +62,8 @@ func ExecAbort(err error) Error {
 	return Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
 }
 
-// WrongArity returns the error for a wrong number of arguments. name is the command name in any
-// case, or "container|sub" for a subcommand.
+// WrongArity returns the error for a wrong number of arguments. name is the command name, or
+// "container|sub" for a subcommand, and is converted to lower case.
 func WrongArity(name string) Error {
 	return Error("ERR wrong number of arguments for '" + strings.ToLower(name) + "' command")
 }
@@ -160,7 +160,8 @@ const (
 	ErrGeoAny Error = "ERR the ANY argument requires COUNT argument"
 )
 
-// NoInputKeys returns the error for a key count below one. name is the command name in any case.
+// NoInputKeys returns the error for a key count below one. The command name is converted to lower
+// case.
 func NoInputKeys(name string) Error {
 	return Error("ERR at least 1 input key is needed for '" + strings.ToLower(name) + "' command")
 }
@@ -259,8 +260,8 @@ func UnknownLoadOption(word []byte) Error {
 // untilNUL returns word up to the first NUL, like C's "%s".
 func untilNUL(word []byte) string { return clip(word, len(word)) }
 
-// InvalidExpire returns the error for an out-of-range expiry time. name is the command name in any
-// case.
+// InvalidExpire returns the error for an out-of-range expiry time. The command name is converted to
+// lower case.
 func InvalidExpire(name string) Error {
 	return Error("ERR invalid expire time in '" + strings.ToLower(name) + "' command")
 }

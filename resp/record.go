@@ -9,18 +9,19 @@ import (
 // with two extensions: a null array is "*-1", and a header that exists in only one protocol is
 // prefixed with that protocol's digit. Recordings are persisted, so the format must not change.
 
-// Record resets w to make a recording. Beyond limit bytes the recording is TooLong, and further
-// output is dropped unless whole is set. A recording Writer never reports Over, because a handler's
-// behavior must not depend on whether this node wants the whole reply.
-func (w *Writer) Record(limit int, whole bool) {
-	*w = Writer{buf: w.buf[:0], proto: 3, limit: limit, recording: true, whole: whole}
+// Record resets w and starts a recording. Once the recording exceeds limit bytes, TooLong reports
+// true and further output is dropped, unless keepAll is set. Over never reports true while
+// recording, because a handler's behavior must not depend on whether this node needs the whole
+// reply.
+func (w *Writer) Record(limit int, keepAll bool) {
+	*w = Writer{buf: w.buf[:0], proto: 3, limit: limit, recording: true, keepAll: keepAll}
 }
 
-// TooLong reports whether a recording has exceeded its limit, regardless of whole.
+// TooLong reports whether a recording has exceeded its limit, even if the excess was kept.
 func (w *Writer) TooLong() bool { return w.over || len(w.buf) > w.limit }
 
-// In returns w for writing one header that exists only in protocol proto. If w uses the other
-// protocol, it returns nil, which discards the header.
+// In returns the Writer to use for a single header that exists only in the given protocol version.
+// That is w itself, or nil (which discards the header) if w uses the other version.
 func (w *Writer) In(proto int) *Writer {
 	switch {
 	case w == nil, !w.recording && w.Proto() != proto:

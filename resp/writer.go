@@ -14,13 +14,13 @@ import (
 // discards everything, so followers and log replay can run the same handlers without paying for
 // replies.
 type Writer struct {
-	buf   []byte
-	proto int  // 3 for RESP3; anything else means RESP2
-	long  bool // see LongDoubles
-	limit int  // see Limit
-	over  bool // the limit was exceeded
+	buf         []byte
+	proto       int  // 3 for RESP3; anything else means RESP2
+	longDoubles bool // see LongDoubles
+	limit       int  // see Limit
+	over        bool // the limit was exceeded
 	// See Record.
-	recording, whole bool
+	recording, keepAll bool
 }
 
 // NewWriter returns a Writer for protocol 2 or 3 that appends to buf[:0].
@@ -58,12 +58,14 @@ func (w *Writer) admit(n int) bool {
 	if w.limit != 0 && len(w.buf)+n > w.limit {
 		w.over = true
 	}
-	return !w.over || w.whole
+	return !w.over || w.keepAll
 }
 
-// drops reports whether output is being discarded. It guards the writes that are limited only in a
-// recording.
-func (w *Writer) drops() bool { return w == nil || w.recording && !w.whole && len(w.buf) > w.limit }
+// discarding reports whether output is being discarded. Small writes check it instead of calling
+// admit, so the limit applies to them only in a recording.
+func (w *Writer) discarding() bool {
+	return w == nil || w.recording && !w.keepAll && len(w.buf) > w.limit
+}
 
 // Part returns a scratch Writer for elements whose count is not known in advance. Use Join to
 // append them to w.
@@ -71,7 +73,7 @@ func (w *Writer) Part() *Writer {
 	if w == nil {
 		return nil
 	}
-	return &Writer{proto: w.proto, long: w.long, limit: w.limit, recording: w.recording, whole: w.whole}
+	return &Writer{proto: w.proto, longDoubles: w.longDoubles, limit: w.limit, recording: w.recording, keepAll: w.keepAll}
 }
 
 // Join appends the contents of a Writer returned by Part.
@@ -82,8 +84,8 @@ func (w *Writer) Join(part *Writer) {
 	w.Raw(part.Bytes())
 }
 
-// Proto returns the protocol, 2 or 3. A handler whose reply shape depends on the protocol must use
-// In instead, or its recording would be valid only for RESP3.
+// Proto returns the protocol version, 2 or 3. A handler whose reply shape depends on the version
+// must use the In method instead, or its recording would be valid only for RESP3.
 func (w *Writer) Proto() int {
 	if w != nil && w.proto == 3 {
 		return 3
@@ -129,7 +131,7 @@ func (w *Writer) Raw(b []byte) {
 
 // Simple writes a simple string. s must not contain CR or LF.
 func (w *Writer) Simple(s string) {
-	if !w.drops() {
+	if !w.discarding() {
 		w.buf = appendLine(append(w.buf, '+'), s)
 	}
 }
@@ -137,10 +139,10 @@ func (w *Writer) Simple(s string) {
 // OK writes +OK.
 func (w *Writer) OK() { w.Simple("OK") }
 
-// Error writes an error reply. As in Redis, trailing CR and LF are dropped and the others become
-// spaces.
+// Error writes an error reply. As in Redis, trailing CR and LF are dropped, and any other CR or LF
+// becomes a space.
 func (w *Writer) Error(e Error) {
-	if w.drops() {
+	if w.discarding() {
 		return
 	}
 	for len(e) > 0 && (e[len(e)-1] == '\r' || e[len(e)-1] == '\n') {
@@ -164,7 +166,7 @@ func (w *Writer) Int(n int64) { w.header(':', n) }
 // integers instead.
 func (w *Writer) Bool(b bool) {
 	switch {
-	case w.drops():
+	case w.discarding():
 	case w.proto != 3 && b:
 		w.Int(1)
 	case w.proto != 3:
@@ -220,7 +222,7 @@ func (w *Writer) BulkInt(n int64) {
 // Verbatim writes text with a three-letter format, such as "txt": a verbatim string in RESP3, a
 // bulk string in RESP2.
 func (w *Writer) Verbatim(format, s string) {
-	if w.drops() {
+	if w.discarding() {
 		return
 	}
 	if w.proto != 3 {
@@ -238,7 +240,7 @@ func (w *Writer) Double(f float64) {
 	}
 	var tmp [32]byte
 	text := tmp[:0]
-	if w.long {
+	if w.longDoubles {
 		text = decimal.AppendLongDouble(text, f)
 	} else {
 		text = decimal.AppendDouble(text, f)
@@ -253,14 +255,14 @@ func (w *Writer) Double(f float64) {
 // LongDoubles controls whether Double writes 17 digits, as Redis did before 7.2.
 func (w *Writer) LongDoubles(on bool) {
 	if w != nil {
-		w.long = on
+		w.longDoubles = on
 	}
 }
 
 // BigNumber writes an integer of any size, given as its decimal text: a big number in
 // RESP3, a bulk string in RESP2.
 func (w *Writer) BigNumber(text string) {
-	if w.drops() {
+	if w.discarding() {
 		return
 	}
 	if w.proto != 3 {
@@ -284,7 +286,7 @@ func (w *Writer) NullArray() {
 
 func (w *Writer) null(resp2 string) {
 	switch {
-	case w.drops():
+	case w.discarding():
 	case w.proto == 3:
 		w.buf = append(w.buf, "_\r\n"...)
 	default:

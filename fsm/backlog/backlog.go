@@ -16,11 +16,11 @@ type Backlog struct {
 	size   int64
 	copyMu Locker // held by a Reader while it copies a large change; taken before mu, never by the Writer
 
-	mu Locker // guards the fields below, and the marked fields of Reader
+	mu Locker // guards the fields below, and the Reader fields that say so
 	// The changes form one byte stream, split into chunks. A position is an offset in that stream.
 	chunks  []*chunk
 	first   int64    // position of chunks[0]
-	begin   boundary // start of the backlog; still available while not before first
+	begin   boundary // where the backlog started; available as long as begin.pos >= first
 	end     boundary // end of the last committed entry; readers see nothing beyond it
 	readers []*Reader
 }
@@ -100,14 +100,14 @@ func (j *Backlog) seekLocked(index uint64) (b boundary, ok bool) {
 	return j.begin, j.begin.pos >= j.first && j.begin.index <= index
 }
 
-// atLocked returns the bytes from pos to the end of its chunk.
-func (j *Backlog) atLocked(pos int64) []byte {
+// bytesAtLocked returns the bytes from pos to the end of its chunk.
+func (j *Backlog) bytesAtLocked(pos int64) []byte {
 	pos -= j.first
 	return j.chunks[pos/chunkSize].data[pos%chunkSize:]
 }
 
-// trimLocked drops the oldest chunks that no reader needs until extra more bytes fit. It returns
-// one dropped chunk for reuse, or nil.
+// trimLocked makes space for extra bytes by dropping the oldest chunks that no reader needs. It
+// returns one dropped chunk for reuse, or nil.
 func (j *Backlog) trimLocked(extra int64) (free *chunk) {
 	needed := j.end.pos
 	for _, r := range j.readers {

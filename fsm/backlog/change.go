@@ -10,7 +10,7 @@ import (
 
 // Form is the version of the effect encoding. Binaries with the same Form produce the same changes
 // from the same log, so Cursor.Place and byte offsets are comparable only within one Form.
-// Increment it whenever an entry's changes differ.
+// Increment it whenever the same log entry would produce different changes.
 const Form = 1
 
 // Cursor identifies a change. It is valid on every node.
@@ -52,7 +52,7 @@ func (t Type) String() string {
 // Cause is the reason for a change.
 type Cause uint8
 
-// The causes.
+// Causes of a change.
 const (
 	Command Cause = iota
 	Expired       // the effect is DEL, or HDEL for fields
@@ -83,8 +83,9 @@ type Change struct {
 	Begins, Ends bool
 	// RESP is the command as an array of bulk strings. Its name is in upper case.
 	RESP []byte
-	// Offset is the sum of len(RESP) over all earlier changes in this Backlog. Each node has its
-	// own origin, so only differences are comparable, and not across a gap.
+	// Offset is the sum of len(RESP) over all earlier changes in this Backlog. Each node starts
+	// counting at a different point, so only differences between offsets are meaningful, and only
+	// if no changes were lost in between.
 	Offset int64
 }
 
@@ -124,37 +125,37 @@ func (e *GoneError) Error() string {
 // A stored change is a header, its keys (each with a 4-byte length), and its command. These are the
 // offsets of the header fields.
 const (
-	atBegins  = 0
-	atEnds    = 1
-	atDB      = 2
-	atKind    = 3 // Type in the low nibble, Cause in the high
-	atPlace   = 4
-	atIndex   = 8
-	atTime    = 16
-	atKeys    = 24 // size of the keys
-	atCommand = 32 // size of the command
-	headSize  = 40
+	offBegins  = 0
+	offEnds    = 1
+	offDB      = 2
+	offKind    = 3 // Type in the low nibble, Cause in the high
+	offPlace   = 4
+	offIndex   = 8
+	offTime    = 16
+	offKeys    = 24 // size of the keys
+	offCommand = 32 // size of the command
+	headerSize = 40
 )
 
 var le = binary.LittleEndian
 
 // sizeOf returns the total size of a stored change, given its header.
 func sizeOf(head []byte) int {
-	return headSize + int(le.Uint64(head[atKeys:])+le.Uint64(head[atCommand:]))
+	return headerSize + int(le.Uint64(head[offKeys:])+le.Uint64(head[offCommand:]))
 }
 
 func cursorOf(head []byte) Cursor {
-	return Cursor{le.Uint64(head[atIndex:]), le.Uint32(head[atPlace:])}
+	return Cursor{le.Uint64(head[offIndex:]), le.Uint32(head[offPlace:])}
 }
 
 // decode sets c to alias the stored change b.
 func (c *Change) decode(b []byte) {
-	c.Begins, c.Ends, c.DB = b[atBegins] != 0, b[atEnds] != 0, int(b[atDB])
-	c.Type, c.Cause = Type(b[atKind]&15), Cause(b[atKind]>>4)
-	c.Cursor, c.Time = cursorOf(b), int64(le.Uint64(b[atTime:]))
-	end := headSize + int(le.Uint64(b[atKeys:]))
+	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(b[offDB])
+	c.Type, c.Cause = Type(b[offKind]&15), Cause(b[offKind]>>4)
+	c.Cursor, c.Time = cursorOf(b), int64(le.Uint64(b[offTime:]))
+	end := headerSize + int(le.Uint64(b[offKeys:]))
 	c.Keys, c.RESP = c.Keys[:0], b[end:len(b):len(b)]
-	for keys := b[headSize:end]; len(keys) > 0; {
+	for keys := b[headerSize:end]; len(keys) > 0; {
 		n := 4 + int(le.Uint32(keys))
 		c.Keys, keys = append(c.Keys, keys[4:n:n]), keys[n:]
 	}

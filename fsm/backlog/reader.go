@@ -8,8 +8,8 @@ const DefaultMaxLag = 1 << 30
 // Options configures a Reader.
 type Options struct {
 	// MaxLag is how many bytes the Reader may leave unread before it fails with ErrBehind. The
-	// Backlog grows to retain them. 0 means DefaultMaxLag. It is raised to at least the Backlog's
-	// size.
+	// Backlog grows to retain them. 0 means DefaultMaxLag. A value below the Backlog's size is
+	// raised to that size.
 	MaxLag int64
 	// Wake, if set, is called after every entry, even one without changes, and when the Reader
 	// fails. It must not block or call the Backlog, a Reader or the Machine. Typically it does a
@@ -36,8 +36,8 @@ type Reader struct {
 	change Change
 }
 
-// largeSize is the size above which concurrent Readers share one copy of a change.
-const largeSize = 32 * chunkSize
+// largeChangeSize is the size above which concurrent Readers share one copy of a change.
+const largeChangeSize = 32 * chunkSize
 
 // sharedChange is an immutable copy of a large change.
 type sharedChange struct {
@@ -45,9 +45,9 @@ type sharedChange struct {
 	bytes []byte
 }
 
-// Open returns a Reader of the changes at and after from, which the caller must close. If this node
-// has not reached from yet, the Reader returns nothing until it does. The error is ErrOff, or a
-// *GoneError if from is too old. The log starts at index 1.
+// Open returns a Reader that starts at the given cursor. The caller must close it. If this node has
+// not reached the cursor yet, the Reader returns nothing until it does. The error is ErrOff, or a
+// *GoneError if the cursor is too old. The log starts at index 1.
 func (j *Backlog) Open(from Cursor, o Options) (*Reader, error) {
 	if j == nil {
 		return nil, ErrOff
@@ -74,7 +74,7 @@ func (j *Backlog) Open(from Cursor, o Options) (*Reader, error) {
 // middle of an entry. Errors are permanent: ErrBehind, ErrClosed or a *GoneError.
 func (r *Reader) Next() (*Change, error) {
 	for {
-		stored, err := r.take()
+		stored, err := r.nextStored()
 		if stored == nil {
 			return nil, err
 		}
@@ -88,23 +88,23 @@ func (r *Reader) Next() (*Change, error) {
 	}
 }
 
-// take returns the next change in stored form, or nil.
-func (r *Reader) take() ([]byte, error) {
+// nextStored returns the next change in stored form, or nil.
+func (r *Reader) nextStored() ([]byte, error) {
 	if r.large.bytes != nil {
 		r.change = Change{}
-		r.hold(sharedChange{}, r.pos)
+		r.setShared(sharedChange{}, r.pos)
 	}
 	for {
-		rest, want := r.buf[r.used:], headSize
-		if len(rest) >= headSize {
+		rest, want := r.buf[r.used:], headerSize
+		if len(rest) >= headerSize {
 			want = sizeOf(rest)
 		}
 		switch {
 		case want <= len(rest):
 			r.used += want
 			return rest[:want], nil
-		case want > largeSize:
-			return r.takeLarge(want)
+		case want > largeChangeSize:
+			return r.nextLarge(want)
 		}
 		r.reserve(want)
 		if more, err := r.fetch(); !more {
@@ -113,9 +113,9 @@ func (r *Reader) take() ([]byte, error) {
 	}
 }
 
-// takeLarge returns the large change that starts in buf. Readers are serialized here, so that only
+// nextLarge returns the large change that starts in buf. Readers are serialized here, so that only
 // the first makes a copy.
-func (r *Reader) takeLarge(size int) ([]byte, error) {
+func (r *Reader) nextLarge(size int) ([]byte, error) {
 	r.j.copyMu.Lock()
 	defer r.j.copyMu.Unlock()
 	l := sharedChange{pos: r.pos - int64(len(r.buf)-r.used)}
@@ -128,12 +128,13 @@ func (r *Reader) takeLarge(size int) ([]byte, error) {
 		l.bytes = r.buf
 	}
 	r.buf, r.used = nil, 0
-	r.hold(l, l.pos+int64(size))
+	r.setShared(l, l.pos+int64(size))
 	return l.bytes, nil
 }
 
-// hold publishes the Reader's shared change and its next position.
-func (r *Reader) hold(l sharedChange, pos int64) {
+// setShared records the large change that the Reader holds, so that other Readers can share it, and
+// moves the Reader to pos.
+func (r *Reader) setShared(l sharedChange, pos int64) {
 	r.j.mu.Lock()
 	defer r.j.mu.Unlock()
 	r.large, r.pos = l, pos
@@ -176,7 +177,7 @@ func (r *Reader) fetch() (more bool, err error) {
 		j.trimLocked(0)
 		return false, nil
 	}
-	part := j.atLocked(r.pos)
+	part := j.bytesAtLocked(r.pos)
 	n := min(int64(len(part)), j.end.pos-r.pos, int64(cap(r.buf)-len(r.buf)))
 	r.buf, r.pos = append(r.buf, part[:n]...), r.pos+n
 	return true, nil

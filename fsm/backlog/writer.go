@@ -9,7 +9,7 @@ type Writer struct {
 	index uint64
 	time  int64
 	at    Mark
-	free  []byte // unused tail of the chunk at at.pos
+	free  []byte // unused tail of the current chunk
 	// discard is set if the entry exceeds the backlog and no reader needs it. Its changes are then
 	// only counted.
 	discard bool
@@ -36,16 +36,16 @@ func (w *Writer) Add(s *Subject, args [][]byte) {
 	for _, arg := range args {
 		command += lineSize(len(arg)) + len(arg) + 2
 	}
-	var head [headSize]byte
-	head[atDB], head[atKind] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4
-	le.PutUint32(head[atPlace:], w.at.place)
-	le.PutUint64(head[atIndex:], w.index)
-	le.PutUint64(head[atTime:], uint64(w.time))
-	le.PutUint64(head[atKeys:], uint64(keys))
-	le.PutUint64(head[atCommand:], uint64(command))
+	var head [headerSize]byte
+	head[offDB], head[offKind] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4
+	le.PutUint32(head[offPlace:], w.at.place)
+	le.PutUint64(head[offIndex:], w.index)
+	le.PutUint64(head[offTime:], uint64(w.time))
+	le.PutUint64(head[offKeys:], uint64(keys))
+	le.PutUint64(head[offCommand:], uint64(command))
 	w.at.last, w.at.offset, w.at.place = w.at.pos, w.at.offset+int64(command), w.at.place+1
 
-	all := headSize + keys + command
+	all := headerSize + keys + command
 	if all <= len(w.free) {
 		encode(append(w.free[:0], head[:]...), s.Keys, args)
 		w.free, w.at.pos = w.free[all:], w.at.pos+int64(all)
@@ -111,7 +111,8 @@ func appendUpper(b, name []byte) []byte {
 	return b
 }
 
-// write copies one chunk at a time, so that it stays preemptible.
+// write appends b to the backlog. It copies one chunk at a time, so that the goroutine stays
+// preemptible.
 func (w *Writer) write(b []byte) {
 	for len(b) > 0 && !w.discard {
 		if len(w.free) == 0 {
@@ -169,8 +170,8 @@ func (w *Writer) Join(since Mark) {
 	}
 	w.j.mu.Lock()
 	defer w.j.mu.Unlock()
-	w.j.atLocked(since.pos + atBegins)[0] = 1
-	w.j.atLocked(w.at.last + atEnds)[0] = 1
+	w.j.bytesAtLocked(since.pos + offBegins)[0] = 1
+	w.j.bytesAtLocked(w.at.last + offEnds)[0] = 1
 }
 
 // Undo discards the changes since a Mark.
@@ -185,7 +186,7 @@ func (w *Writer) Undo(since Mark) {
 	clear(j.chunks[used:])
 	j.chunks, w.free = j.chunks[:used], nil
 	if since.pos < j.first+j.bytesLocked() {
-		w.free = j.atLocked(since.pos)
+		w.free = j.bytesAtLocked(since.pos)
 	}
 }
 

@@ -22,9 +22,9 @@ type Part struct {
 // The zero value is empty.
 type Buffer struct{ parts []Part }
 
-// Put adds a chunk at log time now. taken is false if the chunk is out of sequence. For the last
+// Put adds a chunk at log time now. accepted is false if the chunk is out of sequence. For the last
 // chunk, Put removes the serialized proposal from the buffer and returns it; the caller owns it.
-func (s *Buffer) Put(p Chunk, now int64) (whole []byte, taken bool) {
+func (s *Buffer) Put(p Chunk, now int64) (whole []byte, accepted bool) {
 	if len(p.Data) == 0 {
 		return nil, false
 	}
@@ -33,7 +33,7 @@ func (s *Buffer) Put(p Chunk, now int64) (whole []byte, taken bool) {
 		if i >= 0 {
 			s.parts = slices.Delete(s.parts, i, i+1)
 		}
-		s.makeRoom(p.Size)
+		s.makeSpace(p.Size)
 		i = len(s.parts)
 		// Preallocating is safe, because the leader already holds the whole proposal.
 		s.parts = append(s.parts, Part{ID: p.ID, Size: p.Size, Data: make([]byte, 0, p.Size)})
@@ -54,20 +54,20 @@ func (s *Buffer) Put(p Chunk, now int64) (whole []byte, taken bool) {
 	return whole, true
 }
 
-// makeRoom drops the longest-idle proposals until size more bytes fit.
-func (s *Buffer) makeRoom(size int) {
+// makeSpace drops the least recently updated proposals until another size bytes fit.
+func (s *Buffer) makeSpace(size int) {
 	for {
-		total, longest := size, 0
+		total, oldest := size, 0
 		for i, p := range s.parts {
 			total += p.Size
-			if p.Last < s.parts[longest].Last {
-				longest = i
+			if p.Last < s.parts[oldest].Last {
+				oldest = i
 			}
 		}
 		if total <= MaxSize || len(s.parts) == 0 {
 			return
 		}
-		s.parts = slices.Delete(s.parts, longest, longest+1)
+		s.parts = slices.Delete(s.parts, oldest, oldest+1)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// name is the system command that carries a chunk.
-const name = "PIECE"
+// commandName is the system command that carries a chunk.
+const commandName = "PIECE"
 
 // Chunk is a slice of a serialized proposal.
 type Chunk struct {
@@ -28,12 +28,12 @@ func (p *Chunk) Proposal() entry.Proposal {
 	head := binary.LittleEndian.AppendUint64(nil, p.ID)
 	head = binary.AppendUvarint(head, uint64(p.Size))
 	head = binary.AppendUvarint(head, uint64(p.Offset))
-	return entry.Proposal{System: true, Commands: []entry.Command{{Args: [][]byte{[]byte(name), head, p.Data}}}}
+	return entry.Proposal{System: true, Commands: []entry.Command{{Args: [][]byte{[]byte(commandName), head, p.Data}}}}
 }
 
 // Of extracts the chunk from p, and reports whether p carries one. A malformed chunk has Size 0.
 func Of(p *entry.Proposal) (chunk Chunk, is bool) {
-	if !p.System || len(p.Commands) != 1 || len(p.Commands[0].Args) == 0 || string(p.Commands[0].Args[0]) != name {
+	if !p.System || len(p.Commands) != 1 || len(p.Commands[0].Args) == 0 || string(p.Commands[0].Args[0]) != commandName {
 		return Chunk{}, false
 	}
 	args := p.Commands[0].Args

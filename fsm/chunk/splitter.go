@@ -43,19 +43,19 @@ func Split(p *entry.Proposal, id uint64, version uint16) *Splitter {
 		}
 		c.logged = append(c.logged, *cmd)
 		bare.Commands = append(bare.Commands, entry.Command{HasOwnDB: cmd.HasOwnDB, OwnDB: cmd.OwnDB, Caller: cmd.Caller})
-		c.size += numberSize(len(cmd.Args))
+		c.size += uvarintSize(len(cmd.Args))
 		for _, a := range cmd.Args {
-			c.size += numberSize(len(a)) + len(a)
+			c.size += uvarintSize(len(a)) + len(a)
 		}
 	}
-	form := entry.Append(nil, &entry.Batch{Version: version, Proposals: []entry.Proposal{bare}})
-	c.head = append(binary.AppendUvarint(nil, uint64(len(form))), form...)
+	encoded := entry.Append(nil, &entry.Batch{Version: version, Proposals: []entry.Proposal{bare}})
+	c.head = append(binary.AppendUvarint(nil, uint64(len(encoded))), encoded...)
 	c.size += len(c.head)
 	c.Restart()
 	return c
 }
 
-func numberSize(n int) int {
+func uvarintSize(n int) int {
 	size := 1
 	for ; n > 0x7f; n >>= 7 {
 		size++

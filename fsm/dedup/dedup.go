@@ -13,10 +13,11 @@ import (
 const (
 	// MaxSessions caps the open sessions.
 	MaxSessions = 100_000
-	// ownerShare is how many sessions one owner may hold per free slot, so an owner takes at most
-	// 90% of what the others leave.
+	// ownerShare is how many sessions one owner may hold per remaining free slot. It limits an
+	// owner to 90% of the slots that other owners are not using.
 	ownerShare = 9
-	// Window is how many replies a session retains, by highest sequence number.
+	// Window is how many replies a session retains. Those with the highest sequence numbers are
+	// kept.
 	Window = 1 << 16
 	// MaxReply is the length of the longest reply that is stored.
 	MaxReply = 256 << 10
@@ -54,7 +55,7 @@ type Reply struct {
 	Text []byte
 }
 
-func replyOf(data []byte) Reply { return Reply{binary.BigEndian.Uint64(data), data[8:]} }
+func decodeReply(data []byte) Reply { return Reply{binary.BigEndian.Uint64(data), data[8:]} }
 
 // Fence returns a fencing token for a write at the given log index: the index itself, or the
 // previous token plus one if that is higher.
@@ -69,8 +70,8 @@ func (m *Store) Due() (at int64, ok bool) {
 	return int64(pos), ok
 }
 
-// Expire removes up to limit expired sessions, replies and idempotency keys. Any that remain are
-// already invisible.
+// Expire removes up to limit expired sessions, replies and idempotency keys. Expired items that it
+// leaves behind are already invisible to lookups.
 func (m *Store) Expire(now int64, limit int) {
 	for ; limit > 0; limit-- {
 		at, r, ok := m.due.Min()
@@ -80,7 +81,7 @@ func (m *Store) Expire(now int64, limit int) {
 		if len(r.Key) == len(Name{}) {
 			m.removeRequest(Name(r.Key), int64(at))
 		} else {
-			m.reclaim(binary.BigEndian.Uint64(r.Key))
+			m.reclaimExpired(binary.BigEndian.Uint64(r.Key))
 		}
 	}
 }
@@ -96,5 +97,5 @@ func (m *Store) remove(t *table, pos uint64, key []byte) {
 	}
 }
 
-// number encodes n so that byte order matches numeric order.
-func number(n uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 0, 8), n) }
+// encodeUint64 encodes n so that byte order matches numeric order.
+func encodeUint64(n uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 0, 8), n) }

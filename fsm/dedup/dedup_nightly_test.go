@@ -7,7 +7,7 @@ import "testing"
 func TestCountsAreLimited(t *testing.T) {
 	m := new(Store)
 	for i := range uint64(MaxSessions) {
-		if id, ok := m.Open(i&^1, number(i), 10, 0); !ok || id != i {
+		if id, ok := m.Open(i&^1, encodeUint64(i), 10, 0); !ok || id != i {
 			t.Fatalf("session %d got the id %d, %v", i, id, ok)
 		}
 	}
@@ -16,7 +16,7 @@ func TestCountsAreLimited(t *testing.T) {
 	}
 	m = new(Store)
 	for i := uint64(0); m.HasCapacity() && i <= MaxRequests; i++ {
-		m.PutRequest(Name(append(number(i), number(0)...)), Reply{}, 0)
+		m.PutRequest(Name(append(encodeUint64(i), encodeUint64(0)...)), Reply{}, 0)
 	}
 	if m.requests.Len() != MaxRequests {
 		t.Errorf("%d requests", m.requests.Len())

@@ -46,7 +46,7 @@ func (f *Frozen) Empty() bool {
 // Parts calls fn with each serialized part until it returns false. fn must not retain the part.
 func (f *Frozen) Parts(fn func(part []byte) bool) {
 	var part []byte
-	more := f.fence == 0 || fn(append([]byte{partFence}, number(f.fence)...))
+	more := f.fence == 0 || fn(append([]byte{partFence}, encodeUint64(f.fence)...))
 	each := func(t *table, kind byte, rest func(r dict.Record[dict.None]) (a, b []byte)) {
 		t.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
 			a, b := rest(r)
@@ -73,11 +73,11 @@ func (m *Store) Load(part []byte) error {
 	case partFence:
 		m.fence = numberAt(part, 0)
 	case partSession:
-		m.add(sessionIn(part))
+		m.add(decodeSessionPart(part))
 	case partReply:
-		m.Put(numberAt(part, 0), numberAt(part, 1), replyOf(part[1+8*2:]))
+		m.Put(numberAt(part, 0), numberAt(part, 1), decodeReply(part[1+8*2:]))
 	case partRequest:
-		m.putRequest(Name(part[1:]), replyOf(part[1+8*3:]), int64(numberAt(part, 2)))
+		m.putRequest(Name(part[1:]), decodeReply(part[1+8*3:]), int64(numberAt(part, 2)))
 	}
 	return nil
 }
@@ -90,18 +90,18 @@ func (m *Store) check(part []byte) error {
 	case has(partFence, 1):
 		valid = len(part) == 1+8 && m.fence == 0
 	case has(partSession, 4):
-		s := sessionIn(part)
-		_, twice := m.session(s.ID)
-		valid = !twice && s.lifetime > 0 && s.deadline >= 0 && m.sessions.Len() < MaxSessions
+		s := decodeSessionPart(part)
+		_, duplicate := m.session(s.ID)
+		valid = !duplicate && s.lifetime > 0 && s.deadline >= 0 && m.sessions.Len() < MaxSessions
 	case has(partReply, 3):
 		id, seq := numberAt(part, 0), numberAt(part, 1)
 		s, ok := m.session(id)
-		_, twice := m.Reply(id, seq)
-		valid = ok && !twice && !s.Dropped(seq)
+		_, duplicate := m.Reply(id, seq)
+		valid = ok && !duplicate && !s.Dropped(seq)
 	case has(partRequest, 4):
 		name := Name(part[1:])
-		_, twice := m.requests.Get(name.place())
-		valid = !twice && int64(numberAt(part, 2)) >= 0
+		_, duplicate := m.requests.Get(name.tableKey())
+		valid = !duplicate && int64(numberAt(part, 2)) >= 0
 	}
 	if !valid {
 		return ErrPart
@@ -111,7 +111,7 @@ func (m *Store) check(part []byte) error {
 
 func numberAt(part []byte, i int) uint64 { return binary.BigEndian.Uint64(part[1+8*i:]) }
 
-func sessionIn(part []byte) Session {
+func decodeSessionPart(part []byte) Session {
 	return Session{
 		ID: numberAt(part, 0), lifetime: int64(numberAt(part, 1)), deadline: int64(numberAt(part, 2)), floor: numberAt(part, 3),
 		owner: part[1+8*4:],
@@ -133,7 +133,8 @@ func (v *Validator) Load(part []byte) error {
 	if err := v.sessions.check(part); err != nil {
 		return err
 	}
-	// Parts writes these in ascending order, which rules out duplicates.
+	// Frozen.Parts emits replies and requests in ascending order, so an order check catches
+	// duplicates.
 	key := part[:len(v.previous)]
 	if bytes.Compare(key, v.previous[:]) <= 0 {
 		return ErrPart

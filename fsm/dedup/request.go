@@ -11,19 +11,19 @@ type Name [16]byte
 // NameOf returns the Name of an owner's key. The hash is collision-resistant, so one user cannot
 // reach another's replies.
 func NameOf(owner, key []byte) Name {
-	sum := sha256.Sum256(append(append(number(uint64(len(owner))), owner...), key...))
+	sum := sha256.Sum256(append(append(encodeUint64(uint64(len(owner))), owner...), key...))
 	return Name(sum[:len(Name{})])
 }
 
-func (n *Name) place() (pos uint64, key []byte) { return binary.BigEndian.Uint64(n[:]), n[8:] }
+func (n *Name) tableKey() (pos uint64, key []byte) { return binary.BigEndian.Uint64(n[:]), n[8:] }
 
 // Request returns the reply stored under n.
 func (m *Store) Request(n Name, now int64) (Reply, bool) {
-	r, ok := m.requests.Get(n.place())
+	r, ok := m.requests.Get(n.tableKey())
 	if !ok || deadlineOf(r.Data) <= now {
 		return Reply{}, false
 	}
-	return replyOf(r.Data[8:]), true
+	return decodeReply(r.Data[8:]), true
 }
 
 // deadlineOf decodes the deadline that precedes the reply in a request record.
@@ -35,20 +35,20 @@ func (m *Store) HasCapacity() bool { return m.requests.Len() < MaxRequests }
 
 // PutRequest stores a reply under a Name that is unused or expired.
 func (m *Store) PutRequest(n Name, r Reply, now int64) {
-	if old, ok := m.requests.Get(n.place()); ok {
+	if old, ok := m.requests.Get(n.tableKey()); ok {
 		m.removeRequest(n, deadlineOf(old.Data))
 	}
 	m.putRequest(n, r, now+RequestLifetime)
 }
 
 func (m *Store) putRequest(n Name, r Reply, end int64) {
-	pos, key := n.place()
-	m.put(&m.requests, pos, key, append(binary.BigEndian.AppendUint64(number(uint64(end)), r.Checksum), r.Text...))
+	pos, key := n.tableKey()
+	m.put(&m.requests, pos, key, append(binary.BigEndian.AppendUint64(encodeUint64(uint64(end)), r.Checksum), r.Text...))
 	m.put(&m.due, uint64(end), n[:], nil)
 }
 
 func (m *Store) removeRequest(n Name, end int64) {
-	pos, key := n.place()
+	pos, key := n.tableKey()
 	m.remove(&m.requests, pos, key)
 	m.remove(&m.due, uint64(end), n[:])
 }

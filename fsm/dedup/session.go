@@ -18,16 +18,17 @@ type Session struct {
 	bytes    int    // size of the replies
 }
 
-// replyCost is the accounted overhead of a reply.
-const replyCost = 48
+// replyOverhead is the accounted overhead of a reply.
+const replyOverhead = 48
 
-// Open creates a session that expires after being idle for lifetime. Its id is the first free one
-// at or after random. ok is false if the Store is full or the owner has used up its share.
-func (m *Store) Open(random uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
-	if m.owned(owner) >= ownerShare*(MaxSessions-m.sessions.Len()) {
+// Open creates a session that expires after being idle for lifetime. The session gets the first
+// unused ID that is not less than seed. ok is false if the Store is full or the owner has used up
+// its share.
+func (m *Store) Open(seed uint64, owner []byte, lifetime, now int64) (id uint64, ok bool) {
+	if m.sessionCount(owner) >= ownerShare*(MaxSessions-m.sessions.Len()) {
 		return 0, false
 	}
-	for id = random; ; id++ {
+	for id = seed; ; id++ {
 		if _, taken := m.sessions.Get(id, nil); !taken {
 			m.add(Session{ID: id, owner: owner, lifetime: lifetime, deadline: now + lifetime})
 			return id, true
@@ -36,12 +37,12 @@ func (m *Store) Open(random uint64, owner []byte, lifetime, now int64) (id uint6
 }
 
 func (m *Store) add(s Session) {
-	m.countOwned(s.owner, 1)
+	m.addSessionCount(s.owner, 1)
 	m.save(Session{}, s)
 }
 
-// owned returns how many sessions an owner has.
-func (m *Store) owned(owner []byte) int {
+// sessionCount returns how many sessions an owner has.
+func (m *Store) sessionCount(owner []byte) int {
 	r, ok := m.owners.Get(0, owner)
 	if !ok {
 		return 0
@@ -49,9 +50,9 @@ func (m *Store) owned(owner []byte) int {
 	return int(binary.BigEndian.Uint64(r.Data))
 }
 
-func (m *Store) countOwned(owner []byte, more int) {
-	if n := m.owned(owner) + more; n > 0 {
-		m.put(&m.owners, 0, owner, number(uint64(n)))
+func (m *Store) addSessionCount(owner []byte, delta int) {
+	if n := m.sessionCount(owner) + delta; n > 0 {
+		m.put(&m.owners, 0, owner, encodeUint64(uint64(n)))
 	} else {
 		m.remove(&m.owners, 0, owner)
 	}
@@ -65,12 +66,12 @@ func (m *Store) Session(id uint64, owner []byte, now int64) (Session, bool) {
 
 // Close expires a session immediately.
 func (m *Store) Close(id uint64, now int64) {
-	m.change(id, func(s *Session) { s.deadline = now })
+	m.updateSession(id, func(s *Session) { s.deadline = now })
 }
 
 // Renew restarts a session's lifetime.
 func (m *Store) Renew(id uint64, now int64) {
-	m.change(id, func(s *Session) { s.deadline = now + s.lifetime })
+	m.updateSession(id, func(s *Session) { s.deadline = now + s.lifetime })
 }
 
 // Dropped reports whether seq is too old for the session to know if it was used.
@@ -78,17 +79,17 @@ func (s Session) Dropped(seq uint64) bool { return seq <= s.floor }
 
 // Reply returns the reply stored for a session and sequence number.
 func (m *Store) Reply(id, seq uint64) (Reply, bool) {
-	r, ok := m.replies.Get(id, number(seq))
+	r, ok := m.replies.Get(id, encodeUint64(seq))
 	if !ok {
 		return Reply{}, false
 	}
-	return replyOf(r.Data), true
+	return decodeReply(r.Data), true
 }
 
 // Put stores the reply for a new sequence number. The caller must call Trim afterwards.
 func (m *Store) Put(id, seq uint64, r Reply) {
-	m.put(&m.replies, id, number(seq), append(number(r.Checksum), r.Text...))
-	m.change(id, func(s *Session) { s.count, s.bytes = s.count+1, s.bytes+replyCost+len(r.Text) })
+	m.put(&m.replies, id, encodeUint64(seq), append(encodeUint64(r.Checksum), r.Text...))
+	m.updateSession(id, func(s *Session) { s.count, s.bytes = s.count+1, s.bytes+replyOverhead+len(r.Text) })
 }
 
 // Trim drops the oldest replies of session id until it is within its limits, and then those of the
@@ -107,23 +108,23 @@ func (m *Store) Trim(id uint64) {
 func (m *Store) dropOldest(id uint64) {
 	seq, size := uint64(0), 0
 	m.replies.Ascend(id, func(_ uint64, r dict.Record[dict.None]) bool {
-		seq, size = binary.BigEndian.Uint64(r.Key), replyCost+len(replyOf(r.Data).Text)
+		seq, size = binary.BigEndian.Uint64(r.Key), replyOverhead+len(decodeReply(r.Data).Text)
 		return false
 	})
-	m.remove(&m.replies, id, number(seq))
-	m.change(id, func(s *Session) { s.floor, s.count, s.bytes = seq, s.count-1, s.bytes-size })
+	m.remove(&m.replies, id, encodeUint64(seq))
+	m.updateSession(id, func(s *Session) { s.floor, s.count, s.bytes = seq, s.count-1, s.bytes-size })
 }
 
-// reclaim removes one reply of an expired session, or the session itself if none is left.
-func (m *Store) reclaim(id uint64) {
+// reclaimExpired removes one reply of an expired session, or the session itself if none is left.
+func (m *Store) reclaimExpired(id uint64) {
 	s, _ := m.session(id)
 	if s.count > 0 {
 		m.dropOldest(id)
 		return
 	}
-	m.countOwned(s.owner, -1)
+	m.addSessionCount(s.owner, -1)
 	m.remove(&m.sessions, id, nil)
-	m.remove(&m.due, uint64(s.deadline), number(id))
+	m.remove(&m.due, uint64(s.deadline), encodeUint64(id))
 }
 
 func (m *Store) session(id uint64) (Session, bool) {
@@ -131,16 +132,16 @@ func (m *Store) session(id uint64) (Session, bool) {
 	if !ok {
 		return Session{}, false
 	}
-	return sessionOf(id, r.Data), true
+	return decodeSession(id, r.Data), true
 }
 
-// sessionOf decodes a session record: five 8-byte numbers, then the owner.
-func sessionOf(id uint64, data []byte) Session {
+// decodeSession decodes a session record: five 8-byte numbers, then the owner.
+func decodeSession(id uint64, data []byte) Session {
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(data[8*i:]) }
 	return Session{ID: id, lifetime: int64(n(0)), deadline: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)), owner: data[8*5:]}
 }
 
-func (m *Store) change(id uint64, fn func(*Session)) {
+func (m *Store) updateSession(id uint64, fn func(*Session)) {
 	old, _ := m.session(id)
 	s := old
 	fn(&s)
@@ -156,13 +157,13 @@ func (m *Store) save(old, s Session) {
 	m.put(&m.sessions, s.ID, nil, append(data, s.owner...))
 	m.bytes += s.bytes - old.bytes
 	if old.lifetime == 0 || old.deadline != s.deadline {
-		m.remove(&m.due, uint64(old.deadline), number(s.ID))
-		m.put(&m.due, uint64(s.deadline), number(s.ID), nil)
+		m.remove(&m.due, uint64(old.deadline), encodeUint64(s.ID))
+		m.put(&m.due, uint64(s.deadline), encodeUint64(s.ID), nil)
 	}
 	if from, to := uint64(old.bytes>>10), uint64(s.bytes>>10); from != to {
-		m.remove(&m.sizes, from, number(s.ID))
+		m.remove(&m.sizes, from, encodeUint64(s.ID))
 		if to > 0 {
-			m.put(&m.sizes, to, number(s.ID), nil)
+			m.put(&m.sizes, to, encodeUint64(s.ID), nil)
 		}
 	}
 }

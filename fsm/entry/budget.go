@@ -1,15 +1,17 @@
 package entry
 
 // Budget limits the cost of one entry. The leader logs it with the entry, so every replica stops at
-// the same command. The zero value, which all entries below feature.Budgets have, means no limit.
+// the same command. The zero value means no limit, and is used in cluster versions below
+// feature.Budgets.
 type Budget struct {
-	// Steps is the work, in units of about 10 ns, after which the entry starts no further command.
+	// Steps is the work limit, in units of about 10 ns. Once it is reached, the entry starts no
+	// more commands.
 	Steps int64
-	// MaxMemory is the leader's maxmemory, or 0. If it is set, the entry's victims are evicted only
-	// while the keyspace exceeds the limit.
+	// MaxMemory is the leader's maxmemory, or 0. If it is set, the keys that the entry lists for
+	// eviction are evicted only while the keyspace exceeds the limit.
 	MaxMemory int64
-	// Threshold is the keyspace size above which no command that needs memory starts. It equals
-	// MaxMemory, except while the keyspace is shrinking to a lowered limit.
+	// Threshold is the keyspace size above which commands that need memory are not started. It
+	// equals MaxMemory, except while the keyspace is shrinking to a lowered limit.
 	Threshold int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool

@@ -49,7 +49,7 @@ const (
 	flagPermissions
 	flagUser
 
-	firstCallerFlags = flagFull | flagPermissions
+	baseCallerFlags = flagFull | flagPermissions
 )
 
 // Proposal flags.
@@ -58,13 +58,13 @@ const (
 	flagSystem
 	flagDB
 	flagWatches
-	flagSeveralDBs
+	flagMultipleDBs
 	flagWaits
 	flagParked
 	flagCallers
 	flagTicket
 
-	firstProposalFlags = flagAtomic | flagSystem | flagDB | flagWatches | flagSeveralDBs
+	baseProposalFlags = flagAtomic | flagSystem | flagDB | flagWatches | flagMultipleDBs
 )
 
 var (
@@ -152,16 +152,16 @@ func (p *Proposal) Size() int {
 	return n
 }
 
-// inLog reports whether p is encoded. A read-only proposal with a ticket is, because its follower
-// performs the read at that log position.
-func (p *Proposal) inLog(version uint16) bool { return p.logged() > 0 || p.hasTicket(version) }
+// inLog reports whether p is written to the log. A read-only proposal is written only if it has a
+// ticket, because the follower that forwarded it performs the read at that log position.
+func (p *Proposal) inLog(version uint16) bool { return p.loggedCount() > 0 || p.hasTicket(version) }
 
 func (p *Proposal) hasTicket(version uint16) bool {
 	return p.Ticket.Term != 0 && version >= feature.Forwarding
 }
 
-// logged returns the number of commands that are encoded.
-func (p *Proposal) logged() int {
+// loggedCount returns the number of commands that are encoded.
+func (p *Proposal) loggedCount() int {
 	n := 0
 	for i := range p.Commands {
 		if !p.Commands[i].Read {
@@ -173,7 +173,7 @@ func (p *Proposal) logged() int {
 
 func (p *Proposal) append(dst []byte, version uint16) []byte {
 	flags := flagIf(p.Atomic, flagAtomic) | flagIf(p.System, flagSystem) | flagIf(p.DB != 0, flagDB) |
-		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.severalDBs(), flagSeveralDBs) |
+		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.usesMultipleDBs(), flagMultipleDBs) |
 		flagIf(p.hasTicket(version), flagTicket)
 	if version >= feature.Blocking {
 		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Parked, flagParked) | flagIf(p.hasCallers(version), flagCallers)
@@ -197,8 +197,8 @@ func (p *Proposal) append(dst []byte, version uint16) []byte {
 	return p.appendCommands(dst, flags, version)
 }
 
-// severalDBs reports whether a logged command runs in a database other than p.DB.
-func (p *Proposal) severalDBs() bool {
+// usesMultipleDBs reports whether a logged command runs in a database other than p.DB.
+func (p *Proposal) usesMultipleDBs() bool {
 	for i := range p.Commands {
 		if !p.Commands[i].Read && p.DBOf(i) != p.DB {
 			return true
@@ -226,12 +226,12 @@ func (c *Caller) flags(version uint16) uint64 {
 }
 
 func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []byte {
-	dst = binary.AppendUvarint(dst, uint64(p.logged()))
+	dst = binary.AppendUvarint(dst, uint64(p.loggedCount()))
 	for i := range p.Commands {
 		if p.Commands[i].Read {
 			continue
 		}
-		if flags&flagSeveralDBs != 0 {
+		if flags&flagMultipleDBs != 0 {
 			dst = appendDB(dst, p.DBOf(i))
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(p.Commands[i].Args)))
@@ -317,9 +317,9 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts)
-	d.proposalFlags = firstProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
+	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
-	d.callerFlags = firstCallerFlags | flagIf(version >= feature.Dedup, flagUser)
+	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Proposals: ps}
 	if flags&flagWallOffset != 0 {
@@ -379,7 +379,7 @@ func (d *decoder) proposal() Proposal {
 	p.Commands = d.cmds.take(d.count(), len(d.rest))
 	for i := range p.Commands {
 		p.Commands[i] = Command{} // the slab is not cleared
-		if flags&flagSeveralDBs != 0 {
+		if flags&flagMultipleDBs != 0 {
 			if db := d.db(); db != p.DB {
 				p.Commands[i].In(db)
 			}
@@ -519,7 +519,8 @@ func (s *slab[T]) reset() {
 	s.used, s.need = 0, 0
 }
 
-// take returns n elements. remaining bounds the total that this and all later calls can need.
+// take returns a slice of n elements. remaining is an upper bound on the elements that this call
+// and all later calls can need.
 func (s *slab[T]) take(n, remaining int) []T {
 	if n > len(s.buf)-s.used {
 		s.buf, s.used = make([]T, max(n, min(128, remaining))), 0

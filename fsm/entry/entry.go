@@ -5,8 +5,8 @@ package entry
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version at the node that wrote the entry, and determines its encoding.
-	// A binary that does not support it stops. Command behavior depends on the version in the state
-	// instead.
+	// A binary that does not support the version must stop. Command behavior depends on the cluster
+	// version in the replicated state, not on this field.
 	Version uint16
 	// ID is random. It lets the proposer recognize its batch when it is applied, and seeds all
 	// random numbers in the batch.
@@ -30,9 +30,9 @@ type Proposal struct {
 	// System marks commands on cluster metadata, such as members and settings. Clients cannot send
 	// them.
 	System bool
-	// Waits marks a single blocking command. If it finds nothing, it waits for the rest of the
-	// entry, and has no reply if it is still blocked at the end. Waits is ignored below
-	// feature.Blocking.
+	// Waits marks a single blocking command. If the command finds no data, it stays blocked while
+	// the rest of the entry is applied, and gets no reply if it is still blocked at the end. Waits
+	// is ignored below feature.Blocking.
 	Waits bool
 	// Parked marks a blocking command that was already blocked before this entry. It runs only
 	// after another command signals one of its keys.
@@ -42,7 +42,8 @@ type Proposal struct {
 	Ticket   Ticket
 	Watches  []Watch
 	Commands []Command
-	// Whole, in the last chunk of a large proposal, points to the original. It is not encoded.
+	// Whole is set on the last chunk of a large proposal, and points to the unsplit proposal. It is
+	// not encoded.
 	Whole *Proposal
 	// Between, if set, is called during an EXEC before each command, with its index, and after the
 	// last. It must not block or call the Machine. It is not encoded.
@@ -73,11 +74,11 @@ type Command struct {
 	// Read marks a read-only command. It is not encoded: only the proposing node runs it, in order
 	// with the other commands.
 	Read bool
-	// HasOwnDB is set if the command runs in OwnDB instead of the proposal's database, because of a
-	// SELECT in its transaction.
+	// HasOwnDB is set if the command runs in OwnDB instead of the proposal's database, which
+	// happens after a SELECT inside a transaction.
 	HasOwnDB bool
-	// Proto, if not 0, is the RESP version for this and later replies, because of a HELLO in the
-	// transaction. It is not encoded.
+	// Proto, if not 0, is the RESP version for this and later replies. It is set after a HELLO
+	// inside a transaction. It is not encoded.
 	Proto uint8
 	OwnDB int32
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
@@ -94,8 +95,8 @@ type Caller struct {
 	User []byte
 	// Permissions is the user's ACL, as encoded by package permission. Empty means unrestricted.
 	Permissions []byte
-	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. The
-	// script may then not run commands that need memory.
+	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
+	// that case the script must not run commands that need memory.
 	Full bool
 	// Observer, if set, receives the script's activity. It is not encoded.
 	Observer Observer
@@ -107,13 +108,14 @@ type Caller struct {
 // args.
 type Observer interface {
 	// Ran reports a finished command. db is the database selected afterwards, failure is the error
-	// text or "", and took is as in Command.
+	// text or "", and took is the run time in microseconds (see Command.Took).
 	Ran(db int, args [][]byte, failure string, took uint32)
 	// Refused reports a command that the user's ACL denied.
 	Refused(args [][]byte)
 	// Logged reports a redis.log line. The levels are 0 debug, 1 verbose, 2 notice and 3 warning.
 	Logged(level int, text string)
-	// Published reports each of the script's messages after it ends, unless it was rolled back.
+	// Published reports a message that the script published. It is called after the script ends,
+	// and not at all if the script was rolled back.
 	Published(shard bool, channel, payload []byte)
 }
 

@@ -9,7 +9,7 @@ package feature
 // First is the version that CLUSTER-INIT sets. Bootstrap raises it to Newest in the same entry.
 const First = 1
 
-// Access adds ACL users and join tokens.
+// Access is the version that adds ACL users and join tokens.
 const Access = 2
 
 // Version 3.
@@ -35,7 +35,7 @@ const (
 	Blocking      = 5 // blocking commands wait in the state machine
 	Eviction      = 5 // the leader evicts keys
 	Notifications = 5 // the notify-keyspace-events setting
-	PreciseSwap   = 5 // SWAPDB does not touch watched keys that neither database has
+	PreciseSwap   = 5 // SWAPDB does not invalidate a watched key that exists in neither database
 )
 
 // Version 6.
@@ -44,7 +44,7 @@ const (
 	Dedup      = 6 // sessions, idempotency keys and fencing tokens; entries name the user
 )
 
-// Import adds the import commands, and the data of Redis 8 and Valkey 9.
+// Import is the version that adds the import commands and can load data from Redis 8 and Valkey 9.
 const Import = 7
 
 // Version 8.
@@ -53,7 +53,7 @@ const (
 	Prices          = 8 // commands charge steps for all their work
 	ScriptLimits    = 8 // script limits are cluster settings
 	ValidValues     = 8 // XADD, RESTORE and geo searches store only values that a snapshot can reload
-	FastDump        = 8 // DUMP of a long string favours speed over Redis's exact payload
+	FastDump        = 8 // DUMP of a long string favors speed over matching Redis's payload exactly
 	QuorumGuard     = 8 // the leader checks the quorum before it removes a member
 	RecordedVersion = 8 // identity.json records the cluster version
 )

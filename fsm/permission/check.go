@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// stackKeys is the number of keys that Check handles without allocating.
-const stackKeys = 16
+// maxStackKeys is the number of keys that Check handles without allocating.
+const maxStackKeys = 16
 
 // Check decides whether the user may run a command. A single selector must allow the whole call.
 // Among several denials, Check picks the same one as acl.c:ACLCheckAllUserCommandPerm.
@@ -19,7 +19,7 @@ func (r *Permissions) Check(decl *spec.Command, args [][]byte) Denial {
 	if decl.Inner != nil {
 		return r.checkPrefixed(decl, args)
 	}
-	var buf [stackKeys]spec.KeyPos
+	var buf [maxStackKeys]spec.KeyPos
 	keys, keysKnown := buf[:0], true
 	if decl.HasKeys() {
 		keys, keysKnown = spec.Keys(keys, decl, args)
@@ -37,8 +37,8 @@ func (r *Permissions) Check(decl *spec.Command, args [][]byte) Denial {
 	return worst
 }
 
-// checkPrefixed is Check for a prefixed call. Each prefix must be an allowed command, and the inner
-// command is checked on its own.
+// checkPrefixed is Check for a command wrapped in prefixes such as RAFT.ONCE. Each prefix must be
+// an allowed command, and the inner command is checked on its own.
 func (r *Permissions) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 	skip := 0
 	for ; decl.Inner != nil; decl = decl.Inner {
@@ -64,7 +64,7 @@ func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, 
 	}
 	if !s.AllKeys {
 		for _, k := range keys {
-			if !s.allowsKey(args[k.Pos], needed(k.Flags)) {
+			if !s.allowsKey(args[k.Pos], requiredAccess(k.Flags)) {
 				return Denial{DeniedKey, k.Pos}
 			}
 		}
@@ -90,9 +90,9 @@ func (s *Selector) readsAll() bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(p KeyPattern) bool { return p.Text == "*" && p.May&Reading != 0 })
 }
 
-// needed returns the access that a key's flags require. A command that only checks
+// requiredAccess returns the access that a key's flags require. A command that only checks
 // whether the key exists needs none.
-func needed(f spec.KeyFlags) (need Access) {
+func requiredAccess(f spec.KeyFlags) (need Access) {
 	if f&spec.Access != 0 {
 		need |= Reading
 	}
@@ -111,8 +111,8 @@ func (s *Selector) allowsKey(key []byte, need Access) bool {
 	return false
 }
 
-// channels returns the range of arguments that are channels. Patterns must match the user's rules
-// literally.
+// channels returns the range of arguments that are channels, and whether they are patterns. A
+// pattern is allowed only if it appears verbatim in the user's rules.
 func channels(decl *spec.Command, args [][]byte) (first, last int, patterns bool) {
 	switch decl.Name {
 	case "PUBLISH", "SPUBLISH":

@@ -44,12 +44,12 @@ type KeyPattern struct {
 
 // Commands is a set of commands, identified by spec.Command.ID.
 type Commands struct {
-	Except    bool       // List holds the denied commands instead of the allowed
+	Except    bool       // if set, List holds the denied commands rather than the allowed ones
 	List      []uint32   // sorted
-	FirstArgs []FirstArg // otherwise denied commands that are allowed with a given first argument
+	FirstArgs []FirstArg // exceptions: denied commands that are allowed with a specific first argument
 }
 
-// FirstArg allows a command with one first argument, compared case-insensitively.
+// FirstArg allows a command only with a specific first argument, compared case-insensitively.
 type FirstArg struct {
 	Command uint32
 	Arg     string
@@ -70,7 +70,7 @@ func (c *Commands) allow(decl *spec.Command, args [][]byte) bool {
 // Reason is the cause of a denial. The order matches Redis's.
 type Reason uint8
 
-// The reasons.
+// Possible results of a permission check.
 const (
 	Allowed Reason = iota
 	DeniedCommand
@@ -88,7 +88,7 @@ func (r Reason) String() string {
 // Denial describes why a call is denied. The zero value means that it is allowed.
 type Denial struct {
 	Reason Reason
-	Arg    int // index of the denied key, channel or option, or just past a denied prefix
+	Arg    int // index of the denied key, channel or option; for a denied prefix, the index after it
 }
 
 // command returns the name of the denied command or prefix.

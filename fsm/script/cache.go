@@ -23,8 +23,8 @@ const (
 	maxEvictableBytes = 16 << 20
 	// maxPinnedBytes caps the scripts added by SCRIPT LOAD.
 	maxPinnedBytes = 64 << 20
-	// scriptCost is the accounted overhead of a script.
-	scriptCost = 2048
+	// scriptOverhead is the accounted overhead of a script.
+	scriptOverhead = 2048
 )
 
 // Script is a cached script.
@@ -56,7 +56,7 @@ func New(text []byte) (*Script, error) {
 
 // parse returns an uncompiled script, and its source without the shebang line.
 func parse(text []byte) (s *Script, source []byte, err error) {
-	flags, source, err := shebang(text)
+	flags, source, err := parseShebang(text)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -75,7 +75,7 @@ func compile(source []byte) (*lua.Proto, error) {
 // OnlyReads reports whether s has the no-writes flag. It returns false if s is nil.
 func (s *Script) OnlyReads() bool { return s != nil && s.Flags&NoWrites != 0 }
 
-func (s *Script) cost() int { return len(s.Text) + scriptCost }
+func (s *Script) cost() int { return len(s.Text) + scriptOverhead }
 
 // Catalog is an immutable index of the cached scripts and the function libraries.
 type Catalog struct {
@@ -87,7 +87,8 @@ type Catalog struct {
 // NameLen is the length of a script's name.
 const NameLen = 2 * sha1.Size
 
-// nameKey returns the index key for a SHA-1 in either case. ok is false if name is malformed.
+// nameKey returns the index key for a hexadecimal SHA-1, ignoring case. ok is false if name is
+// malformed.
 func nameKey(name []byte) (key uint64, ok bool) {
 	if len(name) != NameLen {
 		return 0, false
@@ -231,9 +232,9 @@ func (k *Cache) Flush() {
 	*k = Cache{Catalog: Catalog{Libraries: k.Libraries}, evicted: k.evicted, lastTime: k.lastTime}
 }
 
-// NextTime returns the TIME for the next script, in microseconds, given the entry's time.
-// Applications derive unique names from it, so it increases strictly, unless the clock moves back
-// by more than a second.
+// NextTime returns the result of TIME for the next script, in microseconds, given the entry's time.
+// Applications derive unique names from TIME, so the result is strictly increasing unless the clock
+// moves back by more than a second.
 func (k *Cache) NextTime(now int64) int64 {
 	const second = 1_000_000
 	if k.lastTime++; k.lastTime < now || k.lastTime > now+second {

@@ -66,10 +66,10 @@ func (c *Context) script(s *Script, call Call, w *resp.Writer) error {
 }
 
 // admit checks whether a script or function with flags f may run, and returns the flags that apply
-// to its commands. asked has NoWrites for the _RO commands.
-func (c *Context) admit(f, asked Flags) (Flags, error) {
+// to its commands. callFlags includes NoWrites for EVAL_RO, EVALSHA_RO and FCALL_RO.
+func (c *Context) admit(f, callFlags Flags) (Flags, error) {
 	if f&Declared != 0 && f&NoWrites == 0 {
-		if asked&NoWrites != 0 {
+		if callFlags&NoWrites != 0 {
 			return 0, resp.Error("ERR Can not execute a script with write flag using *_ro command.")
 		}
 		if c.Full && f&AllowOOM == 0 {
@@ -79,5 +79,5 @@ func (c *Context) admit(f, asked Flags) (Flags, error) {
 	if c.ReadOnly {
 		f |= NoWrites
 	}
-	return f | asked, nil
+	return f | callFlags, nil
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Limits on all libraries combined. They bound FUNCTION RESTORE and node startup, which load every
-// library at once.
+// These limits apply to all libraries combined. They bound the cost of FUNCTION RESTORE and node
+// startup, which load every library at once.
 const (
 	// MaxLibraryBytes caps the total source size.
 	MaxLibraryBytes = 64 << 20
@@ -58,7 +58,7 @@ func (l Libraries) Function(name []byte) *Function {
 	return l.functions[i]
 }
 
-// compareFold compares a lower-case name with one in any case.
+// compareFold compares folded, which must be lower case, with name, ignoring name's case.
 func compareFold(folded string, name []byte) int {
 	for i := range min(len(folded), len(name)) {
 		if c := cmp.Compare(folded[i], lower(name[i])); c != 0 {
@@ -119,7 +119,7 @@ func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library
 	if lib != nil {
 		c.Runner.Steps += lib.loadSteps() + l.Count()
 	} else {
-		c.Runner.Steps += loadLimits.Steps // assume that it ran up to the limit
+		c.Runner.Steps += loadLimits.Steps // assume that the failed load used all its steps
 	}
 	return lib, err
 }
@@ -133,7 +133,7 @@ func (lib *Library) loadSteps() int {
 // Load compiles and adds a library. It overwrites a library of the same name only if replace is
 // set.
 func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
-	name, rest, err := header(code)
+	name, rest, err := parseLibraryHeader(code)
 	if err != nil {
 		return nil, err
 	}
@@ -199,12 +199,12 @@ func isName(s string) bool {
 	})
 }
 
-// errName is used for both library and function names.
+// errName is the error text for an invalid library or function name.
 const errName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
-// header parses a library's shebang line. rest starts at that line's newline, which preserves line
+// parseLibraryHeader parses a library's shebang line. rest starts at that line's newline, which preserves line
 // numbers.
-func header(code []byte) (name string, rest []byte, err error) {
+func parseLibraryHeader(code []byte) (name string, rest []byte, err error) {
 	line, _, whole := strings.Cut(string(code), "\n")
 	if !strings.HasPrefix(line, "#!") {
 		return "", nil, resp.Error("ERR Missing library metadata")

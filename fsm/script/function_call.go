@@ -10,7 +10,7 @@ import (
 
 // FCall runs a function of a library.
 func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
-	if c.ReadOnly && (f.Flags|call.Flags)&NoWrites == 0 { // f was read-only when the command was classified
+	if c.ReadOnly && (f.Flags|call.Flags)&NoWrites == 0 { // f was replaced after the command was classified as a read
 		return resp.Error("ERR the function was just replaced by one that may write: send the command again")
 	}
 	flags, err := c.admit(f.Flags|Declared, call.Flags)
@@ -19,7 +19,7 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 	}
 	call.Name, call.Flags = f.Name, flags
 	c.Runner.useLimits(&c.Limits)
-	return c.Runner.function(c.Host, f, call, w)
+	return c.Runner.runFunction(c.Host, f, call, w)
 }
 
 const (
@@ -29,8 +29,8 @@ const (
 	stateSize = 64 << 10
 )
 
-// function is like run, for a library function.
-func (r *Runner) function(h Host, f *Function, c Call, w *resp.Writer) error {
+// runFunction is like run, but for a library function.
+func (r *Runner) runFunction(h Host, f *Function, c Call, w *resp.Writer) error {
 	l, err := r.instance(f.library)
 	if err != nil {
 		return err

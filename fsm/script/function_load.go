@@ -64,13 +64,13 @@ func (r *Runner) load(lib *Library) (*libraryInstance, error) {
 	r.host = loadHost{}
 	defer func() { r.state, r.host = scripts, host }()
 	l := &libraryInstance{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
-	inCalls := s.Globals
+	callGlobals := s.Globals
 	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // available to scripts but not functions
-		inCalls.GetString("redis").Table().SetString(name, lua.Value{})
+		callGlobals.GetString("redis").Table().SetString(name, lua.Value{})
 	}
-	// A State retains only what its globals reach, so anchor the callbacks in a Native, where
-	// scripts cannot see them.
-	inCalls.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values)))
+	// A State retains only values reachable from its globals, so attach the callbacks to a native
+	// function, where scripts cannot see them.
+	callGlobals.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values)))
 	s.Globals = l.globals()
 	s.SetLimits(loadLimits)
 	if _, err := s.Run(lib.proto); err != nil {
@@ -78,7 +78,7 @@ func (r *Runner) load(lib *Library) (*libraryInstance, error) {
 	}
 	steps, allocated := s.Used()
 	l.done, l.steps, l.size = true, steps, stateSize+len(lib.Code)+allocated
-	s.Globals = inCalls
+	s.Globals = callGlobals
 	s.SetBaseline()
 	return l, nil
 }
@@ -116,7 +116,7 @@ func (l *libraryInstance) register(c *lua.Call) error {
 	var err error
 	switch c.Len() {
 	case 1:
-		value, err = l.named(c.Arg(1).Table(), &f)
+		value, err = l.parseNamedArgs(c.Arg(1).Table(), &f)
 	case 2:
 		var ok bool
 		if f.Name, ok = c.Arg(1).ToString(); !ok {
@@ -148,8 +148,8 @@ func (l *libraryInstance) register(c *lua.Call) error {
 	return nil
 }
 
-// named parses the table form of redis.register_function's arguments.
-func (l *libraryInstance) named(t *lua.Table, f *Function) (value lua.Value, err error) {
+// parseNamedArgs parses the table form of redis.register_function's arguments.
+func (l *libraryInstance) parseNamedArgs(t *lua.Table, f *Function) (value lua.Value, err error) {
 	if t == nil {
 		return value, l.raise("calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
 	}
@@ -173,7 +173,7 @@ func (l *libraryInstance) named(t *lua.Table, f *Function) (value lua.Value, err
 			if v.Table() == nil {
 				return value, l.raise("flags argument to redis.register_function must be a table representing function flags")
 			}
-			if f.Flags, ok = flagsIn(v.Table()); !ok {
+			if f.Flags, ok = parseFlags(v.Table()); !ok {
 				return value, l.raise("unknown flag given")
 			}
 		default:
@@ -192,8 +192,8 @@ func (l *libraryInstance) named(t *lua.Table, f *Function) (value lua.Value, err
 	return value, err
 }
 
-// flagsIn returns the flags that a table lists.
-func flagsIn(t *lua.Table) (f Flags, ok bool) {
+// parseFlags returns the flags that a table lists.
+func parseFlags(t *lua.Table) (f Flags, ok bool) {
 	for i := 1; ; i++ {
 		v := t.GetInt(i)
 		if v.IsNil() {

@@ -12,8 +12,8 @@ type Limits struct {
 	// Written caps the bytes that the script writes and publishes. Reply caps the bytes that it
 	// returns.
 	Written, Reply int
-	// CheapArguments lowers the cost of arguments that fit in the Runner's buffer. It is off in
-	// older cluster versions.
+	// CheapArguments lowers the step cost of arguments that fit in the Runner's buffer. It is false
+	// in older cluster versions.
 	CheapArguments bool
 	// WrittenHint and ReplyHint are appended to the errors for those limits.
 	WrittenHint, ReplyHint string
@@ -35,7 +35,7 @@ func (r *Runner) CheckWritten(bytes int) error {
 	return nil
 }
 
-func (r *Runner) errLongReply() error {
+func (r *Runner) replyLimitError() error {
 	return lua.LimitError("the script's reply would be longer than " + megabytes(r.limits.Reply) + r.limits.ReplyHint)
 }
 

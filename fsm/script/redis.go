@@ -66,15 +66,15 @@ const (
 func (r *Runner) command(c *lua.Call, raise bool) error {
 	defer r.dropBuffers()
 	if err := r.arguments(c); err != nil {
-		return refuse(c, r.plainError(err.Error()), raise)
+		return rejectCommand(c, r.plainError(err.Error()), raise)
 	}
 	r.reply.Truncate(0)
-	r.reply.Limit(r.limits.Memory / 2) // the script gets a copy
+	r.reply.Limit(r.limits.Memory / 2) // half the limit, because the script also gets a copy
 	if err := r.host.Call(c.Meter, r.args, r.flags, &r.reply); err != nil {
 		if limit, is := err.(lua.LimitError); is {
 			return limit
 		}
-		return refuse(c, r.commandError(err.Error()), raise)
+		return rejectCommand(c, r.commandError(err.Error()), raise)
 	}
 	if r.reply.Over() {
 		return c.Allocate(2 * r.limits.Memory)
@@ -91,8 +91,8 @@ func (r *Runner) command(c *lua.Call, raise bool) error {
 	return nil
 }
 
-// chargeBuffer charges for the bytes of a command or reply. Small sizes reuse the buffer, so they
-// count no memory.
+// chargeBuffer charges the script for the bytes of a command or reply. Small ones reuse the
+// Runner's buffer, so they cost steps but no memory.
 func chargeBuffer(c *lua.Call, bytes int) error {
 	if bytes > maxRetainedBytes {
 		if err := c.Allocate(bytes); err != nil {
@@ -102,24 +102,25 @@ func chargeBuffer(c *lua.Call, bytes int) error {
 	return c.Step(bytes / 16)
 }
 
-// refuse raises or returns the error of a rejected command.
-func refuse(c *lua.Call, why lua.Value, raise bool) error {
+// rejectCommand raises or returns the error of a rejected command.
+func rejectCommand(c *lua.Call, errValue lua.Value, raise bool) error {
 	if err := c.Step(callCost); err != nil {
 		return err
 	}
 	if raise {
-		return &lua.Error{Value: why}
+		return &lua.Error{Value: errValue}
 	}
-	c.Push(why)
+	c.Push(errValue)
 	return nil
 }
 
-// raise returns an error from a redis.* function. Scripts see it as a table, like a command error.
+// raise returns the error for a redis.* function to raise. Scripts see it as a table, like a
+// command error.
 func (r *Runner) raise(text string) error {
 	return &lua.Error{Value: r.plainError("ERR " + text)}
 }
 
-// plainError returns an error as a table.
+// plainError returns the Lua table {err = text}.
 func (r *Runner) plainError(text string) lua.Value {
 	t := lua.NewTable(r.state.Meter, 0, 1)
 	t.SetString("err", r.string([]byte(text)))
@@ -149,11 +150,11 @@ func (r *Runner) arguments(c *lua.Call) error {
 			return resp.Error("ERR Lua redis lib command arguments must be strings or integers")
 		}
 	}
-	priced := size
+	chargedSize := size
 	if size <= maxRetainedBytes && r.limits.CheapArguments {
-		priced /= 3
+		chargedSize /= 3
 	}
-	if err := chargeBuffer(c, priced); err != nil {
+	if err := chargeBuffer(c, chargedSize); err != nil {
 		return err
 	}
 	if err := c.Step(callCost + argumentCost*c.Len()); err != nil {
@@ -188,7 +189,7 @@ func (r *Runner) log(c *lua.Call) error {
 	if !ok {
 		return r.raise("First argument must be a number (log level).")
 	}
-	n := integer(level)
+	n := toInt64(level)
 	if n < 0 || n > 3 {
 		return r.raise("Invalid debug level.")
 	}
@@ -207,7 +208,7 @@ func (r *Runner) setresp(c *lua.Call) error {
 		return r.raise("redis.setresp() requires one argument.")
 	}
 	n, _ := c.Convert(c.Arg(1))
-	proto := integer(n)
+	proto := toInt64(n)
 	if proto != 2 && proto != 3 {
 		return r.raise("RESP version must be 2 or 3.")
 	}
@@ -224,7 +225,7 @@ func (r *Runner) sha1hex(c *lua.Call) error {
 		return err
 	}
 	h := sha1.New()
-	for len(s) > 0 { // hashing one slice is not preemptible
+	for len(s) > 0 { // hash in chunks, because one large Write cannot be preempted
 		n := min(len(s), bigcopy.Chunk)
 		h.Write([]byte(s[:n]))
 		s = s[n:]
@@ -242,7 +243,7 @@ func (r *Runner) errorReply(c *lua.Call) error {
 	if err := c.Step(len(s) / 16); err != nil {
 		return err
 	}
-	s = strings.TrimPrefix(cText(s), "-")
+	s = strings.TrimPrefix(untilNUL(s), "-")
 	code, text, ok := strings.Cut(s, " ")
 	if !ok {
 		code, text = "ERR", s
@@ -267,7 +268,7 @@ func (r *Runner) setRepl(c *lua.Call) error {
 	if c.Len() != 1 {
 		return r.raise("redis.set_repl() requires one argument.")
 	}
-	if n, _ := c.Convert(c.Arg(1)); integer(n)&^3 != 0 {
+	if n, _ := c.Convert(c.Arg(1)); toInt64(n)&^3 != 0 {
 		return r.raise("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return nil

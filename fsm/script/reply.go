@@ -39,17 +39,17 @@ func (r *Runner) value(b []byte) (v lua.Value, rest []byte) {
 		}
 		return r.string(rest[:n]), rest[n+2:]
 	case '+':
-		return r.single("ok", r.string(line)), rest
+		return r.singleFieldTable("ok", r.string(line)), rest
 	case '-':
 		return r.commandError(string(line)), rest
 	case '*':
 		return r.array(length(line), rest)
 	}
-	return r.value3(b[0], line, rest)
+	return r.resp3Value(b[0], line, rest)
 }
 
-// value3 converts the types that only RESP3 has.
-func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte) {
+// resp3Value converts the reply types that exist only in RESP3.
+func (r *Runner) resp3Value(kind byte, line, rest []byte) (v lua.Value, after []byte) {
 	switch kind {
 	case '_':
 		return lua.Value{}, rest
@@ -57,15 +57,15 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 		return lua.BooleanOf(line[0] == 't'), rest
 	case ',':
 		f, _ := strconv.ParseFloat(string(line), 64)
-		return r.single("double", lua.NumberOf(f)), rest
+		return r.singleFieldTable("double", lua.NumberOf(f)), rest
 	case '(':
-		return r.single("big_number", r.string(line)), rest
+		return r.singleFieldTable("big_number", r.string(line)), rest
 	case '=':
 		n := length(line)
 		text := lua.NewTable(r.state.Meter, 0, 2)
 		text.SetString("string", r.string(rest[4:n]))
 		text.SetString("format", r.string(rest[:3]))
-		return r.single("verbatim_string", lua.TableOf(text)), rest[n+2:]
+		return r.singleFieldTable("verbatim_string", lua.TableOf(text)), rest[n+2:]
 	}
 	n := length(line)
 	_ = r.state.Meter.Step(2 * elementCost * n)
@@ -75,18 +75,19 @@ func (r *Runner) value3(kind byte, line, rest []byte) (v lua.Value, after []byte
 		if key, rest = r.value(rest); kind == '%' {
 			value, rest = r.value(rest)
 		}
-		if !key.IsNil() { // nil past a limit
+		if !key.IsNil() { // the key is nil if a limit was exceeded
 			members.Set(key, value)
 		}
 	}
 	if kind == '%' {
-		return r.single("map", lua.TableOf(members)), rest
+		return r.singleFieldTable("map", lua.TableOf(members)), rest
 	}
-	return r.single("set", lua.TableOf(members)), rest
+	return r.singleFieldTable("set", lua.TableOf(members)), rest
 }
 
-// array builds a table with the layout that appending one element at a time gives in Redis. Scripts
-// can observe the layout if an element is nil (RESP3 only) or if they append more.
+// array converts an array reply to a table. The table has the same internal layout as in Redis,
+// which appends one element at a time. Scripts can observe the layout if an element is nil (RESP3
+// only) or if they append more.
 func (r *Runner) array(n int, rest []byte) (v lua.Value, after []byte) {
 	if n < 0 {
 		return lua.False, rest
@@ -104,8 +105,8 @@ func (r *Runner) array(n int, rest []byte) (v lua.Value, after []byte) {
 	return lua.TableOf(t), rest
 }
 
-// single returns a table with one field.
-func (r *Runner) single(name string, v lua.Value) lua.Value {
+// singleFieldTable returns a table with one field.
+func (r *Runner) singleFieldTable(name string, v lua.Value) lua.Value {
 	t := lua.NewTable(r.state.Meter, 0, 1)
 	t.SetString(name, v)
 	return lua.TableOf(t)
@@ -123,8 +124,8 @@ func length(line []byte) int {
 	return n
 }
 
-// integer converts f as a C cast does on amd64.
-func integer(f float64) int64 {
+// toInt64 converts f as a C cast does on amd64.
+func toInt64(f float64) int64 {
 	if f >= -1<<63 && f < 1<<63 {
 		return int64(f)
 	}

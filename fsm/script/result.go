@@ -7,13 +7,13 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// maxDepth caps the nesting of a script's result. A map or set counts three times, as on Redis's
-// Lua stack.
+// maxDepth caps the nesting of a script's result. A map or set counts as three levels, as on
+// Redis's Lua stack.
 const maxDepth = 7995
 
 const (
-	// elementSize is the accounted overhead of a reply element.
-	elementSize = 8
+	// elementOverhead is the accounted overhead of a reply element.
+	elementOverhead = 8
 
 	errTooDeep resp.Error = "ERR reached lua stack limit"
 )
@@ -21,8 +21,8 @@ const (
 // oneLine replaces line breaks with spaces.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 
-// cText truncates s at its first NUL byte, as Redis does.
-func cText(s string) string {
+// untilNUL truncates s at its first NUL byte, as Redis does.
+func untilNUL(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
 }
@@ -50,10 +50,10 @@ func (o *resultWriter) charge(n int) error {
 	return o.r.state.Meter.Step(1 + n/16)
 }
 
-// grow is charge without the steps.
+// grow adds n bytes to the reply size and checks the limit, without charging steps.
 func (o *resultWriter) grow(n int) error {
-	if o.size += n + elementSize; o.size > o.r.limits.Reply {
-		return o.r.errLongReply()
+	if o.size += n + elementOverhead; o.size > o.r.limits.Reply {
+		return o.r.replyLimitError()
 	}
 	return nil
 }
@@ -61,8 +61,8 @@ func (o *resultWriter) grow(n int) error {
 // reserve accounts for a table's n elements before any is written. Otherwise a large
 // self-referencing table would be counted thousands of times before anything was charged.
 func (o *resultWriter) reserve(n int) error {
-	if o.reserved += n; o.reserved > o.r.limits.Reply/elementSize {
-		return o.r.errLongReply()
+	if o.reserved += n; o.reserved > o.r.limits.Reply/elementOverhead {
+		return o.r.replyLimitError()
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (o *resultWriter) value(v lua.Value, depth int) error {
 		return nil
 	}
 	if n, is := v.Number(); is {
-		o.w.Int(integer(n))
+		o.w.Int(toInt64(n))
 		return nil
 	}
 	switch v.Kind() {
@@ -101,14 +101,15 @@ func (o *resultWriter) value(v lua.Value, depth int) error {
 	return nil
 }
 
-// table writes t as the reply type named by one of its fields, or else as an array.
+// table writes t as an array, unless a field such as "err", "ok" or "map" selects another reply
+// type.
 func (o *resultWriter) table(t *lua.Table, depth int) error {
 	if text, ok := t.GetString("err").ToString(); ok && t.GetString("err").Kind() == lua.String {
-		o.w.Error(resp.Error(cText(text)))
+		o.w.Error(resp.Error(untilNUL(text)))
 		return o.charge(len(text))
 	}
 	if text, ok := t.GetString("ok").Text(); ok {
-		o.w.Simple(oneLine.Replace(cText(text)))
+		o.w.Simple(oneLine.Replace(untilNUL(text)))
 		return o.charge(len(text))
 	}
 	if f, ok := t.GetString("double").Number(); ok {
@@ -154,8 +155,8 @@ func (o *resultWriter) array(t *lua.Table, depth int) error {
 	return nil
 }
 
-// size counts the keys of a table.
-func size(t *lua.Table) int {
+// countKeys counts the keys of a table.
+func countKeys(t *lua.Table) int {
 	n := 0
 	for key, _, _ := t.Next(lua.Value{}); !key.IsNil(); key, _, _ = t.Next(key) {
 		n++
@@ -165,7 +166,7 @@ func size(t *lua.Table) int {
 
 // members writes the keys of a table as a set, or with their values as a map.
 func (o *resultWriter) members(t *lua.Table, depth int, values bool) error {
-	n := size(t)
+	n := countKeys(t)
 	if err := o.reserve(n); err != nil {
 		return err
 	}

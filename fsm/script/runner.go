@@ -75,7 +75,8 @@ func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 	return r.end(c, results, err, w)
 }
 
-// code returns the compiled form of s. Reads run concurrently, so they must not store it in s.
+// code returns the compiled form of s. Reads run concurrently, so a read does not cache the result
+// in s.
 func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 	if s.code != nil {
 		return s.code, nil
@@ -87,7 +88,7 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 		}
 		return t.code, nil
 	}
-	_, source, err := shebang(s.Text)
+	_, source, err := parseShebang(s.Text)
 	if err == nil {
 		s.code, err = compile(source)
 	}
@@ -163,7 +164,7 @@ func clientError(name string, err error) error {
 			text = "ERR unknown error" // Redis would crash
 		}
 	}
-	text = cText(text)
+	text = untilNUL(text)
 	if raised.Source != "" {
 		text += " script: " + name + ", on " + raised.Source + ":" + lua.FormatNumber(float64(raised.Line)) + "."
 	}

@@ -18,8 +18,8 @@ const (
 	AllowStale                       // allow-stale: ignored, because stale reads are opt-in
 	NoCluster                        // no-cluster: ignored, because every node has all keys
 	AllowCrossSlot                   // allow-cross-slot-keys: likewise ignored
-	// Declared is set if the script has a shebang line. Without one, each command is checked as it
-	// runs.
+	// Declared is set if the script has a shebang line. A script without one is not checked up
+	// front; each of its commands is checked as it runs.
 	Declared
 )
 
@@ -44,9 +44,9 @@ func (f Flags) Names() []string {
 	return names
 }
 
-// shebang parses the "#!" line of a script, if any. source starts at that line's newline, which
+// parseShebang parses the "#!" line of a script, if any. source starts at that line's newline, which
 // preserves line numbers.
-func shebang(text []byte) (f Flags, source []byte, err error) {
+func parseShebang(text []byte) (f Flags, source []byte, err error) {
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return 0, text, nil
 	}

@@ -28,7 +28,7 @@ func (r *Runner) newState() *lua.State {
 	s.Globals.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal))
 	for _, name := range []string{"KEYS", "ARGV"} { // preallocate the slots, or the first run would be charged for them
 		s.Globals.SetString(name, lua.False)
-		s.Globals.SetString(name, lua.Value{}) // functions see neither
+		s.Globals.SetString(name, lua.Value{}) // functions do not see KEYS or ARGV
 	}
 	protect(s.Strings)
 	protect(s.Globals)

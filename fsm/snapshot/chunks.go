@@ -25,7 +25,7 @@ type chunkReader struct {
 }
 
 func newChunkReader(r io.Reader) *chunkReader {
-	return &chunkReader{r: bufio.NewReaderSize(r, chunkHead+chunkPayload+4), flags: flagLast}
+	return &chunkReader{r: bufio.NewReaderSize(r, chunkHeaderSize+chunkPayload+4), flags: flagLast}
 }
 
 func (c *chunkReader) readMagic() {
@@ -68,7 +68,7 @@ func (c *chunkReader) read(b []byte) {
 }
 
 func (c *chunkReader) readChunk() {
-	var head [chunkHead]byte
+	var head [chunkHeaderSize]byte
 	c.read(head[:])
 	size := binary.LittleEndian.Uint32(head[2:])
 	if c.err == nil && size > maxPayload {
@@ -171,10 +171,10 @@ func (c *chunkReader) varint() int64 {
 
 // bytes reads a length-prefixed byte string, which is valid until the next read. A string that
 // spans chunks is assembled in buf.
-func (c *chunkReader) bytes(buf *[]byte) []byte { return c.sized(c.uvarint(), buf) }
+func (c *chunkReader) bytes(buf *[]byte) []byte { return c.readN(c.uvarint(), buf) }
 
-// sized reads n bytes.
-func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
+// readN reads n bytes.
+func (c *chunkReader) readN(n uint64, buf *[]byte) []byte {
 	if n <= uint64(len(c.rest)) {
 		b := c.rest[:n]
 		c.rest = c.rest[n:]
@@ -188,10 +188,11 @@ func (c *chunkReader) sized(n uint64, buf *[]byte) []byte {
 	return *buf
 }
 
-// grow returns b with room for more bytes, on the way to an untrusted total. A false total
-// allocates at most eight times the bytes received; a true one allocates 8/7 of total overall.
-func grow(b []byte, more int, total uint64) []byte {
-	need := len(b) + more
+// grow returns b with capacity for n more bytes, where total is the final size claimed by untrusted
+// input. If the claim is false, grow allocates at most eight times the bytes received. If it is
+// true, all allocations add up to 8/7 of total.
+func grow(b []byte, n int, total uint64) []byte {
+	need := len(b) + n
 	if need <= cap(b) {
 		return b
 	}

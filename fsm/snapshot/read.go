@@ -178,30 +178,30 @@ func (l *loader) readTokens() {
 
 // readWall reads the wall-clock offset, which must precede the keys.
 func (l *loader) readWall() {
-	ahead := l.varint()
+	offset := l.varint()
 	if l.Space.WallOffset() != 0 || l.seenDBs[0] != [keyspace.Databases]bool{} {
 		l.corrupt("duplicate or misplaced wall-clock section")
 		return
 	}
-	l.Space.LoadWallOffset(ahead)
+	l.Space.LoadWallOffset(offset)
 }
 
-// flag reads a flags byte that has one defined bit, and reports whether it is set.
-func (l *loader) flag(known byte, thing string) bool { return l.knownFlags(known, thing) != 0 }
+// flag reads a flags byte in which only one bit is defined, and reports whether that bit is set.
+func (l *loader) flag(known byte, what string) bool { return l.knownFlags(known, what) != 0 }
 
 // knownFlags reads a flags byte and fails if any bit is not in known.
-func (l *loader) knownFlags(known byte, thing string) byte {
+func (l *loader) knownFlags(known byte, what string) byte {
 	flags := l.byte()
 	if l.err == nil && flags&^known != 0 {
-		l.fail(fmt.Errorf("%w: a %s with unknown flags %#x", ErrVersion, thing, flags))
+		l.fail(fmt.Errorf("%w: a %s with unknown flags %#x", ErrVersion, what, flags))
 	}
 	return flags & known
 }
 
 func (l *loader) string() string { return string(l.bytes(&l.text)) }
 
-// uniqueDB reads a database number, which may appear only once per kind of section.
-func (l *loader) uniqueDB(kind int) int {
+// readDBNumber reads a database number, which may appear only once per kind of section.
+func (l *loader) readDBNumber(kind int) int {
 	db := l.uvarint()
 	if l.err == nil && (db >= keyspace.Databases || l.seenDBs[kind][db]) {
 		l.corrupt(fmt.Sprintf("duplicate or invalid database %d", db))
@@ -214,7 +214,7 @@ func (l *loader) uniqueDB(kind int) int {
 }
 
 func (l *loader) database() {
-	db := l.uniqueDB(0)
+	db := l.readDBNumber(0)
 	n := l.uvarint()
 	for i := uint64(0); i < n && l.err == nil; i++ {
 		l.item(db)
@@ -263,15 +263,16 @@ func (l *loader) deadline(it *keyspace.Item, flags byte) {
 // value reads an item's value. Long strings and collection members are streamed to their final
 // location.
 //
-// Command size limits do not apply, because a part also holds lengths and may span several
-// arguments. A false length is harmless, because memory is allocated only as data arrives.
+// Command size limits do not apply, because a serialized part of a collection also holds lengths
+// and may span several arguments. A bogus length is harmless, because memory is allocated only as
+// data arrives.
 func (l *loader) value(it *keyspace.Item) error {
 	if keyspace.Type(it.Type) != keyspace.String {
 		return l.collection(it)
 	}
 	switch n := l.uvarint(); {
 	case n <= keyspace.InlineMax:
-		it.Value = l.sized(n, &l.text)
+		it.Value = l.readN(n, &l.text)
 	case n > math.MaxInt:
 		return fmt.Errorf("a string of %d bytes", n)
 	case l.discard:
@@ -284,7 +285,8 @@ func (l *loader) value(it *keyspace.Item) error {
 	return nil
 }
 
-// maxPart is the longest record that the tables can hold.
+// maxPart is the maximum size of a serialized part of a collection: the longest record that the
+// keyspace's tables can hold.
 const maxPart = math.MaxUint32
 
 // collection reads parts up to the empty terminator.
@@ -297,7 +299,7 @@ func (l *loader) collection(it *keyspace.Item) error {
 		}
 		if n > maxPart {
 			err = fmt.Errorf("a member of %d bytes", n)
-		} else if part := l.sized(n, &l.text); l.err == nil {
+		} else if part := l.readN(n, &l.text); l.err == nil {
 			err = load.Add(part)
 		}
 	}
@@ -308,7 +310,7 @@ func (l *loader) collection(it *keyspace.Item) error {
 }
 
 func (l *loader) created() {
-	db := l.uniqueDB(1)
+	db := l.readDBNumber(1)
 	for l.err == nil && !l.atEnd() {
 		bucket, version := l.uvarint(), l.uvarint()
 		switch {

@@ -47,10 +47,10 @@ const (
 	knownFlags   = flagLast | flagOptional
 )
 
-// chunkHead is the size of a chunk header: tag, flags and a 4-byte payload length. The payload is
+// chunkHeaderSize is the size of a chunk header: tag, flags and a 4-byte payload length. The payload is
 // followed by a CRC32C of everything since the magic, so a lost, duplicated or reordered chunk is
 // detected like a flipped bit.
-const chunkHead = 6
+const chunkHeaderSize = 6
 
 // Writers put up to chunkPayload bytes in a chunk. Readers accept up to maxPayload.
 const (

@@ -12,7 +12,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Write writes a state and returns the number of bytes. Equal states give equal bytes.
 func Write(w io.Writer, s *Frozen) (int64, error) {
-	c := &chunkWriter{w: w, buf: make([]byte, chunkHead, chunkHead+chunkPayload+4)}
+	c := &chunkWriter{w: w, buf: make([]byte, chunkHeaderSize, chunkHeaderSize+chunkPayload+4)}
 	c.writeMagic()
 	c.header(s)
 	c.members(s)
@@ -60,7 +60,7 @@ func (c *chunkWriter) emit(b []byte) {
 }
 
 // begin opens a section.
-func (c *chunkWriter) begin(tag byte) { c.tag, c.buf = tag, c.buf[:chunkHead] }
+func (c *chunkWriter) begin(tag byte) { c.tag, c.buf = tag, c.buf[:chunkHeaderSize] }
 
 // end closes the section.
 func (c *chunkWriter) end() { c.flush(flagLast) }
@@ -68,15 +68,15 @@ func (c *chunkWriter) end() { c.flush(flagLast) }
 // flush writes the payload so far as a chunk.
 func (c *chunkWriter) flush(flags byte) {
 	c.buf[0], c.buf[1] = c.tag, flags
-	binary.LittleEndian.PutUint32(c.buf[2:], uint32(len(c.buf)-chunkHead))
+	binary.LittleEndian.PutUint32(c.buf[2:], uint32(len(c.buf)-chunkHeaderSize))
 	c.crc = crc32.Update(c.crc, castagnoli, c.buf)
 	c.emit(binary.LittleEndian.AppendUint32(c.buf, c.crc))
-	c.buf = c.buf[:chunkHead]
+	c.buf = c.buf[:chunkHeaderSize]
 }
 
 // reserve ensures that n more bytes fit in the chunk. n must be small.
 func (c *chunkWriter) reserve(n int) {
-	if len(c.buf)+n > chunkHead+chunkPayload {
+	if len(c.buf)+n > chunkHeaderSize+chunkPayload {
 		c.flush(0)
 	}
 }
@@ -106,7 +106,7 @@ func put[T ~string | ~[]byte](c *chunkWriter, b T) {
 func fill[T ~string | ~[]byte](c *chunkWriter, b T) {
 	for len(b) > 0 {
 		c.reserve(1)
-		n := min(len(b), chunkHead+chunkPayload-len(c.buf))
+		n := min(len(b), chunkHeaderSize+chunkPayload-len(c.buf))
 		c.buf = append(c.buf, b[:n]...)
 		b = b[n:]
 	}
@@ -177,7 +177,7 @@ func (c *chunkWriter) tokens(s *Frozen) {
 	c.end()
 }
 
-// users writes the users, if any was ever changed.
+// users writes the ACL users, unless no user was ever created or changed.
 func (c *chunkWriter) users(s *Frozen) {
 	users := s.System.Users()
 	if users == nil {

@@ -31,10 +31,10 @@ type ImportMode uint8
 const (
 	// SharedImport writes like any other client.
 	SharedImport ImportMode = iota
-	// ExclusiveImport rejects all other writes, because a full resync may remove them.
+	// ExclusiveImport rejects all other writes, because a full resync could erase them.
 	ExclusiveImport
-	// ReplicaImport is exclusive, and replays commands that another server has already run. Keys do
-	// not expire for it, and are kept until that server deletes them.
+	// ReplicaImport is exclusive, and replays commands that a source server has already run. Keys
+	// do not expire during the import; they are kept until the source deletes them.
 	ReplicaImport
 )
 
@@ -42,7 +42,7 @@ const (
 var ImportModes = []string{"shared", "exclusive", "replica"}
 
 const (
-	// MaxImports allows one import from each master of the largest Redis Cluster.
+	// MaxImports caps the open imports. It allows one for each master of the largest Redis Cluster.
 	MaxImports = 1024
 	// MaxImportText is the maximum length of a name, owner or position.
 	MaxImportText = 512

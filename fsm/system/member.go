@@ -40,9 +40,9 @@ type Member struct {
 	Dir string
 }
 
-// Departure records a removed node until a new incarnation is added. A removed data directory must
-// never rejoin: two directories with one ID would vote twice, and each would lack writes that the
-// other acknowledged.
+// Departure records a removed node until a new incarnation of it joins. A removed data directory
+// must never rejoin: two directories with the same node ID would vote twice, and each would lack
+// writes that the other acknowledged.
 type Departure struct {
 	ID  string
 	Dir string // as in Member

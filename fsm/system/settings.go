@@ -11,9 +11,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// Setting declares a numeric parameter that the replicated state depends on, such as an encoding
-// threshold, and that is therefore cluster-wide. Where Redis has the setting, the name, range and
-// default match.
+// Setting declares a numeric parameter, such as an encoding threshold, that affects the replicated
+// state and must therefore be cluster-wide. If Redis has the same setting, the name, range and
+// default match Redis's.
 type Setting struct {
 	Name         string
 	Alias        string // the name before Redis 7.0, if any
@@ -60,8 +60,8 @@ var settings = [...]Setting{
 	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Min: 100_000, Max: 100_000_000_000, From: feature.ScriptLimits},
 	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Min: 1 << 20, Max: 64 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: "set-max-intset-entries", Default: 512, Max: math.MaxInt64},
-	{Name: "set-max-listpack-entries", Default: 128, Max: math.MaxInt64},           // 7.2
-	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // 7.2
+	{Name: "set-max-listpack-entries", Default: 128, Max: math.MaxInt64},           // since Redis 7.2
+	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // since Redis 7.2
 	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
 	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},
@@ -75,8 +75,8 @@ func findSetting(name string) (i int, ok bool) {
 	return slices.BinarySearchFunc(settings[:], name, func(s Setting, name string) int { return strings.Compare(s.Name, name) })
 }
 
-// settingSince returns the cluster version that added a setting.
-func settingSince(name string) uint64 {
+// settingMinVersion returns the cluster version that added a setting.
+func settingMinVersion(name string) uint64 {
 	i, ok := findSetting(name)
 	if !ok {
 		return feature.First
@@ -96,7 +96,7 @@ func (s *State) Setting(name string) int64 {
 	if !ok {
 		return 0
 	}
-	if n, chosen := s.Override(name); chosen {
+	if n, set := s.Override(name); set {
 		return n
 	}
 	return settings[i].Default
@@ -207,7 +207,7 @@ func (s *State) setSettings(words []string) (*State, error) {
 		if err := v.check(); err != nil {
 			return s, err
 		}
-		if settingSince(v.Name) > s.Effective() { // same error as older binaries
+		if settingMinVersion(v.Name) > s.Effective() { // same error as older binaries
 			return s, fmt.Errorf("unknown setting %q", v.Name)
 		}
 		values = append(values, v)

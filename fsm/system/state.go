@@ -17,15 +17,15 @@ import (
 // State is the cluster metadata. It is immutable, so it can be read without a lock; Apply returns a
 // new State. A nil *State is valid and represents a node without a cluster.
 type State struct {
-	clusterID string
-	version   uint64      // 0 before bootstrap
-	members   []Member    // ordered by ID
-	departed  []Departure // ordered by ID
-	users     *Users      // nil until a user is changed
-	joining   *tokens     // nil if joining needs no token
-	settings  []Value     // explicitly set, ordered by name
-	imports   []Import    // ordered by name
-	importing ImportMode  // strictest mode in imports
+	clusterID  string
+	version    uint64      // 0 before bootstrap
+	members    []Member    // ordered by ID
+	departed   []Departure // ordered by ID
+	users      *Users      // nil until a user is changed
+	joinTokens *tokens     // nil if joining needs no token
+	settings   []Value     // explicitly set, ordered by name
+	imports    []Import    // ordered by name
+	importing  ImportMode  // strictest mode in imports
 }
 
 // maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
@@ -54,7 +54,7 @@ func NewState(clusterID string, version uint64, members []Member, departed []Dep
 		}
 	}
 	for i, d := range s.departed {
-		if _, still := s.Member(d.ID); d.ID == "" || still || i > 0 && d.ID == s.departed[i-1].ID {
+		if _, isMember := s.Member(d.ID); d.ID == "" || isMember || i > 0 && d.ID == s.departed[i-1].ID {
 			return nil, fmt.Errorf("former member %q is one still, or twice, or has no id", d.ID)
 		}
 	}
@@ -138,8 +138,8 @@ func MemberSet(m Member) entry.Command {
 func MemberLeft(id string) entry.Command { return command(cmdMemberLeft, id) }
 
 // Audit returns a no-op command that marks the log index at which replicas compare their states. If
-// rebuild is not empty, that node adopts the leader's state at this index. nonce makes the mark
-// unique.
+// rebuild is not empty, the node with that ID adopts the leader's state at this index. nonce makes
+// the mark unique.
 func Audit(nonce, rebuild string) entry.Command { return command(cmdAudit, nonce, rebuild) }
 
 // AuditMark returns the arguments of an Audit command. ok is false for any other command.
@@ -172,7 +172,7 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 	case name == cmdClusterInit && len(words) == 1:
 		return s.initCluster(words[0])
 	case name == cmdClusterVersion && len(words) == 1:
-		return s.raise(words[0])
+		return s.raiseVersion(words[0])
 	case name == cmdMemberSet && len(words) == 6 && isBool(words[4]):
 		return s.setMember(memberOf(words))
 	case name == cmdMemberLeft && len(words) == 1:
@@ -250,7 +250,7 @@ func RemovedIDMessage(id string, version uint64) string {
 	return fmt.Sprintf("node id %q was removed from this cluster, and an id is used once in a cluster's life; start the node with another --node-id and a fresh --data-dir", id)
 }
 
-// departMember moves a member to the former members.
+// departMember removes a member and records its Departure.
 func (s *State) departMember(id string) *State {
 	m, ok := s.Member(id)
 	if !ok {

@@ -32,7 +32,7 @@ func HashToken(token string) string {
 // tokens holds a cluster's join tokens.
 type tokens struct {
 	required bool
-	open     []Token // ordered by hash
+	unused   []Token // ordered by hash
 }
 
 // maxTokens caps the number of unused tokens.
@@ -72,10 +72,10 @@ var (
 // Tokens returns the unused join tokens, ordered by hash, and whether joining needs one.
 // The caller must not change the slice.
 func (s *State) Tokens() (open []Token, required bool) {
-	if s == nil || s.joining == nil {
+	if s == nil || s.joinTokens == nil {
 		return nil, false
 	}
-	return s.joining.open, s.joining.required
+	return s.joinTokens.unused, s.joinTokens.required
 }
 
 // WithTokens validates the tokens of a snapshot and returns a copy of s with them.
@@ -90,12 +90,12 @@ func (s *State) WithTokens(open []Token, required bool) (*State, error) {
 			return s, errors.New("a join token is invalid or listed twice")
 		}
 	}
-	return s.withTokens(&tokens{required: required, open: open}), nil
+	return s.withTokens(&tokens{required: required, unused: open}), nil
 }
 
 func (s *State) withTokens(t *tokens) *State {
 	next := s.clone()
-	next.joining = t
+	next.joinTokens = t
 	return next
 }
 
@@ -132,8 +132,8 @@ func (s *State) CheckToken(hash string, now int64) error {
 // applyToken applies a join-token command. known is false for any other command.
 func (s *State) applyToken(name string, words []string) (next *State, known bool, err error) {
 	number := func(i int) int64 {
-		n, failed := strconv.ParseInt(words[i], 10, 64)
-		if failed != nil {
+		n, parseErr := strconv.ParseInt(words[i], 10, 64)
+		if parseErr != nil {
 			err = fmt.Errorf("%s with a bad time %s", name, strconv.Quote(words[i]))
 		}
 		return n
@@ -173,14 +173,14 @@ func (s *State) addToken(t Token, now int64) (*State, error) {
 // admit adds a member and consumes its token.
 func (s *State) admit(m Member, hash string, now int64) (*State, error) {
 	known, ok := s.Member(m.ID)
-	again := ok && known.Dir == m.Dir
-	if !again {
+	isRetry := ok && known.Dir == m.Dir
+	if !isRetry {
 		if err := s.CheckToken(hash, now); err != nil {
 			return s, err
 		}
 	}
 	next, err := s.setMember(m)
-	if err != nil || again {
+	if err != nil || isRetry {
 		return next, err
 	}
 	open, required := s.Tokens()
@@ -188,5 +188,5 @@ func (s *State) admit(m Member, hash string, now int64) (*State, error) {
 	if at < 0 {
 		return next, nil
 	}
-	return next.withTokens(&tokens{required: required, open: slices.Delete(slices.Clone(open), at, at+1)}), nil
+	return next.withTokens(&tokens{required: required, unused: slices.Delete(slices.Clone(open), at, at+1)}), nil
 }

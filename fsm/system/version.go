@@ -8,12 +8,12 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// since returns the cluster version that introduced a system command. CheckSupported keeps the
+// minVersion returns the cluster version that introduced a system command. CheckSupported keeps the
 // command out of the log below that version.
 //
-// Apply must also reject it there, as older binaries do. The feature.Access commands are the
-// exception: early binaries logged them at version 1, so they always take effect.
-func since(name string) uint64 {
+// Apply must also reject the command below that version, as older binaries do. The feature.Access
+// commands are the exception: early binaries logged them at version 1, so they always take effect.
+func minVersion(name string) uint64 {
 	switch name {
 	case cmdUsersSet, cmdTokenAdd, cmdTokensOff, cmdMemberAdmit:
 		return feature.Access
@@ -74,10 +74,10 @@ func (s *State) CheckSupported(args [][]byte) error {
 	if len(args) == 0 {
 		return nil
 	}
-	needs := since(string(args[0]))
+	needs := minVersion(string(args[0]))
 	if IsSettingsSet(args) {
 		for i := 1; i < len(args); i += 2 {
-			needs = max(needs, settingSince(string(args[i])))
+			needs = max(needs, settingMinVersion(string(args[i])))
 		}
 	}
 	if needs > s.Effective() {
@@ -86,9 +86,9 @@ func (s *State) CheckSupported(args [][]byte) error {
 	return nil
 }
 
-// raise applies a ClusterVersion command. If this binary does not support the version, the error
+// raiseVersion applies a ClusterVersion command. If this binary does not support the version, the error
 // wraps entry.ErrVersion and the node must stop.
-func (s *State) raise(word string) (*State, error) {
+func (s *State) raiseVersion(word string) (*State, error) {
 	n, err := strconv.ParseUint(word, 10, 16)
 	switch have := s.Version(); {
 	case err != nil || n == 0:

@@ -112,7 +112,7 @@ func TestNewSystemCommandsNameTheirVersion(t *testing.T) {
 		}
 		for _, match := range regexp.MustCompile(`(?m)^(?:const |\t)cmd[A-Z]\w* *= "(.+?)"`).FindAllSubmatch(source, -1) {
 			found++
-			if name := string(match[1]); !slices.Contains(old, name) && since(name) <= released {
+			if name := string(match[1]); !slices.Contains(old, name) && minVersion(name) <= released {
 				t.Errorf("%s is newer than cluster version %d: name version %d for it in since (version.go)", name, released, released+1)
 			}
 		}

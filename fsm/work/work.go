@@ -52,7 +52,7 @@ func Valid(b []byte) bool {
 	return true
 }
 
-// maxArgs caps the arguments of a command, whose slice headers then take 400 MB.
+// maxArgs caps the arguments of one command. At the cap, their slice headers take 400 MB.
 const maxArgs = 1 << 24
 
 // Reader decodes commands in batches.

@@ -72,7 +72,7 @@ func Grow(b []byte, n int) []byte {
 		return b
 	}
 	size := max(len(b)+n+Chunk/16, cap(b)+cap(b)/4)
-	grown := make([]byte, len(b), size) // unlike append and slices.Grow, make clears in chunks
+	grown := make([]byte, len(b), size) // unlike append and slices.Grow, make zeroes memory in preemptible chunks
 	copyLong(grown, b)
 	return grown
 }
@@ -102,7 +102,8 @@ func Compare(a, b []byte) int {
 //go:noinline
 func compareChunk(a, b []byte) int { return bytes.Compare(a, b) }
 
-// String is string(b). If it were inlined, the generic call would move the caller's b to the heap.
+// String returns string(b). It must not be inlined, or the generic call would move the caller's b
+// to the heap.
 //
 //go:noinline
 func String(b []byte) string {

@@ -86,7 +86,7 @@ func (p *Reservation) Pin() bool {
 	r := p.budget
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if u, takes := r.usages[p]; takes {
+	if u, ok := r.usages[p]; ok {
 		u.since = time.Time{}
 		r.usages[p] = u
 	}

@@ -30,7 +30,7 @@ func (l *lazyBuffer) Get() []byte {
 	switch {
 	case l.buf != nil:
 	case l.filled:
-		l.buf = getBuffer(steadyBuffer)
+		l.buf = getBuffer(busyBufferSize)
 	default:
 		l.buf = getBuffer(l.lastUsed)
 	}
@@ -42,25 +42,25 @@ func (l *lazyBuffer) Put() {
 	l.buf = nil
 }
 
-// bufferPools holds free buffers by size class: minBuffer, twice that, and so on up to
-// steadyBuffer.
+// bufferPools holds free buffers by size class: minBufferSize, twice that, and so on up to
+// busyBufferSize.
 var bufferPools [5]sync.Pool
 
 // sizeClass returns the smallest class whose buffers exceed n bytes, or the largest class.
-func sizeClass(n int) int { return min(bits.Len(uint(n/minBuffer)), len(bufferPools)-1) }
+func sizeClass(n int) int { return min(bits.Len(uint(n/minBufferSize)), len(bufferPools)-1) }
 
 // getBuffer returns an empty buffer for about sizeHint bytes of input.
 func getBuffer(sizeHint int) []byte {
 	class := sizeClass(sizeHint)
 	if first, ok := bufferPools[class].Get().(*byte); ok {
-		return unsafe.Slice(first, minBuffer<<class)[:0]
+		return unsafe.Slice(first, minBufferSize<<class)[:0]
 	}
-	return make([]byte, 0, minBuffer<<class)
+	return make([]byte, 0, minBufferSize<<class)
 }
 
 // putBuffer returns b to its pool. It stores a pointer because storing a slice would allocate.
 func putBuffer(b []byte) {
-	if class := sizeClass(max(cap(b)-1, 0)); cap(b) == minBuffer<<class {
+	if class := sizeClass(max(cap(b)-1, 0)); cap(b) == minBufferSize<<class {
 		bufferPools[class].Put(unsafe.SliceData(b))
 	}
 }
@@ -68,7 +68,7 @@ func putBuffer(b []byte) {
 // readLazy reads without holding a buffer while it waits. ok is false if the source is not a
 // LazyReader or the current buffer cannot be released.
 func (r *Reader) readLazy() (ok bool, err error) {
-	if r.lazy == nil || len(r.buf) > 0 || r.abandoned || cap(r.buf) > steadyBuffer {
+	if r.lazy == nil || len(r.buf) > 0 || r.abandoned || cap(r.buf) > busyBufferSize {
 		return false, nil
 	}
 	n, ok, err := r.lazy.ReadLazy((*lazyBuffer)(r))
@@ -88,7 +88,7 @@ func (r *Reader) readLazy() (ok bool, err error) {
 func (r *Reader) Release() {
 	clear(r.frames) // the frames would keep the buffer reachable
 	r.shrink()
-	if len(r.buf) == 0 && cap(r.buf) <= steadyBuffer {
+	if len(r.buf) == 0 && cap(r.buf) <= busyBufferSize {
 		(*lazyBuffer)(r).Put()
 		r.publishSize()
 	}

@@ -116,7 +116,7 @@ func TestReleasedBufferIsFreed(t *testing.T) {
 
 // A client that sends commands of a constant size gets a buffer that fits each in one read.
 func TestLazyBufferFitsTheLastCommand(t *testing.T) {
-	for _, size := range []int{10, minBuffer, 3 * minBuffer, steadyBuffer - 100} {
+	for _, size := range []int{10, minBufferSize, 3 * minBufferSize, busyBufferSize - 100} {
 		command := fmt.Sprintf("*1\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size))
 		src := &lazySource{parts: slices.Repeat([]string{command}, 10)}
 		r := NewReader(src)
@@ -128,7 +128,7 @@ func TestLazyBufferFitsTheLastCommand(t *testing.T) {
 				src.plain = 0
 			}
 		}
-		if src.plain > 0 || cap(r.buf) > max(minBuffer, 2*len(command)) {
+		if src.plain > 0 || cap(r.buf) > max(minBufferSize, 2*len(command)) {
 			t.Errorf("%d bytes: %d further reads, and a buffer of %d", size, src.plain, cap(r.buf))
 		}
 	}

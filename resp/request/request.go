@@ -58,8 +58,8 @@ const (
 	maxUnauthArgs       = 10
 	maxUnauthBulk       = 16384
 	maxLine             = 64 * 1024 // length of an inline command or a length header
-	minBuffer           = 4 * 1024
-	steadyBuffer        = 64 * 1024   // a busy connection's buffer grows to this size
+	minBufferSize       = 4 * 1024
+	busyBufferSize      = 64 * 1024   // a busy connection's buffer grows to this size
 	maxRetainedBuffer   = 1024 * 1024 // a larger buffer is freed once it is empty
 	maxPipelineBytes    = 1024 * 1024
 	maxPipelineCommands = 4096
@@ -93,7 +93,7 @@ type Reader struct {
 	large       bool         // the reservation is not empty
 	parser
 
-	held, free atomic.Int64 // the results of Held
+	used, free atomic.Int64 // the results of Held
 }
 
 // parser is the parse state of the current command.
@@ -165,11 +165,11 @@ func (r *Reader) Fill() error {
 func (r *Reader) Buffered() int { return len(r.buf) - r.start }
 
 // Held returns the used and free bytes of the buffer. It is safe for concurrent use.
-func (r *Reader) Held() (used, free int) { return int(r.held.Load()), int(r.free.Load()) }
+func (r *Reader) Held() (used, free int) { return int(r.used.Load()), int(r.free.Load()) }
 
 // publishSize updates the values that Held returns.
 func (r *Reader) publishSize() {
-	r.held.Store(int64(len(r.buf)))
+	r.used.Store(int64(len(r.buf)))
 	r.free.Store(int64(cap(r.buf) - len(r.buf)))
 }
 
@@ -186,7 +186,7 @@ func (r *Reader) shrink() {
 	if used > 0 {
 		r.lastUsed = used
 	}
-	if c := cap(r.buf); r.abandoned || c > maxRetainedBuffer || c > steadyBuffer && used < c/4 {
+	if c := cap(r.buf); r.abandoned || c > maxRetainedBuffer || c > busyBufferSize && used < c/4 {
 		r.buf = nil
 	}
 	r.abandoned = false
@@ -196,7 +196,7 @@ func (r *Reader) shrink() {
 }
 
 // grow makes space in the buffer for the next read and reports whether the Budget allowed it. If
-// keep is set or the buffer was abandoned, existing bytes are left in place.
+// keep is set or the buffer was abandoned, existing bytes are not overwritten.
 func (r *Reader) grow(keep bool) bool {
 	unread, charged := len(r.buf)-r.start, !keep
 	keep = keep || r.abandoned
@@ -207,14 +207,14 @@ func (r *Reader) grow(keep bool) bool {
 	size := cap(r.buf)
 	switch {
 	case size == 0:
-		size = minBuffer
+		size = minBufferSize
 	case unread*2 > size: // double, so the buffer is at most twice the bytes received
 		if size *= 2; size > maxRetainedBuffer {
-			size = max(unread+minBuffer, int(min(int64(size), r.expectedSize(size/2))))
+			size = max(unread+minBufferSize, int(min(int64(size), r.expectedSize(size/2))))
 		}
 	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
-		size = max(steadyBuffer, 2*unread)
-	case r.filled && size < steadyBuffer:
+		size = max(busyBufferSize, 2*unread)
+	case r.filled && size < busyBufferSize:
 		size *= 2
 	}
 	if charged && !r.reserve(size) {
@@ -224,7 +224,7 @@ func (r *Reader) grow(keep bool) bool {
 		copy(r.buf, r.buf[r.start:])
 		r.buf = r.buf[:unread]
 	} else {
-		next := make([]byte, 0, max(size, unread+minBuffer))
+		next := make([]byte, 0, max(size, unread+minBufferSize))
 		r.buf, r.abandoned = resp.AppendInSteps(next, r.buf[r.start:]), false
 	}
 	r.pos -= r.start
@@ -233,7 +233,7 @@ func (r *Reader) grow(keep bool) bool {
 }
 
 // reserve charges a buffer of the given size to the reservation and reports whether it fits. The
-// first maxRetainedBuffer bytes are free.
+// first maxRetainedBuffer bytes are not charged.
 func (r *Reader) reserve(size int) bool {
 	over := max(0, size-maxRetainedBuffer)
 	if over == 0 && !r.large {
@@ -255,9 +255,9 @@ func (r *Reader) expectedSize(size int) int64 {
 	return r.declared
 }
 
-// growIfFilled doubles an empty buffer that the last read filled.
+// growIfFilled doubles the buffer if the last read filled it and all its data has been consumed.
 func (r *Reader) growIfFilled(unread int) {
-	if unread == 0 && r.start == 0 && r.filled && cap(r.buf) < steadyBuffer {
+	if unread == 0 && r.start == 0 && r.filled && cap(r.buf) < busyBufferSize {
 		r.buf = make([]byte, 0, cap(r.buf)*2)
 		r.filled = false
 	}
@@ -415,7 +415,8 @@ func (r *Reader) payload() (ok bool, err error) {
 	return true, nil
 }
 
-// number parses a CRLF-terminated decimal at offset from. next is the offset of the following line.
+// number parses a CRLF-terminated decimal number at the given offset. next is the offset of the
+// following line.
 func (r *Reader) number(from int, tooLong, bad ProtocolError) (n int64, next int, ok bool, err error) {
 	line := r.buf[from:]
 	cr := bytes.IndexByte(line[:min(len(line), maxLine+1)], '\r')

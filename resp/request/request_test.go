@@ -143,7 +143,7 @@ func TestAllocatesOnlyForReceivedBytes(t *testing.T) {
 	if _, err := r.Next(wide); err != io.EOF {
 		t.Fatal(err)
 	}
-	if got := cap(r.buf); got > 2*minBuffer {
+	if got := cap(r.buf); got > 2*minBufferSize {
 		t.Errorf("a buffer of %d bytes for 24 that arrived", got)
 	}
 	large := "*2\r\n$3\r\nGET\r\n$400000000\r\n"
@@ -154,7 +154,7 @@ func TestAllocatesOnlyForReceivedBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cap(r.buf) > steadyBuffer {
+		if cap(r.buf) > busyBufferSize {
 			t.Fatalf("a buffer of %d bytes while dropping a command", cap(r.buf))
 		}
 		got = append(got, frames...)
@@ -176,7 +176,7 @@ func TestLargeBufferIsFreed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := cap(r.buf); got > minBuffer {
+	if got := cap(r.buf); got > minBufferSize {
 		t.Errorf("kept a buffer of %d bytes", got)
 	}
 }

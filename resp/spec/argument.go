@@ -85,13 +85,13 @@ func (c *Command) retypeSortedSet(args []Argument) {
 	}
 }
 
-// rename renames all blocks and pure tokens named from.
-func rename(args []Argument, from, to string) {
+// rename changes the name of every block and pure token called oldName to newName.
+func rename(args []Argument, oldName, newName string) {
 	for i := range args {
-		if args[i].Name == from && (args[i].Type == Block || args[i].Type == PureToken) {
-			args[i].Name = to
+		if args[i].Name == oldName && (args[i].Type == Block || args[i].Type == PureToken) {
+			args[i].Name = newName
 		}
-		rename(args[i].Arguments, from, to)
+		rename(args[i].Arguments, oldName, newName)
 	}
 }
 

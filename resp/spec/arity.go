@@ -41,10 +41,10 @@ func (c *Command) Accepts(argc int) bool {
 // Container. It is idempotent.
 func (c *Command) Resolve() error {
 	if c.Name == "" || len(c.Name) > maxName {
-		return fmt.Errorf("a name must have 1 to %d characters", maxName)
+		return fmt.Errorf("name must be 1 to %d characters long", maxName)
 	}
 	if _, err := ParseSyntax(c.Syntax); err != nil {
-		return fmt.Errorf("syntax %q: %w", c.Syntax, err)
+		return fmt.Errorf("invalid syntax %q: %w", c.Syntax, err)
 	}
 	for i := range c.Subcommands {
 		sub := &c.Subcommands[i]

@@ -17,17 +17,17 @@ func (c *Command) History() (all []Change) {
 }
 
 const (
-	several     = "2.4.0 Takes several values."
-	fractions   = "6.0.0 The timeout may have a fraction."
-	conditions  = "7.0.0 NX, XX, GT and LT."
-	flushModes  = "4.0.0 ASYNC. | 6.2.0 SYNC."
-	popsMany    = "6.2.0 The count."
-	withScore   = "7.2.0 WITHSCORE."
-	exclusive   = "6.2.0 Ranges without their ends."
-	geoRadius   = "6.2.0 ANY, with COUNT. | 7.0.0 Units in upper case."
-	geoUnits    = "7.0.0 Units in upper case."
-	absentTTL   = "2.8.0 Returns -2 for a key that does not exist."
-	bitsOrBytes = "7.0.0 BYTE and BIT."
+	historyMultipleValues  = "2.4.0 Takes several values."
+	historyFloatTimeout    = "6.0.0 The timeout may have a fraction."
+	historyExpireOptions   = "7.0.0 NX, XX, GT and LT."
+	historyFlushModes      = "4.0.0 ASYNC. | 6.2.0 SYNC."
+	historyPopCount        = "6.2.0 The count."
+	historyWithScore       = "7.2.0 WITHSCORE."
+	historyExclusiveRanges = "6.2.0 Ranges without their ends."
+	historyGeoRadius       = "6.2.0 ANY, with COUNT. | 7.0.0 Units in upper case."
+	historyGeoUnits        = "7.0.0 Units in upper case."
+	historyMissingKeyTTL   = "2.8.0 Returns -2 for a key that does not exist."
+	historyBitUnits        = "7.0.0 BYTE and BIT."
 )
 
 // history maps each lower-case command name to its changes, written as "version text" and separated
@@ -38,13 +38,13 @@ var history = map[string]string{
 	"acl|setuser":          "6.2.0 Rules for channels. | 7.0.0 Selectors, and rights for reading or writing keys.",
 	"auth":                 "6.0.0 A user's name before the password.",
 	"bgsave":               "3.2.2 SCHEDULE.",
-	"bitcount":             bitsOrBytes,
-	"bitpos":               bitsOrBytes,
-	"blpop":                fractions,
-	"brpop":                fractions,
-	"brpoplpush":           fractions,
-	"bzpopmax":             fractions,
-	"bzpopmin":             fractions,
+	"bitcount":             historyBitUnits,
+	"bitpos":               historyBitUnits,
+	"blpop":                historyFloatTimeout,
+	"brpop":                historyFloatTimeout,
+	"brpoplpush":           historyFloatTimeout,
+	"bzpopmax":             historyFloatTimeout,
+	"bzpopmin":             historyFloatTimeout,
 	"client|kill":          "2.8.12 Filters with names. | 2.8.12 ID. | 3.2.0 TYPE master. | 5.0.0 TYPE replica, which was slave. | 6.2.0 LADDR.",
 	"client|list":          "2.8.12 Shows id. | 5.0.0 TYPE. | 6.0.0 Shows user. | 6.2.0 Shows argv-mem, tot-mem, laddr and redir; takes ID. | 7.0.0 Shows resp, multi-mem, rbs and rbp. | 7.0.3 Shows ssub.",
 	"client|pause":         "6.2.0 WRITE and ALL.",
@@ -54,35 +54,35 @@ var history = map[string]string{
 	"config|get":           "7.0.0 Takes several patterns.",
 	"config|set":           "7.0.0 Takes several settings.",
 	"exists":               "3.0.3 Takes several keys.",
-	"expire":               conditions,
-	"expireat":             conditions,
-	"flushall":             flushModes,
-	"flushdb":              flushModes,
+	"expire":               historyExpireOptions,
+	"expireat":             historyExpireOptions,
+	"flushall":             historyFlushModes,
+	"flushdb":              historyFlushModes,
 	"geoadd":               "6.2.0 CH, NX and XX.",
-	"georadius":            geoRadius,
-	"georadius_ro":         geoRadius,
-	"georadiusbymember":    geoRadius,
-	"georadiusbymember_ro": geoRadius,
-	"geosearch":            geoUnits,
-	"geosearchstore":       geoUnits,
-	"hdel":                 several,
+	"georadius":            historyGeoRadius,
+	"georadius_ro":         historyGeoRadius,
+	"georadiusbymember":    historyGeoRadius,
+	"georadiusbymember_ro": historyGeoRadius,
+	"geosearch":            historyGeoUnits,
+	"geosearchstore":       historyGeoUnits,
+	"hdel":                 historyMultipleValues,
 	"hello":                "6.2.0 Needs no version, and then only describes the connection.",
 	"hset":                 "4.0.0 Takes several fields.",
 	"info":                 "7.0.0 Takes several sections.",
-	"lpop":                 popsMany,
-	"lpush":                several,
+	"lpop":                 historyPopCount,
+	"lpush":                historyMultipleValues,
 	"lpushx":               "4.0.0 Takes several values.",
 	"migrate":              "3.0.0 COPY and REPLACE. | 3.0.6 KEYS. | 4.0.7 AUTH. | 6.0.0 AUTH2.",
-	"pexpire":              conditions,
-	"pexpireat":            conditions,
-	"pttl":                 absentTTL,
+	"pexpire":              historyExpireOptions,
+	"pexpireat":            historyExpireOptions,
+	"pttl":                 historyMissingKeyTTL,
 	"renamenx":             "3.2.0 The two names may be the same.",
 	"restore":              "3.0.0 REPLACE. | 5.0.0 ABSTTL. | 5.0.0 IDLETIME and FREQ.",
 	"restore-asking":       "3.0.0 REPLACE. | 5.0.0 ABSTTL. | 5.0.0 IDLETIME and FREQ.",
-	"rpop":                 popsMany,
-	"rpush":                several,
+	"rpop":                 historyPopCount,
+	"rpush":                historyMultipleValues,
 	"rpushx":               "4.0.0 Takes several values.",
-	"sadd":                 several,
+	"sadd":                 historyMultipleValues,
 	"scan":                 "6.0.0 TYPE.",
 	"script|flush":         "6.2.0 ASYNC and SYNC.",
 	"set":                  "2.6.12 EX, PX, NX and XX. | 6.0.0 KEEPTTL. | 6.2.0 GET, EXAT and PXAT. | 7.0.0 NX together with GET.",
@@ -90,8 +90,8 @@ var history = map[string]string{
 	"slowlog|get":          "4.0.0 Returns the client's address and name.",
 	"spop":                 "3.2.0 The count.",
 	"srandmember":          "2.6.0 The count.",
-	"srem":                 several,
-	"ttl":                  absentTTL,
+	"srem":                 historyMultipleValues,
+	"ttl":                  historyMissingKeyTTL,
 	"xadd":                 "6.2.0 NOMKSTREAM, MINID and LIMIT. | 7.0.0 IDs of which only the time is given.",
 	"xautoclaim":           "7.0.0 Returns the entries that are no longer in the stream.",
 	"xgroup|create":        "7.0.0 ENTRIESREAD.",
@@ -100,15 +100,15 @@ var history = map[string]string{
 	"xinfo|groups":         "7.0.0 Shows entries-read and lag.",
 	"xinfo|stream":         "6.0.0 FULL. | 7.0.0 Shows max-deleted-entry-id, entries-added, recorded-first-entry-id, entries-read and lag. | 7.2.0 Shows active-time; seen-time also counts attempts.",
 	"xpending":             "6.2.0 IDLE, and ranges without their ends.",
-	"xrange":               exclusive,
-	"xrevrange":            exclusive,
+	"xrange":               historyExclusiveRanges,
+	"xrevrange":            historyExclusiveRanges,
 	"xsetid":               "7.0.0 ENTRIESADDED and MAXDELETEDID.",
 	"xtrim":                "6.2.0 MINID and LIMIT.",
 	"zadd":                 "2.4.0 Takes several members. | 3.0.2 XX, NX, CH and INCR. | 6.2.0 GT and LT.",
 	"zrange":               "6.2.0 REV, BYSCORE, BYLEX and LIMIT.",
 	"zrangebyscore":        "2.0.0 WITHSCORES.",
-	"zrank":                withScore,
+	"zrank":                historyWithScore,
 	"zrem":                 "2.4.0 Takes several members.",
 	"zrevrangebyscore":     "2.1.6 The limits can be left out of the range.",
-	"zrevrank":             withScore,
+	"zrevrank":             historyWithScore,
 }

@@ -206,7 +206,7 @@ func (c *Command) legacyKeys() (first, last, step int, movable bool) {
 		if first == 0 || k.Index < first {
 			first = k.Index
 		}
-		// A negative last counts from the end, so it is the greatest.
+		// A negative position counts from the end, so it is treated as the greatest.
 		if l := k.absoluteLast(); l < 0 || last >= 0 && l > last {
 			last = l
 		}

@@ -35,7 +35,7 @@ func (c *Command) Bare() (bare *Command, skip int) {
 	return c, skip
 }
 
-// prefixedKeys implements Keys for a prefixed call.
+// prefixedKeys implements Keys for a command wrapped in prefixes such as RAFT.ONCE.
 func prefixedKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	bare, skip := c.Bare()
 	start := len(dst)

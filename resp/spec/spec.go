@@ -40,15 +40,16 @@ type Command struct {
 	BlockNames [][2]string
 	// CallFlags returns, for one call, the flags of a key declared with VariableFlags.
 	CallFlags func(args [][]byte) KeyFlags
-	// CallKeys locates the keys of one call when the specifications cannot: they are Unknown, or
-	// Keyword is ambiguous or may repeat. An empty result falls back to the specifications. The
-	// keys must be exactly those that the handler uses, because ACL checks rely on them.
+	// CallKeys locates the keys of one call when the key specifications cannot, because they are
+	// Unknown or their Keyword is ambiguous or may repeat. An empty result falls back to the
+	// specifications. The keys must be exactly those that the handler uses, because ACL checks rely
+	// on them.
 	CallKeys func(args [][]byte) []KeyPos
-	// CallPattern, if set, returns the position of the first option that makes a call read keys
-	// named by the data (SORT's BY and GET), or 0 if there is none.
+	// CallPattern, if set, returns the position of the first option that reads keys whose names
+	// come from stored data (SORT's BY and GET), or 0 if there is none.
 	CallPattern func(args [][]byte) int
-	// Words is set for a prefix command. It is the number of words, including the name, that
-	// precede the inner command.
+	// Words is set for a prefix command, such as RAFT.ONCE, that wraps another command. It is the
+	// number of words, including the name, that precede the inner command.
 	Words int
 	// Prefix and Inner are set in declarations returned by Prefixed.
 	Prefix, Inner *Command

@@ -19,9 +19,9 @@ import (
 const maxSyntaxDepth = 16
 
 var (
-	errUnbalanced = errors.New("brackets do not match")
-	errEmpty      = errors.New("an alternative or bracket is empty")
-	errDots       = errors.New(`"..." must come last in a square bracket`)
+	errUnbalanced = errors.New("unbalanced brackets")
+	errEmpty      = errors.New("empty alternative or bracket")
+	errEllipsis   = errors.New(`"..." is allowed only before a closing square bracket`)
 	errDepth      = errors.New("brackets are nested too deeply")
 )
 
@@ -87,7 +87,7 @@ func (p *parser) alternatives(closing string, depth int) (node, error) {
 		word := p.words[p.next]
 		p.next++
 		if n.dots && word != closing {
-			return node{}, errDots
+			return node{}, errEllipsis
 		}
 		switch word {
 		case "]", ">":
@@ -100,7 +100,7 @@ func (p *parser) alternatives(closing string, depth int) (node, error) {
 			last = &n.alts[len(n.alts)-1]
 		case "...":
 			if closing != "]" {
-				return node{}, errDots
+				return node{}, errEllipsis
 			}
 			n.dots = true
 		case "[", "<":
@@ -122,8 +122,8 @@ func (p *parser) alternatives(closing string, depth int) (node, error) {
 	return n, n.finish()
 }
 
-// finish validates a complete bracket. If its last alternative ends by repeating all the
-// alternatives, it marks the whole bracket as repeated.
+// finish validates a complete bracket. It also recognizes the form "a | b [a | b ...]", and marks
+// the whole bracket as repeated.
 func (n *node) finish() error {
 	for _, alt := range n.alts {
 		if len(alt) == 0 {
@@ -211,8 +211,8 @@ func (n *node) isToken() bool {
 	return n.word != "" && strings.ToUpper(n.word) == n.word
 }
 
-// isValue reports whether a preceding token can attach to n: n is a value or a mandatory bracket,
-// other than a repetition with its own token.
+// isValue reports whether a preceding token can attach to n. That is the case for a value, and for
+// a mandatory bracket unless it is a repetition that starts with its own token.
 func (n *node) isValue() bool {
 	if n.word != "" {
 		return !n.isToken()

@@ -71,7 +71,7 @@ func TestParseSyntaxErrors(t *testing.T) {
 	tests := map[string]error{
 		"[": errUnbalanced, "]": errUnbalanced, "<a]": errUnbalanced, "[a": errUnbalanced, "a >": errUnbalanced,
 		"[]": errEmpty, "<a |>": errEmpty, "| a": errEmpty, "a |": errEmpty, "[...]": errEmpty,
-		"a ...": errDots, "<a ...>": errDots, "[a ... b]": errDots, "[a ... ...]": errDots,
+		"a ...": errEllipsis, "<a ...>": errEllipsis, "[a ... b]": errEllipsis, "[a ... ...]": errEllipsis,
 		strings.Repeat("[", 40) + "a" + strings.Repeat("]", 40): errDepth,
 	}
 	for syntax, want := range tests {
