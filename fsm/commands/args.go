@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// is reports whether arg equals the upper-case word, ignoring case. Like Redis, which compares C
-// strings, it stops at a NUL.
+// is reports whether arg equals word, ignoring case. word must be in upper case. Like Redis, which
+// compares C strings, it ignores everything from the first NUL in arg.
 func is(arg []byte, word string) bool {
 	for i := range len(word) {
 		if i >= len(arg) || upper(arg[i]) != word[i] {
@@ -41,11 +41,11 @@ func parseInt(arg []byte) (int64, error) {
 	return n, nil
 }
 
-// parseIntMin parses an integer no smaller than lo. It returns invalid for any other input.
-func parseIntMin(arg []byte, lo int64, invalid resp.Error) (int64, error) {
+// parseIntMin parses an integer that is at least lo. For any other input it returns errInvalid.
+func parseIntMin(arg []byte, lo int64, errInvalid resp.Error) (int64, error) {
 	n, ok := decimal.ParseInt(arg)
 	if !ok || n < lo {
-		return 0, invalid
+		return 0, errInvalid
 	}
 	return n, nil
 }

@@ -192,15 +192,15 @@ func cmdSetBit(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 // parseBitOffset parses a bit offset. If width is positive, "#n" means n*width.
 func parseBitOffset(arg []byte, width int) (int64, error) {
-	steps := int64(1)
+	scale := int64(1)
 	if width > 0 && len(arg) > 0 && arg[0] == '#' {
-		steps, arg = int64(width), arg[1:]
+		scale, arg = int64(width), arg[1:]
 	}
 	n, ok := decimal.ParseInt(arg)
-	if !ok || n < 0 || n >= keyspace.MaxString*8/steps+1 || n*steps >= keyspace.MaxString*8 {
+	if !ok || n < 0 || n >= keyspace.MaxString*8/scale+1 || n*scale >= keyspace.MaxString*8 {
 		return 0, resp.ErrBitOffset
 	}
-	return n * steps, nil
+	return n * scale, nil
 }
 
 func bitAt(text keyspace.Text, offset int64) bool {
@@ -212,8 +212,8 @@ func bitAt(text keyspace.Text, offset int64) bool {
 type bitRange struct{ start, end int64 }
 
 // parseBitRange parses "start end [BYTE | BIT]" for a string of size bytes. Negative indexes count
-// from the end. With strict set, two negative indexes in reverse order yield an empty range before
-// they are clamped, and the unit is not checked.
+// from the end. If strict is set and both indexes are negative with start > end, it returns an
+// empty range without clamping them or validating the unit.
 func parseBitRange(args Args, size int, strict bool) (r bitRange, err error) {
 	start, err := parseInt(args[0])
 	if err != nil {
@@ -260,10 +260,11 @@ func unitIsBit(arg []byte) (bool, error) {
 }
 
 // eachChunk calls fn for successive chunks of the range until fn returns false. In the first and
-// last byte, bits outside the range are set to other. at is the index of the chunk's first bit.
-func eachChunk(text keyspace.Text, r bitRange, other bool, fn func(at int64, chunk []byte) bool) {
+// last byte, bits outside the range take the value of padBit. fn also receives the index of the
+// chunk's first bit.
+func eachChunk(text keyspace.Text, r bitRange, padBit bool, fn func(at int64, chunk []byte) bool) {
 	fill := byte(0)
-	if other {
+	if padBit {
 		fill = 0xff
 	}
 	edge := func(at int64) []byte { // a byte that straddles a range boundary
@@ -304,7 +305,8 @@ func countBits(text keyspace.Text, r bitRange) (n int64) {
 	return n
 }
 
-// findBit returns the index of the first bit in r that equals set, or -1.
+// findBit returns the index of the first 1 bit in r (or 0 bit, if set is false), or -1 if there is
+// none.
 func findBit(text keyspace.Text, r bitRange, set bool) int64 {
 	found := int64(-1)
 	eachChunk(text, r, !set, func(at int64, chunk []byte) bool {

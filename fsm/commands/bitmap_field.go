@@ -43,7 +43,7 @@ func growsByBitField(v *keyspace.View, args Args) int64 {
 	if err != nil {
 		return 0 // the command will fail
 	}
-	return growsTo(v, args[1], highestWrite(ops))
+	return growsTo(v, args[1], requiredLength(ops))
 }
 
 var declBitFieldRO = Command{
@@ -61,7 +61,7 @@ func cmdBitFieldRO(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if highestWrite(ops) > 0 {
+	if requiredLength(ops) > 0 {
 		return resp.ErrBitfieldRO
 	}
 	text, _, err := v.String(args[1])
@@ -94,16 +94,16 @@ func bitFieldFlags(args [][]byte) spec.KeyFlags {
 
 // fieldOp is one operation of BITFIELD.
 type fieldOp struct {
-	name     byte // 'G', 'S' or 'I'
+	name     byte // 'G' for GET, 'S' for SET or 'I' for INCRBY
 	field    bits.Field
 	offset   int64 // in bits
 	value    int64 // operand of SET and INCRBY
 	overflow bits.Overflow
 }
 
-// highestWrite returns the string length that the writes in ops require, or 0 if there are no
+// requiredLength returns the string length that the writes in ops require, or 0 if there are no
 // writes.
-func highestWrite(ops []fieldOp) (size int64) {
+func requiredLength(ops []fieldOp) (size int64) {
 	for _, op := range ops {
 		if op.name != 'G' {
 			size = max(size, (op.offset+int64(op.field.Width)+7)/8)
@@ -113,9 +113,9 @@ func highestWrite(ops []fieldOp) (size int64) {
 }
 
 func parseFieldOps(args Args) (ops []fieldOp, err error) {
-	how := bits.Wrap
+	overflow := bits.Wrap
 	for len(args) > 0 {
-		op := fieldOp{overflow: how}
+		op := fieldOp{overflow: overflow}
 		words := 3 // arguments consumed, including the operation name
 		switch left := len(args) - 1; {
 		case is(args[0], "GET") && left >= 2:
@@ -125,7 +125,7 @@ func parseFieldOps(args Args) (ops []fieldOp, err error) {
 		case is(args[0], "INCRBY") && left >= 3:
 			op.name, words = 'I', 4
 		case is(args[0], "OVERFLOW") && left >= 1:
-			if how, err = parseOverflow(args[1]); err != nil {
+			if overflow, err = parseOverflow(args[1]); err != nil {
 				return nil, err
 			}
 			args = args[2:]
@@ -207,7 +207,7 @@ func (op *fieldOp) get(text keyspace.Text) int64 {
 // runFieldOps executes ops in order. It first extends the string to cover the highest write, even
 // if that write later overflows.
 func runFieldOps(t *keyspace.Txn, key []byte, ops []fieldOp, w *resp.Writer) error {
-	size, lookup := int(highestWrite(ops)), t.String
+	size, lookup := int(requiredLength(ops)), t.String
 	if size == 0 { // read-only call
 		lookup = t.View.String
 	}

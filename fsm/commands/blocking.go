@@ -9,7 +9,7 @@ import (
 
 // Wait describes what a blocked call is waiting for.
 type Wait struct {
-	// Keys are the watched keys. Data at any of them unblocks the call.
+	// Keys are the keys that the call blocks on. Data in any of them unblocks it.
 	Keys Args
 	// For is the expected value type.
 	For keyspace.Type
@@ -17,14 +17,14 @@ type Wait struct {
 	IDs Args
 	// Group and Consumer are set for XREADGROUP.
 	Group, Consumer []byte
-	// To is the destination key of a move, or nil.
+	// To is the destination key of BLMOVE and BRPOPLPUSH, and nil for other commands.
 	To []byte
 	// Timeout is in milliseconds. 0 means forever.
 	Timeout int64
 }
 
-// Ready reports whether the call must run now: it would find data, fail, or need to refresh its
-// consumer's seen time.
+// Ready reports whether the blocked call should be executed now, because it would find data, would
+// fail, or must refresh the last-seen time of its stream consumer.
 func (w *Wait) Ready(v *keyspace.View) bool {
 	for i := range w.Keys {
 		if w.Serves(v, i) > 0 {
@@ -44,7 +44,7 @@ func (w *Wait) WrongType(v *keyspace.View) bool {
 	return false
 }
 
-// Serves returns how many identical blocked calls key i can satisfy.
+// Serves returns how many blocked calls like this one the data in Keys[i] can satisfy.
 func (w *Wait) Serves(v *keyspace.View, i int) int {
 	e, ok := v.Peek(w.Keys[i])
 	if w.Group != nil {
@@ -85,11 +85,11 @@ func (w *Wait) undelivered(stored keyspace.Value, i int) int {
 	return s.Count(from, stream.MaxID)
 }
 
-// seenInterval is how often, in milliseconds, an idle consumer's seen time is refreshed through the
-// log. XINFO CONSUMERS reports that time.
+// seenInterval is how often, in milliseconds, a blocked XREADGROUP is executed through the Raft log
+// just to refresh its consumer's last-seen time, which XINFO CONSUMERS reports.
 const seenInterval = 10_000
 
-// seenStale reports whether the consumer's seen time needs a refresh.
+// seenStale reports whether the consumer's last-seen time needs a refresh.
 func (w *Wait) seenStale(v *keyspace.View) bool {
 	for _, key := range w.Keys {
 		e, _ := v.Peek(key)
@@ -135,7 +135,7 @@ func waits(parse func(args Args, maxTimeout int64) (Wait, error)) func(Args, int
 	}
 }
 
-// waitsForOne is Waits for commands of the form "key [key ...] timeout".
+// waitsForOne returns the Command.Waits function for commands of the form "key [key ...] timeout".
 func waitsForOne(t keyspace.Type) func(Args, int64) (Wait, bool) {
 	return waits(func(args Args, maxTimeout int64) (w Wait, err error) {
 		last := len(args) - 1
@@ -145,8 +145,9 @@ func waitsForOne(t keyspace.Type) func(Args, int64) (Wait, bool) {
 	})
 }
 
-// waitsForFirst is Waits for BLMPOP and BZMPOP. first and last are the keywords for the two ends.
-func waitsForFirst(t keyspace.Type, first, last string) func(Args, int64) (Wait, bool) {
+// waitsForMultiPop returns the Command.Waits function for BLMPOP and BZMPOP. first and last are the
+// keywords that select the end to pop from, such as LEFT and RIGHT.
+func waitsForMultiPop(t keyspace.Type, first, last string) func(Args, int64) (Wait, bool) {
 	return waits(func(args Args, maxTimeout int64) (w Wait, err error) {
 		o, err := parsePopOptions(args[2:], first, last)
 		if err != nil {
@@ -165,7 +166,8 @@ func waitsToMove(args Args, maxTimeout int64) (w Wait, err error) {
 	return w, err
 }
 
-// waitsForEntries is Waits for XREAD and XREADGROUP, which block only with BLOCK.
+// waitsForEntries returns the Command.Waits function for XREAD and XREADGROUP, which block only if
+// the BLOCK option is given.
 func waitsForEntries(group bool) func(Args, int64) (Wait, bool) {
 	return func(args Args, maxTimeout int64) (Wait, bool) {
 		o, err := parseReadOptions(args, group, maxTimeout)

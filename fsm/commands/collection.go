@@ -20,7 +20,8 @@ func length[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) 
 	return nil
 }
 
-// deleteMembers returns the handler of SREM or ZREM. The costs are per member.
+// deleteMembers returns the handler of SREM or ZREM. lookupCost and changeCost return the steps
+// charged for finding and for deleting one member.
 func deleteMembers[V interface {
 	keyspace.Collection
 	Delete(member []byte) bool
@@ -53,8 +54,8 @@ type event struct {
 	key   []byte
 }
 
-// markChanged records an in-place change of a value and publishes its event. An emptied collection
-// is deleted.
+// markChanged records that a value was modified in place and publishes ev. If the collection is now
+// empty, its key is deleted.
 func markChanged(t *keyspace.Txn, ev event) { notify(t, ev, t.Changed(ev.key)) }
 
 // notify publishes an event, followed by "del" if the change deleted the key.
@@ -83,8 +84,8 @@ func replyChanges(t *keyspace.Txn, ev event, n int, w *resp.Writer) {
 	w.Int(int64(n))
 }
 
-// store saves result under the event's key and replies with its length. An empty result deletes the
-// key.
+// store saves result under ev.key, publishes ev and replies with the result's length. If result is
+// empty, it deletes the key instead.
 func store(t *keyspace.Txn, ev event, result keyspace.Collection, w *resp.Writer) {
 	if result.Len() > 0 {
 		t.Set(ev.key, result, 0)
@@ -137,8 +138,8 @@ type popOptions struct {
 	count int64
 }
 
-// parsePopOptions parses args starting at numkeys. first and last are the keywords for the two
-// ends.
+// parsePopOptions parses args starting at numkeys. first and last are the keywords that select the
+// end to pop from, such as LEFT and RIGHT.
 func parsePopOptions(args Args, first, last string) (o popOptions, err error) {
 	n, err := parseIntMin(args[0], 1, resp.ErrNumKeys)
 	switch {
@@ -163,12 +164,13 @@ func parsePopOptions(args Args, first, last string) (o popOptions, err error) {
 	return o, err
 }
 
-// countedKeys describes keys that are preceded by a numkeys argument at index at.
+// countedKeys returns the key specs of a command whose keys follow a numkeys argument. at is the
+// index of numkeys.
 func countedKeys(at int, f spec.KeyFlags) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Index: at, KeyCount: true, FirstKey: 1, Step: 1}}
 }
 
-// allButLast describes a command whose arguments are all keys, except the last.
+// allButLast returns the key specs of a command in which every argument except the last is a key.
 func allButLast(f spec.KeyFlags) []spec.KeySpec {
 	return []spec.KeySpec{{Flags: f, Index: 1, Last: -2, Step: 1}}
 }

@@ -36,11 +36,13 @@ type Command struct {
 	// or zero-filling. nil means none. The leader uses it to enforce maxmemory (see
 	// Machine.Growth).
 	Grows func(*keyspace.View, Args) int64
-	// Expands is set if the result can be far larger than both the arguments and the keyspace. It
-	// estimates the bytes that a call adds. A call above fsm.MaxGrowth is rejected, so the estimate
-	// must be tight and identical on every replica. It charges for its own work with View.Spend.
+	// Expands is set for commands whose result can be far larger than both the arguments and the
+	// keyspace. It estimates the bytes that a call adds. A call whose estimate exceeds
+	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
+	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
-	// Steps is the cost of a Plain command, whose handler has no View to charge.
+	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
+	// work to.
 	Steps int
 	// LegacySteps, if set, estimates the cost of a call in cluster versions before feature.Prices.
 	LegacySteps func(*Command, *keyspace.View, Args) int
@@ -48,29 +50,31 @@ type Command struct {
 	// would not block, for example because its arguments are invalid. It is nil for non-blocking
 	// commands.
 	Waits func(args Args, maxTimeout int64) (w Wait, ok bool)
-	// Plain is the handler of a command that uses no keys. All generates the handlers of HELP
-	// subcommands.
+	// Plain is the handler of a command that uses no keys. For HELP subcommands it is filled in by
+	// the All function.
 	Plain func(Args, *resp.Writer) error
 	// Script is the handler of a command that runs or manages scripts.
 	Script func(*script.Context, Args, *resp.Writer) error
 	// Reads marks a Script handler as read-only.
 	Reads bool
-	// FlipsKind, if set, reports whether a Script call has the opposite Kind: a write whose script
-	// is read-only, or a read that must first cache a new script.
+	// FlipsKind, if set, reports whether a particular call of a Script command must be treated as
+	// the opposite of its declared Kind. A write becomes a read if its script is read-only, and a
+	// read becomes a write if it must first add a new script to the cache.
 	FlipsKind func(script.Catalog, Args) bool
-	// InMachine marks a logged command that fsm.Machine executes itself.
+	// InMachine marks a command that goes through the Raft log but has no handler here, because
+	// fsm.Machine executes it directly.
 	InMachine bool
-	// Sub lists the subcommands of a container.
+	// Sub lists the subcommands of a container command such as XGROUP.
 	Sub []Command
-	// Fallback, if set, holds read-only handlers that reply as older binaries do while the cluster
-	// version is below From.
+	// Fallback, if set, holds the read-only handlers to use while the cluster version is below
+	// From. They reply as older binaries do.
 	Fallback *Command
 }
 
 // All returns all data commands, with Kind, Container and Subcommands set.
 func All() []Command {
 	all := slices.Concat(
-		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), from(feature.Streams, streamCommands()),
+		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), withMinVersion(feature.Streams, streamCommands()),
 		geoCommands(), bitmapCommands(), hyperLogLogCommands(), genericCommands(), serverCommands(),
 		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
 	)
@@ -80,16 +84,17 @@ func All() []Command {
 	return all
 }
 
-// from sets From on every command in list.
-func from(version uint64, list []Command) []Command {
+// withMinVersion sets the From field of every command in list to version.
+func withMinVersion(version uint64, list []Command) []Command {
 	for i := range list {
 		list[i].From = version
 	}
 	return list
 }
 
-// helpSubcommand declares the HELP subcommand of a container. Its reply quotes the Syntax and Summary
-// of every subcommand, and scripts can call it, so changing those texts requires a cluster version.
+// helpSubcommand declares the HELP subcommand of a container command. Its reply quotes the Syntax
+// and Summary of every subcommand, and scripts can call it, so changing those texts requires a new
+// cluster version.
 func helpSubcommand(group spec.Group, since string) Command {
 	return Command{Command: spec.Command{
 		Name: "HELP", Group: group, Flags: spec.Loading | spec.Stale,

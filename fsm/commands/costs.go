@@ -11,10 +11,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// The caller of a command charges for its arguments, for the bytes it writes and, in a script, for
-// its reply. The handler charges all other work with keyspace.View.Spend, in steps of 10 ns. This
-// file holds the shared costs. They target half the measured time, which a timing test in package
-// fsm verifies.
+// Work is measured in steps of about 10 ns. The code that invokes a handler charges for the
+// command's arguments, for the bytes it writes and, in a script, for its reply. The handler charges
+// for all other work with keyspace.View.Spend. This file holds the costs that handlers share. They
+// are set to about half the measured time, which a timing test in package fsm verifies.
 //
 // Costs determine where a script or log entry is cut off. They must not depend on the reply Writer
 // or on memory layout, and changing one requires a new cluster version.
@@ -31,7 +31,8 @@ const (
 
 func copySteps(bytes int) int { return bytes / 32 }
 
-// spendOnReply charges for the reply bytes of a write. Scripts are charged for replies separately.
+// spendOnReply charges a write command for the bytes in its reply. It does nothing in a script,
+// where replies are charged separately.
 func spendOnReply(v *keyspace.View, bytes int) {
 	if !v.Scripted {
 		v.Spend(copySteps(bytes))
@@ -115,8 +116,8 @@ func parseDoubleSteps(text []byte) int {
 	return 0
 }
 
-// errOutOfSteps aborts a command whose View is exhausted. Clients never see it; the script's limit
-// error replaces it.
+// errOutOfSteps aborts a command that has used up its step budget. Clients never see it, because
+// the script's own limit error replaces it.
 const errOutOfSteps resp.Error = "ERR the script has no steps left"
 
 // prepay charges for work in advance and fails if that exhausts the budget.
@@ -127,8 +128,8 @@ func prepay(v *keyspace.View, steps int) error {
 	return nil
 }
 
-// visit charges for iterating over one member and reports whether the command may continue.
-func visit(v *keyspace.View) bool {
+// chargeVisit charges for iterating over one member and reports whether any step budget remains.
+func chargeVisit(v *keyspace.View) bool {
 	v.Spend(visitSteps)
 	return !v.Exhausted()
 }
@@ -136,8 +137,9 @@ func visit(v *keyspace.View) bool {
 // globBytes is the number of pattern bytes matched per step.
 const globBytes = 3
 
-// matches reports whether name matches a glob pattern. Only reads take patterns, so only scripts
-// are charged. Nothing matches once the budget is exhausted.
+// matches reports whether name matches a glob pattern. It charges for the work only in a script,
+// because patterns occur only in read commands, which are otherwise unmetered. It returns false
+// once the step budget is exhausted.
 func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
 	switch {
 	case pattern == "*":

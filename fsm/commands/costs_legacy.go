@@ -10,22 +10,23 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// This file holds the costs of cluster versions before feature.Prices, which must never change.
-// They are estimated from key sizes before a command runs. Costs that handlers add directly to
-// keyspace.View.Steps apply in all versions.
+// This file holds the command costs used by cluster versions before feature.Prices. These costs
+// must never change. They are estimated from key sizes before a command runs. Costs that handlers
+// add directly to keyspace.View.Steps apply in all versions.
 
 const (
 	// memberSteps is the cost of visiting a collection member, in steps of 10 ns.
 	memberSteps = 10
 	// stringBytesPerMember is the number of string bytes that cost as much as one member.
 	stringBytesPerMember = 100
-	// largeMember is the size above which a member counts as several.
+	// largeMember is the size in bytes above which one member is charged as several.
 	largeMember = 400
-	// maxSearched exceeds the budget of any script.
+	// maxSearched caps the steps spent on pattern matching. It is larger than the budget of any
+	// script.
 	maxSearched = 1 << 28
 )
 
-// Walk returns the steps charged to a script before a call runs.
+// Walk is a function that returns the steps to charge a script before it runs a command.
 type Walk func(*keyspace.View, Args) int
 
 // Walk returns the command's up-front cost function, or nil if it has none.
@@ -81,8 +82,8 @@ func legacyTotal(c *Command, v *keyspace.View, args Args) int {
 	return memberSteps * measureSources(c, v, args).total
 }
 
-// legacyMatches is matches before feature.Prices. It charges only for work beyond the cost of
-// visiting a member.
+// legacyMatches is the variant of matches for cluster versions before feature.Prices. It charges
+// only for work beyond the cost of visiting a member.
 func legacyMatches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
 	if v.Steps > maxSearched {
 		return false
@@ -92,8 +93,8 @@ func legacyMatches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T
 	return ok
 }
 
-// sourceSizes summarizes the weights of the keys that a call reads. smallest is the weight of the
-// key with the fewest members, which an intersection iterates over.
+// sourceSizes summarizes the weights (see measure) of the keys that a call reads. smallest is the
+// weight of the key with the fewest members, which is the key that an intersection iterates over.
 type sourceSizes struct{ keys, first, smallest, total int }
 
 func measureSources(c *Command, v *keyspace.View, args Args) sourceSizes {
@@ -117,7 +118,8 @@ func measureSources(c *Command, v *keyspace.View, args Args) sourceSizes {
 	return s
 }
 
-// measure returns the member count of key and its weight, which also accounts for large members.
+// measure returns the number of members at key and the key's weight, a member count in which each
+// large member counts as several.
 func measure(v *keyspace.View, key []byte) (members, weight int) {
 	e, ok := v.Peek(key)
 	if !ok {

@@ -9,10 +9,10 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// debugCommands returns the DEBUG subcommands that inspect keys. The server implements the others,
-// controls access, and owns the declaration that COMMAND shows, where DEBUG has no subcommands, as
-// in Redis.
-func debugCommands() []Command { return from(3, []Command{declDebug}) }
+// debugCommands returns the DEBUG subcommands that inspect keys. Package server implements the
+// other subcommands and controls access to DEBUG. It also owns the declaration that COMMAND
+// reports, which lists no subcommands, as in Redis.
+func debugCommands() []Command { return withMinVersion(3, []Command{declDebug}) }
 
 var declDebug = Command{
 	Command: spec.Command{
@@ -71,8 +71,8 @@ func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
 
 // serializedLength returns the length of the DUMP payload without its type, version and checksum.
 func serializedLength(v *keyspace.View, key []byte, e keyspace.Entry) int {
-	const around = 1 + 2 + 8
-	return len(dumpPayload(v, key, e)) - around
+	const framingLen = 1 + 2 + 8
+	return len(dumpPayload(v, key, e)) - framingLen
 }
 
 // debugString implements DEBUG SDSLEN. The key and value sizes add up to the reply of MEMORY USAGE.

@@ -25,7 +25,7 @@ func (d *digest) xor(b []byte) {
 		return
 	}
 	h := sha1.New()
-	for chunk := range slices.Chunk(b, bigcopy.Chunk) { // hashing a single slice cannot be preempted
+	for chunk := range slices.Chunk(b, bigcopy.Chunk) { // hash in chunks, because hashing one large slice cannot be preempted
 		h.Write(chunk)
 	}
 	d.xorSum([sha1.Size]byte(h.Sum(nil)))

@@ -18,10 +18,11 @@ const (
 
 // dedupCommands returns the commands for safe retries and fencing tokens.
 func dedupCommands() []Command {
-	return from(feature.Dedup, []Command{declFence, declOnce, declSession})
+	return withMinVersion(feature.Dedup, []Command{declFence, declOnce, declSession})
 }
 
-// innerKeys makes a cluster client ask COMMAND GETKEYS.
+// innerKeys is the key spec of a command that wraps another command. It marks the keys as unknown,
+// so that cluster clients look them up with COMMAND GETKEYS.
 var innerKeys = []spec.KeySpec{{Flags: spec.RW | spec.Access | spec.Update, Unknown: true, Notes: "The keys are those of the command that follows"}}
 
 var declFence = Command{
@@ -54,9 +55,10 @@ var declSession = Command{
 	InMachine: true,
 }
 
-// Idempotent returns the prefix command for HTTP requests with an Idempotency-Key. It is not part
-// of All: RESP clients cannot send it, and it needs no permission. It replies with an array of a
-// duplicate flag (1 or 0) and the wrapped command's reply.
+// Idempotent returns the internal command that wraps an HTTP request with an Idempotency-Key
+// header. All does not include it: RESP clients cannot send it, and it needs no permission. Its
+// reply is an array of two elements: 1 if the request is a duplicate or 0 if not, and the wrapped
+// command's reply.
 func Idempotent() Command {
 	c := Command{
 		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
@@ -125,8 +127,9 @@ func Sequence(arg []byte) (uint64, error) {
 	return uint64(n), err
 }
 
-// Prefixable returns an error if the call cannot follow the named prefix command. Every node
-// executes a prefixed command and may cache its reply, so the reply must be identical on all nodes.
+// Prefixable returns an error if c cannot be wrapped by the command named prefix, such as
+// RAFT.ONCE. Every node executes the wrapped command and may cache its reply, so the reply must be
+// identical on all nodes.
 func (c *Command) Prefixable(prefix string, args Args) error {
 	switch {
 	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
@@ -140,7 +143,8 @@ func (c *Command) Prefixable(prefix string, args Args) error {
 	return nil
 }
 
-// NotPrefixable returns the error for a command that cannot follow a prefix.
+// NotPrefixable returns the error for an attempt to wrap the named command in prefix, such as
+// RAFT.ONCE.
 func NotPrefixable(prefix, name string) resp.Error {
 	if name == "multi" || name == "exec" {
 		return resp.Error("ERR " + prefix + " cannot run '" + name + "': put it before each command of the transaction")

@@ -12,21 +12,21 @@ import (
 // underflow to 0. Source: redis/src/util.c:string2d.
 func parseDouble(arg []byte) (float64, error) { return parseDoubleOr(arg, resp.ErrNotFloat) }
 
-// parseDoubleOr is like parseDouble but returns invalid on failure.
-func parseDoubleOr(arg []byte, invalid resp.Error) (float64, error) {
+// parseDoubleOr is like parseDouble but returns errInvalid on failure.
+func parseDoubleOr(arg []byte, errInvalid resp.Error) (float64, error) {
 	if f, ok := parseShortDigits(arg); ok {
 		return f, nil
 	}
 	f, n, outOfRange := strtod(string(arg))
 	if len(arg) == 0 || isSpace(arg[0]) || n != len(arg) || outOfRange || math.IsNaN(f) {
-		return 0, invalid
+		return 0, errInvalid
 	}
 	return f, nil
 }
 
 // parseShortDigits is the fast path for short unsigned integers, which convert exactly.
 func parseShortDigits(arg []byte) (f float64, ok bool) {
-	const maxDigits = 15 // below 2^53
+	const maxDigits = 15 // any 15-digit integer is below 2^53
 	if len(arg) == 0 || len(arg) > maxDigits {
 		return 0, false
 	}

@@ -15,7 +15,8 @@ type dumpCodec struct {
 	kind rdb.Kind
 	// append appends the payload of the value at key, which must have the codec's type.
 	append func(v *keyspace.View, key, dst []byte) []byte
-	// make starts restoring a value. o is reused for each successive part.
+	// make starts restoring a value. The decoder refills o with each successive part of the
+	// payload.
 	make func(t *keyspace.Txn, o *rdb.Object) restorer
 }
 
@@ -68,8 +69,9 @@ func cmdDump(v *keyspace.View, args Args, w *resp.Writer) error {
 }
 
 const (
-	// longDump is the string length above which DUMP favors speed over matching Redis's payload
-	// byte for byte. A read blocks writes, and LZF takes up to a second per 100 MB.
+	// longDump is the string length above which DUMP skips compression, so its payload no longer
+	// matches Redis's byte for byte. A running read blocks writes, and LZF takes up to a second per
+	// 100 MB.
 	longDump = 4 << 20
 )
 
@@ -134,8 +136,8 @@ var declRestoreAsking = Command{
 
 type restoreOptions struct{ replace, absolute bool }
 
-// cmdRestore accepts but ignores IDLETIME and FREQ, because access statistics are not part of the
-// replicated state.
+// cmdRestore implements RESTORE. It accepts but ignores IDLETIME and FREQ, because access
+// statistics are not part of the replicated state.
 func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	opts, err := parseRestoreOptions(args)
 	if err != nil {
@@ -151,7 +153,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case at < 0:
 		return resp.ErrRestoreTTL
 	}
-	ends, gone := restoreDeadline(t, at, opts.absolute)
+	deadline, expired := restoreDeadline(t, at, opts.absolute)
 	if !validPayload(t.ClusterVersion, args[3]) {
 		return resp.ErrPayload
 	}
@@ -160,16 +162,16 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // charge for decompressing the invalid part
 		return resp.ErrBadFormat
 	}
-	if gone || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
+	if expired || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
 		remove(t, args[1]) // not a change if the key did not exist
 		w.OK()
 		return nil
 	}
 	replaces := t.Exists(args[1])
 	if value == nil {
-		t.SetString(args[1], text, ends)
+		t.SetString(args[1], text, deadline)
 	} else {
-		t.Set(args[1], value, ends)
+		t.Set(args[1], value, deadline)
 	}
 	if replaces { // Redis deletes the old value first
 		t.Notify(keyspace.Creations, "new", args[1])
@@ -233,12 +235,12 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 
 // restoreDeadline converts the ttl argument to a deadline (0 for none) and reports whether it has
 // passed.
-func restoreDeadline(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline, gone bool) {
+func restoreDeadline(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadline, expired bool) {
 	switch {
 	case ms == 0:
 		return 0, false
 	case absolute:
-		d = atWall(t, ms)
+		d = wallDeadline(t, ms)
 	case ttlOverflows(t, ms): // overflow counts as expired, as in Redis
 		return 0, true
 	default:
@@ -314,16 +316,18 @@ func parseRestoreOptions(args Args) (opts restoreOptions, err error) {
 	return opts, nil
 }
 
-// checkRange checks that arg is an integer in [0, hi].
-func checkRange(arg []byte, hi int64, outside resp.Error) error {
+// checkRange checks that arg is an integer in [0, hi]. It returns errRange for an integer outside
+// that range.
+func checkRange(arg []byte, hi int64, errRange resp.Error) error {
 	n, err := parseInt(arg)
 	if err == nil && (n < 0 || n > hi) {
-		err = outside
+		err = errRange
 	}
 	return err
 }
 
-// growsByRestore avoids decoding a string, whose length is in the payload header.
+// growsByRestore estimates the memory that RESTORE adds. A string need not be decoded, because its
+// length is in the payload header.
 func growsByRestore(v *keyspace.View, args Args) int64 {
 	if n, ok := rdb.StringLen(args[3]); ok {
 		return maxKeyOverhead + stringCost(int64(n))

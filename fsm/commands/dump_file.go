@@ -14,15 +14,15 @@ import (
 type FileKeys struct {
 	// TimedHashes counts the hashes that have expiring fields.
 	TimedHashes int
-	// FirstTimed lists the first few such hashes.
+	// FirstTimed lists the first few hashes that have expiring fields.
 	FirstTimed []FileKey
 	// DropFieldExpiry makes Write omit field expiry times.
 	DropFieldExpiry bool
-	// EdgeStreams counts the streams with an item that only some servers can load from a file (see
-	// rdb.IsEdgeItem).
+	// EdgeStreams counts the streams that some Redis versions cannot load from an RDB file, because
+	// of the length of a field or value (see rdb.IsEdgeItem).
 	EdgeStreams int
-	// OmitEdgeStreams makes Write skip those streams, leaving them to Replay. Guard makes Write
-	// emit the rdb guard key.
+	// OmitEdgeStreams makes Write skip the streams counted in EdgeStreams; Replay then creates them
+	// with commands. Guard makes Write emit a guard key (see rdb.File.Guard).
 	OmitEdgeStreams, Guard bool
 
 	keys *keyspace.Snapshot
@@ -36,11 +36,11 @@ type FileKey struct {
 	Key string
 }
 
-// maxFirstTimed caps FirstTimed, which is shown in a message.
+// maxFirstTimed limits the length of FirstTimed, whose keys are listed in a message to the user.
 const maxFirstTimed = 5
 
-// CountFileKeys scans all keys up front, because an RDB file records its version and sizes before
-// the keys. now is the log time.
+// CountFileKeys returns the keys that are live at log time now. It scans all keys up front, because
+// an RDB file records its version and key counts before the keys themselves.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
 	for db := range k.dbs {

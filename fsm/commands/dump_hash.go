@@ -18,7 +18,7 @@ func appendHash(v *keyspace.View, key, dst []byte) []byte {
 	h.Each(func(f hash.Field) { timed = timed || f.Expires != 0 })
 	if timed {
 		return rdb.AppendTimedHash(dst, h.Len(), func(fn func(field, value []byte, expires int64)) {
-			h.Each(func(f hash.Field) { fn(f.Name, f.Value, wallTime(v, f)) })
+			h.Each(func(f hash.Field) { fn(f.Name, f.Value, fieldWallExpiry(v, f)) })
 		})
 	}
 	return rdb.AppendHash(dst, stored.Small(), h.Len(), func(fn func(field, value []byte) bool) {
@@ -26,8 +26,8 @@ func appendHash(v *keyspace.View, key, dst []byte) []byte {
 	})
 }
 
-// wallTime returns a field's expiry in wall time, or 0 if it has none.
-func wallTime(v *keyspace.View, f hash.Field) int64 {
+// fieldWallExpiry returns a field's expiry in wall time, or 0 if it has none.
+func fieldWallExpiry(v *keyspace.View, f hash.Field) int64 {
 	if f.Expires == 0 {
 		return 0
 	}
@@ -43,7 +43,7 @@ func restoreHash(t *keyspace.Txn, o *rdb.Object) restorer {
 		for i := 0; i < len(o.Items); i += 2 {
 			f := hash.Field{Name: o.Items[i], Value: o.Items[i+1]}
 			if o.Expires != nil {
-				f.Expires = t.ByLog(atWall(t, o.Expires[i/2]))
+				f.Expires = t.ByLog(wallDeadline(t, o.Expires[i/2]))
 			}
 			if f.Expires != 0 && f.Expires <= t.Logged() {
 				continue

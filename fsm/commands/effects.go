@@ -17,11 +17,12 @@ type Effect struct {
 	fields bool
 }
 
-// Values for Command.Effects.
+// The effects that a command can declare in Command.Effects.
 var (
 	asVerbatim = Effect{emit: emitVerbatim}
-	// asValues is always correct but may be slow. It suits commands whose result depends on table
-	// order, rounding, locale or Redis version. For a deletion it emits one DEL per existing key.
+	// asValues emits the new value of every changed key, or a DEL if the key was deleted. It is
+	// always correct but may be slow. It suits commands whose result depends on hash table order,
+	// rounding, locale or Redis version.
 	asValues   = Effect{emit: emitValues}
 	asFields   = Effect{emit: emitFields, fields: true}
 	asDeadline = Effect{emit: emitDeadline}
@@ -29,7 +30,7 @@ var (
 	asRestore  = Effect{emit: emitRestoreCall}
 	asXAdd     = Effect{emit: emitXAdd}
 	asXTrim    = Effect{emit: emitXTrim}
-	// byHandler is for handlers that call Txn.Effect themselves.
+	// byHandler emits nothing. It is for handlers that call Txn.Effect themselves.
 	byHandler = Effect{emit: func(*keyspace.Txn, Args) {}}
 )
 
@@ -41,10 +42,10 @@ func (c *Command) Effect() (e Effect, declared bool) {
 	return c.Effects, c.Write != nil
 }
 
-// Begin must precede each call whose effects are recorded.
+// Begin starts recording effects. It must be called before the command's handler runs.
 func (e Effect) Begin(t *keyspace.Txn) { t.Effects().Begin(e.fields) }
 
-// End writes the effects of a call to the backlog. err is the handler's result.
+// End writes the effects of a call to the replication backlog. err is the handler's result.
 func (e Effect) End(t *keyspace.Txn, args Args, err error) {
 	effects := t.Effects()
 	switch {
@@ -58,8 +59,8 @@ func (e Effect) End(t *keyspace.Txn, args Args, err error) {
 	effects.End()
 }
 
-// emitVerbatim repeats the command, unless it names a key that is absent here but may still exist
-// on a replica.
+// emitVerbatim emits the command unchanged. If the command names a key that is absent here but may
+// still exist on a replica, it emits the new values instead.
 func emitVerbatim(t *keyspace.Txn, args Args) {
 	if t.Effects().Hidden() {
 		emitValues(t, args)
@@ -80,13 +81,13 @@ func emitDeadline(t *keyspace.Txn, args Args) {
 	}
 }
 
-// asSet is the effect of a command that stores args[value] as a string.
-func asSet(value int) Effect {
+// asSet returns the effect of a command that stores the argument at index valueIndex as a string.
+func asSet(valueIndex int) Effect {
 	return Effect{emit: func(t *keyspace.Txn, args Args) {
 		if len(args) == 3 && len(args[0]) == len("SET") {
 			t.Effects().Repeat(t.DB(), args)
 		} else if e, ok := t.Get(args[1]); ok {
-			emitString(t, e, args[value])
+			emitString(t, e, args[valueIndex])
 		} else {
 			emitValues(t, args)
 		}
@@ -141,8 +142,8 @@ func asMultiPop(numKeys int) Effect {
 	}}
 }
 
-// withoutTimeout is the effect of a blocking command that equals the named command plus a trailing
-// timeout.
+// withoutTimeout returns the effect of a blocking command such as BLMOVE. It emits the named
+// non-blocking command with the same arguments, minus the trailing timeout.
 func withoutTimeout(name string) Effect {
 	word := []byte(name)
 	return Effect{emit: func(t *keyspace.Txn, args Args) {

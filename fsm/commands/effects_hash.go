@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// emitFields emits the new state of the changed fields only. A replica may still hold expired
-// fields.
+// emitFields emits the new state of each changed hash field. It cannot repeat the command, because
+// a replica may still hold fields that have expired here.
 func emitFields(t *keyspace.Txn, args Args) {
 	key, changed := args[1], t.Effects().Fields()
 	if t.Effects().HasPending() { // the key was deleted, along with its expired fields
@@ -39,7 +39,7 @@ func emitFields(t *keyspace.Txn, args Args) {
 	}
 }
 
-// fieldDeadlines emits field expiry times, using one command per run of equal times.
+// fieldDeadlines emits field expiry times. Consecutive fields with the same time share one command.
 type fieldDeadlines struct {
 	t      *keyspace.Txn
 	key    []byte

@@ -33,8 +33,8 @@ func addID(e *keyspace.Effects, id stream.ID) *keyspace.Effects {
 	return e.Copy(id.Append(text[:0]))
 }
 
-// consumerOp emits the effects that a consumer has on its group. Like Redis, it omits the seen
-// time.
+// consumerOp emits the replication effects of a stream consumer's changes to its group. Like Redis,
+// it does not replicate the consumer's last-seen time.
 type consumerOp struct {
 	t                    *keyspace.Txn
 	key, group, consumer []byte

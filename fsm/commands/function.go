@@ -73,7 +73,8 @@ var declFunction = Command{
 	Fallback: &functionFallback,
 }
 
-// toAllShards are the tips of subcommands that a cluster client sends to every shard.
+// toAllShards holds the command tips that tell a cluster client to send a subcommand to every
+// shard.
 var toAllShards = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 
 var declFunctionDelete = Command{
@@ -331,8 +332,9 @@ var declFunctionStats = Command{
 	},
 }
 
-// functionFallback is FUNCTION for cluster versions without functions. It covers what applications
-// send even if they use none; many test suites start with FUNCTION FLUSH.
+// functionFallback implements FUNCTION for cluster versions that predate functions. It covers the
+// subcommands that applications send even if they use no functions; for example, many test suites
+// start with FUNCTION FLUSH.
 var functionFallback = Command{
 	Sub: []Command{
 		{Command: declFunctionFlush.Command, Plain: func(args Args, w *resp.Writer) error { return parseFunctionFlush(args, w) }},

@@ -150,12 +150,12 @@ var declTTL = Command{
 	},
 }
 
-// seconds rounds milliseconds, which must not be negative, to the nearest second.
+// seconds converts a non-negative number of milliseconds to the nearest second.
 func seconds(ms int64) int64 { return int64((uint64(ms) + 500) / 1000) }
 
-// ttlReply returns -2 for a missing key, -1 for a key without expiry, and otherwise the deadline
-// converted by show.
-func ttlReply(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) int64 {
+// ttlReply returns -2 for a missing key, -1 for a key without expiry, and convert(deadline)
+// otherwise.
+func ttlReply(v *keyspace.View, key []byte, convert func(keyspace.Deadline) int64) int64 {
 	e, ok := v.Get(key)
 	switch {
 	case !ok:
@@ -163,7 +163,7 @@ func ttlReply(v *keyspace.View, key []byte, show func(keyspace.Deadline) int64) 
 	case e.ExpireAt() == 0:
 		return -1
 	}
-	return show(e.ExpireAt())
+	return convert(e.ExpireAt())
 }
 
 // expire implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
@@ -189,7 +189,7 @@ func expire(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) error 
 		at += t.Now()
 		d = keyspace.Deadline(at)
 	case n > 0:
-		d = atWall(t, n)
+		d = wallDeadline(t, n)
 		at = t.ByLog(d)
 	}
 	e, ok := t.Get(args[1])

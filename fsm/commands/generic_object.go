@@ -24,9 +24,9 @@ var declObjectEncoding = Command{
 	Read:    cmdObjectEncoding,
 }
 
-// cmdObjectEncoding reports the encoding that Redis would choose for the content. In Redis it also
-// depends on history (a short string is raw after APPEND); here it does not, so that all replicas
-// agree.
+// cmdObjectEncoding reports the encoding that Redis would choose for the value's current content.
+// In Redis the encoding also depends on the value's history (a short string is "raw" after APPEND).
+// History is ignored here, so that all replicas agree.
 func cmdObjectEncoding(v *keyspace.View, args Args, w *resp.Writer) error {
 	if e, ok := getNoNotify(v, args[2]); ok {
 		w.BulkString(encoding(v, e))
@@ -44,7 +44,7 @@ func encoding(v *keyspace.View, e keyspace.Entry) string {
 	switch value := e.Value().(type) {
 	case keyspace.ListValue:
 		each := func(fn func(element []byte) bool) {
-			value.Ascend(0, func(element []byte) bool { return visit(v) && fn(element) })
+			value.Ascend(0, func(element []byte) bool { return chargeVisit(v) && fn(element) })
 		}
 		if v.ClusterVersion >= feature.Redis72 && rdb.OneNode(v.Limits().ListNode, each) {
 			return small
@@ -107,9 +107,9 @@ var declObjectRefCount = Command{
 	Read:    cmdObjectRefCount,
 }
 
-// cmdObjectRefCount replies 1, since values are never shared. For the integers that Redis shares it
-// mimics Redis, because some clients test for that. Source: redis/src/server.h:OBJ_SHARED_INTEGERS,
-// OBJ_SHARED_REFCOUNT.
+// cmdObjectRefCount normally replies 1, since values are never shared. For the small integers that
+// Redis shares between keys, it returns Redis's special count, because some clients test for it.
+// Source: redis/src/server.h:OBJ_SHARED_INTEGERS, OBJ_SHARED_REFCOUNT.
 func cmdObjectRefCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	e, ok := getNoNotify(v, args[2])
 	if !ok {

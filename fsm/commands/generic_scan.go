@@ -97,8 +97,8 @@ type scanOptions struct {
 }
 
 // parseScanOptions parses the options after the cursor of SCAN, SSCAN, HSCAN and ZSCAN. TYPE is
-// accepted only if ofKeys is set.
-func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
+// accepted only if allowType is set.
+func parseScanOptions(args Args, allowType bool) (o scanOptions, err error) {
 	o.count = 10
 	for ; len(args) > 0; args = args[2:] {
 		if len(args) < 2 {
@@ -114,7 +114,7 @@ func parseScanOptions(args Args, ofKeys bool) (o scanOptions, err error) {
 			}
 		case is(args[0], "MATCH"):
 			o.pattern, o.hasPattern = string(args[1]), true
-		case ofKeys && is(args[0], "TYPE"):
+		case allowType && is(args[0], "TYPE"):
 			o.typ = append([]byte{}, args[1]...)
 		default:
 			return o, resp.ErrSyntax

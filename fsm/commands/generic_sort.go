@@ -83,7 +83,8 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// expandsBySort counts only calls with GET, which may store one large value many times.
+// expandsBySort implements Command.Expands for SORT. It returns 0 unless the call has a GET option,
+// which may store one large value many times.
 func expandsBySort(v *keyspace.View, args Args) int64 {
 	if !slices.ContainsFunc(args[2:], func(arg []byte) bool { return is(arg, "GET") }) {
 		return 0
@@ -195,12 +196,12 @@ func starIndex(pattern []byte) int {
 type sortSource struct {
 	len     int
 	ordered bool // has a natural order, which BY without a pattern preserves
-	// each skips the first skip members and calls fn for the others, in reverse if desc is set,
-	// until fn returns false. Unordered sources ignore skip and desc.
+	// each calls fn for the members until fn returns false. It omits the first skip members, and
+	// iterates in reverse if desc is set. Unordered sources ignore skip and desc.
 	each func(skip int, desc bool, fn func(member []byte) bool)
 }
 
-// copySteps returns the cost of cloning a member, which only unordered sources do.
+// copySteps returns the cost of cloning a member. Only unordered sources clone their members.
 func (s sortSource) copySteps(member []byte) int {
 	if s.ordered {
 		return 0
@@ -348,8 +349,9 @@ func sortScore(text []byte) (score float64, ok bool) {
 	return score, ok && (n == len(text) || text[n] == 0)
 }
 
-// order sorts items. Ties between numbers are broken by member; ties between BY texts keep their
-// order. Texts compare bytewise, whereas Redis uses its locale unless STORE is given.
+// order sorts items. Items with equal numeric keys are ordered by member; items with equal BY
+// strings keep their relative order. Strings compare bytewise, whereas Redis uses its locale unless
+// STORE is given.
 func (o *sortOptions) order(items []sortItem) {
 	by := slices.SortFunc[[]sortItem] // equal items are identical, so stability is irrelevant
 	if o.alpha && o.by != nil {
@@ -395,8 +397,8 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// each calls fn for each result value in order. found is false if a GET pattern matched nothing.
-// The total size is capped because GET can multiply the data.
+// each calls fn for each result value in order. exists is false if a GET pattern matched nothing.
+// The total size is capped, because GET can return the same value many times.
 func (s *sortResult) each(fn func(value []byte, exists bool)) error {
 	total := 0
 	for i := range s.items {
@@ -429,9 +431,10 @@ func (s *sortResult) reply(w *resp.Writer) error {
 	})
 }
 
-// lookUpPattern resolves a BY or GET pattern for member. The member replaces the first '*' to form
-// a key, and the result is that key's string or, after "->", a field of its hash. "#" yields the
-// member itself. Source: redis/src/sort.c:lookupKeyByPattern.
+// lookUpPattern resolves a BY or GET pattern for member. It forms a key by replacing the pattern's
+// first '*' with the member, and returns the string at that key. If the pattern ends in "->field",
+// it returns that hash field instead. The pattern "#" yields the member itself. Source:
+// redis/src/sort.c:lookupKeyByPattern.
 func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok bool) {
 	if len(pattern) > 0 && pattern[0] == '#' && (len(pattern) == 1 || pattern[1] == 0) {
 		return member, true

@@ -51,20 +51,20 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 	switch s.form {
 	case aroundPoint:
 		if s.area.Center, err = parsePoint(args[2:]); err == nil {
-			err = s.radius(args[4:])
+			err = s.parseRadius(args[4:])
 		}
 		options = args[6:]
 	case aroundMember:
 		if s.z != nil { // for a missing key, only the options are validated
-			if err = s.member(args[2]); err == nil {
-				err = s.radius(args[3:])
+			if err = s.centerOnMember(args[2]); err == nil {
+				err = s.parseRadius(args[3:])
 			}
 		}
 		options = args[5:]
 	}
 	for err == nil && len(options) > 0 {
 		var consumed int
-		if consumed, err = s.option(options); err == nil {
+		if consumed, err = s.parseOption(options); err == nil {
 			options = options[consumed:]
 		}
 	}
@@ -92,9 +92,9 @@ func (s *geoSearch) check() error {
 	return nil
 }
 
-// option parses one option and returns the number of arguments consumed.
-func (s *geoSearch) option(args Args) (consumed int, err error) {
-	old := s.form != byOptions
+// parseOption parses one option and returns the number of arguments consumed.
+func (s *geoSearch) parseOption(args Args) (consumed int, err error) {
+	isRadiusForm := s.form != byOptions
 	switch more := len(args) - 1; {
 	case is(args[0], "WITHDIST"):
 		s.withDist = true
@@ -113,29 +113,29 @@ func (s *geoSearch) option(args Args) (consumed int, err error) {
 			err = resp.ErrGeoCount
 		}
 		return 2, err
-	case is(args[0], "STORE") && more >= 1 && old && !s.readOnly:
+	case is(args[0], "STORE") && more >= 1 && isRadiusForm && !s.readOnly:
 		s.storeKey, s.storeDist = args[1], false
 		return 2, nil
-	case is(args[0], "STOREDIST") && more >= 1 && old && !s.readOnly:
+	case is(args[0], "STOREDIST") && more >= 1 && isRadiusForm && !s.readOnly:
 		s.storeKey, s.storeDist = args[1], true
 		return 2, nil
-	case is(args[0], "STOREDIST") && !old && s.storeKey != nil:
+	case is(args[0], "STOREDIST") && !isRadiusForm && s.storeKey != nil:
 		s.storeDist = true
 	default:
-		return s.areaOption(args)
+		return s.parseAreaOption(args)
 	}
 	return 1, nil
 }
 
-// areaOption is like option for the area options of GEOSEARCH.
-func (s *geoSearch) areaOption(args Args) (consumed int, err error) {
+// parseAreaOption is like parseOption, for the GEOSEARCH options that define the search area.
+func (s *geoSearch) parseAreaOption(args Args) (consumed int, err error) {
 	more := len(args) - 1
 	switch {
 	case s.form != byOptions:
 	case is(args[0], "FROMMEMBER") && more >= 1 && !s.fromPoint:
 		s.fromMember = true
 		if s.z != nil { // a missing key has no members to look up
-			err = s.member(args[1])
+			err = s.centerOnMember(args[1])
 		}
 		return 2, err
 	case is(args[0], "FROMLONLAT") && more >= 2 && !s.fromMember:
@@ -144,16 +144,16 @@ func (s *geoSearch) areaOption(args Args) (consumed int, err error) {
 		return 3, err
 	case is(args[0], "BYRADIUS") && more >= 2 && !s.area.Box:
 		s.byRadius = true
-		return 3, s.radius(args[1:])
+		return 3, s.parseRadius(args[1:])
 	case is(args[0], "BYBOX") && more >= 3 && !s.byRadius:
 		s.area.Box = true
-		return 4, s.box(args[1:])
+		return 4, s.parseBox(args[1:])
 	}
 	return 0, resp.ErrSyntax
 }
 
-// member centers the search on a member's position.
-func (s *geoSearch) member(member []byte) error {
+// centerOnMember centers the search on a member's position.
+func (s *geoSearch) centerOnMember(member []byte) error {
 	score, ok := s.z.Score(member)
 	if !ok {
 		return resp.ErrGeoMember
@@ -162,8 +162,8 @@ func (s *geoSearch) member(member []byte) error {
 	return nil
 }
 
-// radius parses a radius and its unit.
-func (s *geoSearch) radius(args Args) (err error) {
+// parseRadius parses a radius and its unit.
+func (s *geoSearch) parseRadius(args Args) (err error) {
 	if s.area.Radius, err = parseDoubleOr(args[0], resp.ErrGeoRadius); err != nil {
 		return err
 	}
@@ -174,8 +174,8 @@ func (s *geoSearch) radius(args Args) (err error) {
 	return err
 }
 
-// box parses a width, a height and their unit.
-func (s *geoSearch) box(args Args) (err error) {
+// parseBox parses a width, a height and their unit.
+func (s *geoSearch) parseBox(args Args) (err error) {
 	if s.area.Width, err = parseDoubleOr(args[0], resp.ErrGeoWidth); err != nil {
 		return err
 	}

@@ -104,25 +104,25 @@ var declGeoSearchStore = Command{
 
 var countBlock = [][2]string{{"count_any", "count"}}
 
-// radiusKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER. options is the index of the
-// first option.
-func radiusKeys(options int) []spec.KeySpec {
+// radiusKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER. firstOption is the argument
+// index at which the options start.
+func radiusKeys(firstOption int) []spec.KeySpec {
 	return []spec.KeySpec{
 		spec.KeyAt(1, spec.RO|spec.Access),
-		{Flags: spec.OW | spec.Update, Keyword: "STORE", StartFrom: options, Step: 1},
-		{Flags: spec.OW | spec.Update, Keyword: "STOREDIST", StartFrom: options, Step: 1},
+		{Flags: spec.OW | spec.Update, Keyword: "STORE", StartFrom: firstOption, Step: 1},
+		{Flags: spec.OW | spec.Update, Keyword: "STOREDIST", StartFrom: firstOption, Step: 1},
 	}
 }
 
 // radiusCallKeys returns a function that finds the source key and every destination of a call. The
 // key specs would find only the first destination, but the handler writes to the last.
-func radiusCallKeys(options int) func([][]byte) []spec.KeyPos {
+func radiusCallKeys(firstOption int) func([][]byte) []spec.KeyPos {
 	return func(args [][]byte) []spec.KeyPos {
-		if len(args) < options {
+		if len(args) < firstOption {
 			return nil
 		}
 		keys := []spec.KeyPos{{Pos: 1, Flags: spec.RO | spec.Access}}
-		for at := options; at+1 < len(args); at++ {
+		for at := firstOption; at+1 < len(args); at++ {
 			if is(args[at], "STORE") || is(args[at], "STOREDIST") {
 				at++
 				keys = append(keys, spec.KeyPos{Pos: at, Flags: spec.OW | spec.Update})
@@ -146,7 +146,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		return err
 	}
 	if s.storeKey == nil {
-		if w != nil || t.ClusterVersion >= feature.Prices { // every replica must charge the entry for the search
+		if w != nil || t.ClusterVersion >= feature.Prices { // search even without a reply, so that all replicas charge the same steps
 			s.write(w, s.run(&t.View))
 		}
 		return nil

@@ -134,12 +134,12 @@ var declHKeys = Command{
 		Summary: "Returns the names of all fields of a hash.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return eachField(v, args[1], w, func(f hash.Field) []byte { return f.Name })
+		return writeHashFields(v, args[1], w, func(f hash.Field) []byte { return f.Name })
 	},
 }
 
-// eachField replies with an array of part(f) for every field f of the hash.
-func eachField(v *keyspace.View, key []byte, w *resp.Writer, part func(hash.Field) []byte) error {
+// writeHashFields replies with an array that holds part(f) for every field f of the hash.
+func writeHashFields(v *keyspace.View, key []byte, w *resp.Writer, part func(hash.Field) []byte) error {
 	h, err := keyspace.FindHash(v, key)
 	if err != nil {
 		return err
@@ -254,8 +254,8 @@ func setFields(t *keyspace.Txn, args Args) (created int64, err error) {
 
 // growsByHashConversion accounts for converting a small hash to the large encoding.
 func growsByHashConversion(v *keyspace.View, args Args) int64 {
-	enlarging, _ := keyspace.HashGrowth(v, args[1])
-	return int64(enlarging)
+	growth, _ := keyspace.HashGrowth(v, args[1])
+	return int64(growth)
 }
 
 var declHSetNX = Command{
@@ -314,6 +314,6 @@ var declHVals = Command{
 		Summary: "Returns the values of all fields of a hash.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return eachField(v, args[1], w, func(f hash.Field) []byte { return f.Value })
+		return writeHashFields(v, args[1], w, func(f hash.Field) []byte { return f.Value })
 	},
 }

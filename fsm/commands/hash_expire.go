@@ -45,7 +45,7 @@ var declHExpireTime = Command{
 		Summary: "Returns the Unix times in seconds at which fields of a hash expire.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return fieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return secondsUp(v.ByWall(d)) })
+		return writeFieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return secondsUp(v.ByWall(d)) })
 	},
 }
 
@@ -126,7 +126,7 @@ var declHPExpireTime = Command{
 		Summary: "Returns the Unix times in milliseconds at which fields of a hash expire.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return fieldTimes(v, args, w, v.ByWall)
+		return writeFieldTimes(v, args, w, v.ByWall)
 	},
 }
 
@@ -139,7 +139,7 @@ var declHPTTL = Command{
 		Summary: "Returns the remaining time to live of hash fields in milliseconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return fieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return v.ByLog(d) - v.Now() })
+		return writeFieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return v.ByLog(d) - v.Now() })
 	},
 }
 
@@ -152,7 +152,7 @@ var declHTTL = Command{
 		Summary: "Returns the remaining time to live of hash fields in seconds.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
-		return fieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return secondsUp(v.ByLog(d) - v.Now()) })
+		return writeFieldTimes(v, args, w, func(d keyspace.Deadline) int64 { return secondsUp(v.ByLog(d) - v.Now()) })
 	},
 }
 
@@ -162,11 +162,12 @@ const (
 	neverExpires = -1
 )
 
-// secondsUp converts milliseconds to seconds, rounding up. TTL rounds to nearest instead.
+// secondsUp converts milliseconds to seconds, rounding up. (The TTL command rounds to the nearest
+// second instead.)
 func secondsUp(ms int64) int64 { return (ms + 999) / 1000 }
 
-// fieldTimes replies with the deadline of each field, converted by show.
-func fieldTimes(v *keyspace.View, args Args, w *resp.Writer, show func(keyspace.Deadline) int64) error {
+// writeFieldTimes replies with convert(deadline) for each requested field.
+func writeFieldTimes(v *keyspace.View, args Args, w *resp.Writer, convert func(keyspace.Deadline) int64) error {
 	h, err := keyspace.FindHash(v, args[1])
 	if err != nil {
 		return err
@@ -184,21 +185,22 @@ func fieldTimes(v *keyspace.View, args Args, w *resp.Writer, show func(keyspace.
 		case f.Expires == 0:
 			w.Int(neverExpires)
 		default:
-			w.Int(show(keyspace.Deadline(f.Expires)))
+			w.Int(convert(keyspace.Deadline(f.Expires)))
 		}
 	}
 	return nil
 }
 
-// parseFields parses "FIELDS numfields field [field ...]". It returns bad if numfields is invalid.
-func parseFields(args Args, bad resp.Error) (names Args, err error) {
+// parseFields parses "FIELDS numfields field [field ...]". It returns errCount if numfields is not
+// a positive integer.
+func parseFields(args Args, errCount resp.Error) (names Args, err error) {
 	if len(args) < 2 || !is(args[0], "FIELDS") {
 		return nil, resp.ErrNoFields
 	}
 	n, err := parseInt(args[1])
 	switch {
 	case err != nil || n < 1:
-		return nil, bad
+		return nil, errCount
 	case n != int64(len(args)-2):
 		return nil, resp.ErrFieldCount
 	}
@@ -253,8 +255,9 @@ func expireFields(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) 
 // redis/src/t_hash.c:HFE_MAX_ABS_TIME_MSEC.
 const maxFieldTime = 1<<46 - 1
 
-// fieldExpiry converts a time argument to log time; the Unix epoch yields 0. Fields always use log
-// time, because otherwise every wall clock adjustment would reorder them.
+// fieldExpiry converts an expiry argument to log time; the Unix epoch yields 0. Field expiry times
+// are always stored as log time, because otherwise every wall clock adjustment would change their
+// order.
 func fieldExpiry(t *keyspace.Txn, command, time []byte, expiry expiryArg) (int64, error) {
 	n, err := parseInt(time)
 	switch {
@@ -267,7 +270,7 @@ func fieldExpiry(t *keyspace.Txn, command, time []byte, expiry expiryArg) (int64
 	}
 	n *= expiry.unit
 	if !expiry.relative {
-		return t.ByLog(atWall(t, n)), nil
+		return t.ByLog(wallDeadline(t, n)), nil
 	}
 	if n > max(0, maxFieldTime-t.Wall()) {
 		return 0, resp.InvalidExpire(string(command))
@@ -277,6 +280,6 @@ func fieldExpiry(t *keyspace.Txn, command, time []byte, expiry expiryArg) (int64
 
 // growsByFieldExpiry accounts for adding expiry times to a hash.
 func growsByFieldExpiry(v *keyspace.View, args Args) int64 {
-	_, timing := keyspace.HashGrowth(v, args[1])
-	return int64(timing)
+	_, growth := keyspace.HashGrowth(v, args[1])
+	return int64(growth)
 }

@@ -123,8 +123,8 @@ var declHSetEx = Command{
 	Effects: asFields,
 }
 
-// growsByTimedFields counts the arguments a second time, because a large hash stores the name of an
-// expiring field twice.
+// growsByTimedFields estimates the memory that HSETEX adds. It includes a second copy of the
+// arguments, because a large hash stores the name of an expiring field twice.
 func growsByTimedFields(v *keyspace.View, args Args) int64 {
 	n := keyspace.TimedHashGrowth(v, args[1])
 	for _, arg := range args[2:] {
@@ -148,13 +148,13 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return nil
 		}
 	}
-	passed := o.timed && o.at <= t.Logged()
+	expired := o.timed && o.at <= t.Logged()
 	for i := 0; i < len(o.fields); i += 2 {
 		f := hash.Field{Name: o.fields[i], Value: o.fields[i+1]}
 		if o.keep {
 			old, _ := h.Get(f.Name)
 			f.Expires = old.Expires
-		} else if !passed {
+		} else if !expired {
 			f.Expires = o.at
 		}
 		h.Set(f)
@@ -162,7 +162,7 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	h.Done()
 	t.Notify(keyspace.Hashes, "hset", args[1])
 	w.Int(1)
-	if passed {
+	if expired {
 		return removePairs(t, args[1], o.fields)
 	}
 	if o.timed {
@@ -172,7 +172,7 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 }
 
 // removePairs deletes the fields that HSETEX just set with an expiry in the past. As in Redis,
-// subscribers see both events.
+// subscribers see an hset event followed by an hdel event.
 func removePairs(t *keyspace.Txn, key []byte, pairs Args) error {
 	h, err := keyspace.EditHash(t, key)
 	if err != nil {
@@ -194,17 +194,17 @@ type fieldOptions struct {
 	ifNone, ifAll bool
 }
 
-// parseFieldOptions parses the arguments of HGETEX, or of HSETEX if sets is true. Options may
+// parseFieldOptions parses the arguments of HGETEX, or of HSETEX if isSet is true. Options may
 // follow the fields.
-func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, err error) {
-	width, twoTimes := 1, resp.ErrOneTimeOrPersist
-	if sets {
-		width, twoTimes = 2, resp.ErrOneTimeOrKeep
+func parseFieldOptions(t *keyspace.Txn, args Args, isSet bool) (o fieldOptions, err error) {
+	width, errConflict := 1, resp.ErrOneTimeOrPersist
+	if isSet {
+		width, errConflict = 2, resp.ErrOneTimeOrKeep
 	}
 	for i := 2; i < len(args); i++ {
 		word := args[i]
 		expiry, timed := expiryOption(word)
-		keep, persist := sets && is(word, "KEEPTTL"), !sets && is(word, "PERSIST")
+		keep, persist := isSet && is(word, "KEEPTTL"), !isSet && is(word, "PERSIST")
 		switch {
 		case is(word, "FIELDS"):
 			if o.fields != nil {
@@ -218,7 +218,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 			}
 			i += 1 + len(o.fields)
 		case (timed || keep || persist) && (o.timed || o.keep || o.persist):
-			return o, twoTimes
+			return o, errConflict
 		case timed:
 			if i++; i == len(args) {
 				return o, resp.ErrNoExpireTime
@@ -229,7 +229,7 @@ func parseFieldOptions(t *keyspace.Txn, args Args, sets bool) (o fieldOptions, e
 			o.timed = true
 		case keep || persist:
 			o.keep, o.persist = keep, persist
-		case sets && (is(word, "FNX") || is(word, "FXX")):
+		case isSet && (is(word, "FNX") || is(word, "FXX")):
 			if o.ifNone || o.ifAll {
 				return o, resp.ErrOneFieldCondition
 			}
@@ -256,7 +256,8 @@ func countedFields(rest Args, width int) (Args, error) {
 	return rest[1 : 1+int(n)*width], nil
 }
 
-// expiryOption returns the unit and origin of an EX, PX, EXAT or PXAT option.
+// expiryOption parses an EX, PX, EXAT or PXAT keyword into its time unit and whether the time is
+// relative.
 func expiryOption(option []byte) (expiry expiryArg, ok bool) {
 	switch {
 	case is(option, "EX"):

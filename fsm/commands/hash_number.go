@@ -24,7 +24,7 @@ var declHIncrBy = Command{
 }
 
 func cmdHIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	by, err := parseInt(args[3])
+	delta, err := parseInt(args[3])
 	if err != nil {
 		return err
 	}
@@ -40,14 +40,14 @@ func cmdHIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return resp.ErrHashNotInteger
 		}
 	}
-	if by > 0 && old > math.MaxInt64-by || by < 0 && old < math.MinInt64-by {
+	if delta > 0 && old > math.MaxInt64-delta || delta < 0 && old < math.MinInt64-delta {
 		return resp.ErrOverflow
 	}
 	var buf [20]byte
-	h.Set(hash.Field{Name: args[2], Value: strconv.AppendInt(buf[:0], old+by, 10), Expires: f.Expires})
+	h.Set(hash.Field{Name: args[2], Value: strconv.AppendInt(buf[:0], old+delta, 10), Expires: f.Expires})
 	h.Done()
 	t.Notify(keyspace.Hashes, "hincrby", args[1])
-	w.Int(old + by)
+	w.Int(old + delta)
 	return nil
 }
 
@@ -66,11 +66,11 @@ var declHIncrByFloat = Command{
 }
 
 func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	by, err := longDoubleArg(&t.View, args[3])
+	delta, err := longDoubleArg(&t.View, args[3])
 	switch {
 	case err != nil:
 		return err
-	case by.inf:
+	case delta.inf:
 		return resp.ErrValueNaNOrInf
 	}
 	h, err := keyspace.EditHash(t, args[1])
@@ -84,7 +84,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return resp.ErrHashNotFloat
 		}
 	}
-	sum, err := old.plus(by)
+	sum, err := old.plus(delta)
 	if err != nil {
 		return err
 	}

@@ -91,8 +91,8 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 	return nil
 }
 
-// maxReply caps replies that can be huge even for small values, such as random picks with repeats.
-// Redis runs out of memory instead.
+// maxReply limits the size in bytes of replies that can be huge even for small values, such as
+// random picks with repeats. Redis has no such limit and can run out of memory.
 const maxReply = keyspace.MaxString
 
 // minBulkLen is the encoded length of an empty bulk string.

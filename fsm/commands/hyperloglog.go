@@ -23,8 +23,9 @@ var declPFAdd = Command{
 	Effects: asVerbatim,
 }
 
-// growsByPFAdd returns the dense size if the HyperLogLog may become dense. Otherwise it grows by
-// less than the size of the arguments.
+// growsByPFAdd returns the size of a dense HyperLogLog if the call may convert the value to that
+// encoding. Otherwise it returns 0, because a sparse value grows by less than the size of the
+// arguments.
 func growsByPFAdd(v *keyspace.View, args Args) int64 {
 	size, limit := 0, v.Limits().SparseHLL
 	if e, ok := v.Peek(args[1]); ok {
@@ -157,8 +158,9 @@ func cmdPFCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// countOne returns the cardinality estimate of key, or 0 if it is missing. Redis caches the
-// estimate in the value; reads must not write here, so the View's cache is used instead.
+// countOne returns the cardinality estimate of key, or 0 if the key is missing. Redis caches the
+// estimate inside the value. Here a read must not modify the keyspace, so the estimate goes in the
+// View's cache.
 func countOne(v *keyspace.View, key []byte) (n uint64, err error) {
 	e, ok := v.Get(key)
 	if !ok {
@@ -361,7 +363,7 @@ func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
 	if !isHLL(text) {
 		return nil, resp.ErrNotHLL
 	}
-	if text.Len() > hll.DenseSize { // probably corrupt, and must be copied
+	if text.Len() > hll.DenseSize { // oversized values are probably corrupt, and flatten must copy them
 		v.Spend(copySteps(text.Len()))
 	}
 	return flatten(text), nil

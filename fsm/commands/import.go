@@ -5,13 +5,14 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// NameImport is the container of the commands sent by raftkv import and raftkv restore.
+// NameImport is the name of the container command whose subcommands are sent by "raftkv import" and
+// "raftkv restore".
 const NameImport = "RAFT.IMPORT"
 
 // importCommands returns RAFT.IMPORT. Its subcommands can write any key, so they are in the ACL
 // category admin rather than write.
 func importCommands() []Command {
-	own := func(name, syntax string, flags spec.Flags, summary string) Command {
+	subcommand := func(name, syntax string, flags spec.Flags, summary string) Command {
 		return Command{
 			Command: spec.Command{
 				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.NoMulti | flags, Unmarked: true,
@@ -27,14 +28,14 @@ func importCommands() []Command {
 		},
 		From: feature.Import,
 		Sub: []Command{
-			own("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
+			subcommand("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
 				"As a step of an import, removes the keys with a prefix from some slots of some databases."),
-			own("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
+			subcommand("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
 			helpSubcommand(spec.RaftGroup, "7.2.0"),
-			own("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
-			own("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
+			subcommand("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
+			subcommand("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
 				"Begins an import, or takes it over. Unless it is shared, it has other writes refused, and needs an empty cluster or FORCE."),
-			own("RUN", "name owner step position commands", spec.DenyOOM,
+			subcommand("RUN", "name owner step position commands", spec.DenyOOM,
 				"As a step of an import, runs commands and stores the position behind them, exactly once."),
 		},
 	}}

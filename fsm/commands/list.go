@@ -100,7 +100,7 @@ func cmdLInsert(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// longElement is the length from which a comparison can cost more than one step.
+// longElement is the minimum element length at which a comparison can cost more than one step.
 const longElement = 512
 
 // sameElement reports whether a equals b, charging for long comparisons.
@@ -159,7 +159,7 @@ func cmdLPos(v *keyspace.View, args Args, w *resp.Writer) error {
 }
 
 type lposOptions struct {
-	rank   int64 // first match to return; negative searches from the tail
+	rank   int64 // ordinal of the first match to return; if negative, search from the tail
 	many   bool  // COUNT was given
 	count  int64 // 0 means no limit
 	maxLen int64 // maximum number of comparisons; 0 means no limit
@@ -254,7 +254,7 @@ func cmdLRange(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeElements writes n elements starting at index from.
+// writeElements writes an array of n consecutive list elements, beginning at the given index.
 func writeElements(w *resp.Writer, l keyspace.ListValue, from, n int) {
 	w.Array(n)
 	if n == 0 || w == nil {
@@ -385,8 +385,8 @@ func parseRange(start, stop []byte) (r indexRange, err error) {
 	return r, err
 }
 
-// within resolves r to the half-open range [from, to) of a list of n elements. An empty range is 0,
-// 0.
+// within resolves r to the half-open range [from, to) in a list of n elements. It returns (0, 0) if
+// the range is empty.
 func (r indexRange) within(n int) (from, to int) {
 	size := int64(n)
 	if r.start < 0 {

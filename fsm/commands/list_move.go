@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// The blocking handlers never block. With nothing to pop, they reply null and set View.Empty, and
-// the caller decides whether the client waits (see Command.Waits).
+// The handlers of blocking commands never block themselves. If there is nothing to pop, they reply
+// null and set View.Empty, and the caller decides whether the client waits (see Command.Waits).
 
 var declBLMove = Command{
 	Command: spec.Command{
@@ -53,7 +53,7 @@ var declBLMPop = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return popFirst(t, args[2:], args[1], w)
 	},
-	Waits:   waitsForFirst(keyspace.List, "LEFT", "RIGHT"),
+	Waits:   waitsForMultiPop(keyspace.List, "LEFT", "RIGHT"),
 	Effects: asMultiPop(2),
 }
 

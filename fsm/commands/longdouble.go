@@ -19,11 +19,12 @@ type longDouble struct {
 
 const (
 	ldPrecision = 64
-	// Finite numbers are below 2^ldMaxExp.
+	// ldMaxExp marks the overflow threshold: finite numbers are below 2^ldMaxExp.
 	ldMaxExp = 16384
-	// 2^(ldMinExp-1) is half the smallest positive number and rounds to zero.
+	// ldMinExp marks the underflow threshold: 2^(ldMinExp-1) is half the smallest positive number
+	// and rounds to zero.
 	ldMinExp = -16445
-	// maxLongDouble is the longest text that Redis accepts as a long double.
+	// maxLongDouble is the maximum length of a string that Redis accepts as a long double.
 	maxLongDouble = 5*1024 - 1
 )
 
@@ -54,7 +55,7 @@ func parseLongDoubleSteps(text []byte) int {
 	return 40 + len(text) + digits/2 + digits*digits/20_000
 }
 
-// formatSteps returns the cost of append.
+// formatSteps returns the cost of formatting a with the append method.
 func (a longDouble) formatSteps() int {
 	if a.f == nil {
 		return 0

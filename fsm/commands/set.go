@@ -48,7 +48,7 @@ func cmdSAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// addMember adds a member to s, charges for it, and reports whether it is new.
+// addMember adds a member to s, charges for the work, and reports whether the member is new.
 func addMember(v *keyspace.View, s keyspace.SetValue, member []byte) bool {
 	small, ints := s.Small(), s.Ints()
 	added := s.Add(member, v.Limits().Set)

@@ -213,7 +213,7 @@ func intersect(v *keyspace.View, sets []keyspace.SetValue, fn func(member []byte
 		return
 	}
 	sets[0].Each(func(member []byte) bool {
-		if !visit(v) {
+		if !chargeVisit(v) {
 			return false
 		}
 		for _, s := range sets[1:] {
@@ -234,7 +234,7 @@ func interSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 func collect(v *keyspace.View, result keyspace.SetValue, member []byte) bool {
 	v.Spend(hashSteps(member))
 	addMember(v, result, member)
-	return visit(v)
+	return chargeVisit(v)
 }
 
 func unionSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
@@ -243,16 +243,16 @@ func unionSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 	}
 }
 
-// addAll copies the members of from, which may be the zero SetValue.
-func addAll(to, from keyspace.SetValue, v *keyspace.View) {
-	if setLen(from) > 0 {
-		from.Each(func(member []byte) bool { return collect(v, to, member) })
+// addAll adds every member of src to dst. src may be the zero SetValue.
+func addAll(dst, src keyspace.SetValue, v *keyspace.View) {
+	if setLen(src) > 0 {
+		src.Each(func(member []byte) bool { return collect(v, dst, member) })
 	}
 }
 
-// diffSets either looks up each member of the first set in the others, or removes the others'
-// members from a copy of the first. It must choose the same algorithm as Redis, because the
-// result's encoding can depend on it.
+// diffSets computes a set difference. It either looks up each member of the first set in the other
+// sets, or removes the other sets' members from a copy of the first. It must choose the same
+// algorithm as Redis, because the result's encoding can depend on the choice.
 func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.View) {
 	first := sets[0]
 	if setLen(first) == 0 {
@@ -276,7 +276,7 @@ func diffSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.Vi
 				return false
 			}
 			if hasMember(v, s, member) {
-				return visit(v)
+				return chargeVisit(v)
 			}
 		}
 		return collect(v, result, member)
@@ -292,7 +292,7 @@ func removeMembers(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspa
 		s.Each(func(member []byte) bool {
 			v.Spend(setLookupSteps(result) + hashSteps(member))
 			result.Delete(member)
-			return result.Len() > 0 && visit(v)
+			return result.Len() > 0 && chargeVisit(v)
 		})
 	}
 }
@@ -303,7 +303,7 @@ type memberList struct {
 	n       int
 }
 
-// add always returns true, so it can serve as an iteration callback.
+// add appends a member. It always returns true, so it can serve as an iteration callback.
 func (l *memberList) add(member []byte) bool {
 	l.members = l.members.Append(member)
 	l.n++

@@ -43,8 +43,8 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	case len(args) == 3:
 		n := int(min(count, int64(s.Len())))
 		w.Set(n)
-		if left := s.Len() - n; left > 0 && left*popRatio <= n {
-			rest := popMost(t, s, left, out)
+		if keep := s.Len() - n; keep > 0 && keep*popRatio <= n {
+			rest := popMost(t, s, keep, out)
 			e, _ := t.Get(args[1])
 			t.Set(args[1], rest, e.ExpireAt())
 			t.Notify(keyspace.Sets, "spop", args[1])
@@ -61,7 +61,7 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// spopSink sends popped members to both the reply and the effect of SPOP.
+// spopSink sends the members that SPOP removes to both the reply and the replication effect.
 type spopSink struct {
 	w      *resp.Writer
 	effect memberBatch
@@ -93,18 +93,19 @@ func popEach(t *keyspace.Txn, s keyspace.SetValue, n int, out *spopSink) {
 	}
 }
 
-// popRatio selects the SPOP algorithm: when at least this many members are popped per survivor,
-// sampling the survivors is faster.
+// popRatio selects the SPOP algorithm. If the ratio of popped to remaining members is at least
+// popRatio, it is faster to pick the members that remain.
 const popRatio = 5
 
-// popMost pops all but left members and returns the survivors as a new set. Before feature.Redis72,
-// survivors that are all integers form an intset again, as in Redis 7.0.
-func popMost(t *keyspace.Txn, s keyspace.SetValue, left int, out *spopSink) (rest keyspace.SetValue) {
+// popMost pops members until only keep remain, and returns the remaining members as a new set.
+// Before feature.Redis72, the new set is an intset if all its members are integers, as in Redis
+// 7.0.
+func popMost(t *keyspace.Txn, s keyspace.SetValue, keep int, out *spopSink) (rest keyspace.SetValue) {
 	rest = t.NewSet()
 	if !s.Ints() && t.ClusterVersion >= feature.Redis72 {
 		rest.Mix(t.Limits().Set)
 	}
-	s.Sample(left, t.Rand().Below, func(member []byte) { addMember(&t.View, rest, member) })
+	s.Sample(keep, t.Rand().Below, func(member []byte) { addMember(&t.View, rest, member) })
 	s.Each(func(member []byte) bool {
 		if !hasMember(&t.View, rest, member) {
 			out.add(member)

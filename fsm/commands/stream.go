@@ -84,7 +84,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// trim trims s, charges for it, and returns the number of entries removed.
+// trim trims s, charges for the work, and returns the number of entries removed.
 func trim(t *keyspace.Txn, s keyspace.StreamValue, how stream.Trim) int {
 	nodes := s.Nodes()
 	removed := s.Trim(how)
@@ -165,7 +165,7 @@ func cmdXDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		w.Int(0)
 		return nil
 	}
-	ids, err := strictIDs(args[2:])
+	ids, err := parseStrictIDs(args[2:])
 	if err != nil {
 		return err
 	}
@@ -216,11 +216,11 @@ func xrange(v *keyspace.View, args Args, w *resp.Writer, reverse bool) error {
 	if reverse {
 		from, to = to, from
 	}
-	start, err := startID(from)
+	start, err := parseStartID(from)
 	if err != nil {
 		return err
 	}
-	end, err := endID(to)
+	end, err := parseEndID(to)
 	if err != nil {
 		return err
 	}
@@ -291,7 +291,7 @@ var declXSetID = Command{
 }
 
 func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	last, err := strictID(args[2], 0)
+	last, err := parseStrictID(args[2], 0)
 	if err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 				err = resp.ErrXSetIDAdded
 			}
 		case len(more) > 1 && is(more[0], "MAXDELETEDID"):
-			if deleted, err = strictID(more[1], 0); err == nil && last.Less(deleted) {
+			if deleted, err = parseStrictID(more[1], 0); err == nil && last.Less(deleted) {
 				err = resp.ErrXSetIDDeleted
 			}
 		default:
@@ -339,7 +339,7 @@ func cmdXSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 }
 
 // markMetaChanged records a change to a stream's groups or last ID, which Redis does not count as
-// modifying the key. It publishes event unless that is empty.
+// modifying the key. If event is not empty, it also publishes that keyspace notification.
 func markMetaChanged(t *keyspace.Txn, key []byte, event string) {
 	if t.ClusterVersion < feature.Blocking {
 		t.Changed(key)
@@ -364,8 +364,8 @@ var declXTrim = Command{
 	Effects: asXTrim,
 }
 
-// cmdXTrim removes only whole nodes when given "~", as Redis does. Node boundaries are the same on
-// every replica (see fsm/internal/stream).
+// cmdXTrim implements XTRIM. With "~" it removes only whole stream nodes, as Redis does. The node
+// boundaries are the same on every replica (see fsm/internal/stream).
 func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o, _, err := parseAddOptions(t, args[2:], false)
 	if err != nil {

@@ -15,23 +15,23 @@ import (
 // maxIDText is the maximum length of an ID argument.
 const maxIDText = 127
 
-// anyID parses an ID, "-" (the minimum) or "+" (the maximum). missing is the default sequence
-// number. Source: redis/src/t_stream.c:streamGenericParseIDOrReply.
-func anyID(arg []byte, missing uint64) (stream.ID, error) {
+// parseAnyID parses an ID, "-" (the minimum) or "+" (the maximum). defaultSeq is used if the ID has
+// no sequence number. Source: redis/src/t_stream.c:streamGenericParseIDOrReply.
+func parseAnyID(arg []byte, defaultSeq uint64) (stream.ID, error) {
 	switch {
 	case len(arg) <= maxIDText && is(arg, "-"):
 		return stream.ID{}, nil
 	case len(arg) <= maxIDText && is(arg, "+"):
 		return stream.MaxID, nil
 	}
-	return strictID(arg, missing)
+	return parseStrictID(arg, defaultSeq)
 }
 
-// strictID is like anyID but rejects "-" and "+".
-func strictID(arg []byte, missing uint64) (stream.ID, error) {
+// parseStrictID is like parseAnyID but rejects "-" and "+".
+func parseStrictID(arg []byte, defaultSeq uint64) (stream.ID, error) {
 	id, more, err := splitID(arg)
 	if err != nil || more == nil {
-		id.Seq = missing
+		id.Seq = defaultSeq
 		return id, err
 	}
 	seq, ok := parseUint(more)
@@ -42,8 +42,8 @@ func strictID(arg []byte, missing uint64) (stream.ID, error) {
 	return id, nil
 }
 
-// splitID parses the millisecond part of an ID. more is the unparsed sequence part, or nil if
-// absent.
+// splitID parses the millisecond part of an ID. It also returns the unparsed sequence part, or nil
+// if there is none.
 func splitID(arg []byte) (id stream.ID, more []byte, err error) {
 	if len(arg) > maxIDText {
 		return id, nil, resp.ErrStreamID
@@ -85,12 +85,12 @@ func parseUint(b []byte) (uint64, bool) {
 	return u, true
 }
 
-// startID parses the start of an interval. A "(" prefix makes it exclusive.
-func startID(arg []byte) (stream.ID, error) {
+// parseStartID parses the start of an interval. A "(" prefix makes it exclusive.
+func parseStartID(arg []byte) (stream.ID, error) {
 	if len(arg) < 2 || arg[0] != '(' {
-		return anyID(arg, 0)
+		return parseAnyID(arg, 0)
 	}
-	id, err := strictID(arg[1:], 0)
+	id, err := parseStrictID(arg[1:], 0)
 	if err != nil {
 		return id, err
 	}
@@ -101,13 +101,13 @@ func startID(arg []byte) (stream.ID, error) {
 	return id, nil
 }
 
-// endID is like startID for the end of an interval.
-func endID(arg []byte) (stream.ID, error) {
+// parseEndID is like parseStartID for the end of an interval.
+func parseEndID(arg []byte) (stream.ID, error) {
 	const all = 1<<64 - 1
 	if len(arg) < 2 || arg[0] != '(' {
-		return anyID(arg, all)
+		return parseAnyID(arg, all)
 	}
-	id, err := strictID(arg[1:], all)
+	id, err := parseStrictID(arg[1:], all)
 	if err != nil {
 		return id, err
 	}
@@ -118,10 +118,10 @@ func endID(arg []byte) (stream.ID, error) {
 	return id, nil
 }
 
-func strictIDs(args Args) (ids []stream.ID, err error) {
+func parseStrictIDs(args Args) (ids []stream.ID, err error) {
 	ids = make([]stream.ID, len(args))
 	for i, arg := range args {
-		if ids[i], err = strictID(arg, 0); err != nil {
+		if ids[i], err = parseStrictID(arg, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int
 		case xadd && is(word, "*"):
 			return o, n, o.complete(t, xadd)
 		case (is(word, "MAXLEN") || is(word, "MINID")) && more > 0:
-			used, err := o.strategy(args[n:])
+			used, err := o.parseStrategy(args[n:])
 			if err != nil {
 				return o, n, err
 			}
@@ -177,8 +177,9 @@ func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int
 	return o, n, o.complete(t, xadd)
 }
 
-// strategy parses MAXLEN or MINID and returns the number of arguments consumed after the keyword.
-func (o *addOptions) strategy(args Args) (used int, err error) {
+// parseStrategy parses MAXLEN or MINID and returns the number of arguments consumed after the
+// keyword.
+func (o *addOptions) parseStrategy(args Args) (used int, err error) {
 	if o.trims {
 		return 0, resp.ErrTrimBoth
 	}
@@ -189,7 +190,7 @@ func (o *addOptions) strategy(args Args) (used int, err error) {
 	}
 	o.trims, o.trim.ByID = true, is(args[0], "MINID")
 	if o.trim.ByID {
-		o.trim.MinID, err = strictID(args[used], 0)
+		o.trim.MinID, err = parseStrictID(args[used], 0)
 		return used, err
 	}
 	n, err := parseInt(args[used])
@@ -208,11 +209,12 @@ func (o *addOptions) parseID(arg []byte) (err error) {
 		o.id, o.hasSeq = id, false
 		return nil
 	}
-	o.id, err = strictID(arg, 0)
+	o.id, err = parseStrictID(arg, 0)
 	return err
 }
 
-// complete validates the combination of options. LIMIT defaults to 100 nodes for "~".
+// complete validates the combination of options. With "~", LIMIT defaults to the number of entries
+// in 100 stream nodes.
 func (o *addOptions) complete(t *keyspace.Txn, xadd bool) error {
 	switch {
 	case o.limit > 0 && !o.trims:

@@ -28,7 +28,7 @@ func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		w.Int(0)
 		return nil
 	}
-	ids, err := strictIDs(args[3:])
+	ids, err := parseStrictIDs(args[3:])
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func parseAutoClaim(args Args) (o autoClaimOptions, err error) {
 	if o.idle, ok = decimal.ParseInt(args[0]); !ok {
 		return o, resp.ErrAutoClaimIdle
 	}
-	if o.start, err = startID(args[1]); err != nil {
+	if o.start, err = parseStartID(args[1]); err != nil {
 		return o, err
 	}
 	o.count = 100
@@ -134,7 +134,7 @@ type claimer struct {
 	consumerOp
 	s       keyspace.StreamValue
 	g       stream.Editor
-	to      *stream.Consumer // counts as seen even if it claims nothing, as in Redis 7.2
+	to      *stream.Consumer // marked as seen even if it claims nothing, as in Redis 7.2
 	idle    int64            // minimum idle time
 	at      int64            // new delivery time
 	retries int64            // new delivery count; -1 increments it
@@ -144,8 +144,8 @@ type claimer struct {
 	claimed, deleted []stream.ID
 }
 
-// autoClaimOptions claims entries from o.start and returns the cursor for the next call, or the zero ID
-// when done. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
+// autoClaim claims entries starting at o.start and returns the cursor for the next call, or the
+// zero ID when done. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
 func (c *claimer) autoClaim(o autoClaimOptions) (next stream.ID) {
 	const chunk = 64 // IDs collected before modifying the table
 	attempts, next := o.count*10, o.start
@@ -218,13 +218,13 @@ func (c *claimer) write(w *resp.Writer) {
 	}
 }
 
-// deliverySteps returns the cost of making an entry pending. The effect repeats the key, group and
-// consumer names.
+// deliverySteps returns the cost of making an entry pending. It includes copying the key, group and
+// consumer names into the replication effect.
 func (c consumerOp) deliverySteps() int {
 	return 3*changeSteps + copySteps(len(c.key)+len(c.group)+len(c.consumer))
 }
 
-// touch returns the consumer for writing, creating it if necessary, and updates its seen time.
+// touch returns the consumer for writing, creating it if necessary, and updates its last-seen time.
 func (c consumerOp) touch(g stream.Editor) *stream.Consumer {
 	consumer, ok := g.Consumer(c.consumer)
 	if !ok {
@@ -268,13 +268,13 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	var ids []stream.ID
 	rest := args[5:]
 	for ; len(rest) > 0; rest = rest[1:] {
-		id, err := strictID(rest[0], 0)
+		id, err := parseStrictID(rest[0], 0)
 		if err != nil {
 			break // start of the options
 		}
 		ids = append(ids, id)
 	}
-	last, err := c.options(rest)
+	last, err := c.parseOptions(rest)
 	if err != nil {
 		return err
 	}
@@ -290,8 +290,8 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// options parses XCLAIM's options and returns the value of LASTID.
-func (c *claimer) options(args Args) (last stream.ID, err error) {
+// parseOptions parses XCLAIM's options and returns the value of LASTID.
+func (c *claimer) parseOptions(args Args) (last stream.ID, err error) {
 	for ; len(args) > 0; args = args[1:] {
 		switch {
 		case is(args[0], "FORCE"):
@@ -318,7 +318,7 @@ func (c *claimer) options(args Args) (last stream.ID, err error) {
 				return last, resp.ErrClaimRetryOption
 			}
 		case is(args[0], "LASTID"):
-			if last, err = strictID(args[1], 0); err != nil {
+			if last, err = parseStrictID(args[1], 0); err != nil {
 				return last, err
 			}
 		default:
@@ -368,10 +368,10 @@ func parsePendingRange(args Args) (r pendingRange, err error) {
 	if r.count, err = parseInt(args[2]); err != nil {
 		return r, err
 	}
-	if r.start, err = startID(args[0]); err != nil {
+	if r.start, err = parseStartID(args[0]); err != nil {
 		return r, err
 	}
-	if r.end, err = endID(args[1]); err != nil {
+	if r.end, err = parseEndID(args[1]); err != nil {
 		return r, err
 	}
 	if len(args) > 3 {

@@ -67,7 +67,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !ok && !o.create {
 		return resp.ErrGroupNoKey
 	}
-	const maxArgs = 8 // Redis checks the argument count this late
+	const maxArgs = 8 // Redis checks the argument count only at this point
 	if len(args) > maxArgs {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
@@ -76,7 +76,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if ok {
 			last = s.Last()
 		}
-	} else if last, err = strictID(args[4], 0); err != nil {
+	} else if last, err = parseStrictID(args[4], 0); err != nil {
 		return err
 	}
 	if !ok {
@@ -218,7 +218,7 @@ func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	var last stream.ID
 	if is(args[4], "$") {
 		last = s.Last()
-	} else if last, err = anyID(args[4], 0); err != nil {
+	} else if last, err = parseAnyID(args[4], 0); err != nil {
 		return err
 	}
 	g.SetLast(last, o.read)

@@ -169,9 +169,9 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeStreamHead writes the seven map entries that describe the stream itself. radix-tree-nodes
-// differs from Redis for more than one key, because Redis's value depends on the shape of its radix
-// tree.
+// writeStreamHead writes the seven map entries that describe the stream itself. If radix-tree-keys
+// is above 1, radix-tree-nodes differs from the value in Redis, which depends on the shape of its
+// radix tree.
 func writeStreamHead(w *resp.Writer, s keyspace.StreamValue) {
 	writeNamedInt(w, "length", int64(s.Len()))
 	writeNamedInt(w, "radix-tree-keys", int64(s.Nodes()))

@@ -147,7 +147,7 @@ func readAfter(s keyspace.StreamValue, exists bool, arg []byte) (id stream.ID, e
 	case is(arg, ">"):
 		return id, resp.ErrReadNew
 	case !is(arg, "$") && !is(arg, "+"):
-		return strictID(arg, 0)
+		return parseStrictID(arg, 0)
 	case !exists:
 		return id, nil
 	case is(arg, "$"):
@@ -175,9 +175,9 @@ var declXReadGroup = Command{
 	Effects: byHandler,
 }
 
-// readGroupKeys locates the keys of an XREADGROUP call the way the handler does. The key specs stop
-// at the first STREAMS, which may be a group or consumer name; relying on them would let a user
-// bypass key ACLs.
+// readGroupKeys locates the keys of an XREADGROUP call the way the handler does. The key specs look
+// for the first argument equal to STREAMS, which may be a group or consumer name, so relying on
+// them would let a user bypass key ACLs.
 func readGroupKeys(args [][]byte) (keys []spec.KeyPos) {
 	o, err := parseReadOptions(args, true, math.MaxInt64)
 	if err != nil {
@@ -212,7 +212,7 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			after[i] = stream.MaxID // Redis also treats MaxID as ">"
 			continue
 		}
-		if after[i], err = strictID(o.ids[i], 0); err != nil {
+		if after[i], err = parseStrictID(o.ids[i], 0); err != nil {
 			return err
 		}
 	}
@@ -237,10 +237,10 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// read serves one stream for XREADGROUP and reports whether it appears in the reply: always for an
-// explicit ID, but for ">" (MaxID) only if there are new entries. The consumer is created if
-// necessary and marked as seen; it is marked active only if entries become pending. Source:
-// redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
+// read reads one stream for XREADGROUP and reports whether the stream appears in the reply. With an
+// explicit ID it always appears; with ">" (MaxID) it appears only if it has new entries. The
+// consumer is created if necessary and marked as seen. It is marked as active only if entries
+// become pending. Source: redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp.Writer) bool {
 	s, g, _, _ := editGroup(t, key, o.group)
 	op := consumerOp{t, key, o.group, o.consumer}
@@ -250,7 +250,7 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 	}
 	if after != stream.MaxID {
 		writeReadKey(w, key)
-		o.history(op, s, historyRead{g, c, after}, w)
+		o.redeliver(op, s, historyRead{g, c, after}, w)
 		return true
 	}
 	from, _ := g.Last().Next()
@@ -278,15 +278,16 @@ func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp
 	return true
 }
 
-// historyRead is a consumer's request to reread its pending entries after an ID.
+// historyRead is a consumer's request to reread its pending entries with IDs greater than a given
+// ID.
 type historyRead struct {
 	g     stream.Editor
 	c     *stream.Consumer
 	after stream.ID
 }
 
-// history redelivers a consumer's pending entries. Deleted entries are returned as null.
-func (o *readOptions) history(op consumerOp, s keyspace.StreamValue, a historyRead, w *resp.Writer) {
+// redeliver redelivers a consumer's pending entries. Deleted entries are returned as null.
+func (o *readOptions) redeliver(op consumerOp, s keyspace.StreamValue, a historyRead, w *resp.Writer) {
 	from, _ := a.after.Next()
 	n := a.c.PendingFrom(from)
 	if o.count > 0 {
@@ -321,7 +322,7 @@ func isNew(arg []byte) bool {
 	if is(arg, ">") {
 		return true
 	}
-	id, err := strictID(arg, 0)
+	id, err := parseStrictID(arg, 0)
 	return err == nil && id == stream.MaxID
 }
 

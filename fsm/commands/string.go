@@ -238,12 +238,12 @@ var declSetRange = Command{
 		Summary: "Overwrites a part of a string, starting at an offset.",
 	},
 	Write:   cmdSetRange,
-	Grows:   growsByGap,
-	Expands: growsByGap,
+	Grows:   growsBySetRange,
+	Expands: growsBySetRange,
 	Effects: asVerbatim,
 }
 
-func growsByGap(v *keyspace.View, args Args) int64 {
+func growsBySetRange(v *keyspace.View, args Args) int64 {
 	offset, err := parseInt(args[2])
 	if err != nil || offset < 0 || offset > keyspace.MaxString {
 		return 0 // the command will fail
@@ -340,7 +340,7 @@ func get(v *keyspace.View, key []byte, w *resp.Writer) (found bool, err error) {
 	return found, err
 }
 
-// getInWrite is like get but charges for the reply, as writes must.
+// getInWrite is like get but also charges for the reply, as write commands must.
 func getInWrite(t *keyspace.Txn, key []byte, w *resp.Writer) (found bool, err error) {
 	if e, ok := t.Peek(key); ok {
 		text, _ := e.Text()

@@ -98,11 +98,11 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return err
 		}
 	}
-	by, err := longDoubleArg(&t.View, args[2])
+	delta, err := longDoubleArg(&t.View, args[2])
 	if err != nil {
 		return err
 	}
-	sum, err := old.plus(by)
+	sum, err := old.plus(delta)
 	if err != nil {
 		return err
 	}
@@ -114,8 +114,8 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// increment adds by to the integer at key, preserving its expiry.
-func increment(t *keyspace.Txn, key []byte, by int64, w *resp.Writer) error {
+// increment adds delta to the integer at key, preserving its expiry.
+func increment(t *keyspace.Txn, key []byte, delta int64, w *resp.Writer) error {
 	e, found := t.Get(key)
 	var old int64
 	if found {
@@ -127,13 +127,13 @@ func increment(t *keyspace.Txn, key []byte, by int64, w *resp.Writer) error {
 			return resp.ErrNotInteger
 		}
 	}
-	if by > 0 && old > math.MaxInt64-by || by < 0 && old < math.MinInt64-by {
+	if delta > 0 && old > math.MaxInt64-delta || delta < 0 && old < math.MinInt64-delta {
 		return resp.ErrOverflow
 	}
 	var buf [20]byte
-	t.SetString(key, strconv.AppendInt(buf[:0], old+by, 10), e.ExpireAt())
+	t.SetString(key, strconv.AppendInt(buf[:0], old+delta, 10), e.ExpireAt())
 	t.Notify(keyspace.Strings, "incrby", key)
-	w.Int(old + by)
+	w.Int(old + delta)
 	return nil
 }
 

@@ -71,7 +71,8 @@ var declSet = Command{
 	Effects: asSet(2),
 }
 
-// setKeyFlags returns the key flags of a SET call, which reads the key only with GET.
+// setKeyFlags returns the key flags of a SET call, which reads the key only if the GET option is
+// given.
 func setKeyFlags(args [][]byte) spec.KeyFlags {
 	for i := 3; i < len(args); i++ {
 		if is(args[i], "GET") {
@@ -225,7 +226,7 @@ func (l *expiryArg) deadline(t *keyspace.Txn, command string) (keyspace.Deadline
 	}
 	n *= l.unit
 	if !l.relative {
-		return atWall(t, n), nil
+		return wallDeadline(t, n), nil
 	}
 	if ttlOverflows(t, n) {
 		return 0, resp.InvalidExpire(command)
@@ -233,8 +234,8 @@ func (l *expiryArg) deadline(t *keyspace.Txn, command string) (keyspace.Deadline
 	return keyspace.Deadline(t.Now() + n), nil
 }
 
-// atWall returns the deadline for a positive Unix time in milliseconds.
-func atWall(t *keyspace.Txn, ms int64) keyspace.Deadline {
+// wallDeadline returns the deadline for a positive Unix time in milliseconds.
+func wallDeadline(t *keyspace.Txn, ms int64) keyspace.Deadline {
 	if t.ClusterVersion < feature.WallClock {
 		return keyspace.Deadline(ms)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// LongestTimeout returns the maximum blocking timeout in milliseconds at the given wall time. Since
-// feature.Redis72, the deadline must fit in an int64.
+// LongestTimeout returns the maximum blocking timeout in milliseconds at the given wall time. In
+// cluster version feature.Redis72 and later, the resulting deadline must fit in an int64.
 func LongestTimeout(version uint64, wall int64) int64 {
 	if version < feature.Redis72 {
 		return math.MaxInt64

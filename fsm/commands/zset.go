@@ -54,9 +54,9 @@ func cmdZMScore(v *keyspace.View, args Args, w *resp.Writer) error {
 	return eachScore(v, args, w, func(score float64, ok bool) { writeScore(w, score, ok) })
 }
 
-// eachScore replies with an array, calling show to write each member's element. ok is false for a
-// missing member.
-func eachScore(v *keyspace.View, args Args, w *resp.Writer, show func(score float64, ok bool)) error {
+// eachScore replies with an array that has one element per requested member, written by the write
+// callback. ok is false for a missing member.
+func eachScore(v *keyspace.View, args Args, w *resp.Writer, write func(score float64, ok bool)) error {
 	z, err := zsetOrEmpty(v, args[1])
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func eachScore(v *keyspace.View, args Args, w *resp.Writer, show func(score floa
 	v.Spend((len(args) - 2) * zsetLookupSteps(z))
 	w.Array(len(args) - 2)
 	for _, member := range args[2:] {
-		show(z.Score(member))
+		write(z.Score(member))
 	}
 	return nil
 }

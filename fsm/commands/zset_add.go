@@ -30,8 +30,8 @@ func cmdZAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.parseAndRun(t, args[1], w)
 }
 
-// zadd holds the options and members of ZADD or GEOADD. words consists of groups of stride
-// arguments, each ending in a member.
+// zadd holds the options and members of ZADD or GEOADD. words holds stride arguments per member:
+// its score or coordinates, then its name.
 type zadd struct {
 	nx, xx, gt, lt, ch, incr bool
 	words                    Args
@@ -140,7 +140,7 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 		t.Notify(keyspace.ZSets, "zadd", key)
 	}
 	switch {
-	case o.incr && last.done:
+	case o.incr && last.allowed:
 		w.Double(last.score)
 	case o.incr:
 		w.Null()
@@ -154,8 +154,8 @@ func (o *zadd) run(t *keyspace.Txn, key []byte, scores []float64, w *resp.Writer
 
 // zaddResult is the outcome for one member. done is false if an option prevented the change.
 type zaddResult struct {
-	score                float64
-	added, updated, done bool
+	score                   float64
+	added, updated, allowed bool
 }
 
 // apply sets one member's score if the options allow it. Source: redis/src/t_zset.c:zsetAdd.
@@ -167,7 +167,7 @@ func (o *zadd) apply(z *zset.Set, member []byte, score float64, limits zset.Limi
 			return r, nil
 		}
 		z.SetAt(place, member, score, limits)
-		return zaddResult{score: score, added: true, done: true}, nil
+		return zaddResult{score: score, added: true, allowed: true}, nil
 	}
 	if o.nx {
 		return r, nil
@@ -181,10 +181,10 @@ func (o *zadd) apply(z *zset.Set, member []byte, score float64, limits zset.Limi
 		return r, nil
 	}
 	if score == old {
-		return zaddResult{score: score, done: true}, nil
+		return zaddResult{score: score, allowed: true}, nil
 	}
 	z.SetAt(place, member, score, limits)
-	return zaddResult{score: score, updated: true, done: true}, nil
+	return zaddResult{score: score, updated: true, allowed: true}, nil
 }
 
 var declZIncrBy = Command{
@@ -208,8 +208,8 @@ func cmdZIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.parseAndRun(t, args[1], w)
 }
 
-// growsByMembers accounts for storing each member in two tables and for converting a small sorted
-// set.
+// growsByMembers estimates the extra memory for storing each member in a sorted set's two tables,
+// and for converting a small sorted set to the large encoding.
 func growsByMembers(v *keyspace.View, args Args) (n int64) {
 	for _, arg := range args[2:] {
 		n += int64(len(arg) + len(arg)/4)

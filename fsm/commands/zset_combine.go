@@ -159,15 +159,15 @@ type combination struct {
 	name        []byte         // command name
 	store       bool           // the result is stored; WITHSCORES is not allowed
 	cardinality bool           // only the size is returned; LIMIT is the only option
-	view        *keyspace.View // charged for the work
+	view        *keyspace.View // the View to which the work is charged
 
-	inputs     []weighted
+	inputs     []weightedSource
 	aggregate  func(a, b float64) float64
 	withScores bool
 	limit      int64 // 0 means no limit
 }
 
-type weighted struct {
+type weightedSource struct {
 	source
 	weight      float64
 	lookupSteps int
@@ -210,7 +210,8 @@ func (s setSource) Each(fn func(member []byte, score float64) bool) {
 
 func (s setSource) Score(member []byte) (score float64, ok bool) { return 1, s.Has(member) }
 
-// MaxCost allows 20 bytes per member, the longest text form of an intset entry.
+// MaxCost implements source. It assumes at least 20 bytes per member, the longest text form of an
+// intset entry.
 func (s setSource) MaxCost() int { return zset.Cost(s.Len(), max(s.Size(), 20*s.Len())) }
 
 // parse parses args starting at numkeys. Source: redis/src/t_zset.c:zunionInterDiffGenericCommand.
@@ -225,7 +226,7 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 		return resp.ErrSyntax
 	}
 	for _, key := range args[1 : 1+n] {
-		in := weighted{source: &emptyZSet, weight: 1}
+		in := weightedSource{source: &emptyZSet, weight: 1}
 		if e, ok := v.Get(key); ok {
 			if in.source, ok = sourceOf(e.Value()); !ok {
 				return resp.ErrWrongType
@@ -236,20 +237,20 @@ func (c *combination) parse(v *keyspace.View, args Args) error {
 	}
 	c.view, c.aggregate = v, sum
 	for args = args[1+n:]; len(args) > 0; {
-		consumed, err := c.option(args)
+		consumed, err := c.parseOption(args)
 		if err != nil {
 			return err
 		}
 		args = args[consumed:]
 	}
 	if c.kind != zdiff {
-		slices.SortStableFunc(c.inputs, func(a, b weighted) int { return a.Len() - b.Len() })
+		slices.SortStableFunc(c.inputs, func(a, b weightedSource) int { return a.Len() - b.Len() })
 	}
 	return nil
 }
 
-// option parses one option and returns the number of arguments consumed.
-func (c *combination) option(args Args) (consumed int, err error) {
+// parseOption parses one option and returns the number of arguments consumed.
+func (c *combination) parseOption(args Args) (consumed int, err error) {
 	scored := c.kind != zdiff && !c.cardinality
 	switch {
 	case scored && len(args) > len(c.inputs) && is(args[0], "WEIGHTS"):
@@ -265,9 +266,9 @@ func (c *combination) option(args Args) (consumed int, err error) {
 		case is(args[1], "SUM"):
 			c.aggregate = sum
 		case is(args[1], "MIN"):
-			c.aggregate = lower
+			c.aggregate = minScore
 		case is(args[1], "MAX"):
-			c.aggregate = higher
+			c.aggregate = maxScore
 		default:
 			return 0, resp.ErrSyntax
 		}
@@ -290,14 +291,14 @@ func sum(a, b float64) float64 {
 	return 0
 }
 
-func lower(a, b float64) float64 {
+func minScore(a, b float64) float64 {
 	if b < a {
 		return b
 	}
 	return a
 }
 
-func higher(a, b float64) float64 {
+func maxScore(a, b float64) float64 {
 	if b > a {
 		return b
 	}
@@ -334,7 +335,7 @@ func finishZSet(v *keyspace.View, b *zset.Builder, limits zset.Limits) *zset.Set
 }
 
 // score looks up member in an input and charges for it.
-func (c *combination) score(in *weighted, member []byte) (score float64, ok bool) {
+func (c *combination) score(in *weightedSource, member []byte) (score float64, ok bool) {
 	if c.view.Spend(in.lookupSteps); !in.Small() {
 		c.view.Spend(hashSteps(member))
 	}
@@ -368,11 +369,11 @@ func (c *combination) inter(fn func(member []byte, score float64) bool) {
 		for _, in := range rest {
 			other, ok := c.score(&in, member)
 			if !ok {
-				return visit(c.view)
+				return chargeVisit(c.view)
 			}
 			result = c.aggregate(result, applyWeight(other, in.weight))
 		}
-		return visit(c.view) && fn(member, result)
+		return chargeVisit(c.view) && fn(member, result)
 	})
 }
 
@@ -389,7 +390,7 @@ func (c *combination) diff(b *zset.Builder) {
 		first.Each(func(member []byte, score float64) bool {
 			for _, in := range rest {
 				if _, ok := c.score(&in, member); ok {
-					return visit(c.view)
+					return chargeVisit(c.view)
 				}
 			}
 			return collectScore(c.view, b, member, score)
@@ -401,12 +402,13 @@ func (c *combination) diff(b *zset.Builder) {
 		in.Each(func(member []byte, _ float64) bool {
 			c.view.Spend(lookupSteps + hashSteps(member))
 			b.Delete(member)
-			return b.Len() > 0 && visit(c.view)
+			return b.Len() > 0 && chargeVisit(c.view)
 		})
 	}
 }
 
-// growsByCombining assumes that the stored result holds every member of every input.
+// growsByCombining estimates the memory of a stored union, intersection or difference. It assumes
+// that the result holds every member of every input.
 func growsByCombining(v *keyspace.View, args Args) int64 {
 	n, ok := decimal.ParseInt(args[2])
 	if !ok || n < 1 || n > int64(len(args)-3) {

@@ -15,7 +15,7 @@ var declBZMPop = Command{
 		Summary: "Removes and returns the members with the lowest or highest scores from the first non-empty sorted set. Blocks until data is available.",
 	},
 	Write:   cmdBZMPop,
-	Waits:   waitsForFirst(keyspace.ZSet, "MIN", "MAX"),
+	Waits:   waitsForMultiPop(keyspace.ZSet, "MIN", "MAX"),
 	Effects: asMultiPop(2),
 }
 

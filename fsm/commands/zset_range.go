@@ -23,7 +23,7 @@ var declZCount = Command{
 // zcount implements ZCOUNT and ZLEXCOUNT.
 func zcount(v *keyspace.View, args Args, w *resp.Writer, by rangeKind) error {
 	r := zrange{by: by}
-	if err := r.parseEnds(args[2], args[3]); err != nil {
+	if err := r.parseBounds(args[2], args[3]); err != nil {
 		return err
 	}
 	z, err := zsetOrEmpty(v, args[1])
@@ -196,10 +196,11 @@ const (
 type zrange struct {
 	by      rangeKind
 	reverse bool
-	// generic allows BYSCORE, BYLEX and REV. The older commands imply them by name.
+	// generic allows the BYSCORE, BYLEX and REV options. Older commands such as ZREVRANGE imply
+	// these options instead.
 	generic    bool
 	store      bool // the result is stored; WITHSCORES is not allowed
-	legacy     bool // search lexicographic ranges as before feature.Redis72
+	legacy     bool // use the lexicographic search of cluster versions before feature.Redis72
 	withScores bool
 
 	start, stop   int64 // ranks; negative values count from the end
@@ -243,12 +244,12 @@ func (r *zrange) parse(args Args) error {
 	case r.withScores && r.by == byLex:
 		return resp.ErrLexScores
 	case r.reverse && r.by != byRank:
-		return r.parseEnds(args[1], args[0])
+		return r.parseBounds(args[1], args[0])
 	}
-	return r.parseEnds(args[0], args[1])
+	return r.parseBounds(args[0], args[1])
 }
 
-func (r *zrange) parseEnds(low, high []byte) (err error) {
+func (r *zrange) parseBounds(low, high []byte) (err error) {
 	switch r.by {
 	case byRank:
 		if r.start, err = parseInt(low); err == nil {
@@ -267,7 +268,7 @@ func (r *zrange) parseEnds(low, high []byte) (err error) {
 	return err
 }
 
-// parseBound parses a score bound. A "(" prefix makes it exclusive. Unlike a score, it may be
+// parseBound parses a score bound. A "(" prefix makes it exclusive. Unlike a score, a bound may be
 // empty, have leading spaces or end at a NUL. Source: redis/src/t_zset.c:zslParseRange.
 func parseBound(arg []byte) (b zset.Bound, err error) {
 	if len(arg) > 0 && arg[0] == '(' {
@@ -298,7 +299,8 @@ func parseLexBound(arg []byte) (b zset.LexBound, err error) {
 	return b, resp.ErrLexRange
 }
 
-// searchSteps returns the cost of locating a range of n members, beyond one lookup.
+// searchSteps returns the cost of locating a range of n members, excluding the one lookup that is
+// already charged.
 func (r *zrange) searchSteps(z *zset.Set, n int) int {
 	switch r.by {
 	case byScore:
@@ -327,7 +329,7 @@ func (r *zrange) within(z *zset.Set) (from, to int) {
 // limited is like within but applies LIMIT, which has no effect on rank ranges.
 func (r *zrange) limited(z *zset.Set) (from, to int) {
 	if r.by == byLex && !r.legacy {
-		return z.BetweenLex(&r.lexLow, &r.lexHigh, r.walk())
+		return z.BetweenLex(&r.lexLow, &r.lexHigh, r.lexWalk())
 	}
 	if from, to = r.within(z); r.by == byRank {
 		return from, to
@@ -346,8 +348,8 @@ func (r *zrange) limited(z *zset.Set) (from, to int) {
 	return from + skip, from + skip + int(count)
 }
 
-// walk converts LIMIT and REV for a lexicographic range.
-func (r *zrange) walk() zset.LexWalk {
+// lexWalk returns the LIMIT and REV options in the form that a lexicographic search takes.
+func (r *zrange) lexWalk() zset.LexWalk {
 	clamp := func(n int64) int { return int(max(min(n, math.MaxInt32), -1)) }
 	return zset.LexWalk{Reverse: r.reverse, Skip: clamp(r.offset), Limit: clamp(r.count)}
 }

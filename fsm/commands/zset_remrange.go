@@ -58,7 +58,7 @@ func deleteRanks(t *keyspace.Txn, z *zset.Set, from, to int) {
 // zremRange implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 func zremRange(t *keyspace.Txn, args Args, w *resp.Writer, by rangeKind) error {
 	r := zrange{by: by}
-	if err := r.parseEnds(args[2], args[3]); err != nil {
+	if err := r.parseBounds(args[2], args[3]); err != nil {
 		return err
 	}
 	z, ok, err := keyspace.Edit[keyspace.ZSetValue](t, args[1])

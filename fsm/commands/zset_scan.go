@@ -49,12 +49,12 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 // appendScanScore formats a score for ZSCAN. A small sorted set uses the listpack form, in which
 // whole numbers are integers; a large set always uses 17 digits. Source:
 // redis/src/db.c:scanCallback (7.2).
-func appendScanScore(dst []byte, score float64, small, short bool) []byte {
+func appendScanScore(dst []byte, score float64, small, shortest bool) []byte {
 	const maxInt = 1 << 62
 	switch {
 	case small && -maxInt <= score && score <= maxInt && score == math.Trunc(score):
 		return strconv.AppendInt(dst, int64(score), 10) // turns -0 into 0
-	case small && short:
+	case small && shortest:
 		return decimal.AppendDouble(dst, score)
 	}
 	return decimal.AppendLongDouble(dst, score)

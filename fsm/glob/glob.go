@@ -3,8 +3,8 @@ package glob
 
 import "math"
 
-// maxStars limits the runs of stars before the last. Beyond it nothing matches, as in Redis since
-// 7.0.16 (CVE-2024-31228).
+// maxStars limits how many runs of '*' a pattern may have, not counting a trailing run. A pattern
+// with more matches nothing, as in Redis since 7.0.16 (CVE-2024-31228).
 const maxStars = 1000
 
 // Match reports whether all of s matches pattern. It reproduces Redis's stringmatchlen, including

@@ -9,8 +9,8 @@ import (
 // maxResults limits the values that a Native may push, as in Lua.
 const maxResults = 8000
 
-// base installs the parts of Lua's base library that Redis exposes to scripts.
-func (s *State) base() {
+// installBaseLibrary installs the parts of Lua's base library that Redis exposes to scripts.
+func (s *State) installBaseLibrary() {
 	add := func(name string, n Native) Value {
 		f := NewFunction(name, n)
 		s.Globals.SetString(name, f)
@@ -74,8 +74,8 @@ func raise(c *Call) error {
 	return &Error{Value: v}
 }
 
-// pushStatus pushes the results of a protected call. A LimitError cannot be caught and is returned
-// instead.
+// pushStatus pushes the results of a protected call: true and the results, or false and the error.
+// A LimitError cannot be caught, so it is returned instead.
 func (c *Call) pushStatus(results []Value, err error) error {
 	if err == nil {
 		c.Push(True)
@@ -91,11 +91,12 @@ func (c *Call) pushStatus(results []Value, err error) error {
 	return nil
 }
 
-// pcall implements Redis's variant of pcall. If the error is a table with a string or number in its
-// err field, that value replaces the table; otherwise the field's value follows the table.
+// pcall implements Redis's variant of pcall, which treats table errors specially. If the table's
+// err field is a string or number, pcall returns that field instead of the table. Otherwise it
+// returns the table followed by the field.
 func pcall(c *Call) error {
 	if c.Len() == 0 {
-		c.args = []Value{True} // what Redis ends up calling with no arguments
+		c.args = []Value{True} // with no arguments, Redis ends up calling the value true
 	}
 	results, err := c.Call(c.args[0], c.args[1:]...)
 	e, ok := err.(*Error)
@@ -138,7 +139,7 @@ func xpcall(c *Call) error {
 			return err
 		}
 	}
-	return c.pushStatus(nil, &Error{Value: textHandling})
+	return c.pushStatus(nil, &Error{Value: textErrorInHandler})
 }
 
 func next(c *Call) error {
@@ -181,7 +182,7 @@ func getMetatable(c *Call) error {
 	meta := c.thread.state.metatable(c.Any(1))
 	if meta == nil {
 		c.Push(Value{})
-	} else if shown := meta.Get(metaTable); !shown.IsNil() {
+	} else if shown := meta.Get(metaMetatable); !shown.IsNil() {
 		c.Push(shown)
 	} else {
 		c.Push(TableOf(meta))
@@ -197,7 +198,7 @@ func setMetatable(c *Call) error {
 	if c.err != nil {
 		return c.err
 	}
-	if t.Meta != nil && !t.Meta.Get(metaTable).IsNil() {
+	if t.Meta != nil && !t.Meta.Get(metaMetatable).IsNil() {
 		return c.Errorf("cannot change a protected metatable")
 	}
 	if err := t.BeginWrite(); err != nil {
@@ -289,7 +290,7 @@ func typeOf(c *Call) error {
 
 func toString(c *Call) error {
 	v := c.Any(1)
-	if handler := c.thread.state.metamethod(v, metaText); !handler.IsNil() {
+	if handler := c.thread.state.metamethod(v, metaToString); !handler.IsNil() {
 		results, err := c.Call(handler, v)
 		c.Push(append(results, Value{})[0])
 		return err

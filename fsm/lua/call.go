@@ -24,8 +24,9 @@ const (
 	upvalueSize  = 64
 )
 
-// NewFunction wraps a Native as a value. name appears in argument errors under Invoke. holds lists
-// the values that n references, so that they count as live memory.
+// NewFunction wraps a Native as a value. name appears in argument errors when the function is
+// called through Invoke. holds lists the values that n references, so that they count as live
+// memory.
 func NewFunction(name string, n Native, holds ...Value) Value {
 	f := &Function{native: n, name: name, holds: holds}
 	f.self = object{kind: FunctionKind, fn: f}
@@ -41,7 +42,7 @@ func newClosure(p *Proto) *Function {
 // Call is the context of one Native call. It is valid until the Native returns.
 type Call struct {
 	*Meter
-	thread  *coroutine // nil under Invoke
+	thread  *coroutine // nil if called through Invoke
 	name    string
 	args    []Value
 	results []Value
@@ -102,7 +103,7 @@ func (c *Call) Int(i int) int {
 	return -1 << 63
 }
 
-// OptInt is like Int but returns def if the argument is nil or absent.
+// OptInt is like Int but returns the default def if the argument is nil or absent.
 func (c *Call) OptInt(i, def int) int {
 	if c.Arg(i).IsNil() {
 		return def
@@ -119,7 +120,8 @@ func (c *Call) TypeError(i int, want string) {
 	c.ArgError(i, want+" expected, got "+got)
 }
 
-// ArgError records an error in argument i and returns Err.
+// ArgError records that argument i is invalid, unless an error is already recorded. It returns the
+// recorded error.
 func (c *Call) ArgError(i int, why string) error {
 	if c.err != nil {
 		return c.err

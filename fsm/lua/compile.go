@@ -127,14 +127,14 @@ func (c *compiler) emit(i instruction, line int) int {
 	return len(c.proto.code) - 1
 }
 
-// jumpTo patches jumps to go to target.
+// jumpTo sets the destination of the given jump instructions to target.
 func (c *compiler) jumpTo(target int, jumps ...int) {
 	for _, j := range jumps {
 		c.proto.code[j].d = int32(target - j - 1)
 	}
 }
 
-// patchHere patches jumps to go to the next instruction emitted.
+// patchHere sets the destination of the given jump instructions to the next instruction emitted.
 func (c *compiler) patchHere(jumps ...int) { c.jumpTo(len(c.proto.code), jumps...) }
 
 func (c *compiler) jump(line int) int { return c.emit(instruction{op: opJump}, line) }

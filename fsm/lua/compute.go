@@ -65,7 +65,7 @@ func (t *coroutine) arithmetic(i *instruction, op opcode, a, b Value) error {
 	return err
 }
 
-// powerCost is the cost of ^ in steps.
+// powerCost is the cost of the ^ operator in steps.
 const powerCost = 30
 
 // calculate applies an arithmetic operator. A NaN result has the x86 bit pattern on every

@@ -47,7 +47,8 @@ func (s *State) resume(co *coroutine, args []Value) ([]Value, error) {
 	return results, nil
 }
 
-// proceed starts the coroutine's body, or returns args from its pending yield.
+// proceed starts the coroutine's body with args. If the coroutine is suspended in a yield, args
+// become the results of that yield instead.
 func (t *coroutine) proceed(args []Value) ([]Value, error) {
 	var err error
 	if !t.body.IsNil() {

@@ -26,14 +26,14 @@ func (e *Error) Error() string {
 // errYield unwinds a coroutine that has yielded.
 var errYield = errors.New("coroutine yields")
 
-// textHandling is raised when error handling itself fails.
-var textHandling = Constant("error in error handling")
+// textErrorInHandler is the error value raised when an error handler itself fails.
+var textErrorInHandler = Constant("error in error handling")
 
 // errorCost is the fixed cost of an error in steps.
 const errorCost = 30
 
-// raise returns an error raised by the running function. The message may quote any script string
-// and pcall can return it, so every error is charged here.
+// raise returns an error raised by the running function. It charges for the message, which may
+// quote a script string of any length and which pcall can hand back to the script.
 func (t *coroutine) raise(v Value) error {
 	text, _ := v.Text()
 	if err := cmp.Or(t.state.Meter.Step(errorCost+len(text)/16), t.state.Meter.Text(len(text))); err != nil {
@@ -72,7 +72,8 @@ func (t *coroutine) nativeError(err error) error {
 // Native.
 func (t *coroutine) fail(message string) error { return t.raise(StringOf(t.where(0) + message)) }
 
-// typeError returns the error for applying operation to v. register holds v, or is -1.
+// typeError returns the error for applying operation to v. register is the register that holds v,
+// or -1 if there is none.
 func (t *coroutine) typeError(operation string, v Value, register int) error {
 	name := ""
 	if register >= 0 && t.depth > 0 {

@@ -5,13 +5,13 @@ import "math"
 // meterInterval is how many instructions a loop may run before they are charged to the Meter.
 const meterInterval = 1000
 
-// run is the interpreter loop. It executes until the call depth drops below floor.
+// run is the interpreter loop. It executes until the call depth drops below minDepth.
 //
-// Common cases are handled inline; everything else, such as adding strings, goes to operate. Steps
-// are counted without a counter: a jump moves start by the same amount as pc, so pc-start is always
-// the number of instructions executed since start was set.
-func (t *coroutine) run(floor int) error {
-	for t.depth >= floor {
+// Common cases are handled inline; everything else, such as arithmetic on strings, goes to operate.
+// Steps are counted without a counter: a jump moves start by the same amount as pc, so pc-start is
+// always the number of instructions executed since start was set.
+func (t *coroutine) run(minDepth int) error {
+	for t.depth >= minDepth {
 		f := &t.frames[t.depth-1]
 		p := f.fn.proto
 		code, constants, r := p.code, p.constants, t.registers(f.base)
@@ -64,7 +64,7 @@ func (t *coroutine) run(floor int) error {
 				}
 				continue
 			case opEqual:
-				if equal, sure := a.quickEqual(b); sure {
+				if equal, decided := a.quickEqual(b); decided {
 					if equal == (i.c != 0) {
 						pc, start = pc+int(i.d), start+int(i.d)
 					}
@@ -110,8 +110,8 @@ func (t *coroutine) run(floor int) error {
 	return nil
 }
 
-// calculate is the fast path for + - * / %. It returns false on a NaN result, which operate
-// handles.
+// calculate is the fast path for the operators +, -, *, / and %. It stores the result in v, or
+// returns false if the result is NaN, leaving that case to operate.
 func (v *Value) calculate(op opcode, x, y float64) bool {
 	switch op {
 	case 0:
@@ -132,9 +132,9 @@ func (v *Value) calculate(op opcode, x, y float64) bool {
 	return true
 }
 
-// quickEqual is the fast path for ==. sure is false for tables, which may have a metamethod, and
-// for long strings, which cost steps.
-func (v *Value) quickEqual(o *Value) (equal, sure bool) {
+// quickEqual is the fast path for ==. decided is false if the slow path is needed: for tables,
+// which may have a metamethod, and for long strings, whose comparison costs steps.
+func (v *Value) quickEqual(o *Value) (equal, decided bool) {
 	switch {
 	case v.ref == o.ref:
 		return v.ref != &numberMark || v.num == o.num, true

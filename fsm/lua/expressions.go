@@ -55,7 +55,8 @@ func (c *compiler) multiValue(e syntax.Expression, n int) (ok bool) {
 // operand compiles e and returns the register that holds its value.
 func (c *compiler) operand(e syntax.Expression) int { return c.operandIn(e, -1) }
 
-// operandIn is like operand but may use the register scratch, unless that is -1.
+// operandIn is like operand but compiles e into the given scratch register if it needs one. A
+// scratch of -1 allocates a new register.
 func (c *compiler) operandIn(e syntax.Expression, scratch int) int {
 	if name, ok := simplify(e).(*syntax.Name); ok && name.Scope == syntax.LocalScope {
 		return name.Index
@@ -67,8 +68,8 @@ func (c *compiler) operandIn(e syntax.Expression, scratch int) int {
 	return scratch
 }
 
-// simplify strips parentheses from e, and the constant left operand of an "and" or "or" that always
-// yields its right operand.
+// simplify strips parentheses from e. It also reduces "a and b" or "a or b" to b if a is a constant
+// that makes the expression always yield b.
 func simplify(e syntax.Expression) syntax.Expression {
 	for {
 		switch outer := e.(type) {
@@ -86,9 +87,9 @@ func simplify(e syntax.Expression) syntax.Expression {
 	}
 }
 
-// expression compiles a single value into register to.
-func (c *compiler) expression(e syntax.Expression, to int) {
-	a, free := uint8(to), c.free
+// expression compiles e so that its single value ends up in register dst.
+func (c *compiler) expression(e syntax.Expression, dst int) {
+	a, free := uint8(dst), c.free
 	if !c.descend() {
 		return
 	}
@@ -102,42 +103,43 @@ func (c *compiler) expression(e syntax.Expression, to int) {
 	case *syntax.Variadic:
 		c.emit(instruction{op: opVariadic, a: a, b: 2}, e.Line)
 	case *syntax.Name:
-		c.name(e, to)
+		c.name(e, dst)
 	case *syntax.Index:
-		object := c.operandIn(e.Object, c.scratch(to))
+		object := c.operandIn(e.Object, c.scratch(dst))
 		if key, ok := stringLiteral(e.Key); ok {
 			c.emit(instruction{op: opField, a: a, b: uint8(object), d: c.constant(key)}, e.Line)
 			break
 		}
 		c.emit(instruction{op: opIndex, a: a, b: uint8(object), c: uint8(c.operand(e.Key))}, e.Line)
 	case *syntax.Call:
-		c.oneResult(e, to)
+		c.oneResult(e, dst)
 	case *syntax.Function:
-		c.closure(e, to)
+		c.closure(e, dst)
 	case *syntax.Binary:
-		c.binary(e, to)
+		c.binary(e, dst)
 	case *syntax.Unary:
-		c.unary(e, to)
+		c.unary(e, dst)
 	case *syntax.Table:
-		c.table(e, to)
+		c.table(e, dst)
 	}
 	c.depth--
 	c.free = free
 }
 
-// scratch returns to, or -1 if it holds a local that the expression might still read.
-func (c *compiler) scratch(to int) int {
-	if to < c.active {
+// scratch returns dst if it is usable as a scratch register, or -1 if it holds a local that the
+// expression might still read.
+func (c *compiler) scratch(dst int) int {
+	if dst < c.active {
 		return -1
 	}
-	return to
+	return dst
 }
 
-func (c *compiler) name(e *syntax.Name, to int) {
-	a := uint8(to)
+func (c *compiler) name(e *syntax.Name, dst int) {
+	a := uint8(dst)
 	switch e.Scope {
 	case syntax.LocalScope:
-		if e.Index != to {
+		if e.Index != dst {
 			c.emit(instruction{op: opMove, a: a, b: uint8(e.Index)}, e.Line)
 		}
 	case syntax.UpvalueScope:

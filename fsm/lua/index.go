@@ -5,20 +5,21 @@ import "math"
 // maxChain limits the length of an __index or __newindex chain.
 const maxChain = 100
 
-// freeChain is the chain length covered by the instruction's own step.
+// freeChain is the number of metatable links that can be followed without an extra charge.
 const freeChain = 4
 
-// follow charges for one link of a metatable chain. The next Step detects an overrun.
-func (m *Meter) follow(link int) {
+// chargeLink charges for one link of a metatable chain. If that exceeds the budget, the next call
+// to Step reports it.
+func (m *Meter) chargeLink(link int) {
 	if link >= freeChain {
 		m.steps--
 	}
 }
 
-// index evaluates object[key]. register holds object, or is -1.
+// index evaluates object[key]. register is the register that holds object, or -1 if there is none.
 func (t *coroutine) index(object, key Value, register int) (Value, error) {
 	for link := range maxChain {
-		t.state.Meter.follow(link)
+		t.state.Meter.chargeLink(link)
 		var handler Value
 		if table := object.Table(); table != nil {
 			v := table.Get(key)
@@ -46,7 +47,7 @@ func (t *coroutine) index(object, key Value, register int) (Value, error) {
 // setIndex executes object[key] = value.
 func (t *coroutine) setIndex(object, key, value Value, register int) error {
 	for link := range maxChain {
-		t.state.Meter.follow(link)
+		t.state.Meter.chargeLink(link)
 		var handler Value
 		if table := object.Table(); table != nil {
 			slot, err := t.slot(table, key)
@@ -87,8 +88,8 @@ func (t *Table) BeginWrite() error {
 	return nil
 }
 
-// replace is the fast path for assigning to an array element. It returns false if it does not
-// apply.
+// replace is the fast path for assigning to an array element. It returns false if the slow path is
+// needed.
 func (t *Table) replace(key, value Value) bool {
 	i, ok := t.index(key)
 	if !ok || t.ReadOnly || t.baseline || t.array[i].ref == nil && t.Meta != nil {
@@ -121,8 +122,8 @@ var (
 	metaEqual     = Constant("__eq")
 	metaLess      = Constant("__lt")
 	metaLessEqual = Constant("__le")
-	metaText      = Constant("__tostring")
-	metaTable     = Constant("__metatable")
+	metaToString  = Constant("__tostring")
+	metaMetatable = Constant("__metatable")
 
 	metaOperators = [...]Value{
 		Constant("__add"), Constant("__sub"), Constant("__mul"), Constant("__div"), Constant("__mod"), Constant("__pow"),

@@ -2,14 +2,14 @@ package lua
 
 import "strings"
 
-// knownNames are identifiers that are common in scripts.
+// knownNames lists identifiers that are common in scripts.
 const knownNames = `KEYS ARGV redis call pcall error_reply status_reply sha1hex log setresp replicate_commands ok err
 tonumber tostring type next pairs ipairs unpack select error assert setmetatable getmetatable rawget rawset rawequal xpcall
 string sub len rep format find match gmatch gsub byte char lower upper reverse
 table insert remove concat sort getn maxn math floor ceil max min abs random randomseed pow sqrt fmod huge
 cjson encode decode null cmsgpack pack struct bit band bor bxor lshift rshift n __index __newindex`
 
-// known interns knownNames, so that table lookups can compare them by pointer.
+// known is a hash table of the interned knownNames, which table lookups can compare by pointer.
 var known = newKnown()
 
 func newKnown() (table [1024]*object) {
@@ -34,8 +34,8 @@ func knownObject(name string, hash uint32) *object {
 	return nil
 }
 
-// useKnown replaces t's keys with their interned objects.
-func (t *Table) useKnown() {
+// internKeys replaces each key of t that is in knownNames with its interned object.
+func (t *Table) internKeys() {
 	for i := range t.nodes {
 		key := &t.nodes[i].key
 		if s, ok := key.Text(); ok {

@@ -2,7 +2,8 @@ package lua
 
 import "strings"
 
-// loadCost is the memory charged per byte of compiled source. A quarter as many steps are charged.
+// loadCost is the number of bytes of memory charged per byte of compiled source. Each source byte
+// also costs loadCost/4 steps.
 const loadCost = 40
 
 func loadString(c *Call) error {
@@ -81,14 +82,14 @@ func (c *Call) compile(name, source string) error {
 	return nil
 }
 
-// kilobytes returns the total allocated by the run, as reported by collectgarbage. No other measure
-// is the same on all replicas.
+// kilobytes returns the total memory allocated by the run, for collectgarbage to report. No other
+// measure of memory is the same on all replicas.
 func (c *Call) kilobytes() float64 {
-	return float64(c.granted-c.bytes+emptyState) / 1024
+	return float64(c.granted-c.bytes+initialMemory) / 1024
 }
 
-// emptyState approximates the memory that Redis reports at the start of a script.
-const emptyState = 40 << 10
+// initialMemory approximates the memory use in bytes that Redis reports at the start of a script.
+const initialMemory = 40 << 10
 
 func gcInfo(c *Call) error {
 	c.Push(NumberOf(float64(int(c.kilobytes()))))

@@ -7,21 +7,21 @@ import "math"
 type marker struct {
 	mark     uint16 // stamped on visited objects
 	bytes    int64
-	worklist []*object // worklist of objects not yet scanned
+	worklist []*object // objects not yet scanned
 
 	keep bool
 	all  []*object // every visited object, if keep is set
 }
 
-// liveBytes returns the script's live memory. It includes the allocations of running Natives,
-// except for the wanted bytes being requested.
+// liveBytes returns the script's live memory. It includes the allocations of running Natives, but
+// not the pending allocation of wanted bytes.
 func (s *State) liveBytes(wanted int64) int64 {
 	m := s.Meter
 	c := s.mark()
 	if s.running.inNative() {
 		c.bytes += m.granted - m.bytes - m.nativeStart - wanted
 	}
-	return c.bytes + m.waiting
+	return c.bytes + m.suspendedBytes
 }
 
 func (s *State) mark() *marker {
@@ -33,7 +33,8 @@ func (s *State) mark() *marker {
 	return c
 }
 
-// SetBaseline makes all current objects shared by every future run, and starts a new run.
+// SetBaseline makes all current objects the baseline, which is the initial state shared by every
+// future run. It then starts a new run.
 func (s *State) SetBaseline() {
 	limits := s.limits
 	s.limits.Steps, s.baseline = 1<<62, nil
@@ -47,7 +48,7 @@ func (s *State) SetBaseline() {
 			o.hash = hashText(o.text) // otherwise the first run to need the hash would be charged for it
 		case o.table != nil:
 			o.table.baseline = true
-			o.table.useKnown()
+			o.table.internKeys()
 		case o.fn != nil:
 			for _, u := range o.fn.upvalues {
 				u.baseline = true

@@ -14,21 +14,21 @@ type Meter struct {
 	Random uint64
 
 	steps int64 // remaining
-	bytes int64 // remaining until live memory is recounted
+	bytes int64 // bytes that may be allocated before live memory is measured again
 	err   error // first limit exceeded
 	state *State
 
 	objects uint32 // last object ID assigned; IDs stand in for C addresses
-	changed bool   // the run modified the baseline
+	changed bool   // the run modified a shared object (see State.SetBaseline)
 
 	reused  *reused
-	strings int // strings taken from reused by this run
+	strings int // recycled strings used by this run
 	lists   int
 
 	// A Native's allocations count as live until it returns, even if the script cannot reach them.
-	granted     int64 // total bytes granted; granted-bytes is the amount allocated
-	nativeStart int64 // amount allocated when the running Native started
-	waiting     int64 // allocated by Natives that are waiting on a call
+	granted        int64 // total bytes granted; granted-bytes is the amount allocated
+	nativeStart    int64 // amount allocated when the running Native started
+	suspendedBytes int64 // allocated by Natives that are waiting on a call
 }
 
 // Step charges n steps of about 10 ns each. Work that scales with its input must be charged in
@@ -43,7 +43,7 @@ func (m *Meter) Step(n int) error {
 // StepsLeft returns the remaining step budget.
 func (m *Meter) StepsLeft() int { return int(m.steps) }
 
-// Fixed costs in steps. The next Step detects an overrun.
+// Fixed costs in steps. If one of them exceeds the budget, the next call to Step reports it.
 const (
 	allocationCost = 5
 	nativeCost     = 3
@@ -74,8 +74,8 @@ func thousands(n int) string {
 	return text
 }
 
-// recount measures live memory once the byte budget is spent, and refunds what the script has
-// dropped.
+// recount runs when the byte budget is spent. It measures live memory and refunds the bytes that
+// the script no longer references.
 func (m *Meter) recount(wanted int64) {
 	limit := int64(0)
 	alive := wanted
@@ -99,14 +99,14 @@ func (m *Meter) recount(wanted int64) {
 func (m *Meter) suspendNative(t *coroutine) (own int64) {
 	if t.inNative() {
 		own = m.granted - m.bytes - m.nativeStart
-		m.waiting += own
+		m.suspendedBytes += own
 	}
 	return own
 }
 
 // resumeNative undoes suspendNative.
 func (m *Meter) resumeNative(own int64) {
-	m.waiting -= own
+	m.suspendedBytes -= own
 	m.nativeStart = m.granted - m.bytes - own
 }
 
@@ -114,7 +114,7 @@ func (m *Meter) resumeNative(own int64) {
 // State.Changed).
 func (m *Meter) MarkChanged() { m.changed = true }
 
-// Text charges the memory and steps for a new string of the given length.
+// Text charges for the memory and steps needed to create a string of the given length.
 func (m *Meter) Text(bytes int) error {
 	if err := m.Step(bytes / 64); err != nil {
 		return err
@@ -149,5 +149,5 @@ func (m *Meter) chargeCompare(a, b Value) {
 	}
 }
 
-// longText is the longest string that is free to compare or convert.
+// longText is the maximum length of a string that can be compared or converted without a charge.
 const longText = 64

@@ -64,7 +64,8 @@ func (p *Proto) setter(register, pc int) int {
 	return last
 }
 
-// sets reports whether i writes register. A test counts as a write, so that "a or b" has no name.
+// sets reports whether i writes the register. A test instruction counts as a write, so that error
+// messages do not attribute the value of "a or b" to a variable.
 func (i *instruction) sets(register int) bool {
 	a := int(i.a)
 	switch i.op {

@@ -1,7 +1,7 @@
 package lua
 
-// operate is the slow path that executes any instruction. It may call functions, which invalidates
-// f and r.
+// operate is the slow path that executes any instruction. It may call functions and thereby move
+// the stack, which invalidates f and r.
 func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 	switch i.op {
 	case opCall:
@@ -62,7 +62,7 @@ func (t *coroutine) operate(f *frame, i *instruction, r *[window]Value) error {
 	return nil
 }
 
-// load stores object[key] in register a.
+// load evaluates object[key] and stores the result in register i.a.
 func (t *coroutine) load(i *instruction, object, key Value) error {
 	v, err := t.index(object, key, int(i.b))
 	if err == nil {

@@ -19,21 +19,21 @@ func arithmetic(operator string) opcode {
 	return opPower
 }
 
-func (c *compiler) binary(e *syntax.Binary, to int) {
+func (c *compiler) binary(e *syntax.Binary, dst int) {
 	switch e.Op {
 	case "and", "or":
-		c.logical(e, to)
+		c.logical(e, dst)
 	case "==", "~=", "<", "<=", ">", ">=":
-		c.boolean(e, to)
+		c.boolean(e, dst)
 	case "..":
-		c.concat(e, to)
+		c.concat(e, dst)
 	default:
-		c.arithmetic(e, to)
+		c.arithmetic(e, dst)
 	}
 }
 
-func (c *compiler) arithmetic(e *syntax.Binary, to int) {
-	i := instruction{op: arithmetic(e.Op), a: uint8(to)}
+func (c *compiler) arithmetic(e *syntax.Binary, dst int) {
+	i := instruction{op: arithmetic(e.Op), a: uint8(dst)}
 	if n, ok := numeral(e.Left); ok {
 		// Lua adds the left constant only after compiling the right operand. The order matters if a
 		// function has both 0 and -0, because the first one added represents both.
@@ -41,11 +41,11 @@ func (c *compiler) arithmetic(e *syntax.Binary, to int) {
 		i.b = uint8(c.allocRegister())
 		c.emit(instruction{op: opConstant, a: i.b, d: c.constant(n)}, e.Line)
 	} else if n, ok := numeral(e.Right); ok {
-		i.b = uint8(c.operandIn(e.Left, c.scratch(to)))
+		i.b = uint8(c.operandIn(e.Left, c.scratch(dst)))
 		i.op += opAddConstant - opAdd
 		i.d = c.constant(n)
 	} else {
-		i.b = uint8(c.operandIn(e.Left, c.scratch(to)))
+		i.b = uint8(c.operandIn(e.Left, c.scratch(dst)))
 		i.c = uint8(c.operand(e.Right))
 	}
 	c.emit(i, e.Line)
@@ -60,7 +60,7 @@ func numeral(e syntax.Expression) (float64, bool) {
 	return 0, false
 }
 
-func (c *compiler) concat(e *syntax.Binary, to int) {
+func (c *compiler) concat(e *syntax.Binary, dst int) {
 	first := c.free
 	for {
 		c.expression(e.Left, c.allocRegister())
@@ -72,50 +72,50 @@ func (c *compiler) concat(e *syntax.Binary, to int) {
 	}
 	last := c.allocRegister()
 	c.expression(e.Right, last)
-	c.emit(instruction{op: opConcat, a: uint8(to), b: uint8(first), c: uint8(last)}, e.Line)
+	c.emit(instruction{op: opConcat, a: uint8(dst), b: uint8(first), c: uint8(last)}, e.Line)
 }
 
-func (c *compiler) unary(e *syntax.Unary, to int) {
+func (c *compiler) unary(e *syntax.Unary, dst int) {
 	op := opLength
 	switch e.Op {
 	case "not":
-		c.boolean(e, to)
+		c.boolean(e, dst)
 		return
 	case "-":
 		op = opNegate
 	}
-	c.emit(instruction{op: op, a: uint8(to), b: uint8(c.operandIn(e.Operand, c.scratch(to)))}, e.Line)
+	c.emit(instruction{op: op, a: uint8(dst), b: uint8(c.operandIn(e.Operand, c.scratch(dst)))}, e.Line)
 }
 
 // boolean compiles a condition into a true or false value.
-func (c *compiler) boolean(e syntax.Expression, to int) {
+func (c *compiler) boolean(e syntax.Expression, dst int) {
 	yes := c.condition(e, true)
-	c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(false)}, c.lastLine())
+	c.emit(instruction{op: opConstant, a: uint8(dst), d: c.constant(false)}, c.lastLine())
 	end := c.jump(c.lastLine())
 	c.patchHere(yes...)
-	c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(true)}, c.lastLine())
+	c.emit(instruction{op: opConstant, a: uint8(dst), d: c.constant(true)}, c.lastLine())
 	c.patchHere(end)
 }
 
 // logical compiles "and" or "or" as a value.
-func (c *compiler) logical(e *syntax.Binary, to int) {
-	work := to
-	if left, ok := e.Left.(*syntax.Name); to < c.active && !(ok && left.Scope == syntax.LocalScope && left.Index == to) {
+func (c *compiler) logical(e *syntax.Binary, dst int) {
+	work := dst
+	if left, ok := e.Left.(*syntax.Name); dst < c.active && !(ok && left.Scope == syntax.LocalScope && left.Index == dst) {
 		work = c.allocRegister() // the right operand may read the variable
 	}
 	ends, rest := c.shortCircuit(e.Left, work, e.Op == "or")
 	c.patchHere(rest...)
 	c.expression(e.Right, work)
 	c.patchHere(ends...)
-	if work != to {
-		c.emit(instruction{op: opMove, a: uint8(to), b: uint8(work)}, c.lastLine())
+	if work != dst {
+		c.emit(instruction{op: opMove, a: uint8(dst), b: uint8(work)}, c.lastLine())
 	}
 }
 
-// shortCircuit compiles e into register to. If the value's truth equals want, control leaves
-// through a jump in ends with the value in place. Otherwise the value is discarded, and control
-// falls through or takes a jump in rest.
-func (c *compiler) shortCircuit(e syntax.Expression, to int, want bool) (ends, rest []int) {
+// shortCircuit compiles e into register dst. If the value's truthiness equals want, the generated
+// code takes one of the jumps in ends, with the value in dst. Otherwise it discards the value, and
+// either falls through or takes one of the jumps in rest.
+func (c *compiler) shortCircuit(e syntax.Expression, dst int, want bool) (ends, rest []int) {
 	if !c.descend() {
 		return nil, nil
 	}
@@ -123,26 +123,27 @@ func (c *compiler) shortCircuit(e syntax.Expression, to int, want bool) (ends, r
 	e = simplify(e)
 	if b, ok := e.(*syntax.Binary); ok && (b.Op == "and" || b.Op == "or") {
 		if (b.Op == "or") == want {
-			ends, rest = c.shortCircuit(b.Left, to, want)
+			ends, rest = c.shortCircuit(b.Left, dst, want)
 			c.patchHere(rest...)
 		} else {
 			rest = c.condition(b.Left, !want)
-			ends, more := c.shortCircuit(b.Right, to, want)
+			ends, more := c.shortCircuit(b.Right, dst, want)
 			return ends, append(rest, more...)
 		}
-		more, rest := c.shortCircuit(b.Right, to, want)
+		more, rest := c.shortCircuit(b.Right, dst, want)
 		return append(ends, more...), rest
 	}
 	if isCondition(e) {
-		// As in Lua, the deciding jump comes first; error messages follow it to name the value.
+		// As in Lua, emit the deciding jump first. Error messages follow that jump to find the
+		// value's name.
 		decided := c.condition(e, want)
 		rest = []int{c.jump(c.lastLine())}
 		c.patchHere(decided...)
-		c.emit(instruction{op: opConstant, a: uint8(to), d: c.constant(want)}, c.lastLine())
+		c.emit(instruction{op: opConstant, a: uint8(dst), d: c.constant(want)}, c.lastLine())
 		return []int{c.jump(c.lastLine())}, rest
 	}
-	c.expression(e, to)
-	return []int{c.emit(instruction{op: opTest, a: uint8(to), b: bit(want)}, c.lastLine())}, nil
+	c.expression(e, dst)
+	return []int{c.emit(instruction{op: opTest, a: uint8(dst), b: bit(want)}, c.lastLine())}, nil
 }
 
 func isTrue(k *syntax.Constant) bool { return k.Value != nil && k.Value != false }
@@ -161,8 +162,8 @@ func isCondition(e syntax.Expression) bool {
 	return false
 }
 
-// condition compiles e as a test. The returned jumps are taken if its truth equals want; otherwise
-// control falls through.
+// condition compiles e as a test. The returned jumps are taken if the truthiness of e equals want;
+// otherwise control falls through.
 func (c *compiler) condition(e syntax.Expression, want bool) (jumps []int) {
 	if !c.descend() {
 		return nil
@@ -222,7 +223,7 @@ func bit(b bool) uint8 {
 }
 
 // closure compiles a function expression.
-func (c *compiler) closure(e *syntax.Function, to int) {
+func (c *compiler) closure(e *syntax.Function, dst int) {
 	inner := compiler{file: c.file, source: c.source}
 	p, err := inner.function(e.Chunk)
 	if err != nil && c.err == nil {
@@ -234,18 +235,18 @@ func (c *compiler) closure(e *syntax.Function, to int) {
 		}
 	}
 	c.proto.protos = append(c.proto.protos, p)
-	c.emit(instruction{op: opFunction, a: uint8(to), d: int32(len(c.proto.protos) - 1)}, e.Chunk.End)
+	c.emit(instruction{op: opFunction, a: uint8(dst), d: int32(len(c.proto.protos) - 1)}, e.Chunk.End)
 }
 
 // oneResult compiles a call for its first result.
-func (c *compiler) oneResult(e *syntax.Call, to int) {
+func (c *compiler) oneResult(e *syntax.Call, dst int) {
 	base := c.free
-	if to == c.free-1 && to >= c.active {
-		base = to // call in place
+	if dst == c.free-1 && dst >= c.active {
+		base = dst // call in place
 	}
 	c.call(e, base, 1)
-	if base != to {
-		c.emit(instruction{op: opMove, a: uint8(to), b: uint8(base)}, e.Line)
+	if base != dst {
+		c.emit(instruction{op: opMove, a: uint8(dst), b: uint8(base)}, e.Line)
 	}
 }
 
@@ -270,19 +271,20 @@ func (c *compiler) call(e *syntax.Call, base, n int) {
 	c.free = base
 }
 
-// batch is the number of constructor items that Lua stores at once. It can affect iteration order.
-const batch = 50
+// constructorBatch is the number of table constructor items that Lua stores at once. It can affect
+// iteration order.
+const constructorBatch = 50
 
-func (c *compiler) table(e *syntax.Table, to int) {
-	work := to
-	if to < c.free-1 || to < c.active { // the items need the registers that follow the table
+func (c *compiler) table(e *syntax.Table, dst int) {
+	work := dst
+	if dst < c.free-1 || dst < c.active { // the items need the registers that follow the table
 		work = c.allocRegister()
 	}
 	begin := c.emit(instruction{op: opTable, a: uint8(work)}, e.Line)
 	elements, stored, others := 0, 0, 0
 	for n, item := range e.Items {
-		if elements-stored == batch {
-			c.store(work, stored, batch, e.Line)
+		if elements-stored == constructorBatch {
+			c.store(work, stored, constructorBatch, e.Line)
 			stored = elements
 		}
 		if item.Key != nil {
@@ -303,8 +305,8 @@ func (c *compiler) table(e *syntax.Table, to int) {
 	}
 	i := &c.proto.code[begin]
 	i.b, i.c = encodeSize(elements), encodeSize(others)
-	if work != to {
-		c.emit(instruction{op: opMove, a: uint8(to), b: uint8(work)}, e.Line)
+	if work != dst {
+		c.emit(instruction{op: opMove, a: uint8(dst), b: uint8(work)}, e.Line)
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 // must not retain a Value after its run ends.
 
 const (
-	reusedStrings = 64
-	reusedText    = 1024 // longer strings would stay pinned after the script drops them
-	reusedLists   = 2    // KEYS and ARGV
-	reusedLength  = 32
+	reusedStrings      = 64
+	maxReusedStringLen = 1024 // longer strings would stay pinned after the script drops them
+	reusedLists        = 2    // KEYS and ARGV
+	maxReusedListLen   = 32
 )
 
 // reused holds the objects recycled between runs.
@@ -19,7 +19,7 @@ type reused struct {
 	strings [reusedStrings]object
 	lists   [reusedLists]struct {
 		table  Table
-		values [reusedLength]Value
+		values [maxReusedListLen]Value
 	}
 }
 
@@ -31,9 +31,9 @@ func (m *Meter) String(s string) (Value, error) {
 	return m.text(s), nil
 }
 
-// text is like String for a string that has already been charged.
+// text is like String, but the caller has already charged for s.
 func (m *Meter) text(s string) Value {
-	if m.reused == nil || m.strings == reusedStrings || len(s) > reusedText {
+	if m.reused == nil || m.strings == reusedStrings || len(s) > maxReusedStringLen {
 		return StringOf(s)
 	}
 	o := &m.reused.strings[m.strings]
@@ -70,7 +70,7 @@ func (m *Meter) List(items [][]byte) (Value, error) {
 
 // list returns a table with n array slots, at the same cost as NewTable.
 func (m *Meter) list(n int) *Table {
-	if m.reused == nil || n > reusedLength || m.lists == reusedLists {
+	if m.reused == nil || n > maxReusedListLen || m.lists == reusedLists {
 		return NewTable(m, n, 0)
 	}
 	l := &m.reused.lists[m.lists]

@@ -24,9 +24,9 @@ type State struct {
 	script   Function  // reused by Run; scripts cannot obtain a reference to it
 	calls    []*Call   // one per active Native
 	natives  int       // number of active Natives
-	nested   int       // active calls from Go
+	nested   int       // depth of nested calls from Go into Lua
 	recounts uint16    // live memory recounts in this run
-	baseline []*object // the baseline objects
+	baseline []*object // objects shared by all runs (see SetBaseline)
 	objects  uint32    // object IDs used by the baseline
 	reused   *reused
 	kinds    [Userdata + 1]Value // type names
@@ -45,13 +45,13 @@ func NewState(l Limits) *State {
 	for k := range s.kinds {
 		s.kinds[k] = Constant(Kind(k).String())
 	}
-	s.base()
+	s.installBaseLibrary()
 	s.SetBaseline()
 	return s
 }
 
-// Changed reports whether a run modified a table or variable in the baseline. If so, the State must
-// be discarded, or later runs would see the change.
+// Changed reports whether a run modified a table or variable that is shared by all runs (see
+// SetBaseline). If so, the State must be discarded, or later runs would see the change.
 func (s *State) Changed() bool { return s.Meter.changed }
 
 // SetLimits sets the limits of later runs.

@@ -26,13 +26,13 @@ func (c *compiler) statement(s syntax.Statement) {
 	case *syntax.Repeat:
 		c.repeat(s)
 	case *syntax.If:
-		c.branch(s)
+		c.ifStatement(s)
 	case *syntax.NumericFor:
 		c.numericFor(s)
 	case *syntax.GenericFor:
 		c.genericFor(s)
 	case *syntax.Return:
-		c.returns(s)
+		c.returnStatement(s)
 	case *syntax.Break:
 		b := c.block
 		for !b.loop {
@@ -81,7 +81,8 @@ func (c *compiler) assign(s *syntax.Assign) {
 	}
 }
 
-// lvalue is an assignment target: a store instruction that lacks only its source register.
+// lvalue is an assignment target, represented as a store instruction whose source register is not
+// yet set.
 type lvalue struct {
 	instruction
 	line int
@@ -175,7 +176,7 @@ func (c *compiler) repeat(s *syntax.Repeat) {
 	c.leaveLoop(loop)
 }
 
-func (c *compiler) branch(s *syntax.If) {
+func (c *compiler) ifStatement(s *syntax.If) {
 	var ends []int
 	for i, arm := range s.Arms {
 		var skip []int
@@ -235,7 +236,7 @@ func (c *compiler) genericFor(s *syntax.GenericFor) {
 	c.leaveLoop(loop)
 }
 
-func (c *compiler) returns(s *syntax.Return) {
+func (c *compiler) returnStatement(s *syntax.Return) {
 	if len(s.Values) == 1 {
 		switch e := s.Values[0].(type) {
 		case *syntax.Call:

@@ -6,8 +6,8 @@ import (
 )
 
 // Table is a Lua table. Its iteration order, and its length when it has holes, must match Lua 5.1,
-// so it has the same structure: an array part for keys from 1, and a chained scatter table for all
-// other keys.
+// so it has the same structure: an array part for the integer keys 1 to n, and a chained scatter
+// table (the hash part) for all other keys.
 //
 // Several scripts may read a table concurrently as long as none modifies it.
 type Table struct {
@@ -16,7 +16,7 @@ type Table struct {
 	Meta *Table
 	// ReadOnly prevents scripts from modifying the table.
 	ReadOnly bool
-	baseline bool // part of the baseline
+	baseline bool // shared by all runs (see State.SetBaseline)
 
 	free  int32 // no node at or above this index is free
 	meter *Meter
@@ -41,31 +41,32 @@ const (
 	nodeSize  = 40
 	valueSize = 16
 
-	// Lua starts with one node and one value. We size tables as it does but preallocate a little
-	// more capacity.
+	// fewNodes and fewValues are the minimum capacities of the hash and array parts. Their lengths
+	// follow Lua, which starts with one node and one value.
 	fewNodes  = 4
 	fewValues = 4
 
 	arrayBits = 26 // the array holds at most 1<<arrayBits values
 
-	// Lookups are charged for hops beyond freeHops, which only crafted collisions need.
+	// freeHops is the number of chain links that a lookup may follow without a charge. Only crafted
+	// collisions produce longer chains.
 	freeHops = 8
 )
 
-// NewTable returns an empty table presized for array and other keys, and charges m for it. The
-// sizes affect iteration order, so they must match those that Redis uses.
-func NewTable(m *Meter, array, other int) *Table {
+// NewTable returns an empty table with room for arrayLen array elements and hashLen other keys, and
+// charges m for it. The sizes affect iteration order, so they must match those that Redis uses.
+func NewTable(m *Meter, arrayLen, hashLen int) *Table {
 	m.objects++
-	size := sizeFor(other)
-	if m.Allocate(tableSize+array*valueSize+size*nodeSize) != nil {
-		array, size = 0, 0
+	size := sizeFor(hashLen)
+	if m.Allocate(tableSize+arrayLen*valueSize+size*nodeSize) != nil {
+		arrayLen, size = 0, 0
 	}
 	var t *Table
-	if 0 < array && array <= fewValues {
+	if 0 < arrayLen && arrayLen <= fewValues {
 		list := new(shortList)
-		t, list.table.array = &list.table, list.values[:array]
+		t, list.table.array = &list.table, list.values[:arrayLen]
 	} else {
-		t = &Table{array: make([]Value, array)}
+		t = &Table{array: make([]Value, arrayLen)}
 	}
 	if size > 0 {
 		t.nodes, t.free = make([]node, size), int32(size)
@@ -75,8 +76,8 @@ func NewTable(m *Meter, array, other int) *Table {
 	return t
 }
 
-// Constant returns a string that scripts may share concurrently. Its hash is precomputed, so it is
-// never written.
+// Constant returns a string that scripts may share concurrently. Its hash is precomputed, so the
+// object is never modified.
 func Constant(s string) Value {
 	hash := hashText(s)
 	if o := knownObject(s, hash); o != nil {
@@ -102,18 +103,18 @@ func (t *Table) Get(key Value) Value {
 	return Value{}
 }
 
-// GetInt is Get for an integer.
+// GetInt is like Get for an integer key.
 func (t *Table) GetInt(i int) Value {
 	if uint(i-1) < uint(len(t.array)) {
 		return t.array[i-1]
 	}
-	if i := t.findSame(NumberOf(float64(i))); i >= 0 {
+	if i := t.findByIdentity(NumberOf(float64(i))); i >= 0 {
 		return t.nodes[i].value
 	}
 	return Value{}
 }
 
-// GetString is Get for a string.
+// GetString is like Get for a string key.
 func (t *Table) GetString(s string) Value {
 	if len(t.nodes) == 0 {
 		return Value{}
@@ -127,7 +128,7 @@ func (t *Table) GetString(s string) Value {
 // Set stores value under key, which must not be nil or NaN. A nil value removes the key.
 func (t *Table) Set(key, value Value) { *t.slot(key) = value }
 
-// SetInt is Set for an integer.
+// SetInt is like Set for an integer key.
 func (t *Table) SetInt(i int, value Value) {
 	if uint(i-1) < uint(len(t.array)) {
 		t.array[i-1] = value
@@ -136,7 +137,7 @@ func (t *Table) SetInt(i int, value Value) {
 	*t.slot(NumberOf(float64(i))) = value
 }
 
-// SetString is Set for a string.
+// SetString is like Set for a string key.
 func (t *Table) SetString(s string, value Value) {
 	o := object{kind: String, hash: t.hashText(s), text: s}
 	if i := t.findText(&o); i >= 0 {
@@ -148,8 +149,8 @@ func (t *Table) SetString(s string, value Value) {
 }
 
 // slot returns the location of key's value, inserting the key if necessary. The pointer is valid
-// until the table is next modified. Lua inserts the key before checking for a metamethod and even
-// for a nil value, which can affect iteration order.
+// until the table is next modified. Like Lua, callers insert the key before checking for a
+// metamethod, even if the value is nil, because the insertion can affect iteration order.
 func (t *Table) slot(key Value) *Value {
 	if i, ok := t.index(key); ok {
 		return &t.array[i]
@@ -168,7 +169,8 @@ func (t *Table) setList(first int, values []Value) {
 	copy(t.array[first-1:], values)
 }
 
-// find returns the index of key's node, even if the key was removed, or -1.
+// find returns the index of key's node, or -1 if there is none. It also finds the node of a removed
+// key.
 func (t *Table) find(key Value) int {
 	if key.ref != nil && key.ref.kind == String {
 		if key.ref.hash == 0 {
@@ -176,10 +178,10 @@ func (t *Table) find(key Value) int {
 		}
 		return t.findText(key.ref)
 	}
-	return t.findSame(key)
+	return t.findByIdentity(key)
 }
 
-// findText is find for a string whose hash is known.
+// findText is like find for a string key whose hash is known.
 func (t *Table) findText(key *object) int {
 	if len(t.nodes) == 0 {
 		return -1
@@ -207,8 +209,8 @@ func (t *Table) sameText(a, b *object) bool {
 	return a.text == b.text
 }
 
-// findSame is find for non-string keys, which compare by identity.
-func (t *Table) findSame(key Value) int {
+// findByIdentity is like find for non-string keys, which compare by identity.
+func (t *Table) findByIdentity(key Value) int {
 	if len(t.nodes) == 0 || key.ref == nil {
 		return -1
 	}
@@ -317,7 +319,7 @@ func (t *Table) takeFree() int32 {
 
 // grow rehashes the table and inserts key.
 func (t *Table) grow(key Value) *Value {
-	if n := len(t.array); len(t.nodes) == 0 && n&(n-1) == 0 && key.ref == &numberMark && key.num == float64(n+1) && full(t.array) {
+	if n := len(t.array); len(t.nodes) == 0 && n&(n-1) == 0 && key.ref == &numberMark && key.num == float64(n+1) && isFull(t.array) {
 		// Fast path for appending to a list; the general case below gives the same size.
 		if !t.resize(max(1, 2*n), 0) {
 			return new(Value)
@@ -330,10 +332,10 @@ func (t *Table) grow(key Value) *Value {
 	for i := range t.nodes {
 		if n := &t.nodes[i]; !n.value.IsNil() {
 			inNodes++
-			integers += count(n.key, &counts)
+			integers += countIntegerKey(n.key, &counts)
 		}
 	}
-	integers += count(key, &counts)
+	integers += countIntegerKey(key, &counts)
 	size, fits := arraySize(&counts, integers)
 	if !t.resize(size, inArray+inNodes+1-fits) {
 		return new(Value) // the script will abort at its next step
@@ -341,7 +343,7 @@ func (t *Table) grow(key Value) *Value {
 	return t.slot(key)
 }
 
-func full(array []Value) bool {
+func isFull(array []Value) bool {
 	for i := range array {
 		if array[i].ref == nil {
 			return false
@@ -364,8 +366,9 @@ func (t *Table) countArray(counts *[arrayBits + 1]int) (total int) {
 	return total
 }
 
-// count adds key to counts if it is a valid array index, and returns the number added.
-func count(key Value, counts *[arrayBits + 1]int) int {
+// countIntegerKey adds key to counts and returns 1 if key is a valid array index. Otherwise it
+// returns 0.
+func countIntegerKey(key Value, counts *[arrayBits + 1]int) int {
 	if key.ref != &numberMark || !(key.num >= 1 && key.num <= 1<<arrayBits) {
 		return 0
 	}
@@ -393,18 +396,18 @@ func arraySize(counts *[arrayBits + 1]int, integers int) (size, fits int) {
 // ceilLog2 returns the smallest i with 1<<i >= n.
 func ceilLog2(n int) int { return bits.Len(uint(max(n, 1) - 1)) }
 
-// resize sets the array size and makes room for other keys in the hash part. If a limit is
+// resize resizes the array part to arrayLen and the hash part to hold hashLen keys. If a limit is
 // exceeded, it returns false and leaves t unchanged.
-func (t *Table) resize(array, other int) bool {
-	size, bytes := sizeFor(other), 0
+func (t *Table) resize(arrayLen, hashLen int) bool {
+	size, bytes := sizeFor(hashLen), 0
 	inPlace := size <= cap(t.nodes) && cap(t.nodes) <= fewNodes
 	if !inPlace {
 		bytes = max(size, fewNodes) * nodeSize
 	}
-	if array > cap(t.array) {
-		bytes += max(array, fewValues) * valueSize
+	if arrayLen > cap(t.array) {
+		bytes += max(arrayLen, fewValues) * valueSize
 	}
-	if t.meter.Allocate(bytes) != nil || t.meter.Step((len(t.array)+array)/8+4*len(t.nodes)) != nil {
+	if t.meter.Allocate(bytes) != nil || t.meter.Step((len(t.array)+arrayLen)/8+4*len(t.nodes)) != nil {
 		return false
 	}
 	nodes, evicted := t.nodes, []Value(nil)
@@ -418,18 +421,18 @@ func (t *Table) resize(array, other int) bool {
 	}
 	t.free = int32(size)
 	switch {
-	case array > cap(t.array):
-		grown := make([]Value, array, max(array, fewValues))
+	case arrayLen > cap(t.array):
+		grown := make([]Value, arrayLen, max(arrayLen, fewValues))
 		copy(grown, t.array)
 		t.array = grown
-	case array >= len(t.array):
-		t.array = t.array[:array]
+	case arrayLen >= len(t.array):
+		t.array = t.array[:arrayLen]
 	default:
-		t.array, evicted = t.array[:array], t.array[array:]
+		t.array, evicted = t.array[:arrayLen], t.array[arrayLen:]
 	}
 	for i, v := range evicted {
 		if !v.IsNil() {
-			key := NumberOf(float64(array + i + 1))
+			key := NumberOf(float64(arrayLen + i + 1))
 			*t.insert(key, t.hash(key)) = v
 		}
 	}
@@ -470,7 +473,8 @@ func (t *Table) size() int {
 	return tableSize + cap(t.array)*valueSize + cap(t.nodes)*nodeSize
 }
 
-// Len implements the length operator, returning the same border as Lua 5.1.
+// Len implements the length operator. For a table with holes, it returns the same result as Lua
+// 5.1.
 func (t *Table) Len() int {
 	n := len(t.array)
 	if n > 0 && t.array[n-1].IsNil() {
@@ -489,7 +493,8 @@ func (t *Table) Len() int {
 	return t.border(present, absent)
 }
 
-// border binary-searches between a present key (or 0) and an absent key.
+// border binary-searches between a present key (or 0) and an absent key for a border: an index n
+// such that t[n] is present and t[n+1] is nil.
 func (t *Table) border(present, absent int) int {
 	for absent-present > 1 {
 		if m := (present + absent) / 2; t.GetInt(m).IsNil() {
@@ -501,7 +506,8 @@ func (t *Table) border(present, absent int) int {
 	return present
 }
 
-// firstBorder is the linear fallback for tables crafted to defeat Len.
+// firstBorder finds the first border by linear search. It is the fallback for tables crafted to
+// overflow the search in Len.
 func (t *Table) firstBorder() int {
 	n := 0
 	for !t.GetInt(n + 1).IsNil() {
@@ -511,12 +517,12 @@ func (t *Table) firstBorder() int {
 	return n
 }
 
-// Next returns the entry that follows the key after. A nil key starts the iteration, and a nil
-// result ends it. ok is false if after is not in the table.
-func (t *Table) Next(after Value) (key, value Value, ok bool) {
+// Next returns the entry that follows the key prev. A nil prev starts the iteration, and a nil
+// result ends it. ok is false if prev is not in the table.
+func (t *Table) Next(prev Value) (key, value Value, ok bool) {
 	i := 0
-	if !after.IsNil() {
-		if i = t.position(after); i < 0 {
+	if !prev.IsNil() {
+		if i = t.position(prev); i < 0 {
 			return Value{}, Value{}, false
 		}
 	}

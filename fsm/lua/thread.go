@@ -16,7 +16,7 @@ type coroutine struct {
 	stack   []Value
 	frames  []frame
 	depth   int      // frames in use
-	top     int      // end of open results
+	top     int      // end of a variable number of results
 	high    int      // high-water mark of the stack
 	charged int      // stack slots charged so far; at least high+window
 	open    *upvalue // open upvalues, highest index first
@@ -41,24 +41,26 @@ type frame struct {
 // upvalue is a variable captured by a closure. It lives in the stack until it is closed.
 type upvalue struct {
 	value    *Value
-	own      Value
+	closed   Value
 	owner    *coroutine // kept alive while the upvalue is open
 	index    int        // stack index while open
 	next     *upvalue
-	baseline bool // part of the baseline
+	baseline bool // shared by all runs (see State.SetBaseline)
 }
 
 // registers returns the register window at base.
 func (t *coroutine) registers(base int) *[window]Value { return (*[window]Value)(t.stack[base:]) }
 
-// push adds a frame whose stack ends at end. The caller must set all its fields.
+// push adds a frame whose stack slots extend up to the index end. The caller must set all of the
+// frame's fields.
 func (t *coroutine) push(end int) (*frame, error) {
 	if t.depth == len(t.frames) {
 		if t.depth >= maxFrames {
 			return nil, t.fail("stack overflow")
 		}
 		more := max(8, t.depth)
-		// The main coroutine's frames are free, because an earlier run may have allocated them.
+		// Do not charge for the main coroutine's frames, because an earlier run may have allocated
+		// them.
 		if m := t.state.Meter; t != &t.state.main && m.Allocate(more*frameSize) != nil {
 			return nil, m.err
 		}
@@ -71,7 +73,7 @@ func (t *coroutine) push(end int) (*frame, error) {
 	return &t.frames[t.depth-1], nil
 }
 
-// ensure makes the stack cover end plus a register window.
+// ensure grows the stack, if necessary, to hold end slots plus a register window.
 func (t *coroutine) ensure(end int) error {
 	if end <= t.high {
 		return nil
@@ -85,8 +87,8 @@ func (t *coroutine) ensure(end int) error {
 	return nil
 }
 
-// grow extends the stack. The first initialStack slots are free, so the charge does not depend on
-// earlier runs.
+// grow extends the stack to at least size slots. The first initialStack slots are not charged for,
+// so the charge does not depend on earlier runs.
 func (t *coroutine) grow(size int) error {
 	for t.charged < size {
 		if t.charged >= initialStack {
@@ -110,8 +112,8 @@ func (t *coroutine) grow(size int) error {
 
 func (t *coroutine) inNative() bool { return t.depth > 0 && t.frames[t.depth-1].fn.native != nil }
 
-// call calls the function at stack[at] with the n arguments after it. A Native runs to completion;
-// a script function only gets a frame, which run then executes.
+// call calls the function at stack[at] with the n arguments after it. A Native runs to completion.
+// For a script function, call only pushes a frame, which the run loop then executes.
 func (t *coroutine) call(at, n, want int) error {
 	fn := t.stack[at].Function()
 	if fn == nil {
@@ -208,7 +210,8 @@ func (t *coroutine) callNative(fn *Function, at, n, want int) error {
 	return t.results(c.results, at, want)
 }
 
-// results copies a function's results to stack[at], adjusted to want values.
+// results copies a function's results to stack[at], truncating them or padding them with nil to
+// want values.
 func (t *coroutine) results(results []Value, at, want int) error {
 	if err := t.ensure(at + len(results)); err != nil {
 		return err
@@ -231,7 +234,7 @@ func (t *coroutine) results(results []Value, at, want int) error {
 	return nil
 }
 
-// leave pops a script function's frame, returning the n values at stack[from].
+// leave pops a script function's frame and passes the n values at stack[from] to its caller.
 func (t *coroutine) leave(from, n int) {
 	f := &t.frames[t.depth-1]
 	if t.open != nil {
@@ -252,8 +255,8 @@ func (t *coroutine) leave(from, n int) {
 	}
 }
 
-// invoke calls f from Go and returns the stack index of its results. If want is -1, they end at
-// t.top.
+// invoke calls f from Go and returns the stack index of its first result. If want is -1, the
+// results end at t.top.
 func (t *coroutine) invoke(f Value, want int, args ...Value) (at int, err error) {
 	if t.depth > 0 {
 		at = t.frames[t.depth-1].end
@@ -268,7 +271,7 @@ func (t *coroutine) invoke(f Value, want int, args ...Value) (at int, err error)
 	if s.nested++; s.nested == maxNested {
 		err = t.fail("C stack overflow")
 	} else if s.nested >= maxNested+maxNested/8 {
-		err = t.raise(textHandling)
+		err = t.raise(textErrorInHandler)
 	} else if err = t.call(at, len(args), want); err == nil && t.depth > depth {
 		err = t.run(depth + 1)
 	}
@@ -305,7 +308,7 @@ func (t *coroutine) capture(index int) *upvalue {
 func (t *coroutine) close(index int) {
 	for u := t.open; u != nil && u.index >= index; u = t.open {
 		t.open = u.next
-		u.own, u.owner, u.next = *u.value, nil, nil
-		u.value = &u.own
+		u.closed, u.owner, u.next = *u.value, nil, nil
+		u.value = &u.closed
 	}
 }

@@ -26,15 +26,15 @@ func (k Kind) String() string {
 // Value is a Lua value. The zero Value is nil. Compare values with Equal, not ==, because equal
 // strings may be different objects.
 type Value struct {
-	ref *object // nil for nil; a shared marker for numbers and booleans
+	ref *object // nil for Lua's nil; a shared marker object for numbers and booleans
 	num float64
 }
 
-// object is the referent of a Value. Only hash and seen are mutable.
+// object is the heap data that a Value points to. Only hash and seen are mutable.
 type object struct {
 	kind   Kind
 	shared bool   // shared between States and never written
-	seen   uint16 // mark of the last recount that reached the object
+	seen   uint16 // stamp of the last live-memory traversal that reached the object
 	hash   uint32 // hash of a string (0 until needed), or the ID of any other object
 	text   string
 	table  *Table

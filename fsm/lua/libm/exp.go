@@ -82,7 +82,7 @@ func Pow(x, y float64) float64 {
 	case y != y:
 		return y
 	}
-	p := x // if x is NaN
+	p := x // kept if x is NaN
 	if x == x {
 		p = powOf(math.Abs(x), y)
 	}
@@ -98,7 +98,7 @@ func Pow(x, y float64) float64 {
 	return p
 }
 
-// powOf is Pow for non-negative x.
+// powOf is like Pow but requires a non-negative x.
 func powOf(x, y float64) float64 {
 	if x == 1 || y == 1 {
 		return x

@@ -9,8 +9,8 @@ import "math"
 // Number is a double-double number Hi+Lo, where Lo is less than one ulp of Hi.
 type Number struct{ Hi, Lo float64 }
 
-// Most C functions return a negative NaN, and a few a positive NaN. The default sign varies by CPU,
-// so the bits are explicit.
+// The NaN results of C's math library: most functions return a negative NaN, and a few a positive
+// NaN. The sign of a computed NaN varies by CPU, so the bits are spelled out.
 var (
 	negativeNaN = math.Float64frombits(0xfff8 << 48)
 	positiveNaN = math.Float64frombits(0x7ff8 << 48)

@@ -9,9 +9,9 @@ var (
 	halfPi = Number{math.Pi / 2, 6.123233995736766e-17}
 
 	// Coefficients of sin(x)/x, cos(x) and atan(x)/x, in powers of -x^2.
-	sineSeries    = coefficients(12, func(i float64, last Number) Number { return last.div(Number{2 * i * (2*i + 1), 0}) })
-	cosineSeries  = coefficients(12, func(i float64, last Number) Number { return last.div(Number{2 * i * (2*i - 1), 0}) })
-	tangentSeries = logSeries
+	sineSeries   = coefficients(12, func(i float64, last Number) Number { return last.div(Number{2 * i * (2*i + 1), 0}) })
+	cosineSeries = coefficients(12, func(i float64, last Number) Number { return last.div(Number{2 * i * (2*i - 1), 0}) })
+	atanSeries   = logSeries
 )
 
 // twoOverPi holds the fractional bits of 2/pi, preceded by a zero word.
@@ -74,8 +74,8 @@ func sine(r Number, quarters int) Number {
 	return s
 }
 
-// undefined returns the NaN for a trigonometric function of non-finite x.
-func undefined(x float64) float64 {
+// nanResult returns the NaN that a trigonometric function yields for an infinite or NaN x.
+func nanResult(x float64) float64 {
 	if x != x {
 		return x
 	}
@@ -85,7 +85,7 @@ func undefined(x float64) float64 {
 // Sin returns the sine of x.
 func Sin(x float64) float64 {
 	if x-x != 0 { // infinite or NaN
-		return undefined(x)
+		return nanResult(x)
 	}
 	r, quarters := reduce(math.Abs(x))
 	return math.Copysign(1, x) * sine(r, quarters).Hi
@@ -94,7 +94,7 @@ func Sin(x float64) float64 {
 // Cos returns the cosine of x.
 func Cos(x float64) float64 {
 	if x-x != 0 {
-		return undefined(x)
+		return nanResult(x)
 	}
 	r, quarters := reduce(math.Abs(x))
 	return sine(r, quarters+1).Hi
@@ -103,7 +103,7 @@ func Cos(x float64) float64 {
 // Tan returns the tangent of x.
 func Tan(x float64) float64 {
 	if x-x != 0 {
-		return undefined(x)
+		return nanResult(x)
 	}
 	if x == 0 {
 		return x
@@ -122,7 +122,7 @@ func angle(y, x Number) Number {
 		t = t.div(one.plus(one.plus(t.times(t)).sqrt()))
 	}
 	z := t.times(t)
-	return t.times(series(tangentSeries, Number{-z.Hi, -z.Lo})).scaleDown(-3)
+	return t.times(series(atanSeries, Number{-z.Hi, -z.Lo})).scaleDown(-3)
 }
 
 // Atan returns the arc tangent of x.

@@ -27,8 +27,8 @@ var bitFunctions = []function{
 	{"tohex", bitToHex},
 }
 
-// bitArg rounds argument i to the nearest integer and returns its low 32 bits. Adding the constant
-// shifts them to the bottom of the mantissa.
+// bitArg rounds argument i to the nearest integer and returns its low 32 bits. Adding 2^52 + 2^51
+// moves those bits to the bottom of the mantissa.
 func bitArg(c *lua.Call, i int) uint32 {
 	return uint32(math.Float64bits(c.Number(i) + (1<<52 + 1<<51)))
 }
@@ -45,8 +45,8 @@ func unary(op func(uint32) uint32) lua.Native {
 	return func(c *lua.Call) error { return pushBits(c, op(bitArg(c, 1))) }
 }
 
-// folded applies op to all arguments. It reads the first and then the rest in reverse, which
-// determines the error reported.
+// folded returns a Native that combines all its arguments with op. It reads the first argument and
+// then the others in reverse order, which determines the invalid argument that an error names.
 func folded(op func(a, b uint32) uint32) lua.Native {
 	return func(c *lua.Call) error {
 		if err := c.Step(c.Len()); err != nil {

@@ -140,7 +140,7 @@ func formatArg(c *lua.Call, b *buffer, d directive, arg int) error {
 			}
 		}
 		digits = d.appendFloat(digits, c.Number(arg))
-		d.zero = d.zero && !d.special(c.Number(arg))
+		d.zero = d.zero && !d.isNonFinite(c.Number(arg))
 	case 0:
 		return c.Errorf("invalid option '%%' to 'format'")
 	default:
@@ -274,7 +274,7 @@ func (d *directive) appendDigits(to []byte, n uint64, base int) []byte {
 	return append(to, digits...)
 }
 
-func (d *directive) special(n float64) bool { return n != n || math.IsInf(n, 0) }
+func (d *directive) isNonFinite(n float64) bool { return n != n || math.IsInf(n, 0) }
 
 func (d *directive) appendFloat(to []byte, n float64) []byte {
 	start := len(to)

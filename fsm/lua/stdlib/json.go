@@ -16,9 +16,9 @@ func JSON(m *lua.Meter) *lua.Table {
 		{"encode", s.encode},
 		{"decode", s.decode},
 		{"encode_sparse_array", s.encodeSparseArray},
-		{"encode_max_depth", s.number(bounded{&s.encodeDepth, 1, math.MaxInt32})},
-		{"decode_max_depth", s.number(bounded{&s.decodeDepth, 1, math.MaxInt32})},
-		{"encode_number_precision", s.number(bounded{&s.precision, 1, 14})},
+		{"encode_max_depth", s.number(boundedSetting{&s.encodeDepth, 1, math.MaxInt32})},
+		{"decode_max_depth", s.number(boundedSetting{&s.decodeDepth, 1, math.MaxInt32})},
+		{"encode_number_precision", s.number(boundedSetting{&s.precision, 1, 14})},
 		{"encode_keep_buffer", s.choice(&s.keepBuffer, "off", "on")},
 		{"encode_invalid_numbers", s.choice(&s.encodeInvalid, "off", "on", "null")},
 		{"decode_invalid_numbers", s.choice(&s.decodeInvalid, "off", "on")},
@@ -59,14 +59,14 @@ func checkMaxArgs(c *lua.Call, limit int) error {
 	return nil
 }
 
-// bounded is an integer setting with an inclusive range.
-type bounded struct {
+// boundedSetting is an integer setting with an inclusive range.
+type boundedSetting struct {
 	value    *int32
 	min, max int32
 }
 
 // number returns the accessor for an integer setting.
-func (s *jsonSettings) number(setting bounded) lua.Native {
+func (s *jsonSettings) number(setting boundedSetting) lua.Native {
 	return func(c *lua.Call) error {
 		if err := checkMaxArgs(c, 1); err != nil {
 			return err
@@ -76,7 +76,7 @@ func (s *jsonSettings) number(setting bounded) lua.Native {
 }
 
 // setNumber updates a setting if the argument is present, and pushes its current value.
-func (s *jsonSettings) setNumber(c *lua.Call, arg int, setting bounded) error {
+func (s *jsonSettings) setNumber(c *lua.Call, arg int, setting boundedSetting) error {
 	if !c.Arg(arg).IsNil() {
 		n := int32(toInt64(c.Number(arg)))
 		if n < setting.min || n > setting.max {
@@ -140,8 +140,8 @@ func (s *jsonSettings) encodeSparseArray(c *lua.Call) error {
 	if err := s.setChoice(c, &s.convertSparse, []string{"off", "on"}); err != nil {
 		return err
 	}
-	if err := s.setNumber(c, 2, bounded{&s.sparseRatio, 0, math.MaxInt32}); err != nil {
+	if err := s.setNumber(c, 2, boundedSetting{&s.sparseRatio, 0, math.MaxInt32}); err != nil {
 		return err
 	}
-	return s.setNumber(c, 3, bounded{&s.sparseSafe, 0, math.MaxInt32})
+	return s.setNumber(c, 3, boundedSetting{&s.sparseSafe, 0, math.MaxInt32})
 }

@@ -51,8 +51,8 @@ func (d *jsonDecoder) unexpected(want string) error {
 	return d.call.Errorf("Expected %s but found %s at character %d", want, found, d.token.at+1)
 }
 
-// value parses the value at the current token. stack is the depth that Redis's Lua stack would
-// have.
+// value parses the value at the current token. stack is the depth that the Lua stack would have at
+// this point in Redis, which limits nesting.
 func (d *jsonDecoder) value(stack int) (lua.Value, error) {
 	switch d.token.kind {
 	case jsonString:

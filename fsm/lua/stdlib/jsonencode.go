@@ -31,7 +31,8 @@ func (e *jsonEncoder) encodeError(v lua.Value, why string) error {
 	return e.call.Errorf("Cannot serialise %s: %s", v.Kind(), why)
 }
 
-// value writes v at the given nesting depth. stack is the depth that Redis's Lua stack would have.
+// value writes v at the given nesting depth. stack is the depth that the Lua stack would have at
+// this point in Redis, which limits nesting.
 func (e *jsonEncoder) value(v lua.Value, depth, stack int) error {
 	switch v.Kind() {
 	case lua.String:

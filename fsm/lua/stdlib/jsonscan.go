@@ -119,14 +119,14 @@ func (s *jsonScanner) word(first byte) error {
 	return s.fail("invalid token")
 }
 
-// isStrict returns false for numbers that C accepts but JSON does not. It returns true for text
-// that is not a number.
+// isStrict reports whether s is acceptable in strict mode. It returns false only for numbers that C
+// accepts but JSON does not, so it returns true for text that is not a number at all.
 func isStrict(s string) bool {
 	s = strings.TrimPrefix(s, "-")
 	if len(s) > 1 && s[0] == '0' {
 		return s[1]|0x20 != 'x' && !isDigit(s[1])
 	}
-	return !strings.HasPrefix(s, "+") && !hasFold(s, "inf") && !hasFold(s, "nan")
+	return !strings.HasPrefix(s, "+") && !hasPrefixFold(s, "inf") && !hasPrefixFold(s, "nan")
 }
 
 func (s *jsonScanner) number(rest string) error {
@@ -191,7 +191,8 @@ func (s *jsonScanner) content(from int) (lua.Value, error) {
 	return s.scratch.result()
 }
 
-// escape decodes an escape sequence into scratch, or returns why it is invalid.
+// escape decodes an escape sequence into scratch. If the sequence is invalid, it returns the
+// reason.
 func (s *jsonScanner) escape() (why string, err error) {
 	if err := s.scratch.grow(utf8.UTFMax); err != nil {
 		return "", err

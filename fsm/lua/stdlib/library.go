@@ -9,8 +9,8 @@ type function struct {
 	run  lua.Native
 }
 
-// library returns a table of functions. size and the insertion order determine the order of pairs,
-// which must match Redis.
+// library returns a table of functions. The initial size and the insertion order determine the
+// table's iteration order, which must match Redis.
 func library(m *lua.Meter, size int, functions []function) *lua.Table {
 	t := lua.NewTable(m, 0, size)
 	for _, f := range functions {

@@ -53,7 +53,7 @@ const (
 	libmCost = 40 // steps charged for a libm function
 )
 
-// wrap1 adapts a function of one number to a Native.
+// wrap1 adapts a function of one number to a Native that costs the given steps.
 func wrap1(steps int, f func(x float64) float64) lua.Native {
 	return func(c *lua.Call) error {
 		x := c.Number(1)

@@ -108,20 +108,20 @@ func (p *packer) number(n float64) {
 	}
 }
 
-// sizes holds a type's codes by the width of its length field. Lengths below limit are embedded in
-// the short code.
-type sizes struct {
+// sizeCodes holds the MessagePack format codes of one type, indexed by the width in bytes of the
+// length field. A length below limit is embedded in the short code.
+type sizeCodes struct {
 	short, limit   byte
-	one, two, four byte // one is 0 if the type has no 8-bit form
+	one, two, four byte // codes for 1-, 2- and 4-byte lengths; 0 if the type has no such form
 }
 
 var (
-	stringSizes = sizes{short: 0xa0, limit: 32, one: 0xd9, two: 0xda, four: 0xdb}
-	arraySizes  = sizes{short: 0x90, limit: 16, two: 0xdc, four: 0xdd}
-	mapSizes    = sizes{short: 0x80, limit: 16, two: 0xde, four: 0xdf}
+	stringSizes = sizeCodes{short: 0xa0, limit: 32, one: 0xd9, two: 0xda, four: 0xdb}
+	arraySizes  = sizeCodes{short: 0x90, limit: 16, two: 0xdc, four: 0xdd}
+	mapSizes    = sizeCodes{short: 0x80, limit: 16, two: 0xde, four: 0xdf}
 )
 
-func (p *packer) size(n int, s sizes) {
+func (p *packer) size(n int, s sizeCodes) {
 	switch {
 	case n < int(s.limit):
 		p.bytes = append(p.bytes, s.short|byte(n))

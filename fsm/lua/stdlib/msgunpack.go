@@ -23,8 +23,9 @@ func optionalInt64(c *lua.Call, i int) int64 {
 	return toInt64(c.Number(i))
 }
 
-// unpackUpTo unpacks at most limit values starting at offset. It first pushes the offset of the
-// next value, or -1 at the end. If limit and offset are both 0, it pushes all values and no offset.
+// unpackUpTo unpacks at most limit values starting at offset. Before the values, it pushes the
+// offset of the next value, or -1 at the end of the input. If limit and offset are both 0, it
+// pushes all values and no offset.
 func unpackUpTo(c *lua.Call, limit, offset int64) error {
 	if err := c.Err(); err != nil {
 		return err

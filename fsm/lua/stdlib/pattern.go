@@ -71,7 +71,7 @@ func (m *matcher) begin(s, p int) int {
 	return m.match(s, p)
 }
 
-// try is a recursive match, used at backtracking points.
+// try calls match recursively at a backtracking point, enforcing maxNesting.
 func (m *matcher) try(s, p int) int {
 	if m.nesting == maxNesting {
 		return m.fail(m.call.Errorf("pattern too complex"))
@@ -121,7 +121,7 @@ func (m *matcher) match(s, p int) int {
 		if end < 0 {
 			return -1
 		}
-		found := s < len(m.text) && m.single(m.text[s], p, end)
+		found := s < len(m.text) && m.matchesByte(m.text[s], p, end)
 		switch m.at(end) {
 		case '?':
 			if found {
@@ -209,7 +209,7 @@ func (m *matcher) balanced(s, p int) int {
 // longest matches an item greedily, backtracking until the rest of the pattern matches.
 func (m *matcher) longest(s, p, end int) int {
 	n := s
-	for n < len(m.text) && m.single(m.text[n], p, end) {
+	for n < len(m.text) && m.matchesByte(m.text[n], p, end) {
 		n++
 	}
 	if err := m.call.Step((n - s) / 4); err != nil {
@@ -229,7 +229,7 @@ func (m *matcher) shortest(s, p, end int) int {
 		if r := m.try(s, end+1); r >= 0 || m.err != nil {
 			return r
 		}
-		if s >= len(m.text) || !m.single(m.text[s], p, end) {
+		if s >= len(m.text) || !m.matchesByte(m.text[s], p, end) {
 			return -1
 		}
 		s++
@@ -295,8 +295,8 @@ func (m *matcher) itemEnd(p int) int {
 	return p + 1
 }
 
-// single reports whether b matches the item at p.
-func (m *matcher) single(b byte, p, end int) bool {
+// matchesByte reports whether b matches the single-character pattern item at p.
+func (m *matcher) matchesByte(b byte, p, end int) bool {
 	switch m.pattern[p] {
 	case '.':
 		return true

@@ -10,7 +10,7 @@ func stringFind(c *lua.Call) error { return search(c, true) }
 
 func stringMatch(c *lua.Call) error { return search(c, false) }
 
-// freePattern is the pattern length that can be prescanned free of charge.
+// freePattern is the pattern length up to which scanning for special characters is not charged.
 const freePattern = 1024
 
 // search implements string.find and string.match.
@@ -72,8 +72,8 @@ func searchPlain(c *lua.Call, s, p string, start int) error {
 	return nil
 }
 
-// stringGmatch returns a match iterator. It keeps its position in a table, so that the Meter
-// notices if an iterator in the baseline advances.
+// stringGmatch implements string.gmatch. The iterator keeps its position in a table, so that
+// advancing an iterator shared by all runs counts as a change (see lua.State.Changed).
 func stringGmatch(c *lua.Call) error {
 	s, p := c.String(1), cString(c, 2)
 	if c.Err() != nil {
@@ -123,8 +123,8 @@ func stringGsub(c *lua.Call) error {
 	}
 	var buf [128]byte
 	g := substitution{
-		matcher: matcher{call: c, text: s, pattern: p},
-		with:    replacement, template: text, isText: isText,
+		matcher:     matcher{call: c, text: s, pattern: p},
+		replacement: replacement, template: text, isText: isText,
 		result: buffer{meter: c.Meter, bytes: buf[:0]},
 	}
 	n, err := g.run(first, limit)
@@ -150,11 +150,11 @@ func stringGsub(c *lua.Call) error {
 // substitution is the state of a string.gsub call.
 type substitution struct {
 	matcher
-	with     lua.Value
-	template string // text of with, if it is a string or number
-	isText   bool
-	result   buffer
-	copied   int // bytes of text already copied to result
+	replacement lua.Value
+	template    string // the replacement as text, if it is a string or number
+	isText      bool
+	result      buffer
+	copied      int // bytes of text already copied to result
 }
 
 // run replaces up to limit matches and returns their number.
@@ -195,12 +195,12 @@ func (g *substitution) replace(from, to int) error {
 		return g.fill(from, to)
 	}
 	var v lua.Value
-	if t := g.with.Table(); t != nil {
+	if t := g.replacement.Table(); t != nil {
 		key, err := g.captured(0, from, to)
 		if err != nil {
 			return err
 		}
-		if v, err = index(g.call, g.with, key); err != nil {
+		if v, err = index(g.call, g.replacement, key); err != nil {
 			return err
 		}
 	} else {
@@ -212,7 +212,7 @@ func (g *substitution) replace(from, to int) error {
 			}
 			args = append(args, a)
 		}
-		results, err := g.call.Call(g.with, args...)
+		results, err := g.call.Call(g.replacement, args...)
 		if err != nil {
 			return err
 		}

@@ -31,13 +31,13 @@ type sorter struct {
 
 func (s *sorter) sort(low, high int) {
 	for low < high && s.err == nil {
-		s.inOrder(low, high)
+		s.orderPair(low, high)
 		if high-low == 1 {
 			return
 		}
 		middle := (low + high) / 2
-		if !s.inOrder(low, middle) {
-			s.inOrder(middle, high)
+		if !s.orderPair(low, middle) {
+			s.orderPair(middle, high)
 		}
 		if high-low == 2 || s.err != nil {
 			return
@@ -61,8 +61,8 @@ func (s *sorter) sort(low, high int) {
 	}
 }
 
-// inOrder swaps the values at low and high if they are out of order.
-func (s *sorter) inOrder(low, high int) (swapped bool) {
+// orderPair swaps the values at low and high if they are out of order.
+func (s *sorter) orderPair(low, high int) (swapped bool) {
 	a, b := s.table.GetInt(low), s.table.GetInt(high)
 	if !s.less(b, a) {
 		return false

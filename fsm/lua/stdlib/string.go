@@ -32,7 +32,8 @@ var stringFunctions = []function{
 	{"upper", stringUpper},
 }
 
-// bytesAsStrings holds all one-byte strings, followed by the empty string. They are free to use.
+// bytesAsStrings holds all one-byte strings, followed by the empty string. Scripts are not charged
+// for them.
 var bytesAsStrings = func() (all [257]lua.Value) {
 	for i := range 256 {
 		all[i] = lua.Constant(string([]byte{byte(i)}))
@@ -52,7 +53,7 @@ func substring(m *lua.Meter, s string, from, to int) (lua.Value, error) {
 	if len(s) <= 64 || to-from == len(s) {
 		return m.String(s[from:to])
 	}
-	if len(s) > 64+2*(to-from) { // for a larger fraction, the string's own cost covers the copy
+	if len(s) > 64+2*(to-from) { // for a longer substring, the charge for the new string covers the copy
 		if err := m.Step((to - from) / 16); err != nil {
 			return lua.Value{}, err
 		}
@@ -148,7 +149,8 @@ func stringLower(c *lua.Call) error { return flipCase(c, 'A', 'Z') }
 
 func stringUpper(c *lua.Call) error { return flipCase(c, 'a', 'z') }
 
-// flipCase pushes its argument with the case of the letters from first to last flipped.
+// flipCase pushes a copy of its argument in which every letter in the range [first, last] has its
+// case flipped.
 func flipCase(c *lua.Call, first, last byte) error {
 	s := c.String(1)
 	if c.Err() != nil {

@@ -32,13 +32,13 @@ func scanNumber(s string) int {
 	}
 	rest := s[sign:]
 	switch {
-	case hasFold(rest, "infinity"):
+	case hasPrefixFold(rest, "infinity"):
 		return sign + len("infinity")
-	case hasFold(rest, "inf"):
+	case hasPrefixFold(rest, "inf"):
 		return sign + len("inf")
-	case hasFold(rest, "nan"):
+	case hasPrefixFold(rest, "nan"):
 		return sign + len("nan") + scanNaN(rest[len("nan"):])
-	case hasFold(rest, "0x"):
+	case hasPrefixFold(rest, "0x"):
 		if n := scanDigits(rest[2:], isHexDigit, 'p'); n > 0 {
 			return sign + 2 + n
 		}
@@ -93,8 +93,8 @@ func scanDigits(s string, isDigit func(byte) bool, exponent byte) int {
 	return n
 }
 
-// hasFold reports whether s starts with word, ignoring case.
-func hasFold(s, word string) bool {
+// hasPrefixFold reports whether s starts with word, ignoring case.
+func hasPrefixFold(s, word string) bool {
 	return len(s) >= len(word) && strings.EqualFold(s[:len(word)], word)
 }
 

@@ -30,7 +30,8 @@ func newLayout(c *lua.Call) *layout {
 	return &layout{call: c, format: cString(c, 1), align: 1}
 }
 
-// next parses an option and returns its size and the padding needed before it at pos.
+// next parses a format option. It returns the option, the size of its value, and the padding needed
+// to align that value at offset pos.
 func (l *layout) next(pos uint64) (option byte, size, padding uint64, err error) {
 	option = l.format[0]
 	l.format = l.format[1:]
@@ -279,8 +280,8 @@ func (u *unpacker) bits(size int) (n uint64) {
 	return n
 }
 
-// integer reads an integer as a number. Above 8 bytes the sign bit wraps around, because x86 takes
-// shift counts modulo 64.
+// integer reads an integer as a number. For sizes above 8 bytes, the position of the sign bit wraps
+// around, because x86 takes shift counts modulo 64.
 func (u *unpacker) integer(size int, signed bool) float64 {
 	n := u.bits(size)
 	if !signed {

@@ -5,9 +5,9 @@ import "strings"
 // shortNeedle is the needle length up to which the worst case of strings.Index is acceptable.
 const shortNeedle = 256
 
-// indexOf is like strings.Index but takes linear time, matching what the script is charged.
-// strings.Index can compare most of a long p at every 16th byte of s. This is the two-way algorithm
-// of Crochemore and Perrin, which needs no extra memory.
+// indexOf is like strings.Index but takes linear time, matching what the script is charged. In its
+// worst case, strings.Index compares most of a long p at every 16th byte of s. indexOf uses the
+// two-way algorithm of Crochemore and Perrin, which needs no extra memory.
 func indexOf(s, p string) int {
 	if len(p) <= shortNeedle || len(p) > len(s) {
 		return strings.Index(s, p)

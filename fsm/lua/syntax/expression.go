@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
-// markRead sets the line of a Name or Index to the line where Lua would load it: that of the last
-// token consumed when its value is first needed.
+// markRead sets the line of a Name or Index to the line on which Lua would load it. That is the
+// line of the last token consumed when its value is first needed.
 func (p *parser) markRead(e Expression) Expression {
 	switch e := e.(type) {
 	case *Name:
@@ -71,7 +71,7 @@ func (p *parser) expression(limit int) Expression {
 	var e Expression
 	switch op := p.token.kind; op {
 	case "not", "-", "#":
-		p.skip()
+		p.advance()
 		operand := p.markRead(p.expression(unaryPriority))
 		if n, ok := number(operand); ok && op == "-" {
 			e = &Constant{-n}
@@ -87,7 +87,7 @@ func (p *parser) expression(limit int) Expression {
 		if left <= limit {
 			break
 		}
-		p.skip()
+		p.advance()
 		p.markRead(e)
 		operand := p.markRead(p.expression(right))
 		if n, ok := fold(op, e, operand); ok {
@@ -111,8 +111,8 @@ func number(e Expression) (n float64, ok bool) {
 	return n, ok
 }
 
-// fold folds arithmetic on number literals, as Lua does. Scripts can observe this, because 0 and -0
-// share a constant.
+// fold evaluates arithmetic on number literals at compile time, as Lua does. Scripts can observe
+// the folding, because 0 and -0 share one constant.
 func fold(op string, left, right Expression) (n float64, ok bool) {
 	a, isA := number(left)
 	b, isB := number(right)
@@ -161,12 +161,12 @@ func (p *parser) simple() Expression {
 	case "{":
 		return p.table()
 	case "function":
-		p.skip()
+		p.advance()
 		return p.functionBody(p.line, false)
 	default:
 		return p.primary()
 	}
-	p.skip()
+	p.advance()
 	return e
 }
 
@@ -178,7 +178,7 @@ func (p *parser) primary() Expression {
 		e = p.resolve(p.word())
 	case "(":
 		line := p.line
-		p.skip()
+		p.advance()
 		inner := p.expression(0)
 		p.expectMatch(")", "(", line)
 		e = &Paren{p.markRead(inner)}
@@ -194,7 +194,7 @@ func (p *parser) primary() Expression {
 			p.markRead(e)
 			e = &Index{Object: e, Key: p.key()}
 		case ":":
-			p.skip()
+			p.advance()
 			call := &Call{Method: p.word(), MethodLine: p.last}
 			call.Function = p.markRead(e)
 			p.arguments(call)
@@ -212,13 +212,13 @@ func (p *parser) primary() Expression {
 // field parses "." or ":" and a name.
 func (p *parser) field(object Expression) Expression {
 	p.markRead(object)
-	p.skip()
+	p.advance()
 	return &Index{Object: object, Key: &Constant{p.word()}}
 }
 
 // key parses an expression in brackets.
 func (p *parser) key() Expression {
-	p.skip()
+	p.advance()
 	key := p.value()
 	p.expect("]")
 	return key
@@ -231,7 +231,7 @@ func (p *parser) arguments(call *Call) {
 		if p.line != p.last {
 			p.syntaxError("ambiguous syntax (function call x new statement)")
 		}
-		p.skip()
+		p.advance()
 		if !p.is(")") {
 			call.Args = p.list()
 		}
@@ -243,7 +243,7 @@ func (p *parser) arguments(call *Call) {
 		call.Args = []Expression{p.table()}
 	case tokenString:
 		call.Args = []Expression{&Constant{p.token.text}}
-		p.skip()
+		p.advance()
 	default:
 		p.syntaxError("function arguments expected")
 	}
@@ -298,7 +298,7 @@ func (p *parser) functionBody(line int, method bool) Expression {
 			f.Params = append(f.Params, p.word())
 			p.declare(len(f.Params) - 1)
 		case "...":
-			p.skip()
+			p.advance()
 			f.Variadic, f.Packed = true, true
 			p.declare(len(f.Params))
 		default:

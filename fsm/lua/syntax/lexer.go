@@ -42,7 +42,7 @@ type lexer struct {
 	err    error  // first error; once set, the lexer is at EOF
 }
 
-// fail records an error. near is truncated at a NUL, as in C.
+// fail records an error. near is the source text to quote; it is truncated at a NUL, as in C.
 func (l *lexer) fail(message, near string) token {
 	if near, _, _ = strings.Cut(near, "\x00"); near != "" {
 		message += " near '" + near + "'"

@@ -22,7 +22,7 @@ func Parse(name string, source []byte) (*Chunk, error) {
 	p := &parser{lexer: lexer{source: string(source), line: 1, name: name}, last: 1}
 	chunk := &Chunk{Variadic: true}
 	p.function = &function{Chunk: chunk}
-	p.skip()
+	p.advance()
 	chunk.Body = p.chunk()
 	chunk.End = p.line
 	p.check(eof)
@@ -32,8 +32,8 @@ func Parse(name string, source []byte) (*Chunk, error) {
 	return chunk, nil
 }
 
-// skip advances to the next token.
-func (p *parser) skip() {
+// advance advances to the next token.
+func (p *parser) advance() {
 	p.last = p.line
 	switch {
 	case p.err != nil:
@@ -52,7 +52,7 @@ func (p *parser) accept(kind string) bool {
 	if !p.is(kind) {
 		return false
 	}
-	p.skip()
+	p.advance()
 	return true
 }
 
@@ -80,7 +80,7 @@ func (p *parser) check(kind string) {
 // expect consumes a token of the given kind.
 func (p *parser) expect(kind string) {
 	p.check(kind)
-	p.skip()
+	p.advance()
 }
 
 // expectMatch consumes the token that closes the construct opened at line.
@@ -95,7 +95,7 @@ func (p *parser) expectMatch(kind, opened string, line int) {
 func (p *parser) word() string {
 	p.check(tokenName)
 	word := p.token.text
-	p.skip()
+	p.advance()
 	return word
 }
 
@@ -143,7 +143,7 @@ func (p *parser) statement() Statement {
 	case "while":
 		return p.while(line)
 	case "do":
-		p.skip()
+		p.advance()
 		body := p.block()
 		p.expectMatch("end", "do", line)
 		return &Do{body}
@@ -154,20 +154,20 @@ func (p *parser) statement() Statement {
 	case "function":
 		return p.functionStatement(line)
 	case "local":
-		p.skip()
+		p.advance()
 		if p.accept("function") {
 			return p.localFunction(line)
 		}
 		return p.local(line)
 	case "return":
-		p.skip()
+		p.advance()
 		r := &Return{Line: line}
 		if !p.blockEnds() && !p.is(";") {
 			r.Values = p.values()
 		}
 		return r
 	case "break":
-		p.skip()
+		p.advance()
 		if p.function.loops == 0 {
 			p.syntaxError("no loop to break")
 		}
@@ -180,7 +180,7 @@ func (p *parser) ifStatement(line int) Statement {
 	s := &If{Line: line}
 	for p.is("if") || p.is("elseif") {
 		arm := Arm{Line: p.line}
-		p.skip()
+		p.advance()
 		arm.Condition = p.value()
 		p.expect("then")
 		arm.Body = p.block()
@@ -188,7 +188,7 @@ func (p *parser) ifStatement(line int) Statement {
 	}
 	if p.is("else") {
 		arm := Arm{Line: p.line}
-		p.skip()
+		p.advance()
 		arm.Body = p.block()
 		s.Arms = append(s.Arms, arm)
 	}
@@ -198,7 +198,7 @@ func (p *parser) ifStatement(line int) Statement {
 
 func (p *parser) while(line int) Statement {
 	s := &While{Line: line}
-	p.skip()
+	p.advance()
 	s.Condition = p.value()
 	p.expect("do")
 	s.Body = p.loop()
@@ -217,7 +217,7 @@ func (p *parser) loop() []Statement {
 func (p *parser) repeat(line int) Statement {
 	s := &Repeat{Line: line}
 	locals := len(p.function.locals)
-	p.skip()
+	p.advance()
 	p.function.loops++
 	s.Body = p.chunk()
 	p.expectMatch("until", "repeat", line)
@@ -229,7 +229,7 @@ func (p *parser) repeat(line int) Statement {
 
 func (p *parser) forLoop(line int) Statement {
 	locals := len(p.function.locals)
-	p.skip()
+	p.advance()
 	first := p.word()
 	if !p.is("=") && !p.is(",") && !p.is("in") {
 		p.syntaxError("'=' or 'in' expected")
@@ -282,7 +282,7 @@ func (p *parser) genericFor(first string) Statement {
 }
 
 func (p *parser) functionStatement(line int) Statement {
-	p.skip()
+	p.advance()
 	var target Expression = p.resolve(p.word())
 	method := false
 	for !method && (p.is(".") || p.is(":")) {
@@ -330,7 +330,7 @@ func (p *parser) callOrAssignment() Statement {
 		}
 		next := p.primary()
 		if limit := maxLevels - p.levels; len(s.Targets) > limit {
-			p.limit(limit, "variables in assignment")
+			p.limitError(limit, "variables in assignment")
 		}
 		s.Targets = append(s.Targets, next)
 	}

@@ -32,18 +32,19 @@ type variable struct {
 	shadows  *variable // shadowed variable of the same name
 }
 
-// declare checks that another local fits, given pending locals that are not yet in scope.
+// declare checks that the function may declare another local. pending is the number of locals that
+// are declared but not yet in scope.
 func (p *parser) declare(pending int) {
 	f := p.function
 	f.declared++
 	if len(f.locals)+pending+1 > maxLocals {
-		p.limit(maxLocals, "local variables")
+		p.limitError(maxLocals, "local variables")
 	} else if f.declared > maxDeclared && p.err == nil {
 		p.err = fmt.Errorf("too many local variables")
 	}
 }
 
-func (p *parser) limit(n int, what string) {
+func (p *parser) limitError(n int, what string) {
 	where := "main function"
 	if p.function.Line > 0 {
 		where = fmt.Sprintf("function at line %d", p.function.Line)
@@ -94,7 +95,7 @@ func (p *parser) capture(f *function, v *variable) int {
 	if len(f.captured) == maxUpvalues {
 		inner := p.function
 		p.function = f
-		p.limit(maxUpvalues, "upvalues")
+		p.limitError(maxUpvalues, "upvalues")
 		p.function = inner
 		return 0
 	}
@@ -107,14 +108,14 @@ func (p *parser) capture(f *function, v *variable) int {
 // length even for crafted input.
 type names struct{ root *entry }
 
-// entry is a leaf with a name and its variable, or a branch on the first bit where the names below
-// differ.
+// entry is a node of the names tree. A leaf holds a name and its variable. A branch holds the index
+// of the first bit at which the names below it differ.
 type entry struct {
 	name     string
 	variable *variable // nil if none is in scope
 
-	bit   int
-	sides [2]*entry // nil in a leaf
+	bit      int
+	children [2]*entry // nil in a leaf
 }
 
 // find returns the variable with this name, or nil.
@@ -127,8 +128,8 @@ func (t *names) find(name string) *variable {
 
 func (t *names) nearest(name string) *entry {
 	e := t.root
-	for e != nil && e.sides[0] != nil {
-		e = e.sides[bitOf(name, e.bit)]
+	for e != nil && e.children[0] != nil {
+		e = e.children[bitOf(name, e.bit)]
 	}
 	return e
 }
@@ -149,12 +150,12 @@ func (t *names) add(name string) *entry {
 	}
 	bit := 8*i + bits.LeadingZeros8(byteOf(name, i)^byteOf(near.name, i))
 	at := &t.root
-	for (*at).sides[0] != nil && (*at).bit < bit {
-		at = &(*at).sides[bitOf(name, (*at).bit)]
+	for (*at).children[0] != nil && (*at).bit < bit {
+		at = &(*at).children[bitOf(name, (*at).bit)]
 	}
 	added, branch := &entry{name: name}, &entry{bit: bit}
 	side := bitOf(name, bit)
-	branch.sides[side], branch.sides[1-side] = added, *at
+	branch.children[side], branch.children[1-side] = added, *at
 	*at = branch
 	return added
 }

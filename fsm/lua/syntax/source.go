@@ -2,8 +2,8 @@ package syntax
 
 import "strings"
 
-// Source formats a chunk name for errors in fewer than size bytes, like luaO_chunkid. A name that
-// starts with @ or = is a label; any other name is the source text itself.
+// Source formats a chunk name for error messages, like luaO_chunkid. The result is shorter than
+// size bytes. A name that starts with @ or = is a label; any other name is the source text itself.
 func Source(name string, size int) string {
 	name, _, _ = strings.Cut(name, "\x00")
 	switch {

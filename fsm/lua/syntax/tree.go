@@ -9,9 +9,9 @@ package syntax
 type Chunk struct {
 	Params   []string
 	Variadic bool
-	// Packed is set if the implicit local arg is a table of the extra arguments, with their count
-	// in n. Every variadic function except the script itself has this local right after its
-	// parameters; it is nil if the function uses "...".
+	// Packed is set if the implicit local variable "arg" holds a table of the extra arguments, with
+	// their count in the field "n". Every variadic function except the script itself has this local
+	// right after its parameters. It is nil if the function uses "...".
 	Packed   bool
 	Upvalues []Upvalue
 	Body     []Statement
@@ -103,8 +103,9 @@ type (
 	Constant struct{ Value any }
 	// Variadic is the "..." expression.
 	Variadic struct{ Line int }
-	// Name is a variable reference. Index is the upvalue index, or the zero-based index among the
-	// function's locals in scope. A for loop adds three unnamed locals.
+	// Name is a variable reference. For an upvalue, Index is the upvalue index. For a local, it is
+	// the zero-based index among the function's locals in scope, counting the three hidden locals
+	// of each for loop.
 	Name struct {
 		Name  string
 		Scope Scope
