@@ -12,7 +12,7 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// maxTLSRejections is the number of TLS clients that can be sent a rejection concurrently.
+// maxTLSRejections limits how many TLS clients can be sent a rejection error at the same time.
 const maxTLSRejections = 64
 
 // ErrClosed is returned by Serve after Shutdown.
@@ -35,7 +35,7 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 		ln.Close()
 		return ErrClosed
 	}
-	failures := 0 // consecutive; redcon runs both callbacks on this goroutine
+	failures := 0 // consecutive accept errors; redcon runs both callbacks on this goroutine
 	accept := func(c redcon.Conn) bool {
 		if failures > 0 {
 			s.shared.Log.Info("accepting connections again", "failures", failures)
@@ -114,7 +114,7 @@ func (s *Server) reject(nc net.Conn, reason resp.Error) {
 		nc.Close()
 	}
 	if _, isTLS := nc.(interface{ Shaken() bool }); !isTLS {
-		send(100 * time.Millisecond) // fits in a new socket's send buffer
+		send(100 * time.Millisecond) // the error fits in a new socket's send buffer
 		return
 	}
 	// The TLS handshake waits for the client, so run it in a bounded number of goroutines.

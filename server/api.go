@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// This file is the server's API for HTTP, peers and metrics.
+// This file is the API that the HTTP server, peer connections and metrics use.
 
 // NewLocal returns an executor for commands that arrive over HTTP.
 func (s *Server) NewLocal() *session.Local { return s.shared.NewLocal() }
@@ -28,9 +28,10 @@ func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 // HasSubscribers reports whether this node has any subscribers.
 func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Clients() > 0 }
 
-// Authenticate returns the user of the first valid login. An HTTP token can be parsed into several
-// candidate logins. On failure, ACL LOG records the first candidate's name only if that user
-// exists, and otherwise the last candidate's, because the first name may be part of a password.
+// Authenticate tries each login in turn and returns the name of the first user that authenticates.
+// There can be several logins because an HTTP token may be either "user:password" or a bare
+// password. If all fail, ACL LOG records the first login's user name if that user exists. Otherwise
+// it records the last login's, because the first name may really be part of a password.
 func (s *Server) Authenticate(client string, logins ...system.Login) (user string, ok bool) {
 	s.shared.AwaitUsers()
 	if user, ok = s.login(logins); !ok && s.shared.Auth.SyncUsers(s.shared.Stopping) {
@@ -96,8 +97,8 @@ func (s *Server) DescribeClient(id int64) string {
 	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", id, c.Addr(), c.Name(), user)
 }
 
-// Calls calls fn with the lower-case name and call count of every command run since startup.
-// Subcommands count toward their container.
+// Calls calls fn with the lower-case name and call count of every command run since startup. A
+// subcommand, such as CLIENT LIST, is counted under its parent command.
 func (s *Server) Calls(fn func(name string, calls int64)) { s.shared.Stats.Calls(fn) }
 
 // Commands returns the declarations of all session and data commands, sorted by name. The caller

@@ -38,7 +38,7 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 	return s.Exports().OpenFeed(ctx, q)
 }
 
-// allKeys reports whether holds is true for every key of a command.
+// allKeys reports whether pred is true for every key of a command.
 func (s *Server) allKeys(args [][]byte, holds func(key []byte) bool) bool {
 	decl, known := s.shared.Catalog.Lookup(args)
 	if !known || !decl.HasKeys() {

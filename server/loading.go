@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// ServeWhile lets the server answer clients while l is restoring the node's state. Call it before
-// Serve.
+// ServeWhile lets the server answer clients while l is still restoring the node's state. It must be
+// called before Serve.
 func (s *Server) ServeWhile(l session.Loader) {
 	s.shared.Loader = l
 	ctx, caughtUp := context.WithCancel(s.shared.Stopping)

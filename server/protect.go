@@ -22,9 +22,9 @@ const (
 		"NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside."
 )
 
-// ProtectedModeRejects reports whether protected mode rejects a client at the given host:port, which it does for
-// non-loopback clients when the default user has no password. A node never starts in that state,
-// but CONFIG SET can remove the password.
+// ProtectedModeRejects reports whether protected mode rejects the client at the given host:port.
+// Protected mode rejects non-loopback clients while the default user has no password. A node never
+// starts in that state, but CONFIG SET can remove the password.
 func (s *Server) ProtectedModeRejects(client string) bool {
 	at, err := netip.ParseAddrPort(client)
 	if !s.shared.Settings.Protected.Load() || err == nil && at.Addr().Unmap().IsLoopback() {

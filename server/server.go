@@ -39,16 +39,18 @@ type Options struct {
 	NodeID   string
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
-	Latency  *latency.Monitor   // nil means a monitor that records only commands
-	// Notify is the value of notify-keyspace-events until the cluster sets its own.
+	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
+	// Notify is the value of notify-keyspace-events until a cluster-wide value is set.
 	Notify fsm.Class
-	// RequirePass is the default user's password until the log sets one. Empty means no password.
+	// RequirePass is the default user's password until one is set through the Raft log. Empty means
+	// no password.
 	RequirePass string
 	// UsersFile caches the most recent users across restarts. Empty disables the cache.
 	UsersFile string
-	// Mode is the mode of the main port and of HTTP.
+	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode session.Mode
-	// DebugCommand is enable-debug-command: "yes", "local", or any other value for no.
+	// DebugCommand is the enable-debug-command setting: "yes" or "local". Any other value disables
+	// DEBUG.
 	DebugCommand string
 	// OnWrite, if set, is called on the hot path with the latency of each write. Every write in a
 	// batch reports the latency of the whole batch.

@@ -9,7 +9,7 @@ import (
 // catchUpInterval is the delay between attempts to catch up with the log.
 const catchUpInterval = 200 * time.Millisecond
 
-// watchUsers waits for the state machine to catch up with the log. Then, until shutdown, it
+// watchUsers waits for the state machine to catch up with the Raft log. Then, until shutdown, it
 // enforces ACL changes on open connections and keeps the users file up to date.
 func (s *Server) watchUsers() {
 	for settled := false; ; {

@@ -308,7 +308,8 @@ func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.U
 	return next, next.Stored(), nil
 }
 
-// predictSetuser predicts the effect of a queued ACL SETUSER on the account that runs it.
+// predictSetuser returns the effect that a queued ACL SETUSER will have on the calling user's own
+// account.
 func predictSetuser(s *session.Session, by *users.Account, args [][]byte) (f session.Effects) {
 	if string(args[2]) != by.Name {
 		return f
@@ -360,8 +361,8 @@ func (s caller) tryUsers(edit func(t *users.Table) ([]system.UserChange, error))
 		err = s.replicate(system.UsersSet(t.Revision(), changes...))
 		switch {
 		case err == nil:
-			// This change is the revision after t's. If this node became leader in the meantime, it
-			// may not have applied the change yet.
+			// The change creates revision t.Revision()+1. If this node became leader in the
+			// meantime, it may not have applied that revision yet.
 			if s.Users.Revision() <= t.Revision() {
 				if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
 					return api.ErrUnknownOutcome // committed, but not applied here yet

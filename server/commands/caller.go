@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// caller is the client running a command. Session gives access to the state shared by all sessions,
-// srv to the state that only commands use.
+// caller is the client running a command. The embedded Session holds the client's state and the
+// state shared by all sessions; srv holds the state that only command handlers use.
 type caller struct {
 	*session.Session
 	srv *Server
@@ -60,7 +60,7 @@ func (s caller) replicate(change api.Command) error {
 	return v.Err()
 }
 
-// ok replies OK if err is nil, and returns err.
+// replyOKOnSuccess replies OK if err is nil, and returns err.
 func ok(w *resp.Writer, err error) error {
 	if err == nil {
 		w.OK()
@@ -68,8 +68,8 @@ func ok(w *resp.Writer, err error) error {
 	return err
 }
 
-// helpCommand declares a container's HELP subcommand, which lists the subcommands and their
-// summaries.
+// helpCommand declares the HELP subcommand of a container command such as CLIENT. It lists the
+// subcommands and their summaries.
 func helpCommand(container string, group spec.Group, flags spec.Flags, since string) command {
 	return command{
 		Command: spec.Command{

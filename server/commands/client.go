@@ -51,9 +51,9 @@ func declClient() command {
 	tracking.Early = false // earlier reads in the pipeline must not be tracked
 	capa := sub("CAPA", "capability [capability ...]", "8.0.0",
 		"Declares client capabilities. After CAPA redirect, a follower replies REDIRECT, as in Valkey.", cmdClientCapa)
-	capa.Early = false // earlier commands are still forwarded or get MOVED
+	capa.Early = false // must not change how earlier commands in the pipeline are routed
 	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Unblocks a client that is waiting in a blocking command.", cmdClientUnblock))
-	unblock.Early = false // an earlier push in the pipeline may end the wait first
+	unblock.Early = false // an earlier LPUSH in the pipeline may unblock the client first
 	pause := admin(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
 		"Suspends writes, or all commands, from this node's clients for the given milliseconds.", cmdClientPause))
 	pause.Differs = true
@@ -331,8 +331,8 @@ func cmdClientNoTouch(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdClientReply replies only to ON. OFF and SKIP are rejected inside EXEC, whose array needs a
-// reply for every command.
+// cmdClientReply implements CLIENT REPLY. Only ON gets a reply. OFF and SKIP are rejected inside
+// EXEC, whose reply array needs an element for every command.
 func cmdClientReply(s caller, args [][]byte, w *resp.Writer) error {
 	mode := spec.Upper(args[2])
 	if s.InExec() && (mode == "OFF" || mode == "SKIP") {

@@ -45,7 +45,7 @@ func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// trackingMode parses the options of CLIENT TRACKING.
+// parseTrackingMode parses the options of CLIENT TRACKING.
 func trackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
 	for i := 0; i < len(options); i++ {
 		switch word, more := spec.Upper(options[i]), i+1 < len(options); {
@@ -135,7 +135,7 @@ func cmdClientGetredir(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// redirection returns the ID of the client that receives invalidations: 0 if there is no
+// redirectID returns the ID of the client that receives invalidations: 0 if there is no
 // redirection, -1 if tracking is off.
 func redirection(m tracking.Mode, on bool) int64 {
 	if !on {

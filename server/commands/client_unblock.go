@@ -6,8 +6,9 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// cmdClientUnblock validates the reason before the ID, as Redis does. A client being served
-// concurrently may still get its element even though the reply is 1.
+// cmdClientUnblock validates the TIMEOUT or ERROR option before the client ID, as Redis does. If
+// the target is being served at the same moment, it may still receive its element even though the
+// reply is 1.
 func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 	fails := false
 	if len(args) > 4 {

@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// clusterCommands present the nodes as a Redis Cluster with a single shard that owns all slots. The
-// leader is the master and the other nodes are its replicas.
+// clusterCommands returns the CLUSTER command, which presents the nodes as a Redis Cluster with a
+// single shard that owns all slots. The leader is the master and the other nodes are its replicas.
 func clusterCommands() []command {
 	return []command{declCluster()}
 }
@@ -127,11 +127,11 @@ var declClusterSlots = command{
 	run: cmdClusterSlots,
 }
 
-// cmdClusterSlots fails if no leader is known. On an error, cluster clients keep their slot map and
-// ask another node, whereas a leaderless reply would overwrite the map.
+// cmdClusterSlots fails if no leader is known. After an error, cluster clients keep their slot map
+// and ask another node, whereas a reply without a master would overwrite the map.
 //
-// Unresponsive replicas are omitted. So are replicas in standalone mode, because clients refresh
-// the map from any listed node.
+// Unresponsive replicas are omitted. Replicas in standalone mode are omitted too, because clients
+// may send their next CLUSTER SLOTS to any listed node.
 func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.awaitTopology()
 	switch {

@@ -210,7 +210,7 @@ const (
 	errSlotOrCount resp.Error = "ERR Invalid slot or number of keys"
 )
 
-// slotBarrier makes a following read of a slot linearizable on any node.
+// slotBarrier waits until a local read of a slot's keys is linearizable. It works on any node.
 func (s caller) slotBarrier() error {
 	for range 3 { // retried only if leadership changes
 		now, err := s.Replicator.FollowerBarrier(s.Context())

@@ -15,7 +15,8 @@ import (
 // topology is the cluster layout reported to a client. It is built from local state only.
 type topology struct {
 	// master is the leader, or the last known leader during an election; zero if there is none. A
-	// node names itself only while it leads, so that a partitioned node does not attract clients.
+	// node reports itself as master only while it is the leader, so that a partitioned node does
+	// not attract clients.
 	master    api.MemberStatus
 	known     bool // master is the current leader, as far as this node knows
 	reachable bool // master has an address this client can use
@@ -58,7 +59,7 @@ func (s caller) topology() topology {
 	return t
 }
 
-// servable reports whether there is a leader that this client can reach.
+// hasReachableLeader reports whether there is a leader that this client can reach.
 func (t *topology) servable() bool { return t.known && t.reachable }
 
 // electionWait bounds how long a topology query waits for an election, which takes under a second
@@ -90,8 +91,8 @@ func (s caller) awaitTopology() topology {
 	return t
 }
 
-// nodes returns the master, the other members and always this node, because lettuce fails unless
-// exactly one line is flagged "myself".
+// nodes returns the master and the other members. It always includes this node, because the Lettuce
+// client fails unless exactly one line of CLUSTER NODES is flagged "myself".
 func (s caller) nodes(t *topology) []api.MemberStatus {
 	var all []api.MemberStatus
 	if t.reachable || t.master.ID != "" && !s.Port().Outside {

@@ -33,7 +33,7 @@ func (k *cachedReply) write(w *resp.Writer, do func(w *resp.Writer)) {
 
 func commandCommands() []command { return []command{declCommand()} }
 
-// aboutCommands are the flags of COMMAND and its subcommands.
+// introspectionFlags are the flags of COMMAND and its subcommands.
 const aboutCommands = spec.Loading | spec.Stale
 
 func declCommand() command {

@@ -25,15 +25,15 @@ type command struct {
 	spec.Command
 	session.Ordering
 	run handler
-	// sub lists a container's subcommands. A container has a handler only if it can be called
-	// without a subcommand.
+	// sub lists the subcommands of a container command, such as CLIENT. A container has a handler
+	// only if it can be called without a subcommand.
 	sub []command
 }
 
-// early marks commands that need not wait for earlier data commands in the pipeline.
+// early is the Ordering of commands that need not wait for earlier data commands in the pipeline.
 var early = session.Ordering{Early: true}
 
-// all concatenates the per-file command lists.
+// allCommands concatenates the per-file command lists.
 func all() []command {
 	return slices.Concat(
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),

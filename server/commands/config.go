@@ -32,7 +32,7 @@ func declConfig() command {
 	}
 	set := sub("SET", "parameter value [parameter value ...]", "Changes settings atomically. Node settings last until restart; cluster-wide settings are persistent.", cmdConfigSet)
 	set.Differs = true
-	set.Early = false // requirepass goes through the log
+	set.Early = false // setting requirepass writes to the Raft log, so it must stay in order
 	set.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 	rewrite := unavailable(sub("REWRITE", "", "the configuration file is never written.", cmdConfigRewrite))
 	rewrite.Since = "2.8.0"
@@ -61,11 +61,11 @@ type parameter struct {
 	check func(s caller, value string) (apply func(), err error)
 	// replicate is an alternative to check that changes the setting on all nodes.
 	replicate func(s caller, value string) error
-	// share is an alternative to check that parses a new value for a cluster-wide setting.
+	// parseShared is an alternative to check that parses a new value for a cluster-wide setting.
 	share func(value string) (system.Value, error)
 }
 
-// number declares a mutable integer setting.
+// intParameter declares a mutable integer setting.
 func number(name string, lo, hi int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
@@ -77,7 +77,7 @@ func number(name string, lo, hi int64, field func(s caller) settingField) parame
 	}
 }
 
-// size declares a mutable setting measured in bytes.
+// sizeParameter declares a mutable setting measured in bytes.
 func size(name string, lo int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
@@ -89,7 +89,7 @@ func size(name string, lo int64, field func(s caller) settingField) parameter {
 	}
 }
 
-// yesOrNo declares a mutable boolean setting.
+// boolParameter declares a mutable boolean setting.
 func yesOrNo(name string, field func(s caller) *atomic.Bool) parameter {
 	return parameter{
 		name: name,
@@ -107,7 +107,7 @@ type settingField interface {
 	Store(n int64)
 }
 
-// fixed declares a setting that is immutable in Redis too.
+// constParameter declares a setting that is immutable in Redis too.
 func fixed(name, value string) parameter {
 	return parameter{name: name, get: func(caller) string { return value }}
 }
@@ -171,7 +171,7 @@ var parameters = allParameters(
 	},
 	immutable(), inert(), shared(), exportParameters())
 
-// immutable returns the settings with constant values.
+// constParameters returns the settings with constant values.
 func immutable() (all []parameter) {
 	for name, value := range map[string]string{
 		"aclfile": "", "always-show-logo": "no", "aof-rewrite-cpulist": "", "aof_rewrite_cpulist": "", "appenddirname": "appendonlydir",
@@ -195,7 +195,8 @@ func (s caller) tls() TLSSettings {
 	return *s.srv.TLS
 }
 
-// portOf returns the TLS or the plaintext port. A node has only one of the two; the other is "0".
+// portOf returns the TLS port if secure is set, and the plaintext port otherwise. A node listens on
+// only one of the two; the other is reported as "0".
 func (s caller) portOf(secure bool) string {
 	if secure != (s.srv.TLS != nil) {
 		return "0"
@@ -215,7 +216,8 @@ func (s caller) bind() string {
 	}
 }
 
-// getPassword reveals only whether the default user has a password; the log stores just its hash.
+// getPassword reveals only whether the default user has a password, because only its hash is
+// stored.
 func getPassword(s caller) string {
 	if len(s.Users.Table().Default().Passwords()) == 0 {
 		return ""
@@ -310,7 +312,7 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 	case p.replicate != nil:
 		c.replicated = append(c.replicated, func(s caller) error { return p.replicate(s, value) })
 	case p.share != nil:
-		v, err := p.share(value) // if set under both its names, the last value wins, as in Redis
+		v, err := p.share(value) // if a setting and its alias are both given, the last value wins, as in Redis
 		c.shared = append(c.shared, v)
 		return err
 	case p.check != nil:

@@ -17,7 +17,8 @@ func allParameters(lists ...[]parameter) []parameter {
 	return all
 }
 
-// inert returns the settings that have no effect here, including their aliases.
+// inertParameters returns the Redis settings that are accepted but have no effect here, including
+// their aliases.
 func inert() (all []parameter) {
 	for i := range settings.Inerts {
 		p := &settings.Inerts[i]
@@ -47,8 +48,8 @@ func (s caller) storeInert(p *settings.Inert, shown string) {
 	}
 }
 
-// minReplicas declares the number of other nodes that must store a write before it is acknowledged.
-// Only values that a quorum already guarantees are accepted.
+// minReplicas declares min-replicas-to-write, the number of other nodes that must store a write
+// before it is acknowledged. Only values that a quorum already guarantees are accepted.
 func minReplicas(name string) parameter {
 	p := number(name, 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.MinReplicas })
 	plain := p.check
@@ -71,7 +72,8 @@ func minReplicas(name string) parameter {
 	return p
 }
 
-// protected rejects a change, as Redis does unless enable-protected-configs is set.
+// rejectProtected rejects a change to a protected setting, as Redis does unless
+// enable-protected-configs is set.
 func protected(caller, string) (func(), error) {
 	return nil, settings.Error("can't set protected config")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// Base declarations of the settings that need extra validation.
+// These settings need extra validation. The check functions below wrap these plain declarations.
 var (
 	maxClientsSetting = number("maxclients", 1, math.MaxUint32, func(s caller) settingField { return &s.Settings.MaxClients })
 	maxBulkSetting    = size("proto-max-bulk-len", 1<<20, func(s caller) settingField { return &s.Settings.MaxBulk })
@@ -65,7 +65,7 @@ func checkOutputLimits(s caller, value string) (func(), error) {
 	return func() { s.Settings.Output.Store(&limits) }, nil
 }
 
-// getLogLevel returns Redis's name for the log level, or ours if Redis has none.
+// getLogLevel returns Redis's name for the log level, or RaftKV's name if Redis has no such level.
 func getLogLevel(s caller) string {
 	if s.srv.LogLevel == nil {
 		return settings.LogLevelName(slog.LevelInfo)

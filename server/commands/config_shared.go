@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// shared returns the cluster-wide settings, including their aliases.
+// sharedParameters returns the cluster-wide settings, including their aliases.
 func shared() (all []parameter) {
 	for _, setting := range system.Settings() {
 		if setting.Hidden {
@@ -27,7 +27,7 @@ func shared() (all []parameter) {
 	return all
 }
 
-// sharedAs declares a cluster-wide setting under the given name.
+// sharedParameter declares a cluster-wide setting under the given name.
 func sharedAs(name string, setting system.Setting) parameter {
 	form := sharedCodecs[setting.Name]
 	if form.parse == nil {
@@ -57,7 +57,7 @@ type sharedCodec struct {
 	format func(n int64) string
 }
 
-// sharedCodecs has the codecs of the non-numeric settings.
+// sharedCodecs maps each non-numeric setting to its codec.
 var sharedCodecs = map[string]sharedCodec{
 	system.MaxMemoryPolicy: {
 		parse: func(value string) (int64, error) {
@@ -89,8 +89,8 @@ func numberCodec(setting system.Setting) sharedCodec {
 	}
 }
 
-// namesShared reports whether a CONFIG GET names a cluster-wide setting. Patterns are ignored so
-// that CONFIG GET * returns immediately, even without a leader.
+// requestsSharedSetting reports whether a CONFIG GET asks for a cluster-wide setting by name. Glob
+// patterns are ignored so that CONFIG GET * returns immediately, even without a leader.
 func namesShared(args [][]byte) bool {
 	return slices.ContainsFunc(args[2:], func(name []byte) bool {
 		p, ok := findParameter(name)
@@ -116,7 +116,7 @@ func (s caller) catchUp() {
 // changeSettings replicates cluster-wide settings. It returns once this node has applied them.
 func (s caller) changeSettings(values []system.Value) error {
 	values = slices.DeleteFunc(values, func(v system.Value) bool {
-		return s.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // no-op that the cluster version does not support yet
+		return s.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // skip an unchanged setting that the cluster version does not support yet
 	})
 	if len(values) == 0 {
 		return nil

@@ -18,7 +18,7 @@ func connectionCommands() []command {
 	}
 }
 
-// handshake is the flag set of commands allowed before authentication.
+// handshakeFlags are the flags of the commands that are allowed before authentication.
 const handshake = spec.NoScript | spec.Loading | spec.Stale | spec.Fast | spec.NoAuth | spec.AllowBusy
 
 var declAsking = command{
@@ -142,8 +142,8 @@ type hello struct {
 	name       []byte
 }
 
-// parseHello parses a HELLO without side effects. Like Redis, it checks the password after all
-// options.
+// parseHello parses a HELLO command without side effects. Like Redis, it checks the password only
+// after it has parsed all options.
 func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 	if len(args) > 1 {
 		n, ok := decimal.ParseInt(args[1])
@@ -194,8 +194,8 @@ func predictHello(s *session.Session, _ *users.Account, args [][]byte) session.E
 	return session.Effects{Proto: h.proto, Account: h.account}
 }
 
-// writeHello writes exactly the seven fields that Redis does, because some clients reject others.
-// Sentinel mode omits the role.
+// writeHello writes exactly the seven fields that Redis does, because some clients reject unknown
+// fields. In Sentinel mode the role is omitted.
 func (s caller) writeHello(w *resp.Writer) {
 	role := "replica"
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {

@@ -39,7 +39,8 @@ type debugSubcommand struct {
 	run func(s caller, args [][]byte, w *resp.Writer) error
 }
 
-// debugSubcommands includes the data commands and the unsupported subcommands.
+// debugSubcommands lists every DEBUG subcommand, including those that the state machine runs and
+// those that are unsupported.
 var debugSubcommands = newDebugSubcommands()
 
 func newDebugSubcommands() *spec.Table[debugSubcommand] {
@@ -220,7 +221,8 @@ func debugStructSize(_ caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// debugMatch fuzzes the glob matcher. A panic closes the connection with an error.
+// debugMatch fuzzes the glob matcher. If the matcher panics, the client gets an error and is
+// disconnected.
 func debugMatch(_ caller, _ [][]byte, w *resp.Writer) error {
 	word := func() string {
 		const letters = `ab*?[]^-\c`

@@ -73,9 +73,9 @@ const (
 	errReloadMismatch             = "the state read back from the snapshot differs from this node's: nothing was replaced; RAFT.AUDIT compares this node's with the others'"
 )
 
-// debugReload replaces this node's state with a restored snapshot of itself, after checking that
-// the restored state yields the same snapshot. Other clients keep running, so it retries if an
-// entry was applied in the meantime. The log and the other nodes are not involved.
+// debugReload takes a snapshot of this node's state, restores it, checks that the restored state
+// yields an identical snapshot, and swaps it in. Other clients keep running, so it retries if a log
+// entry was applied in the meantime. The Raft log and the other nodes are not involved.
 func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 	for _, option := range args[2:] {
 		switch spec.Upper(option) {
@@ -103,9 +103,9 @@ func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 	return errReloadRaced
 }
 
-// reload makes one attempt and returns false if the state changed concurrently. restore is
-// Machine.Restore except in tests. Reloads are serialized because each holds a second copy of the
-// state in memory.
+// reload makes one attempt at DEBUG RELOAD and returns false if the state changed concurrently. The
+// restore argument is Machine.Restore except in tests. Reloads are serialized because each holds a
+// second copy of the state in memory.
 func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, err error) {
 	s.srv.reloadMu.Lock()
 	defer s.srv.reloadMu.Unlock()
@@ -138,13 +138,13 @@ func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, 
 
 const errPopulateQueued resp.Error = "ERR DEBUG POPULATE is not available inside a transaction: it writes separate log entries, which the transaction would not see"
 
-// debugPopulate creates keys with ordinary logged commands, so maxmemory and the entry size limit
-// apply.
+// debugPopulate creates keys with ordinary replicated commands, so maxmemory and the limit on the
+// size of a log entry apply.
 func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 	if s.InExec() { // the transaction's data commands have already run
 		return errPopulateQueued
 	}
-	// The generated writes skip the permission check.
+	// The generated writes skip the permission check, so check DEBUG itself against the latest ACL.
 	if err := s.AuthorizeLatest(args); err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (p *populator) create(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if at := bytes.IndexByte(reply, '-'); at >= 0 { // successful replies are integers
+		if at := bytes.IndexByte(reply, '-'); at >= 0 { // successful replies are integers, so '-' starts an error
 			line, _, _ := bytes.Cut(reply[at+1:], []byte("\r\n"))
 			return resp.Error(line)
 		}

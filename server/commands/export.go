@@ -72,8 +72,8 @@ func checkExportTarget(s caller, value string) (func(), error) {
 	return func() { s.Settings.ExportTarget.Store(&name) }, err
 }
 
-// exports reports Redis replicas in separate fields, because clients send reads to anything INFO
-// lists as a slave.
+// exports writes the INFO fields for Redis servers that replicate from this node. They are not
+// listed as slaves, because clients would then send reads to them.
 func (r *report) exports() {
 	x := r.srv.Exports
 	replicas, counts := x.Replicas(), x.Counts()

@@ -102,7 +102,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// report builds an INFO reply.
+// infoReport builds an INFO reply.
 type report struct {
 	caller
 	b            strings.Builder
@@ -143,7 +143,7 @@ func (r *report) dataStats() *dataStats {
 	return r.data
 }
 
-// dataField writes a field derived from dataStats, if available.
+// dataField writes a field derived from dataStats, or nothing if those statistics are unavailable.
 func (r *report) dataField(name string, value any) {
 	if r.dataStats().ok {
 		r.field(name, value)
@@ -328,8 +328,8 @@ func (r *report) replication() {
 	r.field("master_replid2", strings.Repeat("0", 40))
 	r.field("master_repl_offset", applied)
 	r.field("second_repl_offset", -1)
-	// The Raft log is the backlog. Offsets and sizes count entries, and the log has no fixed
-	// capacity, so size equals length.
+	// Report the Raft log as the replication backlog. Offsets and sizes count entries rather than
+	// bytes. The log has no fixed capacity, so its size equals its length.
 	history := uint64(0)
 	if local.FirstIndex > 0 && local.FirstIndex <= applied {
 		history = applied - local.FirstIndex + 1
@@ -365,8 +365,8 @@ func (r *report) cpu() {
 	r.field("used_cpu_user_children", "0.000000")
 }
 
-// commandstats reports call counts and durations. A wait shared by pipelined commands is split
-// among them.
+// commandstats reports call counts and durations. Pipelined commands that wait for the log together
+// each get an equal share of the wait.
 func (r *report) commandstats() {
 	for _, u := range r.Stats.Usage() {
 		micros := u.Nanos / 1000
@@ -375,7 +375,7 @@ func (r *report) commandstats() {
 	}
 }
 
-// latencystats reports percentiles, overestimated by at most 6%.
+// latencystats reports latency percentiles. The histogram overestimates them by at most 6%.
 func (r *report) latencystats() {
 	percentiles := strings.Fields(*r.Settings.Percentiles.Load())
 	if !r.Settings.LatencyTracking.Load() || len(percentiles) == 0 {

@@ -96,13 +96,13 @@ func percentOf(n, of uint64) string {
 // memorySampleInterval is how often memory use is sampled for the peak.
 const memorySampleInterval = 250 * time.Millisecond
 
-// peak tracks the high-water mark of used memory.
+// memoryPeak tracks the high-water mark of used memory.
 type peak struct {
 	startup uint64 // used memory before any data was loaded
 	max     atomic.Uint64
 }
 
-// Watch samples memory use for INFO's peak until ctx is done.
+// Watch samples memory use until ctx is done, so that INFO can report the peak.
 func (srv *Server) Watch(ctx context.Context) {
 	for srv.sleep(ctx, memorySampleInterval); ctx.Err() == nil; srv.sleep(ctx, memorySampleInterval) {
 		srv.memory.observe(usedMemory())
@@ -134,7 +134,7 @@ func (p *peak) observe(used uint64) (highest uint64) {
 	}
 }
 
-// memory is the memory use of the process, in bytes.
+// memoryUsage is the memory use of the process, in bytes.
 type memory struct {
 	used    uint64 // heap objects, including garbage
 	active  uint64 // used plus fragmentation
@@ -143,7 +143,7 @@ type memory struct {
 	machine uint64 // total system memory; 0 if unknown
 }
 
-// usedMemory measures only memory.used.
+// usedMemory returns the size of the heap objects. It is cheaper than measureMemory.
 func usedMemory() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
@@ -194,7 +194,7 @@ func readMemTotal(path string) uint64 {
 	return kib << 10
 }
 
-// human formats a size exactly like redis/src/server.c:bytesToHuman.
+// humanBytes formats a size exactly like redis/src/server.c:bytesToHuman.
 func human(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)

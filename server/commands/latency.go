@@ -93,8 +93,8 @@ func cmdLatencyReset(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdLatencyHistogram omits unknown and never-called commands. A container name selects all its
-// subcommands.
+// cmdLatencyHistogram omits commands that are unknown or were never called. Naming a container
+// command, such as CLIENT, selects all its subcommands.
 func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 	var shown []stats.Usage
 	if s.Settings.LatencyTracking.Load() {

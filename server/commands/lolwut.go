@@ -20,8 +20,8 @@ var declLolwut = command{
 	run: cmdLolwut, Ordering: early,
 }
 
-// cmdLolwut draws version 1. As in Redis, other versions print only the version line, and extra
-// arguments are ignored.
+// cmdLolwut draws a picture for VERSION 1, the default. As in Redis, other versions print only the
+// server version, and extra arguments are ignored.
 func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	drawing := int64(1)
 	if len(args) > 2 && spec.Upper(args[1]) == "VERSION" {
@@ -40,7 +40,8 @@ func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// drawRaft draws one log per member, hollow if the member is down. The leader carries the flag.
+// drawRaft draws a wooden raft with one log per member, hollow if the member is down. The leader's
+// log carries a flag.
 func drawRaft(b *strings.Builder, members []api.MemberStatus) {
 	lines := []struct{ leader, alive, gone string }{
 		{"  |>  ", "      ", "      "},

@@ -67,7 +67,7 @@ func (f *memoryStats) ratioAndDiff(ratio, bytes string, n, of uint64) {
 	f.count(bytes, int64(n)-int64(of))
 }
 
-// cmdMemoryStats reports the values of INFO memory (see report.memory) under Redis's names.
+// cmdMemoryStats reports the values of INFO memory (see infoReport.memory) under Redis's names.
 // Per-database overhead is not measured and is omitted.
 func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	m, stats := measureMemory(), s.Machine.Stats()
@@ -114,7 +114,7 @@ const (
 	doctorMinUsed  = 5 << 20
 	doctorPeak     = 1.5
 	doctorRSS      = 1.4
-	doctorOverhead = 10 << 20 // ratios are noise for smaller differences
+	doctorOverhead = 10 << 20 // minimum difference in bytes; below it, the ratios are noise
 	doctorClient   = 200 << 10
 )
 
@@ -125,7 +125,8 @@ func cmdMemoryDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// diagnose returns the report of MEMORY DOCTOR. client is the average buffer size per client.
+// diagnose returns the report of MEMORY DOCTOR. bytesPerClient is the average size of a client's
+// buffers.
 func diagnose(m memory, peak uint64, client int) string {
 	if m.used < doctorMinUsed {
 		return "There is almost nothing in memory, so there is nothing to report.\n"

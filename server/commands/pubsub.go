@@ -92,8 +92,8 @@ func unsubscribe(k pubsub.Kind) handler {
 	}
 }
 
-// confirm writes the confirmation for one channel or pattern, with the client's new subscription
-// count.
+// confirmSubscription writes the reply to subscribing to, or unsubscribing from, one channel or
+// pattern. It includes the client's new subscription count.
 func (s caller) confirm(w *resp.Writer, k pubsub.Kind, command, name []byte) {
 	w.Push(3)
 	w.BulkString(strings.ToLower(string(command)))
@@ -140,8 +140,9 @@ func publish(shard bool) handler {
 	}
 }
 
-// post publishes from a writing transaction, so that messages and writes share one order across
-// clients. The reply may be sent before subscribers receive the message.
+// publishInline returns the handler for PUBLISH inside a transaction that writes. It publishes
+// while the transaction is applied, so all clients see messages and writes in the same order. The
+// reply may be sent before subscribers receive the message.
 func post(shard bool) func(s *session.Session, args [][]byte) []byte {
 	return func(s *session.Session, args [][]byte) []byte {
 		m := api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID()}

@@ -24,8 +24,8 @@ var declRaftBackup = command{
 
 const errBackupConnection resp.Error = "ERR a backup needs a connection of Redis's protocol; over HTTP, use GET /backup"
 
-// cmdRaftBackup also requires permission to run SYNC, because that is the command ACL rules deny to
-// prevent a full dump. The file needs no framing since it ends with a checksum.
+// cmdRaftBackup also requires permission to run SYNC, because administrators deny SYNC to stop a
+// user from dumping all data. The RDB file needs no length prefix, because it ends with a checksum.
 func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 	o, err := backupOptions(args[1:])
 	if err != nil {

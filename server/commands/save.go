@@ -20,7 +20,7 @@ const DumpFile = "dump.rdb"
 type saver struct {
 	running atomic.Bool
 	failed  atomic.Bool  // the last save failed
-	at      atomic.Int64 // end of the last save if it succeeded, else lastSave at its start
+	at      atomic.Int64 // when the last save succeeded; while a save runs or after it fails, the LASTSAVE value from before it
 }
 
 func saveCommands() []command { return []command{declBgsave, declLastsave, declSave, declShutdown} }
@@ -28,8 +28,8 @@ func saveCommands() []command { return []command{declBgsave, declLastsave, declS
 const errSaving resp.Error = "ERR Background save already in progress"
 
 // lastSave returns when the last snapshot or DumpFile was completed, or the node's start time if
-// there was none. Backup scripts copy DumpFile as soon as this value changes, so snapshots are
-// ignored while the file is pending.
+// there was none. Backup scripts copy DumpFile as soon as this value changes, so it does not change
+// while a save is running or after one has failed.
 func (s caller) lastSave() int64 {
 	saver := &s.srv.saver
 	snapshot, at := s.srv.maintenance.LastSnapshot(), saver.at.Load()
@@ -39,8 +39,8 @@ func (s caller) lastSave() int64 {
 	return cmp.Or(max(snapshot, at), s.Started.Unix())
 }
 
-// beginSave returns false if a save is already running. Otherwise the caller must call save or
-// saveFile.
+// beginSave marks a save as running, or returns false if one already is. After a true result the
+// caller must call save or saveFile.
 func (s caller) beginSave() bool {
 	last := s.lastSave()
 	if s.srv.saver.running.Load() {

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// sentinelCommands present the cluster as one master with replicas, and every node as a Sentinel
-// monitoring them. See redis/src/sentinel.c:sentinelCommand.
+// sentinelCommands returns the SENTINEL command, which presents the cluster as one master with
+// replicas, and every node as a Sentinel monitoring them. See redis/src/sentinel.c:sentinelCommand.
 func sentinelCommands() []command { return []command{declSentinel()} }
 
 // DefaultSentinelName is the master name used in most client documentation.
@@ -71,7 +71,8 @@ func withMasterName(run handler) handler {
 	}
 }
 
-// refer notifies the live nodes among nodes that this client is about to connect.
+// refer notifies the given nodes, unless they are down, that this client is about to connect to
+// them.
 func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 	var ids []string
 	for i := range nodes {
@@ -84,8 +85,8 @@ func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 	}
 }
 
-// cmdSentinelAddress replies null without a leader. All clients then try another Sentinel, whereas
-// some give up after an error.
+// cmdSentinelAddress replies null if there is no leader. After a null, every client library tries
+// another Sentinel, whereas some give up after an error.
 func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 	if string(args[2]) != s.srv.SentinelName {
 		w.NullArray()
@@ -105,12 +106,12 @@ func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// headStart is how long the leader delays its first Sentinel reply on a connection.
+// leaderReplyDelay is how long the leader delays its first Sentinel reply on a connection.
 const headStart = 30 * time.Millisecond
 
-// letFollowersAnswer keeps clients from choosing the leader as their Sentinel. go-redis queries all
-// Sentinels at once and sticks with the fastest; if that node dies as the master, go-redis redials
-// it for 3.5s.
+// delayIfLeader delays the leader's reply so that clients choose a follower as their Sentinel.
+// go-redis queries all Sentinels at once and keeps the fastest. If that node is also the master and
+// dies, go-redis spends 3.5s redialing it.
 func (s caller) letFollowersAnswer() {
 	if _, leads, _ := s.Replicator.Leader(); !leads || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
 		return

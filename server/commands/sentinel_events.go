@@ -55,21 +55,22 @@ func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
 	}
 }
 
-// view is the cluster state last announced to internal or to external subscribers.
+// clusterView is the cluster state last announced to subscribers. Internal and external clients use
+// different addresses, so each group has its own view.
 type view struct {
 	master   viewMember // the latest leader; zero until one is known
 	replicas []viewMember
 }
 
-// viewMember is a member as it appears in a view.
+// viewMember is a member as it appears in a clusterView.
 type viewMember struct {
 	id, host string
 	port     int
 	down     bool
 }
 
-// next returns the view of the current members. During an election leader is empty, and the
-// previous leader remains master.
+// next returns the view that follows v, given the current members. During an election, leader is ""
+// and the previous leader remains master.
 func (v *view) next(members []api.MemberStatus, leader string, outside bool) view {
 	var all []viewMember
 	for i := range members {
@@ -95,14 +96,14 @@ func (v *view) next(members []api.MemberStatus, leader string, outside bool) vie
 // event is a Sentinel pub/sub message. See redis/src/sentinel.c:sentinelEvent.
 type event struct{ channel, message string }
 
-// eventsUntil returns the events that lead from v to next. Like Sentinel, it announces all replicas
-// again after a failover. A removed member is reported as down.
+// eventsTo returns the Sentinel events that describe the change from v to next. Like Sentinel, it
+// announces all replicas again after a failover. A removed member is reported as down.
 func (v *view) eventsUntil(next *view, name string) (events []event) {
 	from, to := v.master, next.master
 	if to.id == "" {
 		return nil
 	}
-	if from.id == "" { // a subscriber coming from another node may have any master cached
+	if from.id == "" { // always announce the first master: a subscriber coming from another node may have cached a different one
 		from = to
 		from.down = false
 	}

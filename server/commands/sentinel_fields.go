@@ -14,7 +14,7 @@ import (
 // This file describes instances with the same fields, in the same order, as
 // redis/src/sentinel.c:addReplySentinelRedisInstance.
 
-// fields alternates names and values. Like Sentinel, write sends numbers as strings.
+// fields is a list of alternating names and values. As in Sentinel, numbers are sent as strings.
 type fields []any
 
 func (f fields) write(w *resp.Writer) {
@@ -24,11 +24,12 @@ func (f fields) write(w *resp.Writer) {
 	}
 }
 
-// down reports whether clients should avoid a member.
+// isDown reports whether clients should avoid a member.
 func down(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
 
-// dataEndpoint returns the address to which internal or external Sentinel clients send data
-// commands for m. It prefers the forwarding address.
+// dataEndpoint returns the address at which a Sentinel client can send data commands to m. outside
+// selects the address for external clients. Otherwise it prefers m's standalone-mode port, which
+// forwards commands to the leader.
 func dataEndpoint(m *api.MemberStatus, outside bool) (host string, port int) {
 	return session.Port{Mode: session.Standalone, Outside: outside}.Endpoint(m.Member, m.Ports)
 }
@@ -67,8 +68,8 @@ func (in instance) fields() fields {
 	return append(append(f, since...), "down-after-milliseconds", api.AnswerTimeout.Milliseconds())
 }
 
-// roleFields returns the fields of masters and replicas. Every role dates from the last leader
-// change.
+// roleFields returns the fields common to masters and replicas. The role's age is the time since
+// the last leader change.
 func (s caller) roleFields(in instance) fields {
 	since := s.Started
 	if at := s.srv.switched.Load(); at != nil {
@@ -78,7 +79,8 @@ func (s caller) roleFields(in instance) fields {
 		"role-reported", in.kind, "role-reported-time", s.Now().Sub(since).Milliseconds())
 }
 
-// failoverTimeout is Sentinel's default. It is only reported; elections have no time limit.
+// failoverTimeout is Sentinel's default failover-timeout. It is reported but not enforced;
+// elections have no time limit.
 const failoverTimeout = 3 * time.Minute
 
 func (s caller) masterFields(t *topology) fields {

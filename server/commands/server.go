@@ -78,8 +78,8 @@ type Process struct {
 	Crash func(how string)
 	// Stop starts a graceful shutdown. If nil, SHUTDOWN is rejected.
 	Stop func()
-	// Await waits for at most d, or until ctx is done. Periodic tasks share it to coalesce wakeups.
-	// If nil, a plain timer is used.
+	// Await waits for at most d, or until ctx is done. Periodic tasks sleep through it so that
+	// their wakeups can be coalesced. If nil, a plain timer is used.
 	Await func(ctx context.Context, d time.Duration)
 	// LogLevel is changed by CONFIG SET loglevel. If nil, the level is fixed.
 	LogLevel *slog.LevelVar
@@ -121,8 +121,8 @@ type Membership interface {
 	Leave(ctx context.Context, id string) error
 	ForceLeave(ctx context.Context, id string) error
 	Transfer(ctx context.Context, id string) error
-	// CreateToken creates a single-use join token valid for ttl, and from then on nodes need a
-	// token to join on their own. Tokens returns the unused tokens and whether one is required.
+	// CreateToken creates a single-use join token that is valid for ttl. From then on, a node needs
+	// a token to join with --join. Tokens returns the unused tokens and whether one is required.
 	// DropTokens deletes all tokens and lifts the requirement.
 	CreateToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	Tokens(ctx context.Context) (open []system.Token, required bool, err error)
@@ -144,19 +144,19 @@ type Maintenance interface {
 
 // Durability reports how far an entry has been replicated, for WAIT.
 type Durability interface {
-	// ReplicaAcks returns how many other members have synced the log up to index. AwaitReplicaAcks calls
-	// done, which must not block, once want members have or this node loses leadership. Both work
-	// only on the leader and send no messages.
+	// ReplicaAcks returns how many other members have synced the log up to index. AwaitReplicaAcks
+	// calls done when that number reaches want or this node loses leadership; done must not block.
+	// Both work only on the leader and send no messages.
 	ReplicaAcks(index uint64) (int, error)
 	AwaitReplicaAcks(index uint64, want int, done func()) (stop func())
-	// QueryReplicaAcks is like Holders but works on any node. The leader replies once want members have
-	// the index, or after a timeout.
+	// QueryReplicaAcks is like ReplicaAcks but works on any node by asking the leader. The leader
+	// replies when the number reaches want, or after a timeout.
 	QueryReplicaAcks(ctx context.Context, index uint64, want int) (int, error)
 }
 
-// Referrer announces SENTINEL referrals.
+// A Referrer notifies other nodes of the clients that SENTINEL sends to them.
 type Referrer interface {
-	// Refer notifies members that SENTINEL is directing a client on host to them, and waits briefly
-	// for their acknowledgment.
+	// Refer notifies the members with the given IDs that SENTINEL is directing a client on host to
+	// them, and waits briefly for their acknowledgment.
 	Refer(ctx context.Context, ids []string, host string, as api.Referral)
 }

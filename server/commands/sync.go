@@ -92,7 +92,7 @@ func (h *handshakes) cmdReplconf(s caller, args [][]byte, w *resp.Writer) error 
 		return errSyncConnection
 	}
 	conf, _ := h.get(s)
-	h.put(s, conf) // replicas continue after an error, and SYNC must still recognize them
+	h.put(s, conf) // replicas ignore REPLCONF errors, so record that this client sent it even if it fails
 	for i := 1; i < len(args); i += 2 {
 		if option := spec.Upper(args[i]); option == "ACK" || option == "GETACK" {
 			if s.InExec() { // EXEC needs a reply for every command
@@ -225,7 +225,8 @@ func (h *handshakes) cmdSync(s caller, _ [][]byte, _ *resp.Writer) error {
 	return err
 }
 
-// exportClient returns the export.Client for a caller that sent command.
+// exportClient describes the caller to package export. command is the SYNC or PSYNC command line,
+// against which the caller's permissions are rechecked.
 func (s caller) exportClient(w replconf, command ...string) (*export.Client, error) {
 	switch {
 	case s.ID() == 0:

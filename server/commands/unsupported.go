@@ -11,7 +11,8 @@ func unavailable(c command) command {
 	return c
 }
 
-// unsupported declares a deliberately omitted command, whose error suggests an alternative.
+// unsupported declares a Redis command that is deliberately not implemented. Its error suggests an
+// alternative.
 func unsupported(c spec.Command, instead string) command {
 	c.Cost = "O(1)"
 	c.Summary = instead + "."
@@ -37,7 +38,7 @@ const (
 	insteadReset     = "a node's identity never changes; use RAFT.LEAVE"
 )
 
-// unsupportedCommands returns the omitted top-level commands.
+// unsupportedCommands returns the top-level Redis commands that are deliberately not implemented.
 func unsupportedCommands() []command {
 	const (
 		replication = spec.Admin | spec.NoScript | spec.NoAsyncLoading
@@ -67,7 +68,7 @@ func unsupportedCommands() []command {
 	}
 }
 
-// clusterUnsupported returns the omitted CLUSTER subcommands.
+// clusterUnsupported returns the CLUSTER subcommands that are deliberately not implemented.
 func clusterUnsupported() []command {
 	const flags = spec.Admin | spec.Stale | spec.NoAsyncLoading
 	list := []struct{ name, syntax, since, instead string }{

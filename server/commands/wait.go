@@ -91,8 +91,8 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	return err
 }
 
-// mustRedirect reports whether another node leads and this client's commands are not forwarded to
-// it.
+// mustRedirect reports whether another node is the leader and this client's writes are not
+// forwarded to it.
 func (s caller) mustRedirect() bool {
 	_, self, known := s.Replicator.Leader()
 	return known && !self && !s.ForwardsWrites()
@@ -112,9 +112,9 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 	return block.Timeout(ms), nil
 }
 
-// awaitHolders waits until want other nodes have synced the connection's last write, and returns
-// their number. Inside EXEC it does not wait. If leadership is lost, reply is false and the
-// connection is closed, like that of any blocked client.
+// awaitReplicas waits until at least want other nodes have synced the connection's last write, and
+// returns how many have. Inside EXEC it does not wait. If this node loses leadership, reply is
+// false and the connection is closed, as for any blocked client.
 func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bool, err error) {
 	index := s.LastWrite()
 	if s.ForwardsWrites() {
@@ -138,7 +138,7 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bo
 	return n, true, nil
 }
 
-// askHolders is like awaitHolders but works on any node and survives leader changes.
+// awaitReplicasViaLeader is like awaitReplicas but works on any node and survives leader changes.
 func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
 	if n, err = s.srv.durability.QueryReplicaAcks(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
 		return n, err == nil, err

@@ -1,6 +1,6 @@
 // Package conn implements the I/O of one client connection. A Reader returns complete commands
-// that have passed the framing guard and enforces the idle timeout. A Writer sends replies and
-// push messages and enforces the output buffer limits. The package does not interpret commands.
+// whose framing and size have been validated, and enforces the idle timeout. A Writer sends replies
+// and push messages and enforces the output buffer limits. The package does not interpret commands.
 package conn
 
 import (
@@ -37,7 +37,7 @@ func control(nc net.Conn, f func(fd uintptr)) error {
 	return raw.Control(f)
 }
 
-// plaintextSocket returns the socket of nc, or nil if nc cannot be bypassed, as with TLS.
+// plaintextSocket returns the raw socket of nc, or nil if I/O must go through nc, as with TLS.
 func plaintextSocket(nc net.Conn) syscall.RawConn {
 	plain, ok := nc.(syscall.Conn)
 	if !ok {

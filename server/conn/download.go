@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A download pins old data in memory, so the client must sustain minDownloadRate. It may fall
-// behind that rate by at most downloadSlack.
+// A download keeps a snapshot of the data in memory, so the client must sustain minDownloadRate. It
+// may fall behind that rate by at most downloadSlack.
 const (
 	minDownloadRate = 128 << 10 // bytes per second
 	downloadSlack   = time.Minute
@@ -17,7 +17,7 @@ type Download struct {
 	ctx      context.Context
 	w        *Writer
 	maxSlack time.Duration
-	slack    time.Duration // remaining
+	slack    time.Duration // how much further the client may fall behind
 	stop     func() bool   // detaches from ctx; nil before the first Write
 }
 

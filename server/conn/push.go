@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// maxRetainedPushes is the capacity above which a message buffer is freed after use.
+// maxRetainedPushBytes is the capacity above which a message buffer is freed after use.
 const maxRetainedPushes = 16 << 10
 
 // Push queues one complete RESP message, or disconnects the client if its queue would exceed the
@@ -44,7 +44,7 @@ func (w *Writer) BeginPipeline() {
 	w.mu.Unlock()
 }
 
-// FollowReply is like HoldPushes but has no effect outside BeginPipeline and EndPipeline. It is
+// FollowReply is like HoldPushes but takes effect only between BeginPipeline and EndPipeline. It is
 // safe for concurrent use.
 func (w *Writer) FollowReply() {
 	w.mu.Lock()
@@ -120,8 +120,8 @@ func (w *Writer) scheduleLocked() {
 	}
 }
 
-// deliver writes queued messages without blocking, on behalf of the PushWriter. If that is not
-// possible, it leaves the work to a dedicated goroutine.
+// deliver is called by the PushWriter to write the queued messages without blocking. If the write
+// would block, it starts a goroutine to finish the work.
 func (w *Writer) deliver() {
 	if !w.wmu.TryLock() { // replies are being written
 		go w.drain()
@@ -148,8 +148,8 @@ func (w *Writer) deliver() {
 	}
 }
 
-// finishDelivery completes a partial write. It inherits wmu from deliver, so no other write can
-// split the message.
+// finishDelivery completes a partial write. deliver hands it wmu still locked, so no other write
+// can split the message.
 func (w *Writer) finishDelivery(rest []byte) {
 	if w.writeLocked(rest, &w.limits().PubSub) != nil {
 		w.nc.Close()

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// clientsPerWorker is the queue length per worker above which another worker starts.
+// clientsPerWorker is the number of queued clients per worker above which another worker starts.
 const clientsPerWorker = 256
 
 // A PushWriter writes push messages for all clients of a server. Waking one goroutine per
@@ -14,7 +14,7 @@ const clientsPerWorker = 256
 // messages are queued. The zero value is ready to use.
 type PushWriter struct {
 	mu      sync.Mutex // guards all fields
-	queue   []*Writer  // queue[head:] have messages to write
+	queue   []*Writer  // queue[head:] holds the clients with messages to write
 	head    int
 	workers int
 	corks   int // calls of Cork without a matching Uncork

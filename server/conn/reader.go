@@ -50,8 +50,9 @@ type Reader struct {
 	inNext      bool
 }
 
-// NewReader returns a Reader for nc. The idle timeout is suspended while passive returns true.
-// evict must close the connection; it is called if a slow, large command loses its memory.
+// NewReader returns a Reader for nc. The idle timeout is suspended while idleExempt returns true.
+// evict must close the connection; it is called when a large command arrives so slowly that its
+// memory is reclaimed for other clients.
 func NewReader(nc net.Conn, cfg *ReaderConfig, passive func() bool, evict func()) *Reader {
 	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), passive: passive}
 	r.guard = request.NewReader((*source)(r))
@@ -135,8 +136,8 @@ func (r *Reader) ReleaseBuffer() {
 	r.guard.Release()
 }
 
-// Abandon gives up ownership of the current pipeline's memory. A proposal with an unknown outcome
-// still refers to that memory and may be applied much later.
+// Abandon prevents the current pipeline's memory from being reused. A proposal with an unknown
+// outcome still refers to that memory and may be applied much later.
 func (r *Reader) Abandon() {
 	r.guard.Abandon()
 	r.arena = nil
@@ -236,7 +237,7 @@ func (r *Reader) received(n int) {
 	}
 }
 
-// source is the request.LazyReader that feeds a Reader's guard.
+// source adapts a Reader's connection to request.LazyReader, for the guard to read from.
 type source Reader
 
 func (s *source) Read(b []byte) (int, error) {

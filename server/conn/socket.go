@@ -20,7 +20,8 @@ type socketReader struct {
 	err     error
 }
 
-// vetter is implemented by connections that may reject a client based on its first bytes.
+// firstBytesChecker is implemented by connections that may reject a client based on its first
+// bytes.
 type vetter interface{ Vet(first []byte) error }
 
 // newSocketReader returns nil if nc is not a plaintext socket.

@@ -58,8 +58,8 @@ func (r *Reader) awaitHangup() error {
 	return err
 }
 
-// EndWait restarts the idle timeout after a blocked command, and marks the read deadline as stale
-// because Wake may have moved it.
+// EndWait restarts the idle timeout after a blocked command. It also makes Next reset the read
+// deadline, which Wake may have changed.
 func (r *Reader) EndWait() {
 	r.hasDeadline = true
 	r.Touch()
@@ -73,10 +73,10 @@ func (r *Reader) Disconnected() bool {
 }
 
 // Watch reads in a background goroutine until stop is called, and calls disconnected if the client
-// leaves. The caller must not use r before stop returns.
+// closes the connection. The caller must not use r before stop returns.
 //
-// If onInput is nil, the input is buffered for Next. Otherwise the client is a replica: onInput
-// receives each of its commands, and nil whenever bytes arrive.
+// If onInput is nil, the input is buffered for Next. Otherwise the client is a replica: onInput is
+// called with each of its commands, and with nil whenever bytes arrive.
 func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop func()) {
 	w := &watcher{nc: r.nc, onInput: onInput}
 	done := make(chan struct{})
@@ -120,7 +120,8 @@ func (w *watcher) fill(guard *request.Reader) bool {
 // replicaLimits are just large enough for REPLCONF ACK.
 var replicaLimits = request.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQuery: 64 << 10}
 
-// readReplica uses a separate guard, because the Reader's guard still holds the running command.
+// readReplica passes a replica's commands to onInput. It uses its own request.Reader, because the
+// connection's reader still holds the running command.
 func (w *watcher) readReplica() {
 	guard := request.NewReader(w)
 	for {

@@ -57,7 +57,7 @@ type Writer struct {
 
 	mu         sync.Mutex    // guards the fields below
 	pushWriter *PushWriter   // nil if messages are written by a dedicated goroutine
-	socket     *socketWriter // created for the first message; used under wmu
+	socket     *socketWriter // created for the first push message; used under wmu
 	pushes     []byte        // queued messages
 	spare      []byte        // recycled buffer for pushes
 	sending    int           // size of the message write in progress
@@ -65,7 +65,7 @@ type Writer struct {
 	muted      bool          // new messages are dropped
 	held       bool          // messages wait for the next Flush
 	inPipeline bool          // see BeginPipeline
-	writing    bool          // the PushWriter or a goroutine is responsible for pushes
+	writing    bool          // the PushWriter or a goroutine is scheduled to write the queued messages
 	err        error         // the first failure; nothing is written after it
 
 	background sync.WaitGroup
@@ -94,7 +94,8 @@ func (w *Writer) FlushIfLarge() error {
 	return w.Flush()
 }
 
-// WriteReplies is like Flush but keeps holding messages, which may refer to replies yet to come.
+// WriteReplies is like Flush but does not release held push messages, which may have to follow
+// replies that are not written yet.
 func (w *Writer) WriteReplies() error {
 	b := w.Replies.Bytes()
 	if w.nc == nil || len(b) == 0 {
@@ -146,7 +147,8 @@ func (w *Writer) Close() {
 	w.background.Wait()
 }
 
-// writeLocked writes complete replies or messages within the time that limit allows.
+// writeLocked writes complete replies or messages. It disconnects a client that stalls, or that
+// stays above the soft limit for too long. The caller holds wmu.
 func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 	if err := w.Err(); err != nil {
 		return err

@@ -14,8 +14,8 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 		return err
 	}
 	write, script := decl.Kind == spec.Write, isScriptRead(decl)
-	// A read inside a log entry runs only on this node, so the entry's budget cannot bound it.
-	// Read-only scripts therefore never share a batch with writes.
+	// A read that shares a log entry with writes runs only on this node, so the entry's execution
+	// budget cannot limit it. Read-only scripts therefore never share a batch with writes.
 	if (write || b.writes) && (b.reads >= maxLoggedReads || script || b.scriptReads) {
 		b.Flush()
 	}
@@ -29,7 +29,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	return nil
 }
 
-// AddTransaction is Add for an EXEC.
+// AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	var reserved int64
 	if t.denyOOM {
@@ -74,8 +74,9 @@ func (b *Batch) AdmitQueued(t *Transaction, args [][]byte) error {
 	return nil
 }
 
-// isDuplicate reports whether a command was already applied and will only get its cached reply.
-// Rejecting it for lack of memory would make the client believe that it had no effect.
+// isDuplicate reports whether a command is a retry of one that was already applied, and so will
+// only get its cached reply. Rejecting it for lack of memory would make the client believe that it
+// had no effect.
 func (e *env) isDuplicate(db int, args [][]byte, credentials []byte) bool {
 	user := e.Identity.Account().Name
 	if e.Identity.Trusted() {
@@ -106,7 +107,8 @@ func (b *Batch) ReplyWriter() *resp.Writer {
 	return b.buffered
 }
 
-// AddReply queues the reply written to w since mark behind the commands in the batch.
+// AddReply queues a session command's reply, the bytes of w from offset mark, behind the commands
+// in the batch.
 func (b *Batch) AddReply(w *resp.Writer, mark int) {
 	if w == b.buffered && w.Mark() > mark {
 		b.items = append(b.items, item{from: mark, to: w.Mark(), proposal: -1})

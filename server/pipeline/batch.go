@@ -13,11 +13,11 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// All replies to proposals that are submitted together are in memory at once. These limits bound
-// the number of values that a small pipeline can make the server hold.
+// The replies to proposals that are submitted together are all in memory at once. These limits on
+// the number of reads bound the memory that a short pipeline can make the server use.
 const (
-	maxReadsPerProposal = 16  // in a batch without writes
-	maxLoggedReads      = 256 // in a batch with writes
+	maxReadsPerProposal = 16  // per proposal, in a batch without writes
+	maxLoggedReads      = 256 // per batch, if it contains writes
 )
 
 // maxRetainedItems is the capacity above which per-batch slices are freed after use.
@@ -42,7 +42,7 @@ type Batch struct {
 	reads       int          // read commands outside transactions
 	writes      bool
 	scriptReads bool         // some item runs a read-only script
-	userTable   *users.Table // the users that authorized the first data command
+	userTable   *users.Table // the user table that authorized the first data command
 	lastWrite   uint64
 
 	// The state of the Flush in progress.
@@ -53,8 +53,8 @@ type Batch struct {
 	results   results
 	barrier   sharedBarrier
 	single    singleRead
-	forwarded bool   // the proposals are for another node to log
-	revision  uint64 // revision of the users that authorized the forwarded proposals
+	forwarded bool   // the proposals are forwarded to the leader
+	revision  uint64 // ACL revision that authorized the forwarded proposals
 	blocking  blockingState
 }
 
@@ -63,7 +63,7 @@ type item struct {
 	args     [][]byte
 	decl     *spec.Command // set for a data command
 	txn      *Transaction  // set for an EXEC
-	from, to int           // range of a buffered reply
+	from, to int           // a buffered reply's byte range in Batch.buffered
 	db       int
 	proto    int
 	proposal int           // index of the proposal that carries the item, or -1
@@ -181,13 +181,14 @@ func (b *Batch) run() {
 }
 
 // modifies reports whether any item may change the keyspace. It differs from b.writes for a
-// read-only script, which is logged if it is new to the cluster.
+// read-only script, which counts as a write because it goes through the log if it is new to the
+// cluster.
 func (b *Batch) modifies() bool {
 	return slices.ContainsFunc(b.items, func(it item) bool { return it.modifies() })
 }
 
-// awaitSettled makes a new leader apply the entries of earlier terms and then authorizes the batch
-// again, because those entries may have changed the users.
+// awaitSettled waits until a new leader has applied the entries of earlier terms. It then
+// authorizes the batch again, because those entries may have changed the ACL.
 func (b *Batch) awaitSettled() error {
 	if b.Identity.Trusted() || b.cfg.Log.Settled() {
 		return nil
@@ -205,7 +206,8 @@ func (b *Batch) usersChanged() bool {
 	return !b.Identity.Trusted() && b.userTable != nil && !b.cfg.Users.IsCurrent(b.userTable)
 }
 
-// reauthorizeFrom marks the items from index from onward that the user may no longer run.
+// reauthorizeFrom rechecks the permissions of b.items[from:] and marks the items that are now
+// denied.
 func (b *Batch) reauthorizeFrom(from int) {
 	if !b.usersChanged() {
 		return
@@ -237,7 +239,7 @@ func (b *Batch) reauthorize(it *item) error {
 	return nil
 }
 
-// finish records the batch and resets it, after the last reply.
+// finish records the batch's statistics and resets it. It runs after the last reply is written.
 func (b *Batch) finish() {
 	b.next = len(b.items)
 	b.record(b.items, b.dataCount, b.cfg.Now().Sub(b.start)-b.Waiter.Waited)
@@ -255,7 +257,8 @@ func (b *Batch) finish() {
 	b.Tracker.endReads()
 }
 
-// Abort answers the remaining items after a panic. Their outcome is unknown.
+// Abort answers the remaining items after a panic, with an error saying that their outcome is
+// unknown.
 func (b *Batch) Abort() {
 	b.memory.Release()
 	w := b.Out.Replies

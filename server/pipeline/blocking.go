@@ -15,11 +15,12 @@ type blockingState struct {
 	timeout   time.Duration  // 0 means forever
 	parked    []api.Proposal // the command, while it is waiting
 	wrongType bool           // one of its keys had the wrong type before the wait
-	attempts  int            // consecutive misdirected attempts
+	attempts  int            // consecutive retries after a leader or ACL change
 }
 
-// FlushBlocking is Flush for a batch whose only item is a blocking command. If the batch is Parked
-// afterwards, the caller must call BeginWait and then FinishWait, possibly on another goroutine.
+// FlushBlocking is like Flush, for a batch whose only item is a blocking command. If Parked reports
+// true afterwards, the caller must call BeginWait and then FinishWait, possibly on another
+// goroutine.
 func (b *Batch) FlushBlocking(timeout time.Duration) {
 	b.blocking.enabled, b.blocking.timeout = true, timeout
 	b.Flush()
@@ -36,7 +37,7 @@ func (b *Batch) park(ps []api.Proposal) {
 		return
 	}
 	b.mark = 0
-	b.memory.Release()           // the command may wait for days, and only moves existing data
+	b.memory.Release()           // the command may wait for days, and can only move existing data, not add any
 	if b.cfg.Monitors.Active() { // Redis also shows the command before it blocks
 		b.FeedMonitors(it.db, it.decl, it.args)
 		it.monitored = true
@@ -82,9 +83,9 @@ func (b *Batch) FinishWait() time.Duration {
 	return waited
 }
 
-// retryWait restarts a misdirected wait for the rest of its timeout and reports whether the command
-// is waiting again. If not, either the result and reason determine the reply, or the command has
-// been answered and is no longer parked.
+// retryWait restarts a wait that failed because the leader or the ACL changed, for the rest of its
+// timeout. It reports whether the command is waiting again. If it is not, the caller must write the
+// reply, unless retryWait has already done so and the batch is no longer parked.
 func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
 	state, r := &b.blocking, &b.results.list[0]
 	if !isMisdirected(r.err) || !b.Route.ForwardsWrites() {
@@ -136,8 +137,9 @@ func (b *Batch) unpark(reason block.Reason) {
 			if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
 				reason = block.Aborted
 			} else if p := &ps[0].Proposal; b.canServe(p) || b.blocking.wrongType && b.cfg.Machine.HasWrongType(p) {
-				// The log was slower than the timeout, which applies only if there is no data. But if
-				// this process was stalled, the client may have left long ago.
+				// Data is available, so the wait timed out only because replication was slow. Run
+				// the command, unless the client has disconnected, which is likely if this process
+				// was stalled.
 				if !b.In.Disconnected() {
 					b.propose(ps)
 					return
@@ -153,7 +155,8 @@ func (b *Batch) unpark(reason block.Reason) {
 	}
 }
 
-// isLeaderUnavailable reports whether a command had no effect because this node is not the leader.
+// isLeaderUnavailable reports whether a command had no effect because it did not reach a usable
+// leader.
 func isLeaderUnavailable(err error) bool {
 	return isMisdirected(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
 }
@@ -254,8 +257,8 @@ func (e *env) probe(p *api.Content) (keys [][]byte, ready bool) {
 	return keys, ready
 }
 
-// canServe reports whether a blocked command has data now. Unlike probe, it ignores keys whose type
-// has changed.
+// canServe reports whether a blocked command has data now. Unlike probe, it does not treat a key of
+// the wrong type as ready.
 func (e *env) canServe(p *api.Content) (ready bool) {
 	m := e.cfg.Machine
 	var wait fsm.Wait

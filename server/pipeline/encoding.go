@@ -15,12 +15,12 @@ import (
 const Databases = 16
 
 const (
-	// forwardedExec starts a forwarded transaction. Each further argument is one command: a byte
-	// for the database, a byte for the reply's protocol (0 for the caller's), and the command in
-	// multibulk form.
+	// forwardedExec is the first argument of a forwarded transaction. Each further argument encodes
+	// one command: a byte for the database, a byte for the reply's RESP version (0 means the
+	// caller's), and the command as a RESP array.
 	forwardedExec = "EXEC"
-	// forwardedAs, followed by credentials, precedes a command that needs its caller's name or
-	// permissions.
+	// forwardedAs marks a command that needs its caller's name or permissions. The encoding is
+	// forwardedAs, the credentials, and then the command.
 	forwardedAs = "AS"
 )
 
@@ -57,7 +57,8 @@ func decodeCredentials(b []byte) (user, permissions []byte) {
 	return b[used : used+int(n)], b[used+int(n):]
 }
 
-// encodeTransaction encodes the data commands of t. commands are the same commands as proposed.
+// encodeTransaction encodes the data commands of t for forwarding. commands holds the same commands
+// in their proposed form, and supplies the credentials.
 func encodeTransaction(t *Transaction, commands []api.Command) [][]byte {
 	forwarded := [][]byte{[]byte(forwardedExec)}
 	for k, q := range t.dataCommands {

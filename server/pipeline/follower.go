@@ -34,7 +34,7 @@ func (b *Batch) readOne(it *item) {
 	}
 	if err := b.barrier.err; err != nil {
 		if _, keyed := it.firstKey(); !keyed && isNotLeader(err) {
-			b.forward(it) // this node has diverged and must not answer
+			b.forward(it) // this node's state has diverged, so it must not serve reads
 		} else {
 			b.fail(it, err)
 		}
@@ -64,12 +64,12 @@ func (b *Batch) readOne(it *item) {
 	}
 }
 
-// forward runs an item without keys on the leader. The leader does not check permissions, so this
-// node first brings its users up to date.
+// forward sends an item that names no keys to the leader. The leader does not check permissions, so
+// this node first brings its ACL up to date.
 func (b *Batch) forward(it *item) {
 	var err error
 	b.betweenReplies(func() { _, err = b.readBarrier(true) })
-	if err != nil && !isNotLeader(err) { // a diverged node still has current users
+	if err != nil && !isNotLeader(err) { // a node whose data has diverged still has a current ACL
 		b.fail(it, err)
 		return
 	}
@@ -105,8 +105,8 @@ func (b *Batch) forward(it *item) {
 	}
 }
 
-// betweenReplies runs wait in the middle of writeReplies. It lets invalidation messages through in
-// the meantime, because the client's other cached values may go stale.
+// waitBetweenReplies calls wait from within writeReplies. Invalidation messages are delivered in
+// the meantime, so that the client's cache does not go stale during a long wait.
 func (b *Batch) betweenReplies(wait func()) {
 	t := b.Tracker
 	if !t.enabled() {

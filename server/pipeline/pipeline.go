@@ -36,10 +36,10 @@ import (
 
 // A Log replicates writes.
 type Log interface {
-	// Submit queues proposals to be logged in order and returns immediately. Each proposal's Done
-	// is called exactly once. If a proposal is refused, so are all later proposals in ps. Without a
-	// known leader, proposals wait up to the leader timeout and then fail with api.ErrNoLeader.
-	// Proposals with Forward set are logged by another node.
+	// Submit queues proposals to be appended to the log in order, and returns immediately. Each
+	// proposal's Done is called exactly once. If a proposal is refused, so are all later proposals
+	// in ps. Without a known leader, proposals wait up to the leader timeout and then fail with
+	// api.ErrNoLeader. Proposals with Forward set are sent to the leader.
 	Submit(ps []api.Proposal)
 	// Wait submits a blocking command outside MULTI. Done is called exactly once, with:
 	//   - a reply, if the command was served or refused;
@@ -56,19 +56,21 @@ type Log interface {
 	Settled() bool
 }
 
-// Barriers makes the local state recent enough to read.
+// Barriers provides the read barriers that wait until the local state is recent enough to read.
 type Barriers interface {
 	// ReadBarrier waits until everything acknowledged before the call is applied locally, and
 	// returns the leader's clock in Unix milliseconds. On a follower it returns
 	// *api.NotLeaderError, or api.ErrNoLeader after the leader timeout.
 	ReadBarrier(ctx context.Context) (now int64, err error)
 	// FollowerBarrier is like ReadBarrier but works on any node, by asking the leader for a read
-	// index. If the leader runs an older version, now is the logged clock.
+	// index. If the leader runs an older version, now is the latest timestamp in the log.
 	FollowerBarrier(ctx context.Context) (now int64, err error)
-	// Freshness returns an upper bound on the age of the local state without blocking. If the age
-	// exceeds renew, it starts a barrier in the background. It fails if the node cannot serve reads.
+	// Freshness returns an upper bound on the staleness of the local state, without blocking. If
+	// the staleness exceeds renew, it starts a barrier in the background. It fails if the node
+	// cannot serve reads.
 	Freshness(renew time.Duration) (api.Freshness, error)
-	// Tick waits until the logged clock reaches now or the leader changes.
+	// Tick waits until an entry with a timestamp of at least now has been applied, which expires
+	// the keys that are due, or until the leader changes.
 	Tick(ctx context.Context, now int64) error
 }
 

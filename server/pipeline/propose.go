@@ -17,16 +17,15 @@ const (
 	// maxProposalBytes is the size at which a batch is split into several proposals. A proposal is
 	// logged atomically and Raft replicates whole entries, so a large proposal delays all others.
 	maxProposalBytes = 256 * 1024
-	// maxProposalMicros is the expected run time that the scripts of one proposal may add up to.
+	// maxProposalMicros limits the total expected run time of the scripts in one proposal.
 	maxProposalMicros = 20_000
-	// maxAttempts limits consecutive retries of the same commands. Each retry takes another
-	// election or, for a blocked command, another ACL change.
+	// maxAttempts limits consecutive retries of the same commands. A retry happens only after a
+	// leader change or, for a blocked command, an ACL change.
 	maxAttempts = 16
 )
 
-// buildProposals appends to ps the proposals for the items from index from onward. Consecutive
-// commands on one database share a proposal, and each EXEC has its own. commands is optional
-// scratch space.
+// buildProposals appends the proposals for b.items[from:] to ps. Consecutive commands on one
+// database share a proposal, and each EXEC has its own. commands is optional scratch space.
 func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
 	if n := countCommands(b.items); n > cap(commands) {
 		commands = make([]api.Command, 0, n)
@@ -56,7 +55,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if caller != nil { // keep slow scripts in separate proposals
 				n += int(caller.Cost) * maxProposalBytes / maxProposalMicros
 			}
-			if isScriptRead(it.decl) { // takes the read lock on its own; see readAt
+			if isScriptRead(it.decl) { // give each read-only script its own proposal; see readAt
 				n = maxProposalBytes + 1
 			}
 			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
@@ -104,8 +103,8 @@ func (b *Batch) propose(ps []api.Proposal) {
 	b.replyWithResults()
 }
 
-// submit submits ps[from:] and waits for the results. It returns ps, adjusted to line up with the
-// results if a proposal was applied only in part.
+// submit submits ps[from:] and waits for the results. If a proposal was applied only in part, its
+// result is split in two, and the returned ps has a placeholder so that the indexes still match.
 func (b *Batch) submit(ps []api.Proposal, from int) []api.Proposal {
 	if b.results.expect(ps, from); from < len(ps) {
 		b.cfg.Log.Submit(ps[from:])
@@ -136,8 +135,8 @@ func (b *Batch) split(n int, partial *api.PartialError) {
 	}
 }
 
-// retryMisdirected resubmits from the first misdirected proposal onward, if the session forwards
-// writes.
+// retryStaleView resubmits the proposals, starting at the first that failed because the leader or
+// the ACL had changed. It does nothing unless the session forwards writes.
 func (b *Batch) retryMisdirected(ps []api.Proposal) {
 	for range maxAttempts {
 		first, err := b.results.firstError()
@@ -150,14 +149,14 @@ func (b *Batch) retryMisdirected(ps []api.Proposal) {
 			return
 		}
 		from := slices.IndexFunc(b.items, func(it item) bool { return it.proposal == first })
-		b.forwarded, b.revision = !isLeader, math.MaxUint64 // later ACL changes postdate the commands
+		b.forwarded, b.revision = !isLeader, math.MaxUint64 // any further ACL change happened after these commands arrived
 		b.reauthorizeFrom(from)
 		ps = b.submit(b.buildProposals(ps[:first], nil, from), first)
 	}
 }
 
-// isMisdirected reports whether a proposal was refused only because this node's view of the leader
-// or the users was stale.
+// isStaleView reports whether a proposal was refused only because this node's view of the leader or
+// the ACL was out of date.
 func isMisdirected(err error) bool { return isNotLeader(err) || errors.Is(err, api.ErrOutdated) }
 
 func isNotLeader(err error) bool {
@@ -236,8 +235,8 @@ func (rs *results) reset() {
 	}
 }
 
-// SubmitSystem logs a change to the users or settings and returns its RESP2 reply. It must run on
-// the leader.
+// SubmitSystem commits a change to the users or settings and returns its RESP2 reply. It must run
+// on the leader.
 func SubmitSystem(log Log, args [][]byte) ([]byte, error) {
 	ps := []api.Proposal{{Proto: 2}}
 	ps[0].System, ps[0].Commands = true, []api.Command{{Args: args}}

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// freshnessInterval is how often a node runs a barrier while clients read at the local level, so
-// that it can report the age of its state.
+// freshnessInterval is how often a node runs a read barrier while clients use RAFT.LEVEL LOCAL, so
+// that it can report how stale its state is.
 const freshnessInterval = 100 * time.Millisecond
 
 // singleRead lets a batch with one read run without allocating. Proposals that only read never
@@ -51,7 +51,8 @@ func (b *Batch) read() {
 	})
 }
 
-// readProposal runs the read-only proposal whose last item is it, directly into the output.
+// readProposal runs a read-only proposal and writes the replies directly to the output. it must be
+// the proposal's last item.
 func (b *Batch) readProposal(it *item, p *api.Content, now int64) error {
 	w := b.Out.Replies
 	mark := w.Mark()
@@ -109,7 +110,7 @@ func (e *env) awaitLevel(allowFollower bool) (now int64, err error) {
 	if level := e.Route.Level(); level.Kind != api.Linearizable {
 		renew := freshnessInterval
 		if level.Kind == api.Bounded {
-			renew = level.Bound / 2 // so steady readers never wait
+			renew = level.Bound / 2 // renew early, so that a client that reads steadily never waits
 		}
 		f, err := e.cfg.Barriers.Freshness(renew)
 		switch {
@@ -138,8 +139,9 @@ func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
 	return e.cfg.Barriers.ReadBarrier(e.Session.Context())
 }
 
-// readAtLevel reads at the time returned by awaitLevel. If a key's expiry is not logged yet, an
-// unbounded read falls back on the logged clock instead of waiting.
+// readAtLevel reads at the time returned by awaitLevel. If a key has expired by then but the log
+// has not recorded that yet, a read at the local level uses the log's latest timestamp instead of
+// waiting.
 func (e *env) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
 	if e.Route.Level().Kind != api.Unbounded {
 		return e.readAt(p, now, w)
@@ -150,8 +152,8 @@ func (e *env) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
 	return e.cfg.Machine.Read(p, 0, w)
 }
 
-// readAt reads at the time returned by a barrier. If a key has expired by then but its expiry is
-// not logged yet, readAt first waits for the logged clock to advance.
+// readAt reads at the time returned by a barrier. If a key has expired by then but the log has not
+// recorded that yet, readAt first waits for an entry with a later timestamp.
 func (e *env) readAt(p *api.Content, now int64, w *resp.Writer) error {
 	if hasScript(p) {
 		ctx := e.Session.Context()
@@ -162,7 +164,7 @@ func (e *env) readAt(p *api.Content, now int64, w *resp.Writer) error {
 			return ctx.Err()
 		}
 	}
-	for range 3 { // one tick suffices unless a snapshot is installed in between
+	for range 3 { // one Tick is enough unless a snapshot is installed in between
 		err := e.cfg.Machine.Read(p, now, w)
 		if !errors.Is(err, fsm.ErrTickNeeded) {
 			return err

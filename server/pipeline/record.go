@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/server/internal/monitor"
 )
 
-// record updates the statistics for a batch of n data commands that took total. Each command is
-// charged its own run time, which is measured only for slow commands, plus an equal share of the
-// remainder.
+// record updates the statistics for a batch of n data commands whose overall duration was total.
+// Each command is charged its own run time, which is measured only for slow commands, plus an equal
+// share of the remainder.
 func (e *env) record(items []item, n int, total time.Duration) {
 	if n == 0 {
 		return
@@ -67,7 +67,7 @@ func (it *item) sameStats(next *item) bool {
 	return next.decl == it.decl && !next.refused && next.runTime(0) == it.runTime(0)
 }
 
-// recordErrors counts the errors in the reply to the proposal whose last item is it.
+// recordErrors counts the errors in the reply to a proposal. it must be the proposal's last item.
 func (e *env) recordErrors(items []item, it *item, reply []byte) {
 	it.aborted = it.txn != nil && isNull(reply)
 	if !mayContainError(reply) {
@@ -106,7 +106,8 @@ func (e *env) recordError(decl *spec.Command, o *scriptObserver, b []byte) (rest
 	return b[n:]
 }
 
-// mayContainError is a fast check with false positives for values that look like errors.
+// mayContainError reports whether reply might contain an error. It is fast, but also returns true
+// for values that merely look like errors.
 func mayContainError(reply []byte) bool {
 	return len(reply) > 0 && reply[0] == '-' || bytes.Contains(reply, []byte("\r\n-"))
 }
@@ -157,8 +158,8 @@ func (e *env) feedMonitors(items []item) {
 	}
 }
 
-// touchKeys reports the keys that items access to the evictor. A follower that serves the reads
-// itself also reports them to the leader.
+// touchKeys notifies the evictor of the keys that the items access. A follower that serves the
+// reads itself also notifies the leader.
 func (e *env) touchKeys(items []item) {
 	if !e.cfg.Evictor.TracksAccess() || e.Info.NoTouch.Load() {
 		return

@@ -53,7 +53,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		proto := w.Proto()
 		w.SetProto(it.proto)
 		reply(it)
-		if it.txn == nil || !it.txn.HasLocal() { // a HELLO inside a transaction outlasts it
+		if it.txn == nil || !it.txn.HasLocal() { // keep the version set by a HELLO inside the transaction
 			w.SetProto(proto)
 		}
 		if it.silent {

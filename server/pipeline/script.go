@@ -31,8 +31,8 @@ func isScriptRead(decl *spec.Command) bool {
 	return decl.Kind != spec.Write && catalog.RunsScript(decl)
 }
 
-// needsUserName reports whether the log entry must name the command's user. Deduplication sessions
-// and idempotency keys are per user.
+// needsUserName reports whether the log entry must include the name of the command's user. This is
+// the case for deduplication sessions and idempotency keys, which are scoped per user.
 func needsUserName(decl *spec.Command) bool {
 	return decl.Prefix != nil || decl.Group == spec.RaftGroup
 }
@@ -71,7 +71,7 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 type scriptObserver struct {
 	caller      api.Script // stored here to save an allocation
 	env         *env
-	prefixWords int // arguments that precede the script command
+	prefixWords int // number of arguments, such as those of RAFT.ONCE, before the script command
 	account     *users.Account
 	tracker     *tracking.Client // the client that may cache the script's reads, or nil
 
@@ -176,11 +176,13 @@ func (o *scriptObserver) feedMonitors() {
 	}
 }
 
-// scriptCosts is a hash table of recent script run times, in microseconds. They limit how many
-// scripts share a log entry, since all clients wait while an entry is applied. Collisions are harmless.
+// scriptCosts is a hash table of recent script run times, in microseconds. The estimates limit how
+// many scripts share a log entry, since all clients wait while an entry is applied. Collisions are
+// harmless.
 type scriptCosts [4096]atomic.Uint32
 
-// defaultScriptCost lets four unknown scripts share an entry. Each could be an infinite loop.
+// defaultScriptCost is the estimate, in microseconds, for a script that has not run yet. It is high
+// enough that only four such scripts share a log entry, since each could be an infinite loop.
 const defaultScriptCost = 12_500
 
 var scriptSeed = maphash.MakeSeed()

@@ -25,7 +25,7 @@ func (t *Tracker) Init(table *tracking.Table, out *conn.Writer) { t.table, t.out
 // StartTracking enables invalidation messages for the keys that c reads.
 func (t *Tracker) StartTracking(c tracking.Conn, m tracking.Mode, inExec bool) {
 	t.client = t.table.Enable(t.client, c, m)
-	if inExec { // the transaction's later reads have already run
+	if inExec { // the transaction's later reads have already run untracked, so invalidate everything
 		t.out.HoldPushes()
 		t.table.Flush(t.client)
 	}
@@ -70,7 +70,8 @@ func (t *Tracker) tracksNext() bool {
 	}
 }
 
-// beginReads registers the tracked keys of items. It must precede any wait.
+// beginReads registers the keys that the tracked items read. It must be called before the batch
+// waits for anything.
 func (t *Tracker) beginReads(items []item) {
 	t.scripts = false
 	if !t.enabled() {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// A Transaction is the commands queued since MULTI. Its data commands form one proposal. Its
+// A Transaction holds the commands queued since MULTI. Its data commands form one proposal. Its
 // session commands run afterwards on this node, and their replies are spliced into EXEC's reply.
 type Transaction struct {
 	Queue     []Queued
@@ -40,7 +40,7 @@ type Queued struct {
 	// returns its reply. The state machine calls it, so it must not block.
 	Inline func(args [][]byte) (reply []byte)
 
-	proto       int    // 0 means the session's version at EXEC
+	proto       int    // RESP version of the reply; 0 means the session's version at EXEC
 	inlineReply []byte // the result of Inline
 	credentials []byte // set if the transaction was forwarded
 }
@@ -49,7 +49,7 @@ type Queued struct {
 type LocalCommand interface {
 	// Run runs the command and writes its reply or error to w.
 	Run(q *Queued, w *resp.Writer)
-	// NextAccount predicts the session's user after a runs the command.
+	// NextAccount predicts the session's account after the command has run as account a.
 	NextAccount(q *Queued, a *users.Account) *users.Account
 }
 
@@ -88,7 +88,8 @@ func (t *Transaction) summarize(q *Queued) {
 	}
 }
 
-// SetWatches makes the transaction conditional on the watched keys. Call it last.
+// SetWatches makes the transaction conditional on the watched keys. Call it after the last Append
+// or Resummarize.
 func (t *Transaction) SetWatches(watches []api.Watch) {
 	t.watches = watches
 	if len(watches) > 0 && !t.Keyed {
@@ -115,8 +116,8 @@ func (t *Transaction) dataCommands(yield func(int, *Queued) bool) {
 	}
 }
 
-// withAccounts iterates over the data commands and the user that runs each. The user starts as a
-// and changes with every queued AUTH.
+// withAccounts iterates over the data commands and the account that runs each. It starts with
+// account a and switches at every queued AUTH.
 func (t *Transaction) withAccounts(a *users.Account) func(yield func(*Queued, *users.Account) bool) {
 	return func(yield func(*Queued, *users.Account) bool) {
 		for i := range t.Queue {

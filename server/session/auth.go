@@ -35,7 +35,8 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 	}
 	var err error
 	s.Block(func(ctx context.Context) { _, err = s.Auth.Cluster.FollowerBarrier(ctx) })
-	// A node that has diverged falls back on the users that it has applied.
+	// A node whose state has diverged cannot run the barrier, so it uses the ACL that it has
+	// applied.
 	if _, diverged := errors.AsType[*api.NotLeaderError](err); err != nil && !diverged {
 		return err
 	}

@@ -14,7 +14,8 @@ type Command struct {
 	// Run writes the reply to w. If it returns an error, its output is discarded. args[0] is the
 	// command name, and the arity has been checked. Run must copy any argument that it retains.
 	Run func(s *Session, args [][]byte, w *resp.Writer) error
-	// Sub lists a container's subcommands. A container has a Run only if it can be called without one.
+	// Sub lists the subcommands of a container command, such as CLIENT. A container has a Run only
+	// if it can be called without a subcommand.
 	Sub []Command
 }
 
@@ -25,29 +26,32 @@ type Ordering struct {
 	// Early marks a command that does not depend on the preceding data commands, so it can run
 	// without flushing the batch.
 	Early bool
-	// Late, if set, reports whether a call of an Early command must flush the batch after all.
+	// Late, if set, overrides Early for particular arguments: it reports whether this call must
+	// flush the batch first.
 	Late func(args [][]byte) bool
-	// Data, if set, reports whether a call belongs to the data command of the same name. Containers
-	// do not need it: a subcommand is a data command if the state machine declares it.
+	// Data, if set, reports whether a call must go to the state machine's command of the same name
+	// instead. Container commands do not need it: a subcommand is a data command if the state
+	// machine declares it.
 	Data func(args [][]byte) bool
 	// Immediate marks a command that runs inside MULTI instead of being queued.
 	Immediate bool
 	// EndsMulti marks a command that ends a transaction, and so must run even when out of memory.
 	EndsMulti bool
-	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a nil
-	// Writer, and only its error is answered immediately.
+	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a
+	// nil Writer. If Run returns an error, that error is the reply.
 	Deferred bool
 	// Inline, if set, runs the command at its position among a transaction's writes and returns the
 	// reply. The state machine calls it on an arbitrary goroutine, so it must not block.
 	Inline func(s *Session, args [][]byte) (reply []byte)
-	// Predict, if set, returns the effects that the call will have when user by makes it. They are
-	// needed in advance because a transaction's data commands run before its session commands.
+	// Predict, if set, returns the effects that the call will have when it runs as the given
+	// account. They are needed in advance because a transaction's data commands run before its
+	// session commands.
 	Predict func(s *Session, by *users.Account, args [][]byte) Effects
 }
 
 // Effects describes how a queued session command affects the data commands after it.
 type Effects struct {
-	Selects bool // DB is set
+	Selects bool // the command selects database DB
 	DB      int
 	Proto   int            // 0 means unchanged
 	Account *users.Account // nil means unchanged
@@ -60,7 +64,7 @@ type commandTable struct {
 	hasDataSubs map[string]bool                 // containers that also have data subcommands
 }
 
-// newCommandTable indexes all. It panics if a name is declared twice.
+// newCommandTable indexes the given session commands. It panics if a name is declared twice.
 func newCommandTable(all []Command, data []spec.Command) *commandTable {
 	t := &commandTable{subs: make(map[string]*spec.Table[Command]), hasDataSubs: make(map[string]bool)}
 	for i := range data {

@@ -31,8 +31,9 @@ func (s *Session) Buffers() (b Buffers) {
 	return b
 }
 
-// Describe returns the session's CLIENT LIST line. It is safe for concurrent use. obl counts replies
-// and omem counts push messages. rbs and rbp are omitted because there is no fixed reply buffer.
+// Describe returns the session's CLIENT LIST line. It is safe for concurrent use. The obl field is
+// the size of pending replies, and omem that of pending push messages. The rbs and rbp fields are
+// omitted because there is no fixed reply buffer.
 func (s *Session) Describe() string {
 	now := s.Now()
 	cmd := "NULL"

@@ -109,7 +109,7 @@ func (s *Session) authorize(decl *spec.Command, cmd *Command) error {
 		return errMonitorKeyspace
 	case err == nil && s.Subscribed() && s.Proto() == 2 && !allowedWhileSubscribed(decl):
 		return resp.Error("ERR Can't execute '" + decl.FullName() + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	case s.txn == nil, err != nil && !auth.IsPatternDenial(err): // Redis reports pattern denials at EXEC
+	case s.txn == nil, err != nil && !auth.IsPatternDenial(err): // Redis reports a denied SORT BY or GET option only at EXEC
 		return err
 	case cmd != nil && cmd.EndsMulti:
 		return nil
@@ -127,8 +127,8 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 	return true
 }
 
-// addBlocking is add for a command that may block. Such a command runs in a batch of its own, after
-// the earlier commands have been answered.
+// addBlocking is like add, for a command that may block. Such a command runs in a batch of its own,
+// after the earlier commands have been answered.
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	ms, blocks := s.Machine.BlockTimeout(args)
 	if !blocks {
@@ -165,7 +165,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 	s.recorder.Call(&cmd.Command, took, err != nil)
 	s.recorder.ObserveLatency(&cmd.Command, took)
 	s.recorder.LogIfSlow(&s.Client, args, took)
-	if s.monitors.Active() && (!cmd.Deferred || err != nil) { // the batch reports a successful EXEC
+	if s.monitors.Active() && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
 		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
 	}
 }
@@ -218,8 +218,8 @@ func (s *Session) consumeSkip() {
 	}
 }
 
-// reject answers a command that did not run. Like Redis's rejectCommand, it dooms an open
-// transaction, and discards the transaction if the command is EXEC.
+// reject answers a command that did not run. Like Redis's rejectCommand, it marks an open
+// transaction as failed, and discards the transaction if the command is EXEC.
 func (s *Session) reject(decl *spec.Command, err error) {
 	s.markDirty()
 	if decl == nil {

@@ -13,11 +13,11 @@ import (
 // A Loader is a node that serves clients while it restores its state. *cluster.Node implements it.
 type Loader interface {
 	// Loading reports whether the state is still being restored. During that time the Replicator
-	// reports the leader found by Scout.
+	// reports the leader found by PollLeaderHints.
 	Loading() bool
 	// PollLeaderHints polls the other nodes for the current leader until ctx is canceled.
 	PollLeaderHints(ctx context.Context)
-	// LeaderACLRevision returns the revision of the users that a leader recently reported.
+	// LeaderACLRevision returns the ACL revision that a leader recently reported.
 	LeaderACLRevision() (revision uint64, ok bool)
 }
 
@@ -26,11 +26,11 @@ const (
 	// tolerate a delay better than an error, but many time out after three seconds.
 	loadingTimeout      = 2 * time.Second
 	loadingPollInterval = 5 * time.Millisecond
-	// maxLoadingRefusal bounds how long LOADING carries over to the later parts of a pipeline,
-	// because some clients never stop sending.
+	// maxLoadingRefusal bounds how long the rest of a pipeline is refused after one of its commands
+	// got LOADING. The bound is needed because some clients never stop sending.
 	maxLoadingRefusal = time.Second
-	// usersTimeout is how long after startup new clients wait for the node to catch up. After that
-	// it uses the last users that it knew.
+	// usersTimeout is how long after startup new clients wait for the node to catch up. After that,
+	// the node authenticates them against its last known ACL.
 	usersTimeout = 3 * time.Second
 )
 
@@ -66,8 +66,8 @@ func (sh *Shared) AwaitUsers() {
 	}
 }
 
-// compareLeaderUsers reports whether a leader's revision of the users is known, and whether it
-// matches this node's. A mismatch is sticky until the node catches up.
+// compareLeaderUsers reports whether a leader's ACL revision is known, and whether it matches this
+// node's. After a mismatch, it keeps reporting a mismatch until the node catches up.
 func (sh *Shared) compareLeaderUsers() (known, match bool) {
 	if sh.Loader == nil {
 		return false, false
@@ -86,8 +86,8 @@ func (s *Session) RedirectsWhileLoading() bool {
 }
 
 // mustAwaitLoading reports whether the current command needs state that is not restored yet, or the
-// node knows that its users are stale. After one LOADING error it also holds for the rest of the
-// pipeline.
+// node knows that its ACL is stale. After one LOADING error it also returns true for the rest of
+// the pipeline.
 func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
 	if s.Loader == nil || s.Trusted() {
 		return false
@@ -137,8 +137,9 @@ func (s *Session) awaitLoading(decl *spec.Command) error {
 	return nil
 }
 
-// stillLoadingPipeline reports whether more of a pipeline that got LOADING has arrived. The client
-// will resend the whole pipeline, so no part of it may run. Call it before writing the replies.
+// stillLoadingPipeline reports whether a command got LOADING and more of the same pipeline is
+// waiting to be read. The client will resend the whole pipeline, so no part of it may run. Call it
+// before writing the replies.
 func (s *Session) stillLoadingPipeline() bool {
 	return s.batch.Refusal == error(errLoading) && time.Since(s.loadingAt) < maxLoadingRefusal && s.in.Pending()
 }

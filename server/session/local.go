@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/auth"
 )
 
-// Local runs commands for HTTP. Each runs as if on a new connection, for a user that the caller has
-// authenticated. It is safe for concurrent use.
+// Local runs commands for the HTTP API. Each command runs as if on a new connection, for a user
+// that the caller has authenticated. It is safe for concurrent use.
 type Local struct {
 	sh   *Shared
 	idle sync.Pool // of *Session

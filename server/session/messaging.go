@@ -63,8 +63,8 @@ func (m *messaging) Unsubscribe(k pubsub.Kind, name []byte) {
 	m.s.PubSub.Unsubscribe(&m.subscriber, k, name)
 }
 
-// SubscriptionsAllowed reports whether t allows all of the client's subscriptions. It is safe for
-// concurrent use.
+// SubscriptionsAllowed reports whether the user table t allows all of the client's subscriptions.
+// It is safe for concurrent use.
 func (m *messaging) SubscriptionsAllowed(t *users.Table) bool {
 	if !m.Subscribed() {
 		return true
@@ -105,7 +105,8 @@ func (m *messaging) stopMonitoring() {
 	}
 }
 
-// awaitsMessages reports whether the client is exempt from the idle timeout.
+// awaitsMessages reports whether the client is a subscriber or a monitor, and so is exempt from the
+// idle timeout.
 func (m *messaging) awaitsMessages() bool { return m.Subscribed() || m.s.Monitoring.Load() }
 
 // Track enables invalidation messages for the keys that the client reads.
@@ -181,8 +182,8 @@ func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error
 	return p.messages[s.index-p.first].Receivers, p.err
 }
 
-// batchFollowing adds the messages of the following commands, as long as they have the same name
-// and are authorized.
+// batchFollowing adds the messages of the next commands in the pipeline to the batch. It stops at
+// the first command that has a different name or is not authorized.
 func (m *messaging) batchFollowing(args [][]byte, shard bool) {
 	s, p := m.s, &m.published
 	decl, a := s.Catalog.Find(args), s.Account()
@@ -199,8 +200,9 @@ func (m *messaging) batchFollowing(args [][]byte, shard bool) {
 }
 
 func (m *messaging) broadcast(ms []api.Message) error {
-	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis runs
-	// them in arrival order, but Go's scheduler favors the goroutine that became ready last.
+	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis
+	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
+	// Yield so that the SUBSCRIBE runs first.
 	runtime.Gosched()
 	return m.s.Replicator.Publish(m.s.ctx, ms)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// largeTransaction is the size above which a transaction is charged to the large-command budget.
+// largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
 const largeTransaction = 1 << 20
 
 // multi implements MULTI, EXEC, DISCARD and WATCH for a session.
@@ -60,7 +60,7 @@ func (m *multi) Exec() error {
 	if t == nil {
 		return resp.ErrExecWithoutMulti
 	}
-	if m.large && !m.reservation.Pin() { // evicted, so the client would never learn the outcome
+	if m.large && !m.reservation.Pin() { // the client was evicted and would never learn the outcome
 		return errNoMemory
 	}
 	m.endTransaction()
@@ -233,8 +233,8 @@ func (c *queuedCommand) NextAccount(q *pipeline.Queued, a *users.Account) *users
 	return c.predict(q, a).Account
 }
 
-// predict returns the command's effects if a runs it; a denied command has none. The returned
-// Account is never nil.
+// predict returns the command's effects when run as account a. A denied command has no effects. The
+// returned Account is never nil.
 func (c *queuedCommand) predict(q *pipeline.Queued, a *users.Account) (e Effects) {
 	if c.cmd != nil && c.cmd.Predict != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
 		e = c.cmd.Predict(c.s, a, q.Args)

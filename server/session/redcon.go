@@ -11,10 +11,11 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// A connection starts out attached to a redcon.Server, which reads its commands through the
-// framing guard, parses them and calls Handle. An attached connection costs 12 KiB of buffers and
-// redcon copies each command, so a connection detaches, and moves to the loop in serve.go, when it
-// blocks, goes idle or outgrows these limits. DESIGN.md has the measurements.
+// A connection starts out attached to a redcon.Server, which parses its commands and calls Handle.
+// redcon reads them through a guardedConn, which validates their framing first. An attached
+// connection costs 12 KiB of buffers, and redcon copies each command. A connection therefore
+// detaches and moves to the loop in serve.go when it blocks or exceeds one of these limits.
+// DESIGN.md has the measurements.
 const (
 	// maxAttachedBytes is the total input that redcon handles per connection. It is the size of
 	// redcon's read buffer, which therefore never grows or holds a partial command.
@@ -23,12 +24,13 @@ const (
 	maxAttachedIdle = 50 * time.Millisecond
 )
 
-// errDetach ends redcon's read loop when there is no handler call in which to call Detach.
+// errDetach is returned from Read to end redcon's read loop. redcon's own Detach can be called only
+// from a handler.
 var errDetach = errors.New("connection detached from redcon")
 
-// Guard wraps ln for use with a redcon.Server, so that redcon sees only commands that have passed
-// the framing guard. The server must use Handle and Release as its handler and closed callback, and
-// its accept callback must call Attach or close the Socket.
+// Guard wraps ln for use with a redcon.Server, so that redcon sees only complete, validated
+// commands. The server must use Handle as its handler and Release as its closed callback. Its
+// accept callback must either call Attach or close the connection returned by Socket.
 func Guard(ln net.Listener) net.Listener { return guardedListener{ln} }
 
 type guardedListener struct{ net.Listener }
@@ -60,10 +62,11 @@ func (sh *Shared) Attach(p Port, c redcon.Conn, onEnd func()) {
 	g.s = sh.register(p, g.Conn, onEnd)
 }
 
-// Read passes the client's next pipeline to redcon, or fails to make redcon release the connection.
+// Read passes the client's next pipeline to redcon. It returns an error to make redcon release the
+// connection, either to detach it or to end the session.
 func (g *guardedConn) Read(b []byte) (n int, err error) {
 	s := g.s
-	err, g.next = errDetach, nil // the result after a panic
+	err, g.next = errDetach, nil // what Read returns if it panics
 	defer s.recoverPanic()
 	if g.consumed == 0 {
 		s.start()
@@ -93,7 +96,8 @@ func (g *guardedConn) Write(b []byte) (int, error) { return len(b), nil }
 // Close leaves the socket open for the session.
 func (g *guardedConn) Close() error { return nil }
 
-// Handle is the redcon handler. It runs the whole pipeline that starts with first.
+// Handle is the redcon handler. redcon passes it a pipeline's first command, and it runs the whole
+// pipeline.
 func Handle(c redcon.Conn, first redcon.Command) {
 	g := c.NetConn().(*guardedConn)
 	s, parsed := g.s, append([]redcon.Command{first}, c.ReadPipeline()...)
@@ -132,7 +136,7 @@ func Release(c redcon.Conn, _ error) {
 	}
 }
 
-// runDetached runs a pipeline that was read while the session was attached.
+// runDetached runs a pipeline that was read before the session detached from redcon.
 func (s *Session) runDetached() bool {
 	s.runPipeline(nil)
 	return s.batch.Parked() || s.endPipeline()

@@ -18,8 +18,9 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// shortWait is the wait below which a blocked client keeps its goroutine. Growing a new stack after
-// every wait would cost a busy leader a tenth of its CPU time.
+// shortWaitThreshold separates short waits from long ones. A client whose last wait was short
+// blocks on its current goroutine rather than moving to a new one (see idle), because growing a new
+// stack after every wait would cost a busy leader a tenth of its CPU time.
 const shortWait = 50 * time.Millisecond
 
 const (
@@ -42,15 +43,16 @@ func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
 	return s
 }
 
-// start runs before the first command.
+// start prepares the session for its first command. It always returns true, so that it can be
+// passed to serve.
 func (s *Session) start() bool {
 	s.AwaitUsers()
 	s.ResetUser()
 	return true
 }
 
-// serve calls first and then runs pipelines until the connection closes or a pipeline ends in a
-// parked command. first returns false to close the connection.
+// serve calls firstStep and then runs pipelines until the connection closes or a pipeline ends in a
+// blocked command. If firstStep returns false, the connection is closed.
 func (s *Session) serve(first func(*Session) bool) {
 	parked := false
 	defer func() {
@@ -171,8 +173,9 @@ func (s *Session) endPipeline() bool {
 	return !s.closing && !s.Misrouted()
 }
 
-// idle waits on behalf of a blocked client. It runs on a new goroutine because the stack that ran
-// the command has grown fourfold and would be half of a blocked client's memory.
+// idle waits on behalf of a blocked client. It runs on a new goroutine with a small stack, because
+// the stack that ran the command has grown fourfold and would account for half of a blocked
+// client's memory.
 func (s *Session) idle() {
 	s.waiter.Current().Idle()
 	s.serve((*Session).resume)

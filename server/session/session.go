@@ -54,7 +54,7 @@ type Session struct {
 	messaging
 
 	nc     net.Conn     // nil for HTTP and forwarded commands
-	in     *conn.Reader // nil if nc is
+	in     *conn.Reader // nil if nc is nil
 	out    *conn.Writer
 	batch  pipeline.Batch
 	waiter block.Waiter
@@ -66,12 +66,12 @@ type Session struct {
 	replyMode  ReplyMode
 	closing    bool        // close the connection after the pending replies
 	blocked    atomic.Bool // inside Block
-	shortWaits bool        // the last blocking command waited less than shortWait
+	shortWaits bool        // the last blocking command waited less than shortWaitThreshold
 	loadingAt  time.Time   // when a command last failed with LOADING
 
 	// The pipeline and command in progress.
 	frames     []request.Frame
-	index      int      // of the current command in frames
+	index      int      // index of the current command in frames
 	args       [][]byte // the current command
 	forceReply bool     // send the reply whatever the reply mode
 	flushed    bool     // the output was flushed while the command ran

@@ -59,7 +59,7 @@ type Replicator interface {
 }
 
 // Shared is the state common to all sessions of a server. Set its fields and then call Declare and
-// Init. They must not be replaced once a session exists.
+// Init. The fields must not be replaced once a session exists.
 type Shared struct {
 	NodeID   string
 	Machine  *fsm.Machine
@@ -75,9 +75,9 @@ type Shared struct {
 	Started  time.Time
 	Loader   Loader // nil if the state is restored before clients are served
 
-	// Mode is the mode of the main port and of HTTP.
+	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode Mode
-	// Debug is enable-debug-command: "yes", "local", or any other value for no.
+	// Debug is the enable-debug-command setting: "yes" or "local". Any other value disables DEBUG.
 	Debug string
 	// OnWrite, if set, is called on the hot path with the latency of each write.
 	OnWrite func(time.Duration)
@@ -105,7 +105,7 @@ type Shared struct {
 	blockConfig  block.Config
 	batchConfig  pipeline.Config
 
-	staleUsers       atomic.Bool // during loading, the leader reported different users
+	staleUsers       atomic.Bool // during loading, the leader reported a different ACL revision
 	crossProtocolLog *rate.Limiter
 }
 
@@ -171,7 +171,7 @@ func (sh *Shared) Coalesce(deliver func()) {
 	deliver()
 }
 
-// Waits returns the waits of all blocked clients.
+// Waits returns the current Wait of every blocked client.
 func (sh *Shared) Waits() (waits []*block.Wait) {
 	for _, s := range sh.Clients.All() {
 		if w := s.waiter.Current(); w != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/raftkv/raftkv/server/pipeline"
 )
 
-// Block flushes the pending replies and calls wait, which may take arbitrarily long. Its context is
-// canceled if the client leaves or is killed, or the server shuts down. Handlers must not block
-// inside EXEC; see InExec.
+// Block flushes the pending replies and calls wait, which may take arbitrarily long. The context
+// passed to wait is canceled if the client disconnects or is killed, or the server shuts down.
+// Handlers must not block inside EXEC; see InExec.
 func (s *Session) Block(wait func(ctx context.Context)) { s.blockReading(wait, nil) }
 
 // blockReading is Block with an onInput callback for [conn.Reader.Watch].
@@ -51,7 +51,7 @@ func (s *Session) AwaitEvent(timeout time.Duration, register block.RegisterFunc)
 	return s.waiter.Block(new(block.Wait), timeout, register)
 }
 
-// Blocked reports whether the client is waiting for a command. It is safe for concurrent use.
+// Blocked reports whether the client is blocked in a command. It is safe for concurrent use.
 func (s *Session) Blocked() bool {
 	return s.blocked.Load() && !s.IsReplica() || s.waiter.Current() != nil
 }
@@ -81,7 +81,8 @@ func (s *Session) Download(send func(ctx context.Context, w io.Writer) error) er
 
 // A Replica serves a Redis server that replicates from this node.
 type Replica interface {
-	// Serve writes the replication stream, like the argument of Download.
+	// Serve writes the replication stream. It has the same contract as the send function passed to
+	// Download.
 	Serve(ctx context.Context, w io.Writer) error
 	// Hear is called on another goroutine with each command from the replica, and with nil whenever
 	// bytes arrive.
@@ -117,8 +118,8 @@ func (s *Session) download(send func(ctx context.Context, w io.Writer) error, on
 }
 
 // activePause returns the CLIENT PAUSE that the current command must wait for, or nil. Forwarded
-// commands and commands that will be redirected never wait. Unlike in Redis, neither does CLIENT
-// UNPAUSE.
+// commands and commands that will be redirected are never paused. CLIENT UNPAUSE is not paused
+// either, although it is in Redis.
 func (s *Session) activePause(decl *spec.Command) *pause.Pause {
 	p := s.Pause.Current()
 	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.txn) || decl.FullName() == "client|unpause" {

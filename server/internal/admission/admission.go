@@ -3,7 +3,8 @@
 //
 // A command flagged DenyOOM is rejected while the keyspace size plus the predicted growth of
 // in-flight writes exceeds the limit, unless maxmemory-policy can evict keys. The check is an
-// estimate; the entry's budget enforces the limit exactly when the write is applied.
+// estimate. The exact limit is enforced when the write is applied, by a memory budget stored in its
+// log entry.
 package admission
 
 import (
@@ -86,8 +87,8 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 	return g.reserve(int64(g.c.Machine.Growth(db, args)))
 }
 
-// AdmitTransaction is Admit for a transaction with size bytes of arguments that contains a DenyOOM
-// command. growth predicts the bytes that the transaction adds.
+// AdmitTransaction is like Admit, for a transaction that contains a DenyOOM command. size is the
+// total size of its arguments, and growth predicts the bytes that it adds to the keyspace.
 func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, err error) {
 	switch {
 	case g.c.limit() == 0:
@@ -120,7 +121,7 @@ func (g *Gate) enforced() bool {
 }
 
 // oversized reports whether a write's arguments alone exceed the growth allowed under maxmemory.
-// Such a write must not be logged, because every node would hold it in memory.
+// Such a write must not enter the Raft log, because every node would hold it in memory.
 func (g *Gate) oversized(size int) bool {
 	return int64(size) > fsm.MaxGrowth(g.c.limit()) && g.route.ProposesWrites()
 }

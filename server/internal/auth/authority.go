@@ -44,8 +44,8 @@ type Authority struct {
 	Now     func() time.Time
 }
 
-// UsersCurrent reports whether this node has certainly applied every acknowledged change to the
-// users. A follower or a new leader may be behind.
+// UsersCurrent reports whether this node is known to have applied every acknowledged ACL change. A
+// follower or a new leader may be behind.
 func (au *Authority) UsersCurrent() bool {
 	if _, self, _ := au.Cluster.Leader(); self && au.Cluster.Settled() {
 		return true

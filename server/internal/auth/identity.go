@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// rulesChanged is the start of Redis's error for a queued command that is denied at EXEC.
+// rulesChangedPrefix is the start of Redis's error for a queued command that is denied at EXEC.
 const rulesChanged = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
 	"This command is no longer allowed for the following reason: "
 
@@ -83,13 +83,14 @@ func (id *Identity) Trusted() bool { return id.trusted }
 // Account returns the current user. It is safe for concurrent use.
 func (id *Identity) Account() *users.Account { return id.account.Load() }
 
-// UserTable returns the version of the users that the session last loaded.
+// UserTable returns the user table that the session last loaded.
 func (id *Identity) UserTable() *users.Table { return id.table }
 
 // NeedsPassword reports whether the client must authenticate before it runs other commands.
 func (id *Identity) NeedsPassword() bool { return !id.authenticated && !id.table.Default().Open() }
 
-// RefreshUser reloads the user if the users have changed. It returns false if the user was deleted.
+// RefreshUser reloads the session's user if the user table has changed. It returns false if the
+// user was deleted.
 func (id *Identity) RefreshUser() bool {
 	return id.trusted || !id.provisional && id.authority.Users.IsCurrent(id.table) || id.reload()
 }
@@ -145,7 +146,7 @@ func (id *Identity) Reauthorize(decl *spec.Command, args [][]byte) error {
 	return id.Authorize(decl, args)
 }
 
-// AuthorizeQueued is Authorize for a queued command that a is about to run in EXEC.
+// AuthorizeQueued is like Authorize, for a queued command that EXEC is about to run as account a.
 func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [][]byte) error {
 	d := a.Check(decl, args)
 	switch d.Reason {
@@ -194,5 +195,6 @@ func (id *Identity) Spare(f func() error) error {
 	return f()
 }
 
-// Spared reports whether Spare protects the session from being killed. It is safe for concurrent use.
+// Spared reports whether the session is inside Spare, and so must not be killed when its user is
+// deleted. It is safe for concurrent use.
 func (id *Identity) Spared() bool { return id.spared.Load() }

@@ -50,7 +50,7 @@ type Config struct {
 	Now      func() time.Time
 }
 
-// A Waiter runs the waits of one client, one at a time.
+// A Waiter blocks one client. At most one Wait is in progress at a time.
 type Waiter struct {
 	// Waited accumulates the time spent blocked, which does not count toward a command's duration.
 	// The session resets it.
@@ -71,7 +71,8 @@ func (w *Waiter) Init(ctx context.Context, cfg *Config, in *conn.Reader, id *aut
 // Current returns the wait in progress, or nil. It is safe for concurrent use.
 func (w *Waiter) Current() *Wait { return w.current.Load() }
 
-// A Wait is a single wait. Its exported fields are immutable after Begin.
+// A Wait describes one period during which a client is blocked. Its exported fields are immutable
+// after Begin.
 type Wait struct {
 	// Decl, Args and DB describe the blocked data command. Decl is nil for other waits.
 	Decl *spec.Command
@@ -164,15 +165,15 @@ func (b *Wait) End(reason Reason) bool {
 	return true
 }
 
-// Recheck cancels the blocked command if t no longer allows it, so that it cannot consume an
-// element after Recheck returns. It is safe for concurrent use.
+// Recheck cancels the blocked command if the user table t no longer allows it, so that the command
+// cannot consume an element after Recheck returns. It is safe for concurrent use.
 func (b *Wait) Recheck(t *users.Table) {
 	if b.Decl != nil && !b.Allowed(t) && b.End(Denied) {
 		b.cancel()
 	}
 }
 
-// Allowed reports whether t allows the blocked data command.
+// Allowed reports whether the user table t allows the blocked data command.
 func (b *Wait) Allowed(t *users.Table) bool {
 	a := b.waiter.identity.Account()
 	latest := t.Get(a.Name)

@@ -38,8 +38,8 @@ type dbKey struct {
 	key string
 }
 
-// Watch ends b with Served when one of keys changes, or with Aborted if this node loses contact
-// with the leader and so stops seeing changes. The caller must call stop.
+// Watch ends the wait b with Served when one of the keys changes. It ends b with Aborted if this
+// node loses contact with the leader, since it would then miss changes. The caller must call stop.
 func (kw *KeyWatcher) Watch(b *Wait, keys [][]byte) (stop func()) {
 	var watched []dbKey
 	for _, key := range keys {

@@ -10,7 +10,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// maxPrefixes is the number of prefixes a command can carry: RAFT.ONCE and RAFT.FENCE.
+// maxPrefixes is the number of wrapper commands that can precede a command: RAFT.ONCE and
+// RAFT.FENCE.
 const maxPrefixes = 2
 
 // A Catalog is an immutable index of the session and data commands.
@@ -24,7 +25,7 @@ type Catalog struct {
 func New(sessionCommands, dataCommands []spec.Command) *Catalog {
 	self := func(c *spec.Command) *spec.Command { return c }
 	list := slices.Clone(dataCommands)
-	for i := range list { // NewTable modifies them, and all state machines share the originals
+	for i := range list { // copy the subcommands: NewTable modifies them, and all state machines share the originals
 		list[i].Subcommands = slices.Clone(list[i].Subcommands)
 	}
 	for _, cmd := range sessionCommands {
@@ -45,7 +46,8 @@ func New(sessionCommands, dataCommands []spec.Command) *Catalog {
 	return c
 }
 
-// merge adds to a session command the subcommands of the data command with the same name.
+// merge returns the session command cmd extended with the subcommands of data, the data command of
+// the same name.
 func merge(cmd spec.Command, data *spec.Command) spec.Command {
 	cmd.Subcommands = slices.Clone(cmd.Subcommands)
 	for _, sub := range data.Subcommands {
@@ -72,7 +74,8 @@ func (c *Catalog) ByName(name []byte) (*spec.Command, bool) {
 	return nil, false
 }
 
-// Lookup finds the declaration for a command line. See spec.Prefixed for commands with a prefix.
+// Lookup finds the declaration for a command line. For a command wrapped in RAFT.ONCE or
+// RAFT.FENCE, see spec.Prefixed.
 func (c *Catalog) Lookup(args [][]byte) (*spec.Command, bool) { return c.lookup(args, maxPrefixes) }
 
 // Find is like Lookup but returns nil for an unknown command.
@@ -103,8 +106,9 @@ func (c *Catalog) lookup(args [][]byte, prefixes int) (*spec.Command, bool) {
 // commands that take keys.
 func RunsScript(decl *spec.Command) bool { return decl.Group == spec.Scripting && decl.HasKeys() }
 
-// IsReadOnlyScript reports whether a command runs a script that must not write. The leader still
-// logs such a command if the script is new to the cluster, so that every node learns it.
+// IsReadOnlyScript reports whether a command runs a script that must not write. If the script is
+// new to the cluster, the command still goes through the Raft log so that every node caches the
+// script.
 func IsReadOnlyScript(decl *spec.Command) bool {
 	return RunsScript(decl) && decl.Prefix == nil && strings.HasSuffix(decl.Name, "_RO")
 }

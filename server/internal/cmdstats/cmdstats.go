@@ -32,7 +32,8 @@ func (r *Recorder) Call(decl *spec.Command, took time.Duration, failed bool) {
 	}
 }
 
-// DataCalls records n calls of a data command that took each apiece, in a batch that took total.
+// DataCalls records n calls of a data command. each is the duration of one call, and total is the
+// duration of the whole batch.
 func (r *Recorder) DataCalls(decl *spec.Command, n int, each, total time.Duration) {
 	u := r.Stats.Of(withoutPrefix(decl))
 	u.Ran(n, each)
@@ -63,8 +64,8 @@ func (r *Recorder) ObserveLatency(decl *spec.Command, took time.Duration) {
 	}
 }
 
-// LogIfSlow adds a slow command to SLOWLOG without retaining args. c is nil for a command issued
-// by a script, which has no client, as in Redis.
+// LogIfSlow adds a slow command to SLOWLOG without retaining args. c is nil for a command issued by
+// a script; as in Redis, its entry names no client.
 func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duration) {
 	if !r.Slowlog.Slow(took) {
 		return

@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/server/slowlog"
 )
 
-// maxLineBytes is how many argument bytes a line shows. Redis shows them all, and escaping can
-// quadruple their size.
+// maxLineBytes limits the argument bytes shown in one MONITOR line. Redis has no limit, but
+// escaping can quadruple their size.
 const maxLineBytes = 1 << 20
 
 // A Hub is the set of monitoring clients. It is safe for concurrent use.

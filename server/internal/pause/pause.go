@@ -17,7 +17,7 @@ type Gate struct {
 	mu      sync.Mutex // serializes updates of current
 }
 
-// A Pause is one immutable pause. Extending it installs a new Pause.
+// A Pause describes one CLIENT PAUSE. It is immutable; extending a pause installs a new Pause.
 type Pause struct {
 	All    bool // pause all commands, not only writes
 	Until  time.Time

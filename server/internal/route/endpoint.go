@@ -30,7 +30,7 @@ func (r *Route) EndpointAt(mode Mode, m system.Member) (host string, port int) {
 }
 
 // Endpoint returns m's address for clients of this kind of port. If m has no such port, it falls
-// back on the main port, except for outside clients. A wildcard host is replaced by the host of
+// back to the main port, except for external clients. A wildcard host is replaced by the host of
 // m's Raft address.
 func (p Port) Endpoint(m system.Member, ports api.Ports) (host string, port int) {
 	address := m.RESP

@@ -11,14 +11,15 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// ErrNoOutside is the reply to an outside client that cannot be redirected to the leader.
+// ErrNoOutside is the reply to an external client when the leader has no --outside-addr to redirect
+// it to.
 const ErrNoOutside resp.Error = "CLUSTERDOWN The leader has told no address for clients outside; start all nodes with --outside-addr"
 
 const (
 	// errRemoved uses CLUSTERDOWN so that cluster clients try another node.
 	errRemoved resp.Error = "CLUSTERDOWN This node was removed from its cluster; connect to a member"
-	// errCannotForward is for a client that does not follow MOVED, on a node that has stopped
-	// applying entries.
+	// errCannotForward is the reply to a client that does not follow MOVED when this node has
+	// stopped applying entries and cannot forward its command.
 	errCannotForward resp.Error = "CLUSTERDOWN This node was removed, or has a wrong state or a hanging disk; connect to another"
 	// errCanceled is the reply to a canceled read or wait. Writes are never canceled.
 	errCanceled resp.Error = "ERR The command was given up before it ended"

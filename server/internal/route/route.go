@@ -32,7 +32,8 @@ func (m Mode) String() string { return [...]string{"cluster", "standalone", "sen
 // A Port describes the listener that a client connected to.
 type Port struct {
 	Mode Mode
-	// Outside marks clients in another network, which are given the members' outside addresses.
+	// Outside marks a port for external clients, which are in another network and are given each
+	// member's --outside-addr.
 	Outside bool
 }
 
@@ -48,7 +49,8 @@ type Topology interface {
 	LeaderSource
 	// Ports returns the additional client addresses that a member has advertised.
 	Ports(id string) api.Ports
-	// Referred returns the role in which SENTINEL recently reported this node to a client on host.
+	// Referred reports whether SENTINEL recently directed a client on host to this node, and in
+	// which role.
 	Referred(host string) api.Referral
 }
 
@@ -79,7 +81,7 @@ func (r *Route) Init(cfg *Config, p Port, localAddr string) {
 	r.cfg, r.port, r.localAddr = cfg, p, localAddr
 }
 
-// DetectReferral checks whether SENTINEL sent a new client on host to this node.
+// DetectReferral records whether SENTINEL directed this new client, which is on host, to this node.
 func (r *Route) DetectReferral(host string) {
 	p, topology := r.port, r.cfg.Topology
 	if p.Mode == Sentinel {
@@ -90,7 +92,7 @@ func (r *Route) DetectReferral(host string) {
 		return
 	}
 	if p.Mode == Cluster && !p.Outside && topology.Ports(r.cfg.NodeID).Forward != "" {
-		return // SENTINEL reported the forwarding port, so this is another application on that host
+		return // SENTINEL reported a different port, so this client is another application on the same host
 	}
 	if _, isLeader, _ := topology.Leader(); isLeader != (role == api.AsMaster) {
 		return
@@ -128,12 +130,14 @@ func (r *Route) RedirectsEnabled() bool { return r.redirects }
 func (r *Route) MarkClusterClient() { r.referral = api.NotReferred }
 
 // Forwards reports whether a follower should serve this client instead of redirecting it. Sentinel
-// clients do not follow MOVED, so their master keeps serving them after it loses leadership.
+// clients do not follow MOVED, so the node that they know as master keeps serving them after it
+// loses leadership.
 func (r *Route) Forwards() bool {
 	return !r.redirects && (r.port.Mode == Standalone || r.referral == api.AsMaster)
 }
 
-// ForwardsWrites is like Forwards but also requires a cluster version with forwarded proposals.
+// ForwardsWrites is like Forwards but also requires a cluster version that supports forwarding
+// proposals to the leader.
 func (r *Route) ForwardsWrites() bool {
 	if !r.Forwards() {
 		return false
