@@ -39,11 +39,11 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 }
 
 // allKeys reports whether pred is true for every key of a command.
-func (s *Server) allKeys(args [][]byte, holds func(key []byte) bool) bool {
+func (s *Server) allKeys(args [][]byte, pred func(key []byte) bool) bool {
 	decl, known := s.shared.Catalog.Lookup(args)
 	if !known || !decl.HasKeys() {
 		return known
 	}
 	keys, valid := spec.Keys(nil, decl, args)
-	return valid && !slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return !holds(args[k.Pos]) })
+	return valid && !slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return !pred(args[k.Pos]) })
 }

@@ -25,13 +25,13 @@ func declACL() command {
 	sub := func(name, syntax, summary string, run handler) command {
 		return command{
 			Command: spec.Command{
-				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClient, Since: "6.0.0", Cost: "O(1)", Summary: summary,
+				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClientFlags, Since: "6.0.0", Cost: "O(1)", Summary: summary,
 			},
 			run: run, Ordering: early,
 		}
 	}
 	nonAdmin := func(c command) command {
-		c.Flags = aboutClient
+		c.Flags = clientFlags
 		return c
 	}
 	logged := func(c command) command { // replicated through the Raft log
@@ -260,10 +260,10 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdACLSetuser(s caller, args [][]byte, w *resp.Writer) error {
-	return ok(w, s.setUser(string(args[2]), texts(args[3:])))
+	return replyOKOnSuccess(w, s.setUser(string(args[2]), toStrings(args[3:])))
 }
 
-func texts(args [][]byte) []string {
+func toStrings(args [][]byte) []string {
 	list := make([]string, len(args))
 	for i, a := range args {
 		list[i] = string(a)
@@ -310,12 +310,12 @@ func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.U
 
 // predictSetuser returns the effect that a queued ACL SETUSER will have on the calling user's own
 // account.
-func predictSetuser(s *session.Session, by *users.Account, args [][]byte) (f session.Effects) {
-	if string(args[2]) != by.Name {
+func predictSetuser(s *session.Session, account *users.Account, args [][]byte) (f session.Effects) {
+	if string(args[2]) != account.Name {
 		return f
 	}
-	if user, _, err := applyRules(s, by.User, texts(args[3:])); err == nil {
-		f.Account = by.With(user)
+	if user, _, err := applyRules(s, account.User, toStrings(args[3:])); err == nil {
+		f.Account = account.With(user)
 	}
 	return f
 }
@@ -342,10 +342,10 @@ const maxUserAttempts = 16
 // changeUsers replicates the changes that edit derives from the current user table, if any. It
 // returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	return s.Spare(func() error { return s.tryUsers(edit) })
+	return s.Spare(func() error { return s.commitUserChanges(edit) })
 }
 
-func (s caller) tryUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
+func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange, error)) error {
 	for range maxUserAttempts {
 		// A follower may lag, but a client must see its own earlier changes.
 		if _, self, _ := s.Replicator.Leader(); !self {

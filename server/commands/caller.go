@@ -33,7 +33,7 @@ func (s caller) await(do func(ctx context.Context) error) (err error) {
 
 // awaitOK is like await but replies OK on success.
 func (s caller) awaitOK(w *resp.Writer, do func(ctx context.Context) error) error {
-	return ok(w, s.await(do))
+	return replyOKOnSuccess(w, s.await(do))
 }
 
 // clusterWide wraps the handler of a command that affects other nodes. It first rechecks the
@@ -61,7 +61,7 @@ func (s caller) replicate(change api.Command) error {
 }
 
 // replyOKOnSuccess replies OK if err is nil, and returns err.
-func ok(w *resp.Writer, err error) error {
+func replyOKOnSuccess(w *resp.Writer, err error) error {
 	if err == nil {
 		w.OK()
 	}
@@ -102,7 +102,7 @@ func yesNo(yes bool) string {
 	return "no"
 }
 
-func bit(on bool) int {
+func boolToInt(on bool) int {
 	if on {
 		return 1
 	}

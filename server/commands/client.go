@@ -16,8 +16,8 @@ import (
 func clientCommands() []command { return []command{declClient()} }
 
 const (
-	aboutClient = spec.NoScript | spec.Loading | spec.Stale
-	adminClient = aboutClient | spec.Admin
+	clientFlags      = spec.NoScript | spec.Loading | spec.Stale
+	adminClientFlags = clientFlags | spec.Admin
 )
 
 const killSyntax = "<ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] [USER username]" +
@@ -27,13 +27,13 @@ func declClient() command {
 	sub := func(name, syntax, since, summary string, run handler) command {
 		return command{
 			Command: spec.Command{
-				Name: name, Syntax: syntax, Group: spec.Connection, Flags: aboutClient, Since: since, Cost: "O(1)", Summary: summary,
+				Name: name, Syntax: syntax, Group: spec.Connection, Flags: clientFlags, Since: since, Cost: "O(1)", Summary: summary,
 			},
 			run: run, Ordering: early,
 		}
 	}
 	admin := func(c command) command {
-		c.Flags = adminClient
+		c.Flags = adminClientFlags
 		return c
 	}
 	info := sub("INFO", "", "6.2.0", "Describes this connection.", cmdClientInfo)

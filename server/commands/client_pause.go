@@ -18,11 +18,11 @@ func cmdClientPause(s caller, args [][]byte, w *resp.Writer) error {
 	default:
 		return errPauseMode
 	}
-	lasts, err := s.waitTimeout(args[2])
+	duration, err := s.waitTimeout(args[2])
 	if err != nil {
 		return err
 	}
-	s.Pause.Begin(lasts, all)
+	s.Pause.Begin(duration, all)
 	w.OK()
 	return nil
 }

@@ -26,7 +26,7 @@ const (
 )
 
 func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
-	m, err := trackingMode(s, args[3:])
+	m, err := parseTrackingMode(s, args[3:])
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 // parseTrackingMode parses the options of CLIENT TRACKING.
-func trackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
+func parseTrackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
 	for i := 0; i < len(options); i++ {
 		switch word, more := spec.Upper(options[i]), i+1 < len(options); {
 		case word == "REDIRECT" && more:
@@ -131,13 +131,13 @@ func cmdClientCaching(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdClientGetredir(s caller, _ [][]byte, w *resp.Writer) error {
-	w.Int(redirection(s.TrackingMode()))
+	w.Int(redirectID(s.TrackingMode()))
 	return nil
 }
 
 // redirectID returns the ID of the client that receives invalidations: 0 if there is no
 // redirection, -1 if tracking is off.
-func redirection(m tracking.Mode, on bool) int64 {
+func redirectID(m tracking.Mode, on bool) int64 {
 	if !on {
 		return -1
 	}
@@ -166,7 +166,7 @@ func cmdClientTrackinginfo(s caller, _ [][]byte, w *resp.Writer) error {
 		w.BulkString(f)
 	}
 	w.BulkString("redirect")
-	w.Int(redirection(m, on))
+	w.Int(redirectID(m, on))
 	w.BulkString("prefixes")
 	writeStrings(w, m.Prefixes)
 	return nil

@@ -10,7 +10,7 @@ import (
 // the target is being served at the same moment, it may still receive its element even though the
 // reply is 1.
 func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
-	fails := false
+	withError := false
 	if len(args) > 4 {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
@@ -18,7 +18,7 @@ func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 		switch spec.Upper(args[3]) {
 		case "TIMEOUT":
 		case "ERROR":
-			fails = true
+			withError = true
 		default:
 			return resp.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		}
@@ -28,6 +28,6 @@ func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 		return resp.ErrNotInteger
 	}
 	c, ok := s.Clients.Get(id)
-	w.Int(int64(bit(ok && c.Unblock(fails))))
+	w.Int(int64(boolToInt(ok && c.Unblock(withError))))
 	return nil
 }

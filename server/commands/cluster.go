@@ -68,7 +68,7 @@ var declClusterInfo = command{
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.topology()
 	state, failed := "ok", 0
-	if !t.known {
+	if !t.leaderKnown {
 		state, failed = "fail", resp.Slots
 	}
 	term := int64(s.Machine.Applied().Term)
@@ -135,14 +135,14 @@ var declClusterSlots = command{
 func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.awaitTopology()
 	switch {
-	case t.known && !t.reachable && s.Port().Outside:
+	case t.leaderKnown && !t.reachable && s.Port().Outside:
 		return route.ErrNoOutside
-	case !t.servable():
+	case !t.hasReachableLeader():
 		return api.ErrNoLeader
 	}
 	replicas := t.others[:0]
 	for _, m := range t.others {
-		if !down(&m) && !m.Ports.Standalone {
+		if !isDown(&m) && !m.Ports.Standalone {
 			replicas = append(replicas, m)
 		}
 	}

@@ -26,12 +26,12 @@ func clusterNodeCommands() []command {
 			run: run,
 		}
 	}
-	varying := func(c command) command {
+	nondeterministic := func(c command) command {
 		c.Tips = []string{"nondeterministic_output"}
 		return c
 	}
 	replicas := func(name, since string) command {
-		c := varying(sub(name, "node-id", since, "Lists a master's replicas.", cmdClusterReplicas))
+		c := nondeterministic(sub(name, "node-id", since, "Lists a master's replicas.", cmdClusterReplicas))
 		c.Flags |= spec.Admin
 		return c
 	}
@@ -39,18 +39,18 @@ func clusterNodeCommands() []command {
 	slaves.Deprecated = "5.0.0; `CLUSTER REPLICAS`"
 	count := sub("COUNTKEYSINSLOT", "slot", "3.0.0", "Returns the number of keys in a hash slot.", cmdClusterCountkeysinslot)
 	count.Cost = "O(log(N)), where N is the number of keys"
-	keys := varying(sub("GETKEYSINSLOT", "slot count", "3.0.0", "Returns key names in a hash slot.", cmdClusterGetkeysinslot))
+	keys := nondeterministic(sub("GETKEYSINSLOT", "slot count", "3.0.0", "Returns key names in a hash slot.", cmdClusterGetkeysinslot))
 	keys.Cost = "O(N), where N is the number of keys asked for"
-	reports := varying(sub("COUNT-FAILURE-REPORTS", "node-id", "3.0.0",
+	reports := nondeterministic(sub("COUNT-FAILURE-REPORTS", "node-id", "3.0.0",
 		"Returns 0 for a node of the cluster: nodes exchange no failure reports, because Raft elects the leader.", cmdClusterReports))
 	reports.Flags |= spec.Admin
 	return []command{
 		reports, count, keys,
-		varying(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
+		nondeterministic(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
 		sub("MYSHARDID", "", "7.2.0", "Returns the ID of the only shard.", cmdClusterMyshardid),
-		varying(sub("NODES", "", "3.0.0", "Describes the nodes, one per line.", cmdClusterNodes)),
+		nondeterministic(sub("NODES", "", "3.0.0", "Describes the nodes, one per line.", cmdClusterNodes)),
 		replicas("REPLICAS", "5.0.0"),
-		varying(sub("SHARDS", "", "7.0.0", "Describes the only shard, with its slots and nodes.", cmdClusterShards)),
+		nondeterministic(sub("SHARDS", "", "7.0.0", "Describes the only shard, with its slots and nodes.", cmdClusterShards)),
 		slaves,
 	}
 }
@@ -85,7 +85,7 @@ func (s caller) nodeLine(m *api.MemberStatus, t *topology) string {
 	}
 	if !me && !m.Alive {
 		link = "disconnected"
-		flags = append(flags, map[bool]string{true: "fail", false: "fail?"}[t.known])
+		flags = append(flags, map[bool]string{true: "fail", false: "fail?"}[t.leaderKnown])
 	}
 	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 %d %s%s",
 		nodeName(m.ID), host, port, bus, strings.Join(flags, ","), master, s.Machine.Applied().Term, link, slots)
@@ -104,14 +104,14 @@ func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
 
 func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 	t := s.topology()
-	asked := string(args[2])
-	if t.master.ID == "" || nodeName(t.master.ID) != asked {
+	nodeID := string(args[2])
+	if t.master.ID == "" || nodeName(t.master.ID) != nodeID {
 		for _, m := range s.nodes(&t) {
-			if nodeName(m.ID) == asked {
+			if nodeName(m.ID) == nodeID {
 				return resp.Error("ERR The specified node is not a master")
 			}
 		}
-		return resp.Error("ERR Unknown node " + asked)
+		return resp.Error("ERR Unknown node " + nodeID)
 	}
 	w.Array(len(t.others))
 	for i := range t.others {
@@ -159,7 +159,7 @@ func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 func (s caller) writeShardNode(w *resp.Writer, m *api.MemberStatus, role string, offset uint64) {
 	host, port := s.Endpoint(m.Member)
 	health := "fail"
-	if !down(m) || m.ID == s.NodeID {
+	if !isDown(m) || m.ID == s.NodeID {
 		health = "online"
 	}
 	w.Map(7)
@@ -185,14 +185,14 @@ func (s caller) writeShardNode(w *resp.Writer, m *api.MemberStatus, role string,
 
 func cmdClusterReports(s caller, args [][]byte, w *resp.Writer) error {
 	t := s.topology()
-	asked := string(args[2])
+	nodeID := string(args[2])
 	for _, m := range s.nodes(&t) {
-		if nodeName(m.ID) == asked {
+		if nodeName(m.ID) == nodeID {
 			w.Int(0)
 			return nil
 		}
 	}
-	return resp.Error("ERR Unknown node " + asked)
+	return resp.Error("ERR Unknown node " + nodeID)
 }
 
 func cmdClusterMyshardid(s caller, _ [][]byte, w *resp.Writer) error {
@@ -256,8 +256,8 @@ func cmdClusterGetkeysinslot(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.slotBarrier(); err != nil {
 		return err
 	}
-	has := s.Machine.CountKeysInSlot(int(slot))
-	keys := s.Machine.KeysInSlot(int(slot), int(min(count, int64(has))))
+	total := s.Machine.CountKeysInSlot(int(slot))
+	keys := s.Machine.KeysInSlot(int(slot), int(min(count, int64(total))))
 	w.Array(len(keys))
 	for _, k := range keys {
 		w.Bulk(k)

@@ -17,9 +17,9 @@ type topology struct {
 	// master is the leader, or the last known leader during an election; zero if there is none. A
 	// node reports itself as master only while it is the leader, so that a partitioned node does
 	// not attract clients.
-	master    api.MemberStatus
-	known     bool // master is the current leader, as far as this node knows
-	reachable bool // master has an address this client can use
+	master      api.MemberStatus
+	leaderKnown bool // master is the current leader, as far as this node knows
+	reachable   bool // master has an address this client can use
 	// others are the remaining members, including learners, that have an address this client can
 	// use. Responsive members come first.
 	others []api.MemberStatus
@@ -33,7 +33,7 @@ func (s caller) topology() topology {
 	leader, self, known := s.Replicator.Leader()
 	switch last := s.srv.leader.Load(); {
 	case known:
-		t.master.Member, t.known = leader, true
+		t.master.Member, t.leaderKnown = leader, true
 		if self {
 			s.srv.leader.Store(nil)
 		} else {
@@ -50,8 +50,8 @@ func (s caller) topology() topology {
 			t.others = append(t.others, m)
 		}
 	}
-	slices.SortStableFunc(t.others, func(a, b api.MemberStatus) int { return bit(down(&a)) - bit(down(&b)) })
-	if t.known {
+	slices.SortStableFunc(t.others, func(a, b api.MemberStatus) int { return boolToInt(isDown(&a)) - boolToInt(isDown(&b)) })
+	if t.leaderKnown {
 		t.master.Alive, t.master.Missed = true, false
 	}
 	_, port := s.Endpoint(t.master.Member)
@@ -60,7 +60,7 @@ func (s caller) topology() topology {
 }
 
 // hasReachableLeader reports whether there is a leader that this client can reach.
-func (t *topology) servable() bool { return t.known && t.reachable }
+func (t *topology) hasReachableLeader() bool { return t.leaderKnown && t.reachable }
 
 // electionWait bounds how long a topology query waits for an election, which takes under a second
 // on a LAN. Most clients time out later; ioredis gives up after one second and asks the next node.
@@ -70,18 +70,18 @@ const electionWait = 1500 * time.Millisecond
 // leader is costly: go-redis caches the slot map for 60s.
 func (s caller) awaitTopology() topology {
 	t := s.topology()
-	if t.servable() || s.InExec() {
+	if t.hasReachableLeader() || s.InExec() {
 		return t
 	}
 	s.Block(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, electionWait)
 		defer cancel()
-		again := time.NewTicker(leaderlessPollInterval)
-		defer again.Stop()
-		for !t.servable() {
+		ticker := time.NewTicker(leaderlessPollInterval)
+		defer ticker.Stop()
+		for !t.hasReachableLeader() {
 			select {
 			case <-s.srv.inspector.Changed():
-			case <-again.C:
+			case <-ticker.C:
 			case <-ctx.Done():
 				return
 			}

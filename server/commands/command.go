@@ -34,13 +34,13 @@ func (k *cachedReply) write(w *resp.Writer, do func(w *resp.Writer)) {
 func commandCommands() []command { return []command{declCommand()} }
 
 // introspectionFlags are the flags of COMMAND and its subcommands.
-const aboutCommands = spec.Loading | spec.Stale
+const introspectionFlags = spec.Loading | spec.Stale
 
 func declCommand() command {
 	sub := func(name, syntax, since, summary string, run handler) command {
 		return command{
 			Command: spec.Command{
-				Name: name, Syntax: syntax, Group: spec.Server, Categories: spec.CatConnection, Flags: aboutCommands,
+				Name: name, Syntax: syntax, Group: spec.Server, Categories: spec.CatConnection, Flags: introspectionFlags,
 				Since: since, Cost: "O(N), where N is the number of commands", Summary: summary,
 			},
 			run: run, Ordering: early,
@@ -54,7 +54,7 @@ func declCommand() command {
 		c.Cost = "O(N), where N is the number of arguments"
 		return c
 	}
-	help := helpCommand("COMMAND", spec.Server, aboutCommands, "5.0.0")
+	help := helpCommand("COMMAND", spec.Server, introspectionFlags, "5.0.0")
 	help.Categories = spec.CatConnection
 	all := unordered(sub("COMMAND", "", "2.8.13", "Describes all commands.", cmdCommandInfo))
 	all.Arity = -1

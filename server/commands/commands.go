@@ -34,7 +34,7 @@ type command struct {
 var early = session.Ordering{Early: true}
 
 // allCommands concatenates the per-file command lists.
-func all() []command {
+func allCommands() []command {
 	return slices.Concat(
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
@@ -44,7 +44,7 @@ func all() []command {
 }
 
 // Commands returns all session commands, bound to srv.
-func (srv *Server) Commands() []session.Command { return srv.bind(all()) }
+func (srv *Server) Commands() []session.Command { return srv.bind(allCommands()) }
 
 func (srv *Server) bind(list []command) []session.Command {
 	bound := make([]session.Command, len(list))

@@ -17,7 +17,7 @@ import (
 )
 
 func TestDeclarations(t *testing.T) {
-	for _, c := range all() {
+	for _, c := range allCommands() {
 		if len(c.sub) == 0 && c.run == nil {
 			t.Errorf("%s has no handler", c.Name)
 		}
@@ -60,18 +60,18 @@ func TestReloadFails(t *testing.T) {
 
 func TestDiagnose(t *testing.T) {
 	const mb = 1 << 20
-	sound := memory{used: 100 * mb, active: 105 * mb, heap: 110 * mb, rss: 120 * mb}
+	sound := memoryUsage{used: 100 * mb, active: 105 * mb, heap: 110 * mb, rss: 120 * mb}
 	for _, tt := range []struct {
 		name, word string
-		change     func(m *memory, peak *uint64, client *int)
+		change     func(m *memoryUsage, peak *uint64, client *int)
 	}{
-		{"sound", "There is nothing unusual", func(*memory, *uint64, *int) {}},
-		{"empty", "almost nothing", func(m *memory, _ *uint64, _ *int) { m.used = mb }},
-		{"peak", "Peak: 200.00M", func(_ *memory, peak *uint64, _ *int) { *peak = 200 * mb }},
-		{"fragments", "Fragmentation: 60.00M", func(m *memory, _ *uint64, _ *int) { m.active, m.heap, m.rss = 160*mb, 161*mb, 162*mb }},
-		{"free", "Free heap: 95.00M", func(m *memory, _ *uint64, _ *int) { m.heap, m.rss = 200*mb, 201*mb }},
-		{"outside", "Outside the heap: the process uses 190.00M", func(m *memory, _ *uint64, _ *int) { m.rss = 300 * mb }},
-		{"clients", "Clients: each uses 1.00M", func(_ *memory, _ *uint64, client *int) { *client = mb }},
+		{"sound", "There is nothing unusual", func(*memoryUsage, *uint64, *int) {}},
+		{"empty", "almost nothing", func(m *memoryUsage, _ *uint64, _ *int) { m.used = mb }},
+		{"peak", "Peak: 200.00M", func(_ *memoryUsage, peak *uint64, _ *int) { *peak = 200 * mb }},
+		{"fragments", "Fragmentation: 60.00M", func(m *memoryUsage, _ *uint64, _ *int) { m.active, m.heap, m.rss = 160*mb, 161*mb, 162*mb }},
+		{"free", "Free heap: 95.00M", func(m *memoryUsage, _ *uint64, _ *int) { m.heap, m.rss = 200*mb, 201*mb }},
+		{"outside", "Outside the heap: the process uses 190.00M", func(m *memoryUsage, _ *uint64, _ *int) { m.rss = 300 * mb }},
+		{"clients", "Clients: each uses 1.00M", func(_ *memoryUsage, _ *uint64, client *int) { *client = mb }},
 	} {
 		m, peak, client := sound, uint64(100*mb), 0
 		tt.change(&m, &peak, &client)

@@ -24,7 +24,7 @@ func declConfig() command {
 	sub := func(name, syntax, summary string, run handler) command {
 		return command{
 			Command: spec.Command{
-				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClient, Since: "2.0.0",
+				Name: name, Syntax: syntax, Group: spec.Server, Flags: adminClientFlags, Since: "2.0.0",
 				Cost: "O(N), where N is the number of parameters", Summary: summary,
 			},
 			run: run, Ordering: early,
@@ -37,7 +37,7 @@ func declConfig() command {
 	rewrite := unavailable(sub("REWRITE", "", "the configuration file is never written.", cmdConfigRewrite))
 	rewrite.Since = "2.8.0"
 	get := sub("GET", "parameter [parameter ...]", "Returns the settings whose names match a pattern.", cmdConfigGet)
-	get.Late = namesShared
+	get.Late = requestsSharedSetting
 	return command{
 		Command: spec.Command{
 			Name: "CONFIG", Group: spec.Server, Since: "2.0.0", Cost: "Depends on subcommand.",
@@ -62,11 +62,11 @@ type parameter struct {
 	// replicate is an alternative to check that changes the setting on all nodes.
 	replicate func(s caller, value string) error
 	// parseShared is an alternative to check that parses a new value for a cluster-wide setting.
-	share func(value string) (system.Value, error)
+	parseShared func(value string) (system.Value, error)
 }
 
 // intParameter declares a mutable integer setting.
-func number(name string, lo, hi int64, field func(s caller) settingField) parameter {
+func intParameter(name string, lo, hi int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return strconv.FormatInt(field(s).Load(), 10) },
@@ -78,7 +78,7 @@ func number(name string, lo, hi int64, field func(s caller) settingField) parame
 }
 
 // sizeParameter declares a mutable setting measured in bytes.
-func size(name string, lo int64, field func(s caller) settingField) parameter {
+func sizeParameter(name string, lo int64, field func(s caller) settingField) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return strconv.FormatInt(field(s).Load(), 10) },
@@ -90,7 +90,7 @@ func size(name string, lo int64, field func(s caller) settingField) parameter {
 }
 
 // boolParameter declares a mutable boolean setting.
-func yesOrNo(name string, field func(s caller) *atomic.Bool) parameter {
+func boolParameter(name string, field func(s caller) *atomic.Bool) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return yesNo(field(s).Load()) },
@@ -108,7 +108,7 @@ type settingField interface {
 }
 
 // constParameter declares a setting that is immutable in Redis too.
-func fixed(name, value string) parameter {
+func constParameter(name, value string) parameter {
 	return parameter{name: name, get: func(caller) string { return value }}
 }
 
@@ -127,16 +127,16 @@ func startupOnly(name, flag string, get func(s caller) string) parameter {
 // that have no effect here come from settings.Inerts.
 var parameters = allParameters(
 	[]parameter{
-		number("acllog-max-len", 0, math.MaxInt64, func(s caller) settingField { return aclLogLength{s.Users.Log} }),
+		intParameter("acllog-max-len", 0, math.MaxInt64, func(s caller) settingField { return aclLogLength{s.Users.Log} }),
 		startupOnly("bind", "--resp-addr", caller.bind),
 		{name: "client-output-buffer-limit", get: func(s caller) string { return s.Settings.Output.Load().String() }, check: checkOutputLimits},
-		size("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
+		sizeParameter("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
 		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Mode == session.Cluster) }},
-		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: protected},
-		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: protected},
+		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: rejectProtected},
+		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: rejectProtected},
 		{name: "enable-debug-command", get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
-		number("latency-monitor-threshold", 0, math.MaxInt64, func(s caller) settingField { return &s.Latency.Threshold }),
-		yesOrNo("latency-tracking", func(s caller) *atomic.Bool { return &s.Settings.LatencyTracking }),
+		intParameter("latency-monitor-threshold", 0, math.MaxInt64, func(s caller) settingField { return &s.Latency.Threshold }),
+		boolParameter("latency-tracking", func(s caller) *atomic.Bool { return &s.Settings.LatencyTracking }),
 		{
 			name: "latency-tracking-info-percentiles", get: func(s caller) string { return *s.Settings.Percentiles.Load() },
 			check: func(s caller, value string) (func(), error) {
@@ -144,21 +144,21 @@ var parameters = allParameters(
 				return func() { s.Settings.Percentiles.Store(&shown) }, err
 			},
 		},
-		number("lfu-decay-time", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUDecay }),
-		number("lfu-log-factor", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUFactor }),
+		intParameter("lfu-decay-time", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUDecay }),
+		intParameter("lfu-log-factor", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUFactor }),
 		{name: "loglevel", get: getLogLevel, check: checkLogLevel},
 		{name: "maxclients", get: maxClientsSetting.get, check: checkMaxClients},
-		size("maxmemory", 0, func(s caller) settingField { return &s.Settings.MaxMemory }),
-		number("maxmemory-samples", 1, math.MaxInt32, func(s caller) settingField { return &s.Settings.Samples }),
+		sizeParameter("maxmemory", 0, func(s caller) settingField { return &s.Settings.MaxMemory }),
+		intParameter("maxmemory-samples", 1, math.MaxInt32, func(s caller) settingField { return &s.Settings.Samples }),
 		minReplicas("min-replicas-to-write"),
 		minReplicas("min-slaves-to-write"),
 		startupOnly("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),
-		yesOrNo("protected-mode", func(s caller) *atomic.Bool { return &s.Settings.Protected }),
+		boolParameter("protected-mode", func(s caller) *atomic.Bool { return &s.Settings.Protected }),
 		{name: "proto-max-bulk-len", get: maxBulkSetting.get, check: checkMaxBulk},
 		{name: "requirepass", get: getPassword, replicate: setPassword},
-		number("slowlog-log-slower-than", -1, math.MaxInt64, func(s caller) settingField { return &s.Slowlog.Threshold }),
-		number("slowlog-max-len", 0, math.MaxInt64, func(s caller) settingField { return &s.Slowlog.MaxLen }),
-		number("tcp-keepalive", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.KeepAlive }),
+		intParameter("slowlog-log-slower-than", -1, math.MaxInt64, func(s caller) settingField { return &s.Slowlog.Threshold }),
+		intParameter("slowlog-max-len", 0, math.MaxInt64, func(s caller) settingField { return &s.Slowlog.MaxLen }),
+		intParameter("tcp-keepalive", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.KeepAlive }),
 		{name: "timeout", get: timeoutSetting.get, check: checkTimeout},
 		startupOnly("tls-auth-clients", "--tls-auth-clients", func(s caller) string { return s.tls().AuthClients }),
 		startupOnly("tls-ca-cert-file", "--tls-ca-cert-file", func(s caller) string { return s.tls().CACertFile }),
@@ -167,12 +167,12 @@ var parameters = allParameters(
 		startupOnly("tls-key-file", "--tls-key-file", func(s caller) string { return s.tls().KeyFile }),
 		startupOnly("tls-port", "--tls-cert-file", func(s caller) string { return s.portOf(true) }),
 		startupOnly("tls-replication", "--tls-cert-file", func(s caller) string { return yesNo(s.srv.TLS != nil) }),
-		number("tracking-table-max-keys", 0, math.MaxInt64, func(s caller) settingField { return &s.Settings.TrackedKeys }),
+		intParameter("tracking-table-max-keys", 0, math.MaxInt64, func(s caller) settingField { return &s.Settings.TrackedKeys }),
 	},
-	immutable(), inert(), shared(), exportParameters())
+	constParameters(), inertParameters(), sharedParameters(), exportParameters())
 
 // constParameters returns the settings with constant values.
-func immutable() (all []parameter) {
+func constParameters() (all []parameter) {
 	for name, value := range map[string]string{
 		"aclfile": "", "always-show-logo": "no", "aof-rewrite-cpulist": "", "aof_rewrite_cpulist": "", "appenddirname": "appendonlydir",
 		"appendfilename": "appendonly.aof", "bgsave-cpulist": "", "bgsave_cpulist": "", "bio-cpulist": "", "bio_cpulist": "",
@@ -182,7 +182,7 @@ func immutable() (all []parameter) {
 		"socket-mark-id": "0", "supervised": "no", "syslog-enabled": "no", "syslog-facility": "local0", "syslog-ident": "redis", "tcp-backlog": "511",
 		"unixsocket": "", "unixsocketperm": "0",
 	} {
-		all = append(all, fixed(name, value))
+		all = append(all, constParameter(name, value))
 	}
 	return all
 }
@@ -245,7 +245,7 @@ func findParameter(name []byte) (*parameter, bool) {
 }
 
 func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
-	if namesShared(args) {
+	if requestsSharedSetting(args) {
 		s.catchUp()
 	}
 	var found []*parameter
@@ -311,8 +311,8 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 	switch {
 	case p.replicate != nil:
 		c.replicated = append(c.replicated, func(s caller) error { return p.replicate(s, value) })
-	case p.share != nil:
-		v, err := p.share(value) // if a setting and its alias are both given, the last value wins, as in Redis
+	case p.parseShared != nil:
+		v, err := p.parseShared(value) // if a setting and its alias are both given, the last value wins, as in Redis
 		c.shared = append(c.shared, v)
 		return err
 	case p.check != nil:

@@ -19,18 +19,18 @@ func allParameters(lists ...[]parameter) []parameter {
 
 // inertParameters returns the Redis settings that are accepted but have no effect here, including
 // their aliases.
-func inert() (all []parameter) {
+func inertParameters() (all []parameter) {
 	for i := range settings.Inerts {
 		p := &settings.Inerts[i]
-		all = append(all, inertAs(p.Name, p))
+		all = append(all, inertParameter(p.Name, p))
 		if p.Alias != "" {
-			all = append(all, inertAs(p.Alias, p))
+			all = append(all, inertParameter(p.Alias, p))
 		}
 	}
 	return all
 }
 
-func inertAs(name string, p *settings.Inert) parameter {
+func inertParameter(name string, p *settings.Inert) parameter {
 	return parameter{
 		name: name,
 		get:  func(s caller) string { return s.Settings.Inert.Get(p) },
@@ -51,7 +51,7 @@ func (s caller) storeInert(p *settings.Inert, shown string) {
 // minReplicas declares min-replicas-to-write, the number of other nodes that must store a write
 // before it is acknowledged. Only values that a quorum already guarantees are accepted.
 func minReplicas(name string) parameter {
-	p := number(name, 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.MinReplicas })
+	p := intParameter(name, 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.MinReplicas })
 	plain := p.check
 	p.check = func(s caller, value string) (func(), error) {
 		apply, err := plain(s, value)
@@ -74,6 +74,6 @@ func minReplicas(name string) parameter {
 
 // rejectProtected rejects a change to a protected setting, as Redis does unless
 // enable-protected-configs is set.
-func protected(caller, string) (func(), error) {
+func rejectProtected(caller, string) (func(), error) {
 	return nil, settings.Error("can't set protected config")
 }

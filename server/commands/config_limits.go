@@ -12,9 +12,9 @@ import (
 
 // These settings need extra validation. The check functions below wrap these plain declarations.
 var (
-	maxClientsSetting = number("maxclients", 1, math.MaxUint32, func(s caller) settingField { return &s.Settings.MaxClients })
-	maxBulkSetting    = size("proto-max-bulk-len", 1<<20, func(s caller) settingField { return &s.Settings.MaxBulk })
-	timeoutSetting    = number("timeout", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.Timeout })
+	maxClientsSetting = intParameter("maxclients", 1, math.MaxUint32, func(s caller) settingField { return &s.Settings.MaxClients })
+	maxBulkSetting    = sizeParameter("proto-max-bulk-len", 1<<20, func(s caller) settingField { return &s.Settings.MaxBulk })
+	timeoutSetting    = intParameter("timeout", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.Timeout })
 )
 
 // checkMaxBulk accepts the same values as Redis but clamps them to 512 MB, the largest value
@@ -37,8 +37,8 @@ func checkMaxClients(s caller, value string) (func(), error) {
 		return apply, err
 	}
 	n, _ := decimal.ParseInt([]byte(value))
-	if room := s.srv.RoomFor(n); room < n {
-		return nil, settings.Error(fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", room))
+	if available := s.srv.RoomFor(n); available < n {
+		return nil, settings.Error(fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", available))
 	}
 	return apply, nil
 }

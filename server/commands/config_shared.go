@@ -14,24 +14,24 @@ import (
 )
 
 // sharedParameters returns the cluster-wide settings, including their aliases.
-func shared() (all []parameter) {
+func sharedParameters() (all []parameter) {
 	for _, setting := range system.Settings() {
 		if setting.Hidden {
 			continue
 		}
-		all = append(all, sharedAs(setting.Name, setting))
+		all = append(all, sharedParameter(setting.Name, setting))
 		if setting.Alias != "" {
-			all = append(all, sharedAs(setting.Alias, setting))
+			all = append(all, sharedParameter(setting.Alias, setting))
 		}
 	}
 	return all
 }
 
 // sharedParameter declares a cluster-wide setting under the given name.
-func sharedAs(name string, setting system.Setting) parameter {
-	form := sharedCodecs[setting.Name]
-	if form.parse == nil {
-		form = numberCodec(setting)
+func sharedParameter(name string, setting system.Setting) parameter {
+	codec := sharedCodecs[setting.Name]
+	if codec.parse == nil {
+		codec = numberCodec(setting)
 	}
 	return parameter{
 		name: name,
@@ -42,10 +42,10 @@ func sharedAs(name string, setting system.Setting) parameter {
 			case system.NotifyKeyspaceEvents:
 				return s.Machine.NotifyClasses().String()
 			}
-			return form.format(s.Machine.Setting(setting.Name))
+			return codec.format(s.Machine.Setting(setting.Name))
 		},
-		share: func(value string) (system.Value, error) {
-			n, err := form.parse(value)
+		parseShared: func(value string) (system.Value, error) {
+			n, err := codec.parse(value)
 			return system.Value{Name: setting.Name, N: n}, err
 		},
 	}
@@ -91,10 +91,10 @@ func numberCodec(setting system.Setting) sharedCodec {
 
 // requestsSharedSetting reports whether a CONFIG GET asks for a cluster-wide setting by name. Glob
 // patterns are ignored so that CONFIG GET * returns immediately, even without a leader.
-func namesShared(args [][]byte) bool {
+func requestsSharedSetting(args [][]byte) bool {
 	return slices.ContainsFunc(args[2:], func(name []byte) bool {
 		p, ok := findParameter(name)
-		return ok && p.share != nil
+		return ok && p.parseShared != nil
 	})
 }
 

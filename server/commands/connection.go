@@ -19,7 +19,7 @@ func connectionCommands() []command {
 }
 
 // handshakeFlags are the flags of the commands that are allowed before authentication.
-const handshake = spec.NoScript | spec.Loading | spec.Stale | spec.Fast | spec.NoAuth | spec.AllowBusy
+const handshakeFlags = spec.NoScript | spec.Loading | spec.Stale | spec.Fast | spec.NoAuth | spec.AllowBusy
 
 var declAsking = command{
 	Command: spec.Command{
@@ -37,7 +37,7 @@ func replyOK(_ caller, _ [][]byte, w *resp.Writer) error {
 var declAuth = command{
 	Command: spec.Command{
 		Name: "AUTH", Syntax: "[username] password", Arity: -2, Group: spec.Connection,
-		Flags: handshake, Since: "1.0.0", Cost: "O(1)",
+		Flags: handshakeFlags, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Authenticates the connection.",
 	},
 	run: cmdAuth, Ordering: session.Ordering{Predict: predictAuth}, // not early: preceding commands run as the previous user
@@ -93,7 +93,7 @@ func cmdEcho(_ caller, args [][]byte, w *resp.Writer) error {
 var declHello = command{
 	Command: spec.Command{
 		Name: "HELLO", Syntax: "[protover [AUTH username password] [SETNAME clientname]]",
-		Group: spec.Connection, Flags: handshake, Since: "6.0.0", Cost: "O(1)",
+		Group: spec.Connection, Flags: handshakeFlags, Since: "6.0.0", Cost: "O(1)",
 		Summary: "Selects the protocol version, and optionally authenticates and names the client.",
 	},
 	run: cmdHello, Ordering: session.Ordering{
@@ -202,7 +202,7 @@ func (s caller) writeHello(w *resp.Writer) {
 		role = "master"
 	}
 	mode := s.Port().Mode
-	w.Map(6 + bit(mode != session.Sentinel))
+	w.Map(6 + boolToInt(mode != session.Sentinel))
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -260,7 +260,7 @@ func cmdPing(s caller, args [][]byte, w *resp.Writer) error {
 
 var declQuit = command{
 	Command: spec.Command{
-		Name: "QUIT", Arity: -1, Group: spec.Connection, Flags: handshake, Since: "1.0.0", Cost: "O(1)",
+		Name: "QUIT", Arity: -1, Group: spec.Connection, Flags: handshakeFlags, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Closes the connection once the replies are written.", Deprecated: "7.2.0; just closing the connection",
 	},
 	run: cmdQuit, Ordering: session.Ordering{Immediate: true, EndsMulti: true},
@@ -302,7 +302,7 @@ func cmdReadwrite(s caller, _ [][]byte, w *resp.Writer) error {
 
 var declReset = command{
 	Command: spec.Command{
-		Name: "RESET", Group: spec.Connection, Flags: handshake, Since: "6.2.0", Cost: "O(1)",
+		Name: "RESET", Group: spec.Connection, Flags: handshakeFlags, Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the connection to its initial state: database 0, RESP2, no transaction, not authenticated.",
 	},
 	run: cmdReset, Ordering: session.Ordering{Immediate: true, EndsMulti: true},

@@ -72,8 +72,8 @@ func newDebugSubcommands() *spec.Table[debugSubcommand] {
 	} {
 		list = append(list, debugSub(how.name, "", debugCrash, how.summary))
 	}
-	for _, gone := range debugUnsupported {
-		list = append(list, debugSub(gone.name, gone.syntax, debugUnavailable(gone.why)))
+	for _, sub := range debugUnsupported {
+		list = append(list, debugSub(sub.name, sub.syntax, debugUnavailable(sub.why)))
 	}
 	return spec.NewTable(list, func(d *debugSubcommand) *spec.Command { return &d.Command })
 }
@@ -249,7 +249,7 @@ func debugActiveExpire(s caller, args [][]byte, w *resp.Writer) error {
 	if leadingNumber(args[2]) != 0 {
 		on.N = 1
 	}
-	return ok(w, s.changeSettings([]system.Value{on}))
+	return replyOKOnSuccess(w, s.changeSettings([]system.Value{on}))
 }
 
 // debugCrash terminates the process immediately, for crash-recovery tests.
@@ -258,7 +258,7 @@ func debugCrash(s caller, args [][]byte, _ *resp.Writer) error {
 		return resp.Error("ERR a command cannot end this process")
 	}
 	how := spec.Upper(args[1])
-	s.Log.Error("crashing on request", "command", "DEBUG "+how, "client", s.Addr())
+	s.Log.Error("crashing as requested by DEBUG", "command", "DEBUG "+how, "client", s.Addr())
 	s.srv.Crash(how)
 	return resp.Error("ERR the node did not end")
 }

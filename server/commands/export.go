@@ -55,7 +55,7 @@ func cmdRaftWaitExport(s caller, args [][]byte, w *resp.Writer) error {
 
 func exportParameters() []parameter {
 	return []parameter{
-		yesOrNo("export-drop-field-expiry", func(s caller) *atomic.Bool { return &s.Settings.DropFieldExpiry }),
+		boolParameter("export-drop-field-expiry", func(s caller) *atomic.Bool { return &s.Settings.DropFieldExpiry }),
 		{name: "export-target", get: func(s caller) string { return *s.Settings.ExportTarget.Load() }, check: checkExportTarget},
 		{
 			name: "repl-backlog-size", get: func(s caller) string { return strconv.FormatInt(s.Settings.Backlog.Load(), 10) },
@@ -74,7 +74,7 @@ func checkExportTarget(s caller, value string) (func(), error) {
 
 // exports writes the INFO fields for Redis servers that replicate from this node. They are not
 // listed as slaves, because clients would then send reads to them.
-func (r *report) exports() {
+func (r *infoReport) exports() {
 	x := r.srv.Exports
 	replicas, counts := x.Replicas(), x.Counts()
 	r.field("connected_exports", len(replicas))

@@ -37,46 +37,46 @@ var declInfo = command{
 // infoSections lists the INFO sections in output order. To add a field, add a line to its section's
 // method.
 var infoSections = []infoSection{
-	{"server", "Server", (*report).server},
-	{"clients", "Clients", (*report).clients},
-	{"memory", "Memory", (*report).memory},
-	{"persistence", "Persistence", (*report).persistence},
-	{"stats", "Stats", (*report).stats},
-	{"replication", "Replication", (*report).replication},
-	{"cpu", "CPU", (*report).cpu},
-	{"modules", "Modules", func(*report) {}}, // there are no modules
-	{"commandstats", "Commandstats", (*report).commandstats},
-	{"errorstats", "Errorstats", (*report).errorstats},
-	{"latencystats", "Latencystats", (*report).latencystats},
-	{"cluster", "Cluster", (*report).cluster},
-	{"keyspace", "Keyspace", (*report).keyspace},
-	{"raft", "Raft", (*report).raft},
+	{"server", "Server", (*infoReport).server},
+	{"clients", "Clients", (*infoReport).clients},
+	{"memory", "Memory", (*infoReport).memory},
+	{"persistence", "Persistence", (*infoReport).persistence},
+	{"stats", "Stats", (*infoReport).stats},
+	{"replication", "Replication", (*infoReport).replication},
+	{"cpu", "CPU", (*infoReport).cpu},
+	{"modules", "Modules", func(*infoReport) {}}, // there are no modules
+	{"commandstats", "Commandstats", (*infoReport).commandstats},
+	{"errorstats", "Errorstats", (*infoReport).errorstats},
+	{"latencystats", "Latencystats", (*infoReport).latencystats},
+	{"cluster", "Cluster", (*infoReport).cluster},
+	{"keyspace", "Keyspace", (*infoReport).keyspace},
+	{"raft", "Raft", (*infoReport).raft},
 }
 
 // sentinelSections lists the INFO sections in sentinel mode.
 var sentinelSections = []infoSection{
-	{"server", "Server", (*report).server},
-	{"clients", "Clients", (*report).clients},
-	{"stats", "Stats", (*report).stats},
-	{"cpu", "CPU", (*report).cpu},
-	{"sentinel", "Sentinel", (*report).sentinel},
+	{"server", "Server", (*infoReport).server},
+	{"clients", "Clients", (*infoReport).clients},
+	{"stats", "Stats", (*infoReport).stats},
+	{"cpu", "CPU", (*infoReport).cpu},
+	{"sentinel", "Sentinel", (*infoReport).sentinel},
 }
 
 type infoSection struct {
 	name, title string
-	write       func(r *report)
+	write       func(r *infoReport)
 }
 
 // cmdInfo ends lines with CRLF because ioredis and lettuce split on it. Fields that this server
 // does not measure are omitted.
 func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
-	asked := make(map[string]bool)
+	requested := make(map[string]bool)
 	for _, a := range args[1:] {
-		asked[strings.ToLower(string(a))] = true
+		requested[strings.ToLower(string(a))] = true
 	}
-	all := asked["all"] || asked["everything"]
-	standard := len(args) == 1 || all || asked["default"]
-	r := &report{caller: s}
+	all := requested["all"] || requested["everything"]
+	standard := len(args) == 1 || all || requested["default"]
+	r := &infoReport{caller: s}
 	sections := infoSections
 	if s.Port().Mode == session.Sentinel {
 		sections = sentinelSections
@@ -86,7 +86,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		if section.name == "commandstats" || section.name == "latencystats" { // as in Redis
 			wanted = all
 		}
-		if !wanted && !asked[section.name] {
+		if !wanted && !requested[section.name] {
 			continue
 		}
 		if section.name == "keyspace" && !r.dataStats().ok { // an empty section would imply there are no keys
@@ -103,7 +103,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 // infoReport builds an INFO reply.
-type report struct {
+type infoReport struct {
 	caller
 	b            strings.Builder
 	cachedStatus *api.Status
@@ -117,11 +117,11 @@ type dataStats struct {
 	ok      bool // false while a slow log entry holds the lock; INFO then omits these fields
 }
 
-func (r *report) field(name string, value any) { fmt.Fprintf(&r.b, "%s:%v\r\n", name, value) }
+func (r *infoReport) field(name string, value any) { fmt.Fprintf(&r.b, "%s:%v\r\n", name, value) }
 
 // status queries the other nodes once per report. The timeout is short because many clients send
 // INFO on connect.
-func (r *report) status() *api.Status {
+func (r *infoReport) status() *api.Status {
 	if r.cachedStatus == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), roleTimeout)
 		defer cancel()
@@ -132,7 +132,7 @@ func (r *report) status() *api.Status {
 }
 
 // dataStats loads the Machine's statistics once per report.
-func (r *report) dataStats() *dataStats {
+func (r *infoReport) dataStats() *dataStats {
 	if r.data == nil {
 		m, cluster := r.Machine, r.srv.inspector
 		data, _ := stats.ReadUnlessStuck(
@@ -144,13 +144,13 @@ func (r *report) dataStats() *dataStats {
 }
 
 // dataField writes a field derived from dataStats, or nothing if those statistics are unavailable.
-func (r *report) dataField(name string, value any) {
+func (r *infoReport) dataField(name string, value any) {
 	if r.dataStats().ok {
 		r.field(name, value)
 	}
 }
 
-func (r *report) server() {
+func (r *infoReport) server() {
 	now := r.Now()
 	up := int64(now.Sub(r.Started) / time.Second)
 	_, port := route.HostPort(r.LocalAddr())
@@ -173,7 +173,7 @@ func (r *report) server() {
 	r.field("config_file", r.srv.ConfigFile)
 }
 
-func (r *report) clients() {
+func (r *infoReport) clients() {
 	all := r.Clients.All()
 	blocked, input, output := 0, 0, 0
 	for _, s := range all {
@@ -197,7 +197,7 @@ func (r *report) clients() {
 	r.field("total_blocking_keys_on_nokey", waits.Deletion)
 }
 
-func (r *report) persistence() {
+func (r *infoReport) persistence() {
 	saves, status := r.srv.inspector.Local().Snapshots, "ok"
 	if r.srv.saver.failed.Load() || saves.Unloadable {
 		status = "err"
@@ -207,10 +207,10 @@ func (r *report) persistence() {
 	}
 	loading := r.Loading()
 	redirects := loading && r.RedirectsWhileLoading() // ioredis sends no commands while loading is 1
-	r.field("loading", bit(loading && !redirects))
-	r.field("async_loading", bit(redirects))
+	r.field("loading", boolToInt(loading && !redirects))
+	r.field("async_loading", boolToInt(redirects))
 	r.field("rdb_changes_since_last_save", saves.Changes)
-	r.field("rdb_bgsave_in_progress", bit(saves.Writing >= 0))
+	r.field("rdb_bgsave_in_progress", boolToInt(saves.Writing >= 0))
 	r.field("rdb_last_save_time", r.lastSave())
 	r.field("rdb_last_bgsave_status", status)
 	r.field("rdb_last_bgsave_time_sec", seconds(saves.Last))
@@ -238,7 +238,7 @@ func seconds(d time.Duration) int64 {
 	return int64(d / time.Second)
 }
 
-func (r *report) stats() {
+func (r *infoReport) stats() {
 	machine, due := r.dataStats(), 0
 	for i := range machine.Databases {
 		due += machine.Databases[i].Due
@@ -289,7 +289,7 @@ func keyspaceCounts(m fsm.Stats) stats.Keyspace {
 	return stats.Keyspace{Expired: m.Expired, Evicted: m.Evicted, Hits: m.Hits, Misses: m.Misses}
 }
 
-func (r *report) replication() {
+func (r *infoReport) replication() {
 	applied := r.Machine.Applied().Index
 	leader, self, known := r.Replicator.Leader()
 	local := r.srv.inspector.Local()
@@ -334,7 +334,7 @@ func (r *report) replication() {
 	if local.FirstIndex > 0 && local.FirstIndex <= applied {
 		history = applied - local.FirstIndex + 1
 	}
-	r.field("repl_backlog_active", bit(history > 0))
+	r.field("repl_backlog_active", boolToInt(history > 0))
 	r.field("repl_backlog_size", history)
 	r.field("repl_backlog_first_byte_offset", local.FirstIndex)
 	r.field("repl_backlog_histlen", history)
@@ -342,7 +342,7 @@ func (r *report) replication() {
 }
 
 // replicas lists the reachable followers. As in Redis, no offset is ahead of the master's.
-func (r *report) replicas(applied uint64) {
+func (r *infoReport) replicas(applied uint64) {
 	var online []api.MemberStatus
 	for _, m := range r.status().Nodes {
 		if _, port := r.Endpoint(m.Member); m.Reachable && m.ID != r.NodeID && port != 0 {
@@ -357,7 +357,7 @@ func (r *report) replicas(applied uint64) {
 	}
 }
 
-func (r *report) cpu() {
+func (r *infoReport) cpu() {
 	system, user := cpuTime()
 	r.field("used_cpu_sys", fmt.Sprintf("%.6f", system.Seconds()))
 	r.field("used_cpu_user", fmt.Sprintf("%.6f", user.Seconds()))
@@ -367,7 +367,7 @@ func (r *report) cpu() {
 
 // commandstats reports call counts and durations. Pipelined commands that wait for the log together
 // each get an equal share of the wait.
-func (r *report) commandstats() {
+func (r *infoReport) commandstats() {
 	for _, u := range r.Stats.Usage() {
 		micros := u.Nanos / 1000
 		r.field("cmdstat_"+u.Name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
@@ -376,7 +376,7 @@ func (r *report) commandstats() {
 }
 
 // latencystats reports latency percentiles. The histogram overestimates them by at most 6%.
-func (r *report) latencystats() {
+func (r *infoReport) latencystats() {
 	percentiles := strings.Fields(*r.Settings.Percentiles.Load())
 	if !r.Settings.LatencyTracking.Load() || len(percentiles) == 0 {
 		return
@@ -394,16 +394,18 @@ func (r *report) latencystats() {
 	}
 }
 
-func (r *report) errorstats() {
+func (r *infoReport) errorstats() {
 	words, counts := r.Stats.Errors()
 	for i, word := range words {
 		r.field("errorstat_"+word, fmt.Sprintf("count=%d", counts[i]))
 	}
 }
 
-func (r *report) cluster() { r.field("cluster_enabled", bit(r.Port().Mode == session.Cluster)) }
+func (r *infoReport) cluster() {
+	r.field("cluster_enabled", boolToInt(r.Port().Mode == session.Cluster))
+}
 
-func (r *report) keyspace() {
+func (r *infoReport) keyspace() {
 	for i, db := range r.dataStats().Databases {
 		if db.Keys > 0 {
 			r.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expires, db.AvgTTL))
@@ -424,7 +426,7 @@ func knownVersions(nodes []api.MemberStatus) string {
 	return strings.Join(all, ",")
 }
 
-func (r *report) raft() {
+func (r *infoReport) raft() {
 	status := r.status()
 	r.field("raft_node_id", status.NodeID)
 	r.field("raft_cluster_id", status.ClusterID)

@@ -25,7 +25,7 @@ import (
 //
 // Ratios and differences are derived as in Redis. Without /proc, used_memory_rss comes from the
 // runtime and total_system_memory is omitted.
-func (r *report) memory() {
+func (r *infoReport) memory() {
 	m := measureMemory()
 	peak := r.srv.memory.observe(m.used)
 	data := uint64(max(r.Machine.Bytes(), 0))
@@ -41,8 +41,8 @@ func (r *report) memory() {
 	r.field("allocator_allocated", m.used)
 	r.field("allocator_active", m.active)
 	r.field("allocator_resident", m.heap)
-	if m.machine > 0 {
-		r.size("total_system_memory", m.machine)
+	if m.systemTotal > 0 {
+		r.size("total_system_memory", m.systemTotal)
 	}
 	r.scripts()
 	r.size("maxmemory", uint64(r.Settings.MaxMemory.Load()))
@@ -63,7 +63,7 @@ func (r *report) memory() {
 
 // scripts reports the cached scripts and functions, which are identical on every node. The
 // interpreter retains no significant memory between runs.
-func (r *report) scripts() {
+func (r *infoReport) scripts() {
 	if !r.dataStats().ok {
 		return
 	}
@@ -78,13 +78,13 @@ func (r *report) scripts() {
 }
 
 // size writes a byte count and its _human variant.
-func (r *report) size(name string, n uint64) {
+func (r *infoReport) size(name string, n uint64) {
 	r.field(name, n)
-	r.field(name+"_human", human(n))
+	r.field(name+"_human", humanBytes(n))
 }
 
 // ratio writes the ratio and the difference of two byte counts.
-func (r *report) ratio(name string, n, of uint64) {
+func (r *infoReport) ratio(name string, n, of uint64) {
 	r.field(name+"_ratio", fmt.Sprintf("%.2f", float64(n)/float64(max(of, 1))))
 	r.field(name+"_bytes", int64(n)-int64(of))
 }
@@ -97,7 +97,7 @@ func percentOf(n, of uint64) string {
 const memorySampleInterval = 250 * time.Millisecond
 
 // memoryPeak tracks the high-water mark of used memory.
-type peak struct {
+type memoryPeak struct {
 	startup uint64 // used memory before any data was loaded
 	max     atomic.Uint64
 }
@@ -122,7 +122,7 @@ func (srv *Server) sleep(ctx context.Context, d time.Duration) {
 }
 
 // observe records a sample and returns the peak.
-func (p *peak) observe(used uint64) (highest uint64) {
+func (p *memoryPeak) observe(used uint64) (highest uint64) {
 	for {
 		highest = p.max.Load()
 		if used <= highest {
@@ -135,12 +135,12 @@ func (p *peak) observe(used uint64) (highest uint64) {
 }
 
 // memoryUsage is the memory use of the process, in bytes.
-type memory struct {
-	used    uint64 // heap objects, including garbage
-	active  uint64 // used plus fragmentation
-	heap    uint64 // active plus free heap not returned to the OS
-	rss     uint64 // resident set size
-	machine uint64 // total system memory; 0 if unknown
+type memoryUsage struct {
+	used        uint64 // heap objects, including garbage
+	active      uint64 // used plus fragmentation
+	heap        uint64 // active plus free heap not returned to the OS
+	rss         uint64 // resident set size
+	systemTotal uint64 // total system memory; 0 if unknown
 }
 
 // usedMemory returns the size of the heap objects. It is cheaper than measureMemory.
@@ -150,7 +150,7 @@ func usedMemory() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-func measureMemory() (m memory) {
+func measureMemory() (m memoryUsage) {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/unused:bytes"},
@@ -167,7 +167,7 @@ func measureMemory() (m memory) {
 	if resident, ok := readRSS("/proc/self/statm"); ok {
 		m.rss = resident
 	}
-	m.machine = readMemTotal("/proc/meminfo")
+	m.systemTotal = readMemTotal("/proc/meminfo")
 	return m
 }
 
@@ -195,7 +195,7 @@ func readMemTotal(path string) uint64 {
 }
 
 // humanBytes formats a size exactly like redis/src/server.c:bytesToHuman.
-func human(n uint64) string {
+func humanBytes(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)
 	}

@@ -24,7 +24,7 @@ func TestResidentMemory(t *testing.T) {
 	if up, down := int64(during.rss-before.rss), int64(during.rss-after.rss); max(up-size, size-up, down-size, size-down) > near {
 		t.Errorf("%d bytes touched: %d more are resident, then %d less", size, up, down)
 	}
-	if during.machine < during.rss {
-		t.Errorf("%d bytes are resident on a machine of %d", during.rss, during.machine)
+	if during.systemTotal < during.rss {
+		t.Errorf("%d bytes are resident on a machine of %d", during.rss, during.systemTotal)
 	}
 }

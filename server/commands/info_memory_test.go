@@ -26,7 +26,7 @@ func TestMalformedProcFiles(t *testing.T) {
 }
 
 func TestPeakMemory(t *testing.T) {
-	var p peak
+	var p memoryPeak
 	p.observe(1 << 50)
 	if got := p.observe(5); got != 1<<50 {
 		t.Errorf("got %d", got)
@@ -35,7 +35,7 @@ func TestPeakMemory(t *testing.T) {
 
 func TestHuman(t *testing.T) {
 	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.00K", 1536: "1.50K", 5 << 20: "5.00M", 3 << 30: "3.00G", 1 << 50: "1.00P"} {
-		if got := human(n); got != want {
+		if got := humanBytes(n); got != want {
 			t.Errorf("%d: got %s, want %s", n, got, want)
 		}
 	}

@@ -89,7 +89,7 @@ func cmdLatencyLatest(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdLatencyReset(s caller, args [][]byte, w *resp.Writer) error {
-	w.Int(int64(s.Latency.Reset(texts(args[2:])...)))
+	w.Int(int64(s.Latency.Reset(toStrings(args[2:])...)))
 	return nil
 }
 
@@ -124,8 +124,8 @@ func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// advice is what LATENCY DOCTOR recommends for each event.
-var advice = map[string]string{
+// latencyAdvice is what LATENCY DOCTOR recommends for each event.
+var latencyAdvice = map[string]string{
 	latency.Command: "SLOWLOG GET names the slow commands. Those that read or delete a large value are faster with several small ones.",
 	latency.FastCommand: "These commands have little to do themselves, so they waited: for the log, for a slow command before them, or for the processor. " +
 		"See aof-fsync-always, and whether other programs take the processor's time.",
@@ -145,16 +145,16 @@ func cmdLatencyDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	now := s.Now().Unix()
 	for i := range all {
 		e := &all[i]
-		n, sum, off := int64(len(e.Spikes)), int64(0), int64(0)
+		n, sum, deviation := int64(len(e.Spikes)), int64(0), int64(0)
 		for _, spike := range e.Spikes {
 			sum += spike.Took
 		}
 		for _, spike := range e.Spikes {
-			off += max(spike.Took-sum/n, sum/n-spike.Took)
+			deviation += max(spike.Took-sum/n, sum/n-spike.Took)
 		}
 		fmt.Fprintf(&b, "%d. %s: %d latency spikes (average %dms, mean deviation %dms, period %.2f sec). Worst all time event %dms.\n",
-			i+1, e.Name, n, sum/n, off/n, float64(max(1, now-e.Spikes[0].At))/float64(n), e.Worst)
-		if text := advice[e.Name]; text != "" {
+			i+1, e.Name, n, sum/n, deviation/n, float64(max(1, now-e.Spikes[0].At))/float64(n), e.Worst)
+		if text := latencyAdvice[e.Name]; text != "" {
 			b.WriteString("   " + text + "\n")
 		}
 	}

@@ -20,18 +20,18 @@ func declMemory() command {
 			run:     run, Ordering: early,
 		}
 	}
-	const changing, all = "nondeterministic_output", "request_policy:all_shards"
+	const nondeterministic, all = "nondeterministic_output", "request_policy:all_shards"
 	return command{
 		Command: spec.Command{
 			Name: "MEMORY", Group: spec.Server, Since: "4.0.0", Cost: "Depends on the subcommand.",
 			Summary: "A container for memory diagnostics commands.",
 		},
 		sub: []command{
-			sub("DOCTOR", "Reports anything unusual about this node's memory.", cmdMemoryDoctor, changing, all, "response_policy:special"),
+			sub("DOCTOR", "Reports anything unusual about this node's memory.", cmdMemoryDoctor, nondeterministic, all, "response_policy:special"),
 			helpCommand("MEMORY", spec.Server, spec.Loading|spec.Stale, "4.0.0"),
-			sub("MALLOC-STATS", "Shows the statistics of Go's allocator.", cmdMemoryMallocStats, changing, all, "response_policy:special"),
+			sub("MALLOC-STATS", "Shows the statistics of Go's allocator.", cmdMemoryMallocStats, nondeterministic, all, "response_policy:special"),
 			sub("PURGE", "Collects garbage, and returns free memory to the system.", cmdMemoryPurge, all, "response_policy:all_succeeded"),
-			sub("STATS", "Shows what this node's memory is used for.", cmdMemoryStats, changing, all, "response_policy:special"),
+			sub("STATS", "Shows what this node's memory is used for.", cmdMemoryStats, nondeterministic, all, "response_policy:special"),
 		},
 	}
 }
@@ -111,11 +111,11 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 
 // Thresholds of MEMORY DOCTOR, in bytes or as ratios.
 const (
-	doctorMinUsed  = 5 << 20
-	doctorPeak     = 1.5
-	doctorRSS      = 1.4
-	doctorOverhead = 10 << 20 // minimum difference in bytes; below it, the ratios are noise
-	doctorClient   = 200 << 10
+	doctorMinUsed        = 5 << 20
+	doctorPeakRatio      = 1.5
+	doctorOverheadRatio  = 1.4
+	doctorMinOverhead    = 10 << 20 // minimum difference in bytes; below it, the ratios are noise
+	doctorMaxClientBytes = 200 << 10
 )
 
 // cmdMemoryDoctor checks the peak, off-heap memory, heap fragmentation and client buffers.
@@ -127,29 +127,29 @@ func cmdMemoryDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 
 // diagnose returns the report of MEMORY DOCTOR. bytesPerClient is the average size of a client's
 // buffers.
-func diagnose(m memory, peak uint64, client int) string {
+func diagnose(m memoryUsage, peak uint64, bytesPerClient int) string {
 	if m.used < doctorMinUsed {
 		return "There is almost nothing in memory, so there is nothing to report.\n"
 	}
-	beyond := func(n, of uint64, ratio float64) bool {
-		return float64(n) > ratio*float64(of) && n-of > doctorOverhead
+	exceeds := func(n, of uint64, ratio float64) bool {
+		return float64(n) > ratio*float64(of) && n-of > doctorMinOverhead
 	}
 	var found []string
 	note := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
-	if beyond(peak, m.used, doctorPeak) {
-		note("Peak: %s were in use once, now it is %s. The process keeps part of the difference until the garbage collector returns it; MEMORY PURGE does so at once.", human(peak), human(m.used))
+	if exceeds(peak, m.used, doctorPeakRatio) {
+		note("Peak: %s were in use once, now it is %s. The process keeps part of the difference until the garbage collector returns it; MEMORY PURGE does so at once.", humanBytes(peak), humanBytes(m.used))
 	}
-	if beyond(m.active, m.used, doctorRSS) {
-		note("Fragmentation: %s of the heap are gaps that fit only objects of certain sizes.", human(m.active-m.used))
+	if exceeds(m.active, m.used, doctorOverheadRatio) {
+		note("Fragmentation: %s of the heap are gaps that fit only objects of certain sizes.", humanBytes(m.active-m.used))
 	}
-	if beyond(m.heap, m.active, doctorRSS) {
-		note("Free heap: %s are free but not yet returned to the system; MEMORY PURGE does so.", human(m.heap-m.active))
+	if exceeds(m.heap, m.active, doctorOverheadRatio) {
+		note("Free heap: %s are free but not yet returned to the system; MEMORY PURGE does so.", humanBytes(m.heap-m.active))
 	}
-	if beyond(m.rss, m.heap, doctorRSS) {
-		note("Outside the heap: the process uses %s in addition to its heap.", human(m.rss-m.heap))
+	if exceeds(m.rss, m.heap, doctorOverheadRatio) {
+		note("Outside the heap: the process uses %s in addition to its heap.", humanBytes(m.rss-m.heap))
 	}
-	if client > doctorClient {
-		note("Clients: each uses %s on average. Some do not read their replies, or send large commands; CLIENT LIST shows them.", human(uint64(client)))
+	if bytesPerClient > doctorMaxClientBytes {
+		note("Clients: each uses %s on average. Some do not read their replies, or send large commands; CLIENT LIST shows them.", humanBytes(uint64(bytesPerClient)))
 	}
 	if len(found) == 0 {
 		return "There is nothing unusual about this node's memory.\n"

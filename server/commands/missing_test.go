@@ -86,7 +86,7 @@ func TestEveryCommandIsTested(t *testing.T) {
 			t.Errorf("nothing tests %s: write a script in tests/scripts, or a test in server", line)
 		}
 	}
-	for _, c := range all() {
+	for _, c := range allCommands() {
 		check(c.Command, c.Name)
 		for _, sub := range c.sub {
 			check(sub.Command, c.Name+" "+sub.Name)
@@ -123,7 +123,7 @@ func TestNotAvailable(t *testing.T) {
 			t.Errorf("%v: %v", words, err)
 		}
 	}
-	for _, c := range all() {
+	for _, c := range allCommands() {
 		check(c, c.Name)
 		for _, sub := range c.sub {
 			check(sub, c.Name, sub.Name)

@@ -65,7 +65,7 @@ func subscribe(k pubsub.Kind) handler {
 		}
 		for _, name := range args[1:] {
 			s.Subscribe(k, name)
-			s.confirm(w, k, args[0], name)
+			s.confirmSubscription(w, k, args[0], name)
 		}
 		s.AwaitSubscribed()
 		return nil
@@ -83,10 +83,10 @@ func unsubscribe(k pubsub.Kind) handler {
 		for _, name := range names {
 			s.Unsubscribe(k, name)
 			s.PushBeforeReply(w)
-			s.confirm(w, k, args[0], name)
+			s.confirmSubscription(w, k, args[0], name)
 		}
 		if len(names) == 0 {
-			s.confirm(w, k, args[0], nil)
+			s.confirmSubscription(w, k, args[0], nil)
 		}
 		return nil
 	}
@@ -94,7 +94,7 @@ func unsubscribe(k pubsub.Kind) handler {
 
 // confirmSubscription writes the reply to subscribing to, or unsubscribing from, one channel or
 // pattern. It includes the client's new subscription count.
-func (s caller) confirm(w *resp.Writer, k pubsub.Kind, command, name []byte) {
+func (s caller) confirmSubscription(w *resp.Writer, k pubsub.Kind, command, name []byte) {
 	w.Push(3)
 	w.BulkString(strings.ToLower(string(command)))
 	if name == nil {
@@ -116,7 +116,7 @@ var declPublish = command{
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
 		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node.",
 	},
-	run: publish(false), Ordering: session.Ordering{Inline: post(false)},
+	run: publish(false), Ordering: session.Ordering{Inline: publishInline(false)},
 }
 
 var declSpublish = command{
@@ -125,7 +125,7 @@ var declSpublish = command{
 		Keys: spec.OneKey(spec.NotKey), Since: "7.0.0", Cost: "O(N), where N is the number of clients that get the message",
 		Summary: "Like PUBLISH, for a shard channel.",
 	},
-	run: publish(true), Ordering: session.Ordering{Inline: post(true)},
+	run: publish(true), Ordering: session.Ordering{Inline: publishInline(true)},
 }
 
 func publish(shard bool) handler {
@@ -143,7 +143,7 @@ func publish(shard bool) handler {
 // publishInline returns the handler for PUBLISH inside a transaction that writes. It publishes
 // while the transaction is applied, so all clients see messages and writes in the same order. The
 // reply may be sent before subscribers receive the message.
-func post(shard bool) func(s *session.Session, args [][]byte) []byte {
+func publishInline(shard bool) func(s *session.Session, args [][]byte) []byte {
 	return func(s *session.Session, args [][]byte) []byte {
 		m := api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID()}
 		w := resp.NewWriter(2, nil)
@@ -171,17 +171,17 @@ func declPubsub() command {
 			Summary: "A container for commands that describe the subscriptions of this node's clients.",
 		},
 		sub: []command{
-			sub("CHANNELS", "[pattern]", "2.8.0", "Lists the channels that have subscribers.", active(pubsub.Channel)),
+			sub("CHANNELS", "[pattern]", "2.8.0", "Lists the channels that have subscribers.", listActiveChannels(pubsub.Channel)),
 			help,
 			sub("NUMPAT", "", "2.8.0", "Returns the number of distinct subscribed patterns.", cmdPubsubNumpat),
 			sub("NUMSUB", "[channel [channel ...]]", "2.8.0", "Returns the number of subscribers of each channel.", numSubscribers(pubsub.Channel)),
-			sub("SHARDCHANNELS", "[pattern]", "7.0.0", "Lists the shard channels that have subscribers.", active(pubsub.Shard)),
+			sub("SHARDCHANNELS", "[pattern]", "7.0.0", "Lists the shard channels that have subscribers.", listActiveChannels(pubsub.Shard)),
 			sub("SHARDNUMSUB", "[shardchannel [shardchannel ...]]", "7.0.0", "Returns the number of subscribers of each shard channel.", numSubscribers(pubsub.Shard)),
 		},
 	}
 }
 
-func active(k pubsub.Kind) handler {
+func listActiveChannels(k pubsub.Kind) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		if len(args) > 3 {
 			return resp.SubcommandSyntax(args[0], args[1])

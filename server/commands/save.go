@@ -18,9 +18,9 @@ const DumpFile = "dump.rdb"
 
 // saver serializes SAVE and BGSAVE and records their outcome.
 type saver struct {
-	running atomic.Bool
-	failed  atomic.Bool  // the last save failed
-	at      atomic.Int64 // when the last save succeeded; while a save runs or after it fails, the LASTSAVE value from before it
+	running      atomic.Bool
+	failed       atomic.Bool  // the last save failed
+	lastSaveTime atomic.Int64 // when the last save succeeded; while a save runs or after it fails, the LASTSAVE value from before it
 }
 
 func saveCommands() []command { return []command{declBgsave, declLastsave, declSave, declShutdown} }
@@ -32,7 +32,7 @@ const errSaving resp.Error = "ERR Background save already in progress"
 // while a save is running or after one has failed.
 func (s caller) lastSave() int64 {
 	saver := &s.srv.saver
-	snapshot, at := s.srv.maintenance.LastSnapshot(), saver.at.Load()
+	snapshot, at := s.srv.maintenance.LastSnapshot(), saver.lastSaveTime.Load()
 	if at != 0 && (saver.running.Load() || saver.failed.Load()) {
 		return at
 	}
@@ -46,7 +46,7 @@ func (s caller) beginSave() bool {
 	if s.srv.saver.running.Load() {
 		return false
 	}
-	s.srv.saver.at.Store(last)
+	s.srv.saver.lastSaveTime.Store(last)
 	return s.srv.saver.running.CompareAndSwap(false, true)
 }
 
@@ -65,7 +65,7 @@ func (srv *Server) saveFile(sh *session.Shared) error {
 	if err := srv.Backups.Save(sh.Stopping, srv.DataDir, DumpFile, sh.Log); err != nil {
 		return srv.saver.end(&api.RefusedError{Reason: "the snapshot was made, but " + DumpFile + " was not written: " + err.Error()})
 	}
-	srv.saver.at.Store(srv.Wall().Unix())
+	srv.saver.lastSaveTime.Store(srv.Wall().Unix())
 	return srv.saver.end(nil)
 }
 
@@ -76,11 +76,11 @@ func (s *saver) end(err error) error {
 }
 
 // backups writes the backup fields of INFO persistence.
-func (r *report) backups() {
+func (r *infoReport) backups() {
 	if r.srv.DataDir != "" {
 		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
 	}
-	r.field("backup_scheduled", bit(r.srv.Schedule != nil))
+	r.field("backup_scheduled", boolToInt(r.srv.Schedule != nil))
 	if r.srv.Schedule == nil {
 		return
 	}
@@ -88,7 +88,7 @@ func (r *report) backups() {
 	if st.Failing {
 		status = "err"
 	}
-	r.field("backup_in_progress", bit(st.Running))
+	r.field("backup_in_progress", boolToInt(st.Running))
 	r.field("backup_last_time", st.Last)
 	r.field("backup_last_status", status)
 	r.field("backup_failures", st.Failures)

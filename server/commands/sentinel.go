@@ -76,7 +76,7 @@ func withMasterName(run handler) handler {
 func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
 	var ids []string
 	for i := range nodes {
-		if m := &nodes[i]; !down(m) && !m.Older {
+		if m := &nodes[i]; !isDown(m) && !m.Older {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -92,9 +92,9 @@ func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 		w.NullArray()
 		return nil
 	}
-	s.letFollowersAnswer()
+	s.delayIfLeader()
 	t := s.awaitTopology()
-	if !t.servable() {
+	if !t.hasReachableLeader() {
 		w.NullArray()
 		return nil
 	}
@@ -107,18 +107,18 @@ func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 // leaderReplyDelay is how long the leader delays its first Sentinel reply on a connection.
-const headStart = 30 * time.Millisecond
+const leaderReplyDelay = 30 * time.Millisecond
 
 // delayIfLeader delays the leader's reply so that clients choose a follower as their Sentinel.
 // go-redis queries all Sentinels at once and keeps the fastest. If that node is also the master and
 // dies, go-redis spends 3.5s redialing it.
-func (s caller) letFollowersAnswer() {
-	if _, leads, _ := s.Replicator.Leader(); !leads || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
+func (s caller) delayIfLeader() {
+	if _, isLeader, _ := s.Replicator.Leader(); !isLeader || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
 		return
 	}
 	s.Block(func(ctx context.Context) {
 		select {
-		case <-time.After(headStart):
+		case <-time.After(leaderReplyDelay):
 		case <-ctx.Done():
 		}
 	})
@@ -138,8 +138,8 @@ func cmdSentinelCkquorum(s caller, _ [][]byte, w *resp.Writer) error {
 func (s caller) voters() (usable, quorum int) {
 	all := 0
 	for _, m := range s.Replicator.Members() {
-		all += bit(m.Voter)
-		usable += bit(m.Voter && !down(&m))
+		all += boolToInt(m.Voter)
+		usable += boolToInt(m.Voter && !isDown(&m))
 	}
 	return usable, all/2 + 1
 }
@@ -164,7 +164,7 @@ func cmdSentinelMaster(s caller, _ [][]byte, w *resp.Writer) error {
 // cmdSentinelMasters never fails, because redis-py would not try another Sentinel after an error.
 func cmdSentinelMasters(s caller, _ [][]byte, w *resp.Writer) error {
 	t := s.awaitTopology()
-	w.Array(bit(t.reachable))
+	w.Array(boolToInt(t.reachable))
 	if t.reachable {
 		s.writeMaster(w, &t)
 	}
@@ -172,7 +172,7 @@ func cmdSentinelMasters(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func (s caller) writeMaster(w *resp.Writer, t *topology) {
-	if t.known {
+	if t.leaderKnown {
 		s.refer(api.AsMaster, t.master)
 	}
 	s.masterFields(t).write(w)

@@ -21,34 +21,34 @@ const (
 // PublishSentinelEvents publishes Sentinel events to local subscribers until the server stops. It
 // is idle while the leader and membership are stable.
 func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
-	var inside, outside view
+	var inside, outside clusterView
 	for {
 		changed := srv.inspector.Changed()
 		leader, _, known := sh.Replicator.Leader()
 		members := sh.Replicator.Members()
 		if known && leader.ID != inside.master.id {
 			now := sh.Now()
-			srv.switched.Store(&now)
+			srv.leaderChangedAt.Store(&now)
 		}
-		for _, v := range []*view{&inside, &outside} {
+		for _, v := range []*clusterView{&inside, &outside} {
 			next := v.next(members, leader.ID, v == &outside)
 			if sh.PubSub.Clients() > 0 {
-				for _, e := range v.eventsUntil(&next, srv.SentinelName) {
+				for _, e := range v.eventsTo(&next, srv.SentinelName) {
 					sh.PubSub.Announce(e.channel, e.message, v == &outside)
 				}
 			}
 			*v = next
 		}
-		var again <-chan time.Time
+		var poll <-chan time.Time
 		switch {
 		case !known:
-			again = time.After(leaderlessPollInterval)
-		case slices.ContainsFunc(members, func(m api.MemberStatus) bool { return down(&m) }):
-			again = time.After(downPollInterval)
+			poll = time.After(leaderlessPollInterval)
+		case slices.ContainsFunc(members, func(m api.MemberStatus) bool { return isDown(&m) }):
+			poll = time.After(downPollInterval)
 		}
 		select {
 		case <-changed:
-		case <-again:
+		case <-poll:
 		case <-sh.Stopping.Done():
 			return
 		}
@@ -57,7 +57,7 @@ func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
 
 // clusterView is the cluster state last announced to subscribers. Internal and external clients use
 // different addresses, so each group has its own view.
-type view struct {
+type clusterView struct {
 	master   viewMember // the latest leader; zero until one is known
 	replicas []viewMember
 }
@@ -71,14 +71,14 @@ type viewMember struct {
 
 // next returns the view that follows v, given the current members. During an election, leader is ""
 // and the previous leader remains master.
-func (v *view) next(members []api.MemberStatus, leader string, outside bool) view {
+func (v *clusterView) next(members []api.MemberStatus, leader string, outside bool) clusterView {
 	var all []viewMember
 	for i := range members {
 		if host, port := dataEndpoint(&members[i], outside); port != 0 {
-			all = append(all, viewMember{members[i].ID, host, port, down(&members[i])})
+			all = append(all, viewMember{members[i].ID, host, port, isDown(&members[i])})
 		}
 	}
-	next := view{master: v.master}
+	next := clusterView{master: v.master}
 	next.master.down = true // overwritten below if it is still a member
 	if slices.ContainsFunc(all, func(m viewMember) bool { return m.id == leader }) {
 		next.master.id = leader
@@ -93,12 +93,12 @@ func (v *view) next(members []api.MemberStatus, leader string, outside bool) vie
 	return next
 }
 
-// event is a Sentinel pub/sub message. See redis/src/sentinel.c:sentinelEvent.
-type event struct{ channel, message string }
+// sentinelEvent is a Sentinel pub/sub message. See redis/src/sentinel.c:sentinelEvent.
+type sentinelEvent struct{ channel, message string }
 
 // eventsTo returns the Sentinel events that describe the change from v to next. Like Sentinel, it
 // announces all replicas again after a failover. A removed member is reported as down.
-func (v *view) eventsUntil(next *view, name string) (events []event) {
+func (v *clusterView) eventsTo(next *clusterView, name string) (events []sentinelEvent) {
 	from, to := v.master, next.master
 	if to.id == "" {
 		return nil
@@ -109,18 +109,18 @@ func (v *view) eventsUntil(next *view, name string) (events []event) {
 	}
 	master := func(m viewMember) string { return fmt.Sprintf("%s %s %d", name, m.host, m.port) }
 	replica := func(channel string, m viewMember) {
-		events = append(events, event{channel, fmt.Sprintf("slave %s %s %d @ %s", net.JoinHostPort(m.host, strconv.Itoa(m.port)), m.host, m.port, master(to))})
+		events = append(events, sentinelEvent{channel, fmt.Sprintf("slave %s %s %d @ %s", net.JoinHostPort(m.host, strconv.Itoa(m.port)), m.host, m.port, master(to))})
 	}
 	before := v.replicas
 	switch {
 	case v.master.id == "" || !from.sameAddress(to):
 		if !from.down && slices.ContainsFunc(next.replicas, func(m viewMember) bool { return m.id == from.id && m.down }) {
-			events = append(events, event{"+sdown", "master " + master(from)})
+			events = append(events, sentinelEvent{"+sdown", "master " + master(from)})
 		}
-		events = append(events, event{"+switch-master", fmt.Sprintf("%s %s %d", master(from), to.host, to.port)})
+		events = append(events, sentinelEvent{"+switch-master", fmt.Sprintf("%s %s %d", master(from), to.host, to.port)})
 		before = nil
 	case from.down != to.down:
-		events = append(events, event{sdown(to.down), "master " + master(to)})
+		events = append(events, sentinelEvent{sdown(to.down), "master " + master(to)})
 	}
 	for _, m := range next.replicas {
 		at := slices.IndexFunc(before, m.sameAddress)

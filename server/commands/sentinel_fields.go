@@ -25,7 +25,7 @@ func (f fields) write(w *resp.Writer) {
 }
 
 // isDown reports whether clients should avoid a member.
-func down(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
+func isDown(m *api.MemberStatus) bool { return !m.Alive || m.Missed }
 
 // dataEndpoint returns the address at which a Sentinel client can send data commands to m. outside
 // selects the address for external clients. Otherwise it prefers m's standalone-mode port, which
@@ -72,7 +72,7 @@ func (in instance) fields() fields {
 // the last leader change.
 func (s caller) roleFields(in instance) fields {
 	since := s.Started
-	if at := s.srv.switched.Load(); at != nil {
+	if at := s.srv.leaderChangedAt.Load(); at != nil {
 		since = *at
 	}
 	return append(in.fields(), "info-refresh", in.Heard.Ago.Milliseconds(),
@@ -86,7 +86,7 @@ const failoverTimeout = 3 * time.Minute
 func (s caller) masterFields(t *topology) fields {
 	host, port := s.dataAddr(&t.master)
 	_, quorum := s.voters()
-	return append(s.roleFields(instance{&t.master, s.srv.SentinelName, "master", host, port, !t.known}),
+	return append(s.roleFields(instance{&t.master, s.srv.SentinelName, "master", host, port, !t.leaderKnown}),
 		"config-epoch", s.Machine.Applied().Term, "num-slaves", len(t.others), "num-other-sentinels", len(s.sentinels()),
 		"quorum", quorum, "failover-timeout", failoverTimeout.Milliseconds(), "parallel-syncs", max(1, len(t.others)))
 }
@@ -98,23 +98,23 @@ func (s caller) replicaFields(m *api.MemberStatus, t *topology) fields {
 		masterHost, masterPort = s.dataAddr(&t.master)
 	}
 	link, linkDown := "ok", int64(0)
-	if !t.known || down(m) {
+	if !t.leaderKnown || isDown(m) {
 		link, linkDown = "err", max(m.Heard.Ago, t.master.Heard.Ago).Milliseconds()
 	}
-	return append(s.roleFields(instance{m, net.JoinHostPort(host, strconv.Itoa(port)), "slave", host, port, down(m)}),
+	return append(s.roleFields(instance{m, net.JoinHostPort(host, strconv.Itoa(port)), "slave", host, port, isDown(m)}),
 		"master-link-down-time", linkDown, "master-link-status", link, "master-host", masterHost, "master-port", masterPort,
-		"slave-priority", 100*bit(m.Voter), // 0 means never promoted
+		"slave-priority", 100*boolToInt(m.Voter), // 0 means never promoted
 		"slave-repl-offset", m.Heard.Index, "replica-announced", 1)
 }
 
 func (s caller) sentinelFields(m *api.MemberStatus) fields {
 	host, port := s.sentinelAddr(m)
-	return append(instance{m, nodeName(m.ID), "sentinel", host, port, down(m)}.fields(),
+	return append(instance{m, nodeName(m.ID), "sentinel", host, port, isDown(m)}.fields(),
 		"last-hello-message", m.Heard.Ago.Milliseconds(), "voted-leader", "?", "voted-leader-epoch", 0)
 }
 
 // sentinel writes the Sentinel section of INFO.
-func (r *report) sentinel() {
+func (r *infoReport) sentinel() {
 	t := r.topology()
 	r.field("sentinel_masters", 1)
 	r.field("sentinel_tilt", 0)
@@ -123,7 +123,7 @@ func (r *report) sentinel() {
 	r.field("sentinel_scripts_queue_length", 0)
 	r.field("sentinel_simulate_failure_flags", 0)
 	status := "odown"
-	if t.known {
+	if t.leaderKnown {
 		status = "ok"
 	}
 	host, port := r.dataAddr(&t.master)

@@ -34,13 +34,13 @@ type Server struct {
 	durability  Durability
 	referrer    Referrer
 
-	runID    string // 40 random hex digits per process
-	replies  commandReplies
-	leader   lastLeader
-	switched atomic.Pointer[time.Time] // time of the last leader change; nil before the first
-	saver    saver
-	memory   peak
-	reloadMu sync.Mutex // held by DEBUG RELOAD
+	runID           string // 40 random hex digits per process
+	replies         commandReplies
+	leader          lastLeader
+	leaderChangedAt atomic.Pointer[time.Time] // time of the last leader change; nil before the first
+	saver           saver
+	memory          memoryPeak
+	reloadMu        sync.Mutex // held by DEBUG RELOAD
 }
 
 // New returns a Server. The caller must set Exports, Listening and Background.

@@ -110,7 +110,7 @@ func (h *handshakes) cmdReplconf(s caller, args [][]byte, w *resp.Writer) error 
 }
 
 func (w *replconf) set(option, value []byte) error {
-	const shown = 128
+	const maxShownBytes = 128
 	n, isNumber := decimal.ParseInt(value)
 	switch spec.Upper(option) {
 	case "CAPA":
@@ -141,14 +141,14 @@ func (w *replconf) set(option, value []byte) error {
 		w.filtered, w.Content = true, 0
 		for part := range strings.FieldsSeq(string(value)) {
 			if !strings.EqualFold(part, "functions") {
-				return resp.Error("ERR Unsupported rdb-filter-only option: " + part[:min(len(part), shown)])
+				return resp.Error("ERR Unsupported rdb-filter-only option: " + part[:min(len(part), maxShownBytes)])
 			}
 			w.Content = fsm.RDBLibraries
 		}
 	case "RDB-CHANNEL", "SET-RDB-CLIENT-ID", "MAIN-CH-CLIENT-ID":
 		return errReplicaChannels
 	default:
-		return resp.Error("ERR Unrecognized REPLCONF option: " + string(option[:min(len(option), shown)]))
+		return resp.Error("ERR Unrecognized REPLCONF option: " + string(option[:min(len(option), maxShownBytes)]))
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ var declDiscard = command{
 	run: cmdDiscard, Ordering: session.Ordering{Early: true, Immediate: true, EndsMulti: true},
 }
 
-func cmdDiscard(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Discard()) }
+func cmdDiscard(s caller, _ [][]byte, w *resp.Writer) error { return replyOKOnSuccess(w, s.Discard()) }
 
 var declExec = command{
 	Command: spec.Command{
@@ -43,7 +43,7 @@ var declMulti = command{
 	run: cmdMulti, Ordering: session.Ordering{Early: true, Immediate: true},
 }
 
-func cmdMulti(s caller, _ [][]byte, w *resp.Writer) error { return ok(w, s.Multi()) }
+func cmdMulti(s caller, _ [][]byte, w *resp.Writer) error { return replyOKOnSuccess(w, s.Multi()) }
 
 var declUnwatch = command{
 	Command: spec.Command{
@@ -68,4 +68,6 @@ var declWatch = command{
 	run: cmdWatch, Ordering: session.Ordering{Immediate: true},
 }
 
-func cmdWatch(s caller, args [][]byte, w *resp.Writer) error { return ok(w, s.Watch(args)) }
+func cmdWatch(s caller, args [][]byte, w *resp.Writer) error {
+	return replyOKOnSuccess(w, s.Watch(args))
+}

@@ -30,12 +30,12 @@ func unsupported(c spec.Command, instead string) command {
 }
 
 const (
-	insteadReplicaOf = "the cluster decides who leads; use RAFT.TRANSFER to change the leader and RAFT.JOIN to add a node"
-	insteadFollowing = insteadReplicaOf + "; to bring in the data of a Redis, run raftkv import"
-	insteadSlots     = "one group of nodes serves all slots; use RAFT.JOIN and RAFT.LEAVE to change it"
-	insteadLog       = "every write is in the Raft log already; use RAFT.SNAPSHOT or BGSAVE to cut it"
-	insteadFailover  = "use RAFT.TRANSFER"
-	insteadReset     = "a node's identity never changes; use RAFT.LEAVE"
+	hintReplicaOf  = "the cluster decides who leads; use RAFT.TRANSFER to change the leader and RAFT.JOIN to add a node"
+	hintImport     = hintReplicaOf + "; to bring in the data of a Redis, run raftkv import"
+	hintSlots      = "one group of nodes serves all slots; use RAFT.JOIN and RAFT.LEAVE to change it"
+	hintRewriteAOF = "every write is in the Raft log already; use RAFT.SNAPSHOT or BGSAVE to cut it"
+	hintFailover   = "use RAFT.TRANSFER"
+	hintReset      = "a node's identity never changes; use RAFT.LEAVE"
 )
 
 // unsupportedCommands returns the top-level Redis commands that are deliberately not implemented.
@@ -60,11 +60,11 @@ func unsupportedCommands() []command {
 		Syntax: `host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key [key ...]]`,
 	}
 	return []command{
-		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), insteadLog),
-		unsupported(failover, insteadFailover),
+		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
+		unsupported(failover, hintFailover),
 		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
-		unsupported(server("REPLICAOF", "host port", "5.0.0", role), insteadFollowing),
-		unsupported(slaveof, insteadFollowing),
+		unsupported(server("REPLICAOF", "host port", "5.0.0", role), hintImport),
+		unsupported(slaveof, hintImport),
 	}
 }
 
@@ -72,20 +72,20 @@ func unsupportedCommands() []command {
 func clusterUnsupported() []command {
 	const flags = spec.Admin | spec.Stale | spec.NoAsyncLoading
 	list := []struct{ name, syntax, since, instead string }{
-		{"ADDSLOTS", "slot [slot ...]", "3.0.0", insteadSlots},
-		{"ADDSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", insteadSlots},
-		{"BUMPEPOCH", "", "3.0.0", insteadReplicaOf},
-		{"DELSLOTS", "slot [slot ...]", "3.0.0", insteadSlots},
-		{"DELSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", insteadSlots},
-		{"FAILOVER", "[FORCE | TAKEOVER]", "3.0.0", insteadFailover},
-		{"FLUSHSLOTS", "", "3.0.0", insteadSlots},
+		{"ADDSLOTS", "slot [slot ...]", "3.0.0", hintSlots},
+		{"ADDSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", hintSlots},
+		{"BUMPEPOCH", "", "3.0.0", hintReplicaOf},
+		{"DELSLOTS", "slot [slot ...]", "3.0.0", hintSlots},
+		{"DELSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", hintSlots},
+		{"FAILOVER", "[FORCE | TAKEOVER]", "3.0.0", hintFailover},
+		{"FLUSHSLOTS", "", "3.0.0", hintSlots},
 		{"FORGET", "node-id", "3.0.0", "use RAFT.LEAVE"},
 		{"MEET", "ip port [cluster-bus-port]", "3.0.0", "use RAFT.JOIN"},
-		{"REPLICATE", "node-id", "3.0.0", insteadReplicaOf},
-		{"RESET", "[HARD | SOFT]", "3.0.0", insteadReset},
+		{"REPLICATE", "node-id", "3.0.0", hintReplicaOf},
+		{"RESET", "[HARD | SOFT]", "3.0.0", hintReset},
 		{"SAVECONFIG", "", "3.0.0", "the membership is in the Raft log"},
-		{"SET-CONFIG-EPOCH", "config-epoch", "3.0.0", insteadReplicaOf},
-		{"SETSLOT", "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", "3.0.0", insteadSlots},
+		{"SET-CONFIG-EPOCH", "config-epoch", "3.0.0", hintReplicaOf},
+		{"SETSLOT", "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", "3.0.0", hintSlots},
 	}
 	commands := make([]command, len(list))
 	for i, e := range list {

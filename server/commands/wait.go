@@ -56,7 +56,7 @@ func cmdWait(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	n, reply, err := s.awaitHolders(want, timeout)
+	n, reply, err := s.awaitReplicas(want, timeout)
 	if reply {
 		w.Int(int64(n))
 	}
@@ -82,7 +82,7 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 	case s.mustRedirect():
 		return errWaitAOFFollower
 	}
-	n, reply, err := s.awaitHolders(want, timeout)
+	n, reply, err := s.awaitReplicas(want, timeout)
 	if reply {
 		w.Array(2)
 		w.Int(1)
@@ -115,10 +115,10 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 // awaitReplicas waits until at least want other nodes have synced the connection's last write, and
 // returns how many have. Inside EXEC it does not wait. If this node loses leadership, reply is
 // false and the connection is closed, as for any blocked client.
-func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bool, err error) {
+func (s caller) awaitReplicas(want int64, timeout time.Duration) (n int, reply bool, err error) {
 	index := s.LastWrite()
 	if s.ForwardsWrites() {
-		return s.askHolders(index, int(min(want, math.MaxInt32)), timeout)
+		return s.awaitReplicasViaLeader(index, int(min(want, math.MaxInt32)), timeout)
 	}
 	if n, err = s.srv.durability.ReplicaAcks(index); err != nil {
 		return 0, false, err
@@ -139,7 +139,7 @@ func (s caller) awaitHolders(want int64, timeout time.Duration) (n int, reply bo
 }
 
 // awaitReplicasViaLeader is like awaitReplicas but works on any node and survives leader changes.
-func (s caller) askHolders(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
+func (s caller) awaitReplicasViaLeader(index uint64, want int, timeout time.Duration) (n int, reply bool, err error) {
 	if n, err = s.srv.durability.QueryReplicaAcks(s.Context(), index, 0); err != nil || n >= want || s.InExec() {
 		return n, err == nil, err
 	}

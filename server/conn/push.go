@@ -8,7 +8,7 @@ import (
 )
 
 // maxRetainedPushBytes is the capacity above which a message buffer is freed after use.
-const maxRetainedPushes = 16 << 10
+const maxRetainedPushBytes = 16 << 10
 
 // Push queues one complete RESP message, or disconnects the client if its queue would exceed the
 // limit. Push never blocks and is safe for concurrent use.
@@ -191,7 +191,7 @@ func (w *Writer) recycle(b []byte) (more bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sending = 0
-	if cap(b) <= maxRetainedPushes {
+	if cap(b) <= maxRetainedPushBytes {
 		w.spare = b[:0]
 	}
 	w.writing = len(w.pushes) > 0 && !w.held && w.err == nil

@@ -25,7 +25,7 @@ const (
 )
 
 // ErrStopping is returned by Next when the server is shutting down.
-var ErrStopping = errors.New("the server is stopping")
+var ErrStopping = errors.New("server is shutting down")
 
 // ReaderConfig is the configuration shared by all Readers of a server.
 type ReaderConfig struct {
@@ -37,24 +37,24 @@ type ReaderConfig struct {
 // A Reader reads commands from one client. Only the goroutine that serves the client may use it,
 // unless a method says otherwise.
 type Reader struct {
-	cfg         *ReaderConfig
-	nc          net.Conn
-	socket      *socketReader // nil with TLS
-	guard       *request.Reader
-	reservation *request.Reservation
-	arena       *arena       // nil between pipelines
-	passive     func() bool  // reports whether the client is exempt from the idle timeout
-	lastActive  atomic.Int64 // Unix milliseconds, by the system clock
-	drainBy     time.Time    // set once shutdown is noticed
-	hasDeadline bool         // a read deadline may be set
-	inNext      bool
+	cfg           *ReaderConfig
+	nc            net.Conn
+	socket        *socketReader // nil with TLS
+	guard         *request.Reader
+	reservation   *request.Reservation
+	arena         *arena       // nil between pipelines
+	idleExempt    func() bool  // reports whether the client is exempt from the idle timeout
+	lastActive    atomic.Int64 // Unix milliseconds, by the system clock
+	drainDeadline time.Time    // set once shutdown is noticed
+	hasDeadline   bool         // a read deadline may be set
+	inNext        bool
 }
 
 // NewReader returns a Reader for nc. The idle timeout is suspended while idleExempt returns true.
 // evict must close the connection; it is called when a large command arrives so slowly that its
 // memory is reclaimed for other clients.
-func NewReader(nc net.Conn, cfg *ReaderConfig, passive func() bool, evict func()) *Reader {
-	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), passive: passive}
+func NewReader(nc net.Conn, cfg *ReaderConfig, idleExempt func() bool, evict func()) *Reader {
+	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), idleExempt: idleExempt}
 	r.guard = request.NewReader((*source)(r))
 	r.guard.SetReservation(r.reservation)
 	r.Touch()
@@ -179,13 +179,13 @@ func (r *Reader) ShouldStop() bool {
 	if r.cfg.Stopping.Err() == nil {
 		return false
 	}
-	if r.drainBy.IsZero() {
-		r.drainBy = time.Now().Add(drainTimeout)
+	if r.drainDeadline.IsZero() {
+		r.drainDeadline = time.Now().Add(drainTimeout)
 	}
-	if !time.Now().Before(r.drainBy) || !r.Pending() {
+	if !time.Now().Before(r.drainDeadline) || !r.Pending() {
 		return true
 	}
-	_ = r.nc.SetReadDeadline(r.drainBy)
+	_ = r.nc.SetReadDeadline(r.drainDeadline)
 	return false
 }
 
@@ -206,7 +206,7 @@ func (r *Reader) Close() { r.reservation.Resize(0) }
 // idleTimeout returns the client's idle timeout in seconds, or 0 for none.
 func (r *Reader) idleTimeout() int64 {
 	t := r.cfg.Settings.Timeout.Load()
-	if t > 0 && r.passive() {
+	if t > 0 && r.idleExempt() {
 		return 0
 	}
 	return t

@@ -14,7 +14,7 @@ import (
 type socketReader struct {
 	raw     syscall.RawConn
 	try     func(fd uintptr) bool // tryRead, bound once to avoid an allocation per read
-	vetter  vetter                // nil after the first read
+	checker firstBytesChecker     // nil after the first read
 	buffers request.BufferSource
 	data    []byte
 	err     error
@@ -22,7 +22,7 @@ type socketReader struct {
 
 // firstBytesChecker is implemented by connections that may reject a client based on its first
 // bytes.
-type vetter interface{ Vet(first []byte) error }
+type firstBytesChecker interface{ Vet(first []byte) error }
 
 // newSocketReader returns nil if nc is not a plaintext socket.
 func newSocketReader(nc net.Conn) *socketReader {
@@ -32,7 +32,7 @@ func newSocketReader(nc net.Conn) *socketReader {
 	}
 	s := &socketReader{raw: raw}
 	s.try = s.tryRead
-	s.vetter, _ = nc.(vetter)
+	s.checker, _ = nc.(firstBytesChecker)
 	return s
 }
 
@@ -43,8 +43,8 @@ func (s *socketReader) read(buffers request.BufferSource) (int, error) {
 	}
 	data := s.data
 	s.data = nil
-	if v := s.vetter; v != nil && s.err == nil {
-		s.vetter = nil
+	if v := s.checker; v != nil && s.err == nil {
+		s.checker = nil
 		if err := v.Vet(data); err != nil {
 			return 0, err
 		}

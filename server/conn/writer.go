@@ -24,14 +24,14 @@ const (
 	writeTimeout = 60 * time.Second
 )
 
-var errSlowClient = errors.New("client does not read what it is sent")
+var errSlowClient = errors.New("client is reading too slowly")
 
 // Log messages for disconnecting a slow client. The first is Redis's text
 // (networking.c:closeClientOnOutputBufferLimitReached).
 const (
 	reasonOverLimit    = "Client scheduled to be closed ASAP for overcoming of output buffer limits."
-	reasonStalled      = "Client closed: it does not read its replies."
-	reasonSlowDownload = "Client closed: it reads its download too slowly."
+	reasonStalled      = "Closing client that is not reading its replies"
+	reasonSlowDownload = "Closing client whose download is below the minimum rate"
 )
 
 // A Writer sends replies and push messages to one client.

@@ -16,7 +16,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	write, script := decl.Kind == spec.Write, isScriptRead(decl)
 	// A read that shares a log entry with writes runs only on this node, so the entry's execution
 	// budget cannot limit it. Read-only scripts therefore never share a batch with writes.
-	if (write || b.writes) && (b.reads >= maxLoggedReads || script || b.scriptReads) {
+	if (write || b.writes) && (b.reads >= maxReadsPerWriteBatch || script || b.scriptReads) {
 		b.Flush()
 	}
 	b.scriptReads = b.scriptReads || script

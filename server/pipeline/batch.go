@@ -16,8 +16,8 @@ import (
 // The replies to proposals that are submitted together are all in memory at once. These limits on
 // the number of reads bound the memory that a short pipeline can make the server use.
 const (
-	maxReadsPerProposal = 16  // per proposal, in a batch without writes
-	maxLoggedReads      = 256 // per batch, if it contains writes
+	maxReadsPerProposal   = 16  // per proposal, in a batch without writes
+	maxReadsPerWriteBatch = 256 // per batch, if it contains writes
 )
 
 // maxRetainedItems is the capacity above which per-batch slices are freed after use.
@@ -67,7 +67,7 @@ type item struct {
 	db       int
 	proto    int
 	proposal int           // index of the proposal that carries the item, or -1
-	sent     []api.Command // the commands as proposed; the state machine fills in their run times
+	proposed []api.Command // the commands as proposed; the state machine fills in their run times
 	denied   error         // set if the user lost the permission after the item was added
 
 	last      bool // last item of its proposal

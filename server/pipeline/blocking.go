@@ -70,7 +70,7 @@ func (b *Batch) FinishWait() time.Duration {
 		wait := b.Waiter.Current()
 		reason = wait.Await()
 		<-b.results.ready // arrives promptly: the command was served or canceled
-		if reason == block.Served && isMisdirected(b.results.list[0].err) && b.In.Disconnected() {
+		if reason == block.Served && isStaleView(b.results.list[0].err) && b.In.Disconnected() {
 			reason = block.Aborted // do not retry for a client that has left
 		}
 		waiting = b.retryWait(wait, &reason)
@@ -88,7 +88,7 @@ func (b *Batch) FinishWait() time.Duration {
 // reply, unless retryWait has already done so and the batch is no longer parked.
 func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
 	state, r := &b.blocking, &b.results.list[0]
-	if !isMisdirected(r.err) || !b.Route.ForwardsWrites() {
+	if !isStaleView(r.err) || !b.Route.ForwardsWrites() {
 		return false
 	}
 	if state.attempts++; b.cfg.Now().Sub(wait.Start) > time.Second {
@@ -158,7 +158,7 @@ func (b *Batch) unpark(reason block.Reason) {
 // isLeaderUnavailable reports whether a command had no effect because it did not reach a usable
 // leader.
 func isLeaderUnavailable(err error) bool {
-	return isMisdirected(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
+	return isStaleView(err) || errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrShutdown) || errors.Is(err, api.ErrRemoved)
 }
 
 // redirectParked ends a wait on a node that has lost leadership. A client that understands REDIRECT
@@ -190,7 +190,7 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 			timeout = max(time.Until(deadline), 1)
 		}
 		var reason block.Reason
-		b.betweenReplies(func() {
+		b.waitBetweenReplies(func() {
 			wait := it.newWait()
 			reason = b.Waiter.Block(wait, timeout, func(served func()) (cancel func()) {
 				cancel = b.cfg.KeyWatcher.Watch(wait, keys)

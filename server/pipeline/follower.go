@@ -30,7 +30,7 @@ func (b *Batch) serveOnFollower(it *item, notLeader *api.NotLeaderError) {
 func (b *Batch) readOne(it *item) {
 	if !b.barrier.done {
 		b.barrier.done = true
-		b.betweenReplies(func() { b.barrier.now, b.barrier.err = b.awaitLevel(true) })
+		b.waitBetweenReplies(func() { b.barrier.now, b.barrier.err = b.awaitLevel(true) })
 	}
 	if err := b.barrier.err; err != nil {
 		if _, keyed := it.firstKey(); !keyed && isNotLeader(err) {
@@ -46,12 +46,12 @@ func (b *Batch) readOne(it *item) {
 	}
 	if it.txn != nil {
 		p := b.transactionProposal(it)
-		it.sent = p.Commands
+		it.proposed = p.Commands
 		b.readTransaction(it, &p.Proposal, b.barrier.now)
 		return
 	}
-	it.sent = []api.Command{{Args: it.args, Read: true, Caller: b.newCaller(it.decl, it.args, b.Identity.Account(), nil)}}
-	p := api.Content{DB: it.db, Commands: it.sent}
+	it.proposed = []api.Command{{Args: it.args, Read: true, Caller: b.newCaller(it.decl, it.args, b.Identity.Account(), nil)}}
+	p := api.Content{DB: it.db, Commands: it.proposed}
 	if b.blocking.enabled && !b.blockOnFollower(it, &p) {
 		return
 	}
@@ -68,7 +68,7 @@ func (b *Batch) readOne(it *item) {
 // this node first brings its ACL up to date.
 func (b *Batch) forward(it *item) {
 	var err error
-	b.betweenReplies(func() { _, err = b.readBarrier(true) })
+	b.waitBetweenReplies(func() { _, err = b.readBarrier(true) })
 	if err != nil && !isNotLeader(err) { // a node whose data has diverged still has a current ACL
 		b.fail(it, err)
 		return
@@ -84,7 +84,7 @@ func (b *Batch) forward(it *item) {
 		args = encodeCommand(it.args, b.newCaller(it.decl, it.args, b.Identity.Account(), nil))
 	}
 	var reply []byte
-	b.betweenReplies(func() {
+	b.waitBetweenReplies(func() {
 		reply, err = b.cfg.Log.Forward(b.Session.Context(), api.Caller{DB: it.db, Proto: it.proto}, args)
 	})
 	b.barrier = sharedBarrier{}    // later reads must see this write
@@ -107,7 +107,7 @@ func (b *Batch) forward(it *item) {
 
 // waitBetweenReplies calls wait from within writeReplies. Invalidation messages are delivered in
 // the meantime, so that the client's cache does not go stale during a long wait.
-func (b *Batch) betweenReplies(wait func()) {
+func (b *Batch) waitBetweenReplies(wait func()) {
 	t := b.Tracker
 	if !t.enabled() {
 		wait()

@@ -36,7 +36,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 		it := &b.items[i]
 		switch {
 		case it.denied != nil:
-			open, it.proposal, it.sent = -1, -1, nil
+			open, it.proposal, it.proposed = -1, -1, nil
 		case it.txn != nil:
 			open = -1
 			if it.txn.empty() {
@@ -48,7 +48,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 				p.Between = it.txn.inlineRunner()
 			}
 			ps = append(ps, p)
-			it.proposal, it.last, it.sent = len(ps)-1, true, p.Commands
+			it.proposal, it.last, it.proposed = len(ps)-1, true, p.Commands
 		case it.decl != nil:
 			caller := b.newCaller(it.decl, it.args, b.Identity.Account(), b.Credentials)
 			n := admission.Size(it.args)
@@ -70,7 +70,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			p := &ps[len(ps)-1]
 			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write, Caller: caller})
 			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]
-			it.proposal, it.last, it.sent = len(ps)-1, true, commands[len(commands)-1:]
+			it.proposal, it.last, it.proposed = len(ps)-1, true, commands[len(commands)-1:]
 		default:
 			open = -1
 		}
@@ -99,7 +99,7 @@ func (it *item) compatible(next *item) bool {
 
 // propose submits the proposals, waits for their results and writes the replies.
 func (b *Batch) propose(ps []api.Proposal) {
-	b.retryMisdirected(b.submit(ps, 0))
+	b.retryStaleView(b.submit(ps, 0))
 	b.replyWithResults()
 }
 
@@ -137,10 +137,10 @@ func (b *Batch) split(n int, partial *api.PartialError) {
 
 // retryStaleView resubmits the proposals, starting at the first that failed because the leader or
 // the ACL had changed. It does nothing unless the session forwards writes.
-func (b *Batch) retryMisdirected(ps []api.Proposal) {
+func (b *Batch) retryStaleView(ps []api.Proposal) {
 	for range maxAttempts {
 		first, err := b.results.firstError()
-		if !isMisdirected(err) || !b.Route.ForwardsWrites() {
+		if !isStaleView(err) || !b.Route.ForwardsWrites() {
 			return
 		}
 		isLeader, err := b.catchUp()
@@ -157,7 +157,7 @@ func (b *Batch) retryMisdirected(ps []api.Proposal) {
 
 // isStaleView reports whether a proposal was refused only because this node's view of the leader or
 // the ACL was out of date.
-func isMisdirected(err error) bool { return isNotLeader(err) || errors.Is(err, api.ErrOutdated) }
+func isStaleView(err error) bool { return isNotLeader(err) || errors.Is(err, api.ErrOutdated) }
 
 func isNotLeader(err error) bool {
 	_, ok := errors.AsType[*api.NotLeaderError](err)

@@ -19,10 +19,10 @@ func (e *env) record(items []item, n int, total time.Duration) {
 	rec, remainder := e.cfg.Recorder, total
 	for i := range items {
 		if it := &items[i]; !it.refused {
-			for k := range it.sent {
+			for k := range it.proposed {
 				remainder -= it.runTime(k)
 				if o := it.observer(k); o != nil {
-					e.cfg.scriptCosts.record(it.sent[k].Args[o.prefixWords:], it.sent[k].Took)
+					e.cfg.scriptCosts.record(it.proposed[k].Args[o.prefixArgs:], it.proposed[k].Took)
 					o.flushLogs()
 				}
 			}
@@ -56,10 +56,10 @@ func (e *env) record(items []item, n int, total time.Duration) {
 
 // runTime returns how long the item's kth data command ran, or 0 if it was not measured.
 func (it *item) runTime(k int) time.Duration {
-	if k >= len(it.sent) {
+	if k >= len(it.proposed) {
 		return 0
 	}
-	return time.Duration(it.sent[k].Took) * time.Microsecond
+	return time.Duration(it.proposed[k].Took) * time.Microsecond
 }
 
 // sameStats reports whether two data commands can be recorded together.

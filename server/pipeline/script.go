@@ -53,7 +53,7 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 		return nil
 	}
 	_, skip := decl.Bare()
-	o := &scriptObserver{env: e, prefixWords: skip, account: a, monitored: e.cfg.Monitors.Active() && !e.Identity.Trusted()}
+	o := &scriptObserver{env: e, prefixArgs: skip, account: a, monitored: e.cfg.Monitors.Active() && !e.Identity.Trusted()}
 	o.caller = api.Script{User: user, Permissions: a.Encoded(), Observer: o, Cost: e.cfg.scriptCosts.estimate(args[skip:])}
 	if e.Identity.Trusted() {
 		o.caller.Permissions = credentials
@@ -69,11 +69,11 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 // A scriptObserver records what a script does. The state machine calls it under its lock, and the
 // session reads it after the reply. If the outcome is unknown, the session must not touch it again.
 type scriptObserver struct {
-	caller      api.Script // stored here to save an allocation
-	env         *env
-	prefixWords int // number of arguments, such as those of RAFT.ONCE, before the script command
-	account     *users.Account
-	tracker     *tracking.Client // the client that may cache the script's reads, or nil
+	caller     api.Script // stored here to save an allocation
+	env        *env
+	prefixArgs int // number of arguments, such as those of RAFT.ONCE, before the script command
+	account    *users.Account
+	tracker    *tracking.Client // the client that may cache the script's reads, or nil
 
 	monitored    bool
 	monitorLines [][]byte
@@ -91,10 +91,10 @@ type logLine struct {
 
 // observer returns the observer of the item's kth data command, or nil if it ran no script.
 func (it *item) observer(k int) *scriptObserver {
-	if k >= len(it.sent) || it.sent[k].Caller == nil {
+	if k >= len(it.proposed) || it.proposed[k].Caller == nil {
 		return nil
 	}
-	o, _ := it.sent[k].Caller.Observer.(*scriptObserver)
+	o, _ := it.proposed[k].Caller.Observer.(*scriptObserver)
 	return o
 }
 

@@ -46,7 +46,7 @@ type Ordering struct {
 	// Predict, if set, returns the effects that the call will have when it runs as the given
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.
-	Predict func(s *Session, by *users.Account, args [][]byte) Effects
+	Predict func(s *Session, account *users.Account, args [][]byte) Effects
 }
 
 // Effects describes how a queued session command affects the data commands after it.

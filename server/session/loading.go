@@ -92,13 +92,13 @@ func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
 	if s.Loader == nil || s.Trusted() {
 		return false
 	}
-	refused, settled := s.batch.Refusal == error(errLoading), s.Users.CaughtUp()
-	if !settled {
+	refused, caughtUp := s.batch.Refusal == error(errLoading), s.Users.CaughtUp()
+	if !caughtUp {
 		if known, match := s.compareLeaderUsers(); known && !match {
 			return decl.Name != "MULTI" // if MULTI failed, the commands after it would run individually
 		}
 	}
-	if !refused && (settled || !s.Loading()) {
+	if !refused && (caughtUp || !s.Loading()) {
 		return false
 	}
 	if slices.Contains(statelessCommands, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {
@@ -131,7 +131,7 @@ func (s *Session) awaitLoading(decl *spec.Command) error {
 		}
 	})
 	if s.mustAwaitLoading(decl) {
-		s.batch.Refusal, s.loadingAt = errLoading, time.Now()
+		s.batch.Refusal, s.loadingErrorAt = errLoading, time.Now()
 		return errLoading
 	}
 	return nil
@@ -141,5 +141,5 @@ func (s *Session) awaitLoading(decl *spec.Command) error {
 // waiting to be read. The client will resend the whole pipeline, so no part of it may run. Call it
 // before writing the replies.
 func (s *Session) stillLoadingPipeline() bool {
-	return s.batch.Refusal == error(errLoading) && time.Since(s.loadingAt) < maxLoadingRefusal && s.in.Pending()
+	return s.batch.Refusal == error(errLoading) && time.Since(s.loadingErrorAt) < maxLoadingRefusal && s.in.Pending()
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
-const largeTransaction = 1 << 20
+const largeTransactionBytes = 1 << 20
 
 // multi implements MULTI, EXEC, DISCARD and WATCH for a session.
 type multi struct {
@@ -159,7 +159,7 @@ func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) 
 	if limit := m.s.Settings.MaxCommand.Load(); size > limit {
 		return route.TooLarge(limit)
 	}
-	if size > largeTransaction {
+	if size > largeTransactionBytes {
 		if !m.reservation.Resize(size) {
 			return errNoMemory
 		}

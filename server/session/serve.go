@@ -21,7 +21,7 @@ import (
 // shortWaitThreshold separates short waits from long ones. A client whose last wait was short
 // blocks on its current goroutine rather than moving to a new one (see idle), because growing a new
 // stack after every wait would cost a busy leader a tenth of its CPU time.
-const shortWait = 50 * time.Millisecond
+const shortWaitThreshold = 50 * time.Millisecond
 
 const (
 	// errNoMemory refuses a large command while the budget for large commands is exhausted.
@@ -53,7 +53,7 @@ func (s *Session) start() bool {
 
 // serve calls firstStep and then runs pipelines until the connection closes or a pipeline ends in a
 // blocked command. If firstStep returns false, the connection is closed.
-func (s *Session) serve(first func(*Session) bool) {
+func (s *Session) serve(firstStep func(*Session) bool) {
 	parked := false
 	defer func() {
 		if parked {
@@ -63,7 +63,7 @@ func (s *Session) serve(first func(*Session) bool) {
 		}
 	}()
 	defer s.recoverPanic()
-	ok := first(s)
+	ok := firstStep(s)
 	for ok && !s.batch.Parked() && s.readPipeline() {
 		s.runPipeline(nil)
 		ok = s.batch.Parked() || s.endPipeline()
@@ -139,10 +139,10 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 		}
 		if s.batch.Parked() {
 			s.batch.BeginWait()
-			if i == len(s.frames)-1 && !s.shortWaits {
+			if i == len(s.frames)-1 && !s.lastWaitShort {
 				return
 			}
-			s.shortWaits = s.batch.FinishWait() < shortWait
+			s.lastWaitShort = s.batch.FinishWait() < shortWaitThreshold
 		}
 		if s.closing || s.out.FlushIfLarge() != nil {
 			return
@@ -183,7 +183,7 @@ func (s *Session) idle() {
 
 // resume completes a pipeline that ended in a parked command.
 func (s *Session) resume() bool {
-	s.shortWaits = s.batch.FinishWait() < shortWait
+	s.lastWaitShort = s.batch.FinishWait() < shortWaitThreshold
 	return s.endPipeline()
 }
 

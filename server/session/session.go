@@ -63,11 +63,11 @@ type Session struct {
 	cancel context.CancelFunc
 	onEnd  func()
 
-	replyMode  ReplyMode
-	closing    bool        // close the connection after the pending replies
-	blocked    atomic.Bool // inside Block
-	shortWaits bool        // the last blocking command waited less than shortWaitThreshold
-	loadingAt  time.Time   // when a command last failed with LOADING
+	replyMode      ReplyMode
+	closing        bool        // close the connection after the pending replies
+	blocked        atomic.Bool // inside Block
+	lastWaitShort  bool        // the last blocking command waited less than shortWaitThreshold
+	loadingErrorAt time.Time   // when a command last failed with LOADING
 
 	// The pipeline and command in progress.
 	frames     []request.Frame
@@ -181,6 +181,6 @@ func (s *Session) Kill() {
 
 // evict disconnects a client whose large command is arriving slowly while others need the memory.
 func (s *Session) evict() {
-	s.Log.Warn("Closing client because its large command arrived too slowly and others need the memory", "client", s.Addr())
+	s.Log.Warn("Closing client that is sending a large command too slowly; other clients need the memory", "client", s.Addr())
 	s.nc.Close()
 }

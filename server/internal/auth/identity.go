@@ -11,7 +11,7 @@ import (
 )
 
 // rulesChangedPrefix is the start of Redis's error for a queued command that is denied at EXEC.
-const rulesChanged = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
+const rulesChangedPrefix = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
 	"This command is no longer allowed for the following reason: "
 
 // Session is the session that an Identity belongs to.
@@ -45,12 +45,12 @@ func (id *Identity) Init(au *Authority, s Session) {
 
 // ResetUser switches to the default user, authenticated if that user needs no password.
 func (id *Identity) ResetUser() {
-	settled := id.authority.Users.CaughtUp() // read first, so the table is at least as recent
+	caughtUp := id.authority.Users.CaughtUp() // read first, so the table is at least as recent
 	id.table = id.authority.Users.Table()
 	account := id.table.Default()
 	id.account.Store(account)
 	id.authenticated = account.Open()
-	id.provisional = id.authenticated && !settled
+	id.provisional = id.authenticated && !caughtUp
 }
 
 // SetAccount switches to a user whose password has been verified.
@@ -96,9 +96,9 @@ func (id *Identity) RefreshUser() bool {
 }
 
 func (id *Identity) reload() bool {
-	settled := id.authority.Users.CaughtUp()
+	caughtUp := id.authority.Users.CaughtUp()
 	id.table = id.authority.Users.Table()
-	if id.provisional && settled { // the node now knows whether a password is required
+	if id.provisional && caughtUp { // the node now knows whether a password is required
 		id.provisional, id.authenticated = false, id.table.Default().Open()
 	}
 	latest := id.table.Get(id.Account().Name)
@@ -158,11 +158,11 @@ func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [
 	id.LogDenial(acl.Entry{Reason: d.Reason, Context: "multi", User: a.Name, Object: d.Object(decl, args)})
 	switch d.Reason {
 	case acl.DeniedKey:
-		return resp.Error(rulesChanged + "no permission to touch the specified keys")
+		return resp.Error(rulesChangedPrefix + "no permission to touch the specified keys")
 	case acl.DeniedChannel:
-		return resp.Error(rulesChanged + "no permission to access one of the channels used as arguments")
+		return resp.Error(rulesChangedPrefix + "no permission to access one of the channels used as arguments")
 	}
-	return resp.Error(rulesChanged + "no permission to execute the command or subcommand")
+	return resp.Error(rulesChangedPrefix + "no permission to execute the command or subcommand")
 }
 
 // WrongPassword logs a failed login and returns its error. An unknown user gets the same error as

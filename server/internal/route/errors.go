@@ -71,7 +71,7 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return errCanceled
 	}
-	r.cfg.Log.Error("a command failed", "error", err)
+	r.cfg.Log.Error("command failed with an unexpected error", "error", err)
 	return resp.Error("ERR " + err.Error())
 }
 
