@@ -37,7 +37,7 @@ func (n *Node) Wait(p api.Proposal) (cancel func()) {
 	return n.blocker.Begin(p)
 }
 
-// Tick waits until the log clock reaches now.
+// AwaitLogClock waits until the log clock, the timestamp of the last applied entry, reaches now.
 func (n *Node) Tick(ctx context.Context, now int64) error { return n.reader.Tick(ctx, now) }
 
 // ReadBarrier waits until every write acknowledged before the call is applied locally. It fails on
@@ -51,8 +51,8 @@ func (n *Node) FollowerBarrier(ctx context.Context) (now int64, err error) {
 	return n.reader.FollowerBarrier(ctx)
 }
 
-// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds renew,
-// it starts a barrier in the background.
+// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds the
+// renew threshold, Freshness also starts a read barrier in the background.
 func (n *Node) Freshness(renew time.Duration) (api.Freshness, error) {
 	return n.reader.Freshness(renew)
 }
@@ -77,16 +77,16 @@ func (n *Node) Publish(ctx context.Context, ms []api.Message) error {
 	return n.publisher.hub.Publish(ctx, ms)
 }
 
-// Post is like Publish for one message, but does not wait.
+// Post is like Publish for one message, but does not wait for delivery.
 func (n *Node) Post(m api.Message) { n.publisher.hub.Post(m) }
 
-// Listen waits until this node receives all newly published messages. It gives up after a short
-// time if there is no leader.
+// Listen waits until this node is receiving the pub/sub stream, so that it will see every message
+// published afterward. It gives up after a short time if there is no leader.
 func (n *Node) Listen(ctx context.Context) { n.publisher.hub.Listen(ctx) }
 
-// OnMessage sets the pub/sub callbacks: deliver passes messages to local clients and sets
-// Receivers, and listening reports whether there are subscribers. Neither may block or call the
-// Node. Call OnMessage before Start.
+// OnMessage sets the pub/sub callbacks. The deliver callback passes messages to local clients and
+// sets their Receivers field; the listening callback reports whether there are subscribers. Neither
+// may block or call the Node. Call OnMessage before Start.
 func (n *Node) OnMessage(deliver func([]api.Message), listening func() bool) {
 	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
 }
@@ -107,14 +107,14 @@ func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(c
 // ReplicaAcks returns the number of followers that have stored index durably. It fails on a follower.
 func (n *Node) ReplicaAcks(index uint64) (int, error) { return n.acks.Count(index) }
 
-// AwaitReplicaAcks calls notify once want followers have stored index, or this node is no longer the
-// leader.
+// AwaitReplicaAcks calls notify when at least want followers have stored the entry at index, or
+// when this node stops being the leader.
 func (n *Node) AwaitReplicaAcks(index uint64, want int, notify func()) (stop func()) {
 	return n.acks.Await(index, want, notify)
 }
 
-// QueryReplicaAcks is like ReplicaAcks but works on any node. The leader waits briefly for the count to reach
-// want.
+// QueryReplicaAcks is like ReplicaAcks but works on any node. If fewer than want followers have
+// stored the entry, the leader waits briefly before it responds.
 func (n *Node) QueryReplicaAcks(ctx context.Context, index uint64, want int) (int, error) {
 	return n.acks.Query(ctx, write.AckRequest{Index: index, Want: want})
 }
@@ -122,7 +122,8 @@ func (n *Node) QueryReplicaAcks(ctx context.Context, index uint64, want int) (in
 // Join adds a node at an operator's request.
 func (n *Node) Join(ctx context.Context, r api.JoinRequest) error { return n.admin.Join(ctx, r) }
 
-// Leave removes a node; "" means this one. It refuses if the remaining voters have no quorum.
+// Leave removes the node with the given ID, or this node if id is empty. It refuses if the
+// remaining voters would have no quorum.
 func (n *Node) Leave(ctx context.Context, id string) error {
 	return n.admin.Leave(ctx, membership.LeaveRequest{ID: id})
 }
@@ -149,11 +150,13 @@ func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.C
 	return n.peers.Probe(ctx, ids, secure)
 }
 
-// Transfer transfers leadership to the voter id; "" picks the best candidate.
+// Transfer transfers leadership to the voter with the given ID, or to the best candidate if id is
+// empty.
 func (n *Node) Transfer(ctx context.Context, id string) error { return n.transferer.Transfer(ctx, id) }
 
-// StepDown transfers leadership if this node is the leader and there is another voter; led reports
-// whether it tried. Commands that arrive during the transfer wait and are then redirected.
+// StepDown transfers leadership if this node is the leader and there is another voter. The boolean
+// result reports whether a transfer was attempted. Commands that arrive during the transfer wait
+// and are then redirected.
 func (n *Node) StepDown(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
 
 // AnnounceShutdown notifies the other members of a graceful shutdown, so they do not log warnings. It
@@ -194,13 +197,14 @@ func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilde
 // Wall returns the wall-clock time reported to clients.
 func (n *Node) Wall() time.Time { return n.clock.Wall() }
 
-// Refer notifies the members in ids, which may include this node, that a Sentinel client on host was
-// referred to them. It waits only briefly for them.
+// Refer notifies the members in ids, which may include this node, that a Sentinel client on the
+// given host has been given their address. It waits only briefly for their responses.
 func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
 	n.peers.Refer(ctx, ids, host, as)
 }
 
-// Referred returns the role in which this node was recently advertised to a client on host.
+// Referred returns the role (master or replica) in which SENTINEL recently advertised this node to
+// a client on the given host.
 func (n *Node) Referred(host string) api.Referral { return n.peers.Referred(host) }
 
 // EvictBy sets the evictor. It must be called before Start.

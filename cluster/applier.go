@@ -70,7 +70,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	b, f, err := a.outbox.Claim(l, &a.decoder)
 	if err != nil {
 		a.state.Applied.Broken.Store(true)
-		a.tasks.Fail(withUpgradeHint(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)))
+		a.tasks.Fail(withUpgradeHint(fmt.Errorf("cannot apply log entry %d: %w", l.Index, err)))
 		return nil
 	}
 	var writers []*resp.Writer
@@ -112,8 +112,8 @@ func (a *applier) Apply(l *raft.Log) any {
 	return nil
 }
 
-// replyError returns ErrUnknownOutcome if an audit has found this node diverged, because its replies
-// cannot be trusted.
+// replyError returns ErrUnknownOutcome if an audit has found that this node's state has diverged,
+// because its replies cannot be trusted.
 func (a *applier) replyError() error {
 	if a.divergence.IsDiverged() {
 		return api.ErrUnknownOutcome
@@ -133,11 +133,11 @@ func injectFaults(b *entry.Batch, f *write.Inflight) {
 	}
 }
 
-// updateAddressBook records membership changes in the address book. Entries replayed after a
-// restart may be older than the book.
+// updateAddressBook records membership changes in the address book. The book may already be newer
+// than an entry that is replayed after a restart.
 func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 	for i := range b.Proposals {
-		if p := &b.Proposals[i]; !p.System || fsm.IsEviction(p) { // at maxmemory every write carries an eviction
+		if p := &b.Proposals[i]; !p.System || fsm.IsEviction(p) { // skip evictions: at maxmemory, every write carries one
 			continue
 		}
 		a.book.SetMembers(a.machine.Members(), index, index > a.state.Applied.Boot.Load())
@@ -169,8 +169,8 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 	return found
 }
 
-// handleMarker starts a digest or a rebuild copy. It runs after the marker's entry and before the
-// next.
+// handleMarker captures the state, either to compute an audit digest or to copy it to a node being
+// rebuilt. It runs after the entry containing the marker is applied and before the next entry.
 func (a *applier) handleMarker(m auditMarker) {
 	if m.rebuild == "" {
 		a.auditor.Digests.Take(m.nonce, a.machine.Snapshot())
@@ -221,7 +221,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	}
 	a.snapshotter.Restored(in.bytes)
 	a.outbox.Forwarded.Abandon()
-	a.state.Applied.Restored.Store(at) // before index, or resolve would mistake a skipped entry for a lost entry
+	a.state.Applied.Restored.Store(at) // set before Index, or the proposer would mistake an entry covered by the snapshot for a lost one
 	a.state.Applied.Index.Store(at)
 	a.clock.Observe(a.machine.Clocks())
 	a.book.SetMembers(a.machine.Members(), at, false)

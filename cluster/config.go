@@ -16,9 +16,10 @@ import (
 
 // Size limits in bytes for a command or transaction.
 const (
-	// MaxCommand applies below cluster version 4.
+	// MaxCommand is the size limit in clusters older than version 4.
 	MaxCommand = write.MaxCommand
-	// MaxLarge applies from cluster version 4 on, which splits large proposals into chunks.
+	// MaxLarge is the size limit in cluster version 4 and later, where large proposals are split
+	// into chunks.
 	MaxLarge = write.MaxLarge
 )
 
@@ -28,8 +29,8 @@ type Network = replica.Network
 // Evictor enforces maxmemory on the leader.
 type Evictor = write.Evictor
 
-// DefaultDiskReserve leaves space for some pending entries and for the writes that an election
-// requires.
+// DefaultDiskReserve is the default for Config.DiskReserve. It leaves space for some pending
+// entries and for the writes that an election requires.
 const DefaultDiskReserve = 64 << 20
 
 // Config configures a Node.
@@ -43,7 +44,7 @@ type Config struct {
 	Ports api.Ports
 	// Join lists Raft addresses of members. Only a new node uses them to request admission.
 	Join []string
-	// JoinToken is presented with that request.
+	// JoinToken is the token that a new node presents when it requests admission.
 	JoinToken string
 	// Network selects the timeouts; empty means "lan".
 	Network Network
@@ -53,7 +54,8 @@ type Config struct {
 	Logger     *slog.Logger
 	// OnBatch, if set, is called with the number of proposals in each entry.
 	OnBatch func(proposals int)
-	// OnDiskWrite, if set, is called with the duration of each write to the log or the vote.
+	// OnDiskWrite, if set, is called with the duration of each write to the Raft log or the vote
+	// store.
 	OnDiskWrite func(took time.Duration)
 	// DiskReserve is the minimum free space in bytes on the data directory's disk. Below it, the
 	// node yields leadership to a voter with space, or rejects client writes if there is none. 0
@@ -65,11 +67,11 @@ type Config struct {
 	// LogStore is the log format for a new data directory; empty means logstore.DefaultKind. Open
 	// fails if it is set and differs from the format of an existing log.
 	LogStore logstore.Kind
-	// RetryEntry is the index of a poison entry to apply even though it has repeatedly crashed the
+	// RetryEntry is the index of a log entry to apply even though it has repeatedly crashed the
 	// node; 0 means none.
 	RetryEntry uint64
-	// OwnsProcess reports that this is the only node in the process, so that the runtime's crash
-	// reports belong in its data directory.
+	// OwnsProcess indicates that this is the only node in the process, so the Go runtime's crash
+	// reports may be written to its data directory.
 	OwnsProcess bool
 	// DescribeClient, if set, names a client connection in the log line about a slow entry.
 	DescribeClient func(id int64) string
@@ -83,18 +85,18 @@ type Config struct {
 	// Ticker schedules all of the node's periodic work; nil means the process-wide ticker.
 	Ticker *ticker.Ticker
 
-	// MaxVersion overrides the newest supported cluster version, so tests can simulate older
+	// maxVersion overrides the newest supported cluster version, so tests can simulate older
 	// binaries. 0 means feature.Newest.
 	maxVersion uint64
-	// defaultEntrySteps overrides the work budget of an entry in tests; 0 means the default.
+	// entrySteps overrides the work budget of an entry in tests; 0 means the default.
 	entrySteps int64
-	// NewAddress indicates that no peer can know RaftAddr yet, so a new node in a test need not
-	// wait for calls from an existing cluster.
+	// newAddress indicates that no peer can know RaftAddr yet, so a new node in a test need not
+	// wait to be contacted by an existing cluster.
 	newAddress bool
 	// elapsed is the monotonic clock that drives log time. nil means clock.SinceBoot, which asks
 	// the kernel and therefore ignores simulated time.
 	elapsed func() time.Duration
-	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file, both
-	// of which a new node writes in full; 0 means the default.
+	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file,
+	// which reserves disk space. A new node preallocates both. 0 means the default.
 	segmentSize, ballast int64
 }

@@ -120,8 +120,8 @@ func (l *launcher) start() error {
 	return nil
 }
 
-// screen returns a filter for incoming and outgoing Raft requests. It rejects votes that this node
-// must not grant.
+// requestFilter returns a filter for incoming and outgoing Raft requests. It rejects vote requests
+// that this node must not grant.
 func (l *launcher) screen(joint *logstore.ReconciledLog) transport.Filter {
 	return func(req any) any {
 		switch req := req.(type) {
@@ -153,7 +153,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 		return err
 	}
 	if err := r.joint.SnapshotInstalled(); err != nil {
-		r.tasks.Fail(fmt.Errorf("the newest snapshot cannot be read: %w", err))
+		r.tasks.Fail(fmt.Errorf("cannot read the newest snapshot: %w", err))
 		return err
 	}
 	return nil
@@ -271,7 +271,7 @@ func (l *launcher) checkCrashes(logs raft.LogStore, snapshotIndex, lastIndex uin
 		return refusal
 	}
 	if s.Crashes > 0 {
-		l.log.Warn("this node crashed while it applied a log entry; trying the entry again", "index", s.Index, "commands", refusal.Commands, "cause", s.Cause)
+		l.log.Warn("this node previously crashed while applying a log entry; retrying the entry", "index", s.Index, "commands", refusal.Commands, "cause", s.Cause)
 	}
 	return nil
 }

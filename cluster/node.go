@@ -143,8 +143,8 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 
 // Start starts the node. A member resumes from its stored state. An uninitialized node requests
 // admission at the Join addresses, or else serves standalone. Before serving standalone, Start
-// waits briefly for calls from an existing cluster, because a member that lost its data also looks
-// uninitialized.
+// waits briefly to be contacted by an existing cluster, because a member that lost its data also
+// looks uninitialized.
 func (n *Node) Start() error {
 	if err := n.lifecycle.Start(); err != nil {
 		return err

@@ -48,8 +48,8 @@ func (p *publisher) run() {
 	}
 }
 
-// role returns the known leader. If that is this node, stillLeads is non-nil and reports whether it
-// remains so.
+// role returns the known leader. If this node is the leader, it also returns a function that
+// reports whether it still is.
 func (p *publisher) role() (now replica.LeaderTerm, stillLeads func() bool) {
 	if p.state.Raft.Load() == nil {
 		if !p.lifecycle.Standalone() {
@@ -103,8 +103,9 @@ func (p *publisher) backoff(why error) {
 	}
 }
 
-// feedDrainTimeout is how long a former leader may keep sending messages that it has already
-// sequenced. The new leader waits slightly longer for this node.
+// feedDrainTimeout is how long this node keeps reading from a former leader, to receive the
+// messages that it had already sequenced. The new leader waits slightly longer than this for the
+// node to connect.
 const feedDrainTimeout = 200 * time.Millisecond
 
 // follow subscribes to a leader's feed until the leader changes.

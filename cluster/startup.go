@@ -31,7 +31,8 @@ func (n *Node) PollLeaderHints(ctx context.Context) {
 	scouts.Wait()
 }
 
-// pollHints polls one member. It starts quickly because an election may be in progress.
+// pollHints polls one member for leader hints. The initial backoff is short because an election may
+// be in progress.
 func (n *Node) pollHints(ctx context.Context, id string) {
 	const minBackoff, maxBackoff = 5 * time.Millisecond, 100 * time.Millisecond
 	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {

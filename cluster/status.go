@@ -176,7 +176,8 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 	return report
 }
 
-// connectProblem names the members that cannot connect to a member, or returns "".
+// connectProblem describes which members cannot connect to the given member, or returns "" if all
+// can.
 func connectProblem(id string, members []api.MemberStatus, answers []peer.Progress) string {
 	var problems []string
 	for i, p := range answers {

@@ -32,7 +32,7 @@ type termOpener struct {
 	divergence   *repair.Divergence
 	elector      *failover.Elector
 
-	opening atomic.Uint64 // batch ID of the current opening entry
+	opening atomic.Uint64 // batch ID of the first entry of the current term
 }
 
 // run reacts to leadership changes. It must not block, because hashicorp/raft's main loop waits on
@@ -88,10 +88,10 @@ func (t *termOpener) electSelf(r *replica.RaftNode) {
 	t.trans.Campaign(ctx, func() bool { return r.State() == raft.Follower })
 }
 
-// open proposes the first entry of a term. Like raft.Barrier, applying it implies that everything
-// committed by earlier leaders is applied. Only then is the log clock known.
+// open proposes the first entry of a term. As with raft.Barrier, once this entry is applied, so is
+// everything committed by earlier leaders. Only then is the log clock known.
 func (t *termOpener) open(r *replica.RaftNode, term uint64) {
-	if t.divergence.IsDiverged() { // it will step down soon, and its clock may be wrong too
+	if t.divergence.IsDiverged() { // this node will step down soon, and its log clock may be wrong too
 		return
 	}
 	if !t.clock.SetVoters(t.state.OtherVoters()) { // typical after a cold start; takes one round trip

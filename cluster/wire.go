@@ -26,8 +26,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// wire creates the parts, each after its dependencies, and binds the Raft port. Closures break the
-// few cycles; none of them is called before Start.
+// wire creates the node's components, each after its dependencies, and binds the Raft port.
+// Closures break the few dependency cycles; no closure is called before Start.
 func (n *Node) wire() error {
 	stalls := clock.NewStallDetector(clock.Monotonic(), n.timing.Heartbeat/2-ticker.Period(n.timing.HeartbeatInterval()))
 	n.clock = clock.New(n.cfg.Clock, n.cfg.elapsed)

@@ -13,7 +13,8 @@ const (
 	// AuditUndecided means that the states differ and no state has a majority, because some voters
 	// did not respond. It is also the verdict of each node that did respond.
 	AuditUndecided Verdict = "undecided"
-	// AuditUnknown means that the node was unreachable or too far behind.
+	// AuditUnknown means that the node's state could not be checked, because the node was
+	// unreachable or too far behind.
 	AuditUnknown Verdict = "unknown"
 )
 

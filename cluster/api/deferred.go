@@ -6,8 +6,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// PartialError is the outcome of a proposal that was split across entries, if only its first
-// commands are known to be applied. Done receives their replies together with it.
+// PartialError is the outcome of a proposal that was split across log entries when only its first
+// commands are known to be applied. Proposal.Done receives the replies to those commands along with
+// the error.
 //
 // It deliberately does not unwrap to Err, because most errors mean that nothing was applied.
 type PartialError struct {
@@ -25,8 +26,8 @@ type progress struct {
 	replies []byte
 }
 
-// Advance drops the first n commands, which an entry applied before its budget ran out. Their
-// replies are prepended to the reply that Done later receives.
+// Advance removes the first n commands from p after an entry applied them and then exhausted its
+// work budget. Their replies are prepended to the reply that Done later receives.
 func (p *Proposal) Advance(n int, replies []byte) {
 	if n == 0 {
 		return

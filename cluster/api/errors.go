@@ -20,9 +20,9 @@ var (
 	ErrOverloaded = errors.New("too many commands waiting")
 	// ErrDiskFull means that no voter has disk space for more entries.
 	ErrDiskFull = errors.New("no space left on disk")
-	// ErrOutdated means that a proposal was not forwarded because this node has become the leader
-	// or has not applied an ACL change, or because the leader ended its wait. The proposal may be
-	// retried after a read barrier.
+	// ErrOutdated means that a forwarded proposal was not applied, because this node has become the
+	// leader, this node has not yet applied an ACL change, or the leader canceled the blocking
+	// command. The proposal may be retried after a read barrier.
 	ErrOutdated = errors.New("this node is behind")
 	// ErrShutdown means that the node is shutting down.
 	ErrShutdown = errors.New("node is shutting down")

@@ -17,7 +17,8 @@ const (
 	Linearizable LevelKind = iota
 	// Bounded reads contact the leader only if the last read barrier is older than the bound.
 	Bounded
-	// Unbounded reads use the local state and never wait for a peer. Clients know them as "local".
+	// Unbounded reads use the local state and never wait for a peer. This level is called "local"
+	// in commands and replies.
 	Unbounded
 )
 
@@ -45,7 +46,7 @@ type Freshness struct {
 	// Age is the time since the start of the latest successful read barrier, or negative if there
 	// was none. Every write acknowledged before that start is applied locally.
 	Age time.Duration
-	// Then is the leader's clock at that barrier, and Now estimates its current value. Both are
-	// Unix milliseconds.
+	// Then is the leader's clock reading at the latest read barrier, and Now is an estimate of the
+	// leader's clock at present. Both are Unix milliseconds.
 	Then, Now int64
 }

@@ -8,9 +8,9 @@ import (
 
 // Prefixes of join list items other than HOST:PORT.
 const (
-	// JoinService introduces an SRV name: srv=_raft._tcp.kv.example.
+	// JoinService is the prefix of a DNS SRV name, as in srv=_raft._tcp.kv.example.
 	JoinService = "srv="
-	// JoinExpect introduces the size of a new cluster: expect=3.
+	// JoinExpect is the prefix of the expected size of a new cluster, as in expect=3.
 	JoinExpect = "expect="
 )
 
@@ -25,10 +25,10 @@ func Expected(join []string) (nodes int, err error) {
 			continue
 		}
 		if nodes > 0 {
-			return 0, fmt.Errorf("%s is given twice", JoinExpect)
+			return 0, fmt.Errorf("%s is specified more than once", JoinExpect)
 		}
 		if nodes, err = strconv.Atoi(text); err != nil || nodes < 2 || nodes > MaxSeeds {
-			return 0, fmt.Errorf("%q: write the number of all nodes of the new cluster, from 2 to %d", item, MaxSeeds)
+			return 0, fmt.Errorf("invalid %q: the cluster size must be between 2 and %d", item, MaxSeeds)
 		}
 	}
 	return nodes, nil

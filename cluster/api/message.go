@@ -5,8 +5,8 @@ type Message struct {
 	Shard   bool // published to a shard channel
 	Channel []byte
 	Payload []byte
-	// Client is the publisher's client ID on its own node, or 0. That client gets its reply before
-	// the message.
+	// Client is the publishing client's ID on the node that it is connected to, or 0. If that
+	// client is also subscribed, it receives its PUBLISH reply before the message.
 	Client int64
 	// Receivers counts the deliveries on the publisher's node, one per matching subscription.
 	Receivers int

@@ -17,22 +17,22 @@ type (
 	Budget = entry.Budget
 )
 
-// Proposal is an entry.Proposal, with the protocol for its reply and a function that
-// receives the outcome.
+// Proposal wraps an entry.Proposal with the RESP version of its reply and a callback that receives
+// the outcome.
 type Proposal struct {
 	entry.Proposal
 	// Proto is the RESP version of the reply, 2 or 3.
 	Proto int
-	// Forward sends the proposal to the leader if this node is a follower, which replies once it
-	// has applied the entry. Without Forward, a follower returns a NotLeaderError.
+	// Forward makes a follower send the proposal to the leader. The follower replies to the client
+	// once it has applied the entry itself. Without Forward, a follower returns a NotLeaderError.
 	Forward bool
 	// Users is the ACL revision that authorized a forwarded proposal. If the leader has a newer
 	// revision, the outcome is ErrOutdated.
 	Users uint64
 	// Done is called exactly once and must not block. It receives either the concatenated RESP
-	// replies, valid only during the call, or one of this package's errors. After ErrUnknownOutcome
-	// the proposal may or may not take effect. After a PartialError its first commands did. After
-	// any other error it has no effect.
+	// replies, valid only during the call, or one of this package's errors. ErrUnknownOutcome means
+	// that the proposal may or may not take effect, and a PartialError means that its first
+	// commands took effect. Any other error means that the proposal had no effect.
 	Done func(reply []byte, err error)
 
 	progress *progress // nil until Advance is called
@@ -53,10 +53,10 @@ type JoinRequest struct {
 	ID      string
 	Raft    string
 	Learner bool
-	// Force promotes the node even if the new configuration has no reachable quorum. It is ignored
-	// in a node's own request.
+	// Force promotes the node even if the new configuration has no reachable quorum. It is honored
+	// only in an operator's request, not when a node asks to join by itself.
 	Force bool `json:",omitempty"`
-	// Token is the join token of a node that asks to be added itself.
+	// Token is the join token presented by a node that requests its own admission.
 	Token string `json:",omitempty"`
 }
 

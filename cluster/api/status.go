@@ -18,12 +18,12 @@ const (
 	Candidate Role = "candidate"
 	// Learner replicates but does not vote.
 	Learner Role = "learner"
-	// Removed is no longer a member and serves no data.
+	// Removed is the role of a node that is no longer a member and serves no data.
 	Removed Role = "removed"
-	// Diverged has a state that differs from the other members' at the same log index. It serves no
-	// data and does not lead until it is rebuilt.
+	// Diverged is the role of a node whose state differs from that of the other members at the same
+	// log index. It serves no data and does not lead until it is rebuilt.
 	Diverged Role = "diverged"
-	// Down is unreachable from the reporting node.
+	// Down is the role of a member that the reporting node cannot reach.
 	Down Role = "down"
 )
 
@@ -38,8 +38,8 @@ type MemberStatus struct {
 	// Missed reports that the last poll failed or the connection closed. The node may still be
 	// Alive.
 	Missed bool
-	// Heard and Ports come from the node's last response. Older indicates a binary that reports no
-	// ports and does not support SENTINEL.
+	// Heard and Ports come from the node's last response. Older is set if the node runs an older
+	// binary that reports no ports and does not support SENTINEL.
 	Heard Heard
 	Ports Ports
 	Older bool
@@ -61,7 +61,7 @@ type Heard struct {
 	Index uint64        // the member's last log index
 }
 
-// AnswerTimeout is how long a member has to respond before it is Missed.
+// AnswerTimeout is how long a member has to respond to a poll before MemberStatus.Missed is set.
 const AnswerTimeout = 500 * time.Millisecond
 
 // Status is the content of RAFT.STATUS. It is one node's view and is not confirmed by a quorum.
@@ -80,5 +80,5 @@ type Status struct {
 	SnapshotIndex  uint64
 	Slow           SlowEntry
 	Nodes          []MemberStatus // sorted by ID
-	Audit          AuditReport    // latest known report; zero if there is none
+	Audit          AuditReport    // latest known audit report; zero if there is none
 }

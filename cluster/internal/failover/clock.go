@@ -37,8 +37,8 @@ func (m *ClockMonitor) HandleClock([]byte) []byte {
 	return binary.LittleEndian.AppendUint64(nil, uint64(m.Clock.Local().UnixMicro()))
 }
 
-// SampleClocks queries the other voters' clocks. It returns when all have responded, or enough of
-// them to confirm the local clock.
+// SampleClocks queries the other voters' clocks. It returns once all voters have responded, or as
+// soon as enough of them agree with the local clock.
 func (m *ClockMonitor) SampleClocks() {
 	others := m.State.OtherVoters()
 	answers := make(chan struct{}, len(others))
@@ -55,7 +55,8 @@ func (m *ClockMonitor) SampleClocks() {
 	}
 }
 
-// sampleClock queries one voter, whose reading lies somewhere between request and response.
+// sampleClock queries one voter's clock. The reading is known to have been taken between the
+// request and the response.
 func (m *ClockMonitor) sampleClock(id string) {
 	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
@@ -74,9 +75,9 @@ func (m *ClockMonitor) Run() {
 		m.SampleClocks()
 		ahead, counts := m.Clock.Compare()
 		if ahead != 0 && !warned {
-			m.Log.Warn("this machine's clock differs from most other members; fix the wrong clock and run NTP on all nodes", "ahead-by", ahead)
+			m.Log.Warn("local clock disagrees with the majority of members; correct the clock and run NTP on all nodes", "ahead-by", ahead)
 		} else if ahead == 0 && warned {
-			m.Log.Info("this machine's clock agrees with the other members' again")
+			m.Log.Info("local clock is back in sync with the other members")
 		}
 		warned = ahead != 0
 		if _, leads := m.Leadership.Serving(); leads && !counts {

@@ -32,9 +32,9 @@ type DiskMonitor struct {
 	transferring atomic.Bool // a transfer to a node with more space is in progress
 }
 
-// WatchHang mutes this node while its disk is hung. hashicorp/raft sends heartbeats outside its
-// main loop, so followers would otherwise wait out the hang. Once muted, they elect a new leader
-// and clients are redirected.
+// WatchHang stops this node from sending Raft traffic while its disk is hung. hashicorp/raft sends
+// heartbeats outside its main loop, so followers would otherwise keep following the stuck leader.
+// Without heartbeats they elect a new leader, and clients are redirected.
 func (mon *DiskMonitor) WatchHang() {
 	for mon.Tasks.Ctx.Err() == nil {
 		mon.Tasks.AwaitTick(mon.Disk.WritingSince() > 0 || mon.Disk.Hung(), replica.HangCheckInterval)
@@ -55,14 +55,14 @@ func (mon *DiskMonitor) setHanging(hanging bool) {
 	mon.Trans.Mute(hanging)
 	mon.State.Changed.Broadcast()
 	if !hanging {
-		mon.Log.Info("the disk answers again")
+		mon.Log.Info("disk is responding again")
 		return
 	}
-	mon.Log.Error("the disk hangs; this node cannot store entries or lead until the Raft log write returns", "after", replica.HangTimeout)
+	mon.Log.Error("disk is not responding; this node cannot store entries or lead until the pending Raft log write completes", "after", replica.HangTimeout)
 	mon.Outbox.AbortInflight() // the outcome is unknown until the disk recovers
 }
 
-// findSuccessor asks the other voters which of them is the leader of term or a later term.
+// findSuccessor polls the other voters to find a leader whose term is at least the given term.
 func (mon *DiskMonitor) findSuccessor(term uint64) {
 	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, 4*replica.HangCheckInterval)
 	defer cancel()
@@ -80,9 +80,9 @@ func (mon *DiskMonitor) findSuccessor(term uint64) {
 	}
 }
 
-// WatchSpace keeps a node with a nearly full disk from leading while another voter has space. If
-// none has, writes are rejected before they reach the log, so nothing is half applied and the
-// remaining space is left for elections.
+// WatchSpace keeps a node with a nearly full disk from leading while another voter has free space.
+// If no voter has space, writes are rejected before they reach the log, so nothing is partially
+// applied and the remaining space is left for elections.
 func (mon *DiskMonitor) WatchSpace() {
 	led := mon.Disk.Now()
 	mon.Disk.Start()
@@ -106,8 +106,9 @@ func (mon *DiskMonitor) WatchSpace() {
 	}
 }
 
-// Yield defers to a voter with more space, if there is one. leaderless indicates that the cluster
-// has had no leader for a long time.
+// Yield abstains from elections and transfers leadership if another voter has free disk space. The
+// node still campaigns if leaderless is set, which means that the cluster has had no leader for a
+// long time.
 func (mon *DiskMonitor) Yield(leaderless bool) {
 	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()

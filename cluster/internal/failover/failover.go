@@ -22,11 +22,11 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// LeaderReport is a voter's answer to whether the leader is dead.
+// LeaderReport is a voter's response when it is asked whether the leader is dead.
 type LeaderReport struct {
-	Gone bool // the voter has its own evidence and has not heard from a leader since
-	// Able indicates that the voter may campaign or already is. LastTerm and Last identify its last
-	// log entry.
+	Gone bool // the voter has its own evidence that the leader is dead, and has not heard from a leader since
+	// Able indicates that the voter is eligible to campaign or is already campaigning. LastTerm and
+	// Last are the term and index of its last log entry.
 	Able           bool
 	LastTerm, Last uint64
 }
@@ -47,12 +47,12 @@ type Elector struct {
 	Transferer Transferer
 
 	lost   chan struct{}                      // signals that the last connection from the leader has closed
-	Sender atomic.Pointer[replica.LeaderTerm] // last sender of entries, possibly this node; nil if none
+	Sender atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
 	delay  atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
 
 	mu    sync.Mutex
-	ended replica.LeaderTerm // guarded by mu; the latest leadership known to have ended
-	since time.Time          // guarded by mu; when that became known
+	ended replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term
+	since time.Time          // guarded by mu; when this node learned that the leader was dead
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
@@ -86,8 +86,9 @@ func (e *Elector) Run() {
 	}
 }
 
-// stallCheckInterval returns how often to check for a process stall. A node without peers delays no
-// elections, so it only needs to detect stalls as long as a disk hang.
+// stallCheckInterval returns how often to check whether this process has stalled. A node without
+// peers has no elections to delay, so it only needs to notice stalls long enough to be mistaken for
+// a disk hang.
 func (e *Elector) stallCheckInterval() time.Duration {
 	if e.State.HasPeers() {
 		return e.IdleHeartbeat()
@@ -95,8 +96,9 @@ func (e *Elector) stallCheckInterval() time.Duration {
 	return task.IdleInterval
 }
 
-// IdleHeartbeat returns the heartbeat interval for an idle follower. A longer interval leaves less
-// of the lease to absorb a stall, so it is shortened on a host that has stalled.
+// IdleHeartbeat returns the interval between heartbeats to an idle follower. The longer the
+// interval, the shorter the stall that can expire the leader lease, so a host that has stalled
+// before uses a shorter interval.
 func (e *Elector) IdleHeartbeat() time.Duration {
 	if e.Stalls.Steady() {
 		return 2 * e.Timing.HeartbeatInterval()
@@ -104,8 +106,8 @@ func (e *Elector) IdleHeartbeat() time.Duration {
 	return e.Timing.HeartbeatInterval()
 }
 
-// FailOver campaigns if the leader is dead and it is this node's turn. It gives up if the leader is
-// alive or once the election timeouts take over.
+// FailOver starts an election if the leader is dead and it is this node's turn to campaign. It
+// gives up if the leader is alive, or once Raft's regular election timeout would have fired.
 func (e *Elector) FailOver(gone replica.LeaderTerm) {
 	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
 	defer cancel()
@@ -126,7 +128,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 			continue
 		}
 		if e.Trans.Campaign(ctx, func() bool { return e.Vacant(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower }) {
-			e.Log.Info("the leader's process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
+			e.Log.Info("leader process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
 		}
 		return
 	}
@@ -142,8 +144,8 @@ func (e *Elector) ConfirmDead(ctx context.Context, gone replica.LeaderTerm) bool
 	return e.orphaned(gone) && e.Trans.Refuses(ctx, gone.Leader) && e.recordDead(gone)
 }
 
-// recordDead records a sign that the leader has exited. It reports false if the leader is still
-// connected, in which case the sign is not evidence.
+// recordDead records that the leader appears to have exited. If the leader is still connected, it
+// records nothing and returns false.
 func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 	at := time.Now() // before the check, so that any later contact has a later timestamp
 	if !e.orphaned(gone) {
@@ -153,7 +155,7 @@ func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 	return true
 }
 
-// MarkEnded records when a leadership was first known to have ended.
+// MarkEnded records that the given leader is dead, and the time at which this was first known.
 func (e *Elector) MarkEnded(gone replica.LeaderTerm, at time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -176,8 +178,9 @@ func (e *Elector) due(rank int) bool {
 	return time.Since(e.since) >= time.Duration(rank)*e.Timing.Stagger
 }
 
-// orphaned reports whether gone is still the known leader but has no connection to this node. All
-// of its requests have been handled by then, because EOF is read only after the last response.
+// orphaned reports whether the given leader is still the known leader but has no connection to this
+// node. In that case all of its requests have been handled, because EOF is read only after the last
+// response.
 func (e *Elector) orphaned(gone replica.LeaderTerm) bool {
 	now, ok := e.State.LeaderTerm()
 	return ok && now == gone && !e.Trans.HasInbound(gone.Leader)
@@ -200,9 +203,9 @@ func (e *Elector) eligible() bool {
 	return !e.Candidacy.Abstains() && !e.Disk.Hung() && e.State.Identity().State != datadir.Left && slices.Contains(e.State.Voters(), e.State.ID)
 }
 
-// PollVoters asks the voters whether the leader is dead. agreed reports whether a majority has
-// evidence; even a live leader could then commit nothing. rank is the number of voters that should
-// campaign before this node.
+// PollVoters asks the voters whether the leader is dead. It returns the number of voters that
+// should campaign before this node, and whether a majority agrees that the leader is dead. If a
+// majority does, the leader could commit nothing even if it were alive.
 func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank int, agreed bool) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger/2)
 	defer cancel()
@@ -235,7 +238,7 @@ func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank
 	return rankOf(e.State.ID, reports)
 }
 
-// Report returns this node's evidence about a leader.
+// Report returns this node's view of whether the given leader is dead.
 func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderReport {
 	if !e.ConfirmDead(ctx, gone) {
 		return LeaderReport{}
@@ -245,8 +248,8 @@ func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderRep
 	return t
 }
 
-// rankOf returns a node's position in the campaign order. The longest log goes first, because no
-// voter can reject it.
+// rankOf returns a node's position in the campaign order, and whether a majority considers the
+// leader dead. The node with the most up-to-date log goes first, because no voter can reject it.
 func rankOf(me string, reports map[string]LeaderReport) (rank int, agreed bool) {
 	gone := 0
 	for id, t := range reports {
@@ -263,12 +266,13 @@ func rankOf(me string, reports map[string]LeaderReport) (rank int, agreed bool) 
 	return rank, gone > len(reports)/2
 }
 
-// AnnounceRestart tells the members at addrs that this is a new process. A killed leader may rebind
-// its port before any follower sees a refused connection, so the announcement serves as equivalent
-// evidence.
+// AnnounceRestart tells the members at addrs that this node has restarted. A killed leader may
+// rebind its port before any follower sees a refused connection, so the announcement is another way
+// for followers to learn that the old process is dead.
 //
-// wait blocks until they respond or a short timeout expires. It must return before the clone guard
-// claims this node's identity, after which the new connections look like the old leader's.
+// The returned function blocks until the members respond or a short timeout expires. It must return
+// before the clone guard claims this node's identity; after that, peers cannot tell the new
+// connections from the old leader's.
 func (e *Elector) AnnounceRestart(addrs []string) (wait func()) {
 	ctx, cancel := context.WithCancel(e.Tasks.Ctx)
 	late := time.AfterFunc(e.Timing.Heartbeat, cancel) // election timeouts take over after this

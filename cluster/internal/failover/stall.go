@@ -26,7 +26,7 @@ func (e *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// BecameLeader records that this node sends the entries of term.
+// BecameLeader records this node as the sender of AppendEntries requests in the given term.
 func (e *Elector) BecameLeader(term uint64) {
 	e.Sender.Store(&replica.LeaderTerm{Leader: e.State.ID, Term: term})
 }
@@ -41,7 +41,7 @@ func (e *Elector) DelaysPreVote(req *raft.RequestPreVoteRequest) bool {
 	if since >= e.Timing.Heartbeat || last == nil || *last == (replica.LeaderTerm{Leader: string(req.ID), Term: req.Term - 1}) {
 		return false
 	}
-	if r := e.State.Raft.Load(); r != nil && r.State() == raft.Leader { // the delay starts when it steps down
+	if r := e.State.Raft.Load(); r != nil && r.State() == raft.Leader { // for a leader, the capped delay starts only when it steps down
 		return true
 	}
 	h := e.delay.Load()
@@ -58,9 +58,10 @@ type preVoteDelay struct {
 	from time.Duration
 }
 
-// Reclaim campaigns again after this node lost its lease, provided that a majority now responds and
-// has elected no other leader. It gives up once the election timeouts take over. It does nothing
-// after a leadership transfer, whose target may be campaigning.
+// RegainLeadership starts an election after this node lost its leader lease, provided that a
+// majority now responds and has elected no other leader. It gives up once Raft's regular election
+// timeout would have fired. It does nothing after a leadership transfer, whose target may be
+// campaigning.
 func (e *Elector) Reclaim(term uint64) {
 	if e.Transferer.OfferedIn(term) {
 		return
@@ -79,8 +80,8 @@ func (e *Elector) Reclaim(term uint64) {
 	}
 }
 
-// canReclaim reports whether this node has stepped down in term, knows no new leader, and may
-// campaign.
+// canRegainLeadership reports whether this node has stepped down in the given term, knows no new
+// leader, and may campaign.
 func (e *Elector) canReclaim(term uint64) bool {
 	r := e.State.Raft.Load()
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Low() || !e.eligible() {
@@ -90,8 +91,8 @@ func (e *Elector) canReclaim(term uint64) bool {
 	return leader == ""
 }
 
-// unopposed reports whether a majority, counting this node, is still in term and so has elected no
-// other leader. It waits for stalled nodes to respond.
+// unopposed reports whether a majority, counting this node, is still in the given term and so has
+// elected no other leader. It waits for stalled nodes to respond.
 func (e *Elector) unopposed(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 const (
 	// hintTTL is how long a hint is valid. It tolerates a few late responses.
 	hintTTL = time.Second
-	// usersTTL is how long a hint's ACL revision is valid. It outlasts an election, so a replaced
-	// password is not accepted while there is no leader.
+	// aclRevisionTTL is how long a hint's ACL revision is valid. It is longer than an election, so
+	// that an old password is not accepted while there is no leader.
 	usersTTL = 3 * time.Second
 )
 
@@ -38,8 +38,9 @@ type HintCache struct {
 	last    atomic.Pointer[LeaderHint] // never cleared
 }
 
-// Refresh requests a hint from member id. If one arrives, Refresh passes its member list to observe
-// and then publishes it. Otherwise it drops any current hint from that member.
+// Refresh requests a hint from the given member. On success, it passes the hint's member list to
+// the observe callback and then caches the hint. On failure, it drops any current hint from that
+// member.
 func (h *HintCache) Refresh(ctx context.Context, t *transport.Transport, id string, observe func([]api.MemberStatus)) {
 	hint := &LeaderHint{requested: time.Now()}
 	callCtx, cancel := context.WithTimeout(ctx, hintTTL)

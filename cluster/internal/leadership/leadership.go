@@ -35,12 +35,12 @@ type Tracker struct {
 	Former     *FormerCluster
 	Lifecycle  Lifecycle
 
-	ready atomic.Uint64 // the term whose opening entry has been applied
+	ready atomic.Uint64 // latest term in which this node, as leader, has applied the term's first entry
 }
 
-// Serving returns the current term and reports whether this node may propose and serve reads in it.
-// The node must be the leader, be admitted by the clone guard, be healthy, and have applied its
-// opening entry, which implies that all earlier terms are applied.
+// Serving returns the current term and reports whether this node may propose entries and serve
+// reads in it. The node must be the leader, be admitted by the clone guard, be healthy, and have
+// applied the first entry of its term, which implies that all earlier entries are applied.
 func (t *Tracker) Serving() (term uint64, ok bool) {
 	r := t.State.Raft.Load()
 	if r == nil {
@@ -88,7 +88,8 @@ func (t *Tracker) Leader() (m system.Member, self, ok bool) {
 		// redirecting them.
 		return system.Member{}, false, false
 	}
-	// An unknown member means that its announcement has not been applied yet.
+	// The lookup fails if this node has not yet applied the entry that announces the leader's
+	// addresses.
 	m, ok = t.Member(string(id))
 	return m, false, ok
 }
@@ -167,8 +168,8 @@ func (t *Tracker) AtLeader(ctx context.Context, k transport.Kind, req any, local
 	return t.CallLeader(ctx, rpc.Request{Kind: k, Body: req}, local)
 }
 
-// CallLeader runs a request on the leader, by calling local or by RPC. It waits up to the leader
-// timeout for a leader.
+// CallLeader runs a request on the leader: by calling the local function if this node is the
+// leader, and by RPC otherwise. If there is no leader, it waits up to LeaderWait for one.
 func (t *Tracker) CallLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error {
 	if t.State.Identity().State == datadir.Left {
 		return api.Refusef("%s was removed from its cluster; ask a member", t.State.ID)
@@ -195,8 +196,8 @@ func (t *Tracker) CallLeader(ctx context.Context, req rpc.Request, local func(co
 	}
 }
 
-// AwaitRetry waits briefly or until changed fires, and reports whether time remains for another
-// attempt.
+// AwaitRetry waits for a short delay or until the changed channel is closed, and reports whether
+// time remains for another attempt.
 func (t *Tracker) AwaitRetry(wait context.Context, changed <-chan struct{}) bool {
 	timer := time.NewTimer(5 * replica.RetryInterval)
 	defer timer.Stop()
@@ -228,5 +229,5 @@ func (t *Tracker) View() replica.View {
 // CheckRemoved returns an error if this node was removed from its cluster.
 func (t *Tracker) CheckRemoved() error { return t.Former.checkRemoved() }
 
-// MarkReady records that the opening entry of term has been applied.
+// MarkReady records that the first entry of the given term has been applied.
 func (t *Tracker) MarkReady(term uint64) { t.ready.Store(term) }

@@ -44,7 +44,8 @@ func (f *FormerCluster) Observe(o replica.View) {
 	f.latest.Store(&timedView{o, time.Now()})
 }
 
-// CheckRemoved returns nil unless this node was removed. The error names the leader if it is known.
+// checkRemoved returns an error if this node was removed. The error names the leader if it is
+// known.
 func (f *FormerCluster) checkRemoved() error {
 	if f.State.Identity().State != datadir.Left {
 		return nil

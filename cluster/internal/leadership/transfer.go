@@ -33,7 +33,8 @@ type Transferer struct {
 	Offered atomic.Uint64 // last term in which this node started a transfer
 }
 
-// Transfer asks the leader to transfer leadership to id; "" picks the best candidate.
+// Transfer asks the leader to transfer leadership to the given voter, or to the best candidate if
+// id is empty.
 func (t *Transferer) Transfer(ctx context.Context, id string) error {
 	if t.State.Identity().State == datadir.Uninitialized {
 		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
@@ -63,8 +64,8 @@ func (t *Transferer) HandleTransfer(ctx context.Context, id string) error {
 	return t.TransferTo(ctx, id)
 }
 
-// StepDown transfers leadership if this node is the leader and there is another voter; led reports
-// whether it tried.
+// StepDown transfers leadership if this node is the leader and there is another voter. The boolean
+// result reports whether a transfer was attempted.
 func (t *Transferer) StepDown(ctx context.Context) (led bool, err error) {
 	if _, leading := t.Leadership.Serving(); !leading || len(t.State.OtherVoters()) == 0 {
 		return false, nil
@@ -112,8 +113,9 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	return nil
 }
 
-// takesOver reports whether id wins a later term even though hashicorp/raft has abandoned the
-// transfer. It waits only one election timeout, which a slow disk can exceed.
+// awaitTakeover reports whether the target wins a later term even though hashicorp/raft has
+// abandoned the transfer. hashicorp/raft gives up after one election timeout, which a target with a
+// slow disk can exceed.
 func (t *Transferer) takesOver(ctx context.Context, id string, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*t.Timing.Heartbeat)
 	defer cancel()

@@ -73,7 +73,8 @@ func (m *Admin) admit(ctx context.Context, r admission) error {
 }
 
 // HandleJoin handles a node's own request for admission, possibly forwarded by a member. If this
-// node is itself waiting to join, it accepts only nodes with which it may bootstrap.
+// node is itself waiting to join, it accepts only nodes with which it is allowed to form a new
+// cluster.
 func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return api.Refusef("%s is itself waiting to join a cluster", m.State.ID)
@@ -82,7 +83,7 @@ func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 }
 
 // addNode runs on the leader. It invites the node, adds it as a learner, and waits for its
-// promotion. Every step is idempotent, and reconcile does the promotion, so a new leader finishes
+// promotion. Every step is idempotent, and Reconcile does the promotion, so a new leader finishes
 // an interrupted join.
 func (m *Admin) addNode(ctx context.Context, r admission) error {
 	if err := m.Lifecycle.checkBootstrap(); err != nil {
@@ -133,7 +134,8 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 		}
 		at = -1
 	}
-	// A member that is missing from the configuration had its join interrupted.
+	// If the node is in the member list but not in the Raft configuration, its earlier join was
+	// interrupted.
 	known, ok := m.Machine.Member(r.ID)
 	if err := m.Tokens.check(r, at >= 0 || ok); err != nil {
 		return err
@@ -171,8 +173,8 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 	return nil
 }
 
-// Invite sends an invitation to r.Raft. An uninitialized inviter bootstraps only after the
-// invitation is accepted, so a refusal leaves it uninitialized.
+// Invite sends an invitation to the node at r.Raft. If this node is uninitialized, it bootstraps a
+// cluster only after the invitation is accepted, so a refusal leaves it uninitialized.
 func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (member system.Member, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
 	defer cancel()
@@ -218,8 +220,8 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	return member, m.Leadership.AwaitServing(ctx)
 }
 
-// nextIncarnation returns the incarnation for a rejoining ID: the next log index, which exceeds all
-// earlier incarnations. It returns 0 for a new ID.
+// nextIncarnation returns the incarnation number for a node that reuses the ID of a removed member.
+// The number is the next log index, which exceeds all earlier incarnations. It is 0 for a new ID.
 func (m *Admin) nextIncarnation(id string) uint64 {
 	if _, rejoining := m.Machine.Departure(id); !rejoining {
 		return 0
@@ -227,8 +229,8 @@ func (m *Admin) nextIncarnation(id string) uint64 {
 	return m.State.Raft.Load().LastIndex() + 1
 }
 
-// awaitVoter waits until a node is a voter. With force it promotes the node itself, because
-// reconcile would wait for a quorum.
+// awaitVoter waits until a node is a voter. If force is set, it promotes the node directly, because
+// Reconcile would wait for a quorum.
 func (m *Admin) awaitVoter(ctx context.Context, id string, force bool) error {
 	wait, cancel := context.WithTimeout(ctx, 3*replica.AdminTimeout)
 	defer cancel()
@@ -262,10 +264,11 @@ func (m *Admin) explainLearner(ctx context.Context, id string, term uint64) erro
 	return api.Refusef("%s is a learner now, and becomes a voter once it has caught up", id)
 }
 
-// postpone logs a deferred change and sleeps, so that other changes can take ChangeMu.
+// postpone logs why a membership change must wait, and then sleeps so that other changes can
+// acquire ChangeMu.
 func (m *Admin) postpone(why error) {
 	if m.Tasks.Ctx.Err() == nil {
-		m.warnPostponed.Do(func() { m.Log.Warn("a membership change is postponed", "error", why) })
+		m.warnPostponed.Do(func() { m.Log.Warn("membership change postponed", "error", why) })
 	}
 	task.Sleep(m.Tasks.Ctx, time.Second)
 }

@@ -89,8 +89,8 @@ func (a *Announcer) Run() {
 	}
 }
 
-// greetSeeds contacts the seed addresses while no leader is known. If every node has moved, all
-// address books are stale, and a handshake with any member refreshes them.
+// greetSeeds contacts the seed addresses while no leader is known. If every node's address has
+// changed, all address books are stale, and a handshake with any member refreshes them.
 func (a *Announcer) greetSeeds() {
 	if _, _, ok := a.Leadership.Leader(); ok || a.State.Raft.Load() == nil {
 		return
@@ -102,15 +102,16 @@ func (a *Announcer) greetSeeds() {
 	for _, seed := range seeds { // in parallel, because addresses of deleted pods time out
 		greeted.Go(func() {
 			if err := rpc.CallAddr(ctx, a.Trans, seed, rpc.Request{Kind: rpc.KindHello}); err != nil {
-				a.Log.Debug("no answer from seed", "seed", seed, "error", err)
+				a.Log.Debug("seed is not responding", "seed", seed, "error", err)
 			}
 		})
 	}
 	greeted.Wait()
 }
 
-// announce sends this node's addresses to the leader. A leader with a stale address cannot reach
-// this node, so the leader may be unknown here; in that case another member relays the request.
+// announce sends this node's addresses to the leader. If the leader has a stale address for this
+// node, it cannot reach this node, which then does not know who the leader is. In that case another
+// member relays the request.
 func (a *Announcer) announce(ctx context.Context, me system.Member) error {
 	if _, _, ok := a.Leadership.Leader(); ok {
 		return a.Leadership.AtLeader(ctx, rpc.KindAnnounce, me, func(ctx context.Context) error { return a.HandleAnnounce(ctx, me) })

@@ -13,13 +13,13 @@ import (
 )
 
 // An empty data directory may belong to a member whose disk was not mounted or was lost. Such a
-// node must not bootstrap a second cluster. It cannot detect this locally, but its peers keep
-// calling it, so an uninitialized node listens briefly before it serves, and joins any cluster that
-// calls.
+// node must not bootstrap a second cluster. It cannot detect the situation locally, but its peers
+// keep trying to contact it. An uninitialized node therefore waits briefly before it serves, and
+// joins any cluster that contacts it.
 
 const (
-	// ListenTime is how long an uninitialized node waits for such calls. Each peer calls four times
-	// a second; the first call was measured to arrive within 31 ms.
+	// ListenTime is how long an uninitialized node waits to be contacted by an existing cluster.
+	// Each peer tries four times a second; in measurements, the first attempt arrived within 31 ms.
 	ListenTime = 500 * time.Millisecond
 	// maxCallers caps the caller addresses stored on disk, so unauthenticated peers cannot grow the
 	// file.
@@ -29,14 +29,14 @@ const (
 // discovery is what an uninitialized node learns about other nodes before it bootstraps.
 type discovery struct {
 	Listened atomic.Bool // the listening period is over
-	// peers are the uninitialized nodes with which this node may bootstrap. It is empty if another
-	// node takes precedence.
+	// peers are the uninitialized nodes with which this node may bootstrap a cluster. The list is
+	// empty if another node should bootstrap it instead.
 	peers     atomic.Pointer[[]string]
-	duplicate atomic.Bool // a duplicate of this node's ID in another cluster has been logged
+	duplicate atomic.Bool // set after logging that another cluster has a member with this node's ID
 }
 
-// Listen holds an uninitialized node back for ListenTime. A node that is configured to join skips
-// the wait.
+// Listen makes an uninitialized node wait for ListenTime, in case an existing cluster contacts it.
+// A node that is configured to join skips the wait.
 func (l *Lifecycle) Listen() {
 	if id := l.State.Identity(); id.State == datadir.Uninitialized && !l.shouldJoin(id) && !l.NewAddress {
 		task.Sleep(l.Tasks.Ctx, ListenTime)
@@ -45,7 +45,8 @@ func (l *Lifecycle) Listen() {
 	l.State.Changed.Broadcast()
 }
 
-// AwaitDiscovery waits until this node knows whether it serves standalone.
+// AwaitDiscovery waits until this node has decided whether to serve standalone or as part of a
+// cluster.
 func (l *Lifecycle) AwaitDiscovery() {
 	_ = l.State.Changed.Until(l.Tasks.Ctx, func() bool {
 		id := l.State.Identity()
@@ -53,8 +54,8 @@ func (l *Lifecycle) AwaitDiscovery() {
 	})
 }
 
-// mayBootstrapWith reports whether this uninitialized node may bootstrap a cluster with the node
-// id.
+// mayBootstrapWith reports whether this uninitialized node may bootstrap a cluster with the given
+// node.
 func (l *Lifecycle) mayBootstrapWith(id string) bool {
 	ids := l.Discovery.peers.Load()
 	return ids != nil && slices.Contains(*ids, id)
@@ -67,14 +68,14 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 	id := l.State.Identity()
 	switch {
 	case by.Cluster == "" || by.Addr == "" || by.Cluster == id.UUID || slices.Contains(id.Former, by.Cluster):
-		// Only this data directory could have bootstrapped that cluster, so it has no other
-		// members.
+		// Ignore the caller. In particular, a cluster whose ID came from this data directory could
+		// only have been bootstrapped here, so it has no other members.
 	case id.State == datadir.Uninitialized:
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
 			l.recordCaller(by)
 		}
 	case id.State == datadir.Bootstrapper && !l.Discovery.duplicate.Swap(true):
-		l.Log.Error("two clusters have a node of this name; clients may write to both, so stop the cluster whose data you do not need",
+		l.Log.Error("this node's ID is in use in two clusters; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
 	}
 }
@@ -101,7 +102,7 @@ func (l *Lifecycle) recordCaller(by transport.Peer) {
 	}
 	id.Seeds = append(slices.Clone(id.Seeds), by.Addr)
 	if err := l.Dir.Save(id); err != nil {
-		l.Log.Warn("cannot save the calling member's address; it will be forgotten at the next restart", "error", err)
+		l.Log.Warn("cannot save the address of the member that contacted this node; it will be lost on restart", "error", err)
 		l.Dir.SetUnsaved(id)
 	}
 	l.State.Changed.Broadcast()

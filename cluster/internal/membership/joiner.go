@@ -70,9 +70,9 @@ func (j *Joiner) Run() {
 	}
 }
 
-// wantsToJoin reports whether this node should request admission: it is configured to join, or has
-// accepted an invitation and not been added yet. A node that Raft has contacted was admitted once
-// and must not ask again, because it may have been removed since.
+// wantsToJoin reports whether this node should request admission: either it is configured to join,
+// or it has accepted an invitation and not been added yet. A node that has received Raft traffic
+// was already admitted and must not ask again, because it may have been removed since.
 func (j *Joiner) wantsToJoin(id datadir.Identity) bool {
 	switch id.State {
 	case datadir.Uninitialized:
@@ -100,8 +100,8 @@ func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Dedup) {
 	}
 }
 
-// TrySeeds returns "" if a seed admitted this node, and otherwise the reason for each failure.
-// final is set if a seed refused permanently.
+// TrySeeds asks each seed to admit this node. It returns "" on success, and otherwise the reason
+// for each failure. The error is non-nil if a seed refused permanently.
 func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 	expect, err := api.Expected(j.JoinAddrs)
 	if err != nil {
@@ -132,7 +132,7 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 	peers := found.bootstrapPeers()
 	j.Lifecycle.Discovery.peers.Store(&peers)
 	if len(all) == 0 {
-		all = append(all, "the list has only this node's own address")
+		all = append(all, "the join list contains only this node's own address")
 	}
 	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Uninitialized && len(id.Seeds) == 0 {
 		all = append(all, doubt)
@@ -146,7 +146,7 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 	if !errors.As(err, &refused) || !refused.Final {
 		return nil
 	}
-	final := fmt.Errorf("%s does not admit this node: %s", seed, refused.Reason)
+	final := fmt.Errorf("%s rejected the join request: %s", seed, refused.Reason)
 	if id.State == datadir.Joiner {
 		return fmt.Errorf("%w (this node is already joining cluster %s; to join another, start it with a fresh --data-dir)", final, id.Cluster)
 	}
@@ -168,18 +168,19 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, 
 	return peer, rpc.DecodeResponse(text, nil)
 }
 
-// logAttrs returns the attributes of the "not admitted" warning. They include a remedy, because
-// there may be no node left that could admit or release this one.
+// logAttrs returns the attributes of the "not admitted" warning. They include a hint for the
+// operator, because there may be no peer left that could admit this node or cancel its pending
+// join.
 func (j *Joiner) logAttrs(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
 	case id.State == datadir.Uninitialized && len(id.Seeds) == 0:
-		args = append(args, "hint", "to join an existing cluster, make sure that its members run; to form a new one, start all nodes with the same --join, which has the address of each as that node advertises it or says how many they are (expect=N), or start one of them without --join the first time")
+		args = append(args, "hint", "to join an existing cluster, make sure its members are running; to form a new cluster, give all nodes the same --join list, containing either every node's advertised address or the cluster size (expect=N), or start the first node without --join")
 	case id.State == datadir.Uninitialized:
-		args = append(args, "hint", "a cluster lists this node as a member, but it has no data; to form a new cluster, stop them, remove this node's data dir "+j.Dir.Path()+", which holds nothing, and start it again")
+		args = append(args, "hint", "a cluster lists this node as a member, but this node has no data; to form a new cluster instead, stop that cluster's members, remove the data dir "+j.Dir.Path()+" (it holds no data), and restart this node")
 	case id.State == datadir.Joiner:
 		args = append(args, "cluster", id.Cluster, "invited-by", id.Inviter,
-			"hint", "if that cluster does not exist, stop this node, remove its data dir "+j.Dir.Path()+", which holds nothing yet, and start it again")
+			"hint", "if that cluster does not exist, stop this node, remove its data dir "+j.Dir.Path()+" (it holds no data yet), and restart it")
 	}
 	return args
 }
@@ -192,13 +193,13 @@ func describeFailure(seed string, err error) string {
 	var op *net.OpError
 	switch {
 	case errors.As(err, &refused):
-		return seed + " refuses: " + refused.Reason
+		return seed + " refused: " + refused.Reason
 	case errors.As(err, &handshake):
 		return handshake.Error()
 	case errors.Is(err, api.ErrNoLeader):
-		return seed + " knows no leader"
+		return seed + " has no leader"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "cannot reach " + seed + ": no answer in time"
+		return "cannot reach " + seed + ": timed out"
 	case errors.As(err, &op): // omit the ports, which vary
 		return "cannot reach " + seed + ": " + op.Err.Error()
 	}
@@ -226,7 +227,7 @@ func (j *Joiner) warnOfForeignSeeds() {
 // VoidRequest asks a node whether it can prove that a cluster will never be bootstrapped.
 type VoidRequest struct{ Cluster string }
 
-// releaseIfVoid cancels a pending join if a seed proves that the cluster will never be
+// cancelIfVoid cancels a pending join if a seed confirms that the cluster will never be
 // bootstrapped. This happens when the inviter misses the response to its invitation and then joins
 // another cluster.
 func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
@@ -239,7 +240,7 @@ func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
 			continue
 		}
 		if err := j.Lifecycle.Release(id.Cluster); err != nil {
-			j.Tasks.Fail(fmt.Errorf("cancel pending join: %w", err))
+			j.Tasks.Fail(fmt.Errorf("cannot cancel pending join: %w", err))
 		}
 		return true
 	}

@@ -18,7 +18,7 @@ import (
 // LeaveRequest asks the leader to remove a node.
 type LeaveRequest struct {
 	ID    string
-	Force bool `json:",omitempty"` // even if no quorum remains
+	Force bool `json:",omitempty"` // remove the node even if no quorum remains
 }
 
 // Leave removes a node, by default this one. It may be called on any member.
@@ -83,14 +83,15 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 			return err
 		}
 	}
-	// Commit the departure before changing the configuration. That way a member missing from the
-	// configuration was never in it, and reconcile can finish an interrupted leave.
+	// Commit the departure before changing the Raft configuration. This order lets Reconcile finish
+	// an interrupted removal, and it means that a listed member missing from the configuration is
+	// still joining, not leaving.
 	if known {
 		if err := m.Proposer.ProposeSystem(ctx, system.MemberLeft(id)); err != nil {
 			return err
 		}
 	}
-	if !configured { // an interrupted join
+	if !configured { // the node's join was interrupted before it reached the configuration
 		return nil
 	}
 	return m.removeServer(ctx, id)
@@ -116,15 +117,15 @@ func (m *Admin) removeServer(ctx context.Context, id string) error {
 	return nil
 }
 
-// finishLeaving completes an interrupted leave. Voters may have failed since it began, so the
-// quorum is checked again; only that check returns an error.
+// finishLeaving completes an interrupted removal. Voters may have failed since the removal began,
+// so the quorum is checked again. An error is returned only if that check fails.
 func (m *Admin) finishLeaving(id string) error {
 	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.AdminTimeout)
 	defer cancel()
 	if id == m.State.ID { // the next leader removes this node
 		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
 			m.warnStillLeader.Do(func() {
-				m.Log.Warn("this node was removed but cannot transfer leadership; start a voter that has all entries", "error", err)
+				m.Log.Warn("this node was removed but cannot transfer leadership; start a voter with an up-to-date log", "error", err)
 			})
 			task.Sleep(m.Tasks.Ctx, time.Second)
 		}
@@ -141,7 +142,7 @@ func (m *Admin) finishLeaving(id string) error {
 		return err
 	}
 	if err := m.removeServer(ctx, id); err != nil {
-		m.Log.Info("the removed node is still in the configuration; trying again", "node", id, "error", err)
+		m.Log.Info("cannot remove node from the Raft configuration; retrying", "node", id, "error", err)
 		task.Sleep(m.Tasks.Ctx, time.Second)
 	}
 	return nil

@@ -19,8 +19,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// Lifecycle moves the data directory through its states: from uninitialized to bootstrapped (its
-// own cluster) or joining (another cluster), and finally to left.
+// Lifecycle manages the state transitions of the data directory. An uninitialized node either
+// bootstraps its own cluster or joins another, and may finally be removed.
 type Lifecycle struct {
 	State      *replica.State
 	Tasks      *task.Group
@@ -118,8 +118,8 @@ func (l *Lifecycle) seeds(id datadir.Identity) []string {
 	return all
 }
 
-// checkBootstrap returns an error if an uninitialized node must not bootstrap. ErrNoLeader means
-// not yet, and callers retry.
+// checkBootstrap returns an error if an uninitialized node must not bootstrap. It returns
+// ErrNoLeader while discovery is still running, which makes callers retry.
 func (l *Lifecycle) checkBootstrap() error {
 	id := l.State.Identity()
 	switch {
@@ -169,7 +169,7 @@ type Invitation struct {
 	// Known indicates that ID is already a member. A receiver that is still uninitialized has lost
 	// its data and must not take the old member's place.
 	Known bool
-	// Learner keeps the node a non-voter, even if it has to repeat the join.
+	// Learner keeps the node a non-voter, even if it has to retry the join.
 	Learner bool
 	// Version is the cluster version.
 	Version uint64
@@ -234,9 +234,10 @@ func lostDiskAdvice(id string, version uint64) string {
 	return fmt.Sprintf("node id %q is in use by a member, and this node has no data of it: if it is a new node, choose another --node-id; if its disk did not come back, mount it and start the node again; if the disk is lost, run RAFT.LEAVE %s at a member, and %s", id, id, restart)
 }
 
-// Release cancels a pending join to a cluster that will never exist, making the node uninitialized
-// again. The node gets a new UUID, so anything it proved about the old UUID stays true. If it has
-// Raft state, the cluster does exist and release fails.
+// CancelJoin cancels a pending join to a cluster that will never exist, making the node
+// uninitialized again. The node gets a new UUID, so its earlier promises never to bootstrap a
+// cluster under the old UUID remain valid. CancelJoin fails if the node has Raft state, because the
+// cluster then does exist.
 func (l *Lifecycle) Release(cluster string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -265,9 +266,9 @@ func (l *Lifecycle) Release(cluster string) error {
 	return nil
 }
 
-// markRemoved records this node's removal and stops Raft. invitations is the invitation count from
-// before the removal was learned; if it has changed, the node was invited back and remains a
-// member.
+// markRemoved records this node's removal and stops Raft. The caller passes the invitation count
+// that it read before learning of the removal. If the count has changed since, the node was invited
+// back and remains a member.
 func (l *Lifecycle) markRemoved(o replica.View, invitations uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -35,7 +35,7 @@ const (
 func (g *QuorumGuard) allowRemoval(ctx context.Context, id string) error {
 	voters := g.State.Voters()
 	at := slices.Index(voters, id)
-	if at < 0 || len(voters) == 1 { // the last voter is refused even with FORCE
+	if at < 0 || len(voters) == 1 { // the caller rejects removal of the last voter, even with FORCE
 		return nil
 	}
 	if err := g.check(ctx, slices.Delete(voters, at, at+1), ""); err != nil {
@@ -44,7 +44,8 @@ func (g *QuorumGuard) allowRemoval(ctx context.Context, id string) error {
 	return nil
 }
 
-// allowPromotion returns a refusal if the voters and the learner id together have no quorum.
+// allowPromotion returns a refusal if there would be no reachable quorum after promoting the given
+// learner.
 func (g *QuorumGuard) allowPromotion(ctx context.Context, id string) error {
 	if err := g.check(ctx, append(g.State.Voters(), id), ""); err != nil {
 		return api.Refusef("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
@@ -79,7 +80,8 @@ func (g *QuorumGuard) SafeToStop(ctx context.Context) error {
 	return &api.RefusedError{Reason: err.Error()}
 }
 
-// check returns nil if voters have a quorum without the voter named by stopped, which may be "".
+// check returns nil if the given voters have a quorum. If stopped is not empty, the voter with that
+// ID is treated as down.
 func (g *QuorumGuard) check(ctx context.Context, voters []string, stopped string) error {
 	var commit uint64
 	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
@@ -90,8 +92,9 @@ func (g *QuorumGuard) check(ctx context.Context, voters []string, stopped string
 	return err
 }
 
-// survey polls the voters. A voter counts once it has reached *commit. If *commit is 0, survey sets
-// it to the highest known commit index; a moving target would be unreachable under load.
+// survey polls the voters. A voter counts as available once its commit index has reached *commit.
+// If *commit is 0, survey sets it to the highest known commit index. Retries reuse that value,
+// because under load a voter would never catch up with a moving target.
 func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, commit *uint64) []quorum.Voter {
 	ctx, cancel := context.WithTimeout(ctx, peer.PollTimeout)
 	defer cancel()
@@ -111,8 +114,8 @@ func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, 
 	return voters
 }
 
-// describeVoter interprets a voter's answer. The reasons name no addresses, because
-// unauthenticated clients see them.
+// describeVoter converts a voter's response into a quorum.Voter. The reasons that it fills in
+// contain no addresses, because unauthenticated clients can see them.
 func describeVoter(id string, p peer.Progress, err error, commit uint64) quorum.Voter {
 	v := quorum.Voter{ID: id, Unreachable: slices.Collect(maps.Keys(p.Unreachable))}
 	var old *peer.OldBinaryError

@@ -105,11 +105,11 @@ func lookupError(records int, err error) error {
 	var dns *net.DNSError
 	switch {
 	case errors.As(err, &dns) && dns.IsNotFound, err == nil && records == 0:
-		return errors.New("DNS does not know the name")
+		return errors.New("no such host")
 	case err != nil:
-		return errors.New("DNS gives no valid answer")
+		return errors.New("DNS lookup failed")
 	case records > api.MaxSeeds:
-		return fmt.Errorf("the name has more than %d addresses", api.MaxSeeds)
+		return fmt.Errorf("name resolves to more than %d addresses", api.MaxSeeds)
 	}
 	return nil
 }

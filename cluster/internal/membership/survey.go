@@ -14,8 +14,9 @@ import (
 
 // Uninitialized nodes that share one join list must form exactly one cluster. The node with the
 // smallest ID bootstraps it, but only after every address has responded and no responder belongs to
-// a cluster. A silent node might be a member already, or be bootstrapping concurrently. So might a
-// node missing from DNS, which is why a name with several addresses counts only with expect=N.
+// a cluster. A node that does not respond might already be a member, or be bootstrapping
+// concurrently. The same is true of a node missing from DNS, so a name with several addresses can
+// be used for bootstrapping only together with expect=N.
 
 // seedSurvey records which nodes responded at the seed addresses in one round.
 type seedSurvey struct {
@@ -24,12 +25,12 @@ type seedSurvey struct {
 	expect int    // expected number of nodes; 0 if the list must name each node
 
 	others    map[string]bool // IDs of the responders
-	blocked   bool            // a node is silent, belongs to a cluster, or has a smaller ID
+	blocked   bool            // some node did not respond, belongs to a cluster, or has a smaller ID
 	ambiguous bool            // a seed does not identify a single node
 }
 
-// add records the responder at each IP address of a seed. A zero Peer means no response, and nil
-// means this node.
+// add records which node responded at each IP address of a seed. A zero Peer means that there was
+// no response, and a nil pointer means that the address is this node's own.
 func (c *seedSurvey) add(s seed, answers []*transport.Peer) {
 	// A name may have both IPv4 and IPv6 addresses while its node listens on only one family.
 	heard, missed := map[int]bool{}, map[int]bool{}
@@ -65,13 +66,14 @@ func (c *seedSurvey) bootstrapPeers() []string {
 	return slices.Collect(maps.Keys(c.others))
 }
 
-// incomplete explains why the responders may not be all the nodes, or returns "".
+// incomplete returns the reason why the responders may not be the complete set of nodes, or "" if
+// the set is complete.
 func (c *seedSurvey) incomplete() string {
 	switch nodes := len(c.others) + 1; {
 	case c.expect == 0 && c.ambiguous:
-		return "--join does not name each node as it advertises itself, so a new cluster needs expect=N in it"
+		return "--join does not list each node by its advertised address; add expect=N to bootstrap a new cluster"
 	case c.expect > 0 && nodes != c.expect:
-		return fmt.Sprintf("a new cluster needs exactly %d nodes, and this one finds %d, itself included", c.expect, nodes)
+		return fmt.Sprintf("a new cluster needs exactly %d nodes, but found %d including this one", c.expect, nodes)
 	}
 	return ""
 }

@@ -124,8 +124,8 @@ type admission struct {
 	selfRequested bool
 }
 
-// check rejects a self-requested join without a valid token. An existing member has already spent
-// its token and is retrying an interrupted join.
+// check rejects a node's own join request if it lacks a valid token. Existing members are exempt:
+// they have already used their token and are retrying an interrupted join.
 func (t *Tokens) check(a admission, member bool) error {
 	if !a.selfRequested || member {
 		return nil
@@ -148,8 +148,8 @@ func (a admission) hash() string {
 	return system.HashToken(a.Token)
 }
 
-// admitCommand returns the command that adds a member. The same command spends the token, so only
-// one of two nodes with the same token is admitted.
+// admitCommand returns the command that adds a member. The same command consumes the join token, so
+// two nodes cannot both be admitted with one token.
 func (t *Tokens) admitCommand(a admission, m system.Member) api.Command {
 	if _, required := t.Machine.Tokens(); a.selfRequested && (required || t.Machine.HasAccess()) {
 		return system.MemberAdmit(m, a.hash(), t.Clock.Now())

@@ -72,7 +72,7 @@ func (u *Upgrader) Run() {
 }
 
 // RaiseOnce raises the cluster version to the highest that all members support, and returns it. If
-// it cannot, to is 0 and behind lists the members that prevent it.
+// the version cannot be raised, it returns 0 and a list of the members that prevent the upgrade.
 func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, behind string, err error) {
 	// Check without the lock first, so an unreachable member does not repeatedly block membership
 	// changes.
@@ -103,9 +103,9 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, behind string, err
 	return to, "", nil
 }
 
-// prepare asks every member to record the version in its data directory before it is committed. An
-// older binary then refuses to start there, even if the entry was never applied. prepare returns
-// the first member that failed, or "".
+// prepare asks every member to record the new version in its data directory before the upgrade is
+// committed. An older binary then refuses to open that directory, even if the upgrade entry was
+// never applied. prepare returns the first member that failed, or "".
 func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 	if to < feature.RecordedVersion {
 		return ""
@@ -125,8 +125,8 @@ func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 }
 
 // commonVersion returns the newest version that all members support, including learners and joining
-// nodes. If the cluster is already at that version, to is 0 and behind lists the members that hold
-// it back.
+// nodes. If the cluster is already at that version, it returns 0 and a list of the members that
+// prevent an upgrade.
 func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, behind string) {
 	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
@@ -139,11 +139,11 @@ func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, behind string)
 		to = min(to, all[i].Knows)
 		switch {
 		case errs[i] != nil:
-			names = append(names, id+" (no answer)")
+			names = append(names, id+" (no response)")
 		case all[i].Knows == 0:
-			names = append(names, id+" (does not say)")
+			names = append(names, id+" (version not reported)")
 		case all[i].Knows <= have:
-			names = append(names, fmt.Sprintf("%s (knows %d)", id, all[i].Knows))
+			names = append(names, fmt.Sprintf("%s (supports up to %d)", id, all[i].Knows))
 		}
 	}
 	if to <= have {

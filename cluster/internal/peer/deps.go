@@ -10,7 +10,7 @@ type Divergence interface {
 	IsDiverged() bool
 }
 
-// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+// Lifecycle reports whether this node runs standalone. It is implemented by membership.Lifecycle.
 type Lifecycle interface {
 	Standalone() bool
 }

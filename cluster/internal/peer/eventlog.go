@@ -12,8 +12,8 @@ import (
 )
 
 // EventLog logs leader changes and member outages: one line per change, and a reminder every minute
-// while an outage lasts. Only the leader reports on members. During a long leaderless period every
-// node logs.
+// while an outage lasts. Normally only the leader logs member outages, but every node does so if
+// the cluster has no leader for a long time.
 type EventLog struct {
 	State  *replica.State
 	Tasks  *task.Group
@@ -34,7 +34,7 @@ type EventLog struct {
 type outage struct {
 	since     time.Time
 	logged    bool
-	oldBinary bool // an outdated binary has been logged
+	oldBinary bool // the warning about the member's outdated binary has been logged
 }
 
 const (
@@ -86,7 +86,7 @@ func (e *EventLog) Check(now time.Time) {
 	}
 }
 
-// updateOutages opens and closes outages according to the latest responses.
+// updateOutages records the start and end of each member's outage, based on the latest responses.
 func (e *EventLog) updateOutages(now time.Time) {
 	members := make(map[string]bool)
 	for _, s := range e.State.Servers() {
@@ -102,7 +102,7 @@ func (e *EventLog) updateOutages(now time.Time) {
 		case there && a != nil:
 			delete(e.outages, id)
 			if a.logged {
-				e.Log.Info("a member answers again", "member", id, "after", now.Sub(a.since).Round(time.Second))
+				e.Log.Info("member is responding again", "member", id, "after", now.Sub(a.since).Round(time.Second))
 			}
 		}
 	}
@@ -122,22 +122,22 @@ func (e *EventLog) reportMembers(now time.Time) {
 		switch stopping := e.Peers.Liveness.isStopping(id); {
 		case !a.oldBinary && e.Peers.Liveness.runsOldBinary(id):
 			a.logged, a.oldBinary, e.lastLoggedAt = true, true, now
-			e.Log.Warn("a member runs a binary that is too old and counts as down; start it with the binary that the others run", "member", id, "error", e.Peers.Liveness.reason(id))
+			e.Log.Warn("member is running an outdated binary and is treated as down; upgrade it to the version that the other members run", "member", id, "error", e.Peers.Liveness.reason(id))
 		case a.logged && gone >= reminderInterval:
 			stillDown = append(stillDown, id)
 		case a.logged || !stopping && gone < outageThreshold:
 		case stopping:
 			a.logged = true
-			e.Log.Info("a member was stopped", "member", id)
+			e.Log.Info("member shut down gracefully", "member", id)
 		default:
 			a.logged, e.lastLoggedAt = true, now
-			e.Log.Warn("a member does not answer; restart it or remove it with RAFT.LEAVE", "member", id, "answering", e.responsive(), "error", e.Peers.Liveness.reason(id))
+			e.Log.Warn("member is not responding; restart it or remove it with RAFT.LEAVE", "member", id, "answering", e.responsive(), "error", e.Peers.Liveness.reason(id))
 		}
 	}
 	if len(stillDown) > 0 && now.Sub(e.lastLoggedAt) >= reminderInterval {
 		e.lastLoggedAt = now
 		slices.Sort(stillDown)
-		e.Log.Warn("members are still missing; restart them or remove them with RAFT.LEAVE", "members", strings.Join(stillDown, " "), "answering", e.responsive())
+		e.Log.Warn("members are still down; restart them or remove them with RAFT.LEAVE", "members", strings.Join(stillDown, " "), "answering", e.responsive())
 	}
 }
 
@@ -156,14 +156,14 @@ func (e *EventLog) reportNoLeader(now time.Time) {
 	for _, id := range missing {
 		why = append(why, id+": "+e.Peers.Liveness.reason(id))
 	}
-	what := "there is no leader, so nothing is read or written"
+	what := "cluster has no leader and cannot serve reads or writes"
 	about := []any{"answering", e.responsive(), "for", now.Sub(e.lastLeaderAt).Round(time.Second)}
 	if len(missing) > 0 {
-		what += "; a majority of the voters must answer: start those that are missing"
+		what += "; a majority of the voters must be reachable, so start the missing members"
 		about = append(about, "missing", strings.Join(missing, " "), "error", strings.Join(why, "; "))
 	}
 	if len(missing) > 0 && e.responsive() == e.State.ID {
-		what += ", or, if the other nodes moved, start this one with --join ADDR of one of them"
+		what += "; if their addresses have changed, restart this node with --join set to one of the new addresses"
 	}
 	e.Log.Warn(what, about...)
 }

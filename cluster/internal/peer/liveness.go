@@ -45,7 +45,8 @@ const (
 	pollInterval = 250 * time.Millisecond
 	// PollTimeout is how long a member has to respond to a poll.
 	PollTimeout = api.AnswerTimeout
-	// livenessTTL is how long a response counts as proof of life. It tolerates two late responses.
+	// livenessTTL is how long a member is considered alive after its last response. It tolerates
+	// two late responses.
 	livenessTTL = 2 * time.Second
 )
 
@@ -98,8 +99,9 @@ func (l *Liveness) Status(id string) api.MemberStatus {
 	return m
 }
 
-// RecordFailure records a failed poll. down marks the member as down immediately, as after a
-// refused or closed connection; a timeout counts only after livenessTTL.
+// RecordFailure records a failed poll. If down is set, as after a refused or closed connection, the
+// member is marked down immediately. After a timeout, it is marked down only once livenessTTL has
+// passed.
 func (l *Liveness) RecordFailure(id string, why error, gone bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -118,9 +120,9 @@ func (l *Liveness) RecordFailure(id string, why error, gone bool) {
 	}
 }
 
-// hung reports whether a member has been unresponsive for livenessTTL. It requires two timeouts,
-// because this node may have been paused itself. A member that is applying a slow entry still
-// responds.
+// hung reports whether a member has been unresponsive for livenessTTL. It requires two consecutive
+// timeouts, because a single one may mean that this process was paused. A member that is applying a
+// slow entry still responds.
 func (l *Liveness) hung(id string) bool {
 	_, recent := l.LastContact(id)
 	l.mu.Lock()
@@ -169,7 +171,7 @@ func (l *Liveness) reason(id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.errs[id] == nil {
-		return "no answer"
+		return "no response"
 	}
 	return l.errs[id].Error()
 }

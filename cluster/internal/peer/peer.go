@@ -40,7 +40,8 @@ type Monitor struct {
 	Lifecycle     Lifecycle
 	SnapshotState func() SnapshotState
 	CloneGuard    *cloneguard.Guard
-	// DropFeeds releases what the leader holds on behalf of nodes for which gone returns true.
+	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
+	// predicate.
 	DropFeeds func(gone func(id string) bool)
 
 	Liveness  Liveness
@@ -64,7 +65,7 @@ type Progress struct {
 	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
 	// Busy indicates that the node is applying a slow entry or replaying its log.
 	Busy bool `json:",omitempty"`
-	// Unreachable maps the members that the node cannot connect to, to the errors.
+	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
 }
 
@@ -198,7 +199,7 @@ func (p *Monitor) PollAll() {
 			wg.Go(func() {
 				its, err := p.FetchProgress(ctx, id)
 				if err == nil && p.Liveness.newMismatch(id, its.Network, p.Network) {
-					p.Log.Warn("a member runs with another --network; use the same value on all members to avoid needless elections",
+					p.Log.Warn("member has a different --network setting; use the same value on all members to avoid needless elections",
 						"member", id, "network", its.Network, "here", p.Network)
 				}
 				p.update(id, func() {
@@ -215,8 +216,9 @@ func (p *Monitor) PollAll() {
 	p.DropFeeds(func(id string) bool { return p.Liveness.hung(id) || !p.State.InConfig(id) })
 }
 
-// allHealthy reports whether a leader is known and every other member answered the last poll and is
-// still connected. A hung member keeps its connections, but a hung leader is soon deposed.
+// allHealthy reports whether a leader is known and every other member responded to the last poll
+// and is still connected. It cannot detect a member that has hung since, because its connections
+// stay open; a hung leader, however, is soon replaced.
 func (p *Monitor) allHealthy() bool {
 	if _, known := p.State.LeaderTerm(); !known {
 		return false
@@ -231,7 +233,8 @@ func (p *Monitor) allHealthy() bool {
 	return true
 }
 
-// update calls record and signals a change if the member's client-visible status differs afterward.
+// update runs the record callback and signals a state change if it altered the member's
+// client-visible status.
 func (p *Monitor) update(id string, record func()) {
 	before := p.Liveness.Status(id)
 	record()
@@ -282,8 +285,8 @@ func (e *OldBinaryError) Error() string {
 	return fmt.Sprintf("its binary knows cluster versions up to %d, and the cluster is at %d", e.knows, e.cluster)
 }
 
-// SnapshotState lets members stagger their snapshots, which fall due at about the same time and
-// often share a disk.
+// SnapshotState is what a member reports about its snapshot activity. Members use it to stagger
+// their snapshots, which tend to become due at the same time and often share a disk.
 type SnapshotState int32
 
 // Snapshot states. The values are part of the wire format.

@@ -63,7 +63,7 @@ func (m *ReconnectMonitor) check(before map[string]*logadapter.Dedup) (failing m
 		}
 		confirmed[id] = err
 		if failing[id].Due(id, time.Now()) {
-			m.Log.Warn("a member answers on an open connection, but a new connection fails, so a failover may fail too; check certificates, DNS and firewalls",
+			m.Log.Warn("cannot open a new connection to a member that still responds on existing ones, so a failover may fail; check certificates, DNS and firewalls",
 				"member", id, "error", err)
 		}
 	}

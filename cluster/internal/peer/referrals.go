@@ -11,15 +11,17 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 )
 
-// A Sentinel client asks one node for an address and then connects to another, where it looks like
-// any other client. So the first node tells the second which client host to expect.
+// A Sentinel client asks one node for an address and then connects to another node, which cannot
+// tell it from an ordinary client. The first node therefore sends the second a referral that names
+// the client's host.
 
 const (
-	// referralTTL is how long a referred client is expected.
+	// referralTTL is how long a node remembers a referral.
 	referralTTL = 3 * time.Second
 	// referralTimeout limits how long a slow member can delay the reply to the client.
 	referralTimeout = 200 * time.Millisecond
-	// maxReferrals caps the expected hosts. Further hosts are treated as ordinary clients.
+	// maxReferrals caps the number of remembered referrals. Clients on further hosts are treated as
+	// ordinary clients.
 	maxReferrals = 4096
 )
 
@@ -40,8 +42,8 @@ type pendingReferral struct {
 	until time.Time
 }
 
-// Refer notifies the members in ids, which may include this node, that a client on host was
-// referred to them. It waits only briefly for them.
+// Refer notifies the members in ids, which may include this node, that a Sentinel client on the
+// given host has been given their address. It waits only briefly for their responses.
 func (p *Monitor) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
 	r := referral{host, as}
 	text, err := json.Marshal(progressRequest{Referral: &r})
@@ -61,7 +63,8 @@ func (p *Monitor) Refer(ctx context.Context, ids []string, host string, as api.R
 	wg.Wait()
 }
 
-// Referred returns the role in which this node was recently advertised to a client on host.
+// Referred returns the role (master or replica) in which SENTINEL recently advertised this node to
+// a client on the given host.
 func (p *Monitor) Referred(host string) api.Referral { return p.referrals.lookup(host, time.Now()) }
 
 func (rs *referrals) add(r referral, now time.Time) {

@@ -58,7 +58,7 @@ func (r *Reader) ServeLeading() { r.leading.serve(r.Tasks.Ctx, r.recording(r.lea
 func (r *Reader) ServeFollowing() { r.following.serve(r.Tasks.Ctx, r.recording(r.FollowerRound)) }
 
 // LeaderBarrier waits until every write acknowledged before the call is applied locally, and
-// returns the time to read at. It fails on a follower.
+// returns the timestamp to use for the read. It fails on a follower.
 func (r *Reader) LeaderBarrier(ctx context.Context) (now int64, err error) {
 	_, err = r.barrier(ctx, &r.leading, r.Leadership.CheckLeader)
 	return r.Clock.Now(), err
@@ -87,7 +87,7 @@ func (r *Reader) FollowerBarrier(ctx context.Context) (now int64, err error) {
 }
 
 // errBecameLeader aborts a follower's barrier when this node becomes the leader.
-var errBecameLeader = errors.New("this node has become leader")
+var errBecameLeader = errors.New("this node became the leader")
 
 // IsLeader reports whether this node is the leader.
 func (r *Reader) IsLeader() bool {
@@ -98,7 +98,8 @@ func (r *Reader) IsLeader() bool {
 	return ok && self
 }
 
-// barrier joins rounds until one succeeds, check returns an error, or the leader timeout expires.
+// barrier waits for successive ReadIndex rounds until one succeeds, the check callback returns an
+// error, or LeaderWait expires.
 func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error) (now int64, err error) {
 	if r.Lifecycle.Standalone() {
 		return r.Clock.Now(), nil
@@ -170,14 +171,14 @@ func (r *Reader) leaderRound(rd *Round) error {
 	if r.State.AwaitApplied(ctx, rd.index) != nil {
 		return errRound
 	}
-	// Followers wait for this index, so it must be visible to their state machines. Raft's own
-	// entries (no-ops and configurations) are not.
+	// Followers wait for this index, so it must belong to an entry that reaches their state
+	// machines. Raft's own entries (no-ops and configurations) do not.
 	rd.index, rd.now = r.Machine.Applied().Index, r.Clock.Now()
 	return nil
 }
 
-// quorumInTerm reports whether a majority of the voters, counting this node, is still in term. A
-// single voter in a later term fails the check.
+// quorumInTerm reports whether a majority of the voters, counting this node, is still in the given
+// term. It returns false if any voter reports a later term.
 func (r *Reader) quorumInTerm(term uint64, servers []raft.Server) bool {
 	var others []string
 	voters, votes := 0, 0
@@ -200,8 +201,9 @@ func (r *Reader) quorumInTerm(term uint64, servers []raft.Server) bool {
 	return p.run(r.leading.responsiveFirst(others), need)
 }
 
-// ConfirmedCommit returns the commit index after a read round has confirmed leadership, and 0
-// otherwise. Processes that may not vote yet do not count in that round.
+// ConfirmedCommit runs a ReadIndex round and returns the commit index, or 0 if leadership could not
+// be confirmed. Nodes that the clone guard has not yet allowed to vote do not count toward the
+// round's quorum.
 func (r *Reader) ConfirmedCommit(ctx context.Context) uint64 {
 	if _, ok := r.Leadership.Serving(); !ok {
 		return 0
@@ -229,7 +231,8 @@ func (r *Reader) HandleTerm(req []byte) []byte {
 	return binary.LittleEndian.AppendUint64(req[:8:8], rn.CurrentTerm())
 }
 
-// recording wraps run to remember the most recently started successful round.
+// withRecording wraps a round function so that it stores the latest successful round in
+// r.confirmed.
 func (r *Reader) recording(run func(*Round) error) func(*Round) error {
 	return func(rd *Round) error {
 		rd.began = r.Clock.Elapsed()
@@ -245,8 +248,8 @@ func (r *Reader) recording(run func(*Round) error) func(*Round) error {
 	}
 }
 
-// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds renew,
-// it starts a round in the background.
+// Freshness returns an upper bound on the staleness of the local state. If the bound exceeds the
+// renew threshold, Freshness also starts a round in the background.
 func (r *Reader) Freshness(renew time.Duration) (api.Freshness, error) {
 	f := api.Freshness{Age: -1, Now: r.Clock.Now()}
 	if err := r.Leadership.CheckReadable(); err != nil {
@@ -276,7 +279,7 @@ func (r *Reader) Freshness(renew time.Duration) (api.Freshness, error) {
 	return f, nil
 }
 
-// awaitLoaded waits up to the leader timeout for the snapshot to be restored.
+// awaitLoaded waits up to LeaderWait for the snapshot to be restored.
 func (r *Reader) awaitLoaded(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, r.LeaderWait)
 	defer cancel()

@@ -51,7 +51,7 @@ func (r *Reader) FollowerRound(rd *Round) error {
 	return nil
 }
 
-// CallLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
+// callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
 func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
 	changed := r.State.Changed.C()
@@ -86,9 +86,9 @@ func (r *Reader) quorumWithLeader(follower string) bool {
 	return len(voters) <= 3 && slices.Contains(voters, follower)
 }
 
-// HandleFastReadIndex serves a follower that read its own term after its round started. If the
-// follower and the leader form a majority and are in the same term, leadership is confirmed without
-// further RPCs. Otherwise the response is empty.
+// HandleFastReadIndex handles a ReadIndex request that carries the follower's term, read after the
+// follower's round started. If the follower and the leader form a majority and are in the same
+// term, leadership is confirmed without further RPCs. Otherwise the response is empty.
 func (r *Reader) HandleFastReadIndex(req []byte) []byte {
 	term, ok := r.Leadership.Serving()
 	if !ok || len(req) <= 8 || binary.LittleEndian.Uint64(req) != term {
@@ -118,7 +118,7 @@ func (r *Reader) HandleReadIndex(ctx context.Context, req []byte) ([]byte, error
 	if r.Proposer.Overdue() {
 		wanted = max(wanted, r.Clock.Now())
 	}
-	if ahead := wanted - r.Clock.Now(); ahead > 0 { // the time came from the previous leader's clock
+	if ahead := wanted - r.Clock.Now(); ahead > 0 { // the requested time came from the previous leader's clock, which may be ahead
 		task.Sleep(ctx, time.Duration(min(ahead, replica.MaxExpiryLag.Milliseconds()))*time.Millisecond)
 	}
 	if err := errors.Join(ctx.Err(), r.Proposer.ReachTick(ctx, min(wanted, r.Clock.Now()))); err != nil {
@@ -142,8 +142,8 @@ func (r *Reader) encodeIndex(term, index uint64) []byte {
 	return binary.LittleEndian.AppendUint64(b, uint64(r.Clock.Now()))
 }
 
-// Tick waits until the log clock reaches now. It works on any node, and may return early if the
-// leader changes.
+// AwaitLogClock waits until the log clock, the timestamp of the last applied entry, reaches now. It
+// works on any node, and may return early if the leader changes.
 func (r *Reader) Tick(ctx context.Context, now int64) error {
 	err := r.Proposer.ReachTick(ctx, now)
 	var other *api.NotLeaderError

@@ -30,8 +30,8 @@ type roundQueue struct {
 }
 
 const (
-	// minOverlapRTT is the round-trip time from which rounds overlap. Below it, extra rounds cost
-	// more CPU time than they save in latency.
+	// minOverlapRTT is the minimum round-trip time at which rounds may overlap. Below it, extra
+	// rounds cost more CPU time than they save in latency.
 	minOverlapRTT = 500 * time.Microsecond
 	// maxRounds caps concurrent rounds on slow links. Their starts are evenly spaced.
 	maxRounds = 4
@@ -44,7 +44,7 @@ type Round struct {
 	err   error
 	index uint64 // the read index
 	term  uint64
-	now   int64         // log clock time to read at
+	now   int64         // timestamp to use for the read
 	began time.Duration // measured by clock.Elapsed
 }
 
@@ -53,7 +53,7 @@ var errRound = errors.New("read round failed")
 
 func newRoundQueue() roundQueue { return roundQueue{kick: make(chan struct{}, 1)} }
 
-// join returns the next round to start.
+// join schedules a round if none is pending, and returns the pending round.
 func (rs *roundQueue) join() *Round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -179,8 +179,8 @@ type termReply struct {
 	term uint64
 }
 
-// run reports whether need of the voters are in the poll's term and no responder is in a later
-// term. It asks only need voters at first, and the rest if those are slow.
+// run reports whether the needed number of voters are in the poll's term and no responder is in a
+// later term. It first asks only as many voters as needed, and asks the rest if those are slow.
 func (p *termPoll) run(ids []string, need int) bool {
 	const hedgeDelay = 2 * time.Millisecond
 	p.send(ids[:need])

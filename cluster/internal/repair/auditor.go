@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// Followers get auditTimeoutFactor times as long as the leader needed for its digest, plus
-	// auditGrace.
+	// A follower's deadline for its digest is auditTimeoutFactor times the time that the leader
+	// took to compute its own, plus auditGrace.
 	auditGrace         = 10 * time.Second
 	auditTimeoutFactor = 4
 )
@@ -100,7 +100,7 @@ func (a *Auditor) HandleAudit(ctx context.Context) (api.AuditReport, error) {
 		return api.AuditReport{}, err
 	}
 	own := a.Digests.Find(nonce)
-	if own == nil { // this node once applied another entry at that index, truncated before it became leader
+	if own == nil { // the applier took the marker for a replay, because that index held a since-truncated entry
 		return api.AuditReport{}, api.Refusef("the audit was not finished: %v; run it again", audit.ErrNoDigest)
 	}
 	answers, err := a.collect(ctx, own)
@@ -186,8 +186,8 @@ func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest)
 }
 
 // broadcastResult sends the result to every member that responded. On return, each diverged member
-// has persisted its marker, or an error has been logged. This node goes last because it may have to
-// give up leadership.
+// has persisted its divergence marker, or an error has been logged. This node applies the result
+// last, because it may have to give up leadership.
 func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
 	ctx, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
 	defer cancel()

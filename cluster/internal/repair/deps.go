@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 )
 
-// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+// Lifecycle rewrites the node's identity file. It is implemented by membership.Lifecycle.
 type Lifecycle interface {
 	RewriteIdentity() (tried bool, err error)
 }

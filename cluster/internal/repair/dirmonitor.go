@@ -21,7 +21,8 @@ const (
 	confirmDelay     = 100 * time.Millisecond
 	// recreateBackoff is the delay after a failed attempt to recreate a file.
 	recreateBackoff = 10 * time.Second
-	// exitTransferTimeout limits the leadership transfer of a node that has lost its directory.
+	// exitTransferTimeout limits how long a leader that has lost its data directory tries to
+	// transfer leadership before it exits.
 	exitTransferTimeout = 2 * time.Second
 )
 
@@ -52,7 +53,8 @@ type DirMonitor struct {
 // Run recreates missing files where possible and reports a fatal error otherwise. It ignores the
 // directory of a removed node, which no longer writes anything important.
 func (m *DirMonitor) Run() {
-	// Some file systems have unstable inode numbers. There, only a missing name is a fault.
+	// Some file systems have unstable inode numbers. On those, only a missing path counts as a
+	// fault.
 	unstableInodes := errors.Is(m.Detached(m.Check).Err, logstore.ErrReplaced)
 	before := ""
 	var quiet replica.IdleFilter // an idle node has no new writes to lose
@@ -89,8 +91,8 @@ func (m *DirMonitor) recreate(f DirFault) {
 	}
 }
 
-// Detached runs check in a goroutine that shutdown does not wait for, because check can hang
-// forever on a dead file server.
+// RunDetached runs the check in a goroutine that shutdown does not wait for, because it can hang
+// forever on an unresponsive network file system.
 func (m *DirMonitor) Detached(check func() DirFault) DirFault {
 	found := make(chan DirFault, 1)
 	go func() { found <- check() }()
@@ -128,12 +130,12 @@ func (m *DirMonitor) Check() DirFault {
 // logRecreated logs a recreated file if err is nil, and returns err.
 func (m *DirMonitor) logRecreated(what string, err error) error {
 	if err == nil {
-		m.Log.Warn("recreated a file deleted from the data directory; find out what deletes files there, because not all can be recreated", "data-dir", m.Dir.Path(), "file", what)
+		m.Log.Warn("recreated a file deleted from the data directory; find out what deleted it, because some files cannot be recreated", "data-dir", m.Dir.Path(), "file", what)
 	}
 	return err
 }
 
-// writeIdentity rewrites identity.json, unless a concurrent state transition is about to.
+// writeIdentity rewrites identity.json, unless a concurrent state transition is about to write it.
 func (m *DirMonitor) writeIdentity() error {
 	tried, err := m.Lifecycle.RewriteIdentity()
 	if !tried {
@@ -174,5 +176,5 @@ func (m *DirMonitor) exit(why error) {
 	if len(m.State.OtherVoters()) > 0 {
 		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s on a member and rejoin this node", m.State.ID)
 	}
-	m.Tasks.Fail(fmt.Errorf("%w, so new writes would be lost: put it back (mount its volume or undo the move) and restart this node; %s", why, remedy))
+	m.Tasks.Fail(fmt.Errorf("%w, so new writes would be lost: restore it (mount its volume or undo the move) and restart this node; %s", why, remedy))
 }

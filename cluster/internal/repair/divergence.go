@@ -31,7 +31,7 @@ type Divergence struct {
 	Marker atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
 
 	mu      sync.Mutex // serializes changes to the marker
-	rebuilt uint64     // guarded by mu; index at which the state was replaced; earlier findings are obsolete
+	rebuilt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
 	swapped bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
 }
 
@@ -62,8 +62,9 @@ func (d *Divergence) CanSnapshot() bool {
 	return !d.IsDiverged() || d.swapped
 }
 
-// Set marks this node as diverged, which stops it from serving immediately. If set returns nil, the
-// marker survives a restart. Findings that predate a rebuild or an installed snapshot are ignored.
+// Set marks this node as diverged, which stops it from serving immediately. If Set returns nil, the
+// marker survives a restart. Audit results that predate a rebuild or an installed snapshot are
+// ignored.
 func (d *Divergence) Set(mark datadir.Divergence) error {
 	d.mu.Lock()
 	past := mark.Index <= d.rebuilt
@@ -77,7 +78,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 		return nil
 	}
 	d.State.Changed.Broadcast()
-	d.Outbox.AbortInflight() // its replies would come from the wrong state
+	d.Outbox.AbortInflight() // the in-flight entry's replies would come from the diverged state
 	d.alarm()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +142,7 @@ func (d *Divergence) remove() error {
 
 func (d *Divergence) alarm() {
 	if m := d.Marker.Load(); m != nil {
-		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the others' at the same log index; it serves no data until RAFT.REBUILD",
+		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",
 			"index", m.Index, "digest", m.Digest, "right", m.Right, "found", time.Unix(m.Found, 0).UTC())
 	}
 }

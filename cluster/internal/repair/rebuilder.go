@@ -37,10 +37,12 @@ const (
 // ErrRebuilding rejects a snapshot that would compact entries needed by a running rebuild.
 var ErrRebuilding = errors.New("this node is being rebuilt")
 
-// SpoolRequest asks the leader to commit a marker and copy its state at that index for node ID.
+// SpoolRequest asks the leader to commit a marker entry and to copy its state at that entry to a
+// file, from which the node with the given ID is rebuilt.
 type SpoolRequest struct{ ID, Nonce string }
 
-// chunkRequest fetches part of the copy. Done releases the copy instead.
+// chunkRequest fetches part of the leader's copy of its state. If Done is set, it asks the leader
+// to delete the copy instead.
 type chunkRequest struct {
 	Nonce        string
 	Offset, Size int64
@@ -74,7 +76,8 @@ type RebuildJob struct {
 	Nonce string
 	Ctx   context.Context
 	From  rebuild.Offer
-	// Fresh offers the rebuilt state to the applier. The goroutine that swaps it out owns it.
+	// Fresh passes the rebuilt state to the applier. Whichever goroutine swaps the pointer to nil
+	// owns the state.
 	Fresh     atomic.Pointer[fsm.Machine]
 	Ended     chan error // receives the result of the applier's attempt to install the state
 	Installed bool       // owned by the applier
@@ -142,7 +145,7 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 // then does the node serve again.
 func (r *Rebuilder) run(rb *RebuildJob) error {
 	id := r.State.ID
-	r.Log.Info("rebuilding this node's state from the leader's")
+	r.Log.Info("rebuilding this node's state from the leader")
 	err := r.Leadership.CallLeader(rb.Ctx, rpc.Request{Kind: rpc.KindSpool, Body: SpoolRequest{ID: id, Nonce: rb.Nonce}, Result: &rb.From},
 		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
 	if err != nil {
@@ -161,7 +164,7 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 	if err := r.Divergence.Clear(index); err != nil {
 		return r.clientError(err)
 	}
-	r.Log.Info("this node's state was rebuilt from the leader's", "leader", rb.From.From, "index", index, "bytes", rb.From.Size)
+	r.Log.Info("this node's state was rebuilt from the leader", "leader", rb.From.From, "index", index, "bytes", rb.From.Size)
 	return nil
 }
 
@@ -186,9 +189,9 @@ func (r *Rebuilder) Load(rb *RebuildJob) (*fsm.Machine, error) {
 	return fresh, nil
 }
 
-// install hands the fresh state to the applier and persists it. It reaches the applier by
-// requesting a snapshot, which works even in an idle cluster. The applier swaps the state in first,
-// so the snapshot contains the new state.
+// install hands the rebuilt state to the applier and persists it. To get the applier to run even in
+// an idle cluster, it requests a snapshot. The applier swaps in the new state first, so the
+// snapshot contains it.
 func (r *Rebuilder) install(rb *RebuildJob, fresh *fsm.Machine) error {
 	for {
 		if err := r.catchUp(rb, fresh); err != nil {
@@ -215,7 +218,7 @@ func (r *Rebuilder) install(rb *RebuildJob, fresh *fsm.Machine) error {
 	}
 }
 
-// catchUp replays the log into fresh until it is close to the applier's position.
+// catchUp replays the log into the new Machine until it is close to the applier's position.
 func (r *Rebuilder) catchUp(rb *RebuildJob, fresh *fsm.Machine) error {
 	for {
 		applied := r.State.Applied.C()
@@ -237,8 +240,8 @@ func (r *Rebuilder) catchUp(rb *RebuildJob, fresh *fsm.Machine) error {
 	}
 }
 
-// Replay applies local log entries to fresh up to the given position. They are still in the log,
-// because SwapIn blocks snapshots during a rebuild.
+// Replay applies local log entries to the new Machine, up to the given position. The entries are
+// still in the log, because SwapIn blocks snapshots during a rebuild.
 func (r *Rebuilder) Replay(rb *RebuildJob, fresh *fsm.Machine, to fsm.Position) error {
 	rn := r.State.Raft.Load()
 	var decoder entry.Decoder
@@ -277,7 +280,7 @@ func (r *Rebuilder) ReleaseCopy(from, nonce string) {
 		_, err = r.Trans.Call(ctx, from, rpc.KindChunk, req)
 	}
 	if err != nil {
-		r.Log.Debug("cannot release the leader's rebuild copy", "leader", from, "error", err)
+		r.Log.Debug("cannot tell the leader to delete its temporary copy of the state", "leader", from, "error", err)
 	}
 }
 
@@ -295,9 +298,10 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 	}
 }
 
-// SwapIn installs the fresh state if a rebuild is running. The applier calls it before each
-// snapshot and blocks only for the final replay. An error forbids the snapshot, which would compact
-// entries that the rebuild still needs.
+// SwapIn installs the rebuilt state if a rebuild is running. The applier calls it before each
+// snapshot, and is blocked only while the last few entries are replayed. If SwapIn returns an
+// error, the snapshot must be skipped, because it would compact entries that the rebuild still
+// needs.
 func (r *Rebuilder) SwapIn() error {
 	rb := r.Job.Load()
 	if rb == nil || rb.Installed {

@@ -22,8 +22,8 @@ const (
 	SpaceCheckInterval = 250 * time.Millisecond
 )
 
-// DiskHealth records whether the disk is full or hung. Either condition costs the node only its
-// leadership, and only until the disk recovers. failover.DiskMonitor keeps it up to date.
+// DiskHealth records whether the disk is full or hung. In either condition the node stays a member,
+// but avoids leading until the disk recovers. failover.DiskMonitor keeps DiskHealth up to date.
 type DiskHealth struct {
 	state *State
 
@@ -35,7 +35,8 @@ type DiskHealth struct {
 	Rejecting atomic.Bool                   // the disk is nearly full and no other voter can lead
 }
 
-// NewDiskHealth creates the disk guard, filling in the fields of cfg that depend on Raft's state.
+// NewDiskHealth returns a DiskHealth for cfg, filling in the fields of cfg that depend on Raft's
+// state.
 func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
 	cfg.Leads = func() bool {
 		r := c.Raft.Load()
@@ -60,8 +61,9 @@ func (d *DiskHealth) Deposed() bool {
 	return d.Hung() && r != nil && (r.State() == raft.Leader || d.Overlaps())
 }
 
-// Successor returns the leader while the disk is hung. hashicorp/raft cannot know it, even on a
-// follower, because its main loop is blocked in the write.
+// Successor returns the current leader, as learned by polling peers while the local disk is hung.
+// hashicorp/raft cannot track the leader then, even on a follower, because its main loop is blocked
+// in the write.
 func (d *DiskHealth) Successor() (m system.Member, ok bool) {
 	if next := d.Next.Load(); next != nil {
 		return *next, true
@@ -72,8 +74,9 @@ func (d *DiskHealth) Successor() (m system.Member, ok bool) {
 // RejectsWrites reports whether client writes are rejected for lack of space.
 func (d *DiskHealth) RejectsWrites() bool { return d.Rejecting.Load() }
 
-// StoringFor returns the leader and term whose entries this follower is writing, for up to
-// maxStoreTime. Neither can change during the write, because it blocks hashicorp/raft's main loop.
+// StoringFor returns the leader and term whose entries this follower is writing to disk. It reports
+// false once the write has taken longer than maxStoreTime. The leader and term cannot change during
+// the write, because it blocks hashicorp/raft's main loop.
 func (d *DiskHealth) StoringFor() (leader string, term uint64, ok bool) {
 	began := d.StoringSince()
 	r := d.state.Raft.Load()

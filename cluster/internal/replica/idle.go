@@ -8,7 +8,7 @@ import (
 // IdleFilter lets a loop skip checks while the log is not growing. The zero value is ready to use.
 type IdleFilter struct {
 	last uint64          // last log index at the previous check
-	due  <-chan struct{} // closed when a check is due regardless
+	due  <-chan struct{} // closed when the next check is due even if the log has not grown
 }
 
 // Skip reports whether this check may be skipped. If not, it assumes that the caller performs it.

@@ -35,8 +35,9 @@ type RaftNode struct {
 func (r *RaftNode) CommitIndex() uint64 { return r.Disk.Durable(r.Raft.CommitIndex()) }
 
 // Do issues a request and waits for its future. Every request that passes through hashicorp/raft's
-// buffered channels must use do: shutdown drops buffered futures without resolving them
-// (raft/fsm.go:runFSM), even for committed entries, so stop lets them drain first.
+// buffered channels must use Do. hashicorp/raft's shutdown drops buffered futures without resolving
+// them (raft/fsm.go:runFSM), even for committed entries, so Stop first waits for calls to Do to
+// finish.
 func (r *RaftNode) Do(request func() raft.Future) error {
 	r.pending.RLock()
 	defer r.pending.RUnlock()
@@ -46,7 +47,7 @@ func (r *RaftNode) Do(request func() raft.Future) error {
 	return request().Error()
 }
 
-// drainTimeout is how long stop waits for pending futures. Committed entries resolve within that
+// drainTimeout is how long Stop waits for pending futures. Committed entries resolve within that
 // time, and shutdown fails the rest.
 const drainTimeout = 2 * time.Second
 
@@ -66,13 +67,13 @@ func (r *RaftNode) Stop() error {
 	return r.Shutdown().Error()
 }
 
-// Close closes the stores. It must be called after stop.
+// Close closes the stores. It must be called after Stop.
 func (r *RaftNode) Close() error {
 	r.Snaps.Close()
 	return errors.Join(r.Logs.Close(), r.Votes.Close())
 }
 
-// Compact deletes all entries before the last one covered by the newest snapshot.
+// Compact deletes the log entries that the newest snapshot covers, except for the last one.
 func (r *RaftNode) Compact() error {
 	end := r.SnapshotIndex()
 	first, err := r.Logs.FirstIndex()

@@ -42,13 +42,14 @@ type Applied struct {
 	task.Signal
 	Index    atomic.Uint64 // last entry applied and replied to
 	Restored atomic.Uint64 // index of the last restored snapshot
-	// Boot is the last log index at startup, lowered if the log is truncated. Entries up to boot
-	// are replays.
+	// Boot is the last log index at startup, lowered if the log is truncated. Entries up to this
+	// index are being replayed rather than applied for the first time.
 	Boot   atomic.Uint64
 	Broken atomic.Bool // an entry failed to apply, so no later entry is applied
 }
 
-// truncated records that the log was truncated at from, so later entries are no longer replays.
+// truncated records that the log was truncated at the given index, so that new entries at or after
+// it are not treated as replays.
 func (a *Applied) truncated(from uint64) {
 	for old := a.Boot.Load(); from > 0 && from <= old && !a.Boot.CompareAndSwap(old, from-1); old = a.Boot.Load() {
 	}
@@ -80,7 +81,7 @@ func (s *State) Self() system.Member {
 	return m
 }
 
-// SelfAsVoter is like self for a node known to be a voter. It avoids the state machine's lock.
+// SelfAsVoter is like Self for a node known to be a voter. It avoids the state machine's lock.
 func (s *State) SelfAsVoter() system.Member {
 	return system.Member{
 		ID: s.ID, Raft: s.RaftAddr, RESP: s.RESPAddr, HTTP: s.HTTPAddr,
@@ -103,16 +104,17 @@ func (s *State) LeaderTerm() (now LeaderTerm, known bool) {
 	for {
 		_, before := r.LeaderWithID()
 		now = LeaderTerm{string(before), r.CurrentTerm()}
-		// hashicorp/raft clears the leader before it changes the term, so an unchanged leader
-		// belongs to the term just read.
+		// hashicorp/raft clears the leader before it changes the term, so if the leader is
+		// unchanged, it is the leader of the term that was just read.
 		if _, after := r.LeaderWithID(); before == after {
 			return now, before != ""
 		}
 	}
 }
 
-// Servers returns the latest configuration, committed or not. hashicorp/raft does not expose its
-// index, so the prevIndex guard is unusable; the leader serializes changes with a lock instead.
+// Servers returns the latest Raft configuration, committed or not. hashicorp/raft does not expose
+// the configuration's index, so the prevIndex argument of AddVoter and RemoveServer cannot be used;
+// the leader serializes changes with a lock instead.
 func (s *State) Servers() []raft.Server {
 	r := s.Raft.Load()
 	if r == nil {
@@ -145,7 +147,8 @@ func (s *State) InConfig(id string) bool {
 	return slices.ContainsFunc(s.Servers(), func(srv raft.Server) bool { return string(srv.ID) == id })
 }
 
-// ReplicatesTo reports whether this node is the leader of term and has id in its configuration.
+// ReplicatesTo reports whether this node is the leader in the given term and the given node is in
+// its configuration.
 func (s *State) ReplicatesTo(id string, term uint64) bool {
 	r := s.Raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && s.InConfig(id)
@@ -154,7 +157,7 @@ func (s *State) ReplicatesTo(id string, term uint64) bool {
 // HasPeers reports whether the cluster has another member.
 func (s *State) HasPeers() bool { return len(s.Servers()) > 1 }
 
-// While returns a context that is canceled once holds returns false. holds is evaluated on every
+// While returns a context that is canceled once cond returns false. cond is evaluated on every
 // state change.
 func (s *State) While(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)

@@ -13,8 +13,8 @@ import (
 const (
 	RetryInterval  = 20 * time.Millisecond
 	SweepInterval  = ticker.MinPeriod
-	OutcomeTimeout = 10 * time.Second // for an entry's outcome after leadership is lost
-	RoundTimeout   = time.Second      // for one round of RPCs, such as a quorum check
+	OutcomeTimeout = 10 * time.Second // how long to wait for an entry's outcome after leadership is lost
+	RoundTimeout   = time.Second      // timeout for one round of RPCs, such as a quorum check
 	AdminTimeout   = 10 * time.Second
 )
 
@@ -34,8 +34,8 @@ type Timing struct {
 	Heartbeat time.Duration // heartbeat and election timeout
 	lease     time.Duration // a leader steps down after this long without a quorum
 	commit    time.Duration // how soon followers learn the commit index when no entries follow
-	// Stagger separates successive candidates in a fast failover. It is long enough for one
-	// election.
+	// Stagger is the delay between successive candidates in a fast failover. It is long enough for
+	// one election.
 	Stagger time.Duration
 	// Leaderless is how long the cluster may lack a leader before that counts as an outage. It is
 	// long enough for several elections.
@@ -70,5 +70,6 @@ func (t Timing) Configure(c *raft.Config) {
 	c.LeaderLeaseTimeout, c.CommitTimeout = t.lease, t.commit
 }
 
-// MaxExpiryLag is how far the log may lag behind an expiry before it counts as overdue.
+// MaxExpiryLag is how far the log clock may lag behind a key's expiry time before the expiry counts
+// as overdue.
 const MaxExpiryLag = 200 * time.Millisecond

@@ -40,7 +40,7 @@ const (
 	KindFastReadIndex  // a ReadIndex request that carries the voter's own term
 	KindAcks           // asks how many members have stored a log index
 	KindLeaderHint     // requests a leader hint; only the leader responds
-	KindRestart        // open, so that the connection is not mistaken for the old leader's
+	KindRestart        // open: announces a restart, on a connection that cannot be mistaken for the old leader's
 	KindPrepareVersion // the leader is about to raise the cluster version
 
 	KindClock transport.Kind = 100 // requests a node's wall clock
@@ -79,8 +79,8 @@ func CallAddr(ctx context.Context, t *transport.Transport, addr string, r Reques
 	return DecodeResponse(text, r.Result)
 }
 
-// Handle registers a JSON handler. If open is set, nodes outside the cluster may call it. Refusals
-// travel in the response, so their text reaches the operator unchanged.
+// Handle registers a JSON handler. If open is set, nodes outside the cluster may call it. A
+// RefusedError is encoded in the response body, so its text reaches the operator unchanged.
 func Handle[R any](t *transport.Transport, k transport.Kind, open bool, run func(context.Context, *R) (any, error)) {
 	t.Handle(k, open, func(ctx context.Context, _ transport.Peer, text []byte) ([]byte, error) {
 		var r R

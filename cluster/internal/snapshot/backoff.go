@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The backoff after a snapshot that failed validation. The same state fails again, and each
-// attempt may write nearly all of it.
+// Bounds on the backoff after a snapshot fails validation. Retrying with the same state would fail
+// again, and each attempt may write nearly the whole state to disk.
 const (
 	MinUnloadableBackoff = 30 * time.Second
 	maxUnloadableBackoff = 10 * time.Minute
@@ -43,7 +43,7 @@ func (u *validationBackoff) failed() bool {
 	return u.backoff > 0
 }
 
-// BackingOff reports whether it is too early for another automatic snapshot.
+// backingOff reports whether it is too early for another automatic snapshot.
 func (u *validationBackoff) backingOff(now time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -6,17 +6,20 @@ import (
 
 // Policy decides when a snapshot is due, based on how many bytes of entries a restart would replay.
 type Policy struct {
-	// Under load a snapshot is due after half the size of the previous snapshot, clamped to this
-	// range. That keeps both write amplification and replay time proportional to the state.
-	// Replaying is a few times slower than loading a snapshot of the same size.
+	// Under load, a snapshot is due once the entries applied since the previous snapshot add up to
+	// half its size, clamped to [MinBytes, MaxBytes]. That keeps both write amplification and
+	// replay time proportional to the state. Replaying is a few times slower than loading a
+	// snapshot of the same size.
 	MinBytes, MaxBytes int64
-	// After Ticks nearly idle ticks, the threshold drops to Idle bytes or a quarter of the previous
-	// snapshot, whichever is larger.
+	// The policy is evaluated once per Tick. Once the node has been nearly idle for Ticks
+	// consecutive evaluations, the threshold drops to Idle bytes or a quarter of the previous
+	// snapshot's size, whichever is larger.
 	Idle  int64
 	Ticks int
 	Tick  time.Duration
-	// PerSecond is the minimum weight in bytes of one second of apply time. It accounts for script
-	// calls, which are small but may run long.
+	// PerSecond converts apply time to bytes: an entry counts as at least this many bytes for each
+	// second that it took to apply. This accounts for script calls, which are small but may run
+	// long.
 	PerSecond int64
 }
 
@@ -43,7 +46,8 @@ func (c *Policy) due(behind, size int64, idleTicks int) bool {
 // urgent reports whether a snapshot is due even while another member is writing its own.
 func (c *Policy) urgent(behind, size int64) bool { return behind >= c.threshold(size)*3/2 }
 
-// quietPeriod is how long writes must pause to count as stopped. Steady clients write more often.
+// quietPeriod is how long there must be no writes before clients are considered to have stopped
+// writing. Clients under steady load write more often than this.
 const quietPeriod = 50 * time.Millisecond
 
 // quietDetector detects that clients have stopped writing, which makes throttling pointless. The
@@ -53,7 +57,7 @@ type quietDetector struct {
 	since   time.Time // when applied last changed
 }
 
-// quiet reports whether applied has been unchanged for quietPeriod.
+// quiet reports whether the count of applied writes has been unchanged for quietPeriod.
 func (l *quietDetector) quiet(applied int64, now time.Time) bool {
 	if l.since.IsZero() || applied != l.applied {
 		l.applied, l.since = applied, now

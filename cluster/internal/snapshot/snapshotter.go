@@ -75,15 +75,16 @@ func (s *Snapshotter) Run() {
 		case s.BackingOff(): // already logged by Persist
 		case s.Tasks.Ctx.Err() == nil:
 			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
-				s.Log.Warn("cannot write a snapshot, so the log keeps growing; trying again", "error", err)
+				s.Log.Warn("cannot write a snapshot, so the log keeps growing; retrying", "error", err)
 			}
 			task.Sleep(s.Tasks.Ctx, replica.AdminTimeout)
 		}
 	}
 }
 
-// MyTurn reports whether no other member is writing a snapshot or is ahead in line. This node
-// advertises its intent first, so of two concurrent contenders at least one sees the other.
+// MyTurn reports whether this node may take a snapshot now, because no other member is writing one
+// or is waiting ahead of it. This node advertises its intent first, so if two nodes check
+// concurrently, at least one sees the other.
 func (s *Snapshotter) MyTurn() bool {
 	ctx, cancel := context.WithTimeout(s.Tasks.Ctx, peer.PollTimeout)
 	defer cancel()
@@ -122,9 +123,10 @@ func (s *Snapshotter) Order() (ids []string) {
 	return ids
 }
 
-// Write takes a snapshot and keeps trailing entries in the log. With 0 it keeps only the last entry
-// that the snapshot covers. hashicorp/raft does not consult the snapshot for that entry's term, so
-// a follower that lacked it but had later uncommitted entries would reject a new leader forever.
+// Write takes a snapshot and keeps the given number of trailing entries in the log. If trailing is
+// 0, it still keeps the last entry that the snapshot covers. hashicorp/raft does not consult the
+// snapshot for that entry's term, so a follower that lacked the entry but had later uncommitted
+// ones would reject a new leader forever.
 func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	r := s.State.Raft.Load()
 	if r == nil {
@@ -221,9 +223,9 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// Urgency controls throttling; 1 or more means full speed. It grows with the log and reaches 1
-// halfway to the next snapshot. It is also 1 during a rebuild, when the node serves no clients, and
-// while a client waits for the snapshot and there are no writes.
+// Urgency returns a value that controls throttling; 1 or more means full speed. It grows with the
+// log and reaches 1 halfway to the next snapshot. It is also 1 during a rebuild, since the node
+// then serves no clients, and when a client is waiting for the snapshot while no writes arrive.
 func (s *FSMSnapshot) Urgency() float64 {
 	if s.s.Rebuilding() {
 		return 1

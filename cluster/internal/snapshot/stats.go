@@ -11,7 +11,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
-// Stats describes the newest snapshot, local or installed, and the entries applied since.
+// Stats describes the newest snapshot, whether taken locally or received from a leader, and the
+// entries applied since.
 type Stats struct {
 	Applied counters   // total applied by this process
 	mu      sync.Mutex // serializes updates of covered and size
@@ -30,7 +31,7 @@ type Stats struct {
 // counters accumulates applied log volume.
 type counters struct{ Bytes, writes atomic.Int64 }
 
-// totals is a reading of counters.
+// totals is a point-in-time copy of counters.
 type totals struct{ bytes, writes int64 }
 
 func (w *counters) load() totals { return totals{w.Bytes.Load(), w.writes.Load()} }
@@ -54,7 +55,7 @@ func countWrites(b *entry.Batch) (n int64) {
 	return n
 }
 
-// Since returns the weighted bytes applied since the snapshot.
+// Since returns the size of the entries applied since the snapshot, as computed by Policy.weight.
 func (s *Stats) Since() int64 { return s.Applied.Bytes.Load() - s.covered.Bytes.Load() }
 
 // begin records the start of a snapshot and returns a function that records its end.
@@ -62,7 +63,7 @@ func (s *Stats) begin() (end func()) {
 	start := time.Now()
 	s.began.Store(start.UnixMilli())
 	return func() {
-		s.took.Store(int64(time.Since(start)) | 1) // never 0
+		s.took.Store(int64(time.Since(start)) | 1) // set the low bit, because 0 means no snapshot
 		s.began.Store(0)
 	}
 }

@@ -15,7 +15,7 @@ import (
 const (
 	// IdleInterval is the polling interval of a loop with no pending work.
 	IdleInterval = 4 * ticker.MinPeriod
-	// QuiescentInterval is the interval of checks that cost system calls or RPCs while the log is
+	// QuiescentInterval is how often expensive checks (system calls or RPCs) run while the log is
 	// not growing.
 	QuiescentInterval = 4 * IdleInterval
 )
@@ -63,7 +63,8 @@ func Sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// AwaitTick waits for the next tick of period d, or of at least IdleInterval if busy is false.
+// AwaitTick waits for the next tick of period d. If busy is false, the period is raised to at least
+// IdleInterval.
 func (g *Group) AwaitTick(busy bool, d time.Duration) {
 	if !busy {
 		d = max(d, IdleInterval)

@@ -64,8 +64,8 @@ func (a *AckTracker) Stored(id string, term, index uint64) {
 	}
 }
 
-// reachedLocked removes and returns the waiters satisfied by a follower's advance between two
-// indexes. Only waiters in that range can be affected.
+// reachedLocked removes and returns the waiters that are satisfied now that a follower's stored
+// index has advanced over the given range. Only waiters in that range can be affected.
 func (a *AckTracker) reachedLocked(from, to uint64) (reached []*ackWaiter) {
 	if len(a.waiting) == 0 {
 		return nil
@@ -122,7 +122,8 @@ func (a *AckTracker) Count(index uint64) (int, error) {
 	return a.countLocked(index), nil
 }
 
-// Await calls notify once want followers have stored index, or this node is no longer the leader.
+// Await calls notify when at least want followers have stored the entry at index, or when this node
+// stops being the leader.
 func (a *AckTracker) Await(index uint64, want int, notify func()) (stop func()) {
 	q := &ackWaiter{index, want, notify}
 	a.mu.Lock()
@@ -179,7 +180,7 @@ func (a *AckTracker) HandleQuery(ctx context.Context, q AckRequest) (int, error)
 	return a.Count(q.Index)
 }
 
-// IsLeader reports whether further acknowledgements can arrive.
+// isLeader reports whether this node is the leader, so that further acknowledgements can arrive.
 func (a *AckTracker) isLeader() bool {
 	r := a.State.Raft.Load()
 	return r == nil && a.Lifecycle.Standalone() || r != nil && r.State() == raft.Leader

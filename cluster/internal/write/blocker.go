@@ -54,12 +54,13 @@ const (
 	blocked                      // it was added to the wait list, or rejected
 )
 
-// enlist adds a command to the wait list if it must block. A write is added even if it need not
-// block, and the next entry serves it. It also joins the next entry if the local state may be
-// stale, because a key of the wrong type would never wake it.
+// enlist adds a command to the wait list if it must block. A write command is added even if it
+// could run now, and the next log entry executes it. A write is also put in the next entry if the
+// local state may be stale: the key might by now have the wrong type, in which case nothing would
+// ever wake the command.
 func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 	var err error
-	stale := !w.Commands[0].Read && b.behind() // reads have passed a barrier
+	stale := !w.Commands[0].Read && b.behind() // read commands have already passed a read barrier
 	b.Machine.Await(&w.Proposal.Proposal, b.Clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
@@ -76,8 +77,8 @@ func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 	return n
 }
 
-// behind reports whether an acknowledged write may not be applied locally yet. It could have been
-// acknowledged by an earlier leader, or by a forwarding follower that applied it first.
+// mayBeStale reports whether an acknowledged write may not be applied locally yet. The write could
+// have been acknowledged by an earlier leader, or by a forwarding follower that applied it first.
 func (b *Blocker) behind() bool {
 	if _, ok := b.Leadership.Serving(); !ok {
 		return !b.Lifecycle.Standalone()
@@ -86,7 +87,8 @@ func (b *Blocker) behind() bool {
 	return b.State.Applied.Index.Load() < committed && b.Machine.Applied().Index < committed
 }
 
-// read serves an XREAD immediately if it has data, and otherwise blocks it on later changes.
+// read serves an XREAD immediately if there is data to return, and otherwise blocks it until the
+// stream changes.
 func (b *Blocker) read(w *blocking.Waiter) {
 	at, err := b.Reader.LeaderBarrier(b.Tasks.Ctx)
 	for reply := resp.NewWriter(w.Proto, nil); err == nil; reply.Reset(w.Proto) {

@@ -8,8 +8,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
-// defaultEntrySteps is the amount of work, about 100 ms, after which an entry starts no further
-// command. Each entry records its budget, so changing this needs no new cluster version.
+// defaultEntrySteps is the work budget of a log entry, equivalent to about 100 ms. Once it is used
+// up, no further command in the entry is started. Each entry records its own budget, so changing
+// this value needs no new cluster version.
 const defaultEntrySteps = 10_000_000
 
 // Evictor enforces maxmemory on the leader.

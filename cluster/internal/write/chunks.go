@@ -20,10 +20,12 @@ const (
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.
 	MaxLarge = 513 << 20
-	// ChunkSize is the chunk size while other clients write, since they wait for each chunk to be
-	// synced. Otherwise a chunk fills a whole entry.
+	// ChunkSize is the size of a chunk when other clients are also writing. It is small because
+	// their writes wait for each chunk to be synced. With no other writers, a chunk fills a whole
+	// entry.
 	ChunkSize = 256 << 10
-	// KeyAllowance lets a value of exactly 1 MiB fit in one entry with its key.
+	// KeyAllowance is extra space allowed in an entry, so that a value of exactly 1 MiB fits in it
+	// together with its key.
 	KeyAllowance = 4 << 10
 )
 
@@ -38,7 +40,7 @@ func maxProposal(version uint64) int {
 // needsChunking reports whether a proposal must be split into chunks.
 func (p *Proposer) needsChunking(it *batch.Item) bool {
 	whole := batch.MaxUnchunked
-	if it.Ticket.Term == 0 { // forwarding followers rely on the exact limit
+	if it.Ticket.Term == 0 { // not for forwarded proposals, because followers rely on the exact limit
 		whole += KeyAllowance
 	}
 	return it.Size > whole && !it.System && (p.Machine.Version() >= feature.Chunks || it.Size > MaxCommand)
@@ -48,7 +50,7 @@ func (p *Proposer) needsChunking(it *batch.Item) bool {
 // has no effect until its last chunk, and returns to the queue between chunks. If a chunk fails,
 // the proposal starts over.
 func (p *Proposer) proposeChunk(it *batch.Item) {
-	if p.Machine.Version() < feature.Chunks { // accepted before this node joined an older cluster
+	if p.Machine.Version() < feature.Chunks { // the proposal was accepted before this node joined a cluster at an older version
 		p.Outbox.Queue.Refuse([]*batch.Item{it}, api.ErrTooLarge)
 		return
 	}

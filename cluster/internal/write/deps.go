@@ -13,7 +13,7 @@ type Divergence interface {
 	IsDiverged() bool
 }
 
-// Lifecycle is the state of the data directory. It is implemented by membership.Lifecycle.
+// Lifecycle bootstraps a cluster on a standalone node. It is implemented by membership.Lifecycle.
 type Lifecycle interface {
 	Bootstrap() error
 	Standalone() bool

@@ -26,7 +26,7 @@ type Outbox struct {
 	Waiters       *blocking.List
 	Forwarded     *forward.Follower
 	linger        *batch.Linger            // batches ordinary clients
-	blockedLinger *batch.Linger            // batches blocking clients, which may do work before they return
+	blockedLinger *batch.Linger            // batches clients of blocking commands, which may do other work before their next command
 	inflight      atomic.Pointer[Inflight] // the entry in flight, or nil
 	paused        atomic.Bool              // proposing is paused for a leadership transfer
 	sealed        atomic.Bool              // proposing has stopped because the process is exiting
@@ -45,7 +45,8 @@ func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderW
 }
 
 // Inflight is a proposed entry that has not completed. The goroutine that swaps it out of the
-// outbox owns it and must answer its proposals: the applier with replies, any other with an error.
+// outbox owns it and must complete its proposals. The applier completes them with replies; any
+// other goroutine fails or requeues them.
 type Inflight struct {
 	batch   entry.Batch
 	data    []byte // encoded batch
@@ -61,8 +62,8 @@ func (o *Outbox) rejectAll(err error) {
 	o.Waiters.Refuse(err, 0)
 }
 
-// reply delivers an entry's replies. Blocking commands without a reply stay blocked, and proposals
-// from the cut onward are requeued.
+// reply delivers an entry's replies. Blocking commands without a reply stay blocked. If the entry's
+// work budget ran out, the proposals after the cutoff point are requeued.
 func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 	served := 0
 	for _, w := range f.Writers[:len(f.waiters)] {
@@ -79,8 +80,8 @@ func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 	}
 }
 
-// deferRest requeues the unapplied commands from the cut onward and returns the number of completed
-// proposals.
+// deferRest requeues the commands that were not applied because the entry's work budget ran out,
+// and returns the number of completed proposals.
 func (o *Outbox) deferRest(f *Inflight, cut entry.Cut) (answered int) {
 	if !cut.Set {
 		return len(f.items)
@@ -107,8 +108,8 @@ func (o *Outbox) abandon(f *Inflight, err error) {
 	o.Queue.Refuse(f.items, err)
 }
 
-// requeue returns the proposals of an entry that is known not to have been applied. It is a no-op
-// if another goroutine owns the entry.
+// requeue puts the proposals of an entry back in the queue. The entry must be known not to have
+// been applied. requeue is a no-op if another goroutine owns the entry.
 func (o *Outbox) requeue(f *Inflight) {
 	if o.inflight.CompareAndSwap(f, nil) {
 		o.Waiters.PutBack(f.waiters)
@@ -127,9 +128,10 @@ func (o *Outbox) abort(f *Inflight, err error) {
 	<-f.done
 }
 
-// Claim decodes an entry; the batch is valid until dec is used again. If the entry is the one in
-// flight from this node, claim takes ownership and returns it as f. The leader gets back the slice
-// it proposed, so comparing pointers usually avoids decoding; otherwise the batch ID decides.
+// Claim decodes an entry; the batch is valid until dec is used again. If the entry is this node's
+// in-flight entry, Claim takes ownership of it and returns it as f. hashicorp/raft hands the leader
+// the same slice that it proposed, so a pointer comparison usually avoids decoding; otherwise the
+// batch IDs are compared.
 func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Inflight, err error) {
 	f = o.inflight.Load()
 	same := f != nil && len(l.Data) > 0 && &l.Data[0] == &f.data[0]
@@ -148,7 +150,8 @@ func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Infl
 	return b, nil, err
 }
 
-// Complete answers an entry returned by claim: with its replies, or with err if that is not nil.
+// Complete finishes an entry returned by Claim. It delivers the entry's replies, or fails its
+// proposals if err is not nil.
 func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
 	if err != nil {
 		o.abandon(f, err)

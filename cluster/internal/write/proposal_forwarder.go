@@ -99,7 +99,7 @@ func (pf *ProposalForwarder) Run() {
 	}
 }
 
-// follow forwards to leader until the leader changes or the feed closes.
+// follow forwards proposals to the given leader until the leader changes or the stream closes.
 func (pf *ProposalForwarder) follow(leader replica.LeaderTerm) {
 	ctx, cancel := pf.State.While(pf.Tasks.Ctx, func() bool {
 		now, _ := pf.State.LeaderTerm()

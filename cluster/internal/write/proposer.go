@@ -52,7 +52,7 @@ type Proposer struct {
 	tick  atomic.Int64 // the log clock value that a reader is waiting for
 	tickC chan struct{}
 
-	// Owned by the run goroutine.
+	// Owned by the Run goroutine.
 	replies []*resp.Writer // free list of reply buffers
 	encoded []byte         // scratch buffer for encoding
 }
@@ -255,10 +255,10 @@ func (p *Proposer) NewBatch(ps []entry.Proposal) entry.Batch {
 }
 
 // encode encodes a batch of at most size bytes. The log cache retains the result, so it is
-// allocated with little spare capacity. Like writer and reuse, encode must be called from the run
+// allocated with little spare capacity. encode, writer and reuse must be called only from the Run
 // goroutine.
 func (p *Proposer) encode(b *entry.Batch, size int) []byte {
-	const large = 64 << 10 // above this, copying costs more than the spare capacity
+	const large = 64 << 10 // above this size, wasting some capacity is cheaper than copying
 	if size >= large {
 		return entry.Append(make([]byte, 0, size), b)
 	}
@@ -348,9 +348,9 @@ func (p *Proposer) await(f *Inflight, limit time.Duration) bool {
 }
 
 // resolve determines the outcome of an entry that was in flight when leadership was lost. If the
-// entry is applied locally, the applier replies. If another entry is applied at its index, the
-// proposals are requeued. If a snapshot skips the index or the wait times out, the outcome is
-// unknown.
+// entry is applied locally, the applier replies. If a different entry is applied at its index, the
+// proposals are requeued. If an installed snapshot covers the index or the wait times out, the
+// outcome is unknown.
 func (p *Proposer) resolve(f *Inflight, index uint64) {
 	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, replica.OutcomeTimeout)
 	defer cancel()

@@ -28,15 +28,15 @@ func (p *Proposer) Sweep() {
 		if _, ok := p.Leadership.Serving(); ok && !p.Outbox.Waiters.Due() || p.Outbox.Queue.Len() == 0 && !p.Outbox.Waiters.Any() {
 			continue
 		}
-		p.State.Changed.Broadcast() // nothing signals a restored leader connection or freed disk space
+		p.State.Changed.Broadcast() // poll, because no event signals a restored leader connection or freed disk space
 		if err := p.Leadership.CheckLeader(); err != nil && p.Disk.Hung() {
 			p.Outbox.rejectAll(err) // the run goroutine is blocked on the disk
 		}
 	}
 }
 
-// Expire proposes an entry soon after a key expires or the wall clock is stepped, and while keys
-// must be evicted. This frees memory and hides expired keys on followers even in an idle cluster.
+// Expire proposes an entry soon after a key expires or the wall clock jumps, and whenever keys must
+// be evicted. This frees memory and hides expired keys on followers even in an idle cluster.
 func (p *Proposer) Expire() {
 	for p.Tasks.Ctx.Err() == nil {
 		moved, changed := p.State.Applied.C(), p.State.Changed.C()
@@ -47,7 +47,7 @@ func (p *Proposer) Expire() {
 			continue
 		}
 		select {
-		case <-p.Tasks.Ticker.Next(task.IdleInterval): // nothing signals a wall clock step
+		case <-p.Tasks.Ticker.Next(task.IdleInterval): // poll, because no event signals a wall clock jump
 			continue
 		case <-moved:
 		case <-changed:
@@ -57,8 +57,8 @@ func (p *Proposer) Expire() {
 	}
 }
 
-// proposeDue advances the log clock until nothing is due. It reports whether something may fall due
-// within the idle interval.
+// proposeDue proposes entries until no expiry, eviction or clock adjustment is pending. It reports
+// whether another may become due within task.IdleInterval.
 func (p *Proposer) proposeDue() (soon bool) {
 	for now := p.Clock.Now(); p.Tasks.Ctx.Err() == nil; {
 		due, ok := p.Machine.NextDue()
@@ -72,15 +72,16 @@ func (p *Proposer) proposeDue() (soon bool) {
 	return true
 }
 
-// Overdue reports whether an expiry is long past but not yet in the log, as after a period without
-// a leader. This matters to followers running older binaries, which judge expiry by the log clock.
+// Overdue reports whether a key expired long ago but the log clock has not yet reached its expiry
+// time, as happens after a period without a leader. This matters to followers running older
+// binaries, which judge expiry by the log clock.
 func (p *Proposer) Overdue() bool {
 	due, ok := p.Machine.NextDue()
 	return ok && due <= p.Clock.Now()-replica.MaxExpiryLag.Milliseconds()
 }
 
-// ReachTick waits until the log clock reaches now. Any entry advances the clock; an empty entry is
-// proposed if necessary.
+// AdvanceLogClock waits until the log clock reaches now. Any entry advances the clock; an empty
+// entry is proposed if necessary.
 func (p *Proposer) ReachTick(ctx context.Context, now int64) error {
 	for {
 		moved, changed := p.State.Applied.C(), p.State.Changed.C()
