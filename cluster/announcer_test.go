@@ -54,7 +54,7 @@ func testAllMoved(t *testing.T) {
 			t.Errorf("n1 says that it is at %s, and listens on %s", m.Raft, nodes[0].addr)
 		}
 	}
-	const hint = "start this one with --join ADDR of one of them"
+	const hint = "restart this node with --join set to one of the new addresses"
 	eventually(t, "n1 says what to do", func() bool { return log.count(hint) > 0 })
 	nodes[0].stop(t)
 	nodes[1].run(t, "n2")

@@ -37,7 +37,7 @@ func (n *Node) Wait(p api.Proposal) (cancel func()) {
 	return n.blocker.Begin(p)
 }
 
-// AwaitLogClock waits until the log clock, the timestamp of the last applied entry, reaches now.
+// Tick waits until the log clock, the timestamp of the last applied entry, reaches now.
 func (n *Node) Tick(ctx context.Context, now int64) error { return n.reader.Tick(ctx, now) }
 
 // ReadBarrier waits until every write acknowledged before the call is applied locally. It fails on
@@ -157,7 +157,9 @@ func (n *Node) Transfer(ctx context.Context, id string) error { return n.transfe
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
 // result reports whether a transfer was attempted. Commands that arrive during the transfer wait
 // and are then redirected.
-func (n *Node) StepDown(ctx context.Context) (led bool, err error) { return n.transferer.StepDown(ctx) }
+func (n *Node) StepDown(ctx context.Context) (attempted bool, err error) {
+	return n.transferer.StepDown(ctx)
+}
 
 // AnnounceShutdown notifies the other members of a graceful shutdown, so they do not log warnings. It
 // waits only briefly for them.

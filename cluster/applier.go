@@ -49,7 +49,7 @@ type applier struct {
 	snapshotter       *snapshot.Snapshotter
 	terms             *termOpener
 
-	start uint64 // index of the newest local snapshot at startup, or 0
+	startupSnapshotIndex uint64 // index of the newest local snapshot at startup, or 0
 	// restoreErr is why the startup snapshot could not be restored. hashicorp/raft's error omits
 	// the cause.
 	restoreErr error
@@ -216,7 +216,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return err
 	}
 	at := a.machine.Applied().Index
-	if at > a.start {
+	if at > a.startupSnapshotIndex {
 		a.divergence.Installed(at)
 	}
 	a.snapshotter.Restored(in.bytes)

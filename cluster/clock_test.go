@@ -122,7 +122,7 @@ func testWrongClockYieldsLeadership(t *testing.T) {
 	if ahead, counts := nodes[0].clock.Compare(); ahead != 0 || !counts {
 		t.Errorf("put right, it is ahead by %v, and counts: %t", ahead, counts)
 	}
-	if got := log.count("this machine's clock differs"); got != 1 {
+	if got := log.count("local clock disagrees"); got != 1 {
 		t.Errorf("it said %d times that its clock is wrong, want once", got)
 	}
 }

@@ -190,7 +190,7 @@ func testHungDirCheck(t *testing.T) {
 	defer close(back)
 	n.tasks.Go(func() {
 		w := n.dirMonitor
-		ended <- w.Detached(func() repair.DirFault {
+		ended <- w.RunDetached(func() repair.DirFault {
 			<-back
 			return repair.DirFault{Err: errors.New("too late")}
 		})

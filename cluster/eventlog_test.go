@@ -81,13 +81,13 @@ func testEventLogReportsDeadMember(t *testing.T) {
 	dead.stop(t)
 	there(id, false)
 	j.want(t, 0)
-	j.want(t, 2*time.Second, "WARN", "does not answer", "member="+id, "refused")
+	j.want(t, 2*time.Second, "WARN", "is not responding", "member="+id, "refused")
 	j.want(t, 30*time.Second)
-	j.want(t, 31*time.Second, "WARN", "still missing", "members="+id)
+	j.want(t, 31*time.Second, "WARN", "still down", "members="+id)
 	j.want(t, 59*time.Second)
 	dead.run(t, id)
 	there(id, true)
-	j.want(t, time.Second, "INFO", "answers again", "member="+id)
+	j.want(t, time.Second, "INFO", "is responding again", "member="+id)
 	j.want(t, 2*time.Minute)
 
 	// A graceful shutdown causes no warning unless the member stays down.
@@ -95,16 +95,16 @@ func testEventLogReportsDeadMember(t *testing.T) {
 	dead.AnnounceShutdown(background(t))
 	dead.stop(t)
 	there(id, false)
-	j.want(t, 0, "INFO", "was stopped", "member="+id)
+	j.want(t, 0, "INFO", "shut down gracefully", "member="+id)
 	j.want(t, 59*time.Second)
-	j.want(t, 2*time.Second, "WARN", "still missing")
+	j.want(t, 2*time.Second, "WARN", "still down")
 
 	// Without a majority there is no leader, and one line says who is missing.
 	others[1].stop(t)
 	there(others[1].cfg.NodeID, false)
 	eventually(t, "it leads no more", func() bool { _, _, ok := leader.Leader(); return !ok })
 	j.want(t, time.Second)
-	j.want(t, time.Minute, "WARN", "there is no leader", "--join ADDR", "answering="+leader.cfg.NodeID, id+": dial")
+	j.want(t, time.Minute, "WARN", "cluster has no leader", "--join set to", "answering="+leader.cfg.NodeID, id+": dial")
 	j.want(t, 59*time.Second)
-	j.want(t, 2*time.Second, "WARN", "there is no leader")
+	j.want(t, 2*time.Second, "WARN", "cluster has no leader")
 }

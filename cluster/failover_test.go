@@ -110,7 +110,7 @@ func testHealthyLeaderIsNotDeposed(t *testing.T) {
 	leader.write(t, "SET k v")
 	for _, tn := range others {
 		eventually(t, "it hears of the write", func() bool { return tn.state.Applied.Index.Load() >= leader.state.Applied.Index.Load() })
-		if tn.elector.Vacant(now) {
+		if tn.elector.LeaderKnownDead(now) {
 			t.Errorf("%s takes a leader for gone that it has heard of since", tn.cfg.NodeID)
 		}
 		tn.elector.FailOver(now)
@@ -129,11 +129,11 @@ func TestNoReclaimAfterTransfer(t *testing.T) {
 func testNoReclaimAfterTransfer(t *testing.T) {
 	_, leader, _ := longTimeoutTrio(t)
 	now, _ := leader.state.LeaderTerm()
-	leader.transferer.Offered.Store(now.Term)
+	leader.transferer.LastTransferTerm.Store(now.Term)
 	leader.trans.Mute(true)
 	r := leader.state.Raft.Load()
 	eventually(t, "it steps down", func() bool { return r.State() != raft.Leader })
-	leader.elector.Reclaim(now.Term)
+	leader.elector.RegainLeadership(now.Term)
 	if got := r.State(); got != raft.Follower {
 		t.Errorf("it is a %s, want a follower", got)
 	}
@@ -178,7 +178,7 @@ func testStalledLeaderDelaysPreVotes(t *testing.T) {
 	}
 	pass(time.Minute, time.Millisecond)
 
-	leader.transferer.Offered.Store(now.Term) // prevents it from reclaiming leadership
+	leader.transferer.LastTransferTerm.Store(now.Term) // prevents it from reclaiming leadership
 	leader.trans.Mute(true)
 	eventually(t, "it steps down", func() bool { return leader.state.Raft.Load().State() != raft.Leader })
 	pass(time.Second, time.Second)
@@ -205,10 +205,10 @@ func testEvidenceIsPerTerm(t *testing.T) {
 	s.MarkEnded(replica.LeaderTerm{}, time.Time{})
 	s.MarkEnded(before, time.Now().Add(time.Hour))
 	eventually(t, "the new leader is known", func() bool { now, ok := others[1].state.LeaderTerm(); return ok && now.Leader == others[0].cfg.NodeID })
-	if s.Vacant(before) {
+	if s.LeaderKnownDead(before) {
 		t.Error("the seat of an earlier leader is vacant though another leads")
 	}
-	if others[0].elector.Vacant(before) || s.Report(background(t), replica.LeaderTerm{Leader: others[0].cfg.NodeID, Term: before.Term}).Gone {
+	if others[0].elector.LeaderKnownDead(before) || s.Report(background(t), replica.LeaderTerm{Leader: others[0].cfg.NodeID, Term: before.Term}).Gone {
 		t.Error("testimony about a leadership that never was")
 	}
 }

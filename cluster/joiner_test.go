@@ -192,7 +192,7 @@ func testJoinWithStateIsNotReleased(t *testing.T) {
 	}
 	votes.Close()
 	b.run(t, "n2")
-	if err := b.lifecycle.Release(cluster); err == nil {
+	if err := b.lifecycle.CancelJoin(cluster); err == nil {
 		t.Error("released in spite of a term")
 	}
 	if got := b.state.Identity().State; got != datadir.Joiner {

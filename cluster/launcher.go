@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// maxAppend caps the entries in one AppendEntries request; the transport also caps it at 4 MiB.
+	// maxAppendEntries caps the entries in one AppendEntries request; the transport also caps it at 4 MiB.
 	// Only a lagging follower gets more than one or two, but hashicorp/raft allocates for the
 	// maximum in three places, so 1,024 would produce 24 KiB of garbage per entry.
-	maxAppend     = 64
-	snapshotsKept = 2
+	maxAppendEntries = 64
+	snapshotsKept    = 2
 )
 
 // launcher opens the stores and starts hashicorp/raft.
@@ -73,21 +73,21 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(err)
 	}
-	joint, err := logstore.Reconcile(logs, snaps)
+	reconciled, err := logstore.Reconcile(logs, snaps)
 	if err != nil {
 		return closeStores(err)
 	}
-	last, err := joint.LastIndex()
+	last, err := reconciled.LastIndex()
 	if err == nil {
-		err = l.checkCrashes(joint, newestIndex(metas), last)
+		err = l.checkCrashes(reconciled, newestIndex(metas), last)
 	}
 	if err != nil {
 		return closeStores(err)
 	}
 	l.state.Applied.Boot.Store(last)
 	l.machine.SuppressReplay(func(index uint64) bool { return index <= l.state.Applied.Boot.Load() })
-	trans := l.trans.FilteredRaft(l.screen(joint))
-	store, stable := l.disk.Guard(joint, votes)
+	trans := l.trans.FilteredRaft(l.requestFilter(reconciled))
+	store, stable := l.disk.Guard(reconciled, votes)
 	if err := l.bootstrap(store, stable, snaps); err != nil {
 		return closeStores(err)
 	}
@@ -95,8 +95,8 @@ func (l *launcher) start() error {
 	conf := l.raftConfig()
 	conf.NotifyCh = notify
 	machine := l.applier
-	machine.start, machine.restoreErr = newestIndex(metas), nil
-	r, err := raft.NewRaft(conf, restorer{machine, joint}, wakingLog{store, l.trans}, stable, snaps, trans)
+	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled}, wakingLog{store, l.trans}, stable, snaps, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}
@@ -104,7 +104,7 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.Arm(true)
-	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: joint, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
+	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
@@ -122,12 +122,12 @@ func (l *launcher) start() error {
 
 // requestFilter returns a filter for incoming and outgoing Raft requests. It rejects vote requests
 // that this node must not grant.
-func (l *launcher) screen(joint *logstore.ReconciledLog) transport.Filter {
+func (l *launcher) requestFilter(reconciled *logstore.ReconciledLog) transport.Filter {
 	return func(req any) any {
 		switch req := req.(type) {
 		case *raft.AppendEntriesRequest:
 			l.elector.ObserveAppend(req)
-			joint.AdjustRequest(req)
+			reconciled.AdjustRequest(req)
 		case *raft.RequestVoteRequest:
 			if !l.cloneGuard.VotesFor(string(req.ID)) {
 				return &raft.RequestVoteResponse{RPCHeader: req.RPCHeader}
@@ -144,7 +144,7 @@ func (l *launcher) screen(joint *logstore.ReconciledLog) transport.Filter {
 // restorer wraps the applier to notify the log store of each restored snapshot.
 type restorer struct {
 	*applier
-	joint *logstore.ReconciledLog
+	logs *logstore.ReconciledLog
 }
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
@@ -152,7 +152,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 	if err := r.applier.Restore(rc); err != nil {
 		return err
 	}
-	if err := r.joint.SnapshotInstalled(); err != nil {
+	if err := r.logs.SnapshotInstalled(); err != nil {
 		r.tasks.Fail(fmt.Errorf("cannot read the newest snapshot: %w", err))
 		return err
 	}
@@ -221,7 +221,7 @@ func (l *launcher) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(l.state.ID)
 	l.timing.Configure(c)
-	c.MaxAppendEntries = maxAppend
+	c.MaxAppendEntries = maxAppendEntries
 	c.TrailingLogs = replica.TrailingLogs
 	// The snapshotter triggers by bytes. The entry count is only a backstop.
 	c.SnapshotThreshold = 1 << 20

@@ -131,7 +131,7 @@ func testFreshNodeListensFirst(t *testing.T) {
 // A node that bootstrapped under the ID of another cluster's member logs that once.
 func TestDuplicateIDIsLogged(t *testing.T) { simulate(t, testDuplicateIDIsLogged) }
 func testDuplicateIDIsLogged(t *testing.T) {
-	const warning = "two clusters have a node of this name"
+	const warning = "this node's ID is in use in two clusters"
 	nodes := trio(t)
 	var log logText
 	a := newNode(t, "n1")

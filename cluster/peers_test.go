@@ -12,7 +12,7 @@ import (
 // rolling change of the setting.
 func TestNetworkMismatchWarning(t *testing.T) { simulate(t, testNetworkMismatchWarning) }
 func testNetworkMismatchWarning(t *testing.T) {
-	const warning = "a member runs with another --network"
+	const warning = "member has a different --network"
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	b.network = replica.WAN
 	logs := map[*testNode]*logText{a: {}, b: {}}

@@ -169,7 +169,7 @@ func TestFailedReconnectIsReported(t *testing.T) {
 		startTrio(t, nodes)
 		time.Sleep(time.Second)
 		blocked.Store(true)
-		eventually(t, "a warning", func() bool { return log.count("a new connection fails") > 0 })
+		eventually(t, "a warning", func() bool { return log.count("cannot open a new connection") > 0 })
 		if got := nodes[0].problemOf(t, "n3"); !strings.HasPrefix(got, "n2 cannot connect to it") {
 			t.Errorf("the problem of n3 is %q", got)
 		}

@@ -116,9 +116,9 @@ func testWantedTimeOutlastsARound(t *testing.T) {
 	nodes[1].stop(t)
 	r := nodes[2].reader
 	wanted := r.Machine.Now() + 60_000
-	task.StoreMax(&r.Wanted, wanted)
+	task.StoreMax(&r.WantedLogClock, wanted)
 	if r.FollowerRound(new(read.Round)) == nil {
 		t.Fatal("a round has succeeded without a leader")
 	}
-	eventually(t, "the time is still wanted", func() bool { return r.Wanted.Load() == wanted })
+	eventually(t, "the time is still wanted", func() bool { return r.WantedLogClock.Load() == wanted })
 }

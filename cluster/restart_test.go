@@ -29,7 +29,7 @@ func testRestartedLeaderIsReplaced(t *testing.T) {
 	leader.run(t, id)
 	for _, tn := range others {
 		eventually(t, "each has evidence, or knows the next term", func() bool {
-			return tn.elector.Vacant(before) || tn.state.Raft.Load().CurrentTerm() > before.Term
+			return tn.elector.LeaderKnownDead(before) || tn.state.Raft.Load().CurrentTerm() > before.Term
 		})
 	}
 	useLongTimeouts(t, leader)

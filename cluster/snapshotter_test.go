@@ -63,7 +63,7 @@ func testSnapshotFallsDue(t *testing.T) {
 	}
 	write(1 << 20) // more than enough, under load and then idle
 	eventually(t, "a snapshot of nearly all", func() bool {
-		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.Stats.State() == peer.NoSnapshot && tn.snapshotter.Stats.Since() < 100<<10
+		return tn.Status(t.Context()).SnapshotIndex > 0 && tn.snapshotter.Stats.State() == peer.NoSnapshot && tn.snapshotter.Stats.BytesSinceSnapshot() < 100<<10
 	})
 	if tn.snapshotter.Stats.Size.Load() < 50_000 {
 		t.Errorf("its size is said to be %d bytes", tn.snapshotter.Stats.Size.Load())
@@ -77,7 +77,7 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	tn := newNode(t, "n1")
 	tn.wait, tn.production = time.Minute, true
 	tn.addr = "127.0.0.1:0"
-	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, PerSecond: 100 << 20}
+	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, BytesPerSecond: 100 << 20}
 	tn.run(t, "n1")
 	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func testSnapshotStats(t *testing.T) {
 		if got := tn.snapshotter.Stats.Size.Load(); got != size {
 			t.Errorf("%s: the newest snapshot has %d bytes, it is said to have %d", when, size, got)
 		}
-		if got := tn.snapshotter.Stats.Since(); got > 10_000 {
+		if got := tn.snapshotter.Stats.BytesSinceSnapshot(); got > 10_000 {
 			t.Errorf("%s: %d bytes are said to have been applied since", when, got)
 		}
 	}

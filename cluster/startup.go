@@ -22,13 +22,13 @@ func (n *Node) LeaderACLRevision() (revision uint64, ok bool) { return n.hints.U
 // PollLeaderHints polls the other members for leader hints until ctx is done. It may be called before Start.
 func (n *Node) PollLeaderHints(ctx context.Context) {
 	members, _ := n.book.Members(0)
-	var scouts sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, m := range members {
 		if m.ID != n.cfg.NodeID {
-			scouts.Go(func() { n.pollHints(ctx, m.ID) })
+			wg.Go(func() { n.pollHints(ctx, m.ID) })
 		}
 	}
-	scouts.Wait()
+	wg.Wait()
 }
 
 // pollHints polls one member for leader hints. The initial backoff is short because an election may

@@ -85,17 +85,17 @@ func (s *statusReporter) members() []api.MemberStatus {
 
 // member combines a member's record with its cached liveness.
 func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.MemberStatus {
-	one := s.peers.Liveness.Status(m.ID)
+	status := s.peers.Liveness.Status(m.ID)
 	switch {
 	case m.ID == s.state.ID:
-		one = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.Heard{Index: s.state.Applied.Index.Load()}}
+		status = api.MemberStatus{Alive: role != api.Diverged, Ports: s.ports, Heard: api.LastResponse{Index: s.state.Applied.Index.Load()}}
 	case role == api.Leader:
-		one.Alive, one.Missed = true, false
+		status.Alive, status.Missed = true, false
 	case !s.trans.HasInbound(m.ID): // detects a killed process immediately
-		one.Missed = true
+		status.Missed = true
 	}
-	one.Member, one.Role, one.Voter = m, role, voter
-	return one
+	status.Member, status.Role, status.Voter = m, role, voter
+	return status
 }
 
 // onlySelf returns the member list of a node without peers.

@@ -44,7 +44,7 @@ func (t *termOpener) run(r *replica.RaftNode, notify <-chan bool, observed <-cha
 		case leads := <-notify:
 			if !leads {
 				was := opened
-				t.tasks.Go(func() { t.elector.Reclaim(was) })
+				t.tasks.Go(func() { t.elector.RegainLeadership(was) })
 			}
 		case <-observed:
 		case <-r.Stopped:

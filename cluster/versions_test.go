@@ -144,7 +144,7 @@ func testRollingUpgrade(t *testing.T) {
 	nodes := oldTrio(t)
 	nodes[0].fill(t, 100, "old")
 	bob := system.UsersSet(0, system.UserChange{Name: "bob", Rules: "on"})
-	for i, behind := range []string{"n2 (knows 1), n3 (knows 1)", "n3 (knows 1)"} {
+	for i, behind := range []string{"n2 (supports up to 1), n3 (supports up to 1)", "n3 (supports up to 1)"} {
 		nodes[i].upgrade(t)
 		leader := leaderOf(t, nodes)
 		if leader == nodes[2] { // it would not try
@@ -174,7 +174,7 @@ func testRollingUpgrade(t *testing.T) {
 	// The old binary leads and then stops. Its silence must not count as support.
 	eventually(t, "n3 leads", func() bool { leaderOf(t, nodes).Transfer(background(t), "n3"); return leaderOf(t, nodes) == nodes[2] })
 	nodes[2].stop(t)
-	wantBlockedBy(t, nodes[:2], "n3 (no answer)")
+	wantBlockedBy(t, nodes[:2], "n3 (no response)")
 	nodes[2].maxVersion = 0
 	nodes[2].run(t, "n3")
 	for _, tn := range nodes {
@@ -238,9 +238,9 @@ func testLearnerHoldsTheVersion(t *testing.T) {
 	must(t, a.proposer.ProposeSystem(background(t), system.MemberSet(system.Member{ID: "n3", Raft: freeAddr()})))
 	a.upgrade(t)
 	pair := []*testNode{a, b}
-	wantBlockedBy(t, pair, "n2 (knows 1), n3 (no answer)")
+	wantBlockedBy(t, pair, "n2 (supports up to 1), n3 (no response)")
 	b.upgrade(t)
-	wantBlockedBy(t, pair, "n3 (no answer)")
+	wantBlockedBy(t, pair, "n3 (no response)")
 	must(t, a.Leave(background(t), "n3"))
 	b.awaitVersion(t, feature.Newest)
 	settle(t, leaderOf(t, pair), b)
@@ -260,7 +260,7 @@ func testNewBinaryJoinsOldCluster(t *testing.T) {
 		t.Errorf("GET = %q", got)
 	}
 	must(t, a.Transfer(background(t), "n2"))
-	wantBlockedBy(t, []*testNode{b}, "n1 (knows 1)")
+	wantBlockedBy(t, []*testNode{b}, "n1 (supports up to 1)")
 	a.upgrade(t)
 	a.awaitVersion(t, feature.Newest)
 	b.awaitVersion(t, feature.Newest)

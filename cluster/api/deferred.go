@@ -33,14 +33,14 @@ func (p *Proposal) Advance(n int, replies []byte) {
 		return
 	}
 	if p.progress == nil {
-		so, done := new(progress), p.Done
-		p.progress = so
+		prior, done := new(progress), p.Done
+		p.progress = prior
 		p.Done = func(reply []byte, err error) {
 			if err != nil {
-				done(so.replies, &PartialError{Applied: so.applied, Err: err})
+				done(prior.replies, &PartialError{Applied: prior.applied, Err: err})
 				return
 			}
-			done(resp.AppendInSteps(so.replies, reply), nil)
+			done(resp.AppendInSteps(prior.replies, reply), nil)
 		}
 	}
 	p.Commands = p.Commands[n:]

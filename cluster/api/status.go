@@ -40,7 +40,7 @@ type MemberStatus struct {
 	Missed bool
 	// Heard and Ports come from the node's last response. Older is set if the node runs an older
 	// binary that reports no ports and does not support SENTINEL.
-	Heard Heard
+	Heard LastResponse
 	Ports Ports
 	Older bool
 	// Reachable reports whether the node responded to this status request. If not, MatchIndex, Lag,
@@ -55,8 +55,8 @@ type MemberStatus struct {
 	Problem string
 }
 
-// Heard describes a member's last response.
-type Heard struct {
+// LastResponse describes a member's last response.
+type LastResponse struct {
 	Ago   time.Duration // time since the response, or since the first poll if there was none
 	Index uint64        // the member's last log index
 }

@@ -84,7 +84,7 @@ func (mon *DiskMonitor) findSuccessor(term uint64) {
 // If no voter has space, writes are rejected before they reach the log, so nothing is partially
 // applied and the remaining space is left for elections.
 func (mon *DiskMonitor) WatchSpace() {
-	led := mon.Disk.Now()
+	lastLeaderAt := mon.Disk.Now()
 	mon.Disk.Start()
 	var quiet replica.IdleFilter
 	for mon.Tasks.Ctx.Err() == nil {
@@ -93,7 +93,7 @@ func (mon *DiskMonitor) WatchSpace() {
 			mon.Disk.Measure()
 		}
 		if _, _, ok := mon.Leadership.Leader(); ok {
-			led = mon.Disk.Now()
+			lastLeaderAt = mon.Disk.Now()
 		}
 		if !mon.Disk.Low() || mon.State.Raft.Load() == nil {
 			mon.Candidacy.Abstain(replica.LacksSpace, false)
@@ -102,7 +102,7 @@ func (mon *DiskMonitor) WatchSpace() {
 		}
 		// Let nodes with more space win the election, but not forever: they may lack entries that
 		// only this node has.
-		mon.Yield(mon.Disk.Now()-led > mon.Timing.Leaderless)
+		mon.Yield(mon.Disk.Now()-lastLeaderAt > mon.Timing.Leaderless)
 	}
 }
 
@@ -112,13 +112,13 @@ func (mon *DiskMonitor) WatchSpace() {
 func (mon *DiskMonitor) Yield(leaderless bool) {
 	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
-	better, p := mon.Peers.BestSuccessor(ctx)
+	successor, p := mon.Peers.BestSuccessor(ctx)
 	if p.Short {
-		better = ""
+		successor = ""
 	}
-	mon.Candidacy.Abstain(replica.LacksSpace, better != "" && !leaderless)
-	mon.Disk.Rejecting.Store(better == "")
-	if _, leads := mon.Leadership.Serving(); !leads || better == "" {
+	mon.Candidacy.Abstain(replica.LacksSpace, successor != "" && !leaderless)
+	mon.Disk.Rejecting.Store(successor == "")
+	if _, leads := mon.Leadership.Serving(); !leads || successor == "" {
 		return
 	}
 	if !mon.transferring.CompareAndSwap(false, true) {
@@ -126,11 +126,11 @@ func (mon *DiskMonitor) Yield(leaderless bool) {
 	}
 	mon.Tasks.Go(func() {
 		defer mon.transferring.Store(false)
-		mon.Log.Warn("transferring leadership to a node with free disk space", "to", better)
+		mon.Log.Warn("transferring leadership to a node with free disk space", "to", successor)
 		ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.AdminTimeout)
 		defer cancel()
-		if err := mon.Transferer.TransferTo(ctx, better); err != nil {
-			mon.Log.Warn("cannot transfer leadership", "to", better, "error", err)
+		if err := mon.Transferer.TransferTo(ctx, successor); err != nil {
+			mon.Log.Warn("cannot transfer leadership", "to", successor, "error", err)
 		}
 	})
 }

@@ -46,18 +46,18 @@ type Elector struct {
 	Candidacy  *replica.Candidacy
 	Transferer Transferer
 
-	lost   chan struct{}                      // signals that the last connection from the leader has closed
-	Sender atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
-	delay  atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
+	leaderLost chan struct{}                      // signals that the last connection from the leader has closed
+	Sender     atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
+	delay      atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
 
-	mu    sync.Mutex
-	ended replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term
-	since time.Time          // guarded by mu; when this node learned that the leader was dead
+	mu         sync.Mutex
+	deadLeader replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term
+	deadSince  time.Time          // guarded by mu; when this node learned that the leader was dead
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (e *Elector) Init() {
-	e.lost = make(chan struct{}, 1)
+	e.leaderLost = make(chan struct{}, 1)
 }
 
 // Disconnected is called when the last connection from a member closes.
@@ -66,7 +66,7 @@ func (e *Elector) Disconnected(id string) {
 		return
 	}
 	select {
-	case e.lost <- struct{}{}:
+	case e.leaderLost <- struct{}{}:
 	default:
 	}
 }
@@ -76,7 +76,7 @@ func (e *Elector) Run() {
 	e.Tasks.Go(func() { e.Stalls.Watch(e.Tasks.Ctx, e.Tasks.Ticker, e.stallCheckInterval) })
 	for {
 		select {
-		case <-e.lost:
+		case <-e.leaderLost:
 		case <-e.Tasks.Ctx.Done():
 			return
 		}
@@ -115,7 +115,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		task.Sleep(ctx, backoff)
 		if !e.ConfirmDead(ctx, gone) {
-			if !e.orphaned(gone) && !e.Vacant(gone) {
+			if !e.leaderDisconnected(gone) && !e.LeaderKnownDead(gone) {
 				return
 			}
 			continue // the leader may still be closing its sockets
@@ -124,10 +124,12 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 			return
 		}
 		rank, agreed := e.PollVoters(ctx, gone)
-		if !agreed || !e.due(rank) {
+		if !agreed || !e.mayCampaignNow(rank) {
 			continue
 		}
-		if e.Trans.Campaign(ctx, func() bool { return e.Vacant(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower }) {
+		if e.Trans.Campaign(ctx, func() bool {
+			return e.LeaderKnownDead(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower
+		}) {
 			e.Log.Info("leader process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
 		}
 		return
@@ -138,17 +140,17 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 // not heard from a leader since. Evidence never goes stale, because a restarted process is not a
 // leader.
 func (e *Elector) ConfirmDead(ctx context.Context, gone replica.LeaderTerm) bool {
-	if e.Vacant(gone) {
+	if e.LeaderKnownDead(gone) {
 		return true
 	}
-	return e.orphaned(gone) && e.Trans.Refuses(ctx, gone.Leader) && e.recordDead(gone)
+	return e.leaderDisconnected(gone) && e.Trans.Refuses(ctx, gone.Leader) && e.recordDead(gone)
 }
 
 // recordDead records that the leader appears to have exited. If the leader is still connected, it
 // records nothing and returns false.
 func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 	at := time.Now() // before the check, so that any later contact has a later timestamp
-	if !e.orphaned(gone) {
+	if !e.leaderDisconnected(gone) {
 		return false
 	}
 	e.MarkEnded(gone, at)
@@ -159,8 +161,8 @@ func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 func (e *Elector) MarkEnded(gone replica.LeaderTerm, at time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.ended != gone {
-		e.ended, e.since = gone, at
+	if e.deadLeader != gone {
+		e.deadLeader, e.deadSince = gone, at
 	}
 }
 
@@ -168,27 +170,27 @@ func (e *Elector) MarkEnded(gone replica.LeaderTerm, at time.Time) {
 func (e *Elector) LastEnded() (replica.LeaderTerm, time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.ended, e.since
+	return e.deadLeader, e.deadSince
 }
 
-// due reports whether the candidate with this rank may campaign now.
-func (e *Elector) due(rank int) bool {
+// mayCampaignNow reports whether the candidate with this rank may campaign now.
+func (e *Elector) mayCampaignNow(rank int) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return time.Since(e.since) >= time.Duration(rank)*e.Timing.Stagger
+	return time.Since(e.deadSince) >= time.Duration(rank)*e.Timing.Stagger
 }
 
-// orphaned reports whether the given leader is still the known leader but has no connection to this
+// leaderDisconnected reports whether the given leader is still the known leader but has no connection to this
 // node. In that case all of its requests have been handled, because EOF is read only after the last
 // response.
-func (e *Elector) orphaned(gone replica.LeaderTerm) bool {
+func (e *Elector) leaderDisconnected(gone replica.LeaderTerm) bool {
 	now, ok := e.State.LeaderTerm()
 	return ok && now == gone && !e.Trans.HasInbound(gone.Leader)
 }
 
-// Vacant reports whether this node has evidence that the leader is dead and has neither heard from
+// LeaderKnownDead reports whether this node has evidence that the leader is dead and has neither heard from
 // a leader nor voted since.
-func (e *Elector) Vacant(gone replica.LeaderTerm) bool {
+func (e *Elector) LeaderKnownDead(gone replica.LeaderTerm) bool {
 	ended, since := e.LastEnded()
 	r := e.State.Raft.Load()
 	if ended != gone || r == nil || r.State() == raft.Leader || r.LastContact().After(since) {
@@ -297,7 +299,7 @@ func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []by
 	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger)
 	defer cancel()
 	for ctx.Err() == nil { // EOF on the old connections may not have been read yet
-		if e.Vacant(gone) || e.recordDead(gone) {
+		if e.LeaderKnownDead(gone) || e.recordDead(gone) {
 			e.Disconnected(from.ID)
 			break
 		}

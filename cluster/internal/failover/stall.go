@@ -62,18 +62,18 @@ type preVoteDelay struct {
 // majority now responds and has elected no other leader. It gives up once Raft's regular election
 // timeout would have fired. It does nothing after a leadership transfer, whose target may be
 // campaigning.
-func (e *Elector) Reclaim(term uint64) {
+func (e *Elector) RegainLeadership(term uint64) {
 	if e.Transferer.OfferedIn(term) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
 	defer cancel()
-	for backoff := time.Millisecond; e.canReclaim(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
+	for backoff := time.Millisecond; e.canRegainLeadership(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		if !e.unopposed(ctx, term) {
 			task.Sleep(ctx, backoff)
 			continue
 		}
-		if e.Trans.Campaign(ctx, func() bool { return e.canReclaim(term) }) {
+		if e.Trans.Campaign(ctx, func() bool { return e.canRegainLeadership(term) }) {
 			e.Log.Info("briefly lost the quorum and no other leader was elected; starting an election", "term", term)
 		}
 		return
@@ -82,7 +82,7 @@ func (e *Elector) Reclaim(term uint64) {
 
 // canRegainLeadership reports whether this node has stepped down in the given term, knows no new
 // leader, and may campaign.
-func (e *Elector) canReclaim(term uint64) bool {
+func (e *Elector) canRegainLeadership(term uint64) bool {
 	r := e.State.Raft.Load()
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Low() || !e.eligible() {
 		return false

@@ -18,7 +18,7 @@ const (
 	hintTTL = time.Second
 	// aclRevisionTTL is how long a hint's ACL revision is valid. It is longer than an election, so
 	// that an old password is not accepted while there is no leader.
-	usersTTL = 3 * time.Second
+	aclRevisionTTL = 3 * time.Second
 )
 
 // LeaderHint is what the leader reports to a node that has not caught up yet.
@@ -57,7 +57,7 @@ func (h *HintCache) Refresh(ctx context.Context, t *transport.Transport, id stri
 
 // UsersRevision returns the ACL revision from a recent hint.
 func (h *HintCache) UsersRevision() (revision uint64, ok bool) {
-	if b := h.last.Load(); b != nil && time.Since(b.requested) < usersTTL {
+	if b := h.last.Load(); b != nil && time.Since(b.requested) < aclRevisionTTL {
 		return b.Users, true
 	}
 	return 0, false

@@ -30,7 +30,7 @@ type Transferer struct {
 	Peers      Peers
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
-	Offered atomic.Uint64 // last term in which this node started a transfer
+	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
 }
 
 // Transfer asks the leader to transfer leadership to the given voter, or to the best candidate if
@@ -66,7 +66,7 @@ func (t *Transferer) HandleTransfer(ctx context.Context, id string) error {
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
 // result reports whether a transfer was attempted.
-func (t *Transferer) StepDown(ctx context.Context) (led bool, err error) {
+func (t *Transferer) StepDown(ctx context.Context) (attempted bool, err error) {
 	if _, leading := t.Leadership.Serving(); !leading || len(t.State.OtherVoters()) == 0 {
 		return false, nil
 	}
@@ -98,10 +98,10 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	defer t.Trans.KeepAwake()()
 	r := t.State.Raft.Load()
 	term := r.CurrentTerm()
-	t.Offered.Store(term)
+	t.LastTransferTerm.Store(term)
 	if err := r.Do(func() raft.Future {
 		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
-	}); err != nil && !t.takesOver(ctx, id, term) {
+	}); err != nil && !t.awaitTakeover(ctx, id, term) {
 		return api.Refusef("leadership not transferred: %v", err)
 	}
 	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)
@@ -116,7 +116,7 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 // awaitTakeover reports whether the target wins a later term even though hashicorp/raft has
 // abandoned the transfer. hashicorp/raft gives up after one election timeout, which a target with a
 // slow disk can exceed.
-func (t *Transferer) takesOver(ctx context.Context, id string, term uint64) bool {
+func (t *Transferer) awaitTakeover(ctx context.Context, id string, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*t.Timing.Heartbeat)
 	defer cancel()
 	for ; ctx.Err() == nil; task.Sleep(ctx, replica.RetryInterval) {
@@ -141,4 +141,4 @@ func (t *Transferer) Successor(ctx context.Context) string {
 type TransferRequest struct{ ID string }
 
 // OfferedIn reports whether this node started a transfer in term.
-func (t *Transferer) OfferedIn(term uint64) bool { return t.Offered.Load() == term }
+func (t *Transferer) OfferedIn(term uint64) bool { return t.LastTransferTerm.Load() == term }

@@ -246,7 +246,7 @@ func (m *Admin) awaitVoter(ctx context.Context, id string, force bool) error {
 		case !ok:
 			return api.ErrNoLeader
 		case wait.Err() != nil:
-			return m.explainLearner(ctx, id, term)
+			return m.notPromotedError(ctx, id, term)
 		case force && m.caughtUp(id, term):
 			_ = m.promote(raft.ServerID(id), true) // fails only in the quorum check, which force skips
 		}
@@ -254,8 +254,8 @@ func (m *Admin) awaitVoter(ctx context.Context, id string, force bool) error {
 	}
 }
 
-// explainLearner returns the refusal for a node that was not promoted in time.
-func (m *Admin) explainLearner(ctx context.Context, id string, term uint64) error {
+// notPromotedError returns the refusal for a node that was not promoted in time.
+func (m *Admin) notPromotedError(ctx context.Context, id string, term uint64) error {
 	if ctx.Err() == nil && m.caughtUp(id, term) {
 		if err := m.Guard.allowPromotion(ctx, id); err != nil {
 			return err
@@ -285,7 +285,7 @@ func (m *Admin) Reconcile() {
 		for _, s := range m.State.Servers() {
 			var err error
 			if _, gone := m.Machine.Departure(string(s.ID)); gone {
-				err = m.finishLeaving(string(s.ID))
+				err = m.finishRemoval(string(s.ID))
 			} else if m.promotable(s) && m.caughtUp(string(s.ID), term) {
 				err = m.promote(s.ID, false)
 			}
@@ -329,12 +329,12 @@ func (m *Admin) promote(id raft.ServerID, force bool) error {
 
 // caughtUp reports whether a learner is within a few entries of the commit index.
 func (m *Admin) caughtUp(id string, term uint64) bool {
-	const few = 64
+	const maxLag = 64
 	target := m.State.Raft.Load().CommitIndex()
 	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
 	p, err := m.Peers.FetchProgress(ctx, id)
-	return err == nil && p.Term == term && p.Commit+few >= target
+	return err == nil && p.Term == term && p.Commit+maxLag >= target
 }
 
 // membershipError translates the hashicorp/raft error from a configuration change.

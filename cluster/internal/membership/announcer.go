@@ -41,7 +41,7 @@ type Announcer struct {
 // Run announces this node's addresses to the leader whenever the replicated copy differs.
 func (a *Announcer) Run() {
 	const leaderlessTimeout = 3 * time.Second
-	led, failing := time.Now(), time.Time{}
+	lastLeaderAt, failing := time.Now(), time.Time{}
 	warned := rate.Sometimes{Interval: time.Minute}
 	for a.Tasks.Ctx.Err() == nil {
 		a.Tasks.Ticker.Await(a.Tasks.Ctx, announceInterval)
@@ -52,10 +52,10 @@ func (a *Announcer) Run() {
 		// A node that has had no leader for a while may have been removed while unreachable.
 		// Announcing itself is how it finds out.
 		if _, _, ok := a.Leadership.Leader(); ok {
-			led = time.Now()
+			lastLeaderAt = time.Now()
 		}
-		lost := time.Since(led) > leaderlessTimeout
-		a.greetSeeds()
+		lost := time.Since(lastLeaderAt) > leaderlessTimeout
+		a.contactSeeds()
 		a.syncClock()
 		// After a restart the state machine is empty until a leader makes contact, and the leader
 		// may not know this node's address. So treat unknown addresses as changed.
@@ -70,7 +70,7 @@ func (a *Announcer) Run() {
 		cancel()
 		var refused *api.RefusedError
 		switch {
-		case errors.As(err, &refused) && refused.Final && !r.Untouched():
+		case errors.As(err, &refused) && refused.Final && !r.HasNoState():
 			err = a.Lifecycle.markRemoved(replica.View{}, invitations)
 		case errors.Is(err, api.ErrNoLeader), errors.Is(err, transport.ErrNotSent):
 			continue
@@ -89,9 +89,9 @@ func (a *Announcer) Run() {
 	}
 }
 
-// greetSeeds contacts the seed addresses while no leader is known. If every node's address has
+// contactSeeds contacts the seed addresses while no leader is known. If every node's address has
 // changed, all address books are stale, and a handshake with any member refreshes them.
-func (a *Announcer) greetSeeds() {
+func (a *Announcer) contactSeeds() {
 	if _, _, ok := a.Leadership.Leader(); ok || a.State.Raft.Load() == nil {
 		return
 	}

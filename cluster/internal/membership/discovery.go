@@ -31,8 +31,8 @@ type discovery struct {
 	Listened atomic.Bool // the listening period is over
 	// peers are the uninitialized nodes with which this node may bootstrap a cluster. The list is
 	// empty if another node should bootstrap it instead.
-	peers     atomic.Pointer[[]string]
-	duplicate atomic.Bool // set after logging that another cluster has a member with this node's ID
+	peers           atomic.Pointer[[]string]
+	loggedDuplicate atomic.Bool // set after logging that another cluster has a member with this node's ID
 }
 
 // Listen makes an uninitialized node wait for ListenTime, in case an existing cluster contacts it.
@@ -74,7 +74,7 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
 			l.recordCaller(by)
 		}
-	case id.State == datadir.Bootstrapper && !l.Discovery.duplicate.Swap(true):
+	case id.State == datadir.Bootstrapper && !l.Discovery.loggedDuplicate.Swap(true):
 		l.Log.Error("this node's ID is in use in two clusters; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)
 	}

@@ -46,7 +46,7 @@ type Joiner struct {
 // Run retries the join list, or the seeds from an invitation, for as long as this node needs to be
 // admitted.
 func (j *Joiner) Run() {
-	j.warnOfForeignSeeds()
+	j.warnIfJoinIgnored()
 	var c logadapter.Dedup
 	invited, wait := false, minJoinBackoff
 	for j.Tasks.Ctx.Err() == nil {
@@ -79,7 +79,7 @@ func (j *Joiner) wantsToJoin(id datadir.Identity) bool {
 		return j.Lifecycle.shouldJoin(id)
 	case datadir.Joiner:
 		r := j.State.Raft.Load()
-		return r != nil && r.Untouched()
+		return r != nil && r.HasNoState()
 	}
 	return false
 }
@@ -92,7 +92,7 @@ func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Dedup) {
 	case reasons == "" || j.Tasks.Ctx.Err() != nil:
 	case now.State != id.State || now.Cluster != id.Cluster || !j.wantsToJoin(now):
 		// An invitation arrived in the meantime, so the responses are obsolete.
-	case id.State == datadir.Joiner && j.releaseIfVoid(id):
+	case id.State == datadir.Joiner && j.cancelIfVoid(id):
 	case final != nil:
 		j.Tasks.Fail(final)
 	case c.Due(reasons, time.Now()):
@@ -134,8 +134,8 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 	if len(all) == 0 {
 		all = append(all, "the join list contains only this node's own address")
 	}
-	if doubt := found.incomplete(); doubt != "" && id.State == datadir.Uninitialized && len(id.Seeds) == 0 {
-		all = append(all, doubt)
+	if reason := found.incompleteReason(); reason != "" && id.State == datadir.Uninitialized && len(id.Seeds) == 0 {
+		all = append(all, reason)
 	}
 	return strings.Join(all, "; "), final
 }
@@ -206,9 +206,9 @@ func describeFailure(seed string, err error) string {
 	return "cannot reach " + seed + ": " + err.Error()
 }
 
-// warnOfForeignSeeds warns if this node has bootstrapped its own cluster but --join names another.
+// warnIfJoinIgnored warns if this node has bootstrapped its own cluster but --join names another.
 // The node keeps serving its own.
-func (j *Joiner) warnOfForeignSeeds() {
+func (j *Joiner) warnIfJoinIgnored() {
 	id := j.State.Identity()
 	if id.State != datadir.Bootstrapper {
 		return
@@ -230,7 +230,7 @@ type VoidRequest struct{ Cluster string }
 // cancelIfVoid cancels a pending join if a seed confirms that the cluster will never be
 // bootstrapped. This happens when the inviter misses the response to its invitation and then joins
 // another cluster.
-func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
+func (j *Joiner) cancelIfVoid(id datadir.Identity) bool {
 	for _, seed := range seedAddresses(j.Tasks.Ctx, j.Lifecycle.seeds(id)) {
 		ctx, cancel := context.WithTimeout(j.Tasks.Ctx, replica.RoundTimeout)
 		var void bool
@@ -239,7 +239,7 @@ func (j *Joiner) releaseIfVoid(id datadir.Identity) bool {
 		if err != nil || !void {
 			continue
 		}
-		if err := j.Lifecycle.Release(id.Cluster); err != nil {
+		if err := j.Lifecycle.CancelJoin(id.Cluster); err != nil {
 			j.Tasks.Fail(fmt.Errorf("cannot cancel pending join: %w", err))
 		}
 		return true

@@ -117,9 +117,9 @@ func (m *Admin) removeServer(ctx context.Context, id string) error {
 	return nil
 }
 
-// finishLeaving completes an interrupted removal. Voters may have failed since the removal began,
+// finishRemoval completes an interrupted removal. Voters may have failed since the removal began,
 // so the quorum is checked again. An error is returned only if that check fails.
-func (m *Admin) finishLeaving(id string) error {
+func (m *Admin) finishRemoval(id string) error {
 	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.AdminTimeout)
 	defer cancel()
 	if id == m.State.ID { // the next leader removes this node

@@ -195,7 +195,7 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Joiner && r.Incarnation > id.Incarnation && l.State.Raft.Load().Untouched():
+	case id.State == datadir.Joiner && r.Incarnation > id.Incarnation && l.State.Raft.Load().HasNoState():
 		// The previous join was canceled before the node received any data.
 		id.Incarnation = r.Incarnation
 		if err := l.transition(id); err != nil {
@@ -238,7 +238,7 @@ func lostDiskAdvice(id string, version uint64) string {
 // uninitialized again. The node gets a new UUID, so its earlier promises never to bootstrap a
 // cluster under the old UUID remain valid. CancelJoin fails if the node has Raft state, because the
 // cluster then does exist.
-func (l *Lifecycle) Release(cluster string) error {
+func (l *Lifecycle) CancelJoin(cluster string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id, r := l.Dir.Identity(), l.State.Raft.Load()
@@ -248,7 +248,7 @@ func (l *Lifecycle) Release(cluster string) error {
 	if err := r.Stop(); err != nil {
 		return err
 	}
-	if !r.Untouched() {
+	if !r.HasNoState() {
 		return fmt.Errorf("a peer reports that cluster %s was never bootstrapped, but this node has data from it", cluster)
 	}
 	l.Disk.Arm(false)

@@ -60,15 +60,15 @@ func (c *seedSurvey) add(s seed, answers []*transport.Peer) {
 
 // bootstrapPeers returns the nodes with which this node may bootstrap a cluster, if any.
 func (c *seedSurvey) bootstrapPeers() []string {
-	if c.blocked || c.incomplete() != "" {
+	if c.blocked || c.incompleteReason() != "" {
 		return nil
 	}
 	return slices.Collect(maps.Keys(c.others))
 }
 
-// incomplete returns the reason why the responders may not be the complete set of nodes, or "" if
+// incompleteReason returns the reason why the responders may not be the complete set of nodes, or "" if
 // the set is complete.
-func (c *seedSurvey) incomplete() string {
+func (c *seedSurvey) incompleteReason() string {
 	switch nodes := len(c.others) + 1; {
 	case c.expect == 0 && c.ambiguous:
 		return "--join does not list each node by its advertised address; add expect=N to bootstrap a new cluster"

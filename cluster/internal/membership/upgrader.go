@@ -56,7 +56,7 @@ func (u *Upgrader) Run() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(u.Tasks.Ctx, replica.AdminTimeout)
-		to, behind, err := u.RaiseOnce(ctx)
+		to, blockers, err := u.RaiseOnce(ctx)
 		cancel()
 		switch {
 		case err != nil:
@@ -64,33 +64,33 @@ func (u *Upgrader) Run() {
 			task.Sleep(u.Tasks.Ctx, time.Second)
 		case to != 0:
 			u.Log.Info("cluster version raised", "version", to)
-		case behind != "" && c.Due(behind, time.Now()):
+		case blockers != "" && c.Due(blockers, time.Now()):
 			u.Log.Info("the cluster version will be raised once all members run a newer binary",
-				"version", u.Machine.Version(), "known-here", u.State.MaxVersion, "missing", behind)
+				"version", u.Machine.Version(), "known-here", u.State.MaxVersion, "missing", blockers)
 		}
 	}
 }
 
 // RaiseOnce raises the cluster version to the highest that all members support, and returns it. If
 // the version cannot be raised, it returns 0 and a list of the members that prevent the upgrade.
-func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, behind string, err error) {
+func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, err error) {
 	// Check without the lock first, so an unreachable member does not repeatedly block membership
 	// changes.
-	if to, behind = u.commonVersion(ctx); to == 0 {
-		return 0, behind, nil
+	if to, blockers = u.commonVersion(ctx); to == 0 {
+		return 0, blockers, nil
 	}
 	if err := u.ChangeMu.Lock(ctx); err != nil {
 		return 0, "", err
 	}
 	defer u.ChangeMu.Unlock()
-	if to, behind = u.commonVersion(ctx); to == 0 {
-		return 0, behind, nil
+	if to, blockers = u.commonVersion(ctx); to == 0 {
+		return 0, blockers, nil
 	}
 	if _, ok := u.Leadership.Serving(); !ok {
 		return 0, "", nil
 	}
-	if behind = u.prepare(ctx, to); behind != "" {
-		return 0, behind, nil
+	if blockers = u.prepare(ctx, to); blockers != "" {
+		return 0, blockers, nil
 	}
 	err = u.Proposer.ProposeSystem(ctx, system.ClusterVersion(to))
 	var moved *api.NotLeaderError
@@ -127,7 +127,7 @@ func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 // commonVersion returns the newest version that all members support, including learners and joining
 // nodes. If the cluster is already at that version, it returns 0 and a list of the members that
 // prevent an upgrade.
-func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, behind string) {
+func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, blockers string) {
 	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
 	ids := u.allMembers()

@@ -96,10 +96,10 @@ func (e *EventLog) updateOutages(now time.Time) {
 		}
 		members[id] = true
 		a := e.outages[id]
-		switch _, there := e.Peers.Liveness.LastContact(id); {
-		case !there && a == nil:
+		switch _, alive := e.Peers.Liveness.LastContact(id); {
+		case !alive && a == nil:
 			e.outages[id] = &outage{since: now}
-		case there && a != nil:
+		case alive && a != nil:
 			delete(e.outages, id)
 			if a.logged {
 				e.Log.Info("member is responding again", "member", id, "after", now.Sub(a.since).Round(time.Second))
@@ -118,20 +118,20 @@ func (e *EventLog) updateOutages(now time.Time) {
 func (e *EventLog) reportMembers(now time.Time) {
 	var stillDown []string
 	for id, a := range e.outages {
-		gone := now.Sub(a.since)
+		downtime := now.Sub(a.since)
 		switch stopping := e.Peers.Liveness.isStopping(id); {
 		case !a.oldBinary && e.Peers.Liveness.runsOldBinary(id):
 			a.logged, a.oldBinary, e.lastLoggedAt = true, true, now
-			e.Log.Warn("member is running an outdated binary and is treated as down; upgrade it to the version that the other members run", "member", id, "error", e.Peers.Liveness.reason(id))
-		case a.logged && gone >= reminderInterval:
+			e.Log.Warn("member is running an outdated binary and is treated as down; upgrade it to the version that the other members run", "member", id, "error", e.Peers.Liveness.failureReason(id))
+		case a.logged && downtime >= reminderInterval:
 			stillDown = append(stillDown, id)
-		case a.logged || !stopping && gone < outageThreshold:
+		case a.logged || !stopping && downtime < outageThreshold:
 		case stopping:
 			a.logged = true
 			e.Log.Info("member shut down gracefully", "member", id)
 		default:
 			a.logged, e.lastLoggedAt = true, now
-			e.Log.Warn("member is not responding; restart it or remove it with RAFT.LEAVE", "member", id, "answering", e.responsive(), "error", e.Peers.Liveness.reason(id))
+			e.Log.Warn("member is not responding; restart it or remove it with RAFT.LEAVE", "member", id, "answering", e.responsive(), "error", e.Peers.Liveness.failureReason(id))
 		}
 	}
 	if len(stillDown) > 0 && now.Sub(e.lastLoggedAt) >= reminderInterval {
@@ -154,7 +154,7 @@ func (e *EventLog) reportNoLeader(now time.Time) {
 	}
 	slices.Sort(missing)
 	for _, id := range missing {
-		why = append(why, id+": "+e.Peers.Liveness.reason(id))
+		why = append(why, id+": "+e.Peers.Liveness.failureReason(id))
 	}
 	what := "cluster has no leader and cannot serve reads or writes"
 	about := []any{"answering", e.responsive(), "for", now.Sub(e.lastLeaderAt).Round(time.Second)}

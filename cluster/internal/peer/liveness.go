@@ -17,22 +17,22 @@ import (
 type Liveness struct {
 	shuttingDown atomic.Bool // this node has announced its shutdown
 
-	mu         sync.Mutex
-	contacts   map[string]contact         // guarded by mu; last response of each member not known to be down
-	mismatched map[string]replica.Network // guarded by mu; members with a different network setting
-	stopping   map[string]bool            // guarded by mu; members that announced a shutdown
-	errs       map[string]error           // guarded by mu; error from the last poll, if it failed
-	timeouts   map[string]int             // guarded by mu; consecutive timeouts
-	redial     map[string]error           // guarded by mu; responsive members to which new connections fail
-	info       map[string]peerInfo        // guarded by mu; kept while the member is down
+	mu            sync.Mutex
+	contacts      map[string]contact         // guarded by mu; last response of each member not known to be down
+	mismatched    map[string]replica.Network // guarded by mu; members with a different network setting
+	stopping      map[string]bool            // guarded by mu; members that announced a shutdown
+	errs          map[string]error           // guarded by mu; error from the last poll, if it failed
+	timeouts      map[string]int             // guarded by mu; consecutive timeouts
+	reconnectErrs map[string]error           // guarded by mu; responsive members to which new connections fail
+	info          map[string]peerInfo        // guarded by mu; kept while the member is down
 }
 
 // peerInfo is what a member last reported about itself.
 type peerInfo struct {
-	at    time.Time // time of the report, or of the first failed poll if there was none
-	last  uint64
-	ports api.Ports
-	older bool
+	at        time.Time // time of the report, or of the first failed poll if there was none
+	lastIndex uint64
+	ports     api.Ports
+	oldBinary bool
 }
 
 // contact is a successful poll of a member.
@@ -61,7 +61,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	delete(l.timeouts, id)
 	l.contacts[id] = contact{time.Now(), !p.Diverged}
 	l.stopping[id] = p.Ending
-	t := peerInfo{at: time.Now(), last: p.Last, older: p.Ports == nil}
+	t := peerInfo{at: time.Now(), lastIndex: p.Last, oldBinary: p.Ports == nil}
 	if p.Ports != nil {
 		t.ports = *p.Ports
 	}
@@ -74,7 +74,7 @@ func (l *Liveness) RecordHint(members []api.MemberStatus) {
 	defer l.mu.Unlock()
 	for _, m := range members {
 		if _, ok := l.info[m.ID]; !ok {
-			l.setInfoLocked(m.ID, peerInfo{at: time.Now().Add(-m.Heard.Ago), last: m.Heard.Index, ports: m.Ports, older: m.Older})
+			l.setInfoLocked(m.ID, peerInfo{at: time.Now().Add(-m.Heard.Ago), lastIndex: m.Heard.Index, ports: m.Ports, oldBinary: m.Older})
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (l *Liveness) Status(id string) api.MemberStatus {
 	defer l.mu.Unlock()
 	m.Missed = l.errs[id] != nil || l.stopping[id]
 	if t, ok := l.info[id]; ok {
-		m.Heard, m.Ports, m.Older = api.Heard{Ago: time.Since(t.at), Index: t.last}, t.ports, t.older
+		m.Heard, m.Ports, m.Older = api.LastResponse{Ago: time.Since(t.at), Index: t.lastIndex}, t.ports, t.oldBinary
 	}
 	return m
 }
@@ -102,7 +102,7 @@ func (l *Liveness) Status(id string) api.MemberStatus {
 // RecordFailure records a failed poll. If down is set, as after a refused or closed connection, the
 // member is marked down immediately. After a timeout, it is marked down only once livenessTTL has
 // passed.
-func (l *Liveness) RecordFailure(id string, why error, gone bool) {
+func (l *Liveness) RecordFailure(id string, why error, down bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.errs == nil {
@@ -112,7 +112,7 @@ func (l *Liveness) RecordFailure(id string, why error, gone bool) {
 	if _, ok := l.info[id]; !ok {
 		l.setInfoLocked(id, peerInfo{at: time.Now()})
 	}
-	if gone {
+	if down {
 		delete(l.contacts, id)
 		delete(l.timeouts, id)
 	} else {
@@ -134,7 +134,7 @@ func (l *Liveness) hung(id string) bool {
 func (l *Liveness) setReconnectErrors(errs map[string]error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.redial = errs
+	l.reconnectErrs = errs
 }
 
 // unreachable returns the errors for members that are down or reject new connections.
@@ -143,7 +143,7 @@ func (l *Liveness) unreachable(members []raft.Server) (errs map[string]string) {
 	defer l.mu.Unlock()
 	for _, s := range members {
 		id := string(s.ID)
-		err := l.redial[id]
+		err := l.reconnectErrs[id]
 		if l.errs[id] != nil && time.Since(l.contacts[id].at) >= livenessTTL {
 			err = l.errs[id]
 		}
@@ -166,8 +166,8 @@ func (l *Liveness) runsOldBinary(id string) bool {
 	return errors.As(l.errs[id], &old)
 }
 
-// reason describes why a member is unresponsive.
-func (l *Liveness) reason(id string) string {
+// failureReason describes why a member is unresponsive.
+func (l *Liveness) failureReason(id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.errs[id] == nil {
@@ -185,10 +185,10 @@ func (l *Liveness) ConnRefused(id string) bool {
 
 // newMismatch reports whether a member's network setting differs from this node's and has not been
 // reported before. Older binaries do not send the setting.
-func (l *Liveness) newMismatch(id string, its, ours replica.Network) bool {
+func (l *Liveness) newMismatch(id string, theirs, ours replica.Network) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if its == ours || its == "" {
+	if theirs == ours || theirs == "" {
 		delete(l.mismatched, id)
 		return false
 	}
@@ -196,8 +196,8 @@ func (l *Liveness) newMismatch(id string, its, ours replica.Network) bool {
 		l.mismatched = make(map[string]replica.Network)
 	}
 	was := l.mismatched[id]
-	l.mismatched[id] = its
-	return was != its
+	l.mismatched[id] = theirs
+	return was != theirs
 }
 
 // Alive reports whether a member responded recently and serves clients.

@@ -131,18 +131,18 @@ func (p *Monitor) Role() api.Role {
 
 // FetchProgress requests a node's progress. If the node's binary is too old to apply the log, the
 // result comes with an *OldBinaryError.
-func (p *Monitor) FetchProgress(ctx context.Context, id string) (its Progress, err error) {
+func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progress, err error) {
 	if id == p.State.ID {
 		return p.Progress(), nil
 	}
 	text, err := p.Trans.Call(ctx, id, rpc.KindProgress, nil)
 	if err == nil {
-		err = json.Unmarshal(text, &its)
+		err = json.Unmarshal(text, &progress)
 	}
-	if knows, cluster := max(its.Knows, feature.First), p.Machine.Version(); err == nil && knows < cluster {
+	if knows, cluster := max(progress.Knows, feature.First), p.Machine.Version(); err == nil && knows < cluster {
 		err = &OldBinaryError{knows, cluster}
 	}
-	return its, err
+	return progress, err
 }
 
 // FetchAll calls FetchProgress concurrently for each of ids. The results are in the same order.
@@ -171,7 +171,7 @@ func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
 
 // BestSuccessor returns the best voter to transfer leadership to, and its progress. id is "" if no
 // eligible voter responds.
-func (p *Monitor) BestSuccessor(ctx context.Context) (id string, its Progress) {
+func (p *Monitor) BestSuccessor(ctx context.Context) (id string, progress Progress) {
 	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
 	return PickSuccessor(p.PollVoters(ctx))
@@ -179,14 +179,14 @@ func (p *Monitor) BestSuccessor(ctx context.Context) (id string, its Progress) {
 
 // PickSuccessor picks a voter that has not diverged, preferring free disk space and then the
 // longest log.
-func PickSuccessor(voters map[string]Progress) (best string, of Progress) {
+func PickSuccessor(voters map[string]Progress) (best string, bestProgress Progress) {
 	for id, p := range voters {
-		better := best == "" || of.Short && !p.Short || of.Short == p.Short && p.Last > of.Last
+		better := best == "" || bestProgress.Short && !p.Short || bestProgress.Short == p.Short && p.Last > bestProgress.Last
 		if !p.Diverged && better {
-			best, of = id, p
+			best, bestProgress = id, p
 		}
 	}
-	return best, of
+	return best, bestProgress
 }
 
 // PollAll polls all other members concurrently and records the results.
@@ -197,14 +197,14 @@ func (p *Monitor) PollAll() {
 	for _, s := range p.State.Servers() {
 		if id := string(s.ID); id != p.State.ID {
 			wg.Go(func() {
-				its, err := p.FetchProgress(ctx, id)
-				if err == nil && p.Liveness.newMismatch(id, its.Network, p.Network) {
+				progress, err := p.FetchProgress(ctx, id)
+				if err == nil && p.Liveness.newMismatch(id, progress.Network, p.Network) {
 					p.Log.Warn("member has a different --network setting; use the same value on all members to avoid needless elections",
-						"member", id, "network", its.Network, "here", p.Network)
+						"member", id, "network", progress.Network, "here", p.Network)
 				}
 				p.update(id, func() {
 					if err == nil {
-						p.Liveness.recordResponse(id, its)
+						p.Liveness.recordResponse(id, progress)
 					} else {
 						p.Liveness.RecordFailure(id, err, ctx.Err() == nil)
 					}

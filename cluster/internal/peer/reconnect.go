@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// Members are probed every reconnectInterval, or every reconnectRetry after a failure.
-	reconnectInterval = 8 * time.Second
-	reconnectRetry    = time.Second
+	// Members are probed every reconnectInterval, or every reconnectRetryInterval after a failure.
+	reconnectInterval      = 8 * time.Second
+	reconnectRetryInterval = time.Second
 	// ProbeTimeout allows for three round trips between regions on a busy machine.
 	ProbeTimeout = 2 * time.Second
 )
@@ -38,7 +38,7 @@ func (m *ReconnectMonitor) Run() {
 		m.Tasks.Ticker.Await(m.Tasks.Ctx, wait)
 		failing = m.check(failing)
 		if wait = reconnectInterval; len(failing) > 0 {
-			wait = reconnectRetry
+			wait = reconnectRetryInterval
 		}
 	}
 }

@@ -20,7 +20,7 @@ type Lifecycle interface {
 // Proposer appends entries to the log. It is implemented by write.Proposer.
 type Proposer interface {
 	Overdue() bool
-	ReachTick(ctx context.Context, now int64) error
+	AdvanceLogClock(ctx context.Context, now int64) error
 }
 
 // Leadership reports who leads and whether this node may serve.

@@ -38,9 +38,9 @@ type Reader struct {
 	CloneGuard *cloneguard.Guard
 	Proposer   Proposer
 
-	leading   roundQueue   // rounds on the leader, including those requested by followers
-	following roundQueue   // rounds for a follower's own reads
-	Wanted    atomic.Int64 // the log clock value that a reader on this follower is waiting for
+	leaderRounds   roundQueue   // rounds on the leader, including those requested by followers
+	followerRounds roundQueue   // rounds for a follower's own reads
+	WantedLogClock atomic.Int64 // the log clock value that a reader on this follower is waiting for
 
 	mu        sync.Mutex
 	confirmed *Round // guarded by mu; the successful round that started last
@@ -48,19 +48,21 @@ type Reader struct {
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (r *Reader) Init() {
-	r.leading, r.following = newRoundQueue(), newRoundQueue()
+	r.leaderRounds, r.followerRounds = newRoundQueue(), newRoundQueue()
 }
 
 // ServeLeading runs the leader's rounds until shutdown.
-func (r *Reader) ServeLeading() { r.leading.serve(r.Tasks.Ctx, r.recording(r.leaderRound)) }
+func (r *Reader) ServeLeading() { r.leaderRounds.serve(r.Tasks.Ctx, r.withRecording(r.leaderRound)) }
 
 // ServeFollowing runs a follower's rounds until shutdown.
-func (r *Reader) ServeFollowing() { r.following.serve(r.Tasks.Ctx, r.recording(r.FollowerRound)) }
+func (r *Reader) ServeFollowing() {
+	r.followerRounds.serve(r.Tasks.Ctx, r.withRecording(r.FollowerRound))
+}
 
 // LeaderBarrier waits until every write acknowledged before the call is applied locally, and
 // returns the timestamp to use for the read. It fails on a follower.
 func (r *Reader) LeaderBarrier(ctx context.Context) (now int64, err error) {
-	_, err = r.barrier(ctx, &r.leading, r.Leadership.CheckLeader)
+	_, err = r.barrier(ctx, &r.leaderRounds, r.Leadership.CheckLeader)
 	return r.Clock.Now(), err
 }
 
@@ -74,7 +76,7 @@ func (r *Reader) FollowerBarrier(ctx context.Context) (now int64, err error) {
 				return now, err
 			}
 		}
-		now, err = r.barrier(ctx, &r.following, func() error {
+		now, err = r.barrier(ctx, &r.followerRounds, func() error {
 			if r.IsLeader() {
 				return errBecameLeader
 			}
@@ -152,24 +154,24 @@ func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 func (r *Reader) leaderRound(rd *Round) error {
 	term, ok := r.Leadership.Serving()
 	if !ok {
-		return errRound
+		return errRoundFailed
 	}
 	rn := r.State.Raft.Load()
 	rd.term, rd.index = term, rn.CommitIndex()
 	if faults.On(faults.VerifyLeader) {
 		if rn.Do(rn.VerifyLeader) != nil {
-			return errRound
+			return errRoundFailed
 		}
 	} else if !r.quorumInTerm(term, r.State.Servers()) {
-		return errRound
+		return errRoundFailed
 	}
 	if now, ok := r.Leadership.Serving(); !ok || now != term {
-		return errRound
+		return errRoundFailed
 	}
 	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
 	defer cancel()
 	if r.State.AwaitApplied(ctx, rd.index) != nil {
-		return errRound
+		return errRoundFailed
 	}
 	// Followers wait for this index, so it must belong to an entry that reaches their state
 	// machines. Raft's own entries (no-ops and configurations) do not.
@@ -198,7 +200,7 @@ func (r *Reader) quorumInTerm(term uint64, servers []raft.Server) bool {
 		return voters > 0
 	}
 	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others))}
-	return p.run(r.leading.responsiveFirst(others), need)
+	return p.run(r.leaderRounds.responsiveFirst(others), need)
 }
 
 // ConfirmedCommit runs a ReadIndex round and returns the commit index, or 0 if leadership could not
@@ -208,7 +210,7 @@ func (r *Reader) ConfirmedCommit(ctx context.Context) uint64 {
 	if _, ok := r.Leadership.Serving(); !ok {
 		return 0
 	}
-	rd := r.leading.join()
+	rd := r.leaderRounds.join()
 	select {
 	case <-rd.done:
 	case <-ctx.Done():
@@ -233,7 +235,7 @@ func (r *Reader) HandleTerm(req []byte) []byte {
 
 // withRecording wraps a round function so that it stores the latest successful round in
 // r.confirmed.
-func (r *Reader) recording(run func(*Round) error) func(*Round) error {
+func (r *Reader) withRecording(run func(*Round) error) func(*Round) error {
 	return func(rd *Round) error {
 		rd.began = r.Clock.Elapsed()
 		if err := run(rd); err != nil {
@@ -269,9 +271,9 @@ func (r *Reader) Freshness(renew time.Duration) (api.Freshness, error) {
 		f.Age, f.Then = 0, f.Now
 	case rd != nil && f.Age <= renew:
 	case r.IsLeader():
-		r.leading.begin()
+		r.leaderRounds.begin()
 	default:
-		r.following.begin()
+		r.followerRounds.begin()
 	}
 	if faults.On(faults.IgnoreBound) {
 		f.Age = min(f.Age, 0)

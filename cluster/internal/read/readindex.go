@@ -21,20 +21,20 @@ func (r *Reader) FollowerRound(rd *Round) error {
 	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
 	defer cancel()
 	var answer []byte
-	wanted, exact := r.Wanted.Swap(0), r.Machine.Version() >= feature.Forwarding
+	wanted, exact := r.WantedLogClock.Swap(0), r.Machine.Version() >= feature.Forwarding
 	if rn := r.State.Raft.Load(); exact && wanted <= r.Machine.Now() && r.CloneGuard.Votes() && r.quorumWithLeader(r.State.ID) {
 		req := binary.LittleEndian.AppendUint64(nil, rn.CurrentTerm())
 		var err error
 		if answer, err = r.callLeader(ctx, rpc.KindFastReadIndex, append(req, r.State.ID...)); err != nil {
-			return errRound
+			return errRoundFailed
 		}
 	}
 	if len(answer) == 0 {
 		answer, _ = r.callLeader(ctx, rpc.KindReadIndex, binary.LittleEndian.AppendUint64(nil, uint64(wanted)))
 	}
 	if len(answer) != 24 {
-		task.StoreMax(&r.Wanted, wanted) // the reader retries in the next round
-		return errRound
+		task.StoreMax(&r.WantedLogClock, wanted) // the reader retries in the next round
+		return errRoundFailed
 	}
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
 	now := int64(binary.LittleEndian.Uint64(answer[16:]))
@@ -43,7 +43,7 @@ func (r *Reader) FollowerRound(rd *Round) error {
 		r.Trans.Committed(ctx, rd.term, rd.index)
 	}
 	if r.State.AwaitApplied(ctx, rd.index) != nil || r.Divergence.IsDiverged() {
-		return errRound
+		return errRoundFailed
 	}
 	if rd.now = r.Machine.Now(); r.Machine.Version() >= feature.Forwarding {
 		rd.now = now
@@ -57,7 +57,7 @@ func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 	changed := r.State.Changed.C()
 	leader, self, ok := r.Leadership.Leader()
 	if !ok || self {
-		return nil, errRound
+		return nil, errRoundFailed
 	}
 	var answer []byte
 	done := make(chan error, 1)
@@ -75,7 +75,7 @@ func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 		}
 		changed = r.State.Changed.C()
 		if now, _, _ := r.Leadership.Leader(); now.ID != leader.ID {
-			return nil, errRound
+			return nil, errRoundFailed
 		}
 	}
 }
@@ -121,10 +121,10 @@ func (r *Reader) HandleReadIndex(ctx context.Context, req []byte) ([]byte, error
 	if ahead := wanted - r.Clock.Now(); ahead > 0 { // the requested time came from the previous leader's clock, which may be ahead
 		task.Sleep(ctx, time.Duration(min(ahead, replica.MaxExpiryLag.Milliseconds()))*time.Millisecond)
 	}
-	if err := errors.Join(ctx.Err(), r.Proposer.ReachTick(ctx, min(wanted, r.Clock.Now()))); err != nil {
+	if err := errors.Join(ctx.Err(), r.Proposer.AdvanceLogClock(ctx, min(wanted, r.Clock.Now()))); err != nil {
 		return nil, err
 	}
-	rd := r.leading.join()
+	rd := r.leaderRounds.join()
 	select {
 	case <-rd.done:
 	case <-ctx.Done():
@@ -142,15 +142,15 @@ func (r *Reader) encodeIndex(term, index uint64) []byte {
 	return binary.LittleEndian.AppendUint64(b, uint64(r.Clock.Now()))
 }
 
-// AwaitLogClock waits until the log clock, the timestamp of the last applied entry, reaches now. It
+// Tick waits until the log clock, the timestamp of the last applied entry, reaches now. It
 // works on any node, and may return early if the leader changes.
 func (r *Reader) Tick(ctx context.Context, now int64) error {
-	err := r.Proposer.ReachTick(ctx, now)
+	err := r.Proposer.AdvanceLogClock(ctx, now)
 	var other *api.NotLeaderError
 	if r.Machine.Version() < feature.Forwarding || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
 		return err
 	}
-	task.StoreMax(&r.Wanted, now)
+	task.StoreMax(&r.WantedLogClock, now)
 	_, err = r.FollowerBarrier(ctx)
 	return err
 }

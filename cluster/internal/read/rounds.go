@@ -48,8 +48,8 @@ type Round struct {
 	began time.Duration // measured by clock.Elapsed
 }
 
-// errRound indicates that a round failed for lack of a leader or a quorum.
-var errRound = errors.New("read round failed")
+// errRoundFailed indicates that a round failed for lack of a leader or a quorum.
+var errRoundFailed = errors.New("read round failed")
 
 func newRoundQueue() roundQueue { return roundQueue{kick: make(chan struct{}, 1)} }
 
@@ -144,7 +144,7 @@ func (rs *roundQueue) failPending() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if r := rs.next; r != nil {
-		r.err, rs.next = errRound, nil
+		r.err, rs.next = errRoundFailed, nil
 		close(r.done)
 	}
 }
@@ -193,7 +193,7 @@ func (p *termPoll) run(ids []string, need int) bool {
 	defer late.Stop()
 	hedged := false // hedgeDelay has passed
 	var responsive []string
-	defer p.r.leading.responsive.Store(&responsive)
+	defer p.r.leaderRounds.responsive.Store(&responsive)
 	for got := 0; got < len(ids); {
 		select {
 		case a := <-p.replies:

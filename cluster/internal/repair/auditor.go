@@ -137,7 +137,7 @@ func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 			}
 		})
 	}
-	made, err := own.Await(ctx)
+	ownSum, err := own.Await(ctx)
 	if err == nil {
 		late := time.AfterFunc(auditGrace+auditTimeoutFactor*time.Since(began), cancel)
 		defer late.Stop()
@@ -147,7 +147,7 @@ func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 	others.Wait()
 	for i := range answers {
 		if answers[i].ID == a.State.ID && err == nil {
-			answers[i].Sum = made
+			answers[i].Sum = ownSum
 		}
 	}
 	return answers, err

@@ -46,8 +46,8 @@ type DirMonitor struct {
 	Snapshotter Snapshotter
 	Transferer  Transferer
 
-	writing chan error // result of the replacement snapshot in progress, or nil
-	retryAt time.Time  // earliest retry after a failure to recreate a file
+	snapshotDone chan error // result of the replacement snapshot in progress, or nil
+	retryAt      time.Time  // earliest retry after a failure to recreate a file
 }
 
 // Run recreates missing files where possible and reports a fatal error otherwise. It ignores the
@@ -55,11 +55,11 @@ type DirMonitor struct {
 func (m *DirMonitor) Run() {
 	// Some file systems have unstable inode numbers. On those, only a missing path counts as a
 	// fault.
-	unstableInodes := errors.Is(m.Detached(m.Check).Err, logstore.ErrReplaced)
+	unstableInodes := errors.Is(m.RunDetached(m.Check).Err, logstore.ErrReplaced)
 	before := ""
 	var quiet replica.IdleFilter // an idle node has no new writes to lose
 	for m.Tasks.Ctx.Err() == nil {
-		f := m.Detached(m.Check)
+		f := m.RunDetached(m.Check)
 		switch {
 		case f.Err == nil, unstableInodes && errors.Is(f.Err, logstore.ErrReplaced), m.State.Identity().State == datadir.Left:
 			before = ""
@@ -93,7 +93,7 @@ func (m *DirMonitor) recreate(f DirFault) {
 
 // RunDetached runs the check in a goroutine that shutdown does not wait for, because it can hang
 // forever on an unresponsive network file system.
-func (m *DirMonitor) Detached(check func() DirFault) DirFault {
+func (m *DirMonitor) RunDetached(check func() DirFault) DirFault {
 	found := make(chan DirFault, 1)
 	go func() { found <- check() }()
 	select {
@@ -147,13 +147,13 @@ func (m *DirMonitor) writeIdentity() error {
 // writeSnapshot starts a snapshot to replace a deleted one, or collects its result. Without a
 // snapshot the compacted log could not be replayed at the next start. It does not block.
 func (m *DirMonitor) writeSnapshot(r *replica.RaftNode) error {
-	if m.writing == nil {
-		m.writing = make(chan error, 1)
-		m.Tasks.Go(func() { m.writing <- m.Snapshotter.Write(m.Tasks.Ctx, replica.TrailingLogs) })
+	if m.snapshotDone == nil {
+		m.snapshotDone = make(chan error, 1)
+		m.Tasks.Go(func() { m.snapshotDone <- m.Snapshotter.Write(m.Tasks.Ctx, replica.TrailingLogs) })
 	}
 	select {
-	case err := <-m.writing:
-		m.writing = nil
+	case err := <-m.snapshotDone:
+		m.snapshotDone = nil
 		return m.logRecreated("the newest snapshot", cmp.Or(err, r.Snaps.CheckNewest(r.Votes)))
 	default:
 		return nil
@@ -176,5 +176,5 @@ func (m *DirMonitor) exit(why error) {
 	if len(m.State.OtherVoters()) > 0 {
 		remedy = fmt.Sprintf("if it is lost, run RAFT.LEAVE %s on a member and rejoin this node", m.State.ID)
 	}
-	m.Tasks.Fail(fmt.Errorf("%w, so new writes would be lost: restore it (mount its volume or undo the move) and restart this node; %s", why, remedy))
+	m.Tasks.Fail(fmt.Errorf("%w, so new writes would be lost: put it back (mount its volume or undo the move) and restart this node; %s", why, remedy))
 }

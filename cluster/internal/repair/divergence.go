@@ -30,17 +30,17 @@ type Divergence struct {
 
 	Marker atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
 
-	mu      sync.Mutex // serializes changes to the marker
-	rebuilt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
-	swapped bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+	mu         sync.Mutex // serializes changes to the marker
+	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
+	swapped    bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
 }
 
 // ErrDiverged rejects a snapshot of a diverged state.
 var ErrDiverged = errors.New("this node's state differs from the others'; RAFT.REBUILD replaces it")
 
 const (
-	alarmInterval = 10 * time.Second
-	yieldInterval = 250 * time.Millisecond
+	divergenceLogInterval = 10 * time.Second
+	yieldInterval         = 250 * time.Millisecond
 )
 
 // Init loads the marker from disk. It must be called once, after the exported fields are set.
@@ -67,7 +67,7 @@ func (d *Divergence) CanSnapshot() bool {
 // ignored.
 func (d *Divergence) Set(mark datadir.Divergence) error {
 	d.mu.Lock()
-	past := mark.Index <= d.rebuilt
+	past := mark.Index <= d.replacedAt
 	if !past {
 		d.swapped = false
 		d.Marker.Store(&mark)
@@ -79,7 +79,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	}
 	d.State.Changed.Broadcast()
 	d.Outbox.AbortInflight() // the in-flight entry's replies would come from the diverged state
-	d.alarm()
+	d.logDivergence()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if m := d.Marker.Load(); m == nil || *m != mark {
@@ -93,7 +93,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 func (d *Divergence) Replaced(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.rebuilt, d.swapped = index, true
+	d.replacedAt, d.swapped = index, true
 }
 
 // Installed records that the leader's snapshot at index replaced the state. The marker stays until
@@ -101,7 +101,7 @@ func (d *Divergence) Replaced(index uint64) {
 func (d *Divergence) Installed(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.rebuilt, d.swapped = max(index, d.rebuilt), false
+	d.replacedAt, d.swapped = max(index, d.replacedAt), false
 }
 
 // Clear removes the marker once the state rebuilt at index is on disk. It fails if a later audit
@@ -109,7 +109,7 @@ func (d *Divergence) Installed(index uint64) {
 func (d *Divergence) Clear(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.IsDiverged() && (d.rebuilt != index || !d.swapped) {
+	if d.IsDiverged() && (d.replacedAt != index || !d.swapped) {
 		return api.Refusef("an audit has found %s diverged again", d.State.ID)
 	}
 	return d.remove()
@@ -140,7 +140,7 @@ func (d *Divergence) remove() error {
 	return nil
 }
 
-func (d *Divergence) alarm() {
+func (d *Divergence) logDivergence() {
 	if m := d.Marker.Load(); m != nil {
 		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",
 			"index", m.Index, "digest", m.Digest, "right", m.Right, "found", time.Unix(m.Found, 0).UTC())
@@ -160,7 +160,7 @@ type DivergenceMonitor struct {
 
 // Run logs the divergence periodically and transfers leadership whenever this node gains it.
 func (mon *DivergenceMonitor) Run() {
-	mon.Divergence.alarm()
+	mon.Divergence.logDivergence()
 	last := time.Now()
 	for mon.Tasks.Ctx.Err() == nil {
 		changed := mon.State.Changed.C()
@@ -172,8 +172,8 @@ func (mon *DivergenceMonitor) Run() {
 			last = time.Now()
 			continue
 		}
-		if time.Since(last) >= alarmInterval {
-			mon.Divergence.alarm()
+		if time.Since(last) >= divergenceLogInterval {
+			mon.Divergence.logDivergence()
 			last = time.Now()
 		}
 		if r := mon.State.Raft.Load(); r != nil && r.State() == raft.Leader {

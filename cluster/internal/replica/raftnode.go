@@ -98,8 +98,8 @@ func (r *RaftNode) LastEntry() (term, index uint64) {
 	return term, index
 }
 
-// Untouched reports whether r's Raft state is still empty, so that no peer can have relied on it.
-func (r *RaftNode) Untouched() bool {
+// HasNoState reports whether r's Raft state is still empty, so that no peer can have relied on it.
+func (r *RaftNode) HasNoState() bool {
 	return r.CurrentTerm() == 0 && r.LastIndex() == 0
 }
 

@@ -159,11 +159,11 @@ func (s *State) HasPeers() bool { return len(s.Servers()) > 1 }
 
 // While returns a context that is canceled once cond returns false. cond is evaluated on every
 // state change.
-func (s *State) While(parent context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+func (s *State) While(parent context.Context, cond func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	go func() {
 		defer cancel()
-		_ = s.Changed.Until(ctx, func() bool { return ctx.Err() != nil || !holds() })
+		_ = s.Changed.Until(ctx, func() bool { return ctx.Err() != nil || !cond() })
 	}()
 	return ctx, cancel
 }

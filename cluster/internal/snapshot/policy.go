@@ -17,21 +17,21 @@ type Policy struct {
 	Idle  int64
 	Ticks int
 	Tick  time.Duration
-	// PerSecond converts apply time to bytes: an entry counts as at least this many bytes for each
+	// BytesPerSecond converts apply time to bytes: an entry counts as at least this many bytes for each
 	// second that it took to apply. This accounts for script calls, which are small but may run
 	// long.
-	PerSecond int64
+	BytesPerSecond int64
 }
 
 // defaultPolicy is the policy used outside tests.
-var defaultPolicy = Policy{MinBytes: 32 << 20, MaxBytes: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second, PerSecond: 8 << 20}
+var defaultPolicy = Policy{MinBytes: 32 << 20, MaxBytes: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second, BytesPerSecond: 8 << 20}
 
 // maxIdleBytes is how much a node may apply per tick and still count as idle.
 const maxIdleBytes = 64 << 10
 
 // weight returns how many bytes an entry counts for, given its size and apply time.
 func (c *Policy) weight(size int, took time.Duration) int64 {
-	return max(int64(size), int64(took.Seconds()*float64(c.PerSecond)))
+	return max(int64(size), int64(took.Seconds()*float64(c.BytesPerSecond)))
 }
 
 // threshold returns the bytes after which a snapshot is due under load. size is the previous
@@ -39,12 +39,12 @@ func (c *Policy) weight(size int, took time.Duration) int64 {
 func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2, c.MaxBytes)) }
 
 // due reports whether a snapshot is due.
-func (c *Policy) due(behind, size int64, idleTicks int) bool {
-	return behind >= c.threshold(size) || idleTicks >= c.Ticks && behind >= max(c.Idle, size/4)
+func (c *Policy) due(pendingBytes, size int64, idleTicks int) bool {
+	return pendingBytes >= c.threshold(size) || idleTicks >= c.Ticks && pendingBytes >= max(c.Idle, size/4)
 }
 
 // urgent reports whether a snapshot is due even while another member is writing its own.
-func (c *Policy) urgent(behind, size int64) bool { return behind >= c.threshold(size)*3/2 }
+func (c *Policy) urgent(pendingBytes, size int64) bool { return pendingBytes >= c.threshold(size)*3/2 }
 
 // quietPeriod is how long there must be no writes before clients are considered to have stopped
 // writing. Clients under steady load write more often than this.

@@ -35,10 +35,10 @@ type Snapshotter struct {
 	Peers      Peers
 	Stats      *Stats
 
-	Policy     Policy
-	writeMu    task.Mutex   // serializes snapshots, since each sets TrailingLogs
-	Rebuilding func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
-	awaited    atomic.Int32 // number of clients waiting for a snapshot
+	Policy         Policy
+	writeMu        task.Mutex   // serializes snapshots, since each sets TrailingLogs
+	Rebuilding     func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
+	waitingClients atomic.Int32 // number of clients waiting for a snapshot
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
@@ -52,12 +52,12 @@ func (s *Snapshotter) Run() {
 	var c logadapter.Dedup
 	for s.Tasks.Ctx.Err() == nil {
 		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
-		behind, size := s.Stats.Since(), s.Stats.Size.Load()
-		if idle++; behind-before > maxIdleBytes || behind < before {
+		pendingBytes, size := s.Stats.BytesSinceSnapshot(), s.Stats.Size.Load()
+		if idle++; pendingBytes-before > maxIdleBytes || pendingBytes < before {
 			idle = 0
 		}
-		before = behind
-		if !s.Policy.due(behind, size, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
+		before = pendingBytes
+		if !s.Policy.due(pendingBytes, size, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
 			continue
 		}
 		if s.BackingOff() {
@@ -65,7 +65,7 @@ func (s *Snapshotter) Run() {
 		}
 		var err error
 		s.Stats.Wants.Store(true)
-		if s.Policy.urgent(behind, size) || s.MyTurn() {
+		if s.Policy.urgent(pendingBytes, size) || s.MyTurn() {
 			err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
 		}
 		s.Stats.Wants.Store(false) // before the backoff, so peers do not wait for this node
@@ -163,8 +163,8 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 
 // WriteNow takes a snapshot for a waiting client and compacts the log.
 func (s *Snapshotter) WriteNow(ctx context.Context) error {
-	s.awaited.Add(1)
-	defer s.awaited.Add(-1)
+	s.waitingClients.Add(1)
+	defer s.waitingClients.Add(-1)
 	return s.Write(ctx, 0)
 }
 
@@ -218,7 +218,7 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	s.s.Stats.record(s.covers, size)
 	s.s.Stats.written.Add(1)
-	s.s.Stats.at.Store(time.Now().Unix())
+	s.s.Stats.lastFinishedAt.Store(time.Now().Unix())
 	s.s.Log.Log(s.s.Tasks.Ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
 	return nil
 }
@@ -231,7 +231,7 @@ func (s *FSMSnapshot) Urgency() float64 {
 		return 1
 	}
 	r := s.s.Stats
-	if s.s.awaited.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now()) {
+	if s.s.waitingClients.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now()) {
 		return 1
 	}
 	return 2 * float64(r.Applied.Bytes.Load()-s.covers.bytes) / float64(s.s.Policy.threshold(r.Size.Load()))

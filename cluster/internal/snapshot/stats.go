@@ -14,16 +14,16 @@ import (
 // Stats describes the newest snapshot, whether taken locally or received from a leader, and the
 // entries applied since.
 type Stats struct {
-	Applied counters   // total applied by this process
-	mu      sync.Mutex // serializes updates of covered and size
-	covered counters   // the part of applied that the snapshot covers
-	Size    atomic.Int64
-	at      atomic.Int64 // when the last local snapshot finished, in Unix seconds
-	Wants   atomic.Bool
-	Writing atomic.Int32 // snapshots in progress
-	written atomic.Int64 // snapshots completed by this process
-	began   atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
-	took    atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
+	Applied        counters   // total applied by this process
+	mu             sync.Mutex // serializes updates of covered and size
+	covered        counters   // the part of applied that the snapshot covers
+	Size           atomic.Int64
+	lastFinishedAt atomic.Int64 // when the last local snapshot finished, in Unix seconds
+	Wants          atomic.Bool
+	Writing        atomic.Int32 // snapshots in progress
+	written        atomic.Int64 // snapshots completed by this process
+	began          atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
+	lastDuration   atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
 
 	unloadable validationBackoff
 }
@@ -55,15 +55,15 @@ func countWrites(b *entry.Batch) (n int64) {
 	return n
 }
 
-// Since returns the size of the entries applied since the snapshot, as computed by Policy.weight.
-func (s *Stats) Since() int64 { return s.Applied.Bytes.Load() - s.covered.Bytes.Load() }
+// BytesSinceSnapshot returns the size of the entries applied since the snapshot, as computed by Policy.weight.
+func (s *Stats) BytesSinceSnapshot() int64 { return s.Applied.Bytes.Load() - s.covered.Bytes.Load() }
 
 // begin records the start of a snapshot and returns a function that records its end.
 func (s *Stats) begin() (end func()) {
 	start := time.Now()
 	s.began.Store(start.UnixMilli())
 	return func() {
-		s.took.Store(int64(time.Since(start)) | 1) // set the low bit, because 0 means no snapshot
+		s.lastDuration.Store(int64(time.Since(start)) | 1) // set the low bit, because 0 means no snapshot
 		s.began.Store(0)
 	}
 }
@@ -75,7 +75,7 @@ func (s *Stats) Info(now time.Time) api.Snapshots {
 	if at := s.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
 	}
-	if took := s.took.Load(); took != 0 {
+	if took := s.lastDuration.Load(); took != 0 {
 		f.Last = time.Duration(took)
 	}
 	return f
@@ -106,4 +106,4 @@ func (s *Stats) State() peer.SnapshotState {
 }
 
 // LastAt returns when the last local snapshot finished, in Unix seconds.
-func (s *Stats) LastAt() int64 { return s.at.Load() }
+func (s *Stats) LastAt() int64 { return s.lastFinishedAt.Load() }

@@ -12,8 +12,8 @@ func TestSnapshotIsOvertaken(t *testing.T) {
 	r.Applied.Bytes.Store(1000)
 	r.record(totals{bytes: 1000}, 7) // installed from the leader
 	r.record(totals{bytes: 400}, 5)  // local, started earlier
-	if r.Since() != 0 || r.Size.Load() != 7 {
-		t.Errorf("%d bytes since one of %d; want 0, 7", r.Since(), r.Size.Load())
+	if r.BytesSinceSnapshot() != 0 || r.Size.Load() != 7 {
+		t.Errorf("%d bytes since one of %d; want 0, 7", r.BytesSinceSnapshot(), r.Size.Load())
 	}
 }
 
@@ -26,7 +26,7 @@ func testAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
 	sn := &Snapshotter{Stats: new(Stats), Rebuilding: func() bool { return false }}
 	sn.Init()
 	s := sn.Capture(nil)
-	sn.awaited.Add(1)
+	sn.waitingClients.Add(1)
 	s.Urgency() // starts the quiet period
 	time.Sleep(quietPeriod)
 	if got := s.Urgency(); got != 1 {

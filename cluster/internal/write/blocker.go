@@ -60,7 +60,7 @@ const (
 // ever wake the command.
 func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 	var err error
-	stale := !w.Commands[0].Read && b.behind() // read commands have already passed a read barrier
+	stale := !w.Commands[0].Read && b.mayBeStale() // read commands have already passed a read barrier
 	b.Machine.Await(&w.Proposal.Proposal, b.Clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
@@ -79,7 +79,7 @@ func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 
 // mayBeStale reports whether an acknowledged write may not be applied locally yet. The write could
 // have been acknowledged by an earlier leader, or by a forwarding follower that applied it first.
-func (b *Blocker) behind() bool {
+func (b *Blocker) mayBeStale() bool {
 	if _, ok := b.Leadership.Serving(); !ok {
 		return !b.Lifecycle.Standalone()
 	}
@@ -99,7 +99,7 @@ func (b *Blocker) read(w *blocking.Waiter) {
 		err = b.Machine.Read(&w.Proposal.Proposal, at, reply)
 		switch {
 		case errors.Is(err, fsm.ErrTickNeeded):
-			err = b.Proposer.ReachTick(b.Tasks.Ctx, at)
+			err = b.Proposer.AdvanceLogClock(b.Tasks.Ctx, at)
 		case err == nil && (need == neverBlocks || !isNull(reply.Bytes())): // a null means the data vanished after enlist
 			w.Done(reply.Bytes(), nil)
 			return

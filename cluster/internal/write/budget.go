@@ -39,5 +39,5 @@ func (p *Proposer) setBudget(f *Inflight) {
 	}
 }
 
-// overfull reports whether keys must be evicted even without client writes.
-func (p *Proposer) overfull() bool { return p.Evictor != nil && p.Evictor.Overfull() }
+// needsEviction reports whether keys must be evicted even without client writes.
+func (p *Proposer) needsEviction() bool { return p.Evictor != nil && p.Evictor.Overfull() }

@@ -14,9 +14,9 @@ import (
 
 const (
 	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
-	MaxCommand = 16 << 20
-	maxEntry   = 1 << 20   // bytes in one entry
-	maxQueued  = 256 << 20 // bytes of pending proposals
+	MaxCommand     = 16 << 20
+	maxEntryBytes  = 1 << 20   // bytes in one entry
+	maxQueuedBytes = 256 << 20 // bytes of pending proposals
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.
 	MaxLarge = 513 << 20
@@ -68,7 +68,7 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 	start := time.Now()
 	size := ChunkSize
 	if p.Outbox.Queue.NextChunkAt().IsZero() {
-		size = maxEntry
+		size = maxEntryBytes
 	}
 	next := it.Chunks.Next(size)
 	part := next.Proposal()
@@ -76,7 +76,7 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 	if next.Last() {
 		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
 	}
-	p.seal(f, []entry.Proposal{part})
+	p.buildBatch(f, []entry.Proposal{part})
 	p.send(f)
 	if next.Last() {
 		return

@@ -34,9 +34,9 @@ type Outbox struct {
 
 // NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
-	o := &Outbox{linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueued)}
+	o := &Outbox{linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueuedBytes)}
 	m.OnSignals(o.Waiters)
-	o.Queue = batch.New(maxQueued, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
+	o.Queue = batch.New(maxQueuedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
 		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,

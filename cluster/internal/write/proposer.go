@@ -49,8 +49,8 @@ type Proposer struct {
 	Outbox     *Outbox
 	Evictor    Evictor // nil disables eviction
 
-	tick  atomic.Int64 // the log clock value that a reader is waiting for
-	tickC chan struct{}
+	wantedLogClock atomic.Int64 // the log clock value that a reader is waiting for
+	tickC          chan struct{}
 
 	// Owned by the Run goroutine.
 	replies []*resp.Writer // free list of reply buffers
@@ -118,7 +118,7 @@ func (p *Proposer) Run() {
 
 // hasWork reports whether there is anything to propose.
 func (p *Proposer) hasWork() bool {
-	return p.Outbox.Queue.Len() > 0 || p.tickWanted() || p.Outbox.Waiters.Due() && !p.Disk.RejectsWrites()
+	return p.Outbox.Queue.Len() > 0 || p.logClockBehind() || p.Outbox.Waiters.Due() && !p.Disk.RejectsWrites()
 }
 
 // mayPropose reports whether this node can propose now. An uninitialized node bootstraps first. If
@@ -145,7 +145,7 @@ func (p *Proposer) mayPropose() bool {
 
 // proposeOne proposes the next entry and waits for its outcome.
 func (p *Proposer) proposeOne() {
-	items := p.rejectUnsupported(p.Outbox.Queue.Take(maxEntry))
+	items := p.rejectUnsupported(p.Outbox.Queue.Take(maxEntryBytes))
 	if p.Disk.RejectsWrites() {
 		items = p.rejectClients(items)
 	}
@@ -163,7 +163,7 @@ func (p *Proposer) proposeOne() {
 // unblock, and waits for the outcome.
 func (p *Proposer) proposeWhole(items []*batch.Item) {
 	waiters := p.pickWaiters(items)
-	if len(items) == 0 && len(waiters) == 0 && !p.tickWanted() {
+	if len(items) == 0 && len(waiters) == 0 && !p.logClockBehind() {
 		return
 	}
 	f := p.newEntry(waiters, items)
@@ -199,7 +199,7 @@ func (p *Proposer) send(f *Inflight) {
 	})
 	switch {
 	case err == nil && p.await(f, replica.OutcomeTimeout):
-		p.reuse(f)
+		p.recycleWriters(f)
 	case err == nil:
 	case notAppended(err):
 		p.Outbox.requeue(f)
@@ -231,12 +231,12 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 	for _, it := range items {
 		add(&it.Proposal)
 	}
-	p.seal(f, ps)
+	p.buildBatch(f, ps)
 	return f
 }
 
-// seal builds and encodes the batch for f.
-func (p *Proposer) seal(f *Inflight, ps []entry.Proposal) {
+// buildBatch builds and encodes the batch for f.
+func (p *Proposer) buildBatch(f *Inflight, ps []entry.Proposal) {
 	f.batch = p.NewBatch(ps)
 	p.setBudget(f)
 	size := entry.HeadSize
@@ -255,7 +255,7 @@ func (p *Proposer) NewBatch(ps []entry.Proposal) entry.Batch {
 }
 
 // encode encodes a batch of at most size bytes. The log cache retains the result, so it is
-// allocated with little spare capacity. encode, writer and reuse must be called only from the Run
+// allocated with little spare capacity. encode, writer and recycleWriters must be called only from the Run
 // goroutine.
 func (p *Proposer) encode(b *entry.Batch, size int) []byte {
 	const large = 64 << 10 // above this size, wasting some capacity is cheaper than copying
@@ -278,8 +278,8 @@ func (p *Proposer) writer(proto int) *resp.Writer {
 	return w
 }
 
-// reuse returns a completed entry's reply buffers to the free list.
-func (p *Proposer) reuse(f *Inflight) {
+// recycleWriters returns a completed entry's reply buffers to the free list.
+func (p *Proposer) recycleWriters(f *Inflight) {
 	const maxWriters, maxWriterSize = 1024, 16 << 10
 	for _, w := range f.Writers {
 		if w != nil && len(p.replies) < maxWriters && cap(w.Bytes()) <= maxWriterSize {
@@ -414,5 +414,5 @@ func (p *Proposer) ProposeMarker(ctx context.Context, nonce, rebuild string) err
 	return err
 }
 
-// tickWanted reports whether a reader is waiting for the log clock to advance.
-func (p *Proposer) tickWanted() bool { return p.tick.Load() > p.Machine.Now() }
+// logClockBehind reports whether a reader is waiting for the log clock to advance.
+func (p *Proposer) logClockBehind() bool { return p.wantedLogClock.Load() > p.Machine.Now() }

@@ -12,13 +12,13 @@ import (
 // Sweep fails proposals that have waited too long for a leader. That includes clients blocked on a
 // key, since this node may be partitioned.
 func (p *Proposer) Sweep() {
-	led := time.Now()
+	lastLeaderAt := time.Now()
 	for known := false; p.Tasks.Ctx.Err() == nil; {
 		p.Tasks.AwaitTick(!known || p.Outbox.Queue.Len() > 0 || p.Outbox.Waiters.Due() || p.Disk.Hung(), replica.SweepInterval)
 		knew := known
 		if _, _, known = p.Leadership.Leader(); known || knew {
-			led = time.Now()
-		} else if p.Outbox.Waiters.Any() && time.Since(led) > p.LeaderWait {
+			lastLeaderAt = time.Now()
+		} else if p.Outbox.Waiters.Any() && time.Since(lastLeaderAt) > p.LeaderWait {
 			p.Outbox.Waiters.Refuse(api.ErrNoLeader, p.LeaderWait)
 		}
 		p.Outbox.Forwarded.Sweep(time.Now(), p.State.Applied.Index.Load())
@@ -62,10 +62,10 @@ func (p *Proposer) Expire() {
 func (p *Proposer) proposeDue() (soon bool) {
 	for now := p.Clock.Now(); p.Tasks.Ctx.Err() == nil; {
 		due, ok := p.Machine.NextDue()
-		if _, _, set := p.Clock.Stamp(); !set && (!ok || due > now) && !p.overfull() {
+		if _, _, set := p.Clock.Stamp(); !set && (!ok || due > now) && !p.needsEviction() {
 			return ok && due <= now+task.IdleInterval.Milliseconds()
 		}
-		if p.ReachTick(p.Tasks.Ctx, max(min(due, now), p.Machine.Now()+1)) != nil {
+		if p.AdvanceLogClock(p.Tasks.Ctx, max(min(due, now), p.Machine.Now()+1)) != nil {
 			break
 		}
 	}
@@ -82,7 +82,7 @@ func (p *Proposer) Overdue() bool {
 
 // AdvanceLogClock waits until the log clock reaches now. Any entry advances the clock; an empty
 // entry is proposed if necessary.
-func (p *Proposer) ReachTick(ctx context.Context, now int64) error {
+func (p *Proposer) AdvanceLogClock(ctx context.Context, now int64) error {
 	for {
 		moved, changed := p.State.Applied.C(), p.State.Changed.C()
 		if p.Machine.Now() >= now {
@@ -94,7 +94,7 @@ func (p *Proposer) ReachTick(ctx context.Context, now int64) error {
 			}
 			return api.ErrNoLeader
 		}
-		task.StoreMax(&p.tick, now)
+		task.StoreMax(&p.wantedLogClock, now)
 		select {
 		case p.tickC <- struct{}{}:
 		default:
