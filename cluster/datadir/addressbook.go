@@ -28,7 +28,7 @@ type AddressBook struct {
 	mu      sync.RWMutex
 	addrs   map[string]string // guarded by mu
 	members []system.Member   // immutable; guarded by mu
-	index   uint64            // log index of members; guarded by mu
+	index   uint64            // log index at which members was current; guarded by mu
 
 	writeMu sync.Mutex // serializes writes to the file
 	writers sync.WaitGroup
@@ -78,7 +78,7 @@ func parseAddressBook(text []byte) (file addressBookFile, err error) {
 	}
 	sum, err := jsonSum(text)
 	if err == nil && (file.Addresses == nil || file.Sum != "" && file.Sum != sum) {
-		err = errors.New("wrong checksum")
+		err = errors.New("checksum mismatch")
 	}
 	return file, err
 }
@@ -117,8 +117,8 @@ func (b *AddressBook) Learn(id, addr string) {
 	}
 }
 
-// Members returns the cached member list and reports whether it is newer than the given applied
-// index.
+// Members returns the cached member list and reports whether it is newer than the state at the
+// given applied index.
 func (b *AddressBook) Members(index uint64) (members []system.Member, newer bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -135,7 +135,7 @@ func (b *AddressBook) SetMembers(members []system.Member, index uint64, overwrit
 		b.index, b.members = index, members
 	}
 	for _, m := range members {
-		if now, known := b.addrs[m.ID]; m.Raft != "" && now != m.Raft && (overwrite || !known) {
+		if current, known := b.addrs[m.ID]; m.Raft != "" && current != m.Raft && (overwrite || !known) {
 			b.addrs[m.ID], changed = m.Raft, true
 		}
 	}

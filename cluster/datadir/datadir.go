@@ -36,22 +36,23 @@ const (
 type Dir struct {
 	path string
 	lock *os.File
-	// root stays attached to the opened directory even if path is later replaced, so a node never
-	// writes into another directory.
+	// root keeps referring to the directory that was opened, even if another directory later
+	// replaces it at path, so a node never writes into the wrong directory.
 	root *os.Root
-	id   atomic.Pointer[Identity] // the Identity is immutable
+	id   atomic.Pointer[Identity] // the Identity it points to is never modified
 }
 
 // Open opens and locks a data directory, initializing it if it is missing or empty. A directory
-// with foreign contents is rejected and left untouched. Errors are single lines that include a
-// remedy.
+// that contains unrelated files is rejected and left untouched. Errors are single lines that
+// include a remedy.
 func Open(path, nodeID string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	d := &Dir{path: path}
 	if _, err := os.Lstat(d.File(LockFile)); errors.Is(err, fs.ErrNotExist) {
-		// Check before creating the lock file, so that a foreign directory stays untouched.
+		// Check before creating the lock file, so that a directory that is not ours stays
+		// untouched.
 		if _, err := d.inspect(nodeID); err != nil {
 			return nil, err
 		}
@@ -86,7 +87,7 @@ func (d *Dir) TakeLock() error {
 		return fmt.Errorf("data dir: %w", err)
 	}
 	if d.lock != nil {
-		d.lock.Close() // its file has been unlinked
+		d.lock.Close() // the previous lock file has been unlinked
 	}
 	d.lock = lock
 	return nil
@@ -125,9 +126,9 @@ func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 // kind matches any log.
 func (d *Dir) CheckLogKind(want logstore.Kind) error {
 	id := d.Identity()
-	if has := id.LogKind(); want != "" && id.Stores && want != has {
+	if current := id.LogKind(); want != "" && id.Stores && want != current {
 		return fmt.Errorf("data dir %s has log store %q, not %q; start with --log-store %s or without it, or convert the log first: raftkv migrate --data-dir %s --log-store %s",
-			d.path, has, want, has, d.path, want)
+			d.path, current, want, current, d.path, want)
 	}
 	return nil
 }
@@ -135,7 +136,7 @@ func (d *Dir) CheckLogKind(want logstore.Kind) error {
 // Identity returns the node's identity. It is safe for concurrent use.
 func (d *Dir) Identity() Identity { return *d.id.Load() }
 
-// Save makes id durable and then publishes it to Identity. Callers must serialize their
+// Save writes id durably, after which Identity returns it. Callers must serialize their
 // read-modify-write cycles.
 func (d *Dir) Save(id Identity) error {
 	var err error
@@ -148,7 +149,7 @@ func (d *Dir) Save(id Identity) error {
 	return err
 }
 
-// SetUnsaved publishes id without saving it, so the change is lost on restart.
+// SetUnsaved changes the identity in memory only, so the change is lost on restart.
 func (d *Dir) SetUnsaved(id Identity) { d.id.Store(&id) }
 
 // Path returns the path passed to Open.

@@ -15,8 +15,8 @@ import (
 type Divergence struct {
 	Index  uint64 `json:"index"`  // log index of the audit
 	Digest string `json:"digest"` // this node's digest at Index
-	Right  string `json:"right"`  // the correct digest
-	Found  int64  `json:"found"`  // Unix seconds
+	Right  string `json:"right"`  // the digest that this node should have had
+	Found  int64  `json:"found"`  // time of detection, in Unix seconds
 }
 
 // Divergence returns the recorded divergence, or nil if there is none. If the file exists but is
@@ -26,18 +26,20 @@ func (d *Dir) Divergence() (*Divergence, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	mark := &Divergence{}
+	divergence := &Divergence{}
 	if err == nil {
-		err = json.Unmarshal(text, mark)
+		err = json.Unmarshal(text, divergence)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", d.File(DivergedFile), err)
 	}
-	return mark, err
+	return divergence, err
 }
 
 // SaveDivergence durably marks the node as diverged.
-func (d *Dir) SaveDivergence(mark Divergence) error { return writeJSON(d.root, DivergedFile, mark) }
+func (d *Dir) SaveDivergence(divergence Divergence) error {
+	return writeJSON(d.root, DivergedFile, divergence)
+}
 
 // ClearDivergence durably removes the divergence record, if any.
 func (d *Dir) ClearDivergence() error {

@@ -21,7 +21,8 @@ var ignoredNames = []string{
 	"system volume information", "$recycle.bin", "thumbs.db", "desktop.ini",
 }
 
-// RestoredPrefix, followed by the cluster UUID, names the directory of a restored node's stores.
+// RestoredPrefix is the name prefix of the subdirectory that holds a restored node's stores. The
+// cluster UUID follows it.
 const RestoredPrefix = "restored-"
 
 // checkEmpty returns an error if a directory without identity.json contains data.
@@ -31,13 +32,13 @@ func checkEmpty(dir string) error {
 	case err != nil || len(names) == 0:
 		return err
 	case slices.Contains(names, IdentityFile):
-		return nil // another process has just initialized and locked it
+		return nil // another process has just initialized and locked the directory
 	case slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, RestoredPrefix) }):
-		return fmt.Errorf("data dir %s holds a restore but no %s: raftkv restore did not finish, or that file was removed; run it again, or choose another --data-dir", dir, IdentityFile)
+		return fmt.Errorf("data dir %s contains restored data but no %s: raftkv restore did not finish, or that file was removed; run it again, or choose another --data-dir", dir, IdentityFile)
 	case len(names) == 1 && path.Ext(names[0]) == ".rdb":
-		return fmt.Errorf("data dir %s holds %q but no %s: a node does not load RDB files on startup; use raftkv restore", dir, names[0], IdentityFile)
+		return fmt.Errorf("data dir %s contains %q but no %s: a node does not load RDB files on startup; use raftkv restore", dir, names[0], IdentityFile)
 	}
-	return fmt.Errorf("data dir %s holds %q but no %s: it is not a RaftKV data dir, or that file was removed; restore it from a backup, or choose another --data-dir", dir, names[0], IdentityFile)
+	return fmt.Errorf("data dir %s contains %q but no %s: it is not a RaftKV data dir, or that file was removed; restore it from a backup, or choose another --data-dir", dir, names[0], IdentityFile)
 }
 
 // UnexpectedNames returns the entries of dir that keep it from counting as empty.

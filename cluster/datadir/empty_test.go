@@ -40,7 +40,7 @@ func TestFreshMountIsEmpty(t *testing.T) {
 	for _, name := range []string{"data", "log", "lost", "snapshots", "postgresql.conf", "..data"} {
 		dir := t.TempDir()
 		must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
-		if _, err := Open(dir, "n1"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("holds %q", name)) {
+		if _, err := Open(dir, "n1"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("contains %q", name)) {
 			t.Errorf("a directory with %s: %v, want a refusal", name, err)
 		}
 		if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {

@@ -18,8 +18,8 @@ import (
 )
 
 // States of a data directory. Each transition is one durable write of identity.json, and
-// transitions are one-way: pristine → founded or pledged → left. The only exception is a
-// pending join to a cluster that can never exist; see Identity.Reset.
+// transitions are one-way: Uninitialized → Bootstrapper or Joiner → Left. The only exception is
+// a Joiner whose cluster can never exist, which becomes Uninitialized again; see Identity.Reset.
 const (
 	// Uninitialized means that the directory has a UUID but no Raft state.
 	Uninitialized = "pristine"
@@ -33,7 +33,7 @@ const (
 	Left = "left"
 )
 
-// Format versions of identity.json.
+// Format versions of identity.json. versionedFormat adds Identity.ClusterVersion.
 const (
 	plainFormat     = 1
 	versionedFormat = 2
@@ -43,7 +43,7 @@ const (
 type Identity struct {
 	Format  int      `json:"format"`
 	NodeID  string   `json:"node_id"`
-	UUID    string   `json:"uuid"` // of this data directory
+	UUID    string   `json:"uuid"` // identifies this data directory
 	State   string   `json:"state"`
 	Cluster string   `json:"cluster,omitempty"` // UUID of the node's cluster
 	Seeds   []string `json:"seeds,omitempty"`   // Raft addresses to contact after a restart
@@ -65,8 +65,8 @@ type Identity struct {
 	// LogStore is the log's format, recorded when the log is created. Empty means bolt, originally
 	// the only format.
 	LogStore logstore.Kind `json:"log_store,omitempty"`
-	// ClusterVersion is the cluster version that a binary must support to use this directory. It is
-	// 0 below feature.RecordedVersion.
+	// ClusterVersion is the cluster version that a binary must support to use this directory. It
+	// stays 0 until the cluster reaches feature.RecordedVersion.
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
@@ -83,7 +83,7 @@ func ReadIdentity(path string) (id Identity, err error) {
 		return id, fmt.Errorf("data dir: %w", err)
 	}
 	if err := json.Unmarshal(text, &id); err == nil && id.Format != plainFormat && id.Format != versionedFormat {
-		return id, fmt.Errorf("%s has format %d, which this version does not know; use the version that wrote it, or a newer one", path, id.Format)
+		return id, fmt.Errorf("%s has unsupported format %d; use the version that wrote it, or a newer one", path, id.Format)
 	}
 	sum, err := jsonSum(text)
 	if err != nil || id.UUID == "" || id.State == "" || id.Sum != "" && id.Sum != sum || logstore.CheckKind(id.LogKind()) != nil {
@@ -100,8 +100,8 @@ func (id Identity) WithVersion(version uint64) Identity {
 	return id
 }
 
-// CheckVersion returns an error if the directory at path requires a cluster version above
-// supported.
+// CheckVersion returns an error if the directory at path requires a newer cluster version than the
+// given supported version.
 func (id Identity) CheckVersion(path string, supported uint64) error {
 	if id.ClusterVersion > supported {
 		return fmt.Errorf("data dir %s belongs to a cluster at version %d, this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, supported)
@@ -128,8 +128,9 @@ func (id Identity) DirName() string { return system.DirName(id.UUID, id.Incarnat
 func (id Identity) LogKind() logstore.Kind { return cmp.Or(id.LogStore, logstore.Bolt) }
 
 // RulesOut reports whether this identity proves that the given cluster was never bootstrapped and
-// never will be. Only the directory with the cluster's UUID could bootstrap it, so this holds if
-// that directory has joined another cluster or abandoned the UUID. Once true, it stays true.
+// never will be. A cluster takes the UUID of the directory that bootstraps it, so the cluster is
+// impossible if that directory has joined another cluster or abandoned the UUID. Once RulesOut
+// returns true for a cluster, it always will.
 func (id Identity) RulesOut(cluster string) bool {
 	if slices.Contains(id.Former, cluster) {
 		return true

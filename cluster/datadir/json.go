@@ -19,8 +19,8 @@ func writeJSON(root *os.Root, name string, v any) error {
 	return atomicfile.WriteIn(root, name, append(text, '\n'))
 }
 
-// jsonSum returns a checksum over all fields of a JSON object except "sum". A bit flip can leave
-// JSON well-formed.
+// jsonSum returns a checksum over all fields of a JSON object except "sum". Parsing alone does not
+// detect corruption, because a bit flip can leave the JSON well-formed.
 func jsonSum(text []byte) (string, error) {
 	var fields map[string]any
 	dec := json.NewDecoder(bytes.NewReader(text))

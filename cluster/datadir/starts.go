@@ -26,18 +26,19 @@ const (
 // and slices are immutable.
 type Starts struct {
 	Cluster string // UUID of the cluster that the state applies to
-	// Starts counts the process starts on this data directory. Words holds the random nonces of the
-	// most recent starts.
+	// Starts counts how many times a process has started on this data directory. Words holds a
+	// random nonce for each of the most recent starts.
 	Starts uint64
 	Words  []uint64
-	// Owes is the log index that this node must reach before it may vote again, or 0.
+	// Owes is the log index that this node must catch up to before it may vote again, or 0 if it
+	// may vote now.
 	Owes uint64 `json:",omitempty"`
-	// Others holds the other members' starts, by node ID.
+	// Others holds the last accepted start of each other member, by node ID.
 	Others map[string]Start
 }
 
-// Start identifies a member's accepted process and its last reported progress. Term and Commit
-// never decrease on a given disk.
+// Start identifies the process that is accepted as a given member, and records the progress that it
+// last reported. Term and Commit never decrease unless the member's data directory is rolled back.
 type Start struct {
 	Dir          string // see Identity.DirName
 	Word         uint64 // the process's random nonce
@@ -125,7 +126,7 @@ func (f *StartsFile) Save(s Starts, sync bool) error {
 		return err
 	}
 	if len(text) > startsSlotSize-startsHeaderSize {
-		return fmt.Errorf("%s: %d bytes do not fit", StartsFileName, len(text))
+		return fmt.Errorf("cannot write the %s file: record too large (%d bytes)", StartsFileName, len(text))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

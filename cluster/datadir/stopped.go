@@ -15,7 +15,7 @@ import (
 var flock = logstore.Lock
 
 // LockShared prevents a node from starting on dir until release is called. It fails if a node is
-// running there, and writes nothing.
+// already running there. It does not modify the directory.
 func LockShared(dir string) (release func(), err error) { return lockStopped(dir, os.O_RDONLY) }
 
 // LockExclusive is like LockShared but also excludes readers, for callers that modify the
@@ -28,7 +28,7 @@ func lockStopped(dir string, flag int) (release func(), err error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s does not exist: name the data directory of a stopped node", dir)
+		return nil, fmt.Errorf("%s does not exist: specify the data directory of a stopped node", dir)
 	case err != nil:
 		return nil, fmt.Errorf("data dir: %w", err)
 	case !info.IsDir():
@@ -38,7 +38,7 @@ func lockStopped(dir string, flag int) (release func(), err error) {
 	switch {
 	case err == nil:
 	case errors.Is(err, fs.ErrNotExist):
-		return func() {}, nil // a running node would have created it
+		return func() {}, nil // no node is running, or the lock file would exist
 	case errors.Is(err, syscall.EROFS):
 		return nil, fmt.Errorf("data dir %s is on a file system that is mounted read-only; remount it read-write; nothing was changed", dir)
 	case errors.Is(err, fs.ErrPermission):

@@ -41,8 +41,8 @@ var publicSystemCommands = []string{
 	"AUDIT", "CLUSTER-INIT", "CLUSTER-VERSION", "MEMBER-DEL", "MEMBER-LEFT", "MEMBER-SET", "SETTINGS-SET", system.CmdEvict,
 }
 
-// catalog resolves command declarations. It belongs to no cluster, so it knows the commands of
-// every version.
+// catalog returns a state machine that is used only to look up command declarations. It belongs to
+// no cluster, so it knows the commands of every cluster version.
 var catalog = sync.OnceValue(fsm.New)
 
 // Command formats command i of p as one line: its name, the arguments that detail permits, and the
@@ -71,9 +71,9 @@ func Command(p *entry.Proposal, i int, detail Detail) string {
 	return strings.Join(words, " ")
 }
 
-// Summary returns a short description of a batch: each distinct command name with its first key and
-// count. clients holds the IDs of the local connections, if any, that sent the first command of
-// each name.
+// Summary returns a short description of a batch: each distinct command name, with its first key
+// and number of occurrences. For each name, clients holds the ID of the connection that sent the
+// first such command, if that connection is to this node.
 //
 // Summary reads only fields that Machine.Apply does not modify, so it may run concurrently with
 // Apply.
@@ -123,7 +123,7 @@ func Summary(b *entry.Batch) (text string, clients []int64) {
 	return strings.Join(parts, ", "), clients
 }
 
-// Key quotes a key, truncating it at detail level Keys.
+// Key returns key as a quoted string. If detail is Keys, a long key is truncated.
 func Key(key []byte, detail Detail) string {
 	if detail == Keys {
 		return quoteKey(key)
@@ -152,10 +152,11 @@ func lookup(p *entry.Proposal, args [][]byte) (name string, decl *spec.Command) 
 			return declaredName(decl), decl
 		}
 	}
-	return word(args[0]), nil
+	return printableName(args[0]), nil
 }
 
-// declaredName returns a command's name with its container and its prefixes.
+// declaredName returns a command's full name, including the parent of a subcommand and any prefix
+// commands that wrap it.
 func declaredName(decl *spec.Command) string {
 	if decl.Inner != nil {
 		return decl.Prefix.Name + " " + declaredName(decl.Inner)
@@ -195,15 +196,16 @@ func firstKey(decl *spec.Command, args [][]byte) string {
 }
 
 func allArguments(args [][]byte) string {
-	line := []byte(word(args[0]))
+	line := []byte(printableName(args[0]))
 	for _, arg := range args[1:] {
 		line = strconv.AppendQuoteToASCII(append(line, ' '), string(arg))
 	}
 	return string(line)
 }
 
-// word returns a command name in upper case, or quoted if it does not look like a name.
-func word(name []byte) string {
+// printableName returns a command name in upper case, or quoted if it is empty, too long or
+// contains unusual characters.
+func printableName(name []byte) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 	if len(name) == 0 || len(name) > maxKeyBytes || strings.Trim(string(name), letters) != "" {
 		return quoteKey(name)

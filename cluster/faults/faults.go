@@ -13,8 +13,8 @@ package faults
 type Switch string
 
 const (
-	// VerifyLeader uses hashicorp/raft's VerifyLeader as the read barrier. It wrongly counts
-	// responses to earlier requests and responses from learners.
+	// VerifyLeader uses hashicorp/raft's VerifyLeader as the read barrier. That method is unsafe,
+	// because it counts responses to earlier requests and responses from learners.
 	VerifyLeader Switch = "verify-leader"
 	// AckEarly acknowledges log entries before they are durable.
 	AckEarly Switch = "ack-before-disk"
@@ -24,12 +24,13 @@ const (
 	LocalClock Switch = "local-clock"
 	// DropTail makes a follower skip the last proposal of an entry that has several.
 	DropTail Switch = "drop-tail"
-	// LoseElement occasionally sends a timeout reply to a blocked client that was served.
+	// LoseElement occasionally sends a blocked client a timeout reply instead of the element that
+	// was popped for it.
 	LoseElement Switch = "lose-element"
 	// DoubleElement occasionally sends a blocked client the previous client's reply.
 	DoubleElement Switch = "double-element"
-	// NoFence makes a follower treat forwarded writes as lost as soon as its feed ends, instead of
-	// waiting for the next fence to learn their outcome.
+	// NoFence makes a follower treat forwarded writes as lost as soon as its result stream from the
+	// leader ends, instead of waiting for the next fence to learn their outcome.
 	NoFence Switch = "no-fence"
 	// IgnoreBound serves bounded-staleness reads regardless of the state's age.
 	IgnoreBound Switch = "ignore-bound"

@@ -14,9 +14,9 @@ import (
 )
 
 var (
-	switches = parse(os.Getenv("RAFTKV_FAULT"))
-	hang     = os.Getenv("RAFTKV_FAULT_DISK")
-	offset   atomic.Int64 // wall clock offset in nanoseconds
+	switches  = parse(os.Getenv("RAFTKV_FAULT"))
+	stallFile = os.Getenv("RAFTKV_FAULT_DISK")
+	offset    atomic.Int64 // wall clock offset in nanoseconds
 )
 
 // watchClockFile starts polling the clock offset file.
@@ -36,7 +36,7 @@ func parse(list string) []Switch {
 	var on []Switch
 	for _, name := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {
 		if !slices.Contains(known, Switch(name)) {
-			fmt.Fprintf(os.Stderr, "RAFTKV_FAULT: there is no fault %q; the faults are %q\n", name, known)
+			fmt.Fprintf(os.Stderr, "RAFTKV_FAULT: unknown fault %q; valid faults are %q\n", name, known)
 			os.Exit(2)
 		}
 		on = append(on, Switch(name))
@@ -67,8 +67,8 @@ func Now() time.Time {
 
 // AwaitDisk blocks while the RAFTKV_FAULT_DISK file exists.
 func AwaitDisk() {
-	for hang != "" {
-		if _, err := os.Stat(hang); err != nil {
+	for stallFile != "" {
+		if _, err := os.Stat(stallFile); err != nil {
 			return
 		}
 		time.Sleep(5 * time.Millisecond)

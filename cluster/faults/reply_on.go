@@ -8,14 +8,14 @@ import (
 	"sync"
 )
 
-// corruptEvery is the number of replies per corrupted reply.
+// corruptEvery is the corruption rate: one in this many replies is corrupted.
 const corruptEvery = 20
 
 // served tracks the replies sent to blocked clients.
 var served = struct {
 	sync.Mutex
 	count int
-	last  map[string][]byte // by command name
+	last  map[string][]byte // most recent reply, by command name
 }{last: map[string][]byte{}}
 
 // WrapReply wraps the reply callback of a blocked command. With LoseElement or DoubleElement

@@ -14,23 +14,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var slow = openDelay(os.Getenv("RAFTKV_SLOW_DISK"))
+var diskDelay = openDelay(os.Getenv("RAFTKV_SLOW_DISK"))
 
-// delay is a timerfd. Go's timers can be a millisecond late in an idle process.
+// delay simulates disk latency with a timerfd, because Go's timers can fire a millisecond late in
+// an idle process.
 type delay struct {
 	sync.Mutex
-	by    unix.ItimerSpec
-	timer syscall.RawConn
+	duration unix.ItimerSpec
+	timer    syscall.RawConn
 }
 
-// openDelay returns nil if no delay is configured.
+// openDelay creates a delay for the duration in text. It returns nil if no delay is configured.
 func openDelay(text string) *delay {
 	os.Unsetenv("RAFTKV_SLOW_DISK") // the server rejects unknown RAFTKV_ variables
 	by, err := time.ParseDuration(cmp.Or(text, "0"))
 	if err == nil && by <= 0 {
 		return nil
 	}
-	d, fd := &delay{by: unix.ItimerSpec{Value: unix.NsecToTimespec(int64(by))}}, 0
+	d, fd := &delay{duration: unix.ItimerSpec{Value: unix.NsecToTimespec(int64(by))}}, 0
 	if err == nil {
 		fd, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	}
@@ -46,16 +47,16 @@ func openDelay(text string) *delay {
 
 // SlowDisk waits for the duration in RAFTKV_SLOW_DISK. Like an io_uring write, it blocks no thread.
 func SlowDisk() {
-	if slow == nil {
+	if diskDelay == nil {
 		return
 	}
-	slow.Lock()
-	defer slow.Unlock()
+	diskDelay.Lock()
+	defer diskDelay.Unlock()
 	set := false
-	_ = slow.timer.Read(func(fd uintptr) bool { // the timer is never closed
+	_ = diskDelay.timer.Read(func(fd uintptr) bool { // cannot fail: the timer is never closed
 		if !set {
 			set = true
-			_, _, errno := unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&slow.by)), 0, 0, 0)
+			_, _, errno := unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&diskDelay.duration)), 0, 0, 0)
 			return errno != 0
 		}
 		var count uint64

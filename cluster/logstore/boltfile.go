@@ -25,8 +25,8 @@ const (
 	formatVersion = "1"
 )
 
-// sentinelKey holds "kind/format/cluster UUID". Without it, an empty or misplaced file would
-// pass for that of a new node.
+// sentinelKey is the key of a value that identifies the file: "kind/format/cluster UUID". Without
+// it, an empty or misplaced file could be mistaken for the file of a new node.
 var sentinelKey = []byte("raftkv.file")
 
 // errNotFound has the exact text that hashicorp/raft expects from a stable store.
@@ -35,10 +35,10 @@ var errNotFound = raftboltdb.ErrKeyNotFound
 // boltFile wraps a raft-boltdb store. It validates the file on open, turns bbolt's panics into
 // errors, and makes write errors sticky.
 type boltFile struct {
-	store *raftboltdb.BoltStore
-	db    *bbolt.DB // store's handle, for what BoltStore cannot do; see bolttail.go
-	held  *os.File  // the file that store has open
-	path  string
+	store  *raftboltdb.BoltStore
+	db     *bbolt.DB // the database underlying store, for operations that BoltStore lacks; see bolttail.go
+	handle *os.File  // the open file underlying db
+	path   string
 
 	mu     sync.Mutex // serializes writes
 	failed error      // first write error; guarded by mu
@@ -57,8 +57,8 @@ type fileSpec struct {
 	hasState func(*boltFile) (bool, error) // reports whether the file must not be replaced
 }
 
-// createFile creates a file atomically. An existing file without state is left over from a crash
-// during initialization, and is replaced whichever cluster it names.
+// createFile creates a file atomically. An existing file that holds no state is left over from a
+// crash during initialization, so it is replaced even if it belongs to another cluster.
 func createFile(path string, spec fileSpec) error {
 	if err := checkReplaceable(path, spec); err != nil {
 		return err
@@ -78,7 +78,7 @@ func createFile(path string, spec fileSpec) error {
 		}
 	}
 	if err == nil {
-		err = preallocate(f.held, int64(spec.minSize))
+		err = preallocate(f.handle, int64(spec.minSize))
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
@@ -128,7 +128,7 @@ func openFile(path string, spec fileSpec) (*boltFile, error) {
 	case !info.Mode().IsRegular():
 		return nil, foreign(path, "is not a regular file")
 	case info.Size() == 0:
-		return nil, damaged(path, "it is empty")
+		return nil, damaged(path, "file is empty")
 	}
 	f, err := openBoltStore(path, 0, true)
 	if err != nil {
@@ -146,8 +146,9 @@ func openFile(path string, spec fileSpec) (*boltFile, error) {
 	if f, err = openBoltStore(path, spec.mmap, false); err != nil {
 		return nil, err
 	}
-	// A process killed before its sync leaves its last write in the page cache. Raft would
-	// acknowledge those entries, or repeat that vote, without writing them again.
+	// A process killed before its sync leaves its last write only in the page cache. Sync it now,
+	// because Raft would acknowledge those entries, or repeat that vote, without writing them
+	// again.
 	if err := f.store.Sync(); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
@@ -158,13 +159,13 @@ func openBoltStore(path string, mmap int, readOnly bool) (*boltFile, error) {
 	f := &boltFile{path: path}
 	opts := &bbolt.Options{
 		Timeout:         lockTimeout,
-		NoFreelistSync:  true, // rebuilt on open instead of written on every commit
+		NoFreelistSync:  true, // the freelist is rebuilt on open instead of written on every commit
 		FreelistType:    bbolt.FreelistMapType,
 		InitialMmapSize: mmap,
 		ReadOnly:        readOnly,
 		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-			f.held, err = os.OpenFile(name, flag, mode)
-			return f.held, err
+			f.handle, err = os.OpenFile(name, flag, mode)
+			return f.handle, err
 		},
 	}
 	err := catchPanic(path, func() (err error) {
@@ -172,7 +173,7 @@ func openBoltStore(path string, mmap int, readOnly bool) (*boltFile, error) {
 		return err
 	})
 	if err != nil {
-		f.held.Close() // still open only if bbolt panicked
+		f.handle.Close() // still open only if bbolt panicked
 		return nil, openError(path, err)
 	}
 	f.db = boltDB(f.store)
@@ -202,7 +203,7 @@ func (f *boltFile) Close() error { return f.store.Close() }
 
 // validate checks the file's pages, buckets, sentinel and content.
 func (f *boltFile) validate(spec fileSpec) error {
-	buckets, err := checkPages(f.held, f.path)
+	buckets, err := checkPages(f.handle, f.path)
 	if err != nil {
 		return err
 	}
@@ -214,13 +215,13 @@ func (f *boltFile) validate(spec fileSpec) error {
 	parts := strings.SplitN(string(sentinel), "/", 3)
 	switch {
 	case !hasLogs && !hasConf, errors.Is(err, errNotFound):
-		return foreign(f.path, "was not made by raftkv; choose another data dir")
+		return foreign(f.path, "was not created by raftkv; choose another data dir")
 	case err != nil:
 		return err
 	case !hasLogs || !hasConf:
-		return damaged(f.path, "one of its buckets is missing")
+		return damaged(f.path, "missing bbolt bucket")
 	case len(parts) != 3:
-		return damaged(f.path, "its sentinel is unreadable")
+		return damaged(f.path, "invalid file identifier")
 	case parts[0] != spec.kind:
 		return misplaced(f.path, fmt.Sprintf("is a %.20q file, not a %q file", parts[0], spec.kind))
 	case parts[1] != formatVersion:

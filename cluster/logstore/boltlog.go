@@ -31,7 +31,7 @@ type BoltLog struct {
 // CreateLog atomically creates an empty log for the given cluster and opens it. It replaces an
 // existing empty log and returns ErrHasState for a log with entries.
 func CreateLog(path, uuid string) (*BoltLog, error) {
-	if err := createFile(path, logFile(uuid)); err != nil {
+	if err := createFile(path, logFileSpec(uuid)); err != nil {
 		return nil, err
 	}
 	return OpenLog(path, uuid)
@@ -40,12 +40,12 @@ func CreateLog(path, uuid string) (*BoltLog, error) {
 // OpenLog opens an existing log and checks its page structure; Verify checks the entries. Errors
 // wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
 func OpenLog(path, uuid string) (*BoltLog, error) {
-	return openLog(path, logFile(uuid))
+	return openLog(path, logFileSpec(uuid))
 }
 
 // ReadLog is like OpenLog but read-only. It locks out writers until the log is closed.
 func ReadLog(path, uuid string) (*BoltLog, error) {
-	spec := logFile(uuid)
+	spec := logFileSpec(uuid)
 	spec.readOnly = true
 	return openLog(path, spec)
 }
@@ -58,7 +58,7 @@ func openLog(path string, spec fileSpec) (*BoltLog, error) {
 	return &BoltLog{file: f, cache: newCache()}, nil
 }
 
-func logFile(uuid string) fileSpec {
+func logFileSpec(uuid string) fileSpec {
 	return fileSpec{
 		kind: "log", uuid: uuid, mmap: logMmap,
 		check: (*boltFile).checkTail,
@@ -138,7 +138,7 @@ func (l *BoltLog) StoreLogs(logs []*raft.Log) error {
 // concurrent append to a few milliseconds.
 const deleteBatch = 8192
 
-// DeleteRange deletes entries from through to, inclusive. Compaction of the head runs in batches,
+// DeleteRange deletes the entries in the range [from, to]. Compaction of the head runs in batches,
 // so a crash may leave it incomplete. Truncation of the tail is atomic, because a partial
 // truncation would leave a hole.
 func (l *BoltLog) DeleteRange(from, to uint64) error {
@@ -148,20 +148,20 @@ func (l *BoltLog) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if first == 0 || from > first || to >= last {
-		return l.deleteOnce(from, to)
+		return l.deleteInOneTx(from, to)
 	}
 	for at := first; at <= to; at += deleteBatch {
-		if err := l.deleteOnce(at, min(at+deleteBatch-1, to)); err != nil {
+		if err := l.deleteInOneTx(at, min(at+deleteBatch-1, to)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// deleteOnce deletes entries from through to in one transaction.
-func (l *BoltLog) deleteOnce(from, to uint64) error {
+// deleteInOneTx deletes the entries in the range [from, to] in one transaction.
+func (l *BoltLog) deleteInOneTx(from, to uint64) error {
 	return l.file.write(func() error {
-		last, err := l.file.store.LastIndex() // cannot change inside write
+		last, err := l.file.store.LastIndex() // stable, because write excludes other writers
 		if err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func (l *BoltLog) Verify(after uint64) error {
 	return l.Each(after, func(*raft.Log) error { return nil })
 }
 
-// Each implements Store. Gaps at or below index after are allowed.
+// Each implements Store. Entries may be missing up to the snapshot index, after, but not beyond it.
 func (l *BoltLog) Each(after uint64, fn func(*raft.Log) error) error {
 	first, last, err := l.file.bounds()
 	if err != nil {
@@ -204,12 +204,12 @@ func (l *BoltLog) Each(after uint64, fn func(*raft.Log) error) error {
 	return nil
 }
 
-// gapError returns the error for the missing entry next.
+// gapError returns the error for a missing entry at index next. prev is the last index found, or 0.
 func (l *BoltLog) gapError(prev, after, next uint64) error {
 	if prev == 0 {
 		return errGapAfterSnapshot(l.file.path, after)
 	}
-	return &EntryError{l.file.path, next, "it is missing"}
+	return &EntryError{l.file.path, next, "entry not found"}
 }
 
 // Exists reports whether path exists, without following symlinks.
@@ -235,7 +235,7 @@ func unseal(log *raft.Log, index uint64) error {
 		return fmt.Errorf("found entry %d instead", log.Index)
 	}
 	if len(log.Extensions) < sumSize {
-		return errors.New("its checksum is missing")
+		return errors.New("missing checksum")
 	}
 	sum := binary.LittleEndian.Uint32(log.Extensions)
 	log.Extensions = log.Extensions[sumSize:]
@@ -243,7 +243,7 @@ func unseal(log *raft.Log, index uint64) error {
 		log.Extensions = nil
 	}
 	if sum != entrySum(log) {
-		return errors.New("wrong checksum")
+		return errors.New("checksum mismatch")
 	}
 	return nil
 }

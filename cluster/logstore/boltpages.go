@@ -16,10 +16,10 @@ const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
 
-	pageHeader  = 16
-	elementSize = 16
-	metaSize    = 64
-	metaSummed  = 56 // bytes of a meta page covered by its checksum
+	pageHeader         = 16
+	elementSize        = 16
+	metaSize           = 64
+	metaChecksumOffset = 56 // bytes of a meta page covered by its checksum
 
 	branchPage = 0x01
 	leafPage   = 0x02
@@ -41,9 +41,11 @@ type boltMeta struct {
 
 // checkPages validates both meta pages and every reachable page of a bbolt file. bbolt itself
 // tolerates one bad meta page and silently falls back to the previous transaction, losing the
-// newest entries. A meta page fits in one sector, so power loss cannot tear it.
+// newest entries. A meta page fits in one sector, so a bad one means corruption and not a torn
+// write.
 //
-// checkPages returns the set of bucket names, which BoltStore assumes but cannot report.
+// checkPages returns the names of the file's buckets, because BoltStore assumes that its buckets
+// exist and offers no way to check.
 func checkPages(file *os.File, path string) (buckets map[string]bool, err error) {
 	info, err := file.Stat()
 	if err != nil {
@@ -54,7 +56,7 @@ func checkPages(file *os.File, path string) (buckets map[string]bool, err error)
 		return nil, damaged(path, err)
 	}
 	if int64(meta.pages) > info.Size()/meta.pageSize {
-		return nil, damaged(path, fmt.Sprintf("it was truncated: it has %d bytes, but uses %d pages of %d", info.Size(), meta.pages, meta.pageSize))
+		return nil, damaged(path, fmt.Sprintf("file truncated: %d bytes, expected %d pages of %d bytes", info.Size(), meta.pages, meta.pageSize))
 	}
 	w := &pageWalker{file: file, meta: meta, seen: make([]bool, meta.pages), buckets: map[string]bool{}}
 	if _, err := w.walk(meta.root, nil, 0); err != nil {
@@ -70,14 +72,14 @@ func readMetas(file io.ReaderAt, size int64) (boltMeta, error) {
 		return boltMeta{}, fmt.Errorf("meta page 0: %w", err)
 	}
 	if first.pageSize < minPageSize || first.pageSize > maxPageSize || size < 4*first.pageSize {
-		return boltMeta{}, fmt.Errorf("%d bytes, page size %d", size, first.pageSize)
+		return boltMeta{}, fmt.Errorf("invalid size: file has %d bytes, page size is %d", size, first.pageSize)
 	}
 	second, err := readMeta(file, first.pageSize)
 	if err != nil {
 		return boltMeta{}, fmt.Errorf("meta page 1: %w", err)
 	}
 	if second.pageSize != first.pageSize {
-		return boltMeta{}, errors.New("the two meta pages disagree")
+		return boltMeta{}, errors.New("meta pages have different page sizes")
 	}
 	if second.txid > first.txid {
 		return second, nil
@@ -92,14 +94,14 @@ func readMeta(file io.ReaderAt, at int64) (boltMeta, error) {
 	}
 	m := page[pageHeader:]
 	sum := fnv.New64a()
-	sum.Write(m[:metaSummed])
+	sum.Write(m[:metaChecksumOffset])
 	switch {
 	case binary.NativeEndian.Uint32(m) != boltMagic:
-		return boltMeta{}, errors.New("it is not a bbolt file, or its header was overwritten")
+		return boltMeta{}, errors.New("not a bbolt file, or header overwritten")
 	case binary.NativeEndian.Uint32(m[4:]) != boltVersion:
 		return boltMeta{}, errors.New("unknown bbolt version")
-	case binary.NativeEndian.Uint64(m[metaSummed:]) != sum.Sum64():
-		return boltMeta{}, errors.New("wrong checksum")
+	case binary.NativeEndian.Uint64(m[metaChecksumOffset:]) != sum.Sum64():
+		return boltMeta{}, errors.New("checksum mismatch")
 	}
 	return boltMeta{
 		pageSize: int64(binary.NativeEndian.Uint32(m[8:])),
@@ -117,11 +119,11 @@ type pageWalker struct {
 	buckets map[string]bool // names of the buckets found
 }
 
-// walk validates the subtree rooted at page id and returns its last key. from, if not nil, is the
-// lower bound for its keys.
+// walk validates the subtree rooted at page id and returns its last key. If minKey is not nil, no
+// key in the subtree may be smaller.
 func (w *pageWalker) walk(id uint64, from []byte, depth int) ([]byte, error) {
 	if depth > maxDepth {
-		return nil, errors.New("its tree is too deep")
+		return nil, errors.New("B+tree is too deep")
 	}
 	page, err := w.load(id)
 	if err != nil {
@@ -146,7 +148,7 @@ func (w *pageWalker) load(id uint64) ([]byte, error) {
 	}
 	overflow := uint64(binary.NativeEndian.Uint32(head[12:]))
 	if binary.NativeEndian.Uint64(head[:]) != id || id+overflow >= w.meta.pages {
-		return nil, fmt.Errorf("page %d has a wrong header", id)
+		return nil, fmt.Errorf("page %d has an invalid header", id)
 	}
 	for i := id; i <= id+overflow; i++ {
 		if w.seen[i] {
@@ -163,10 +165,10 @@ func (w *pageWalker) load(id uint64) ([]byte, error) {
 func (w *pageWalker) checkElements(page, from []byte, depth int) ([]byte, error) {
 	flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	if flags != branchPage && flags != leafPage {
-		return nil, fmt.Errorf("neither branch nor leaf (flags %#x)", flags)
+		return nil, fmt.Errorf("invalid page type (flags %#x)", flags)
 	}
 	if flags == branchPage && count == 0 || pageHeader+count*elementSize > len(page) {
-		return nil, fmt.Errorf("invalid count %d", count)
+		return nil, fmt.Errorf("invalid element count %d", count)
 	}
 	prev := from
 	// bbolt packs keys and values directly after the element array. A corrupt count, which could
@@ -195,8 +197,8 @@ func (w *pageWalker) checkElements(page, from []byte, depth int) ([]byte, error)
 	return prev, nil
 }
 
-// checkChild validates the page or bucket that e points to, if any. It returns the last key seen in
-// e's own tree.
+// checkChild validates the page or bucket that e points to, if any. It returns the last key in the
+// subtree of a branch element, and e's own key for a leaf element.
 func (w *pageWalker) checkChild(e element, key, value []byte, depth int) ([]byte, error) {
 	switch {
 	case !e.leaf:
@@ -204,7 +206,7 @@ func (w *pageWalker) checkChild(e element, key, value []byte, depth int) ([]byte
 	case e.flags()&bucketElement == 0:
 		return key, nil
 	case len(value) < bucketHeader:
-		return nil, errors.New("bucket without a root")
+		return nil, errors.New("truncated bucket header")
 	}
 	w.buckets[string(key)] = true
 	if root := binary.NativeEndian.Uint64(value); root != 0 {
@@ -213,7 +215,7 @@ func (w *pageWalker) checkChild(e element, key, value []byte, depth int) ([]byte
 	}
 	inline := value[bucketHeader:]
 	if len(inline) < pageHeader {
-		return nil, errors.New("bucket without a page")
+		return nil, errors.New("truncated inline bucket")
 	}
 	_, err := w.checkElements(inline, nil, depth+1)
 	return key, err

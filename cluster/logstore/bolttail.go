@@ -43,7 +43,8 @@ func boltDB(s *raftboltdb.BoltStore) *bbolt.DB {
 	return (*bbolt.DB)(conn.UnsafePointer())
 }
 
-// append stores entries and the new tail in one transaction. It must be called through f.write.
+// append stores entries and the new last index in one transaction. It must be called through
+// f.write.
 func (f *boltFile) append(entries []*raft.Log) error {
 	return f.db.Update(func(tx *bbolt.Tx) error {
 		logs := tx.Bucket(bucketLogs)
@@ -62,7 +63,7 @@ func (f *boltFile) append(entries []*raft.Log) error {
 	})
 }
 
-// truncate deletes all entries at or after index from, and stores the new tail, in one
+// truncate deletes all entries whose index is at least from, and stores the new last index, in one
 // transaction. It must be called through f.write.
 func (f *boltFile) truncate(from uint64) error {
 	return f.db.Update(func(tx *bbolt.Tx) error {
@@ -70,7 +71,7 @@ func (f *boltFile) truncate(from uint64) error {
 		if k, _ := c.Seek(indexKey(from)); k == nil {
 			return nil
 		}
-		tail := keyIndex(c.Prev()) // before deleting: Cursor.Last hangs in a tree of emptied pages
+		tail := keyIndex(c.Prev()) // read before deleting, because Cursor.Last hangs if the pages are empty
 		for k, _ := c.Seek(indexKey(from)); k != nil; k, _ = c.Next() {
 			if err := c.Delete(); err != nil {
 				return err
@@ -96,11 +97,11 @@ func (f *boltFile) checkTail() error {
 	}
 	tail, ok := unsealValue(keyTail, val)
 	if !ok || len(tail) != 8 {
-		return damaged(f.path, "wrong checksum of its tail marker")
+		return damaged(f.path, "tail marker checksum mismatch")
 	}
 	_, last, err := f.bounds()
 	if err == nil && !bytes.Equal(tail, indexKey(last)) {
-		return damaged(f.path, fmt.Sprintf("it ends at entry %d, but entry %d was stored", last, binary.BigEndian.Uint64(tail)))
+		return damaged(f.path, fmt.Sprintf("log ends at entry %d, expected %d", last, binary.BigEndian.Uint64(tail)))
 	}
 	return err
 }

@@ -6,13 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Cache limits. Only the newest entry may exceed them on its own. A healthy follower is at most two
-// requests behind; followers that lag beyond the cache are served from disk.
+// Hard limits of the cache, except that the newest entry is kept whatever its size. A healthy
+// follower is at most two requests behind; followers that lag beyond the cache are served from
+// disk.
 const (
 	cacheEntries = 4096
 	cacheBytes   = 16 << 20
-	// A cache of more than cacheMinEntries entries is held to cacheSoftBytes, about 100 ms of small
-	// writes at peak load.
+	// cacheSoftBytes is a lower size limit that applies only while the cache has more than
+	// cacheMinEntries entries. It is about 100 ms of small writes at peak load.
 	cacheMinEntries = 16
 	cacheSoftBytes  = 4 << 20
 )
@@ -38,7 +39,8 @@ func (c *cache) get(index uint64, log *raft.Log) bool {
 	return true
 }
 
-// add appends entries that are already durable. A gap before them clears the cache.
+// add appends entries that are already durable. If they do not directly follow the cached entries,
+// the cache is cleared first.
 func (c *cache) add(logs []*raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

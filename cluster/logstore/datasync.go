@@ -6,7 +6,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
-// Datasync flushes f's data to disk. Unlike [os.File.Sync], it does not wait for timestamps.
+// Datasync flushes f's data to disk. Unlike [os.File.Sync], it does not flush metadata such as
+// timestamps.
 func Datasync(f *os.File) error {
 	maxprocs.Blocks()
 	return datasync(f)

@@ -26,7 +26,7 @@ type deleter struct {
 	disk    fileSystem
 	step    int64       // bytes truncated at a time
 	onError func(error) // called when a file cannot be removed
-	// inline makes enqueue delete synchronously and without sleeping. For tests.
+	// inline makes enqueue delete the files synchronously and without sleeping. Only tests set it.
 	inline bool
 
 	mu     sync.Mutex

@@ -23,7 +23,7 @@ const (
 type directWriter struct {
 	file     *os.File // reopened with O_DIRECT; nil until first use
 	disabled bool     // direct I/O is unsupported, or the writer was released
-	buf      []byte   // aligned; starts with the contents of the block that contains end
+	buf      []byte   // aligned to directBlock; starts with a copy of the last, partly filled block
 	end      int64    // offset just past the last write
 }
 
@@ -44,7 +44,7 @@ func (w *directWriter) write(f *osFile, b []byte, at int64) (done bool, err erro
 			return false, err
 		}
 	}
-	copy(w.buf[head:], b) // a no-op if b came from buffer
+	copy(w.buf[head:], b) // a no-op if b was returned by w.buffer
 	clear(w.buf[head+len(b) : length])
 	err = f.writeDurably(w.file, w.buf[:length], at-int64(head))
 	if errors.Is(err, unix.EINVAL) { // not an I/O error: the file system needs a different alignment
@@ -88,16 +88,16 @@ func (w *directWriter) buffer(at int64, size int) []byte {
 func (w *directWriter) grow(n int) (length int) {
 	length = (n + directBlock - 1) / directBlock * directBlock
 	if old := w.buf; len(old) < length {
-		w.buf = aligned(max(length, 2*len(old)))
+		w.buf = alignedBuffer(max(length, 2*len(old)))
 		copy(w.buf, old[:min(len(old), directBlock)])
 	}
 	return length
 }
 
-// shrink frees the buffer.
-func (w *directWriter) shrink() { w.buf, w.end = nil, 0 }
+// freeBuffer frees the buffer.
+func (w *directWriter) freeBuffer() { w.buf, w.end = nil, 0 }
 
-func aligned(size int) []byte {
+func alignedBuffer(size int) []byte {
 	b := make([]byte, size+directBlock)
 	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) & (directBlock - 1)
 	return b[skip : skip+size : skip+size]

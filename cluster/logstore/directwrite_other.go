@@ -13,4 +13,4 @@ func (*directWriter) close() error { return nil }
 
 func (*directWriter) buffer(int64, int) []byte { return nil }
 
-func (*directWriter) shrink() {}
+func (*directWriter) freeBuffer() {}

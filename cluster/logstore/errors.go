@@ -18,14 +18,14 @@ var (
 	// ErrDamaged means that the file is corrupt.
 	ErrDamaged = errors.New("damaged")
 	// ErrHasState means that the file to be created already exists and is not empty.
-	ErrHasState = errors.New("already holds state")
+	ErrHasState = errors.New("already contains data")
 	// ErrWriteFailed means that an earlier write or fsync failed, leaving the file in an unknown
 	// state. All writes fail until the process restarts.
 	ErrWriteFailed = errors.New("an earlier write failed")
 	// ErrNoSpace means that the disk is full and nothing was written. A later write may succeed.
 	ErrNoSpace = errors.New("no space left on the disk")
 	// ErrNoStagedTerm means that LastVoteCand was set without a preceding LastVoteTerm.
-	ErrNoStagedTerm = errors.New("vote without a term")
+	ErrNoStagedTerm = errors.New("vote candidate set before its term")
 )
 
 // FileError describes a problem with a file.
@@ -50,14 +50,14 @@ type EntryError struct {
 
 // Error returns a single line that includes the remedy.
 func (e *EntryError) Error() string {
-	return fmt.Sprintf("%s: log entry %d is damaged (%s); restore this node from the others: remove it from the cluster, and join it again with an empty data directory and a new node id", e.Path, e.Index, e.Reason)
+	return fmt.Sprintf("%s: log entry %d is damaged (%s); restore this node from its peers: remove it from the cluster, and join it again with an empty data directory and a new node id", e.Path, e.Index, e.Reason)
 }
 
 // Unwrap returns ErrDamaged.
 func (e *EntryError) Unwrap() error { return ErrDamaged }
 
 func missing(path string) error {
-	return &FileError{path, ErrMissing, "is missing, although this node has state; was it removed, or is this the wrong data directory?"}
+	return &FileError{path, ErrMissing, "is missing, but this node was already initialized; was it removed, or is this the wrong data directory?"}
 }
 
 func inUse(path string) error {
@@ -69,17 +69,17 @@ func foreign(path, detail string) error {
 }
 
 // misplaced returns the error for a RaftKV file that belongs elsewhere. A bit flip in a field
-// without a checksum is indistinguishable from that.
+// without a checksum looks the same, so the message also gives the remedy for corruption.
 func misplaced(path, detail string) error {
-	return foreign(path, detail+"; put the right one back, or restore this node from the others")
+	return foreign(path, detail+"; put the correct file back, or restore this node from its peers")
 }
 
 func errHasState(path string) error {
-	return &FileError{path, ErrHasState, "already holds state; refusing to replace it"}
+	return &FileError{path, ErrHasState, "already contains data; refusing to replace it"}
 }
 
 func errGapAfterSnapshot(path string, snapshot uint64) error {
-	return damaged(path, fmt.Sprintf("it begins after entry %d, but the newest snapshot ends at %d", snapshot+1, snapshot))
+	return damaged(path, fmt.Sprintf("log is missing entry %d, which must follow the newest snapshot at entry %d", snapshot+1, snapshot))
 }
 
 func unknownFormat(path string, got, want any) error {
@@ -91,7 +91,7 @@ func wrongCluster(path, found, want string) error {
 }
 
 func damaged(path string, reason any) error {
-	return &FileError{path, ErrDamaged, fmt.Sprintf("is damaged (%v); restore this node from the others", reason)}
+	return &FileError{path, ErrDamaged, fmt.Sprintf("is damaged (%v); restore this node from its peers", reason)}
 }
 
 // errorDetail returns err's text without the path of a FileError.

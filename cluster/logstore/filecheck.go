@@ -11,29 +11,29 @@ import (
 // ErrReplaced means that the path of an open file now refers to a different file.
 var ErrReplaced = errors.New("replaced")
 
-// CheckSameFile verifies that path still refers to an open file, whose Stat method is held. It
-// returns ErrMissing if the file was removed or moved and ErrReplaced if it was replaced; in both
-// cases further writes would be lost on exit. Inconclusive errors, such as an NFS outage, yield
-// nil.
-func CheckSameFile(path string, held func() (os.FileInfo, error)) error {
-	now, err := os.Stat(path)
-	was, closed := held() // must come second: we close a file before removing it
+// CheckSameFile verifies that path still refers to an open file; statOpen is that file's Stat
+// method. It returns ErrMissing if the file was removed or moved and ErrReplaced if it was
+// replaced; in both cases further writes would be lost on exit. It returns nil after an
+// inconclusive error, such as an NFS outage.
+func CheckSameFile(path string, statOpen func() (os.FileInfo, error)) error {
+	atPath, err := os.Stat(path)
+	opened, statErr := statOpen() // must follow os.Stat, because we close our files before removing them
 	switch {
-	case closed != nil, err == nil && os.SameFile(now, was):
+	case statErr != nil, err == nil && os.SameFile(atPath, opened):
 		return nil
 	case err == nil:
-		return &FileError{path, ErrReplaced, "was replaced while this node ran"}
+		return &FileError{path, ErrReplaced, "was replaced while the node was running"}
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return &FileError{path, ErrMissing, "was removed or moved while this node ran"}
+		return &FileError{path, ErrMissing, "was removed or moved while the node was running"}
 	}
 	return nil
 }
 
 // CheckFiles implements Store.
-func (l *BoltLog) CheckFiles() error { return CheckSameFile(l.file.path, l.file.held.Stat) }
+func (l *BoltLog) CheckFiles() error { return CheckSameFile(l.file.path, l.file.handle.Stat) }
 
 // CheckFiles returns an error if the vote file was removed or replaced.
-func (v *VoteStore) CheckFiles() error { return CheckSameFile(v.file.path, v.file.held.Stat) }
+func (v *VoteStore) CheckFiles() error { return CheckSameFile(v.file.path, v.file.handle.Stat) }
 
 // CheckFiles implements Store. A missing spare segment holds no data and is recreated.
 func (s *Segments) CheckFiles() error {
@@ -52,8 +52,8 @@ func (s *Segments) CheckFiles() error {
 
 // checkFile calls CheckSameFile, except for the in-memory files of tests.
 func checkFile(path string, f file) error {
-	if held, ok := f.(*osFile); ok {
-		return CheckSameFile(path, held.Stat)
+	if statOpen, ok := f.(*osFile); ok {
+		return CheckSameFile(path, statOpen.Stat)
 	}
 	return nil
 }
@@ -73,18 +73,18 @@ func (p *preallocator) recreateIfMissing() error {
 		return err
 	}
 	p.ready, p.newest = nil, seg.id-1
-	err := errors.Join(seg.file.Close(), p.marker.setNewest(p.newest)) // or the next start would report it as missing
+	err := errors.Join(seg.file.Close(), p.marker.setNewest(p.newest)) // update the marker, or the next startup would report the segment as missing
 	if err == nil {
 		err = p.createSized(p.size)
 	}
 	if err == nil || errors.Is(err, ErrNoSpace) { // the next append that needs a segment retries
 		return nil
 	}
-	return fmt.Errorf("%s was removed while this node ran, and cannot be recreated: %w", seg.path, err)
+	return fmt.Errorf("%s was removed while the node was running, and cannot be recreated: %w", seg.path, err)
 }
 
-// CheckFiles returns an error if the snapshot directory was removed or replaced. CheckNewest checks
-// for the snapshot itself.
+// CheckFiles returns an error if the snapshot directory was removed or replaced. Use CheckNewest to
+// check that the newest snapshot file still exists.
 func (s *Snapshots) CheckFiles() error {
 	return CheckSameFile(s.dir, func() (os.FileInfo, error) { return s.disk.root.Stat(".") })
 }

@@ -38,8 +38,8 @@ type file interface {
 	Sync() error
 	// fill durably writes size zero bytes at offset 0. size is a multiple of segmentAlign.
 	fill(size int64) error
-	// buffer returns an empty slice with capacity size that append can write without copying. It
-	// may reuse the previous append's memory.
+	// buffer returns an empty slice with capacity size, which the append method can write at the
+	// given offset without copying. It may reuse the previous append's memory.
 	buffer(at int64, size int) []byte
 	// append durably writes b at the given offset. The rest of the file must be zeros.
 	append(b []byte, at int64) error

@@ -35,7 +35,7 @@ func lockError(path string, err error) error {
 	case errors.Is(err, syscall.ENOTSUP), errors.Is(err, syscall.EOPNOTSUPP), errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EINVAL):
 		return fmt.Errorf("%s cannot be locked: its file system does not support locks (%w); use a data directory on a local disk", path, err)
 	case errors.Is(err, syscall.EBADF):
-		return fmt.Errorf("%s cannot be locked: its file system requires write access for that (%w); make it writable for this user", path, err)
+		return fmt.Errorf("%s cannot be locked: its file system requires write access for locking (%w); make it writable for this user", path, err)
 	}
 	return fmt.Errorf("%s cannot be locked: %w; check the system log for disk errors", path, err)
 }

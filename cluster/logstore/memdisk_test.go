@@ -177,7 +177,7 @@ func (f *memFile) writeAsync(b []byte) error {
 	return err
 }
 
-func (f *memFile) fill(size int64) error { return zero(f, 0, size) }
+func (f *memFile) fill(size int64) error { return writeZeros(f, 0, size) }
 
 func (*memFile) buffer(int64, int) []byte { return nil }
 

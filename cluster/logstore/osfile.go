@@ -30,13 +30,13 @@ func (f *osFile) hasRingLocked() bool {
 	return f.ring != nil
 }
 
-// writeDurably writes b and waits for the disk. to is either f.File or the same file opened with
-// O_DSYNC.
-func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
+// writeDurably writes b and waits until it is on disk. dst is either f.File or the same file opened
+// with O_DSYNC.
+func (f *osFile) writeDurably(dst *os.File, b []byte, at int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.hasRingLocked() {
-		if write := (uring.Op{FD: to.Fd(), Data: b, At: at}); to == f.File {
+		if write := (uring.Op{FD: dst.Fd(), Data: b, At: at}); dst == f.File {
 			f.ring.Start(write, uring.Op{FD: write.FD})
 		} else {
 			f.ring.Start(write)
@@ -46,10 +46,10 @@ func (f *osFile) writeDurably(to *os.File, b []byte, at int64) error {
 		}
 	}
 	maxprocs.Blocks()
-	if _, err := to.WriteAt(b, at); err != nil || to != f.File {
+	if _, err := dst.WriteAt(b, at); err != nil || dst != f.File {
 		return err
 	}
-	return datasync(to)
+	return datasync(dst)
 }
 
 // pathError wraps an io_uring error the way package os would.
@@ -60,8 +60,8 @@ func (f *osFile) pathError(err error) error {
 	return &os.PathError{Op: "write", Path: f.Name(), Err: err}
 }
 
-// fill uses the append path, which bypasses the page cache and blocks no thread. It writes in small
-// steps so that log appends can interleave.
+// fill writes the zeros with f.append, which bypasses the page cache and blocks no thread. It
+// writes in small steps so that log appends can interleave.
 func (f *osFile) fill(size int64) error {
 	zeros := f.buffer(0, fillStep)[:fillStep]
 	clear(zeros)
@@ -70,7 +70,7 @@ func (f *osFile) fill(size int64) error {
 			return err
 		}
 	}
-	f.direct.shrink()
+	f.direct.freeBuffer()
 	return nil
 }
 

@@ -21,8 +21,8 @@ type ReconciledLog struct {
 
 	base atomic.Pointer[EntryID] // last entry of the snapshot that the state was restored from; never nil
 	// conflict is the snapshot's last index if the log conflicts with the snapshot, and 0
-	// otherwise. Entries up to that index may belong to a divergent history; later entries
-	// certainly do.
+	// otherwise. In a conflicting log, entries up to that index may differ from the committed
+	// history, and all later entries certainly differ.
 	conflict atomic.Uint64
 	mu       sync.Mutex // serializes changes to conflict
 }
@@ -30,17 +30,17 @@ type ReconciledLog struct {
 // Reconcile wraps logs at startup, emptying the log if it conflicts with the newest snapshot. Call
 // Verify first.
 func Reconcile(logs Store, snaps *Snapshots) (*ReconciledLog, error) {
-	j := &ReconciledLog{Store: logs, snaps: snaps}
-	if err := j.SnapshotInstalled(); err != nil {
+	r := &ReconciledLog{Store: logs, snaps: snaps}
+	if err := r.SnapshotInstalled(); err != nil {
 		return nil, err
 	}
-	return j, j.dropConflicting()
+	return r, r.dropConflicting()
 }
 
 // SnapshotInstalled must be called after the state machine is restored from the newest snapshot and
 // before Restore returns to hashicorp/raft.
-func (j *ReconciledLog) SnapshotInstalled() error {
-	metas, err := j.snaps.List()
+func (r *ReconciledLog) SnapshotInstalled() error {
+	metas, err := r.snaps.List()
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (j *ReconciledLog) SnapshotInstalled() error {
 	if len(metas) > 0 {
 		at = EntryID{metas[0].Index, metas[0].Term}
 	}
-	matches, err := matchesSnapshot(j.Store, at)
+	matches, err := matchesSnapshot(r.Store, at)
 	if err != nil {
 		return err
 	}
@@ -56,10 +56,10 @@ func (j *ReconciledLog) SnapshotInstalled() error {
 	if matches {
 		conflict = 0
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.conflict.Store(conflict)
-	j.base.Store(&at)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.conflict.Store(conflict)
+	r.base.Store(&at)
 	return nil
 }
 
@@ -93,11 +93,11 @@ func matchesSnapshot(logs Store, snapshot EntryID) (bool, error) {
 
 // AdjustRequest rewrites an incoming request to work around two hashicorp/raft bugs. It must be
 // called on every request before hashicorp/raft sees it.
-func (j *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
+func (r *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 	// hashicorp/raft applies everything up to the leader's commit index, but local entries beyond
-	// this request may be divergent.
+	// this request may differ from the leader's.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
-	if base := *j.base.Load(); base.Index > 0 && base == (EntryID{req.PrevLogEntry, req.PrevLogTerm}) {
+	if base := *r.base.Load(); base.Index > 0 && base == (EntryID{req.PrevLogEntry, req.PrevLogTerm}) {
 		// The snapshot includes the previous entry, so skip the consistency check. hashicorp/raft
 		// would compare against a superseded or missing entry.
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
@@ -105,70 +105,70 @@ func (j *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 }
 
 // GetLog hides entries that the snapshot has superseded, so that they are never replicated.
-func (j *ReconciledLog) GetLog(index uint64, log *raft.Log) error {
-	if index <= j.conflict.Load() {
+func (r *ReconciledLog) GetLog(index uint64, log *raft.Log) error {
+	if index <= r.conflict.Load() {
 		return raft.ErrLogNotFound
 	}
-	return j.Store.GetLog(index, log)
+	return r.Store.GetLog(index, log)
 }
 
 // StoreLog implements raft.LogStore.
-func (j *ReconciledLog) StoreLog(log *raft.Log) error { return j.StoreLogs([]*raft.Log{log}) }
+func (r *ReconciledLog) StoreLog(log *raft.Log) error { return r.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs appends entries, first emptying the log if it conflicts with the snapshot.
-func (j *ReconciledLog) StoreLogs(logs []*raft.Log) error {
-	if j.conflict.Load() > 0 {
-		if err := j.dropConflicting(); err != nil {
+func (r *ReconciledLog) StoreLogs(logs []*raft.Log) error {
+	if r.conflict.Load() > 0 {
+		if err := r.dropConflicting(); err != nil {
 			return err
 		}
 	}
-	return j.Store.StoreLogs(logs)
+	return r.Store.StoreLogs(logs)
 }
 
 // StoresEarly implements EarlyStore.
-func (j *ReconciledLog) StoresEarly() bool {
-	e, ok := j.Store.(EarlyStore)
+func (r *ReconciledLog) StoresEarly() bool {
+	e, ok := r.Store.(EarlyStore)
 	return ok && e.StoresEarly()
 }
 
 // StoreLogsEarly implements EarlyStore.
-func (j *ReconciledLog) StoreLogsEarly(logs []*raft.Log, started func()) error {
-	if j.conflict.Load() > 0 {
-		return j.StoreLogs(logs)
+func (r *ReconciledLog) StoreLogsEarly(logs []*raft.Log, started func()) error {
+	if r.conflict.Load() > 0 {
+		return r.StoreLogs(logs)
 	}
-	return j.Store.(EarlyStore).StoreLogsEarly(logs, started)
+	return r.Store.(EarlyStore).StoreLogsEarly(logs, started)
 }
 
 // DeleteRange implements raft.LogStore. A conflicting log is deleted entirely or not at all,
 // because a partial deletion could remove the evidence of the conflict.
-func (j *ReconciledLog) DeleteRange(from, to uint64) error {
-	if j.conflict.Load() == 0 {
-		return j.Store.DeleteRange(from, to)
+func (r *ReconciledLog) DeleteRange(from, to uint64) error {
+	if r.conflict.Load() == 0 {
+		return r.Store.DeleteRange(from, to)
 	}
-	if last, err := j.Store.LastIndex(); err != nil || to < last {
+	if last, err := r.Store.LastIndex(); err != nil || to < last {
 		return err
 	}
-	return j.dropConflicting()
+	return r.dropConflicting()
 }
 
 // dropConflicting empties the log if it conflicts with the snapshot.
-func (j *ReconciledLog) dropConflicting() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.conflict.Load() == 0 {
+func (r *ReconciledLog) dropConflicting() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.conflict.Load() == 0 {
 		return nil
 	}
-	first, err := j.Store.FirstIndex()
+	first, err := r.Store.FirstIndex()
 	if err != nil {
 		return err
 	}
-	last, err := j.Store.LastIndex()
+	last, err := r.Store.LastIndex()
 	if err != nil {
 		return err
 	}
-	if err := j.Store.DeleteRange(first, last); err != nil {
+	if err := r.Store.DeleteRange(first, last); err != nil {
 		return err
 	}
-	j.conflict.Store(0)
+	r.conflict.Store(0)
 	return nil
 }

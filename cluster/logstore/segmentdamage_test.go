@@ -344,7 +344,7 @@ func TestWrongSegmentFiles(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
-		if c.name == "segments swapped" && !strings.Contains(err.Error(), "has the name of") {
+		if c.name == "segments swapped" && !strings.Contains(err.Error(), "file name says") {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		w.tryOpen(t, d.killed(), c.name)
@@ -482,7 +482,7 @@ func mutateRecord(b []byte, at int, with byte) bool {
 	case 5:
 		r.index = 1<<64 - 1
 	case 6:
-		r.batch += 8
+		r.batchOffset += 8
 	}
 	r.put(b[at:], h.sum)
 	return true

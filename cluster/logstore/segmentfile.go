@@ -18,13 +18,13 @@ const (
 	// segmentStart is the offset of the first record. The header has the first page to itself.
 	segmentStart      = 4096
 	segmentHeaderSize = 256 // fits in one sector
-	segmentUUID       = 72  // offset of the cluster UUID in the header
-	maxUUID           = segmentHeaderSize - segmentUUID
+	segmentUUIDOffset = 72  // offset of the cluster UUID in the header
+	maxUUIDLen        = segmentHeaderSize - segmentUUIDOffset
 	segmentAlign      = 64 << 10 // segment sizes are multiples of this
 	segmentExt        = ".seg"
 	zeroStep          = 1 << 20 // bytes zeroed between syncs
-	// maxSegment keeps offsets well within 32 bits.
-	maxSegment = 3 << 30
+	// maxSegmentSize is the largest segment size. It keeps offsets well within 32 bits.
+	maxSegmentSize = 3 << 30
 )
 
 // segment is one file of the log. It is created zero-filled at its full size and then written once,
@@ -34,7 +34,7 @@ type segment struct {
 	path string
 	file file
 	size int64  // capacity, including the header
-	seed uint32 // header checksum; salted, so that records from other files never validate
+	seed uint32 // header checksum, which seeds record checksums; salted, so records from other files never validate
 
 	// offsets[i] is the offset of entry base+i. Guarded by Segments.mu.
 	base    uint64
@@ -44,8 +44,9 @@ type segment struct {
 	appends int64
 }
 
-// largeAppend is the append size above which zero-filling a segment costs more than the metadata
-// updates for writing to fallocated extents.
+// largeAppend is the append size above which new segments are not zero-filled. Zero-filling avoids
+// a metadata update on each write to fallocated space, but for large appends it costs more than it
+// saves.
 const largeAppend = 256 << 10
 
 // hadLargeAppends reports whether the segment's average append was large.
@@ -65,10 +66,11 @@ func segmentID(name string) (uint64, bool) {
 	return id, err == nil && id > 0
 }
 
-// identity is recorded in every file of a log.
+// identity names the cluster and the log that a file belongs to. It is recorded in every file of a
+// log.
 type identity struct {
 	uuid string   // cluster UUID
-	log  [16]byte // random; detects files from another node of the same cluster
+	log  [16]byte // random log ID; detects files from another node of the same cluster
 }
 
 func encodeSegmentHeader(owner identity, id uint64, size int64) []byte {
@@ -80,7 +82,7 @@ func encodeSegmentHeader(owner identity, id uint64, size int64) []byte {
 	copy(b[32:], owner.log[:])
 	rand.Read(b[48:64])
 	binary.LittleEndian.PutUint32(b[64:], uint32(len(owner.uuid)))
-	copy(b[segmentUUID:], owner.uuid)
+	copy(b[segmentUUIDOffset:], owner.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	return b
 }
@@ -95,20 +97,20 @@ type segmentHeader struct {
 // parseSegmentHeader decodes a header. path is only used in errors.
 func parseSegmentHeader(b []byte, path string) (h segmentHeader, err error) {
 	if len(b) < segmentHeaderSize || string(b[:8]) != segmentMagic {
-		return h, damaged(path, "its header was overwritten")
+		return h, damaged(path, "invalid magic number in header")
 	}
 	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentHeaderSize], castagnoli) {
 		return h, unknownFormat(path, f, segmentFormat)
 	}
 	h.sum = binary.LittleEndian.Uint32(b[8:])
 	n := binary.LittleEndian.Uint32(b[64:])
-	if h.sum != crc32.Checksum(b[12:segmentHeaderSize], castagnoli) || n > maxUUID {
-		return h, damaged(path, "wrong checksum of its header")
+	if h.sum != crc32.Checksum(b[12:segmentHeaderSize], castagnoli) || n > maxUUIDLen {
+		return h, damaged(path, "header checksum mismatch")
 	}
 	h.id = binary.LittleEndian.Uint64(b[16:])
 	h.size = int64(binary.LittleEndian.Uint64(b[24:]))
 	copy(h.owner.log[:], b[32:])
-	h.owner.uuid = string(b[segmentUUID : segmentUUID+n])
+	h.owner.uuid = string(b[segmentUUIDOffset : segmentUUIDOffset+n])
 	return h, nil
 }
 
@@ -120,9 +122,9 @@ func (h *segmentHeader) check(owner identity, id uint64, path string) error {
 	case h.owner.log != owner.log:
 		return misplaced(path, "was copied from the log of another node")
 	case h.id != id:
-		return damaged(path, fmt.Sprintf("it is segment %d, but has the name of segment %d", h.id, id))
-	case h.size < segmentStart || h.size > maxSegment:
-		return damaged(path, "invalid size in its header")
+		return damaged(path, fmt.Sprintf("header says segment %d, but file name says segment %d", h.id, id))
+	case h.size < segmentStart || h.size > maxSegmentSize:
+		return damaged(path, "invalid segment size in header")
 	}
 	return nil
 }
@@ -166,9 +168,9 @@ func (seg *segment) writeHeader(owner identity) error {
 	return seg.file.Sync()
 }
 
-// zero overwrites the byte range [from, to) with zeros. It syncs after each step, because a backlog
+// writeZeros overwrites the byte range [from, to) with zeros. It syncs after each step, because a backlog
 // of dirty pages would delay the log's own syncs.
-func zero(f file, from, to int64) error {
+func writeZeros(f file, from, to int64) error {
 	zeros := make([]byte, min(zeroStep, max(0, to-from)))
 	for from < to {
 		n := min(int64(len(zeros)), to-from)
@@ -189,7 +191,7 @@ func (seg *segment) grow(owner identity, size int64) (err error, indeterminate b
 	if err := seg.file.reserve(size); err != nil {
 		return err, false
 	}
-	if err := zero(seg.file, seg.size, size); err != nil {
+	if err := writeZeros(seg.file, seg.size, size); err != nil {
 		return err, false
 	}
 	seg.size = size
@@ -206,7 +208,7 @@ func (seg *segment) trim(b bounds) {
 		seg.offsets = nil
 		return
 	}
-	if over := seg.base + uint64(len(seg.offsets)) - 1; over > b.last {
+	if last := seg.base + uint64(len(seg.offsets)) - 1; last > b.last {
 		seg.offsets = seg.offsets[:b.last-seg.base+1]
 	}
 	if seg.base < b.first {
@@ -245,10 +247,11 @@ func (b bounds) without(min, max uint64) (bounds, error) {
 	case max >= b.last:
 		return bounds{b.first, min - 1}, nil
 	}
-	return b, fmt.Errorf("the entries %d to %d are in the middle of the log, which has %d to %d", min, max, b.first, b.last)
+	return b, fmt.Errorf("cannot delete entries %d to %d from the middle of the log (entries %d to %d)", min, max, b.first, b.last)
 }
 
-// within reports whether b can result from deleting entries from before.
+// within reports whether b is a valid result of deleting entries from a log whose bounds were
+// before.
 func (b bounds) within(before bounds) bool {
 	return b.empty() && b.first == 0 || !b.empty() && b.first >= before.first && b.last <= before.last && b.first <= b.last && b.first > 0
 }

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	markerName   = "tail"
-	markerMagic  = "raftkvLT"
-	markerSize   = 512 // one sector, so writes are atomic
-	markerFormat = 1
-	markerUUID   = 88
+	markerName       = "tail"
+	markerMagic      = "raftkvLT"
+	markerSize       = 512 // one sector, so writes are atomic
+	markerFormat     = 1
+	markerUUIDOffset = 88
 )
 
 // position is a boundary between appends: an offset in a segment, plus the checksum of the
@@ -31,8 +31,8 @@ func (p position) after(other position) bool {
 }
 
 // tailMarker is the file that records how far the log extends and which segment is the newest.
-// Recovery uses it to tell a corrupt acknowledged append from a torn one, and to detect a missing
-// segment.
+// Recovery uses it to distinguish an acknowledged append that was later corrupted from a torn
+// write, and to detect a missing segment.
 //
 // The marker is written after each append without a sync, so it survives a process crash. After
 // power loss it may lag the log but is never ahead of it. It is synced before a new segment is
@@ -50,114 +50,114 @@ type tailMarker struct {
 }
 
 // set records the position without syncing.
-func (n *tailMarker) set(at position) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.at = at
-	return n.write()
+func (m *tailMarker) set(at position) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.at = at
+	return m.write()
 }
 
 // setNewest durably records the newest segment's ID.
-func (n *tailMarker) setNewest(id uint64) error {
-	n.mu.Lock()
-	n.newest = id
-	err := n.write()
-	n.mu.Unlock()
+func (m *tailMarker) setNewest(id uint64) error {
+	m.mu.Lock()
+	m.newest = id
+	err := m.write()
+	m.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return n.sync()
+	return m.sync()
 }
 
 // sync makes the marker durable without holding mu.
-func (n *tailMarker) sync() error {
-	n.mu.Lock()
-	at := n.at
-	n.mu.Unlock()
-	if err := n.file.Sync(); err != nil {
+func (m *tailMarker) sync() error {
+	m.mu.Lock()
+	at := m.at
+	m.mu.Unlock()
+	if err := m.file.Sync(); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	n.synced = at
-	n.mu.Unlock()
+	m.mu.Lock()
+	m.synced = at
+	m.mu.Unlock()
 	return nil
 }
 
 // current returns the recorded position and whether it is durable.
-func (n *tailMarker) current() (at position, durable bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.at, n.at == n.synced
+func (m *tailMarker) current() (at position, durable bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.at, m.at == m.synced
 }
 
-// write encodes the marker and starts writing it. The caller holds n.mu.
-func (n *tailMarker) write() error {
-	b := n.buf[:]
+// write encodes the marker and starts writing it. The caller holds m.mu.
+func (m *tailMarker) write() error {
+	b := m.buf[:]
 	clear(b)
 	copy(b, markerMagic)
 	binary.LittleEndian.PutUint32(b[12:], markerFormat)
-	binary.LittleEndian.PutUint64(b[16:], n.newest)
-	binary.LittleEndian.PutUint64(b[24:], n.at.segment)
-	binary.LittleEndian.PutUint64(b[32:], uint64(n.at.end))
-	binary.LittleEndian.PutUint32(b[40:], n.at.sum)
-	binary.LittleEndian.PutUint64(b[48:], n.at.index)
-	copy(b[56:], n.owner.log[:])
-	binary.LittleEndian.PutUint32(b[80:], uint32(len(n.owner.uuid)))
-	copy(b[markerUUID:], n.owner.uuid)
+	binary.LittleEndian.PutUint64(b[16:], m.newest)
+	binary.LittleEndian.PutUint64(b[24:], m.at.segment)
+	binary.LittleEndian.PutUint64(b[32:], uint64(m.at.end))
+	binary.LittleEndian.PutUint32(b[40:], m.at.sum)
+	binary.LittleEndian.PutUint64(b[48:], m.at.index)
+	copy(b[56:], m.owner.log[:])
+	binary.LittleEndian.PutUint32(b[80:], uint32(len(m.owner.uuid)))
+	copy(b[markerUUIDOffset:], m.owner.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
-	return n.file.writeAsync(b)
+	return m.file.writeAsync(b)
 }
 
 // openMarker opens and reads a log's tail marker, whose lock guards the whole log. An empty uuid
 // matches any cluster.
 func openMarker(disk fileSystem, path, uuid string, write bool) (_ *tailMarker, err error) {
-	n := &tailMarker{path: path}
-	if n.file, err = disk.open(path, write); err != nil {
+	m := &tailMarker{path: path}
+	if m.file, err = disk.open(path, write); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, missing(path)
 		}
 		return nil, err
 	}
-	if err = disk.lock(n.file, path, !write); err == nil {
-		err = n.read(uuid)
+	if err = disk.lock(m.file, path, !write); err == nil {
+		err = m.read(uuid)
 	}
 	if err != nil {
-		return nil, errors.Join(err, n.file.Close())
+		return nil, errors.Join(err, m.file.Close())
 	}
-	return n, nil
+	return m, nil
 }
 
-func (n *tailMarker) read(uuid string) error {
-	b := n.buf[:]
-	if size, err := n.file.Size(); err != nil {
+func (m *tailMarker) read(uuid string) error {
+	b := m.buf[:]
+	if size, err := m.file.Size(); err != nil {
 		return err
 	} else if size != markerSize {
-		return damaged(n.path, fmt.Sprintf("it has %d bytes instead of %d", size, markerSize))
+		return damaged(m.path, fmt.Sprintf("file has %d bytes, expected %d", size, markerSize))
 	}
-	if _, err := n.file.ReadAt(b, 0); err != nil {
+	if _, err := m.file.ReadAt(b, 0); err != nil {
 		return err
 	}
 	length := binary.LittleEndian.Uint32(b[80:])
 	intact := binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:], castagnoli)
 	switch format := binary.LittleEndian.Uint32(b[12:]); {
 	case string(b[:8]) != markerMagic:
-		return damaged(n.path, "its header was overwritten")
+		return damaged(m.path, "invalid magic number in header")
 	case !intact:
-		return damaged(n.path, "wrong checksum")
+		return damaged(m.path, "checksum mismatch")
 	case format != markerFormat:
-		return unknownFormat(n.path, format, markerFormat)
-	case length > maxUUID:
-		return damaged(n.path, "invalid length")
+		return unknownFormat(m.path, format, markerFormat)
+	case length > maxUUIDLen:
+		return damaged(m.path, "invalid cluster UUID length")
 	}
-	n.newest = binary.LittleEndian.Uint64(b[16:])
-	n.at = position{
+	m.newest = binary.LittleEndian.Uint64(b[16:])
+	m.at = position{
 		segment: binary.LittleEndian.Uint64(b[24:]), end: int64(binary.LittleEndian.Uint64(b[32:])),
 		sum: binary.LittleEndian.Uint32(b[40:]), index: binary.LittleEndian.Uint64(b[48:]),
 	}
-	copy(n.owner.log[:], b[56:])
-	n.owner.uuid = string(b[markerUUID : markerUUID+length])
-	if uuid != "" && n.owner.uuid != uuid {
-		return wrongCluster(n.path, n.owner.uuid, uuid)
+	copy(m.owner.log[:], b[56:])
+	m.owner.uuid = string(b[markerUUIDOffset : markerUUIDOffset+length])
+	if uuid != "" && m.owner.uuid != uuid {
+		return wrongCluster(m.path, m.owner.uuid, uuid)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func WithSegmentSize(bytes int64) Option {
 	}
 }
 
-func defaultSegments(opts ...Option) segmentOptions {
+func newSegmentOptions(opts ...Option) segmentOptions {
 	o := segmentOptions{disk: osFS{}, size: segmentSize, step: deleteStep}
 	for _, set := range opts {
 		set(&o)
@@ -50,25 +50,25 @@ func defaultSegments(opts ...Option) segmentOptions {
 // CreateSegments atomically creates an empty log directory for the given cluster and opens it. It
 // replaces an existing empty log and returns ErrHasState for a log with entries.
 func CreateSegments(path, uuid string, opts ...Option) (*Segments, error) {
-	return createSegments(path, uuid, defaultSegments(opts...))
+	return createSegments(path, uuid, newSegmentOptions(opts...))
 }
 
 // OpenSegments opens an existing log, verifies every record, and erases any torn append. Errors
 // wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
 func OpenSegments(path, uuid string, opts ...Option) (*Segments, error) {
-	return openSegments(path, uuid, defaultSegments(opts...))
+	return openSegments(path, uuid, newSegmentOptions(opts...))
 }
 
 // ReadSegments is like OpenSegments but read-only. It locks out writers until the log is closed.
 func ReadSegments(path, uuid string) (*Segments, error) {
-	o := defaultSegments()
+	o := newSegmentOptions()
 	o.readOnly = true
 	return openSegments(path, uuid, o)
 }
 
 func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
-	if len(uuid) > maxUUID {
-		return nil, fmt.Errorf("%s: a cluster's UUID can have at most %d bytes", path, maxUUID)
+	if len(uuid) > maxUUIDLen {
+		return nil, fmt.Errorf("%s: cluster UUID is longer than %d bytes", path, maxUUIDLen)
 	}
 	if err := checkSegmentsReplaceable(path, o); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &recovery{disk: o.disk, dir: path, marker: marker, write: !o.readOnly}
+	r := &recovery{disk: o.disk, dir: path, marker: marker, writable: !o.readOnly}
 	if err = r.read(); err == nil && !o.readOnly {
 		err = asNoSpace(path, r.repair())
 	}

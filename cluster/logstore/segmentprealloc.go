@@ -19,23 +19,24 @@ type preallocator struct {
 	marker *tailMarker
 	ticker *ticker.Ticker
 	// deleter is flushed to free space when the disk is full.
-	deleter *deleter
-	large   atomic.Bool // the last full segment had large appends
+	deleter      *deleter
+	largeAppends atomic.Bool // the last full segment had large appends
 
 	mu     sync.Mutex // held while creating a segment
 	ready  []*segment // oldest first; guarded by mu
-	newest uint64     // guarded by mu
+	newest uint64     // ID of the newest segment; guarded by mu
 
 	wake, quit chan struct{}
 	wg         sync.WaitGroup
 	stopOnce   sync.Once
 }
 
-// start starts the goroutine. It reports errors that must stop all writes to failed.
-func (p *preallocator) start(failed func(error)) {
+// start starts the background goroutine, which calls onFatal with any error that must stop all
+// writes.
+func (p *preallocator) start(onFatal func(error)) {
 	p.wake, p.quit = make(chan struct{}, 1), make(chan struct{})
 	p.wake <- struct{}{}
-	p.wg.Go(func() { p.run(failed) })
+	p.wg.Go(func() { p.run(onFatal) })
 }
 
 // stop stops the goroutine and waits for it to exit.
@@ -47,7 +48,7 @@ func (p *preallocator) stop() {
 	p.wg.Wait()
 }
 
-func (p *preallocator) run(failed func(error)) {
+func (p *preallocator) run(onFatal func(error)) {
 	var seen position
 	for {
 		select {
@@ -55,13 +56,13 @@ func (p *preallocator) run(failed func(error)) {
 			return
 		case <-p.wake:
 			if err := p.prepare(); errors.Is(err, ErrWriteFailed) {
-				failed(err)
+				onFatal(err)
 			}
 		case <-p.ticker.Next(idleSyncInterval):
 			at, durable := p.marker.current()
 			if at == seen && !durable {
 				if err := p.marker.sync(); err != nil {
-					failed(err)
+					onFatal(err)
 				}
 			}
 			seen = at
@@ -80,18 +81,18 @@ func (p *preallocator) prepare() error {
 	return p.createSized(p.size)
 }
 
-// take returns a spare segment of at least need bytes.
-func (p *preallocator) take(need int64) (*segment, error) {
+// take removes and returns a spare segment of at least minSize bytes.
+func (p *preallocator) take(minSize int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.ready) == 0 {
-		if err := p.create(need); err != nil {
+		if err := p.create(minSize); err != nil {
 			return nil, err
 		}
 	}
 	seg := p.ready[0]
-	if seg.size < need {
-		if err := p.grow(seg, need); err != nil {
+	if seg.size < minSize {
+		if err := p.grow(seg, minSize); err != nil {
 			return nil, err
 		}
 	}
@@ -105,18 +106,18 @@ func (p *preallocator) take(need int64) (*segment, error) {
 	return seg, nil
 }
 
-// create creates a segment of at least need bytes. If the disk is full, it flushes pending
+// create creates a segment of at least minSize bytes. If the disk is full, it flushes pending
 // deletions and then tries the smallest sufficient size.
-func (p *preallocator) create(need int64) error {
+func (p *preallocator) create(minSize int64) error {
 	size := p.size
-	if need > size {
-		size = roundUp(need)
+	if minSize > size {
+		size = roundUp(minSize)
 	}
 	err := p.createSized(size)
 	if errors.Is(err, ErrNoSpace) && p.deleter.flush() {
 		err = p.createSized(size)
 	}
-	if small := roundUp(need); errors.Is(err, ErrNoSpace) && small < size {
+	if small := roundUp(minSize); errors.Is(err, ErrNoSpace) && small < size {
 		err = p.createSized(small)
 	}
 	return err
@@ -124,7 +125,7 @@ func (p *preallocator) create(need int64) error {
 
 // createSized adds a spare segment of exactly size bytes. The caller holds p.mu.
 func (p *preallocator) createSized(size int64) error {
-	seg, err := createSegment(p.disk, p.dir, segmentHeader{id: p.newest + 1, size: size, owner: p.marker.owner}, p.large.Load())
+	seg, err := createSegment(p.disk, p.dir, segmentHeader{id: p.newest + 1, size: size, owner: p.marker.owner}, p.largeAppends.Load())
 	if err != nil {
 		return asNoSpace(p.dir, err)
 	}
@@ -137,8 +138,8 @@ func (p *preallocator) createSized(size int64) error {
 }
 
 // grow enlarges a spare segment. The caller holds p.mu.
-func (p *preallocator) grow(seg *segment, need int64) error {
-	err, indeterminate := seg.grow(p.marker.owner, roundUp(need))
+func (p *preallocator) grow(seg *segment, minSize int64) error {
+	err, indeterminate := seg.grow(p.marker.owner, roundUp(minSize))
 	if indeterminate {
 		return fmt.Errorf("%s: %w", seg.path, stripPath(err))
 	}

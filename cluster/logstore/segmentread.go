@@ -64,7 +64,7 @@ func (p location) read(index uint64) (raft.Log, error) {
 		}
 		h, ok := parseHeader(head, p.at, p.limit, p.seg.seed)
 		if !ok {
-			return raft.Log{}, errors.New("wrong checksum of its header")
+			return raft.Log{}, errors.New("header checksum mismatch")
 		}
 		size = h.size()
 	}
@@ -91,10 +91,10 @@ func (s *Segments) Each(after uint64, fn func(*raft.Log) error) error {
 		return err
 	}
 	s.mu.RLock()
-	var all []reader
+	var all []segmentReader
 	for _, seg := range s.segs {
 		if len(seg.offsets) > 0 {
-			all = append(all, reader{seg: seg, base: seg.base, offsets: slices.Clone(seg.offsets), end: seg.end})
+			all = append(all, segmentReader{seg: seg, base: seg.base, offsets: slices.Clone(seg.offsets), end: seg.end})
 		}
 	}
 	s.mu.RUnlock()
@@ -106,8 +106,8 @@ func (s *Segments) Each(after uint64, fn func(*raft.Log) error) error {
 	return nil
 }
 
-// reader reads a segment's entries sequentially.
-type reader struct {
+// segmentReader reads a segment's entries sequentially.
+type segmentReader struct {
 	seg     *segment
 	base    uint64
 	offsets []uint32
@@ -117,7 +117,7 @@ type reader struct {
 	from int64  // segment offset of buf
 }
 
-func (r *reader) each(fn func(*raft.Log) error) error {
+func (r *segmentReader) each(fn func(*raft.Log) error) error {
 	for i, at := range r.offsets {
 		index := r.base + uint64(i)
 		limit := r.end
@@ -135,7 +135,7 @@ func (r *reader) each(fn func(*raft.Log) error) error {
 	return nil
 }
 
-func (r *reader) read(p location, index uint64) (raft.Log, error) {
+func (r *segmentReader) read(p location, index uint64) (raft.Log, error) {
 	if p.limit-p.at > readAhead {
 		return p.read(index)
 	}

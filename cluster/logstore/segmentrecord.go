@@ -20,7 +20,8 @@ const (
 const (
 	// recordEntry holds a log entry.
 	recordEntry = 1
-	// recordBounds deletes all earlier entries outside its bounds.
+	// recordBounds holds the log's new first and last index. It deletes all previously written
+	// entries outside that range.
 	recordBounds = 2
 	// recordLink starts a segment. It holds the log's bounds and the end offset of the previous
 	// segment.
@@ -35,19 +36,19 @@ const flagLast = 1
 // checksums of the body and of the previous record, so a chain of valid headers proves both content
 // and order.
 type record struct {
-	sum      uint32
-	bodySum  uint32 // covers data, extensions and padding
-	prev     uint32 // sum of the previous record, across segments; 0 for the log's first record
-	at       uint32 // offset of this record in the segment
-	batch    uint32 // offset of the first record of the same append
-	dataLen  uint32
-	extLen   uint32
-	kind     uint8
-	logType  uint8
-	flags    uint8
-	index    uint64 // entry index, or bounds.first
-	term     uint64 // entry term, or bounds.last
-	appended int64  // AppendedAt in Unix nanoseconds, or 0; for a link, the previous segment's end offset
+	sum         uint32
+	bodySum     uint32 // covers data, extensions and padding
+	prev        uint32 // sum of the previous record, across segments; 0 for the log's first record
+	at          uint32 // offset of this record in the segment
+	batchOffset uint32 // offset of the first record of the same append
+	dataLen     uint32
+	extLen      uint32
+	kind        uint8
+	logType     uint8
+	flags       uint8
+	index       uint64 // entry index; in a bounds or link record, the log's first index
+	term        uint64 // entry term; in a bounds or link record, the log's last index
+	appended    int64  // AppendedAt in Unix nanoseconds, or 0; for a link, the previous segment's end offset
 }
 
 // size returns the record's encoded size, including header and padding.
@@ -68,7 +69,7 @@ func (r *record) put(b []byte, seed uint32) {
 	binary.LittleEndian.PutUint32(b[4:], r.bodySum)
 	binary.LittleEndian.PutUint32(b[8:], r.prev)
 	binary.LittleEndian.PutUint32(b[12:], r.at)
-	binary.LittleEndian.PutUint32(b[16:], r.batch)
+	binary.LittleEndian.PutUint32(b[16:], r.batchOffset)
 	binary.LittleEndian.PutUint32(b[20:], r.dataLen)
 	binary.LittleEndian.PutUint32(b[24:], r.extLen)
 	b[28], b[29], b[30], b[31] = r.kind, r.logType, r.flags, 0
@@ -86,19 +87,19 @@ func parseHeader(b []byte, at, limit int64, seed uint32) (r record, ok bool) {
 		return r, false
 	}
 	r = record{
-		sum:      binary.LittleEndian.Uint32(b),
-		bodySum:  binary.LittleEndian.Uint32(b[4:]),
-		prev:     binary.LittleEndian.Uint32(b[8:]),
-		at:       binary.LittleEndian.Uint32(b[12:]),
-		batch:    binary.LittleEndian.Uint32(b[16:]),
-		dataLen:  binary.LittleEndian.Uint32(b[20:]),
-		extLen:   binary.LittleEndian.Uint32(b[24:]),
-		kind:     b[28],
-		logType:  b[29],
-		flags:    b[30],
-		index:    binary.LittleEndian.Uint64(b[32:]),
-		term:     binary.LittleEndian.Uint64(b[40:]),
-		appended: int64(binary.LittleEndian.Uint64(b[48:])),
+		sum:         binary.LittleEndian.Uint32(b),
+		bodySum:     binary.LittleEndian.Uint32(b[4:]),
+		prev:        binary.LittleEndian.Uint32(b[8:]),
+		at:          binary.LittleEndian.Uint32(b[12:]),
+		batchOffset: binary.LittleEndian.Uint32(b[16:]),
+		dataLen:     binary.LittleEndian.Uint32(b[20:]),
+		extLen:      binary.LittleEndian.Uint32(b[24:]),
+		kind:        b[28],
+		logType:     b[29],
+		flags:       b[30],
+		index:       binary.LittleEndian.Uint64(b[32:]),
+		term:        binary.LittleEndian.Uint64(b[40:]),
+		appended:    int64(binary.LittleEndian.Uint64(b[48:])),
 	}
 	ok = r.kind >= recordEntry && r.kind <= recordLink && b[31] == 0 && at+r.size() <= limit &&
 		r.sum == crc32.Update(seed, castagnoli, b[4:recordHeaderSize])
@@ -132,37 +133,37 @@ func decodeRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
 	r, ok := parseHeader(b, int64(at), int64(at)+int64(len(b)), seed)
 	switch {
 	case !ok:
-		return raft.Log{}, errors.New("wrong checksum of its header")
+		return raft.Log{}, errors.New("header checksum mismatch")
 	case r.kind != recordEntry || r.index != index:
-		return raft.Log{}, errors.New("found a different record at its offset")
+		return raft.Log{}, errors.New("unexpected record at the entry's offset")
 	case !r.validBody(b):
-		return raft.Log{}, errors.New("wrong checksum")
+		return raft.Log{}, errors.New("checksum mismatch")
 	}
 	return r.entry(b), nil
 }
 
 // encoder builds the records of one append in memory.
 type encoder struct {
-	seed  uint32 // the segment's checksum seed
-	batch uint32 // segment offset of the append
-	prev  uint32 // checksum of the last record
-	buf   []byte
-	last  int    // offset of the last record in buf
-	head  record // header of the last record
+	seed        uint32 // the segment's checksum seed
+	batchOffset uint32 // segment offset of the append
+	prev        uint32 // checksum of the last record
+	buf         []byte
+	last        int    // offset of the last record in buf
+	head        record // header of the last record
 }
 
 // reset starts a new append of the given size.
 func (e *encoder) reset(seg *segment, prev uint32, size int64) {
-	e.seed, e.batch, e.prev, e.buf = seg.seed, uint32(seg.end), prev, seg.file.buffer(seg.end, int(size))
+	e.seed, e.batchOffset, e.prev, e.buf = seg.seed, uint32(seg.end), prev, seg.file.buffer(seg.end, int(size))
 }
 
 // at returns the segment offset of the next record.
-func (e *encoder) at() uint32 { return e.batch + uint32(len(e.buf)) }
+func (e *encoder) at() uint32 { return e.batchOffset + uint32(len(e.buf)) }
 
 // add appends a record, filling in the header's lengths, offsets and checksums.
 func (e *encoder) add(head record, data, ext []byte) {
 	head.dataLen, head.extLen = uint32(len(data)), uint32(len(ext))
-	head.at, head.batch, head.prev = e.at(), e.batch, e.prev
+	head.at, head.batchOffset, head.prev = e.at(), e.batchOffset, e.prev
 	e.last = len(e.buf)
 	e.buf = append(e.buf, make([]byte, recordHeaderSize)...)
 	e.buf = append(append(e.buf, data...), ext...)
@@ -187,12 +188,12 @@ func (e *encoder) addBounds(b bounds) {
 	e.add(record{kind: recordBounds, index: b.first, term: b.last}, nil, nil)
 }
 
-// addLink appends a segment's first record. before is the previous segment's end offset.
-func (e *encoder) addLink(b bounds, before int64) {
-	e.add(record{kind: recordLink, index: b.first, term: b.last, appended: before}, nil, nil)
+// addLink appends a segment's first record. prevEnd is the previous segment's end offset.
+func (e *encoder) addLink(b bounds, prevEnd int64) {
+	e.add(record{kind: recordLink, index: b.first, term: b.last, appended: prevEnd}, nil, nil)
 }
 
-// finish flags the last record and returns the encoded append.
+// finish sets flagLast on the last record and returns the encoded append.
 func (e *encoder) finish() []byte {
 	e.head.flags |= flagLast
 	e.head.put(e.buf[e.last:], e.seed)

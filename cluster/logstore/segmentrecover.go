@@ -14,20 +14,20 @@ import (
 // recovery scans the segments from oldest to newest to rebuild the index, find the end of the log
 // and detect corruption. Only repair writes to disk.
 type recovery struct {
-	disk   fileSystem
-	dir    string
-	marker *tailMarker
-	write  bool // open files for writing
+	disk     fileSystem
+	dir      string
+	marker   *tailMarker
+	writable bool // open files for writing
 
-	segs      []*segment // contiguous, oldest first
-	garbage   []string   // temporary files and obsolete segments to remove
-	used      int        // number of leading segs that contain records
-	bounds    bounds
-	known     uint64     // lowest index whose offset is known
-	at        position   // end of the last complete append
-	batch     int64      // segment offset of the last complete append
-	torn      []*segment // segments that end in a torn append
-	sawMarker bool       // an append matching the tail marker was found
+	segs        []*segment // contiguous, oldest first
+	garbage     []string   // temporary files and obsolete segments to remove
+	used        int        // segs[:used] contain records; the rest are spares
+	bounds      bounds
+	firstKnown  uint64     // lowest index whose offset is known
+	at          position   // end of the last complete append
+	batchOffset int64      // segment offset of the last complete append
+	torn        []*segment // segments that end in a torn append
+	sawMarker   bool       // an append matching the tail marker was found
 
 	buf    []byte
 	staged []record // records of the append being read
@@ -86,7 +86,7 @@ func (r *recovery) openSegment(id uint64) (*segment, error) {
 	if err := r.awaitWrites(seg.path); err != nil {
 		return nil, err
 	}
-	f, err := r.disk.open(seg.path, r.write)
+	f, err := r.disk.open(seg.path, r.writable)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (r *recovery) openSegment(id uint64) (*segment, error) {
 // awaitWrites waits for a previous process's in-flight writes to the segment, which could otherwise
 // overwrite ours. It returns ErrInUse on timeout.
 func (r *recovery) awaitWrites(path string) error {
-	if !r.write {
+	if !r.writable {
 		return nil
 	}
 	f, err := r.disk.open(path, true)
@@ -116,7 +116,7 @@ func (r *recovery) loadHeader(seg *segment) error {
 		return err
 	}
 	if size < segmentStart {
-		return damaged(seg.path, fmt.Sprintf("it was truncated to %d bytes", size))
+		return damaged(seg.path, fmt.Sprintf("file truncated to %d bytes", size))
 	}
 	head := make([]byte, segmentHeaderSize)
 	if _, err := seg.file.ReadAt(head, 0); err != nil {
@@ -130,7 +130,7 @@ func (r *recovery) loadHeader(seg *segment) error {
 		return err
 	}
 	if size < h.size {
-		return damaged(seg.path, fmt.Sprintf("it was truncated: it has %d bytes of %d", size, h.size))
+		return damaged(seg.path, fmt.Sprintf("file truncated: %d bytes, expected %d", size, h.size))
 	}
 	seg.size, seg.seed = h.size, h.sum
 	return nil
@@ -155,17 +155,17 @@ func (r *recovery) scanSegment(seg *segment) error {
 		return err
 	}
 	r.staged = r.staged[:0]
-	bad := errNoRecord
+	reason := errNoRecord
 	for pos := seg.end; pos < seg.size; {
 		h, ok := parseHeader(b[pos:], pos, seg.size, seg.seed)
-		if !ok || int64(h.batch) != seg.end {
+		if !ok || int64(h.batchOffset) != seg.end {
 			break
 		}
 		if err := r.checkChain(seg, &h); err != nil {
 			return err
 		}
 		if !h.validBody(b[pos:]) {
-			bad = errBody
+			reason = errBodyChecksum
 			break
 		}
 		r.staged = append(r.staged, h)
@@ -176,12 +176,12 @@ func (r *recovery) scanSegment(seg *segment) error {
 			}
 		}
 	}
-	return r.checkRemainder(b, seg, bad)
+	return r.checkRemainder(b, seg, reason)
 }
 
 var (
-	errNoRecord = errors.New("no valid record at its offset")
-	errBody     = errors.New("wrong checksum")
+	errNoRecord     = errors.New("no valid record at the entry's offset")
+	errBodyChecksum = errors.New("checksum mismatch")
 )
 
 // checkChain verifies that h links to the preceding record. An append starts only after the
@@ -194,17 +194,17 @@ func (r *recovery) checkChain(seg *segment, h *record) error {
 	}
 	switch {
 	case (h.kind == recordLink) != first:
-		return r.entryError(seg, errors.New("it is not linked to the previous segment"))
+		return r.entryError(seg, errors.New("missing or misplaced segment link record"))
 	case first && seg == r.segs[0]:
 		return nil // earlier segments were compacted; see checkOldest
 	case first:
-		before, b := r.segs[len(r.segs)-2], bounds{h.index, h.term}
-		if h.prev != prev || b != r.bounds || h.appended != before.end || r.used != len(r.segs)-1 {
-			return damaged(before.path, fmt.Sprintf("it ends with entry %d at byte %d, but ended with entry %d at byte %d when the next segment was started",
-				r.bounds.last, before.end, b.last, h.appended))
+		prevSeg, b := r.segs[len(r.segs)-2], bounds{h.index, h.term}
+		if h.prev != prev || b != r.bounds || h.appended != prevSeg.end || r.used != len(r.segs)-1 {
+			return damaged(prevSeg.path, fmt.Sprintf("segment ends with entry %d at byte %d, but the next segment expects entry %d at byte %d",
+				r.bounds.last, prevSeg.end, b.last, h.appended))
 		}
 	case h.prev != prev:
-		return r.entryError(seg, errors.New("the record before it has changed since it was written"))
+		return r.entryError(seg, errors.New("checksum chain broken: the previous record was modified"))
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (r *recovery) commitStaged(seg *segment, end int64) error {
 			return err
 		}
 	}
-	r.batch, seg.end = seg.end, end
+	r.batchOffset, seg.end = seg.end, end
 	r.used = len(r.segs)
 	r.at = position{seg.id, end, r.staged[len(r.staged)-1].sum, r.bounds.last}
 	if marker := r.marker.at; marker.segment == seg.id && marker.end == end && marker.sum == r.at.sum {
@@ -231,7 +231,7 @@ func (r *recovery) apply(seg *segment, h *record) error {
 	switch h.kind {
 	case recordLink:
 		if seg == r.segs[0] {
-			r.bounds, r.known = b, b.last+1
+			r.bounds, r.firstKnown = b, b.last+1
 		}
 		return nil
 	case recordBounds:
@@ -239,7 +239,7 @@ func (r *recovery) apply(seg *segment, h *record) error {
 			return damaged(seg.path, fmt.Sprintf("invalid bounds %d to %d at byte %d", b.first, b.last, h.at))
 		}
 		r.bounds = b
-		r.known = min(r.known, b.last+1)
+		r.firstKnown = min(r.firstKnown, b.last+1)
 		for _, s := range r.segs {
 			s.trim(b)
 		}
@@ -248,28 +248,28 @@ func (r *recovery) apply(seg *segment, h *record) error {
 	switch {
 	case r.bounds.empty():
 		r.bounds = bounds{h.index, h.index}
-		r.known = h.index
+		r.firstKnown = h.index
 	case h.index == r.bounds.last+1:
 		r.bounds.last++
 	default:
-		return damaged(seg.path, fmt.Sprintf("entry %d comes after entry %d", h.index, r.bounds.last))
+		return damaged(seg.path, fmt.Sprintf("non-consecutive entry %d after entry %d", h.index, r.bounds.last))
 	}
 	seg.addOffset(h.index, h.at)
 	return nil
 }
 
-// checkRemainder examines the bytes after a segment's last complete append. Non-zero bytes are a
-// torn, unacknowledged append, unless a later append or the tail marker proves that it was
-// acknowledged. In that case the log is corrupt.
-func (r *recovery) checkRemainder(b []byte, seg *segment, bad error) error {
+// checkRemainder examines the bytes after a segment's last complete append. Non-zero bytes are
+// normally a torn, unacknowledged append. If a later append or the tail marker proves that the
+// append was acknowledged, the log is corrupt, and reason becomes the cause in the returned error.
+func (r *recovery) checkRemainder(b []byte, seg *segment, reason error) error {
 	if r.marker.at.segment == seg.id && !r.sawMarker {
-		return r.entryError(seg, bad)
+		return r.entryError(seg, reason)
 	}
 	if rest := b[seg.end:]; bytes.Count(rest, []byte{0}) == len(rest) {
 		return nil
 	}
 	if r.hasLaterAppend(b, seg) {
-		return r.entryError(seg, bad)
+		return r.entryError(seg, reason)
 	}
 	r.torn = append(r.torn, seg)
 	return nil
@@ -281,16 +281,16 @@ func (r *recovery) hasLaterAppend(b []byte, seg *segment) bool {
 		if int64(binary.LittleEndian.Uint32(b[pos+12:])) != pos {
 			continue
 		}
-		if h, ok := parseHeader(b[pos:], pos, seg.size, seg.seed); ok && int64(h.batch) != seg.end {
+		if h, ok := parseHeader(b[pos:], pos, seg.size, seg.seed); ok && int64(h.batchOffset) != seg.end {
 			return true
 		}
 	}
 	return false
 }
 
-// entryError reports the entry after the last good entry as corrupt.
-func (r *recovery) entryError(seg *segment, why error) error {
-	return &EntryError{seg.path, r.bounds.last + 1, why.Error()}
+// entryError returns an error that blames the first entry after the last valid one.
+func (r *recovery) entryError(seg *segment, reason error) error {
+	return &EntryError{seg.path, r.bounds.last + 1, reason.Error()}
 }
 
 // checkOldest verifies that no segment is missing at the start of the log.
@@ -299,7 +299,7 @@ func (r *recovery) checkOldest() error {
 	switch {
 	case r.used == 0 && oldest.id > 1:
 		return missing(filepath.Join(r.dir, segmentName(oldest.id-1)))
-	case !r.bounds.empty() && r.bounds.first < r.known:
+	case !r.bounds.empty() && r.bounds.first < r.firstKnown:
 		return missing(filepath.Join(r.dir, segmentName(oldest.id-1)))
 	}
 	return nil
@@ -310,7 +310,7 @@ func (r *recovery) checkOldest() error {
 func (r *recovery) repair() error {
 	for _, seg := range r.torn {
 		if seg.id < r.at.segment {
-			continue // complete, and never written again
+			continue // the log continues in a later segment, so this one is never written again
 		}
 		if err := r.zeroTail(seg); err != nil {
 			return err
@@ -319,8 +319,9 @@ func (r *recovery) repair() error {
 	if err := r.rewriteLastAppend(); err != nil {
 		return err
 	}
-	// An earlier recovery may have zeroed one of these segments and been killed before syncing. The
-	// erased records must not reappear after the previous segment has grown.
+	// Sync the spare segments: an earlier recovery may have zeroed one of them and been killed
+	// before syncing. The erased records must not reappear after more has been appended to the
+	// previous segment.
 	for _, seg := range r.segs[r.used:] {
 		if err := seg.file.Sync(); err != nil {
 			return err
@@ -350,7 +351,7 @@ func (r *recovery) zeroTail(seg *segment) error {
 		return err
 	}
 	used := int64(len(bytes.TrimRight(b, "\x00")))
-	return zero(seg.file, seg.end, used)
+	return writeZeros(seg.file, seg.end, used)
 }
 
 // rewriteLastAppend writes the last append again and syncs it. After a failed fsync the kernel may
@@ -360,11 +361,11 @@ func (r *recovery) rewriteLastAppend() error {
 		return nil
 	}
 	seg := r.segs[r.used-1]
-	b := make([]byte, seg.end-r.batch)
-	if _, err := seg.file.ReadAt(b, r.batch); err != nil {
+	b := make([]byte, seg.end-r.batchOffset)
+	if _, err := seg.file.ReadAt(b, r.batchOffset); err != nil {
 		return err
 	}
-	if _, err := seg.file.WriteAt(b, r.batch); err != nil {
+	if _, err := seg.file.WriteAt(b, r.batchOffset); err != nil {
 		return err
 	}
 	return seg.file.Sync()

@@ -14,11 +14,11 @@ import (
 const (
 	// segmentSize is the default segment size. A larger append gets a larger segment.
 	segmentSize = 16 << 20
-	// boundsReserve is kept free at the end of each segment, so that entries can be deleted even
-	// when the disk has no space for a new segment.
+	// boundsReserve is the number of bytes kept free for bounds records at the end of each segment,
+	// so that entries can be deleted even when the disk has no space for a new segment.
 	boundsReserve = 4096
-	// maxAppend is the largest single write. StoreLogs splits larger batches.
-	maxAppend = 1 << 30
+	// maxAppendSize is the largest single write. StoreLogs splits larger batches.
+	maxAppendSize = 1 << 30
 )
 
 // Segments is a Store backed by a directory of preallocated, append-only segment files. An append
@@ -96,8 +96,9 @@ func (s *Segments) extent() bounds {
 // StoreLog implements raft.LogStore.
 func (s *Segments) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs durably appends consecutive entries that come after the last index. A gap before them,
-// as after InstallSnapshot, deletes all older entries. After ErrNoSpace nothing was stored.
+// StoreLogs durably appends consecutive entries that come after the last index. If there is a gap
+// before them, as after InstallSnapshot, all older entries are deleted. If it returns ErrNoSpace,
+// nothing was stored.
 func (s *Segments) StoreLogs(logs []*raft.Log) error { return s.StoreLogsEarly(logs, nil) }
 
 // StoresEarly implements EarlyStore. It is true because appends overwrite preallocated space.
@@ -118,7 +119,7 @@ func (s *Segments) StoreLogsEarly(logs []*raft.Log, started func()) error {
 	}
 	for first := true; len(logs) > 0; first = false {
 		n, size := 1, logSize(logs[0])
-		for n < len(logs) && size+logSize(logs[n]) <= maxAppend {
+		for n < len(logs) && size+logSize(logs[n]) <= maxAppendSize {
 			size += logSize(logs[n])
 			n++
 		}
@@ -146,13 +147,13 @@ func (s *Segments) checkWritable() error {
 // checkEntries verifies that the entries are consecutive, follow the log, and are not too large.
 func (s *Segments) checkEntries(logs []*raft.Log) error {
 	if first := logs[0].Index; first == 0 || first <= s.bounds.last {
-		return fmt.Errorf("%s: entry %d cannot be stored after entry %d", s.dir, first, s.bounds.last)
+		return fmt.Errorf("%s: cannot append entry %d after entry %d", s.dir, first, s.bounds.last)
 	}
 	for i, log := range logs {
 		if log.Index != logs[0].Index+uint64(i) {
-			return fmt.Errorf("%s: entry %d cannot be stored after entry %d", s.dir, log.Index, logs[0].Index+uint64(i)-1)
+			return fmt.Errorf("%s: cannot append entry %d after entry %d", s.dir, log.Index, logs[0].Index+uint64(i)-1)
 		}
-		if logSize(log) > maxAppend {
+		if logSize(log) > maxAppendSize {
 			return fmt.Errorf("%s: entry %d is too large: %d bytes", s.dir, log.Index, logSize(log))
 		}
 	}
@@ -203,18 +204,18 @@ func (s *Segments) append(logs []*raft.Log, size int64, started func()) error {
 	return nil
 }
 
-// begin prepares the encoder for an append of size bytes. It rolls over to a new segment unless the
-// append fits with reserve bytes to spare. The caller holds s.writeMu.
+// begin prepares the encoder for an append of size bytes. It rolls over to a new segment if the
+// append would leave fewer than reserve bytes free in the current one. The caller holds s.writeMu.
 func (s *Segments) begin(size, reserve int64) (*segment, error) {
-	before := int64(0)
+	prevEnd := int64(0)
 	if n := len(s.segs); n > 0 {
 		seg := s.segs[n-1]
 		if seg.end+size+reserve <= seg.size {
 			s.enc.reset(seg, s.at.sum, size)
 			return seg, nil
 		}
-		before = seg.end
-		s.spare.large.Store(seg.hadLargeAppends())
+		prevEnd = seg.end
+		s.spare.largeAppends.Store(seg.hadLargeAppends())
 	}
 	size += recordHeaderSize
 	seg, err := s.spare.take(segmentStart + size + boundsReserve) // on error the current segment stays active
@@ -231,7 +232,7 @@ func (s *Segments) begin(size, reserve int64) (*segment, error) {
 	s.segs = append(s.segs, seg)
 	s.mu.Unlock()
 	s.enc.reset(seg, s.at.sum, size)
-	s.enc.addLink(s.bounds, before)
+	s.enc.addLink(s.bounds, prevEnd)
 	return seg, nil
 }
 

@@ -19,12 +19,12 @@ type snapshotReader struct {
 	head snapshotHeader
 
 	headerSum uint32
-	number    uint64 // number of the next block
+	nextBlock uint64 // sequence number of the next block
 	total     uint64 // content size, from the verified trailer
-	left      uint64 // content bytes not yet loaded
+	remaining uint64 // content bytes not yet loaded
 	ready     []byte // verified content not yet returned
 	block     []byte // backing array of ready
-	err       error  // sticky
+	err       error  // first error; returned by all later reads
 }
 
 // openSnapshot opens a snapshot file and verifies its header, trailer and length.
@@ -38,7 +38,7 @@ func openSnapshot(disk osFS, path string) (*snapshotReader, error) {
 		file.Close()
 		return nil, snapshotDamaged(path, err)
 	}
-	r.left = r.total
+	r.remaining = r.total
 	return r, nil
 }
 
@@ -57,14 +57,14 @@ func (r *snapshotReader) readFrame() error {
 	}
 	r.total = binary.LittleEndian.Uint64(end[8:])
 	if r.total > uint64(info.Size()) {
-		return errors.New("it is incomplete")
+		return errors.New("file is incomplete")
 	}
 	blocks := (r.total + blockSize - 1) / blockSize
 	if binary.LittleEndian.Uint32(end[:]) != 0 || binary.LittleEndian.Uint32(end[4:]) != blockSum(r.headerSum, blocks, end[8:]) {
-		return errors.New("it is incomplete")
+		return errors.New("file is incomplete")
 	}
 	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+trailerSize {
-		return errors.New("its length is wrong")
+		return errors.New("file size does not match the trailer")
 	}
 	return nil
 }
@@ -76,19 +76,19 @@ func (r *snapshotReader) readHeader(size int64) (int, error) {
 		return 0, err
 	}
 	if string(prefix[:len(snapshotMagic)]) != snapshotMagic {
-		return 0, errors.New("it is not a snapshot, or comes from another version of raftkv")
+		return 0, errors.New("not a snapshot, or written by another version of raftkv")
 	}
 	length := binary.LittleEndian.Uint32(prefix[len(snapshotMagic):])
 	r.headerSum = binary.LittleEndian.Uint32(prefix[len(snapshotMagic)+4:])
 	if length > maxHeaderSize || int64(length) > size {
-		return 0, errors.New("invalid length of its header")
+		return 0, errors.New("invalid header length")
 	}
 	js := make([]byte, length)
 	if _, err := io.ReadFull(r.file, js); err != nil {
 		return 0, err
 	}
 	if crc32.Checksum(js, castagnoli) != r.headerSum {
-		return 0, errors.New("wrong checksum of its header")
+		return 0, errors.New("header checksum mismatch")
 	}
 	return headerPrefix + len(js), json.Unmarshal(js, &r.head)
 }
@@ -119,10 +119,10 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 
 // load reads and verifies the next block.
 func (r *snapshotReader) load() error {
-	if r.left == 0 {
+	if r.remaining == 0 {
 		return io.EOF
 	}
-	size := min(r.left, blockSize)
+	size := min(r.remaining, blockSize)
 	if r.block == nil {
 		r.block = make([]byte, blockPrefix+size)
 	}
@@ -131,11 +131,11 @@ func (r *snapshotReader) load() error {
 		return snapshotDamaged(r.path, err)
 	}
 	content := block[blockPrefix:]
-	if uint64(binary.LittleEndian.Uint32(block)) != size || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headerSum, r.number, content) {
-		return snapshotDamaged(r.path, fmt.Errorf("wrong checksum of block %d", r.number))
+	if uint64(binary.LittleEndian.Uint32(block)) != size || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headerSum, r.nextBlock, content) {
+		return snapshotDamaged(r.path, fmt.Errorf("checksum mismatch in block %d", r.nextBlock))
 	}
-	r.number++
-	r.left -= size
+	r.nextBlock++
+	r.remaining -= size
 	r.ready = content
 	return nil
 }
@@ -144,5 +144,5 @@ func (r *snapshotReader) load() error {
 func (r *snapshotReader) Close() error { return r.file.Close() }
 
 func snapshotDamaged(path string, reason error) error {
-	return &FileError{path, ErrDamaged, fmt.Sprintf("the snapshot is damaged (%v); restore this node from the others (an older snapshot is not used, because it would lose writes)", reason)}
+	return &FileError{path, ErrDamaged, fmt.Sprintf("the snapshot is damaged (%v); restore this node from its peers (an older snapshot is not used, because it would lose writes)", reason)}
 }

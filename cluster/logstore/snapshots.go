@@ -46,7 +46,7 @@ type Snapshots struct {
 // may be nil.
 func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, error) {
 	if retain < 1 {
-		return nil, fmt.Errorf("%s: retain is %d, but must be at least 1", dir, retain)
+		return nil, fmt.Errorf("%s: invalid snapshot retention count %d: must be at least 1", dir, retain)
 	}
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -72,9 +72,9 @@ func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, err
 // keySnapshot is the stable store key for the newest snapshot's index.
 var keySnapshot = []byte("raftkv.snapshot")
 
-// TrackNewest records the newest snapshot's index in votes, now and after every new snapshot,
-// before older snapshots or log entries are deleted. It fails if the previously recorded snapshot
-// is missing, since the node would then have lost acknowledged writes.
+// TrackNewest records the newest snapshot's index in votes. From then on, the index of each new
+// snapshot is recorded before older snapshots or log entries are deleted. TrackNewest fails if the
+// previously recorded snapshot is missing, since the node would then have lost acknowledged writes.
 func (s *Snapshots) TrackNewest(votes *VoteStore) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +109,7 @@ func (s *Snapshots) checkNewestLocked(votes *VoteStore) (newest uint64, err erro
 		newest = ids[0].index
 	}
 	if newest < recorded {
-		return 0, &FileError{s.dir, ErrMissing, fmt.Sprintf("the snapshot at entry %d is missing; put it back, or restore this node from the others", recorded)}
+		return 0, &FileError{s.dir, ErrMissing, fmt.Sprintf("the snapshot at entry %d is missing; put it back, or restore this node from its peers", recorded)}
 	}
 	return newest, nil
 }
@@ -201,8 +201,8 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 }
 
-// List returns at most one snapshot, the newest. hashicorp/raft falls back through the list until a
-// restore succeeds, and an older snapshot would leave a gap before the log.
+// List returns at most one snapshot, the newest. If it returned more, hashicorp/raft could fall
+// back to an older snapshot, which would leave a gap between the snapshot and the log.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock() // keep reap from removing the file
 	defer s.mu.Unlock()
@@ -266,7 +266,7 @@ func (s *Snapshots) unpin(id string) {
 // Close finishes deleting old snapshots and closes the directory.
 func (s *Snapshots) Close() {
 	s.deleter.flush()
-	s.disk.release() // nothing to flush
+	s.disk.release() // closing a directory cannot lose data, so ignore the error
 }
 
 // Bytes returns the size of all snapshots on disk.
@@ -300,7 +300,7 @@ func (s *Snapshots) reap() {
 			s.logger.Warn("cannot remove an old snapshot", "error", err)
 		}
 	}
-	if err := s.disk.syncDir(s.dir); err != nil { // the next start cleans up
+	if err := s.disk.syncDir(s.dir); err != nil { // the next startup removes the renamed files
 		s.logger.Warn("cannot remove an old snapshot", "error", err)
 		return
 	}
@@ -347,13 +347,13 @@ func parseID(name string) (snapshotID, error) {
 	var id snapshotID
 	_, err := fmt.Sscanf(name, "%d-%d-%d", &id.index, &id.term, &id.created)
 	if err != nil || id.String() != name { // also rejects path separators
-		return snapshotID{}, fmt.Errorf("%q is not a snapshot id", name)
+		return snapshotID{}, fmt.Errorf("invalid snapshot ID %q", name)
 	}
 	return id, nil
 }
 
-// validID parses an ID that is known to be well-formed.
-func validID(name string) snapshotID {
+// parseValidID parses an ID that is known to be well-formed.
+func parseValidID(name string) snapshotID {
 	id, _ := parseID(name)
 	return id
 }

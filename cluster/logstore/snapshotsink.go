@@ -50,7 +50,7 @@ type sink struct {
 	headerSum uint32
 	blocks    uint64 // blocks written
 	total     uint64 // content bytes written
-	err       error  // sticky
+	err       error  // first error; returned by all later writes
 	closed    bool   // closed or canceled
 }
 
@@ -133,8 +133,8 @@ func (k *sink) Close() error {
 	if k.err = k.store.disk.syncDir(k.store.dir); k.err != nil {
 		return k.err // the snapshot may or may not survive power loss; both outcomes are consistent
 	}
-	if k.err = k.store.recordNewest(validID(k.id).index); k.err != nil {
-		return k.err // also consistent: hashicorp/raft does not compact the log after an error
+	if k.err = k.store.recordNewest(parseValidID(k.id).index); k.err != nil {
+		return k.err // safe, because hashicorp/raft does not compact the log after an error
 	}
 	k.store.reap()
 	return nil

@@ -30,8 +30,9 @@ import (
 //     may succeed.
 type Store interface {
 	raft.LogStore
-	// Verify checks that no entry is corrupt and that none is missing after the newest snapshot,
-	// whose index is after. Call it before raft.NewRaft, which panics on a bad entry.
+	// Verify checks that no entry is corrupt and that none is missing after the newest snapshot.
+	// The argument is that snapshot's index. Call Verify before raft.NewRaft, which panics on a bad
+	// entry.
 	Verify(after uint64) error
 	// Each is like Verify but also calls fn for each entry in order, stopping at the first error.
 	// The log must not be modified until Each returns.
@@ -44,13 +45,14 @@ type Store interface {
 	Close() error
 }
 
-// EarlyStore is a Store that can signal, before an append is durable, that the append has disk
-// space.
+// EarlyStore is a Store that can notify the caller as soon as an append is sure to have disk space,
+// before the append is durable.
 type EarlyStore interface {
 	// StoresEarly reports whether StoreLogsEarly may be called.
 	StoresEarly() bool
-	// StoreLogsEarly is like StoreLogs but calls started as soon as ErrNoSpace is ruled out. An
-	// earlier failure skips the call. The entries are not readable until StoreLogsEarly returns.
+	// StoreLogsEarly is like StoreLogs but calls started as soon as the append can no longer fail
+	// with ErrNoSpace. If it fails before that point, started is not called. The entries are not
+	// readable until StoreLogsEarly returns.
 	StoreLogsEarly(logs []*raft.Log, started func()) error
 }
 
@@ -86,7 +88,7 @@ func CheckKind(k Kind) error {
 	if slices.Contains(Kinds, k) {
 		return nil
 	}
-	return fmt.Errorf("there is no log store %q: choose one of %q", string(k), Kinds)
+	return fmt.Errorf("unknown log store %q: choose one of %q", string(k), Kinds)
 }
 
 // Find returns the kinds of log that exist in dir.

@@ -8,11 +8,12 @@ import (
 	"sync"
 )
 
-// voteFileSize is preallocated so that a node can vote on a full disk. It is several times what the
-// values need.
+// voteFileSize is the space preallocated for the vote file, so that a node can vote on a full disk.
+// It is several times what the values need.
 const voteFileSize = 256 << 10
 
-// hashicorp/raft's keys, and keyVote, which holds LastVoteTerm and LastVoteCand as one value.
+// Stable store keys. The first three are hashicorp/raft's; keyVote is ours and holds LastVoteTerm
+// and LastVoteCand as one value.
 var (
 	keyCurrentTerm  = []byte("CurrentTerm")
 	keyLastVoteTerm = []byte("LastVoteTerm")
@@ -37,7 +38,7 @@ type VoteStore struct {
 
 // CreateVote creates and opens an empty store for the given cluster, like CreateLog.
 func CreateVote(path, uuid string) (*VoteStore, error) {
-	if err := createFile(path, voteFile(uuid)); err != nil {
+	if err := createFile(path, voteFileSpec(uuid)); err != nil {
 		return nil, err
 	}
 	return OpenVote(path, uuid)
@@ -45,12 +46,12 @@ func CreateVote(path, uuid string) (*VoteStore, error) {
 
 // OpenVote opens an existing store. It returns the same errors as OpenLog.
 func OpenVote(path, uuid string) (*VoteStore, error) {
-	return openVote(path, voteFile(uuid))
+	return openVote(path, voteFileSpec(uuid))
 }
 
 // ReadVote is like OpenVote but read-only.
 func ReadVote(path, uuid string) (*VoteStore, error) {
-	spec := voteFile(uuid)
+	spec := voteFileSpec(uuid)
 	spec.readOnly = true
 	return openVote(path, spec)
 }
@@ -63,9 +64,9 @@ func openVote(path string, spec fileSpec) (*VoteStore, error) {
 	return &VoteStore{file: f}, nil
 }
 
-// voteFile describes the vote file. It is created with a zero term and vote, so a missing key means
+// voteFileSpec describes the vote file. It is created with a zero term and vote, so a missing key means
 // corruption and not "never voted".
-func voteFile(uuid string) fileSpec {
+func voteFileSpec(uuid string) fileSpec {
 	zero := make([]byte, 8)
 	return fileSpec{
 		kind: "vote", uuid: uuid, minSize: voteFileSize,
@@ -91,7 +92,7 @@ func (v *VoteStore) check() error {
 	for _, key := range [][]byte{keyCurrentTerm, keyVote} {
 		_, err := v.get(key)
 		if errors.Is(err, errNotFound) && legacyErr != nil {
-			return damaged(v.file.path, fmt.Sprintf("its %q is missing", key))
+			return damaged(v.file.path, fmt.Sprintf("key %q is missing", key))
 		}
 		if err != nil && !errors.Is(err, errNotFound) {
 			return err
@@ -103,7 +104,7 @@ func (v *VoteStore) check() error {
 // Close closes the file.
 func (v *VoteStore) Close() error { return v.file.Close() }
 
-// SetUint64 stores a number. LastVoteTerm is only staged.
+// SetUint64 stores a number. LastVoteTerm is only kept in memory until LastVoteCand is set.
 func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 	switch string(key) {
 	case string(keyLastVoteTerm):
@@ -112,7 +113,7 @@ func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 		v.mu.Unlock()
 		return nil
 	case string(keyLastVoteCand):
-		return fmt.Errorf("%s is not a number", key)
+		return fmt.Errorf("cannot store a number under key %s", key)
 	default:
 		return v.put(key, binary.BigEndian.AppendUint64(nil, val))
 	}
@@ -123,7 +124,7 @@ func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 func (v *VoteStore) Set(key, val []byte) error {
 	switch string(key) {
 	case string(keyLastVoteTerm):
-		return fmt.Errorf("%s is a number", key)
+		return fmt.Errorf("cannot store bytes under numeric key %s", key)
 	case string(keyLastVoteCand):
 		v.mu.Lock()
 		term := v.staged
@@ -145,7 +146,7 @@ func (v *VoteStore) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(val) != 8 {
-		return 0, damaged(v.file.path, fmt.Sprintf("%s has %d bytes", key, len(val)))
+		return 0, damaged(v.file.path, fmt.Sprintf("value of %s has %d bytes, expected 8", key, len(val)))
 	}
 	return binary.BigEndian.Uint64(val), nil
 }
@@ -155,7 +156,7 @@ func (v *VoteStore) Get(key []byte) ([]byte, error) {
 	term := string(key) == string(keyLastVoteTerm)
 	if !term && string(key) != string(keyLastVoteCand) {
 		val, err := v.get(key)
-		if err == nil && string(key) == string(keyCurrentTerm) && zeroTerm(val) {
+		if err == nil && string(key) == string(keyCurrentTerm) && isZeroTerm(val) {
 			return nil, errNotFound
 		}
 		return val, err
@@ -168,9 +169,9 @@ func (v *VoteStore) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(vote) < 8 {
-		return nil, damaged(v.file.path, "its vote is too short")
+		return nil, damaged(v.file.path, "vote record is too short")
 	}
-	if zeroTerm(vote[:8]) {
+	if isZeroTerm(vote[:8]) {
 		return nil, errNotFound
 	}
 	if term {
@@ -207,7 +208,7 @@ func (v *VoteStore) get(key []byte) ([]byte, error) {
 	}
 	val, ok := unsealValue(key, sealed)
 	if !ok {
-		return nil, damaged(v.file.path, fmt.Sprintf("wrong checksum of %q", key))
+		return nil, damaged(v.file.path, fmt.Sprintf("checksum mismatch for key %q", key))
 	}
 	return val, nil
 }
@@ -219,5 +220,5 @@ func valueSum(key, val []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, val)
 }
 
-// zeroTerm reports whether val is the placeholder in a new file. Real terms start at 1.
-func zeroTerm(val []byte) bool { return len(val) == 8 && binary.BigEndian.Uint64(val) == 0 }
+// isZeroTerm reports whether val is the placeholder in a new file. Real terms start at 1.
+func isZeroTerm(val []byte) bool { return len(val) == 8 && binary.BigEndian.Uint64(val) == 0 }

@@ -224,7 +224,7 @@ func TestFlippedSentinel(t *testing.T) {
 		editConf(t, path, func(b *bbolt.Bucket) { check(t, b.Put(sentinelKey, bad)) })
 		_, err := OpenVote(path, uuid)
 		var in *FileError
-		if !errors.As(err, &in) || !strings.Contains(in.Detail, "restore this node from the others") && !strings.Contains(in.Detail, "use the version that wrote it") {
+		if !errors.As(err, &in) || !strings.Contains(in.Detail, "restore this node from its peers") && !strings.Contains(in.Detail, "use the version that wrote it") {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

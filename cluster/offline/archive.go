@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// archivePrefix, followed by the old cluster's UUID, names the subdirectory that preserves a
-	// recovered node's old stores.
+	// archivePrefix is the name prefix of the subdirectory that preserves a recovered node's old
+	// stores. The old cluster's UUID follows it.
 	archivePrefix = "before-recover-"
 	// replacedFile holds the node's old identity. It stays next to the new stores until the old
 	// stores are archived.
@@ -23,13 +23,15 @@ const (
 // archiveDir returns the directory for the old stores.
 func (r *Recovery) archiveDir() string { return filepath.Join(r.dir, archivePrefix+r.old.Cluster) }
 
-// saveOldIdentity writes replacedFile, since the switch overwrites identity.json.
+// saveOldIdentity writes replacedFile, because switching to the new cluster overwrites
+// identity.json.
 func (r *Recovery) saveOldIdentity(storesIn string) error {
 	return datadir.WriteIdentity(filepath.Join(r.dir, storesIn, replacedFile), r.old)
 }
 
-// resume detects a recovery that was interrupted after the switch.
-func (r *Recovery) resume() error {
+// detectUnfinished sets r.Unfinished if an earlier recovery was interrupted after switching the
+// directory to the new cluster.
+func (r *Recovery) detectUnfinished() error {
 	r.old = r.Report.id
 	if r.Report.id.StoresIn != "" {
 		path := filepath.Join(r.dir, r.Report.id.StoresIn, replacedFile)
@@ -39,17 +41,17 @@ func (r *Recovery) resume() error {
 			r.old, r.Unfinished = old, old.Cluster
 			return nil
 		case !errors.Is(err, fs.ErrNotExist):
-			return fmt.Errorf("%s cannot be read: the last recover was interrupted, and only this file identifies the old cluster; the node needs neither the file nor its old stores, so move them away; nothing was changed", path)
+			return fmt.Errorf("cannot read %s, which is needed to finish an interrupted recover; the node can run without it, so move this file and the old stores elsewhere; nothing was changed", path)
 		}
 	}
 	if _, err := os.Lstat(r.archiveDir()); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s already exists, but recover needs that path for the old stores; move it away first; nothing was changed", r.archiveDir())
+		return fmt.Errorf("%s already exists, but recover needs that path for the old stores; move it elsewhere first; nothing was changed", r.archiveDir())
 	}
 	return nil
 }
 
-// archiveSteps returns the idempotent steps that follow the switch. They move the old stores to
-// archiveDir; the last step marks the recovery as complete.
+// archiveSteps returns the idempotent steps that run after the directory has switched to the new
+// cluster. They move the old stores to archiveDir; the last step marks the recovery as complete.
 func (r *Recovery) archiveSteps(storesIn string) []step {
 	return []step{
 		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.PeersFile))) }},
@@ -69,7 +71,8 @@ func (r *Recovery) archive(name string) error {
 	return ignoreNotExist(os.Rename(filepath.Join(r.dir, r.old.StoresIn, name), filepath.Join(r.archiveDir(), name)))
 }
 
-// archiveIdentity makes archiveDir a data directory that Check can read.
+// archiveIdentity writes the old identity.json to archiveDir, which turns it into a data directory
+// that Check can read.
 func (r *Recovery) archiveIdentity() error {
 	old := r.old
 	if old.StoresIn != "" {

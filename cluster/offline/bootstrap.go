@@ -16,8 +16,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// recoveredPrefix, followed by the new cluster's UUID, names the subdirectory for a recovered
-// node's stores.
+// recoveredPrefix is the name prefix of the subdirectory that holds a recovered node's stores. The
+// new cluster's UUID follows it.
 const recoveredPrefix = "recovered-"
 
 // Apply bootstraps the new cluster and returns its UUID. It writes the new stores next to the old
@@ -50,10 +50,11 @@ func (r *Recovery) newIdentity() datadir.Identity {
 		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
 		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
-	// A bootstrapper's UUID is its cluster's UUID. Keeping the old UUID would falsely prove that
-	// the old cluster never existed (Identity.RulesOut).
+	// A cluster has the UUID of the directory that bootstrapped it, so the directory needs a new
+	// UUID. If the old bootstrapper kept its UUID in a new cluster, Identity.RulesOut would wrongly
+	// report that the old cluster never existed.
 	id.Cluster, id.StoresIn = id.UUID, recoveredPrefix+id.UUID
-	if old.UUID != old.Cluster { // the node was a joiner, so its old UUID must stay ruled out
+	if old.UUID != old.Cluster { // the node was a joiner; RulesOut must stay true for its old UUID
 		id.Former = append(slices.Clone(id.Former), old.UUID)
 	}
 	return id
@@ -107,7 +108,7 @@ func writeLog(stores string, id datadir.Identity) error {
 // writeSnapshot rebinds the state to the new cluster and writes it as a snapshot at the old log's
 // last index.
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
-	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied its own addition
+	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied the entry that added it to the cluster
 	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
 	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{me}); err != nil {
 		return err
@@ -129,10 +130,10 @@ func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Posi
 	if err := snaps.TrackNewest(votes); err != nil {
 		return err
 	}
-	alone := raft.Configuration{Servers: []raft.Server{{
+	singleVoter := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(id.NodeID), Address: raft.ServerAddress(id.NodeID),
 	}}}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, last.Index, last.Term, alone, last.Index, nil)
+	sink, err := snaps.Create(raft.SnapshotVersionMax, last.Index, last.Term, singleVoter, last.Index, nil)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	r := &Report{DataDir: dir, Snapshots: []SnapshotReport{}, Addresses: map[string]string{}, Findings: []string{}, plan: plan}
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir, or the file was removed; restore the file from a backup, or start a new node with another --node-id and --data-dir", dir, datadir.IdentityFile)
+		return nil, fmt.Errorf("%s contains no %s: it is not a RaftKV data dir, or the file was removed; restore the file from a backup, or start a new node with another --node-id and --data-dir", dir, datadir.IdentityFile)
 	}
 	if err != nil {
 		r.addFinding(err)
@@ -52,7 +52,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	r.Crashes = poison.ReadHistory(dir, id.Cluster)
 	r.readAddresses(filepath.Join(dir, datadir.PeersFile))
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
-		r.addFinding(fmt.Errorf("%s: this node's state was found to differ from the others'; start it and rebuild it with RAFT.REBUILD, or delete the file if no other copy is left", filepath.Join(dir, datadir.DivergedFile)))
+		r.addFinding(fmt.Errorf("%s: this node's state has diverged from its peers; start it and run RAFT.REBUILD, or delete this file if no other replica is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
 	if free, err := statfs.Free(dir); err == nil {
 		r.FreeBytes = uint64(free)
@@ -112,7 +112,7 @@ func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest lo
 			in.Close()
 		}
 		if err != nil && i > 0 {
-			err = fmt.Errorf("%w; it is not the newest, so the node does not need it: delete it", err)
+			err = fmt.Errorf("%w; this snapshot is not the newest, so the node does not need it: delete it", err)
 		}
 		s := SnapshotReport{File: filepath.Join(dir, id), Intact: err == nil}
 		if err != nil {
@@ -160,7 +160,7 @@ func (r *Report) readLog(dir string, newest logstore.EntryID) {
 	r.Log.Bytes, _ = logs.Bytes() // cannot fail on a log that was just opened
 	err = logstore.EachAfterSnapshot(logs, newest, func(l *raft.Log) error {
 		if err := r.checkEntry(l); err != nil {
-			return fmt.Errorf("%s: entry %d cannot be read (%w); use the version of raftkv that wrote it, or restore this node from the others", path, l.Index, err)
+			return fmt.Errorf("%s: entry %d cannot be read (%w); use the version of raftkv that wrote it, or restore this node from its peers", path, l.Index, err)
 		}
 		return nil
 	})

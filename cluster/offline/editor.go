@@ -15,18 +15,18 @@ import (
 type editor struct {
 	plan  *Plan
 	first uint64 // the first entry that the plan changes
-	// dependent is set if commands from first on may have been acknowledged. known holds their
-	// original outcomes, or is nil if those could not be determined.
+	// dependent is set if commands at or after entry first may have been acknowledged to clients.
+	// known holds their original outcomes, or is nil if those could not be determined.
 	dependent bool
 	known     *outcomes
 
-	chunks     assembler
-	unverified []uint64 // entries whose WATCH was ignored without a known outcome
-	failing    []uint64 // entries in which more commands fail than originally
+	chunks       assembler
+	unverified   []uint64 // entries whose WATCH transactions were run although their original outcome is unknown
+	newlyFailing []uint64 // entries in which more commands fail than originally
 }
 
-// skippedCommand replaces a skipped command and fails as unknown. It keeps the positions, and thus
-// the random seeds, of the entry's later commands.
+// skippedCommand is a placeholder for a skipped command; it fails with an unknown-command error. It
+// preserves the positions, and thus the random seeds, of the entry's later commands.
 var skippedCommand = [][]byte{[]byte("SKIPPED")}
 
 // collectChunks buffers chunks from entries covered by the base snapshot, where a large proposal
@@ -66,7 +66,7 @@ func (e *editor) apply(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
 	if e.known == nil || at.Index < e.first || e.plan.skipsIn(at.Index) {
 		m.Apply(at, b, nil)
 	} else if observe(m, at, b).failed > e.known.entries[at.Index].failed {
-		e.failing = append(e.failing, at.Index)
+		e.newlyFailing = append(e.newlyFailing, at.Index)
 	}
 }
 
@@ -81,7 +81,8 @@ func (e *editor) skipCommands(index uint64, b *entry.Batch) {
 	}
 }
 
-// ignoreWatches makes every transaction run, because the logged versions no longer match.
+// ignoreWatches removes all WATCH conditions from b, because the key versions in the log no longer
+// match once a command has been skipped.
 func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
@@ -95,16 +96,17 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 	}
 }
 
-// forceOutcome removes the commands that did not run originally, lifts the budget for the rest, and
-// replaces eviction candidates with the keys that were actually evicted.
+// forceOutcome edits b to reproduce its original outcome. It removes the commands that did not run
+// originally, removes the resource budget for the rest, and replaces eviction candidates with the
+// keys that were actually evicted.
 func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	var out outcome
 	if e.known != nil {
 		out, b.Budget = e.known.entries[index], entry.Budget{}
 	} else {
-		b.Budget = entry.Budget{Steps: b.Budget.Steps} // the step budget most likely runs out at the same point
+		b.Budget = entry.Budget{Steps: b.Budget.Steps} // keep the step limit, which most likely stops scripts at the same point
 	}
-	for _, c := range out.starved {
+	for _, c := range out.outOfMemory {
 		cmd := &b.Proposals[c.proposal].Commands[c.command]
 		if cmd.Caller == nil {
 			cmd.Caller = &entry.Caller{}
@@ -116,7 +118,7 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 		p.Commands = slices.Delete(p.Commands, c.command, c.command+1)
 	}
 	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.IsEviction(&p) })
-	// Evictions use current versions, so a key that this entry rewrites survives.
+	// Evict each key at its current version, so that the key survives if this entry rewrites it.
 	var victims []fsm.Victim
 	m.WithCandidates(func(keys *fsm.Candidates) {
 		for _, v := range out.evicted {
@@ -132,8 +134,8 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 
 // assembler reassembles chunked proposals the same way as the state machine.
 type assembler struct {
-	shelf chunk.Buffer
-	term  uint64
+	buffer chunk.Buffer
+	term   uint64
 }
 
 // add consumes the log's next proposal. It returns the reassembled proposal if p is its last chunk,
@@ -145,10 +147,10 @@ func (a *assembler) add(term uint64, now int64, p *entry.Proposal) *entry.Propos
 	}
 	if term > a.term {
 		a.term = term
-		a.shelf.Clear()
+		a.buffer.Clear()
 	}
-	a.shelf.Expire(now)
-	data, _ := a.shelf.Put(part, now)
+	a.buffer.Expire(now)
+	data, _ := a.buffer.Put(part, now)
 	if data == nil {
 		return nil
 	}

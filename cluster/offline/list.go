@@ -46,7 +46,7 @@ func List(out io.Writer, dir string, o ListOptions) error {
 	if err == nil && !p.printed && (o.From > 0 || o.To > 0) {
 		first, _ := logs.FirstIndex() // cannot fail on an open log
 		last, _ := logs.LastIndex()
-		err = fmt.Errorf("the log has no entry in that range: it holds the entries %d to %d", first, last)
+		err = fmt.Errorf("no log entries in that range: the log contains entries %d to %d", first, last)
 	}
 	return errors.Join(err, p.out.Flush())
 }
@@ -59,11 +59,11 @@ func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err erro
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, newest, fmt.Errorf("%s holds no %s: it is not a RaftKV data dir", dir, datadir.IdentityFile)
+		return nil, newest, fmt.Errorf("%s contains no %s: it is not a RaftKV data dir", dir, datadir.IdentityFile)
 	case err != nil:
 		return nil, newest, err
 	case !id.Stores:
-		return nil, newest, fmt.Errorf("%s has no log: its node never took part in a cluster", dir)
+		return nil, newest, fmt.Errorf("%s has no log: the node was never a member of a cluster", dir)
 	}
 	stores := filepath.Join(dir, id.StoresIn)
 	snaps, ids, err := logstore.ReadSnapshots(filepath.Join(stores, datadir.SnapshotDir))
@@ -113,7 +113,7 @@ func (p *printer) entry(l *raft.Log) error {
 	n := 0
 	for i := range b.Proposals {
 		proposal := &b.Proposals[i]
-		whole := p.chunks.add(l.Term, b.Now, proposal) // even before From, where a large proposal may start
+		whole := p.chunks.add(l.Term, b.Now, proposal) // also for entries before From, where a large proposal may start
 		if l.Index >= p.From {
 			err = p.proposal(n+1, proposal, whole)
 		}
@@ -125,8 +125,9 @@ func (p *printer) entry(l *raft.Log) error {
 	return err // bufio.Writer errors are sticky
 }
 
-// proposal prints a proposal's commands, numbered from first. whole is the reassembled proposal
-// that it completes, or nil; its commands all share the chunk's number.
+// proposal prints a proposal's commands, numbering them starting at first. If the proposal is the
+// last chunk of a large proposal, whole is the reassembled proposal, and all its commands are
+// printed with the chunk's number.
 func (p *printer) proposal(first int, proposal, whole *entry.Proposal) (err error) {
 	step := 1
 	if chunk, is := chunk.Of(proposal); is {

@@ -21,7 +21,7 @@ func (r *Report) loadSnapshot() {
 	case fsm.IsNewerVersion(err):
 		r.addFinding(fmt.Errorf("%s: %w; use the version of raftkv that wrote it, or a newer one", s.File, err))
 	default:
-		r.addFinding(fmt.Errorf("%s has valid checksums but does not load: %w; restore this node from the others, or the cluster from a backup", s.File, err))
+		r.addFinding(fmt.Errorf("%s has valid checksums but cannot be loaded: %w; restore this node from its peers, or restore the cluster from a backup", s.File, err))
 	}
 }
 

@@ -40,9 +40,9 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 	case err != nil:
 		return nil, err
 	case len(r.Findings) > 0:
-		return nil, fmt.Errorf("this data dir failed its check: %s", r.Findings[0])
+		return nil, fmt.Errorf("data dir check failed: %s", r.Findings[0])
 	case !r.id.Stores:
-		return nil, fmt.Errorf("%s holds no log yet: start its node with --log-store %s", dir, to)
+		return nil, fmt.Errorf("%s has no log yet: start the node with --log-store %s", dir, to)
 	}
 	m := &Migration{From: r.id.LogKind(), To: to, Entries: r.Log.Entries}
 	if err := runSteps("migrate", m.steps(r), crash); err != nil {
@@ -85,7 +85,7 @@ func (m *Migration) copy(stores string, r *Report) error {
 	}
 	err = copyEntries(from, to, newestSnapshot(r))
 	if last, lastErr := to.LastIndex(); err == nil && (lastErr != nil || last != r.Log.Last.Index) {
-		err = errors.Join(fmt.Errorf("the new log ends at entry %d, the old one at %d", last, r.Log.Last.Index), lastErr)
+		err = errors.Join(fmt.Errorf("incomplete copy: the new log ends at entry %d, expected %d", last, r.Log.Last.Index), lastErr)
 	}
 	return errors.Join(err, to.Close(), from.Close())
 }
@@ -98,7 +98,8 @@ func newestSnapshot(r *Report) logstore.EntryID {
 	return logstore.EntryID{Index: r.Snapshots[0].Index, Term: r.Snapshots[0].Term}
 }
 
-// copyEntries copies the entries after the newest snapshot, plus the contiguous entries before it.
+// copyEntries copies the entries after the newest snapshot, plus any older entries that are
+// contiguous with them.
 func copyEntries(from, to logstore.Store, newest logstore.EntryID) error {
 	var batch []*raft.Log
 	size := 0

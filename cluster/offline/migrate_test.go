@@ -82,7 +82,7 @@ func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0], logstore.Segmented.Path(dir)) {
 		t.Errorf("findings: %q", r.Findings)
 	}
-	if _, err := Migrate(dir, logstore.Bolt); err == nil || !strings.Contains(err.Error(), "failed its check") {
+	if _, err := Migrate(dir, logstore.Bolt); err == nil || !strings.Contains(err.Error(), "check failed") {
 		t.Errorf("a damaged log was migrated: %v", err)
 	}
 }

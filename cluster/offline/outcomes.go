@@ -10,9 +10,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// outcomes records which commands took effect in the original history, which the log does not show.
-// WATCH and evictions compare key versions, which come from a shared counter, and budgets depend on
-// the data size. Skipping a command changes both for all later entries.
+// outcomes records which commands took effect when the log was first applied; the log itself does
+// not show that. WATCH and evictions compare key versions, which come from a shared counter, and
+// memory budgets depend on the data size. Skipping a command changes the versions and the size for
+// all later entries.
 type outcomes struct {
 	first   uint64             // first index recorded
 	entries map[uint64]outcome // by index; zero outcomes are omitted
@@ -22,10 +23,10 @@ type outcome struct {
 	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory, or
 	// deferred to a later entry.
 	notRun []commandPosition
-	// starved lists the scripts that failed because the keyspace was full. They must run again, because
-	// a later EVALSHA may need them in the script cache.
-	starved []commandPosition
-	// evicted lists the eviction candidates that were gone after the entry.
+	// outOfMemory lists the scripts that failed with an OOM error. They must run again, because a
+	// later EVALSHA may need them in the script cache.
+	outOfMemory []commandPosition
+	// evicted lists the eviction candidates that no longer existed once the entry had been applied.
 	evicted []fsm.Victim
 	// failed counts the commands that ran and returned an error.
 	failed int
@@ -53,7 +54,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		if fsm.IsEviction(p) {
-			out.evicted = append(out.evicted, absent(m, fsm.Victims(p))...)
+			out.evicted = append(out.evicted, missingVictims(m, fsm.Victims(p))...)
 			continue
 		}
 		replies, ran := commandReplies(p, writers[i].Bytes())
@@ -65,7 +66,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 			case j < len(replies) && replies[j].Kind == resp.KindError:
 				out.failed++
 				if bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {
-					out.starved = append(out.starved, commandPosition{i, j})
+					out.outOfMemory = append(out.outOfMemory, commandPosition{i, j})
 				}
 			}
 		}
@@ -91,7 +92,8 @@ func commandReplies(p *entry.Proposal, reply []byte) (replies []resp.Value, ran 
 }
 
 // isRejection reports whether reply means that the entry's budget prevented the command from
-// running. Script errors have different texts and may follow writes.
+// running. Errors raised inside a script do not count: their text differs, and the script may
+// already have written.
 func isRejection(reply resp.Value) bool {
 	text := resp.Error(reply.Str)
 	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
@@ -99,8 +101,8 @@ func isRejection(reply resp.Value) bool {
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
 }
 
-// absent returns copies of the victims that no longer exist in m.
-func absent(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
+// missingVictims returns copies of the victims that no longer exist in m.
+func missingVictims(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
 	m.WithCandidates(func(keys *fsm.Candidates) {
 		for _, v := range victims {
 			if _, stored := keys.Find(v.DB, v.Key); !stored {

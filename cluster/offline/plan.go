@@ -14,8 +14,8 @@ type Plan struct {
 	Until uint64 // the last entry to keep; 0 means the end of the log
 	// Retry is the index of an entry to apply even though it has crashed this node.
 	Retry uint64
-	// RecordCrashes uses the crash file to record the entry that kills this process, for the next
-	// run. It takes over the runtime's process-wide crash output.
+	// RecordCrashes enables the crash file, so that the next run knows which entry, if any, killed
+	// this process. It redirects the Go runtime's crash output, which is process-wide.
 	RecordCrashes bool
 	// Progress, if set, is called before each potentially slow step.
 	Progress func(line string)
@@ -26,8 +26,8 @@ type Plan struct {
 // Skip selects a log entry, or some of its commands, to omit.
 type Skip struct {
 	Index uint64
-	// First and Last number the commands of the entry from 1, as raftkv log does. Both are 0 for the
-	// whole entry.
+	// First and Last are the range of commands to omit, numbered from 1 as in the output of raftkv
+	// log. Both are 0 to omit the whole entry.
 	First, Last int
 }
 
@@ -49,7 +49,7 @@ func ParseSkip(text string) (Skip, error) {
 		valid = valid && errFirst == nil && errLast == nil && s.First > 0 && s.First <= s.Last
 	}
 	if !valid {
-		return Skip{}, fmt.Errorf("%q is not a log position: write 57 for an entry, 57.2 for its second command, or 57.2-9 for several", text)
+		return Skip{}, fmt.Errorf("invalid log position %q: use 57 for an entry, 57.2 for its second command, or 57.2-9 for several", text)
 	}
 	return s, nil
 }

@@ -18,31 +18,31 @@ const probeTimeout = 3 * time.Second
 // probeResult describes the listener at an address.
 type probeResult struct {
 	transport.Peer // ID is empty if the listener did not identify itself
-	// err is why identification failed. node is set if the listener speaks the node protocol and so
-	// may belong to this cluster.
-	err  error
-	node bool
+	// err is why identification failed. isNode is set if the listener speaks the peer protocol and
+	// so may belong to this cluster.
+	err    error
+	isNode bool
 }
 
-// prober identifies the nodes at given addresses. It claims no cluster, so peers do not record its
-// address.
+// prober identifies the nodes at given addresses. Its handshake names no cluster, so peers do not
+// record its address.
 type prober struct {
 	// transports holds a TLS transport, if certificates are configured, and a plaintext transport
 	// for nodes started without them.
 	transports []*transport.Transport
 }
 
-// probeAll probes addrs concurrently, using the node ID that the certificates were issued for.
-// found omits addresses where nothing listens.
-func probeAll(ctx context.Context, id string, secure *transport.TLS, addrs []string) (found map[string]probeResult, err error) {
+// probeAll probes addrs concurrently, identifying itself as id, the node ID that the certificates
+// were issued for. The result omits addresses where nothing listens.
+func probeAll(ctx context.Context, id string, tlsConfig *transport.TLS, addrs []string) (found map[string]probeResult, err error) {
 	var q prober
 	defer func() {
 		for _, t := range q.transports {
 			err = errors.Join(err, t.Close())
 		}
 	}()
-	if secure != nil {
-		err = q.addTransport(id, secure)
+	if tlsConfig != nil {
+		err = q.addTransport(id, tlsConfig)
 	}
 	if err = errors.Join(err, q.addTransport(id, nil)); err != nil {
 		return nil, fmt.Errorf("cannot probe the other members: %w", err)
@@ -54,9 +54,9 @@ func probeAll(ctx context.Context, id string, secure *transport.TLS, addrs []str
 	found = map[string]probeResult{}
 	for _, addr := range addrs {
 		wg.Go(func() {
-			if a, ok := q.probe(ctx, addr); ok {
+			if result, ok := q.probe(ctx, addr); ok {
 				mu.Lock()
-				found[addr] = a
+				found[addr] = result
 				mu.Unlock()
 			}
 		})
@@ -65,9 +65,9 @@ func probeAll(ctx context.Context, id string, secure *transport.TLS, addrs []str
 	return found, nil
 }
 
-func (q *prober) addTransport(id string, secure *transport.TLS) error {
+func (q *prober) addTransport(id string, tlsConfig *transport.TLS) error {
 	t, err := transport.New(transport.Config{
-		Addr: "127.0.0.1:0", Self: transport.Identity{ID: id}, TLS: secure,
+		Addr: "127.0.0.1:0", Self: transport.Identity{ID: id}, TLS: tlsConfig,
 		Resolve: func(string) (string, bool) { return "", false },
 	})
 	if err == nil {
@@ -77,28 +77,28 @@ func (q *prober) addTransport(id string, secure *transport.TLS) error {
 }
 
 // probe tries each transport until the listener identifies itself. ok is false if nothing listens.
-func (q *prober) probe(ctx context.Context, addr string) (a probeResult, ok bool) {
+func (q *prober) probe(ctx context.Context, addr string) (result probeResult, ok bool) {
 	for _, t := range q.transports {
 		peer, err := t.Identify(ctx, addr)
 		if peer.ID != "" {
 			return probeResult{Peer: peer}, true
 		}
-		if a.err == nil && noListener(err) {
-			return a, false
+		if result.err == nil && noListener(err) {
+			return result, false
 		}
-		if a.err == nil {
-			a.err = err
+		if result.err == nil {
+			result.err = err
 		}
 		var refused *transport.HandshakeError
 		if errors.As(err, &refused) {
 			switch refused.Reason {
 			case transport.RefusedForeign, transport.RefusedPeerCert, transport.RefusedOwnCert: // any TLS server can cause these
 			default:
-				a.node = true
+				result.isNode = true
 			}
 		}
 	}
-	return a, true
+	return result, true
 }
 
 // noListener reports whether err is a dial failure caused by the remote side. A local failure says
@@ -112,8 +112,8 @@ func noListener(err error) bool {
 	if errors.As(err, &name) {
 		return name.IsNotFound
 	}
-	for _, here := range []error{syscall.ECONNRESET, syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENFILE} {
-		if errors.Is(err, here) {
+	for _, localErr := range []error{syscall.ECONNRESET, syscall.ENETUNREACH, syscall.ENETDOWN, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENFILE} {
+		if errors.Is(err, localErr) {
 			return false
 		}
 	}

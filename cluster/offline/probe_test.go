@@ -52,7 +52,7 @@ func TestProbeAll(t *testing.T) {
 			addr := []string{n.Addr()}
 			found, err := probeAll(context.Background(), "n1", c.mine, addr)
 			must(t, err)
-			if who, ok := found[addr[0]]; !ok || who.ID != c.id || c.id == "" && !who.node {
+			if who, ok := found[addr[0]]; !ok || who.ID != c.id || c.id == "" && !who.isNode {
 				t.Errorf("found %+v, want %q", found, c.id)
 			}
 			must(t, n.Close())

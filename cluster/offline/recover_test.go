@@ -248,7 +248,7 @@ func TestRecoverTwice(t *testing.T) {
 	must(t, err)
 	again := &Recovery{dir: dir, machine: fsm.New()} // as if other nodes had joined and been lost
 	again.Report, err = Check(dir)
-	must(t, errors.Join(err, again.resume(), again.replay()))
+	must(t, errors.Join(err, again.detectUnfinished(), again.replay()))
 	again.crash = func(step string) error {
 		if step == "keep vote" {
 			return errors.New("crash")
@@ -319,7 +319,7 @@ func TestRecoverRefuses(t *testing.T) {
 		make func(t *testing.T) string
 		want string
 	}{
-		{"no directory", func(t *testing.T) string { return t.TempDir() + "/none" }, "does not exist: name the data directory of a stopped node"},
+		{"no directory", func(t *testing.T) string { return t.TempDir() + "/none" }, "does not exist: specify the data directory of a stopped node"},
 		{"no data dir", func(t *testing.T) string { return t.TempDir() }, datadir.IdentityFile},
 		{"pristine", func(t *testing.T) string {
 			dir := t.TempDir()
@@ -330,7 +330,7 @@ func TestRecoverRefuses(t *testing.T) {
 			dir := survivor(t, false)
 			must(t, os.Truncate(logstore.Bolt.Path(dir), 4096))
 			return dir
-		}, "failed its check"},
+		}, "check failed"},
 		{"removed", func(t *testing.T) string {
 			dir := survivor(t, false)
 			path := filepath.Join(dir, datadir.IdentityFile)
@@ -344,7 +344,7 @@ func TestRecoverRefuses(t *testing.T) {
 			dir := survivor(t, false)
 			must(t, os.Mkdir(filepath.Join(dir, archivePrefix+oldCluster), 0o700))
 			return dir
-		}, "move it away"},
+		}, "move it elsewhere"},
 		{"running", func(t *testing.T) string {
 			dir := survivor(t, false)
 			d, err := datadir.Open(dir, "n1")
@@ -400,7 +400,7 @@ func TestRecoverCountsUnidentifiedPeer(t *testing.T) {
 				if err == nil {
 					r.Close()
 				}
-				refused := err != nil && strings.Contains(err.Error(), "a quorum may be reached") && strings.Contains(err.Error(), at.alive)
+				refused := err != nil && strings.Contains(err.Error(), "a quorum may still be available") && strings.Contains(err.Error(), at.alive)
 				if at.alive == "" && err != nil || at.alive != "" && !refused {
 					t.Errorf("%s: error %v", at.name, err)
 				}
@@ -418,7 +418,7 @@ func TestRecoverCountsStalledPeer(t *testing.T) {
 	writeAddressBook(t, dir, map[string]string{"n2": ln.Addr().String()})
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := OpenRecovery(ctx, dir, PeerOptions{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may be reached") {
+	if _, err := OpenRecovery(ctx, dir, PeerOptions{}, Plan{}); err == nil || !strings.Contains(err.Error(), "a quorum may still be available") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // Recovery makes one node the sole voter of a new cluster, after permanent loss of quorum or to
 // remove a poison entry. The new cluster gets a new UUID, so the handshake rejects the old members,
-// which might still form a quorum. Nothing but the crash file is written before Apply.
+// which might still form a quorum. Until Apply is called, only the crash file is modified.
 type Recovery struct {
 	Report *Report
 	Alive  []string // other voters that answered, as "id at address"
@@ -24,8 +24,8 @@ type Recovery struct {
 
 	dir           string
 	plan          Plan
-	base          SnapshotReport   // where the replay starts; zero for the empty state
-	othersApplied uint64           // highest index known to be applied by a compared node
+	base          SnapshotReport   // the snapshot that the replay starts from; zero for the empty state
+	othersApplied uint64           // highest index known to be applied by a node in PeerOptions.Compare
 	old           datadir.Identity // the identity being replaced
 	machine       *fsm.Machine     // the replayed state
 	release       func()
@@ -52,14 +52,14 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	}
 	switch {
 	case len(r.Report.Findings) > 0:
-		return nil, fmt.Errorf("this data dir failed its check: %s", r.Report.Findings[0])
+		return nil, fmt.Errorf("data dir check failed: %s", r.Report.Findings[0])
 	case r.Report.State == datadir.Left:
-		return nil, fmt.Errorf("%s was removed from cluster %s, which continued without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a member, nothing was changed",
+		return nil, fmt.Errorf("%s was removed from cluster %s, which continued without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a current member instead; nothing was changed",
 			r.Report.NodeID, r.Report.ClusterID, dir)
 	case r.Report.State == datadir.Uninitialized || r.Report.Last().Index == 0:
-		return nil, fmt.Errorf("%s holds nothing to recover: its node never took part in a cluster", dir)
+		return nil, fmt.Errorf("%s has nothing to recover: the node was never a member of a cluster", dir)
 	}
-	if err := r.resume(); err != nil || r.Unfinished != "" {
+	if err := r.detectUnfinished(); err != nil || r.Unfinished != "" {
 		return r, err
 	}
 	if err := r.compare(peers.Compare); err != nil {
@@ -68,11 +68,11 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if err := r.checkVoters(ctx, peers); err != nil { // fail before a long replay
 		return nil, err
 	}
-	asked := r.votersByAddr(peers.Ask)
+	probed := r.votersByAddr(peers.Ask)
 	if err := r.replay(); err != nil {
 		return nil, err
 	}
-	if maps.Equal(asked, r.votersByAddr(peers.Ask)) {
+	if maps.Equal(probed, r.votersByAddr(peers.Ask)) {
 		return r, nil
 	}
 	return r, r.checkVoters(ctx, peers) // the replayed state has additional addresses
@@ -99,7 +99,7 @@ func (r *Recovery) compare(dirs []string) error {
 		}
 		a, b := other.Last(), mine.Last()
 		if len(other.Findings) == 0 && (a.Term > b.Term || a.Term == b.Term && a.Index > b.Index) {
-			return fmt.Errorf("%s has a newer log: its last entry is (term %d, index %d), and this one's is (term %d, index %d); recover that one instead, nothing was changed",
+			return fmt.Errorf("%s has a newer log: its last entry is (term %d, index %d), but this node's is (term %d, index %d); recover that data dir instead; nothing was changed",
 				dir, a.Term, a.Index, b.Term, b.Index)
 		}
 		r.othersApplied = max(r.othersApplied, other.applied())

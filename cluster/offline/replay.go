@@ -29,7 +29,8 @@ func (r *Recovery) replay() error {
 	}
 	var known *outcomes
 	first := r.plan.firstEdit(r.Report.Last().Index)
-	// Commands after a skipped command can have been acknowledged only if some node applied it.
+	// Commands that follow the first edited entry can have been acknowledged only if some node
+	// applied that entry.
 	dependent := s.lastKeptWrite >= first && r.wasApplied(s, first)
 	if dependent {
 		if known, err = r.learnOutcomes(first, s.lastKeptWrite); err != nil {
@@ -44,21 +45,21 @@ func (r *Recovery) replay() error {
 			return err
 		}
 	}
-	r.machine, err = r.replayWith(pass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
+	r.machine, err = r.replayWith(replayPass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
 	r.warnAboutOutcomes(e)
 	return err
 }
 
-// learnOutcomes replays the unedited log up to last and records the outcomes from first on. It
-// returns nil if a skipped entry cannot be applied on this machine.
+// learnOutcomes replays the unedited log up to index last, and records the outcomes of the entries
+// in [first, last]. It returns nil if an entry that the plan skips cannot be applied on this host.
 func (r *Recovery) learnOutcomes(first, last uint64) (*outcomes, error) {
 	if s := r.Report.Crashes.Suspect; r.plan.skipsIn(s.Index) && s.Index <= last && r.plan.Retry != s.Index {
 		return nil, nil
 	}
-	r.plan.progressf("A node has applied entry %d, so later commands may depend on it. Running it once in a scratch copy, to learn which of them took effect. "+
+	r.plan.progressf("A node has applied entry %d, so later commands may depend on it. Replaying it on a temporary copy of the state to learn which of those commands took effect. "+
 		"If that does not finish, interrupt it and run recover again: the next run omits this step.", first)
 	known := &outcomes{first: first, entries: map[uint64]outcome{}}
-	_, err := r.replayWith(pass{selects: func(index uint64) bool { return index <= last }, apply: known.apply})
+	_, err := r.replayWith(replayPass{selects: func(index uint64) bool { return index <= last }, apply: known.apply})
 	debug.FreeOSMemory() // so that the next replay does not need memory for two copies
 	if failed, ok := errors.AsType[*applyError](err); ok && r.plan.skipsIn(failed.index) {
 		return nil, nil
@@ -69,14 +70,14 @@ func (r *Recovery) learnOutcomes(first, last uint64) (*outcomes, error) {
 // warnAboutOutcomes adds notes on later commands whose outcome may differ from what clients saw.
 func (r *Recovery) warnAboutOutcomes(e *editor) {
 	if e.dependent && e.known == nil {
-		r.notef("WARNING: another node has applied entry %[1]d, but this one cannot, so the outcome of later commands cannot be verified. "+
+		r.notef("WARNING: another node has applied entry %[1]d, but this node cannot, so the outcome of later commands cannot be verified. "+
 			"Rejected or deferred commands may be applied, and evicted keys may return. For an exact result, recover that node, or use --retry-entry %[1]d with more memory.", e.first)
 	}
 	if len(e.unverified) > 0 {
-		r.notef("WARNING: transactions with WATCH are applied even if they were aborted originally, in the entries %s.", listIndexes(e.unverified))
+		r.notef("WARNING: transactions with WATCH are applied even if they were aborted originally. Affected entries: %s.", listIndexes(e.unverified))
 	}
-	if len(e.failing) > 0 {
-		r.notef("WARNING: commands that succeeded originally fail without the skipped ones, in the entries %s.", listIndexes(e.failing))
+	if len(e.newlyFailing) > 0 {
+		r.notef("WARNING: some commands that originally succeeded fail without the skipped commands. Affected entries: %s.", listIndexes(e.newlyFailing))
 	}
 }
 
@@ -93,7 +94,7 @@ func listIndexes(indexes []uint64) string {
 func (r *Recovery) chooseBase() error {
 	edit, logStart := r.plan.firstEdit(r.Report.Last().Index), r.Report.Log.First.Index
 	earliest := uint64(0)
-	for i, s := range append(slices.Clone(r.Report.Snapshots), SnapshotReport{}) { // the last is the empty state
+	for i, s := range append(slices.Clone(r.Report.Snapshots), SnapshotReport{}) { // the appended zero value stands for the empty state
 		if i > 0 && (logStart == 0 || logStart > s.Index+1) {
 			break
 		}
@@ -102,12 +103,12 @@ func (r *Recovery) chooseBase() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("entry %d is part of a snapshot, and %s can go back only to the state after entry %d; use another node's data directory, or restore a backup; nothing was changed",
+	return fmt.Errorf("entry %d is already compacted into a snapshot: %s cannot roll back further than entry %d; use another node's data directory, or restore a backup; nothing was changed",
 		edit, r.Report.NodeID, earliest)
 }
 
-// pass configures one replay of the log.
-type pass struct {
+// replayPass configures one replay of the log.
+type replayPass struct {
 	selects func(index uint64) bool
 	// edit, if set, may modify the batch. apply must not, because the watchdog reads it
 	// concurrently.
@@ -115,7 +116,7 @@ type pass struct {
 }
 
 // replayWith returns a Machine that has loaded the base snapshot and applied the selected entries.
-func (r *Recovery) replayWith(how pass) (*fsm.Machine, error) {
+func (r *Recovery) replayWith(pass replayPass) (*fsm.Machine, error) {
 	m := fsm.New()
 	if err := r.loadBase(m); err != nil {
 		return nil, err
@@ -125,7 +126,7 @@ func (r *Recovery) replayWith(how pass) (*fsm.Machine, error) {
 	defer stop()
 	var decoder entry.Decoder
 	return m, r.eachEntry(func(l *raft.Log) (err error) {
-		if l.Index <= r.base.Index || l.Type != raft.LogCommand || !how.selects(l.Index) {
+		if l.Index <= r.base.Index || l.Type != raft.LogCommand || !pass.selects(l.Index) {
 			return nil
 		}
 		defer func() {
@@ -138,10 +139,10 @@ func (r *Recovery) replayWith(how pass) (*fsm.Machine, error) {
 			return &applyError{l.Index, err}
 		}
 		at := fsm.Position{Index: l.Index, Term: l.Term}
-		if how.edit != nil {
-			how.edit(m, at, b)
+		if pass.edit != nil {
+			pass.edit(m, at, b)
 		}
-		watchdog.Run(poison.Entry(at), b, func() { how.apply(m, at, b) })
+		watchdog.Run(poison.Entry(at), b, func() { pass.apply(m, at, b) })
 		return nil
 	})
 }

@@ -19,7 +19,8 @@ type Report struct {
 	Configuration ConfigReport      `json:"configuration"`
 	Addresses     map[string]string `json:"addresses"` // the address book
 	FreeBytes     uint64            `json:"free_bytes"`
-	// Crashes identifies the entry that the node last died in, unless it has been applied since.
+	// Crashes identifies the entry that the node was applying when it last died, unless that entry
+	// has been applied since.
 	Crashes poison.History `json:"crashes"`
 	// Findings has one line per problem, with the file, the cause and the remedy.
 	Findings []string `json:"findings"`

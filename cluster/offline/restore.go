@@ -32,14 +32,14 @@ type Restore struct {
 
 // OpenRestore locks dir, creating it if necessary. The directory may belong to an uninitialized
 // node, and may contain RDB files or the leftovers of an earlier attempt. extraFile names a file
-// that the caller will add. An empty log selects the default format. The caller must Close the
-// result.
+// that the caller will add. log is the log format; empty selects the default. The caller must Close
+// the result.
 func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	r := &Restore{dir: dir, extraFile: extraFile}
-	if err := r.prepare(nodeID); err != nil { // before creating the lock file
+	if err := r.prepare(nodeID); err != nil { // check before creating the lock file
 		return nil, err
 	}
 	release, err := datadir.LockExclusive(dir)
@@ -49,7 +49,7 @@ func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, er
 	if err = r.prepare(nodeID); err == nil {
 		err = r.clean()
 	}
-	if err == nil { // keeps a node from treating the directory as empty
+	if err == nil { // the subdirectory keeps a node from treating dir as empty
 		err = os.Mkdir(filepath.Join(dir, r.id.StoresIn), 0o700)
 	}
 	if err != nil {
@@ -71,10 +71,10 @@ func (r *Restore) prepare(nodeID string) error {
 	case err != nil:
 		return err
 	case old.State != datadir.Uninitialized:
-		return fmt.Errorf("%s holds node %q of cluster %s: restore into an empty directory, or into the running cluster with --node; nothing was changed", r.dir, old.NodeID, old.Cluster)
+		return fmt.Errorf("%s already belongs to node %q of cluster %s: restore into an empty directory, or into the running cluster with --node; nothing was changed", r.dir, old.NodeID, old.Cluster)
 	case old.NodeID != nodeID:
 		return fmt.Errorf("%s belongs to node %q, not %q; nothing was changed", r.dir, old.NodeID, nodeID)
-	default: // a peer may be waiting to join this UUID, and must learn that it is ruled out
+	default: // a peer may be waiting to join a cluster with the old UUID, and must learn that it will never exist
 		old = old.Reset()
 	}
 	r.id = datadir.Identity{
@@ -90,10 +90,10 @@ func (r *Restore) checkEmpty() error {
 	if err != nil {
 		return err
 	}
-	left := slices.ContainsFunc(names, isRestored)
+	hasLeftovers := slices.ContainsFunc(names, isRestored)
 	for _, name := range names {
-		if !isRestored(name) && filepath.Ext(name) != ".rdb" && !(left && strings.HasPrefix(name, r.extraFile)) {
-			return fmt.Errorf("%s is not empty: it holds %q; nothing was changed", r.dir, name)
+		if !isRestored(name) && filepath.Ext(name) != ".rdb" && !(hasLeftovers && strings.HasPrefix(name, r.extraFile)) {
+			return fmt.Errorf("%s is not empty: it contains %q; nothing was changed", r.dir, name)
 		}
 	}
 	return nil
@@ -124,8 +124,8 @@ func (r *Restore) ClusterID() string { return r.id.Cluster }
 // Member returns the new cluster's only member. The node announces its addresses when it starts.
 func (r *Restore) Member() system.Member { return system.Member{ID: r.id.NodeID, Dir: r.id.DirName()} }
 
-// Apply writes m, which must already belong to ClusterID and Member, and commits by writing
-// identity.json.
+// Apply writes the state in m to the directory and commits the restore by writing identity.json. m
+// must already be bound to the cluster and member that ClusterID and Member return.
 func (r *Restore) Apply(m *fsm.Machine) error {
 	stores := filepath.Join(r.dir, r.id.StoresIn)
 	return runSteps("restore", []step{

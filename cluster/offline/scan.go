@@ -24,7 +24,7 @@ type logScan struct {
 
 type skippedEntry struct {
 	index    uint64
-	commands int // as raftkv log numbers them
+	commands int // all commands, counted as in the output of raftkv log
 	writes   int // commands other than evictions
 	summary  string
 }
@@ -49,7 +49,7 @@ func (r *Recovery) checkPlan() (*logScan, error) {
 		}
 	}
 	if p.Until > 0 {
-		r.notef("The entries after %d are dropped, with %s of clients, acknowledged or not.", p.Until, describe.Count(s.droppedCommands, "command"))
+		r.notef("Entries after %d are dropped, including %s from clients, whether acknowledged or not.", p.Until, describe.Count(s.droppedCommands, "command"))
 	}
 	return s, nil
 }
@@ -67,7 +67,7 @@ func (r *Recovery) scanEntry(s *logScan, l *raft.Log) error {
 		return nil
 	}
 	b, err := entry.Decode(l.Data)
-	if err != nil { // the plan omits it, or check would have reported it
+	if err != nil { // the plan must omit this entry, or check would have reported it
 		s.skipped = append(s.skipped, skippedEntry{index: l.Index, summary: "it cannot be decoded"})
 		return nil
 	}
@@ -110,9 +110,9 @@ func (r *Recovery) checkSkip(s *logScan, skip Skip) error {
 	case skip.Index > last:
 		return fmt.Errorf("the log of %s ends at entry %d; recover the node with the longest log", r.Report.NodeID, last)
 	case r.plan.Until > 0 && skip.Index > r.plan.Until:
-		return fmt.Errorf("--until %d drops that entry already", r.plan.Until)
+		return fmt.Errorf("--until %d already drops that entry", r.plan.Until)
 	case at < 0:
-		return fmt.Errorf("entry %d is one of Raft's own and has no commands; see raftkv log", skip.Index)
+		return fmt.Errorf("entry %d is an internal Raft entry and has no commands; see raftkv log", skip.Index)
 	}
 	e := s.skipped[at]
 	switch {
@@ -122,10 +122,10 @@ func (r *Recovery) checkSkip(s *logScan, skip Skip) error {
 		r.notef("Commands %s are skipped, out of %d in that entry (%s).", skip, e.commands, e.summary)
 	case e.writes > 1 && r.wasApplied(s, e.index):
 		return fmt.Errorf("a node has applied entry %[1]d, so its %[2]d commands (%[3]s) may have been acknowledged; "+
-			"list them with raftkv log --data-dir %[4]s --from %[1]d --to %[1]d, and name those to skip, as in --skip %[1]d.1 or --skip %[1]d.1-%[2]d",
+			"list them with raftkv log --data-dir %[4]s --from %[1]d --to %[1]d, and specify which to skip, as in --skip %[1]d.1 or --skip %[1]d.1-%[2]d",
 			e.index, e.commands, e.summary, r.dir)
 	case e.writes > 1:
-		r.notef("Entry %d is skipped (%s). Its %d commands were not acknowledged, unless some node has applied it; if one has, name the bad commands only, as in --skip %[1]d.1.",
+		r.notef("Entry %d is skipped (%s). Its %d commands were not acknowledged, unless some node has applied it; in that case, skip only the bad commands, as in --skip %[1]d.1.",
 			e.index, e.summary, e.commands)
 	default:
 		r.notef("Entry %d is skipped (%s).", e.index, e.summary)

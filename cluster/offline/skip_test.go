@@ -160,7 +160,7 @@ func TestSkipKeepsLaterOutcomes(t *testing.T) {
 	// A node that crashes in the entry cannot learn the outcomes. It loses no transaction, and warns.
 	h.crashIn(bad)
 	notes = h.recovers(skip(bad), "bad= committed=1 after-bad=1 large=1 aborted=1")
-	if want := fmt.Sprintf("were aborted originally, in the entries [%d %d %d %d]", bad+2, bad+4, bad+5, bad+7); !strings.Contains(notes, want) {
+	if want := fmt.Sprintf("were aborted originally. Affected entries: [%d %d %d %d]", bad+2, bad+4, bad+5, bad+7); !strings.Contains(notes, want) {
 		t.Errorf("notes: %s\nwant: %s", notes, want)
 	}
 	retry := skip(bad)
@@ -180,7 +180,7 @@ func TestSkipInSharedEntry(t *testing.T) {
 	wantError(t, err, "may have been acknowledged")
 	plan := Plan{Skip: []Skip{{bad, 2, 2}}}
 	notes := h.recovers(plan, "before=1 k0=v behind=1")
-	if want := fmt.Sprintf("fail without the skipped ones, in the entries [%d]", bad+1); !strings.Contains(notes, want) {
+	if want := fmt.Sprintf("fail without the skipped commands. Affected entries: [%d]", bad+1); !strings.Contains(notes, want) {
 		t.Errorf("notes: %s\nwant: %s", notes, want)
 	}
 	r, err := h.open(plan)
@@ -251,10 +251,10 @@ func TestPlanRefusals(t *testing.T) {
 	for want, plan := range map[string]Plan{
 		"ends at entry 15; recover the node with the longest log": skip(16),
 		"--until 16: the log of n1 ends at entry 15":              {Until: 16},
-		"can go back only to the state after entry 8":             skip(8),
-		"entry 8 is part of a snapshot":                           {Until: 7},
+		"cannot roll back further than entry 8":                   skip(8),
+		"entry 8 is already compacted into a snapshot":            {Until: 7},
 		"entry 15 has 1 command":                                  {Skip: []Skip{{bad, 1, 2}}},
-		"drops that entry already":                                {Skip: []Skip{{Index: bad}}, Until: 14},
+		"already drops that entry":                                {Skip: []Skip{{Index: bad}}, Until: 14},
 	} {
 		_, err := h.open(plan)
 		wantError(t, err, want)
@@ -282,10 +282,10 @@ func TestSkipUndecodableEntry(t *testing.T) {
 	h := newHistory(t, false)
 	bad := h.logData([]byte{1, 0, 0})
 	_, err := h.open(Plan{})
-	wantError(t, err, "failed its check")
+	wantError(t, err, "check failed")
 	h.recovers(skip(bad), "k9=v")
 	_, err = h.open(Plan{Skip: []Skip{{Index: bad}, {Index: 2}}})
-	wantError(t, err, "one of Raft's own")
+	wantError(t, err, "an internal Raft entry")
 }
 
 func TestParseSkip(t *testing.T) {
@@ -340,5 +340,5 @@ func TestList(t *testing.T) {
 	if got := list(ListOptions{To: 1}); got != `1 1 - raft (members: "n1", "n2", "n3")` {
 		t.Errorf("the first entry: %s", got)
 	}
-	wantError(t, List(&bytes.Buffer{}, h.dir, ListOptions{From: 99}), "it holds the entries 1 to 19")
+	wantError(t, List(&bytes.Buffer{}, h.dir, ListOptions{From: 99}), "the log contains entries 1 to 19")
 }

@@ -36,12 +36,12 @@ func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
 	for addr, peer := range found {
 		switch {
 		case peer.ID == "":
-			if owners[addr] != "" && (peer.node || !slices.Contains(peers.Foreign, addr)) {
+			if owners[addr] != "" && (peer.isNode || !slices.Contains(peers.Foreign, addr)) {
 				unidentified = append(unidentified, addr)
 			}
 		case peer.Cluster != r.Report.ClusterID:
 		case peer.ID == r.Report.NodeID:
-			return fmt.Errorf("a node runs at %s under this node's id, %s, in the same cluster: this data dir is a copy of another one; nothing was changed", addr, peer.ID)
+			return fmt.Errorf("a node is running at %s with this node's ID (%s) in the same cluster: this data dir is a copy of that node's; nothing was changed", addr, peer.ID)
 		case slices.Contains(r.Report.Configuration.Voters, peer.ID):
 			alive[peer.ID] = addr
 		}
@@ -54,8 +54,9 @@ func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
 	return r.checkQuorum(alive, remedies(found, unidentified))
 }
 
-// votersByAddr maps each address to probe to the voter known at that address, or to "". An address
-// in extra without a known voter counts as a voter itself.
+// votersByAddr returns the addresses to probe, each mapped to the ID of the voter known at that
+// address, or to "" if there is none. An address in extra that has no known voter is assumed to be
+// a voter, with the address as its ID.
 func (r *Recovery) votersByAddr(extra []string) map[string]string {
 	owners := map[string]string{}
 	note := func(id, addr string) {
@@ -89,8 +90,8 @@ func remedies(found map[string]probeResult, unidentified []string) string {
 		var refused *transport.HandshakeError
 		switch result := found[addr]; {
 		case errors.As(result.err, &refused) && refused.Reason == transport.RefusedNoTLS:
-			advice = append(advice, fmt.Sprintf("%s is a node that speaks TLS: name the certificate that this node used, with --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or with --config and its settings file", addr))
-		case result.node:
+			advice = append(advice, fmt.Sprintf("%s is a node that requires TLS: specify this node's certificate with --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or with --config and its settings file", addr))
+		case result.isNode:
 			advice = append(advice, fmt.Sprintf("%s is a node: %v; stop it, or start this node instead", addr, result.err))
 		default:
 			advice = append(advice, result.err.Error())
@@ -98,7 +99,7 @@ func remedies(found map[string]probeResult, unidentified []string) string {
 		}
 	}
 	if len(others) > 0 {
-		advice = append(advice, "this may be a stalled node: stop it or start this node instead; if it is not a member, name it with --foreign "+strings.Join(others, ","))
+		advice = append(advice, "this may be a stalled node: stop it or start this node instead; if it is not a member, exclude it with --foreign "+strings.Join(others, ","))
 	}
 	return strings.Join(advice, "; ")
 }
@@ -122,15 +123,15 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 		if remedy != "" {
 			remedy = "; " + remedy
 		}
-		return fmt.Errorf("other voters still run (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), remedy)
+		return fmt.Errorf("other voters are still running (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), remedy)
 	case r.plan.Edits(), votes < quorum:
 		return nil
 	case len(alive) == 0:
-		return fmt.Errorf("%s is the only voter of its cluster: there is nothing to recover from, start it; nothing was changed", me)
+		return fmt.Errorf("%s is the only voter of its cluster, so there is nothing to recover from; start it normally; nothing was changed", me)
 	case remedy != "":
-		return fmt.Errorf("a quorum may be reached: this node and the peers that answered are a majority of %d voters (%s); %s; nothing was changed",
+		return fmt.Errorf("a quorum may still be available: this node and the peers that answered are a majority of %d voters (%s); %s; nothing was changed",
 			len(voters), strings.Join(r.Alive, "; "), remedy)
 	}
-	return fmt.Errorf("a quorum can be reached: %d of %d voters answered (%s), and with this node they form a majority; start this node instead; nothing was changed",
+	return fmt.Errorf("a quorum is still available: %d of %d voters answered (%s), and with this node they form a majority; start this node instead; nothing was changed",
 		len(alive), len(voters), strings.Join(r.Alive, ", "))
 }

@@ -16,8 +16,9 @@ import (
 const (
 	// maxCrashes is how many times one entry may crash a node before the node refuses to start.
 	maxCrashes = 2
-	// maxExits is the same limit for exits of any cause. An unexplained SIGKILL usually comes from
-	// an operator or a test, but may come from a userspace OOM killer.
+	// maxExits is like maxCrashes but counts exits of any cause. It is higher because an
+	// unexplained SIGKILL usually comes from an operator or a test, although it may come from a
+	// userspace OOM killer.
 	maxExits = 5
 	// recordSize is the size of the padded JSON record at the start of the crash file. The Go runtime
 	// appends its crash report after it.
@@ -30,12 +31,12 @@ type Entry struct {
 	Term  uint64 `json:"term"`
 }
 
-// Suspect is the entry that the node last died in and has not applied since. The zero value means
-// none.
+// Suspect is the entry that the node was applying when it last died, and has not applied since. The
+// zero value means none.
 type Suspect struct {
 	Entry
-	// Exits counts the processes that died in the entry. Crashes counts those among them that
-	// panicked, hit a fatal runtime error, or were killed by the kernel's OOM killer.
+	// Exits counts the processes that died while applying the entry. Crashes counts how many of
+	// those panicked, hit a fatal runtime error, or were killed by the kernel's OOM killer.
 	Exits   int `json:"exits"`
 	Crashes int `json:"crashes"`
 	// Cause describes the last exit.
@@ -57,7 +58,8 @@ type History struct {
 type record struct {
 	Cluster string `json:"cluster"`
 	History
-	// Running is the entry in progress, if it is slow or traced.
+	// Running is the entry being applied. It is recorded only if the entry is slow or suspected, or
+	// after a crash (see Watchdog.RecordTo).
 	Running  Entry `json:"running,omitzero"`
 	Panicked bool  `json:"panicked,omitempty"`
 	// OOMKills is the kernel's OOM kill count at startup or when the last slow entry was recorded.
@@ -65,14 +67,14 @@ type record struct {
 	Closed   bool   `json:"closed,omitempty"`
 }
 
-// CrashFile records which entry a process dies in. It is written in place and never synced: the
-// page cache outlives the process, and no entry is to blame for power loss. It is not safe for
-// concurrent use.
+// CrashFile records which entry a process was applying when it died. It is written in place and
+// never synced: the page cache outlives the process, and power loss is not the fault of any entry.
+// It is not safe for concurrent use.
 type CrashFile struct {
-	f           *os.File
-	rec         record
-	crashed     bool // the previous process crashed, inside an entry or not
-	ownsRuntime bool
+	f                   *os.File
+	rec                 record
+	crashed             bool // the previous process crashed, whether or not it was applying an entry
+	capturesCrashOutput bool
 }
 
 // OpenCrashFile opens or creates the crash file of a locked data directory, and accounts for the
@@ -105,7 +107,7 @@ func ReadHistory(dir, cluster string) History {
 	return h
 }
 
-// Suspect returns the entry in which earlier processes died.
+// Suspect returns the entry that earlier processes were applying when they died.
 func (c *CrashFile) Suspect() Suspect { return c.rec.Suspect }
 
 // CaptureRuntimeCrashes makes the Go runtime append its report of a fatal error, such as a stack
@@ -115,14 +117,14 @@ func (c *CrashFile) CaptureRuntimeCrashes() error {
 	if _, err := c.f.Seek(recordSize, io.SeekStart); err != nil {
 		return err
 	}
-	c.ownsRuntime = true
+	c.capturesCrashOutput = true
 	return debug.SetCrashOutput(c.f, debug.CrashOptions{})
 }
 
 // Close records a graceful exit and closes the file.
 func (c *CrashFile) Close() error {
 	var err error
-	if c.ownsRuntime {
+	if c.capturesCrashOutput {
 		err = debug.SetCrashOutput(nil, debug.CrashOptions{})
 	}
 	c.rec.Closed = true
@@ -139,8 +141,8 @@ func (c *CrashFile) write() error {
 	return err
 }
 
-// readHistory reads the record and adds the exit of the process that wrote it. crashed reports
-// whether that exit was a crash.
+// readHistory returns the history in f, updated to count the exit of the process that wrote it.
+// crashed reports whether that exit was a crash.
 func readHistory(f *os.File, cluster string) (h History, crashed bool) {
 	buf := make([]byte, recordSize+1)
 	n, _ := f.ReadAt(buf, 0) // a short read gives invalid JSON

@@ -24,9 +24,9 @@ func NewError(s Suspect, data []byte, dataDir string) *Error {
 }
 
 func (e *Error) Error() string {
-	return fmt.Sprintf("log entry %[1]d (%[2]s) has killed this node's process %[3]d times (last cause: %[4]s), so the node stays down. "+
+	return fmt.Sprintf("log entry %[1]d (%[2]s) has killed this node's process %[3]d times (last cause: %[4]s), so the node refuses to start. "+
 		"To try again, for example with more memory, start it with --retry-entry %[1]d. "+
 		"To drop the entry, stop all nodes and run this on the one with the longest log: raftkv recover --data-dir %[5]s --skip %[1]d. "+
-		"The runbook is in: raftkv help poison",
+		"For details, run: raftkv help poison",
 		e.Index, e.Commands, e.Exits, e.Cause, e.DataDir)
 }

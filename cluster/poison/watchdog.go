@@ -1,6 +1,6 @@
 // Package poison detects log entries that stall or crash a node. A Watchdog reports slow entries,
-// and a CrashFile records across restarts which entry a process died in. The package does not
-// depend on Raft and removes no entries; cluster/offline does that. See DESIGN.md.
+// and a CrashFile records across restarts which entry a process was applying when it died. The
+// package does not depend on Raft and removes no entries; cluster/offline does that. See DESIGN.md.
 package poison
 
 import (
@@ -33,8 +33,8 @@ type Config struct {
 	Ticker *ticker.Ticker
 	// Client, if set, describes a local client connection. It must not block on the Machine.
 	Client func(id int64) string
-	// Offline marks a replay that may edit entries. Crashes are recorded, but successes are not,
-	// because they prove nothing about the original log.
+	// Offline is set for an offline replay, which may edit entries. Crashes are recorded, but
+	// successes are not, because they prove nothing about the original log.
 	Offline bool
 }
 
@@ -67,7 +67,7 @@ func NewWatchdog(cfg Config) *Watchdog { return &Watchdog{cfg: cfg, wake: make(c
 
 // RecordTo attaches the crash file f and takes ownership of it. If the previous process crashed,
 // every entry up to lastIndex, the end of the log, is recorded before it runs, so that even an
-// immediate crash is attributed.
+// immediate crash can be traced to its entry.
 func (w *Watchdog) RecordTo(f *CrashFile, lastIndex uint64) {
 	w.Close()
 	w.mu.Lock()
@@ -147,10 +147,10 @@ func (w *Watchdog) end() {
 	defer w.mu.Unlock()
 	if took := time.Since(w.start); w.slow.Load() != nil {
 		w.slow.Store(nil)
-		w.cfg.Log.Info("the slow log entry has been applied", "index", w.entry.Index, "took", took.Round(time.Millisecond))
+		w.cfg.Log.Info("finished applying slow log entry", "index", w.entry.Index, "took", took.Round(time.Millisecond))
 	} else if took >= SlowAfter { // finished between two polls
 		w.slowCount.Add(1)
-		w.warnLocked("a log entry was slow to apply, and clients had to wait", "took", took)
+		w.warnLocked("slow log entry delayed clients", "took", took)
 	}
 	w.batch = nil
 	if !w.cfg.Offline {
@@ -175,8 +175,8 @@ func (w *Watchdog) panicked() {
 	}
 }
 
-// poll checks the running entry. last is the entry of the previous poll; active reports whether any
-// entry has run since then.
+// poll checks on the running entry. last is the entry that the previous poll returned; active
+// reports whether any entry has run since then.
 func (w *Watchdog) poll(last Entry) (current Entry, active bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -190,7 +190,7 @@ func (w *Watchdog) poll(last Entry) (current Entry, active bool) {
 			w.slowCount.Add(1)
 		}
 		w.reported = time.Now()
-		w.warnLocked("a log entry is slow to apply, and clients must wait; if it does not end, see raftkv help poison", "running", running)
+		w.warnLocked("slow log entry is blocking clients; if it does not finish, see raftkv help poison", "running", running)
 	}
 	if running >= recordAfter && w.file != nil && w.file.rec.Running != w.entry {
 		w.file.rec.OOMKills = oomKills()

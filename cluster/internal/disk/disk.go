@@ -1,9 +1,9 @@
 // Package disk wraps the log and stable stores for hashicorp/raft and decides what happens when a
-// write fails. An I/O error is fatal, because the on-disk state is then unknown. A full disk only
-// rejects entries, leaving nothing half written.
+// write fails. An I/O error is fatal, because the on-disk state is then unknown. A full disk is not
+// fatal: new entries are rejected, and nothing is left half written.
 //
 // The package also tracks free space and the age of the write in flight. It knows nothing about the
-// cluster: package cluster decides who leads while the disk is full or stalled.
+// cluster: package cluster decides which node leads while the disk is full or stalled.
 package disk
 
 import (
@@ -30,14 +30,16 @@ type Config struct {
 	Log     *slog.Logger
 	// Now is a monotonic clock that does not advance while the process is paused.
 	Now func() time.Duration
-	// Leads reports whether Raft is the leader or has not started yet. It is called from Raft's
-	// main loop, so the state cannot change concurrently.
+	// LeaderOrStarting reports whether this node is the leader or Raft has not started yet. It is
+	// called from Raft's main loop, so the state cannot change concurrently.
 	Leads func() bool
-	// Proposes is like Leads but returns false before Raft has started.
+	// IsLeader reports whether this node is the leader. It returns false before Raft has started.
 	Proposes func() bool
-	// Ballast is the size of the ballast file in bytes; 0 means 4 MiB.
+	// Ballast is the size in bytes of the file that reserves space for emergencies (see
+	// ballastFile); 0 means 4 MiB.
 	Ballast int64
-	// OnTruncate is called after the log's tail is deleted, starting at index from.
+	// OnTruncate is called after the log's tail is deleted, with the index of the first deleted
+	// entry.
 	OnTruncate func(from uint64)
 	// OnWrite, if set, is called with the latency of each durable write.
 	OnWrite func(took time.Duration)
@@ -49,21 +51,21 @@ type Config struct {
 // Disk monitors the disk that holds the Raft log and vote.
 type Disk struct {
 	cfg         Config
-	armed       atomic.Bool  // Raft is running, so fatal errors exit instead of being returned
+	raftRunning atomic.Bool  // Raft is running, so fatal errors end the process instead of being returned
 	writeStart  atomic.Int64 // Config.Now at the start of the write in flight, or 0
 	appendStart atomic.Int64 // like writeStart, for log appends only
 	truncated   atomic.Bool  // the tail was truncated and nothing has been appended since
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
-	low         atomic.Bool  // free space is below the reserve
-	denied      atomic.Int64 // size of the last write that found no space; 0 once there is space
+	lowSpace    atomic.Bool  // free space is below the reserve
+	deniedBytes atomic.Int64 // bytes needed by the last write that found the disk full; 0 once there is space
 	copyOnWrite bool         // the file system is copy-on-write
 
 	statfs func(path string, s *unix.Statfs_t) error // replaced in tests
 
-	// Owned by Measure.
-	lastProbe       time.Duration // time of the last probe for denied bytes
+	// The fields below are used only by Measure.
+	lastProbe       time.Duration // when probeFile was last written to test for deniedBytes of space
 	inodesUncounted bool          // the file system reports no free inodes but can create files
 }
 
@@ -80,14 +82,14 @@ func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore,
 	return &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d}, &guardedVote{StableStore: votes, d: d}
 }
 
-// Arm sets whether Raft is running. While it is, errors that Raft cannot handle make the process
-// exit instead of being returned.
-func (d *Disk) Arm(on bool) { d.armed.Store(on) }
+// SetRaftRunning records whether Raft is running. While it is, errors that Raft cannot handle make
+// the process exit instead of being returned.
+func (d *Disk) Arm(on bool) { d.raftRunning.Store(on) }
 
 // WritingSince returns Config.Now at the start of the write in flight, or 0 if there is none.
 func (d *Disk) WritingSince() time.Duration { return time.Duration(d.writeStart.Load()) }
 
-// StoringSince is like WritingSince but only covers log appends.
+// AppendingSince is like WritingSince but only covers log appends.
 func (d *Disk) StoringSince() time.Duration { return time.Duration(d.appendStart.Load()) }
 
 // write runs fn after any pending append has finished.
@@ -117,7 +119,7 @@ func (d *Disk) timed(fn func() error) error {
 // fatal makes the process exit, because the on-disk state is unknown or corrupt and hashicorp/raft
 // would continue or panic. It returns only if Raft is not running.
 func (d *Disk) fatal(err error) error {
-	if !d.armed.Load() {
+	if !d.raftRunning.Load() {
 		return err
 	}
 	d.cfg.Fail(err)
@@ -139,7 +141,7 @@ func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 	}
 	err := g.LogStore.GetLog(index, log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-		return g.d.fatal(fmt.Errorf("the Raft log cannot be read: %w", err))
+		return g.d.fatal(fmt.Errorf("cannot read the Raft log: %w", err))
 	}
 	return err
 }
@@ -147,9 +149,11 @@ func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 func (g *guardedLog) StoreLog(e *raft.Log) error { return g.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs returns an error only if the disk is full, nothing was stored, and hashicorp/raft can
-// safely continue. It cannot continue after a tail truncation, because it still uses the old last
-// index, or after failing to store its own configuration entry, because it adopts the configuration
-// anyway (appendConfigurationEntry in raft.go).
+// safely continue. Any other failure is fatal.
+//
+// hashicorp/raft cannot continue in two cases. After a tail truncation, it would keep using the old
+// last index. After failing to store a configuration entry that it created, it would adopt the
+// configuration anyway (appendConfigurationEntry in raft.go).
 func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	g.d.appendStart.Store(max(1, int64(g.d.cfg.Now())))
 	defer g.d.appendStart.Store(0)
@@ -158,7 +162,7 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 		err = g.append(es)
 	}
 	if errors.Is(err, logstore.ErrNoSpace) {
-		g.d.deny(totalSize(es))
+		g.d.recordDenied(totalSize(es))
 		if totalSize(es) <= maxSmallAppend && g.d.dropBallast() {
 			err = g.append(es)
 		}
@@ -170,7 +174,7 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):
 		return err
 	}
-	return g.d.fatal(fmt.Errorf("the Raft log cannot be written: %w", err))
+	return g.d.fatal(fmt.Errorf("cannot write the Raft log: %w", err))
 }
 
 func (g *guardedLog) append(es []*raft.Log) error {
@@ -210,11 +214,11 @@ func (g *guardedLog) DeleteRange(min, max uint64) error {
 		}
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace):
-		g.d.deny(0)
+		g.d.recordDenied(0)
 		return err
 	}
-	err = fmt.Errorf("the Raft log cannot be cut: %w", err)
-	if g.d.armed.Load() {
+	err = fmt.Errorf("cannot delete entries from the Raft log: %w", err)
+	if g.d.raftRunning.Load() {
 		g.d.cfg.Fail(err) // Raft abandons the operation, so returning is safe
 	}
 	return err
@@ -228,17 +232,17 @@ type guardedVote struct {
 
 func (g *guardedVote) Set(key, val []byte) error {
 	g.d.ensureSpace()
-	return g.result(g.d.write(func() error { return g.StableStore.Set(key, val) }))
+	return g.checkWrite(g.d.write(func() error { return g.StableStore.Set(key, val) }))
 }
 
 func (g *guardedVote) SetUint64(key []byte, val uint64) error {
 	g.d.ensureSpace()
-	return g.result(g.d.write(func() error { return g.StableStore.SetUint64(key, val) }))
+	return g.checkWrite(g.d.write(func() error { return g.StableStore.SetUint64(key, val) }))
 }
 
-func (g *guardedVote) result(err error) error {
+func (g *guardedVote) checkWrite(err error) error {
 	if err == nil {
 		return nil
 	}
-	return g.d.fatal(fmt.Errorf("the vote cannot be written: %w", err))
+	return g.d.fatal(fmt.Errorf("cannot write the Raft term or vote: %w", err))
 }

@@ -80,7 +80,7 @@ func TestFullDiskAndConfigurations(t *testing.T) {
 	}()
 	select {
 	case err := <-d.failed:
-		if !strings.Contains(err.Error(), "cannot be written") {
+		if !strings.Contains(err.Error(), "cannot write") {
 			t.Error(err)
 		}
 	case <-time.After(time.Minute):
@@ -136,7 +136,7 @@ func TestDeniedSpace(t *testing.T) {
 	d := newTestDisk(t)
 	in := d.cfg.Dir.File(probeFile)
 	must(t, os.Mkdir(in, 0o700)) // makes the probe fail
-	d.deny(1 << 20)
+	d.recordDenied(1 << 20)
 	for range 3 {
 		if d.now += 2 * probeInterval; !d.Low() {
 			t.Fatal("there is space again, though nothing can be written")

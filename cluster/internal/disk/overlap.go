@@ -12,8 +12,8 @@ import (
 
 // hashicorp/raft replicates an entry only after StoreLogs returns. To overlap the leader's write
 // with replication, StoreLogs on the leader returns as soon as the write has started. Raft then
-// counts a copy that is not yet durable; Durable and Await compensate for that. See
-// cluster/DESIGN.md.
+// counts the leader's copy toward the quorum before it is durable, so callers must use DurableIndex
+// or AwaitDurable before relying on a commit. See cluster/DESIGN.md.
 
 // pendingAppend is an append in flight that Raft considers complete.
 type pendingAppend struct {
@@ -24,8 +24,8 @@ type pendingAppend struct {
 
 func (p *pendingAppend) first() uint64 { return p.entries[0].Index }
 
-// Durable caps index at the last entry that is durable on this disk. The caller must obtain index
-// before the call.
+// DurableIndex returns index, lowered if necessary to the last entry that is durable on this disk.
+// The caller must have read index from Raft before the call.
 func (d *Disk) Durable(index uint64) uint64 {
 	if p := d.pending.Load(); p != nil {
 		return min(index, p.first()-1)
@@ -33,8 +33,8 @@ func (d *Disk) Durable(index uint64) uint64 {
 	return index
 }
 
-// Await blocks until a stored entry is durable on this disk. It returns false if the write failed,
-// in which case the process is about to exit.
+// AwaitDurable blocks until the already appended entry at index is durable on this disk. It returns
+// false if the write failed, in which case the process is about to exit.
 func (d *Disk) Await(index uint64) bool {
 	p := d.pending.Load()
 	if p == nil || index < p.first() {
@@ -44,10 +44,11 @@ func (d *Disk) Await(index uint64) bool {
 	return p.err == nil
 }
 
-// Overlaps reports whether an overlapped append is in flight.
+// HasPendingAppend reports whether an append that Raft considers complete is still being written.
 func (d *Disk) Overlaps() bool { return d.pending.Load() != nil }
 
-// awaitPending waits for the pending append, which must precede any other write.
+// awaitPending waits for the pending append, if any, to finish. Every other write must call it
+// first.
 func (d *Disk) awaitPending() error {
 	p := d.pending.Load()
 	if p == nil {
@@ -60,40 +61,40 @@ func (d *Disk) awaitPending() error {
 // canOverlap reports whether Raft may continue before es is durable. Only commands qualify: Raft
 // acts on its internal entries using its own commit index, which Durable cannot correct.
 func (g *guardedLog) canOverlap(es []*raft.Log) bool {
-	own := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
-	return g.early != nil && len(es) > 0 && g.d.cfg.Proposes() && !slices.ContainsFunc(es, own)
+	isInternal := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
+	return g.early != nil && len(es) > 0 && g.d.cfg.Proposes() && !slices.ContainsFunc(es, isInternal)
 }
 
 // appendOverlapped starts an append and returns as soon as only an I/O error could make it fail. If
 // the store cannot guarantee that early, it returns when the entries are durable.
 func (g *guardedLog) appendOverlapped(es []*raft.Log) error {
 	d, p := g.d, &pendingAppend{entries: es, done: make(chan struct{})}
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
 		early := false
 		p.err = d.timed(func() error {
 			return g.early.StoreLogsEarly(es, func() {
 				early = true
 				d.pending.Store(p)
-				answer <- nil
+				result <- nil
 				faults.AwaitDisk()
 				faults.SlowDisk()
 			})
 		})
 		switch {
 		case !early:
-			answer <- p.err
+			result <- p.err
 		case p.err != nil: // the append stays pending forever
-			d.cfg.Fail(fmt.Errorf("the Raft log cannot be written: %w", p.err))
+			d.cfg.Fail(fmt.Errorf("cannot write the Raft log: %w", p.err))
 		default:
 			d.pending.Store(nil)
 		}
 		close(p.done)
 	}()
-	return <-answer
+	return <-result
 }
 
-// asEarlyStore returns logs as an EarlyStore, or nil if it does not support early returns.
+// asEarlyStore returns logs as an EarlyStore, or nil if it does not support StoreLogsEarly.
 func asEarlyStore(logs raft.LogStore) logstore.EarlyStore {
 	if e, ok := logs.(logstore.EarlyStore); ok && e.StoresEarly() {
 		return e

@@ -155,7 +155,7 @@ func TestLateFailureIsFatal(t *testing.T) {
 		d := newHeldDisk(t)
 		must(t, d.logs.StoreLog(&raft.Log{Index: 1}))
 		d.results <- errors.New("a bad sector")
-		if err := <-d.failed; !strings.Contains(err.Error(), "cannot be written: a bad sector") {
+		if err := <-d.failed; !strings.Contains(err.Error(), "cannot write the Raft log: a bad sector") {
 			t.Errorf("the process ends with: %v", err)
 		}
 		if d.Await(1) || d.Durable(1) != 0 {

@@ -14,7 +14,7 @@ import (
 
 const (
 	// ballastFile reserves disk space. It is deleted when the disk is full, so that the small
-	// entries needed for elections and ticks can still be written.
+	// entries that elections and clock updates need can still be written.
 	ballastFile    = "ballast"
 	defaultBallast = 4 << 20
 	maxSmallAppend = 64 << 10 // only appends up to this size may release the ballast
@@ -24,8 +24,9 @@ const (
 	// probeFile is created to test for free space, at most once per probeInterval.
 	probeFile     = "space.tmp"
 	probeInterval = 2 * time.Second
-	// On a copy-on-write file system, an append requires cowMinFree or half the reserve, whichever
-	// is larger. Small appends, as for elections and ticks, require only cowMinFreeSmall.
+	// On a copy-on-write file system, an append starts only if the free space is at least
+	// cowMinFree or half the reserve, whichever is larger. Appends up to maxSmallAppend bytes need
+	// only cowMinFreeSmall.
 	cowMinFree      = 16 << 20
 	cowMinFreeSmall = 1 << 20
 )
@@ -34,7 +35,7 @@ const (
 // space needs new blocks there, so a full disk could fail an append midway, which is fatal.
 var cowFileSystems = map[uint32]string{0x9123683e: "btrfs", 0x2fc12fc1: "ZFS", 0xca451a4e: "bcachefs"}
 
-// detectCopyOnWrite sets d.copyOnWrite.
+// detectCopyOnWrite records whether the data directory is on a copy-on-write file system.
 func (d *Disk) detectCopyOnWrite() {
 	var s unix.Statfs_t
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
@@ -66,33 +67,34 @@ func (d *Disk) Start() {
 
 // Low reports whether free space was below the reserve at the last Measure, or a write has failed
 // for lack of space since.
-func (d *Disk) Low() bool { return d.low.Load() }
+func (d *Disk) Low() bool { return d.lowSpace.Load() }
 
-// Measure compares free space with the reserve. Leaving the low state requires 25% more than the
-// reserve, so that leadership does not flap at the threshold.
+// Measure compares free space with the reserve and updates the result of Low. Once space is low, it
+// must rise to 25% above the reserve to count as sufficient again, so that leadership does not flap
+// at the threshold.
 func (d *Disk) Measure() {
 	var s unix.Statfs_t
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
 		return // the next write will report the problem
 	}
-	was := d.Low()
+	wasLow := d.Low()
 	limit, inodes := d.reserve(&s), uint64(inodeReserve)
-	if was {
+	if wasLow {
 		limit, inodes = limit+limit/4, inodes+inodes/4
 	}
 	free := statfs.Available(&s)
 	low := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
-	if low == was {
+	if low == wasLow {
 		return
 	}
 	if !low && d.createBallast() != nil {
 		return
 	}
-	d.low.Store(low)
+	d.lowSpace.Store(low)
 	if low {
-		d.cfg.Log.Error("the disk is nearly full", "free", free, "reserve", d.reserve(&s), "free-inodes", s.Ffree, "data-dir", d.cfg.Dir.Path())
+		d.cfg.Log.Error("disk is nearly full", "free", free, "reserve", d.reserve(&s), "free-inodes", s.Ffree, "data-dir", d.cfg.Dir.Path())
 	} else {
-		d.cfg.Log.Info("the disk has space again", "free", free)
+		d.cfg.Log.Info("disk space has recovered", "free", free)
 	}
 }
 
@@ -124,23 +126,23 @@ func (d *Disk) ensureSpace() {
 	}
 }
 
-// deny records that an append of size bytes found no space.
-func (d *Disk) deny(size int) {
-	d.denied.Store(int64(size) + maxSmallAppend)
-	d.low.Store(true)
+// recordDenied records that an append of size bytes failed because the disk is full.
+func (d *Disk) recordDenied(size int) {
+	d.deniedBytes.Store(int64(size) + maxSmallAppend)
+	d.lowSpace.Store(true)
 }
 
-// stillDenied reports whether a write that found no space would still fail. statfs does not reflect
-// quotas or file size limits, so it writes a probe file.
+// stillDenied reports whether the last write that failed for lack of space would still fail. statfs
+// does not reflect quotas or file size limits, so stillDenied writes a probe file.
 func (d *Disk) stillDenied() bool {
-	size := d.denied.Load()
+	size := d.deniedBytes.Load()
 	if size == 0 {
 		return false
 	}
 	if now := d.cfg.Now(); d.lastProbe == 0 || now-d.lastProbe > probeInterval {
 		d.lastProbe = now
 		if d.probe(size) == nil {
-			d.denied.CompareAndSwap(size, 0)
+			d.deniedBytes.CompareAndSwap(size, 0)
 			return false
 		}
 	}
@@ -172,9 +174,9 @@ func (d *Disk) allocate(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	text := make([]byte, size)
-	rand.NewChaCha8([32]byte{}).Read(text)
-	_, err = f.Write(text)
+	data := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(data)
+	_, err = f.Write(data)
 	if err = errors.Join(err, f.Close()); err != nil {
 		d.cfg.Dir.Root().Remove(name)
 	}

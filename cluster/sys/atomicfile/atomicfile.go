@@ -37,7 +37,7 @@ func WriteIn(dir *os.Root, name string, data []byte) error {
 		err = dir.Rename(tmp, name)
 	}
 	if err != nil {
-		_ = dir.Remove(tmp) // otherwise the next write truncates it
+		_ = dir.Remove(tmp) // best effort; the next write truncates a leftover file
 		return err
 	}
 	return SyncRoot(dir)

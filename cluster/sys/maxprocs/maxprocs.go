@@ -16,25 +16,27 @@ import (
 const (
 	// Sampling intervals under load and when idle.
 	sampleInterval, idleSampleInterval = 25 * time.Millisecond, time.Second
-	idleLoad                           = 0.02 // fraction of a core
-	// maxLateness is the sampling delay that indicates that something held the only P.
+	idleLoad                           = 0.02 // load, in cores, below which the process counts as idle
+	// maxLateness is how late a sample may be before we assume that a goroutine was hogging the
+	// only P.
 	maxLateness = 8 * time.Millisecond
 	// linger is how long all Ps stay enabled after they were last needed.
 	linger = 150 * time.Millisecond
 )
 
-// governor is global because GOMAXPROCS is.
+// governor is the state shared by Govern and WillBlock. It is global because GOMAXPROCS is
+// process-wide.
 var governor struct {
 	single atomic.Bool // GOMAXPROCS is lowered to 1
-	needed atomic.Bool // Blocks was called since the last sample
+	needed atomic.Bool // WillBlock was called since the last sample
 	mu     sync.Mutex  // serializes changes to single
 }
 
 // urgent triggers an immediate sample.
 var urgent = make(chan struct{}, 1)
 
-// Blocks announces that the caller is about to block in a system call, which would otherwise hold
-// the only P for up to 20 ms.
+// WillBlock announces that the caller is about to block in a system call. It enables all Ps,
+// because the call could otherwise hold the only P for up to 20 ms.
 func Blocks() {
 	governor.needed.Store(true)
 	if governor.single.Load() {
@@ -42,11 +44,11 @@ func Blocks() {
 		case urgent <- struct{}{}:
 		default:
 		}
-		runtime.Gosched() // Govern makes the change, since it may have to wait for a GC
+		runtime.Gosched() // let Govern raise GOMAXPROCS, because doing so may have to wait for a GC
 	}
 }
 
-func set(single bool) {
+func setSingleP(single bool) {
 	governor.mu.Lock()
 	defer governor.mu.Unlock()
 	if single && governor.needed.Load() || governor.single.Swap(single) == single {
@@ -59,13 +61,14 @@ func set(single bool) {
 	}
 }
 
-// Govern adjusts GOMAXPROCS until ctx is done. It does nothing if the GOMAXPROCS variable is set.
+// Govern adjusts GOMAXPROCS until ctx is done. It does nothing if the GOMAXPROCS environment
+// variable is set.
 func Govern(ctx context.Context) {
 	cores := runtime.GOMAXPROCS(0)
 	if _, ok := cpuTime(); !ok || cores == 1 || os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	defer set(false)
+	defer setSingleP(false)
 	p := newPolicy(cores)
 	interval := sampleInterval
 	timer := time.NewTimer(interval)
@@ -84,7 +87,7 @@ func Govern(ctx context.Context) {
 		s := sample{took: now.Sub(last), used: total - used, needed: governor.needed.Swap(false)}
 		s.needed = s.needed || governor.single.Load() && s.took > interval+maxLateness
 		single := p.next(s)
-		set(single)
+		setSingleP(single)
 		if last, used, interval = time.Now(), total, sampleInterval; single && s.load() < idleLoad {
 			interval = idleSampleInterval
 		}
@@ -102,20 +105,20 @@ func (s sample) load() float64 { return float64(s.used) / float64(s.took) }
 
 // policy decides whether a single P is enough.
 type policy struct {
-	busy float64       // load, in cores, above which all Ps are needed
-	calm time.Duration // time since all Ps were last needed
+	busyLoad  float64       // load, in cores, above which all Ps are needed
+	sinceBusy time.Duration // time since all Ps were last needed
 }
 
 func newPolicy(cores int) *policy {
 	if cores == 2 { // leave the second core to the kernel's network and disk work
-		return &policy{busy: 0.9}
+		return &policy{busyLoad: 0.9}
 	}
-	return &policy{busy: 0.6}
+	return &policy{busyLoad: 0.6}
 }
 
 func (p *policy) next(s sample) (single bool) {
-	if p.calm += s.took; s.needed || s.load() > p.busy {
-		p.calm = 0
+	if p.sinceBusy += s.took; s.needed || s.load() > p.busyLoad {
+		p.sinceBusy = 0
 	}
-	return p.calm >= linger
+	return p.sinceBusy >= linger
 }

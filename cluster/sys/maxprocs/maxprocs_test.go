@@ -36,7 +36,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// The process uses one P when idle, and all Ps after Blocks and after Govern returns.
+// The process uses one P when idle, and all Ps after WillBlock and after Govern returns.
 func TestGovern(t *testing.T) { testGovern(t, Blocks) }
 
 // testGovern checks that each kind of work enables all Ps.

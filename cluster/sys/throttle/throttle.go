@@ -13,7 +13,7 @@ const (
 	// minBurst is the minimum work time between sleeps. A sleep takes at least a millisecond, so
 	// shorter bursts would lower the duty cycle too far.
 	minBurst = 250 * time.Microsecond
-	// maxSleep caps a sleep, so that a disk stall is not multiplied.
+	// maxSleep caps each sleep, so that a disk stall is not followed by an even longer sleep.
 	maxSleep = 100 * time.Millisecond
 )
 

@@ -26,8 +26,8 @@ type Ticker struct {
 	due   time.Duration                   // the tick that timer is set for, or 0; guarded by mu
 }
 
-// process is the process-wide ticker.
-var process = NewTicker()
+// processTicker is the process-wide ticker.
+var processTicker = NewTicker()
 
 // NewTicker returns a Ticker whose periods all start now.
 func NewTicker() *Ticker {
@@ -44,16 +44,16 @@ func Period(d time.Duration) time.Duration {
 }
 
 // Next calls Next on the process-wide ticker.
-func Next(d time.Duration) <-chan struct{} { return process.Next(d) }
+func Next(d time.Duration) <-chan struct{} { return processTicker.Next(d) }
 
 // Await calls Await on the process-wide ticker.
-func Await(ctx context.Context, d time.Duration) { process.Await(ctx, d) }
+func Await(ctx context.Context, d time.Duration) { processTicker.Await(ctx, d) }
 
 // Next returns a channel that is closed at the next tick of Period(d). The tick may be imminent, so
 // use Next for polling and not as a delay.
 func (t *Ticker) Next(d time.Duration) <-chan struct{} {
 	if t == nil {
-		t = process
+		t = processTicker
 	}
 	p := Period(d)
 	t.mu.Lock()
@@ -69,7 +69,7 @@ func (t *Ticker) Next(d time.Duration) <-chan struct{} {
 	}
 	c = make(chan struct{})
 	t.next[at] = c
-	t.setLocked(at, now)
+	t.armLocked(at, now)
 	return c
 }
 
@@ -81,8 +81,8 @@ func (t *Ticker) Await(ctx context.Context, d time.Duration) {
 	}
 }
 
-// setLocked arms the timer for the given tick unless an earlier tick is pending.
-func (t *Ticker) setLocked(at, now time.Duration) {
+// armLocked arms the timer for the given tick unless an earlier tick is pending.
+func (t *Ticker) armLocked(at, now time.Duration) {
 	if t.due == 0 || at < t.due {
 		t.due = at
 		t.timer.Reset(at - now)
@@ -97,7 +97,7 @@ func (t *Ticker) fire() {
 	now := time.Since(t.epoch)
 	for at, c := range t.next {
 		if at > now {
-			t.setLocked(at, now)
+			t.armLocked(at, now)
 			continue
 		}
 		close(c)

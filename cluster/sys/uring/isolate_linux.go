@@ -15,8 +15,8 @@ var openRings struct {
 	all []*Ring
 }
 
-// Isolate runs fn on a thread that has no ring operations in flight, and waits for it. Use it for
-// any call to a file system that may stall while the log's disk is healthy. fn must not use a Ring.
+// Isolate runs fn on a thread that has no ring operations in flight, and waits for it. Use it to
+// access any file system that could stall independently of the log's disk. fn must not use a Ring.
 //
 // Linux completes a direct write as task work on the submitting thread (io_complete_rw in
 // io_uring/rw.c, io_req_normal_work_add in io_uring/tw.c), and Go runs other goroutines on that

@@ -22,7 +22,7 @@ const (
 	enterGetEvents    = 1 // makes io_uring_enter wait
 	offsetSQEs        = 0x10000000
 	featSingleMmap    = 1 << 0
-	featNativeWorkers = 1 << 9 // Linux 5.12; implies everything else used here
+	featNativeWorkers = 1 << 9 // added in Linux 5.12, which has every other feature used here
 	ringEntries       = 4
 )
 
@@ -60,7 +60,7 @@ type Ring struct {
 	sqes                           []sqe
 	cqes                           []cqe
 
-	submitter atomic.Int64 // thread ID of the last Start; see Isolate
+	submitter atomic.Int64 // ID of the thread that last called Start; see Isolate
 
 	reapFunc func(uintptr) bool // r.reap, cached to avoid an allocation per Wait
 	pins     runtime.Pinner     // buffers that the kernel is reading

@@ -21,5 +21,5 @@ var ErrIncomplete = errors.New("io_uring operations did not complete")
 
 var disabled atomic.Bool
 
-// Allow enables or disables io_uring for this process. It is enabled by default.
+// SetEnabled enables or disables io_uring for this process. It is enabled by default.
 func Allow(yes bool) { disabled.Store(!yes) }
