@@ -92,14 +92,14 @@ type Limits struct {
 	// ListNode is list-max-listpack-size. Only commands that expose Redis's list layout use it.
 	ListNode int
 	ZSet     zset.Limits
-	// Stream sets the size of the nodes that approximate ("~") trimming removes whole.
+	// Stream limits the size of a stream node. Approximate ("~") trimming removes only whole nodes.
 	Stream stream.Limits
 }
 
 // DefaultLimits are the defaults of Redis 7.0.
 var DefaultLimits = Limits{
 	Hash: hash.Limits{Entries: 512, Value: 64},
-	Set:  set.Limits{Ints: 512, Entries: 128, Value: 64}, // the last two are from 7.2
+	Set:  set.Limits{Ints: 512, Entries: 128, Value: 64}, // Entries and Value are the Redis 7.2 defaults
 
 	SparseHLL: 3000,
 	ListNode:  -2,
@@ -110,8 +110,8 @@ var DefaultLimits = Limits{
 // SetLimits changes the limits. Values keep their encoding until they are modified.
 func (s *Space) SetLimits(l Limits) { s.limits = l }
 
-// SetOffline marks the Space as unreachable by log entries and clients, so commands may take
-// unbounded time.
+// SetOffline marks s as serving neither log entries nor clients, so commands may take unbounded
+// time.
 func (s *Space) SetOffline() { s.offline = true }
 
 // Offline reports whether SetOffline was called.

@@ -3,8 +3,8 @@ package keyspace
 import "math"
 
 // Deadline is a key's expiry time in Unix milliseconds, or 0 for none. A positive value is in log
-// time, which is never adjusted, so a relative TTL is immune to clock changes. A negative value is
-// a negated wall-clock time, as given by the client.
+// time, the monotonic clock carried by Raft log entries, so a relative TTL is immune to clock
+// changes. A negative value is the negation of an absolute wall-clock time given by the client.
 type Deadline int64
 
 // ByWall returns the deadline for a wall-clock time, which must be positive.

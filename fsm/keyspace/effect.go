@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// Effects collects what the running command does, for the replication backlog (see
-// fsm/backlog/DESIGN.md). Expirations are written immediately; the command's own effects follow
-// when it ends. The state never depends on Effects.
+// Effects records the changes made by the running command as commands for the replication backlog
+// (see fsm/backlog/DESIGN.md). Expirations are written immediately; the command's own effects
+// follow when it ends. The replicated state never depends on Effects.
 type Effects struct {
 	log *backlog.Writer
 
@@ -26,7 +26,7 @@ type Effects struct {
 	pending []pendingEffect
 	words   [][]byte // arguments of all pending effects
 	buf     []byte   // backs the keys and words
-	large   bool     // memory overflowed, so do not reuse it
+	large   bool     // the command outgrew buf, so End does not reuse the buffers
 	keys    [][]byte // scratch space for a backlog.Subject
 }
 
@@ -60,7 +60,7 @@ func (t *Txn) Effects() *Effects { return t.effects }
 
 // Begin starts a command. If fields is set, changed hash fields are recorded too.
 func (e *Effects) Begin(fields bool) {
-	if e.wantFields = fields; len(e.hidden) > 0 { // left over from reads, which not every replica runs
+	if e.wantFields = fields; len(e.hidden) > 0 { // left over from read commands, which not every replica runs
 		e.End()
 	}
 }
@@ -71,8 +71,8 @@ func (e *Effects) Changed() bool { return len(e.written) > 0 || e.whole }
 // Written returns the keys that the command changed, in order.
 func (e *Effects) Written() []Written { return e.written }
 
-// Hidden reports whether the command treated a key as absent that a replica still has, because its
-// DEL is not yet written.
+// Hidden reports whether the command treated an expired key as absent before the key's DEL was
+// written to the backlog. A downstream replica still has such a key.
 func (e *Effects) Hidden() bool { return len(e.hidden) > 0 }
 
 // Fields returns the hash fields that the command changed, in order, if Begin requested them.
@@ -144,7 +144,8 @@ func (e *Effects) clone(b []byte) []byte {
 	return e.buf[start:len(e.buf):len(e.buf)]
 }
 
-// Repeat writes args verbatim as the effect on all changed keys.
+// Repeat writes the command args to the backlog unchanged, as the effect on all keys that it
+// changed.
 func (e *Effects) Repeat(db int, args [][]byte) {
 	s := backlog.Subject{DB: db, Keys: e.keys[:0]}
 	for i := range e.written {
@@ -237,7 +238,7 @@ func (e *Effects) wroteField(name []byte, set bool) {
 	}
 }
 
-// replacesField writes the HDEL for an expired field that is about to be overwritten.
+// replacesField writes an HDEL to the backlog if the field about to be overwritten has expired.
 func (h *HashEdit) replacesField(name []byte) {
 	e := h.t.effects
 	if e == nil || h.m.Expiring() == 0 {
@@ -248,7 +249,8 @@ func (h *HashEdit) replacesField(name []byte) {
 	}
 }
 
-// removeDueFields removes up to limit expired fields of a hash and writes their HDEL.
+// removeDueFields removes up to limit expired fields of a hash and writes an HDEL for them to the
+// backlog.
 func (t *Txn) removeDueFields(key []byte, h HashValue, limit int) (removed int) {
 	e := t.space.effects
 	if e == nil {
@@ -263,11 +265,11 @@ func (t *Txn) removeDueFields(key []byte, h HashValue, limit int) (removed int) 
 
 var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")
 
-// maxHiddenScan caps the linear search of Effects.hidden. A stale entry only makes the effect
-// longer than necessary.
+// maxHiddenScan is the longest Effects.hidden list that is searched for a removed key. Leaving the
+// key in the list is safe: it only makes the command's effect longer than necessary.
 const maxHiddenScan = 8
 
-// removed writes the DEL for an expired or evicted key.
+// removed writes a DEL to the backlog for an expired or evicted key.
 func (e *Effects) removed(key Written, cause backlog.Cause) {
 	if e == nil {
 		return

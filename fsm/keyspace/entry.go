@@ -27,8 +27,9 @@ type object struct {
 	size int
 }
 
-// The stamp is one byte of flags followed by the version, little-endian. Its fixed size lets a
-// value of equal length be overwritten in place.
+// An entry's data starts with a stamp: one byte of flags followed by the version, little-endian.
+// The stamp has a fixed size so that a value can be overwritten in place by another of equal
+// length.
 const (
 	stampSize  = 8
 	timeSize   = 8
@@ -51,8 +52,8 @@ type meta struct {
 	first, last int64
 }
 
-// deadlines returns the key's deadline on each clock, or 0 for none. The earlier one applies. Only
-// a hash whose fields all expire can have both.
+// deadlines returns the key's deadlines in log time and in wall-clock time, each 0 for none. The
+// earlier deadline applies. Only a hash whose fields all expire can have both.
 func (m *meta) deadlines() (byLog, byWall int64) {
 	if m.expireAt < 0 {
 		return m.last, -int64(m.expireAt)

@@ -42,7 +42,7 @@ type Events struct {
 	keys     []byte // backs the keys of both lists
 }
 
-// maxRetainedEvents caps the buffer capacity retained between entries.
+// maxRetainedEvents caps the buffer capacity retained from one log entry to the next.
 const maxRetainedEvents = 4096
 
 // Take calls fn with the collected events and notifications, if any, and resets e.
@@ -86,7 +86,7 @@ func (s *Space) SetEvents(e *Events) { s.events = e }
 // SetNotifications makes s collect notifications of the given classes in e. A nil e stops
 // collection.
 func (s *Space) SetNotifications(classes Class, e *Events) {
-	if e == nil || classes&(ByKey|ByEvent) == 0 { // no channel is enabled
+	if e == nil || classes&(ByKey|ByEvent) == 0 { // neither keyspace nor keyevent channels are enabled
 		classes = 0
 	}
 	s.notified, s.classes = e, classes
@@ -124,7 +124,7 @@ func (s *Space) EmitReplaced() {
 	}
 }
 
-// emit records an event for key and charges the key to Written.
+// emit records an event for key and adds the key's length to Space.Written.
 func (t *Txn) emit(kind Kind, key []byte) {
 	t.space.written += len(key)
 	if t.space.events != nil {
@@ -132,12 +132,12 @@ func (t *Txn) emit(kind Kind, key []byte) {
 	}
 }
 
-// maxExpiredEvents caps the Expired events of one entry.
+// maxExpiredEvents caps the number of Expired events emitted for one log entry.
 const maxExpiredEvents = 10_000
 
-// EmitExpired emits Expired events for the keys and hash fields whose deadlines fall between the
-// previous entry (log time last, wall-clock offset lastOffset) and now. Call it before RemoveDue,
-// which may not reach these keys until much later.
+// EmitExpired emits Expired events for the keys and hash fields that expired between the previous
+// log entry and now. last and lastOffset are the log time and wall-clock offset of that entry. Call
+// EmitExpired before RemoveDue, which may not reach these keys until much later.
 func (s *Space) EmitExpired(last, lastOffset, now int64) {
 	if s.events == nil {
 		return

@@ -33,8 +33,9 @@ func (s *Space) Volatile(db int) int {
 	return d.expiring() - d.fieldsOnly
 }
 
-// Sample calls fn for up to n consecutive keys in db, starting at a position chosen by random. The
-// table is in hash order, so consecutive keys are unrelated except perhaps by slot.
+// Sample calls fn for up to n consecutive keys in db, starting at a position derived from the
+// random argument. The table is in hash order, so consecutive keys are unrelated, although they may
+// share a hash slot.
 func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 	keys := s.dbs[db].keys
 	if n = min(n, keys.Len()); n == 0 {
@@ -50,7 +51,7 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 	}
 }
 
-// RandomVolatile returns an expiring key in db, chosen by random.
+// RandomVolatile returns a key in db that has a deadline. The random argument selects the key.
 func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 	d := s.dbs[db]
 	logs, all := uint64(d.due.Len()), uint64(d.due.Len()+d.wall.Len())
@@ -65,8 +66,8 @@ func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 	return s.Find(db, r.Key)
 }
 
-// Soonest calls fn for the keys in db with the earliest deadlines, up to n for each of the two
-// clocks.
+// Soonest calls fn for the keys in db that expire soonest: up to n with a log-time deadline and up
+// to n with a wall-clock deadline.
 func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	d := s.dbs[db]
 	for _, index := range []*schedule{&d.due, &d.wall} {

@@ -29,9 +29,9 @@ func (h HashValue) Encoding() string {
 // Clone implements Value.
 func (h HashValue) Clone() Value { return HashValue{h.Map.Clone()} }
 
-// HashView reads a hash at its View's instant, hiding expired fields. If a result depends on a
-// deadline that log time has not reached, it sets View.TickNeeded. An absent key reads as an empty
-// hash. Results are valid until the next write.
+// HashView reads a hash at its View's instant, hiding expired fields. If a result includes a field
+// that is due but whose deadline log time has not yet reached, View.TickNeeded reports true. An
+// absent key reads as an empty hash. Results are valid until the next write.
 type HashView struct {
 	v *View
 	m *hash.Map // nil for an absent key
@@ -56,7 +56,8 @@ func (h HashView) Len() int {
 	return h.m.Count(h.v.at.Logged)
 }
 
-// checkAll requests a tick if any field has expired by Now but not by Logged.
+// checkPendingExpiry makes View.TickNeeded report true if any field's deadline has passed on the
+// reader's clock (Instant.Now) but not yet in log time (Instant.Logged).
 func (h HashView) checkAll() {
 	if at := h.v.at; at.Now > at.Logged && h.m.Due(at.Logged, at.Now) {
 		h.v.tick = true
@@ -208,7 +209,7 @@ func (h *HashEdit) Done() (removed bool) {
 	case live:
 		h.t.Set(h.key, HashValue{h.m}, 0)
 	case existed:
-		if h.m.Expiring() > 0 { // a replica still has the expired fields
+		if h.m.Expiring() > 0 { // downstream replicas still have the expired fields
 			h.t.Effect("DEL", h.key, Hash)
 		}
 		h.t.drop(h.key)
@@ -235,8 +236,8 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	return removed
 }
 
-// HashGrowth returns the overhead of converting the hash at key to a table, and of giving it its
-// first field deadline. Both are 0 if the key is not a hash.
+// HashGrowth returns the extra bytes needed to convert the hash at key to a table, and to give the
+// hash its first field deadline. Both are 0 if the key is not a hash.
 func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {
@@ -246,7 +247,8 @@ func HashGrowth(v *View, key []byte) (enlarging, timing int) {
 	return 0, 0
 }
 
-// TimedHashGrowth is HashGrowth for a command that does both conversions at once.
+// TimedHashGrowth is like HashGrowth for a command that both converts the hash to a table and sets
+// its first field deadline.
 func TimedHashGrowth(v *View, key []byte) int {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {

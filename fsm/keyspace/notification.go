@@ -35,7 +35,8 @@ const (
 	Creations                   // n: a key was created
 )
 
-// AllClasses is the letter A: every event class except Misses and Creations.
+// AllClasses is the set that the letter A stands for: every event class except Misses and
+// Creations.
 const AllClasses = Generic | Strings | Lists | Sets | Hashes | ZSets | Expiries | Evictions | Streams | Modules
 
 // EveryClass has all valid bits set.
@@ -69,7 +70,7 @@ next:
 	return c, true
 }
 
-// String formats c as Redis does, which omits n when A is set.
+// String formats c as Redis does. Like Redis, it omits the letter "n" when it prints "A".
 func (c Class) String() string {
 	var b strings.Builder
 	if c&AllClasses == AllClasses {

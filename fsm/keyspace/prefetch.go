@@ -20,8 +20,8 @@ type Prefetch struct {
 	probes [PrefetchSize]dict.Probe[object]
 	sum    byte
 
-	// args holds each command's arguments. If the command names a member of a large collection,
-	// probeOf indexes its probe in memberProbes.
+	// args holds each command's arguments. If command i names a member of a large collection,
+	// members[i] is that member and probeOf[i] is the index of its probe in memberProbes.
 	args         [PrefetchSize][][]byte
 	members      [PrefetchSize][]byte
 	probeOf      [PrefetchSize]int8
@@ -94,8 +94,8 @@ func (a *Prefetch) WarmMembers(s *Space) {
 // the CPU cache.
 const maxWarmBytes = 4096
 
-// locate finds the collection data that slot i's command will touch. It adds a probe for a table
-// slot, and returns any other memory.
+// locate finds the collection data that the command in slot i will touch. For data stored in a
+// table, it adds a probe. Other data is returned as byte slices for the caller to load.
 func (a *Prefetch) locate(s *Space, i int, obj *object) (memory [2][]byte) {
 	args := a.args[i]
 	member := args[2]

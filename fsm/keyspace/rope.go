@@ -96,7 +96,8 @@ func (r *rope) write(offset int, data []byte) {
 // Track implements Value.
 func (r *rope) Track(log *dict.UndoLog) { r.log = log }
 
-// maxUndoBytes is the largest overwrite that is saved byte by byte in the undo log.
+// maxUndoBytes is the size of the largest write whose old bytes are copied into the undo log.
+// Larger writes clone the rope instead.
 const maxUndoBytes = 4096
 
 // saveUndo logs the rope's size and the n bytes at offset before they are overwritten.

@@ -35,7 +35,7 @@ func (s *Signals) add(db int, key []byte) {
 	s.list = append(s.list, Signal{db, s.keys[start:len(s.keys):len(s.keys)]})
 }
 
-// SetSignals makes s collect signals in to. A nil value stops collection.
+// SetSignals sets the destination for the signals of s. A nil destination stops collection.
 func (s *Space) SetSignals(to *Signals) { s.signals = to }
 
 // SignalAll signals all keys of a database.

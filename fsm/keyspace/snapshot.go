@@ -38,8 +38,9 @@ type Item struct {
 // Snapshot returns a snapshot of s, in time independent of the number of keys.
 func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 
-// SnapshotWith is like Snapshot, given a lock that excludes the writer. It costs the writer far
-// less time and memory. Snapshot.Each takes the lock periodically, so its caller must not hold it.
+// SnapshotWith is like Snapshot but takes a lock that excludes the writer, which makes the snapshot
+// cost the writer far less time and memory. Snapshot.Each acquires the lock periodically, so its
+// caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, space: s, last: s.epochs.Copy()}
 	for i, d := range s.dbs {
@@ -53,8 +54,8 @@ func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	return snap
 }
 
-// SinglePass declares that Each will be called at most once more per database, so the snapshot can
-// release each key after visiting it.
+// SinglePass declares that, from now on, Each will be called at most once per database, so the
+// snapshot can release each key after visiting it.
 func (s *Snapshot) SinglePass() { s.singlePass = true }
 
 // Release frees the snapshot. Until then, the Space copies shared data before modifying it. Only
@@ -123,14 +124,14 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	return err
 }
 
-// Pseudo-buckets that hold a lower bound on key versions.
+// Special bucket numbers, which EachCreation uses to report a database's minimum key versions.
 const (
-	WholeDatabase = -1          // bounds present and absent keys
-	PresentKeys   = 2 * buckets // bounds present keys
+	WholeDatabase = -1          // minimum version of all keys, present or absent
+	PresentKeys   = 2 * buckets // minimum version of present keys
 )
 
-// EachCreation calls fn with the last creation version of each bucket in db, and stops at the first
-// error.
+// EachCreation calls fn with the version of the most recent key creation in each bucket of db, and
+// stops at the first error.
 func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) error) error {
 	s.checkLive()
 	d := &s.dbs[db]

@@ -20,10 +20,11 @@ const Databases = 16
 
 // Instant is the time at which a View reads, in Unix milliseconds.
 type Instant struct {
-	// Logged is the log time, which is equal on all replicas at a given index. A key has expired if
-	// its deadline is at or before Logged.
+	// Logged is the log time: the clock carried by Raft log entries, which is equal on all replicas
+	// at a given index. A key has expired if its deadline is at or before Logged.
 	Logged int64
-	// Now is the base for remaining TTLs. It is never before Logged.
+	// Now is the reader's current time, from which remaining TTLs are computed. It is never before
+	// Logged.
 	Now int64
 }
 
@@ -46,7 +47,7 @@ type Space struct {
 	// log and savepoint hold the state for Undo; see undo.go.
 	log       dict.UndoLog
 	savepoint savepoint
-	// See Written and Shared.
+	// written and shared are the byte counts returned by Written and Shared.
 	written int
 	shared  int
 	// The remaining fields collect output for observers, and are zero if there are none.
@@ -117,7 +118,8 @@ func (s *Space) View(db int, at Instant) *View {
 // Reset reinitializes v as Space.View would.
 func (v *View) Reset(s *Space, db int, at Instant) { *v = View{space: s, index: db, at: at} }
 
-// Txn returns a writer of db at log time now. seed seeds its commands' random numbers.
+// Txn returns a Txn that writes to db at log time now. Its commands derive their random numbers
+// from seed.
 func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
 	t := &Txn{View: View{space: s, index: db, at: Instant{Logged: now, Now: now}, Seed: seed, effects: s.effects}}
 	if s.classes&Misses != 0 {
@@ -166,7 +168,8 @@ func (d *database) dueBy(now int64) int {
 	return n
 }
 
-// eachDueTwice calls fn for every stored key that has expired on both clocks.
+// eachDueTwice calls fn for every stored key whose log-time and wall-clock deadlines have both
+// passed.
 func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
 	if d.both.Len() == 0 {
 		return
@@ -182,7 +185,8 @@ func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
 	})
 }
 
-// expired returns the number of stored keys that have expired on each clock.
+// expired returns the number of stored keys whose log-time deadline has passed, and the number
+// whose wall-clock deadline has passed.
 func (d *database) expired(now int64) (byLog, byWall int) {
 	if d.wall.Len() > 0 {
 		byWall = d.wall.CountRange(0, uint64(max(0, now+d.space.wallOffset))+1)
@@ -355,8 +359,9 @@ func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	return keys
 }
 
-// hashBits is the number of hash bits in a position; the slot is above them. The total is 53 bits,
-// which a float64 represents exactly, so every client can hold a SCAN cursor.
+// hashBits is the number of hash bits in a key's position; the higher bits hold the hash slot. The
+// total is 53 bits, which a float64 represents exactly, so every client can represent a SCAN
+// cursor.
 const hashBits = 39
 
 // position returns a key's position in its database's table.
@@ -395,7 +400,8 @@ type content struct {
 	obj    *object
 }
 
-// setFieldDeadlines derives first and last from the value.
+// setFieldDeadlines sets the earliest and latest hash field deadlines, c.first and c.last, from the
+// value.
 func (c *content) setFieldDeadlines() {
 	c.first, c.last = 0, 0
 	if c.obj == nil {

@@ -5,8 +5,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/hash"
 )
 
-// Spend adds to Steps. The amount must depend only on replicated state and the arguments. Before
-// feature.Prices, Spend does nothing.
+// Spend charges the running command for work by adding steps to v.Steps. The amount must depend
+// only on replicated state and the command's arguments. At cluster versions below feature.Prices,
+// Spend does nothing.
 func (v *View) Spend(steps int) {
 	if v.ClusterVersion >= feature.Prices {
 		v.Steps += steps
@@ -58,7 +59,7 @@ func (h HashView) spendOnChange(name []byte) {
 	switch {
 	case h.m.Small():
 		h.v.Spend(h.m.Len()/3 + h.m.Size()/1024 + deadlineScanSteps(h.m))
-	case h.m.Expiring() > 0: // expiring fields are in two more tables
+	case h.m.Expiring() > 0: // an expiring field is stored in two additional tables
 		h.v.Spend(3 * (fieldChangeSteps + len(name)/16))
 	default:
 		h.v.Spend(fieldChangeSteps + len(name)/16)

@@ -22,7 +22,7 @@ func (t *Txn) SwapDB(a, b int) {
 	if t.ClusterVersion < feature.PreciseSwap {
 		da.base, db.base = version, version
 	} else {
-		// The versions of absent keys stay with the database number.
+		// An absent key keeps its version, so swap the creation buckets and base versions back.
 		da.created, db.created = db.created, da.created
 		da.base, db.base = db.base, da.base
 		da.markSwapped(version, t.at.Logged)

@@ -184,7 +184,7 @@ func (t *Txn) ChangedSilently(key []byte) {
 	}
 }
 
-// changed is Changed for an entry with an object.
+// changed is like Changed for an entry that has already been looked up. e.obj must not be nil.
 func (t *Txn) changed(key []byte, e Entry) {
 	t.emit(Changed, key)
 	t.wrote(key, e.Type())
@@ -329,7 +329,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	}
 	inline, obj, m := t.space.holdInline(e), e.obj, e.meta()
 	if obj != nil {
-		// Clone freezes its receiver, so both keys need a clone.
+		// A value must not be modified once it has been cloned, so the source key gets a clone too.
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
 		obj = t.newObject(obj.value.Clone())
 		t.space.written -= obj.size // only one clone is new data
@@ -341,7 +341,8 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	return true
 }
 
-// storeAsNew is store for commands that, in Redis, delete the destination first.
+// storeAsNew is like store but emits a "new" notification even if the key exists, for commands that
+// in Redis delete the destination first.
 func (t *Txn) storeAsNew(key, inline []byte, obj *object, expireAt Deadline) {
 	replaces := t.space.classes&Creations != 0 && t.Exists(key)
 	t.store(key, inline, obj, expireAt)

@@ -56,13 +56,13 @@ type ZSetValue struct{ *zset.Set }
 // NewZSet returns an empty sorted set for Txn.Set.
 func (t *Txn) NewZSet() ZSetValue { return ZSetValue{zset.New(&t.space.kit)} }
 
-// BuildZSet returns a Builder of a sorted set for Txn.Set. The Builder must be done
-// before the Txn changes anything else.
+// BuildZSet returns a Builder of a sorted set for Txn.Set. Call the Builder's Done before making
+// any other change through t.
 func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.kit) }
 
 // BuildZSet returns a Builder of a temporary sorted set.
 func (v *View) BuildZSet() *zset.Builder {
-	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.kit.Hasher}) // the shared Kit is not safe for concurrent readers
+	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.kit.Hasher}) // the shared Workspace is not safe for concurrent readers
 }
 
 // Type implements Value.

@@ -36,11 +36,11 @@ func (s *Space) Begin() {
 // because the undo log may retain it. The result is equal on every replica.
 func (s *Space) Written() int { return s.written }
 
-// Shared returns the part of Written that copies share with their sources, and so took no time to
-// write.
+// Shared returns the number of bytes in Written that belong to copy-on-write copies. Those bytes
+// are shared with the original value, so they took no time to write.
 func (s *Space) Shared() int { return s.shared }
 
-// Accounted sizes in bytes of a flush or swap, and of creating a key.
+// The number of bytes added to Written by flushing or swapping a database, and by creating a key.
 const (
 	databasesCost = 2048
 	creationCost  = 128

@@ -43,7 +43,7 @@ type Value interface {
 	// again, and may be read concurrently with writes to the copy. Clone must be much faster than a
 	// deep copy.
 	Clone() Value
-	// Track records later changes in log while it is on, so that they can be undone.
+	// Track records later changes in log while the log is active, so that they can be undone.
 	Track(log *dict.UndoLog)
 }
 

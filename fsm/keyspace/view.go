@@ -25,8 +25,8 @@ type View struct {
 	OwnedBytes int
 	// Scripted is set when a script runs the command. SORT then orders sets deterministically.
 	Scripted bool
-	// Steps is the work that commands have reported with Spend, in units of 10 ns. It is charged to
-	// a script or entry, so it must not depend on memory layout.
+	// Steps is the work that commands have reported with Spend, in units of 10 ns. It counts
+	// against the budget of a script or log entry, so it must not depend on memory layout.
 	Steps int
 	// StepsLeft is the script's remaining budget at the start of the command, if Scripted is set.
 	StepsLeft int
@@ -93,15 +93,16 @@ func (v *View) Counts() (keys, expire int) {
 	return v.Len(), d.expiring() - d.dueBy(v.at.Logged)
 }
 
-// Now returns the base for remaining TTLs, in Unix milliseconds of log time. For times shown to
-// clients, use Wall.
+// Now returns the time from which remaining TTLs are computed, in Unix milliseconds on the log-time
+// clock. For times shown to clients, use Wall.
 func (v *View) Now() int64 { return v.at.Now }
 
 // Logged returns the log time that determines which keys exist, in Unix milliseconds.
 func (v *View) Logged() int64 { return v.at.Logged }
 
-// TickNeeded reports whether anything read so far has expired by Now but not by Logged. If so, the
-// caller must discard the result and retry once log time has caught up.
+// TickNeeded reports whether any key or field read so far has a deadline that has passed on the
+// reader's clock (Now) but not yet in log time (Logged). If so, the caller must discard the result
+// and retry once a new log entry has advanced log time.
 func (v *View) TickNeeded() bool { return v.tick }
 
 // Get returns the entry of a live key.
@@ -157,7 +158,8 @@ func (v *View) exists(e Entry) bool {
 	return true
 }
 
-// Watch checks a watched key and its fields for pending expiry, which TickNeeded then reports.
+// Watch makes TickNeeded report true if a watched key or one of its hash fields is due to expire
+// but log time has not yet reached the deadline.
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
 		if m, is := e.obj.value.(HashValue); is {
@@ -197,7 +199,8 @@ func (v *View) Len() int {
 	return d.keys.Len() - d.dueBy(v.at.Logged)
 }
 
-// checkAll requests a tick if any key has expired by Now but not by Logged.
+// checkPendingExpiry makes TickNeeded report true if any key's deadline has passed on the reader's
+// clock (Now) but not yet in log time (Logged).
 func (v *View) checkAll() {
 	if d := v.data(); v.at.Now > v.at.Logged && d.dueBy(v.at.Now) > d.dueBy(v.at.Logged) {
 		v.tick = true
@@ -243,7 +246,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	if v.Len() == 0 {
 		return nil, false
 	}
-	const tries = 100 // if all fail, at least 95% of the keys have almost certainly expired
+	const tries = 100 // if every try fails, it is almost certain that at least 95% of the keys have expired
 	rnd, d := v.Rand(), v.data()
 	stored := uint64(d.keys.Len())
 	var pos uint64

@@ -7,10 +7,10 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // clock differs. An expired key stays expired even if the wall clock moves back. Each clock has its
 // own index, so no key moves when the offset changes.
 
-// SetWallOffset sets the wall-clock offset in milliseconds, at the start of an entry. last is the
-// previous log time. It first removes the expired keys that the new offset would revive. If there
-// are more than limit, it removes only that many, leaves the offset unchanged and returns done ==
-// false.
+// SetWallOffset sets the wall-clock offset in milliseconds, at the start of a log entry. last is
+// the log time of the previous entry. SetWallOffset first removes the expired keys that the new
+// offset would revive. If there are more than limit such keys, it removes only limit of them,
+// leaves the offset unchanged and returns false.
 func (s *Space) SetWallOffset(offset, last int64, limit int) (removed int, done bool) {
 	if offset == s.wallOffset {
 		return 0, true

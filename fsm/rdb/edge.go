@@ -6,14 +6,16 @@ import (
 	"strconv"
 )
 
-// A listpack item of one of three sizes, an edge item, has two incompatible encodings (see
-// appendBack). A server crashes on the encoding that it does not write itself. Only streams require
-// listpacks; this file has the two workarounds for them, Guard and Replay.
+// Redis versions disagree on how to encode listpack items of three particular sizes, called edge
+// items here (see appendBackLen). A server crashes when it reads the encoding that it does not use
+// itself. Only streams must be written as listpacks; this file has the two workarounds for streams,
+// Guard and Replay.
 
-// IsEdgeItem reports whether a field or value of the given length has two encodings.
+// IsEdgeItem reports whether a field or value of the given length is an edge item, which different
+// Redis versions encode incompatibly.
 func IsEdgeItem(length int) bool { return isEdge(length + 5) }
 
-// HasEdgeItem reports whether a node has a field or value with two encodings.
+// HasEdgeItem reports whether any field or value in the node is an edge item (see IsEdgeItem).
 func (n *StreamNode) HasEdgeItem() bool {
 	isEdgeItem := func(item []byte) bool { return IsEdgeItem(len(item)) }
 	return slices.ContainsFunc(n.Fields, isEdgeItem) ||

@@ -57,10 +57,12 @@ func (w *writer) end(version uint16) []byte {
 	return binary.LittleEndian.AppendUint64(w.b, checksum(w.b[w.start:]))
 }
 
-// maxHead bounds the bytes between two strings: a code, lengths, and a score or time.
+// maxHeaderSize is the maximum number of bytes written between two strings: an opcode, lengths, and
+// a score or time.
 const maxHead = 64
 
-// reserve grows a large buffer preemptibly by n bytes; append would copy it without preemption.
+// reserve ensures that a large buffer has space for n more bytes. Unlike append, it copies the
+// buffer in chunks, so the goroutine can be preempted.
 func reserve(b []byte, n int) []byte {
 	if len(b) <= bigcopy.Chunk {
 		return b
@@ -130,12 +132,12 @@ type reader struct {
 	text   []byte // backing store for formatted integers
 
 	only74      bool   // see Decode74
-	nonPortable bool   // saw an edge item (see appendBack) or an empty stream node
+	nonPortable bool   // saw an edge item (see appendBackLen) or an empty stream node
 	parts       *parts // nil when decoding the whole value at once
 }
 
-// failIf marks the reader bad if cond is true. cond may itself read; errors from that are
-// preserved.
+// failIf marks the reader bad if cond is true. It never clears the flag, so an error from a read
+// made while evaluating cond is preserved.
 func (r *reader) failIf(cond bool) { r.bad = r.bad || cond }
 
 // take consumes the next n bytes.
@@ -156,7 +158,8 @@ func (r *reader) byte() byte {
 	return 0
 }
 
-// lengthOr reads a length or, if code is true, a string encoding.
+// lengthOrEncoding reads a length. If code is true, n is instead the code of a special string
+// encoding.
 func (r *reader) lengthOr() (n uint64, code bool) {
 	first := r.byte()
 	switch first >> 6 {
@@ -259,17 +262,18 @@ func (r *reader) allocate(n uint64) bool {
 	return true
 }
 
-// strings reads a count n and then n*each strings.
-func (r *reader) strings(o *Object, each int) {
-	n := r.count(each)
+// strings reads a count of elements, each made of perElement strings, and appends the strings to
+// o.Items.
+func (r *reader) strings(o *Object, perElement int) {
+	n := r.count(perElement)
 	if r.parts == nil {
-		if r.failIf(n*each*itemSize > r.budget); r.bad {
+		if r.failIf(n*perElement*itemSize > r.budget); r.bad {
 			return
 		}
-		o.Items = make([][]byte, 0, n*each)
+		o.Items = make([][]byte, 0, n*perElement)
 	}
-	for ; n > 0 && r.more(o, uint64(each)*itemSize); n-- {
-		for range each {
+	for ; n > 0 && r.more(o, uint64(perElement)*itemSize); n-- {
+		for range perElement {
 			o.Items = append(o.Items, r.string())
 		}
 	}

@@ -36,7 +36,7 @@ const (
 func NewFile(out io.Writer, t Target, timedHashes bool) *File {
 	f := &File{out: out, target: t}
 	f.w = writer{b: appendHeader(nil, t.version(timedHashes)), file: f}
-	f.w.lzf.begin(lzfHashes) // the full-size table needs no probing, which pays off over many strings
+	f.w.lzf.begin(lzfHashes) // a full-size hash table avoids linear probing, which pays off over many strings
 	return f
 }
 

@@ -62,8 +62,8 @@ const (
 	formSetMetadata         = 35
 	formRateLimiter         = 36
 
-	// formHashValkey is 22 on the wire, which has another meaning in Redis, so it is mapped to an
-	// unused number. Source: valkey/src/rdb.h.
+	// formHashValkey is Valkey's hash with field expiry. Its type byte, 22, has another meaning in
+	// Redis, so it is mapped to an unused number. Source: valkey/src/rdb.h.
 	formHashValkey = 128 + 22
 	formPathHash   = 128 + 23 // Valkey 9.2
 	formUnknown    = 128
@@ -128,10 +128,10 @@ func isPacked(form byte) bool {
 
 // Opcodes that can appear in a file in place of a form.
 const (
-	codeNoEvict     = 241 // Redis; also in payloads
-	codeTemplate    = 242 // Redis
-	codeKeyMeta     = 243 // Redis; also in payloads
-	codeSlotImport  = 243 // Valkey
+	codeNoEvict     = 241 // Redis only; also appears in DUMP payloads
+	codeTemplate    = 242 // Redis only
+	codeKeyMeta     = 243 // Redis only; also appears in DUMP payloads
+	codeSlotImport  = 243 // Valkey only
 	codeSlotInfo    = 244
 	codeFunction    = 245
 	codeOldFunction = 246 // Redis 7.0 release candidates

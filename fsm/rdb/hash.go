@@ -120,7 +120,8 @@ func (r *reader) hash(form byte, o *Object) {
 	r.failIf(len(o.Items)%2 != 0)
 }
 
-// hashMetadata reads fields whose expiry is stored as an offset from first, plus 1.
+// hashMetadata reads a hash in formHashMetadata. Each field's expiry is stored as 1 plus its offset
+// from first, the earliest expiry, or as 0 for none.
 func (r *reader) hashMetadata(first int64, o *Object) {
 	n := r.count(3)
 	for range n {

@@ -57,8 +57,8 @@ var lookalikes = []struct{ start, what string }{
 	{"\x28\xb5\x2f\xfd", "it is compressed; unpack it with unzstd"},
 	{"\x04\x22\x4d\x18", "it is compressed; unpack it with unlz4"},
 	{"BZh", "it is compressed; unpack it with bunzip2"},
-	{"*", "it has commands, as an append-only file does"},
-	{"#TS:", "it has commands, as an append-only file does"},
+	{"*", "it looks like an append-only file"},
+	{"#TS:", "it looks like an append-only file"},
 	{"file ", "it is the manifest of an append-only directory"},
 }
 
@@ -77,7 +77,7 @@ func describeFile(b []byte) string {
 	case len(b) > tarMark && bytes.HasPrefix(b[tarMark:], []byte("ustar")):
 		return "it is an archive; unpack it with tar"
 	case len(b) < headerSize:
-		return fmt.Sprintf("all that it has is %q", b)
+		return fmt.Sprintf("it contains only %q", b)
 	case !bytes.ContainsFunc(start, func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) && !unicode.IsSpace(c) }):
 		return "it is text" // do not show it: a config file may contain a password
 	}

@@ -17,8 +17,8 @@ var nodeSizes = [...]int{4096, 8192, 16384, 32768, 65536}
 
 const safeSize = 8192
 
-// AppendList appends the payload of a list. each calls fn with the elements in order.
-// node is list-max-listpack-size.
+// AppendList appends the payload of a list. each must yield the elements in order. node is the
+// value of list-max-listpack-size.
 func AppendList(dst []byte, node int, each func(fn func(element []byte) bool)) []byte {
 	body := &writer{}
 	nodes := 0

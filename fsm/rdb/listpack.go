@@ -24,7 +24,7 @@ const (
 type listpack struct {
 	buf   []byte
 	n     int
-	short bool // see appendBack
+	short bool // use the short encoding for edge items; see appendBackLen
 }
 
 // add appends an item, encoding numeric strings as integers.
@@ -78,10 +78,10 @@ func (l *listpack) begin() {
 // close appends the trailing size of the entry that begins at start.
 func (l *listpack) close(start int) { l.buf = appendBack(l.buf, len(l.buf)-start, l.short) }
 
-// appendBack appends a size that can be read backwards: every byte but the first has its high bit
-// set. For edge sizes, Redis before 8.8 and Valkey before 9.1 use one byte more than needed. Later
-// versions use the short form, and neither can read the other. Source:
-// redis/src/listpack.c:lpEncodeBacklen.
+// appendBackLen appends an entry's trailing length, which can be read backwards: every byte but the
+// first has its high bit set. For the sizes that isEdge reports, Redis before 8.8 and Valkey before
+// 9.1 use one byte more than needed, while later versions use the short form. Neither can read the
+// other's encoding. Source: redis/src/listpack.c:lpEncodeBacklen.
 func appendBack(b []byte, size int, short bool) []byte {
 	n := max(1, (bits.Len(uint(size))+6)/7)
 	if isEdge(size) && !short {

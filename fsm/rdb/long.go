@@ -15,7 +15,7 @@ func LongStringPayload(chunks [][]byte) (parts [][]byte) {
 	size := totalLen(chunks)
 	head, body := appendLength([]byte{formString}, uint64(size)), chunks
 	const maxOverhead = 1 + 9 + footer
-	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // RESTORE would reject the uncompressed payload
+	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // a payload above MaxValue must be compressed, or RESTORE would reject it
 		if packed := compressChunks(chunks); totalLen(packed) < size {
 			head = appendLength([]byte{formString, number<<6 | codeLZF}, uint64(totalLen(packed)))
 			head, body = appendLength(head, uint64(size)), packed
@@ -37,7 +37,7 @@ func totalLen(parts [][]byte) (n int) {
 	return n
 }
 
-// shrinksWell reports whether evenly spaced samples compress to a quarter.
+// shrinksWell reports whether evenly spaced samples compress to at most a quarter of their size.
 func shrinksWell(chunks [][]byte) bool {
 	const samples, sampleSize = 16, 16 << 10
 	var picked [][]byte

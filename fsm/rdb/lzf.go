@@ -58,7 +58,8 @@ func (c *compressor) begin(n int) {
 	}
 }
 
-// swap records position at for hash and returns the previous position, or a negative number.
+// swap records at as the latest position of hash. It returns the previous position, or a negative
+// number if there is none.
 func (c *compressor) swap(hash uint32, at int) (from int) {
 	i := hash
 	if c.hashes != nil {
@@ -73,8 +74,9 @@ func (c *compressor) swap(hash uint32, at int) (from int) {
 	return from
 }
 
-// match finds the first position at or after at whose three bytes occurred within lzfDistance. from
-// is the earlier position, or 0 if there is no match.
+// match finds the first position, starting from index at, whose three bytes also occur within the
+// preceding lzfDistance bytes. It returns that position and the earlier one, which is 0 if there is
+// no match.
 func (c *compressor) match(in []byte, at int) (_, from int) {
 	v := uint32(in[at])<<8 | uint32(in[at+1])
 	for ; at < len(in)-2; at++ {
@@ -136,7 +138,7 @@ type lzfEncoder struct {
 
 // literals copies the input up to end. It returns false if the output would reach limit.
 func (p *lzfEncoder) literals(end, limit int) bool {
-	before := end - p.at - 1 // literals before the last
+	before := end - p.at - 1 // number of literals, excluding the last
 	if len(p.out)+before+(p.run+before)/lzfLiteral >= limit {
 		return false
 	}

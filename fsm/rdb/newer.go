@@ -9,11 +9,12 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// RESTORE accepts nothing newer than Redis 8.8 and Valkey 9.1. Reader and Inspect rewrite the
-// output of later servers, so importing from a new Redis release needs no new cluster version.
+// RESTORE accepts no format newer than those of Redis 8.8 and Valkey 9.1. Reader and Inspect
+// convert data from later servers to an accepted format, so importing from a new Redis release does
+// not require a new cluster version.
 
-// IsTested reports whether this package knows every type in version. Later versions are read up to
-// the first unknown type.
+// IsTested reports whether this package recognizes every value type of the given RDB version. A
+// file of a later version can be read only up to its first unknown type.
 func IsTested(version int) bool {
 	return version <= versionRedis812 || isValkey(version) && version <= versionValkey92
 }
@@ -54,7 +55,7 @@ func isConverted(form byte) bool {
 	return formTemplateListpack <= form && form <= formTemplateArrayRef || form == formSetListpackX || form == formSetMetadata
 }
 
-// convert reads a value in such an encoding and re-encodes it as a plain hash or set.
+// convert reads a value for which needsConversion is true and re-encodes it as a plain hash or set.
 func (r *Reader) convert(form byte) {
 	v := plainValue{payload: r.value[:0], limit: r.MaxValue}
 	if form == formSetListpackX || form == formSetMetadata {
@@ -104,7 +105,7 @@ func (r *Reader) findTemplate(id uint64) (int, bool) {
 func (r *Reader) readTemplate() {
 	t := template{id: r.s.length(), fields: r.texts()}
 	if at, twice := r.findTemplate(t.id); twice {
-		r.s.damaged("the hash template %d is there twice", t.id)
+		r.s.damaged("duplicate hash template %d", t.id)
 	} else {
 		r.templates = slices.Insert(r.templates, at, t)
 	}
@@ -113,7 +114,7 @@ func (r *Reader) readTemplate() {
 func (r *Reader) templateFields(id uint64) [][]byte {
 	at, found := r.findTemplate(id)
 	if !found {
-		r.s.damaged("there is no hash template %d", id)
+		r.s.damaged("unknown hash template %d", id)
 		return nil
 	}
 	return r.templates[at].fields
@@ -127,7 +128,7 @@ func (r *Reader) inlineFields() [][]byte {
 	case 1:
 		return r.texts()
 	default:
-		r.s.damaged("no hash template has the format %d", format)
+		r.s.damaged("invalid hash template format %d", format)
 		return nil
 	}
 }
@@ -144,7 +145,7 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 		if packed = r.listpack(); len(packed) > 0 {
 			id, ok := decimal.ParseInt(packed[0])
 			if !ok {
-				r.s.damaged("the ID of a hash template is not a number")
+				r.s.damaged("hash template ID is not a number")
 			}
 			fields = r.templateFields(uint64(id))
 		}
@@ -155,7 +156,7 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 	}
 	isPacked := form == formTemplateListpack || form == formTemplateListpackRef
 	if len(fields) == 0 || isPacked && len(packed) != 1+len(fields) {
-		r.s.damaged("the values of a hash do not match its template")
+		r.s.damaged("hash values do not match the template")
 	}
 	v.begin(formHash, uint64(len(fields)))
 	var value []byte
@@ -170,15 +171,16 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 	}
 }
 
-// timedSet reads a set with member expiry. After the earliest expiry comes either a listpack of
-// (member, time) pairs or a count and (time, member) pairs. A time of 0 means no expiry.
+// timedSet reads a set whose members can expire. The encoding is the earliest expiry, followed by
+// either a listpack of (member, time) pairs or a count and (time, member) pairs. A time of 0 means
+// no expiry.
 func (r *Reader) timedSet(form byte, v *plainValue) {
 	r.s.skip(8)
 	expires := false
 	if form == formSetListpackX {
 		items := r.listpack()
 		if len(items)%2 != 0 {
-			r.s.damaged("a member of a set has no expiry time")
+			r.s.damaged("set member is missing its expiry time")
 		}
 		v.begin(formSet, uint64(len(items)/2))
 		for ; len(items) > 1; items = items[2:] {
@@ -210,7 +212,7 @@ func (r *Reader) listpack() [][]byte {
 	inner := reader{budget: MaxDecoded}
 	items := inner.unpack(r.text(nil), nil)
 	if inner.bad {
-		r.s.damaged("a listpack cannot be read")
+		r.s.damaged("invalid listpack")
 		return nil
 	}
 	return items

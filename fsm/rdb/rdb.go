@@ -76,7 +76,8 @@ func Check(payload []byte) error {
 	return nil
 }
 
-// Check74 is like Check but rejects versions after Redis 7.4, as older cluster members do.
+// Check74 is like Check but rejects RDB versions newer than that of Redis 7.4, as nodes running
+// older RaftKV releases do.
 func Check74(payload []byte) error {
 	if len(payload) >= footer && versionOf(payload) > versionRedis74 {
 		return ErrPayload
@@ -97,7 +98,8 @@ const MaxDecoded = 3 << 30
 const (
 	// partSize is the decoded size at which a part is passed to the callback.
 	partSize = 256 << 10
-	// partBudget is the hard limit for a part, which cannot end inside a string or listpack.
+	// partBudget is the hard limit on a part's decoded size. It far exceeds partSize because a part
+	// cannot end in the middle of a string or listpack.
 	partBudget = MaxValue + 2*partSize
 )
 
@@ -148,8 +150,8 @@ func (r *reader) more(o *Object, n uint64) bool {
 	return r.allocate(n)
 }
 
-// Decode74 is like Decode for a payload that has passed Check74. It rejects exactly what older
-// cluster members reject.
+// Decode74 is like Decode for a payload that has passed Check74. It rejects exactly the payloads
+// that older RaftKV releases reject.
 func Decode74(payload []byte, limit int) (*Object, error) {
 	return (&reader{budget: limit, only74: true}).payload(payload)
 }

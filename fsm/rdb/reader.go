@@ -70,25 +70,25 @@ const (
 	Foreign                       // unsupported data that was skipped
 )
 
-// Loss describes, for a report, a part of a value that RaftKV cannot store.
+// Loss is a user-facing description of a part of a value that RaftKV cannot store.
 type Loss string
 
 // Possible losses.
 const (
-	LostKeyMeta      Loss = "data that a module has attached to the key"
-	LostProducers    Loss = "the IDs by which XADD IDMP knows an entry that is sent twice"
-	LostRelease      Loss = `the mark of entries that XNACK has released: they are pending for the consumer ""`
-	LostMemberExpiry Loss = "the expiry times of the set's members: they stay until they are removed"
-	LostNoEvict      Loss = "the protection from eviction that BLESS has given the key"
+	LostKeyMeta      Loss = "module metadata attached to the key"
+	LostProducers    Loss = "the idempotency IDs that XADD IDMP uses to detect duplicate entries"
+	LostRelease      Loss = `the released state of XNACK entries (they become pending for consumer "")`
+	LostMemberExpiry Loss = "the expiry times of set members (the members will not expire)"
+	LostNoEvict      Loss = "the key's eviction protection set by BLESS"
 )
 
 // Errors returned by a Reader wrap one of these, or an error from the underlying reader.
 var (
 	ErrNotRDB    = errors.New("not an RDB file")
-	ErrNewer     = errors.New("the RDB file is of a newer server")
-	ErrTruncated = errors.New("the RDB file is cut off")
-	ErrChecksum  = errors.New("the checksum of the RDB file is wrong")
-	ErrDamaged   = errors.New("the RDB file is damaged")
+	ErrNewer     = errors.New("RDB file was written by a newer server")
+	ErrTruncated = errors.New("RDB file is truncated")
+	ErrChecksum  = errors.New("RDB file checksum mismatch")
+	ErrDamaged   = errors.New("RDB file is corrupt")
 )
 
 // NewReader reads the file header. If r is a *bufio.Reader, nothing past the end of the file is
@@ -136,7 +136,7 @@ func (r *Reader) reset() { r.record = Record{Lost: r.record.Lost[:0]} }
 func (r *Reader) withPosition(err error) error {
 	const shown = 100
 	if key := r.record.Key; key != nil && r.record.What != Aux {
-		return fmt.Errorf("at byte %d, in the key %q of database %d: %w", r.Offset(), key[:min(len(key), shown)], r.db, err)
+		return fmt.Errorf("at byte %d, in key %q of database %d: %w", r.Offset(), key[:min(len(key), shown)], r.db, err)
 	}
 	return fmt.Errorf("at byte %d: %w", r.Offset(), err)
 }
@@ -173,9 +173,9 @@ func (r *Reader) step(code byte) {
 			s.skipString()
 		}
 		s.skipString()
-		rec.What, rec.Why = Foreign, "a library of functions of a candidate for Redis 7.0"
+		rec.What, rec.Why = Foreign, "a function library from a Redis 7.0 release candidate"
 	case codeModuleAux:
-		rec.What, rec.Why = Foreign, "data of the module with the type "+moduleName(s.length())
+		rec.What, rec.Why = Foreign, "auxiliary data of module type "+moduleName(s.length())
 		s.skipModule()
 	case codeEnd:
 		r.end()
@@ -201,11 +201,11 @@ func (r *Reader) other(code byte) {
 	case code == codeSlotImport && isValkey(r.version):
 		s.skipString()
 		s.repeat(func() { s.skipLengths(2) })
-		rec.What, rec.Why = Foreign, "an unfinished move of slots to this server, whose keys another server has too"
+		rec.What, rec.Why = Foreign, "an unfinished slot import, whose keys also exist on another server"
 	case !IsTested(r.version):
-		s.fail(fmt.Errorf("%w: it has version %d, and the unknown type %d", ErrNewer, r.version, code))
+		s.fail(fmt.Errorf("%w: unknown value type %d in RDB version %d", ErrNewer, code, r.version))
 	default:
-		s.damaged("no value has the type %d in version %d", code, r.version)
+		s.damaged("invalid value type %d for RDB version %d", code, r.version)
 	}
 }
 
@@ -231,7 +231,7 @@ func (r *Reader) keyAttribute(code byte) bool {
 func (r *Reader) text(buf []byte) []byte {
 	buf, size := r.s.string(buf[:0], MaxValue)
 	if size > MaxValue {
-		r.s.damaged("a name has %d bytes", size)
+		r.s.damaged("string of %d bytes is too long", size)
 	}
 	return buf
 }
@@ -268,7 +268,7 @@ func (r *Reader) content(code byte) {
 	rec.What, rec.Kind = Value, kind
 	switch {
 	case rec.Size > int64(r.MaxValue):
-		rec.What, rec.Why = Foreign, fmt.Sprintf("a value of more than %d bytes", r.MaxValue)
+		rec.What, rec.Why = Foreign, fmt.Sprintf("a value larger than %d bytes", r.MaxValue)
 	case r.SkipValues:
 	case kind == String || isConverted(form):
 		rec.Value = r.value
@@ -291,9 +291,9 @@ func (r *Reader) end() {
 	r.err = io.EOF
 }
 
-// Inspect describes a payload from any server as a Reader would describe a key, setting What, Kind,
-// Size, Why and Lost. Value is a payload that RESTORE accepts, even for a String, and may be the
-// argument itself. The error is ErrPayload or ErrFormat.
+// Inspect describes a DUMP payload from any server as a Reader would describe a key, setting What,
+// Kind, Size, Why and Lost. The record's Value is a payload that RESTORE accepts, even for a
+// String, and may alias the argument. The error is ErrPayload or ErrFormat.
 func Inspect(payload []byte) (*Record, error) {
 	version, err := PayloadVersion(payload)
 	if err != nil {

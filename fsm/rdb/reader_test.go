@@ -105,10 +105,10 @@ var history = []struct {
 	{8, keyed("z2", samples()["zset"]), `100 "z2" zset @0 [a] [1.5] []`},
 	{8, "\x00\x01w\x81\x00\x00\x00\x00\x00\x00\x00\x01v", `100 "w" string @0 v`},
 	{8, "\x07\x00" + moduleID + "\x01\x05\x02\x06\x03abcd\x04abcdefgh\x05\x02{}\x00", `foreign "" (true): a value of the module type ReJSON-RL`},
-	{9, "\xf7" + moduleID + "\x02\x02\x05\x01x\x00", `foreign "" (false): data of the module with the type ReJSON-RL`},
+	{9, "\xf7" + moduleID + "\x02\x02\x05\x01x\x00", `foreign "" (false): auxiliary data of module type ReJSON-RL`},
 	{9, "\xf8\x40\x80\xf9\xff\x00\x01u\x01v", `100 "u" string @0 v`},
 	{10, "\xf5\x04code", "library code"},
-	{10, "\xf6\x01n\x03LUA\x01\x01d\x04code", `foreign "" (false): a library of functions of a candidate for Redis 7.0`},
+	{10, "\xf6\x01n\x03LUA\x01\x01d\x04code", `foreign "" (false): a function library from a Redis 7.0 release candidate`},
 	{10, "\x12\x01p\x01\x01\x071234567", `100 "p" list @0 [1234567] [] []`},
 	{12, "\xf4\x01\x02\x03" + keyed("e", samples()["early timed hash"]), `100 "e" hash @0 [a b c d] [] [0 1700000000000]`},
 	{13, "\xf3\x01meta\x02\x05\x00\x00\x01m\x01v", `100 "m" string @0 v [` + string(LostKeyMeta) + "]"},
@@ -117,11 +117,11 @@ var history = []struct {
 	{15, "\x1e\x02t1" + packedString("5", "1", "x"), `100 "t1" hash @0 [a 1 b x] [] []`},
 	{15, "\x20\x02t2\x00\xc0\x07", `100 "t2" hash @0 [c 7] [] []`},
 	{16, "\xf1\x00\x01b\x01v", `100 "b" string @0 v [` + string(LostNoEvict) + "]"},
-	{17, "\x21\x02bm\x08\x03abc", `foreign "bm" (true): a compressed bitmap of Redis 8.12`},
+	{17, "\x21\x02bm\x08\x03abc", `foreign "bm" (true): a Redis 8.12 compressed bitmap`},
 	{17, "\x22\x02s1earliest" + packedString("a", "1700000000000", "b", "0"), `100 "s1" set @0 [a b] [] [] [` + string(LostMemberExpiry) + "]"},
 	{17, "\x22\x02s2earliest" + packedString("a", "0"), `100 "s2" set @0 [a] [] []`},
 	{17, "\x23\x02s3earliest\x02\x00\x01a\x01\x01b", `100 "s3" set @0 [a b] [] [] [` + string(LostMemberExpiry) + "]"},
-	{17, "\x24\x01g\x05", `foreign "g" (true): a GCRA rate limiter of Redis 8.12`},
+	{17, "\x24\x01g\x05", `foreign "g" (true): a Redis 8.12 GCRA rate limiter`},
 }
 
 func fileUpTo(version int) (file []byte, want []string) {
@@ -211,12 +211,12 @@ func TestReaderErrors(t *testing.T) {
 		"REDIS0015\x20\x01k\x05":             "there is no hash template 5",
 		"REDIS0015\xf2\x00\x00\xf2\x00\x00":  "the hash template 0 is there twice",
 		"REDIS0015\x1f\x01k\x01\x00":         "do not match its template",
-		string(flipped):                      "at byte 23: the checksum of the RDB file is wrong",
-		"REDIS0009\xfe\x03\x00\x02k\n\x05v":  `at byte 17, in the key "k\n" of database 3: the RDB file is cut off`,
-		"REDIS0009\x63":                      "at byte 10: the RDB file is damaged: no value has the type 99 in version 9",
+		string(flipped):                      "at byte 23: RDB file checksum mismatch",
+		"REDIS0009\xfe\x03\x00\x02k\n\x05v":  `at byte 17, in the key "k\n" of database 3: RDB file is truncated`,
+		"REDIS0009\x63":                      "at byte 10: RDB file is corrupt: no value has the type 99 in version 9",
 		"VALKEY080\x18":                      "no value has the type 24 in version 80",
 		"REDIS0012\xf3":                      "no value has the type 243 in version 12",
-		"REDIS0009\x00\x01k\xc3\x01\x05\x00": "a compressed string cannot be unpacked",
+		"REDIS0009\x00\x01k\xc3\x01\x05\x00": "cannot decompress string",
 		"REDIS0008\x06\x01k" + moduleID:      "the type ReJSON-RL from before Redis 4.0",
 	} {
 		if _, err := lines(strings.NewReader(file), nil); err == nil || !strings.Contains(err.Error(), want) {

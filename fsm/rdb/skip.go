@@ -129,15 +129,15 @@ func (s *source) foreign(form byte) string {
 	case formBitmap:
 		s.length()
 		s.skipString()
-		return "a compressed bitmap of Redis 8.12"
+		return "a Redis 8.12 compressed bitmap"
 	case formRateLimiter:
 		s.length()
-		return "a GCRA rate limiter of Redis 8.12"
+		return "a Redis 8.12 GCRA rate limiter"
 	case formPathHash:
 		s.repeat(func() { s.skipString(); s.repeat(s.skipPair) })
-		return "a path hash of Valkey 9.2"
+		return "a Valkey 9.2 path hash"
 	}
-	s.fail(fmt.Errorf("only its module can find the end of a value of the type %s from before Redis 4.0", moduleName(s.length())))
+	s.fail(fmt.Errorf("cannot skip a value of module type %s: its pre-4.0 encoding can be parsed only by the module", moduleName(s.length())))
 	return ""
 }
 
@@ -176,7 +176,7 @@ func (s *source) skipModule() {
 		case moduleString:
 			s.skipString()
 		default:
-			s.damaged("no part of a module's data has the code %d", part)
+			s.damaged("invalid opcode %d in module data", part)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func (s *source) skipArray() {
 		case integer, double:
 			s.skip(8)
 		default:
-			s.damaged("no element of an array has the tag %d", tag)
+			s.damaged("invalid array element tag %d", tag)
 		}
 	}
 }

@@ -139,7 +139,8 @@ func (s *source) append(dst []byte, n uint64) []byte {
 	return dst
 }
 
-// lengthOr reads a length or, if code is true, a string encoding.
+// lengthOrEncoding reads a length. If code is true, n is instead the code of a special string
+// encoding.
 func (s *source) lengthOr() (n uint64, code bool) {
 	switch first := s.byte(); {
 	case first>>6 == len6:
@@ -153,7 +154,7 @@ func (s *source) lengthOr() (n uint64, code bool) {
 	case first == len64:
 		return binary.BigEndian.Uint64(s.fixed(8)), false
 	default:
-		s.damaged("no length begins with the byte %d", first)
+		s.damaged("invalid length prefix %d", first)
 		return 0, false
 	}
 }
@@ -161,7 +162,7 @@ func (s *source) lengthOr() (n uint64, code bool) {
 func (s *source) length() uint64 {
 	n, code := s.lengthOr()
 	if code {
-		s.damaged("a string stands where a length belongs")
+		s.damaged("expected a length, found an encoded string")
 	}
 	return n
 }
@@ -203,7 +204,7 @@ func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
 	case codeInt32:
 		v = int64(int32(binary.LittleEndian.Uint32(s.fixed(4))))
 	default:
-		s.damaged("no string has the code %d", n)
+		s.damaged("invalid string encoding %d", n)
 	}
 	var buf [11]byte
 	text := strconv.AppendInt(buf[:0], v, 10)
@@ -216,7 +217,7 @@ func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
 func (s *source) compressed(dst []byte, limit int) (_ []byte, size uint64) {
 	packed, size := s.length(), s.length()
 	if packed/2 > size {
-		s.damaged("a compressed string is longer than the plain one")
+		s.damaged("compressed string is longer than its uncompressed length")
 	}
 	if size > uint64(limit) {
 		s.skip(packed)
@@ -227,7 +228,7 @@ func (s *source) compressed(dst []byte, limit int) (_ []byte, size uint64) {
 	}
 	plain := decompressInto(dst, s.packed, int(size))
 	if plain == nil {
-		s.damaged("a compressed string cannot be unpacked")
+		s.damaged("cannot decompress string")
 		return dst, size
 	}
 	return plain, size

@@ -118,7 +118,8 @@ func (s *StreamWriter) Group(g *StreamGroup, pending int) {
 	}
 }
 
-// Pending writes one of the group's pending entries. Owned records its owner later.
+// Pending writes one of the group's pending entries. The entry's owner is recorded by a later call
+// to Owned.
 func (s *StreamWriter) Pending(p StreamPending) {
 	s.Owned(p.ID)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(p.Time))

@@ -86,8 +86,9 @@ type filler struct {
 	portable bool
 }
 
-// The shortest placeholder reuses the node's fields if there are few, and otherwise has one field
-// of its own. Its integers take two bytes each, except for the ID deltas.
+// The shortest placeholder reuses the node's field names if there are at most fewFields, and
+// otherwise has a single field of its own. sameHead and ownHead are the fixed overheads of those
+// two layouts: two bytes per integer, not counting the ID deltas.
 const (
 	fewFields = 2
 	sameHead  = 2 + 2 // flags, count of items

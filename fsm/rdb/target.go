@@ -141,11 +141,11 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 
 // isNonPortable reports whether payload has listpacks that only some servers can read.
 func isNonPortable(payload []byte, form byte) bool {
-	if form < formStream { // the first form with listpacks
+	if form < formStream { // earlier forms contain no listpacks
 		return false
 	}
 	r := inParts(func(*Object) bool { return true })
-	_, _ = r.payload(payload) // the target validates the payload
+	_, _ = r.payload(payload) // errors are ignored: the target server validates the payload
 	return r.nonPortable
 }
 

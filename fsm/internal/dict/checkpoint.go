@@ -17,7 +17,7 @@ type Checkpoint[P any] struct {
 	// before holds the old version of each changed record: a presence byte, then the data.
 	before Table[P]
 	at     Cursor[P] // cursor into before
-	// Records below position from have been drained and no longer need preserving.
+	// Records at positions below this one have been drained and no longer need to be preserved.
 	from     uint64
 	draining bool
 }
@@ -36,8 +36,9 @@ func (noLock) Unlock() {}
 // Presence bytes in Checkpoint.before.
 var wasAbsent, wasPresent = []byte{0}, []byte{1}
 
-// maxOpen limits the checkpoints for which a table preserves old records, since each adds a search
-// to every write. Older checkpoints are frozen, so leaked checkpoints do not slow writes.
+// maxOpenCheckpoints limits the number of checkpoints for which a table preserves old records,
+// since each adds a search to every write. Older checkpoints are switched to snapshots, so leaked
+// checkpoints do not slow writes.
 const maxOpen = 4
 
 // Checkpoint captures the table in constant time. Only the writer may call it. Any goroutine may
@@ -57,8 +58,8 @@ func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 	return c
 }
 
-// freeze detaches all but the newest keep checkpoints from the live table by giving them a
-// snapshot. Their contents do not change.
+// freeze detaches checkpoints from the live table by giving each a snapshot of it, which does not
+// change their contents. keep is the number of most recent checkpoints to leave attached.
 func (t *Table[P]) freeze(keep int) {
 	link := &t.open
 	for ; *link != nil && keep > 0; keep-- {

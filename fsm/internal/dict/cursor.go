@@ -24,7 +24,8 @@ type Cursor[P any] struct {
 	pages pool // free pages, shared across tables
 }
 
-// noPath is the depth of a cursor that reached its leaf through a Probe.
+// noPath is the depth of a cursor that reached its leaf through a Probe and so has no path from the
+// root.
 const noPath = -1
 
 // step is an inner node on the path from the root, and the index of the child taken.
@@ -62,7 +63,8 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 	return b[head+k : head+k+d], nil
 }
 
-// covers reports whether the cursor is already in place for key at its current position.
+// covers reports whether the cursor already points at key's record or insertion point, given that
+// key's position is c.pos.
 func (c *Cursor[P]) covers(key []byte) bool {
 	if c.found {
 		return bigcopy.Equal(c.leaf.key(c.i), key)
@@ -234,15 +236,15 @@ func (c *Cursor[P]) findPath() {
 	}
 }
 
-// count adds by to the record counts along the cursor's path.
-func (c *Cursor[P]) count(by int) {
-	c.t.size += by
+// adjustCounts adds delta to the record counts along the cursor's path.
+func (c *Cursor[P]) count(delta int) {
+	c.t.size += delta
 	for _, s := range c.steps[:c.depth] {
-		s.n.in.counts[s.i] += by
+		s.n.in.counts[s.i] += delta
 	}
 }
 
-// insert adds a record at the cursor. The cursor's path must be owned.
+// insert adds a record at the cursor. The cursor's path must have been made writable by own.
 func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 	size := recordSize(len(key), len(head)+len(data))
 	for {

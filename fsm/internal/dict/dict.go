@@ -56,7 +56,7 @@ func (t *Table[P]) Len() int { return t.size }
 // first modifying it. A snapshot that is never released keeps that overhead in place, but is still
 // garbage collected.
 func (t *Table[P]) Snapshot() *Table[P] {
-	if t.frozen { // the first snapshot could never be released safely
+	if t.frozen { // a second snapshot would share nodes with t, so t could never be released safely
 		panic("dict: snapshot of a snapshot")
 	}
 	return &Table[P]{root: t.root, size: t.size, frozen: true, source: t, last: t.epochs.Copy()}
@@ -71,8 +71,8 @@ func (t *Table[P]) Release() {
 	}
 }
 
-// Ascend calls fn in order for each record whose position is at least from, until fn returns false.
-// fn must not modify the table.
+// Ascend calls fn in order for each record whose position is >= from, until fn returns false. fn
+// must not modify the table.
 func (t *Table[P]) Ascend(from uint64, fn func(pos uint64, r Record[P]) bool) {
 	t.root.ascend(from, fullSpan, fn)
 }

@@ -30,7 +30,7 @@ func (e *Epochs) Copy() (last uint64) {
 // Next starts a new epoch without a snapshot.
 func (e *Epochs) Next() { e.now++ }
 
-// Release unregisters the snapshot for which Copy returned last.
+// Release unregisters a snapshot. last is the value that Copy returned for it.
 func (e *Epochs) Release(last uint64) {
 	if i, ok := slices.BinarySearch(e.live, last); ok {
 		e.live = slices.Delete(e.live, i, i+1)

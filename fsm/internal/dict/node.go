@@ -47,7 +47,7 @@ func (n *node[P]) size() int {
 // a child of an owned node.
 func (n *node[P]) own(epochs *Epochs) {
 	owned := epochs.Owns(n.epoch)
-	n.epoch = epochs.now // keep the epoch at least that of the children
+	n.epoch = epochs.now // a node's epoch must not be older than its children's
 	if owned {
 		return
 	}
@@ -188,7 +188,7 @@ func (n *inner[P]) drop(i int) {
 	n.keys[0] = "" // the first separator is unused
 }
 
-// cutTail removes and returns the children from index at.
+// cutTail removes the children kids[at:] and returns them as a new node.
 func (n *inner[P]) cutTail(at int) *inner[P] {
 	tail := &inner[P]{
 		kids: cutTail(&n.kids, at), pos: cutTail(&n.pos, at),

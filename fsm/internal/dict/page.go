@@ -128,8 +128,8 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	return lo, lo < end && bigcopy.Equal(n.key(lo), key)
 }
 
-// reserve repacks or grows the page to provide need contiguous free bytes. A grown page gets spare
-// extra bytes.
+// reserve repacks or grows the page until it has the needed number of contiguous free bytes. If the
+// page grows, spare is the amount of slack to add.
 func (n *node[P]) reserve(need, spare int, pages *pool) {
 	if int(n.low)-int(n.n)*slotSize >= need {
 		return
@@ -196,8 +196,8 @@ func (n *node[P]) writeAt(at int, key, head, data []byte) {
 	bigcopy.Copy(b[i:], data)
 }
 
-// shift extends record i at its front by moving the records before it toward the slots, and returns
-// its new offset. The free space must suffice.
+// shift grows record i by delta bytes at its front, by moving the records stored before it toward
+// the slots. It returns the record's new offset. The page must have enough free space.
 func (n *node[P]) shift(i, delta int) (at int) {
 	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
 	copy(n.page[int(n.low)-delta:], n.page[n.low:old])
@@ -296,7 +296,7 @@ func (n *node[P]) middle() int {
 	return int(n.n) - 1
 }
 
-// split moves the records from index i (which must be positive) into a new leaf.
+// split moves record i and all later records into a new leaf. i must be positive.
 func (n *node[P]) split(i int, pages *pool) (right node[P]) {
 	old := *n
 	right.epoch = n.epoch

@@ -11,8 +11,8 @@ import (
 type pool struct {
 	// spare holds free pages, indexed by length/grain.
 	spare [maxPage/grain + 1][][]byte
-	// sizeClass maps a requested size in grains to the index in spare of the size that the
-	// allocator rounds it up to. 0 means not yet known.
+	// sizeClass maps a requested page size, in units of grain, to the size that the Go allocator
+	// rounds it up to, which is an index into spare. 0 means not yet known.
 	sizeClass [maxPage/grain + 1]uint8
 	scratch   []byte // for repacking a page in place
 }

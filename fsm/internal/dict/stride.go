@@ -9,11 +9,11 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// A Checkpoint is read in strides: the next pages of the table and of the saved records are copied
-// under the lock, then merged without it.
+// A Checkpoint is read in batches called strides. For each stride, the next pages of the live table
+// and of the saved records are copied under the lock, then merged after the lock is released.
 //
-// A stride copies one page per write since the previous stride, within these byte limits, so the
-// reader keeps up with a writer that rarely releases the lock.
+// A stride copies one page for each write made since the previous stride, within these byte limits,
+// so the reader keeps up with a writer that rarely releases the lock.
 const (
 	minStrideBytes = 128 << 10
 	maxStrideBytes = 4 << 20
@@ -78,7 +78,7 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 	now, hasNow := s.now.next()
 	old, hasOld := s.before.next()
 	for hasNow || hasOld {
-		order := -1 // now compared with old
+		order := -1 // result of comparing the live record with the saved one
 		if !hasNow {
 			order = 1
 		} else if hasOld {
@@ -118,8 +118,8 @@ type posRecord[P any] struct {
 
 func (p *posRecord[P]) sortKey() sortKey { return sortKey{p.pos, p.Key} }
 
-// fill copies leaves starting at from until it has size bytes or passes position until. It returns
-// false if it reached the end of the table instead.
+// fill copies leaves, starting with the leaf that covers from. It stops once it has copied size
+// bytes or passed the position until, and returns false if it reached the end of the table first.
 func (e *leafCopy[P]) fill(t *Table[P], from sortKey, until uint64, size int) (more bool) {
 	e.leaves, e.leaf, e.i = e.leaves[:0], 0, 0
 	if t.size == 0 {
@@ -128,7 +128,7 @@ func (e *leafCopy[P]) fill(t *Table[P], from sortKey, until uint64, size int) (m
 	more = !t.root.eachLeaf(from, func(n *node[P]) bool {
 		e.add(n)
 		size -= max(len(n.page), maxPage)
-		// Copy at least two leaves, since the first may have no records at or after from.
+		// Copy at least two leaves, since all records in the first may precede the starting key.
 		return n.pos(int(n.n)-1) <= until && (size > 0 || len(e.leaves) < 2)
 	})
 	e.i, _ = e.leaves[0].find(from.pos, from.key, fullSpan)
@@ -172,7 +172,8 @@ func (e *leafCopy[P]) next() (r posRecord[P], ok bool) {
 	return r, false
 }
 
-// eachLeaf calls fn for the leaf that covers from and for all later leaves, until fn returns false.
+// eachLeaf calls fn for each leaf in order, starting with the leaf that covers the given key, until
+// fn returns false.
 func (n *node[P]) eachLeaf(from sortKey, fn func(*node[P]) bool) bool {
 	if n.in == nil {
 		return fn(n)

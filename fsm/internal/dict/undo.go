@@ -20,7 +20,7 @@ type change struct {
 	of   undoer
 	pos  uint64
 	key  []byte // the record's key followed by its data
-	data int    // offset of the data in key, or absent
+	data int    // offset of the data in key, or the constant absent if the record did not exist
 	ref  any
 }
 
@@ -37,7 +37,8 @@ const (
 	// maxLogSize limits the memory for individual changes. Beyond it, values are snapshotted
 	// instead, which copies each changed page at most once.
 	maxLogSize = 16 << 20
-	// maxLoggedDrops is the largest DropFirst that is logged record by record.
+	// maxDropUndoRecords is the maximum number of records that DropFirst saves individually in the
+	// undo log. A larger removal snapshots the table instead.
 	maxLoggedDrops = 1000
 )
 

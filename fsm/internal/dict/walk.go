@@ -22,8 +22,8 @@ func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 	return rank + i, found
 }
 
-// Scan calls fn for about count records starting at position from, never splitting a run of equal
-// positions. It returns the position to resume from, or 0 at the end of the table.
+// Scan calls fn for about count records whose position is >= from, never splitting a run of equal
+// positions. It returns the position at which to resume, or 0 at the end of the table.
 func (t *Table[P]) Scan(from uint64, count int, fn func(Record[P])) (next uint64) {
 	seen, last := 0, uint64(0)
 	t.Ascend(from, func(pos uint64, r Record[P]) bool {

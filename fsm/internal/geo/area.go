@@ -2,8 +2,8 @@ package geo
 
 import "math"
 
-// Area is a circle or a rectangle around a position. Lengths are in units of Unit
-// meters.
+// Area is a circle or a rectangle around a position. Unit is the number of meters per unit of
+// Radius, Width and Height.
 type Area struct {
 	Center        Point
 	Unit          float64
@@ -105,7 +105,7 @@ func (a *Area) bounds() (longitude, latitude span) {
 	width, height = float64(width*a.Unit), float64(height*a.Unit)
 	p := a.Center
 	up := height / earthRadius / degree
-	// The parallel nearer to the pole is shorter.
+	// Use the edge nearer to the pole, where a degree of longitude is shorter.
 	farther := p.Latitude + up
 	if p.Latitude < 0 {
 		farther = p.Latitude - up
@@ -124,7 +124,7 @@ func (a *Area) step() uint {
 	if meters = float64(meters * a.Unit); meters == 0 {
 		return maxStep
 	}
-	const halfEquator = 20037726.37 // of the Mercator projection
+	const halfEquator = 20037726.37 // in meters, in the Mercator projection
 	step := 1
 	for ; meters < halfEquator; step++ {
 		meters *= 2

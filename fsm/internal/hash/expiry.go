@@ -129,8 +129,8 @@ func (m *Map) Due(after, until int64) (any bool) {
 	return any
 }
 
-// Expired returns the latest expiry time that is not after now, including removed fields. The
-// result changes when a field expires, not when it is removed.
+// Expired returns the most recent field expiry time at or before now, counting fields that have
+// already been removed. The result changes when a field expires, not when it is removed.
 func (m *Map) Expired(now int64) (latest int64) {
 	latest = m.expired
 	if n := m.dead(now); n > 0 {

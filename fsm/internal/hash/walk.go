@@ -63,8 +63,8 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 	return next
 }
 
-// pageEnd returns the position count records after from, or 0 at the end of the table. It never
-// splits a run of equal positions.
+// pageEnd returns the position at which a scan resumes after visiting count records, or 0 at the
+// end of the table. It never splits a run of equal positions.
 func pageEnd(t *dict.Table[dict.None], from uint64, count int) uint64 {
 	return t.Scan(from, count, func(dict.Record[dict.None]) {})
 }

@@ -64,8 +64,8 @@ type Patch struct {
 	Bytes  []byte
 }
 
-// Raise returns the patch that adding element to a dense HyperLogLog requires, without applying it.
-// ok is false if nothing changes. The caller must also apply Invalidate.
+// Raise returns the patch that adds element to the dense HyperLogLog b, without applying it. ok is
+// false if b would not change. The caller must also apply the patch returned by Invalidate.
 func Raise(b, element []byte) (p Patch, ok bool) {
 	register, rank := Place(element)
 	row := b[header:]

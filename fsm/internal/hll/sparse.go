@@ -103,8 +103,8 @@ func setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool,
 	return from.setSparse(b, register, rank, sparseMax)
 }
 
-// setSparse is like the function setSparse but resumes at from and advances it. register must not
-// precede from.
+// setSparse is like the package-level setSparse, but starts its search at the receiver's position
+// and advances that position. register must not precede it.
 func (from *runPos) setSparse(b []byte, register int, rank uint8, sparseMax int) ([]byte, bool, error) {
 	if rank > MaxSparseRank {
 		return promote(b, register, rank)
@@ -128,8 +128,9 @@ func (from *runPos) setSparse(b []byte, register int, rank uint8, sparseMax int)
 	return mergeRuns(b, before.at), true, nil
 }
 
-// seek returns the run that holds register and the preceding run, not going back past from. It
-// advances from to two runs before the result. ok is false if no run holds the register.
+// seek returns the run that holds register and the run before it, searching forward from the
+// receiver's position. It leaves the receiver two runs before the result. ok is false if no run
+// holds the register.
 func (from *runPos) seek(b []byte, register int) (here, before runPos, ok bool) {
 	here = runPos{max(from.at, header), from.first}
 	before = here
@@ -154,7 +155,8 @@ func (from *runPos) seek(b []byte, register int) (here, before runPos, ok bool) 
 	return here, before, false
 }
 
-// mergeRuns merges adjacent runs of equal rank within the same distance as Redis.
+// mergeRuns merges adjacent runs of equal rank. Like Redis, it examines at most maxMergeRuns runs,
+// starting at the given offset.
 func mergeRuns(b []byte, at int) []byte {
 	for left := mergeReach; at < len(b) && left > 0; left-- {
 		r, _ := runAt(b, at)

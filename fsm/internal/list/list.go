@@ -27,7 +27,7 @@ func (l *List) Size() int {
 	return self + l.bytes + l.bytes/8 + l.large*ofLarge
 }
 
-// Cost bounds the increase in Size from adding an element of n bytes.
+// Cost returns an upper bound on how much Size grows when an n-byte element is added.
 func Cost(n int) int { return n + n/8 + 74 }
 
 // Ends returns the bytes at both ends of a single-page list, for prefetching.

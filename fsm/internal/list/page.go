@@ -157,7 +157,7 @@ func (p *page) cut(i, j int) (size int) {
 	return to - from
 }
 
-// cutTail removes and returns the elements from index i.
+// cutTail removes element i and all later elements, and returns them as a new page.
 func (p *page) cutTail(i int) page {
 	at := p.offset(i)
 	tail := packed(p.buf[at:p.hi], p.n-int32(i))
@@ -196,7 +196,7 @@ func (p *page) open(at, size int) int {
 	return at
 }
 
-// close removes the bytes in [from, to) and returns the new value of from.
+// close removes the bytes in [from, to) and returns the offset at which the gap was closed.
 func (p *page) close(from, to int) int {
 	size := to - from
 	if from-int(p.lo) < int(p.hi)-to {
@@ -231,7 +231,8 @@ func (p *page) slide(size int, front bool) (by int) {
 	return by
 }
 
-// newBuf allocates used bytes plus up to more bytes of slack, as far as maxPage allows.
+// newBuf allocates a buffer of used bytes plus the requested slack. The slack is reduced so as not
+// to exceed maxPage.
 func newBuf(used, more int) []byte {
 	want := used
 	if used < maxPage {

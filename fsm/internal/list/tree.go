@@ -72,7 +72,8 @@ func (in *inner) child(i, size int, left bool) (k, at int) {
 	return k, i
 }
 
-// leaf returns the leaf that holds element i and the index within it. See child for left.
+// leaf returns the leaf that holds element i and the index within it. left has the same meaning as
+// in inner.child.
 func (l *List) leaf(i int, left bool) (n *node, at int) {
 	n, size := &l.root, l.n
 	for n.in != nil {
@@ -84,7 +85,8 @@ func (l *List) leaf(i int, left bool) (n *node, at int) {
 	return n, i
 }
 
-// edit is like leaf, but makes the leaf writable and adds change to the counts above it.
+// edit is like leaf, but makes the leaf writable and adds change to the element counts of its
+// ancestors.
 func (l *List) edit(i int, left bool, change int) (n *node, at int) {
 	n, size := &l.root, l.n
 	l.own(n)

@@ -23,7 +23,8 @@ func (l *List) logReplace(i int, old []byte) {
 	l.log.OnUndo(func() { l.Set(i, old) })
 }
 
-// maxLoggedDeletes is the largest deletion that is logged element by element.
+// maxDeleteUndoRecords is the maximum number of elements that Delete saves individually in the undo
+// log. A larger deletion snapshots the list instead.
 const maxLoggedDeletes = 16
 
 func (l *List) logDelete(from, to int) {

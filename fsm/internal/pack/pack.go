@@ -14,8 +14,9 @@ import (
 // next write. Like append, mutating methods return the result and may reuse the receiver's array.
 type Seq []byte
 
-// MaxBytes and MaxMembers cap a collection's Seq regardless of its configured limits. A hash field
-// and its value count as one member. Every write is linear and takes 0.1 to 0.2 ms at these limits.
+// MaxBytes and MaxMembers cap a collection's Seq regardless of its configured limits, because every
+// write takes linear time: 0.1 to 0.2 ms at these limits. A hash field and its value count as one
+// member.
 const (
 	MaxBytes   = 1 << 20
 	MaxMembers = 1 << 13
@@ -65,8 +66,8 @@ func (s Seq) Splice(from, to int, items ...[]byte) Seq {
 // Find returns the start and end offsets of the first item that equals want. It examines only every
 // stride-th item.
 func (s Seq) Find(want []byte, stride int) (at, next int, ok bool) {
-	// Items of equal length often share a prefix, so compare the last word first. This avoids a
-	// call per item, which would dominate.
+	// Items of equal length often share a prefix, so compare their last eight bytes first. This
+	// avoids a bytes.Equal call per item, which would dominate the cost.
 	const word = 8
 	if len(want) < word || len(want) >= 0x80 {
 		return s.find(want, stride)
@@ -129,7 +130,8 @@ func (s Seq) Distinct(n, stride int, hash func([]byte) uint64) bool {
 	if n <= few {
 		return s.distinctPairs(stride)
 	}
-	// An open-addressing table of offsets plus one, at most half full.
+	// slots is an open-addressing hash table, at most half full. Each slot holds an item's offset
+	// plus one, or 0 if it is empty.
 	var small [512]int
 	size := 1 << bits.Len(uint(2*n-1))
 	slots := small[:min(size, len(small))]
@@ -160,7 +162,7 @@ func (s Seq) distinctPairs(stride int) bool {
 	return true
 }
 
-// skip returns the offset n items after at.
+// skip returns the offset reached by skipping n items from the given offset.
 func (s Seq) skip(at, n int) int {
 	for range n {
 		_, at = s.Next(at)

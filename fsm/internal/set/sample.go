@@ -5,8 +5,8 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // Sample calls fn for n distinct random members, in set order. n must not exceed Len. below(k) must
 // return a uniform value in [0, k).
 func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte)) {
-	const walk = 3 // a full scan pays off only when picking more than one in this many
-	if n*walk <= s.Len() {
+	const scanRatio = 3 // a full scan pays off only when sampling more than 1/scanRatio of the set
+	if n*scanRatio <= s.Len() {
 		sampleRanks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record[dict.None]) bool {
 			fn(s.At(int(rank)))
 			return true

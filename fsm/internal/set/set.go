@@ -124,7 +124,8 @@ func (s *Set) addToPacked(member []byte, limits Limits) (added bool) {
 	return true
 }
 
-// maxInts caps an intset regardless of its configured limit, because inserts are linear.
+// maxInts caps the members of an intset regardless of its configured limit, because inserts take
+// linear time.
 const maxInts = 1 << 16
 
 // put adds a member to a large set.

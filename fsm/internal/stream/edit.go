@@ -35,10 +35,11 @@ func (e Editor) grow(n int) {
 	e.s.bytes += n
 }
 
-// SetLast sets Last and Read.
+// SetLast sets the group's last delivered ID and its count of entries read.
 func (e Editor) SetLast(id ID, read int64) { e.last, e.read = id, read }
 
-// Raise advances Last to id if id is higher, and reports whether it did. Read is unchanged.
+// Raise advances the group's last delivered ID to id if id is higher, and reports whether it did.
+// The count of entries read is unchanged.
 func (e Editor) Raise(id ID) bool {
 	if !e.last.Less(id) {
 		return false
@@ -128,7 +129,7 @@ func (e Editor) dropPending(c *Consumer) {
 func pendingCost(key int) int { return entryCost(key, pendingData) + entryCost(key, 0) }
 
 // Assign makes p pending for a consumer, taking it from its previous owner if any. The consumer
-// must come from Own.
+// must have been made writable by Own.
 func (e Editor) Assign(p Pending, to *Consumer) {
 	var buf [maxKey]byte
 	key := p.ID.key(&buf)

@@ -129,7 +129,7 @@ func (c *Consumer) Name() []byte { return c.name }
 // Pending returns the number of the consumer's pending entries.
 func (c *Consumer) Pending() int { return c.pending.Len() }
 
-// PendingFrom returns the number of the consumer's pending entries whose ID is at least from.
+// PendingFrom returns the number of the consumer's pending entries whose ID is >= from.
 func (c *Consumer) PendingFrom(from ID) int { return c.pending.Len() - rank(c.pending, from) }
 
 // Find returns the pending entry with this ID.
@@ -162,7 +162,7 @@ func (g *Group) Edge(last bool) ID {
 	return idAt(pos, r.Key)
 }
 
-// Ascend calls fn for each pending entry starting at from, until fn returns false.
+// Ascend calls fn in order for each pending entry whose ID is >= from, until fn returns false.
 func (g *Group) Ascend(from ID, fn func(Pending) bool) {
 	g.pending.AscendAt(rank(g.pending, from), func(pos uint64, r dict.Record[dict.None]) bool {
 		return fn(readPending(idAt(pos, r.Key), r.Data))
@@ -178,8 +178,8 @@ func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
 	})
 }
 
-// deletedFrom reports whether an entry at or after both id and the first live entry has been
-// deleted. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
+// hasTombstonesFrom reports whether an entry with an ID >= id has been deleted, ignoring deletions
+// before the first live entry. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
 func (s *Stream) deletedFrom(id ID) bool {
 	return s.Len() > 0 && s.maxDeleted != ID{} && !s.maxDeleted.Less(s.First()) && !s.maxDeleted.Less(id)
 }

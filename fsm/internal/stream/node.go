@@ -119,15 +119,16 @@ func (s *Stream) nodeOf(id ID) (n node, next ID) {
 // closeTail moves the tail node, if any, into the node table.
 func (s *Stream) closeTail() {
 	if s.tail.n > 0 {
-		s.dropSuperseded() // or its record would be overwritten but still count in Size
+		s.dropSuperseded() // otherwise the superseded node's record would be overwritten but still count in Size
 		s.storeNode(s.tail)
 	}
 	s.tail = node{}
 }
 
-// DropSuperseded removes the node superseded by the last Append, if any. After Last is moved
-// backwards, a new node can have the same first ID as an empty predecessor. Redis replaces the
-// empty node; without this call it remains until the new node is full.
+// DropSuperseded removes the empty node, if any, that the last Append superseded. This happens
+// after SetLast lowers the last ID: a new node can then have the same first ID as an empty
+// predecessor. Redis replaces the empty node immediately; without this call it remains until the
+// new node is full.
 func (s *Stream) DropSuperseded() {
 	if s.tail.total == 1 {
 		s.dropSuperseded()

@@ -65,13 +65,13 @@ func (s *Stream) MaxDeleted() ID { return s.maxDeleted }
 // Added returns the number of entries ever added.
 func (s *Stream) Added() uint64 { return s.added }
 
-// SetLast sets Last. No entry may have a higher ID.
+// SetLast sets the stream's last ID. No entry may have a higher ID.
 func (s *Stream) SetLast(id ID) { s.last = id }
 
-// SetMaxDeleted sets MaxDeleted.
+// SetMaxDeleted sets the highest deleted ID.
 func (s *Stream) SetMaxDeleted(id ID) { s.maxDeleted = id }
 
-// SetAdded sets Added.
+// SetAdded sets the number of entries ever added.
 func (s *Stream) SetAdded(n uint64) { s.added = n }
 
 // First returns the ID of the first entry, or the zero ID if the stream is empty.
@@ -105,8 +105,9 @@ func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
 	s.added++
 }
 
-// An entry's data starts with the varint pairs<<1 | sameNames. The values follow, interleaved with
-// the field names unless sameNames is set.
+// sameNames is the flag bit of an entry that has the same field names as its node. An entry's data
+// starts with a varint that holds the field count, shifted left by one, and this flag. The values
+// follow, interleaved with the field names unless the flag is set.
 const sameNames = 1
 
 func (s *Stream) encode(pairs [][]byte, same bool) []byte {

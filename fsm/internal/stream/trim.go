@@ -17,8 +17,9 @@ type Trim struct {
 	Limit int
 }
 
-// Trim removes entries and returns their number. A node is removed with its last entry except, as
-// in Redis, when Trim and Delete each removed part of it. Source: redis/src/t_stream.c:streamTrim.
+// Trim removes the entries that t selects and returns how many it removed. A node is normally
+// removed together with its last live entry. As in Redis, it stays behind empty if Trim and Delete
+// each removed some of its entries. Source: redis/src/t_stream.c:streamTrim.
 func (s *Stream) Trim(t Trim) (removed int) {
 	c := trimPlan{Trim: t, left: uint64(s.Len())}
 	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return c.take(readNode(pos, r)) })
@@ -49,7 +50,7 @@ type trimPlan struct {
 	first          node // the first node kept
 }
 
-// take adds n to the plan and reports whether it is to be removed.
+// take adds n to the plan if the whole node can be removed, and reports whether it did.
 func (c *trimPlan) take(n node) bool {
 	switch {
 	case !c.ByID && c.left <= c.MaxLen,

@@ -91,8 +91,8 @@ func (s *Stream) rankAbove(id ID) int {
 	return s.Len()
 }
 
-// Ascend calls fn for each entry starting at from, until fn returns false. fn may modify only the
-// stream's groups.
+// Ascend calls fn in order for each entry whose ID is >= from, until fn returns false. fn may
+// modify only the stream's groups.
 func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 	var names pack.Seq
 	var end ID // first ID of the next node
@@ -108,7 +108,7 @@ func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 	})
 }
 
-// Descend is like Ascend in descending order, starting at or below from.
+// Descend is like Ascend but visits the entries whose ID is <= from, in descending order.
 func (s *Stream) Descend(from ID, fn func(Entry) bool) {
 	var n node
 	known := false

@@ -54,8 +54,9 @@ func (s *Set) BetweenLexBefore4(low, high *LexBound, reverse bool) (from, to int
 	return s.scanLex(low, high, reverse)
 }
 
-// lexRank returns the number of members before b, including an equal member if next is set.
-func (s *Set) lexRank(b *LexBound, next bool) int {
+// lexRank returns the number of members that sort before b. If inclusive is set, a member equal to
+// b counts too.
+func (s *Set) lexRank(b *LexBound, inclusive bool) int {
 	switch {
 	case b.Edge < 0:
 		return 0
@@ -64,7 +65,7 @@ func (s *Set) lexRank(b *LexBound, next bool) int {
 	}
 	pos, _, _ := s.byScore.Min()
 	rank, found := s.byScore.Rank(pos, b.Member)
-	if found && next {
+	if found && inclusive {
 		rank++
 	}
 	return rank
@@ -240,8 +241,8 @@ func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 	return rank, ok && low.above(m) && high.below(m)
 }
 
-// partitionPoint binary-searches for a rank at which passed changes from true to false. It returns
-// 0 if no member passes and Len if all do.
+// partitionPoint binary-searches for a rank at which the predicate changes from true to false. It
+// returns 0 if no member satisfies the predicate and Len if all do.
 func (s *Set) partitionPoint(passed func(member []byte) bool) int {
 	lo, hi := 0, s.Len()
 	for lo < hi {

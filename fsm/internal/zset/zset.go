@@ -250,7 +250,8 @@ func (s *Set) DeleteRange(from, to int) {
 	}
 }
 
-// offset returns the offset in a small set that is rank members after at.
+// offset returns the byte offset in a small set that is reached by skipping rank members from the
+// given offset.
 func (s *Set) offset(at, rank int) int {
 	for range 2 * rank {
 		_, at = s.small.Next(at)
