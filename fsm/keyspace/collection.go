@@ -32,15 +32,15 @@ type Loader interface {
 func (s *Space) NewLoader(t Type) (Loader, error) {
 	switch t {
 	case Hash:
-		return wrapLoader(hash.NewLoader(&s.kit), func(v *hash.Map) Collection { return HashValue{v} }), nil
+		return wrapLoader(hash.NewLoader(&s.workspace), func(v *hash.Map) Collection { return HashValue{v} }), nil
 	case Set:
-		return wrapLoader(set.NewLoader(&s.kit), func(v *set.Set) Collection { return SetValue{v} }), nil
+		return wrapLoader(set.NewLoader(&s.workspace), func(v *set.Set) Collection { return SetValue{v} }), nil
 	case ZSet:
-		return wrapLoader(zset.NewLoader(&s.kit), func(v *zset.Set) Collection { return ZSetValue{v} }), nil
+		return wrapLoader(zset.NewLoader(&s.workspace), func(v *zset.Set) Collection { return ZSetValue{v} }), nil
 	case List:
 		return wrapLoader(list.NewLoader(), func(v *list.List) Collection { return ListValue{v} }), nil
 	case Stream:
-		return wrapLoader(stream.NewLoader(&s.kit), func(v *stream.Stream) Collection { return StreamValue{v} }), nil
+		return wrapLoader(stream.NewLoader(&s.workspace), func(v *stream.Stream) Collection { return StreamValue{v} }), nil
 	}
 	return nil, fmt.Errorf("value of unknown type %d", t)
 }

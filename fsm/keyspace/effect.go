@@ -15,19 +15,19 @@ import (
 type Effects struct {
 	log *backlog.Writer
 
-	written []Written
-	whole   bool // an entire database changed
+	written        []Written
+	wholeDBChanged bool // an entire database changed
 	// hidden lists the expired but still stored keys that the command treated as absent.
 	hidden []Written
 	// fields lists the changed hash fields, if wantFields is set.
 	fields     []ChangedField
 	wantFields bool
 
-	pending []pendingEffect
-	words   [][]byte // arguments of all pending effects
-	buf     []byte   // backs the keys and words
-	large   bool     // the command outgrew buf, so End does not reuse the buffers
-	keys    [][]byte // scratch space for a backlog.Subject
+	pending    []pendingEffect
+	words      [][]byte // arguments of all pending effects
+	buf        []byte   // backs the keys and words
+	overflowed bool     // the command outgrew buf, so End does not reuse the buffers
+	keys       [][]byte // scratch space for a backlog.Subject
 }
 
 // Written is a key that a command changed or removed.
@@ -45,8 +45,8 @@ type ChangedField struct {
 
 // pendingEffect is an effect whose arguments start at Effects.words[from].
 type pendingEffect struct {
-	about Written
-	from  int
+	subject Written
+	from    int
 }
 
 // NewEffects returns an Effects that writes to log.
@@ -66,7 +66,7 @@ func (e *Effects) Begin(fields bool) {
 }
 
 // Changed reports whether the command changed anything.
-func (e *Effects) Changed() bool { return len(e.written) > 0 || e.whole }
+func (e *Effects) Changed() bool { return len(e.written) > 0 || e.wholeDBChanged }
 
 // Written returns the keys that the command changed, in order.
 func (e *Effects) Written() []Written { return e.written }
@@ -133,11 +133,11 @@ const (
 // the buffer is replaced.
 func (e *Effects) clone(b []byte) []byte {
 	if len(b) > maxRetainedBytes {
-		e.large = true
+		e.overflowed = true
 		return resp.AppendInSteps(nil, b)
 	}
 	if len(b) > cap(e.buf)-len(e.buf) {
-		e.large, e.buf = e.large || e.buf != nil, make([]byte, 0, maxRetainedBytes)
+		e.overflowed, e.buf = e.overflowed || e.buf != nil, make([]byte, 0, maxRetainedBytes)
 	}
 	start := len(e.buf)
 	e.buf = append(e.buf, b...)
@@ -173,7 +173,7 @@ func (e *Effects) flush(cause backlog.Cause) {
 		if i+1 < len(e.pending) {
 			end = e.pending[i+1].from
 		}
-		e.add(s.about, cause, e.words[s.from:end])
+		e.add(s.subject, cause, e.words[s.from:end])
 	}
 	e.Retract()
 }
@@ -188,9 +188,9 @@ func (e *Effects) Retract() {
 // End flushes the pending effects and resets e for the next command.
 func (e *Effects) End() {
 	e.Flush()
-	if !e.large && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= maxRetainedWords {
+	if !e.overflowed && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= maxRetainedWords {
 		e.written, e.hidden, e.fields, e.buf = e.written[:0], e.hidden[:0], e.fields[:0], e.buf[:0]
-		e.whole = false
+		e.wholeDBChanged = false
 		return
 	}
 	*e = Effects{log: e.log, wantFields: e.wantFields}
@@ -204,8 +204,8 @@ func (t Type) backlogType() backlog.Type { return backlog.String + backlog.Type(
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
 
-// wrote records that the command changed or removed key.
-func (t *Txn) wrote(key []byte, of Type) {
+// recordWrite records that the command changed or removed key.
+func (t *Txn) recordWrite(key []byte, of Type) {
 	e := t.effects
 	if e == nil {
 		return
@@ -217,29 +217,29 @@ func (t *Txn) wrote(key []byte, of Type) {
 	e.written = append(e.written, Written{t.index, e.clone(key), of})
 }
 
-// wroteAll records that the command removed or moved every key of d.
-func (s *Space) wroteAll(d *database) {
+// recordDBWrite records that the command removed or moved every key of d.
+func (s *Space) recordDBWrite(d *database) {
 	if s.effects != nil && d.keys.Len() > 0 {
-		s.effects.whole = true
+		s.effects.wholeDBChanged = true
 	}
 }
 
-// hide records that the command treated a stored key as absent.
-func (e *Effects) hide(db int, key []byte) {
+// recordHidden records that the command treated a stored key as absent.
+func (e *Effects) recordHidden(db int, key []byte) {
 	if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
 		e.hidden = append(e.hidden, Written{DB: db, Key: e.clone(key)})
 	}
 }
 
-// wroteField records that the command changed a hash field.
-func (e *Effects) wroteField(name []byte, set bool) {
+// recordFieldWrite records that the command changed a hash field.
+func (e *Effects) recordFieldWrite(name []byte, set bool) {
 	if e != nil && e.wantFields {
 		e.fields = append(e.fields, ChangedField{e.clone(name), set})
 	}
 }
 
-// replacesField writes an HDEL to the backlog if the field about to be overwritten has expired.
-func (h *HashEdit) replacesField(name []byte) {
+// recordExpiredField writes an HDEL to the backlog if the field about to be overwritten has expired.
+func (h *HashEdit) recordExpiredField(name []byte) {
 	e := h.t.effects
 	if e == nil || h.m.Expiring() == 0 {
 		return
@@ -269,8 +269,8 @@ var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")
 // key in the list is safe: it only makes the command's effect longer than necessary.
 const maxHiddenScan = 8
 
-// removed writes a DEL to the backlog for an expired or evicted key.
-func (e *Effects) removed(key Written, cause backlog.Cause) {
+// recordRemoval writes a DEL to the backlog for an expired or evicted key.
+func (e *Effects) recordRemoval(key Written, cause backlog.Cause) {
 	if e == nil {
 		return
 	}

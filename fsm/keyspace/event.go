@@ -144,7 +144,7 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 	}
 	left := maxExpiredEvents
 	for db, d := range s.dbs {
-		emit := func(index *schedule, after, until int64) {
+		emit := func(index *deadlineIndex, after, until int64) {
 			if index.Len() == 0 || until <= after || until < 0 {
 				return
 			}
@@ -158,9 +158,9 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 				return true
 			})
 		}
-		emit(&d.due, last, now)
-		emit(&d.fieldDue, last, now)
-		emit(&d.wall, last+lastOffset, now+s.wallOffset)
+		emit(&d.logDeadlines, last, now)
+		emit(&d.fieldDeadlines, last, now)
+		emit(&d.wallDeadlines, last+lastOffset, now+s.wallOffset)
 	}
 	if left < 0 {
 		s.events.addAll(Replaced, 0)

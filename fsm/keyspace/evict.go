@@ -12,11 +12,11 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	if !d.seek(at, key) {
 		return false
 	}
-	switch e := entryOf(d.at.Record()); {
+	switch e := entryOf(d.cursor.Record()); {
 	case e.Version() != version:
 		return false
 	case t.exists(e):
-		t.effects.removed(Written{t.index, key, e.Type()}, backlog.Evicted)
+		t.effects.recordRemoval(Written{t.index, key, e.Type()}, backlog.Evicted)
 		t.emit(Removed, key)
 		d.remove(at, key)
 		t.Notify(Evictions, "evicted", key)
@@ -54,13 +54,13 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 // RandomVolatile returns a key in db that has a deadline. The random argument selects the key.
 func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 	d := s.dbs[db]
-	logs, all := uint64(d.due.Len()), uint64(d.due.Len()+d.wall.Len())
+	logs, all := uint64(d.logDeadlines.Len()), uint64(d.logDeadlines.Len()+d.wallDeadlines.Len())
 	if all == 0 {
 		return Entry{}, false
 	}
-	index, rank := &d.due, random%all
+	index, rank := &d.logDeadlines, random%all
 	if rank >= logs {
-		index, rank = &d.wall, rank-logs
+		index, rank = &d.wallDeadlines, rank-logs
 	}
 	_, r, _ := index.At(int(rank))
 	return s.Find(db, r.Key)
@@ -70,7 +70,7 @@ func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 // to n with a wall-clock deadline.
 func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	d := s.dbs[db]
-	for _, index := range []*schedule{&d.due, &d.wall} {
+	for _, index := range []*deadlineIndex{&d.logDeadlines, &d.wallDeadlines} {
 		left := n
 		index.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
 			if e, ok := s.Find(db, r.Key); ok {

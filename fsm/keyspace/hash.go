@@ -10,7 +10,7 @@ import (
 type HashValue struct{ *hash.Map }
 
 // NewHash returns an empty hash for Txn.Set.
-func (t *Txn) NewHash() HashValue { return HashValue{hash.New(&t.space.kit)} }
+func (t *Txn) NewHash() HashValue { return HashValue{hash.New(&t.space.workspace)} }
 
 // Type implements Value.
 func (h HashValue) Type() Type { return Hash }
@@ -51,16 +51,16 @@ func (h HashView) Len() int {
 	if h.m == nil {
 		return 0
 	}
-	h.checkAll()
+	h.checkPendingExpiry()
 	h.v.Spend(deadlineScanSteps(h.m))
 	return h.m.Count(h.v.at.Logged)
 }
 
 // checkPendingExpiry makes View.TickNeeded report true if any field's deadline has passed on the
 // reader's clock (Instant.Now) but not yet in log time (Instant.Logged).
-func (h HashView) checkAll() {
+func (h HashView) checkPendingExpiry() {
 	if at := h.v.at; at.Now > at.Logged && h.m.Due(at.Logged, at.Now) {
-		h.v.tick = true
+		h.v.tickNeeded = true
 	}
 }
 
@@ -72,7 +72,7 @@ func (h HashView) Get(name []byte) (f hash.Field, ok bool) {
 	h.spendOnLookup()
 	f, ok = h.m.Get(name, h.v.at.Logged)
 	if f.Expires != 0 && f.Expires <= h.v.at.Now {
-		h.v.tick = true
+		h.v.tickNeeded = true
 	}
 	return f, ok
 }
@@ -82,7 +82,7 @@ func (h HashView) Each(fn func(hash.Field)) {
 	if h.m == nil {
 		return
 	}
-	h.checkAll()
+	h.checkPendingExpiry()
 	h.v.Spend(h.m.Len())
 	h.m.Each(h.v.at.Logged, func(f hash.Field) bool {
 		fn(f)
@@ -95,7 +95,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 	if h.m == nil {
 		return 0
 	}
-	h.checkAll()
+	h.checkPendingExpiry()
 	if h.m.Expiring() > 0 { // charge for the expired fields, which fn never sees
 		h.v.Spend(min(count, h.m.Len()-h.m.Count(h.v.at.Logged)))
 	}
@@ -104,7 +104,7 @@ func (h HashView) Scan(cursor uint64, count int, fn func(hash.Field)) (next uint
 
 // Pick returns a Picker for selecting fields by rank. The hash must exist.
 func (h HashView) Pick() hash.Picker {
-	h.checkAll()
+	h.checkPendingExpiry()
 	if h.m.Small() {
 		h.v.Spend(h.m.Len())
 	}
@@ -141,7 +141,7 @@ func (h *HashEdit) makeWritable() {
 	case h.changed:
 		return
 	case h.m == nil:
-		h.m = hash.New(&h.t.space.kit)
+		h.m = hash.New(&h.t.space.workspace)
 	default:
 		h.m = h.t.edit(h.entry).obj.value.(HashValue).Map
 	}
@@ -153,8 +153,8 @@ func (h *HashEdit) makeWritable() {
 func (h *HashEdit) Set(f hash.Field) (created bool) {
 	h.makeWritable()
 	h.spendOnChange(f.Name)
-	h.replacesField(f.Name)
-	h.t.effects.wroteField(f.Name, true)
+	h.recordExpiredField(f.Name)
+	h.t.effects.recordFieldWrite(f.Name, true)
 	if f.Expires != 0 {
 		h.t.space.fieldExpiries++
 	}
@@ -173,7 +173,7 @@ func (h *HashEdit) Delete(name []byte) bool {
 	}
 	h.makeWritable()
 	h.spendOnChange(name)
-	h.t.effects.wroteField(name, false)
+	h.t.effects.recordFieldWrite(name, false)
 	return h.m.Delete(name, h.t.at.Logged)
 }
 
@@ -188,7 +188,7 @@ func (h *HashEdit) SetExpiry(name []byte, expires int64) {
 	if expires != 0 {
 		h.t.space.fieldExpiries++
 	}
-	h.t.effects.wroteField(name, false)
+	h.t.effects.recordFieldWrite(name, false)
 	h.spendOnChange(name)
 	if f, ok := h.Get(name); ok && f.Expires != expires { // the value moves to another record
 		h.t.Spend(fieldChangeSteps + (len(name)+len(f.Value))/8)
@@ -238,7 +238,7 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 
 // HashGrowth returns the extra bytes needed to convert the hash at key to a table, and to give the
 // hash its first field deadline. Both are 0 if the key is not a hash.
-func HashGrowth(v *View, key []byte) (enlarging, timing int) {
+func HashGrowth(v *View, key []byte) (conversion, expiry int) {
 	if e, ok := v.Peek(key); ok {
 		if h, is := e.Value().(HashValue); is {
 			return h.ConversionGrowth(), h.ExpiryGrowth()

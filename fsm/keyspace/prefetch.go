@@ -116,7 +116,7 @@ func (a *Prefetch) locate(s *Space, i int, obj *object) (memory [2][]byte) {
 		a.addProbe(dict.Probe[dict.None]{Table: v.Entries(), Pos: math.MaxUint64})
 	}
 	if large != nil {
-		a.members[i], a.probeOf[i] = member, a.addProbe(dict.Probe[dict.None]{Table: large, Pos: s.kit.Position(member)})
+		a.members[i], a.probeOf[i] = member, a.addProbe(dict.Probe[dict.None]{Table: large, Pos: s.workspace.Position(member)})
 	}
 	return memory
 }
@@ -132,10 +132,10 @@ func (a *Prefetch) addProbe(p dict.Probe[dict.None]) int8 {
 // clears the hint. Only the writer may call it.
 func (a *Prefetch) ExpectMember(s *Space, i int) {
 	if i < 0 || i >= a.n || a.members[i] == nil {
-		s.kit.Expect(nil, nil)
+		s.workspace.Expect(nil, nil)
 		return
 	}
-	s.kit.Expect(a.members[i], &a.memberProbes[a.probeOf[i]])
+	s.workspace.Expect(a.members[i], &a.memberProbes[a.probeOf[i]])
 }
 
 // Drop empties a.
@@ -151,15 +151,15 @@ func (a *Prefetch) Drop() {
 // Expect tells v that the key in slot i of a will be used next. A negative i clears the hint.
 func (v *View) Expect(a *Prefetch, i int) {
 	if i < 0 {
-		v.expected = nil
+		v.expectedKey = nil
 		return
 	}
-	v.expected, v.found = a.keys[i], &a.probes[i]
+	v.expectedKey, v.expectedProbe = a.keys[i], &a.probes[i]
 }
 
 func (v *View) place(key []byte) place {
-	if e := v.expected; len(key) == len(e) && len(key) > 0 && &key[0] == &e[0] { // pointer identity, not equality
-		return place{v.found.Pos, v.found}
+	if e := v.expectedKey; len(key) == len(e) && len(key) > 0 && &key[0] == &e[0] { // pointer identity, not equality
+		return place{v.expectedProbe.Pos, v.expectedProbe}
 	}
 	return place{pos: v.space.position(key)}
 }

@@ -227,14 +227,14 @@ func (it *Item) check(db int) error {
 
 // load is put, optimized for keys that arrive in table order.
 func (d *database) load(pos uint64, key []byte, c content) {
-	if !d.at.SeekEnd(d.keys, pos, key) {
+	if !d.cursor.SeekEnd(d.keys, pos, key) {
 		d.put(place{pos: pos}, key, c)
 		return
 	}
 	c.setFieldDeadlines()
 	var h header
 	b := h.set(c.meta)
-	d.at.Put(key, b, c.inline, c.obj)
+	d.cursor.Put(key, b, c.inline, c.obj)
 	d.bytes += c.size(key, b)
 	d.reschedule(key, meta{}, c.meta)
 }

@@ -33,11 +33,11 @@ type Space struct {
 	dbs    [Databases]*database
 	hasher dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
-	counter uint64
-	epochs  dict.Epochs    // copy-on-write epochs of objects
-	kit     dict.Workspace // shared by all collections
-	limits  Limits
-	offline bool
+	counter   uint64
+	epochs    dict.Epochs    // copy-on-write epochs of objects
+	workspace dict.Workspace // shared by all collections
+	limits    Limits
+	offline   bool
 	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
 	wallOffset int64
 	// fieldExpiries counts the deadlines set on hash fields.
@@ -59,17 +59,17 @@ type Space struct {
 }
 
 type database struct {
-	space *Space
-	keys  *dict.Table[object]
-	at    dict.Cursor[object] // the writer's cursor in keys
-	// due indexes keys by their log-time deadline, including hashes whose fields all expire. wall
-	// indexes keys by their wall-clock deadline.
-	due, wall schedule
-	// both lists the hashes that are in due and in wall, so that they are not counted twice. It is
-	// ordered like due, with the wall-clock deadline as data.
-	both schedule
-	// fieldDue indexes hashes by their earliest field deadline.
-	fieldDue schedule
+	space  *Space
+	keys   *dict.Table[object]
+	cursor dict.Cursor[object] // the writer's cursor in keys
+	// logDeadlines indexes keys by their log-time deadline, including hashes whose fields all
+	// expire. wallDeadlines indexes keys by their wall-clock deadline.
+	logDeadlines, wallDeadlines deadlineIndex
+	// dualDeadlines lists the hashes that are in both indexes above, so that they are not counted
+	// twice. It is ordered like logDeadlines, with the wall-clock deadline as data.
+	dualDeadlines deadlineIndex
+	// fieldDeadlines indexes hashes by their earliest field deadline.
+	fieldDeadlines deadlineIndex
 	// created holds the version of the last key creation in each bucket; see version.go. It is nil
 	// until the first creation.
 	created []uint64
@@ -78,7 +78,7 @@ type database struct {
 
 // totals holds the scalar state of a database, which Begin saves by value.
 type totals struct {
-	// fieldsOnly counts the keys in due that have no deadline of their own.
+	// fieldsOnly counts the keys in logDeadlines that have no deadline of their own.
 	fieldsOnly int
 	// base is a lower bound on the versions of all keys, present or absent: the version of the last
 	// SWAPDB before feature.PreciseSwap.
@@ -93,7 +93,7 @@ type totals struct {
 // replicas.
 func New(hashKey [16]byte) *Space {
 	s := &Space{hasher: dict.NewHasher(hashKey), limits: DefaultLimits}
-	s.kit.Hasher = s.hasher
+	s.workspace.Hasher = s.hasher
 	for i := range s.dbs {
 		s.dbs[i] = s.newDatabase()
 	}
@@ -101,8 +101,8 @@ func New(hashKey [16]byte) *Space {
 }
 
 func (s *Space) newDatabase() *database {
-	d := &database{space: s, keys: dict.New[object](), due: newSchedule(), wall: newSchedule(), both: newSchedule(), fieldDue: newSchedule()}
-	for _, t := range [...]*dict.Table[object]{d.keys, d.due.Table, d.wall.Table, d.both.Table, d.fieldDue.Table} {
+	d := &database{space: s, keys: dict.New[object](), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
+	for _, t := range [...]*dict.Table[object]{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
 		t.Track(&s.log)
 	}
 	return d
@@ -158,7 +158,9 @@ func (s *Space) Stats(db int, now int64) Stats {
 }
 
 // expiring returns the number of stored keys with an effective deadline.
-func (d *database) expiring() int { return d.due.Len() + d.wall.Len() - d.both.Len() }
+func (d *database) expiring() int {
+	return d.logDeadlines.Len() + d.wallDeadlines.Len() - d.dualDeadlines.Len()
+}
 
 // dueBy returns the number of stored keys that have expired at now.
 func (d *database) dueBy(now int64) int {
@@ -171,10 +173,10 @@ func (d *database) dueBy(now int64) int {
 // eachDueTwice calls fn for every stored key whose log-time and wall-clock deadlines have both
 // passed.
 func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
-	if d.both.Len() == 0 {
+	if d.dualDeadlines.Len() == 0 {
 		return
 	}
-	d.both.Ascend(0, func(at uint64, r dict.Record[object]) bool {
+	d.dualDeadlines.Ascend(0, func(at uint64, r dict.Record[object]) bool {
 		if int64(at) > now {
 			return false
 		}
@@ -188,23 +190,23 @@ func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
 // expired returns the number of stored keys whose log-time deadline has passed, and the number
 // whose wall-clock deadline has passed.
 func (d *database) expired(now int64) (byLog, byWall int) {
-	if d.wall.Len() > 0 {
-		byWall = d.wall.CountRange(0, uint64(max(0, now+d.space.wallOffset))+1)
+	if d.wallDeadlines.Len() > 0 {
+		byWall = d.wallDeadlines.CountRange(0, uint64(max(0, now+d.space.wallOffset))+1)
 	}
-	return d.due.CountRange(0, uint64(now)+1), byWall
+	return d.logDeadlines.CountRange(0, uint64(now)+1), byWall
 }
 
 // liveExpiring returns the ith live key that has a deadline. Log-time deadlines come first, then
 // wall-clock deadlines, each in ascending order.
 func (d *database) liveExpiring(now int64, i int) Entry {
 	byLog, byWall := d.expired(now)
-	logs, walls := d.due.Len()-byLog, d.wall.Len()-byWall
+	logs, walls := d.logDeadlines.Len()-byLog, d.wallDeadlines.Len()-byWall
 	for ; ; i++ {
 		var r dict.Record[object]
 		if n := i % (logs + walls); n < logs {
-			_, r, _ = d.due.At(byLog + n)
+			_, r, _ = d.logDeadlines.At(byLog + n)
 		} else {
-			_, r, _ = d.wall.At(byWall + n - logs)
+			_, r, _ = d.wallDeadlines.At(byWall + n - logs)
 		}
 		r, _ = d.keys.Get(d.space.position(r.Key), r.Key)
 		if e := entryOf(r); e.expiry(d.space.wallOffset) > now { // skip keys that expired on the other clock
@@ -225,17 +227,17 @@ func (s *Space) Bytes() int64 {
 
 // firstByWall returns the key with the earliest wall-clock deadline, and that deadline in log time.
 func (d *database) firstByWall() (at int64, key []byte, ok bool) {
-	if d.wall.Len() == 0 {
+	if d.wallDeadlines.Len() == 0 {
 		return 0, nil, false
 	}
-	pos, r, _ := d.wall.Min()
+	pos, r, _ := d.wallDeadlines.Min()
 	return ByWall(int64(pos)).byLog(d.space.wallOffset), r.Key, true
 }
 
 // NextDue returns the earliest deadline of any key or hash field, in log time.
 func (s *Space) NextDue() (ms int64, ok bool) {
 	for _, d := range s.dbs {
-		for _, index := range [...]*schedule{&d.due, &d.fieldDue} {
+		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.fieldDeadlines} {
 			if at, _, found := index.Min(); found && (!ok || int64(at) < ms) {
 				ms, ok = int64(at), true
 			}
@@ -278,9 +280,9 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 
 // removeExpired removes an expired key. key may alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) {
-	key = s.hold(key) // the index is about to change
+	key = s.copyToScratch(key) // the index is about to change
 	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
-	s.effects.removed(Written{db, key, was}, backlog.Expired)
+	s.effects.recordRemoval(Written{db, key, was}, backlog.Expired)
 	s.notifyExpired(db, key, &before, now)
 }
 
@@ -293,7 +295,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 		}
 	}
 	for i, d := range s.dbs {
-		if at, r, ok := d.due.Min(); ok {
+		if at, r, ok := d.logDeadlines.Min(); ok {
 			take(i, int64(at), r.Key)
 		}
 		if at, k, ok := d.firstByWall(); ok {
@@ -307,7 +309,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 	var first uint64
 	for i, d := range s.dbs {
-		if at, r, ok := d.fieldDue.Min(); ok && int64(at) <= now && (key == nil || at < first) {
+		if at, r, ok := d.fieldDeadlines.Min(); ok && int64(at) <= now && (key == nil || at < first) {
 			first, key, db = at, r.Key, i
 		}
 	}
@@ -322,7 +324,7 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 	if due >= stored {
 		return len(s.ListSlot(db, slot, stored, now))
 	}
-	except := func(index *schedule, until int64) {
+	except := func(index *deadlineIndex, until int64) {
 		index.Ascend(0, func(at uint64, r dict.Record[object]) bool {
 			if int64(at) > until {
 				return false
@@ -333,8 +335,8 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 			return true
 		})
 	}
-	except(&d.due, now)
-	except(&d.wall, now+s.wallOffset)
+	except(&d.logDeadlines, now)
+	except(&d.wallDeadlines, now+s.wallOffset)
 	d.eachDueTwice(now, func(key []byte) {
 		if resp.Slot(key) == slot {
 			stored++
@@ -371,9 +373,9 @@ func (s *Space) position(key []byte) uint64 {
 
 func slotStart(slot int) uint64 { return uint64(slot) << hashBits }
 
-// hold copies b, which may alias a table that is about to change. The copy is valid until the next
+// copyToScratch copies b, which may alias a table that is about to change. The copy is valid until the next
 // call.
-func (s *Space) hold(b []byte) []byte {
+func (s *Space) copyToScratch(b []byte) []byte {
 	s.scratch = bigcopy.Append(s.scratch[:0], b)
 	held := s.scratch
 	if cap(s.scratch) > 2*InlineMax {
@@ -390,7 +392,7 @@ type place struct {
 
 // seek moves the writer's cursor to key and reports whether it is stored.
 func (d *database) seek(at place, key []byte) bool {
-	return d.at.Seek(d.keys, at.pos, key, at.probe)
+	return d.cursor.Seek(d.keys, at.pos, key, at.probe)
 }
 
 // content is the data stored for a key. The value is inline if obj is nil.
@@ -426,11 +428,11 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	d.bytes += c.size(key, b)
 	if replaced = d.seek(at, key); replaced {
 		var old []byte
-		old, oldObj = d.at.Data()
+		old, oldObj = d.cursor.Data()
 		d.bytes -= int64(sizeOf(len(key), len(old), oldObj))
 		before = metaOf(old)
 	}
-	d.at.Put(key, b, c.inline, c.obj)
+	d.cursor.Put(key, b, c.inline, c.obj)
 	d.reschedule(key, before, c.meta)
 	return before, oldObj, replaced
 }
@@ -439,16 +441,16 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 // deadline.
 func (d *database) extend(key []byte, m meta, more []byte) {
 	var h header
-	old, _ := d.at.Data()
+	old, _ := d.cursor.Data()
 	d.bytes += int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil))
-	d.at.Append(key, h.set(m), more)
+	d.cursor.Append(key, h.set(m), more)
 }
 
 // patch overwrites part of an inline string, with the same preconditions as extend.
 func (d *database) patch(m meta, offset int, part []byte) {
 	var h header
 	b := h.set(m)
-	d.at.Patch(b, len(b)+offset, part)
+	d.cursor.Patch(b, len(b)+offset, part)
 }
 
 // reschedule updates the deadline indexes and their counts.
@@ -456,19 +458,19 @@ func (d *database) reschedule(key []byte, from, to meta) {
 	oldLog, oldWall := from.deadlines()
 	newLog, newWall := to.deadlines()
 	if oldLog != newLog {
-		d.due.move(key, oldLog, newLog)
+		d.logDeadlines.move(key, oldLog, newLog)
 	}
 	if oldWall != newWall {
-		d.wall.move(key, oldWall, newWall)
+		d.wallDeadlines.move(key, oldWall, newWall)
 	}
 	if oldLog != 0 && oldWall != 0 {
-		d.both.move(key, oldLog, 0)
+		d.dualDeadlines.move(key, oldLog, 0)
 	}
 	if newLog != 0 && newWall != 0 {
-		d.both.move(key, 0, newLog, binary.LittleEndian.AppendUint64(nil, uint64(newWall))...)
+		d.dualDeadlines.move(key, 0, newLog, binary.LittleEndian.AppendUint64(nil, uint64(newWall))...)
 	}
 	if from.first != to.first {
-		d.fieldDue.move(key, from.first, to.first)
+		d.fieldDeadlines.move(key, from.first, to.first)
 	}
 	if from.expireAt == 0 && from.last != 0 {
 		d.fieldsOnly--
@@ -478,23 +480,23 @@ func (d *database) reschedule(key []byte, from, to meta) {
 	}
 }
 
-// schedule is an index of keys by deadline, in Unix milliseconds.
-type schedule struct {
+// deadlineIndex is an index of keys by deadline, in Unix milliseconds.
+type deadlineIndex struct {
 	*dict.Table[object]
-	at dict.Cursor[object] // the writer's cursor
+	cursor dict.Cursor[object] // the writer's cursor
 }
 
-func newSchedule() schedule { return schedule{Table: dict.New[object]()} }
+func newDeadlineIndex() deadlineIndex { return deadlineIndex{Table: dict.New[object]()} }
 
 // move changes a key's deadline and data. A deadline of 0 means not indexed.
-func (s *schedule) move(key []byte, from, to int64, data ...byte) {
+func (s *deadlineIndex) move(key []byte, from, to int64, data ...byte) {
 	if from != 0 {
-		s.at.Seek(s.Table, uint64(from), key, nil)
-		s.at.Delete()
+		s.cursor.Seek(s.Table, uint64(from), key, nil)
+		s.cursor.Delete()
 	}
 	if to != 0 {
-		s.at.Seek(s.Table, uint64(to), key, nil)
-		s.at.Put(key, nil, data, nil)
+		s.cursor.Seek(s.Table, uint64(to), key, nil)
+		s.cursor.Put(key, nil, data, nil)
 	}
 }
 
@@ -504,13 +506,13 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	if !d.seek(at, key) {
 		return meta{}, 0, false
 	}
-	old := entryOf(d.at.Record())
+	old := entryOf(d.cursor.Record())
 	d.bytes -= int64(old.Size())
 	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && was == Stream { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
-	d.at.Delete()
+	d.cursor.Delete()
 	d.reschedule(key, before, meta{})
 	return before, was, true
 }

@@ -40,7 +40,7 @@ func checkSums(t *testing.T, s *Space) {
 				var first int64
 				if first, last = h.Times(); first != 0 {
 					fading++
-					if _, ok := d.fieldDue.Get(uint64(first), e.Key()); !ok {
+					if _, ok := d.fieldDeadlines.Get(uint64(first), e.Key()); !ok {
 						t.Errorf("db %d: %q is not in the index of hashes", i, e.Key())
 					}
 				}
@@ -52,10 +52,10 @@ func checkSums(t *testing.T, s *Space) {
 			if own > 0 && (last == 0 || int64(own) < last) {
 				byLog = int64(own)
 			}
-			if _, ok := d.due.Get(uint64(byLog), e.Key()); ok != (byLog != 0) {
+			if _, ok := d.logDeadlines.Get(uint64(byLog), e.Key()); ok != (byLog != 0) {
 				t.Errorf("db %d: %q in the index by the log's clock: %v", i, e.Key(), ok)
 			}
-			if _, ok := d.wall.Get(uint64(max(0, -own)), e.Key()); ok != (own < 0) {
+			if _, ok := d.wallDeadlines.Get(uint64(max(0, -own)), e.Key()); ok != (own < 0) {
 				t.Errorf("db %d: %q in the index by the wall clock: %v", i, e.Key(), ok)
 			}
 			if byLog != 0 || own != 0 {
@@ -66,7 +66,7 @@ func checkSums(t *testing.T, s *Space) {
 			}
 			return true
 		})
-		got := [...]int{int(d.bytes), d.expiring(), d.fieldDue.Len(), d.fieldsOnly, d.both.Len()}
+		got := [...]int{int(d.bytes), d.expiring(), d.fieldDeadlines.Len(), d.fieldsOnly, d.dualDeadlines.Len()}
 		want := [...]int{int(size), ending, fading, fieldsOnly, both}
 		if got != want {
 			t.Errorf("db %d: bytes, ending, fading, by fields only, by both clocks are counted as %v, want %v", i, got, want)

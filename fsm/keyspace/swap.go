@@ -16,8 +16,8 @@ func (t *Txn) SwapDB(a, b int) {
 	s.written += databasesCost
 	da, db := s.dbs[a], s.dbs[b]
 	s.dbs[a], s.dbs[b] = db, da
-	s.wroteAll(da)
-	s.wroteAll(db)
+	s.recordDBWrite(da)
+	s.recordDBWrite(db)
 	version := s.nextVersion()
 	if t.ClusterVersion < feature.PreciseSwap {
 		da.base, db.base = version, version

@@ -23,7 +23,7 @@ func (t *Txn) Get(key []byte) (Entry, bool) {
 	if !d.seek(t.place(key), key) {
 		return Entry{}, false
 	}
-	e := entryOf(d.at.Record())
+	e := entryOf(d.cursor.Record())
 	if !t.exists(e) {
 		return Entry{}, false
 	}
@@ -97,7 +97,7 @@ func (t *Txn) newObject(v Value) *object {
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	t.emit(Changed, key)
-	t.wrote(key, obj.kind())
+	t.recordWrite(key, obj.kind())
 	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
@@ -107,7 +107,7 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	}
 	removed := replaced && t.expired(Deadline(old.expiry(t.space.wallOffset)))
 	if removed {
-		t.effects.removed(Written{t.index, key, oldObj.kind()}, backlog.Expired)
+		t.effects.recordRemoval(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	}
 	if !replaced || removed {
@@ -127,9 +127,9 @@ func (t *Txn) storeExpired(key []byte) {
 	switch old, was, stored := t.data().remove(at, key); {
 	case !stored:
 	case t.expired(Deadline(old.expiry(t.space.wallOffset))):
-		t.effects.removed(Written{t.index, key, was}, backlog.Expired)
+		t.effects.recordRemoval(Written{t.index, key, was}, backlog.Expired)
 	default:
-		t.wrote(key, was)
+		t.recordWrite(key, was)
 	}
 	t.data().recordCreation(at.pos%buckets, t.space.nextVersion())
 }
@@ -153,7 +153,7 @@ func (t *Txn) edit(e Entry) Entry {
 		}
 		return e
 	}
-	key := s.hold(e.key)
+	key := s.copyToScratch(e.key)
 	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
 	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
 	e, _ = t.Get(key)
@@ -179,7 +179,7 @@ func (t *Txn) Changed(key []byte) (removed bool) {
 func (t *Txn) ChangedSilently(key []byte) {
 	if e, ok := t.Get(key); ok {
 		t.emit(Changed, key)
-		t.wrote(key, e.Type())
+		t.recordWrite(key, e.Type())
 		t.recount(key, e, e.meta().version)
 	}
 }
@@ -187,7 +187,7 @@ func (t *Txn) ChangedSilently(key []byte) {
 // changed is like Changed for an entry that has already been looked up. e.obj must not be nil.
 func (t *Txn) changed(key []byte, e Entry) {
 	t.emit(Changed, key)
-	t.wrote(key, e.Type())
+	t.recordWrite(key, e.Type())
 	t.recount(key, e, t.space.nextVersion())
 }
 
@@ -234,15 +234,15 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		t.store(key, nil, t.newObject(r), e.ExpireAt())
 	case exists && offset == old.Len():
 		t.emit(Changed, key)
-		t.wrote(key, String)
+		t.recordWrite(key, String)
 		t.space.written += len(data)
 		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, data)
 	case exists && n == old.Len():
 		t.emit(Changed, key)
-		t.wrote(key, String)
+		t.recordWrite(key, String)
 		t.data().patch(meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, offset, data)
 	default:
-		buf := t.space.hold(old.short)
+		buf := t.space.copyToScratch(old.short)
 		buf = append(buf, make([]byte, n-len(buf))...)
 		copy(buf[offset:], data)
 		t.store(key, buf, nil, e.ExpireAt())
@@ -256,7 +256,7 @@ func (t *Txn) Hold(text Text) []byte {
 	if text.long != nil {
 		return text.AppendTo(nil, 0, text.Len())
 	}
-	return t.space.hold(text.short)
+	return t.space.copyToScratch(text.short)
 }
 
 // Delete removes key and reports whether it existed.
@@ -272,7 +272,7 @@ func (t *Txn) Delete(key []byte) bool {
 func (t *Txn) drop(key []byte) {
 	t.emit(Removed, key)
 	_, was, _ := t.data().remove(t.place(key), key)
-	t.wrote(key, was)
+	t.recordWrite(key, was)
 }
 
 // SetExpiry sets key's deadline (0 for none) and reports whether the key existed. A past deadline
@@ -286,22 +286,22 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 		t.drop(key)
 	default:
 		t.emit(Changed, key)
-		t.wrote(key, e.Type())
+		t.recordWrite(key, e.Type())
 		if t.spendOnIndex(e.obj); e.obj == nil {
 			t.Spend(len(e.inline()) / 16) // an inline string is rewritten
 		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
-		t.data().put(t.place(key), key, content{m, t.space.holdInline(e), e.obj})
+		t.data().put(t.place(key), key, content{m, t.space.copyInline(e), e.obj})
 	}
 	return true
 }
 
-// holdInline copies e's inline value before its table changes.
-func (s *Space) holdInline(e Entry) []byte {
+// copyInline copies e's inline value before its table changes.
+func (s *Space) copyInline(e Entry) []byte {
 	if e.obj != nil {
 		return nil
 	}
-	return s.hold(e.inline())
+	return s.copyToScratch(e.inline())
 }
 
 // Rename is MoveTo within the current database.
@@ -314,7 +314,7 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, expireAt := t.space.holdInline(e), e.obj, e.ExpireAt()
+	inline, obj, expireAt := t.space.copyInline(e), e.obj, e.ExpireAt()
 	t.spendOnIndex(obj)
 	t.drop(from)
 	t.in(db).storeAsNew(to, inline, obj, expireAt)
@@ -327,7 +327,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, m := t.space.holdInline(e), e.obj, e.meta()
+	inline, obj, m := t.space.copyInline(e), e.obj, e.meta()
 	if obj != nil {
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
 		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
@@ -389,7 +389,7 @@ func (s *Space) flush(db int) {
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions
 	s.dbs[db] = fresh
-	s.wroteAll(old)
+	s.recordDBWrite(old)
 	if s.events != nil {
 		s.events.addAll(Flushed, db)
 	}

@@ -27,7 +27,7 @@ func (l ListValue) Clone() Value { return ListValue{l.List.Clone()} }
 type SetValue struct{ *set.Set }
 
 // NewSet returns an empty set for Txn.Set.
-func (t *Txn) NewSet() SetValue { return SetValue{set.New(&t.space.kit)} }
+func (t *Txn) NewSet() SetValue { return SetValue{set.New(&t.space.workspace)} }
 
 // NewSet returns an empty temporary set, which is safe to fill concurrently with other readers.
 func (v *View) NewSet() SetValue { return SetValue{set.New(&dict.Workspace{Hasher: v.space.hasher})} }
@@ -54,15 +54,15 @@ func (s SetValue) Clone() Value { return SetValue{s.Set.Clone()} }
 type ZSetValue struct{ *zset.Set }
 
 // NewZSet returns an empty sorted set for Txn.Set.
-func (t *Txn) NewZSet() ZSetValue { return ZSetValue{zset.New(&t.space.kit)} }
+func (t *Txn) NewZSet() ZSetValue { return ZSetValue{zset.New(&t.space.workspace)} }
 
 // BuildZSet returns a Builder of a sorted set for Txn.Set. Call the Builder's Done before making
 // any other change through t.
-func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.kit) }
+func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.workspace) }
 
 // BuildZSet returns a Builder of a temporary sorted set.
 func (v *View) BuildZSet() *zset.Builder {
-	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.kit.Hasher}) // the shared Workspace is not safe for concurrent readers
+	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.workspace.Hasher}) // the shared Workspace is not safe for concurrent readers
 }
 
 // Type implements Value.
@@ -83,10 +83,10 @@ func (z ZSetValue) Clone() Value { return ZSetValue{z.Set.Clone()} }
 type StreamValue struct{ *stream.Stream }
 
 // NewStream returns an empty stream for Txn.Set.
-func (t *Txn) NewStream() StreamValue { return StreamValue{stream.New(&t.space.kit)} }
+func (t *Txn) NewStream() StreamValue { return StreamValue{stream.New(&t.space.workspace)} }
 
 // BuildStream returns a Builder of a stream for Txn.Set.
-func (t *Txn) BuildStream() *stream.Builder { return stream.NewBuilder(&t.space.kit) }
+func (t *Txn) BuildStream() *stream.Builder { return stream.NewBuilder(&t.space.workspace) }
 
 // Type implements Value.
 func (s StreamValue) Type() Type { return Stream }

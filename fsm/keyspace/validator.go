@@ -29,11 +29,11 @@ type Validator struct {
 // in the order of Snapshot.Each.
 func (s *Space) Validator() *Validator {
 	return &Validator{space: s, loaders: [...]Loader{
-		List:   discarding{new(list.Validator)},
-		Set:    discarding{set.NewValidator(s.hasher)},
-		ZSet:   discarding{zset.NewValidator(s.hasher)},
-		Hash:   discarding{hash.NewValidator(s.hasher)},
-		Stream: discarding{stream.NewValidator(s.hasher)},
+		List:   discardingLoader{new(list.Validator)},
+		Set:    discardingLoader{set.NewValidator(s.hasher)},
+		ZSet:   discardingLoader{zset.NewValidator(s.hasher)},
+		Hash:   discardingLoader{hash.NewValidator(s.hasher)},
+		Stream: discardingLoader{stream.NewValidator(s.hasher)},
 	}}
 }
 
@@ -69,8 +69,8 @@ type partValidator interface {
 	Done() error
 }
 
-// discarding adapts a partValidator to the Loader interface.
-type discarding struct{ partValidator }
+// discardingLoader adapts a partValidator to the Loader interface.
+type discardingLoader struct{ partValidator }
 
 // Done implements Loader.
-func (d discarding) Done() (Collection, error) { return nil, d.partValidator.Done() }
+func (d discardingLoader) Done() (Collection, error) { return nil, d.partValidator.Done() }

@@ -37,15 +37,15 @@ type View struct {
 	// Access, if set, reports how this node's clients use keys. Only reads may consult it.
 	Access AccessStats
 
-	space *Space
-	index int
-	at    Instant
-	tick  bool
+	space      *Space
+	index      int
+	at         Instant
+	tickNeeded bool
 	// effects is set only in a Txn, and only if the backlog is enabled.
 	effects *Effects
 
-	expected []byte // the prefetched key; see Prefetch
-	found    *dict.Probe[object]
+	expectedKey   []byte // the prefetched key; see Prefetch
+	expectedProbe *dict.Probe[object]
 }
 
 // Cache memoizes numbers computed from values, keyed by version. No two values in a keyspace share
@@ -81,9 +81,9 @@ func (v *View) DB() int { return v.index }
 // Within calls fn with a View of another database at the same instant.
 func (v *View) Within(db int, fn func(v *View)) {
 	other := *v
-	other.index, other.expected, other.found = db, nil, nil
+	other.index, other.expectedKey, other.expectedProbe = db, nil, nil
 	fn(&other)
-	v.tick, v.Hits, v.Misses = other.tick, other.Hits, other.Misses
+	v.tickNeeded, v.Hits, v.Misses = other.tickNeeded, other.Hits, other.Misses
 }
 
 // Counts returns the number of live keys, and how many of them will expire, including hashes whose
@@ -103,7 +103,7 @@ func (v *View) Logged() int64 { return v.at.Logged }
 // TickNeeded reports whether any key or field read so far has a deadline that has passed on the
 // reader's clock (Now) but not yet in log time (Logged). If so, the caller must discard the result
 // and retry once a new log entry has advanced log time.
-func (v *View) TickNeeded() bool { return v.tick }
+func (v *View) TickNeeded() bool { return v.tickNeeded }
 
 // Get returns the entry of a live key.
 func (v *View) Get(key []byte) (Entry, bool) {
@@ -148,12 +148,12 @@ func (v *View) exists(e Entry) bool {
 	}
 	if at <= v.at.Logged {
 		if v.effects != nil {
-			v.effects.hide(v.index, e.key)
+			v.effects.recordHidden(v.index, e.key)
 		}
 		return false
 	}
 	if at <= v.at.Now {
-		v.tick = true
+		v.tickNeeded = true
 	}
 	return true
 }
@@ -163,7 +163,7 @@ func (v *View) exists(e Entry) bool {
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
 		if m, is := e.obj.value.(HashValue); is {
-			HashView{v, m.Map}.checkAll()
+			HashView{v, m.Map}.checkPendingExpiry()
 		}
 	}
 }
@@ -195,21 +195,21 @@ func (e Entry) text() (t Text, ok bool, err error) {
 // Len returns the number of live keys.
 func (v *View) Len() int {
 	d := v.data()
-	v.checkAll()
+	v.checkPendingExpiry()
 	return d.keys.Len() - d.dueBy(v.at.Logged)
 }
 
 // checkPendingExpiry makes TickNeeded report true if any key's deadline has passed on the reader's
 // clock (Now) but not yet in log time (Logged).
-func (v *View) checkAll() {
+func (v *View) checkPendingExpiry() {
 	if d := v.data(); v.at.Now > v.at.Logged && d.dueBy(v.at.Now) > d.dueBy(v.at.Logged) {
-		v.tick = true
+		v.tickNeeded = true
 	}
 }
 
 // Each calls fn for every live key, in position order, until fn returns false.
 func (v *View) Each(fn func(Entry) bool) {
-	v.checkAll()
+	v.checkPendingExpiry()
 	v.Spend(keySteps * v.data().keys.Len())
 	v.data().keys.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
 		e := entryOf(r)
@@ -222,7 +222,7 @@ func (v *View) Each(fn func(Entry) bool) {
 // restarts. Keys that exist throughout a scan are always returned. Keys that share a position are
 // visited together, so count may be exceeded.
 func (v *View) Scan(cursor uint64, count int, fn func(Entry)) (next uint64) {
-	v.checkAll()
+	v.checkPendingExpiry()
 	seen, last := 0, uint64(0)
 	v.data().keys.Ascend(cursor, func(pos uint64, r dict.Record[object]) bool {
 		if seen >= count && pos != last {

@@ -31,10 +31,10 @@ func (s *Space) SetWallOffset(offset, last int64, limit int) (removed int, done 
 // nextRevived returns a key that had expired at log time last but would be live under the given
 // offset, or nil. The key is valid until the next call.
 func (d *database) nextRevived(last, offset int64) (key []byte) {
-	if offset > d.space.wallOffset || d.wall.Len() == 0 {
+	if offset > d.space.wallOffset || d.wallDeadlines.Len() == 0 {
 		return nil
 	}
-	d.wall.Ascend(uint64(max(0, last+offset)+1), func(at uint64, r dict.Record[object]) bool {
+	d.wallDeadlines.Ascend(uint64(max(0, last+offset)+1), func(at uint64, r dict.Record[object]) bool {
 		if int64(at) <= last+d.space.wallOffset {
 			key = r.Key
 		}

@@ -5,9 +5,9 @@ import (
 	"hash/crc64"
 )
 
-// jones holds the slicing-by-8 tables of Redis's CRC-64. Package crc64 caches such tables only for
+// crcTables holds the slicing-by-8 tables of Redis's CRC-64. Package crc64 caches such tables only for
 // its own polynomials and would rebuild these on every call.
-var jones = func() (t [8]crc64.Table) {
+var crcTables = func() (t [8]crc64.Table) {
 	t[0] = *crc64.MakeTable(0x95ac9329ac4bc9b5)
 	for i := 1; i < len(t); i++ {
 		for b, sum := range t[i-1] {
@@ -23,11 +23,11 @@ func checksum(b []byte) uint64 { return updateChecksum(0, b) }
 func updateChecksum(sum uint64, b []byte) uint64 {
 	for ; len(b) >= 8; b = b[8:] {
 		sum ^= binary.LittleEndian.Uint64(b)
-		sum = (jones[7][byte(sum)] ^ jones[6][byte(sum>>8)]) ^ (jones[5][byte(sum>>16)] ^ jones[4][byte(sum>>24)]) ^
-			((jones[3][byte(sum>>32)] ^ jones[2][byte(sum>>40)]) ^ (jones[1][byte(sum>>48)] ^ jones[0][sum>>56]))
+		sum = (crcTables[7][byte(sum)] ^ crcTables[6][byte(sum>>8)]) ^ (crcTables[5][byte(sum>>16)] ^ crcTables[4][byte(sum>>24)]) ^
+			((crcTables[3][byte(sum>>32)] ^ crcTables[2][byte(sum>>40)]) ^ (crcTables[1][byte(sum>>48)] ^ crcTables[0][sum>>56]))
 	}
 	for _, c := range b {
-		sum = jones[0][byte(sum)^c] ^ sum>>8
+		sum = crcTables[0][byte(sum)^c] ^ sum>>8
 	}
 	return sum
 }

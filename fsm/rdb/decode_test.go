@@ -130,7 +130,7 @@ type streamParts struct {
 
 // samples returns a payload body for every form.
 func samples() map[string][]byte {
-	inside := func(payload []byte) []byte { return payload[:len(payload)-footer] }
+	inside := func(payload []byte) []byte { return payload[:len(payload)-footerSize] }
 	ziplist := fromHex("14000000 0f000000 0300 00 0161 03 f7 02 c0e803 ff")
 	zipped := fromHex("12000000 0d000000 0200 00 0161 03 c0e803 ff")
 	all := map[string][]byte{
@@ -395,7 +395,7 @@ func TestBounds(t *testing.T) {
 
 // withString returns a compressed string as encoded in a payload.
 func (w *writer) withString(packed []byte, size int) []byte {
-	w.b = append(w.b, number<<6|codeLZF)
+	w.b = append(w.b, lenEncoded<<6|codeLZF)
 	w.length(uint64(len(packed)))
 	w.length(uint64(size))
 	return append(w.b, packed...)

@@ -33,7 +33,7 @@ const guardKey = "raftkv: this file would crash Redis 8.8 and later; write one w
 // accept it and drop it as expired. Reader skips it.
 func (f *File) Guard() {
 	s := f.Stream(Key{Name: []byte(guardKey), Expires: 1}, 1)
-	s.onlyFilled = false
+	s.skipEmptyNodes = false
 	id := ID{Seq: 1}
 	s.Node(&StreamNode{First: id, Last: id, Total: 1, Fields: [][]byte{nil}})
 	s.Head(&StreamHead{Last: id, MaxDeleted: id, EntriesAdded: 1}, 0)

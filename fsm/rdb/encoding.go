@@ -11,11 +11,11 @@ import (
 
 // The top two bits of a length's first byte select its encoding. Source: redis/src/rdb.h.
 const (
-	len6   = 0 // the remaining 6 bits
-	len14  = 1 // the remaining 6 bits and the next byte, big-endian
-	len32  = 0x80
-	len64  = 0x81
-	number = 3 // not a length: the remaining bits are a string encoding
+	len6       = 0 // the remaining 6 bits
+	len14      = 1 // the remaining 6 bits and the next byte, big-endian
+	len32      = 0x80
+	len64      = 0x81
+	lenEncoded = 3 // not a length: the remaining bits are a string encoding
 )
 
 // Special string encodings.
@@ -53,13 +53,13 @@ func newWriter(dst []byte, form byte) *writer {
 
 // end appends the version and checksum and returns the payload.
 func (w *writer) end(version uint16) []byte {
-	w.b = binary.LittleEndian.AppendUint16(reserve(w.b, footer), version)
+	w.b = binary.LittleEndian.AppendUint16(reserve(w.b, footerSize), version)
 	return binary.LittleEndian.AppendUint64(w.b, checksum(w.b[w.start:]))
 }
 
 // maxHeaderSize is the maximum number of bytes written between two strings: an opcode, lengths, and
 // a score or time.
-const maxHead = 64
+const maxHeaderSize = 64
 
 // reserve ensures that a large buffer has space for n more bytes. Unlike append, it copies the
 // buffer in chunks, so the goroutine can be preempted.
@@ -72,7 +72,7 @@ func reserve(b []byte, n int) []byte {
 
 // more must be called between the items of a value, so that a file can flush. It reports whether
 // writing should continue.
-func (w *writer) more() bool { return w.file == nil || w.file.spill() }
+func (w *writer) more() bool { return w.file == nil || w.file.flushIfFull() }
 
 func (w *writer) length(n uint64) { w.b = appendLength(w.b, n) }
 
@@ -84,7 +84,7 @@ func (w *writer) string(s []byte) {
 		w.file.raw(s)
 		return
 	}
-	w.b = reserve(w.b, maxHead)
+	w.b = reserve(w.b, maxHeaderSize)
 	if len(s) <= 11 {
 		if n, ok := decimal.ParseInt(s); ok && n == int64(int32(n)) {
 			w.b = appendInteger(w.b, n)
@@ -93,7 +93,7 @@ func (w *writer) string(s []byte) {
 	}
 	if len(s) > 20 {
 		if packed := w.lzf.compress(s); packed != nil {
-			w.b = append(w.b, number<<6|codeLZF)
+			w.b = append(w.b, lenEncoded<<6|codeLZF)
 			w.length(uint64(len(packed)))
 			w.length(uint64(len(s)))
 			w.b = bigcopy.Append(w.b, packed)
@@ -116,11 +116,11 @@ func (w *writer) strings(n int, each func(fn func(s []byte) bool)) {
 func appendInteger(dst []byte, n int64) []byte {
 	switch {
 	case n == int64(int8(n)):
-		return append(dst, number<<6+codeInt8, byte(n))
+		return append(dst, lenEncoded<<6+codeInt8, byte(n))
 	case n == int64(int16(n)):
-		return binary.LittleEndian.AppendUint16(append(dst, number<<6|codeInt16), uint16(n))
+		return binary.LittleEndian.AppendUint16(append(dst, lenEncoded<<6|codeInt16), uint16(n))
 	}
-	return binary.LittleEndian.AppendUint32(append(dst, number<<6|codeInt32), uint32(n))
+	return binary.LittleEndian.AppendUint32(append(dst, lenEncoded<<6|codeInt32), uint32(n))
 }
 
 // reader decodes an untrusted payload. The first error sets bad, after which results are
@@ -160,14 +160,14 @@ func (r *reader) byte() byte {
 
 // lengthOrEncoding reads a length. If code is true, n is instead the code of a special string
 // encoding.
-func (r *reader) lengthOr() (n uint64, code bool) {
+func (r *reader) lengthOrEncoding() (n uint64, code bool) {
 	first := r.byte()
 	switch first >> 6 {
 	case len6:
 		return uint64(first), false
 	case len14:
 		return uint64(first&0x3f)<<8 | uint64(r.byte()), false
-	case number:
+	case lenEncoded:
 		return uint64(first & 0x3f), true
 	}
 	switch first {
@@ -185,7 +185,7 @@ func (r *reader) lengthOr() (n uint64, code bool) {
 }
 
 func (r *reader) length() uint64 {
-	n, code := r.lengthOr()
+	n, code := r.lengthOrEncoding()
 	r.failIf(code)
 	return n
 }
@@ -209,7 +209,7 @@ func (r *reader) string() []byte { return r.stringUpTo(MaxValue) }
 func (r *reader) packedString() []byte { return r.stringUpTo(math.MaxInt32) }
 
 func (r *reader) stringUpTo(limit uint64) []byte {
-	n, code := r.lengthOr()
+	n, code := r.lengthOrEncoding()
 	if !code {
 		r.failIf(n > limit)
 		return r.take(n)

@@ -49,7 +49,7 @@ func (f *File) Aux(name, value string) {
 
 // Library writes the source of a function library.
 func (f *File) Library(code []byte) {
-	f.spill()
+	f.flushIfFull()
 	f.w.b = append(f.w.b, codeFunction)
 	f.w.string(code)
 }
@@ -132,7 +132,7 @@ func (f *File) Close() (int64, error) {
 
 // key writes the expiry, form and name that precede a value.
 func (f *File) key(k Key, form byte) {
-	f.spill()
+	f.flushIfFull()
 	if k.Expires != 0 {
 		f.w.b = binary.LittleEndian.AppendUint64(append(f.w.b, codeExpires), uint64(k.Expires))
 	}
@@ -142,14 +142,14 @@ func (f *File) key(k Key, form byte) {
 
 // raw writes b verbatim, flushing as needed.
 func (f *File) raw(b []byte) {
-	for len(b) > 0 && f.spill() {
+	for len(b) > 0 && f.flushIfFull() {
 		n := min(len(b), flushSize)
 		f.w.b, b = append(f.w.b, b[:n]...), b[n:]
 	}
 }
 
-// spill flushes the buffer if it is full. It returns false after an error.
-func (f *File) spill() bool {
+// flushIfFull flushes the buffer if it is full. It returns false after an error.
+func (f *File) flushIfFull() bool {
 	if len(f.w.b) >= flushSize {
 		f.flush()
 	}

@@ -18,8 +18,10 @@ const (
 
 func isValkey(version int) bool { return version >= versionValkey9 }
 
-// isKnown reports whether RESTORE accepts version.
-func isKnown(version int) bool { return version <= versionRedis88 || version == versionValkey9 }
+// isRestorableVersion reports whether RESTORE accepts version.
+func isRestorableVersion(version int) bool {
+	return version <= versionRedis88 || version == versionValkey9
+}
 
 // Value encodings, called forms here and RDB_TYPE_* in redis/src/rdb.h.
 const (
@@ -149,5 +151,5 @@ const (
 // hasKeyMeta reports whether version lets modules attach metadata to keys.
 func hasKeyMeta(version int) bool { return version >= versionRedis86 && !isValkey(version) }
 
-// isAfter88 reports whether version is from a Redis release after 8.8.
-func isAfter88(version int) bool { return version > versionRedis88 && !isValkey(version) }
+// isAfterRedis88 reports whether version is from a Redis release after 8.8.
+func isAfterRedis88(version int) bool { return version > versionRedis88 && !isValkey(version) }

@@ -28,7 +28,7 @@ func AppendFunctions(dst []byte, codes [][]byte) []byte {
 // DecodeFunctions returns the library sources in a payload that has passed Check. It allocates at
 // most limit bytes.
 func DecodeFunctions(payload []byte, limit int) (codes [][]byte, err error) {
-	r := &reader{rest: payload[:len(payload)-footer], budget: limit}
+	r := &reader{rest: payload[:len(payload)-footerSize], budget: limit}
 	for len(r.rest) > 0 {
 		switch r.byte() {
 		case codeFunction:

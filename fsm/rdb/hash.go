@@ -106,7 +106,7 @@ func (r *reader) hash(form byte, o *Object) {
 	case formHashListpack:
 		o.Items = r.listpack(nil)
 	case formHashMetadata:
-		r.hashMetadata(r.little(8), o)
+		r.hashMetadata(r.littleEndian(8), o)
 	case formHashMetadataOld:
 		r.hashMetadata(1, o)
 	case formHashListpackX:
@@ -160,7 +160,7 @@ func (r *reader) hashValkey(o *Object) {
 			return
 		}
 		o.Items = append(o.Items, r.string(), r.string())
-		at := r.little(8)
+		at := r.littleEndian(8)
 		r.failIf(at < valkeyNever)
 		if at == valkeyNever {
 			o.Expires = append(o.Expires, 0)

@@ -61,7 +61,7 @@ func OneNode(node int, each func(fn func(element []byte) bool)) bool {
 // nodeLimits returns the maximum bytes and elements per node.
 func nodeLimits(node int) (size, limit int) {
 	if node < 0 {
-		return nodeSizes[min(-node, len(nodeSizes))-1], packMany
+		return nodeSizes[min(-node, len(nodeSizes))-1], packUnknownCount
 	}
 	return safeSize, max(node, 1)
 }

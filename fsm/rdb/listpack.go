@@ -15,9 +15,9 @@ import (
 //	listpack: total bytes (4) | entry count (2; 65535 = unknown) | entries | 0xff
 //	entry:    encoding | data | size of both, stored backwards in 7-bit groups
 const (
-	packHead = 6
-	packEnd  = 0xff
-	packMany = 1<<16 - 1
+	packHeaderSize   = 6
+	packEnd          = 0xff
+	packUnknownCount = 1<<16 - 1
 )
 
 // listpack builds a listpack.
@@ -70,19 +70,19 @@ func (l *listpack) integer(n int64) {
 
 func (l *listpack) begin() {
 	if l.n == 0 {
-		l.buf = append(l.buf[:0], make([]byte, packHead)...)
+		l.buf = append(l.buf[:0], make([]byte, packHeaderSize)...)
 	}
 	l.n++
 }
 
 // close appends the trailing size of the entry that begins at start.
-func (l *listpack) close(start int) { l.buf = appendBack(l.buf, len(l.buf)-start, l.short) }
+func (l *listpack) close(start int) { l.buf = appendBackLen(l.buf, len(l.buf)-start, l.short) }
 
 // appendBackLen appends an entry's trailing length, which can be read backwards: every byte but the
 // first has its high bit set. For the sizes that isEdge reports, Redis before 8.8 and Valkey before
 // 9.1 use one byte more than needed, while later versions use the short form. Neither can read the
 // other's encoding. Source: redis/src/listpack.c:lpEncodeBacklen.
-func appendBack(b []byte, size int, short bool) []byte {
+func appendBackLen(b []byte, size int, short bool) []byte {
 	n := max(1, (bits.Len(uint(size))+6)/7)
 	if isEdge(size) && !short {
 		n++
@@ -102,18 +102,18 @@ func isEdge(size int) bool { return size == 1<<14-1 || size == 1<<21-1 || size =
 // bytes finishes the listpack and returns it.
 func (l *listpack) bytes() []byte {
 	if l.n == 0 {
-		l.buf = append(l.buf[:0], make([]byte, packHead)...)
+		l.buf = append(l.buf[:0], make([]byte, packHeaderSize)...)
 	}
 	l.buf = append(l.buf, packEnd)
 	binary.LittleEndian.PutUint32(l.buf, uint32(len(l.buf)))
-	binary.LittleEndian.PutUint16(l.buf[4:], uint16(min(l.n, packMany)))
+	binary.LittleEndian.PutUint16(l.buf[4:], uint16(min(l.n, packUnknownCount)))
 	return l.buf
 }
 
 // size returns the length that the listpack would have if finished now.
 func (l *listpack) size() int {
 	if l.n == 0 {
-		return packHead + 1
+		return packHeaderSize + 1
 	}
 	return len(l.buf) + 1
 }
@@ -129,14 +129,14 @@ func textSize(n int) int {
 	default:
 		n += 5
 	}
-	return n + len(appendBack(buf[:0], n, false))
+	return n + len(appendBackLen(buf[:0], n, false))
 }
 
 // integerSize returns the encoded size of n.
 func integerSize(n int64) int {
 	var l listpack
 	l.integer(n)
-	return len(l.buf) - packHead
+	return len(l.buf) - packHeaderSize
 }
 
 // listpack reads a listpack and appends its entries to items.
@@ -144,18 +144,18 @@ func (r *reader) listpack(items [][]byte) [][]byte { return r.unpack(r.packedStr
 
 // unpack appends the entries of the listpack b to items.
 func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
-	if r.bad || len(b) < packHead+1 || binary.LittleEndian.Uint32(b) != uint32(len(b)) || b[len(b)-1] != packEnd {
+	if r.bad || len(b) < packHeaderSize+1 || binary.LittleEndian.Uint32(b) != uint32(len(b)) || b[len(b)-1] != packEnd {
 		r.bad = true
 		return nil
 	}
 	declared, before := int(binary.LittleEndian.Uint16(b[4:])), len(items)
 	items = r.grow(items, declared, len(b))
-	inner := &reader{rest: b[packHead : len(b)-1], budget: r.budget, text: r.text, only74: r.only74}
+	inner := &reader{rest: b[packHeaderSize : len(b)-1], budget: r.budget, text: r.text, only74: r.only74}
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
-		items = append(items, inner.packed())
+		items = append(items, inner.listpackEntry())
 	}
 	r.budget, r.text, r.nonPortable = inner.budget, inner.text, r.nonPortable || inner.nonPortable
-	if n := len(items) - before; inner.bad || declared != packMany && declared != n {
+	if n := len(items) - before; inner.bad || declared != packUnknownCount && declared != n {
 		r.bad = true
 	}
 	return items
@@ -164,14 +164,14 @@ func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
 // grow reserves capacity for the declared item count of a listpack or ziplist, if that count is
 // plausible for its size.
 func (r *reader) grow(items [][]byte, declared, size int) [][]byte {
-	if declared == packMany || declared > size/2 || declared*itemSize > r.budget {
+	if declared == packUnknownCount || declared > size/2 || declared*itemSize > r.budget {
 		return items
 	}
 	return slices.Grow(items, declared)
 }
 
-// packed reads one listpack entry.
-func (r *reader) packed() (item []byte) {
+// listpackEntry reads one listpack entry.
+func (r *reader) listpackEntry() (item []byte) {
 	whole := len(r.rest)
 	switch first := r.byte(); {
 	case first < 0x80:
@@ -187,12 +187,12 @@ func (r *reader) packed() (item []byte) {
 	case first < 0xf0:
 		item = r.take(uint64(first&0xf)<<8 | uint64(r.byte()))
 	case first == 0xf0:
-		item = r.take(uint64(r.little(4)))
+		item = r.take(uint64(r.littleEndian(4)))
 		r.failIf(len(item) > MaxValue)
 	case first <= 0xf3:
-		item = r.number(r.little(int(first) - 0xf1 + 2))
+		item = r.number(r.littleEndian(int(first) - 0xf1 + 2))
 	case first == 0xf4:
-		item = r.number(r.little(8))
+		item = r.number(r.littleEndian(8))
 	default:
 		r.bad = true
 	}
@@ -201,14 +201,14 @@ func (r *reader) packed() (item []byte) {
 	if isEdge(size) {
 		r.nonPortable, short = true, !r.only74 && len(r.rest) > 0 && r.rest[0] != 0
 	}
-	back := appendBack(buf[:0], size, short)
+	back := appendBackLen(buf[:0], size, short)
 	r.failIf(!bytes.Equal(r.take(uint64(len(back))), back))
 	return item
 }
 
-// little reads a signed little-endian integer of size bytes. A 4-byte length may come out negative,
+// littleEndian reads a signed little-endian integer of size bytes. A 4-byte length may come out negative,
 // which r.take then rejects.
-func (r *reader) little(size int) int64 {
+func (r *reader) littleEndian(size int) int64 {
 	var v uint64
 	for i, c := range r.take(uint64(size)) {
 		v |= uint64(c) << (8 * i)

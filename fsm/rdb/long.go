@@ -14,10 +14,10 @@ import (
 func LongStringPayload(chunks [][]byte) (parts [][]byte) {
 	size := totalLen(chunks)
 	head, body := appendLength([]byte{formString}, uint64(size)), chunks
-	const maxOverhead = 1 + 9 + footer
+	const maxOverhead = 1 + 9 + footerSize
 	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // a payload above MaxValue must be compressed, or RESTORE would reject it
 		if packed := compressChunks(chunks); totalLen(packed) < size {
-			head = appendLength([]byte{formString, number<<6 | codeLZF}, uint64(totalLen(packed)))
+			head = appendLength([]byte{formString, lenEncoded<<6 | codeLZF}, uint64(totalLen(packed)))
 			head, body = appendLength(head, uint64(size)), packed
 		}
 	}

@@ -31,7 +31,7 @@ func restorableVersion(version int) uint16 {
 // PayloadVersion returns the version of a payload from any server, or ErrPayload. A zero checksum
 // is accepted, because Redis 8.10 replicates HIMPORT SET as a RESTORE without a checksum.
 func PayloadVersion(payload []byte) (int, error) {
-	n := len(payload) - footer
+	n := len(payload) - footerSize
 	if n < 0 {
 		return 0, ErrPayload
 	}
@@ -44,14 +44,14 @@ func PayloadVersion(payload []byte) (int, error) {
 // Reseal gives a payload that passed PayloadVersion a version and checksum that Check accepts. The
 // content is not converted.
 func Reseal(payload []byte) []byte {
-	if isKnown(versionOf(payload)) && binary.LittleEndian.Uint64(payload[len(payload)-8:]) != 0 {
+	if isRestorableVersion(versionOf(payload)) && binary.LittleEndian.Uint64(payload[len(payload)-8:]) != 0 {
 		return payload
 	}
-	return Seal(slices.Clone(payload[:len(payload)-footer]), restorableVersion(versionOf(payload)))
+	return Seal(slices.Clone(payload[:len(payload)-footerSize]), restorableVersion(versionOf(payload)))
 }
 
-// isConverted reports whether form holds a supported type in an encoding that RESTORE rejects.
-func isConverted(form byte) bool {
+// needsConversion reports whether form holds a supported type in an encoding that RESTORE rejects.
+func needsConversion(form byte) bool {
 	return formTemplateListpack <= form && form <= formTemplateArrayRef || form == formSetListpackX || form == formSetMetadata
 }
 
@@ -80,7 +80,7 @@ type plainValue struct {
 
 func (v *plainValue) begin(form byte, n uint64) {
 	v.payload = appendLength(append(v.payload, form), n)
-	v.size = int64(len(v.payload) + footer)
+	v.size = int64(len(v.payload) + footerSize)
 }
 
 func (v *plainValue) add(item []byte) {
@@ -105,7 +105,7 @@ func (r *Reader) findTemplate(id uint64) (int, bool) {
 func (r *Reader) readTemplate() {
 	t := template{id: r.s.length(), fields: r.texts()}
 	if at, twice := r.findTemplate(t.id); twice {
-		r.s.damaged("duplicate hash template %d", t.id)
+		r.s.failCorrupt("duplicate hash template %d", t.id)
 	} else {
 		r.templates = slices.Insert(r.templates, at, t)
 	}
@@ -114,7 +114,7 @@ func (r *Reader) readTemplate() {
 func (r *Reader) templateFields(id uint64) [][]byte {
 	at, found := r.findTemplate(id)
 	if !found {
-		r.s.damaged("unknown hash template %d", id)
+		r.s.failCorrupt("unknown hash template %d", id)
 		return nil
 	}
 	return r.templates[at].fields
@@ -128,7 +128,7 @@ func (r *Reader) inlineFields() [][]byte {
 	case 1:
 		return r.texts()
 	default:
-		r.s.damaged("invalid hash template format %d", format)
+		r.s.failCorrupt("invalid hash template format %d", format)
 		return nil
 	}
 }
@@ -145,7 +145,7 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 		if packed = r.listpack(); len(packed) > 0 {
 			id, ok := decimal.ParseInt(packed[0])
 			if !ok {
-				r.s.damaged("hash template ID is not a number")
+				r.s.failCorrupt("hash template ID is not a number")
 			}
 			fields = r.templateFields(uint64(id))
 		}
@@ -156,7 +156,7 @@ func (r *Reader) templateHash(form byte, v *plainValue) {
 	}
 	isPacked := form == formTemplateListpack || form == formTemplateListpackRef
 	if len(fields) == 0 || isPacked && len(packed) != 1+len(fields) {
-		r.s.damaged("hash values do not match the template")
+		r.s.failCorrupt("hash values do not match the template")
 	}
 	v.begin(formHash, uint64(len(fields)))
 	var value []byte
@@ -180,7 +180,7 @@ func (r *Reader) timedSet(form byte, v *plainValue) {
 	if form == formSetListpackX {
 		items := r.listpack()
 		if len(items)%2 != 0 {
-			r.s.damaged("set member is missing its expiry time")
+			r.s.failCorrupt("set member is missing its expiry time")
 		}
 		v.begin(formSet, uint64(len(items)/2))
 		for ; len(items) > 1; items = items[2:] {
@@ -212,7 +212,7 @@ func (r *Reader) listpack() [][]byte {
 	inner := reader{budget: MaxDecoded}
 	items := inner.unpack(r.text(nil), nil)
 	if inner.bad {
-		r.s.damaged("invalid listpack")
+		r.s.failCorrupt("invalid listpack")
 		return nil
 	}
 	return items

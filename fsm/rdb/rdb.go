@@ -54,8 +54,8 @@ type Object struct {
 	Stream *StreamObject
 }
 
-// footer is the size of the version and checksum.
-const footer = 2 + 8
+// footerSize is the size of the version and checksum.
+const footerSize = 2 + 8
 
 // Seal appends the version and checksum to a payload.
 func Seal(b []byte, version uint16) []byte {
@@ -64,13 +64,13 @@ func Seal(b []byte, version uint16) []byte {
 }
 
 func versionOf(payload []byte) int {
-	return int(binary.LittleEndian.Uint16(payload[len(payload)-footer:]))
+	return int(binary.LittleEndian.Uint16(payload[len(payload)-footerSize:]))
 }
 
 // Check returns ErrPayload if payload has a bad checksum or an unknown version.
 func Check(payload []byte) error {
-	n := len(payload) - footer
-	if n < 0 || !isKnown(versionOf(payload)) || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	n := len(payload) - footerSize
+	if n < 0 || !isRestorableVersion(versionOf(payload)) || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
 		return ErrPayload
 	}
 	return nil
@@ -79,7 +79,7 @@ func Check(payload []byte) error {
 // Check74 is like Check but rejects RDB versions newer than that of Redis 7.4, as nodes running
 // older RaftKV releases do.
 func Check74(payload []byte) error {
-	if len(payload) >= footer && versionOf(payload) > versionRedis74 {
+	if len(payload) >= footerSize && versionOf(payload) > versionRedis74 {
 		return ErrPayload
 	}
 	return Check(payload)
@@ -107,14 +107,16 @@ const (
 // with the same Object, holding the next Items, Scores, Expires or Stream.Nodes; the last call also
 // carries the rest of the Stream. It returns ErrFormat if the payload is invalid, possibly after
 // some calls, or if fn returns false.
-func DecodeParts(payload []byte, fn func(*Object) bool) error { return inParts(fn).all(payload) }
+func DecodeParts(payload []byte, fn func(*Object) bool) error {
+	return newPartsReader(fn).decodeAll(payload)
+}
 
 // DecodeUnlimited is like DecodeParts without the MaxDecoded limit. It is for offline use.
 func DecodeUnlimited(payload []byte, fn func(*Object) bool) error {
-	return (&reader{budget: math.MaxInt, parts: &parts{fn: fn, budget: math.MaxInt64, perPart: math.MaxInt}}).all(payload)
+	return (&reader{budget: math.MaxInt, parts: &parts{fn: fn, budget: math.MaxInt64, perPart: math.MaxInt}}).decodeAll(payload)
 }
 
-func (r *reader) all(payload []byte) error {
+func (r *reader) decodeAll(payload []byte) error {
 	o, err := r.payload(payload)
 	if err == nil && !r.parts.fn(o) {
 		return ErrFormat
@@ -122,7 +124,7 @@ func (r *reader) all(payload []byte) error {
 	return err
 }
 
-func inParts(fn func(*Object) bool) *reader {
+func newPartsReader(fn func(*Object) bool) *reader {
 	return &reader{budget: partBudget, parts: &parts{fn: fn, budget: MaxDecoded, perPart: partBudget}}
 }
 
@@ -157,10 +159,10 @@ func Decode74(payload []byte, limit int) (*Object, error) {
 }
 
 func (r *reader) payload(payload []byte) (*Object, error) {
-	if len(payload) <= footer {
+	if len(payload) <= footerSize {
 		return nil, ErrFormat
 	}
-	r.rest = payload[:len(payload)-footer]
+	r.rest = payload[:len(payload)-footerSize]
 	version, code := versionOf(payload), r.byte()
 	if code == codeKeyMeta && hasKeyMeta(version) {
 		r.skipKeyMeta()
@@ -217,7 +219,7 @@ func StringLen(payload []byte) (n int, ok bool) {
 	if r.byte() != formString {
 		return 0, false
 	}
-	size, code := r.lengthOr()
+	size, code := r.lengthOrEncoding()
 	limit := min(len(payload), MaxValue)
 	if code {
 		r.failIf(size != codeLZF)

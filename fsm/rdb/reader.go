@@ -180,23 +180,23 @@ func (r *Reader) step(code byte) {
 	case codeEnd:
 		r.end()
 	default:
-		r.other(code)
+		r.versionedOpcode(code)
 	}
 }
 
-// other handles the opcodes whose meaning depends on the version.
-func (r *Reader) other(code byte) {
+// versionedOpcode handles the opcodes whose meaning depends on the version.
+func (r *Reader) versionedOpcode(code byte) {
 	s, rec := &r.s, &r.record
 	form := formIn(code, r.version)
 	_, supported := kindOf(form)
 	switch {
-	case supported || isConverted(form) || isForeign(form) || form == formModuleOld:
+	case supported || needsConversion(form) || isForeign(form) || form == formModuleOld:
 		if r.key = r.text(r.key); s.err == nil {
 			rec.Key = r.key
 			r.content(code)
 		}
 	case r.keyAttribute(code):
-	case code == codeTemplate && isAfter88(r.version):
+	case code == codeTemplate && isAfterRedis88(r.version):
 		r.readTemplate()
 	case code == codeSlotImport && isValkey(r.version):
 		s.skipString()
@@ -205,7 +205,7 @@ func (r *Reader) other(code byte) {
 	case !IsTested(r.version):
 		s.fail(fmt.Errorf("%w: unknown value type %d in RDB version %d", ErrNewer, code, r.version))
 	default:
-		s.damaged("invalid value type %d for RDB version %d", code, r.version)
+		s.failCorrupt("invalid value type %d for RDB version %d", code, r.version)
 	}
 }
 
@@ -216,7 +216,7 @@ func (r *Reader) keyAttribute(code byte) bool {
 	case code == codeKeyMeta && hasKeyMeta(r.version):
 		r.s.skipKeyMeta()
 		lost = LostKeyMeta
-	case code == codeNoEvict && isAfter88(r.version):
+	case code == codeNoEvict && isAfterRedis88(r.version):
 		lost = LostNoEvict
 	default:
 		return false
@@ -231,7 +231,7 @@ func (r *Reader) keyAttribute(code byte) bool {
 func (r *Reader) text(buf []byte) []byte {
 	buf, size := r.s.string(buf[:0], MaxValue)
 	if size > MaxValue {
-		r.s.damaged("string of %d bytes is too long", size)
+		r.s.failCorrupt("string of %d bytes is too long", size)
 	}
 	return buf
 }
@@ -245,11 +245,11 @@ func (r *Reader) content(code byte) {
 	}
 	kind, supported := kindOf(form)
 	switch {
-	case isConverted(form):
+	case needsConversion(form):
 		r.convert(form)
 		kind = rec.Kind
 	case !supported:
-		rec.What, rec.Why = Foreign, s.foreign(form)
+		rec.What, rec.Why = Foreign, s.skipForeign(form)
 		return
 	case kind == String:
 		var size uint64
@@ -257,9 +257,9 @@ func (r *Reader) content(code byte) {
 		rec.Size = int64(min(size, math.MaxInt64))
 	default:
 		start := s.offset()
-		s.capture(append(r.value[:0], code), limit-footer)
-		filled := r.collection(form)
-		r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footer
+		s.capture(append(r.value[:0], code), limit-footerSize)
+		filled := r.skipCollection(form)
+		r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footerSize
 		if !filled && s.err == nil {
 			r.reset()
 			return
@@ -270,7 +270,7 @@ func (r *Reader) content(code byte) {
 	case rec.Size > int64(r.MaxValue):
 		rec.What, rec.Why = Foreign, fmt.Sprintf("a value larger than %d bytes", r.MaxValue)
 	case r.SkipValues:
-	case kind == String || isConverted(form):
+	case kind == String || needsConversion(form):
 		rec.Value = r.value
 	default:
 		r.value = Seal(r.value, restorableVersion(r.version))
@@ -300,7 +300,7 @@ func Inspect(payload []byte) (*Record, error) {
 		return nil, err
 	}
 	const window = 512
-	body := payload[:len(payload)-footer]
+	body := payload[:len(payload)-footerSize]
 	r := &Reader{MaxValue: MaxValue, version: version}
 	r.s.in = bufio.NewReaderSize(bytes.NewReader(body), window)
 	code := r.s.byte()
@@ -308,15 +308,15 @@ func Inspect(payload []byte) (*Record, error) {
 		code = r.s.byte()
 	}
 	start, form := r.Offset()-1, formIn(code, version)
-	if _, supported := kindOf(form); !supported && !isConverted(form) && !isForeign(form) {
+	if _, supported := kindOf(form); !supported && !needsConversion(form) && !isForeign(form) {
 		return nil, ErrFormat
 	}
-	r.SkipValues = !isConverted(form)
+	r.SkipValues = !needsConversion(form)
 	if r.content(code); r.s.err != nil || r.record.What == 0 || r.Offset() != int64(len(body)) {
 		return nil, ErrFormat
 	}
 	switch {
-	case r.record.What != Value || isConverted(form):
+	case r.record.What != Value || needsConversion(form):
 	case start > 0:
 		r.record.Value = Seal(bytes.Clone(body[start:]), restorableVersion(version))
 	default:

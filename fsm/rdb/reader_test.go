@@ -162,7 +162,7 @@ var valkeyFile = fileOf(80, "\xf3\x03job\x01\x05\x09",
 
 func TestValkeyFile(t *testing.T) {
 	got, err := lines(bytes.NewReader(valkeyFile), nil)
-	if err != nil || len(got) != 2 || !strings.Contains(got[0], "move of slots") || got[1] != `0 "h" hash @0 [a 1 b 2 c 3] [] [0 5 1]` {
+	if err != nil || len(got) != 2 || !strings.Contains(got[0], "slot import") || got[1] != `0 "h" hash @0 [a 1 b 2 c 3] [] [0 5 1]` {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
@@ -197,27 +197,27 @@ func TestReaderErrors(t *testing.T) {
 	flipped[13] = 'w'
 	for file, want := range map[string]string{
 		"":                                   "not an RDB file: it is empty",
-		"REDIS":                              `not an RDB file: all that it has is "REDIS"`,
+		"REDIS":                              `not an RDB file: it contains only "REDIS"`,
 		"\x1f\x8b\x08\x00\x00\x00\x00\x00a":  "unpack it with gunzip",
 		"PK\x03\x04aaaaaaaa":                 "unpack it with unzip",
 		"\xfd7zXZ\x00aaaaaa":                 "unpack it with unxz",
 		string(make([]byte, 257)) + "ustar":  "unpack it with tar",
-		"*2\r\n$6\r\nSELECT\r\n":             "as an append-only file does",
+		"*2\r\n$6\r\nSELECT\r\n":             "looks like an append-only file",
 		"requirepass secret\n":               "not an RDB file: it is text",
 		"\x00\x01\x02\x03\x04\x05\x06\a\bx":  `it begins with "\x00\x01`,
-		"REDIS0018\x25":                      "of a newer server: it has version 18, and the unknown type 37",
-		"VALKEY082\x18":                      "of a newer server: it has version 82, and the unknown type 24",
-		"REDIS0014\x1d":                      "no value has the type 29 in version 14",
-		"REDIS0015\x20\x01k\x05":             "there is no hash template 5",
-		"REDIS0015\xf2\x00\x00\xf2\x00\x00":  "the hash template 0 is there twice",
-		"REDIS0015\x1f\x01k\x01\x00":         "do not match its template",
+		"REDIS0018\x25":                      "by a newer server: unknown value type 37 in RDB version 18",
+		"VALKEY082\x18":                      "by a newer server: unknown value type 24 in RDB version 82",
+		"REDIS0014\x1d":                      "invalid value type 29 for RDB version 14",
+		"REDIS0015\x20\x01k\x05":             "unknown hash template 5",
+		"REDIS0015\xf2\x00\x00\xf2\x00\x00":  "duplicate hash template 0",
+		"REDIS0015\x1f\x01k\x01\x00":         "do not match the template",
 		string(flipped):                      "at byte 23: RDB file checksum mismatch",
-		"REDIS0009\xfe\x03\x00\x02k\n\x05v":  `at byte 17, in the key "k\n" of database 3: RDB file is truncated`,
-		"REDIS0009\x63":                      "at byte 10: RDB file is corrupt: no value has the type 99 in version 9",
-		"VALKEY080\x18":                      "no value has the type 24 in version 80",
-		"REDIS0012\xf3":                      "no value has the type 243 in version 12",
+		"REDIS0009\xfe\x03\x00\x02k\n\x05v":  `at byte 17, in key "k\n" of database 3: RDB file is truncated`,
+		"REDIS0009\x63":                      "at byte 10: RDB file is corrupt: invalid value type 99 for RDB version 9",
+		"VALKEY080\x18":                      "invalid value type 24 for RDB version 80",
+		"REDIS0012\xf3":                      "invalid value type 243 for RDB version 12",
 		"REDIS0009\x00\x01k\xc3\x01\x05\x00": "cannot decompress string",
-		"REDIS0008\x06\x01k" + moduleID:      "the type ReJSON-RL from before Redis 4.0",
+		"REDIS0008\x06\x01k" + moduleID:      "module type ReJSON-RL: its pre-4.0.0",
 	} {
 		if _, err := lines(strings.NewReader(file), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", file, err, want)
@@ -253,7 +253,7 @@ func TestValuesAboveTheLimit(t *testing.T) {
 	long := strings.Repeat("x", 50)
 	file := fileOf(9, "\x00\x01s\x32"+long, "\x01\x01l\x01\x32"+long, keyed("c", samples()["packed"]), "\x00\x01k\x28"+long[:40])
 	got, err := lines(bufio.NewReaderSize(bytes.NewReader(file), 16), func(r *Reader) { r.MaxValue = 40 })
-	const why = " (true): a value of more than 40 bytes"
+	const why = " (true): a value larger than 40 bytes"
 	if want := []string{`foreign "s"` + why, `foreign "l"` + why, `foreign "c"` + why, `0 "k" string @0 ` + long[:40]}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}

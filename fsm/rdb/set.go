@@ -68,7 +68,7 @@ func (r *reader) intset() (items [][]byte) {
 	items = make([][]byte, 0, n)
 	last := int64(0)
 	for i := range n {
-		v := inner.little(int(size))
+		v := inner.littleEndian(int(size))
 		if i > 0 && v <= last {
 			r.bad = true
 			return nil

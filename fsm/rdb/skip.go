@@ -8,14 +8,14 @@ import "fmt"
 // Sizes of the packed forms when empty.
 const (
 	emptyZipmap   = 2
-	emptyListpack = packHead + 1
+	emptyListpack = packHeaderSize + 1
 	emptyIntset   = 8
 	emptyZiplist  = 11
 )
 
-// collection skips a supported collection and reports whether to keep its key. Like Redis, the
+// skipCollection skips a supported collection and reports whether to keep its key. Like Redis, the
 // caller drops the empty collections that some old versions wrote.
-func (r *Reader) collection(form byte) (filled bool) {
+func (r *Reader) skipCollection(form byte) (filled bool) {
 	s := &r.s
 	switch form {
 	case formList, formSet:
@@ -59,7 +59,7 @@ func (r *Reader) collection(form byte) (filled bool) {
 	case formHashValkey:
 		return s.repeat(func() { s.skipPair(); s.skip(8) }) > 0
 	}
-	r.stream(form)
+	r.skipStream(form)
 	return true
 }
 
@@ -68,7 +68,7 @@ func (s *source) skipPair() {
 	s.skipString()
 }
 
-func (r *Reader) stream(form byte) {
+func (r *Reader) skipStream(form byte) {
 	s := &r.s
 	s.repeat(s.skipPair)
 	s.skipLengths(3) // length and last ID
@@ -116,8 +116,8 @@ func (s *source) skipProducers() bool {
 	return n > 0
 }
 
-// foreign skips a value of an unsupported type and returns its description.
-func (s *source) foreign(form byte) string {
+// skipForeign skips a value of an unsupported type and returns its description.
+func (s *source) skipForeign(form byte) string {
 	switch form {
 	case formModule:
 		name := moduleName(s.length())
@@ -176,7 +176,7 @@ func (s *source) skipModule() {
 		case moduleString:
 			s.skipString()
 		default:
-			s.damaged("invalid opcode %d in module data", part)
+			s.failCorrupt("invalid opcode %d in module data", part)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func (s *source) skipArray() {
 		case integer, double:
 			s.skip(8)
 		default:
-			s.damaged("invalid array element tag %d", tag)
+			s.failCorrupt("invalid array element tag %d", tag)
 		}
 	}
 }

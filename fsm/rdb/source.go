@@ -37,7 +37,7 @@ func (s *source) fail(err error) {
 	}
 }
 
-func (s *source) damaged(format string, args ...any) {
+func (s *source) failCorrupt(format string, args ...any) {
 	s.fail(fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...)))
 }
 
@@ -75,7 +75,7 @@ func (s *source) capture(dst []byte, limit int) {
 
 func (s *source) captureParsed() {
 	if s.capturing = s.capturing && len(s.captured)+s.at-s.mark <= s.limit; s.capturing {
-		s.captured = appendUpTo(s.captured, s.window[s.mark:s.at], s.limit+footer)
+		s.captured = appendUpTo(s.captured, s.window[s.mark:s.at], s.limit+footerSize)
 	}
 }
 
@@ -141,28 +141,28 @@ func (s *source) append(dst []byte, n uint64) []byte {
 
 // lengthOrEncoding reads a length. If code is true, n is instead the code of a special string
 // encoding.
-func (s *source) lengthOr() (n uint64, code bool) {
+func (s *source) lengthOrEncoding() (n uint64, code bool) {
 	switch first := s.byte(); {
 	case first>>6 == len6:
 		return uint64(first), false
 	case first>>6 == len14:
 		return uint64(first&0x3f)<<8 | uint64(s.byte()), false
-	case first>>6 == number:
+	case first>>6 == lenEncoded:
 		return uint64(first & 0x3f), true
 	case first == len32:
 		return uint64(binary.BigEndian.Uint32(s.fixed(4))), false
 	case first == len64:
 		return binary.BigEndian.Uint64(s.fixed(8)), false
 	default:
-		s.damaged("invalid length prefix %d", first)
+		s.failCorrupt("invalid length prefix %d", first)
 		return 0, false
 	}
 }
 
 func (s *source) length() uint64 {
-	n, code := s.lengthOr()
+	n, code := s.lengthOrEncoding()
 	if code {
-		s.damaged("expected a length, found an encoded string")
+		s.failCorrupt("expected a length, found an encoded string")
 	}
 	return n
 }
@@ -185,7 +185,7 @@ func (s *source) repeat(fn func()) (n uint64) {
 // string decodes a string into the empty slice dst and returns its length. A string longer than
 // limit is skipped.
 func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
-	n, code := s.lengthOr()
+	n, code := s.lengthOrEncoding()
 	switch {
 	case !code && n > uint64(limit):
 		s.skip(n)
@@ -204,7 +204,7 @@ func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
 	case codeInt32:
 		v = int64(int32(binary.LittleEndian.Uint32(s.fixed(4))))
 	default:
-		s.damaged("invalid string encoding %d", n)
+		s.failCorrupt("invalid string encoding %d", n)
 	}
 	var buf [11]byte
 	text := strconv.AppendInt(buf[:0], v, 10)
@@ -217,7 +217,7 @@ func (s *source) string(dst []byte, limit int) (_ []byte, size uint64) {
 func (s *source) compressed(dst []byte, limit int) (_ []byte, size uint64) {
 	packed, size := s.length(), s.length()
 	if packed/2 > size {
-		s.damaged("compressed string is longer than its uncompressed length")
+		s.failCorrupt("compressed string is longer than its uncompressed length")
 	}
 	if size > uint64(limit) {
 		s.skip(packed)
@@ -228,7 +228,7 @@ func (s *source) compressed(dst []byte, limit int) (_ []byte, size uint64) {
 	}
 	plain := decompressInto(dst, s.packed, int(size))
 	if plain == nil {
-		s.damaged("cannot decompress string")
+		s.failCorrupt("cannot decompress string")
 		return dst, size
 	}
 	return plain, size

@@ -87,10 +87,10 @@ const (
 //
 //	Node* Head (Group Pending* Consumers (Consumer Owned*)*)*
 type StreamWriter struct {
-	w          *writer
-	pack, body listpack
-	active     bool // the form includes a consumer's Active time
-	onlyFilled bool // skip empty nodes, which Redis 8.8 rejects
+	w              *writer
+	pack, body     listpack
+	hasActiveTime  bool // the form includes a consumer's Active time
+	skipEmptyNodes bool // skip empty nodes, which Redis 8.8 rejects
 }
 
 // NewStreamWriter starts the payload of a stream with the given number of nodes.
@@ -135,7 +135,7 @@ func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
 	s.w.more()
 	s.w.string(c.Name)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Seen))
-	if s.active {
+	if s.hasActiveTime {
 		s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Active))
 	}
 	s.w.length(uint64(pending))
@@ -246,7 +246,7 @@ func (r *reader) rawID() (id ID) {
 func (r *reader) streamNodes(o *Object) (nodes, entries int, last ID) {
 	const nodeSize = 200
 	var first ID // first ID of the previous node
-	nodes = r.count(packHead + 4)
+	nodes = r.count(packHeaderSize + 4)
 	for i := range nodes {
 		if !r.more(o, nodeSize) {
 			break
@@ -273,7 +273,7 @@ func (r *reader) group(form byte) (g StreamGroup) {
 		if !r.allocate(pendingSize) {
 			return g
 		}
-		g.Pending = append(g.Pending, StreamPending{r.rawID(), r.little(8), int64(r.length()), noOwner})
+		g.Pending = append(g.Pending, StreamPending{r.rawID(), r.littleEndian(8), int64(r.length()), noOwner})
 		n := len(g.Pending)
 		r.failIf(n > 1 && !g.Pending[n-2].ID.less(g.Pending[n-1].ID))
 	}
@@ -281,18 +281,18 @@ func (r *reader) group(form byte) (g StreamGroup) {
 		if !r.allocate(consumerSize) {
 			return g
 		}
-		c := StreamConsumer{Name: r.string(), Seen: r.little(8)}
+		c := StreamConsumer{Name: r.string(), Seen: r.littleEndian(8)}
 		c.Active = c.Seen // best available approximation
 		if form >= formStream3 {
-			c.Active = r.little(8)
+			c.Active = r.littleEndian(8)
 		}
 		g.Consumers = append(g.Consumers, c)
 		for range r.count(rawID) {
-			r.own(&g, i)
+			r.assignPending(&g, i)
 		}
 	}
 	if form >= formStream5 {
-		r.released(&g)
+		r.releasedEntries(&g)
 	}
 	for i := range g.Pending {
 		r.failIf(g.Pending[i].Owner == noOwner)
@@ -300,22 +300,22 @@ func (r *reader) group(form byte) (g StreamGroup) {
 	return g
 }
 
-// released reads the IDs of pending entries that XNACK released. RaftKV requires an owner, so they
+// releasedEntries reads the IDs of pending entries that XNACK released. RaftKV requires an owner, so they
 // are assigned to the unnamed consumer, matching XPENDING in Redis. Their delivery time is 0, so
 // XAUTOCLAIM claims them immediately.
-func (r *reader) released(g *StreamGroup) {
+func (r *reader) releasedEntries(g *StreamGroup) {
 	n := r.count(rawID)
 	owner := slices.IndexFunc(g.Consumers, func(c StreamConsumer) bool { return len(c.Name) == 0 })
 	if n > 0 && owner < 0 {
 		owner, g.Consumers = len(g.Consumers), append(g.Consumers, StreamConsumer{Name: []byte{}})
 	}
 	for range n {
-		r.own(g, owner)
+		r.assignPending(g, owner)
 	}
 }
 
-// own reads a pending ID and assigns it to consumer i.
-func (r *reader) own(g *StreamGroup, i int) {
+// assignPending reads a pending ID and assigns it to consumer i.
+func (r *reader) assignPending(g *StreamGroup, i int) {
 	id := r.rawID()
 	at, end := 0, len(g.Pending)
 	for at < end {

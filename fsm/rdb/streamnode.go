@@ -19,7 +19,7 @@ import (
 // Node writes a node. RaftKV does not keep deleted entries, so it writes placeholders of the same
 // total size. Redis then splits and trims nodes as it would have with the original.
 func (s *StreamWriter) Node(n *StreamNode) {
-	if !s.w.more() || s.onlyFilled && len(n.Entries) == 0 {
+	if !s.w.more() || s.skipEmptyNodes && len(n.Entries) == 0 {
 		return
 	}
 	s.w.string(appendRawID(nil, n.First))
@@ -28,7 +28,7 @@ func (s *StreamWriter) Node(n *StreamNode) {
 	l.n, body.n = 0, 0
 	l.integer(int64(live))
 	l.integer(int64(n.Total - live))
-	counts := len(l.buf) - packHead
+	counts := len(l.buf) - packHeaderSize
 	l.integer(int64(len(n.Fields)))
 	for _, field := range n.Fields {
 		l.add(field)
@@ -41,13 +41,13 @@ func (s *StreamWriter) Node(n *StreamNode) {
 		last = n.Entries[i].ID
 		n.appendEntry(body, &n.Entries[i])
 	}
-	f := filler{node: n, left: n.Total - live, portable: s.onlyFilled}
-	f.size = n.Size - (l.size() - counts) - (len(body.buf) - packHead)
+	f := placeholderWriter{node: n, left: n.Total - live, portable: s.skipEmptyNodes}
+	f.size = n.Size - (l.size() - counts) - (len(body.buf) - packHeaderSize)
 	atEnd := f.left > 0 && last.less(n.Last)
 	for f.left > 1 || f.left == 1 && !atEnd {
 		f.append(l, n.First)
 	}
-	l.buf = bigcopy.Append(l.buf, body.buf[packHead:])
+	l.buf = bigcopy.Append(l.buf, body.buf[packHeaderSize:])
 	l.n += body.n
 	if atEnd {
 		f.append(l, n.Last)
@@ -77,8 +77,8 @@ func (n *StreamNode) appendHead(l *listpack, flags int64, id ID) {
 	l.integer(int64(id.Seq - n.First.Seq))
 }
 
-// filler writes placeholders for deleted entries.
-type filler struct {
+// placeholderWriter writes placeholders for deleted entries.
+type placeholderWriter struct {
 	node *StreamNode
 	left int // entries left to write
 	size int // bytes left to fill
@@ -96,7 +96,7 @@ const (
 )
 
 // append writes one placeholder. All are minimal except the last, which absorbs the remaining size.
-func (f *filler) append(l *listpack, id ID) {
+func (f *placeholderWriter) append(l *listpack, id ID) {
 	n := f.node
 	fields, ids := len(n.Fields), integerSize(int64(id.MS-n.First.MS))+integerSize(int64(id.Seq-n.First.Seq))
 	own := fields > fewFields || f.left == 1 && f.size >= ownHead+ids+4
@@ -125,7 +125,7 @@ func (f *filler) append(l *listpack, id ID) {
 }
 
 // blank returns a non-numeric string of n bytes.
-func (f *filler) blank(n int) []byte {
+func (f *placeholderWriter) blank(n int) []byte {
 	if f.portable && IsEdgeItem(n) {
 		n--
 	}
@@ -134,7 +134,7 @@ func (f *filler) blank(n int) []byte {
 
 // appendPadding adds two strings whose encodings total size bytes, or the minimum if size is too
 // small. Two are needed because a single string cannot produce every size.
-func (f *filler) appendPadding(l *listpack, size int) {
+func (f *placeholderWriter) appendPadding(l *listpack, size int) {
 	const maxGap, maxOverhead = 3, 10
 	for first := range maxGap + 2 {
 		rest := size - textSize(first)

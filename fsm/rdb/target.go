@@ -84,7 +84,7 @@ func (t Target) streamForm() byte {
 
 // streamWriter returns a writer for the body of a stream in t's form.
 func (t Target) streamWriter(w *writer) *StreamWriter {
-	s := &StreamWriter{w: w, active: t.streamForm() == formStream3, onlyFilled: true}
+	s := &StreamWriter{w: w, hasActiveTime: t.streamForm() == formStream3, skipEmptyNodes: true}
 	s.pack.short = !t.HasOldListpacks()
 	s.body.short = s.pack.short
 	return s
@@ -92,8 +92,8 @@ func (t Target) streamWriter(w *writer) *StreamWriter {
 
 func (t Target) valkeyHashes() bool { return t.version(true) == versionValkey9 }
 
-// reads reports whether t can load form.
-func (t Target) reads(form byte) bool {
+// canLoad reports whether t can load form.
+func (t Target) canLoad(form byte) bool {
 	switch form {
 	case formSetListpack, formStream3:
 		return t.version(false) >= versionRedis72
@@ -118,12 +118,12 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	}
 	from := versionOf(payload)
 	form := formIn(payload[0], from)
-	if _, supported := kindOf(form); supported && t.reads(form) && !isNonPortable(payload, form) {
+	if _, supported := kindOf(form); supported && t.canLoad(form) && !isNonPortable(payload, form) {
 		to := t.version(isTimed(form))
 		if from == to || from <= min(to, versionRedis72) {
 			return payload, nil
 		}
-		return Seal(slices.Clone(payload[:len(payload)-footer]), uint16(to)), nil
+		return Seal(slices.Clone(payload[:len(payload)-footerSize]), uint16(to)), nil
 	}
 	o, err := Decode(payload, MaxDecoded)
 	if err != nil {
@@ -144,7 +144,7 @@ func isNonPortable(payload []byte, form byte) bool {
 	if form < formStream { // earlier forms contain no listpacks
 		return false
 	}
-	r := inParts(func(*Object) bool { return true })
+	r := newPartsReader(func(*Object) bool { return true })
 	_, _ = r.payload(payload) // errors are ignored: the target server validates the payload
 	return r.nonPortable
 }

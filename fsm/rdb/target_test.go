@@ -80,7 +80,7 @@ func converts(t *testing.T, payload []byte, o *Object, target Target) {
 	}
 	got := roundTrip(t, converted)
 	version := versionOf(converted)
-	if version > target.version(true) || !target.reads(formIn(converted[0], version)) {
+	if version > target.version(true) || !target.canLoad(formIn(converted[0], version)) {
 		t.Fatalf("%s gets form %d in version %d", target, converted[0], version)
 	}
 	same := got.Kind == o.Kind && slices.EqualFunc(got.Items, o.Items, bytes.Equal) && slices.Equal(got.Scores, o.Scores)

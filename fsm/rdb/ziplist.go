@@ -25,7 +25,7 @@ func (r *reader) ziplist(items [][]byte) [][]byte {
 		size = len(b) - 1 - len(inner.rest) - last
 	}
 	r.budget, r.text = inner.budget, inner.text
-	if n := len(items) - before; inner.bad || declared != packMany && declared != n || last != tail || tail > len(b)-1 {
+	if n := len(items) - before; inner.bad || declared != packUnknownCount && declared != n || last != tail || tail > len(b)-1 {
 		r.bad = true
 	}
 	return items
@@ -37,7 +37,7 @@ func (r *reader) prevSize() int {
 	n := r.byte()
 	r.failIf(n == packEnd)
 	if n == 0xfe {
-		return int(uint32(r.little(4)))
+		return int(uint32(r.littleEndian(4)))
 	}
 	return int(n)
 }
@@ -75,7 +75,7 @@ func (r *reader) ziplistEntry() []byte {
 		}
 		return r.number(int64(first) - 0xf1)
 	}
-	return r.number(r.little(size))
+	return r.number(r.littleEndian(size))
 }
 
 // zipmapLong marks a four-byte length in a zipmap.
@@ -95,7 +95,7 @@ func (r *reader) zipmap() (items [][]byte) {
 		if n == packEnd {
 			inner.bad = true
 		} else if n == zipmapLong {
-			long := uint64(uint32(inner.little(4)))
+			long := uint64(uint32(inner.littleEndian(4)))
 			inner.failIf(long < zipmapLong) // Redis parses such a length inconsistently
 			return long
 		}

@@ -77,7 +77,7 @@ const (
 // score reads a binary or length-prefixed text double, depending on form.
 func (r *reader) score(form byte) float64 {
 	if form == formZSet2 {
-		return math.Float64frombits(uint64(r.little(8)))
+		return math.Float64frombits(uint64(r.littleEndian(8)))
 	}
 	switch n := r.byte(); n {
 	case scoreNaN:

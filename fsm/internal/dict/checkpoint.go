@@ -16,7 +16,7 @@ type Checkpoint[P any] struct {
 	older *Checkpoint[P] // next in the table's list of open checkpoints
 	// before holds the old version of each changed record: a presence byte, then the data.
 	before Table[P]
-	at     Cursor[P] // cursor into before
+	cursor Cursor[P] // cursor into before
 	// Records at positions below this one have been drained and no longer need to be preserved.
 	from     uint64
 	draining bool
@@ -39,7 +39,7 @@ var wasAbsent, wasPresent = []byte{0}, []byte{1}
 // maxOpenCheckpoints limits the number of checkpoints for which a table preserves old records,
 // since each adds a search to every write. Older checkpoints are switched to snapshots, so leaked
 // checkpoints do not slow writes.
-const maxOpen = 4
+const maxOpenCheckpoints = 4
 
 // Checkpoint captures the table in constant time. Only the writer may call it. Any goroutine may
 // read the result, but must not hold lock while doing so. With a nil lock, the checkpoint is as
@@ -53,15 +53,15 @@ func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 		c.table = t.Snapshot()
 		return c
 	}
-	c.older, t.open = t.open, c
-	t.freeze(maxOpen)
+	c.older, t.checkpoints = t.checkpoints, c
+	t.freeze(maxOpenCheckpoints)
 	return c
 }
 
 // freeze detaches checkpoints from the live table by giving each a snapshot of it, which does not
 // change their contents. keep is the number of most recent checkpoints to leave attached.
 func (t *Table[P]) freeze(keep int) {
-	link := &t.open
+	link := &t.checkpoints
 	for ; *link != nil && keep > 0; keep-- {
 		link = &(*link).older
 	}
@@ -88,27 +88,27 @@ func (c *Checkpoint[P]) Release() {
 	if c.table == nil {
 		return
 	}
-	for link := &c.table.open; *link != nil; link = &(*link).older {
+	for link := &c.table.checkpoints; *link != nil; link = &(*link).older {
 		if *link == c {
 			*link = c.older
 			break
 		}
 	}
 	c.table.Release() // no-op unless frozen
-	c.table, c.older, c.before, c.at = nil, nil, Table[P]{}, Cursor[P]{}
+	c.table, c.older, c.before, c.cursor = nil, nil, Table[P]{}, Cursor[P]{}
 }
 
 // discardBelow drops the saved records below pos, which Drain has passed.
 func (c *Checkpoint[P]) discardBelow(pos uint64) {
 	c.from = pos
-	c.at.DropFirst(&c.before, c.before.rank(pos))
+	c.cursor.DropFirst(&c.before, c.before.rank(pos))
 }
 
 // preserve saves the record at the cursor, or its absence, in every checkpoint that still needs it.
 // It must run before the record changes.
 func (c *Cursor[P]) preserve(key []byte, deleting bool) {
-	for open := c.t.open; open != nil; open = open.older {
-		at := &open.at
+	for open := c.t.checkpoints; open != nil; open = open.older {
+		at := &open.cursor
 		switch {
 		case c.pos < open.from:
 		case at.Seek(&open.before, c.pos, key, nil):

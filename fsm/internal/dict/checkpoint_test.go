@@ -190,7 +190,7 @@ func TestCheckpointKeepsRecordsNotPages(t *testing.T) {
 // TestLeakedCheckpoints checks that neither unreleased checkpoints nor short-lived keys accumulate.
 func TestLeakedCheckpoints(t *testing.T) {
 	tab, _ := spread(100)
-	for range 3 * maxOpen {
+	for range 3 * maxOpenCheckpoints {
 		tab.Checkpoint(noLock{})
 	}
 	for i := range 1000 {
@@ -198,14 +198,14 @@ func TestLeakedCheckpoints(t *testing.T) {
 		remove(tab, 7, fmt.Sprint(i))
 	}
 	open, kept := 0, 0
-	for c := tab.open; c != nil; c = c.older {
+	for c := tab.checkpoints; c != nil; c = c.older {
 		open, kept = open+1, kept+c.before.Len()
 	}
-	if open != maxOpen || kept > 0 {
-		t.Errorf("%d checkpoints keep %d old records, want %d and none", open, kept, maxOpen)
+	if open != maxOpenCheckpoints || kept > 0 {
+		t.Errorf("%d checkpoints keep %d old records, want %d and none", open, kept, maxOpenCheckpoints)
 	}
-	for tab.open != nil {
-		tab.open.Release()
+	for tab.checkpoints != nil {
+		tab.checkpoints.Release()
 	}
 }
 

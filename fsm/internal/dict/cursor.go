@@ -58,7 +58,7 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 	b := n.raw(c.i)
 	head, k, d := lengths(b)
 	if n.refs != nil {
-		return b[head+k : head+k+d], n.refs.of[c.i]
+		return b[head+k : head+k+d], n.refs.ptrs[c.i]
 	}
 	return b[head+k : head+k+d], nil
 }
@@ -78,7 +78,7 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 		i := n.in.child(pos, key, &s)
 		c.steps[d] = step[P]{n, i}
 		d++
-		n = &n.in.kids[i]
+		n = &n.in.children[i]
 	}
 	c.leaf, c.depth = n, d
 	c.pos, c.writes = pos, c.t.writes
@@ -91,7 +91,7 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 // Put inserts or replaces the record at the cursor. Its data is head followed by data. key must be
 // the key passed to Seek, and data must not alias the table.
 func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
-	if c.t.watched() {
+	if c.t.needsOldRecords() {
 		c.beforeWrite(key, false)
 	}
 	c.own()
@@ -112,7 +112,7 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	default: // the page must split
 		c.findPath()
 		n.remove(c.i)
-		c.count(-1)
+		c.adjustCounts(-1)
 		c.found = false
 		c.insert(key, head, data, ref)
 	}
@@ -132,7 +132,7 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 // with head. The rest is copied only if the page is full. The record must exist and be at least as
 // long as head. No argument may alias the table.
 func (c *Cursor[P]) Append(key, head, tail []byte) {
-	if c.t.watched() {
+	if c.t.needsOldRecords() {
 		c.beforeWrite(key, false)
 	}
 	c.own()
@@ -152,7 +152,7 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 // Patch overwrites the data of the record at the cursor in place: head at offset 0 and part at
 // offset at. The record must exist and be long enough. No argument may alias the table.
 func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
-	if c.t.watched() {
+	if c.t.needsOldRecords() {
 		c.beforeWrite(c.leaf.key(c.i), false)
 	}
 	c.own()
@@ -184,10 +184,10 @@ func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 func (c *Cursor[P]) seekLast() {
 	n, d := &c.t.root, 0
 	for n.in != nil {
-		i := len(n.in.kids) - 1
+		i := len(n.in.children) - 1
 		c.steps[d] = step[P]{n, i}
 		d++
-		n = &n.in.kids[i]
+		n = &n.in.children[i]
 	}
 	c.leaf, c.depth, c.i = n, d, int(n.n)-1
 	c.found, c.posUnused, c.writes = false, false, c.t.writes
@@ -196,8 +196,8 @@ func (c *Cursor[P]) seekLast() {
 	}
 }
 
-// watched reports whether a checkpoint or undo log needs old records.
-func (t *Table[P]) watched() bool { return t.open != nil || t.log.Active() }
+// needsOldRecords reports whether a checkpoint or undo log needs old records.
+func (t *Table[P]) needsOldRecords() bool { return t.checkpoints != nil || t.log.Active() }
 
 // beforeWrite saves the record at the cursor in the undo log and the checkpoints.
 func (c *Cursor[P]) beforeWrite(key []byte, deleting bool) {
@@ -223,7 +223,7 @@ func (c *Cursor[P]) own() {
 		s := &c.steps[d]
 		s.n = n
 		n.own(&t.epochs)
-		n = &n.in.kids[s.i]
+		n = &n.in.children[s.i]
 	}
 	n.own(&t.epochs)
 	c.leaf = n
@@ -237,7 +237,7 @@ func (c *Cursor[P]) findPath() {
 }
 
 // adjustCounts adds delta to the record counts along the cursor's path.
-func (c *Cursor[P]) count(delta int) {
+func (c *Cursor[P]) adjustCounts(delta int) {
 	c.t.size += delta
 	for _, s := range c.steps[:c.depth] {
 		s.n.in.counts[s.i] += delta
@@ -258,14 +258,14 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 			}
 			n.reserve(slotSize+size, spare, &c.pages)
 			n.insert(c.i, c.pos, n.write(key, head, data), ref)
-			c.count(1)
+			c.adjustCounts(1)
 			c.found, c.posUnused, c.writes = true, false, c.t.writes
 			return
 		}
 		big := size > maxPage/4 // an even split would soon split again
 		switch {
 		case n.n == 1, atEnd, c.i == 0 && c.leftmost(), big && (last || c.i == 0):
-			c.insertAside(key, head, data, ref)
+			c.insertInNewLeaf(key, head, data, ref)
 			return
 		case big:
 			c.split(c.i)
@@ -285,9 +285,9 @@ func (c *Cursor[P]) split(i int) {
 	c.addSibling(right, pos, sep)
 }
 
-// insertAside puts the record in a new leaf next to the cursor's full leaf, so that ascending and
+// insertInNewLeaf puts the record in a new leaf next to the cursor's full leaf, so that ascending and
 // descending inserts produce full leaves.
-func (c *Cursor[P]) insertAside(key, head, data []byte, ref *P) {
+func (c *Cursor[P]) insertInNewLeaf(key, head, data []byte, ref *P) {
 	n := c.leaf
 	fresh := node[P]{epoch: c.t.epochs.now}
 	size := recordSize(len(key), len(head)+len(data))
@@ -316,7 +316,7 @@ func (c *Cursor[P]) leftmost() bool { return c.outermost(c.depth, false) }
 // outermost reports whether the path's node at depth is the last (or first) of its level.
 func (c *Cursor[P]) outermost(depth int, last bool) bool {
 	for _, s := range c.steps[:depth] {
-		if last && s.i != len(s.n.in.kids)-1 || !last && s.i != 0 {
+		if last && s.i != len(s.n.in.children)-1 || !last && s.i != 0 {
 			return false
 		}
 	}
@@ -343,21 +343,21 @@ func (c *Cursor[P]) addSibling(right node[P], pos uint64, sep string) {
 	t.moves++
 	for d := c.depth - 1; d >= 0; d-- {
 		n, i := c.steps[d].n.in, c.steps[d].i
-		n.counts[i] = n.kids[i].size()
-		n.insertKid(i+1, pos, sep, right)
-		if len(n.kids) <= maxInner {
+		n.counts[i] = n.children[i].size()
+		n.insertChild(i+1, pos, sep, right)
+		if len(n.children) <= maxInner {
 			return
 		}
-		at := len(n.kids) / 2
-		if i+2 == len(n.kids) && c.outermost(d, true) {
-			at = len(n.kids) - minInner // keep nodes full under ascending inserts
+		at := len(n.children) / 2
+		if i+2 == len(n.children) && c.outermost(d, true) {
+			at = len(n.children) - minInner // keep nodes full under ascending inserts
 		}
 		pos, sep = n.pos[at], n.keys[at]
 		right = node[P]{epoch: t.epochs.now, in: n.cutTail(at)}
 	}
 	left := t.root
 	t.root = node[P]{epoch: t.epochs.now, in: &inner[P]{
-		kids: []node[P]{left, right}, pos: []uint64{0, pos}, keys: []string{"", sep},
+		children: []node[P]{left, right}, pos: []uint64{0, pos}, keys: []string{"", sep},
 		counts: []int{left.size(), right.size()},
 	}}
 }

@@ -5,14 +5,14 @@ func (c *Cursor[P]) Delete() (ok bool) {
 	if !c.found || c.writes != c.t.writes {
 		return false
 	}
-	if c.t.watched() {
+	if c.t.needsOldRecords() {
 		c.beforeWrite(c.leaf.key(c.i), true)
 	}
 	c.own()
 	c.findPath()
 	c.t.writes++ // invalidate the cursor
 	c.leaf.remove(c.i)
-	c.count(-1)
+	c.adjustCounts(-1)
 	c.shrink()
 	return true
 }
@@ -29,7 +29,7 @@ func (c *Cursor[P]) shrink() {
 			return
 		}
 		n = parent
-		for d--; d >= 0 && len(n.in.kids) < minInner; d-- {
+		for d--; d >= 0 && len(n.in.children) < minInner; d-- {
 			parent, i := c.steps[d].n, c.steps[d].i
 			if i > 0 {
 				i-- // pair with the left sibling; the first child pairs with its right
@@ -39,8 +39,8 @@ func (c *Cursor[P]) shrink() {
 		}
 	}
 	root := &c.t.root
-	for root.in != nil && len(root.in.kids) == 1 {
-		*root = root.in.kids[0]
+	for root.in != nil && len(root.in.children) == 1 {
+		*root = root.in.children[0]
 	}
 	if root.in == nil && root.n == 0 {
 		*root = node[P]{}
@@ -50,7 +50,7 @@ func (c *Cursor[P]) shrink() {
 // joinLeaf merges the underfull leaf i into a sibling and reports whether it did. Leaves stay
 // separate only if their combined size exceeds mergePage, which bounds wasted space.
 func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
-	kids := parent.kids
+	kids := parent.children
 	if kids[i].n == 0 && len(kids) > 1 {
 		parent.drop(i)
 		return true
@@ -73,10 +73,10 @@ func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
 // rebalance fixes the inner nodes i and i+1 of parent, one of which is underfull. It merges them
 // or, if the result would be too large, splits their children evenly.
 func (t *Table[P]) rebalance(parent *inner[P], i int) {
-	left, right := &parent.kids[i], &parent.kids[i+1]
+	left, right := &parent.children[i], &parent.children[i+1]
 	left.own(&t.epochs)
-	at := len(left.in.kids)
-	total := at + len(right.in.kids)
+	at := len(left.in.children)
+	total := at + len(right.in.children)
 	left.in.append(right.in)
 	// Separator 0 was unused in the right node and now needs a value.
 	left.in.pos[at], left.in.keys[at] = parent.pos[i+1], parent.keys[i+1]

@@ -17,13 +17,13 @@ type Record[P any] struct {
 // It supports one writer or many readers, but its snapshots may be read concurrently with writes. A
 // Table must not be copied.
 type Table[P any] struct {
-	root   node[P]
-	size   int
-	epochs Epochs
-	writes uint64         // incremented by every write; invalidates cursors
-	moves  uint64         // incremented by writes that move nodes; invalidates probes
-	log    *UndoLog       // may be nil
-	open   *Checkpoint[P] // newest checkpoint that needs old records, or nil
+	root        node[P]
+	size        int
+	epochs      Epochs
+	writes      uint64         // incremented by every write; invalidates cursors
+	moves       uint64         // incremented by writes that move nodes; invalidates probes
+	log         *UndoLog       // may be nil
+	checkpoints *Checkpoint[P] // newest checkpoint that needs old records, or nil
 
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.
@@ -39,7 +39,7 @@ func New[P any]() *Table[P] { return &Table[P]{} }
 func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
 	n, s := &t.root, fullSpan
 	for n.in != nil {
-		n = &n.in.kids[n.in.child(pos, key, &s)]
+		n = &n.in.children[n.in.child(pos, key, &s)]
 	}
 	i, ok := n.find(pos, key, s)
 	if ok {
@@ -86,8 +86,8 @@ func (n *node[P]) ascend(from uint64, s span, fn func(pos uint64, r Record[P]) b
 		}
 		return true
 	}
-	for i := n.in.child(from, nil, &s); i < len(n.in.kids); i++ {
-		if !n.in.kids[i].ascend(from, s, fn) {
+	for i := n.in.child(from, nil, &s); i < len(n.in.children); i++ {
+		if !n.in.children[i].ascend(from, s, fn) {
 			return false
 		}
 	}
@@ -110,7 +110,7 @@ func (t *Table[P]) rank(pos uint64) int {
 		for _, c := range n.in.counts[:i] {
 			before += c
 		}
-		n = &n.in.kids[i]
+		n = &n.in.children[i]
 	}
 	return before + n.firstSlot(pos, s)
 }
@@ -127,7 +127,7 @@ func (t *Table[P]) At(rank int) (pos uint64, r Record[P], ok bool) {
 			rank -= n.in.counts[i]
 			i++
 		}
-		n = &n.in.kids[i]
+		n = &n.in.children[i]
 	}
 	return n.pos(rank), n.record(rank), true
 }

@@ -94,18 +94,18 @@ func check(tb testing.TB, t *Table[int]) {
 			return int(n.n)
 		}
 		in := n.in
-		k := len(in.kids)
+		k := len(in.children)
 		if k < 2 || k > maxInner || len(in.pos) != k || len(in.keys) != k || len(in.counts) != k || d > 0 && k < minInner {
 			tb.Fatalf("inner node with %d children, %d separators, %d counts", k, len(in.pos), len(in.counts))
 		}
-		for _, kid := range in.kids[k:cap(in.kids)] {
+		for _, kid := range in.children[k:cap(in.children)] {
 			if kid.in != nil || kid.page != nil || kid.refs != nil {
 				tb.Fatal("a freed child slot still holds its node")
 			}
 		}
 		sum := 0
-		for i := range in.kids {
-			if got := walk(&in.kids[i], d+1, n.epoch); got != in.counts[i] {
+		for i := range in.children {
+			if got := walk(&in.children[i], d+1, n.epoch); got != in.counts[i] {
 				tb.Fatalf("counts[%d] = %d, the child holds %d", i, in.counts[i], got)
 			}
 			sum += in.counts[i]
@@ -127,8 +127,8 @@ func checkLeaf(tb testing.TB, n *node[int]) {
 	if n.n == 0 || n.n > 1 && n.used() > maxPage || n.n > 1 && len(n.page) > maxPage {
 		tb.Fatalf("leaf of %d records with %d bytes in use, its page has %d", n.n, n.used(), len(n.page))
 	}
-	if n.refs != nil && len(n.refs.of) != int(n.n) {
-		tb.Fatalf("%d records, %d pointers", n.n, len(n.refs.of))
+	if n.refs != nil && len(n.refs.ptrs) != int(n.n) {
+		tb.Fatalf("%d records, %d pointers", n.n, len(n.refs.ptrs))
 	}
 	taken := make([]bool, len(n.page))
 	records := 0
@@ -577,8 +577,8 @@ func occupancy(n *node[int]) (part, bytes float64) {
 			pages, used, size = pages+1, used+n.used(), size+len(n.page)
 			return
 		}
-		for i := range n.in.kids {
-			walk(&n.in.kids[i])
+		for i := range n.in.children {
+			walk(&n.in.children[i])
 		}
 	}
 	walk(n)
@@ -735,8 +735,8 @@ func TestWriteAfterSnapshotCopiesOnlyAPath(t *testing.T) {
 			fresh++
 		case a.in != b.in:
 			fresh++
-			for i := range a.in.kids {
-				compare(&a.in.kids[i], &b.in.kids[i])
+			for i := range a.in.children {
+				compare(&a.in.children[i], &b.in.children[i])
 			}
 		}
 	}

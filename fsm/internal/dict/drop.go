@@ -40,7 +40,7 @@ func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 		n.in = n.in.cutTail(i) // reallocate, since the old arrays may be large
 	}
 	if k > 0 {
-		n.in.kids[0].dropFirst(k, epochs)
+		n.in.children[0].dropFirst(k, epochs)
 		n.in.counts[0] -= k
 	}
 }
@@ -53,7 +53,7 @@ func (n *node[P]) removeFirst(k int) {
 	copy(n.page, n.page[k*slotSize:int(n.n)*slotSize])
 	n.n -= uint32(k)
 	if n.refs != nil {
-		n.refs = &refs[P]{of: append([]*P(nil), n.refs.of[k:]...)}
+		n.refs = &refs[P]{ptrs: append([]*P(nil), n.refs.ptrs[k:]...)}
 	}
 }
 
@@ -63,16 +63,16 @@ func (c *Cursor[P]) rebalanceFirst() {
 	root := &c.t.root
 	for again := true; again; {
 		again = false
-		for root.in != nil && len(root.in.kids) == 1 {
-			*root = root.in.kids[0]
+		for root.in != nil && len(root.in.children) == 1 {
+			*root = root.in.children[0]
 		}
 		n := root
-		for ; n.in != nil && !again; n = &n.in.kids[0] {
+		for ; n.in != nil && !again; n = &n.in.children[0] {
 			n.own(&c.t.epochs)
-			kid := &n.in.kids[0]
+			kid := &n.in.children[0]
 			kid.own(&c.t.epochs)
 			switch {
-			case kid.in != nil && len(kid.in.kids) < minInner:
+			case kid.in != nil && len(kid.in.children) < minInner:
 				c.t.rebalance(n.in, 0)
 				again = true
 			case kid.in == nil:

@@ -15,7 +15,7 @@ type Epochs struct {
 func (e *Epochs) Now() uint64 { return e.now }
 
 // Owns reports whether an object created in the given epoch may be modified in place.
-func (e *Epochs) Owns(made uint64) bool { return made >= e.ownedFrom }
+func (e *Epochs) Owns(created uint64) bool { return created >= e.ownedFrom }
 
 // Copy registers a snapshot and starts a new epoch. It returns the newest epoch that the snapshot
 // can see.

@@ -20,10 +20,10 @@ const (
 	window = 8
 )
 
-// inner is an inner node. Its four slices have equal length. Records under kids[i] are at or above
+// inner is an inner node. Its four slices have equal length. Records under children[i] are at or above
 // separator (pos[i], keys[i]) and below separator i+1.
 type inner[P any] struct {
-	kids []node[P]
+	children []node[P]
 	// pos and keys are the separators; index 0 is unused. A key is empty unless the records on both
 	// sides share a position.
 	pos    []uint64
@@ -53,14 +53,14 @@ func (n *node[P]) own(epochs *Epochs) {
 	}
 	if n.in != nil {
 		n.in = &inner[P]{
-			kids: slices.Clone(n.in.kids), pos: slices.Clone(n.in.pos),
+			children: slices.Clone(n.in.children), pos: slices.Clone(n.in.pos),
 			keys: slices.Clone(n.in.keys), counts: slices.Clone(n.in.counts),
 		}
 		return
 	}
 	n.page = bigcopy.Clone(n.page)
 	if n.refs != nil {
-		n.refs = &refs[P]{of: slices.Clone(n.refs.of)}
+		n.refs = &refs[P]{ptrs: slices.Clone(n.refs.ptrs)}
 	}
 }
 
@@ -165,33 +165,33 @@ func (n *inner[P]) afterKey(i int, key []byte) int {
 
 // append moves the children of right into n. right must not be used afterwards.
 func (n *inner[P]) append(right *inner[P]) {
-	n.kids = append(n.kids, right.kids...)
+	n.children = append(n.children, right.children...)
 	n.pos = append(n.pos, right.pos...)
 	n.keys = append(n.keys, right.keys...)
 	n.counts = append(n.counts, right.counts...)
 }
 
-// insertKid inserts a child and its separator at index i.
-func (n *inner[P]) insertKid(i int, pos uint64, key string, kid node[P]) {
+// insertChild inserts a child and its separator at index i.
+func (n *inner[P]) insertChild(i int, pos uint64, key string, kid node[P]) {
 	n.pos = insertAt(n.pos, i, pos)
 	n.keys = insertAt(n.keys, i, key)
-	n.kids = insertAt(n.kids, i, kid)
+	n.children = insertAt(n.children, i, kid)
 	n.counts = insertAt(n.counts, i, kid.size())
 }
 
 // drop removes child i, which must be empty or already merged.
 func (n *inner[P]) drop(i int) {
-	n.kids = slices.Delete(n.kids, i, i+1)
+	n.children = slices.Delete(n.children, i, i+1)
 	n.pos = slices.Delete(n.pos, i, i+1)
 	n.keys = slices.Delete(n.keys, i, i+1)
 	n.counts = slices.Delete(n.counts, i, i+1)
 	n.keys[0] = "" // the first separator is unused
 }
 
-// cutTail removes the children kids[at:] and returns them as a new node.
+// cutTail removes children[at:] and returns them as a new node.
 func (n *inner[P]) cutTail(at int) *inner[P] {
 	tail := &inner[P]{
-		kids: cutTail(&n.kids, at), pos: cutTail(&n.pos, at),
+		children: cutTail(&n.children, at), pos: cutTail(&n.pos, at),
 		keys: cutTail(&n.keys, at), counts: cutTail(&n.counts, at),
 	}
 	tail.keys[0] = ""

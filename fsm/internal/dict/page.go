@@ -45,7 +45,7 @@ type node[P any] struct {
 }
 
 // refs holds one pointer per slot. It is nil in a leaf whose records have no pointers.
-type refs[P any] struct{ of []*P }
+type refs[P any] struct{ ptrs []*P }
 
 func (n *node[P]) pos(i int) uint64 { return binary.LittleEndian.Uint64(n.page[i*slotSize:]) }
 
@@ -60,7 +60,7 @@ func (n *node[P]) record(i int) Record[P] {
 	b = b[head : head+k+d]
 	r := Record[P]{Key: b[:k:k], Data: b[k:]}
 	if n.refs != nil {
-		r.Ref = n.refs.of[i]
+		r.Ref = n.refs.ptrs[i]
 	}
 	return r
 }
@@ -232,10 +232,10 @@ func (n *node[P]) insert(i int, pos uint64, at uint32, ref *P) {
 	binary.LittleEndian.PutUint32(n.page[i*slotSize+8:], at)
 	n.n++
 	if ref != nil && n.refs == nil {
-		n.refs = &refs[P]{of: make([]*P, n.n-1)}
+		n.refs = &refs[P]{ptrs: make([]*P, n.n-1)}
 	}
 	if n.refs != nil {
-		n.refs.of = insertAt(n.refs.of, i, ref)
+		n.refs.ptrs = insertAt(n.refs.ptrs, i, ref)
 	}
 }
 
@@ -253,10 +253,10 @@ func (n *node[P]) overwrite(i int, head, data []byte) bool {
 
 func (n *node[P]) setRef(i int, ref *P) {
 	if ref != nil && n.refs == nil {
-		n.refs = &refs[P]{of: make([]*P, n.n)}
+		n.refs = &refs[P]{ptrs: make([]*P, n.n)}
 	}
 	if n.refs != nil {
-		n.refs.of[i] = ref
+		n.refs.ptrs[i] = ref
 	}
 }
 
@@ -270,7 +270,7 @@ func (n *node[P]) remove(i int) {
 	copy(n.page[i*slotSize:], n.page[(i+1)*slotSize:int(n.n)*slotSize])
 	n.n--
 	if n.refs != nil {
-		n.refs.of = slices.Delete(n.refs.of, i, i+1) // also clears the freed slot
+		n.refs.ptrs = slices.Delete(n.refs.ptrs, i, i+1) // also clears the freed slot
 	}
 }
 
@@ -304,8 +304,8 @@ func (n *node[P]) split(i int, pages *pool) (right node[P]) {
 	n.packFrom(&old, 0, i, pages)
 	pages.put(old.page)
 	if old.refs != nil {
-		right.refs = &refs[P]{of: slices.Clone(old.refs.of[i:])}
-		n.refs = &refs[P]{of: slices.Clone(old.refs.of[:i])}
+		right.refs = &refs[P]{ptrs: slices.Clone(old.refs.ptrs[i:])}
+		n.refs = &refs[P]{ptrs: slices.Clone(old.refs.ptrs[:i])}
 	}
 	return right
 }
@@ -335,7 +335,7 @@ func (n *node[P]) join(right *node[P], pages *pool) {
 	n.low = left.n*slotSize + moved.low
 	n.n += right.n
 	if left.refs != nil || right.refs != nil {
-		n.refs = &refs[P]{of: append(left.pointers(), right.pointers()...)}
+		n.refs = &refs[P]{ptrs: append(left.pointers(), right.pointers()...)}
 	}
 }
 
@@ -343,7 +343,7 @@ func (n *node[P]) join(right *node[P], pages *pool) {
 func (n *node[P]) pointers() []*P {
 	of := make([]*P, n.n)
 	if n.refs != nil {
-		copy(of, n.refs.of)
+		copy(of, n.refs.ptrs)
 	}
 	return of
 }

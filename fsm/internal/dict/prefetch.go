@@ -30,7 +30,7 @@ func Prefetch[P any](probes []Probe[P]) (sum byte) {
 			p := &probes[i]
 			if in := p.node.in; in != nil {
 				k := in.child(p.Pos, nil, &p.span)
-				p.node = &in.kids[k]
+				p.node = &in.children[k]
 				sum += byte(in.counts[k]) // an insert updates the count
 				deeper = true
 			}
@@ -89,7 +89,7 @@ func (p *Probe[P]) Ref(key []byte) *P {
 	if p.node == nil || p.node.refs == nil || !p.hits(p.Table, p.Pos, key) {
 		return nil
 	}
-	return p.node.refs.of[p.i]
+	return p.node.refs.ptrs[p.i]
 }
 
 // GetProbed is like Get but uses a prefetched probe.

@@ -148,9 +148,9 @@ func (e *leafCopy[P]) add(n *node[P]) {
 	case n.refs == nil:
 		leaf.refs = nil
 	case leaf.refs == nil:
-		leaf.refs = &refs[P]{of: slices.Clone(n.refs.of)}
+		leaf.refs = &refs[P]{ptrs: slices.Clone(n.refs.ptrs)}
 	default:
-		leaf.refs.of = append(leaf.refs.of[:0], n.refs.of...)
+		leaf.refs.ptrs = append(leaf.refs.ptrs[:0], n.refs.ptrs...)
 	}
 }
 
@@ -179,8 +179,8 @@ func (n *node[P]) eachLeaf(from sortKey, fn func(*node[P]) bool) bool {
 		return fn(n)
 	}
 	s := fullSpan
-	for i := n.in.child(from.pos, from.key, &s); i < len(n.in.kids); i++ {
-		if !n.in.kids[i].eachLeaf(from, fn) {
+	for i := n.in.child(from.pos, from.key, &s); i < len(n.in.children); i++ {
+		if !n.in.children[i].eachLeaf(from, fn) {
 			return false
 		}
 	}

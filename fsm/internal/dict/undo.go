@@ -17,11 +17,11 @@ type UndoLog struct {
 // change is one undo entry: either an old record or an undo function. Records are the common case
 // and are stored inline to avoid allocating a closure for each.
 type change struct {
-	of   undoer
-	pos  uint64
-	key  []byte // the record's key followed by its data
-	data int    // offset of the data in key, or the constant absent if the record did not exist
-	ref  any
+	target undoer
+	pos    uint64
+	key    []byte // the record's key followed by its data
+	data   int    // offset of the data in key, or the constant absent if the record did not exist
+	ref    any
 }
 
 type undoer interface{ undo(c *change) }
@@ -39,7 +39,7 @@ const (
 	maxLogSize = 16 << 20
 	// maxDropUndoRecords is the maximum number of records that DropFirst saves individually in the
 	// undo log. A larger removal snapshots the table instead.
-	maxLoggedDrops = 1000
+	maxDropUndoRecords = 1000
 )
 
 // Begin activates the log, which must be inactive.
@@ -53,7 +53,7 @@ func (l *UndoLog) Full() bool { return l.size > maxLogSize }
 
 // OnUndo registers a function that reverts a change. Undo calls such functions in reverse order,
 // with the log inactive.
-func (l *UndoLog) OnUndo(undo func()) { l.add(change{of: undoFunc(undo)}) }
+func (l *UndoLog) OnUndo(undo func()) { l.add(change{target: undoFunc(undo)}) }
 
 func (l *UndoLog) add(c change) {
 	l.changes = append(l.changes, c)
@@ -80,7 +80,7 @@ func (l *UndoLog) copy(a, b []byte) []byte {
 func (l *UndoLog) Undo() {
 	l.on = false
 	for i := len(l.changes) - 1; i >= 0; i-- {
-		l.changes[i].of.undo(&l.changes[i])
+		l.changes[i].target.undo(&l.changes[i])
 	}
 	l.Commit()
 }
@@ -116,12 +116,12 @@ func (c *Cursor[P]) logRecord(key []byte) {
 	case c.found:
 		c.t.logRecord(c.pos, c.Record())
 	default:
-		l.add(change{of: c.t, pos: c.pos, key: l.Copy(key), data: absent})
+		l.add(change{target: c.t, pos: c.pos, key: l.Copy(key), data: absent})
 	}
 }
 
 func (t *Table[P]) logRecord(pos uint64, r Record[P]) {
-	t.log.add(change{of: t, pos: pos, key: t.log.copy(r.Key, r.Data), data: len(r.Key), ref: r.Ref})
+	t.log.add(change{target: t, pos: pos, key: t.log.copy(r.Key, r.Data), data: len(r.Key), ref: r.Ref})
 }
 
 func (t *Table[P]) undo(was *change) {
@@ -139,7 +139,7 @@ func (t *Table[P]) undo(was *change) {
 
 // logFirst logs the first n records before they are dropped.
 func (t *Table[P]) logFirst(n int) {
-	if n > maxLoggedDrops || t.log.Full() {
+	if n > maxDropUndoRecords || t.log.Full() {
 		t.logAll()
 		return
 	}

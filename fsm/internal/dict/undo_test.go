@@ -19,7 +19,7 @@ func TestUndo(t *testing.T) {
 		stored := c.Seek(tb, pos, key, nil)
 		switch n := rnd.IntN(40); {
 		case n == 0:
-			c.DropFirst(tb, rnd.IntN(2*maxLoggedDrops))
+			c.DropFirst(tb, rnd.IntN(2*maxDropUndoRecords))
 		case n < 10:
 			c.Delete()
 		case n < 20 && stored:

@@ -16,7 +16,7 @@ func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 		for _, c := range n.in.counts[:i] {
 			rank += c
 		}
-		n = &n.in.kids[i]
+		n = &n.in.children[i]
 	}
 	i, found := n.find(pos, key, s)
 	return rank + i, found
@@ -60,8 +60,8 @@ func (n *node[P]) ascendAt(rank int, fn func(pos uint64, r Record[P]) bool) bool
 	for ; rank >= n.in.counts[i]; i++ {
 		rank -= n.in.counts[i]
 	}
-	for ; i < len(n.in.kids); i++ {
-		if !n.in.kids[i].ascendAt(rank, fn) {
+	for ; i < len(n.in.children); i++ {
+		if !n.in.children[i].ascendAt(rank, fn) {
 			return false
 		}
 		rank = 0
@@ -91,7 +91,7 @@ func (n *node[P]) descendAt(rank int, fn func(pos uint64, r Record[P]) bool) boo
 		rank -= n.in.counts[i]
 	}
 	for ; i >= 0; i-- {
-		if !n.in.kids[i].descendAt(rank, fn) {
+		if !n.in.children[i].descendAt(rank, fn) {
 			return false
 		}
 		if i > 0 {

@@ -62,14 +62,14 @@ func TestWriteToForkCopiesOnlyAPath(t *testing.T) {
 	}
 	fork := tab.Fork()
 	shared := func() (n int) {
-		for i := range tab.root.in.kids {
-			if a, b := &tab.root.in.kids[i], &fork.root.in.kids[i]; a.in == b.in && (a.in != nil || &a.page[0] == &b.page[0]) {
+		for i := range tab.root.in.children {
+			if a, b := &tab.root.in.children[i], &fork.root.in.children[i]; a.in == b.in && (a.in != nil || &a.page[0] == &b.page[0]) {
 				n++
 			}
 		}
 		return n
 	}
-	all := len(tab.root.in.kids)
+	all := len(tab.root.in.children)
 	if got := shared(); got != all {
 		t.Fatalf("%d of %d nodes are shared before a write", got, all)
 	}

@@ -104,14 +104,14 @@ func (a *Area) bounds() (longitude, latitude span) {
 	}
 	width, height = float64(width*a.Unit), float64(height*a.Unit)
 	p := a.Center
-	up := height / earthRadius / degree
+	latitudeDelta := height / earthRadius / degree
 	// Use the edge nearer to the pole, where a degree of longitude is shorter.
-	farther := p.Latitude + up
+	polewardLatitude := p.Latitude + latitudeDelta
 	if p.Latitude < 0 {
-		farther = p.Latitude - up
+		polewardLatitude = p.Latitude - latitudeDelta
 	}
-	aside := width / earthRadius / cos(radians(farther)) / degree
-	return span{p.Longitude - aside, p.Longitude + aside}, span{p.Latitude - up, p.Latitude + up}
+	longitudeDelta := width / earthRadius / cos(radians(polewardLatitude)) / degree
+	return span{p.Longitude - longitudeDelta, p.Longitude + longitudeDelta}, span{p.Latitude - latitudeDelta, p.Latitude + latitudeDelta}
 }
 
 // step returns the finest geohash precision that suits the area.

@@ -132,8 +132,8 @@ func (m *Map) Due(after, until int64) (any bool) {
 // Expired returns the most recent field expiry time at or before now, counting fields that have
 // already been removed. The result changes when a field expires, not when it is removed.
 func (m *Map) Expired(now int64) (latest int64) {
-	latest = m.expired
-	if n := m.dead(now); n > 0 {
+	latest = m.lastExpiry
+	if n := m.countExpired(now); n > 0 {
 		at, _, _ := m.due.At(n - 1)
 		latest = max(latest, int64(at))
 	}
@@ -160,7 +160,7 @@ func (m *Map) RemoveDue(now int64, limit int, onRemove func(name []byte)) (remov
 			onRemove(r.Key)
 		}
 		m.takeExpiring(bigcopy.Clone(r.Key))
-		m.expired = max(m.expired, int64(at))
+		m.lastExpiry = max(m.lastExpiry, int64(at))
 	}
 	return removed
 }
@@ -175,7 +175,7 @@ func (m *Map) removeSmall(now int64, limit int, onRemove func(name []byte)) (rem
 		if onRemove != nil {
 			onRemove(f.Name)
 		}
-		m.expired = max(m.expired, f.Expires)
+		m.lastExpiry = max(m.lastExpiry, f.Expires)
 		m.small = m.small.Splice(at, end)
 		m.n--
 		removed++

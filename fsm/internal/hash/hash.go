@@ -38,8 +38,8 @@ type Map struct {
 	// timed is set if each value in small is followed by an expiry item of 0 or 8 bytes. As in
 	// Redis, it is never cleared.
 	timed bool
-	// expired is the latest expiry time among fields removed by expiry.
-	expired int64
+	// lastExpiry is the latest expiry time among fields removed by expiry.
+	lastExpiry int64
 	// In a large hash, expiring holds the fields that have an expiry, with the time prefixed to the
 	// value, and due indexes them by time. Both are nil if there are no such fields.
 	expiring, due *dict.Table[dict.None]
@@ -62,7 +62,7 @@ func (m *Map) Len() int {
 // Count returns the number of live fields.
 func (m *Map) Count(now int64) int {
 	if m.large != nil {
-		return m.Len() - m.dead(now)
+		return m.Len() - m.countExpired(now)
 	}
 	if !m.timed {
 		return m.n
@@ -77,8 +77,8 @@ func (m *Map) Count(now int64) int {
 	return n
 }
 
-// dead returns the number of expired fields that a large hash still stores.
-func (m *Map) dead(now int64) int {
+// countExpired returns the number of expired fields that a large hash still stores.
+func (m *Map) countExpired(now int64) int {
 	if m.due == nil {
 		return 0
 	}
@@ -93,8 +93,8 @@ func (m *Map) Timed() bool { return m.timed }
 
 // Size estimates the hash's memory in bytes. It is the same on every replica.
 func (m *Map) Size() int {
-	const self = 128
-	return self + len(m.small) + m.bytes
+	const headerSize = 128
+	return headerSize + len(m.small) + m.bytes
 }
 
 // Storage returns the table of a large hash or the bytes of a small hash, for prefetching.
@@ -132,7 +132,7 @@ func (m *Map) fetch(name []byte) (f Field, ok bool) {
 // must be after now.
 func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 	if m.large == nil && max(len(f.Name), len(f.Value)) > limits.Value {
-		m.enlarge()
+		m.convertToLarge()
 	}
 	if m.large != nil {
 		return m.put(f, now)
@@ -141,7 +141,7 @@ func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
 	entries := min(limits.Entries, pack.MaxMembers)
 	switch { // check on updates too, since the limit may have changed
 	case m.n > entries && m.Count(now) > entries, len(m.small) > pack.MaxBytes && m.packedSize(now) > pack.MaxBytes:
-		m.enlarge()
+		m.convertToLarge()
 	}
 	return created
 }
@@ -163,7 +163,7 @@ func (m *Map) put(f Field, now int64) (created bool) {
 	old, exists := m.takeExpiring(f.Name)
 	created = !exists || !old.alive(now)
 	if exists && created {
-		m.expired = max(m.expired, old.Expires)
+		m.lastExpiry = max(m.lastExpiry, old.Expires)
 	}
 	c := &m.ws.Cursor
 	persistent := m.ws.Seek(m.large, f.Name)
@@ -187,10 +187,10 @@ func (m *Map) put(f Field, now int64) (created bool) {
 // cost returns the memory used by a record.
 func cost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 
-// enlarge converts a small hash to the large encoding.
-func (m *Map) enlarge() {
+// convertToLarge converts a small hash to the large encoding.
+func (m *Map) convertToLarge() {
 	old := *m
-	*m = Map{ws: m.ws, large: dict.New[dict.None](), expired: m.expired}
+	*m = Map{ws: m.ws, large: dict.New[dict.None](), lastExpiry: m.lastExpiry}
 	for at := 0; at < len(old.small); {
 		var f Field
 		f, at = old.next(at)

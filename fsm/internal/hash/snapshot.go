@@ -18,7 +18,7 @@ const (
 )
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error. The first
-// part is the kind, followed by Map.expired if nonzero. A small hash then has one part with all
+// part is the kind, followed by Map.lastExpiry if nonzero. A small hash then has one part with all
 // fields. A large hash has one part per field: name, value and optional expiry time.
 func (m *Map) Parts(fn func(part []byte) error) error {
 	kind := []byte{kindLarge}
@@ -29,8 +29,8 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 	default:
 		kind[0] = kindSmall
 	}
-	if m.expired != 0 {
-		kind = binary.LittleEndian.AppendUint64(kind, uint64(m.expired))
+	if m.lastExpiry != 0 {
+		kind = binary.LittleEndian.AppendUint64(kind, uint64(m.lastExpiry))
 	}
 	err := fn(kind)
 	if m.large == nil {
@@ -71,7 +71,7 @@ func (l *Loader) Add(part []byte) error {
 	case err != nil:
 		return err
 	case first:
-		l.m.timed, l.m.expired = l.kind == kindTimed, l.expired
+		l.m.timed, l.m.lastExpiry = l.kind == kindTimed, l.expired
 		if l.kind == kindLarge {
 			l.m.large = dict.New[dict.None]()
 		}

@@ -82,7 +82,7 @@ type Picker struct {
 func (m *Map) Pick(now int64) Picker {
 	p := Picker{m: m, now: now}
 	if m.large != nil {
-		p.dead = m.dead(now)
+		p.dead = m.countExpired(now)
 		return p
 	}
 	p.offsets = make([]int, 0, m.n)

@@ -40,18 +40,18 @@ func eachQuad(row []byte, fn func(i int, a, b, c, d uint8)) {
 	}
 }
 
-// tally is a histogram of ranks. Adjacent registers often have equal ranks, so it uses four rows to
+// histogram counts the registers of each rank. Adjacent registers often have equal ranks, so it uses four rows to
 // avoid a dependency chain on a single counter.
-type tally [4][64]int
+type histogram [4][64]int
 
-func (t *tally) add(a, b, c, d uint8) {
+func (t *histogram) add(a, b, c, d uint8) {
 	t[0][a&63]++
 	t[1][b&63]++
 	t[2][c&63]++
 	t[3][d&63]++
 }
 
-func (t *tally) ranks() *[64]int {
+func (t *histogram) ranks() *[64]int {
 	for rank := range t[0] {
 		t[0][rank] += t[1][rank] + t[2][rank] + t[3][rank]
 	}
@@ -91,7 +91,7 @@ func ToDense(b []byte) ([]byte, error) {
 	}
 	wide := make([]byte, DenseSize)
 	copy(wide, b[:header])
-	wide[encodedAt] = dense
+	wide[encodingOffset] = dense
 	err := eachRun(b, func(first, length int, rank uint8) {
 		if rank > 0 {
 			for i := first; i < first+length; i++ {

@@ -21,10 +21,10 @@ const (
 	rankBits  = 50 // hash bits that determine the rank
 	registers = 1 << indexBits
 
-	header    = 16
-	encodedAt = 4 // offset of the encoding byte
-	cachedAt  = 8 // offset of the cached cardinality, little-endian
-	stale     = 1 << 63
+	header         = 16
+	encodingOffset = 4 // offset of the encoding byte
+	cacheOffset    = 8 // offset of the cached cardinality, little-endian
+	stale          = 1 << 63
 
 	dense  = 0
 	sparse = 1
@@ -49,12 +49,12 @@ func New() []byte {
 // Valid reports whether a string of the given size has a HyperLogLog header. b may be a prefix of
 // the string.
 func Valid(b []byte, size int) bool {
-	return len(b) >= header && string(b[:len(magic)]) == magic && b[encodedAt] <= sparse &&
-		(b[encodedAt] != dense || size == DenseSize)
+	return len(b) >= header && string(b[:len(magic)]) == magic && b[encodingOffset] <= sparse &&
+		(b[encodingOffset] != dense || size == DenseSize)
 }
 
 // Dense reports whether the valid HyperLogLog b is dense.
-func Dense(b []byte) bool { return b[encodedAt] == dense }
+func Dense(b []byte) bool { return b[encodingOffset] == dense }
 
 // Place returns an element's register and rank. The rank is the one-based index of the first set
 // bit in the rest of its hash.
@@ -90,7 +90,7 @@ func Stale(b []byte) { b[header-1] |= stale >> 56 }
 
 // cached returns the cardinality from the header.
 func cached(b []byte) (n uint64, ok bool) {
-	n = binary.LittleEndian.Uint64(b[cachedAt:])
+	n = binary.LittleEndian.Uint64(b[cacheOffset:])
 	return n, n&stale == 0
 }
 
@@ -100,7 +100,7 @@ func Count(b []byte) (n uint64, err error) {
 		return n, nil
 	}
 	if Dense(b) {
-		var t tally
+		var t histogram
 		eachQuad(b[header:], func(_ int, a, b, c, d uint8) { t.add(a, b, c, d) })
 		return estimate(t.ranks()), nil
 	}
@@ -139,7 +139,7 @@ func (u *Union) Merge(b []byte) error {
 
 // Count estimates the cardinality of the union.
 func (u *Union) Count() uint64 {
-	var t tally
+	var t histogram
 	for r := u.ranks[:]; len(r) >= 4; r = r[4:] {
 		t.add(r[0], r[1], r[2], r[3])
 	}

@@ -26,30 +26,30 @@ func SelfTest() error {
 }
 
 func testEstimates(limit int) error {
-	narrow := New()
-	wide, err := ToDense(New())
+	sparseHLL := New()
+	denseHLL, err := ToDense(New())
 	if err != nil {
 		return err
 	}
 	for i, check := 1, 1; i <= limit; i++ {
 		element := binary.LittleEndian.AppendUint64(nil, uint64(i)*0x9e3779b97f4a7c15)
-		if narrow, _, err = Add(narrow, element, 3000); err != nil {
+		if sparseHLL, _, err = Add(sparseHLL, element, 3000); err != nil {
 			return err
 		}
-		if wide, _, err = Add(wide, element, 0); err != nil {
+		if denseHLL, _, err = Add(denseHLL, element, 0); err != nil {
 			return err
 		}
 		if i != check {
 			continue
 		}
 		check *= 10
-		a, errA := Count(narrow)
-		b, errB := Count(wide)
+		a, errA := Count(sparseHLL)
+		b, errB := Count(denseHLL)
 		if errA != nil || errB != nil || a != b {
 			return fmt.Errorf("sparse %d, dense %d (%v, %v)", a, b, errA, errB)
 		}
-		within := math.Ceil(1.04 / math.Sqrt(registers) * 6 * float64(i)) // six standard errors
-		if math.Abs(float64(a)-float64(i)) > within {
+		tolerance := math.Ceil(1.04 / math.Sqrt(registers) * 6 * float64(i)) // six standard errors
+		if math.Abs(float64(a)-float64(i)) > tolerance {
 			return fmt.Errorf("%d elements are estimated as %d", i, a)
 		}
 	}

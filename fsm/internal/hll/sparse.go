@@ -11,11 +11,11 @@ import (
 //	01xxxxxx xxxxxxxx  x+1 zeros
 //	1vvvvvxx           x+1 registers of rank v+1
 const (
-	longZeros  = 0x40
-	value      = 0x80
-	maxZeros   = 64 // in the one-byte form
-	maxValues  = 4
-	mergeReach = 5 // runs examined for merging after a change
+	longZeros    = 0x40
+	value        = 0x80
+	maxZeros     = 64 // in the one-byte form
+	maxValues    = 4
+	maxMergeRuns = 5 // runs examined for merging after a change
 )
 
 type run struct {
@@ -158,7 +158,7 @@ func (from *runPos) seek(b []byte, register int) (here, before runPos, ok bool) 
 // mergeRuns merges adjacent runs of equal rank. Like Redis, it examines at most maxMergeRuns runs,
 // starting at the given offset.
 func mergeRuns(b []byte, at int) []byte {
-	for left := mergeReach; at < len(b) && left > 0; left-- {
+	for left := maxMergeRuns; at < len(b) && left > 0; left-- {
 		r, _ := runAt(b, at)
 		if r.rank > 0 && at+1 < len(b) {
 			next, _ := runAt(b, at+1)

@@ -23,8 +23,8 @@ func (l *List) Len() int { return l.n }
 // Size estimates the list's memory in bytes. It depends only on the elements, so it is the same on
 // every replica.
 func (l *List) Size() int {
-	const self, ofLarge = 112, 72
-	return self + l.bytes + l.bytes/8 + l.large*ofLarge
+	const headerSize, perLargeElement = 112, 72
+	return headerSize + l.bytes + l.bytes/8 + l.large*perLargeElement
 }
 
 // Cost returns an upper bound on how much Size grows when an n-byte element is added.
@@ -64,7 +64,7 @@ func (l *List) Insert(i int, v []byte) {
 		n, _ = l.leaf(i, false)
 	}
 	if !n.fits(v) {
-		l.place(i, v)
+		l.insertWithSplit(i, v)
 		return
 	}
 	n, at = l.edit(i, left, 1)
@@ -112,7 +112,7 @@ func (l *List) Delete(from, to int) {
 		return
 	}
 	l.own(&l.root)
-	l.cutBelow(&l.root, from, to, l.n)
+	l.deleteInSubtree(&l.root, from, to, l.n)
 	l.n -= to - from
 	l.collapseRoot()
 }

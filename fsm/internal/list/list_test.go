@@ -105,11 +105,11 @@ func check(t *testing.T, l *List, n *node, root bool) (height int) {
 		}
 		return 0
 	}
-	if k := len(n.in.kids); k < 1 || k > maxKids || k != len(n.in.counts) || root && k < 2 {
+	if k := len(n.in.children); k < 1 || k > maxChildren || k != len(n.in.counts) || root && k < 2 {
 		t.Fatalf("an inner node of %d and %d children", k, len(n.in.counts))
 	}
-	for i := range n.in.kids {
-		kid := &n.in.kids[i]
+	for i := range n.in.children {
+		kid := &n.in.children[i]
 		if kid.epoch > n.epoch {
 			t.Fatalf("epoch %d below %d", kid.epoch, n.epoch)
 		}
@@ -311,10 +311,10 @@ func buffers(n *node) (size int) {
 	if n.in == nil {
 		return len(n.buf)
 	}
-	for i := range n.in.kids {
-		size += buffers(&n.in.kids[i])
+	for i := range n.in.children {
+		size += buffers(&n.in.children[i])
 	}
-	return size + cap(n.in.kids)*64
+	return size + cap(n.in.children)*64
 }
 
 // Neither cloning nor changing its neighbors copies a long element.

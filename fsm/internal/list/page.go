@@ -12,9 +12,9 @@ const (
 	// maxPage is the size limit of a packed page. It matches Redis's default list-max-listpack-size
 	// of -2.
 	maxPage = 8 << 10
-	// A page below minPage is merged with a sibling if the result is at most joinPage. The gap
+	// A page below minPage is merged with a sibling if the result is at most maxMergedPage. The gap
 	// keeps alternating inserts and deletes from repeatedly splitting and merging.
-	minPage, joinPage = maxPage / 4, maxPage * 3 / 4
+	minPage, maxMergedPage = maxPage / 4, maxPage * 3 / 4
 	// maxPacked is the longest element that shares a page. A longer element gets a dedicated
 	// immutable page, so it is never copied.
 	maxPacked = maxPage / 2

@@ -142,7 +142,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errLong = errors.New("invalid long list element")
+var errInvalidLongElement = errors.New("invalid long list element")
 
 // parser decodes and validates the parts of one list.
 type parser struct {
@@ -167,7 +167,7 @@ func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 	case kindLarge:
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size <= maxPacked || size > maxElement {
-			return nil, nil, errLong
+			return nil, nil, errInvalidLongElement
 		}
 		p.left, rest = int(size), rest[n:]
 	case kindMore:
@@ -175,7 +175,7 @@ func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 		return nil, nil, fmt.Errorf("unknown list part kind %d", kind)
 	}
 	if len(rest) == 0 || len(rest) > p.left {
-		return nil, nil, errLong
+		return nil, nil, errInvalidLongElement
 	}
 	p.left -= len(rest)
 	return nil, rest, nil

@@ -3,10 +3,10 @@ package list
 import "slices"
 
 const (
-	// maxKids is the maximum fanout. A node with fewer than minKids children is merged with a
-	// sibling if the result has at most joinKids.
-	maxKids           = 64
-	minKids, joinKids = maxKids / 4, maxKids * 3 / 4
+	// maxChildren is the maximum fanout. A node with fewer than minChildren children is merged with a
+	// sibling if the result has at most maxMergedChildren.
+	maxChildren                    = 64
+	minChildren, maxMergedChildren = maxChildren / 4, maxChildren * 3 / 4
 )
 
 // node is a leaf (in == nil) or a reference to an inner node, stored inline in its parent's array.
@@ -20,8 +20,8 @@ type node struct {
 
 // inner is an inner node. Its slices are non-empty and have equal length.
 type inner struct {
-	kids   []node
-	counts []int // elements under each child
+	children []node
+	counts   []int // elements under each child
 }
 
 // size returns the number of elements in the subtree.
@@ -45,7 +45,7 @@ func (l *List) own(n *node) {
 	n.epoch = l.epoch
 	switch {
 	case n.in != nil:
-		n.in = &inner{kids: slices.Clone(n.in.kids), counts: slices.Clone(n.in.counts)}
+		n.in = &inner{children: slices.Clone(n.in.children), counts: slices.Clone(n.in.counts)}
 	case !n.large:
 		buf := make([]byte, len(n.buf))
 		copy(buf[n.lo:], n.buf[n.lo:n.hi])
@@ -80,7 +80,7 @@ func (l *List) leaf(i int, left bool) (n *node, at int) {
 		var k int
 		k, i = n.in.child(i, size, left)
 		size = n.in.counts[k]
-		n = &n.in.kids[k]
+		n = &n.in.children[k]
 	}
 	return n, i
 }
@@ -95,40 +95,40 @@ func (l *List) edit(i int, left bool, change int) (n *node, at int) {
 		k, i = n.in.child(i, size, left)
 		size = n.in.counts[k]
 		n.in.counts[k] += change
-		n = &n.in.kids[k]
+		n = &n.in.children[k]
 		l.own(n)
 	}
 	l.n += change
 	return n, i
 }
 
-// place inserts v before element i when the leaf is full, splitting nodes as needed.
-func (l *List) place(i int, v []byte) {
+// insertWithSplit inserts v before element i when the leaf is full, splitting nodes as needed.
+func (l *List) insertWithSplit(i int, v []byte) {
 	l.own(&l.root)
-	more := l.placeBelow(&l.root, i, l.n, v)
+	more := l.insertInSubtree(&l.root, i, l.n, v)
 	for len(more) > 0 {
 		old := l.root
-		l.root = node{epoch: l.epoch, in: &inner{kids: []node{old}, counts: []int{old.size()}}}
-		more = l.adopt(&l.root, 0, more)
+		l.root = node{epoch: l.epoch, in: &inner{children: []node{old}, counts: []int{old.size()}}}
+		more = l.insertChildren(&l.root, 0, more)
 	}
 	l.n++
 }
 
-// placeBelow inserts v into an owned subtree of the given size and returns any new right siblings.
-func (l *List) placeBelow(n *node, i, size int, v []byte) (more []node) {
+// insertInSubtree inserts v into an owned subtree of the given size and returns any new right siblings.
+func (l *List) insertInSubtree(n *node, i, size int, v []byte) (more []node) {
 	if n.in == nil {
-		return l.placeInLeaf(n, i, v)
+		return l.insertInLeaf(n, i, v)
 	}
 	k, at := n.in.child(i, size, true)
-	kid := &n.in.kids[k]
+	kid := &n.in.children[k]
 	l.own(kid)
-	more = l.placeBelow(kid, at, n.in.counts[k], v)
+	more = l.insertInSubtree(kid, at, n.in.counts[k], v)
 	n.in.counts[k] = kid.size()
-	return l.adopt(n, k, more)
+	return l.insertChildren(n, k, more)
 }
 
-// placeInLeaf splits an owned leaf to add an element.
-func (l *List) placeInLeaf(n *node, i int, v []byte) (more []node) {
+// insertInLeaf splits an owned leaf to add an element.
+func (l *List) insertInLeaf(n *node, i int, v []byte) (more []node) {
 	fresh := node{epoch: l.epoch}
 	if len(v) > maxPacked {
 		fresh.page = largePage(v)
@@ -159,9 +159,9 @@ func (l *List) placeInLeaf(n *node, i int, v []byte) (more []node) {
 	return []node{tail}
 }
 
-// adopt inserts nodes after child k of an owned node. If the node overflows, it splits and returns
+// insertChildren inserts nodes after child k of an owned node. If the node overflows, it splits and returns
 // the new sibling.
-func (l *List) adopt(n *node, k int, more []node) []node {
+func (l *List) insertChildren(n *node, k int, more []node) []node {
 	if len(more) == 0 {
 		return nil
 	}
@@ -170,28 +170,28 @@ func (l *List) adopt(n *node, k int, more []node) []node {
 	for i := range more {
 		counts[i] = more[i].size()
 	}
-	in.kids = slices.Insert(in.kids, k+1, more...)
+	in.children = slices.Insert(in.children, k+1, more...)
 	in.counts = slices.Insert(in.counts, k+1, counts...)
-	if len(in.kids) <= maxKids {
+	if len(in.children) <= maxChildren {
 		return nil
 	}
 	// Split unevenly at either end of the list, so that pushes produce full nodes.
-	at := len(in.kids) / 2
+	at := len(in.children) / 2
 	switch k + 1 + len(more) {
-	case len(in.kids):
-		at = maxKids
+	case len(in.children):
+		at = maxChildren
 	case 1 + len(more):
-		at = len(in.kids) - maxKids
+		at = len(in.children) - maxChildren
 	}
-	right := node{epoch: l.epoch, in: &inner{kids: slices.Clone(in.kids[at:]), counts: slices.Clone(in.counts[at:])}}
-	clear(in.kids[at:]) // for the garbage collector
-	in.kids, in.counts = in.kids[:at], in.counts[:at]
+	right := node{epoch: l.epoch, in: &inner{children: slices.Clone(in.children[at:]), counts: slices.Clone(in.counts[at:])}}
+	clear(in.children[at:]) // for the garbage collector
+	in.children, in.counts = in.children[:at], in.counts[:at]
 	return []node{right}
 }
 
-// cutBelow removes the elements in [from, to) from an owned subtree of the given size. The subtree
+// deleteInSubtree removes the elements in [from, to) from an owned subtree of the given size. The subtree
 // must not become empty.
-func (l *List) cutBelow(n *node, from, to, size int) {
+func (l *List) deleteInSubtree(n *node, from, to, size int) {
 	if n.in == nil {
 		l.bytes -= n.cut(from, to)
 		return
@@ -202,20 +202,20 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 	for left := to - from; left > 0; k++ {
 		here := min(in.counts[k]-at, left)
 		if left -= here; here == in.counts[k] {
-			l.unaccount(&in.kids[k])
+			l.unaccount(&in.children[k])
 			gone = k + 1
 		} else {
 			if here < in.counts[k] && at > 0 {
 				first, gone = k+1, k+1
 			}
-			kid := &in.kids[k]
+			kid := &in.children[k]
 			l.own(kid)
-			l.cutBelow(kid, at, at+here, in.counts[k])
+			l.deleteInSubtree(kid, at, at+here, in.counts[k])
 			in.counts[k] -= here
 		}
 		at = 0
 	}
-	in.kids = slices.Delete(in.kids, first, gone)
+	in.children = slices.Delete(in.children, first, gone)
 	in.counts = slices.Delete(in.counts, first, gone)
 	l.mergeSmall(in, first)
 	l.mergeSmall(in, first-1)
@@ -224,7 +224,7 @@ func (l *List) cutBelow(n *node, from, to, size int) {
 // mergeSmall merges child k of an owned node with a sibling if either is underfull.
 func (l *List) mergeSmall(in *inner, k int) {
 	for _, left := range [2]int{k, k - 1} {
-		if left >= 0 && left+1 < len(in.kids) && in.kids[left].shouldJoin(&in.kids[left+1]) {
+		if left >= 0 && left+1 < len(in.children) && in.children[left].shouldJoin(&in.children[left+1]) {
 			l.join(in, left)
 		}
 	}
@@ -233,52 +233,52 @@ func (l *List) mergeSmall(in *inner, k int) {
 // shouldJoin reports whether the siblings n and m should be merged.
 func (n *node) shouldJoin(m *node) bool {
 	if n.in != nil {
-		a, b := len(n.in.kids), len(m.in.kids)
-		return min(a, b) < minKids && a+b <= joinKids
+		a, b := len(n.in.children), len(m.in.children)
+		return min(a, b) < minChildren && a+b <= maxMergedChildren
 	}
 	a, b := n.used(), m.used()
-	return !n.large && !m.large && min(a, b) < minPage && a+b <= joinPage
+	return !n.large && !m.large && min(a, b) < minPage && a+b <= maxMergedPage
 }
 
 // join merges child k+1 into child k.
 func (l *List) join(in *inner, k int) {
-	a, b := &in.kids[k], &in.kids[k+1]
+	a, b := &in.children[k], &in.children[k+1]
 	l.own(a)
 	if a.in == nil {
 		a.page.join(&b.page)
 	} else {
-		seam := len(a.in.kids)
-		a.in.kids = append(a.in.kids, b.in.kids...)
+		seam := len(a.in.children)
+		a.in.children = append(a.in.children, b.in.children...)
 		a.in.counts = append(a.in.counts, b.in.counts...)
 		l.mergeSmall(a.in, seam)
 	}
 	in.counts[k] += in.counts[k+1]
-	in.kids = slices.Delete(in.kids, k+1, k+2)
+	in.children = slices.Delete(in.children, k+1, k+2)
 	in.counts = slices.Delete(in.counts, k+1, k+2)
 }
 
 // rebalance merges underfull nodes on the path to element i.
 func (l *List) rebalance(i int) {
 	l.own(&l.root)
-	l.rebalanceBelow(&l.root, i, l.n)
+	l.rebalanceSubtree(&l.root, i, l.n)
 	l.collapseRoot()
 }
 
-func (l *List) rebalanceBelow(n *node, i, size int) {
+func (l *List) rebalanceSubtree(n *node, i, size int) {
 	if n.in == nil {
 		return
 	}
 	k, at := n.in.child(i, size, false)
-	kid := &n.in.kids[k]
+	kid := &n.in.children[k]
 	l.own(kid)
-	l.rebalanceBelow(kid, at, n.in.counts[k])
+	l.rebalanceSubtree(kid, at, n.in.counts[k])
 	l.mergeSmall(n.in, k)
 }
 
 // collapseRoot removes roots that have a single child.
 func (l *List) collapseRoot() {
-	for l.root.in != nil && len(l.root.in.kids) == 1 {
-		l.root = l.root.in.kids[0]
+	for l.root.in != nil && len(l.root.in.children) == 1 {
+		l.root = l.root.in.children[0]
 	}
 }
 
@@ -291,8 +291,8 @@ func (l *List) unaccount(n *node) {
 		}
 		return
 	}
-	for i := range n.in.kids {
-		l.unaccount(&n.in.kids[i])
+	for i := range n.in.children {
+		l.unaccount(&n.in.children[i])
 	}
 }
 
@@ -309,8 +309,8 @@ func (n *node) ascend(i, size int, fn func(v []byte) bool) bool {
 		return true
 	}
 	k, at := n.in.child(i, size, false)
-	for ; k < len(n.in.kids); k++ {
-		if !n.in.kids[k].ascend(at, n.in.counts[k], fn) {
+	for ; k < len(n.in.children); k++ {
+		if !n.in.children[k].ascend(at, n.in.counts[k], fn) {
 			return false
 		}
 		at = 0
@@ -332,7 +332,7 @@ func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
 	}
 	k, at := n.in.child(i, size, true)
 	for ; k >= 0; k-- {
-		if !n.in.kids[k].descend(at, n.in.counts[k], fn) {
+		if !n.in.children[k].descend(at, n.in.counts[k], fn) {
 			return false
 		}
 		if k > 0 {

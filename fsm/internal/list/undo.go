@@ -25,10 +25,10 @@ func (l *List) logReplace(i int, old []byte) {
 
 // maxDeleteUndoRecords is the maximum number of elements that Delete saves individually in the undo
 // log. A larger deletion snapshots the list instead.
-const maxLoggedDeletes = 16
+const maxDeleteUndoRecords = 16
 
 func (l *List) logDelete(from, to int) {
-	if to-from > maxLoggedDeletes || l.log.Full() {
+	if to-from > maxDeleteUndoRecords || l.log.Full() {
 		l.logAll()
 		return
 	}

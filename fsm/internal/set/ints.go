@@ -8,14 +8,14 @@ import (
 // ints is a sorted array of distinct little-endian integers, like Redis's intset. The width is the
 // largest that any member has needed so far.
 type ints struct {
-	row   []byte
+	data  []byte
 	width uint8 // 2, 4 or 8 bytes
 }
 
-func (s ints) len() int { return len(s.row) / int(s.width) }
+func (s ints) len() int { return len(s.data) / int(s.width) }
 
 func (s ints) at(i int) int64 {
-	b := s.row[i*int(s.width):]
+	b := s.data[i*int(s.width):]
 	switch s.width {
 	case 2:
 		return int64(int16(binary.LittleEndian.Uint16(b)))
@@ -26,7 +26,7 @@ func (s ints) at(i int) int64 {
 }
 
 func (s ints) put(i int, n int64) {
-	b := s.row[i*int(s.width):]
+	b := s.data[i*int(s.width):]
 	switch s.width {
 	case 2:
 		binary.LittleEndian.PutUint16(b, uint16(n))
@@ -61,8 +61,8 @@ func (s ints) add(n int64) (ints, bool) {
 		s = s.widen(w)
 	}
 	from, w := i*int(s.width), int(s.width)
-	s.row = append(s.row, make([]byte, w)...)
-	copy(s.row[from+w:], s.row[from:len(s.row)-w])
+	s.data = append(s.data, make([]byte, w)...)
+	copy(s.data[from+w:], s.data[from:len(s.data)-w])
 	s.put(i, n)
 	return s, true
 }
@@ -72,14 +72,14 @@ func (s ints) remove(n int64) (ints, bool) {
 	i, ok := s.search(n)
 	if ok {
 		from, w := i*int(s.width), int(s.width)
-		s.row = append(s.row[:from], s.row[from+w:]...)
+		s.data = append(s.data[:from], s.data[from+w:]...)
 	}
 	return s, ok
 }
 
 // widen re-encodes the integers with a larger width.
 func (s ints) widen(width uint8) ints {
-	wide := ints{row: make([]byte, s.len()*int(width), (s.len()+1)*int(width)), width: width}
+	wide := ints{data: make([]byte, s.len()*int(width), (s.len()+1)*int(width)), width: width}
 	for i := range s.len() {
 		wide.put(i, s.at(i))
 	}
@@ -88,7 +88,7 @@ func (s ints) widen(width uint8) ints {
 
 // valid reports whether an untrusted array is well formed.
 func (s ints) valid() bool {
-	if s.width != 2 && s.width != 4 && s.width != 8 || len(s.row)%int(s.width) != 0 {
+	if s.width != 2 && s.width != 4 && s.width != 8 || len(s.data)%int(s.width) != 0 {
 		return false
 	}
 	for i := 1; i < s.len(); i++ {

@@ -30,19 +30,19 @@ const (
 
 // Set is a Redis set. Slices returned by its methods are valid until the next call.
 type Set struct {
-	ws     *dict.Workspace
-	form   uint8
-	width  uint8                  // integer width of an intset
-	n      int                    // member count of a packed set
-	bytes  int                    // memory of the records of a large set
-	memory []byte                 // the intset array or the pack.Seq
-	large  *dict.Table[dict.None] // nil unless the set is large
+	ws    *dict.Workspace
+	form  uint8
+	width uint8                  // integer width of an intset
+	n     int                    // member count of a packed set
+	bytes int                    // memory of the records of a large set
+	small []byte                 // the intset array or the pack.Seq
+	large *dict.Table[dict.None] // nil unless the set is large
 }
 
 // New returns an empty intset.
 func New(ws *dict.Workspace) *Set { return &Set{ws: ws, form: formInts, width: 2} }
 
-func (s *Set) ints() ints { return ints{s.memory, s.width} }
+func (s *Set) ints() ints { return ints{s.small, s.width} }
 
 // Len returns the number of members.
 func (s *Set) Len() int {
@@ -63,12 +63,12 @@ func (s *Set) Small() bool { return s.form != formLarge }
 
 // Size estimates the set's memory in bytes. It is the same on every replica.
 func (s *Set) Size() int {
-	const self = 64
-	return self + len(s.memory) + s.bytes
+	const headerSize = 64
+	return headerSize + len(s.small) + s.bytes
 }
 
 // Storage returns the table of a large set or the bytes of a small set, for prefetching.
-func (s *Set) Storage() (large *dict.Table[dict.None], small []byte) { return s.large, s.memory }
+func (s *Set) Storage() (large *dict.Table[dict.None], small []byte) { return s.large, s.small }
 
 // Has reports whether the set contains member.
 func (s *Set) Has(member []byte) (ok bool) {
@@ -79,7 +79,7 @@ func (s *Set) Has(member []byte) (ok bool) {
 			_, ok = s.ints().search(n)
 		}
 	case formPacked:
-		_, _, ok = pack.Seq(s.memory).Find(member, 1)
+		_, _, ok = pack.Seq(s.small).Find(member, 1)
 	default:
 		_, ok = s.large.Get(s.ws.Position(member), member)
 	}
@@ -100,26 +100,26 @@ func (s *Set) Add(member []byte, limits Limits) (added bool) {
 func (s *Set) addToInts(member []byte, limits Limits) (added bool) {
 	n, ok := decimal.ParseInt(member)
 	if !ok {
-		s.leaveInts(limits)
+		s.convertFromIntset(limits)
 		return s.Add(member, limits)
 	}
 	row, added := s.ints().add(n)
-	s.memory, s.width = row.row, row.width
+	s.small, s.width = row.data, row.width
 	if added && row.len() > min(limits.Ints, maxInts) {
-		s.leaveInts(limits)
+		s.convertFromIntset(limits)
 	}
 	return added
 }
 
 func (s *Set) addToPacked(member []byte, limits Limits) (added bool) {
-	if _, _, ok := pack.Seq(s.memory).Find(member, 1); ok {
+	if _, _, ok := pack.Seq(s.small).Find(member, 1); ok {
 		return false
 	}
-	if len(member) > limits.Value || s.n >= min(limits.Entries, pack.MaxMembers) || len(s.memory)+pack.Size(len(member)) > pack.MaxBytes {
-		s.enlarge()
+	if len(member) > limits.Value || s.n >= min(limits.Entries, pack.MaxMembers) || len(s.small)+pack.Size(len(member)) > pack.MaxBytes {
+		s.convertToLarge()
 		return s.put(member)
 	}
-	s.memory = pack.Seq(s.memory).Append(member)
+	s.small = pack.Seq(s.small).Append(member)
 	s.n++
 	return true
 }
@@ -145,16 +145,16 @@ func cost(member int) int { return member + dict.RecordCost(member, 0) }
 // Mix converts an intset, even an empty one, to a form that accepts any member.
 func (s *Set) Mix(limits Limits) {
 	if s.form == formInts {
-		s.leaveInts(limits)
+		s.convertFromIntset(limits)
 	}
 }
 
-// leaveInts converts an intset to the packed or large form.
-func (s *Set) leaveInts(limits Limits) {
+// convertFromIntset converts an intset to the packed or large form.
+func (s *Set) convertFromIntset(limits Limits) {
 	row := s.ints()
-	s.memory, s.width, s.form = nil, 0, formPacked
+	s.small, s.width, s.form = nil, 0, formPacked
 	if row.len() > min(limits.Entries, pack.MaxMembers) {
-		s.enlarge()
+		s.convertToLarge()
 	}
 	var text [maxIntLen]byte
 	for i := range row.len() {
@@ -162,10 +162,10 @@ func (s *Set) leaveInts(limits Limits) {
 	}
 }
 
-// enlarge converts a packed set to the large form.
-func (s *Set) enlarge() {
-	members := pack.Seq(s.memory)
-	s.form, s.large, s.memory, s.n = formLarge, dict.New[dict.None](), nil, 0
+// convertToLarge converts a packed set to the large form.
+func (s *Set) convertToLarge() {
+	members := pack.Seq(s.small)
+	s.form, s.large, s.small, s.n = formLarge, dict.New[dict.None](), nil, 0
 	for at := 0; at < len(members); {
 		var member []byte
 		member, at = members.Next(at)
@@ -179,7 +179,7 @@ func (s *Set) ConversionGrowth() int {
 	case formInts:
 		return s.ints().len() * cost(maxIntLen)
 	case formPacked:
-		return s.n*(dict.RecordCost(0, 0)+1) + len(s.memory)/10
+		return s.n*(dict.RecordCost(0, 0)+1) + len(s.small)/10
 	}
 	return 0
 }
@@ -192,13 +192,13 @@ func (s *Set) Delete(member []byte) (ok bool) {
 		if is {
 			var row ints
 			row, ok = s.ints().remove(n)
-			s.memory = row.row
+			s.small = row.data
 		}
 		return ok
 	case formPacked:
-		from, to, ok := pack.Seq(s.memory).Find(member, 1)
+		from, to, ok := pack.Seq(s.small).Find(member, 1)
 		if ok {
-			s.memory = pack.Seq(s.memory).Splice(from, to)
+			s.small = pack.Seq(s.small).Splice(from, to)
 			s.n--
 		}
 		return ok
@@ -222,7 +222,7 @@ func (s *Set) Each(fn func(member []byte) bool) {
 			}
 		}
 	case formPacked:
-		members := pack.Seq(s.memory)
+		members := pack.Seq(s.small)
 		for at := 0; at < len(members); {
 			var member []byte
 			if member, at = members.Next(at); !fn(member) {
@@ -255,7 +255,7 @@ func (s *Set) At(rank int) (member []byte) {
 		return strconv.AppendInt(nil, s.ints().at(rank), 10)
 	case formPacked:
 		for at := 0; rank >= 0; rank-- {
-			member, at = pack.Seq(s.memory).Next(at)
+			member, at = pack.Seq(s.small).Next(at)
 		}
 		return member
 	}
@@ -273,7 +273,7 @@ func (s *Set) Clone() *Set {
 	if s.form == formLarge {
 		c.large = s.large.Fork()
 	} else {
-		c.memory = bytes.Clone(s.memory)
+		c.small = bytes.Clone(s.small)
 	}
 	return &c
 }
@@ -281,10 +281,10 @@ func (s *Set) Clone() *Set {
 // Track records all further changes in log, which must be active.
 func (s *Set) Track(log *dict.UndoLog) {
 	before := *s
-	before.memory = log.Copy(s.memory)
+	before.small = log.Copy(s.small)
 	s.large.Track(log)
 	log.OnUndo(func() {
 		*s = before
-		s.memory = bytes.Clone(before.memory)
+		s.small = bytes.Clone(before.small)
 	})
 }

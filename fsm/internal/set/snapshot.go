@@ -20,7 +20,7 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	err := fn(head)
 	if s.form != formLarge {
 		if err == nil {
-			err = fn(s.memory)
+			err = fn(s.small)
 		}
 		return err
 	}
@@ -58,9 +58,9 @@ func (l *Loader) Add(part []byte) error {
 	case s.form == formLarge:
 		return s.load(member)
 	case s.form == formPacked:
-		s.memory, s.n = bytes.Clone(part), l.members
+		s.small, s.n = bytes.Clone(part), l.members
 	default:
-		s.memory = bytes.Clone(part)
+		s.small = bytes.Clone(part)
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (s *Stream) beginNode(n node) {
 
 // putEntry adds an entry to the last node. id must be the highest ID and data must be valid.
 func (s *Stream) putEntry(id ID, data []byte) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	key := id.key(&buf)
 	c := &s.ws.Cursor
 	if !c.SeekEnd(s.entries, id.MS, key) {

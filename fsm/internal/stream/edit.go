@@ -19,7 +19,7 @@ func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 	if !ok {
 		return e, false
 	}
-	s.share()
+	s.beginUndoEpoch()
 	if g.epoch != s.epoch { // shared with a clone
 		own := *g
 		own.epoch = s.epoch
@@ -54,7 +54,7 @@ func (e Editor) Deliver(id ID) {
 	if !e.last.Less(id) {
 		return
 	}
-	if e.read != Unknown && !e.s.deletedFrom(id) {
+	if e.read != Unknown && !e.s.hasTombstonesFrom(id) {
 		e.read++
 	} else if e.s.added > 0 {
 		e.read = e.s.ReadUpTo(id)
@@ -126,12 +126,12 @@ func (e Editor) dropPending(c *Consumer) {
 }
 
 // pendingCost returns the memory used by a pending entry with the given key length.
-func pendingCost(key int) int { return entryCost(key, pendingData) + entryCost(key, 0) }
+func pendingCost(key int) int { return entryCost(key, pendingDataSize) + entryCost(key, 0) }
 
 // Assign makes p pending for a consumer, taking it from its previous owner if any. The consumer
 // must have been made writable by Own.
 func (e Editor) Assign(p Pending, to *Consumer) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	key := p.ID.key(&buf)
 	old, exists := e.Find(p.ID)
 	if exists && old.consumer != to.number {
@@ -155,9 +155,9 @@ func (e Editor) Assign(p Pending, to *Consumer) {
 
 // Update inserts or updates the delivery time and count of a pending entry.
 func (e Editor) Update(p Pending) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	key := p.ID.key(&buf)
-	var data [pendingData]byte
+	var data [pendingDataSize]byte
 	b := binary.LittleEndian.AppendUint64(data[:0], p.consumer)
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Time))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Count))
@@ -183,7 +183,7 @@ func (e Editor) Ack(id ID) bool {
 	if !ok {
 		return false
 	}
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	key := id.key(&buf)
 	e.unlink(id, key, p.consumer)
 	c := &e.s.ws.Cursor

@@ -52,7 +52,7 @@ type Pending struct {
 	Time, Count int64
 }
 
-const pendingData = 24
+const pendingDataSize = 24
 
 // namePosition uses a name's first eight bytes as its table position, which keeps names sorted.
 func namePosition(name []byte) uint64 {
@@ -134,7 +134,7 @@ func (c *Consumer) PendingFrom(from ID) int { return c.pending.Len() - rank(c.pe
 
 // Find returns the pending entry with this ID.
 func (g *Group) Find(id ID) (p Pending, ok bool) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	r, ok := g.pending.Get(id.MS, id.key(&buf))
 	if ok {
 		p = readPending(id, r.Data)
@@ -180,7 +180,7 @@ func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
 
 // hasTombstonesFrom reports whether an entry with an ID >= id has been deleted, ignoring deletions
 // before the first live entry. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
-func (s *Stream) deletedFrom(id ID) bool {
+func (s *Stream) hasTombstonesFrom(id ID) bool {
 	return s.Len() > 0 && s.maxDeleted != ID{} && !s.maxDeleted.Less(s.First()) && !s.maxDeleted.Less(id)
 }
 
@@ -213,7 +213,7 @@ func (s *Stream) Lag(g *Group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
 	}
-	if g.read != Unknown && !s.deletedFrom(g.last) {
+	if g.read != Unknown && !s.hasTombstonesFrom(g.last) {
 		return int64(s.added) - g.read, true
 	}
 	if read := s.ReadUpTo(g.last); read != Unknown {

@@ -53,13 +53,13 @@ func (a ID) Append(b []byte) []byte {
 	return strconv.AppendUint(append(b, '-'), a.Seq, 10)
 }
 
-// maxKey is the maximum length of an ID's table key.
-const maxKey = 9
+// maxKeyLen is the maximum length of an ID's table key.
+const maxKeyLen = 9
 
 // key returns the table key of an ID, whose position is MS. Seq is usually small, so the key is a
 // length byte followed by the significant bytes of Seq, or empty for 0. The encoding preserves
 // order.
-func (a ID) key(buf *[maxKey]byte) []byte {
+func (a ID) key(buf *[maxKeyLen]byte) []byte {
 	n := (bits.Len64(a.Seq) + 7) / 8
 	if n == 0 {
 		return buf[:0]

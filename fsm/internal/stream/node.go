@@ -22,8 +22,8 @@ type node struct {
 	names pack.Seq
 }
 
-// nodeHead is the size of a node record before the names.
-const nodeHead = 44
+// nodeHeaderSize is the size of a node record before the names.
+const nodeHeaderSize = 44
 
 // newNode returns an empty node whose first entry will be (id, pairs).
 func newNode(id ID, pairs [][]byte) node {
@@ -60,19 +60,19 @@ func (n *node) full(pairs [][]byte, limits Limits) bool {
 
 // recordCost returns the memory used by the node's record.
 func (n *node) recordCost() int {
-	var buf [maxKey]byte
-	return entryCost(len(n.first.key(&buf)), nodeHead+len(n.names))
+	var buf [maxKeyLen]byte
+	return entryCost(len(n.first.key(&buf)), nodeHeaderSize+len(n.names))
 }
 
 // storeNode writes n to the node table, which holds every node except the tail.
 func (s *Stream) storeNode(n node) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	key := n.first.key(&buf)
 	c := &s.ws.Cursor
 	if !c.SeekEnd(s.nodes, n.first.MS, key) {
 		c.Seek(s.nodes, n.first.MS, key, nil)
 	}
-	var head [nodeHead]byte
+	var head [nodeHeaderSize]byte
 	b := binary.LittleEndian.AppendUint64(head[:0], n.last.MS)
 	b = binary.LittleEndian.AppendUint64(b, n.last.Seq)
 	b = binary.LittleEndian.AppendUint32(b, uint32(n.live))
@@ -93,7 +93,7 @@ func readNode(pos uint64, r dict.Record[dict.None]) node {
 		size:  int(binary.LittleEndian.Uint64(b[24:])),
 		cost:  int(binary.LittleEndian.Uint64(b[32:])),
 		n:     int(binary.LittleEndian.Uint32(b[40:])),
-		names: b[nodeHead:],
+		names: b[nodeHeaderSize:],
 	}
 }
 
@@ -103,7 +103,7 @@ func (s *Stream) nodeOf(id ID) (n node, next ID) {
 	if !id.Less(s.tail.first) {
 		return s.tail, MaxID
 	}
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	rank, found := s.nodes.Rank(id.MS, id.key(&buf))
 	if !found {
 		rank--
@@ -162,7 +162,7 @@ func (s *Stream) dropNode(n node) {
 
 // deleteRecord removes n from the node table.
 func (s *Stream) deleteRecord(n node) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	c := &s.ws.Cursor
 	c.Seek(s.nodes, n.first.MS, n.first.key(&buf), nil)
 	c.Delete()

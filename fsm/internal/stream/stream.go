@@ -134,7 +134,7 @@ func entryCost(key, data int) int { return key + data + dict.RecordCost(key, dat
 
 // Delete removes an entry and reports whether it existed.
 func (s *Stream) Delete(id ID) bool {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	c := &s.ws.Cursor
 	if !c.Seek(s.entries, id.MS, id.key(&buf), nil) {
 		return false
@@ -187,8 +187,8 @@ func (s *Stream) Track(log *dict.UndoLog) {
 	})
 }
 
-// share starts a new epoch if the undo log is active, so groups and consumers are copied on write.
-func (s *Stream) share() {
+// beginUndoEpoch starts a new epoch if the undo log is active, so groups and consumers are copied on write.
+func (s *Stream) beginUndoEpoch() {
 	if !s.shared && s.log.Active() {
 		s.epoch++
 		s.shared = true

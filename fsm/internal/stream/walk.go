@@ -50,7 +50,7 @@ func decode(id ID, data []byte, names pack.Seq) Entry {
 
 // Get returns the entry with the given ID.
 func (s *Stream) Get(id ID) (e Entry, ok bool) {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	r, ok := s.entries.Get(id.MS, id.key(&buf))
 	if !ok {
 		return e, false
@@ -61,7 +61,7 @@ func (s *Stream) Get(id ID) (e Entry, ok bool) {
 
 // Has reports whether the entry exists.
 func (s *Stream) Has(id ID) bool {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	_, ok := s.entries.Get(id.MS, id.key(&buf))
 	return ok
 }
@@ -78,7 +78,7 @@ func (s *Stream) Count(from, to ID) int {
 func (s *Stream) rank(id ID) int { return rank(s.entries, id) }
 
 func rank(t *dict.Table[dict.None], id ID) int {
-	var buf [maxKey]byte
+	var buf [maxKeyLen]byte
 	n, _ := t.Rank(id.MS, id.key(&buf))
 	return n
 }

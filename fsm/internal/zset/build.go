@@ -55,7 +55,7 @@ func (b *Builder) Delete(member []byte) {
 // be used after that.
 func (b *Builder) Done(limits Limits) *Set {
 	s := New(b.ws)
-	if b.Len() <= min(limits.Entries, pack.MaxMembers) && b.within(limits.Value) && b.packedSize() <= pack.MaxBytes {
+	if b.Len() <= min(limits.Entries, pack.MaxMembers) && b.membersFit(limits.Value) && b.packedSize() <= pack.MaxBytes {
 		b.fill(s)
 		return s
 	}
@@ -93,8 +93,8 @@ func (b *Builder) packedSize() (n int) {
 	return n
 }
 
-// within reports whether every member is at most n bytes long.
-func (b *Builder) within(n int) bool {
+// membersFit reports whether every member is at most n bytes long.
+func (b *Builder) membersFit(n int) bool {
 	if b.longest <= n {
 		return true
 	}

@@ -22,8 +22,8 @@ func (b *LexBound) compare(c *LexBound) int {
 	return bytes.Compare(b.Member, c.Member)
 }
 
-// above reports whether member satisfies b as a lower bound.
-func (b *LexBound) above(member []byte) bool {
+// allowsAsMin reports whether member satisfies b as a lower bound.
+func (b *LexBound) allowsAsMin(member []byte) bool {
 	if b.Edge != 0 {
 		return b.Edge < 0
 	}
@@ -31,8 +31,8 @@ func (b *LexBound) above(member []byte) bool {
 	return c > 0 || c == 0 && !b.Open
 }
 
-// below reports whether member satisfies b as an upper bound.
-func (b *LexBound) below(member []byte) bool {
+// allowsAsMax reports whether member satisfies b as an upper bound.
+func (b *LexBound) allowsAsMax(member []byte) bool {
 	if b.Edge != 0 {
 		return b.Edge > 0
 	}
@@ -76,17 +76,17 @@ func (s *Set) lexRank(b *LexBound, inclusive bool) int {
 func (s *Set) scanLex(low, high *LexBound, reverse bool) (from, to int) {
 	first, _, _ := s.At(0)
 	last, _, _ := s.At(s.n - 1)
-	if !low.above(last) || !high.below(first) {
+	if !low.allowsAsMin(last) || !high.allowsAsMax(first) {
 		return 0, 0
 	}
 	if reverse {
 		to, from = s.n, s.n
 		s.Descend(0, s.n, func(m []byte, _ float64) bool {
 			switch {
-			case from == to && !high.below(m):
+			case from == to && !high.allowsAsMax(m):
 				to, from = to-1, from-1
 				return true
-			case !low.above(m):
+			case !low.allowsAsMin(m):
 				return false
 			}
 			from--
@@ -96,10 +96,10 @@ func (s *Set) scanLex(low, high *LexBound, reverse bool) (from, to int) {
 	}
 	s.Each(func(m []byte, _ float64) bool {
 		switch {
-		case from == to && !low.above(m):
+		case from == to && !low.allowsAsMin(m):
 			from, to = from+1, to+1
 			return true
-		case !high.below(m):
+		case !high.allowsAsMax(m):
 			return false
 		}
 		to++
@@ -148,11 +148,11 @@ func (s *Set) BetweenLex(low, high *LexBound, w LexWalk) (from, to int) {
 	}
 	if w.Reverse {
 		to = max(start-w.Skip+1, 0)
-		s.Descend(0, to, count(low.above))
+		s.Descend(0, to, count(low.allowsAsMin))
 		return to - n, to
 	}
 	from = min(start+w.Skip, s.Len())
-	s.Ascend(from, s.Len(), count(high.below))
+	s.Ascend(from, s.Len(), count(high.allowsAsMax))
 	return from, from + n
 }
 
@@ -195,10 +195,10 @@ func (s *Set) RemovedByLex(low, high *LexBound) (from, to int) {
 	if s.byMember == nil || s.equalScores() {
 		return s.BetweenLex(low, high, LexWalk{Limit: -1})
 	}
-	from = s.partitionPoint(func(m []byte) bool { return !low.above(m) })
+	from = s.partitionPoint(func(m []byte) bool { return !low.allowsAsMin(m) })
 	to = from
 	s.Ascend(from, s.Len(), func(m []byte, _ float64) bool {
-		if high.below(m) {
+		if high.allowsAsMax(m) {
 			to++
 			return true
 		}
@@ -224,21 +224,21 @@ func (s *Set) equalScores() bool {
 // redis/src/t_zset.c:zzlFirstInLexRange, zslFirstInLexRange and related functions.
 func (s *Set) lexStart(low, high *LexBound, reverse bool) (rank int, ok bool) {
 	first, _, _ := s.At(0)
-	belowHigh := high.below(first)
+	belowHigh := high.allowsAsMax(first)
 	last, _, _ := s.At(s.Len() - 1)
-	if !belowHigh || !low.above(last) {
+	if !belowHigh || !low.allowsAsMin(last) {
 		return 0, false
 	}
 	switch {
 	case s.byMember == nil:
 		rank = s.nearest(low, high, reverse)
 	case reverse:
-		rank = s.partitionPoint(high.below) - 1
+		rank = s.partitionPoint(high.allowsAsMax) - 1
 	default:
-		rank = s.partitionPoint(func(m []byte) bool { return !low.above(m) })
+		rank = s.partitionPoint(func(m []byte) bool { return !low.allowsAsMin(m) })
 	}
 	m, _, ok := s.At(rank)
-	return rank, ok && low.above(m) && high.below(m)
+	return rank, ok && low.allowsAsMin(m) && high.allowsAsMax(m)
 }
 
 // partitionPoint binary-searches for a rank at which the predicate changes from true to false. It
@@ -262,7 +262,7 @@ func (s *Set) nearest(low, high *LexBound, reverse bool) (rank int) {
 	if reverse {
 		rank = s.n - 1
 		s.Descend(0, s.n, func(m []byte, _ float64) bool {
-			if high.below(m) {
+			if high.allowsAsMax(m) {
 				return false
 			}
 			rank--
@@ -271,7 +271,7 @@ func (s *Set) nearest(low, high *LexBound, reverse bool) (rank int) {
 		return rank
 	}
 	s.Each(func(m []byte, _ float64) bool {
-		if low.above(m) {
+		if low.allowsAsMin(m) {
 			return false
 		}
 		rank++

@@ -12,7 +12,7 @@ func (s *Set) Rank(member []byte) (rank int, score float64, ok bool) {
 		if score, ok = s.Score(member); !ok {
 			return 0, 0, false
 		}
-		rank, _ = s.byScore.Rank(order(score), member)
+		rank, _ = s.byScore.Rank(sortableScore(score), member)
 		return rank, score, true
 	}
 	s.Each(func(m []byte, f float64) bool {
@@ -109,15 +109,15 @@ type Bound struct {
 // Between returns the half-open rank range [from, to) of the members with scores between two
 // bounds.
 func (s *Set) Between(low, high Bound) (from, to int) {
-	from, to = s.below(low.Score, low.Open), s.below(high.Score, !high.Open)
+	from, to = s.countBelow(low.Score, low.Open), s.countBelow(high.Score, !high.Open)
 	return from, max(from, to)
 }
 
-// below returns the number of members whose score is less than score, or also equal if orEqual is
+// countBelow returns the number of members whose score is less than score, or also equal if orEqual is
 // set.
-func (s *Set) below(score float64, orEqual bool) (n int) {
+func (s *Set) countBelow(score float64, orEqual bool) (n int) {
 	if s.byMember != nil {
-		end := order(score)
+		end := sortableScore(score)
 		if orEqual {
 			end++
 		}

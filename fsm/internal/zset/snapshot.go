@@ -159,7 +159,7 @@ func (p *parser) member(part pack.Seq) (member []byte, score float64, err error)
 	if member, score, _, err = pair(part, 0); err != nil {
 		return nil, 0, err
 	}
-	pos := order(score)
+	pos := sortableScore(score)
 	if p.members > 0 && (pos < p.lastOrder || pos == p.lastOrder && bytes.Compare(member, p.last) <= 0) {
 		return nil, 0, errors.New("sorted set members are out of order")
 	}

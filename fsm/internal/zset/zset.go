@@ -113,7 +113,7 @@ func (s *Set) SetAt(p Location, member []byte, score float64, limits Limits) (cr
 	case p.Found:
 		s.small = s.small.Splice(p.from, p.to)
 	case s.n+1 > min(limits.Entries, pack.MaxMembers) || len(member) > limits.Value || len(s.small)+smallSize(len(member)) > pack.MaxBytes:
-		s.enlarge()
+		s.convertToLarge()
 		return s.put(s.ws.Position(member), member, score)
 	default:
 		s.n++
@@ -181,7 +181,7 @@ func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
 // putScore adds a member to byScore, which must not contain it.
 func (s *Set) putScore(member []byte, score float64) {
 	c := &s.ws.Cursor
-	c.Seek(s.byScore, order(score), member, nil)
+	c.Seek(s.byScore, sortableScore(score), member, nil)
 	c.Put(member, nil, sign(score), nil)
 	s.bytes += scoreCost(len(member), score)
 }
@@ -189,13 +189,13 @@ func (s *Set) putScore(member []byte, score float64) {
 // dropScore removes a member's record from byScore.
 func (s *Set) dropScore(member []byte, score float64) {
 	c := &s.ws.Cursor
-	c.Seek(s.byScore, order(score), member, nil)
+	c.Seek(s.byScore, sortableScore(score), member, nil)
 	c.Delete()
 	s.bytes -= scoreCost(len(member), score)
 }
 
-// enlarge converts a small set to the large encoding.
-func (s *Set) enlarge() {
+// convertToLarge converts a small set to the large encoding.
+func (s *Set) convertToLarge() {
 	small := s.small
 	s.byMember, s.byScore = dict.New[dict.None](), dict.New[dict.None]()
 	s.small, s.n = nil, 0
@@ -314,8 +314,8 @@ func decode(data []byte) float64 { return math.Float64frombits(binary.LittleEndi
 
 const signBit = 1 << 63
 
-// order maps a score to a uint64 with the same ordering. 0 and -0 map to the same value.
-func order(score float64) uint64 {
+// sortableScore maps a score to a uint64 with the same ordering. 0 and -0 map to the same value.
+func sortableScore(score float64) uint64 {
 	bits := math.Float64bits(score)
 	switch {
 	case score == 0:

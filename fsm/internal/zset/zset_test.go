@@ -177,7 +177,7 @@ func equalLex(t *testing.T, r *rand.Rand, s *Set, want model) {
 		low, high := bound(), bound()
 		var inside model
 		for _, p := range want {
-			if low.above([]byte(p.member)) && high.below([]byte(p.member)) {
+			if low.allowsAsMin([]byte(p.member)) && high.allowsAsMax([]byte(p.member)) {
 				inside = append(inside, p)
 			}
 		}
@@ -313,12 +313,12 @@ func TestOrder(t *testing.T) {
 		math.SmallestNonzeroFloat64, 1, math.Nextafter(1, 2), 2, 1 << 53, math.MaxFloat64, math.Inf(1),
 	}
 	for i, a := range scores {
-		if back := scoreOf(order(a), sign(a)); math.Float64bits(back) != math.Float64bits(a) {
+		if back := scoreOf(sortableScore(a), sign(a)); math.Float64bits(back) != math.Float64bits(a) {
 			t.Errorf("%v came back as %v", a, back)
 		}
 		for _, b := range scores[i:] {
-			if a < b != (order(a) < order(b)) || a == b != (order(a) == order(b)) {
-				t.Errorf("%v and %v: %x, %x", a, b, order(a), order(b))
+			if a < b != (sortableScore(a) < sortableScore(b)) || a == b != (sortableScore(a) == sortableScore(b)) {
+				t.Errorf("%v and %v: %x, %x", a, b, sortableScore(a), sortableScore(b))
 			}
 		}
 	}
