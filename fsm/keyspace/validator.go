@@ -53,7 +53,7 @@ func (v *Validator) LoadItem(db int, it Item) error {
 	// Ascending order rules out duplicates.
 	pos := v.space.position(it.Key)
 	if v.stored[db] > 0 && (pos < v.pos || pos == v.pos && bytes.Compare(it.Key, v.key) <= 0) {
-		return errors.New("duplicate or out-of-order key")
+		return errors.New("the key is repeated or out of order")
 	}
 	v.pos, v.key = pos, bigcopy.Append(v.key[:0], it.Key)
 	v.stored[db]++

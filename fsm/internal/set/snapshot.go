@@ -114,7 +114,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errDuplicate = errors.New("duplicate set member")
+var errDuplicate = errors.New("set with the same member twice")
 
 // parser decodes and validates the parts of one set.
 type parser struct {
@@ -130,13 +130,13 @@ func (p *parser) parse(part pack.Seq) (member []byte, err error) {
 		return nil, p.head(part)
 	case p.form == formLarge:
 		if n, ok := part.Count(); !ok || n != 1 {
-			return nil, errors.New("invalid set member")
+			return nil, errors.New("invalid member of a set")
 		}
 		p.members++
 		member, _ = part.Next(0)
 		return member, nil
 	case p.members > 0:
-		return nil, errors.New("unexpected data after small set")
+		return nil, errors.New("small set in two pieces")
 	case p.form == formInts:
 		return nil, p.ints(ints{part, p.width})
 	}
@@ -145,7 +145,7 @@ func (p *parser) parse(part pack.Seq) (member []byte, err error) {
 
 func (p *parser) finish() error {
 	if p.members == 0 {
-		return errors.New("set has no members")
+		return errors.New("set without members")
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (p *parser) head(part []byte) error {
 		p.width = part[1]
 	case len(part) == 1 && (part[0] == formPacked || part[0] == formLarge):
 	default:
-		return fmt.Errorf("invalid set header %.16x", part)
+		return fmt.Errorf("set of the form %.16x", part)
 	}
 	p.form = part[0]
 	return nil
@@ -164,7 +164,7 @@ func (p *parser) head(part []byte) error {
 
 func (p *parser) ints(row ints) error {
 	if !row.valid() {
-		return errors.New("invalid intset")
+		return errors.New("invalid row of integers")
 	}
 	p.members = row.len()
 	return nil
