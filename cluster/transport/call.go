@@ -133,7 +133,7 @@ var errNeverQueued = fmt.Errorf("%w before the request was sent", ErrConnLost)
 // newCaller starts the goroutines of a call stream. It closes l on error.
 func newCaller(l *link) (*caller, error) {
 	c := &caller{link: l, out: newOutbox(l.Conn), created: time.Now(), pending: map[uint64]func(reply){}}
-	write := func() { c.out.run(l, l.t.limits.stuck, c.touch) }
+	write := func() { c.out.run(l, l.t.limits.stallTimeout, c.touch) }
 	if !l.t.spawn(c.read) || !l.t.spawn(write) || !l.t.spawn(c.watch) {
 		c.close()
 		return nil, notSent{ErrClosed}
@@ -166,8 +166,8 @@ func (c *caller) call(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 	return nil, ctx.Err()
 }
 
-// send queues a request. Unless send returns an error, done is called exactly once, with the
-// response or a lost reply. done must not block.
+// send queues a request. Unless send returns an error, done is called exactly once, when the
+// response arrives or the connection is lost. done must not block.
 func (c *caller) send(h header, req []byte, done func(reply)) (id uint64, err error) {
 	if h.id = c.register(done); h.id == 0 {
 		return 0, notSent{errNeverQueued}
@@ -240,7 +240,7 @@ func (c *caller) read() {
 		if err != nil || h.size > MaxMessage || h.typ != frameResponse && h.typ != framePong {
 			return
 		}
-		body, err := readBody(r, int(h.size), firstChunk)
+		body, err := readBody(r, int(h.size), initialBodyAlloc)
 		if err != nil {
 			return
 		}
@@ -261,8 +261,8 @@ func (r activityReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// touch records that the peer is alive: data arrived, or a large write made progress. Writes count
-// because a ping would queue behind them.
+// touch records that the peer is alive: data arrived, or a large write made progress. Write
+// progress counts as activity because a ping would be queued behind the write.
 func (c *caller) touch() { c.lastActive.Store(int64(time.Since(c.created))) }
 
 // watch pings the peer when calls are pending and the connection is silent, and closes the
@@ -281,7 +281,7 @@ func (c *caller) watch() {
 		silent := time.Since(c.created) - max(since, time.Duration(c.lastActive.Load()))
 		switch {
 		case !waiting || silent < lim.ping:
-		case silent > lim.stuck:
+		case silent > lim.stallTimeout:
 			c.link.t.log.Warn("closing unresponsive peer connection", "node", c.link.peer.ID, "address", c.link.dialed)
 			c.close()
 			return

@@ -217,7 +217,7 @@ func TestTooManyHandlers(t *testing.T) {
 // A handler may run far longer than the silence timeout, because pings keep the connection open.
 func TestSlowHandlerIsNotStuck(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		_, n1, n2 := pair(t, func(n *Transport) { n.limits.ping, n.limits.stuck = 20*time.Millisecond, 300*time.Millisecond })
+		_, n1, n2 := pair(t, func(n *Transport) { n.limits.ping, n.limits.stallTimeout = 20*time.Millisecond, 300*time.Millisecond })
 		n2.Handle(5, false, func(ctx context.Context, _ Peer, _ []byte) ([]byte, error) {
 			select {
 			case <-ctx.Done():
@@ -236,7 +236,7 @@ func TestSlowHandlerIsNotStuck(t *testing.T) {
 func TestStuckConnection(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		b := newBook()
-		n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.ping, n.limits.stuck = 10*time.Millisecond, 80*time.Millisecond })
+		n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.ping, n.limits.stallTimeout = 10*time.Millisecond, 80*time.Millisecond })
 		start(t, b, Identity{"node3", "X"}, "")
 		b.set("node2", fake(t, func(c net.Conn) {
 			readHello(c)

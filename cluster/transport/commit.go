@@ -12,7 +12,7 @@ import (
 // which would delay the follower's clients.
 type commitTracker struct {
 	mu    sync.Mutex                // guards the fields below
-	next  raft.AppendEntriesRequest // an empty request that follows the last stored entries
+	next  raft.AppendEntriesRequest // an empty AppendEntries request positioned after the last stored entry
 	term  uint64                    // newest term passed to Committed
 	index uint64                    // highest commit index reported for term
 }

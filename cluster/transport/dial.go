@@ -65,7 +65,7 @@ func (t *Transport) dial(ctx context.Context, r dialRequest) (*link, error) {
 		return nil, notSent{err}
 	}
 	c = rawconn.Wrap(c)
-	setSocketOptions(c, t.limits.unacked)
+	setSocketOptions(c, t.limits.userTimeout)
 	c.SetDeadline(time.Now().Add(t.limits.handshake))
 	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	var l *link
@@ -116,7 +116,7 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 		refused.Reason, refused.Cause = RefusedOwnCert, remote
 		return nil, refused
 	}
-	if errors.Is(err, errForeign) {
+	if errors.Is(err, errUnknownProtocol) {
 		refused.Reason = RefusedForeign
 		return nil, refused
 	}

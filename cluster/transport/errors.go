@@ -49,8 +49,8 @@ const (
 	RefusedNoTLS                       // the peer uses TLS but this node does not
 	RefusedTLS                         // this node uses TLS but the peer does not
 	RefusedName                        // one side presented another node's certificate
-	RefusedPeerCert                    // this node rejects the peer's certificate; never sent
-	RefusedOwnCert                     // the peer rejects this node's certificate; never sent
+	RefusedPeerCert                    // this node rejects the peer's certificate; not sent on the wire
+	RefusedOwnCert                     // the peer rejects this node's certificate; not sent on the wire
 	RefusedInstance                    // one of the two processes is not admitted
 )
 

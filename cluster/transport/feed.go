@@ -71,7 +71,7 @@ func newFeed(l *link) *Feed {
 	return &Feed{link: l, out: out, in: bufio.NewReaderSize(l, 32<<10), head: make([]byte, headerSize)}
 }
 
-func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stuck, func() {}) }
+func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stallTimeout, func() {}) }
 
 // ID returns the peer's node ID.
 func (f *Feed) ID() string { return f.link.peer.ID }
@@ -92,7 +92,7 @@ func (f *Feed) Receive() (code uint8, body []byte, err error) {
 	}
 	n := int(h.size)
 	if n > maxReusedBody {
-		body, err = readBody(f.in, n, firstChunk)
+		body, err = readBody(f.in, n, initialBodyAlloc)
 		return h.code, body, err
 	}
 	if cap(f.body) < n {

@@ -10,10 +10,10 @@ import (
 const MaxMessage = 32 << 20
 
 const (
-	maxIntroRequest = 64 << 10 // request size limit on an introduction stream
-	maxQueued       = 64 << 20 // bytes queued for writing per connection
-	headerSize      = 20
-	firstChunk      = 64 << 10 // initial allocation for a frame body
+	maxIntroRequest  = 64 << 10 // request size limit on an introduction stream
+	maxQueued        = 64 << 20 // bytes queued for writing per connection
+	headerSize       = 20
+	initialBodyAlloc = 64 << 10 // initial allocation for a frame body
 )
 
 // Frame types on call and introduction streams.
@@ -29,7 +29,7 @@ const (
 const (
 	statusOK          = iota
 	statusError       // the body is the handler's error text
-	statusUnknownKind // from here on, no handler ran
+	statusUnknownKind // this status and the following ones mean that no handler ran
 	statusMembersOnly
 	statusBusy
 )

@@ -10,9 +10,9 @@ import (
 
 // A copied data directory lets two processes run as the same node. To tell them apart, each process
 // picks a random instance ID at startup and sends it in every handshake. Config.IsCurrent decides
-// which instance is the node. Other instances exchange no Raft traffic, and neither does this
-// process until Admit is called. An early stream is held briefly rather than refused, because a
-// refusal would make Raft back off.
+// which instance is the legitimate one. Other instances exchange no Raft traffic, and neither does
+// this process until Admit is called. A Raft stream opened before then is held briefly rather than
+// refused, because a refusal would make Raft back off.
 
 // errNotAdmitted is returned for Raft streams dialed before Admit.
 var errNotAdmitted = notSent{errors.New("not admitted yet: waiting for peers to confirm that this is the node's only process")}
@@ -41,8 +41,8 @@ func (g *gate) update(open bool) {
 	g.changed = make(chan struct{})
 }
 
-// wait blocks until the gate is open and the optional condition ready holds. It returns false after
-// limit, or once ctx or closed is done.
+// wait blocks until the gate is open and the optional ready callback returns true. It returns false
+// if the time limit expires, ctx is done or the closed channel is closed.
 func (g *gate) wait(ctx context.Context, closed <-chan struct{}, limit time.Duration, ready func() bool) bool {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()

@@ -43,7 +43,7 @@ type hello struct {
 // checkID rejects a node ID that the handshake cannot encode.
 func checkID(id string) error {
 	if id == "" || len(id) > 255 || strings.ContainsRune(id, 0) {
-		return fmt.Errorf("bad node id %q", id)
+		return fmt.Errorf("invalid node ID %q", id)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func readHello(r io.Reader) (h hello, err error) {
 		return h, errTLS
 	}
 	if string(head[:len(magic)]) != magic {
-		return h, errForeign
+		return h, errUnknownProtocol
 	}
 	h.version = head[len(magic)]
 	body, err := readHelloBody(r, head[len(magic)+1:])
@@ -85,7 +85,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	h.peer = d.peer()
 	h.dir = d.optionalString()
 	if d.bad {
-		return h, errForeign
+		return h, errUnknownProtocol
 	}
 	return h, nil
 }
@@ -114,7 +114,7 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 	var head [len(magic) + 4]byte
 	n, err := io.ReadFull(r, head[:])
 	if k := min(n, len(magic)); string(head[:k]) != magic[:k] {
-		return a, errForeign
+		return a, errUnknownProtocol
 	}
 	if err != nil {
 		return a, err
@@ -129,22 +129,22 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 	a.peer = d.peer()
 	a.dir = d.optionalString()
 	if d.bad {
-		return a, errForeign
+		return a, errUnknownProtocol
 	}
 	return a, nil
 }
 
 var (
-	errForeign = errors.New("not the node-to-node protocol")
-	errTLS     = errors.New("unexpected TLS handshake")
-	errTooLong = errors.New("identity or address too long for a handshake")
+	errUnknownProtocol = errors.New("unrecognized handshake protocol")
+	errTLS             = errors.New("unexpected TLS handshake")
+	errTooLong         = errors.New("identity or address too long for a handshake")
 )
 
 // readHelloBody reads a handshake body whose length is encoded in size.
 func readHelloBody(r io.Reader, size []byte) ([]byte, error) {
 	n := binary.LittleEndian.Uint16(size)
 	if n > maxHelloBody {
-		return nil, errForeign
+		return nil, errUnknownProtocol
 	}
 	body := make([]byte, n)
 	_, err := io.ReadFull(r, body)

@@ -190,7 +190,7 @@ func TestHandshakeDeadline(t *testing.T) {
 // Peers that connect and send nothing cannot lock members out.
 func TestIdleHandshakesAreEvicted(t *testing.T) {
 	b := newBook()
-	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.handshakes, n.limits.handshake = 4, time.Minute })
+	n := start(t, b, Identity{"node1", "X"}, "", func(n *Transport) { n.limits.maxHandshakes, n.limits.handshake = 4, time.Minute })
 	m := start(t, b, Identity{"node2", "X"}, "")
 	var loris []net.Conn
 	for range 20 {
@@ -209,7 +209,7 @@ func TestIdleHandshakesAreEvicted(t *testing.T) {
 }
 
 func TestInboundCaps(t *testing.T) {
-	n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.accepted, n.limits.intros = 3, 1 })
+	n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.maxInbound, n.limits.maxIntros = 3, 1 })
 	intro := hello{version: protocolVersion, stream: streamIntro, peer: Peer{"s", "", ""}}
 	call := hello{version: protocolVersion, stream: streamCall, receiver: "node1", peer: Peer{"node2", "X", ""}}
 	for i, step := range []struct {
@@ -255,12 +255,12 @@ func TestOversizedFrame(t *testing.T) {
 // A frame that declares 32 MiB but delivers ten bytes allocates little memory.
 func TestDeclaredSizeIsNotAllocated(t *testing.T) {
 	r := bytes.NewReader(make([]byte, 100<<10))
-	if got, err := readBody(r, MaxMessage, firstChunk); err == nil || len(got) > 256<<10 {
+	if got, err := readBody(r, MaxMessage, initialBodyAlloc); err == nil || len(got) > 256<<10 {
 		t.Errorf("readBody: %d bytes, %v", len(got), err)
 	}
 	for _, n := range []int{0, 1, 64 << 10, 64<<10 + 1, 300 << 10} {
 		want := bytes.Repeat([]byte("abc"), n)[:n]
-		got, err := readBody(bytes.NewReader(append(want, 'z')), n, firstChunk)
+		got, err := readBody(bytes.NewReader(append(want, 'z')), n, initialBodyAlloc)
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("readBody(%d): %d bytes, %v", n, len(got), err)
 		}
@@ -280,9 +280,9 @@ func TestNewErrors(t *testing.T) {
 		want string
 	}{
 		{"port taken", Config{Addr: taken.Addr().String(), Self: Identity{ID: "a"}, Resolve: resolve}, taken.Addr().String() + ": address already in use"},
-		{"no id", Config{Addr: "127.0.0.1:0", Resolve: resolve}, "bad node id"},
-		{"long id", Config{Addr: "127.0.0.1:0", Self: Identity{ID: strings.Repeat("x", 256)}, Resolve: resolve}, "bad node id"},
-		{"long address", Config{Addr: "127.0.0.1:0", Advertise: strings.Repeat("x", 256), Self: Identity{ID: "a"}, Resolve: resolve}, "to advertise"},
+		{"no id", Config{Addr: "127.0.0.1:0", Resolve: resolve}, "invalid node ID"},
+		{"long id", Config{Addr: "127.0.0.1:0", Self: Identity{ID: strings.Repeat("x", 256)}, Resolve: resolve}, "invalid node ID"},
+		{"long address", Config{Addr: "127.0.0.1:0", Advertise: strings.Repeat("x", 256), Self: Identity{ID: "a"}, Resolve: resolve}, "invalid Raft advertise address"},
 		{"bad address", Config{Addr: "nonsense", Self: Identity{ID: "a"}, Resolve: resolve}, "node-to-node address"},
 		{"no Resolve", Config{Addr: "127.0.0.1:0", Self: Identity{ID: "a"}}, "Resolve"},
 	}

@@ -104,7 +104,7 @@ func start(t testing.TB, b *book, self Identity, addr string, tweak ...func(*Tra
 	}
 	if simulated == nil { // a busy machine must not trigger these timeouts
 		l := &n.limits
-		l.dial, l.handshake, l.rpc, l.stuck, l.unacked = 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout
+		l.dial, l.handshake, l.rpc, l.stallTimeout, l.userTimeout = 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout, 2*hangTimeout
 	}
 	t.Cleanup(func() { n.Close() })
 	b.set(self.ID, n.Addr())

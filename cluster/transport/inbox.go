@@ -98,9 +98,9 @@ func (t *Transport) header() raft.RPCHeader {
 // Campaign starts an election immediately by injecting a TimeoutNow RPC, as in a leadership
 // transfer: there is no pre-vote, and peers vote even if they have a leader.
 //
-// That could depose a healthy leader, so Campaign calls allowed right before each attempt and
-// delivers the RPC only to an idle main loop, which cannot be processing an event that allowed
-// missed. It returns false if allowed does or if ctx is done first.
+// That could depose a healthy leader, so Campaign checks the allowed callback right before each
+// attempt. It delivers the RPC only while the main loop is idle, so the loop cannot be processing
+// an event that the check missed. Campaign returns false if the check fails or ctx is done first.
 func (t *Transport) Campaign(ctx context.Context, allowed func() bool) bool {
 	const again = time.Millisecond
 	r := t.currentRaft()

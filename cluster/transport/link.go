@@ -54,8 +54,8 @@ type linkRegistry struct {
 	open     map[*link]struct{} // guarded by node.mu
 }
 
-// add registers l, or returns a refusal if its handshake has become stale. If the Transport is
-// closed, add closes l and returns 0.
+// add registers l, or returns the reason for refusing it, such as an identity change since the
+// handshake. If the Transport is closed, add closes l and returns 0.
 func (r *linkRegistry) add(l *link) Refusal {
 	r.node.mu.Lock()
 	defer r.node.mu.Unlock()
@@ -89,7 +89,7 @@ func (r *linkRegistry) fullLocked(s stream) bool {
 		}
 	}
 	// Non-members have a separate limit so that they cannot crowd out members.
-	return accepted >= r.limits.accepted || s == streamIntro && intros >= r.limits.intros
+	return accepted >= r.limits.maxInbound || s == streamIntro && intros >= r.limits.maxIntros
 }
 
 // remove unregisters l and reports whether it was the last inbound connection from a member.

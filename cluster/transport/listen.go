@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// acceptor accepts connections and limits how many are in their handshake.
+// acceptor accepts connections and limits the number of concurrent handshakes.
 type acceptor struct {
 	node        *localNode
 	limits      *limits
@@ -51,7 +51,7 @@ func (a *acceptor) run() {
 func (a *acceptor) startHandshake(c net.Conn) {
 	a.node.mu.Lock()
 	var oldest net.Conn
-	if len(a.handshaking) >= a.limits.handshakes {
+	if len(a.handshaking) >= a.limits.maxHandshakes {
 		oldest = a.handshaking[0]
 		a.handshaking = slices.Delete(a.handshaking, 0, 1)
 	}
@@ -78,7 +78,7 @@ func (a *acceptor) endHandshake(c net.Conn) bool {
 
 // serveConn performs the server handshake and then serves the stream.
 func (t *Transport) serveConn(accepted net.Conn) {
-	setSocketOptions(accepted, t.limits.unacked)
+	setSocketOptions(accepted, t.limits.userTimeout)
 	accepted.SetDeadline(time.Now().Add(t.limits.handshake))
 	c, err := t.tls.server(accepted)
 	var h hello

@@ -10,15 +10,15 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// outbox queues frames for a connection and coalesces the frames queued during one write into the
-// next. When the outbox is idle, put attempts a non-blocking write itself, which is cheaper than
-// waking the writer goroutine (run).
+// outbox queues frames for a connection. Frames that are queued while a write is in progress are
+// coalesced into the next write. When the outbox is idle, put attempts a non-blocking write itself,
+// which is cheaper than waking the writer goroutine (run).
 type outbox struct {
 	direct syscall.RawConn // nil if non-blocking writes are unavailable
 	// coalesce makes run yield before writing, so that more frames share the write.
 	coalesce bool
-	wake     chan struct{} // capacity 1; signals that buf is non-empty
-	done     chan struct{} // closed by close
+	wake     chan struct{} // capacity 1; signals the writer goroutine that buf is non-empty
+	done     chan struct{} // closed when the outbox is closed
 
 	mu      sync.Mutex // guards the fields below
 	buf     []byte
@@ -58,12 +58,12 @@ func (o *outbox) put(h header, body []byte) error {
 		o.mu.Unlock()
 		return nil
 	}
-	left := true
+	remaining := true
 	if o.direct != nil && len(o.buf) <= maxDirectWrite {
-		left = o.sendLocked()
+		remaining = o.sendLocked()
 	}
 	o.mu.Unlock()
-	if left {
+	if remaining {
 		o.wakeRun()
 	}
 	return nil
@@ -71,11 +71,11 @@ func (o *outbox) put(h header, body []byte) error {
 
 // sendLocked writes as much as the socket accepts without blocking, and reports whether data
 // remains for run. o.mu must be held; it is released during the write.
-func (o *outbox) sendLocked() (left bool) {
+func (o *outbox) sendLocked() (remaining bool) {
 	out := o.takeLocked()
 	o.mu.Unlock()
 	sent := 0
-	_ = o.direct.Write(func(fd uintptr) bool { // on error, run retries, fails and closes the connection
+	_ = o.direct.Write(func(fd uintptr) bool { // errors are left to the writer goroutine, which retries the write and closes the connection
 		sent, _ = rawconn.Write(fd, out)
 		return true
 	})
@@ -123,9 +123,9 @@ func (o *outbox) close() {
 }
 
 // run writes queued frames until the outbox is closed, a write fails, or a write makes no progress
-// for the duration stall. It then closes c to stop the reader. It calls progress between the chunks
-// of a large write.
-func (o *outbox) run(c net.Conn, stall time.Duration, progress func()) {
+// for stallTimeout. It then closes c to stop the reader. It calls progress between the chunks of a
+// large write.
+func (o *outbox) run(c net.Conn, stallTimeout time.Duration, progress func()) {
 	defer c.Close()
 	for {
 		select {
@@ -137,7 +137,7 @@ func (o *outbox) run(c net.Conn, stall time.Duration, progress func()) {
 			runtime.Gosched()
 		}
 		for out := o.take(); len(out) > 0; out = o.next(out) {
-			if err := writeAll(c, out, stall, progress); err != nil {
+			if err := writeAll(c, out, stallTimeout, progress); err != nil {
 				return
 			}
 		}
@@ -166,16 +166,16 @@ func (o *outbox) next(out []byte) []byte {
 	return o.takeLocked()
 }
 
-// writeAll writes b in chunks, each with its own deadline, so that stall bounds the time without
-// progress rather than the message size.
-func writeAll(c net.Conn, b []byte, stall time.Duration, progress func()) error {
+// writeAll writes b in chunks, each with its own deadline, so that stallTimeout limits the time
+// without progress rather than the time for the whole write.
+func writeAll(c net.Conn, b []byte, stallTimeout time.Duration, progress func()) error {
 	const chunkSize = 256 << 10
 	for first := true; len(b) > 0; first = false {
 		if !first {
 			progress()
 		}
 		n := min(len(b), chunkSize)
-		c.SetWriteDeadline(time.Now().Add(stall))
+		c.SetWriteDeadline(time.Now().Add(stallTimeout))
 		if _, err := c.Write(b[:n]); err != nil {
 			return err
 		}

@@ -23,11 +23,11 @@ type peer struct {
 	conn    *caller      // nil before the first dial
 	dialing *dialAttempt // dial in flight, or nil
 	failed  *dialAttempt // last dial, if it failed
-	retryAt time.Time    // until then, calls to the same address reuse failed's error
+	retryAt time.Time    // until this time, calls to the same address return the failed dial's error
 
 	reachable chan struct{} // closed by the next handshake; nil if there are no waiters
 
-	installed atomic.Uint64 // instance that was sent a snapshot and has had no pipeline since, or 0
+	snapshotSentTo atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
 }
 
 // dialAttempt is a single dial shared by all calls that wait for it.

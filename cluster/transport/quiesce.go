@@ -71,7 +71,8 @@ func (s *quiesceSet) begin(id string) chan struct{} {
 	return s.wake[id]
 }
 
-// end undoes the begin that returned wake, unless Wake already has.
+// end marks the pipeline to node id as awake, unless Wake has already done so. wake is the channel
+// returned by begin.
 func (s *quiesceSet) end(id string, wake chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

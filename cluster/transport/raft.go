@@ -105,7 +105,7 @@ func (r *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 	if err != nil {
 		return nil, err
 	}
-	if p, err := r.t.calls.peer(string(id)); err == nil && p.installed.Swap(0) != c.link.instance {
+	if p, err := r.t.calls.peer(string(id)); err == nil && p.snapshotSentTo.Swap(0) != c.link.instance {
 		r.t.partialSyncs.Add(1)
 	}
 	return r.newPipeline(c)
@@ -122,7 +122,7 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 		return err
 	}
 	defer c.link.Close()
-	setSocketOptions(c.link.Conn, r.t.limits.unackedBulk)
+	setSocketOptions(c.link.Conn, r.t.limits.snapshotUserTimeout)
 	c.link.SetDeadline(time.Now().Add(r.t.limits.rpc * time.Duration(max(req.Size/snapshotBytesPerTimeout, 1))))
 	if err := c.send(req); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	if remote == nil && resp.Success {
 		r.stored(string(id), req.Term, req.LastLogIndex)
 		if p, err := r.t.calls.peer(string(id)); err == nil {
-			p.installed.Store(c.link.instance)
+			p.snapshotSentTo.Store(c.link.instance)
 			r.t.fullSyncs.Add(1)
 		}
 	}

@@ -27,7 +27,7 @@ const minEntrySize = 8 + 8 + 1 + 8 + 4 + 4
 const maxErrorText = 1024
 
 // message encodes a Raft message. Integers are little-endian, and byte strings have a 4-byte length
-// prefix. Large byte strings are referenced from large instead of being copied into buf.
+// prefix. Large byte strings are not copied into buf; the large field references them instead.
 type message struct {
 	buf   []byte
 	large []chunk
@@ -186,8 +186,8 @@ type decoder struct {
 	// Multiple entries are always copied, so that a long-lived entry does not pin the whole
 	// message.
 	own bool
-	// lastID caches the last node ID decoded. The next is nearly always the same, and IDs are never
-	// modified.
+	// lastID caches the last node ID decoded, to avoid an allocation: the next ID is nearly always
+	// the same, and IDs are never modified.
 	lastID []byte
 }
 

@@ -47,7 +47,7 @@ func (r *raftTransport) dial(id string) (*raftConn, error) {
 		return nil, ErrClosed
 	}
 	c := &raftConn{r: r, id: id, link: l}
-	c.in.r = bufio.NewReaderSize(l, responseBuffer)
+	c.in.r = bufio.NewReaderSize(l, responseBufferSize)
 	c.out.conn = l.Conn
 	return c, nil
 }
@@ -114,7 +114,7 @@ func (c *raftConn) send(req any) error {
 
 // receive reads the next response. remote is the error sent by the peer.
 func (c *raftConn) receive(resp any) (remote, err error) {
-	kind, err := c.in.next(responseBuffer - raftHeaderSize)
+	kind, err := c.in.next(responseBufferSize - raftHeaderSize)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (c *raftConn) receive(resp any) (remote, err error) {
 func (c *raftConn) sendSnapshot(data io.Reader, size int64) error {
 	n, err := io.CopyBuffer(struct{ io.Writer }{c.link.Conn}, struct{ io.Reader }{io.LimitReader(data, size)}, make([]byte, 256<<10))
 	if err == nil && n < size {
-		err = fmt.Errorf("snapshot ends after %d of %d bytes: %w", n, size, io.ErrUnexpectedEOF)
+		err = fmt.Errorf("snapshot truncated at %d of %d bytes: %w", n, size, io.ErrUnexpectedEOF)
 	}
 	return err
 }

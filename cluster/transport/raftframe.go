@@ -21,8 +21,8 @@ const (
 	// initialBodySize is the initial allocation for a body. It fits the largest typical entry.
 	initialBodySize = 1<<20 + 64<<10
 
-	requestBuffer  = 64 << 10 // read buffer for requests; larger requests are allocated
-	responseBuffer = 4 << 10  // read buffer for responses, which always fit
+	requestBufferSize  = 64 << 10 // read buffer size for requests; a larger request gets its own allocation
+	responseBufferSize = 4 << 10  // read buffer size for responses, which always fit
 )
 
 var errMalformed = errors.New("malformed Raft message")
@@ -50,7 +50,7 @@ func (w *raftWriter) send(kind uint8) error {
 		size += len(p.b)
 	}
 	if size > maxRaftMessage {
-		return fmt.Errorf("a Raft message of %d bytes: %w", size, ErrTooLarge)
+		return fmt.Errorf("cannot send %d-byte Raft message: %w", size, ErrTooLarge)
 	}
 	binary.LittleEndian.PutUint32(m.buf, uint32(size))
 	m.buf[raftHeaderSize-1] = kind

@@ -120,7 +120,7 @@ func (p *pipeline) fail(reason error) {
 // receive matches responses to requests. After the first error it fails all remaining requests.
 func (p *pipeline) receive() {
 	for {
-		kind, err := p.c.in.next(responseBuffer - raftHeaderSize)
+		kind, err := p.c.in.next(responseBufferSize - raftHeaderSize)
 		if err != nil && p.extendDeadline(err) {
 			continue
 		}
@@ -197,9 +197,10 @@ func (p *pipeline) deliver(f *appendFuture) bool {
 	return consumed
 }
 
-// deliverSlow is the path of deliver for a full channel. After a rejected append, Raft stops
-// consuming but may send a few more requests (replication.go, pipelineReplicate). Without a timeout
-// here, Raft would block in waitForSlot forever and never close the pipeline.
+// deliverSlow is the slow path of deliver, used when the ready channel is full. After a rejected
+// append, Raft stops consuming but may send a few more requests (replication.go,
+// pipelineReplicate). Without a timeout here, Raft would block in waitForSlot forever and never
+// close the pipeline.
 func (p *pipeline) deliverSlow(f *appendFuture) bool {
 	timeout := time.NewTimer(p.c.r.t.limits.rpc)
 	defer timeout.Stop()

@@ -12,7 +12,7 @@ import (
 // serve handles the requests of an inbound Raft stream one at a time, until it closes.
 func (r *raftTransport) serve(l *link) {
 	defer l.Close()
-	in := raftReader{r: bufio.NewReaderSize(l, requestBuffer)}
+	in := raftReader{r: bufio.NewReaderSize(l, requestBufferSize)}
 	out := raftWriter{conn: l.Conn}
 	for {
 		var req any
@@ -58,7 +58,7 @@ func (r *raftTransport) serve(l *link) {
 // drain discards the rest of a snapshot until the sender closes the connection. Closing with unread
 // data could lose an early response.
 func drain(l *link) {
-	l.SetReadDeadline(time.Now().Add(l.t.limits.unackedBulk))
+	l.SetReadDeadline(time.Now().Add(l.t.limits.snapshotUserTimeout))
 	io.Copy(io.Discard, l.Conn)
 }
 
@@ -76,7 +76,7 @@ func (s *snapshotReader) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		return 0, io.EOF
 	}
-	timeout := s.link.t.limits.unackedBulk
+	timeout := s.link.t.limits.snapshotUserTimeout
 	if now := time.Now(); now.After(s.renewAt) {
 		s.link.SetReadDeadline(now.Add(timeout))
 		s.renewAt = now.Add(timeout / 4)

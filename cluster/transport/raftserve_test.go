@@ -51,7 +51,7 @@ func TestSnapshotTruncated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.unackedBulk = 200 * time.Millisecond })
+				n := start(t, newBook(), Identity{"node1", "X"}, "", func(n *Transport) { n.limits.snapshotUserTimeout = 200 * time.Millisecond })
 				requests := n.Raft().Consumer()
 				conn := rawRaft(t, n)
 				write(t, conn, &raft.InstallSnapshotRequest{Size: 1 << 20})

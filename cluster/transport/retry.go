@@ -13,9 +13,10 @@ import (
 // here and is resent after the next handshake with the peer. A handshake happens when the peer
 // dials us or a heartbeat, whose backoff is short, gets through.
 
-// awaitPeer blocks until a request that failed with err should be retried; reachable comes from
-// nextHandshake, called before the request. It returns false if the request may have been sent, or
-// if this node has lost leadership, is muted, is shutting down or has removed the peer.
+// awaitPeer blocks until a request that failed with err should be retried. The reachable channel
+// must have been obtained from nextHandshake before the request was sent. awaitPeer returns false
+// if the request may have been sent, or if this node has lost leadership, is muted, is shutting
+// down or has removed the peer.
 func (r *raftTransport) awaitPeer(id string, term uint64, err error, reachable <-chan struct{}) bool {
 	const pollInterval = 50 * time.Millisecond
 	if !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrUnknownPeer) || r.t.cfg.Replicates == nil {

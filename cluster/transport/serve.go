@@ -17,7 +17,8 @@ type registration struct {
 }
 
 // Handle registers the handler for k. If intro is true, non-members may call it through CallAddr.
-// They may belong to any cluster or none, so the handler must check from and cannot trust it.
+// Such callers may belong to any cluster or none, so the handler must treat its Peer argument as
+// untrusted input.
 func (t *Transport) Handle(k Kind, intro bool, fn Handler) {
 	t.handlers[k].Store(&registration{intro: intro, fn: fn})
 }
@@ -61,7 +62,7 @@ func (t *Transport) serveCalls(l *link) {
 	if l.stream == streamIntro {
 		s.bounds = introBounds
 	}
-	s.wg.Go(func() { s.out.run(l, t.limits.stuck, func() {}) })
+	s.wg.Go(func() { s.out.run(l, t.limits.stallTimeout, func() {}) })
 	s.read()
 	l.Close()
 	s.out.close()
@@ -117,7 +118,7 @@ func (s *session) request(h header, r *bufio.Reader) error {
 		}
 		return s.out.put(header{typ: frameResponse, code: status, id: h.id}, nil)
 	}
-	body, err := readBody(r, int(h.size), firstChunk)
+	body, err := readBody(r, int(h.size), initialBodyAlloc)
 	if err != nil {
 		return err
 	}

@@ -157,7 +157,7 @@ func isTimeout(err error) bool {
 func refuseInPlaintext(c net.Conn, reason Refusal) {
 	const maxDrain, timeout = 64 << 10, 200 * time.Millisecond
 	a := helloReply{version: protocolVersion, refusal: reason}
-	msg, _ := a.append(nil) // fails only on long strings, and a has none
+	msg, _ := a.append(nil) // fails only if a string is too long, and this reply has no strings
 	c.SetDeadline(time.Now().Add(timeout))
 	if _, err := c.Write(msg); err != nil {
 		return

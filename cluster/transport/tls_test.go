@@ -234,7 +234,7 @@ func TestTLSRefusalsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.limits.handshakes = limit
+		n.limits.maxHandshakes = limit
 		n.Start()
 		for range 10 * limit {
 			conn, err := net.Dial("tcp", ln.Addr().String())

@@ -157,28 +157,28 @@ type localNode struct {
 
 // limits holds timeouts and connection limits. Tests lower them.
 type limits struct {
-	dial        time.Duration // TCP connect timeout
-	handshake   time.Duration // handshake timeout, including TLS
-	rpc         time.Duration // Raft RPC timeout
-	ping        time.Duration // silence on a call connection before a ping
-	stuck       time.Duration // silence before the connection is closed
-	dialBackoff time.Duration // backoff after a failed dial
-	idle        time.Duration // idle timeout of an introduction stream
-	appendRetry time.Duration // retry interval for appends to an unreachable peer
-	unacked     time.Duration // TCP user timeout
-	unackedBulk time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
-	admission   time.Duration // how long a Raft stream waits for admission (gate.go)
-	handshakes  int           // concurrent inbound handshakes
-	intros      int           // inbound introduction streams
-	accepted    int           // established inbound connections
+	dial                time.Duration // TCP connect timeout
+	handshake           time.Duration // handshake timeout, including TLS
+	rpc                 time.Duration // Raft RPC timeout
+	ping                time.Duration // how long a call connection may be silent before it is pinged
+	stallTimeout        time.Duration // how long a connection may be unresponsive before it is closed
+	dialBackoff         time.Duration // backoff after a failed dial
+	idle                time.Duration // idle timeout of an introduction stream
+	appendRetry         time.Duration // retry interval for appends to an unreachable peer
+	userTimeout         time.Duration // TCP user timeout
+	snapshotUserTimeout time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
+	admission           time.Duration // how long a Raft stream waits for admission (gate.go)
+	maxHandshakes       int           // limit on concurrent inbound handshakes
+	maxIntros           int           // limit on inbound introduction streams
+	maxInbound          int           // limit on established inbound connections
 }
 
 func defaultLimits() limits {
 	return limits{
 		dial: 2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
-		ping: time.Second, stuck: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
-		unacked: 3 * time.Second, unackedBulk: 30 * time.Second, admission: time.Second,
-		handshakes: 128, intros: 64, accepted: 1024,
+		ping: time.Second, stallTimeout: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
+		userTimeout: 3 * time.Second, snapshotUserTimeout: 30 * time.Second, admission: time.Second,
+		maxHandshakes: 128, maxIntros: 64, maxInbound: 1024,
 	}
 }
 
@@ -190,7 +190,7 @@ func New(cfg Config) (*Transport, error) {
 		return nil, err
 	}
 	if len(cfg.Advertise) > 255 {
-		return nil, fmt.Errorf("bad node-to-node address %q to advertise", cfg.Advertise)
+		return nil, fmt.Errorf("invalid Raft advertise address %q", cfg.Advertise)
 	}
 	if cfg.Resolve == nil {
 		return nil, errors.New("transport: Config.Resolve is required")
@@ -226,7 +226,7 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listen binds cfg.Addr and words its errors for the operator.
+// listen binds cfg.Addr and returns errors that an operator can act on.
 func listen(cfg Config) (net.Listener, error) {
 	ln, err := cfg.Listen("tcp", cfg.Addr)
 	switch {

@@ -63,7 +63,8 @@ func (b Book) Page(topic string) (text string, ok bool) {
 }
 
 var (
-	// comment matches only at the start of a line; elsewhere a comment is part of an example.
+	// comment matches HTML comments at the start of a line. Comments elsewhere are part of an
+	// example and must be kept.
 	comment = regexp.MustCompile(`(?m)^<!--(?s:.*?)-->\n`)
 	link    = regexp.MustCompile(`\[[a-z]+\]\(([a-z]+)\.md\)`)
 )

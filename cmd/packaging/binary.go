@@ -23,7 +23,7 @@ type binary struct {
 // addBinary adds raftkv to the release, building it unless src names an existing executable.
 func (r *release) addBinary(arch, src string) (b *binary, err error) {
 	if arch != "amd64" && arch != "arm64" {
-		return nil, fmt.Errorf("the architectures are amd64 and arm64, not %q", arch)
+		return nil, fmt.Errorf("unsupported architecture %q: want amd64 or arm64", arch)
 	}
 	b = &binary{arch: arch, path: r.path("linux_"+arch, "")}
 	if src == "" {

@@ -13,7 +13,8 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// maintainer includes a placeholder email address, because Debian requires one.
+// maintainer is the package's Maintainer field. The email address is a placeholder, because Debian
+// requires one.
 const maintainer = "The RaftKV authors <raftkv@example.org>"
 
 const summary = "Redis server that does not lose acknowledged writes"

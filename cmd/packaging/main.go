@@ -85,7 +85,7 @@ func newRelease(out, version string) (*release, error) {
 		r.version = "0.0." + r.time.Format("20060102150405")
 	}
 	if !versionPattern.MatchString(r.version) {
-		return nil, fmt.Errorf("the version must be three numbers, such as 1.2.3, not %q", version)
+		return nil, fmt.Errorf("invalid version %q: want three numbers, such as 1.2.3", version)
 	}
 	if r.commit, err = output(exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")); err != nil {
 		return nil, err

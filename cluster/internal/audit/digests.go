@@ -39,7 +39,7 @@ func NewDigests(ctx context.Context, spawn func(func())) *Digests {
 
 // Digest is a hash of the state at one log index.
 type Digest struct {
-	Nonce string // identifies the marker entry
+	Nonce string // identifies the log entry that requested the digest
 	Index uint64
 
 	// state is held until the digest is computed. At most two are held at a time, because each pins
@@ -91,7 +91,7 @@ func (d *Digest) finish(sum string) {
 	close(d.done)
 }
 
-// Find returns the digest for the marker entry with the given nonce, or nil.
+// Find returns the digest requested by the log entry with the given nonce, or nil.
 func (ds *Digests) Find(nonce string) *Digest {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()

@@ -25,11 +25,11 @@ type Result struct {
 // have seen the leader's replies. If a missing voter could form a majority against the leader, the
 // audit is undecided and no member is marked as diverged.
 func Judge(leader string, answers []Answer) Result {
-	held, voters := map[string]int{}, 0
+	votes, voters := map[string]int{}, 0
 	for _, a := range answers {
 		if a.Voter {
 			voters++
-			held[a.Sum]++
+			votes[a.Sum]++
 		}
 	}
 	var r Result
@@ -37,12 +37,12 @@ func Judge(leader string, answers []Answer) Result {
 		if a.ID == leader && !r.Majority {
 			r.Report.Digest = a.Sum
 		}
-		if a.Sum != "" && held[a.Sum] > voters/2 {
+		if a.Sum != "" && votes[a.Sum] > voters/2 {
 			r.Report.Digest, r.Majority = a.Sum, true
 		}
 	}
 	compare(&r.Report, answers)
-	if r.Report.Verdict == api.AuditDiffers && !r.Majority && held[""] > 0 {
+	if r.Report.Verdict == api.AuditDiffers && !r.Majority && votes[""] > 0 {
 		r.Report = undecided(r.Report)
 	}
 	return r

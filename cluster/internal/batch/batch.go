@@ -23,13 +23,13 @@ type Item struct {
 	// Deadline is when the item expires if it has not been proposed.
 	Deadline time.Time
 	group    *group
-	taken    uint64 // the last Take that returned the item; guarded by Queue.mu
+	taken    uint64 // sequence number of the last Take that returned the item; guarded by Queue.mu
 	// Chunks splits a proposal that is too large for one entry. The proposer sets it when it logs
 	// the first chunk.
 	Chunks *chunk.Splitter
 }
 
-// large reports whether the proposal is logged in entries of its own.
+// large reports whether the proposal is too big to share a log entry with other proposals.
 func (it *Item) large() bool { return it.Size > largeItem }
 
 // group is the state shared by proposals that one connection submitted together. If one is refused,
@@ -37,10 +37,10 @@ func (it *Item) large() bool { return it.Size > largeItem }
 type group struct {
 	refused error
 	large   bool       // has a large proposal, whose chunks may delay the others
-	visited uint64     // the last Take in which nextLarge visited the group
-	take    uint64     // the Take for which used and held are valid
+	visited uint64     // sequence number of the last Take in which nextLarge visited the group
+	take    uint64     // sequence number of the Take for which used and held are valid
 	used    int        // the group's bytes in the current entry
-	held    holdReason // why the group is being skipped
+	held    holdReason // why the group is being skipped, or 0
 }
 
 // holdReason is why a group is skipped while an entry is filled.
@@ -64,12 +64,12 @@ type Queue struct {
 	bytes         int // total size of items, excluding those above MaxUnchunked
 	numLarge      int // number of large items
 	turn          turn
-	largeDeadline time.Time // no group with a large proposal expires before this
+	largeDeadline time.Time // groups that contain a large proposal do not expire before this time
 	lastSmall     time.Time // when small proposals were last taken while a large one waited
 	nextChunkAt   time.Time // see NextChunkAt
-	takes         uint64    // number of Take calls
+	takeSeq       uint64    // number of Take calls
 	busy          bool      // an entry is being applied
-	graceUntil    time.Time // nothing expires before this
+	graceUntil    time.Time // no proposal expires before this time
 	closed        error     // error for new proposals after Close
 
 	// scriptsLast is set when a script exhausted the previous entry's budget. The next entry then
@@ -131,7 +131,7 @@ func (q *Queue) add(ps []api.Proposal, deadline time.Time) (added int) {
 		}
 		g.large = g.large || it.large()
 		q.items = append(q.items, it)
-		q.tally(it, 1)
+		q.updateTotals(it, 1)
 	}
 	q.mu.Unlock()
 	for _, p := range ps[refused:] {
@@ -150,9 +150,9 @@ func (q *Queue) notify(added int) {
 	}
 }
 
-// reserve reports whether the queue has capacity for it. A proposal above MaxUnchunked is accounted
-// for until it is answered, because it stays in memory while its chunks are logged. q.mu must be
-// held.
+// reserve reports whether the queue has capacity for the item. A proposal above MaxUnchunked counts
+// against the capacity until it is answered, because it stays in memory while its chunks are
+// logged. q.mu must be held.
 func (q *Queue) reserve(it *Item) bool {
 	if it.Size <= MaxUnchunked {
 		return q.bytes == 0 || q.bytes+it.Size <= q.maxBytes
@@ -169,8 +169,8 @@ func (q *Queue) reserve(it *Item) bool {
 	return true
 }
 
-// tally updates the totals for an added (n = 1) or removed (n = -1) item. q.mu must be held.
-func (q *Queue) tally(it *Item, n int) {
+// updateTotals updates the totals for an added (n = 1) or removed (n = -1) item. q.mu must be held.
+func (q *Queue) updateTotals(it *Item, n int) {
 	if it.Size <= MaxUnchunked {
 		q.bytes += n * it.Size
 	}
@@ -201,8 +201,8 @@ const (
 func (q *Queue) Take(maxBytes int) []*Item {
 	q.mu.Lock()
 	refused := q.removeRefused()
-	q.takes++
-	p := picker{take: q.takes, left: maxBytes, commands: maxCommands, cost: maxCost, share: maxBytes}
+	q.takeSeq++
+	p := picker{take: q.takeSeq, bytesLeft: maxBytes, commands: maxCommands, cost: maxCost, groupLimit: maxBytes}
 	large := q.nextLarge()
 	if large == nil || !q.turn.largeIsNext(large == q.items[0]) {
 		q.pickSmall(&p, maxBytes)
@@ -215,7 +215,7 @@ func (q *Queue) Take(maxBytes int) []*Item {
 		large.taken, p.taken = p.take, []*Item{large}
 		q.turn = turn{tookLarge: true}
 	}
-	q.keep(func(it *Item) bool { return it.taken != p.take })
+	q.retainIf(func(it *Item) bool { return it.taken != p.take })
 	q.mu.Unlock()
 	for _, it := range refused {
 		it.Done(nil, it.group.refused)
@@ -229,8 +229,8 @@ type turn struct {
 	skippedLarge bool // the last Take skipped a large proposal
 }
 
-// largeIsNext reports whether a large proposal should be taken. first means it is at the head of
-// the queue.
+// largeIsNext reports whether a large proposal should be taken next. The first argument is true if
+// that proposal is at the head of the queue.
 func (t turn) largeIsNext(first bool) bool { return t.skippedLarge || first && !t.tookLarge }
 
 // nextLarge returns the least recently taken large proposal that is first in its group. q.mu must
@@ -240,10 +240,10 @@ func (q *Queue) nextLarge() (next *Item) {
 		return nil
 	}
 	for _, it := range q.items {
-		if it.group.visited == q.takes {
+		if it.group.visited == q.takeSeq {
 			continue
 		}
-		it.group.visited = q.takes
+		it.group.visited = q.takeSeq
 		if it.large() && (next == nil || it.taken < next.taken) {
 			next = it
 		}
@@ -254,12 +254,12 @@ func (q *Queue) nextLarge() (next *Item) {
 // pickSmall picks as many small proposals as fit. q.mu must be held.
 func (q *Queue) pickSmall(p *picker, maxBytes int) {
 	if q.bytes > maxBytes {
-		p.share = maxBytes / 4
+		p.groupLimit = maxBytes / 4
 	}
 	p.scriptsLast, q.scriptsLast = q.scriptsLast, false
 	p.pick(q.items)
-	if p.share < maxBytes || p.scriptsLast {
-		p.share, p.secondPass = maxBytes, true
+	if p.groupLimit < maxBytes || p.scriptsLast {
+		p.groupLimit, p.secondPass = maxBytes, true
 		p.pick(q.items)
 	}
 }
@@ -272,19 +272,19 @@ func (q *Queue) removeRefused() (refused []*Item) {
 		}
 	}
 	if len(refused) > 0 {
-		q.keep(func(it *Item) bool { return it.group.refused == nil })
+		q.retainIf(func(it *Item) bool { return it.group.refused == nil })
 	}
 	return refused
 }
 
-// keep removes the items for which wanted returns false. q.mu must be held.
-func (q *Queue) keep(wanted func(*Item) bool) {
+// retainIf keeps only the items for which wanted returns true. q.mu must be held.
+func (q *Queue) retainIf(wanted func(*Item) bool) {
 	rest := q.items[:0]
 	for _, it := range q.items {
 		if wanted(it) {
 			rest = append(rest, it)
 		} else {
-			q.tally(it, -1)
+			q.updateTotals(it, -1)
 		}
 	}
 	clear(q.items[len(rest):])
@@ -293,12 +293,12 @@ func (q *Queue) keep(wanted func(*Item) bool) {
 
 // picker selects the small proposals for one entry.
 type picker struct {
-	take                  uint64 // sequence number of this Take
-	taken                 []*Item
-	left, commands, share int // remaining bytes, remaining commands, byte limit per group
-	cost                  int // remaining script time, in microseconds
-	secondPass            bool
-	scriptsLast           bool // defer proposals with scripts to the second pass
+	take                            uint64 // sequence number of this Take
+	taken                           []*Item
+	bytesLeft, commands, groupLimit int // remaining bytes, remaining commands, byte limit per group
+	cost                            int // remaining script time, in microseconds
+	secondPass                      bool
+	scriptsLast                     bool // defer proposals with scripts to the second pass
 }
 
 // pick takes the items that fit, in order. Once it skips a proposal it skips the rest of that
@@ -325,16 +325,16 @@ func (p *picker) pick(items []*Item) {
 			g.held = heldForTurn
 			continue
 		case len(p.taken) == 0:
-		case it.Size > p.left || len(it.Commands) > p.commands || it.cost > max(p.cost, 0):
+		case it.Size > p.bytesLeft || len(it.Commands) > p.commands || it.cost > max(p.cost, 0):
 			g.held = heldForEntry
 			continue
-		case g.used+it.Size > p.share:
+		case g.used+it.Size > p.groupLimit:
 			g.held = heldForTurn
 			continue
 		}
 		it.taken = p.take
 		g.used += it.Size
-		p.left -= it.Size
+		p.bytesLeft -= it.Size
 		p.commands -= len(it.Commands)
 		p.cost -= it.cost
 		p.taken = append(p.taken, it)
@@ -352,13 +352,13 @@ func (q *Queue) PutBack(items []*Item) {
 func (q *Queue) putBackLocked(items []*Item) {
 	q.items = slices.Concat(items, q.items)
 	for _, it := range items {
-		q.tally(it, 1)
+		q.updateTotals(it, 1)
 	}
 }
 
 // Continue requeues a large proposal after one of its chunks was logged. took is how long that
-// chunk took, and deadline applies to the next chunk. Because large proposals take turns, no group
-// that has one expires before deadline.
+// chunk took, and deadline applies to the next chunk. Large proposals take turns, so the deadline
+// is also extended for every other group that contains a large proposal.
 func (q *Queue) Continue(it *Item, took time.Duration, deadline time.Time) {
 	it.Deadline = deadline
 	q.PutBack([]*Item{it})
@@ -370,9 +370,9 @@ func (q *Queue) Continue(it *Item, took time.Duration, deadline time.Time) {
 	}
 }
 
-// NextChunkAt returns the earliest time for the next chunk. While small proposals are also being
-// logged, chunks are throttled to half the time, leaving the disks and CPUs free for the other
-// half.
+// NextChunkAt returns the earliest time at which the next chunk may be logged. While small
+// proposals are also being logged, chunks are throttled to a 50% duty cycle, to leave disk and CPU
+// time for the small proposals.
 func (q *Queue) NextChunkAt() time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -422,7 +422,8 @@ func (q *Queue) Busy() {
 	q.busy = true
 }
 
-// Idle undoes Busy. Nothing expires before until, because there was a leader up to now.
+// Idle undoes Busy. No proposal expires before the given time, because the time spent applying does
+// not count as time without a leader.
 func (q *Queue) Idle(until time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -440,7 +441,7 @@ func (q *Queue) TakeExpired(now time.Time) []*Item {
 	if len(q.items) == 0 || q.busy || q.graceUntil.After(now) || !late(q.items[0]) && q.numLarge == 0 { // small items are ordered by deadline
 		return nil
 	}
-	q.keep(func(it *Item) bool {
+	q.retainIf(func(it *Item) bool {
 		if late(it) {
 			expired = append(expired, it)
 		}
@@ -456,8 +457,8 @@ func (q *Queue) Len() int {
 	return len(q.items)
 }
 
-// Size returns the approximate size of p in a log entry. Read-only commands are not logged, nor are
-// the watches of a read-only proposal.
+// Size returns the approximate size of p in a log entry. It excludes read-only commands, which are
+// not logged, and excludes the watched keys if all commands are read-only.
 func Size(p *entry.Proposal) int {
 	const head = 8
 	size := head

@@ -2,11 +2,12 @@ package batch
 
 import "slices"
 
-// Defer requeues, in order, items that did not fit in their entry's budget. last is the item that
-// exhausted the budget; it may be items[0], or nil.
+// Defer requeues, in order, items that were not executed because their entry ran out of its
+// execution budget. last is the item that exhausted the budget; it may be items[0], or nil.
 //
-// Deferred items go to the front, so each makes progress eventually. The group of last goes to the
-// back, so that a long pipeline of expensive commands takes turns with other clients.
+// Deferred items go to the front of the queue, so each makes progress eventually. The group that
+// contains last goes to the back, so that a long pipeline of expensive commands takes turns with
+// other clients.
 func (q *Queue) Defer(items []*Item, last *Item) {
 	scripted := last != nil && last.cost > 0
 	for _, it := range items {

@@ -24,7 +24,7 @@ type Linger struct {
 
 	mu       sync.Mutex // guards the fields below
 	answered int        // clients served by the last batch
-	missing  int        // how many of them have not returned yet
+	missing  int        // clients of the last batch that have not sent another request yet
 	arrived  int        // arrivals since Await returned
 	stray    int        // arrivals between Await and Expect
 	waiting  bool       // Await is waiting on full
@@ -33,15 +33,15 @@ type Linger struct {
 const (
 	maxLinger        = time.Millisecond // upper bound on one wait
 	maxLatencyFactor = 8                // a wait is also at most this multiple of the last batch's latency
-	maxExtensions    = 3                // extensions of a wait, each granted if a quarter of the missing clients arrived
-	maxMisses        = 8                // after this many consecutive misses, wait only every 256th time
+	maxExtensions    = 3                // how often a wait may be extended; each extension requires that a quarter of the missing clients arrived
+	maxMisses        = 8                // after this many consecutive unsuccessful waits, only every 256th batch waits
 )
 
 // NewLinger returns a new Linger.
 func NewLinger() *Linger { return &Linger{full: make(chan struct{}, 1)} }
 
 // Expect announces that n clients are about to get replies. Call it before replying, because the
-// first client may return before the last has its reply.
+// first client may send its next request before the last client has its reply.
 func (l *Linger) Expect(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

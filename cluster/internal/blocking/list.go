@@ -80,8 +80,8 @@ func (l *List) Wake() <-chan struct{} { return l.wake }
 // Any reports whether there are any waiters.
 func (l *List) Any() bool { return l.count.Load() > 0 }
 
-// Due reports whether Pick may return waiters even for an entry without proposals. Signals for
-// departed waiters count until the next Pick.
+// Due reports whether Pick may return waiters even for an entry without proposals. It may report a
+// false positive if a signaled key has lost its waiters since the last Pick.
 func (l *List) Due() bool { return l.work.Load() > 0 && l.Any() }
 
 // Add appends w to the list. An urgent waiter runs in the next entry even without new data. On
@@ -114,8 +114,8 @@ func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 	return nil
 }
 
-// pruneUrgent drops finished waiters from l.urgent. Pick does too, but runs only on the leader.
-// l.mu must be held.
+// pruneUrgent drops finished waiters from l.urgent. Pick also drops them, but it runs only on the
+// leader. l.mu must be held.
 func (l *List) pruneUrgent() {
 	l.urgent = slices.DeleteFunc(l.urgent, func(w *Waiter) bool { return w.state == detached })
 }
@@ -154,8 +154,8 @@ func (l *List) remove(w *Waiter) {
 	l.count.Add(-1)
 }
 
-// Cancel ends a wait. Once it returns, w will not be picked again. If w is already in flight, the
-// outcome of its entry decides.
+// Cancel ends a wait. Once it returns, w will not be picked again. If w is already in flight, its
+// log entry may still serve it.
 func (l *List) Cancel(w *Waiter) {
 	l.mu.Lock()
 	waited := w.state == waiting

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// Limits per entry. Remaining waiters go into the next entry.
+// Limits on the waiters picked for one entry. The remaining waiters go into the next entry.
 const (
 	maxPicked      = 1024
 	maxPickedBytes = 256 << 10
@@ -51,13 +51,13 @@ type picker struct {
 	moved []fsm.Fill // data that picked waiters may move to other keys
 }
 
-// take adds w to the entry and reports whether it fit. later means that w depends on the entry's
-// own writes.
-func (p *picker) take(w *Waiter, later bool) bool {
+// take adds w to the entry and reports whether it fit. afterWrites is true if w depends on the
+// entry's own writes.
+func (p *picker) take(w *Waiter, afterWrites bool) bool {
 	if len(p.taken) == maxPicked || len(p.taken) > 0 && w.Size > p.bytes {
 		return false
 	}
-	w.state, w.Parked = inFlight, later
+	w.state, w.Parked = inFlight, afterWrites
 	p.taken = append(p.taken, w)
 	p.bytes -= w.Size
 	if w.want.To != nil {
@@ -104,8 +104,8 @@ func (p *picker) fill(f fsm.Fill) {
 }
 
 // serve takes up to n waiters from a queue.
-func (p *picker) serve(l *queue, n int, later bool) {
-	for at := p.nextOf(l); at != nil && n > 0 && p.take(at.w, later); at = p.nextOf(l) {
+func (p *picker) serve(l *queue, n int, afterWrites bool) {
+	for at := p.nextOf(l); at != nil && n > 0 && p.take(at.w, afterWrites); at = p.nextOf(l) {
 		n--
 	}
 }

@@ -45,12 +45,12 @@ type Hub struct {
 
 	mu        sync.Mutex     // guards the fields below
 	lead      *leaderState   // nil unless leading
-	up        *uplink        // nil unless following
-	changed   chan struct{}  // closed when lead, up or followers changes; nil without waiters
+	uplink    *uplink        // nil unless following
+	changed   chan struct{}  // closed when lead, uplink or followers changes; nil without waiters
 	held      []*publication // publications waiting for a leader, in order
-	size      int            // bytes copied for held
+	heldBytes int            // total size of the message copies in held
 	body      []byte         // encoding buffer
-	followers int            // open feeds of followers that joined in any term
+	followers int            // number of open follower feeds, including feeds from earlier terms
 }
 
 // New returns a Hub that is waiting for a leader.
@@ -64,7 +64,7 @@ type publication struct {
 	err       error
 	abandoned bool // the publisher gave up, and ms is zeroed
 	from      Feed // the follower it came from; nil if local
-	size      int  // bytes copied for it
+	size      int  // size of the copied message; 0 if ms is not a copy
 }
 
 func (p *publication) finish(err error) {
@@ -73,9 +73,10 @@ func (p *publication) finish(err error) {
 	}
 }
 
-// Publish sends messages to subscribers on all nodes, contiguously unless the leader changes. It
-// returns after local delivery and sets Receivers. If the leader is lost meanwhile, delivery on
-// other nodes is unknown and Receivers is 0. An error means that nothing was sent.
+// Publish sends messages to subscribers on all nodes. Other messages are not interleaved with them
+// unless the leader changes. Publish returns after local delivery and sets each message's
+// Receivers. If the leader is lost during the call, delivery on other nodes is unknown and
+// Receivers is 0. An error means that nothing was sent.
 func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	h.mu.Lock()
 	if h.readyLocked() {
@@ -121,20 +122,20 @@ func copyMessage(m api.Message) *publication {
 }
 
 const (
-	maxHeld      = 1 << 16  // publications that may wait for a leader
-	maxHeldBytes = 64 << 20 // total bytes copied for them
+	maxHeld      = 1 << 16  // limit on the number of publications waiting for a leader
+	maxHeldBytes = 64 << 20 // limit on the total size of their message copies
 )
 
 // forwardLocked sends p to the leader, or holds it until there is one.
 func (h *Hub) forwardLocked(p *publication) {
 	switch {
-	case h.up != nil && len(h.held) == 0:
-		h.up.send(p)
-	case len(h.held) >= maxHeld || p.size > 0 && h.size+p.size > maxHeldBytes:
+	case h.uplink != nil && len(h.held) == 0:
+		h.uplink.send(p)
+	case len(h.held) >= maxHeld || p.size > 0 && h.heldBytes+p.size > maxHeldBytes:
 		p.finish(api.ErrOverloaded)
 	default:
 		h.held = append(h.held, p)
-		h.size += p.size
+		h.heldBytes += p.size
 	}
 }
 
@@ -153,7 +154,7 @@ func (h *Hub) readyLocked() bool {
 // releaseLocked sequences or forwards the held publications.
 func (h *Hub) releaseLocked() {
 	held := h.held
-	h.held, h.size = nil, 0
+	h.held, h.heldBytes = nil, 0
 	for _, p := range held {
 		if h.leadsLocked() {
 			h.sequenceLocked(p.ms[p.next:], p.from)
@@ -170,9 +171,9 @@ func (h *Hub) expire(p *publication) error {
 	err := h.abandon(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.up != nil && slices.Contains(h.up.sent, p) {
-		h.up.broken = true
-		h.up.feed.Abort()
+	if h.uplink != nil && slices.Contains(h.uplink.sent, p) {
+		h.uplink.broken = true
+		h.uplink.feed.Abort()
 	}
 	return err
 }
@@ -189,7 +190,7 @@ func (h *Hub) abandon(p *publication) error {
 	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
 	if i := slices.Index(h.held, p); i >= 0 {
 		h.held = append(h.held[:i:i], h.held[i+1:]...)
-		h.size -= p.size
+		h.heldBytes -= p.size
 		if untouched {
 			return api.ErrNoLeader
 		}

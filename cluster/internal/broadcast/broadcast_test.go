@@ -323,8 +323,8 @@ func TestHeldAgain(t *testing.T) {
 		}
 		b.Hub.mu.Lock()
 		defer b.Hub.mu.Unlock()
-		if len(b.held) != 1 || b.size != len("p12") {
-			t.Errorf("%d messages of %d bytes are held, want one of 3", len(b.held), b.size)
+		if len(b.held) != 1 || b.heldBytes != len("p12") {
+			t.Errorf("%d messages of %d bytes are held, want one of 3", len(b.held), b.heldBytes)
 		}
 	})
 }

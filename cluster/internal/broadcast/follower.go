@@ -58,14 +58,14 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	}
 	u := &uplink{h: h, feed: f, requested: listens, subscribed: listens}
 	h.mu.Lock()
-	h.up = u
+	h.uplink = u
 	h.releaseLocked()
 	h.notifyLocked()
 	h.mu.Unlock()
 	clean := u.receive()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.up = nil
+	h.uplink = nil
 	if clean { // messages that were not echoed were never sequenced
 		u.unsent = append(u.sent, u.unsent...)
 	} else {
@@ -75,7 +75,7 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	}
 	u.unsent = slices.DeleteFunc(u.unsent, func(p *publication) bool { return p.abandoned })
 	for _, p := range u.unsent {
-		h.size += p.size
+		h.heldBytes += p.size
 	}
 	h.held = append(u.unsent, h.held...)
 	return nil
@@ -100,8 +100,8 @@ func (u *uplink) receive() (clean bool) {
 	}
 }
 
-// deliver passes m to local subscribers. echo means that m is this node's oldest outstanding
-// message; deliver returns false if there is none.
+// deliver passes m to local subscribers. If echo is true, m is the leader's echo of this node's
+// oldest outstanding message, and deliver returns false if no message is outstanding.
 func (u *uplink) deliver(m api.Message, echo bool) bool {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
@@ -125,8 +125,8 @@ func (u *uplink) deliver(m api.Message, echo bool) bool {
 	return true
 }
 
-// Listen blocks until this node will receive all future messages, or briefly if there is no leader.
-// Call it after adding a subscriber.
+// Listen blocks until this node is guaranteed to receive all future messages. If there is no
+// leader, it gives up after joinTimeout. Call it after adding a subscriber.
 func (h *Hub) Listen(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -138,9 +138,9 @@ func (h *Hub) Listen(ctx context.Context) {
 // subscribeLocked asks the leader for all messages if needed, and reports whether this node is
 // receiving them.
 func (h *Hub) subscribeLocked() bool {
-	if h.up != nil {
-		h.up.subscribe()
-		return h.up.subscribed
+	if h.uplink != nil {
+		h.uplink.subscribe()
+		return h.uplink.subscribed
 	}
 	return h.lead != nil && h.lead.open
 }

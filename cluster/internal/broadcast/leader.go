@@ -13,7 +13,7 @@ import (
 type leaderState struct {
 	term     uint64
 	isLeader func() bool   // reports whether this node still leads in term
-	open     bool          // followers have had time to join; they would miss earlier messages
+	open     bool          // sequencing has started; it is delayed so that joining followers do not miss messages
 	awaited  []string      // followers that have not joined yet
 	feeds    map[Feed]bool // follower feeds; true if the follower has subscribers
 }
@@ -108,7 +108,7 @@ func (h *Hub) discardLocked(ended func(from Feed) bool) {
 		if !ended(p.from) {
 			return false
 		}
-		h.size -= p.size
+		h.heldBytes -= p.size
 		return true
 	})
 }
@@ -116,10 +116,10 @@ func (h *Hub) discardLocked(ended func(from Feed) bool) {
 // leadsLocked reports whether this node is currently the sequencer.
 func (h *Hub) leadsLocked() bool { return h.lead != nil && h.lead.open && h.lead.isLeader() }
 
-// awaitLocked blocks until done returns true or ctx is done, and reports whether done did. It
-// releases h.mu while waiting and rechecks after each notifyLocked.
-func (h *Hub) awaitLocked(ctx context.Context, done func() bool) bool {
-	for !done() {
+// awaitLocked blocks until cond returns true or ctx is done, and returns the last result of cond.
+// It releases h.mu while waiting and rechecks cond after each notifyLocked.
+func (h *Hub) awaitLocked(ctx context.Context, cond func() bool) bool {
+	for !cond() {
 		if ctx.Err() != nil {
 			return false
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Message codes. They are part of the wire format.
+// Message codes. They are part of the wire format. Each comment starts with the sender.
 const (
 	codeJoin        uint8 = iota + 1 // follower: first message; the term, and 1 if it has subscribers
 	codeWelcome                      // leader: join accepted, effective from the next message

@@ -19,9 +19,10 @@ func SinceBoot() func() time.Duration {
 	})
 }
 
-// withSuspend returns mono, which must start at 0, plus the time spent suspended. Reading boot
-// takes a system call, so it is polled at most ten times a second. It is read before mono, or a
-// delay between the two reads would count as suspension.
+// withSuspend returns a clock that adds the time spent suspended to the mono clock, which must
+// start at 0. Reading the boot clock takes a system call, so it is polled at most ten times a
+// second. The boot clock is read first; otherwise a delay between the two reads would count as
+// suspension.
 func withSuspend(mono, boot func() time.Duration) func() time.Duration {
 	const pollInterval = 100 * time.Millisecond
 	start := boot()

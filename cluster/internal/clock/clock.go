@@ -25,16 +25,16 @@ type Clock struct {
 	wall func() time.Time     // may jump in either direction
 	mono func() time.Duration // arbitrary origin
 
-	mu        sync.Mutex    // guards the fields below
-	now       float64       // log time as of updated, in Unix milliseconds
-	updated   time.Duration // monotonic time at which now was computed
-	floor     float64       // lower bound on the leader's log time as of updated
-	ahead     int64         // last logged offset of the wall clock from now, in milliseconds
-	hasOffset bool          // entries carry the offset, so now is not slewed
-	leading   bool          // now is authoritative, not an estimate
-	synced    bool          // now came from a live leader, not from an old log
-	voters    int           // number of voters, including this node
-	others    peerClocks    // wall clocks of the other voters that have responded
+	mu         sync.Mutex    // guards the fields below
+	now        float64       // log time at the last update, in Unix milliseconds
+	updated    time.Duration // monotonic time of the last update
+	floor      float64       // lower bound on the leader's log time at the last update
+	wallOffset int64         // wall time minus log time in the last entry, in milliseconds
+	hasOffset  bool          // entries carry the wall clock offset, so the log time is not slewed
+	leading    bool          // this node leads, so its log time is authoritative
+	synced     bool          // the log time came from a live leader, not from an old log
+	voters     int           // number of voters, including this node
+	others     peerClocks    // wall clocks of the other voters that have responded
 }
 
 // New returns a Clock that has not observed any entry.
@@ -58,7 +58,7 @@ func Monotonic() func() time.Duration {
 func (c *Clock) Observe(logged fsm.Clocks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead, c.hasOffset = logged.WallOffset, logged.Version >= feature.WallClock
+	c.wallOffset, c.hasOffset = logged.WallOffset, logged.Version >= feature.WallClock
 	c.adopt(logged.Now)
 }
 
@@ -102,8 +102,8 @@ func (c *Clock) Lead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	wall, _ := c.trueWall()
-	if now := wall - float64(c.ahead); !c.synced || c.hasOffset && now <= c.now+maxLag {
+	wall, _ := c.bestWall()
+	if now := wall - float64(c.wallOffset); !c.synced || c.hasOffset && now <= c.now+maxLag {
 		c.now = max(c.now, now)
 	}
 	c.synced, c.leading = true, true
@@ -127,19 +127,19 @@ func (c *Clock) Now() int64 {
 // Stamp returns the times for a new entry: the log time and the wall clock's offset from it.
 // changed reports whether the offset differs from the last entry's.
 func (c *Clock) Stamp() (now, ahead int64, changed bool) {
-	// aheadSlack is the drift, in milliseconds, tolerated before the offset is updated. Every
+	// maxOffsetDrift is the drift, in milliseconds, tolerated before the offset is updated. Every
 	// update changes the EXPIRETIME of keys with a TTL.
-	const aheadSlack = 10
+	const maxOffsetDrift = 10
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
 	if c.hasOffset {
-		wall, _ := c.trueWall()
-		if off := wall - c.now; math.Abs(off-float64(c.ahead)) > aheadSlack {
+		wall, _ := c.bestWall()
+		if off := wall - c.now; math.Abs(off-float64(c.wallOffset)) > maxOffsetDrift {
 			return int64(c.now), int64(math.Round(off)), true
 		}
 	}
-	return int64(c.now), c.ahead, false
+	return int64(c.now), c.wallOffset, false
 }
 
 // advance brings c.now up to date. c.mu must be held.
@@ -155,7 +155,7 @@ func (c *Clock) advance() {
 	limit := elapsed / 10
 	c.floor += elapsed - limit
 	if c.leading {
-		wall, _ := c.trueWall()
+		wall, _ := c.bestWall()
 		c.now += min(max(wall-c.now, -limit), limit)
 	}
 }

@@ -19,7 +19,7 @@ type peerClocks map[string]float64
 func sameClock(a, b float64) bool { return math.Abs(a-b) <= tolerance }
 
 // at returns the peers' wall times at monotonic time mono. The slice has spare capacity for two
-// more.
+// more elements.
 func (o peerClocks) at(mono float64) []float64 {
 	all := make([]float64, 0, len(o)+2)
 	for _, ahead := range o {
@@ -36,8 +36,8 @@ func median(own float64, clocks []float64) float64 {
 	return min(max(own, clocks[(n-1)/2]), clocks[n/2])
 }
 
-// confirmed reports whether a majority of voters, including this node, agrees with the time own.
-// c.mu must be held.
+// confirmed reports whether a majority of voters, including this node, agrees with the given local
+// wall time. c.mu must be held.
 func (c *Clock) confirmed(own float64) bool {
 	same := 1
 	for _, ahead := range c.others {
@@ -48,16 +48,16 @@ func (c *Clock) confirmed(own float64) bool {
 	return 2*same > c.voters
 }
 
-// trueWall returns the best estimate of wall time in Unix milliseconds. That is the local time,
+// bestWall returns the best estimate of wall time in Unix milliseconds. That is the local time,
 // unless it disagrees with the median of at least three voters. c.mu must be held.
-func (c *Clock) trueWall() (wall float64, own bool) {
+func (c *Clock) bestWall() (wall float64, own bool) {
 	wall = wallMS(c.wall())
 	if c.voters < 3 || c.confirmed(wall) {
 		return wall, true
 	}
 	all := append(c.others.at(ms(c.updated)), wall)
-	if len(all) < c.voters { // a voter has been silent since a cold start, so the logged time stands in
-		all = append(all, c.now+float64(c.ahead))
+	if len(all) < c.voters { // a voter has not responded since a cold start, so substitute the wall time derived from the log
+		all = append(all, c.now+float64(c.wallOffset))
 	}
 	right := median(wall, all)
 	if sameClock(wall, right) {
@@ -75,7 +75,7 @@ func (c *Clock) Compare() (ahead time.Duration, used bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	_, used = c.trueWall()
+	_, used = c.bestWall()
 	if own := wallMS(c.wall()); len(c.others) > 0 {
 		if mid := median(own, c.others.at(ms(c.updated))); !sameClock(own, mid) {
 			ahead = time.Duration(own-mid) * time.Millisecond
@@ -90,7 +90,7 @@ func (c *Clock) IsRight(id string) bool {
 	defer c.mu.Unlock()
 	c.advance()
 	ahead, ok := c.others[id]
-	wall, _ := c.trueWall()
+	wall, _ := c.bestWall()
 	return ok && sameClock(wall, ms(c.updated)+ahead)
 }
 
@@ -125,6 +125,6 @@ func (c *Clock) Wall() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()
-	wall, _ := c.trueWall()
+	wall, _ := c.bestWall()
 	return time.UnixMicro(int64(wall * 1000))
 }

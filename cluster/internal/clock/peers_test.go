@@ -43,7 +43,7 @@ func TestMajorityClockWins(t *testing.T) {
 				c.recordOffset(ids[i], float64(right+o*hour), 1)
 			}
 			c.mu.Lock()
-			got, own := c.trueWall()
+			got, own := c.bestWall()
 			c.mu.Unlock()
 			if int64(got) != right+tt.want*hour {
 				t.Errorf("uses a clock that is %v hours ahead, want %d", (got-right)/hour, tt.want)

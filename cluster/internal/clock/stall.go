@@ -14,18 +14,18 @@ type StallDetector struct {
 	clock     func() time.Duration // monotonic
 	threshold time.Duration        // a check later than this indicates a stall
 
-	mu       sync.Mutex    // guards the fields below
-	interval time.Duration // Watch's current interval; 0 disables detection
-	last     time.Duration // time of the last check
-	woke     time.Duration // when the last stall ended
-	late     time.Duration // when a check was last late by half the threshold
-	lost     time.Duration // total duration of all stalls
+	mu           sync.Mutex    // guards the fields below
+	interval     time.Duration // Watch's current check interval; 0 disables detection
+	last         time.Duration // time of the last check
+	lastStallEnd time.Duration // when the last stall ended
+	lastLate     time.Duration // when a check was last late by half the threshold
+	stalled      time.Duration // total duration of all stalls
 }
 
 // NewStallDetector returns a StallDetector that reads a monotonic clock and treats a check that is
 // more than threshold late as a stall.
 func NewStallDetector(clock func() time.Duration, threshold time.Duration) *StallDetector {
-	return &StallDetector{clock: clock, threshold: threshold, woke: -time.Hour, late: -time.Hour}
+	return &StallDetector{clock: clock, threshold: threshold, lastStallEnd: -time.Hour, lastLate: -time.Hour}
 }
 
 // Watch calls Check periodically until ctx is done. It calls period before each wait.
@@ -54,22 +54,22 @@ func (d *StallDetector) Check() (now, since time.Duration) {
 	now = d.clock()
 	gap := now - d.last
 	if d.interval > 0 && gap > d.interval+d.threshold/2 {
-		d.late = now
+		d.lastLate = now
 	}
 	if d.interval > 0 && gap > d.interval+d.threshold {
-		d.woke = now
-		d.lost += gap
+		d.lastStallEnd = now
+		d.stalled += gap
 	}
 	d.last = now
-	return now - d.lost, now - d.woke
+	return now - d.stalled, now - d.lastStallEnd
 }
 
 // Steady reports whether the last ten minutes were free of stalls and near-stalls.
 func (d *StallDetector) Steady() bool {
-	const memory = 10 * time.Minute
+	const window = 10 * time.Minute
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.last-d.late > memory
+	return d.last-d.lastLate > window
 }
 
 // Awake returns the elapsed time excluding stalls.

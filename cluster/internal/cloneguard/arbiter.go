@@ -33,7 +33,7 @@ type arbiter struct {
 	// sem serializes decisions on new instances and guards reserved. It is a channel because its
 	// holder waits for peers, and blocking on a mutex would stop the clock of testing/synctest.
 	sem      chan struct{}
-	reserved map[string]Process // by node ID: the last claimant that was not refused
+	reserved map[string]Process // the last claimant that was not refused, by node ID
 	wg       sync.WaitGroup     // onNewInstance goroutines
 
 	mu    sync.Mutex
@@ -139,11 +139,11 @@ func (a *arbiter) refresh(id string, c claim) bool {
 	defer a.mu.Unlock()
 	now := a.state.Others[id]
 	if now.Dir != c.Dir || now.Word != c.Instance {
-		// After a restart the version is unknown until the log is replayed, but then the file is
-		// not empty.
+		// Right after a restart the cluster version is unknown until the log is replayed. In that
+		// case a non-empty starts file shows that the clone guard is enabled.
 		return len(a.state.Others) == 0 && a.Machine.Version() < feature.CloneGuard
 	}
-	a.noteLocked(id, now, c)
+	a.recordClaimLocked(id, now, c)
 	return true
 }
 
@@ -154,7 +154,7 @@ func (a *arbiter) accept(id string, c claim) {
 	if now.Dir != c.Dir { // a new incarnation
 		now = datadir.Start{}
 	}
-	a.noteLocked(id, now, c)
+	a.recordClaimLocked(id, now, c)
 	a.saveLocked(true)
 	a.mu.Unlock()
 	delete(a.reserved, id)
@@ -162,8 +162,8 @@ func (a *arbiter) accept(id string, c claim) {
 	a.trans.InstanceChanged(id)
 }
 
-// noteLocked records the claimant's instance and a lower bound on its progress. a.mu must be held.
-func (a *arbiter) noteLocked(id string, now datadir.Start, c claim) {
+// recordClaimLocked records the claimant's instance and a lower bound on its progress. a.mu must be held.
+func (a *arbiter) recordClaimLocked(id string, now datadir.Start, c claim) {
 	if c.Reset {
 		now = datadir.Start{}
 	}
@@ -242,8 +242,8 @@ func (a *arbiter) lostData(id string, c claim) bool {
 	return remembers && !slices.Contains(c.Instances, known.Word) || c.Term < known.Term || c.Last < known.Commit
 }
 
-// own returns this data directory's start count and its most recent instance IDs.
-func (a *arbiter) own() (count uint64, instances []uint64) {
+// ownHistory returns this data directory's start count and its most recent instance IDs.
+func (a *arbiter) ownHistory() (count uint64, instances []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state.Starts, a.state.Words
@@ -275,14 +275,16 @@ func (a *arbiter) saveCatchUp(index uint64) {
 	defer a.mu.Unlock()
 	k := &a.state
 	if k.Owes = index; index == 0 {
-		// The node has caught up, so a missing instance no longer indicates lost data. Advance the
-		// count past the history window, for members that were down and still expect that instance.
+		// The node has caught up, so an instance that is missing from its history no longer
+		// indicates lost data. Advance the start count past the history window, so that members
+		// that were down do not look for that instance.
 		k.Starts, k.Words = k.Starts+maxOwnInstances, []uint64{a.trans.Instance()}
 	}
 	a.saveLocked(true)
 }
 
-// raiseStarts advances the start count to that of another copy that ran as this node meanwhile.
+// raiseStarts advances the start count to count, which was reached by another copy of this data
+// directory that ran as this node.
 func (a *arbiter) raiseStarts(count uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // DESIGN.md explains why the protocol is safe and never locks a node out permanently. The JSON
 // field names are part of the wire format.
 
-// Call kinds. Package cluster uses those below 64.
+// Call kinds used by this package. Kinds below 64 belong to package cluster.
 const (
 	kindClaim transport.Kind = 64 + iota
 	kindWho                  // identifies the process at an address; open to non-members
@@ -30,10 +30,11 @@ type Process struct {
 	Left     bool `json:",omitempty"` // it was removed from its cluster
 }
 
-// claim is a process's assertion that it is the node, with the extent of its log.
+// claim is a process's assertion that it is the only process running as its node. It also describes
+// how far the process's log extends.
 type claim struct {
 	Process
-	Starts    uint64   // starts on this data directory, including this one
+	Starts    uint64   // number of starts on this data directory, including this one
 	Instances []uint64 `json:"Words"` // the most recent instances, ending with this one
 	Term      uint64
 	Last      uint64 // last log index

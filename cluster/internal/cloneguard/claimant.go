@@ -30,17 +30,17 @@ const (
 // unknownIndex is the catch-up index of a node that is behind and has not heard from a leader.
 const unknownIndex = math.MaxUint64
 
-// claimant claims this node's identity for this process. Fields above mu belong to the watch
-// goroutine, except for the channel.
+// claimant claims this node's identity for this process. The fields above mu, except connected, are
+// used only by the watch goroutine.
 type claimant struct {
 	*shared
 	arbiter *arbiter
 
-	reachable     time.Time     // when peers could first reach this process
-	connected     chan struct{} // signals that a member has connected
-	needsLeader   bool          // see claim.NeedsLeader
-	conflictSince time.Time     // when the current conflict was first seen
-	warned        rate.Sometimes
+	reachableSince time.Time     // when peers could first reach this process
+	connected      chan struct{} // signals that a member has connected
+	needsLeader    bool          // see claim.NeedsLeader
+	conflictSince  time.Time     // when the current conflict was first seen
+	warned         rate.Sometimes
 
 	granted grant // the last claim, if all members recorded it
 
@@ -50,7 +50,8 @@ type claimant struct {
 	callers map[string]time.Time // guarded by mu; when each member last connected
 }
 
-// grant is a claim that members have recorded. It need not be repeated until stale fires.
+// grant is a claim that members have recorded. The claim need not be repeated until the stale
+// channel fires.
 type grant struct {
 	claim claim
 	by    []string
@@ -65,7 +66,7 @@ func newClaimant(s *shared, a *arbiter) *claimant {
 // watch gets this process admitted, then periodically reports its log position to the other
 // members.
 func (c *claimant) watch() {
-	c.reachable = time.Now()
+	c.reachableSince = time.Now()
 	wait := minBackoff
 	for c.Ctx.Err() == nil {
 		changed := c.Changed.C()
@@ -121,10 +122,10 @@ func (c *claimant) noteCaller(id string) {
 // intersect, and each intersects every majority that included this node.
 func claimQuorum(voters int) int { return voters - voters/2 }
 
-// seekAdmission asks the other voters to admit this process. A claim quorum must confirm, and
-// record, that it is the node's only process and has all the data the node ever had. If fewer
-// voters respond and none objects, a majority including this node suffices, since they could not
-// otherwise elect a leader. A leader's confirmation also suffices.
+// seekAdmission asks the other voters to admit this process. A quorum (see claimQuorum) must
+// confirm and record that this is the node's only process, and that it has all the data the node
+// ever had. If fewer voters respond and none objects, a majority including this node suffices,
+// since the cluster could not otherwise elect a leader. A leader's confirmation also suffices.
 func (c *claimant) seekAdmission(r *raft.Raft) {
 	voters := c.otherVoters()
 	if len(voters) == 0 && c.Node.HadLog() {
@@ -142,21 +143,21 @@ func (c *claimant) seekAdmission(r *raft.Raft) {
 		return
 	}
 	c.updateCandidate(verdicts)
-	yes := agreeing(verdicts, voters)
+	approvers := agreeing(verdicts, voters)
 	if me.Reset = c.candidate.Load() != nil; me.Reset {
-		yes = voters
+		approvers = voters
 	}
-	if c.needsLeader = c.catchUp.Load() == unknownIndex || len(yes) < minimum; c.needsLeader {
+	if c.needsLeader = c.catchUp.Load() == unknownIndex || len(approvers) < minimum; c.needsLeader {
 		leader, commit := leaderVerdict(verdicts)
 		if commit == 0 {
 			return
 		}
-		yes = []string{leader}
+		approvers = []string{leader}
 		c.setCatchUp(commit)
 	}
 	me.Persist, me.CatchUpTo = true, c.catchUp.Load()
-	verdicts = c.sendClaims(me, yes, nil)
-	for _, id := range yes {
+	verdicts = c.sendClaims(me, approvers, nil)
+	for _, id := range approvers {
 		if !verdicts[id].Persisted {
 			return
 		}
@@ -168,7 +169,7 @@ func (c *claimant) seekAdmission(r *raft.Raft) {
 // awaitCallers gives other members time to connect. A node that believes it is the only voter may
 // be running on a copy made before others joined, and would otherwise lead a second cluster.
 func (c *claimant) awaitCallers() {
-	t := time.NewTimer(time.Until(c.reachable.Add(c.Heartbeat / 4)))
+	t := time.NewTimer(time.Until(c.reachableSince.Add(c.Heartbeat / 4)))
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -233,12 +234,12 @@ func (c *claimant) claim(r *raft.Raft) claim {
 	if me.CatchUpTo == unknownIndex {
 		me.CatchUpTo = 0
 	}
-	me.Starts, me.Instances = c.arbiter.own()
+	me.Starts, me.Instances = c.arbiter.ownHistory()
 	return me
 }
 
-// sendClaims sends a claim to several members concurrently. It returns the verdicts once enough, if
-// non-nil, accepts them or all calls have finished.
+// sendClaims sends a claim to several members concurrently and returns their verdicts. It waits for
+// all calls to finish, but returns early if the optional enough callback returns true.
 func (c *claimant) sendClaims(me claim, ids []string, enough func(map[string]verdict) bool) map[string]verdict {
 	type reply struct {
 		id  string
@@ -307,13 +308,13 @@ func (c *claimant) withCallers(ids []string) []string {
 }
 
 // agreeing returns the voters that responded without objecting.
-func agreeing(verdicts map[string]verdict, voters []string) (yes []string) {
+func agreeing(verdicts map[string]verdict, voters []string) (approvers []string) {
 	for _, id := range voters {
 		if v, ok := verdicts[id]; ok && v.Rival == nil && !v.Behind {
-			yes = append(yes, id)
+			approvers = append(approvers, id)
 		}
 	}
-	return yes
+	return approvers
 }
 
 // leaderVerdict returns the member that responded as leader, and its commit index.
@@ -342,7 +343,7 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 		c.yield(me, *other)
 		return false
 	case behind && alone && !c.isJoining():
-		c.Fail(fmt.Errorf("data dir %s is an older copy of node %s from before other members joined and cannot catch up; run RAFT.LEAVE %s on another member, then restart this node with an empty --data-dir and --join",
+		c.Fail(fmt.Errorf("data dir %s is an older copy of node %s that predates the other members, so it cannot catch up; run RAFT.LEAVE %s on another member, then restart this node with an empty --data-dir and --join",
 			c.Dir.Path(), c.NodeID, c.NodeID))
 		return false
 	case behind:
@@ -377,7 +378,7 @@ func (c *claimant) yield(me, other Process) {
 		wins = me.Admitted
 	}
 	if !wins && time.Since(c.conflictSince) > rivalGrace {
-		c.Fail(fmt.Errorf("another process runs as node %s of this cluster, at %s, on a duplicate of this data dir; delete %s, or stop the other process and restart this one",
+		c.Fail(fmt.Errorf("another process runs as node %s of this cluster, at %s, using a copy of this data dir; delete %s, or stop the other process and restart this one",
 			c.NodeID, other.Addr, c.Dir.Path()))
 	}
 }

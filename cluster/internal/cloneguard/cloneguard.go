@@ -28,7 +28,8 @@ type Node interface {
 	Identity() datadir.Identity
 	// Raft returns the Raft instance, or nil while the node is uninitialized.
 	Raft() *raft.Raft
-	// CommitIndex returns the last index known to be committed. Raft's own may be too high.
+	// CommitIndex returns the last index known to be committed. The index reported by
+	// hashicorp/raft may be too high.
 	CommitIndex() uint64
 	// LastEntry returns the end of the log, or of the latest snapshot if that is later.
 	LastEntry() (term, index uint64)
@@ -81,7 +82,7 @@ type shared struct {
 	Config
 	trans     *transport.Transport
 	catchUp   atomic.Uint64          // if non-zero, this node cannot vote until that index is committed
-	candidate atomic.Pointer[string] // the member this node may vote for despite catchUp (restore.go)
+	candidate atomic.Pointer[string] // the member that this node may vote for even while catching up; see restore.go
 }
 
 // New returns a Guard initialized from the data directory's starts file.

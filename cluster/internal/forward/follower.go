@@ -31,9 +31,9 @@ type Follower struct {
 	queue       []*group          // unsent groups in arrival order
 	sent        map[uint64]*group // by ticket number
 	bytes       int               // total size of the groups that are not large
-	numDue      int               // groups that expect a prompt outcome, i.e. are not blocked
+	numDue      int               // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
 	cancels     []byte            // body of the next codeCancel
-	used        []byte            // body of the next codeUsed
+	keyAccesses []byte            // body of the next codeUsed
 	link        *link             // nil while there is no feed to send on
 	linkChanged time.Time         // when link last changed
 	applied     uint64            // applied index at the last Sweep
@@ -256,8 +256,8 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 }
 
 // Complete delivers the replies, or err if it is non-nil, to the claimed proposals once the entry
-// has been applied. Commands from cut onward and proposals without a reply remain pending at the
-// leader.
+// has been applied. Commands that were deferred to a later entry, as described by cut, and
+// proposals without a reply remain pending at the leader.
 func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
@@ -320,7 +320,7 @@ func (f *Follower) Abandon() {
 // Refuse fails all unsent proposals with err and drops the pending key accesses.
 func (f *Follower) Refuse(err error) {
 	f.mu.Lock()
-	f.used = nil
+	f.keyAccesses = nil
 	f.mu.Unlock()
 	f.failIf(func(g *group) bool { return !g.sent }, err)
 }
@@ -364,7 +364,7 @@ func (f *Follower) Sweep(now time.Time, applied uint64) {
 	if applied != f.applied {
 		f.applied, f.appliedAt = applied, now
 	}
-	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.used) > 0
+	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
 	stalled := f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
 	f.mu.Unlock()
 	if uses {
@@ -383,25 +383,25 @@ func (f *Follower) Sweep(now time.Time, applied uint64) {
 	}
 }
 
-// maxUsedBytes limits the buffered key accesses. Dropping the excess is harmless, because eviction
+// maxKeyAccessBytes limits the buffered key accesses. Dropping the excess is harmless, because eviction
 // is approximate.
-const maxUsedBytes = 256 << 10
+const maxKeyAccessBytes = 256 << 10
 
 // Used records a key access for the leader's eviction policy, on a best-effort basis.
 func (f *Follower) Used(db int, key []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.used)+len(key) < maxUsedBytes {
-		f.used = appendUse(f.used, db, key)
+	if len(f.keyAccesses)+len(key) < maxKeyAccessBytes {
+		f.keyAccesses = appendKeyAccess(f.keyAccesses, db, key)
 	}
 }
 
-// HasWork reports whether there is anything to send or any outcome to learn. Wake signals when this
-// becomes true.
+// HasWork reports whether there is anything to send or any sent proposal is awaiting its outcome.
+// Wake signals when this becomes true.
 func (f *Follower) HasWork() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.queue)+len(f.sent)+len(f.used) > 0
+	return len(f.queue)+len(f.sent)+len(f.keyAccesses) > 0
 }
 
 // Wake returns a channel that signals new work. Receive from it only while Follow is not running.

@@ -140,7 +140,7 @@ func TestFollowerLimits(t *testing.T) {
 	for range 1000 {
 		f.Used(0, filling[:1000])
 	}
-	if n := len(f.used); n < maxUsedBytes/2 || n > maxUsedBytes+16 {
+	if n := len(f.keyAccesses); n < maxKeyAccessBytes/2 || n > maxKeyAccessBytes+16 {
 		t.Errorf("%d bytes of used keys", n)
 	}
 	f.Close(api.ErrShutdown)

@@ -23,7 +23,8 @@ type Feed interface {
 	Close()
 }
 
-// Message codes, each with its body. Integers are uvarints.
+// Message codes. The comment on each code describes the message body, in which integers are
+// uvarints.
 const (
 	// Follower to leader.
 	codeHello  uint8 = iota + 1 // term; always the first message
@@ -34,8 +35,8 @@ const (
 	codeUsed                    // key accesses, each as database, length, key
 
 	// Leader to follower.
-	codeFence     // index after which nothing from earlier feeds is logged
-	codeCommitted // index of a committed entry that has tickets
+	codeFence     // a log index; no proposal from an earlier feed is logged after it
+	codeCommitted // index of a committed entry that contains forwarded proposals
 	codeRefused   // ticket and reason; also refuses the rest of the group
 	codeCanceled  // ticket of a blocking command canceled without effect
 	codeMore      // request for the next chunk
@@ -78,7 +79,7 @@ func appendGroups(b []byte, groups []*group, version uint16) []byte {
 	return entry.Append(b, &all)
 }
 
-func appendUse(b []byte, db int, key []byte) []byte {
+func appendKeyAccess(b []byte, db int, key []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(db))
 	return append(binary.AppendUvarint(b, uint64(len(key))), key...)
 }

@@ -24,7 +24,7 @@ type Log interface {
 	// Lead blocks while this node prepares to lead term. The returned context is canceled if it
 	// fails to become leader or loses leadership.
 	Lead(ctx context.Context, term uint64) (context.Context, context.CancelFunc)
-	// Fence logs an entry in term and returns an index at or after that entry.
+	// Fence logs a barrier entry in term and returns an index at or after that entry.
 	Fence(ctx context.Context, term uint64) (index uint64, err error)
 	// Used records a key access by a follower's client.
 	Used(db int, key []byte)
@@ -72,10 +72,10 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	if err != nil || r.bad || code != codeHello {
 		return
 	}
-	in := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
-	in.wg.Add(1)
-	defer in.wg.Done()
-	l.replace(in)
+	sess := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
+	sess.wg.Add(1)
+	defer sess.wg.Done()
+	l.replace(sess)
 	ctx, cancel := l.log.Lead(ctx, term)
 	defer cancel()
 	context.AfterFunc(ctx, feed.Close)
@@ -85,20 +85,21 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	}
 	for err == nil {
 		if code, body, err = feed.Receive(); err == nil {
-			err = in.handle(code, body)
+			err = sess.handle(code, body)
 		}
 	}
 	feed.Close()
-	in.cancelAll(false)
-	in.partial = nil // the session is retained until the follower reconnects
+	sess.cancelAll(false)
+	sess.partial = nil // the session is retained until the follower reconnects
 }
 
-// replace makes in the follower's only session. It waits until all proposals from earlier feeds
-// have left the queue, so that any later entry is a fence.
-func (l *Leader) replace(in *session) {
+// replace makes the given session the follower's only session. It waits until all proposals from
+// the follower's earlier feeds have left the queue, so that any entry logged afterwards can serve
+// as a fence.
+func (l *Leader) replace(sess *session) {
 	l.mu.Lock()
-	old := l.sessions[in.feed.ID()]
-	l.sessions[in.feed.ID()] = in
+	old := l.sessions[sess.feed.ID()]
+	l.sessions[sess.feed.ID()] = sess
 	l.mu.Unlock()
 	if old != nil {
 		old.feed.Close()
@@ -110,20 +111,20 @@ func (l *Leader) replace(in *session) {
 func (l *Leader) busy() (all []*session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, in := range l.sessions {
-		if in.pending.Load() > 0 {
-			all = append(all, in)
+	for _, sess := range l.sessions {
+		if sess.pending.Load() > 0 {
+			all = append(all, sess)
 		}
 	}
 	return all
 }
 
-// Committed notifies followers that an entry with tickets is committed. Raft would notify them only
-// with the next entry or after CommitTimeout.
+// Committed notifies followers that an entry containing forwarded proposals is committed. Raft
+// would notify them only with the next entry or after CommitTimeout.
 func (l *Leader) Committed(term, index uint64) {
-	for _, in := range l.busy() {
-		if in.term == term { // a follower in an earlier term may have a different entry at index
-			in.send(codeCommitted, index)
+	for _, sess := range l.busy() {
+		if sess.term == term { // a follower in an earlier term may have a different entry at index
+			sess.send(codeCommitted, index)
 		}
 	}
 }
@@ -132,8 +133,8 @@ func (l *Leader) Committed(term, index uint64) {
 // followers authorize them again.
 func (l *Leader) SetACLRevision(revision uint64) {
 	l.aclRevision.Store(revision)
-	for _, in := range l.busy() {
-		in.cancelAll(true)
+	for _, sess := range l.busy() {
+		sess.cancelAll(true)
 	}
 }
 
@@ -144,23 +145,23 @@ func (l *Leader) Drop(gone func(id string) bool) {
 	l.mu.Lock()
 	feeds := maps.Clone(l.sessions)
 	l.mu.Unlock()
-	for id, in := range feeds {
+	for id, sess := range feeds {
 		if gone(id) {
-			in.feed.Close()
+			sess.feed.Close()
 		}
 	}
 }
 
 // send sends a message. If that fails it closes the feed, so that the follower does not wait
 // forever.
-func (in *session) send(code uint8, ns ...uint64) {
-	if in.feed.Send(code, uvarints(ns...)) != nil {
-		in.feed.Close()
+func (sess *session) send(code uint8, ns ...uint64) {
+	if sess.feed.Send(code, uvarints(ns...)) != nil {
+		sess.feed.Close()
 	}
 }
 
 // handle processes one message from the follower.
-func (in *session) handle(code uint8, body []byte) error {
+func (sess *session) handle(code uint8, body []byte) error {
 	r := decoder{rest: body}
 	switch code {
 	case codeGroups, codeWait:
@@ -169,28 +170,28 @@ func (in *session) handle(code uint8, body []byte) error {
 		case err != nil:
 			return err
 		case code == codeGroups:
-			in.submit(groups)
+			sess.submit(groups)
 		case len(groups) == 1 && len(groups[0]) == 1 && len(groups[0][0].Commands) == 1 && len(groups[0][0].Commands[0].Args) > 0:
-			return in.wait(groups[0][0])
+			return sess.wait(groups[0][0])
 		default:
 			return errMalformed
 		}
 	case codeChunk:
-		ps, err := readChunk(body, &in.partial)
+		ps, err := readChunk(body, &sess.partial)
 		if err != nil {
 			return err
 		}
-		if in.send(codeMore, 0); ps != nil {
-			in.submit([][]api.Proposal{ps})
+		if sess.send(codeMore, 0); ps != nil {
+			sess.submit([][]api.Proposal{ps})
 		}
 	case codeCancel:
 		for len(r.rest) > 0 {
-			in.cancelWait(r.uvarint())
+			sess.cancelWait(r.uvarint())
 		}
 	case codeUsed:
 		for len(r.rest) > 0 {
 			if db, key := r.uvarint(), r.bytes(); !r.bad {
-				in.log.Used(int(db), key)
+				sess.log.Used(int(db), key)
 			}
 		}
 	default:
@@ -204,86 +205,86 @@ func (in *session) handle(code uint8, body []byte) error {
 
 // submit passes groups to the log, refusing any that were authorized under an outdated ACL
 // revision.
-func (in *session) submit(groups [][]api.Proposal) {
-	users := in.aclRevision.Load()
+func (sess *session) submit(groups [][]api.Proposal) {
+	users := sess.aclRevision.Load()
 	groups = slices.DeleteFunc(groups, func(ps []api.Proposal) bool {
 		if ps[0].Users < users {
-			in.refuse(ps[0].Ticket.Number, api.ErrOutdated)
+			sess.refuse(ps[0].Ticket.Number, api.ErrOutdated)
 			return true
 		}
-		in.begin(len(ps))
+		sess.begin(len(ps))
 		for i := range ps {
 			number := ps[i].Ticket.Number
-			ps[i].Done = func(_ []byte, err error) { in.done(number, err) }
+			ps[i].Done = func(_ []byte, err error) { sess.done(number, err) }
 		}
 		return false
 	})
-	in.log.Submit(groups)
+	sess.log.Submit(groups)
 }
 
-func (in *session) begin(proposals int) {
-	in.pending.Add(int64(proposals))
-	in.wg.Add(proposals)
+func (sess *session) begin(proposals int) {
+	sess.pending.Add(int64(proposals))
+	sess.wg.Add(proposals)
 }
 
 // done completes a proposal. Only errors are reported; the follower sees successes in the log.
-func (in *session) done(number uint64, err error) {
+func (sess *session) done(number uint64, err error) {
 	if err != nil {
-		in.refuse(number, err)
+		sess.refuse(number, err)
 	}
-	in.pending.Add(-1)
-	in.wg.Done()
+	sess.pending.Add(-1)
+	sess.wg.Done()
 }
 
-func (in *session) refuse(number uint64, err error) {
+func (sess *session) refuse(number uint64, err error) {
 	if reason := slices.IndexFunc(refusals, func(known error) bool { return errors.Is(err, known) }); reason >= 0 {
-		in.send(codeRefused, number, uint64(reason))
+		sess.send(codeRefused, number, uint64(reason))
 	} else {
-		in.feed.Close()
+		sess.feed.Close()
 	}
 }
 
 // wait submits a blocking command.
-func (in *session) wait(p api.Proposal) error {
+func (sess *session) wait(p api.Proposal) error {
 	number, w := p.Ticket.Number, new(waiter)
-	if in.find(number) != nil { // a duplicate ticket would make the first command impossible to cancel
+	if sess.find(number) != nil { // a duplicate ticket would make the first command impossible to cancel
 		return errMalformed
 	}
-	p.Waits = true // forces a reply here, even if the command is logged without blocking
+	p.Waits = true // makes the leader generate a reply, even if the command is logged without blocking
 	p.Done = func(reply []byte, err error) {
-		in.waitersMu.Lock()
-		delete(in.waiters, number)
+		sess.waitersMu.Lock()
+		delete(sess.waiters, number)
 		outdated := w.outdated
 		if w.timer != nil {
 			w.timer.Stop()
 		}
-		in.waitersMu.Unlock()
+		sess.waitersMu.Unlock()
 		switch {
 		case err != nil || len(reply) > 0:
 		case outdated:
 			err = api.ErrOutdated
 		default:
-			in.send(codeCanceled, number)
+			sess.send(codeCanceled, number)
 		}
-		in.done(number, err)
+		sess.done(number, err)
 	}
-	in.begin(1)
-	in.waitersMu.Lock()
-	in.waiters[number] = w
-	in.waitersMu.Unlock()
-	if p.Users < in.aclRevision.Load() {
+	sess.begin(1)
+	sess.waitersMu.Lock()
+	sess.waiters[number] = w
+	sess.waitersMu.Unlock()
+	if p.Users < sess.aclRevision.Load() {
 		p.Done(nil, api.ErrOutdated)
 		return nil
 	}
-	timeout := in.log.Timeout(p.Commands[0].Args)
-	cancel := in.log.Wait(p)
-	in.waitersMu.Lock()
+	timeout := sess.log.Timeout(p.Commands[0].Args)
+	cancel := sess.log.Wait(p)
+	sess.waitersMu.Lock()
 	w.cancel = cancel
-	if timeout > 0 && in.waiters[number] == w {
-		w.timer = time.AfterFunc(timeout, func() { in.expire(w) })
+	if timeout > 0 && sess.waiters[number] == w {
+		w.timer = time.AfterFunc(timeout, func() { sess.expire(w) })
 	}
 	outdated := w.outdated
-	in.waitersMu.Unlock()
+	sess.waitersMu.Unlock()
 	if outdated {
 		cancel()
 	}
@@ -293,37 +294,37 @@ func (in *session) wait(p api.Proposal) error {
 // expire cancels a blocking command at its timeout, in case the follower is hung. The follower gets
 // ErrOutdated, because it expects codeCanceled only after its own codeCancel. It then replies to
 // the client, or waits again if its own clock shows time left.
-func (in *session) expire(w *waiter) {
-	in.waitersMu.Lock()
+func (sess *session) expire(w *waiter) {
+	sess.waitersMu.Lock()
 	w.outdated = true
 	cancel := w.cancel
-	in.waitersMu.Unlock()
+	sess.waitersMu.Unlock()
 	cancel()
 }
 
-func (in *session) find(number uint64) *waiter {
-	in.waitersMu.Lock()
-	defer in.waitersMu.Unlock()
-	return in.waiters[number]
+func (sess *session) find(number uint64) *waiter {
+	sess.waitersMu.Lock()
+	defer sess.waitersMu.Unlock()
+	return sess.waiters[number]
 }
 
 // cancelWait cancels a blocking command. It runs on the same goroutine as wait, so w.cancel is set.
-func (in *session) cancelWait(number uint64) {
-	if w := in.find(number); w != nil {
+func (sess *session) cancelWait(number uint64) {
+	if w := sess.find(number); w != nil {
 		w.cancel()
 	}
 }
 
 // cancelAll cancels all of the session's blocking commands.
-func (in *session) cancelAll(outdated bool) {
+func (sess *session) cancelAll(outdated bool) {
 	var all []func()
-	in.waitersMu.Lock()
-	for _, w := range in.waiters {
+	sess.waitersMu.Lock()
+	for _, w := range sess.waiters {
 		if w.outdated = w.outdated || outdated; w.cancel != nil {
 			all = append(all, w.cancel)
 		}
 	}
-	in.waitersMu.Unlock()
+	sess.waitersMu.Unlock()
 	for _, cancel := range all {
 		cancel()
 	}

@@ -230,7 +230,7 @@ func FuzzServe(f *testing.F) {
 	f.Add(codeChunk, halves[1], codeChunk, halves[0])
 	f.Add(codeWait, ticketed(1, 0), codeCancel, uvarints(1, 2))
 	f.Add(codeWait, ticketed(1, 0), codeWait, ticketed(1, 0))
-	f.Add(codeGroups, ticketed(1, 0), codeUsed, appendUse(nil, 1, []byte("k")))
+	f.Add(codeGroups, ticketed(1, 0), codeUsed, appendKeyAccess(nil, 1, []byte("k")))
 	f.Add(codeGroups, appendGroups(nil, []*group{{ps: system}}, feature.Newest), codeHello, []byte{})
 	f.Add(codeGroups, appendGroups(nil, []*group{{ps: []api.Proposal{plain}}}, feature.Newest), codeFence, []byte{})
 	f.Fuzz(func(t *testing.T, code1 uint8, body1 []byte, code2 uint8, body2 []byte) {

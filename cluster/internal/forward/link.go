@@ -19,7 +19,7 @@ type link struct {
 	close context.CancelFunc
 
 	large        *group          // guarded by mu; the group being sent in chunks
-	cutter       *chunk.Splitter // guarded by mu; splits large
+	splitter     *chunk.Splitter // guarded by mu; splits the large group into chunks
 	awaitingMore bool            // guarded by mu; the next chunk must wait for codeMore
 	body         []byte          // encoding buffer, used only by send
 }
@@ -93,8 +93,8 @@ func (l *link) handshake() (fence uint64, err error) {
 // key that was just used.
 func (l *link) send() error {
 	l.mu.Lock()
-	used, cancels := l.used, l.cancels
-	l.used, l.cancels = nil, nil
+	used, cancels := l.keyAccesses, l.cancels
+	l.keyAccesses, l.cancels = nil, nil
 	l.mu.Unlock()
 	if len(used) > 0 {
 		if err := l.feed.Send(codeUsed, used); err != nil {
@@ -163,7 +163,7 @@ func (l *link) markSentLocked(g *group, now time.Time) {
 // head of the queue until its last chunk is encoded.
 func (l *link) nextChunkLocked() (code uint8) {
 	if len(l.queue) == 0 {
-		l.large, l.cutter = nil, nil
+		l.large, l.splitter = nil, nil
 	}
 	if len(l.queue) == 0 || l.awaitingMore {
 		return 0
@@ -171,14 +171,14 @@ func (l *link) nextChunkLocked() (code uint8) {
 	g := l.queue[0]
 	if l.large != g {
 		g.ps[0].Ticket.Term = l.term
-		l.large, l.cutter = g, chunk.Split(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
+		l.large, l.splitter = g, chunk.Split(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
 	}
-	part := l.cutter.Next(chunkSize)
-	l.cutter.Advance()
+	part := l.splitter.Next(chunkSize)
+	l.splitter.Advance()
 	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.Offset))...)
 	l.body, l.awaitingMore = append(l.body, part.Data...), true
 	if part.Last() {
-		l.queue, l.large, l.cutter = slices.Delete(l.queue, 0, 1), nil, nil
+		l.queue, l.large, l.splitter = slices.Delete(l.queue, 0, 1), nil, nil
 		l.markSentLocked(g, time.Now())
 	}
 	return codeChunk

@@ -11,8 +11,8 @@ import (
 // Voter describes one voter of a configuration.
 type Voter struct {
 	ID string
-	// Unavailable is the reason the voter does not count toward a quorum, phrased to follow its ID,
-	// such as "does not answer". It is empty if the voter counts.
+	// Unavailable is the reason why the voter does not count toward a quorum, or empty if it
+	// counts. Error messages append it to the voter's ID, as in "node2 does not answer".
 	Unavailable string
 	// CannotLead is like Unavailable, for a voter that counts but should not be the leader.
 	CannotLead string

@@ -33,7 +33,7 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
-// Errors for an unavailable copy.
+// Errors returned when a copy of the state no longer exists or cannot be written.
 var (
 	ErrGone    = errors.New("the copy of the state is gone")
 	ErrNoSpace = errors.New("the disk has no room for it above the reserve")
@@ -139,7 +139,7 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	s.offer = Offer{From: sp.cfg.Node, Index: state.Position().Index, Size: size, Sum: hex.EncodeToString(sum.Sum(nil))}
 	s.idle = time.AfterFunc(idleTimeout, func() { sp.Drop(s.nonce) })
 	close(s.ready)
-	if sp.find(s.nonce) != s || sp.closed { // dropped or replaced meanwhile
+	if sp.find(s.nonce) != s || sp.closed { // the spool was dropped or replaced while it was being written
 		sp.discard(s)
 	}
 }

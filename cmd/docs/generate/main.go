@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// sections lists the generated parts of the manual. In each page, "<!-- MARK: begin" and "<!--
-// MARK: end" comments delimit the part.
+// sections lists the generated parts of the manual. In each page, a pair of HTML comments that
+// contain the mark delimits the generated part.
 var sections = []struct {
 	page, mark string
 	write      func() (string, error)

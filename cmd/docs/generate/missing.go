@@ -2,8 +2,8 @@ package main
 
 import "strings"
 
-// missing lists the Redis 7.2 commands that RaftKV lacks, with the reason. A container name covers
-// all its subcommands. TestMissing keeps the list accurate.
+// missing lists the Redis 7.2 commands that RaftKV lacks, with the reason. Listing a container
+// command covers all its subcommands. TestMissing keeps the list accurate.
 var missing = []struct{ names, why string }{
 	{
 		"sentinel|config sentinel|debug sentinel|flushconfig sentinel|info-cache sentinel|is-master-down-by-addr sentinel|monitor " +

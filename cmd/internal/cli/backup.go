@@ -66,7 +66,7 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 		target, _ := os.Readlink(path)
 		switch {
 		case err != nil && target != "": // dangling link; the target's disk may not be mounted
-			return nil, fmt.Errorf("%s is a link to %q, which does not exist: use the target path directly", path, target)
+			return nil, fmt.Errorf("%s is a symlink to %q, which does not exist: use the target path directly", path, target)
 		case store.IsS3(path) || err != nil || info.Mode().IsRegular():
 			location, name, err := storeFor(path, cfg.S3)
 			if err != nil {
@@ -190,7 +190,7 @@ func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error
 	case err != io.EOF:
 		return 0, fmt.Errorf("incomplete backup: %w", err)
 	case keys != want:
-		return 0, fmt.Errorf("the backup has %d keys, but the node announced %d", keys, want)
+		return 0, fmt.Errorf("incomplete backup: got %d keys, expected %d", keys, want)
 	}
 	return file.Offset(), nil
 }
@@ -230,10 +230,10 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 		fmt.Fprintf(env.stderr, "Warning: %s. In the file these fields never expire.\n", sum.Dropped)
 	}
 	if sum.EdgeStreams > 0 {
-		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value in %s of its streams, so they need a backup with --for redis-8 or --for valkey-9.\n",
+		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value used by %s of the backup's streams, so those servers need a backup with --for redis-8 or --for valkey-9.\n",
 			progress.Count(sum.EdgeStreams))
 	}
 	if sum.TimedHashes > 0 && cfg.For == "" {
-		fmt.Fprintf(env.stderr, "Field TTLs are set in %s of its hashes, so only RaftKV and Redis 7.4 or later can load it; see --for.\n", progress.Count(sum.TimedHashes))
+		fmt.Fprintf(env.stderr, "Field TTLs are set in %s of the backup's hashes, so only RaftKV and Redis 7.4 or later can load the file; see --for.\n", progress.Count(sum.TimedHashes))
 	}
 }

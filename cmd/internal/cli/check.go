@@ -32,7 +32,7 @@ func runCheck(args []string, env environment) error {
 		err = printReport(env.stdout, r)
 	}
 	if err == nil && len(r.Findings) > 0 {
-		err = errors.New("the data directory has problems")
+		err = errors.New("data directory check failed")
 	}
 	return err
 }

@@ -246,7 +246,7 @@ func TestStartupErrors(t *testing.T) {
 		{"--resp-addr ::1:6379", "", exitUsage, "write [::1]:6379"},
 		{"--resp-addr http://127.0.0.1:1", "", exitUsage, "write HOST:PORT"},
 		{"--raft-addr 127.0.0.1:0", "", exitUsage, "--raft-addr: port 0"},
-		{"--raft-addr no-such-host.invalid:1", "", exitUsage, "--raft-addr no-such-host.invalid:1: the host \"no-such-host.invalid\" cannot be resolved"},
+		{"--raft-addr no-such-host.invalid:1", "", exitUsage, "--raft-addr no-such-host.invalid:1: cannot resolve host \"no-such-host.invalid\""},
 		{"--http-addr 0.0.0.0:1 --http-advertise h:1", "", exitUsage, "set --requirepass"},
 		{"--http-addr 0.0.0.0:1 --http-advertise h:1 --requirepass=", "", exitUsage, "set --requirepass"},
 		{"--leader-wait 3", "", exitUsage, "for example 3s"},

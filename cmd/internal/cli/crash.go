@@ -7,12 +7,12 @@ import (
 
 // crash kills the process for DEBUG PANIC and similar commands, without closing files or
 // transferring leadership. It never returns.
-func crash(how string) {
-	if how == "SEGFAULT" {
+func crash(kind string) {
+	if kind == "SEGFAULT" {
 		if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(syscall.SIGSEGV) == nil {
 			select {} // wait for the signal
 		}
 	}
-	go panic("DEBUG " + how + ": a client asked for it") // on a new goroutine, so that nothing recovers it
+	go panic("DEBUG " + kind + ": crash requested by a client") // on a new goroutine, so that nothing recovers it
 	select {}
 }

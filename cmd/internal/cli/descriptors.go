@@ -10,7 +10,8 @@ const (
 	// reservedDescriptors is the number of file descriptors kept back from clients for peer
 	// connections, the log and snapshots.
 	reservedDescriptors = 256
-	// When descriptors are scarce, HTTP clients get a quarter of them, up to scarceHTTPLimit.
+	// scarceHTTPLimit caps HTTP connections when file descriptors are scarce. Below the cap, HTTP
+	// clients get a quarter of the descriptors.
 	scarceHTTPLimit = 1000
 )
 
@@ -68,7 +69,7 @@ func clientCapacity(clients int64, http int, log *slog.Logger) int64 {
 func splitDescriptors(limit uint64, maxclients int) (connLimits, error) {
 	const minFree = 16
 	if limit < reservedDescriptors+minFree {
-		return connLimits{}, fmt.Errorf("this process may open only %d files, but a node needs %d: raise the limit (ulimit -n, or LimitNOFILE= in systemd)",
+		return connLimits{}, fmt.Errorf("open file limit is %d, but a node needs at least %d: raise the limit (ulimit -n, or LimitNOFILE= in systemd)",
 			limit, reservedDescriptors+minFree)
 	}
 	free := int(min(limit, 1<<30)) - reservedDescriptors

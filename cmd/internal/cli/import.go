@@ -55,7 +55,7 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 	if cfg.Check {
 		blocking, err := precheck.Run(ctx, source, env.stdout)
 		if err == nil && blocking > 0 {
-			err = fmt.Errorf("findings that block the migration: %d", blocking)
+			err = fmt.Errorf("migration blockers found: %d", blocking)
 		}
 		return err
 	}

@@ -23,11 +23,11 @@ func explainListen(flag, addr string, err error) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%s is already in use: stop the process that is using it, or choose another port with %s HOST:PORT", addr, flag)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("%s is not an address of this machine: choose one with %s HOST:PORT", addr, flag)
+		return fmt.Errorf("%s is not an address of this machine: choose a local address with %s HOST:PORT", addr, flag)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("listening on %s is not permitted: choose a port above 1023 with %s HOST:PORT", addr, flag)
+		return fmt.Errorf("cannot listen on %s: permission denied; choose a port above 1023 with %s HOST:PORT", addr, flag)
 	case errors.As(err, &dns):
-		return fmt.Errorf("the host of %s cannot be resolved: correct %s HOST:PORT", addr, flag)
+		return fmt.Errorf("cannot resolve the host in %s: check %s", addr, flag)
 	}
 	return fmt.Errorf("cannot listen on %s: %w (choose another address with %s)", addr, err, flag)
 }

@@ -24,11 +24,12 @@ import (
 const (
 	// formTimeout limits how long the nodes may take to form a cluster.
 	formTimeout = time.Minute
-	// convergeTimeout limits how long they may then take to learn each other's addresses, which may
-	// differ from the previous run.
+	// convergeTimeout limits how long the nodes of a formed cluster may take to learn each other's
+	// addresses, which may differ from the previous run.
 	convergeTimeout = 10 * time.Second
 	pollInterval    = 100 * time.Millisecond
-	// stopTimeout slightly exceeds a node's own shutdownTimeout.
+	// stopTimeout limits how long the nodes may take to exit. It slightly exceeds a node's own
+	// shutdownTimeout.
 	stopTimeout = 12 * time.Second
 )
 
@@ -36,7 +37,7 @@ const (
 type localCluster struct {
 	cfg      *config.Local
 	binary   string
-	args     []string // our own arguments, for the restart hint
+	args     []string // arguments of run-local, printed in the restart hint
 	nodes    []*localNode
 	exits    chan *localNode
 	lostNode bool // a node exited before shutdown
@@ -75,7 +76,7 @@ func runLocal(args []string, env environment) error {
 		return err
 	}
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
-		return fmt.Errorf("--data-dir %s cannot be used: %w: choose another", cfg.DataDir, err)
+		return fmt.Errorf("cannot use --data-dir %s: %w", cfg.DataDir, err)
 	}
 	err = r.supervise(signals)
 	if r.stop(signals); err == nil {
@@ -127,10 +128,10 @@ func (r *localCluster) checkPorts() error {
 			ln, err := net.Listen("tcp", a.addr)
 			if err != nil {
 				if errors.Is(err, syscall.EADDRINUSE) && a.variable == "" {
-					return fmt.Errorf("%s, the port of %s, is already in use: choose another %s", a.addr, n.NodeID, a.flag)
+					return fmt.Errorf("%s (for %s) is already in use: choose another %s", a.addr, n.NodeID, a.flag)
 				}
 				if errors.Is(err, syscall.EADDRINUSE) {
-					return fmt.Errorf("%s, the port of %s, is already in use. Is another make run still running? Stop it, or choose other ports, for example make run %s=%s (or raftkv run-local %s %s)",
+					return fmt.Errorf("%s (for %s) is already in use. Is another make run still running? Stop it, or choose other ports, for example make run %s=%s (or raftkv run-local %s %s)",
 						a.addr, n.NodeID, a.variable, a.example, a.flag, a.example)
 				}
 				return explainListen(a.flag, a.addr, err)

@@ -93,7 +93,7 @@ func TestRunLocalPortsInUse(t *testing.T) {
 		}
 		code, out, msg := inProcess(nil, args...)
 		taken.Close()
-		if code != exitError || out != "" || !strings.Contains(msg, taken.Addr().String()+", the port of node3, is already in use") ||
+		if code != exitError || out != "" || !strings.Contains(msg, taken.Addr().String()+" (for node3) is already in use") ||
 			!strings.Contains(msg, hint) || strings.Count(msg, "\n") != 1 {
 			t.Errorf("%s: %d, %q, %q", flag, code, out, msg)
 		}

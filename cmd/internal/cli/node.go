@@ -26,8 +26,8 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// Graceful shutdown takes under ten seconds in total: transfer leadership, drain clients, close the
-// files.
+// Graceful shutdown timeouts. The phases (transfer leadership, drain clients, close the files) take
+// under ten seconds in total.
 const (
 	transferTimeout = 3 * time.Second
 	lingerTime      = time.Second // how long a former leader keeps redirecting clients
@@ -72,7 +72,7 @@ func runNode(args []string, env environment) error {
 	}
 	notify, ok := fsm.ParseClasses(cfg.Notify)
 	if !ok {
-		return config.Usagef("--notify-keyspace-events: %q contains a letter outside Ag$lshzxeKEtmdn", cfg.Notify)
+		return config.Usagef("--notify-keyspace-events: invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", cfg.Notify)
 	}
 	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
 		return config.Usagef("--export-target: %v", err)
@@ -98,7 +98,7 @@ func runNode(args []string, env environment) error {
 		return err
 	}
 	go maxprocs.Govern(ctx)
-	go gctune.Reclaim(ctx, env.environ, p.machine.Bytes)
+	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes)
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)
 }
@@ -125,7 +125,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	p.certs.verifyWithPeers(ctx, p.node, p.cfg.RaftAdvertise)
 	// Log warnings only now, so that a failed start prints a single line.
-	if p.cfg.RaftIsOpen() {
+	if p.cfg.RaftIsExposed() {
 		p.log.Warn("the Raft port is exposed to other machines without TLS: anyone who can reach it can join the cluster and read or modify all data (--insecure-raft yes)", "raft", p.cfg.RaftAddr)
 	}
 	for _, warning := range p.cfg.Warnings {
@@ -270,8 +270,8 @@ func (p *process) shutdownGracefully() error {
 	return p.node.Stop(ctx)
 }
 
-// absolute is like filepath.Abs, but returns path unchanged on error.
-func absolute(path string) string {
+// absPath is like filepath.Abs, but returns path unchanged on error.
+func absPath(path string) string {
 	if full, err := filepath.Abs(path); err == nil {
 		return full
 	}

@@ -25,11 +25,11 @@ func runRecover(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	around := offline.PeerOptions{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
-	if around.TLS, err = recoveryTLS(cfg); err != nil {
+	peers := offline.PeerOptions{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
+	if peers.TLS, err = recoveryTLS(cfg); err != nil {
 		return err
 	}
-	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, around, plan)
+	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, peers, plan)
 	if err != nil {
 		return err
 	}

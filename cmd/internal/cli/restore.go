@@ -23,7 +23,7 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-const usersWithheld = "the old cluster had users, but the user who made this backup was not allowed to list them"
+const usersWithheldReason = "the old cluster had users, but the user who made this backup was not allowed to list them"
 
 // restorer holds the state of raftkv restore.
 type restorer struct {
@@ -146,7 +146,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
 	if r.extras.UsersWithheld {
-		fmt.Fprintf(r.env.stderr, "Warning: %s. The new cluster has no users: set a password.\n", usersWithheld)
+		fmt.Fprintf(r.env.stderr, "Warning: %s. The new cluster has no users: set a password.\n", usersWithheldReason)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 	})
 	r.load.Replace = true // m is empty, so skip the existence checks
 	r.load.To = importer.Local(func(args [][]byte) []byte {
-		if string(args[1]) != "OPEN" { // by any later call, all auxiliary fields have been read
+		if string(args[1]) != "OPEN" { // all auxiliary fields have been read by the first call after OPEN
 			inherit()
 		}
 		return apply(args)
@@ -175,7 +175,7 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 		err = nil
 	}
 	if err == nil && r.extras.UsersWithheld && !r.cfg.AllowLoss {
-		return fmt.Errorf("%s, so the new cluster would not require authentication (use --allow-loss to accept this)", usersWithheld)
+		return fmt.Errorf("%s, so the new cluster would not require authentication (use --allow-loss to accept this)", usersWithheldReason)
 	}
 	if err == nil && r.err != nil {
 		err = fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)

@@ -36,12 +36,13 @@ func (b *backups) open(cfg *config.Config) error {
 		}
 		b.store = s3
 	case cfg.BackupTo != "":
-		b.store = store.Dir{Path: absolute(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
+		b.store = store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
 	}
 	return nil
 }
 
-// initBackups must be called after openNode, which locks the data directory.
+// initBackups creates the backup source and schedule. It must be called after openNode, which locks
+// the data directory.
 func (p *process) initBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)

@@ -6,8 +6,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// notifyListening reports readiness to systemd. It waits for neither the data nor a leader, because
-// the other nodes may not be started until this node is ready.
+// notifyListening reports readiness to systemd. It does not wait for the data to load or for a
+// leader, because starting the other nodes may depend on this node being ready.
 func (p *process) notifyListening(loading bool) {
 	status := "STATUS=Listening on " + p.ports.resp.Addr().String()
 	if loading {
@@ -18,7 +18,7 @@ func (p *process) notifyListening(loading bool) {
 
 func (p *process) notifyStopping() { p.notifySystemd(daemon.SdNotifyStopping, "STATUS=Stopping") }
 
-// notifySystemd is a no-op unless the process was started by systemd.
+// notifySystemd sends status lines to systemd. It is a no-op unless systemd started the process.
 func (p *process) notifySystemd(lines ...string) {
 	if _, err := daemon.SdNotify(false, strings.Join(lines, "\n")); err != nil {
 		p.log.Warn("cannot notify systemd; check NOTIFY_SOCKET", "error", err)

@@ -23,7 +23,7 @@ import (
 	"github.com/raftkv/raftkv/server/stats"
 )
 
-// usersFile is the file in the data directory that caches the most recent ACL users.
+// usersFile is the file in the data directory that caches the latest set of ACL users.
 const usersFile = "users.json"
 
 // httpBodyBudget limits the total memory of all HTTP request bodies in flight.
@@ -46,7 +46,7 @@ func (p *process) openNode() (err error) {
 	}
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) {
-		return fmt.Errorf("data dir %s cannot be used: %w: fix it, or choose another --data-dir", p.cfg.DataDir, pathErr)
+		return fmt.Errorf("cannot use data dir %s: %w; fix it, or choose another --data-dir", p.cfg.DataDir, pathErr)
 	}
 	return err
 }
@@ -56,10 +56,10 @@ func (p *process) newServers() {
 	p.initBackups()
 	p.server = server.New(server.Options{
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
-		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absolute(p.cfg.DataDir), usersFile),
+		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
-			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absolute(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
+			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
 			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Backups: p.backups.source, Schedule: p.backups.schedule, Await: ticker.Await,
@@ -88,7 +88,7 @@ func (p *process) settings() *settings.Settings {
 	s.Policy = p.cfg.Policy
 	for i := range settings.Inerts {
 		inert := &settings.Inerts[i]
-		if value, given := p.cfg.Kept[inert.Name]; given && s.Inert.Set(inert, value) {
+		if value, given := p.cfg.Ignored[inert.Name]; given && s.Inert.Set(inert, value) {
 			inert.LogIgnored(p.log)
 		}
 	}

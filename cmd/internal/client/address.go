@@ -23,7 +23,8 @@ type Address struct {
 	Aliases Aliases
 }
 
-// Aliases holds the host names of a node that its cluster lists by IP address. Either may be empty.
+// Aliases holds the host names of a node that its cluster lists only by IP address. Either field
+// may be empty.
 type Aliases struct {
 	Announced string // the hostname in CLUSTER NODES
 	Seed      string // the host used to discover the cluster; managed services share one certificate among all nodes

@@ -55,7 +55,7 @@ func (c *Config) checkAddresses() error {
 		}
 		loopback, err := isLoopback(host)
 		if err != nil {
-			return Usagef("%s %s: the host %q cannot be resolved: correct it, or use an IP address", flag, a.bind, host)
+			return Usagef("%s %s: cannot resolve host %q: correct it, or use an IP address", flag, a.bind, host)
 		}
 		if open == "" && !loopback && a.name != "raft" { // the Raft port has no password; checkTLS covers it
 			open = flag + " " + a.bind
@@ -71,7 +71,7 @@ func (c *Config) checkAddresses() error {
 func deriveAdvertise(name, bind string, advertise *string) error {
 	if *advertise == "" {
 		if host, _, _ := splitAddress(bind); isWildcard(host) {
-			return Usagef("--%s-addr %s means every address of this machine: set --%s-advertise HOST:PORT to the address that others should use", name, bind, name)
+			return Usagef("--%s-addr %s is a wildcard address: set --%s-advertise HOST:PORT to the address that others should use", name, bind, name)
 		}
 		*advertise = bind
 		return nil

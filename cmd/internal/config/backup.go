@@ -38,7 +38,7 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 	case b.BackupTo == "" && (isSet(ctx, "backup-every") || isSet(ctx, "backup-keep")):
 		return Usagef("--backup-every and --backup-keep need --backup-to")
 	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
-		return Usagef("--backup-every must be whole seconds, and at least 1s, not %s", b.BackupEvery)
+		return Usagef("--backup-every must be a whole number of seconds and at least 1s, not %s", b.BackupEvery)
 	case b.BackupKeep < 0:
 		return Usagef("--backup-keep must be 0 (all) or more, not %d", b.BackupKeep)
 	}

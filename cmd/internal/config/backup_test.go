@@ -9,7 +9,7 @@ import (
 func TestBackupUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"node --backup-keep 3":                           "need --backup-to",
-		"node --backup-to d --backup-every 1500ms":       "whole seconds",
+		"node --backup-to d --backup-every 1500ms":       "whole number of seconds",
 		"node --backup-to d --backup-every 0s":           "at least 1s",
 		"node --backup-to d --backup-keep -1":            "0 (all) or more",
 		"node --backup-to gs://b":                        "a path or s3://",

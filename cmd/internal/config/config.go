@@ -73,8 +73,8 @@ type Config struct {
 	SecretsInFile bool `kong:"-"`
 	// SecretInclude is the path of the included file if it contains a password or join token.
 	SecretInclude string `kong:"-"`
-	// Kept holds, by name, the given Redis settings that RaftKV accepts but ignores.
-	Kept map[string]string `kong:"-"`
+	// Ignored holds, by name, the values given for Redis settings that RaftKV accepts but ignores.
+	Ignored map[string]string `kong:"-"`
 	// Warnings lists configuration problems for the node to log.
 	Warnings []string `kong:"-"`
 }
@@ -133,7 +133,7 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	if err := rejectEmpty(ctx, "node-id"); err != nil {
 		return nil, false, src.withOrigin(err)
 	}
-	if cfg.Kept, err = src.readInert(); err != nil {
+	if cfg.Ignored, err = src.readInert(); err != nil {
 		return nil, false, err
 	}
 	cfg.SecretsInFile, cfg.SecretInclude = src.secrets()
@@ -146,8 +146,8 @@ func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err e
 	return cfg, false, nil
 }
 
-// leaderWaits holds the default --leader-wait for each --network. Each exceeds the time needed to
-// replace an unresponsive leader.
+// leaderWaits holds the default --leader-wait for each --network. Each default exceeds the time
+// needed to replace an unresponsive leader.
 var leaderWaits = map[string]time.Duration{"lan": 3 * time.Second, "wan": 10 * time.Second}
 
 // isSet reports whether a setting was given by flag, environment variable or file.

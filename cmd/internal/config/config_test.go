@@ -115,8 +115,8 @@ func TestUsageErrors(t *testing.T) {
 		{"no port", append(id, "--resp-addr", "localhost"), "", "", []string{"--resp-addr", "HOST:PORT"}},
 		{"bare IPv6", append(id, "--resp-addr", "fe80::1"), "", "", []string{"[fe80::1]:PORT"}},
 		{"IPv6 and port", append(id, "--resp-addr", "2001:db8::1:7000"), "", "", []string{"brackets", "[2001:db8::1]:7000, or [2001:db8::1:7000]:PORT"}},
-		{"unknown host", append(id, "--raft-addr", "no-such-host.invalid:8000"), "", "", []string{`--raft-addr no-such-host.invalid:8000: the host "no-such-host.invalid" cannot be resolved`}},
-		{"unknown host, unprotected", append(id, "--resp-addr", "no-such-host.invalid:8000", "--protected-mode", "no"), "", "", []string{"--resp-addr", "cannot be resolved"}},
+		{"unknown host", append(id, "--raft-addr", "no-such-host.invalid:8000"), "", "", []string{`--raft-addr no-such-host.invalid:8000: cannot resolve host "no-such-host.invalid"`}},
+		{"unknown host, unprotected", append(id, "--resp-addr", "no-such-host.invalid:8000", "--protected-mode", "no"), "", "", []string{"--resp-addr", "cannot resolve host"}},
 		{"one dash", []string{"-node-id", "n"}, "", "", []string{"write --node-id"}},
 		{"one dash and a value", []string{"-node-id=n"}, "", "", []string{"write --node-id"}},
 		{"word for a port", append(id, "--http-addr", "localhost:http"), "", "", []string{"--http-addr", "number"}},
@@ -248,8 +248,8 @@ func TestInertSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]string{"appendonly": "yes", "appendfsync": "everysec", "save": "3600 1", "hz": "20", "active-defrag-ignore-bytes": "1048576", "replica-priority": "10"}
-	if !maps.Equal(got.Kept, want) || got.NodeID != "n" || got.Policy != "allkeys-lru" {
-		t.Errorf("got %v, node %s, policy %s; want %v", got.Kept, got.NodeID, got.Policy, want)
+	if !maps.Equal(got.Ignored, want) || got.NodeID != "n" || got.Policy != "allkeys-lru" {
+		t.Errorf("got %v, node %s, policy %s; want %v", got.Ignored, got.NodeID, got.Policy, want)
 	}
 	for _, tt := range []struct {
 		args, env []string

@@ -49,7 +49,7 @@ func (h *Health) check() error {
 	case h.SafeToStop && (h.Ready || h.Voter):
 		return Usagef("--safe-to-stop cannot be combined with --ready or --voter")
 	case h.Wait < 0:
-		return Usagef("--wait must not be negative, not %s", h.Wait)
+		return Usagef("--wait must not be negative, got %s", h.Wait)
 	}
 	if isWildcard(host) { // Go's [::] listeners also accept IPv4
 		_, number, _ := net.SplitHostPort(h.HTTPAddr)

@@ -49,7 +49,7 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	forServers := c.Check || c.CutOver || c.AllowLoss || c.Scan || c.SourceTLS() != ClientTLS{}
 	switch {
 	case c.Abort && (c.Source != "" || c.Flush || forFiles || forServers):
-		err = Usagef("--abort needs only --node: it aborts any unfinished import")
+		err = Usagef("--abort takes no source or import flags: it aborts any unfinished import on --node")
 	case c.Abort:
 	case c.Source == "":
 		err = Usagef("the source is missing: specify redis://HOST:PORT, an RDB file or an AOF directory")

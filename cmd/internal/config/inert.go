@@ -57,7 +57,8 @@ func (s *resolver) takeInert(args []string) (rest []string) {
 	return rest
 }
 
-// readInert returns the given inert settings by name, normalized as CONFIG GET reports them.
+// readInert returns the inert settings that were set, by name, with values normalized as CONFIG GET
+// reports them.
 func (s *resolver) readInert() (map[string]string, error) {
 	for _, name := range inertNames() { // the environment overrides the file
 		p := findInert(name)

@@ -62,7 +62,7 @@ func normalizeString(v *kong.Value, text string) string {
 func normalizeInt(_ *kong.Value, text string) string { return canonicalInt(text) }
 
 var (
-	floating = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE]\+?[0-9]{1,2})?$`)
+	floatPattern = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE]\+?[0-9]{1,2})?$`)
 	// padded matches numbers with leading zeros, which are read as decimal rather than octal.
 	padded = regexp.MustCompile(`^0+([0-9]+)$`)
 )
@@ -74,7 +74,7 @@ func canonicalInt(text string) string {
 	if m := padded.FindStringSubmatch(text); m != nil {
 		return m[1]
 	}
-	if n, ok := new(big.Rat).SetString(text); ok && floating.MatchString(text) && n.IsInt() {
+	if n, ok := new(big.Rat).SetString(text); ok && floatPattern.MatchString(text) && n.IsInt() {
 		return n.Num().String()
 	}
 	return text
@@ -92,13 +92,13 @@ func (c *Config) trimSecrets() error {
 		switch trimmed := Secret(strings.TrimRight(string(*s.value), "\r\n")); {
 		case trimmed == *s.value:
 		case trimmed == "":
-			return Usagef("--%s: it contains only a line break: provide the secret, or remove the setting", s.name)
+			return Usagef("--%s: the value contains only a line break: provide the secret, or remove the setting", s.name)
 		default:
 			*s.value = trimmed
 			c.Warnings = append(c.Warnings, s.name+" ended with a line break, which was removed; write it without one (printf %s, not echo)")
 		}
 		if quoted.MatchString(string(*s.value)) { // docker --env-file does not strip quotes
-			c.Warnings = append(c.Warnings, s.name+" begins and ends with a quotation mark, and both are part of it; remove them if that is not intended")
+			c.Warnings = append(c.Warnings, s.name+" begins and ends with a quotation mark; the quotes are treated as part of the value, so remove them if that is not intended")
 		}
 	}
 	return nil

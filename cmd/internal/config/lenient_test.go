@@ -85,7 +85,7 @@ func TestSecretsWithTrailingNewline(t *testing.T) {
 			t.Errorf("%s: %q and %q, with %q", name, string(got.RequirePass), string(got.JoinToken), got.Warnings)
 		}
 	}
-	if _, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS=\n"}, nil); err == nil || !strings.Contains(err.Error(), "requirepass: it contains only a line break") {
+	if _, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS=\n"}, nil); err == nil || !strings.Contains(err.Error(), "requirepass: the value contains only a line break") {
 		t.Errorf("only a newline: %v", err)
 	}
 	got, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS= a b "}, nil)

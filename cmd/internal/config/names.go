@@ -81,7 +81,7 @@ func normalizeArgs(args []string, flags []*kong.Flag) ([]string, error) {
 		if slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == name }) {
 			return nil, Usagef("-%s: flags begin with two dashes: write --%s (see raftkv --help)", name, name)
 		}
-		if last := len(normalized) - 1; last >= 0 && negative.MatchString(arg) && longFlag.MatchString(normalized[last]) {
+		if last := len(normalized) - 1; last >= 0 && negativePattern.MatchString(arg) && longFlag.MatchString(normalized[last]) {
 			normalized[last] += "=" + arg
 			continue
 		}
@@ -91,8 +91,8 @@ func normalizeArgs(args []string, flags []*kong.Flag) ([]string, error) {
 }
 
 var (
-	negative = regexp.MustCompile(`^-[0-9]`)
-	longFlag = regexp.MustCompile(`^--[a-z-]+$`)
+	negativePattern = regexp.MustCompile(`^-[0-9]`)
+	longFlag        = regexp.MustCompile(`^--[a-z-]+$`)
 )
 
 // rejectEmpty rejects empty flag values and empty optional arguments. They usually come from an

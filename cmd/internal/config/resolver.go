@@ -103,12 +103,12 @@ func (s *resolver) secrets() (inFile bool, included string) {
 	return inFile, included
 }
 
-// wrongValue matches kong's error for a value of the wrong type, without the strconv or time error
+// wrongTypePattern matches kong's error for a value of the wrong type, without the strconv or time error
 // that may follow.
-var wrongValue = regexp.MustCompile(`^(--[a-z-]+): expected (?:a valid )?(duration|64 bit int)(?: value)? but got ("[^"]*")`)
+var wrongTypePattern = regexp.MustCompile(`^(--[a-z-]+): expected (?:a valid )?(duration|64 bit int)(?: value)? but got ("[^"]*")`)
 
-// flagForValue matches kong's error for a flag in place of a value.
-var flagForValue = regexp.MustCompile(`^(--[a-z-]+): expected .* but got "(-[^"]*)" \((?:long|short) flag\)`)
+// flagAsValuePattern matches kong's error for a flag that appears where a value was expected.
+var flagAsValuePattern = regexp.MustCompile(`^(--[a-z-]+): expected .* but got "(-[^"]*)" \((?:long|short) flag\)`)
 
 var valueKinds = map[string]string{
 	"duration":   "duration: write a number and its unit, for example 3s or 500ms",
@@ -125,10 +125,10 @@ func (s *resolver) explain(err error) error {
 	if name, _, missing := strings.Cut(text, `: expected`); missing && strings.HasSuffix(text, `but got "EOL" (<EOL>)`) {
 		text = name + ": the value is missing"
 	}
-	if m := flagForValue.FindStringSubmatch(text); m != nil {
+	if m := flagAsValuePattern.FindStringSubmatch(text); m != nil {
 		text = m[1] + ": the value is missing: " + m[2] + " is a flag"
 	}
-	if m := wrongValue.FindStringSubmatch(text); m != nil {
+	if m := wrongTypePattern.FindStringSubmatch(text); m != nil {
 		text = m[1] + ": " + m[3] + " is not a " + valueKinds[m[2]]
 	}
 	if name, unknown := strings.CutPrefix(text, "unknown flag "); unknown && redisFlags[name] != "" {
@@ -142,8 +142,9 @@ var redisFlags = map[string]string{
 	"--port": "--resp-addr HOST:PORT", "--bind": "--resp-addr HOST:PORT", "--dir": "--data-dir DIR",
 }
 
-// withOrigin prefixes an error that starts with a flag name with the variable or file line that set
-// the flag. Other errors, and errors about command-line flags, are returned unchanged.
+// withOrigin adds the origin of a setting (an environment variable or a file and line) to an error
+// that starts with the setting's flag name. Other errors, and errors about command-line flags, are
+// returned unchanged.
 func (s *resolver) withOrigin(err error) error {
 	if err == nil {
 		return nil
@@ -290,7 +291,7 @@ func scalarText(n ast.Node) (string, error) {
 func suggest(name string, known []string) string {
 	best := Nearest(strings.ReplaceAll(strings.ToLower(name), "_", "-"), known)
 	if best == "" {
-		return "; raftkv --help lists them"
+		return "; raftkv --help lists the settings"
 	}
 	return fmt.Sprintf("; did you mean %q?", best)
 }

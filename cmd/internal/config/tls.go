@@ -1,7 +1,7 @@
 package config
 
-// TLS holds the settings for encryption and join authorization. Settings named after Redis's behave
-// the same, except that a port with a certificate accepts only TLS.
+// TLS holds the settings for encryption and join authorization. Settings that share a name with a
+// Redis setting behave as in Redis, except that a port with a certificate accepts only TLS.
 type TLS struct {
 	TLSPaths
 	TLSAuthClients string `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether Redis and HTTP clients need a certificate: yes, no, or optional (none is needed, but a wrong one is refused)."`
@@ -47,10 +47,10 @@ func (t *TLSPaths) checkPairs() error {
 		{"--tls-raft-cert-file", t.TLSRaftCertFile, "--tls-raft-key-file", t.TLSRaftKeyFile},
 	} {
 		if pair[1] != "" && pair[3] == "" {
-			return Usagef("%s is missing: it is the private key of %s %s", pair[2], pair[0], pair[1])
+			return Usagef("%s is missing: it must name the private key for %s %s", pair[2], pair[0], pair[1])
 		}
 		if pair[1] == "" && pair[3] != "" {
-			return Usagef("%s is missing: it is the certificate that %s belongs to", pair[0], pair[2])
+			return Usagef("%s is missing: it must name the certificate for %s", pair[0], pair[2])
 		}
 	}
 	return nil
@@ -61,7 +61,7 @@ func (t *TLSPaths) checkCA() error {
 	if nodes, ok := t.RaftFiles(); !ok && nodes.CA != "" {
 		return Usagef("--tls-cert-file and --tls-key-file are missing: a CA alone does not turn on TLS")
 	} else if ok && nodes.CA == "" {
-		return Usagef("--tls-ca-cert-file is missing: the other nodes' certificates are checked against it (or against --tls-raft-ca-cert-file)")
+		return Usagef("--tls-ca-cert-file is missing: it (or --tls-raft-ca-cert-file) is required to verify the other nodes' certificates")
 	}
 	return nil
 }
@@ -73,22 +73,22 @@ func (c *Config) checkTLS() error {
 	}
 	clients, withTLS := c.ClientFiles()
 	if withTLS && clients.CA == "" && c.TLSAuthClients != "no" {
-		return Usagef("--tls-ca-cert-file is missing: clients' certificates are checked against it; if clients have none, set --tls-auth-clients no")
+		return Usagef("--tls-ca-cert-file is missing: it is required to verify client certificates; if clients have none, set --tls-auth-clients no")
 	}
 	if err := c.checkCA(); err != nil {
 		return err
 	}
-	if c.InsecureRaft != "yes" && c.RaftIsOpen() {
+	if c.InsecureRaft != "yes" && c.RaftIsExposed() {
 		return Usagef("--raft-addr %s can be reached from other machines, and without TLS anyone who can reach it can join: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)
 	}
 	if c.JoinToken != "" && len(c.Join) == 0 {
-		return Usagef("--join is missing: --join-token is for a node that joins a cluster")
+		return Usagef("--join is missing: --join-token requires it")
 	}
 	return nil
 }
 
-// RaftIsOpen reports whether other machines can reach the Raft port without TLS.
-func (c *Config) RaftIsOpen() bool {
+// RaftIsExposed reports whether other machines can reach the Raft port without TLS.
+func (c *Config) RaftIsExposed() bool {
 	if _, ok := c.RaftFiles(); ok {
 		return false
 	}

@@ -36,7 +36,7 @@ func TestTLSSettings(t *testing.T) {
 		if withTLS != (c.clients != TLSFiles{}) || raftWithTLS != (c.raft != TLSFiles{}) || withTLS && clients != c.clients || raftWithTLS && raft != c.raft {
 			t.Errorf("%s: clients %v (%v), nodes %v (%v); want %v and %v", c.name, clients, withTLS, raft, raftWithTLS, c.clients, c.raft)
 		}
-		if cfg.RaftIsOpen() {
+		if cfg.RaftIsExposed() {
 			t.Errorf("%s: the Raft port counts as open", c.name)
 		}
 	}
@@ -63,7 +63,7 @@ func TestTLSUsageErrors(t *testing.T) {
 		}
 	}
 	cfg, _, err := Parse([]string{"--node-id", "n", "--raft-addr", "10.1.2.3:8000", "--insecure-raft", "yes"}, environ(), nil)
-	if err != nil || !cfg.RaftIsOpen() {
+	if err != nil || !cfg.RaftIsExposed() {
 		t.Errorf("--insecure-raft yes: %v, want an open Raft port", err)
 	}
 }

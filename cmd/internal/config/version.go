@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// The Makefile and cmd/packaging set these with the linker's -X flag. If empty, they are taken from
-// the build info.
+// The Makefile and cmd/packaging set version and commit with the linker's -X flag. If they are
+// empty, Release takes them from the build info.
 var (
 	version = ""
 	commit  = ""

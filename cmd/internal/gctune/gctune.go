@@ -24,7 +24,7 @@ import (
 // in pointer-free pages. See DESIGN.md for measurements.
 const (
 	minHeadroom = 32 << 20
-	// Headroom ranges from live/10 to live/4.
+	// Headroom ranges from a tenth to a quarter of the live heap.
 	minHeadroomDivisor, maxHeadroomDivisor = 10, 4
 	// maxCyclesPerSecond is the GC frequency above which headroom is increased.
 	maxCyclesPerSecond = 5

@@ -25,8 +25,9 @@ const (
 	// A node is idle if it allocates at most maxIdleAlloc bytes during idlePeriod.
 	idlePeriod   = 2 * time.Second
 	maxIdleAlloc = 1 << 20
-	// Less than minRelease is not worth a GC cycle. More than maxRelease is left to the background
-	// scavenger, because debug.FreeOSMemory cannot be interrupted.
+	// minRelease and maxRelease bound the amount of memory that is released. A smaller amount is
+	// not worth a GC cycle. A larger amount is left to the background scavenger, because
+	// debug.FreeOSMemory cannot be interrupted.
 	minRelease, maxRelease = 8 << 20, 256 << 20
 )
 
@@ -48,8 +49,8 @@ func (s *idleReleaser) watch() {
 	}
 }
 
-// check releases memory if little was allocated since the total was before, and otherwise rearms
-// the timer.
+// check releases memory if the process has been idle, and otherwise rearms the timer. before is the
+// total number of bytes allocated when the timer was armed.
 func (s *idleReleaser) check(before uint64) {
 	s.mu.Lock()
 	s.timer = nil

@@ -24,12 +24,13 @@ type reclaimer struct {
 const (
 	reclaimInterval = 500 * time.Millisecond
 	minRemoved      = 64 << 20
-	removedDivisor  = 4 // a quarter of the data
+	removedDivisor  = 4 // a GC is forced only after at least a quarter of the data is deleted
 )
 
-// Reclaim polls data, which returns the size of the data set, and forces a GC after large
-// deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC or GOMEMLIMIT.
-func Reclaim(ctx context.Context, environ []string, data func() int64) {
+// CollectAfterDeletes polls the data callback, which returns the size of the data set, and forces a
+// GC after large deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC
+// or GOMEMLIMIT.
+func CollectAfterDeletes(ctx context.Context, environ []string, data func() int64) {
 	if overridden(environ) {
 		return
 	}

@@ -31,7 +31,8 @@ type acker struct {
 
 func newAcker() *acker { return &acker{wake: make(chan struct{}, 1), interval: ackInterval} }
 
-// request triggers an ACK now, and again after each step until offset is stored.
+// request triggers an ACK now, and another after each import step until the cluster has stored
+// offset.
 func (a *acker) request(offset int64) {
 	a.requested.Store(offset)
 	a.stepStored()

@@ -136,7 +136,7 @@ func (c *converter) command(args [][]byte) ([][][]byte, error) {
 		c.db = int(db)
 	case is(name, "MULTI"), is(name, "EXEC"):
 		c.inMulti = is(name, "MULTI")
-	case changesNothing(args):
+	case isNoOp(args):
 	default:
 		return c.translate(args), nil
 	}
@@ -201,7 +201,7 @@ func ignoresSelectedDB(args [][]byte) bool {
 	return is(args[0], "FLUSHALL") || is(args[0], "SWAPDB") || isCodeCommand(args)
 }
 
-func changesNothing(args [][]byte) bool {
+func isNoOp(args [][]byte) bool {
 	return is(args[0], "PING") || is(args[0], "REPLCONF") || is(args[0], "PUBLISH") || is(args[0], "SPUBLISH")
 }
 

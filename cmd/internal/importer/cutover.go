@@ -61,7 +61,7 @@ func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 		if _, lag, err := g.measureLag(ctx, drainTimeout); err != nil {
 			return err
 		} else if lag >= drainTimeout {
-			return fmt.Errorf("the final writes did not arrive within %s", drainTimeout)
+			return fmt.Errorf("timed out after %s waiting for the source's final writes", drainTimeout)
 		}
 	}
 	for i, s := range g.shards {
@@ -128,15 +128,15 @@ func describeLosses(skipped, failed int64, failure string) (text string) {
 	return text
 }
 
-// finish opens the cluster for writes. From here on the fences stay even after an error, because a
-// CLOSE without a reply may still have been applied.
+// finish opens the cluster for writes. From here on the fences stay in place even after an error,
+// because a RAFT.IMPORT CLOSE that got no reply may still have been applied.
 func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, start time.Time) (err error) {
 	for _, w := range writers {
 		if err == nil {
 			err = closer.closeImport(w)
 		}
 	}
-	took := since(start)
+	took := elapsedSince(start)
 	for _, f := range fences {
 		f.unpause()
 	}

@@ -135,10 +135,10 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 		return fmt.Errorf("%s belongs to another cluster", from)
 	}
 	if slices.Contains([]string{"removed", "diverged"}, stringField(status, "role")) {
-		return fmt.Errorf("%s serves no data: it is %s", from, stringField(status, "role"))
+		return fmt.Errorf("%s cannot serve data: its role is %s", from, stringField(status, "role"))
 	}
 	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {
-		return fmt.Errorf("imports need cluster version %d, and this cluster has %d: upgrade all its nodes first", feature.Import, version)
+		return fmt.Errorf("import requires cluster version %d, but this cluster is at version %d: upgrade all its nodes first", feature.Import, version)
 	}
 	c.id, c.members = id, nil
 	nodes, _ := status.Lookup("nodes")

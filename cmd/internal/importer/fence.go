@@ -11,9 +11,9 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 )
 
-// A master refuses writes while it has fewer replicas than min-replicas-to-write; since Redis 7
-// this includes writes from scripts. Unlike CLIENT PAUSE the setting does not expire, and unlike
-// REPLICAOF it leaves the data intact.
+// The source is fenced by raising min-replicas-to-write. A master refuses writes while it has fewer
+// replicas than that; since Redis 7 this includes writes from scripts. Unlike CLIENT PAUSE the
+// setting does not expire, and unlike REPLICAOF it leaves the data intact.
 const (
 	minReplicas = "min-replicas-to-write"
 	fenceValue  = "9999"
@@ -28,10 +28,10 @@ type fence struct {
 	c *client.Conn
 	// The server's names for min-replicas-to-write and min-replicas-max-lag, and their original
 	// values.
-	count, lag       string
-	oldCount, oldLag string
-	replicas         []string
-	paused, raised   bool
+	countSetting, lagSetting string
+	oldCount, oldLag         string
+	replicas                 []string
+	paused, raised           bool
 
 	scriptsBypass, hasScripts bool
 }
@@ -43,20 +43,20 @@ func newFence(c *client.Conn) (*fence, error) {
 		return nil, err
 	}
 	if info["role"] != "master" {
-		return nil, fmt.Errorf("%s is a replica, and cannot block writes: import from its master", c.Address)
+		return nil, fmt.Errorf("%s is a replica, so writes cannot be blocked there: import from its master", c.Address)
 	}
 	f := fenceFor(c, info)
 	for _, word := range []string{"replicas", "slaves"} { // "slaves" before Redis 5
 		if f.oldCount == "" && err == nil {
-			f.count, f.lag = "min-"+word+"-to-write", "min-"+word+"-max-lag"
-			f.oldCount, err = configGet(c, f.count)
+			f.countSetting, f.lagSetting = "min-"+word+"-to-write", "min-"+word+"-max-lag"
+			f.oldCount, err = configGet(c, f.countSetting)
 		}
 	}
 	if err == nil {
-		f.oldLag, err = configGet(c, f.lag)
+		f.oldLag, err = configGet(c, f.lagSetting)
 	}
 	if err == nil {
-		_, err = c.Do("CONFIG", "SET", f.count, f.oldCount)
+		_, err = c.Do("CONFIG", "SET", f.countSetting, f.oldCount)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s does not allow CONFIG SET %s: %w", c.Address, minReplicas, err)
@@ -94,8 +94,8 @@ func wasCutOver(ctx context.Context, m master) bool {
 	return len(settings.Elems) > 1 && settings.Elems[1].Text() == fenceValue
 }
 
-// pause blocks writers instead of failing them, so that an aborted cut-over is invisible to them.
-// Servers before Redis 6.2 cannot pause only writes and are fenced immediately.
+// pause makes writers wait instead of failing, so that they do not notice an aborted cut-over.
+// Servers before Redis 6.2 lack CLIENT PAUSE WRITE and are fenced immediately instead.
 func (f *fence) pause() error {
 	_, err := f.c.Do("CLIENT", "PAUSE", strconv.FormatInt(pauseTimeout.Milliseconds(), 10), "WRITE")
 	if f.paused = client.Code(err) == ""; !f.paused {
@@ -107,9 +107,9 @@ func (f *fence) pause() error {
 // raise makes the master refuse all writes.
 func (f *fence) raise() error {
 	f.raised = true
-	_, err := f.c.Do("CONFIG", "SET", f.count, fenceValue)
+	_, err := f.c.Do("CONFIG", "SET", f.countSetting, fenceValue)
 	if err == nil && f.oldLag == "0" { // a max lag of 0 disables min-replicas-to-write
-		_, err = f.c.Do("CONFIG", "SET", f.lag, "10")
+		_, err = f.c.Do("CONFIG", "SET", f.lagSetting, "10")
 	}
 	return err
 }
@@ -130,22 +130,22 @@ func (f *fence) verify() error {
 	if info["role"] != "master" {
 		return fmt.Errorf("%s has failed over", f.c.Address)
 	}
-	count, err := configGet(f.c, f.count)
+	count, err := configGet(f.c, f.countSetting)
 	if err == nil && count != fenceValue {
-		return fmt.Errorf("%s accepts writes again: %s was changed by another client", f.c.Address, f.count)
+		return fmt.Errorf("%s accepts writes again: %s was changed by another client", f.c.Address, f.countSetting)
 	}
 	return err
 }
 
-// undo lifts the pause and, unless stay is set, the fence. It reports whether the master accepts
-// writes again. A fence from an earlier cut-over is never removed, because the cluster may already
-// be accepting writes.
-func (f *fence) undo(out *reporter, stay bool) (open bool) {
-	if stay = stay && f.raised || f.oldCount == fenceValue; stay {
+// undo lifts the pause and, unless keepFence is set, the fence. It reports whether the master
+// accepts writes again. A fence from an earlier cut-over is never removed, because the cluster may
+// already be accepting writes.
+func (f *fence) undo(out *reporter, keepFence bool) (open bool) {
+	if keepFence = keepFence && f.raised || f.oldCount == fenceValue; keepFence {
 		out.printf("%s still refuses writes, because another cut-over may depend on it. If there is none, run this on the source: %s", f.c.Address, f.undoCommand())
 	}
 	if !f.raised && !f.paused {
-		return !stay
+		return !keepFence
 	}
 	// Prefer a new connection, since the old one may be the cause of the failure.
 	if c, err := client.Dial(context.Background(), f.c.Address); err == nil {
@@ -153,29 +153,29 @@ func (f *fence) undo(out *reporter, stay bool) (open bool) {
 		f.c = c
 	}
 	var err error
-	if f.raised && !stay {
-		if _, err = f.c.Do("CONFIG", "SET", f.count, f.oldCount); err == nil {
-			_, err = f.c.Do("CONFIG", "SET", f.lag, f.oldLag)
+	if f.raised && !keepFence {
+		if _, err = f.c.Do("CONFIG", "SET", f.countSetting, f.oldCount); err == nil {
+			_, err = f.c.Do("CONFIG", "SET", f.lagSetting, f.oldLag)
 		}
 	}
 	if f.unpause(); err != nil {
 		out.printf("%s may still refuse writes (%v). To allow them, run this on the source: %s", f.c.Address, err, f.undoCommand())
 	}
-	return err == nil && !stay
+	return err == nil && !keepFence
 }
 
 func (f *fence) undoCommand() string {
 	if f.oldCount == fenceValue {
-		return "CONFIG SET " + f.count + " 0"
+		return "CONFIG SET " + f.countSetting + " 0"
 	}
-	return "CONFIG SET " + f.count + " " + f.oldCount
+	return "CONFIG SET " + f.countSetting + " " + f.oldCount
 }
 
 // persist makes the fence survive a restart and prints how to remove it.
 func (f *fence) persist(out *reporter) {
 	if _, err := f.c.Do("CONFIG", "REWRITE"); err != nil {
 		out.printf("%s refuses writes until it is restarted (CONFIG REWRITE: %v): add \"%s %s\" to its configuration, or stop it. To undo this, run on the source: %s",
-			f.c.Address, err, f.count, fenceValue, f.undoCommand())
+			f.c.Address, err, f.countSetting, fenceValue, f.undoCommand())
 	} else {
 		out.printf("%s now refuses writes permanently. To undo this, run on the source: %s, then CONFIG REWRITE", f.c.Address, f.undoCommand())
 	}

@@ -253,7 +253,7 @@ func (l *Load) finish(start time.Time) error {
 	if l.DryRun {
 		l.out.printf("Nothing was changed. The file has %s; the keys would use %s of maxmemory.", what, progress.Size(l.memory))
 	} else {
-		l.out.printf("Loaded %s in %s.", what, since(start))
+		l.out.printf("Loaded %s in %s.", what, elapsedSince(start))
 	}
 	if l.expired > 0 {
 		l.out.printf("Skipped %s that had expired.", plural(l.expired, "key"))

@@ -34,7 +34,8 @@ const (
 	// pollInterval is the time between polls of the masters. logInterval is the time between status
 	// lines if the output is not a terminal.
 	pollInterval, logInterval = 200 * time.Millisecond, 10 * time.Second
-	// maxCutOverLag is the lag below which a cut-over starts. Writes are blocked for about as long.
+	// maxCutOverLag is the lag below which a cut-over starts. The cut-over blocks writes for about
+	// this long.
 	maxCutOverLag = 250 * time.Millisecond
 	// controlTimeout limits each request on a control connection.
 	controlTimeout = 10 * time.Second

@@ -33,8 +33,8 @@ type Live struct {
 	out    *reporter
 	opened bool   // this import is blocking writes to the cluster
 	lost   string // description of the loss accepted under AllowLoss
-	// unused holds the writers of an import started by this process, until any of them sends a
-	// step.
+	// unused holds the writers of an import that this process started but that has not modified the
+	// cluster yet; see releaseUnused.
 	unused []*writer
 }
 
@@ -64,7 +64,7 @@ func (l *Live) Run(ctx context.Context) error {
 	case released:
 		l.out.printf("Nothing was imported. The cluster is unchanged and accepts writes.")
 	case lostOwnership(err) && l.CutOver:
-		return errors.New("no cut-over: another process has taken over or ended the import")
+		return errors.New("cannot cut over: another process has taken over or ended the import")
 	case errors.Is(err, resp.ErrImportTaken):
 		l.out.printf("Another process has taken over the import.")
 		return nil
@@ -86,8 +86,8 @@ func (l *Live) Run(ctx context.Context) error {
 // releaseTimeout limits how long releaseUnused waits for the cluster.
 const releaseTimeout = 10 * time.Second
 
-// releaseUnused closes the import if it has not modified the cluster, and reports whether it did
-// so.
+// releaseUnused closes the import if it has not modified the cluster. It reports whether the import
+// was closed.
 func (l *Live) releaseUnused(ctx context.Context) bool {
 	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
 		return false

@@ -94,7 +94,7 @@ func (r *replica) run(ctx context.Context) error {
 			logged = ""
 		}
 		r.keys.Store(0)
-		r.w.work, r.w.clearFirst = nil, nil // the master resends everything after the last step
+		r.w.nextCommands, r.w.clearFirst = nil, nil // the master resends everything after the last step
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -231,7 +231,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		err = keys.flush(r.w)
 	}
 	if err == nil {
-		r.out.printf("Copied %s from %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), since(start))
+		r.out.printf("Copied %s from %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), elapsedSince(start))
 	}
 	return err
 }
@@ -286,7 +286,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 		if r.acks.received.Store(at.offset); isGetAck(args) {
 			r.acks.request(at.offset - int64(n))
 		}
-		if !m.ownsAllSlots() && !is(args[0], "SELECT") && !changesNothing(args) {
+		if !m.ownsAllSlots() && !is(args[0], "SELECT") && !isNoOp(args) {
 			keys = translate.Keys(keys[:0], args)
 			switch {
 			case slices.ContainsFunc(keys, func(key []byte) bool { return !m.ownsKey(key) }):
@@ -321,7 +321,7 @@ func (w *errorRecorder) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func since(t time.Time) time.Duration {
+func elapsedSince(t time.Time) time.Duration {
 	took := time.Since(t)
 	if took < 10*time.Second {
 		return took.Round(time.Millisecond)

@@ -40,7 +40,7 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 		case err != nil || l.CutOver:
 			return err
 		default:
-			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), since(start), p.losses())
+			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), elapsedSince(start), p.losses())
 		}
 		sleep(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
 	}
@@ -48,7 +48,7 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 }
 
 // cutOver runs a final pass while the source receives no writes. If the source cannot be fenced,
-// its change counter must prove that none occurred.
+// its change counter must prove that no writes occurred during the pass.
 func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	var fences []*fence
 	unfenced, start := error(nil), time.Now()

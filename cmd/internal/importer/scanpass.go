@@ -209,7 +209,7 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 	}
 	r, err := rdb.Inspect(payload)
 	if err != nil {
-		r = &rdb.Record{What: rdb.Foreign, Why: "its DUMP cannot be read: " + err.Error()}
+		r = &rdb.Record{What: rdb.Foreign, Why: "cannot parse its DUMP payload: " + err.Error()}
 	}
 	if r.DB, r.Key = db, key; !p.conv.accept(r) {
 		return nil

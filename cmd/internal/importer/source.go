@@ -49,8 +49,8 @@ type source struct {
 	nodes   []client.Address // all nodes of a Redis Cluster, including replicas
 }
 
-// name returns the name of the import from m. It depends on the slots rather than the node, so it
-// survives a failover.
+// name returns the name of the import that copies master m. The name depends on the slots rather
+// than the node, so it survives a failover.
 func (s *source) name(m master) string {
 	if m.ownsAllSlots() {
 		return s.seed.Host
@@ -86,7 +86,7 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 	case info["raftkv_version"] != "":
 		info, _ = c.Info("raft")
 		s.raftID = info["raft_cluster_id"]
-	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && answers(c, "CLUSTER", "NODES"):
+	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && supportsCommand(c, "CLUSTER", "NODES"):
 		s.cluster = true
 		if err := s.readNodes(c); err != nil {
 			return nil, err
@@ -95,7 +95,7 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 	return s, nil
 }
 
-func answers(c *client.Conn, command ...string) bool {
+func supportsCommand(c *client.Conn, command ...string) bool {
 	_, err := c.Do(command...)
 	return err == nil
 }
@@ -206,7 +206,7 @@ func (s *source) readNodes(c *client.Conn) error {
 		}
 	}
 	if covered != resp.Slots {
-		return fmt.Errorf("the masters of %s have %d of %d slots: repair the cluster with redis-cli --cluster fix", c.Address, covered, resp.Slots)
+		return fmt.Errorf("the masters of %s cover only %d of %d slots: repair the cluster with redis-cli --cluster fix", c.Address, covered, resp.Slots)
 	}
 	slices.SortFunc(s.masters, func(a, b master) int { return a.slots[0].first - b.slots[0].first })
 	return nil

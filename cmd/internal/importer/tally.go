@@ -2,13 +2,13 @@ package importer
 
 import "github.com/raftkv/raftkv/fsm/work"
 
-// keyTally counts the keys that the cluster has stored. The cluster reports only a total of failed
-// commands, so the tally samples it before and after each run of keys. The zero value is ready to
-// use.
+// keyTally counts the keys that the cluster has stored. The cluster reports only the total number
+// of failed commands, so keyTally samples that total before and after each run of consecutive keys.
+// The zero value is ready to use.
 type keyTally struct {
 	sent, rejected int64
-	// held buffers the first keys of a run until they fill a step. Starting a run sends a step, and
-	// a source that fails before then must leave the cluster unchanged.
+	// held buffers the first keys of a run until they fill a step. Starting a run sends a step, so
+	// the start is delayed to leave the cluster unchanged if the source fails early.
 	held         []byte
 	running      bool
 	failedBefore int64 // failure count at the start of the run
@@ -17,7 +17,7 @@ type keyTally struct {
 // put sends a command that stores one key.
 func (t *keyTally) put(w *writer, c work.Command) error {
 	t.sent++
-	if !t.running && len(t.held)+size(c.Args) < stepSize {
+	if !t.running && len(t.held)+argsSize(c.Args) < stepSize {
 		t.held = work.Append(t.held, c)
 		return nil
 	}
@@ -27,8 +27,8 @@ func (t *keyTally) put(w *writer, c work.Command) error {
 	return w.put(c)
 }
 
-// flush ends the current run and waits for its keys. It must be called before sending any other
-// command, and before accepted.
+// flush ends the current run and waits until its keys are applied. It must be called before sending
+// any other command, and before calling t.accepted.
 func (t *keyTally) flush(w *writer) error {
 	if !t.running && t.held == nil {
 		return nil
@@ -52,7 +52,7 @@ func (t *keyTally) begin(w *writer) (err error) {
 		return nil
 	}
 	if t.failedBefore, err = w.flush(); err == nil {
-		w.work, t.held, t.running = t.held, nil, true
+		w.nextCommands, t.held, t.running = t.held, nil, true
 	}
 	return err
 }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// stepSize is the target size of a step in bytes. A node applies such a step in a few
-	// milliseconds.
+	// stepSize is the target size in bytes of a step, a batch of commands sent in one RAFT.IMPORT
+	// call. A node applies a step of this size in a few milliseconds.
 	stepSize = 256 << 10
 	// Limits on the calls awaiting a reply. The most recent call may exceed maxInFlightBytes.
 	maxInFlight      = 8
@@ -42,17 +42,17 @@ type writer struct {
 	out  *reporter
 	name string
 
-	owner  string
-	link   link // nil while disconnected
-	step   uint64
-	work   []byte     // encoded commands of the next step
-	calls  [][][]byte // calls awaiting a reply
-	size   int        // total bytes in calls
-	reply  resp.Value // the most recent reply
-	onStep func()     // optional; called after each reply
+	owner        string
+	link         link // nil while disconnected
+	step         uint64
+	nextCommands []byte     // encoded commands of the next step
+	calls        [][][]byte // calls awaiting a reply
+	size         int        // total bytes in calls
+	reply        resp.Value // the most recent reply
+	onStep       func()     // optional; called after each reply
 
-	// clearFirst, if set, is cleared just before the next step. Deferring it leaves the cluster
-	// unchanged if the source fails early.
+	// clearFirst, if set, selects keys to delete just before the next step. Deferring the deletion
+	// leaves the cluster unchanged if the source fails early.
 	clearFirst *scope
 }
 
@@ -90,7 +90,7 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	return err
 }
 
-// closeImport closes the import owned by other, which may be w itself.
+// closeImport closes the import owned by the given writer, which may be w itself.
 func (w *writer) closeImport(other *writer) error {
 	_, err := w.do("CLOSE", other.name, other.owner)
 	return err
@@ -113,19 +113,19 @@ func (w *writer) position() string { return stringField(w.reply, "position") }
 
 // add appends a command to the next step.
 func (w *writer) add(c work.Command) {
-	if w.work == nil {
-		w.work = make([]byte, 0, 1<<10)
+	if w.nextCommands == nil {
+		w.nextCommands = make([]byte, 0, 1<<10)
 	}
-	w.work = work.Append(w.work, c)
+	w.nextCommands = work.Append(w.nextCommands, c)
 }
 
-func (w *writer) full() bool { return len(w.work) >= stepSize }
+func (w *writer) full() bool { return len(w.nextCommands) >= stepSize }
 
 // put adds a command and sends the step once it is full. It is for commands that need no
 // transaction boundaries or resume position. A large value gets its own step, so that nodes need
 // not copy it.
 func (w *writer) put(c work.Command) error {
-	if size(c.Args) > stepSize && len(w.work) > 0 {
+	if argsSize(c.Args) > stepSize && len(w.nextCommands) > 0 {
 		if err := w.commit(""); err != nil {
 			return err
 		}
@@ -144,12 +144,12 @@ func (w *writer) commit(position string) error {
 			return err
 		}
 	}
-	b := w.work
-	if w.work = nil; len(b) >= stepSize { // more full steps are likely
-		w.work = make([]byte, 0, stepSize+stepSize/8)
+	b := w.nextCommands
+	if w.nextCommands = nil; len(b) >= stepSize { // more full steps are likely
+		w.nextCommands = make([]byte, 0, stepSize+stepSize/8)
 	}
 	if _, local := w.to.(Local); !local && len(b) > maxStepSize {
-		return fmt.Errorf("the source has a transaction of more than %d MB", maxStepSize>>20)
+		return fmt.Errorf("a transaction from the source exceeds %d MB", maxStepSize>>20)
 	}
 	return w.call(append(w.nextStep("RUN", position), b), maxInFlight)
 }
@@ -168,7 +168,8 @@ type scope struct {
 
 const allDatabases = 1<<fsm.Databases - 1
 
-// slotsPerClear is how many slots one step clears key by key: about 5,000 keys out of ten million.
+// slotsPerClear is how many slots one step clears when keys must be deleted one by one. With ten
+// million keys, that is about 5,000 keys per step.
 const slotsPerClear = 8
 
 // clear deletes the keys in s and resets the import's position.
@@ -203,7 +204,7 @@ func (w *writer) sync() error { return w.await(0) }
 // call sends a RAFT.IMPORT call, then waits until at most limit calls are in flight.
 func (w *writer) call(args [][]byte, limit int) error {
 	args = append([][]byte{[]byte("RAFT.IMPORT")}, args...)
-	w.calls, w.size = append(w.calls, args), w.size+size(args)
+	w.calls, w.size = append(w.calls, args), w.size+argsSize(args)
 	if w.link != nil {
 		w.send(args)
 	}
@@ -258,7 +259,7 @@ func (w *writer) receive() (err error) {
 	if err != nil {
 		return err
 	}
-	w.reply, w.size = reply, w.size-size(w.calls[0])
+	w.reply, w.size = reply, w.size-argsSize(w.calls[0])
 	w.calls = slices.Delete(w.calls, 0, 1)
 	if w.onStep != nil {
 		w.onStep()
@@ -286,7 +287,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-func size(args [][]byte) (n int) {
+func argsSize(args [][]byte) (n int) {
 	for _, a := range args {
 		n += len(a)
 	}

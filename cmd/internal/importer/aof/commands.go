@@ -69,16 +69,16 @@ func (c *CommandReader) Next() (args [][]byte, consumed int, err error) {
 
 // skipBlank skips a master's keep-alive newlines, and AOF annotations such as #TS:1700000000.
 func (c *CommandReader) skipBlank() error {
-	for inNote := false; ; c.consumed++ {
+	for inAnnotation := false; ; c.consumed++ {
 		b, err := c.in.ReadByte()
 		switch {
 		case err != nil:
 			return err
 		case b == '\n':
-			inNote = false
+			inAnnotation = false
 		case b == '#' && c.annotations:
-			inNote = true
-		case b != '\r' && !inNote:
+			inAnnotation = true
+		case b != '\r' && !inAnnotation:
 			return c.in.UnreadByte()
 		}
 	}
@@ -95,12 +95,12 @@ func (c *CommandReader) readCommand() error {
 	return err
 }
 
-// readLength reads a line consisting of mark and a number between 0 and limit.
-func (c *CommandReader) readLength(mark byte, limit int) (int, error) {
+// readLength reads a line consisting of the RESP type byte prefix and a number between 0 and limit.
+func (c *CommandReader) readLength(prefix byte, limit int) (int, error) {
 	if b, err := c.in.Peek(1); err != nil {
 		return 0, err
-	} else if b[0] != mark {
-		return 0, fmt.Errorf("%w: expected %q, got %q", ErrSyntax, mark, b)
+	} else if b[0] != prefix {
+		return 0, fmt.Errorf("%w: expected %q, got %q", ErrSyntax, prefix, b)
 	}
 	line, err := c.in.ReadSlice('\n')
 	if err != nil && err != bufio.ErrBufferFull {
@@ -110,9 +110,9 @@ func (c *CommandReader) readLength(mark byte, limit int) (int, error) {
 	n, ok := decimal.ParseInt(line[1:max(len(line)-2, 1)])
 	switch {
 	case err != nil || !ok || n < 0 || line[len(line)-2] != '\r':
-		return 0, fmt.Errorf("%w: no length follows %q", ErrSyntax, mark)
+		return 0, fmt.Errorf("%w: invalid length after %q", ErrSyntax, prefix)
 	case n > int64(limit):
-		return 0, fmt.Errorf("%w: %c%d is above the limit of %d", ErrSyntax, mark, n, limit)
+		return 0, fmt.Errorf("%w: length %c%d exceeds the limit of %d", ErrSyntax, prefix, n, limit)
 	}
 	c.consumed += len(line)
 	return int(n), nil

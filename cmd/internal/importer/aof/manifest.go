@@ -32,7 +32,7 @@ func locate(path string) ([]string, error) {
 		return readManifest(path)
 	}
 	if siblings, _ := manifests(filepath.Dir(path)); len(siblings) > 0 && strings.HasSuffix(path, ".incr.aof") {
-		return nil, fmt.Errorf("%q has only the latest changes: specify its directory", path)
+		return nil, fmt.Errorf("%q is an incremental AOF with only the latest changes: specify its directory", path)
 	}
 	return []string{path}, nil
 }
@@ -55,7 +55,7 @@ func locateIn(dir string) ([]string, error) {
 	case exists(single):
 		return []string{single}, nil
 	}
-	return nil, fmt.Errorf("the directory %q has neither a file *%s nor appendonly.aof", dir, manifestSuffix)
+	return nil, fmt.Errorf("directory %q contains neither a *%s file nor appendonly.aof", dir, manifestSuffix)
 }
 
 func exists(path string) bool {
@@ -102,26 +102,26 @@ func parseManifest(text string) ([]string, error) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		f, fault := parseLine(line)
+		f, problem := parseLine(line)
 		switch {
-		case fault != "":
+		case problem != "":
 		case f.kind == "h":
 			continue
 		case seen[f.name]:
-			fault = "the file is listed twice"
+			problem = "the file is listed twice"
 		case f.kind == "b" && base != nil:
-			fault = "there is a second base file"
+			problem = "duplicate base file"
 		case f.kind == "b":
 			base = []string{f.name}
 		case f.kind != "i":
-			fault = "the type must be b, i or h"
+			problem = "the type must be b, i or h"
 		case f.seq <= last:
-			fault = "the incremental files are not in seq order"
+			problem = "the incremental files are not in seq order"
 		default:
 			names, last = append(names, f.name), f.seq
 		}
-		if fault != "" {
-			return nil, fmt.Errorf("%w: line %d: %s", ErrManifest, i+1, fault)
+		if problem != "" {
+			return nil, fmt.Errorf("%w: line %d: %s", ErrManifest, i+1, problem)
 		}
 		seen[f.name] = true
 	}
@@ -138,10 +138,10 @@ type manifestEntry struct {
 }
 
 // parseLine parses a line of key-value pairs. It ignores the extra keys that newer servers write.
-func parseLine(line string) (f manifestEntry, fault string) {
+func parseLine(line string) (f manifestEntry, problem string) {
 	words, ok := split(line)
 	if !ok {
-		return f, "a quote is not closed, or no space follows it"
+		return f, "unterminated quote, or missing space after a closing quote"
 	}
 	for i := 0; i+1 < len(words); i += 2 {
 		switch value := words[i+1]; strings.ToLower(words[i]) {

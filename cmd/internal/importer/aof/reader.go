@@ -14,11 +14,11 @@ import (
 // Reader reads append-only files in Redis's load order, up to the size they had when they were
 // opened. Source: redis/src/aof.c:loadAppendOnlyFiles.
 type Reader struct {
-	files   []file // remaining files; files[0] is the current file
-	size    int64
-	before  int64 // total size of the finished files
-	dropped *Tail
-	err     error // sticky error returned by Next
+	files         []file // remaining files; files[0] is the current file
+	size          int64
+	finishedBytes int64 // total size of the finished files
+	dropped       *Tail
+	err           error // sticky error returned by Next
 
 	in       *bufio.Reader
 	preamble *rdb.Reader    // non-nil while reading an RDB preamble
@@ -55,7 +55,7 @@ type Tail struct {
 
 // String describes the tail for the user.
 func (t *Tail) String() string {
-	return fmt.Sprintf("%q ends within a %s: ignoring its last %d bytes, from offset %d", t.File, t.unit(), t.Bytes, t.Offset)
+	return fmt.Sprintf("%q ends with an incomplete %s: ignoring its last %d bytes, from offset %d", t.File, t.unit(), t.Bytes, t.Offset)
 }
 
 func (t *Tail) unit() string {
@@ -66,7 +66,7 @@ func (t *Tail) unit() string {
 }
 
 // ErrTruncated indicates that a file other than the last is truncated, so writes are missing.
-var ErrTruncated = errors.New("the file is truncated but is not the last one")
+var ErrTruncated = errors.New("file is truncated, but only the last AOF file may be")
 
 const bufferSize = 64 << 10
 
@@ -109,9 +109,9 @@ func (r *Reader) Size() int64 { return r.size }
 // Offset returns the number of bytes read so far, across all files.
 func (r *Reader) Offset() int64 {
 	if r.preamble != nil {
-		return r.before + r.preamble.Offset()
+		return r.finishedBytes + r.preamble.Offset()
 	}
-	return r.before + r.at
+	return r.finishedBytes + r.at
 }
 
 // Next returns the next item, which is valid until the next call, or io.EOF. Other errors include
@@ -157,7 +157,7 @@ func (r *Reader) begin() (args [][]byte, err error) {
 	r.commands, r.lookaheadAt = &CommandReader{in: r.in, annotations: true}, 0
 	if first, _ := r.in.Peek(1); len(first) > 0 && !bytes.ContainsAny(first, "*#\r\n") {
 		if r.preamble, err = rdb.NewReader(r.in); errors.Is(err, rdb.ErrNotRDB) {
-			err = fmt.Errorf("it has no commands, and is %w", err)
+			err = fmt.Errorf("not an AOF, and %w", err)
 		}
 	}
 	if r.selected && err == nil {
@@ -210,7 +210,7 @@ func corruptAt(at int64, err error) error {
 	return fmt.Errorf("at byte %d: %w", at, err)
 }
 
-// findExec reports whether the transaction whose first command is at offset from has an EXEC.
+// findExec reports whether the transaction whose first command is at the given offset has an EXEC.
 func (r *Reader) findExec(from int64) (bool, error) {
 	if gap := from - r.lookaheadAt; 0 <= gap && gap <= int64(r.lookahead.in.Buffered()) {
 		_, _ = r.lookahead.in.Discard(int(gap)) // cannot fail: the bytes are buffered
@@ -225,7 +225,7 @@ func (r *Reader) findExec(from int64) (bool, error) {
 		case err != nil:
 			return false, corruptAt(r.lookaheadAt+int64(n), err)
 		case is(args[0], "MULTI"):
-			return false, corruptAt(r.lookaheadAt, fmt.Errorf("%w: a MULTI within a transaction", ErrSyntax))
+			return false, corruptAt(r.lookaheadAt, fmt.Errorf("%w: nested MULTI", ErrSyntax))
 		}
 		if r.lookaheadAt += int64(n); is(args[0], "EXEC") {
 			return true, nil
@@ -248,6 +248,6 @@ func (r *Reader) handleTruncation(inMulti bool) error {
 
 func (r *Reader) nextFile() {
 	_ = r.files[0].Close() // read-only
-	r.before += r.files[0].size
+	r.finishedBytes += r.files[0].size
 	r.files, r.commands, r.at = r.files[1:], nil, 0
 }

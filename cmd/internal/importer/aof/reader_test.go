@@ -78,7 +78,7 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]string{
-		"two": "several manifests", "two/a.manifest": `two/b": no such file`, ".": "has neither", "missing": "no such file",
+		"two": "several manifests", "two/a.manifest": `two/b": no such file`, ".": "contains neither", "missing": "no such file",
 		"new/appendonlydir/2.incr.aof": "specify its directory", "gzip": "unpack it with gunzip",
 	} {
 		if _, _, err := read(filepath.Join(dir, path)); err == nil || !strings.Contains(err.Error(), want) {
@@ -115,7 +115,7 @@ func TestDamage(t *testing.T) {
 	for text, want := range map[string]string{
 		preamble + wire("DEL k") + "\x00\x00":    `f": at byte 43: not a command: expected '*', got "\x00"`,
 		wire("MULTI", "DEL k") + "?":             `f": at byte 35: not a command`,
-		wire("MULTI", "MULTI", "EXEC"):           `f": at byte 15: not a command: a MULTI within a transaction`,
+		wire("MULTI", "MULTI", "EXEC"):           `f": at byte 15: not a command: nested MULTI`,
 		preamble[:13]:                            `f": at byte 13, in the key "k" of database 0: the RDB file is cut off`,
 		"*1\r\n$1\r\nab\r\n" + wire("SET k one"): "longer than its declared length",
 	} {
@@ -133,9 +133,9 @@ func TestManifests(t *testing.T) {
 		"file a seq 1":                             "line 1: expected file NAME",
 		"file a seq x type b":                      "line 1: expected file NAME",
 		"file ../a seq 1 type b":                   "line 1: the file name is a path",
-		`file "a seq 1 type b`:                     "line 1: a quote is not closed",
+		`file "a seq 1 type b`:                     "line 1: unterminated quote",
 		"file a seq 1 type x":                      "line 1: the type must be",
-		"file a seq 1 type b\nfile b seq 2 type b": "line 2: there is a second base file",
+		"file a seq 1 type b\nfile b seq 2 type b": "line 2: duplicate base file",
 		"file a seq 2 type i\nfile b seq 2 type i": "line 2: the incremental files are not in seq order",
 		"file a seq 1 type i\nfile a seq 2 type i": "line 2: the file is listed twice",
 	} {

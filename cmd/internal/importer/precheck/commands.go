@@ -63,7 +63,7 @@ func (n *node) accessesKeys(name string) bool {
 }
 
 func (s *checker) reportCommands() {
-	var needed, tools, other []string
+	var needed, adminCommands, other []string
 	for name, calls := range s.used {
 		shown := escape(strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
 		switch c, known := declared()[name]; {
@@ -73,15 +73,15 @@ func (s *checker) reportCommands() {
 		case s.accessesKeys[name] && !known:
 			needed = append(needed, fmt.Sprintf("%s (calls: %s)", shown, progress.Count(calls)))
 		default:
-			tools = append(tools, shown)
+			adminCommands = append(adminCommands, shown)
 		}
 	}
 	if len(needed) > 0 {
-		s.add(blocker, "Commands in use that RaftKV does not have: %s. Change your application first. Calls are counted since "+
+		s.add(blocker, "Commands in use that RaftKV does not support: %s. Change your application first. Calls are counted since "+
 			"the server's start or the last CONFIG RESETSTAT.", list(needed))
 	}
-	if len(tools) > 0 {
-		s.add(action, "Administrative commands that RaftKV refuses or lacks: %s. Check the tools that send them.", list(tools))
+	if len(adminCommands) > 0 {
+		s.add(action, "Administrative commands that RaftKV refuses or lacks: %s. Check the tools that send them.", list(adminCommands))
 	}
 	if len(other) > 0 {
 		s.add(note, "Commands in use that behave slightly differently in RaftKV: %s. See raftkv help commands.", list(other))

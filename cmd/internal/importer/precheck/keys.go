@@ -17,13 +17,14 @@ import (
 const (
 	scanPages = 20 // SCAN calls per database
 	pageSize  = 100
-	// maxCopied is the size of the largest value to test-copy, because DUMP blocks the server.
+	// maxCopied is the size of the largest value included in the trial copy. It is limited because
+	// DUMP blocks the server.
 	maxCopied = 1 << 20
 )
 
-// nearLimit is the memory usage at which a value is reported as large. It is a variable for
+// largeValueSize is the memory usage at which a value is reported as large. It is a variable for
 // testing.
-var nearLimit int64 = resp.MaxBulk / 2
+var largeValueSize int64 = resp.MaxBulk / 2
 
 var supportedTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
 
@@ -112,7 +113,7 @@ func (s *checker) measure(n *node, db int, keys []resp.Value) {
 		} else if size.Int <= maxCopied {
 			small = append(small, key)
 		}
-		if size.Int >= nearLimit {
+		if size.Int >= largeValueSize {
 			s.large = append(s.large, name+" ("+progress.Size(size.Int)+")")
 		}
 	}

@@ -63,8 +63,8 @@ func TestDefaultServersPassWithoutWrites(t *testing.T) {
 }
 
 func TestFindings(t *testing.T) {
-	defer func(before int64) { nearLimit = before }(nearLimit)
-	nearLimit = 1 << 20
+	defer func(before int64) { largeValueSize = before }(largeValueSize)
+	largeValueSize = 1 << 20
 	s := realredis.Redis8.Listen(t, "--databases", "32", "--maxmemory-policy", "allkeys-lru", "--hz", "50", "--set-max-intset-entries", "9",
 		"--repl-backlog-size", "16384", "--client-output-buffer-limit", "replica 1mb 0 0", "--masterauth", "secret", "--tls-key-file-pass", "secret")
 	do(t, s, "VADD v\x1b VALUES 1 1 e", "DELEX k", "HSETEX h EX 1000 FIELDS 1 f v", "SET big "+strings.Repeat("x", 2<<20), "EVAL return 0",

@@ -42,11 +42,11 @@ func (n *node) permissionFor(command ...string) permission {
 // checkPermissions verifies that the user may run the commands needed for an import and its
 // cut-over.
 func (s *checker) checkPermissions(n *node) {
-	var open []string
+	var undetermined []string
 	denied := func(name string, args ...string) bool {
 		a := n.permissionFor(append(strings.Fields(name), args...)...)
 		if a == unknown {
-			open = append(open, name)
+			undetermined = append(undetermined, name)
 		}
 		return a == refused
 	}
@@ -66,8 +66,8 @@ func (s *checker) checkPermissions(n *node) {
 	if old := n.major() > 0 && (n.major() < 6 || strings.HasPrefix(n.info["redis_version"], "6.0")); old || denied("CLIENT PAUSE", "1", "WRITE") {
 		s.add(note, "CLIENT PAUSE WRITE is not available. At the cut-over, writers get errors immediately instead of waiting.")
 	}
-	if len(open) > 0 {
-		s.add(unchecked, "Whether this user may run %s: ACL DRYRUN is not available.", list(open))
+	if len(undetermined) > 0 {
+		s.add(unchecked, "Whether this user may run %s: ACL DRYRUN is not available.", list(undetermined))
 	}
 }
 

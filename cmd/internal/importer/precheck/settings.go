@@ -38,7 +38,7 @@ func (s *checker) checkSettings(n *node) {
 		s.add(action, "The password is not imported. Set it on every node with RAFTKV_REQUIREPASS.")
 	}
 	if number(n.config["tls-port"]) != 0 {
-		s.add(action, "The server has TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
+		s.add(action, "The server uses TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
 	}
 	if n.config["unixsocket"] != "" {
 		s.add(note, "The server has a Unix socket. Clients that use it need a TCP address for RaftKV.")

@@ -16,9 +16,9 @@ func bitop(dst []command, args command, _ int64) ([]command, string) {
 		return append(dst, args), ""
 	}
 	step := func(op string, sources ...[]byte) command {
-		return append(call("BITOP", []byte(op), to), sources...)
+		return append(newCommand("BITOP", []byte(op), to), sources...)
 	}
-	apart := !bytes.Equal(to, first)
+	distinct := !bytes.Equal(to, first)
 	switch {
 	case is(op, "ONE") && len(others) <= 1:
 		return append(dst, step("XOR", args[3:]...)), ""
@@ -26,11 +26,11 @@ func bitop(dst []command, args command, _ int64) ([]command, string) {
 		return append(dst, step("AND", args[3:]...)), ""
 	case len(others) == 0:
 		return nil, malformed
-	case is(op, "ANDOR") && apart:
+	case is(op, "ANDOR") && distinct:
 		return append(dst, step("OR", others...), step("AND", to, first)), ""
-	case is(op, "DIFF1") && apart:
+	case is(op, "DIFF1") && distinct:
 		return append(dst, step("OR", args[3:]...), step("XOR", to, first)), ""
-	case is(op, "DIFF") && apart:
+	case is(op, "DIFF") && distinct:
 		return append(dst, step("OR", others...), step("AND", to, first), step("XOR", to, first)), ""
 	case is(op, "DIFF"):
 		for _, other := range others {
@@ -38,16 +38,16 @@ func bitop(dst []command, args command, _ int64) ([]command, string) {
 		}
 		return dst, ""
 	}
-	return nil, "RaftKV does not have this operator, and cannot emulate it for these keys"
+	return nil, "RaftKV does not support this operator, and cannot emulate it for these keys"
 }
 
 func zstore(dst []command, args command, _ int64) ([]command, string) {
-	keys, ok := counted(args, 2, 1)
+	keys, ok := countedArgs(args, 2, 1)
 	if !ok {
 		return nil, malformed
 	}
 	if slices.ContainsFunc(args[3+len(keys):], func(word []byte) bool { return is(word, "COUNT") }) {
-		return nil, "RaftKV does not have AGGREGATE COUNT"
+		return nil, "RaftKV does not support AGGREGATE COUNT"
 	}
 	return append(dst, args), ""
 }
@@ -57,7 +57,7 @@ func geoSearchStore(dst []command, args command, _ int64) ([]command, string) {
 		if is(args[i], "FROMMEMBER") {
 			i++
 		} else if is(args[i], "BYPOLYGON") {
-			return nil, "RaftKV does not have BYPOLYGON"
+			return nil, "RaftKV does not support BYPOLYGON"
 		}
 	}
 	return append(dst, args), ""

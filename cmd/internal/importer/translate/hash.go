@@ -2,7 +2,8 @@ package translate
 
 import "slices"
 
-// hsetex accepts both variants: Valkey adds NX and XX, and Redis allows options after the fields.
+// hsetex translates HSETEX in both dialects: Valkey adds NX and XX, and Redis allows options after
+// the fields.
 func hsetex(dst []command, args command, now int64) ([]command, string) {
 	before, fields, after := cutList(args[2:], "FIELDS", 2)
 	if fields == nil {
@@ -31,11 +32,12 @@ func hpexpireat(dst []command, args command, _ int64) ([]command, string) {
 	return append(dst, slices.Concat(args[:3], after, fields)), ""
 }
 
-// cutList splits args around a list made of keyword (such as FIELDS), a count, and width words per
-// item. list includes the keyword and count, and is nil if args has no valid list.
+// cutList splits args around a counted list: a keyword (such as FIELDS), a count n, and n items of
+// width words each. The returned list includes the keyword and count, and is nil if args has no
+// valid list.
 func cutList(args [][]byte, keyword string, width int) (before, list, after [][]byte) {
 	at := slices.IndexFunc(args, func(word []byte) bool { return is(word, keyword) })
-	words, ok := counted(args, at+1, width)
+	words, ok := countedArgs(args, at+1, width)
 	if at < 0 || !ok {
 		return nil, nil, nil
 	}

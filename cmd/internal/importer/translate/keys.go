@@ -10,7 +10,7 @@ func absoluteExpire(name string, unit int64) func([]command, command, int64) ([]
 		if !ok {
 			return nil, malformed
 		}
-		return append(dst, append(call(name, args[1], at), args[3:]...)), ""
+		return append(dst, append(newCommand(name, args[1], at), args[3:]...)), ""
 	}
 }
 
@@ -21,7 +21,7 @@ func setWithTTL(unit int64) func([]command, command, int64) ([]command, string) 
 		if !ok || len(args) != 4 {
 			return nil, malformed
 		}
-		return append(dst, call("SET", args[1], args[3], []byte("PXAT"), at)), ""
+		return append(dst, newCommand("SET", args[1], args[3], []byte("PXAT"), at)), ""
 	}
 }
 
@@ -33,11 +33,11 @@ func restore(dst []command, args command, now int64) ([]command, string) {
 	if !ok {
 		return nil, malformed
 	}
-	return append(dst, slices.Concat(call("RESTORE", args[1], at), args[3:], call("ABSTTL"))), ""
+	return append(dst, slices.Concat(newCommand("RESTORE", args[1], at), args[3:], newCommand("ABSTTL"))), ""
 }
 
 func del(dst []command, args command, _ int64) ([]command, string) {
-	return append(dst, call("DEL", args[1])), ""
+	return append(dst, newCommand("DEL", args[1])), ""
 }
 
 // bless translates Redis 8.12's BLESS <SET | CLEAR> key NO-EVICT.
@@ -66,26 +66,27 @@ func set(dst []command, args command, now int64) ([]command, string) {
 
 // msetex splits MSETEX (Redis 8.4, Valkey 9.1) into SET commands.
 func msetex(dst []command, args command, now int64) ([]command, string) {
-	pairs, ok := counted(args, 1, 2)
+	pairs, ok := countedArgs(args, 1, 2)
 	expiry, understood := expiryOf(args[2+len(pairs):], now)
 	if !ok || !understood {
 		return nil, malformed
 	}
 	for ; len(pairs) > 0; pairs = pairs[2:] {
-		dst = append(dst, append(call("SET", pairs[0], pairs[1]), expiry...))
+		dst = append(dst, append(newCommand("SET", pairs[0], pairs[1]), expiry...))
 	}
 	return dst, ""
 }
 
 func msetexKeys(dst [][]byte, args command) [][]byte {
-	for pairs, _ := counted(args, 1, 2); len(pairs) > 0; pairs = pairs[2:] {
+	for pairs, _ := countedArgs(args, 1, 2); len(pairs) > 0; pairs = pairs[2:] {
 		dst = append(dst, pairs[0])
 	}
 	return dst
 }
 
 // expiryOf extracts the expiry option of SET, MSETEX or HSETEX, converted to an absolute time. It
-// drops the other options, which are conditions known to have held or affect only the reply.
+// drops the other options: they are either conditions that are known to have held, or they affect
+// only the reply.
 func expiryOf(options [][]byte, now int64) (expiry [][]byte, ok bool) {
 	for i := 0; i < len(options); i++ {
 		switch word := options[i]; {
@@ -109,7 +110,7 @@ func expiryOf(options [][]byte, now int64) (expiry [][]byte, ok bool) {
 			if !ok {
 				return nil, false
 			}
-			expiry = call("PXAT", at)
+			expiry = newCommand("PXAT", at)
 		default:
 			return nil, false
 		}

@@ -20,7 +20,7 @@ var (
 
 // evalMove returns an EVAL of script with the source and destination keys of move.
 func evalMove(script []byte, move command, args ...[]byte) command {
-	return append(call("EVAL", script, []byte("2"), move[1], move[2]), args...)
+	return append(newCommand("EVAL", script, []byte("2"), move[1], move[2]), args...)
 }
 
 func moveKeys(dst [][]byte, args command) [][]byte { return append(dst, args[1:min(3, len(args))]...) }
@@ -31,7 +31,7 @@ func lmovem(dst []command, args command, _ int64) ([]command, string) {
 	case !is(args[3], "LEFT", "RIGHT") || !is(args[4], "LEFT", "RIGHT"):
 		return nil, malformed
 	case len(args) == 5:
-		return append(dst, call("LMOVE", args[1:]...)), ""
+		return append(dst, newCommand("LMOVE", args[1:]...)), ""
 	case len(args) != 8 || !is(args[5], "COUNT", "EXACTLY") || !isPositive(args[6]) || !is(args[7], "OBO", "BULK"):
 		return nil, malformed
 	}
@@ -48,17 +48,17 @@ func zmove(dst []command, args command, _ int64) ([]command, string) {
 	var zrange command
 	switch last := strconv.AppendInt(nil, max(count, 1)-1, 10); {
 	case len(selection) == 1 && is(selection[0], "MIN"):
-		zrange = call("0", last)
+		zrange = newCommand("0", last)
 	case len(selection) == 1 && is(selection[0], "MAX"):
-		zrange = call("0", last, []byte("REV"))
+		zrange = newCommand("0", last, []byte("REV"))
 	case len(selection) == 3 && is(selection[0], "BYSCORE"):
-		if zrange = slices.Concat(selection[1:], call("BYSCORE")); count > 0 {
-			zrange = append(zrange, call("LIMIT", []byte("0"), args[len(args)-1])...)
+		if zrange = slices.Concat(selection[1:], newCommand("BYSCORE")); count > 0 {
+			zrange = append(zrange, newCommand("LIMIT", []byte("0"), args[len(args)-1])...)
 		}
 	default:
 		return nil, malformed
 	}
-	return append(dst, evalMove(zmoveScript, args, call("RANGE", zrange...)...)), ""
+	return append(dst, evalMove(zmoveScript, args, newCommand("RANGE", zrange...)...)), ""
 }
 
 // zmovemember translates ZMOVEMEMBER source destination [NX | XX] MEMBERS n member... The condition
@@ -75,7 +75,7 @@ func zmovemember(dst []command, args command, _ int64) ([]command, string) {
 	if members == nil {
 		return nil, malformed
 	}
-	return append(dst, evalMove(zmoveScript, args, call(condition, members[2:]...)...)), ""
+	return append(dst, evalMove(zmoveScript, args, newCommand(condition, members[2:]...)...)), ""
 }
 
 func isPositive(word []byte) bool {

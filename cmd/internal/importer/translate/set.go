@@ -13,7 +13,7 @@ func saddex(dst []command, args command, now int64) ([]command, string) {
 	if members == nil || !ok {
 		return nil, malformed
 	}
-	if dst = append(dst, append(call("SADD", args[1]), members[2:]...)); expiry != nil {
+	if dst = append(dst, append(newCommand("SADD", args[1]), members[2:]...)); expiry != nil {
 		return dst, noMemberExpiry
 	}
 	return dst, ""

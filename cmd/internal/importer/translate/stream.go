@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-const trimsByGroups = "RaftKV cannot trim with DELREF or ACKED"
+const noGroupTrim = "RaftKV cannot trim with DELREF or ACKED"
 
 // trimOptions holds the parsed options of XADD or XTRIM.
 type trimOptions struct {
@@ -56,11 +56,11 @@ func xadd(dst []command, args command, _ int64) ([]command, string) {
 	case t.idempotent && bytes.HasSuffix(entry[0], []byte("*")): // a duplicate: no ID was assigned and nothing was added
 		return dst, ""
 	case t.byGroups && t.rule != nil:
-		return nil, trimsByGroups
+		return nil, noGroupTrim
 	case !t.changed:
 		return append(dst, args), ""
 	case t.noCreate:
-		return append(dst, slices.Concat(args[:2], call("NOMKSTREAM"), t.rule, entry)), ""
+		return append(dst, slices.Concat(args[:2], newCommand("NOMKSTREAM"), t.rule, entry)), ""
 	default:
 		return append(dst, slices.Concat(args[:2], t.rule, entry)), ""
 	}
@@ -71,7 +71,7 @@ func xtrim(dst []command, args command, _ int64) ([]command, string) {
 	case t.end < len(args) || t.rule == nil:
 		return nil, malformed
 	case t.byGroups:
-		return nil, trimsByGroups
+		return nil, noGroupTrim
 	case !t.changed:
 		return append(dst, args), ""
 	default:
@@ -90,9 +90,9 @@ func xdelex(dst []command, args command, _ int64) ([]command, string) {
 	case ids == nil:
 		return nil, malformed
 	case mode == "KEEPREF":
-		return append(dst, append(call("XDEL", args[1]), ids...)), ""
+		return append(dst, append(newCommand("XDEL", args[1]), ids...)), ""
 	}
-	return append(dst, append(call("EVAL", removeScript, []byte("1"), args[1], []byte("XDELEX"), []byte(mode), nil), ids...)), ""
+	return append(dst, append(newCommand("EVAL", removeScript, []byte("1"), args[1], []byte("XDELEX"), []byte(mode), nil), ids...)), ""
 }
 
 func xackdel(dst []command, args command, _ int64) ([]command, string) {
@@ -100,7 +100,7 @@ func xackdel(dst []command, args command, _ int64) ([]command, string) {
 	if ids == nil {
 		return nil, malformed
 	}
-	return append(dst, append(call("EVAL", removeScript, []byte("1"), args[1], []byte("XACKDEL"), []byte(mode), args[2]), ids...)), ""
+	return append(dst, append(newCommand("EVAL", removeScript, []byte("1"), args[1], []byte("XACKDEL"), []byte(mode), args[2]), ids...)), ""
 }
 
 // parseRemoval parses "[KEEPREF | DELREF | ACKED] IDS numids id [id ...]", in any order. ids is nil
@@ -112,7 +112,7 @@ func parseRemoval(args [][]byte) (mode string, ids [][]byte) {
 		case is(args[i], "KEEPREF", "DELREF", "ACKED"):
 			mode = string(bytes.ToUpper(args[i]))
 		case is(args[i], "IDS") && ids == nil:
-			ids, _ = counted(args, i+1, 1)
+			ids, _ = countedArgs(args, i+1, 1)
 			i += 1 + len(ids)
 		default:
 			return "", nil

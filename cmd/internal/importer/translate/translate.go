@@ -15,8 +15,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// declared is used only to look up commands. It belongs to no cluster, so it includes the commands
-// of every cluster version.
+// declared is an empty state machine used only to look up command declarations. It belongs to no
+// cluster, so it includes the commands of every cluster version.
 var declared = fsm.New()
 
 // Error reports a command that has no exact equivalent in RaftKV.
@@ -63,9 +63,9 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 	c, err := declared.Lookup(args)
 	switch {
 	case err != nil && len(args) > 0 && bytes.ContainsRune(args[0], '.'):
-		return dst, refuse(args, "RaftKV has no modules")
+		return dst, refuse(args, "RaftKV does not support modules")
 	case err != nil:
-		return dst, refuse(args, "RaftKV does not have this command, or not with this number of arguments")
+		return dst, refuse(args, "unknown command or wrong number of arguments")
 	case c.Group == spec.RaftGroup || c.Prefix != nil:
 		return dst, refuse(args, "it is specific to RaftKV")
 	case c.Kind != spec.Write: // Redis propagates PFCOUNT when it updates the cached count
@@ -112,7 +112,7 @@ type rule struct {
 	// apply appends the translation to dst. A non-empty reason explains why the translation is
 	// missing or partial.
 	apply func(dst []command, args command, now int64) (more []command, reason string)
-	keys  func(dst [][]byte, args command) [][]byte // if nil, use the declaration or else the first argument
+	keys  func(dst [][]byte, args command) [][]byte // extracts the keys; if nil, they come from the command's declaration, or default to the first argument
 }
 
 // malformed is the reason given for arguments that no real server would send.
@@ -179,10 +179,10 @@ func is(word []byte, names ...string) bool {
 	return false
 }
 
-func call(name string, args ...[]byte) command { return append(command{[]byte(name)}, args...) }
+func newCommand(name string, args ...[]byte) command { return append(command{[]byte(name)}, args...) }
 
-// counted reads a count n at args[at] and returns the n*width words that follow it.
-func counted(args command, at, width int) (words [][]byte, ok bool) {
+// countedArgs reads a count n at args[at] and returns the n*width words that follow it.
+func countedArgs(args command, at, width int) (words [][]byte, ok bool) {
 	if at >= len(args) {
 		return nil, false
 	}
@@ -193,7 +193,8 @@ func counted(args command, at, width int) (words [][]byte, ok bool) {
 	return nil, false
 }
 
-// expiresAt converts a TTL, in units of unit milliseconds, to a Unix time in milliseconds.
+// expiresAt converts a TTL to a Unix time in milliseconds. unit is the length of one TTL unit in
+// milliseconds.
 func expiresAt(now int64, ttl []byte, unit int64) (at []byte, ok bool) {
 	n, ok := decimal.ParseInt(ttl)
 	if !ok || n > (1<<63-1-now)/unit {
