@@ -14,9 +14,9 @@ func TestHelp(t *testing.T) {
 		code       int
 	}{
 		{"help", "--node-id=ID", exitOK},
-		{"help", "\n  guarantees      What RaftKV promises", exitOK},
+		{"help", "\n  guarantees      What RaftKV guarantees", exitOK},
 		{"help --help", "\n  http ", exitOK},
-		{"help http", "# HTTP\n", exitOK},
+		{"help http", "# HTTP API\n", exitOK},
 		{"help Operating", "# Operating\n", exitOK},
 		{"help recover", "Usage: raftkv recover", exitOK},
 		{"commands", "# Commands\n", exitOK},
