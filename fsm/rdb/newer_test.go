@@ -66,7 +66,7 @@ func TestValkey92File(t *testing.T) {
 func TestConvertedValueHasALimit(t *testing.T) {
 	file := fileOf(versionRedis810, "\xf2\x00\x01\x3f"+strings.Repeat("f", 63), "\x20\x01k\x00\x01v")
 	got, err := lines(bytes.NewReader(file), func(r *Reader) { r.MaxValue = 70 })
-	if err != nil || len(got) != 1 || !strings.Contains(got[0], "more than 70 bytes") {
+	if err != nil || len(got) != 1 || !strings.Contains(got[0], "larger than 70 bytes") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -217,7 +217,7 @@ func TestReaderErrors(t *testing.T) {
 		"VALKEY080\x18":                      "invalid value type 24 for RDB version 80",
 		"REDIS0012\xf3":                      "invalid value type 243 for RDB version 12",
 		"REDIS0009\x00\x01k\xc3\x01\x05\x00": "cannot decompress string",
-		"REDIS0008\x06\x01k" + moduleID:      "module type ReJSON-RL: its pre-4.0.0",
+		"REDIS0008\x06\x01k" + moduleID:      "module type ReJSON-RL: its pre-4.0",
 	} {
 		if _, err := lines(strings.NewReader(file), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", file, err, want)
