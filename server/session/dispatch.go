@@ -137,7 +137,7 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	}
 	s.batch.Flush()
 	s.args = cloneArgs(args) // so that the input buffer can be freed during the wait
-	if s.index == len(s.frames)-1 {
+	if s.index == len(s.frames)-1 && !s.wrapped {
 		s.in.ReleaseBuffer()
 	}
 	if s.add(s.args, decl) {
@@ -177,6 +177,8 @@ func (s *Session) ReadAt(l api.Level, args [][]byte) error {
 	}
 	defer s.SetLevel(s.Level())
 	s.SetLevel(l)
+	s.wrapped = true
+	defer func() { s.wrapped = false }()
 	if s.dispatch(args); !s.batch.Parked() { // a parked command has already been flushed
 		s.batch.Flush()
 	}

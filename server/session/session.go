@@ -74,6 +74,7 @@ type Session struct {
 	index      int      // index of the current command in frames
 	args       [][]byte // the current command
 	forceReply bool     // send the reply whatever the reply mode
+	wrapped    bool     // RAFT.READ is running a command, and still needs its own arguments
 	flushed    bool     // the output was flushed while the command ran
 }
 

@@ -27,12 +27,15 @@ func (s *Session) blockReading(wait func(ctx context.Context), onInput func(args
 		wait(s.ctx)
 		return
 	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
 	if s.FlushOutput() != nil {
+		// The client is gone, but callers rely on wait to run: it may release state or set an error.
+		cancel()
+		wait(ctx)
 		return
 	}
 	s.flushed = true
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
 	defer context.AfterFunc(s.Stopping, cancel)()
 	stop := s.in.Watch(onInput, cancel)
 	s.blocked.Store(true)
