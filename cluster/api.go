@@ -209,8 +209,8 @@ func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Refe
 // a client on the given host.
 func (n *Node) Referred(host string) api.Referral { return n.peers.Referred(host) }
 
-// EvictBy sets the evictor. It must be called before Start.
-func (n *Node) EvictBy(e Evictor) { n.proposer.Evictor = e }
+// SetEvictor sets the evictor. It must be called before Start.
+func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 
 // Ports returns the additional client addresses that a member has reported.
 func (n *Node) Ports(id string) api.Ports {

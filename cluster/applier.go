@@ -60,7 +60,7 @@ var errBroken = errors.New("this node stopped at an entry that it could not appl
 
 // Apply applies one entry and replies to the proposals that originated on this node.
 func (a *applier) Apply(l *raft.Log) any {
-	if !faults.On(faults.ApplyEarly) && !a.disk.Await(l.Index) {
+	if !faults.On(faults.ApplyEarly) && !a.disk.AwaitDurable(l.Index) {
 		a.state.Applied.Broken.Store(true)
 	}
 	if a.state.Applied.Broken.Load() {

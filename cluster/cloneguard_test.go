@@ -290,7 +290,7 @@ func testCopyFromBeforeFirstJoin(t *testing.T) {
 	a.run(t, "n1")
 	select {
 	case err := <-a.Fatal():
-		if !strings.Contains(err.Error(), "from before other members joined") {
+		if !strings.Contains(err.Error(), "that predates the other members") {
 			t.Errorf("it ended with %v", err)
 		}
 	case <-background(t).Done():

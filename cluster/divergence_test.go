@@ -117,7 +117,7 @@ func testAuditResultNeedsNoDigest(t *testing.T) {
 	if err := a.auditor.ApplyResult(verdictOn("n1", api.AuditDiffers, 7)); err != nil || !a.marked() {
 		t.Fatalf("heed: %v; marked: %v", err, a.marked())
 	}
-	if got, want := *a.divergence.Marker.Load(), (datadir.Divergence{Index: 7, Digest: "its own", Right: "right"}); got.Index != want.Index || got.Digest != want.Digest || got.Right != want.Right {
+	if got, want := *a.divergence.Marker.Load(), (datadir.Divergence{Index: 7, Digest: "its own", Expected: "right"}); got.Index != want.Index || got.Digest != want.Digest || got.Expected != want.Expected {
 		t.Errorf("mark %+v, want %+v", got, want)
 	}
 }

@@ -53,7 +53,7 @@ type launcher struct {
 // start opens or creates the stores and starts Raft. The caller must hold the lifecycle lock.
 func (l *launcher) start() error {
 	defer l.elector.AnnounceRestart(l.applier.book.Others(l.state.ID))()
-	l.disk.Arm(false)
+	l.disk.SetRaftRunning(false)
 	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.Ticker), logstore.WithSegmentSize(l.segmentSize))
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (l *launcher) start() error {
 	if err != nil {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
-	l.disk.Arm(true)
+	l.disk.SetRaftRunning(true)
 	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)

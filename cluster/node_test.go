@@ -93,7 +93,7 @@ func (tn *testNode) run(t testing.TB, id string, join ...string) {
 		return tn.do(c.DB, args)
 	})
 	if tn.evictor != nil {
-		n.EvictBy(tn.evictor())
+		n.SetEvictor(tn.evictor())
 	}
 	if err := n.Start(); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,7 @@ func (n *Node) bind() (err error) {
 	n.trans, err = transport.New(transport.Config{
 		Addr: n.cfg.RaftAddr, Advertise: n.cfg.RaftAdvertise, Self: n.state.WireIdentity(),
 		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
-		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.Durable, Storing: n.disk.StoringFor,
+		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.DurableIndex, Storing: n.disk.StoringFor,
 		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
 		Gated:        true,
 		Dir:          func() string { return n.state.Identity().DirName() },

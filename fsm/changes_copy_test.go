@@ -13,9 +13,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/realredis"
@@ -357,7 +357,7 @@ func (to *replica) apply(c *backlog.Change, args [][]byte) error {
 	}
 	to.steps++
 	r.now = max(r.now, c.Time)
-	step := append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", to.steps, " at")), work.Append(nil, work.Command{DB: c.DB, Args: args}))
+	step := append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", to.steps, " at")), importstep.Append(nil, importstep.Command{DB: c.DB, Args: args}))
 	r.apply(entry.Proposal{Commands: []entry.Command{{Args: step}}})
 	if one := r.imported(); one.Failed > 0 || one.Step != uint64(to.steps) {
 		return fmt.Errorf("step %d: %s", one.Step, one.Failure)

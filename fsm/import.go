@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -203,12 +203,12 @@ const (
 // runImportStep runs the commands of a step. Their replies are discarded, so errors are counted
 // instead.
 func (a *applier) runImportStep(b []byte) error {
-	if !work.Valid(b) {
+	if !importstep.Valid(b) {
 		return errMalformedStep
 	}
 	saved := a.breakers
 	a.breakers.logged = breaker{armed: true}
-	for r := work.NewReader(b); r.Next(importBatchSize); {
+	for r := importstep.NewReader(b); r.Next(importBatchSize); {
 		p := &entry.Proposal{Commands: r.Commands}
 		for j := range p.Commands {
 			cmd, db := &p.Commands[j], p.DBOf(j)
@@ -262,10 +262,10 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 
 // importGrowth sums Growth over the commands of an import step.
 func importGrowth(m *Machine, b []byte) (n int64) {
-	if !work.Valid(b) {
+	if !importstep.Valid(b) {
 		return 0
 	}
-	for r := work.NewReader(b); r.Next(importBatchSize); {
+	for r := importstep.NewReader(b); r.Next(importBatchSize); {
 		for _, cmd := range r.Commands {
 			if c, err := m.status.find(cmd.Args); err == nil && !c.InMachine {
 				n += m.Growth(int(cmd.OwnDB), cmd.Args)

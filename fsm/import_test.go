@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -18,7 +18,7 @@ import (
 func workOf(lines ...string) (b []byte) {
 	for _, line := range lines {
 		line, ifAbsent := strings.CutPrefix(line, "?")
-		b = work.Append(b, work.Command{IfAbsent: ifAbsent, Args: words(line)})
+		b = importstep.Append(b, importstep.Command{IfAbsent: ifAbsent, Args: words(line)})
 	}
 	return b
 }
@@ -203,7 +203,7 @@ func (g *generator) importing(m *Machine) entry.Command {
 	var b []byte
 	for range g.IntN(2 * importBatchSize) {
 		args := g.command().Args
-		b = work.Append(b, work.Command{DB: max(0, g.IntN(6)-3), IfAbsent: len(args) > 1 && g.IntN(9) == 0, Args: args})
+		b = importstep.Append(b, importstep.Command{DB: max(0, g.IntN(6)-3), IfAbsent: len(args) > 1 && g.IntN(9) == 0, Args: args})
 	}
 	return entry.Command{Args: append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", one.Step+1, " p")), b)}
 }

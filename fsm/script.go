@@ -205,7 +205,7 @@ func (h *host) chargeWrites(m *lua.Meter) error {
 	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
 		return err
 	}
-	if h.version() >= feature.Prices {
+	if h.version() >= feature.FullStepCosts {
 		h.written -= h.a.m.keys.Shared()
 	}
 	return m.Step((h.written - before) / 16)

@@ -44,7 +44,7 @@ func scriptLimits(s *system.State) script.Limits {
 		l.StepsHint, l.MemoryHint = see+system.ScriptMaxSteps+")", see+system.ScriptMaxMemory+")"
 		l.WrittenHint, l.ReplyHint = see+system.ScriptMaxWritten+")", see+system.ScriptMaxReply+")"
 	}
-	l.CheapArguments = s.Effective() >= feature.Prices
+	l.CheapArguments = s.Effective() >= feature.FullStepCosts
 	return l
 }
 

@@ -113,7 +113,7 @@ func (s *Server) reject(nc net.Conn, reason resp.Error) {
 		_, _ = nc.Write([]byte("-" + reason + "\r\n"))
 		nc.Close()
 	}
-	if _, isTLS := nc.(interface{ Shaken() bool }); !isTLS {
+	if _, isTLS := nc.(interface{ HandshakeComplete() bool }); !isTLS {
 		send(100 * time.Millisecond) // the error fits in a new socket's send buffer
 		return
 	}

@@ -426,7 +426,7 @@ func TestPasswordOfFlag(t *testing.T) {
 	d := s.dial()
 	d.send("AUTH flag\r\nAUTH other\r\n")
 	d.expect("-" + string(resp.ErrWrongPass) + "\r\n" + ok)
-	if n := strings.Count(log.String(), "--requirepass is not used"); n != 1 {
+	if n := strings.Count(log.String(), "--requirepass is ignored"); n != 1 {
 		t.Errorf("warned %d times: %s", n, log.String())
 	}
 }

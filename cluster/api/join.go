@@ -17,8 +17,8 @@ const (
 // MaxSeeds is the maximum number of addresses that one name in a join list may resolve to.
 const MaxSeeds = 64
 
-// Expected returns the cluster size given by expect= in a join list, or 0 if there is none.
-func Expected(join []string) (nodes int, err error) {
+// ExpectedSize returns the cluster size given by expect= in a join list, or 0 if there is none.
+func ExpectedSize(join []string) (nodes int, err error) {
 	for _, item := range join {
 		text, ok := strings.CutPrefix(item, JoinExpect)
 		if !ok {

@@ -61,8 +61,8 @@ type LastResponse struct {
 	Index uint64        // the member's last log index
 }
 
-// AnswerTimeout is how long a member has to respond to a poll before MemberStatus.Missed is set.
-const AnswerTimeout = 500 * time.Millisecond
+// ResponseTimeout is how long a member has to respond to a poll before MemberStatus.Missed is set.
+const ResponseTimeout = 500 * time.Millisecond
 
 // Status is the content of RAFT.STATUS. It is one node's view and is not confirmed by a quorum.
 type Status struct {

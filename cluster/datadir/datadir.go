@@ -62,7 +62,7 @@ func Open(path, nodeID string) (*Dir, error) {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
 	d.root = root
-	if err = d.TakeLock(); err == nil {
+	if err = d.AcquireLock(); err == nil {
 		err = d.load(nodeID)
 	}
 	if err != nil {
@@ -72,9 +72,9 @@ func Open(path, nodeID string) (*Dir, error) {
 	return d, nil
 }
 
-// TakeLock locks the directory against other processes. Open calls it; call it again if the lock
+// AcquireLock locks the directory against other processes. Open calls it; call it again if the lock
 // file is removed.
-func (d *Dir) TakeLock() error {
+func (d *Dir) AcquireLock() error {
 	lock, err := d.root.OpenFile(LockFile, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("data dir %s: %w", d.path, err)
@@ -174,7 +174,7 @@ func (d *Dir) CheckIdentity() error {
 	return nil
 }
 
-// CheckLock returns an error if the lock file was removed or replaced. TakeLock recreates it.
+// CheckLock returns an error if the lock file was removed or replaced. AcquireLock recreates it.
 func (d *Dir) CheckLock() error { return logstore.CheckSameFile(d.File(LockFile), d.lock.Stat) }
 
 // Close releases the lock and closes the directory.

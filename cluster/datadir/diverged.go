@@ -13,10 +13,10 @@ import (
 // Divergence records an audit that found this node's state to be wrong. It is stored in
 // diverged.json. The node counts as diverged for as long as that file exists, whatever it contains.
 type Divergence struct {
-	Index  uint64 `json:"index"`  // log index of the audit
-	Digest string `json:"digest"` // this node's digest at Index
-	Right  string `json:"right"`  // the digest that this node should have had
-	Found  int64  `json:"found"`  // time of detection, in Unix seconds
+	Index      uint64 `json:"index"`  // log index of the audit
+	Digest     string `json:"digest"` // this node's digest at Index
+	Expected   string `json:"right"`  // the digest that this node should have had
+	DetectedAt int64  `json:"found"`  // time of detection, in Unix seconds
 }
 
 // Divergence returns the recorded divergence, or nil if there is none. If the file exists but is

@@ -146,8 +146,8 @@ func (f *StartsFile) Save(s Starts, sync bool) error {
 	return nil
 }
 
-// Stale reports whether the last sync is older than maxAge.
-func (f *StartsFile) Stale(maxAge time.Duration) bool {
+// SyncOverdue reports whether the last sync is older than maxAge.
+func (f *StartsFile) SyncOverdue(maxAge time.Duration) bool {
 	if f == nil {
 		return false
 	}

@@ -262,7 +262,7 @@ func (f *boltFile) write(fn func() error) error {
 	if f.failed != nil {
 		return fmt.Errorf("%s: %w: %v", f.path, ErrWriteFailed, f.failed)
 	}
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	err := catchPanic(f.path, fn)
 	if err == nil {
 		return nil

@@ -9,6 +9,6 @@ import (
 // Datasync flushes f's data to disk. Unlike [os.File.Sync], it does not flush metadata such as
 // timestamps.
 func Datasync(f *os.File) error {
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	return datasync(f)
 }

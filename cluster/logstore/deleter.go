@@ -124,7 +124,7 @@ func (d *deleter) truncate(path string, sleep func(time.Duration) bool) error {
 	for err == nil && size > d.step {
 		size -= d.step
 		start := time.Now()
-		maxprocs.Blocks()
+		maxprocs.WillBlock()
 		if err = f.Truncate(size); err != nil {
 			break
 		}

@@ -45,7 +45,7 @@ func (f *osFile) writeDurably(dst *os.File, b []byte, at int64) error {
 			return f.pathError(err)
 		}
 	}
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	if _, err := dst.WriteAt(b, at); err != nil || dst != f.File {
 		return err
 	}
@@ -148,7 +148,7 @@ func (f *osFile) closeRing() error {
 func (f *osFile) Close() error { return errors.Join(f.closeRing(), f.direct.close(), f.File.Close()) }
 
 func (f *osFile) reserve(size int64) error {
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	return reserve(f.File, size)
 }
 

@@ -175,7 +175,7 @@ func (s *Snapshots) removeLeftovers() error {
 // Create starts a snapshot. It becomes visible when the sink is closed successfully.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	if version != 1 {
 		return nil, fmt.Errorf("unsupported snapshot version %d", version)
 	}

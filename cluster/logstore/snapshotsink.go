@@ -107,7 +107,7 @@ func (k *sink) flush() error {
 	k.blocks++
 	k.total += uint64(len(content))
 	k.block = k.block[:blockPrefix]
-	maxprocs.Blocks()
+	maxprocs.WillBlock()
 	return k.file.Sync()
 }
 

@@ -44,7 +44,7 @@ type Command struct {
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int
-	// LegacySteps, if set, estimates the cost of a call in cluster versions before feature.Prices.
+	// LegacySteps, if set, estimates the cost of a call in cluster versions before feature.FullStepCosts.
 	LegacySteps func(*Command, *keyspace.View, Args) int
 	// Waits returns what a blocking call waits for when it finds no data. ok is false if the call
 	// would not block, for example because its arguments are invalid. It is nil for non-blocking

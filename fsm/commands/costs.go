@@ -146,7 +146,7 @@ func matches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool
 		return true
 	case !v.Scripted:
 		return glob.Match(pattern, name)
-	case v.ClusterVersion < feature.Prices:
+	case v.ClusterVersion < feature.FullStepCosts:
 		return legacyMatches(v, pattern, name)
 	case v.Exhausted():
 		return false

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// This file holds the command costs used by cluster versions before feature.Prices. These costs
+// This file holds the command costs used by cluster versions before feature.FullStepCosts. These costs
 // must never change. They are estimated from key sizes before a command runs. Costs that handlers
 // add directly to keyspace.View.Steps apply in all versions.
 
@@ -36,7 +36,7 @@ func (c *Command) Walk() Walk {
 	}
 	return func(v *keyspace.View, args Args) int {
 		switch {
-		case v.ClusterVersion >= feature.Prices:
+		case v.ClusterVersion >= feature.FullStepCosts:
 			return c.Steps
 		case c.LegacySteps != nil:
 			return c.LegacySteps(c, v, args)
@@ -82,7 +82,7 @@ func legacyTotal(c *Command, v *keyspace.View, args Args) int {
 	return memberSteps * measureSources(c, v, args).total
 }
 
-// legacyMatches is the variant of matches for cluster versions before feature.Prices. It charges
+// legacyMatches is the variant of matches for cluster versions before feature.FullStepCosts. It charges
 // only for work beyond the cost of visiting a member.
 func legacyMatches[T ~string | ~[]byte](v *keyspace.View, pattern string, name T) bool {
 	if v.Steps > maxSearched {

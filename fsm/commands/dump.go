@@ -224,7 +224,7 @@ func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool 
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
 		return err == nil && fn(o)
 	}
-	if v.ClusterVersion < feature.ValidValues {
+	if v.ClusterVersion < feature.ReloadableValues {
 		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) }) == nil
 	}
 	if v.Offline() {

@@ -113,7 +113,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.ZSetValue:
 		f.ZSet(key, v.Len(), func(fn func(member []byte, score float64) bool) {
 			v.Descend(0, v.Len(), func(member []byte, score float64) bool {
-				if math.IsNaN(score) { // possible before feature.ValidValues; no server loads NaN
+				if math.IsNaN(score) { // possible before feature.ReloadableValues; no server loads NaN
 					score = math.Inf(1)
 				}
 				return fn(member, score)

@@ -64,7 +64,7 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if o.storeAt == 0 && w == nil && t.ClusterVersion < feature.Prices { // no reply, no write and no charge, so skip the sort
+	if o.storeAt == 0 && w == nil && t.ClusterVersion < feature.FullStepCosts { // no reply, no write and no charge, so skip the sort
 		return nil
 	}
 	s, err := o.sort(&t.View, args[1])
@@ -321,7 +321,7 @@ func (o *sortOptions) loadSortKeys(s *sortResult) error {
 			value, ok = lookUpPattern(s.view, o.by, it.member)
 			total += len(value)
 		}
-		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.Prices { // a list may reference one long string many times
+		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.FullStepCosts { // a list may reference one long string many times
 			return errLongWeights
 		}
 		if s.view.Exhausted() {

@@ -146,7 +146,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 		return err
 	}
 	if s.storeKey == nil {
-		if w != nil || t.ClusterVersion >= feature.Prices { // search even without a reply, so that all replicas charge the same steps
+		if w != nil || t.ClusterVersion >= feature.FullStepCosts { // search even without a reply, so that all replicas charge the same steps
 			s.write(w, s.run(&t.View))
 		}
 		return nil
@@ -156,7 +156,7 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	for _, f := range found {
 		score := f.score
 		if s.storeDist {
-			if math.IsNaN(f.meters) && t.ClusterVersion >= feature.ValidValues {
+			if math.IsNaN(f.meters) && t.ClusterVersion >= feature.ReloadableValues {
 				f.meters = geo.MaxDistance
 			}
 			score = f.meters / s.area.Unit

@@ -295,7 +295,7 @@ func cmdLRem(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		} else if count < 0 {
 			limit, rank = int(min(uint64(-count), uint64(limit))), -1
 		}
-		measured := t.ClusterVersion >= feature.Prices
+		measured := t.ClusterVersion >= feature.FullStepCosts
 		if limit == l.Len() && (len(args[3]) < longElement || !measured) {
 			t.Steps += limit
 		} else if t.Scripted || measured { // charge by element: Remove works by page, and page layout differs between replicas

@@ -71,7 +71,7 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Set(args[1], s, 0)
 	}
 	s.Append(id, fields, t.Limits().Stream)
-	if t.ClusterVersion >= feature.ValidValues {
+	if t.ClusterVersion >= feature.ReloadableValues {
 		s.DropSuperseded()
 	}
 	trimmed := o.trims && trim(t, s, o.trim) > 0

@@ -49,11 +49,11 @@ const Import = 7
 
 // Version 8.
 const (
-	Budgets         = 8 // each entry has a budget for steps and for memory growth
-	Prices          = 8 // commands charge steps for all their work
-	ScriptLimits    = 8 // script limits are cluster settings
-	ValidValues     = 8 // XADD, RESTORE and geo searches store only values that a snapshot can reload
-	FastDump        = 8 // DUMP of a long string favors speed over matching Redis's payload exactly
-	QuorumGuard     = 8 // the leader checks the quorum before it removes a member
-	RecordedVersion = 8 // identity.json records the cluster version
+	Budgets          = 8 // each entry has a budget for steps and for memory growth
+	FullStepCosts    = 8 // commands charge steps for all their work
+	ScriptLimits     = 8 // script limits are cluster settings
+	ReloadableValues = 8 // XADD, RESTORE and geo searches store only values that a snapshot can reload
+	FastDump         = 8 // DUMP of a long string favors speed over matching Redis's payload exactly
+	QuorumGuard      = 8 // the leader checks the quorum before it removes a member
+	RecordedVersion  = 8 // identity.json records the cluster version
 )

@@ -1,9 +1,9 @@
-// Package work encodes the commands of one import step as a single argument, so that a million keys
+// Package importstep encodes the commands of one import step as a single argument, so that a million keys
 // cost the server and the log no more than a few large commands.
 //
 // Each command is encoded as DB<<1|IfAbsent, an argument count and the length-prefixed arguments.
 // All numbers are unsigned varints.
-package work
+package importstep
 
 import (
 	"encoding/binary"

@@ -6,10 +6,10 @@ import (
 )
 
 // Spend charges the running command for work by adding steps to v.Steps. The amount must depend
-// only on replicated state and the command's arguments. At cluster versions below feature.Prices,
+// only on replicated state and the command's arguments. At cluster versions below feature.FullStepCosts,
 // Spend does nothing.
 func (v *View) Spend(steps int) {
-	if v.ClusterVersion >= feature.Prices {
+	if v.ClusterVersion >= feature.FullStepCosts {
 		v.Steps += steps
 	}
 }
@@ -17,7 +17,7 @@ func (v *View) Spend(steps int) {
 // Exhausted reports whether the running command has spent more steps than its script has left. The
 // script will be undone, so the command may stop with any result.
 func (v *View) Exhausted() bool {
-	return v.Scripted && v.Steps > v.StepsLeft && v.ClusterVersion >= feature.Prices
+	return v.Scripted && v.Steps > v.StepsLeft && v.ClusterVersion >= feature.FullStepCosts
 }
 
 const (

@@ -13,9 +13,9 @@ import (
 // convert data from later servers to an accepted format, so importing from a new Redis release does
 // not require a new cluster version.
 
-// IsTested reports whether this package recognizes every value type of the given RDB version. A
+// IsKnownVersion reports whether this package recognizes every value type of the given RDB version. A
 // file of a later version can be read only up to its first unknown type.
-func IsTested(version int) bool {
+func IsKnownVersion(version int) bool {
 	return version <= versionRedis812 || isValkey(version) && version <= versionValkey92
 }
 

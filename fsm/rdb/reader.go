@@ -202,7 +202,7 @@ func (r *Reader) versionedOpcode(code byte) {
 		s.skipString()
 		s.repeat(func() { s.skipLengths(2) })
 		rec.What, rec.Why = Foreign, "an unfinished slot import, whose keys also exist on another server"
-	case !IsTested(r.version):
+	case !IsKnownVersion(r.version):
 		s.fail(fmt.Errorf("%w: unknown value type %d in RDB version %d", ErrNewer, code, r.version))
 	default:
 		s.failCorrupt("invalid value type %d for RDB version %d", code, r.version)

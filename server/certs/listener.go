@@ -112,9 +112,9 @@ type Conn struct {
 // TCP returns the underlying connection, for setting socket options.
 func (c *Conn) TCP() *net.TCPConn { return c.tcp }
 
-// Shaken reports whether the TLS handshake has completed successfully. Until then, a write blocks
+// HandshakeComplete reports whether the TLS handshake has completed successfully. Until then, a write blocks
 // waiting for the client's side of the handshake.
-func (c *Conn) Shaken() bool { return c.done.Load() }
+func (c *Conn) HandshakeComplete() bool { return c.done.Load() }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
@@ -134,7 +134,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 
 // CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error {
-	if c.Shaken() {
+	if c.HandshakeComplete() {
 		if err := c.Conn.CloseWrite(); err != nil {
 			return err
 		}

@@ -65,7 +65,7 @@ func (in instance) fields() fields {
 		"name", in.name, "ip", in.host, "port", in.port, "runid", nodeName(in.ID), "flags", flags,
 		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silence, "last-ping-reply", silence,
 	}
-	return append(append(f, since...), "down-after-milliseconds", api.AnswerTimeout.Milliseconds())
+	return append(append(f, since...), "down-after-milliseconds", api.ResponseTimeout.Milliseconds())
 }
 
 // roleFields returns the fields common to masters and replicas. The role's age is the time since

@@ -219,7 +219,7 @@ func (h *handshakes) cmdSync(s caller, _ [][]byte, _ *resp.Writer) error {
 			return snap.Extras(s.mayRun("ACL", "LIST") == nil).Aux()
 		})
 	})
-	if errors.Is(err, export.ErrFiles) || errors.Is(err, fsm.ErrFieldExpiry) {
+	if errors.Is(err, export.ErrTooManyTransfers) || errors.Is(err, fsm.ErrFieldExpiry) {
 		return replyError("ERR", err)
 	}
 	return err

@@ -33,8 +33,8 @@ type Client struct {
 	Disconnect func()
 }
 
-// ErrFiles is returned when MaxFiles transfers are in progress.
-var ErrFiles = fmt.Errorf("this node sends %d RDB files already; try again later, or ask another node", MaxFiles)
+// ErrTooManyTransfers is returned when MaxFiles transfers are in progress.
+var ErrTooManyTransfers = fmt.Errorf("this node sends %d RDB files already; try again later, or ask another node", MaxFiles)
 
 // SendFile sends an RDB file of the current state, with the auxiliary fields returned by aux.
 // Unless export-target is set, the file targets the oldest Redis that can hold all the data.
@@ -77,7 +77,7 @@ func (x *Exports) acquireFile() (release func(), err error) {
 	case x.fileSlots <- struct{}{}:
 		return func() { <-x.fileSlots }, nil
 	default:
-		return nil, ErrFiles
+		return nil, ErrTooManyTransfers
 	}
 }
 

@@ -24,7 +24,7 @@ type limitListener struct {
 	closed chan struct{}
 
 	mu     sync.Mutex
-	idle   list.List // guarded by mu; idle *limitedConns, oldest first
+	idle   list.List // guarded by mu; idle connections, oldest first
 	wanted bool      // guarded by mu; Accept is waiting for a connection to become idle
 }
 

@@ -122,7 +122,7 @@ func TestFeedAcrossNodes(t *testing.T) {
 		}
 		return false
 	})
-	if want := last.ID + " ends the stream: this node cannot tell whether it is up to date; go on at another one"; fmt.Sprint(err) != want {
+	if want := last.ID + " closed the stream: this node cannot tell whether it is up to date; go on at another one"; fmt.Sprint(err) != want {
 		t.Errorf("at a partitioned node: %v", err)
 	}
 }

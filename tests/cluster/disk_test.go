@@ -266,7 +266,7 @@ func testHungFollowerLearnsOfTheNextLeader(t *testing.T, lim limits) {
 	defer freeDisk(t, hung)
 	old.MustDo("SET", "k", "v")
 	proc.Eventually(t, proc.Timeout, "the follower notices", func() error {
-		if log := hung.LogTail(10); !strings.Contains(log, "the disk hangs") {
+		if log := hung.LogTail(10); !strings.Contains(log, "disk is not responding") {
 			return errors.New(log)
 		}
 		return nil

@@ -106,7 +106,7 @@ func TestDeadMemberIsLoggedOnce(t *testing.T) {
 		}
 		return n
 	}
-	proc.Eventually(t, proc.Timeout, "a warning", func() error { return want(1, count("WARN", "does not answer")) })
+	proc.Eventually(t, proc.Timeout, "a warning", func() error { return want(1, count("WARN", "member is not responding")) })
 	for _, ask := range []struct{ command, has, lacks string }{
 		{"ROLE", "master", port(dead.RESP)},
 		{"CLUSTER NODES", "slave,fail ", ""},
@@ -131,7 +131,7 @@ func TestDeadMemberIsLoggedOnce(t *testing.T) {
 		t.Errorf("/status: %s", body)
 	}
 	dead.Start()
-	proc.Eventually(t, proc.Timeout, "its return", func() error { return want(1, count("INFO", "answers again")) })
+	proc.Eventually(t, proc.Timeout, "its return", func() error { return want(1, count("INFO", "member is responding again")) })
 	if n := count("WARN", ""); n != 1 {
 		t.Errorf("%d warnings, want 1", n)
 	}
@@ -150,6 +150,6 @@ func port(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:]
 // excuses reports whether a log line only reports a delay, which a busy machine can cause in a
 // healthy cluster. The timing tier excuses nothing.
 func (l limits) excuses(line string) bool {
-	delays := []string{"a member does not answer", "a member answers again", "not admitted to a cluster yet", "the disk hangs", "the disk answers again"}
+	delays := []string{"member is not responding", "member is responding again", "not admitted to a cluster yet", "disk is not responding", "disk is responding again"}
 	return l == relaxed && slices.ContainsFunc(delays, func(text string) bool { return strings.Contains(line, text) })
 }

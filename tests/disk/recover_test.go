@@ -123,13 +123,13 @@ func refuseWhileQuorum(t *testing.T, stopped *proc.Node, c *proc.Cluster) {
 	t.Helper()
 	before := report(t, stopped.Dir)
 	out, status := raftkv(t, "recover", "--data-dir", stopped.Dir, "--yes")
-	if status != 1 || !strings.Contains(out, "a quorum can be reached") || !strings.Contains(out, "node2 at "+c.Nodes[1].Raft) {
+	if status != 1 || !strings.Contains(out, "a quorum is still available") || !strings.Contains(out, "node2 at "+c.Nodes[1].Raft) {
 		t.Errorf("while a quorum lives: status %d, %q", status, out)
 	}
 	// One live peer is enough: with this node it forms a majority.
 	c.Nodes[2].Kill()
 	out, status = raftkv(t, "recover", "--data-dir", stopped.Dir, "--yes")
-	if status != 1 || !strings.Contains(out, "a quorum can be reached") {
+	if status != 1 || !strings.Contains(out, "a quorum is still available") {
 		t.Errorf("while one other lives: status %d, %q", status, out)
 	}
 	if after := report(t, stopped.Dir); after.ClusterID != before.ClusterID || after.State != before.State {

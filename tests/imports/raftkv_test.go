@@ -60,7 +60,7 @@ func TestCheckOfANode(t *testing.T) {
 	source := nodeOrigin(t)
 	old := client(t, source.Addr, 0)
 	do(t, old, "SET a 1", "RPUSH l a", library)
-	start(t, nil, "--check", "redis://"+source.Addr).wantExit(1, "with 2 keys", "sampled: 2.", "does not support cut-over", "block the migration: 1")
+	start(t, nil, "--check", "redis://"+source.Addr).wantExit(1, "with 2 keys", "sampled: 2.", "does not support cut-over", "migration blockers found: 1")
 	if got := do(t, old, "DBSIZE"); got != int64(2) {
 		t.Errorf("the source has %v keys after the check, want 2", got)
 	}

@@ -40,12 +40,12 @@ func refused(t *testing.T, n *proc.Node, words ...string) string {
 		t.Errorf("%s exited with status 0", n.ID)
 	}
 	line := n.LogTail(1)
-	for _, word := range append([]string{"raftkv: ", "does not admit this node"}, words...) {
+	for _, word := range append([]string{"raftkv: ", "rejected the join request"}, words...) {
 		if !strings.Contains(line, word) {
 			t.Errorf("%s exited with %q, want %q", n.ID, line, word)
 		}
 	}
-	return "the joiner ends: does not admit this node … " + words[len(words)-1]
+	return "the joiner ends: rejected the join request … " + words[len(words)-1]
 }
 
 // noSecrets checks that no token appears in logs or replies.

@@ -35,13 +35,13 @@ func TestRecoverWithLiveMember(t *testing.T) {
 		name, want string
 		env, flags []string
 	}{
-		{"nothing", "speaks TLS: name the certificate", nil, nil},
-		{"its certificate", "a quorum can be reached", nil, a.flags("node1")},
-		{"its environment", "a quorum can be reached", []string{"RAFTKV_TLS_CERT_FILE=" + a.file("node1.crt"), "RAFTKV_TLS_KEY_FILE=" + a.file("node1.key"), "RAFTKV_TLS_CA_CERT_FILE=" + a.file("ca.crt")}, nil},
-		{"another node's certificate", "a quorum can be reached", nil, a.flags("node3")},
+		{"nothing", "requires TLS: specify this node's certificate", nil, nil},
+		{"its certificate", "a quorum is still available", nil, a.flags("node1")},
+		{"its environment", "a quorum is still available", []string{"RAFTKV_TLS_CERT_FILE=" + a.file("node1.crt"), "RAFTKV_TLS_KEY_FILE=" + a.file("node1.key"), "RAFTKV_TLS_CA_CERT_FILE=" + a.file("ca.crt")}, nil},
+		{"another node's certificate", "a quorum is still available", nil, a.flags("node3")},
 		{"an expired certificate", "does not accept this node's certificate", nil, a.flags("late")},
 		{"another CA's certificate", "is not accepted", nil, foreign.flags("node1")},
-		{"no such file", "cannot be read", nil, a.flags("nobody")},
+		{"no such file", "cannot read", nil, a.flags("nobody")},
 	} {
 		for _, also := range [][]string{nil, {"--foreign", lives.Raft}} {
 			out, err := recover(try.env, append(slices.Clone(try.flags), also...)...)

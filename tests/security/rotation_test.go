@@ -31,7 +31,7 @@ func TestNewCAWaitsForThePeers(t *testing.T) {
 	leader, first := c.Leader(), c.Follower()
 	install(first, fresh)
 	first.Signal(syscall.SIGHUP)
-	awaitLog(t, first, "keeping the old ones", "cannot be reached with the new certificates")
+	awaitLog(t, first, "keeping the old ones", "with the new certificates")
 	leader.Kill()
 	c.Leader()
 	leader.Start()

@@ -98,14 +98,14 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 			return fmt.Sprintf("%q", c.say), first
 		})
 	}
-	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=resp")
-	awaitLog(t, n, "a client uses plaintext on a TLS port", "port=http")
+	awaitLog(t, n, "rejected plaintext client on a TLS port", "port=resp")
+	awaitLog(t, n, "rejected plaintext client on a TLS port", "port=http")
 
 	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Timeout)
 	if err := clientOf(t, plain.RESP, a.client(t, "client-app")).Ping(ctx).Err(); err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		t.Errorf("TLS on a plaintext port: %v", err)
 	}
-	awaitLog(t, plain, "a client uses TLS on a port without TLS", "port=resp")
+	awaitLog(t, plain, "rejected TLS client on a plaintext port", "port=resp")
 	if got := plain.MustDo("PING"); got != "PONG" {
 		t.Errorf("PING: %v", got)
 	}

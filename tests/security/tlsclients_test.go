@@ -35,9 +35,9 @@ func TestClientsWithoutCertificate(t *testing.T) {
 				t.Errorf("HTTP %s", res.Status)
 			}
 			web.CloseIdleConnections()
-			awaitLog(t, w.leader, "a client's TLS handshake failed", "port=resp")
-			awaitLog(t, w.leader, "a client's TLS handshake failed", "port=http")
-			return "PING, and GET /healthz over HTTPS", "no handshake; logs: a client's TLS handshake failed"
+			awaitLog(t, w.leader, "client TLS handshake failed", "port=resp")
+			awaitLog(t, w.leader, "client TLS handshake failed", "port=http")
+			return "PING, and GET /healthz over HTTPS", "no handshake; logs: client TLS handshake failed"
 		})
 	}
 }

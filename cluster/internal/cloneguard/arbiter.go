@@ -306,7 +306,7 @@ func (a *arbiter) flush() {
 		a.publishLocked()
 	}
 	if a.dirty {
-		a.saveLocked(a.file.Stale(syncInterval))
+		a.saveLocked(a.file.SyncOverdue(syncInterval))
 	}
 }
 

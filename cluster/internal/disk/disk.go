@@ -32,9 +32,9 @@ type Config struct {
 	Now func() time.Duration
 	// LeaderOrStarting reports whether this node is the leader or Raft has not started yet. It is
 	// called from Raft's main loop, so the state cannot change concurrently.
-	Leads func() bool
+	LeaderOrStarting func() bool
 	// IsLeader reports whether this node is the leader. It returns false before Raft has started.
-	Proposes func() bool
+	IsLeader func() bool
 	// Ballast is the size in bytes of the file that reserves space for emergencies (see
 	// ballastFile); 0 means 4 MiB.
 	Ballast int64
@@ -84,13 +84,13 @@ func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore,
 
 // SetRaftRunning records whether Raft is running. While it is, errors that Raft cannot handle make
 // the process exit instead of being returned.
-func (d *Disk) Arm(on bool) { d.raftRunning.Store(on) }
+func (d *Disk) SetRaftRunning(on bool) { d.raftRunning.Store(on) }
 
 // WritingSince returns Config.Now at the start of the write in flight, or 0 if there is none.
 func (d *Disk) WritingSince() time.Duration { return time.Duration(d.writeStart.Load()) }
 
 // AppendingSince is like WritingSince but only covers log appends.
-func (d *Disk) StoringSince() time.Duration { return time.Duration(d.appendStart.Load()) }
+func (d *Disk) AppendingSince() time.Duration { return time.Duration(d.appendStart.Load()) }
 
 // write runs fn after any pending append has finished.
 func (d *Disk) write(fn func() error) error {
@@ -190,7 +190,7 @@ func (g *guardedLog) append(es []*raft.Log) error {
 // hasOwnConfiguration reports whether es contains a configuration that this node just created as
 // leader.
 func (d *Disk) hasOwnConfiguration(es []*raft.Log) bool {
-	return d.cfg.Leads() && slices.ContainsFunc(es, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
+	return d.cfg.LeaderOrStarting() && slices.ContainsFunc(es, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
 }
 
 func totalSize(es []*raft.Log) (size int) {

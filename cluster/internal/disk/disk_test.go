@@ -33,7 +33,7 @@ func newTestDisk(t *testing.T) *testDisk {
 	d := &testDisk{now: time.Second, failed: make(chan error, 1), ended: make(chan struct{})}
 	d.Disk = New(Config{
 		Dir: dir, Reserve: 64 << 20, Log: slog.New(slog.DiscardHandler), Now: func() time.Duration { return d.now },
-		Leads: func() bool { return d.leads }, Proposes: func() bool { return d.leads },
+		LeaderOrStarting: func() bool { return d.leads }, IsLeader: func() bool { return d.leads },
 		OnTruncate: func(from uint64) { d.cut = append(d.cut, from) },
 		Fail:       func(err error) { d.failed <- err }, Stopped: d.ended,
 	})
@@ -56,7 +56,7 @@ func (fullLog) StoreLogs([]*raft.Log) error { return logstore.ErrNoSpace }
 // fatal: hashicorp/raft would use it anyway, and nodes would disagree on the quorum.
 func TestFullDiskAndConfigurations(t *testing.T) {
 	d := newTestDisk(t)
-	d.Arm(true)
+	d.SetRaftRunning(true)
 	logs, _ := d.Guard(fullLog{}, nil)
 	for _, c := range []struct {
 		leads bool

@@ -26,7 +26,7 @@ func (p *pendingAppend) first() uint64 { return p.entries[0].Index }
 
 // DurableIndex returns index, lowered if necessary to the last entry that is durable on this disk.
 // The caller must have read index from Raft before the call.
-func (d *Disk) Durable(index uint64) uint64 {
+func (d *Disk) DurableIndex(index uint64) uint64 {
 	if p := d.pending.Load(); p != nil {
 		return min(index, p.first()-1)
 	}
@@ -35,7 +35,7 @@ func (d *Disk) Durable(index uint64) uint64 {
 
 // AwaitDurable blocks until the already appended entry at index is durable on this disk. It returns
 // false if the write failed, in which case the process is about to exit.
-func (d *Disk) Await(index uint64) bool {
+func (d *Disk) AwaitDurable(index uint64) bool {
 	p := d.pending.Load()
 	if p == nil || index < p.first() {
 		return true
@@ -45,7 +45,7 @@ func (d *Disk) Await(index uint64) bool {
 }
 
 // HasPendingAppend reports whether an append that Raft considers complete is still being written.
-func (d *Disk) Overlaps() bool { return d.pending.Load() != nil }
+func (d *Disk) HasPendingAppend() bool { return d.pending.Load() != nil }
 
 // awaitPending waits for the pending append, if any, to finish. Every other write must call it
 // first.
@@ -62,7 +62,7 @@ func (d *Disk) awaitPending() error {
 // acts on its internal entries using its own commit index, which Durable cannot correct.
 func (g *guardedLog) canOverlap(es []*raft.Log) bool {
 	isInternal := func(e *raft.Log) bool { return e.Type != raft.LogCommand }
-	return g.early != nil && len(es) > 0 && g.d.cfg.Proposes() && !slices.ContainsFunc(es, isInternal)
+	return g.early != nil && len(es) > 0 && g.d.cfg.IsLeader() && !slices.ContainsFunc(es, isInternal)
 }
 
 // appendOverlapped starts an append and returns as soon as only an I/O error could make it fail. If

@@ -38,7 +38,7 @@ type heldDisk struct {
 func newHeldDisk(t *testing.T) *heldDisk {
 	d := &heldDisk{testDisk: newTestDisk(t), results: make(chan error)}
 	d.leads = true
-	d.Arm(true)
+	d.SetRaftRunning(true)
 	d.logs, d.votes = d.Guard(&heldLog{raft.NewInmemStore(), d.results}, raft.NewInmemStore())
 	return d
 }
@@ -101,10 +101,10 @@ func TestPendingEntriesCanBeReadButAreNotDurable(t *testing.T) {
 				if err := d.logs.GetLog(index, &e); err != nil || e.Index != index {
 					t.Errorf("entry %d: got %d, %v", index, e.Index, err)
 				}
-				if got, want := d.Durable(index), min(index, durable); got != want {
+				if got, want := d.DurableIndex(index), min(index, durable); got != want {
 					t.Errorf("Durable(%d) = %d, want %d", index, got, want)
 				}
-				if got, want := start(t, func() error { d.Await(index); return nil })(), index <= durable; got != want {
+				if got, want := start(t, func() error { d.AwaitDurable(index); return nil })(), index <= durable; got != want {
 					t.Errorf("Await(%d) has returned: got %v, want %v", index, got, want)
 				}
 			}
@@ -158,7 +158,7 @@ func TestLateFailureIsFatal(t *testing.T) {
 		if err := <-d.failed; !strings.Contains(err.Error(), "cannot write the Raft log: a bad sector") {
 			t.Errorf("the process ends with: %v", err)
 		}
-		if d.Await(1) || d.Durable(1) != 0 {
+		if d.AwaitDurable(1) || d.DurableIndex(1) != 0 {
 			t.Error("the entry counts as durable")
 		}
 		if start(t, func() error { return d.votes.SetUint64([]byte("CurrentTerm"), 2) })() {

@@ -103,7 +103,7 @@ func (j *Joiner) attempt(id datadir.Identity, c *logadapter.Dedup) {
 // TrySeeds asks each seed to admit this node. It returns "" on success, and otherwise the reason
 // for each failure. The error is non-nil if a seed refused permanently.
 func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
-	expect, err := api.Expected(j.JoinAddrs)
+	expect, err := api.ExpectedSize(j.JoinAddrs)
 	if err != nil {
 		return err.Error(), err
 	}

@@ -251,7 +251,7 @@ func (l *Lifecycle) CancelJoin(cluster string) error {
 	if !r.HasNoState() {
 		return fmt.Errorf("a peer reports that cluster %s was never bootstrapped, but this node has data from it", cluster)
 	}
-	l.Disk.Arm(false)
+	l.Disk.SetRaftRunning(false)
 	if err := r.Close(); err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ type contact struct {
 const (
 	pollInterval = 250 * time.Millisecond
 	// PollTimeout is how long a member has to respond to a poll.
-	PollTimeout = api.AnswerTimeout
+	PollTimeout = api.ResponseTimeout
 	// livenessTTL is how long a member is considered alive after its last response. It tolerates
 	// two late responses.
 	livenessTTL = 2 * time.Second

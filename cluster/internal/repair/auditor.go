@@ -223,7 +223,7 @@ func (a *Auditor) ApplyResult(r audit.Result) error {
 		switch {
 		case d.ID != a.State.ID:
 		case d.Verdict == api.AuditDiffers:
-			return a.Divergence.Set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Right: r.Report.Digest, Found: time.Now().Unix()})
+			return a.Divergence.Set(datadir.Divergence{Index: r.Report.Index, Digest: d.Digest, Expected: r.Report.Digest, DetectedAt: time.Now().Unix()})
 		case d.Verdict == api.AuditOK && r.Majority:
 			return a.Divergence.clearAfterAudit(r.Report.Index)
 		}

@@ -122,7 +122,7 @@ func (m *DirMonitor) Check() DirFault {
 		return DirFault{err, m.writeIdentity}
 	}
 	if err := d.CheckLock(); err != nil {
-		return DirFault{err, func() error { return m.logRecreated(datadir.LockFile, d.TakeLock()) }}
+		return DirFault{err, func() error { return m.logRecreated(datadir.LockFile, d.AcquireLock()) }}
 	}
 	return DirFault{}
 }

@@ -143,7 +143,7 @@ func (d *Divergence) remove() error {
 func (d *Divergence) logDivergence() {
 	if m := d.Marker.Load(); m != nil {
 		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",
-			"index", m.Index, "digest", m.Digest, "right", m.Right, "found", time.Unix(m.Found, 0).UTC())
+			"index", m.Index, "digest", m.Digest, "right", m.Expected, "found", time.Unix(m.DetectedAt, 0).UTC())
 	}
 }
 

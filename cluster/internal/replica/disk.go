@@ -38,11 +38,11 @@ type DiskHealth struct {
 // NewDiskHealth returns a DiskHealth for cfg, filling in the fields of cfg that depend on Raft's
 // state.
 func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
-	cfg.Leads = func() bool {
+	cfg.LeaderOrStarting = func() bool {
 		r := c.Raft.Load()
 		return r == nil || r.State() == raft.Leader
 	}
-	cfg.Proposes = func() bool {
+	cfg.IsLeader = func() bool {
 		r := c.Raft.Load()
 		return r != nil && r.State() == raft.Leader
 	}
@@ -58,7 +58,7 @@ func (d *DiskHealth) Hung() bool { return d.Hanging.Load() }
 // hashicorp/raft cannot learn of a new leader until the write returns.
 func (d *DiskHealth) Deposed() bool {
 	r := d.state.Raft.Load()
-	return d.Hung() && r != nil && (r.State() == raft.Leader || d.Overlaps())
+	return d.Hung() && r != nil && (r.State() == raft.Leader || d.HasPendingAppend())
 }
 
 // Successor returns the current leader, as learned by polling peers while the local disk is hung.
@@ -78,11 +78,11 @@ func (d *DiskHealth) RejectsWrites() bool { return d.Rejecting.Load() }
 // false once the write has taken longer than maxStoreTime. The leader and term cannot change during
 // the write, because it blocks hashicorp/raft's main loop.
 func (d *DiskHealth) StoringFor() (leader string, term uint64, ok bool) {
-	began := d.StoringSince()
+	began := d.AppendingSince()
 	r := d.state.Raft.Load()
 	if began == 0 || d.Now()-began > maxStoreTime || r == nil || r.State() == raft.Leader {
 		return "", 0, false
 	}
 	now, known := d.state.LeaderTerm()
-	return now.Leader, now.Term, known && d.StoringSince() == began
+	return now.Leader, now.Term, known && d.AppendingSince() == began
 }

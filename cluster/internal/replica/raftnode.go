@@ -32,7 +32,7 @@ type RaftNode struct {
 
 // CommitIndex returns the commit index, capped at the last durable local entry. hashicorp/raft's
 // own value may include an entry that is still being written.
-func (r *RaftNode) CommitIndex() uint64 { return r.Disk.Durable(r.Raft.CommitIndex()) }
+func (r *RaftNode) CommitIndex() uint64 { return r.Disk.DurableIndex(r.Raft.CommitIndex()) }
 
 // Do issues a request and waits for its future. Every request that passes through hashicorp/raft's
 // buffered channels must use Do. hashicorp/raft's shutdown drops buffered futures without resolving

@@ -37,7 +37,7 @@ var urgent = make(chan struct{}, 1)
 
 // WillBlock announces that the caller is about to block in a system call. It enables all Ps,
 // because the call could otherwise hold the only P for up to 20 ms.
-func Blocks() {
+func WillBlock() {
 	governor.needed.Store(true)
 	if governor.single.Load() {
 		select {

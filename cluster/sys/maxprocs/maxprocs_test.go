@@ -37,7 +37,7 @@ func TestPolicy(t *testing.T) {
 }
 
 // The process uses one P when idle, and all Ps after WillBlock and after Govern returns.
-func TestGovern(t *testing.T) { testGovern(t, Blocks) }
+func TestGovern(t *testing.T) { testGovern(t, WillBlock) }
 
 // testGovern checks that each kind of work enables all Ps.
 func testGovern(t *testing.T, work ...func()) {

@@ -5,4 +5,4 @@ package maxprocs
 import "testing"
 
 // CPU load enables all Ps. This needs a whole core, which a busy machine may not provide.
-func TestGovernWhileComputing(t *testing.T) { testGovern(t, Blocks, func() {}) }
+func TestGovernWhileComputing(t *testing.T) { testGovern(t, WillBlock, func() {}) }

@@ -3,8 +3,8 @@ package uring
 import "testing"
 
 func TestAllow(t *testing.T) {
-	Allow(false)
-	defer Allow(true)
+	SetEnabled(false)
+	defer SetEnabled(true)
 	if _, err := Open(); err == nil {
 		t.Error("a ring was opened")
 	}

@@ -22,4 +22,4 @@ var ErrIncomplete = errors.New("io_uring operations did not complete")
 var disabled atomic.Bool
 
 // SetEnabled enables or disables io_uring for this process. It is enabled by default.
-func Allow(yes bool) { disabled.Store(!yes) }
+func SetEnabled(yes bool) { disabled.Store(!yes) }

@@ -42,8 +42,8 @@ func TestUnusableCertificates(t *testing.T) {
 	}
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for _, c := range []struct{ id, cert, key, want string }{
-		{"node1", "nowhere.crt", "node1.key", "nowhere.crt cannot be read"},
-		{"node1", "ca.crt", "node1.key", "not a certificate and its key"},
+		{"node1", "nowhere.crt", "node1.key", "nowhere.crt: no such file"},
+		{"node1", "ca.crt", "node1.key", "cannot load key pair"},
 		{"node2", "node1.crt", "node1.key", `certificate of node "node1"`},
 		{"app", "client-app.crt", "client-app.key", "must be valid for both servers and clients"},
 	} {

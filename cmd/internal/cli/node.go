@@ -91,7 +91,7 @@ func runNode(args []string, env environment) error {
 		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
 	}
 	p.version, p.commit = config.Release()
-	uring.Allow(cfg.IOUring != "no")
+	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	if err := p.start(ctx); err != nil {
@@ -136,7 +136,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers)
-		p.node.EvictBy(p.server.Evictor())
+		p.node.SetEvictor(p.server.Evictor())
 		err = p.startAndServe()
 	}
 	if err != nil {

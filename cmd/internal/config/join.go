@@ -33,7 +33,7 @@ func (c *Config) checkJoin() error {
 			others = append(others, item)
 		}
 	}
-	nodes, err := api.Expected(others)
+	nodes, err := api.ExpectedSize(others)
 	if err != nil {
 		return Usagef("--join: %v", err)
 	}

@@ -33,7 +33,7 @@ const (
 
 func newIdleReleaser(period time.Duration) *idleReleaser {
 	return &idleReleaser{period: period, allocated: allocated, releasable: releasableHeap, free: func() {
-		maxprocs.Blocks()
+		maxprocs.WillBlock()
 		debug.FreeOSMemory()
 	}}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -44,9 +44,9 @@ const stepOverhead = 1 << 10
 const offlineHint = "such a key can only be loaded into a new cluster, with raftkv restore --node-id"
 
 // key returns the command that stores the key in r. ok is false if the key is skipped.
-func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
+func (c *converter) key(r *rdb.Record) (_ importstep.Command, ok bool) {
 	if !c.accept(r) {
-		return work.Command{}, false
+		return importstep.Command{}, false
 	}
 	c.time = strconv.AppendInt(c.time[:0], r.Expires, 10)
 	switch {
@@ -57,7 +57,7 @@ func (c *converter) key(r *rdb.Record) (_ work.Command, ok bool) {
 	default:
 		c.args = append(c.args[:0], wordSet, r.Key, r.Value, wordPXAT, c.time)
 	}
-	return work.Command{DB: r.DB, Args: c.args}, true
+	return importstep.Command{DB: r.DB, Args: c.args}, true
 }
 
 var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1)
@@ -112,17 +112,17 @@ func (c *converter) skip(db int, what string) {
 // loadCodeCommand returns the command that loads the function library or script in r, if r holds
 // either. Scripts are needed because, before Redis 7, the replication stream may call them with
 // EVALSHA.
-func loadCodeCommand(r *rdb.Record, replace bool) (_ work.Command, is bool) {
+func loadCodeCommand(r *rdb.Record, replace bool) (_ importstep.Command, is bool) {
 	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
 	switch {
 	case r.What == rdb.Aux && string(r.Key) == "lua":
 		words[0] = []byte("SCRIPT")
 	case r.What != rdb.Library:
-		return work.Command{}, false
+		return importstep.Command{}, false
 	case replace:
 		words = append(words, wordReplace)
 	}
-	return work.Command{Args: append(words, r.Value)}, true
+	return importstep.Command{Args: append(words, r.Value)}, true
 }
 
 // command converts a command from a master or an AOF into zero or more commands for database c.db.
@@ -189,11 +189,11 @@ func functionsPayload(dump []byte) []byte {
 }
 
 // inSelectedDB binds args to the selected database.
-func (c *converter) inSelectedDB(args [][]byte) work.Command {
+func (c *converter) inSelectedDB(args [][]byte) importstep.Command {
 	if c.db >= fsm.Databases { // translate lets only database-independent commands through
-		return work.Command{Args: args}
+		return importstep.Command{Args: args}
 	}
-	return work.Command{DB: c.db, Args: args}
+	return importstep.Command{DB: c.db, Args: args}
 }
 
 // ignoresSelectedDB reports whether a command has the same effect in every database.
@@ -211,4 +211,4 @@ func is(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
 }
 
-var flushFunctions = work.Command{Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}
+var flushFunctions = importstep.Command{Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}

@@ -10,8 +10,8 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -135,7 +135,7 @@ func (p *scanPass) copyFunctions(c *client.Conn) error {
 	switch {
 	case err == nil:
 		p.version, _ = rdb.PayloadVersion(dump.Str)
-		return p.w.put(work.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
+		return p.w.put(importstep.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
 	case client.Code(err) != "ERR": // ERR means a server before Redis 7, which has no functions
 		return sourceError(c, err)
 	}
@@ -215,7 +215,7 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 		return nil
 	}
 	p.bytes += int64(len(key) + len(payload))
-	return p.keys.put(p.w, work.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
+	return p.keys.put(p.w, importstep.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
 }
 
 // sweep deletes the keys in the cluster that no longer exist in the source.
@@ -266,7 +266,7 @@ func (p *scanPass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (firs
 		}
 		if first == nil && exists.Int == 0 {
 			p.removed++
-			first = p.w.put(work.Command{DB: db, Args: [][]byte{[]byte("DEL"), key.Str}})
+			first = p.w.put(importstep.Command{DB: db, Args: [][]byte{[]byte("DEL"), key.Str}})
 		}
 	}
 	return first

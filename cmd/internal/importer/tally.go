@@ -1,6 +1,6 @@
 package importer
 
-import "github.com/raftkv/raftkv/fsm/work"
+import "github.com/raftkv/raftkv/fsm/importstep"
 
 // keyTally counts the keys that the cluster has stored. The cluster reports only the total number
 // of failed commands, so keyTally samples that total before and after each run of consecutive keys.
@@ -15,10 +15,10 @@ type keyTally struct {
 }
 
 // put sends a command that stores one key.
-func (t *keyTally) put(w *writer, c work.Command) error {
+func (t *keyTally) put(w *writer, c importstep.Command) error {
 	t.sent++
 	if !t.running && len(t.held)+argsSize(c.Args) < stepSize {
-		t.held = work.Append(t.held, c)
+		t.held = importstep.Append(t.held, c)
 		return nil
 	}
 	if err := t.begin(w); err != nil {

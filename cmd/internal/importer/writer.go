@@ -10,8 +10,8 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/fsm/work"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -112,11 +112,11 @@ func (w *writer) hasSentStep() bool { return w.step > 0 }
 func (w *writer) position() string { return stringField(w.reply, "position") }
 
 // add appends a command to the next step.
-func (w *writer) add(c work.Command) {
+func (w *writer) add(c importstep.Command) {
 	if w.nextCommands == nil {
 		w.nextCommands = make([]byte, 0, 1<<10)
 	}
-	w.nextCommands = work.Append(w.nextCommands, c)
+	w.nextCommands = importstep.Append(w.nextCommands, c)
 }
 
 func (w *writer) full() bool { return len(w.nextCommands) >= stepSize }
@@ -124,7 +124,7 @@ func (w *writer) full() bool { return len(w.nextCommands) >= stepSize }
 // put adds a command and sends the step once it is full. It is for commands that need no
 // transaction boundaries or resume position. A large value gets its own step, so that nodes need
 // not copy it.
-func (w *writer) put(c work.Command) error {
+func (w *writer) put(c importstep.Command) error {
 	if argsSize(c.Args) > stepSize && len(w.nextCommands) > 0 {
 		if err := w.commit(""); err != nil {
 			return err

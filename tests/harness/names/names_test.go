@@ -107,7 +107,7 @@ func TestLostDiskDoesNotBootstrap(t *testing.T) {
 	pods[0].start()
 	wantNoCluster(t, pods[:1], headless)
 	proc.Eventually(t, proc.Timeout, "the log says what is missing", func() error {
-		if !strings.Contains(pods[0].LogTail(10), "needs exactly 3 nodes, and this one finds 1") {
+		if !strings.Contains(pods[0].LogTail(10), "needs exactly 3 nodes, but found 1") {
 			return errNotYet
 		}
 		return nil

@@ -79,15 +79,15 @@ func TestS3ConfigErrors(t *testing.T) {
 			t.Errorf("%s at %q: %v; want %q", place, endpoint, err, why)
 		}
 	}
-	refused("s3://", "", "is not a valid bucket name")
-	refused("s3://me:hunter2@backups", "", "must not contain keys")
-	refused("s3://me:hunter2/+x@backups", "", "must not contain keys")
-	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "needs its server")
+	refused("s3://", "", "invalid S3 bucket name")
+	refused("s3://me:hunter2@backups", "", "must not contain credentials")
+	refused("s3://me:hunter2/+x@backups", "", "must not contain credentials")
+	refused("s3://backups", strings.Replace(server.URL, "//", "//me:hunter2@", 1), "missing or invalid S3 endpoint")
 	t.Setenv("AWS_ENDPOINT_URL", "")
-	refused("s3://backups", "", "needs its server")
+	refused("s3://backups", "", "missing or invalid S3 endpoint")
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	refused("s3://backups", server.URL, "needs keys")
+	refused("s3://backups", server.URL, "missing S3 credentials")
 
 	keys := filepath.Join(t.TempDir(), "credentials")
 	proc.Must(t, os.WriteFile(keys, []byte("[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n"), 0o600))

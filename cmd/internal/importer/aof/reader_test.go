@@ -116,7 +116,7 @@ func TestDamage(t *testing.T) {
 		preamble + wire("DEL k") + "\x00\x00":    `f": at byte 43: not a command: expected '*', got "\x00"`,
 		wire("MULTI", "DEL k") + "?":             `f": at byte 35: not a command`,
 		wire("MULTI", "MULTI", "EXEC"):           `f": at byte 15: not a command: nested MULTI`,
-		preamble[:13]:                            `f": at byte 13, in the key "k" of database 0: the RDB file is cut off`,
+		preamble[:13]:                            `f": at byte 13, in key "k" of database 0: RDB file is truncated`,
 		"*1\r\n$1\r\nab\r\n" + wire("SET k one"): "longer than its declared length",
 	} {
 		if _, _, err := read(filepath.Join(directory(t, map[string]string{"f": text}), "f")); err == nil || !strings.Contains(err.Error(), want) {

@@ -138,7 +138,7 @@ func (s *checker) reportCopies() error {
 	if lost != "" {
 		s.add(blocker, "A trial copy of the sample is incomplete, so a cut-over would need --allow-loss: %s", client.Printable(lost))
 	}
-	if version := s.probe.RDBVersion(); !rdb.IsTested(version) {
+	if version := s.probe.RDBVersion(); !rdb.IsKnownVersion(version) {
 		s.add(action, "The server writes RDB version %d, which is newer than this release. A value of an unknown type would stop "+
 			"the import: run raftkv import --dry-run on an RDB file first.", version)
 	}
