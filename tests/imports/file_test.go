@@ -78,11 +78,11 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 	ours := client(t, n.RESP, 0)
 	do(t, ours, "SET own 1")
 	for cause, data := range map[string][]byte{
-		"is truncated":        whole[:len(whole)-100],
+		"is truncated":      whole[:len(whole)-100],
 		"checksum":          bytes.Replace(whole, []byte("k:string"), []byte("k:strong"), 1),
 		"gunzip":            append([]byte("\x1f\x8b"), whole...),
 		"it is empty":       nil,
-		"so this is an AOF":   append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
+		"so this is an AOF": append(bytes.Clone(whole), "*1\r\n$4\r\nPING\r\n"...),
 		"not a command":     []byte("*1\r\n$4\r\nPING\r\nnonsense\r\n*1\r\n$4\r\nPING\r\n"),
 		"by a newer server": append([]byte("REDIS0030\x63"), whole[9:]...),
 	} {
