@@ -191,7 +191,7 @@ func ConvertPayload(payload []byte, t RDBTarget, drop bool) ([]byte, error) {
 	return rdb.Convert(payload, t, drop)
 }
 
-// ReplayRestore checks whether a RESTORE has a payload that would crash some servers. If so, it
+// ReplayRestore checks whether a RESTORE payload could crash a Redis or Valkey replica. If so, it
 // emits equivalent commands and returns true.
 func ReplayRestore(args [][]byte, t RDBTarget, emit func(args [][]byte)) (bool, error) {
 	return rdb.Replay(args, t, emit)

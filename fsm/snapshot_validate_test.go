@@ -39,9 +39,9 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		plant func(r *rig)
 		want  string
 	}{
-		{"HSET k f " + long, stutter, `key "k" in database 0: hash with the same field twice`},
-		{"SADD k " + long, stutter, "same member twice"},
-		{"ZADD k 1 " + long, stutter, "not sorted"},
+		{"HSET k f " + long, stutter, `key "k" in database 0: duplicate hash field`},
+		{"SADD k " + long, stutter, "duplicate set member"},
+		{"ZADD k 1 " + long, stutter, "out of order"},
 		{"XADD k 1 f v", stutter, "out of order"},
 		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), txn.NewList(), 0) }, `key "a\n" in database 3: list without`},
 		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "exceeds the version counter"},

@@ -20,9 +20,9 @@ func (w *Writer) Record(limit int, keepAll bool) {
 // TooLong reports whether a recording has exceeded its limit, even if the excess was kept.
 func (w *Writer) TooLong() bool { return w.over || len(w.buf) > w.limit }
 
-// In returns the Writer to use for a single header that exists only in the given protocol version.
+// OnlyInProto returns the Writer to use for a single header that exists only in the given protocol version.
 // That is w itself, or nil (which discards the header) if w uses the other version.
-func (w *Writer) In(proto int) *Writer {
+func (w *Writer) OnlyInProto(proto int) *Writer {
 	switch {
 	case w == nil, !w.recording && w.Proto() != proto:
 		return nil
@@ -39,7 +39,7 @@ func (w *Writer) Replay(recording []byte) {
 		rest = rest[len(line):]
 		to := w
 		if line[0] == '2' || line[0] == '3' {
-			to, line = w.In(int(line[0]-'0')), line[1:]
+			to, line = w.OnlyInProto(int(line[0]-'0')), line[1:]
 		}
 		text := line[1 : len(line)-2]
 		switch kind := Kind(line[0]); kind {
@@ -55,8 +55,8 @@ func (w *Writer) Replay(recording []byte) {
 		case KindBool:
 			to.Bool(text[0] == 't')
 		case KindDouble, KindBigNumber:
-			to.In(3).Raw(line)
-			to.In(2).Bulk(text)
+			to.OnlyInProto(3).Raw(line)
+			to.OnlyInProto(2).Bulk(text)
 		default:
 			to.Raw(line)
 		}

@@ -26,9 +26,9 @@ const (
 // and slices are immutable.
 type Starts struct {
 	Cluster string // UUID of the cluster that the state applies to
-	// Starts counts how many times a process has started on this data directory. Words holds a
-	// random nonce for each of the most recent starts.
+	// Starts counts how many times a process has started on this data directory.
 	Starts uint64
+	// Words holds a random nonce for each of the most recent starts.
 	Words  []uint64
 	// Owes is the log index that this node must catch up to before it may vote again, or 0 if it
 	// may vote now.

@@ -113,7 +113,7 @@ func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 		v.mu.Unlock()
 		return nil
 	case string(keyLastVoteCand):
-		return fmt.Errorf("cannot store a number under key %s", key)
+		return fmt.Errorf("key %s holds the candidate, not an integer", key)
 	default:
 		return v.put(key, binary.BigEndian.AppendUint64(nil, val))
 	}

@@ -41,7 +41,7 @@ func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
 			}
 		case peer.Cluster != r.Report.ClusterID:
 		case peer.ID == r.Report.NodeID:
-			return fmt.Errorf("a node is running at %s with this node's ID (%s) in the same cluster: this data dir is a copy of that node's; nothing was changed", addr, peer.ID)
+			return fmt.Errorf("this data dir is a copy: the original is running at %s as node %s; nothing was changed", addr, peer.ID)
 		case slices.Contains(r.Report.Configuration.Voters, peer.ID):
 			alive[peer.ID] = addr
 		}

@@ -149,12 +149,12 @@ var declSetBit = Command{
 		Summary: "Sets or clears the bit at an offset in a string, and returns its old value.",
 	},
 	Write:   cmdSetBit,
-	Grows:   growsBySetBit,
-	Expands: growsBySetBit,
+	Grows:   setBitGrowth,
+	Expands: setBitGrowth,
 	Effects: asVerbatim,
 }
 
-func growsBySetBit(v *keyspace.View, args Args) int64 {
+func setBitGrowth(v *keyspace.View, args Args) int64 {
 	offset, err := parseBitOffset(args[2], 0)
 	if err != nil {
 		return 0 // the command will fail

@@ -33,12 +33,12 @@ var declBitField = Command{
 		}
 		return runFieldOps(t, args[1], ops, w)
 	},
-	Grows:   growsByBitField,
-	Expands: growsByBitField,
+	Grows:   bitFieldGrowth,
+	Expands: bitFieldGrowth,
 	Effects: asVerbatim,
 }
 
-func growsByBitField(v *keyspace.View, args Args) int64 {
+func bitFieldGrowth(v *keyspace.View, args Args) int64 {
 	ops, err := parseFieldOps(args[2:])
 	if err != nil {
 		return 0 // the command will fail

@@ -112,7 +112,7 @@ var declRestore = Command{
 	},
 	From:        feature.Dump,
 	Write:       cmdRestore,
-	Grows:       growsByRestore,
+	Grows:       restoreGrowth,
 	Expands:     expandsByRestore,
 	Effects:     asRestore,
 	LegacySteps: legacyRestore,
@@ -128,7 +128,7 @@ var declRestoreAsking = Command{
 	},
 	From:        feature.Dump,
 	Write:       cmdRestore,
-	Grows:       growsByRestore,
+	Grows:       restoreGrowth,
 	Expands:     expandsByRestore,
 	Effects:     asRestore,
 	LegacySteps: legacyRestore,
@@ -326,9 +326,9 @@ func checkRange(arg []byte, hi int64, errRange resp.Error) error {
 	return err
 }
 
-// growsByRestore estimates the memory that RESTORE adds. A string need not be decoded, because its
+// restoreGrowth estimates the memory that RESTORE adds. A string need not be decoded, because its
 // length is in the payload header.
-func growsByRestore(v *keyspace.View, args Args) int64 {
+func restoreGrowth(v *keyspace.View, args Args) int64 {
 	if n, ok := rdb.StringLen(args[3]); ok {
 		return maxKeyOverhead + stringCost(int64(n))
 	}

@@ -57,7 +57,7 @@ func TestRestoreGrows(t *testing.T) {
 		before := our.space.Bytes()
 		v := our.space.View(0, keyspace.Instant{})
 		v.ClusterVersion = feature.Import
-		predicted := growsByRestore(v, args)
+		predicted := restoreGrowth(v, args)
 		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)
 		}

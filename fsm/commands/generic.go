@@ -36,11 +36,11 @@ var declCopy = Command{
 		Summary: "Copies a key's value and time to live to another key.",
 	},
 	Write:   cmdCopy,
-	Grows:   growsByCopy,
+	Grows:   copyGrowth,
 	Effects: asVerbatim,
 }
 
-func growsByCopy(v *keyspace.View, args Args) int64 {
+func copyGrowth(v *keyspace.View, args Args) int64 {
 	e, ok := v.Peek(args[1])
 	if !ok {
 		return 0

@@ -30,7 +30,7 @@ var declSort = Command{
 		Summary: "Sorts the members of a list, set or sorted set, by their own values or by values in other keys.",
 	},
 	Write:       cmdSort,
-	Grows:       growsBySort,
+	Grows:       sortGrowth,
 	Expands:     expandsBySort,
 	Effects:     asValues,
 	LegacySteps: legacySort,
@@ -89,11 +89,11 @@ func expandsBySort(v *keyspace.View, args Args) int64 {
 	if !slices.ContainsFunc(args[2:], func(arg []byte) bool { return is(arg, "GET") }) {
 		return 0
 	}
-	return growsBySort(v, args)
+	return sortGrowth(v, args)
 }
 
-// growsBySort runs the sort to measure what it would store.
-func growsBySort(v *keyspace.View, args Args) (n int64) {
+// sortGrowth runs the sort to measure what it would store.
+func sortGrowth(v *keyspace.View, args Args) (n int64) {
 	o, err := parseSort(args, false)
 	if err != nil || o.storeAt == 0 {
 		return 0

@@ -36,7 +36,7 @@ var declGeoAdd = Command{
 		BlockNames: [][2]string{{"ch", "change"}},
 	},
 	Write:   cmdGeoAdd,
-	Grows:   growsByMembers,
+	Grows:   memberGrowth,
 	Effects: asVerbatim,
 }
 

@@ -30,7 +30,7 @@ var declGeoRadius = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundPoint})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[1:2]) },
 	Effects: asValues,
 }
 
@@ -58,7 +58,7 @@ var declGeoRadiusByMember = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundMember})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[1:2]) },
 	Effects: asValues,
 }
 
@@ -98,7 +98,7 @@ var declGeoSearchStore = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args[1:], w, geoSearch{form: byOptions, name: args[0], storeKey: args[1]})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return growsBySources(v, args[2:3]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[2:3]) },
 	Effects: asValues,
 }
 

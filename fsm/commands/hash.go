@@ -199,7 +199,7 @@ var declHMSet = Command{
 		Summary:    "Sets fields of a hash. The hash is created if needed.",
 	},
 	Write:   cmdHMSet,
-	Grows:   growsByHashConversion,
+	Grows:   hashConversionGrowth,
 	Effects: asVerbatim,
 }
 
@@ -219,7 +219,7 @@ var declHSet = Command{
 		Summary: "Sets fields of a hash. The hash is created if needed.",
 	},
 	Write:   cmdHSet,
-	Grows:   growsByHashConversion,
+	Grows:   hashConversionGrowth,
 	Effects: asVerbatim,
 }
 
@@ -252,8 +252,8 @@ func setFields(t *keyspace.Txn, args Args) (created int64, err error) {
 	return created, nil
 }
 
-// growsByHashConversion accounts for converting a small hash to the large encoding.
-func growsByHashConversion(v *keyspace.View, args Args) int64 {
+// hashConversionGrowth accounts for converting a small hash to the large encoding.
+func hashConversionGrowth(v *keyspace.View, args Args) int64 {
 	growth, _ := keyspace.HashGrowth(v, args[1])
 	return int64(growth)
 }
@@ -266,7 +266,7 @@ var declHSetNX = Command{
 		Summary: "Sets a hash field, unless it already exists.",
 	},
 	Write:   cmdHSetNX,
-	Grows:   growsByHashConversion,
+	Grows:   hashConversionGrowth,
 	Effects: asVerbatim,
 }
 

@@ -19,7 +19,7 @@ var declHExpire = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return expireFields(t, args, expiryArg{unit: 1000, relative: true}, w)
 	},
-	Grows:   growsByFieldExpiry,
+	Grows:   fieldExpiryGrowth,
 	Effects: asFields,
 }
 
@@ -33,7 +33,7 @@ var declHExpireAt = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return expireFields(t, args, expiryArg{unit: 1000}, w)
 	},
-	Grows:   growsByFieldExpiry,
+	Grows:   fieldExpiryGrowth,
 	Effects: asFields,
 }
 
@@ -100,7 +100,7 @@ var declHPExpire = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return expireFields(t, args, expiryArg{unit: 1, relative: true}, w)
 	},
-	Grows:   growsByFieldExpiry,
+	Grows:   fieldExpiryGrowth,
 	Effects: asFields,
 }
 
@@ -114,7 +114,7 @@ var declHPExpireAt = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return expireFields(t, args, expiryArg{unit: 1}, w)
 	},
-	Grows:   growsByFieldExpiry,
+	Grows:   fieldExpiryGrowth,
 	Effects: asFields,
 }
 
@@ -278,8 +278,8 @@ func fieldExpiry(t *keyspace.Txn, command, time []byte, expiry expiryArg) (int64
 	return t.Now() + n, nil
 }
 
-// growsByFieldExpiry accounts for adding expiry times to a hash.
-func growsByFieldExpiry(v *keyspace.View, args Args) int64 {
+// fieldExpiryGrowth accounts for adding expiry times to a hash.
+func fieldExpiryGrowth(v *keyspace.View, args Args) int64 {
 	_, growth := keyspace.HashGrowth(v, args[1])
 	return int64(growth)
 }

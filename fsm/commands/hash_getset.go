@@ -67,7 +67,7 @@ var declHGetEx = Command{
 	},
 	From:    feature.Import,
 	Write:   cmdHGetEx,
-	Grows:   growsByFieldExpiry,
+	Grows:   fieldExpiryGrowth,
 	Effects: asFields,
 }
 
@@ -119,13 +119,13 @@ var declHSetEx = Command{
 	},
 	From:    feature.Import,
 	Write:   cmdHSetEx,
-	Grows:   growsByTimedFields,
+	Grows:   expiringFieldGrowth,
 	Effects: asFields,
 }
 
-// growsByTimedFields estimates the memory that HSETEX adds. It includes a second copy of the
+// expiringFieldGrowth estimates the memory that HSETEX adds. It includes a second copy of the
 // arguments, because a large hash stores the name of an expiring field twice.
-func growsByTimedFields(v *keyspace.View, args Args) int64 {
+func expiringFieldGrowth(v *keyspace.View, args Args) int64 {
 	n := keyspace.TimedHashGrowth(v, args[1])
 	for _, arg := range args[2:] {
 		n += len(arg) * 5 / 4 // the allocator rounds up

@@ -19,7 +19,7 @@ var declHIncrBy = Command{
 		Summary: "Adds a number to the integer in a field of a hash. A missing field counts as 0.",
 	},
 	Write:   cmdHIncrBy,
-	Grows:   growsByHashConversion,
+	Grows:   hashConversionGrowth,
 	Effects: asVerbatim,
 }
 
@@ -60,7 +60,7 @@ var declHIncrByFloat = Command{
 	},
 	Write: cmdHIncrByFloat,
 	Grows: func(v *keyspace.View, args Args) int64 {
-		return growsByHashConversion(v, args) + maxLongDouble + maxLongDouble/8
+		return hashConversionGrowth(v, args) + maxLongDouble + maxLongDouble/8
 	},
 	Effects: asFields,
 }

@@ -115,7 +115,7 @@ func (w fieldWriter) begin(n int64) {
 
 func (w fieldWriter) write(f hash.Field) {
 	if w.values {
-		w.In(3).Array(2)
+		w.OnlyInProto(3).Array(2)
 	}
 	w.Bulk(f.Name)
 	if w.values {

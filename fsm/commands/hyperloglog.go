@@ -19,14 +19,14 @@ var declPFAdd = Command{
 		Summary: "Adds elements to a HyperLogLog, which is created if needed.",
 	},
 	Write:   cmdPFAdd,
-	Grows:   growsByPFAdd,
+	Grows:   pfAddGrowth,
 	Effects: asVerbatim,
 }
 
-// growsByPFAdd returns the size of a dense HyperLogLog if the call may convert the value to that
+// pfAddGrowth returns the size of a dense HyperLogLog if the call may convert the value to that
 // encoding. Otherwise it returns 0, because a sparse value grows by less than the size of the
 // arguments.
-func growsByPFAdd(v *keyspace.View, args Args) int64 {
+func pfAddGrowth(v *keyspace.View, args Args) int64 {
 	size, limit := 0, v.Limits().SparseHLL
 	if e, ok := v.Peek(args[1]); ok {
 		text, _ := e.Text()

@@ -130,13 +130,13 @@ func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
 
 // writeReadHead writes the reply header for n streams: a map in RESP3, an array of pairs in RESP2.
 func writeReadHead(w *resp.Writer, n int) {
-	w.In(3).Map(n)
-	w.In(2).Array(n)
+	w.OnlyInProto(3).Map(n)
+	w.OnlyInProto(2).Array(n)
 }
 
 // writeReadKey starts the reply element of one stream.
 func writeReadKey(w *resp.Writer, key []byte) {
-	w.In(2).Array(2)
+	w.OnlyInProto(2).Array(2)
 	w.Bulk(key)
 }
 
@@ -170,7 +170,7 @@ var declXReadGroup = Command{
 		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group.",
 	},
 	Write:   cmdXReadGroup,
-	Grows:   growsByReadGroup,
+	Grows:   readGroupGrowth,
 	Waits:   waitsForEntries(true),
 	Effects: byHandler,
 }
@@ -326,8 +326,8 @@ func isNew(arg []byte) bool {
 	return err == nil && id == stream.MaxID
 }
 
-// growsByReadGroup accounts for the consumer and for the entries that become pending.
-func growsByReadGroup(v *keyspace.View, args Args) int64 {
+// readGroupGrowth accounts for the consumer and for the entries that become pending.
+func readGroupGrowth(v *keyspace.View, args Args) int64 {
 	o, err := parseReadOptions(args, true, math.MaxInt64)
 	if err != nil {
 		return 0

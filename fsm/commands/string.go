@@ -238,12 +238,12 @@ var declSetRange = Command{
 		Summary: "Overwrites a part of a string, starting at an offset.",
 	},
 	Write:   cmdSetRange,
-	Grows:   growsBySetRange,
-	Expands: growsBySetRange,
+	Grows:   setRangeGrowth,
+	Expands: setRangeGrowth,
 	Effects: asVerbatim,
 }
 
-func growsBySetRange(v *keyspace.View, args Args) int64 {
+func setRangeGrowth(v *keyspace.View, args Args) int64 {
 	offset, err := parseInt(args[2])
 	if err != nil || offset < 0 || offset > keyspace.MaxString {
 		return 0 // the command will fail

@@ -177,13 +177,13 @@ var emptyZSet zset.Set // never modified
 
 // writePairsHeader starts a reply of n pairs: nested arrays in RESP3, a flat array in RESP2.
 func writePairsHeader(w *resp.Writer, n int) {
-	w.In(3).Array(n)
-	w.In(2).Array(2 * n)
+	w.OnlyInProto(3).Array(n)
+	w.OnlyInProto(2).Array(2 * n)
 }
 
 // writePair writes one pair after writePairsHeader.
 func writePair(w *resp.Writer, member []byte, score float64) {
-	w.In(3).Array(2)
+	w.OnlyInProto(3).Array(2)
 	w.Bulk(member)
 	w.Double(score)
 }

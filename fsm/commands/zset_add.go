@@ -18,7 +18,7 @@ var declZAdd = Command{
 		BlockNames: [][2]string{{"ch", "change"}, {"incr", "increment"}},
 	},
 	Write:   cmdZAdd,
-	Grows:   growsByMembers,
+	Grows:   memberGrowth,
 	Effects: asVerbatim,
 }
 
@@ -195,7 +195,7 @@ var declZIncrBy = Command{
 		Summary: "Adds a number to a member's score. A missing member is added with that score.",
 	},
 	Write:   cmdZIncrBy,
-	Grows:   growsByMembers,
+	Grows:   memberGrowth,
 	Effects: asVerbatim,
 }
 
@@ -208,9 +208,9 @@ func cmdZIncrBy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return o.parseAndRun(t, args[1], w)
 }
 
-// growsByMembers estimates the extra memory for storing each member in a sorted set's two tables,
+// memberGrowth estimates the extra memory for storing each member in a sorted set's two tables,
 // and for converting a small sorted set to the large encoding.
-func growsByMembers(v *keyspace.View, args Args) (n int64) {
+func memberGrowth(v *keyspace.View, args Args) (n int64) {
 	for _, arg := range args[2:] {
 		n += int64(len(arg) + len(arg)/4)
 	}

@@ -36,7 +36,7 @@ var declZDiffStore = Command{
 		Summary: "Stores the members of the first sorted set that are in none of the others.",
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zdiff) },
-	Grows:       growsByCombining,
+	Grows:       combineGrowth,
 	Effects:     asVerbatim,
 	LegacySteps: legacyDiff,
 }
@@ -85,7 +85,7 @@ var declZInterStore = Command{
 		Summary: "Stores the members that are in all of the given sorted sets.",
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zinter) },
-	Grows:       growsByCombining,
+	Grows:       combineGrowth,
 	Effects:     asValues,
 	LegacySteps: legacyInter,
 }
@@ -109,7 +109,7 @@ var declZUnionStore = Command{
 		Summary: "Stores the members that are in at least one of the given sorted sets.",
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zunion) },
-	Grows:       growsByCombining,
+	Grows:       combineGrowth,
 	Effects:     asValues,
 	LegacySteps: legacyTotal,
 }
@@ -407,18 +407,18 @@ func (c *combination) diff(b *zset.Builder) {
 	}
 }
 
-// growsByCombining estimates the memory of a stored union, intersection or difference. It assumes
+// combineGrowth estimates the memory of a stored union, intersection or difference. It assumes
 // that the result holds every member of every input.
-func growsByCombining(v *keyspace.View, args Args) int64 {
+func combineGrowth(v *keyspace.View, args Args) int64 {
 	n, ok := decimal.ParseInt(args[2])
 	if !ok || n < 1 || n > int64(len(args)-3) {
 		return 0
 	}
-	return growsBySources(v, args[3:3+n])
+	return sourceGrowth(v, args[3:3+n])
 }
 
-// growsBySources bounds the memory of a sorted set that holds all members at keys.
-func growsBySources(v *keyspace.View, keys Args) (n int64) {
+// sourceGrowth bounds the memory of a sorted set that holds all members at keys.
+func sourceGrowth(v *keyspace.View, keys Args) (n int64) {
 	for _, key := range keys {
 		if e, ok := v.Peek(key); ok {
 			if s, is := sourceOf(e.Value()); is {

@@ -71,7 +71,8 @@ const (
 	formUnknown    = 128
 )
 
-// formIn maps a type byte of the given version to a form.
+// formIn translates an RDB type byte, whose meaning depends on the file version, to one of the
+// form constants.
 func formIn(b byte, version int) byte {
 	switch {
 	case isValkey(version) && b == formHashValkey-formUnknown:

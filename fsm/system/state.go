@@ -50,12 +50,12 @@ func NewState(clusterID string, version uint64, members []Member, departed []Dep
 			return nil, fmt.Errorf("a member without an id")
 		}
 		if i > 0 && s.members[i].ID == s.members[i-1].ID {
-			return nil, fmt.Errorf("member %q twice", s.members[i].ID)
+			return nil, fmt.Errorf("duplicate member %q", s.members[i].ID)
 		}
 	}
 	for i, d := range s.departed {
 		if _, isMember := s.Member(d.ID); d.ID == "" || isMember || i > 0 && d.ID == s.departed[i-1].ID {
-			return nil, fmt.Errorf("former member %q is one still, or twice, or has no id", d.ID)
+			return nil, fmt.Errorf("former member %q is a current member, a duplicate, or has an empty ID", d.ID)
 		}
 	}
 	return s, nil

@@ -229,7 +229,7 @@ type turn struct {
 	skippedLarge bool // the last Take skipped a large proposal
 }
 
-// largeIsNext reports whether a large proposal should be taken next. The first argument is true if
+// largeIsNext reports whether a large proposal should be taken next. The parameter first is true if
 // that proposal is at the head of the queue.
 func (t turn) largeIsNext(first bool) bool { return t.skippedLarge || first && !t.tookLarge }
 

@@ -38,7 +38,7 @@ func (d *StallDetector) Watch(ctx context.Context, t *ticker.Ticker, period func
 	}
 }
 
-// setInterval runs a check and sets the maximum time until the next.
+// setInterval checks for a stall under the old interval, then sets the new one.
 func (d *StallDetector) setInterval(interval time.Duration) {
 	d.Check()
 	d.mu.Lock()

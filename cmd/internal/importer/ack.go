@@ -35,11 +35,11 @@ func newAcker() *acker { return &acker{wake: make(chan struct{}, 1), interval: a
 // offset.
 func (a *acker) request(offset int64) {
 	a.requested.Store(offset)
-	a.stepStored()
+	a.onStepStored()
 }
 
-// stepStored triggers an ACK if a GETACK is outstanding.
-func (a *acker) stepStored() {
+// onStepStored triggers an ACK if a GETACK is outstanding.
+func (a *acker) onStepStored() {
 	if a.requested.Load() != 0 {
 		select {
 		case a.wake <- struct{}{}:

@@ -46,7 +46,7 @@ func TestAckerAnswersGetAckButWithholdsTheLastByte(t *testing.T) {
 	}{
 		{func() { a.received.Store(100) }, 100, 99},
 		{func() { a.received.Store(187); a.request(150) }, 100, 100},
-		{a.stepStored, 187, 186},
+		{a.onStepStored, 187, 186},
 	} {
 		step.event()
 		stored <- step.stored

@@ -65,7 +65,7 @@ func (p *Probe) CheckScripts(c *client.Conn, info map[string]string) error {
 	return new(Live).checkScripts([]*fence{fenceFor(c, info)})
 }
 
-// CopyFunctions test-copies a server's functions.
+// CopyFunctions performs a dry run of copying a server's functions.
 func (p *Probe) CopyFunctions(c *client.Conn) error { return unwrapRetryable(p.pass.copyFunctions(c)) }
 
 // CopyKeys test-copies keys from the database that c has selected.

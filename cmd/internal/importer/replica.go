@@ -70,7 +70,7 @@ func newReplica(s *source, m master, w *writer) *replica {
 	r.master.Store(&m)
 	w.onStep = func() {
 		r.status.Store(&replicaStatus{parsePosition(w.position()), intField(w.reply, "failed"), stringField(w.reply, "failure")})
-		r.acks.stepStored()
+		r.acks.onStepStored()
 	}
 	w.onStep()
 	return r

@@ -15,7 +15,7 @@ type Probe[P any] struct {
 	moves uint64 // Table.moves when the leaf was found
 }
 
-// Prefetch loads the memory that searches for probes will need into the CPU cache. A single search
+// Prefetch warms the CPU cache for upcoming lookups of the given probes. A single search
 // in a large table is a chain of dependent cache misses; interleaving many searches lets the misses
 // overlap. Prefetch only reads, so a wrong guess is harmless. The result exists only to keep the
 // compiler from eliminating the loads.

@@ -142,8 +142,8 @@ func (v *Validator) Done() error {
 }
 
 var (
-	errDuplicate = errors.New("hash with the same field twice")
-	errExpiry    = errors.New("hash with an invalid expiry time")
+	errDuplicate = errors.New("duplicate hash field")
+	errExpiry    = errors.New("invalid hash field expiry time")
 )
 
 // parser decodes and validates the parts of one hash.
@@ -167,14 +167,14 @@ func (p *parser) parse(part []byte) (Field, error) {
 
 func (p *parser) finish() error {
 	if p.fields == 0 {
-		return errors.New("hash without fields")
+		return errors.New("empty hash")
 	}
 	return nil
 }
 
 func (p *parser) head(part []byte) (err error) {
 	if n := len(part); n != 1 && n != 1+timeSize || part[0] < kindSmall || part[0] > kindTimed || part[0] == kindSmall && n != 1 {
-		return fmt.Errorf("hash of kind %.16x", part)
+		return fmt.Errorf("unknown hash encoding %.16x", part)
 	}
 	p.kind = part[0]
 	if len(part) > 1 {
@@ -186,7 +186,7 @@ func (p *parser) head(part []byte) (err error) {
 func (p *parser) field(part pack.Seq) (f Field, err error) {
 	n, ok := part.Count()
 	if !ok || n != 2 && n != 3 {
-		return f, errors.New("invalid field of a hash")
+		return f, errors.New("invalid hash field")
 	}
 	at := 0
 	f.Name, at = part.Next(at)
@@ -202,7 +202,7 @@ func (p *parser) field(part pack.Seq) (f Field, err error) {
 // small validates the single part of a small hash.
 func (p *parser) small(part pack.Seq) error {
 	if p.fields > 0 {
-		return errors.New("small hash in two pieces")
+		return errors.New("small hash spans several chunks")
 	}
 	timed, stride := p.kind == kindTimed, 2
 	if timed {

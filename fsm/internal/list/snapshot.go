@@ -142,7 +142,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errInvalidLongElement = errors.New("invalid long element of a list")
+var errInvalidLongElement = errors.New("invalid large list element")
 
 // parser decodes and validates the parts of one list.
 type parser struct {
@@ -154,14 +154,14 @@ type parser struct {
 // element.
 func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 	if len(part) == 0 || p.left > 0 != (part[0] == kindMore) {
-		return nil, nil, errors.New("piece of a list in the wrong place")
+		return nil, nil, errors.New("unexpected list chunk")
 	}
 	p.started = true
 	kind, rest := part[0], part[1:]
 	switch kind {
 	case kindPacked:
 		if n, ok := pack.Seq(rest).Count(); !ok || n == 0 {
-			return nil, nil, errors.New("invalid elements of a list")
+			return nil, nil, errors.New("invalid list elements")
 		}
 		return rest, nil, nil
 	case kindLarge:
@@ -172,7 +172,7 @@ func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 		p.left, rest = int(size), rest[n:]
 	case kindMore:
 	default:
-		return nil, nil, fmt.Errorf("piece of a list of kind %d", kind)
+		return nil, nil, fmt.Errorf("unknown list chunk kind %d", kind)
 	}
 	if len(rest) == 0 || len(rest) > p.left {
 		return nil, nil, errInvalidLongElement
@@ -183,7 +183,7 @@ func (p *parser) parse(part []byte) (packed pack.Seq, long []byte, err error) {
 
 func (p *parser) finish() error {
 	if p.left > 0 || !p.started {
-		return errors.New("list without an end, or without elements")
+		return errors.New("list is truncated or empty")
 	}
 	return nil
 }

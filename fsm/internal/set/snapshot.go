@@ -114,7 +114,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errDuplicate = errors.New("set with the same member twice")
+var errDuplicate = errors.New("duplicate set member")
 
 // parser decodes and validates the parts of one set.
 type parser struct {
@@ -130,22 +130,22 @@ func (p *parser) parse(part pack.Seq) (member []byte, err error) {
 		return nil, p.head(part)
 	case p.form == formLarge:
 		if n, ok := part.Count(); !ok || n != 1 {
-			return nil, errors.New("invalid member of a set")
+			return nil, errors.New("invalid set member")
 		}
 		p.members++
 		member, _ = part.Next(0)
 		return member, nil
 	case p.members > 0:
-		return nil, errors.New("small set in two pieces")
+		return nil, errors.New("small set spans several chunks")
 	case p.form == formInts:
-		return nil, p.ints(ints{part, p.width})
+		return nil, p.parseInts(ints{part, p.width})
 	}
 	return nil, p.packed(part)
 }
 
 func (p *parser) finish() error {
 	if p.members == 0 {
-		return errors.New("set without members")
+		return errors.New("empty set")
 	}
 	return nil
 }
@@ -156,15 +156,15 @@ func (p *parser) head(part []byte) error {
 		p.width = part[1]
 	case len(part) == 1 && (part[0] == formPacked || part[0] == formLarge):
 	default:
-		return fmt.Errorf("set of the form %.16x", part)
+		return fmt.Errorf("unknown set encoding %.16x", part)
 	}
 	p.form = part[0]
 	return nil
 }
 
-func (p *parser) ints(row ints) error {
+func (p *parser) parseInts(row ints) error {
 	if !row.valid() {
-		return errors.New("invalid row of integers")
+		return errors.New("invalid integer set")
 	}
 	p.members = row.len()
 	return nil

@@ -81,7 +81,7 @@ func (b *Builder) Node(n Node) error {
 // Entry adds an entry. pairs holds alternating fields and values and is not retained.
 func (b *Builder) Entry(id ID, pairs [][]byte) error {
 	if len(pairs) == 0 || len(pairs)%2 != 0 {
-		return errors.New("an entry of a stream without fields")
+		return errors.New("stream entry has no fields")
 	}
 	if err := b.order.nextEntry(id); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (b *Builder) Done(last, maxDeleted ID, added uint64) (*Stream, error) {
 	return s, nil
 }
 
-var errAboveLast = errors.New("entries of a stream above its last ID")
+var errAboveLast = errors.New("stream has entries beyond its last ID")
 
 // nodeOrder validates the order of nodes and entries.
 type nodeOrder struct {
@@ -115,11 +115,11 @@ type nodeOrder struct {
 
 func (o *nodeOrder) nextNode(n node) error {
 	if n.n == 0 || n.total < 0 || n.size < 0 {
-		return errors.New("a node of a stream without fields")
+		return errors.New("stream node has no fields")
 	}
 	if o.node.n > 0 {
 		if o.repeated || n.first.Less(o.node.first) || !o.entry.Less(n.first) {
-			return errors.New("nodes of a stream out of order")
+			return errors.New("stream nodes are out of order")
 		}
 		o.repeated = n.first == o.node.first // the checks above imply that the predecessor is empty
 	}
@@ -129,10 +129,10 @@ func (o *nodeOrder) nextNode(n node) error {
 
 func (o *nodeOrder) nextEntry(id ID) error {
 	if o.node.n == 0 || id.Less(o.node.first) || !o.entry.Less(id) {
-		return errors.New("entries of a stream out of order")
+		return errors.New("stream entries are out of order")
 	}
 	if o.live++; o.live > o.node.total {
-		return errors.New("a node of a stream with more entries than it ever had")
+		return errors.New("stream node has more entries than its total")
 	}
 	o.entry = id
 	return nil

@@ -97,7 +97,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errDuplicatePending = errors.New("entry of a stream that is pending twice")
+var errDuplicatePending = errors.New("duplicate pending stream entry")
 
 // parser decodes and validates the parts of one stream. Its fields hold the latest part of each
 // kind.
@@ -123,7 +123,7 @@ type parser struct {
 // parse validates the next part.
 func (p *parser) parse(part []byte) (err error) {
 	if len(part) == 0 || !mayFollow(p.previous, part[0]) {
-		return errors.New("piece of a stream in the wrong place")
+		return errors.New("unexpected stream chunk")
 	}
 	r := reader{b: part[1:]}
 	switch part[0] {
@@ -142,7 +142,7 @@ func (p *parser) parse(part []byte) (err error) {
 		err = p.parsePending(&r)
 	}
 	if r.bad {
-		return fmt.Errorf("invalid piece of a stream, of kind %d", part[0])
+		return fmt.Errorf("invalid stream chunk of kind %d", part[0])
 	}
 	p.previous = part[0]
 	return err
@@ -167,7 +167,7 @@ func mayFollow(previous, kind byte) bool {
 
 func (p *parser) finish() error {
 	if p.previous == 0 {
-		return errors.New("a stream without a beginning")
+		return errors.New("stream has no header")
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (p *parser) parseNode(r *reader) error {
 func (p *parser) parseEntry(r *reader) error {
 	id := r.id()
 	if p.data = r.b; !decodable(p.data, p.order.node.n) {
-		return errors.New("invalid entry of a stream")
+		return errors.New("invalid stream entry")
 	}
 	if p.last.Less(id) {
 		return errAboveLast
@@ -207,7 +207,7 @@ func decodable(data []byte, names int) bool {
 func (p *parser) parseGroup(r *reader) error {
 	p.delivered, p.read = r.id(), r.int() // any value is valid: the entries-read counter wraps around, as in Redis
 	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
-		return errors.New("groups of a stream out of order")
+		return errors.New("consumer groups are out of order")
 	}
 	p.groupName = bigcopy.Append(p.groupName[:0], r.b)
 	return nil
@@ -216,7 +216,7 @@ func (p *parser) parseGroup(r *reader) error {
 func (p *parser) parseConsumer(r *reader) error {
 	p.seen, p.active = r.int(), r.int()
 	if p.previous >= partConsumer && bytes.Compare(p.consumerName, r.b) >= 0 {
-		return errors.New("consumers of a stream out of order")
+		return errors.New("stream consumers are out of order")
 	}
 	p.consumerName = bigcopy.Append(p.consumerName[:0], r.b)
 	return nil
@@ -227,7 +227,7 @@ func (p *parser) parsePending(r *reader) error {
 	p.pending = Pending{ID: r.id(), Time: r.int(), Count: r.int()}
 	r.bad = r.bad || len(r.b) > 0
 	if p.previous == partPending && !before.Less(p.pending.ID) {
-		return errors.New("pending entries of a stream out of order")
+		return errors.New("pending stream entries are out of order")
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func (v *Validator) Done() error {
 	return err
 }
 
-var errDuplicate = errors.New("sorted set with the same member twice")
+var errDuplicate = errors.New("duplicate sorted set member")
 
 // parser decodes and validates the parts of one sorted set.
 //
@@ -135,7 +135,7 @@ func (p *parser) parse(part []byte) (member []byte, score float64, err error) {
 	switch p.kind {
 	case 0:
 		if len(part) != 1 || part[0] != kindSmall && part[0] != kindLarge {
-			return nil, 0, fmt.Errorf("sorted set of kind %.16x", part)
+			return nil, 0, fmt.Errorf("unknown sorted set encoding %.16x", part)
 		}
 		p.kind = part[0]
 		return nil, 0, nil
@@ -147,21 +147,21 @@ func (p *parser) parse(part []byte) (member []byte, score float64, err error) {
 
 func (p *parser) finish() error {
 	if p.members == 0 {
-		return errors.New("sorted set without members")
+		return errors.New("empty sorted set")
 	}
 	return nil
 }
 
 func (p *parser) member(part pack.Seq) (member []byte, score float64, err error) {
 	if n, ok := part.Count(); !ok || n != 2 {
-		return nil, 0, errors.New("invalid member of a sorted set")
+		return nil, 0, errors.New("invalid sorted set member")
 	}
 	if member, score, _, err = pair(part, 0); err != nil {
 		return nil, 0, err
 	}
 	pos := sortableScore(score)
 	if p.members > 0 && (pos < p.lastOrder || pos == p.lastOrder && bytes.Compare(member, p.last) <= 0) {
-		return nil, 0, errors.New("sorted set that is not sorted")
+		return nil, 0, errors.New("sorted set members are out of order")
 	}
 	p.last, p.lastOrder = bigcopy.Append(p.last[:0], member), pos
 	p.members++
@@ -171,7 +171,7 @@ func (p *parser) member(part pack.Seq) (member []byte, score float64, err error)
 // small validates the single part of a small set.
 func (p *parser) small(part pack.Seq) error {
 	if p.members > 0 {
-		return errors.New("small sorted set in two pieces")
+		return errors.New("small sorted set spans several chunks")
 	}
 	n, ok := part.Count()
 	if !ok || n%2 != 0 {
@@ -184,7 +184,7 @@ func (p *parser) small(part pack.Seq) error {
 			return err
 		}
 		if score == 0 && math.Signbit(score) {
-			return errors.New("small sorted set with a negative zero") // see smallScore
+			return errors.New("small sorted set has a score of negative zero") // see smallScore
 		}
 		at = next
 	}
@@ -199,7 +199,7 @@ func pair(seq pack.Seq, at int) (member []byte, score float64, next int, err err
 	member, next = seq.Next(at)
 	data, next := seq.Next(next)
 	if len(data) != scoreSize {
-		return nil, 0, 0, fmt.Errorf("score of %d bytes", len(data))
+		return nil, 0, 0, fmt.Errorf("invalid score length %d", len(data))
 	}
 	return member, decode(data), next, nil
 }
