@@ -72,7 +72,7 @@ func TestOldBinaryCountsAsDown(t *testing.T) {
 		nodes[0].logs = log
 		startTrio(t, nodes)
 		nodes[2].misreport(func(p *peer.Progress) { p.Knows = 3 })
-		eventually(t, "a warning", func() bool { return log.count("runs a binary that is too old") > 0 })
+		eventually(t, "a warning", func() bool { return log.count("is running an outdated binary") > 0 })
 		m := nodes[1].Status(background(t)).Nodes[2]
 		if m.Alive || m.Role != api.Down || !strings.Contains(m.Problem, "knows cluster versions up to 3") {
 			t.Errorf("status of n3: %+v", m)

@@ -31,7 +31,7 @@ func TestEarlyFailureLeavesTheClusterAlone(t *testing.T) {
 	ours := client(t, n.RESP, 0)
 	file := "REDIS0018\x00\x01k\x01v\x63"
 	for i, c := range []struct{ command, reply, wantText string }{
-		{"PSYNC", fmt.Sprintf("+FULLRESYNC id 0\r\n$%d\r\n%s", len(file), file), "unknown type 99"},
+		{"PSYNC", fmt.Sprintf("+FULLRESYNC id 0\r\n$%d\r\n%s", len(file), file), "unknown value type 99"},
 		{"PSYNC", "+NONSENSE\r\n", "unexpected PSYNC reply"},
 		{"DUMP", "-NOPERM no DUMP\r\n", "no DUMP"},
 	} {
