@@ -29,7 +29,7 @@ type Starts struct {
 	// Starts counts how many times a process has started on this data directory.
 	Starts uint64
 	// Words holds a random nonce for each of the most recent starts.
-	Words  []uint64
+	Words []uint64
 	// Owes is the log index that this node must catch up to before it may vote again, or 0 if it
 	// may vote now.
 	Owes uint64 `json:",omitempty"`
