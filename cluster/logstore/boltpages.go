@@ -123,7 +123,7 @@ type pageWalker struct {
 // key in the subtree may be smaller.
 func (w *pageWalker) walk(id uint64, from []byte, depth int) ([]byte, error) {
 	if depth > maxDepth {
-		return nil, errors.New("B+tree is too deep")
+		return nil, errors.New("page tree is too deep")
 	}
 	page, err := w.load(id)
 	if err != nil {

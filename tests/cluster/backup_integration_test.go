@@ -37,7 +37,7 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 	cut := filepath.Join(dir, "cut.rdb")
 	whole := readFile(t, file)
 	proc.Must(t, os.WriteFile(cut, whole[:len(whole)-4], 0o600))
-	wantOutput(t, 1, "cut off", append([]string{"restore", cut}, into...)...)
+	wantOutput(t, 1, "truncated", append([]string{"restore", cut}, into...)...)
 	wantOutput(t, 1, `"far"`, append([]string{"restore", file}, into...)...)
 	if left, _ := filepath.Glob(filepath.Join(n.Dir, "[^l]*")); left != nil {
 		t.Errorf("besides the lock there are %q", left)
