@@ -66,7 +66,7 @@ func TestRulesOut(t *testing.T) {
 		{"joined another", Identity{UUID: "x", State: Joiner, Cluster: "y"}, true},
 		{"joined another and left", Identity{UUID: "x", State: Left, Cluster: "y"}, true},
 		{"gave the UUID up", Identity{UUID: "z", State: Uninitialized, Former: []string{"w", "x"}}, true},
-		{"somebody else", Identity{UUID: "z", State: Joiner, Cluster: "y"}, false},
+		{"another node", Identity{UUID: "z", State: Joiner, Cluster: "y"}, false},
 	} {
 		if got := tt.id.RulesOut("x"); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)

@@ -63,7 +63,7 @@ func TestAwait(t *testing.T) {
 			c.after(maxLinger*3/2, 50)
 			c.await(100, time.Second, maxLinger*3/2)
 		},
-		"but not for ever": func(c *lingerTest) {
+		"but not forever": func(c *lingerTest) {
 			for i := range 6 {
 				c.after(maxLinger/2+time.Duration(i)*maxLinger, 64>>i)
 			}

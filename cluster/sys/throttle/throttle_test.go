@@ -46,7 +46,7 @@ func TestWriterSleeps(t *testing.T) {
 	}{
 		{"after each stretch", time.Millisecond, nil, []time.Duration{4e6, 4e6, 4e6, 4e6}},
 		{"short writes together", minBurst / 2, nil, []time.Duration{1e6, 1e6}},
-		{"not for ever", time.Minute, nil, []time.Duration{maxSleep, maxSleep, maxSleep, maxSleep}},
+		{"not forever", time.Minute, nil, []time.Duration{maxSleep, maxSleep, maxSleep, maxSleep}},
 		{"less in haste", time.Millisecond, always(0.5), []time.Duration{2e6, 2e6, 2e6, 2e6}},
 		{"not at all", time.Millisecond, always(3), nil},
 		{"no more than that", time.Millisecond, always(-3), []time.Duration{4e6, 4e6, 4e6, 4e6}},

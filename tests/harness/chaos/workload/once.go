@@ -45,14 +45,14 @@ func (w *worker) repeat(ctx context.Context, op *check.Op, hasty bool) answer {
 	maybeDone := false
 	var giveUp time.Time
 	for ; ; time.Sleep(retryDelay) {
-		patience := callTime
+		attemptTimeout := callTime
 		if hasty {
-			patience, hasty = time.Duration(w.rnd.Int64N(int64(hastyTimeout))), false
+			attemptTimeout, hasty = time.Duration(w.rnd.Int64N(int64(hastyTimeout))), false
 		}
 		if maybeDone {
 			op.Repeats++
 		}
-		try, cancel := context.WithTimeout(ctx, patience)
+		try, cancel := context.WithTimeout(ctx, attemptTimeout)
 		a := w.caller.call(try, false, []any{"RAFT.ONCE", w.session, w.seq, "INCR", op.Key})
 		cancel()
 		if a.outcome == check.OK {
