@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/audit"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
+	"github.com/raftkv/raftkv/cluster/internal/query"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
@@ -19,6 +20,9 @@ import (
 // registerHandlers installs the handlers for all RPC kinds.
 func (n *Node) registerHandlers() {
 	n.registerRepairHandlers()
+	queries := &query.Router{Self: n.cfg.NodeID, Trans: n.trans, Members: n.status.members}
+	n.trans.Handle(rpc.KindQuery, false, queries.Serve)
+	n.Queries = queries
 	n.trans.HandleFeeds(transport.Messages, func(f *transport.Feed) { n.publisher.hub.Accept(f) })
 	n.trans.HandleFeeds(transport.Proposals, func(f *transport.Feed) { n.proposalForwarder.Leader.Serve(n.tasks.Ctx, f) })
 	n.trans.HandleInline(rpc.KindFastReadIndex, n.reader.HandleFastReadIndex)

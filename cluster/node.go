@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
@@ -36,6 +37,9 @@ import (
 // Node is a member of a cluster, or an uninitialized node that may become one. It delegates to its
 // parts, which are created in wire.go. No part holds a reference to the Node.
 type Node struct {
+	// Queries reaches the other members directly. It is set by Open.
+	Queries api.Queries
+
 	cfg      Config
 	state    *replica.State
 	tasks    *task.Group

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/commands"
@@ -37,6 +38,7 @@ type Options struct {
 	// Process describes and controls the enclosing process.
 	commands.Process
 	NodeID   string
+	Queries  api.Queries        // nil means that there are no other members
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
@@ -86,6 +88,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if o.Latency == nil {
 		o.Latency = new(latency.Monitor)
 	}
+	if o.Queries == nil {
+		o.Queries = &soleMember{id: o.NodeID}
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -101,7 +106,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	now := o.Now()
 	s := &Server{rejecting: make(chan struct{}, maxTLSRejections)}
 	s.shared = &session.Shared{
-		NodeID: o.NodeID, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
+		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
 		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())

@@ -57,3 +57,12 @@ const (
 	QuorumGuard      = 8 // the leader checks the quorum before it removes a member
 	RecordedVersion  = 8 // identity.json records the cluster version
 )
+
+// Version 9.
+const (
+	Redis88       = 9 // the commands, options and fixes of Redis 7.4 to 8.8 and Valkey 9.1, apart from streams
+	StreamRefs    = 9 // the same for streams: reference modes, XNACK, CLAIM and idempotent XADD
+	ClusterMemory = 9 // maxmemory and related limits are cluster settings
+	ScriptAPI     = 9 // scripts have the server object, os.clock and INFO
+	ScriptPublish = 9 // PUBLISH in a script reports whether there may be receivers
+)

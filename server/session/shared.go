@@ -62,6 +62,7 @@ type Replicator interface {
 // Init. The fields must not be replaced once a session exists.
 type Shared struct {
 	NodeID   string
+	Queries  api.Queries
 	Machine  *fsm.Machine
 	Settings *settings.Settings
 	Users    *users.Users

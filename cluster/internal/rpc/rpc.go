@@ -42,6 +42,7 @@ const (
 	KindLeaderHint     // requests a leader hint; only the leader responds
 	KindRestart        // open: announces a restart, on a connection that cannot be mistaken for the old leader's
 	KindPrepareVersion // the leader is about to raise the cluster version
+	KindQuery          // a request on a topic that the server defines; see api.Queries
 
 	KindClock transport.Kind = 100 // requests a node's wall clock
 )

@@ -55,7 +55,7 @@ func (p *process) openNode() (err error) {
 func (p *process) newServers() {
 	p.initBackups()
 	p.server = server.New(server.Options{
-		Mode: p.mode(), NodeID: p.cfg.NodeID, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Process: commands.Process{
