@@ -86,6 +86,8 @@ func (a *applier) Apply(l *raft.Log) any {
 	var cut entry.Cut
 	a.watchdog.Run(poison.Entry(at), b, func() { cut = a.machine.Apply(at, b, writers) })
 	ended := time.Now()
+	a.state.Timings.Apply(began, ended)
+	a.outbox.Applied(l.Index, began, ended)
 	a.outbox.Queue.Idle(ended.Add(a.leaderWait))
 	for _, m := range marks {
 		a.handleMarker(m)

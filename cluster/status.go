@@ -35,6 +35,7 @@ type statusReporter struct {
 	stats      *snapshot.Stats
 	auditor    *repair.Auditor
 	book       *datadir.AddressBook
+	disk       *replica.DiskHealth
 	divergence *repair.Divergence
 	former     *leadership.FormerCluster
 	leadership *leadership.Tracker
@@ -190,7 +191,8 @@ func connectProblem(id string, members []api.MemberStatus, answers []peer.Progre
 
 // local returns this node's local statistics.
 func (s *statusReporter) local() api.Local {
-	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now())}
+	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now()), Timings: s.state.MemberTimings()}
+	l.Disk.Free, l.Disk.Total, l.Disk.Reserve = s.disk.Space()
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()
 	if r == nil {

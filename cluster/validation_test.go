@@ -36,7 +36,7 @@ func testUnloadableSnapshotKeepsTheLog(t *testing.T) {
 	if err := tn.Snapshot(background(t)); err == nil || !strings.Contains(err.Error(), `user "u" has no rules`) {
 		t.Errorf("a requested snapshot: got error %v", err)
 	}
-	if local, at := tn.Local(), tn.Status(t.Context()).SnapshotIndex; !local.Snapshots.Unloadable || local.FirstIndex != 1 || at != 0 {
+	if local, at := tn.Local(), tn.Status(t.Context()).SnapshotIndex; !local.Snapshots.Unloadable || !local.Snapshots.Failing || local.Snapshots.Failures == 0 || local.FirstIndex != 1 || at != 0 {
 		t.Errorf("got %+v and a snapshot at %d, want an unloadable snapshot and the whole log", local, at)
 	}
 

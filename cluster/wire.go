@@ -76,6 +76,7 @@ func (n *Node) bind() (err error) {
 		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
 		OnDisconnect: func(id string) { n.elector.Disconnected(id) },
 		OnStored:     func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
+		OnAck:        n.state.Timings.Ack,
 		OnClaimed:    func(by transport.Peer) { n.lifecycle.Claimed(by) },
 	})
 	if err != nil {
@@ -223,7 +224,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.status = &statusReporter{
 		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
 		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
-		leadership: n.leadership, peers: n.peers, stats: n.stats,
+		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk,
 	}
 }
 

@@ -11,6 +11,16 @@ type Local struct {
 	LeaderSilence time.Duration
 	Snapshots     Snapshots
 	Syncs         Syncs
+	Disk          DiskSpace
+	Timings       Timings
+}
+
+// DiskSpace describes the file system of the data directory at its last periodic measurement. The
+// sizes are in bytes, and are 0 before the first measurement.
+type DiskSpace struct {
+	Free, Total int64
+	// Reserve is the free space below which the disk counts as full.
+	Reserve int64
 }
 
 // Snapshots holds statistics about a node's own snapshots.
@@ -25,6 +35,10 @@ type Snapshots struct {
 	// Unloadable is set when a snapshot fails validation, and cleared when a later snapshot
 	// succeeds.
 	Unloadable bool
+	// Failures counts snapshots that were not written, for any reason. Failing is set if the latest
+	// attempt was among them.
+	Failures int64
+	Failing  bool
 }
 
 // Syncs counts how a leader brought followers up to date.

@@ -34,6 +34,9 @@ type Proposal struct {
 	// that the proposal may or may not take effect, and a PartialError means that its first
 	// commands took effect. Any other error means that the proposal had no effect.
 	Done func(reply []byte, err error)
+	// Trace, if not nil, is overwritten with the trace of the entry that completes the proposal,
+	// before Done is called. It is left unchanged if no entry does.
+	Trace *Trace
 
 	progress *progress // nil until Advance is called
 }

@@ -87,9 +87,10 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	for !r.t.muted.Load() {
 		reachable := r.t.calls.nextHandshake(string(id))
+		sent := time.Now()
 		err := r.roundTrip(string(id), req, resp)
 		if err == nil {
-			r.appended(string(id), req, resp)
+			r.appended(string(id), sent, req, resp)
 		}
 		if err == nil || isHeartbeat(req) || !r.awaitPeer(string(id), req.Term, err, reachable) {
 			return err
@@ -144,11 +145,16 @@ func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	return remote
 }
 
-// appended reports a successful append to Config.OnStored.
-func (r *raftTransport) appended(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
-	if resp.Success {
-		r.stored(id, req.Term, req.PrevLogEntry+uint64(len(req.Entries)))
+// appended reports a successful append to Config.OnAck and Config.OnStored.
+func (r *raftTransport) appended(id string, sent time.Time, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+	if !resp.Success {
+		return
 	}
+	index := req.PrevLogEntry + uint64(len(req.Entries))
+	if r.t.cfg.OnAck != nil && len(req.Entries) > 0 {
+		r.t.cfg.OnAck(id, index, sent, time.Now())
+	}
+	r.stored(id, req.Term, index)
 }
 
 func (r *raftTransport) stored(id string, term, index uint64) {

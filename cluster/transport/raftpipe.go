@@ -137,7 +137,7 @@ func (p *pipeline) receive() {
 			return
 		}
 		if f.err == nil {
-			p.c.r.appended(p.c.id, f.req, f.resp)
+			p.c.r.appended(p.c.id, f.start, f.req, f.resp)
 		}
 		f.answered.Done()
 		if !p.deliver(f) {

@@ -97,6 +97,9 @@ type Config struct {
 	// OnStored is called when a follower acknowledges that it has durably stored this leader's log
 	// up to index.
 	OnStored func(id string, term, index uint64)
+	// OnAck is called before OnStored if the acknowledged request carried entries. It receives the
+	// times at which the request was sent and answered.
+	OnAck func(id string, index uint64, sent, answered time.Time)
 	// OnDisconnect is called when the last inbound connection from a member closes; see HasInbound.
 	OnDisconnect func(id string)
 	// TLS secures all connections. Without it, anyone who can reach the port and knows the cluster

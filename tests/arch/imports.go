@@ -80,7 +80,8 @@ var rules = []rule{
 	{"cluster/sys/*", nil},
 	{"cluster/internal/task", []string{"cluster/sys/ticker"}},
 	{"cluster/internal/rpc", []string{"cluster/api", "cluster/transport"}},
-	{"cluster/internal/replica", []string{"cluster/api", "cluster/datadir", "cluster/internal/disk", "cluster/internal/task", "cluster/logstore", "cluster/sys/ticker", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
+	{"cluster/internal/timing", []string{"cluster/api"}},
+	{"cluster/internal/replica", []string{"cluster/api", "cluster/internal/timing", "cluster/datadir", "cluster/internal/disk", "cluster/internal/task", "cluster/logstore", "cluster/sys/ticker", "cluster/transport", "fsm", "fsm/entry", "fsm/system"}},
 	// The parts of a node reach each other through interfaces, and import only package peer.
 	{"cluster/internal/peer", with(nodeParts, "cluster/internal/cloneguard", "cluster/poison")},
 	{"cluster/internal/write", with(nodeParts, "cluster/internal/batch", "cluster/internal/blocking", "cluster/internal/forward", "cluster/logstore", "fsm/chunk", "resp")},

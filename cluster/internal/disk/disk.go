@@ -58,6 +58,8 @@ type Disk struct {
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
+	freeBytes, totalBytes, reserveBytes atomic.Int64 // at the last Measure
+
 	lowSpace    atomic.Bool  // free space is below the reserve
 	deniedBytes atomic.Int64 // bytes needed by the last write that found the disk full; 0 once there is space
 	copyOnWrite bool         // the file system is copy-on-write

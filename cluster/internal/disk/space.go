@@ -83,6 +83,9 @@ func (d *Disk) Measure() {
 		limit, inodes = limit+limit/4, inodes+inodes/4
 	}
 	free := statfs.Available(&s)
+	d.freeBytes.Store(free)
+	d.totalBytes.Store(statfs.Total(&s))
+	d.reserveBytes.Store(d.reserve(&s))
 	low := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
 	if low == wasLow {
 		return
@@ -96,6 +99,12 @@ func (d *Disk) Measure() {
 	} else {
 		d.cfg.Log.Info("disk space has recovered", "free", free)
 	}
+}
+
+// Space returns the free, total and reserved bytes at the last Measure. Unlike Free, it cannot block
+// on a hung file system.
+func (d *Disk) Space() (free, total, reserve int64) {
+	return d.freeBytes.Load(), d.totalBytes.Load(), d.reserveBytes.Load()
 }
 
 // Free returns the number of free bytes.

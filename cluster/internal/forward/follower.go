@@ -47,6 +47,8 @@ type Options struct {
 	Committed func(ctx context.Context, term, index uint64)
 	// Await blocks until this node has applied index.
 	Await func(ctx context.Context, index uint64) error
+	// Trace, if set, returns the trace of the entry being completed.
+	Trace func() *api.Trace
 	// Version returns the cluster version.
 	Version func() uint64
 	// LeaderWait is how long an unsent proposal waits for a leader. OutcomeWait is how long a sent
@@ -261,6 +263,10 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
+	var trace *api.Trace
+	if f.o.Trace != nil {
+		trace = f.o.Trace()
+	}
 	f.mu.Lock()
 	for k, w := range writers {
 		g, i := f.findLocked(b.Proposals[k].Ticket.Number)
@@ -273,6 +279,9 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 		if applied, deferred := cut.Defers(b, k); deferred && err == nil {
 			g.ps[0].Advance(applied, w.Bytes())
 			continue
+		}
+		if t := g.ps[0].Trace; t != nil && trace != nil {
+			*t = *trace
 		}
 		dones[k] = g.ps[0].Done
 		f.forgetLocked(g.ps[:1])

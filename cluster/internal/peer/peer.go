@@ -135,7 +135,11 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	if id == p.State.ID {
 		return p.Progress(), nil
 	}
+	connected, start := p.Trans.Connected(id), time.Now()
 	text, err := p.Trans.Call(ctx, id, rpc.KindProgress, nil)
+	if err == nil && connected { // dialing takes several round trips
+		p.State.Timings.RoundTrip(id, start, time.Now())
+	}
 	if err == nil {
 		err = json.Unmarshal(text, &progress)
 	}
@@ -213,6 +217,7 @@ func (p *Monitor) PollAll() {
 		}
 	}
 	wg.Wait()
+	p.State.Timings.Retain(p.State.InConfig)
 	p.DropFeeds(func(id string) bool { return p.Liveness.hung(id) || !p.State.InConfig(id) })
 }
 

@@ -46,6 +46,14 @@ func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
 		r := c.Raft.Load()
 		return r != nil && r.State() == raft.Leader
 	}
+	onWrite := cfg.OnWrite
+	cfg.OnWrite = func(took time.Duration) {
+		now := time.Now()
+		c.Timings.Fsync(now.Add(-took), now)
+		if onWrite != nil {
+			onWrite(took)
+		}
+	}
 	cfg.OnTruncate = c.Applied.truncated
 	return &DiskHealth{state: c, Now: cfg.Now, Disk: disk.New(cfg)}
 }

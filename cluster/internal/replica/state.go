@@ -7,12 +7,14 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/internal/timing"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -33,6 +35,7 @@ type State struct {
 	Raft    atomic.Pointer[RaftNode] // nil while the node is uninitialized
 	Loading atomic.Bool              // the stored state has not been restored yet
 	Applied Applied
+	Timings timing.Recorder
 	Changed task.Signal // fires when the leader, the membership or this node's ability to serve changes
 }
 
@@ -145,6 +148,12 @@ func (s *State) OtherVoters() []string {
 // InConfig reports whether id is in the latest configuration.
 func (s *State) InConfig(id string) bool {
 	return slices.ContainsFunc(s.Servers(), func(srv raft.Server) bool { return string(srv.ID) == id })
+}
+
+// MemberTimings returns the node's timings, without those of former members.
+func (s *State) MemberTimings() api.Timings {
+	s.Timings.Retain(s.InConfig)
+	return s.Timings.Timings(time.Now())
 }
 
 // ReplicatesTo reports whether this node is the leader in the given term and the given node is in

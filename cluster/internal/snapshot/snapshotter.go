@@ -143,6 +143,7 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 		err := r.ReloadConfig(conf)
 		if err == nil {
 			err = r.Snapshot().Error()
+			s.Stats.attempted(err)
 		}
 		if err == nil && trailing == 0 {
 			err = r.Compact()

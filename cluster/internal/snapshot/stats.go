@@ -1,9 +1,12 @@
 package snapshot
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
@@ -22,6 +25,8 @@ type Stats struct {
 	Wants          atomic.Bool
 	Writing        atomic.Int32 // snapshots in progress
 	written        atomic.Int64 // snapshots completed by this process
+	failures       atomic.Int64 // snapshots that this process failed to write
+	failing        atomic.Bool  // the latest attempt failed
 	began          atomic.Int64 // start of the snapshot in progress in Unix milliseconds, or 0
 	lastDuration   atomic.Int64 // duration of the last snapshot in nanoseconds, or 0
 
@@ -68,10 +73,21 @@ func (s *Stats) begin() (end func()) {
 	}
 }
 
+// attempted records the outcome of an attempt to write a snapshot.
+func (s *Stats) attempted(err error) {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return
+	}
+	s.failing.Store(err != nil)
+	if err != nil {
+		s.failures.Add(1)
+	}
+}
+
 // Info returns the snapshot statistics for INFO.
 func (s *Stats) Info(now time.Time) api.Snapshots {
 	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: s.Applied.writes.Load() - s.covered.writes.Load()}
-	f.Unloadable = s.unloadable.failed()
+	f.Unloadable, f.Failures, f.Failing = s.unloadable.failed(), s.failures.Load(), s.failing.Load()
 	if at := s.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
 	}

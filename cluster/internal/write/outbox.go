@@ -30,15 +30,19 @@ type Outbox struct {
 	inflight      atomic.Pointer[Inflight] // the entry in flight, or nil
 	paused        atomic.Bool              // proposing is paused for a leadership transfer
 	sealed        atomic.Bool              // proposing has stopped because the process is exiting
+
+	state *replica.State
+	trace api.Trace // of the entry being completed; used only by the applier
 }
 
 // NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
-	o := &Outbox{linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueuedBytes)}
+	o := &Outbox{state: c, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueuedBytes)}
 	m.OnSignals(o.Waiters)
 	o.Queue = batch.New(maxQueuedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
+		Trace:     o.fillTrace,
 		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,
 	})
 	return o
@@ -54,6 +58,9 @@ type Inflight struct {
 	items   []*batch.Item
 	Writers []*resp.Writer // reply buffers: waiters first, then items
 	done    chan struct{}  // closed once the proposals are answered or requeued
+
+	proposed  time.Time          // when the entry was passed to Raft
+	followers [4]api.FollowerAck // backs Trace.Followers, so that up to five members need no allocation
 }
 
 // rejectAll fails every queued and blocked proposal with err. None of them was applied.
@@ -75,6 +82,9 @@ func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 	o.Waiters.Finish(f.waiters, func(i int) []byte { return f.Writers[i].Bytes() })
 	for i, it := range f.items {
 		if _, deferred := cut.Defers(&f.batch, len(f.waiters)+i); !deferred {
+			if it.Trace != nil {
+				*it.Trace = o.trace
+			}
 			it.Done(f.Writers[len(f.waiters)+i].Bytes(), nil)
 		}
 	}
@@ -150,12 +160,26 @@ func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Infl
 	return b, nil, err
 }
 
+// Applied records when the state machine ran an entry. It must be called before the entry's
+// proposals are completed.
+func (o *Outbox) Applied(index uint64, began, ended time.Time) {
+	o.trace = api.Trace{Index: index, Committed: began, Applied: ended}
+}
+
+// fillTrace adds the disk's and the followers' times to the current entry's trace.
+func (o *Outbox) fillTrace() *api.Trace {
+	o.state.Timings.Fill(&o.trace)
+	return &o.trace
+}
+
 // Complete finishes an entry returned by Claim. It delivers the entry's replies, or fails its
 // proposals if err is not nil.
 func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
 	if err != nil {
 		o.abandon(f, err)
 	} else {
+		o.trace.Proposed, o.trace.Followers = f.proposed, f.followers[:0]
+		o.fillTrace()
 		o.reply(f, cut)
 	}
 	close(f.done)

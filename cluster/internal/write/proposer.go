@@ -191,6 +191,7 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 // send submits an entry to Raft and waits for its outcome.
 func (p *Proposer) send(f *Inflight) {
 	r := p.State.Raft.Load()
+	f.proposed = time.Now()
 	p.Outbox.inflight.Store(f)
 	var future raft.ApplyFuture
 	err := r.Do(func() raft.Future {

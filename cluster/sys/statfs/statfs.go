@@ -12,3 +12,6 @@ func Free(path string) (int64, error) {
 
 // Available is like Free for an existing statfs result.
 func Available(s *unix.Statfs_t) int64 { return int64(s.Bavail) * blockSize(s) }
+
+// Total returns the size of the file system in bytes.
+func Total(s *unix.Statfs_t) int64 { return int64(s.Blocks) * blockSize(s) }
