@@ -65,7 +65,7 @@ func TestCommandDocsSameAsRedis(t *testing.T) {
 			name := map[string]string{"BYRADIUS": "circle", "BYBOX": "box"}[words[2]]
 			got = strings.Replace(got, choice, name+" block ("+strings.TrimPrefix(words[3], "(")+" double "+words[2], 1)
 		}
-		if got != want && extended[c.Name] == "" {
+		if got != want && extended[c.Name] == "" && newForms[c.Name] == 0 {
 			t.Errorf("%s\n got %s\nwant %s", c.FullName(), got, want)
 		}
 		for _, name := range []string{"since", "group", "deprecated_since"} {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -22,7 +23,12 @@ var record = flag.String("record", "", "write the list of released commands of t
 
 // newForms maps commands that gained options after a release to the cluster version below which the
 // handler rejects those options.
-var newForms = map[string]uint64{}
+var newForms = map[string]uint64{
+	"BITOP": feature.Redis88, "GEOSEARCH": feature.Redis88, "GEOSEARCHSTORE": feature.Redis88, "HSCAN": feature.Redis88,
+	"HSETEX": feature.Redis88, "SET": feature.Redis88, "ZINTER": feature.Redis88, "ZINTERSTORE": feature.Redis88,
+	"ZSCAN": feature.Redis88, "ZUNION": feature.Redis88, "ZUNIONSTORE": feature.Redis88,
+	"XADD": feature.StreamRefs, "XREADGROUP": feature.StreamRefs, "XTRIM": feature.StreamRefs,
+}
 
 // TestNewCommandsNameTheirVersion guards rolling upgrades. Nodes on the previous release apply
 // entries that this binary logs, and would diverge on an unknown command or option, so both must be

@@ -11,10 +11,6 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// RedisVersion is the Redis version reported to clients. It is below 8 so that clients use CLUSTER
-// SLOTS.
-const RedisVersion = "7.2.4"
-
 // A handler executes a command and writes the reply to w. If it returns an error, anything it wrote
 // is discarded. args[0] is the command name, and the arity has been checked. The handler must not
 // retain args.

@@ -206,7 +206,7 @@ func (s caller) writeHello(w *resp.Writer) {
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
-	w.BulkString(RedisVersion)
+	w.BulkString(s.redisVersion())
 	w.BulkString("proto")
 	w.Int(int64(s.Proto()))
 	w.BulkString("id")

@@ -155,7 +155,7 @@ func (r *infoReport) server() {
 	up := int64(now.Sub(r.Started) / time.Second)
 	_, port := route.HostPort(r.LocalAddr())
 	executable, _ := os.Executable()
-	r.field("redis_version", RedisVersion)
+	r.field("redis_version", r.redisVersion())
 	r.field("redis_git_sha1", cmp.Or(r.srv.Commit, "00000000"))
 	r.field("redis_mode", r.Port().Mode)
 	r.field("raftkv_version", r.srv.Version)

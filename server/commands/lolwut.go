@@ -35,7 +35,7 @@ func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	if drawing == 1 {
 		drawRaft(&b, s.Replicator.Members())
 	}
-	fmt.Fprintf(&b, "Redis ver. %s\n", RedisVersion)
+	fmt.Fprintf(&b, "Redis ver. %s\n", s.redisVersion())
 	w.Verbatim("txt", b.String())
 	return nil
 }

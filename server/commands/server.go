@@ -68,6 +68,8 @@ type Process struct {
 	Schedule *backup.Schedule
 	// SentinelName is the master name for SENTINEL. It defaults to DefaultSentinelName.
 	SentinelName string
+	// RedisVersion, if set, overrides the Redis version reported to clients.
+	RedisVersion string
 	// TLS is reported by CONFIG GET. It is nil if TLS is off.
 	TLS *TLSSettings
 	// RoomFor, if set, tries to raise the file descriptor limit for CONFIG SET maxclients, and

@@ -1,6 +1,7 @@
 // Package scripts holds the script corpus: redis-cli sessions that cover every command, with
 // replies recorded from a real Redis. The corpus runs on four targets: an in-memory Machine, one
-// node, three nodes whose leader changes or dies mid-script, and Redis 7.2 (Valkey 8.0).
+// node, three nodes whose leader changes or dies mid-script, and a real server, by default Redis 7.2
+// (Valkey 8.0).
 //
 // A script is a file GROUP/TOPIC.txt. It starts with a comment that describes it, followed by
 // steps separated by blank lines. A step is a command line and its reply in redis-cli format:
@@ -56,7 +57,7 @@
 //	@timed      a stall between steps changes a reply, so real servers get several attempts
 //	@cluster    recorded from a Redis in cluster mode
 //	@former     recorded from Redis 7.0.15; the reason explains why RaftKV follows that version
-//	@since 7.4  not recorded, because the reference Redis is older
+//	@since 7.4  recorded from a newer server: Redis 7.4, Redis 8.8 (8.x) or Valkey 9.1 (valkey-x)
 //	@differs    not recorded, because RaftKV differs on purpose; the reason is required
 //
 // Each script starts with empty databases and new connections. The command

@@ -63,13 +63,22 @@ func startRedisCluster(t *testing.T) *realRedis {
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	alone, former, cluster := startRedis(t, realredis.Followed), startRedis(t, realredis.Former), startRedisCluster(t)
+	redis74, redis8, valkey9 := startRedis(t, realredis.Redis74), startRedis(t, realredis.Redis8), startRedis(t, realredis.Valkey9)
 	for _, s := range corpus(t) {
-		if s.Has("since") || s.Has("differs") {
-			continue // not recorded from this Redis
+		if s.Has("differs") {
+			continue // not recorded
 		}
 		t.Run(s.Path, func(t *testing.T) {
 			r := alone
-			switch {
+			switch since := s.Marks["since"]; {
+			case strings.HasPrefix(since, "7.4"):
+				r = redis74
+			case strings.HasPrefix(since, "8."):
+				r = redis8
+			case strings.HasPrefix(since, "valkey-"):
+				r = valkey9
+			case s.Has("since"):
+				t.Fatalf("no server for @since %q", since)
 			case s.Has("cluster"):
 				r = cluster
 			case s.Has("former"):

@@ -44,6 +44,7 @@ type Config struct {
 	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network profile: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how quickly an unresponsive leader is replaced. Use the same value on all nodes."`
 	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands that need the leader: redirect replies with MOVED, like Redis Cluster; forward proxies them, so that every node acts as a standalone Redis."`
 	SentinelName      string        `group:"clients" default:"mymaster" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
+	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
 	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
 	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer the environment or the config file: flags are visible to other local users."`
@@ -235,6 +236,9 @@ func (c *Config) check() error {
 		return err
 	}
 	if err := checkSentinelName(c.SentinelName); err != nil {
+		return err
+	}
+	if err := checkRedisVersion(c.RedisVersion); err != nil {
 		return err
 	}
 	if err := c.checkAddresses(); err != nil {

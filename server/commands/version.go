@@ -1,0 +1,21 @@
+package commands
+
+import "github.com/raftkv/raftkv/fsm/feature"
+
+// RedisVersion is the Redis version reported to clients. It is below 8, because applications expect
+// JSON and search from Redis 8, and so that clients use CLUSTER SLOTS.
+const RedisVersion = "7.4.7"
+
+// formerRedisVersion is reported while the cluster version lacks some of Redis 7.4's options.
+const formerRedisVersion = "7.2.4"
+
+// redisVersion returns the version for HELLO, INFO and LOLWUT.
+func (s caller) redisVersion() string {
+	if s.srv.RedisVersion != "" {
+		return s.srv.RedisVersion
+	}
+	if v := s.Machine.Version(); v != 0 && v < feature.Redis88 {
+		return formerRedisVersion
+	}
+	return RedisVersion
+}
