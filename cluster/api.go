@@ -199,16 +199,6 @@ func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilde
 // Wall returns the wall-clock time reported to clients.
 func (n *Node) Wall() time.Time { return n.clock.Wall() }
 
-// Refer notifies the members in ids, which may include this node, that a Sentinel client on the
-// given host has been given their address. It waits only briefly for their responses.
-func (n *Node) Refer(ctx context.Context, ids []string, host string, as api.Referral) {
-	n.peers.Refer(ctx, ids, host, as)
-}
-
-// Referred returns the role (master or replica) in which SENTINEL recently advertised this node to
-// a client on the given host.
-func (n *Node) Referred(host string) api.Referral { return n.peers.Referred(host) }
-
 // SetEvictor sets the evictor. It must be called before Start.
 func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 

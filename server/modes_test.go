@@ -12,7 +12,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/session"
 )
@@ -24,11 +23,10 @@ type clusterFixture struct {
 	server *Server
 	t      *testing.T
 
-	lock     sync.Mutex
-	members  []api.MemberStatus      // guarded by lock
-	changed  chan struct{}           // guarded by lock
-	polls    int                     // guarded by lock: calls of Changed
-	referred map[string]api.Referral // guarded by lock, by member
+	lock    sync.Mutex
+	members []api.MemberStatus // guarded by lock
+	changed chan struct{}      // guarded by lock
+	polls   int                // guarded by lock: calls of Changed
 }
 
 var (
@@ -41,7 +39,7 @@ var (
 // newClusterFixture makes node2 the leader. Member n listens on 637n, 737n (forwarding), 2637n
 // (Sentinel) and 900n (external).
 func newClusterFixture(t *testing.T) *clusterFixture {
-	s := &clusterFixture{fake: newFake(t), t: t, changed: make(chan struct{}), referred: map[string]api.Referral{}}
+	s := &clusterFixture{fake: newFake(t), t: t, changed: make(chan struct{})}
 	for n := 1; n <= 3; n++ {
 		at := func(prefix string) string { return fmt.Sprint(prefix, n) }
 		s.members = append(s.members, api.MemberStatus{
@@ -78,20 +76,6 @@ func (s *clusterFixture) Changed() <-chan struct{} {
 	defer s.lock.Unlock()
 	s.polls++
 	return s.changed
-}
-
-func (s *clusterFixture) Refer(_ context.Context, ids []string, _ string, as api.Referral) {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	for _, id := range ids {
-		s.referred[id] = as
-	}
-}
-
-func (s *clusterFixture) Referred(string) api.Referral {
-	s.lock.Lock()
-	defer s.lock.Unlock()
-	return s.referred["node1"]
 }
 
 // change edits the members and waits until the server has published the events.
@@ -190,7 +174,7 @@ func TestExternalAddresses(t *testing.T) {
 	s := newClusterFixture(t)
 	c := s.dial(outsidePort)
 	for line, want := range map[string]string{
-		"GET foo": "-MOVED 12182 db.example:9002", "CLUSTER SLOTS": "db.example :9002", "CLUSTER SHARDS": ":9003 ip db.example",
+		"SET foo 1": "-MOVED 12182 db.example:9002", "CLUSTER SLOTS": "db.example :9002", "CLUSTER SHARDS": ":9003 ip db.example",
 		"CLUSTER NODES": "db.example:9001@", "ROLE": "slave db.example :9002", "INFO replication": "master_host:db.example master_port:9002",
 		"SENTINEL MASTERS": "ip db.example port 9002", "SENTINEL REPLICAS mymaster": "name db.example:9003", "SENTINEL SENTINELS mymaster": "port 9003",
 	} {
@@ -265,7 +249,7 @@ func testSentinelAnswers(t *testing.T) {
 	c.expectContains("SENTINEL CKQUORUM mymaster", "-NOQUORUM 1 usable Sentinels.")
 	c.expectContains("SENTINEL FAILOVER mymaster", "-CLUSTERDOWN")
 	c.expectContains("SENTINEL MASTERS", "flags s_down,o_down,master")
-	c.expectContains("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "*-1")
+	c.expectContains("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "10.0.0.1 6372")
 	c.send(inline("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"))
 	until(t, "the client waits", s.last().Blocked)
 	s.elect(1)
@@ -327,37 +311,6 @@ func testSentinelEvents(t *testing.T) {
 	hears(named)
 	hears(all)
 	hears(ordinary, "news x")
-}
-
-// Connections referred by SENTINEL get the behavior that Sentinel clients need.
-func TestReferredClients(t *testing.T) {
-	s := newClusterFixture(t)
-	s.dial(sentinelPort).words("SENTINEL REPLICAS mymaster")
-	s.dial(forwardPort).expectContains("ROLE", "slave 10.0.0.1 :7372")
-	s.dial(mainPort).roundTrip(inline("GET foo"), "-MOVED 12182 10.0.0.1:6372\r\n") // SENTINEL did not return this port
-	s.change(func(ms []api.MemberStatus) { ms[0].Ports.Forward = "" })
-	s.dial(mainPort).roundTrip(inline("GET foo", "SET foo 1"), "$-1\r\n-MOVED 12182 10.0.0.1:6372\r\n")
-
-	s.elect(1)
-	connect := func(line string) (*client, *session.Session) {
-		c := s.dial(mainPort)
-		c.words(line)
-		return c, s.last()
-	}
-	_, before := connect("PING")
-	s.dial(sentinelPort).words("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
-	c, referred := connect("PING")
-	_, clustered := connect("CLUSTER SLOTS")
-	s.elect(2)
-	_, late := connect("PING")
-	got := []bool{before.Forwards(), referred.Forwards(), clustered.Forwards(), late.Forwards()}
-	if want := []bool{false, true, false, false}; !slices.Equal(got, want) {
-		t.Errorf("forwarded: %v, want %v", got, want)
-	}
-	s.elect(0)
-	c.send(inline("GET foo", "PING"))
-	c.expect("-" + string(resp.ErrClusterDown) + "\r\n+PONG\r\n")
-	c.expectEOF()
 }
 
 func TestSentinelInRulesWaitsForOlderMembers(t *testing.T) {

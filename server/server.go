@@ -47,6 +47,10 @@ type Options struct {
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
 	// no password.
 	RequirePass string
+	// SentinelPass, or SentinelNoPass for no password, gives the Sentinel port a login of its own,
+	// which may only discover the cluster.
+	SentinelPass   string
+	SentinelNoPass bool
 	// UsersFile caches the most recent users across restarts. Empty disables the cache.
 	UsersFile string
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
@@ -132,6 +136,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})
+	if o.SentinelPass != "" || o.SentinelNoPass {
+		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
+	}
 	s.shared.Init(rep)
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
 	m.OnUsers(s.shared.Users.Update)

@@ -10,14 +10,7 @@ type Ports struct {
 	Forward    string `json:",omitempty"` // listener that emulates a standalone Redis server
 	Sentinel   string `json:",omitempty"` // listener that emulates Redis Sentinel
 	Outside    string `json:",omitempty"` // like the main port, for clients in another network
+	// TrueRole indicates that the member's standalone listeners report it as a replica while it is a
+	// follower.
+	TrueRole bool `json:",omitempty"`
 }
-
-// Referral is the role in which SENTINEL recently advertised a node to a client.
-type Referral uint8
-
-// Referral values.
-const (
-	NotReferred Referral = iota
-	AsMaster
-	AsReplica
-)

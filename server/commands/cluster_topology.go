@@ -28,17 +28,22 @@ type topology struct {
 // lastLeader is the last known leader, reported during an election.
 type lastLeader struct{ atomic.Pointer[system.Member] }
 
+// record remembers the current leader, unless it is this node.
+func (l *lastLeader) record(leader system.Member, self bool) {
+	if self {
+		l.Store(nil)
+	} else {
+		l.Store(&leader)
+	}
+}
+
 func (s caller) topology() topology {
 	var t topology
 	leader, self, known := s.Replicator.Leader()
 	switch last := s.srv.leader.Load(); {
 	case known:
 		t.master.Member, t.leaderKnown = leader, true
-		if self {
-			s.srv.leader.Store(nil)
-		} else {
-			s.srv.leader.Store(&leader)
-		}
+		s.srv.leader.record(leader, self)
 	case last != nil:
 		t.master.Member = *last
 	}

@@ -47,7 +47,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	switch {
 	case len(args) > 3:
 		return resp.ErrSyntax
-	case len(args) == 2 && s.Users.Table().Default().NoPass():
+	case len(args) == 2 && s.Passwordless():
 		return resp.ErrNoPassSet
 	}
 	user := []byte(users.Default)
@@ -71,7 +71,7 @@ func predictAuth(s *session.Session, _ *users.Account, args [][]byte) (f session
 	if len(args) == 3 {
 		user = args[1]
 	}
-	if a, ok := s.Users.Login(user, args[len(args)-1]); ok {
+	if a, ok := s.CheckPassword(user, args[len(args)-1]); ok {
 		f.Account = a
 	}
 	return f
@@ -173,7 +173,7 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 		}
 	}
 	if login != nil {
-		a, ok := s.Users.Login(login[0], login[1])
+		a, ok := s.CheckPassword(login[0], login[1])
 		if !ok {
 			h.failedUser = login[0]
 			return h, resp.ErrWrongPass

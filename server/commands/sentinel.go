@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -71,34 +72,38 @@ func withMasterName(run handler) handler {
 	}
 }
 
-// refer notifies the given nodes, unless they are down, that this client is about to connect to
-// them.
-func (s caller) refer(as api.Referral, nodes ...api.MemberStatus) {
-	var ids []string
-	for i := range nodes {
-		if m := &nodes[i]; !isDown(m) && !m.Older {
-			ids = append(ids, m.ID)
-		}
+// sentinelTopology is like awaitTopology, but names a master whenever there is a useful answer,
+// because Lettuce, Redisson and fred ask only one Sentinel. Without a leader, the master is the last
+// known leader. A node that was that leader itself, or has not seen one since it started, names
+// another voter that forwards commands.
+func (s caller) sentinelTopology() topology {
+	t := s.awaitTopology()
+	if t.reachable || t.leaderKnown {
+		return t
 	}
-	if host := s.Host(); host != "" {
-		s.srv.referrer.Refer(s.Context(), ids, host, as)
+	i := slices.IndexFunc(t.others, func(m api.MemberStatus) bool {
+		return m.ID != s.NodeID && m.Voter && s.Port().ForwardsAt(m.Ports)
+	})
+	if i >= 0 {
+		t.master, t.reachable = t.others[i], true
+		t.others = slices.Delete(t.others, i, i+1)
 	}
+	return t
 }
 
-// cmdSentinelAddress replies null if there is no leader. After a null, every client library tries
-// another Sentinel, whereas some give up after an error.
+// cmdSentinelAddress replies null if it has no master to name. Most clients then try another
+// Sentinel, whereas some give up after an error.
 func cmdSentinelAddress(s caller, args [][]byte, w *resp.Writer) error {
 	if string(args[2]) != s.srv.SentinelName {
 		w.NullArray()
 		return nil
 	}
 	s.delayIfLeader()
-	t := s.awaitTopology()
-	if !t.hasReachableLeader() {
+	t := s.sentinelTopology()
+	if !t.reachable {
 		w.NullArray()
 		return nil
 	}
-	s.refer(api.AsMaster, t.master)
 	host, port := s.dataAddr(&t.master)
 	w.Array(2)
 	w.BulkString(host)
@@ -153,37 +158,32 @@ func cmdSentinelFailover(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdSentinelMaster(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.awaitTopology()
+	t := s.sentinelTopology()
 	if !t.reachable {
 		return api.ErrNoLeader
 	}
-	s.writeMaster(w, &t)
+	s.masterFields(&t).write(w)
 	return nil
 }
 
 // cmdSentinelMasters never fails, because redis-py would not try another Sentinel after an error.
 func cmdSentinelMasters(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.awaitTopology()
+	t := s.sentinelTopology()
 	w.Array(boolToInt(t.reachable))
 	if t.reachable {
-		s.writeMaster(w, &t)
+		s.masterFields(&t).write(w)
 	}
 	return nil
 }
 
-func (s caller) writeMaster(w *resp.Writer, t *topology) {
-	if t.leaderKnown {
-		s.refer(api.AsMaster, t.master)
-	}
-	s.masterFields(t).write(w)
-}
-
+// cmdSentinelReplicas omits followers that would answer reads with MOVED, as Sentinel omits replicas
+// with replica-announced no. Clients then read from the master.
 func cmdSentinelReplicas(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.awaitTopology()
-	s.refer(api.AsReplica, t.others...)
-	w.Array(len(t.others))
-	for i := range t.others {
-		s.replicaFields(&t.others[i], &t).write(w)
+	t := s.sentinelTopology()
+	announced := slices.DeleteFunc(t.others, func(m api.MemberStatus) bool { return !s.Port().ServesReplicaReads(m.Ports) })
+	w.Array(len(announced))
+	for i := range announced {
+		s.replicaFields(&announced[i], &t).write(w)
 	}
 	return nil
 }

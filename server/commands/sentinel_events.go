@@ -24,7 +24,10 @@ func (srv *Server) PublishSentinelEvents(sh *session.Shared) {
 	var inside, outside clusterView
 	for {
 		changed := srv.inspector.Changed()
-		leader, _, known := sh.Replicator.Leader()
+		leader, self, known := sh.Replicator.Leader()
+		if known {
+			srv.leader.record(leader, self)
+		}
 		members := sh.Replicator.Members()
 		if known && leader.ID != inside.master.id {
 			now := sh.Now()

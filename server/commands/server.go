@@ -32,7 +32,6 @@ type Server struct {
 	membership  Membership
 	maintenance Maintenance
 	durability  Durability
-	referrer    Referrer
 
 	runID           string // 40 random hex digits per process
 	replies         commandReplies
@@ -51,7 +50,7 @@ func New(p Process, c Cluster) *Server {
 	p.SentinelName = cmp.Or(p.SentinelName, DefaultSentinelName)
 	id := make([]byte, 20)
 	_, _ = rand.Read(id) // never fails
-	srv := &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, referrer: c, runID: hex.EncodeToString(id)}
+	srv := &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, runID: hex.EncodeToString(id)}
 	srv.memory.startup = usedMemory()
 	return srv
 }
@@ -97,7 +96,6 @@ type Cluster interface {
 	Membership
 	Maintenance
 	Durability
-	Referrer
 }
 
 // Inspector reports the state of the cluster.
@@ -154,11 +152,4 @@ type Durability interface {
 	// QueryReplicaAcks is like ReplicaAcks but works on any node by asking the leader. The leader
 	// replies when the number reaches want, or after a timeout.
 	QueryReplicaAcks(ctx context.Context, index uint64, want int) (int, error)
-}
-
-// A Referrer notifies other nodes of the clients that SENTINEL sends to them.
-type Referrer interface {
-	// Refer notifies the members with the given IDs that SENTINEL is directing a client on host to
-	// them, and waits briefly for their acknowledgment.
-	Refer(ctx context.Context, ids []string, host string, as api.Referral)
 }

@@ -21,8 +21,8 @@ func (s *Session) SyncUsers() (waited bool) {
 
 // Login returns the user's account if the password is correct.
 func (s *Session) Login(user, password []byte) (a *users.Account, ok bool) {
-	if a, ok = s.Users.Login(user, password); !ok && s.SyncUsers() {
-		a, ok = s.Users.Login(user, password)
+	if a, ok = s.CheckPassword(user, password); !ok && s.SyncUsers() {
+		a, ok = s.CheckPassword(user, password)
 	}
 	return a, ok
 }

@@ -66,7 +66,7 @@ func (m *messaging) Unsubscribe(k pubsub.Kind, name []byte) {
 // SubscriptionsAllowed reports whether the user table t allows all of the client's subscriptions.
 // It is safe for concurrent use.
 func (m *messaging) SubscriptionsAllowed(t *users.Table) bool {
-	if !m.Subscribed() {
+	if !m.Subscribed() || m.s.IsGuest() {
 		return true
 	}
 	a := t.Get(m.s.Account().Name)

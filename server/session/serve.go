@@ -38,7 +38,9 @@ func (sh *Shared) Serve(nc net.Conn, onEnd func()) {
 func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
 	s := newSession(sh, p, nc)
 	s.onEnd = onEnd
-	s.DetectReferral(s.Host())
+	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
+		s.SetGuest(sh.SentinelGuest)
+	}
 	sh.Clients.Add(s)
 	return s
 }

@@ -53,7 +53,7 @@ func (r singleNode) Leader() (system.Member, bool, bool) {
 	return system.Member{ID: "node1"}, true, true
 }
 
-func (singleNode) Referred(string) api.Referral { return api.NotReferred }
+func (singleNode) Ports(string) api.Ports { return api.Ports{} }
 
 func (r singleNode) ReadBarrier(context.Context) (int64, error) { return r.machine.Now(), nil }
 

@@ -80,6 +80,8 @@ type Shared struct {
 	Mode Mode
 	// Debug is the enable-debug-command setting: "yes" or "local". Any other value disables DEBUG.
 	Debug string
+	// SentinelGuest, if set, replaces the default user on the Sentinel port.
+	SentinelGuest *users.Account
 	// OnWrite, if set, is called on the hot path with the latency of each write.
 	OnWrite func(time.Duration)
 

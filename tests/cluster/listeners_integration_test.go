@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
@@ -19,7 +18,7 @@ import (
 // Every node notifies its subscribers.
 func TestSentinelClients(t *testing.T) {
 	t.Parallel()
-	for _, kinds := range [][]string{nil, {"forward", "sentinel"}} {
+	for _, kinds := range [][]string{nil, {"sentinel"}, {"forward", "sentinel"}, {"forward", "--follower-role=replica"}} {
 		t.Run(fmt.Sprint(kinds), func(t *testing.T) {
 			t.Parallel()
 			f := startMultiPortCluster(t, kinds...)
@@ -95,26 +94,56 @@ func awaitEvent(t *testing.T, events *redis.PubSub, channel, part string) {
 	}
 }
 
-// A client that discovers replicas through one node reads from another node, which reports itself
-// as a replica.
+// Clients that prefer replicas can read with every combination of flags. rueidis insists on a node
+// that reports itself as a replica.
 func TestSentinelClientsFindReplicas(t *testing.T) {
 	t.Parallel()
-	f := startMultiPortCluster(t)
-	f.Leader().MustDo("SET", "k", "v")
-	replicas := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{f.Leader().RESP}, ReplicaOnly: true})
-	defer replicas.Close()
-	rue := openRueidis(t, rueidis.ClientOption{InitAddress: f.Addrs(), Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, ReplicaOnly: true})
-	got, err := rue.Do(ctx, rue.B().Get().Key("k").Build()).ToString()
-	if got != "v" || replicas.Get(ctx, "k").Val() != "v" {
-		t.Errorf("rueidis: %q, %v; go-redis: %v", got, err, replicas.Get(ctx, "k"))
+	for _, tt := range []struct {
+		kinds []string
+		role  string // of the node that serves the reads
+	}{
+		{nil, "master"},
+		{[]string{"sentinel"}, "slave"},
+		{[]string{"forward"}, "master"},
+		{[]string{"forward", "--follower-role=replica"}, "slave"},
+	} {
+		t.Run(fmt.Sprint(tt.kinds), func(t *testing.T) {
+			t.Parallel()
+			f := startMultiPortCluster(t, tt.kinds...)
+			f.Leader().MustDo("SET", "k", "v")
+			replicas := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{f.Leader().RESP}, ReplicaOnly: true})
+			defer replicas.Close()
+			if got, err := replicas.Get(ctx, "k").Result(); got != "v" {
+				t.Errorf("go-redis: %q, %v", got, err)
+			}
+			proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), tt.role))
+			if tt.role != "slave" {
+				return
+			}
+			rue := openRueidis(t, rueidis.ClientOption{InitAddress: f.Addrs(), Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}, ReplicaOnly: true})
+			if got, err := rue.Do(ctx, rue.B().Get().Key("k").Build()).ToString(); got != "v" {
+				t.Errorf("rueidis: %q, %v", got, err)
+			}
+		})
 	}
-	proc.Must(t, has(replicas.Do(ctx, "ROLE").Val(), "slave"))
-	// Other clients on this host are still redirected afterwards.
-	proc.Eventually(t, proc.Timeout, "MOVED", func() error {
-		c := redis.NewClient(&redis.Options{Addr: f.Follower().RESP, MaxRetries: -1, ReadTimeout: time.Minute})
-		defer c.Close()
-		return has(c.Get(ctx, "k").Err(), "MOVED")
+}
+
+// A follower that has lost its peers, and that no client has asked before, names the last leader.
+func TestSentinelNamesLastLeader(t *testing.T) {
+	t.Parallel()
+	f := startMultiPortCluster(t, "sentinel")
+	leader, survivor := f.Leader(), f.Follower()
+	for _, n := range f.Nodes {
+		if n != leader && n != survivor {
+			n.Kill()
+		}
+	}
+	leader.Kill()
+	proc.Eventually(t, proc.Timeout, "the follower to miss its leader", func() error {
+		return has(survivor.MustDo("INFO", "replication"), "master_link_status:down")
 	})
+	got := plainAt(t, f.at("sentinel", survivor)).Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+	proc.Must(t, has(got, portOf(leader.RESP)))
 }
 
 // A cluster client works with any leader when only some members forward.

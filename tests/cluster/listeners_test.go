@@ -20,12 +20,17 @@ type multiPortCluster struct {
 	ports map[string]map[*proc.Node]string // keyed by flag prefix
 }
 
+// startMultiPortCluster opens a listener of each kind. A kind that starts with -- is a flag instead.
 func startMultiPortCluster(t *testing.T, kinds ...string) multiPortCluster {
 	f := multiPortCluster{ports: map[string]map[*proc.Node]string{}}
 	nodes := []*proc.Node{proc.NewNode(t, "node1", stable), proc.NewNode(t, "node2", stable), proc.NewNode(t, "node3", stable)}
 	for _, kind := range kinds {
 		f.ports[kind] = map[*proc.Node]string{}
 		for _, n := range nodes {
+			if strings.HasPrefix(kind, "--") {
+				n.Flags = append(n.Flags, kind)
+				continue
+			}
 			f.ports[kind][n] = ports.Free(t)
 			n.Flags = append(n.Flags, "--"+kind+"-addr", f.ports[kind][n])
 		}
@@ -124,22 +129,20 @@ func TestExtraPortsShareLimits(t *testing.T) {
 	}
 }
 
-// In the default mode, a client that discovers the master once and then reuses its connection, as
-// redis-py does, is unaffected by a transfer. A connection that did not come through Sentinel
-// discovery gets MOVED.
+// With a Sentinel port, a client that discovers the master once and then reuses its connection, as
+// redis-py does, is unaffected by a transfer. A cluster client gets MOVED.
 func TestFormerMasterServesItsSentinelClients(t *testing.T) {
 	t.Parallel()
-	f := startMultiPortCluster(t)
+	f := startMultiPortCluster(t, "sentinel")
 	leader, next := f.Leader(), f.Follower()
-	other, referred := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
-	defer other.Close()
-	defer referred.Close()
-	proc.Must(t, other.Set(ctx, "n", 0, 0).Err())
-	proc.Must(t, has(next.MustDo("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), portOf(leader.RESP)))
-	proc.Must(t, referred.Incr(ctx, "n").Err())
+	clustered, plain := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
+	defer clustered.Close()
+	defer plain.Close()
+	proc.Must(t, clustered.ClusterSlots(ctx).Err())
+	proc.Must(t, plain.Incr(ctx, "n").Err())
 	next.MustDo("RAFT.TRANSFER", next.ID)
-	if n, err := referred.Incr(ctx, "n").Result(); n != 2 {
+	if n, err := plain.Incr(ctx, "n").Result(); n != 2 {
 		t.Errorf("after the transfer: %d, %v", n, err)
 	}
-	proc.Must(t, has(other.Incr(ctx, "n").Err(), "MOVED"))
+	proc.Must(t, has(clustered.Incr(ctx, "n").Err(), "MOVED"))
 }

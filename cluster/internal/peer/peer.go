@@ -44,8 +44,7 @@ type Monitor struct {
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
 
-	Liveness  Liveness
-	referrals referrals
+	Liveness Liveness
 }
 
 // Progress is the status that a node reports to its peers. It is encoded as JSON.
@@ -67,13 +66,6 @@ type Progress struct {
 	Busy bool `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
-}
-
-// progressRequest is the optional body of a progress RPC. Older binaries send nothing, or only
-// their progress.
-type progressRequest struct {
-	Progress
-	Referral *referral `json:",omitempty"`
 }
 
 // Progress returns this node's own progress.
@@ -268,17 +260,12 @@ func (p *Monitor) AnnounceShutdown(ctx context.Context) {
 	wg.Wait()
 }
 
-// HandleProgress returns this node's progress. The request may carry a shutdown notice or a
-// referral.
+// HandleProgress returns this node's progress. The request may carry the sender's progress, as a
+// shutdown notice.
 func (p *Monitor) HandleProgress(from string, text []byte) ([]byte, error) {
-	var q progressRequest
-	if len(text) > 0 && json.Unmarshal(text, &q) == nil {
-		if q.Ending {
-			p.update(from, func() { p.Liveness.recordResponse(from, q.Progress) })
-		}
-		if q.Referral != nil {
-			p.referrals.add(*q.Referral, time.Now())
-		}
+	var q Progress
+	if len(text) > 0 && json.Unmarshal(text, &q) == nil && q.Ending {
+		p.update(from, func() { p.Liveness.recordResponse(from, q) })
 	}
 	return json.Marshal(p.Progress())
 }

@@ -36,6 +36,7 @@ func (p *process) advertised() api.Ports {
 	return api.Ports{
 		Standalone: p.mode() == session.Standalone,
 		Forward:    p.cfg.ForwardAdvertise, Sentinel: p.cfg.SentinelAdvertise, Outside: p.cfg.OutsideAdvertise,
+		TrueRole: p.cfg.FollowerRole == "replica",
 	}
 }
 

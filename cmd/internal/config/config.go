@@ -43,6 +43,9 @@ type Config struct {
 	OutsideAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the outside listener (default: --outside-addr)."`
 	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network profile: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how quickly an unresponsive leader is replaced. Use the same value on all nodes."`
 	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands that need the leader: redirect replies with MOVED, like Redis Cluster; forward proxies them, so that every node acts as a standalone Redis."`
+	FollowerRole      string        `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone listeners: master suits load balancers; replica suits clients that are given all nodes and expect one master. It forwards writes in both cases."`
+	SentinelPass      Secret        `group:"clients" name:"sentinel-requirepass" placeholder:"PASSWORD" help:"Separate password for --sentinel-addr. It only allows clients to find the master."`
+	SentinelNoPass    bool          `group:"clients" name:"sentinel-nopass" help:"Let clients on --sentinel-addr find the master without a password."`
 	SentinelName      string        `group:"clients" default:"mymaster" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
 	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
 	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
@@ -233,6 +236,9 @@ func (c *Config) check() error {
 		return err
 	}
 	if err := c.checkNumbers(); err != nil {
+		return err
+	}
+	if err := c.checkSentinelLogin(); err != nil {
 		return err
 	}
 	if err := checkSentinelName(c.SentinelName); err != nil {

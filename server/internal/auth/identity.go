@@ -30,11 +30,12 @@ type Identity struct {
 	authority     *Authority
 	session       Session
 	account       atomic.Pointer[users.Account]
-	table         *users.Table // the table that account came from
-	authenticated bool         // the client gave a password, or none was required when it connected
-	provisional   bool         // admitted without a password before the node had caught up
-	trusted       bool         // see Trust
-	spared        atomic.Bool  // see Spare
+	guest         *users.Account // see SetGuest; nil on most ports
+	table         *users.Table   // the table that account came from
+	authenticated bool           // the client gave a password, or none was required when it connected
+	provisional   bool           // admitted without a password before the node had caught up
+	trusted       bool           // see Trust
+	spared        atomic.Bool    // see Spare
 }
 
 // Init binds id to a session and makes it the default user.
@@ -47,10 +48,10 @@ func (id *Identity) Init(au *Authority, s Session) {
 func (id *Identity) ResetUser() {
 	caughtUp := id.authority.Users.CaughtUp() // read first, so the table is at least as recent
 	id.table = id.authority.Users.Table()
-	account := id.table.Default()
+	account := id.initialAccount()
 	id.account.Store(account)
 	id.authenticated = account.Open()
-	id.provisional = id.authenticated && !caughtUp
+	id.provisional = id.authenticated && !caughtUp && id.guest == nil
 }
 
 // SetAccount switches to a user whose password has been verified.
@@ -87,7 +88,7 @@ func (id *Identity) Account() *users.Account { return id.account.Load() }
 func (id *Identity) UserTable() *users.Table { return id.table }
 
 // NeedsPassword reports whether the client must authenticate before it runs other commands.
-func (id *Identity) NeedsPassword() bool { return !id.authenticated && !id.table.Default().Open() }
+func (id *Identity) NeedsPassword() bool { return !id.authenticated && !id.initialAccount().Open() }
 
 // RefreshUser reloads the session's user if the user table has changed. It returns false if the
 // user was deleted.
@@ -98,6 +99,9 @@ func (id *Identity) RefreshUser() bool {
 func (id *Identity) reload() bool {
 	caughtUp := id.authority.Users.CaughtUp()
 	id.table = id.authority.Users.Table()
+	if id.IsGuest() {
+		return true
+	}
 	if id.provisional && caughtUp { // the node now knows whether a password is required
 		id.provisional, id.authenticated = false, id.table.Default().Open()
 	}

@@ -55,12 +55,6 @@ func (c *Client) Age(now time.Time) time.Duration { return now.Sub(c.created) }
 // Addr returns the client's address.
 func (c *Client) Addr() string { return c.addr }
 
-// Host returns the client's address without the port.
-func (c *Client) Host() string {
-	host, _, _ := net.SplitHostPort(c.addr)
-	return host
-}
-
 // LocalAddr returns the address that the client connected to.
 func (c *Client) LocalAddr() string { return c.localAddr }
 

@@ -22,7 +22,7 @@ func (r *Route) EndpointAt(mode Mode, m system.Member) (host string, port int) {
 	if mode != Cluster || r.port.Outside {
 		ports = r.cfg.Topology.Ports(m.ID)
 	}
-	host, port = Port{mode, r.port.Outside}.Endpoint(m, ports)
+	host, port = Port{Mode: mode, Outside: r.port.Outside}.Endpoint(m, ports)
 	if host == "" && m.ID == r.cfg.NodeID {
 		host, _, _ = net.SplitHostPort(r.localAddr)
 	}

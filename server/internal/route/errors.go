@@ -53,12 +53,13 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 	case errors.Is(err, api.ErrUnknownOutcome):
 		return resp.ErrUnknown
 	case errors.Is(err, api.ErrNoLeader):
-		r.misrouted = r.referral == api.AsMaster // this node may be partitioned from the rest
+		r.noteRefusal()
 		return resp.ErrClusterDown
 	case errors.Is(err, api.ErrShutdown):
 		return "CLUSTERDOWN This node is shutting down"
 	case errors.Is(err, api.ErrRemoved):
-		r.misrouted = r.referral != api.NotReferred || r.Forwards()
+		r.misrouted = r.found.bySentinel || r.Forwards()
+		r.noteRefusal()
 		return errRemoved
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
 		return "TRYAGAIN Too many commands are waiting"
@@ -78,6 +79,7 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 // Redirect returns the reply that sends the client to leader: MOVED, or REDIRECT after CLIENT CAPA
 // redirect. It returns CLUSTERDOWN if the leader's address is unknown.
 func (r *Route) Redirect(leader system.Member, key []byte) resp.Error {
+	r.noteRefusal()
 	host, port := r.Endpoint(leader)
 	switch {
 	case port == 0 && r.port.Outside:

@@ -49,9 +49,6 @@ type Topology interface {
 	LeaderSource
 	// Ports returns the additional client addresses that a member has advertised.
 	Ports(id string) api.Ports
-	// Referred reports whether SENTINEL recently directed a client on host to this node, and in
-	// which role.
-	Referred(host string) api.Referral
 }
 
 // Config is the configuration shared by all Routes of a server.
@@ -71,36 +68,15 @@ type Route struct {
 	localAddr string
 	level     api.Level
 	readonly  atomic.Bool
-	redirects bool         // the client has sent CLIENT CAPA redirect
-	referral  api.Referral // the role in which SENTINEL reported this node to the client
+	redirects bool // the client has sent CLIENT CAPA redirect
+	trueRole  bool // see api.Ports.TrueRole
+	found     discovery
 	misrouted bool
 }
 
 // Init initializes r. localAddr is empty for a session without a connection.
 func (r *Route) Init(cfg *Config, p Port, localAddr string) {
 	r.cfg, r.port, r.localAddr = cfg, p, localAddr
-}
-
-// DetectReferral records whether SENTINEL directed this new client, which is on host, to this node.
-func (r *Route) DetectReferral(host string) {
-	p, topology := r.port, r.cfg.Topology
-	if p.Mode == Sentinel {
-		return
-	}
-	role := topology.Referred(host)
-	if role == api.NotReferred {
-		return
-	}
-	if p.Mode == Cluster && !p.Outside && topology.Ports(r.cfg.NodeID).Forward != "" {
-		return // SENTINEL reported a different port, so this client is another application on the same host
-	}
-	if _, isLeader, _ := topology.Leader(); isLeader != (role == api.AsMaster) {
-		return
-	}
-	r.referral = role
-	if role == api.AsReplica && p.Mode == Cluster {
-		r.SetReadonly(true) // Sentinel clients read from replicas without sending READONLY
-	}
 }
 
 // Port returns the kind of port that the client connected to.
@@ -125,15 +101,11 @@ func (r *Route) EnableRedirects() { r.redirects = true }
 // RedirectsEnabled reports whether the client has sent CLIENT CAPA redirect.
 func (r *Route) RedirectsEnabled() bool { return r.redirects }
 
-// MarkClusterClient records that the client has sent a Redis Cluster command. Such a client follows
-// MOVED, so any SENTINEL referral was meant for another client on the same host.
-func (r *Route) MarkClusterClient() { r.referral = api.NotReferred }
-
 // Forwards reports whether a follower should serve this client instead of redirecting it. Sentinel
 // clients do not follow MOVED, so the node that they know as master keeps serving them after it
 // loses leadership.
 func (r *Route) Forwards() bool {
-	return !r.redirects && (r.port.Mode == Standalone || r.referral == api.AsMaster)
+	return !r.redirects && (r.port.Mode == Standalone || r.found.bySentinel && r.found.master)
 }
 
 // ForwardsWrites is like Forwards but also requires a cluster version that supports forwarding
@@ -146,9 +118,10 @@ func (r *Route) ForwardsWrites() bool {
 	return v == 0 || v >= feature.Forwarding
 }
 
-// ReadsLocally reports whether a follower serves this client's reads.
+// ReadsLocally reports whether a follower serves this client's reads. Sentinel clients read from
+// replicas without sending READONLY.
 func (r *Route) ReadsLocally() bool {
-	return r.Readonly() || r.Forwards() || r.level.Kind != api.Linearizable
+	return r.Readonly() || r.Forwards() || r.level.Kind != api.Linearizable || r.found.bySentinel && !r.redirects
 }
 
 // ProposesWrites reports whether this node currently proposes the client's writes rather than
@@ -168,9 +141,9 @@ func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system
 }
 
 // PosesAsMaster reports whether a follower presents itself to this client as a master. Many
-// applications write only to a master, but a client that asked for a replica must see "slave".
+// applications write only to a master.
 func (r *Route) PosesAsMaster() bool {
-	return r.port.Mode == Standalone && r.Forwards() && r.referral != api.AsReplica
+	return r.port.Mode == Standalone && r.Forwards() && !r.trueRole
 }
 
 // Misrouted reports whether the connection should be closed after the current pipeline, so that
