@@ -63,7 +63,8 @@ func runPage(t *testing.T, path string, programs Programs) {
 		t.Fatal(err)
 	}
 	const portCount = 4
-	moved := Ports{RESP: ports.Row(t, portCount), HTTP: ports.Row(t, portCount), Raft: ports.Row(t, portCount)}
+	const respPortCount = 13 // up to the forwarding ports of run-local
+	moved := Ports{RESP: ports.Row(t, respPortCount), HTTP: ports.Row(t, portCount), Raft: ports.Row(t, portCount)}
 	script, err := moved.Script(blocks)
 	if err != nil {
 		t.Fatal(err)

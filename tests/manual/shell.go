@@ -17,7 +17,7 @@ var (
 	machine  = regexp.MustCompile(`10\.0\.0\.([123]):(6379|8080|8000)\b`)
 	host     = regexp.MustCompile(`-h 10\.0\.0\.([123])\b`)
 	nameOnly = regexp.MustCompile(`\b10\.0\.0\.[123]\b`)
-	port     = regexp.MustCompile(`\b(6379|638[012]|808[0123]|800[0123])\b`)
+	port     = regexp.MustCompile(`\b(6379|638[0129]|639[01]|808[0123]|800[0123])\b`)
 )
 
 // Move rewrites the addresses in text to free loopback ports. Host 10.0.0.n gets the nth port of

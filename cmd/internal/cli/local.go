@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -59,6 +60,7 @@ func runLocal(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
+	cfg.ChooseForwardPort(canListen)
 	// Pdeathsig (see sysProcAttr) fires when the parent thread exits, so pin this goroutine to its
 	// thread.
 	runtime.LockOSThread()
@@ -112,6 +114,15 @@ func (r *localCluster) supervise(signals <-chan os.Signal) error {
 	}
 }
 
+// canListen reports whether addr is free.
+func canListen(addr string) bool {
+	ln, err := net.Listen("tcp", addr)
+	if err == nil {
+		ln.Close()
+	}
+	return err == nil
+}
+
 // checkPorts verifies that all the nodes' ports are free.
 func (r *localCluster) checkPorts() error {
 	for _, n := range r.nodes {
@@ -149,6 +160,9 @@ func (n *localNode) arguments() []string {
 	}
 	if n.FollowerMode == "forward" {
 		args = append(args, "--follower-mode", n.FollowerMode)
+	}
+	if n.FollowerRole == "replica" {
+		args = append(args, "--follower-role", n.FollowerRole)
 	}
 	if n.ForwardAddr != "" {
 		args = append(args, "--forward-addr", n.ForwardAddr)
@@ -300,10 +314,11 @@ func (r *localCluster) printUsage(st *localStatus) {
 	}
 	fmt.Fprint(r.out, "\nA three-node cluster is running:\n\n")
 	table := tabwriter.NewWriter(r.out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "  NODE\tROLE\tREDIS CLIENTS\tHTTP\tRAFT\tPID\tLOG")
+	fmt.Fprintln(table, "  NODE\tROLE\tREDIS CLIENTS\tFORWARDING\tHTTP\tRAFT\tPID\tLOG")
 	leader := r.nodes[0]
 	for _, n := range r.nodes {
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%d\t%s\n", n.NodeID, roles[n.NodeID], n.RESPAddr, n.HTTPAddr, n.RaftAddr, n.cmd.Process.Pid, n.log)
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\n",
+			n.NodeID, roles[n.NodeID], n.RESPAddr, cmp.Or(n.ForwardAddr, "-"), n.HTTPAddr, n.RaftAddr, n.cmd.Process.Pid, n.log)
 		if roles[n.NodeID] == "leader" {
 			leader = n
 		}
@@ -330,11 +345,12 @@ Killed nodes are not restarted; the command to restart one will be printed here.
 
 // extraPortExamples returns example commands for the optional ports that are enabled.
 func (r *localCluster) extraPortExamples() (lines string) {
-	if port := r.cfg.ForwardPort; port != 0 {
-		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", port+1)
-	}
 	if port := r.cfg.SentinelPort; port != 0 {
 		lines += fmt.Sprintf("  redis-cli -p %d SENTINEL GET-MASTER-ADDR-BY-NAME mymaster\n", port)
+	}
+	if port := r.cfg.ForwardPort; port != nil && *port != 0 {
+		lines += "\nA client without cluster support can use any forwarding port:\n\n"
+		lines += fmt.Sprintf("  redis-cli -p %d GET greeting\n", *port+1)
 	}
 	return lines
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/tests/ports"
 )
@@ -24,11 +26,21 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for turn := range 2 {
-		base := ports.Row(t, 9) // reserve together, so that the ranges do not overlap
+		base := ports.Row(t, 13) // reserve together, so that the ranges do not overlap
 		resp, web, raft := base, base+3, base+6
 		run := start(t, dir, "run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft))
 		run.waitFor("Ctrl-C stops all")
+		printed, _ := run.output()
 		for asked := range 3 {
+			forward := fmt.Sprintf("127.0.0.1:%d", resp+10+asked)
+			if !strings.Contains(printed, forward) {
+				t.Errorf("forwarding port %s is not printed:\n%s", forward, printed)
+			}
+			plain := redis.NewClient(&redis.Options{Addr: forward, ReadTimeout: waitTimeout})
+			if err := plain.Set(t.Context(), "k", "v", 0).Err(); err != nil {
+				t.Errorf("SET at %s: %v", forward, err)
+			}
+			plain.Close()
 			text := request(t, "GET", fmt.Sprintf("http://127.0.0.1:%d/status", web+asked), "")
 			for n := range 3 {
 				want := fmt.Sprintf(`"raft":"127.0.0.1:%d","resp":"127.0.0.1:%d","http":"127.0.0.1:%d"`, raft+n, resp+n, web+n)
@@ -87,7 +99,7 @@ func TestRunLocalPortsInUse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := []string{"run-local", "--data-dir", dir}
+		args := []string{"run-local", "--data-dir", dir, "--forward-port", "0"}
 		for f, port := range base {
 			args = append(args, f, strconv.Itoa(port))
 		}
@@ -113,7 +125,7 @@ func TestRunLocalNodeFails(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "data", "run", "node2"), []byte("not a directory"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run := start(t, dir, "run-local", "--port", strconv.Itoa(ports.Row(t, 3)), "--http-port", strconv.Itoa(ports.Row(t, 3)), "--raft-port", strconv.Itoa(ports.Row(t, 3)))
+	run := start(t, dir, "run-local", "--port", strconv.Itoa(ports.Row(t, 13)), "--http-port", strconv.Itoa(ports.Row(t, 3)), "--raft-port", strconv.Itoa(ports.Row(t, 3)))
 	code, text := run.wait(waitTimeout)
 	if code != exitError || !strings.Contains(text, "node2 did not start: ") || !strings.Contains(text, "All stopped") || strings.Contains(text, "rm -rf") {
 		t.Errorf("exit code %d:\n%s", code, text)

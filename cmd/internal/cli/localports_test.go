@@ -9,7 +9,7 @@ import (
 )
 
 func TestRunLocalPassesModeFlags(t *testing.T) {
-	l, _, err := config.ParseLocal(strings.Fields("--forward-port 7379 --sentinel-port 26379 --follower-mode forward"), nil)
+	l, _, err := config.ParseLocal(strings.Fields("--forward-port 7379 --sentinel-port 26379 --follower-mode forward --follower-role replica"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,8 +17,8 @@ func TestRunLocalPassesModeFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := []string{c.ForwardAddr, c.SentinelAddr, c.FollowerMode}
-	if want := []string{"127.0.0.1:7380", "127.0.0.1:26380", "forward"}; !slices.Equal(got, want) {
+	got := []string{c.ForwardAddr, c.SentinelAddr, c.FollowerMode, c.FollowerRole}
+	if want := []string{"127.0.0.1:7380", "127.0.0.1:26380", "forward", "replica"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

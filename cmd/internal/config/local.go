@@ -11,9 +11,10 @@ type Local struct {
 	Port         int    `group:"addresses" default:"6379" help:"Port of node1 for Redis clients; node2 and node3 use the next two."`
 	HTTPPort     int    `group:"addresses" name:"http-port" default:"8080" help:"Port of node1 for HTTP; node2 and node3 use the next two."`
 	RaftPort     int    `group:"addresses" default:"8000" help:"Port of node1 for the other nodes; node2 and node3 use the next two."`
-	ForwardPort  int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a standalone Redis and forwards to the leader; node2 and node3 use the next two."`
+	ForwardPort  *int   `group:"addresses" placeholder:"PORT" help:"Port of node1 that acts as a standalone Redis and forwards to the leader; node2 and node3 use the next two. 0 opens none (default: --port plus 10, or the next free ports in steps of 10)."`
 	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a Redis Sentinel; node2 and node3 use the next two."`
 	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands on --port that need the leader: redirect replies with MOVED; forward proxies them."`
+	FollowerRole string `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone ports. Use replica for clients that are given all nodes and expect one master."`
 	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
 	Help         bool   `group:"other" short:"h" help:"Print this help."`
 }
@@ -31,27 +32,59 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	if err != nil || done {
 		return nil, done, err
 	}
+	if err := l.checkPorts(); err != nil {
+		return nil, false, err
+	}
+	return l, false, nil
+}
+
+// checkPorts verifies that the port ranges are valid and do not overlap.
+func (l *Local) checkPorts() error {
 	type base struct {
 		flag string
 		port int
 	}
 	bases := []base{{"--port", l.Port}, {"--http-port", l.HTTPPort}, {"--raft-port", l.RaftPort}}
-	for _, b := range []base{{"--forward-port", l.ForwardPort}, {"--sentinel-port", l.SentinelPort}} {
+	for _, b := range []base{{"--forward-port", l.forwardPort()}, {"--sentinel-port", l.SentinelPort}} {
 		if b.port != 0 {
 			bases = append(bases, b)
 		}
 	}
 	for i, b := range bases {
 		if b.port < 1 || b.port > 65535-LocalNodes+1 {
-			return nil, false, Usagef("%s must be between 1 and %d, not %d", b.flag, 65535-LocalNodes+1, b.port)
+			return Usagef("%s must be between 1 and %d, not %d", b.flag, 65535-LocalNodes+1, b.port)
 		}
 		for _, other := range bases[:i] {
 			if b.port < other.port+LocalNodes && other.port < b.port+LocalNodes {
-				return nil, false, Usagef("%s %d and %s %d overlap: each needs %d ports", other.flag, other.port, b.flag, b.port, LocalNodes)
+				return Usagef("%s %d and %s %d overlap: each needs %d ports", other.flag, other.port, b.flag, b.port, LocalNodes)
 			}
 		}
 	}
-	return l, false, nil
+	return nil
+}
+
+// forwardPort returns node1's forwarding port, or 0 if there is none.
+func (l *Local) forwardPort() int {
+	if l.ForwardPort == nil {
+		return 0
+	}
+	return *l.ForwardPort
+}
+
+// ChooseForwardPort sets ForwardPort, unless it was given, to the first range above Port whose
+// addresses are all free. If it finds none, the cluster runs without forwarding ports.
+func (l *Local) ChooseForwardPort(free func(addr string) bool) {
+	const step, maxTries = 10, 10
+	for try := 1; try <= maxTries && l.ForwardPort == nil; try++ {
+		l.ForwardPort = new(l.Port + try*step)
+		usable := l.checkPorts() == nil
+		for n := 1; n <= LocalNodes; n++ {
+			usable = usable && free(l.Node(n).ForwardAddr)
+		}
+		if !usable {
+			l.ForwardPort = nil
+		}
+	}
 }
 
 // Node returns the configuration of node n, from 1 to LocalNodes. Every node lists all nodes in
@@ -62,9 +95,9 @@ func (l *Local) Node(n int) *Config {
 		NodeID:   fmt.Sprintf("node%d", n),
 		RESPAddr: at(l.Port), HTTPAddr: at(l.HTTPPort), RaftAddr: at(l.RaftPort),
 	}
-	c.FollowerMode = l.FollowerMode
-	if l.ForwardPort != 0 {
-		c.ForwardAddr = at(l.ForwardPort)
+	c.FollowerMode, c.FollowerRole = l.FollowerMode, l.FollowerRole
+	if port := l.forwardPort(); port != 0 {
+		c.ForwardAddr = at(port)
 	}
 	if l.SentinelPort != 0 {
 		c.SentinelAddr = at(l.SentinelPort)

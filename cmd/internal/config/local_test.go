@@ -45,6 +45,27 @@ func TestLocalUsageErrors(t *testing.T) {
 	}
 }
 
+func TestChooseForwardPort(t *testing.T) {
+	for _, tt := range []struct{ args, taken, want string }{
+		{"", "", "127.0.0.1:6389"},
+		{"--port 7000", "", "127.0.0.1:7010"},
+		{"", "127.0.0.1:6391", "127.0.0.1:6399"},
+		{"--http-port 6390", "", "127.0.0.1:6399"},
+		{"--port 65530", "", ""},
+		{"--forward-port 7379", "127.0.0.1:7379", "127.0.0.1:7379"},
+		{"--forward-port 0", "", ""},
+	} {
+		l, _, err := ParseLocal(strings.Fields(tt.args), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.ChooseForwardPort(func(addr string) bool { return addr != tt.taken })
+		if got := l.Node(1).ForwardAddr; got != tt.want {
+			t.Errorf("%q with %q taken: got %q, want %q", tt.args, tt.taken, got, tt.want)
+		}
+	}
+}
+
 func TestLocalHelp(t *testing.T) {
 	var out bytes.Buffer
 	if _, done, err := ParseLocal([]string{"-h"}, &out); !done || err != nil || !strings.Contains(out.String(), "--raft-port") {
