@@ -164,6 +164,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		m.MatchIndex, m.LastContactMS, m.Knows = p.Last, p.LastContact, p.Knows
 		m.Lag = last - min(last, p.Last)
 		m.Voter = m.Voter && !p.Waits
+		if m.ID == s.state.ID {
+			report.Unreachable = p.Unreachable
+		}
 		if m.Reachable {
 			m.Problem = connectProblem(m.ID, report.Nodes, answers)
 		}
@@ -193,6 +196,7 @@ func connectProblem(id string, members []api.MemberStatus, answers []peer.Progre
 func (s *statusReporter) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now()), Timings: s.state.MemberTimings()}
 	l.Disk.Free, l.Disk.Total, l.Disk.Reserve = s.disk.Space()
+	l.DiskHung = s.disk.Hung()
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()
 	if r == nil {

@@ -143,6 +143,12 @@ func (c *Candidates) Soonest(db, n int, fn func(Candidate)) {
 	})
 }
 
+// Scan calls fn for about n stored keys in db, starting at cursor. It returns the next cursor, or 0
+// at the end.
+func (c *Candidates) Scan(db int, cursor uint64, n int, fn func(keyspace.Entry)) (next uint64) {
+	return c.keys.Scan(db, cursor, n, fn)
+}
+
 // Find looks up a stored key.
 func (c *Candidates) Find(db int, key []byte) (Candidate, bool) {
 	e, ok := c.keys.Find(db, key)

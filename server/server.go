@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/latency"
@@ -42,6 +43,8 @@ type Options struct {
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
+	// Describe, if set, adds what only the process knows to the node's report.
+	Describe func(*diagnosis.Node)
 	// Notify is the value of notify-keyspace-events until a cluster-wide value is set.
 	Notify fsm.Class
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
@@ -134,6 +137,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Exports = export.New(m, rep, o.Settings)
 	s.commands.Exports.ShareFiles(o.Backups.Slots())
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
+	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})
 	if o.SentinelPass != "" || o.SentinelNoPass {

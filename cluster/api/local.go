@@ -12,6 +12,7 @@ type Local struct {
 	Snapshots     Snapshots
 	Syncs         Syncs
 	Disk          DiskSpace
+	DiskHung      bool // a write has not returned for seconds
 	Timings       Timings
 }
 

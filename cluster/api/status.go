@@ -80,5 +80,7 @@ type Status struct {
 	SnapshotIndex  uint64
 	Slow           SlowEntry
 	Nodes          []MemberStatus // sorted by ID
-	Audit          AuditReport    // latest known audit report; zero if there is none
+	// Unreachable holds the error for each member that is down or refuses this node's new connections.
+	Unreachable map[string]string
+	Audit       AuditReport // latest known audit report; zero if there is none
 }

@@ -90,3 +90,18 @@ func (s *Space) Find(db int, key []byte) (Entry, bool) {
 
 // Expiry returns e's effective deadline in log time, or 0 for none.
 func (s *Space) Expiry(e Entry) int64 { return e.expiry(s.wallOffset) }
+
+// Scan is like View.Scan, but includes expired keys and charges no steps.
+func (s *Space) Scan(db int, cursor uint64, count int, fn func(Entry)) (next uint64) {
+	seen, last := 0, uint64(0)
+	s.dbs[db].keys.Ascend(cursor, func(pos uint64, r dict.Record[object]) bool {
+		if seen >= count && pos != last {
+			next = pos
+			return false
+		}
+		seen, last = seen+1, pos
+		fn(entryOf(r))
+		return true
+	})
+	return next
+}

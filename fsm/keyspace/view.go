@@ -223,17 +223,11 @@ func (v *View) Each(fn func(Entry) bool) {
 // visited together, so count may be exceeded.
 func (v *View) Scan(cursor uint64, count int, fn func(Entry)) (next uint64) {
 	v.checkPendingExpiry()
-	seen, last := 0, uint64(0)
-	v.data().keys.Ascend(cursor, func(pos uint64, r dict.Record[object]) bool {
-		if seen >= count && pos != last {
-			next = pos
-			return false
-		}
-		seen, last = seen+1, pos
-		if e := entryOf(r); v.exists(e) {
+	seen := 0
+	next = v.space.Scan(v.index, cursor, count, func(e Entry) {
+		if seen++; v.exists(e) {
 			fn(e)
 		}
-		return true
 	})
 	v.Spend(keySteps * seen)
 	return next

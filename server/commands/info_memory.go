@@ -171,6 +171,9 @@ func measureMemory() (m memoryUsage) {
 	return m
 }
 
+// ResidentMemory returns the resident set size of the process, in bytes.
+func ResidentMemory() int64 { return int64(measureMemory().rss) }
+
 // readRSS returns the resident set size from Linux's /proc/PID/statm, whose second field counts
 // pages.
 func readRSS(path string) (size uint64, ok bool) {

@@ -15,13 +15,17 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/topkeys"
 )
 
 // Server holds the state used only by session commands. Its exported fields must not change after
 // first use.
 type Server struct {
 	Process
-	Exports *export.Exports
+	Exports   *export.Exports
+	Inspect   *inspect.Inspector
+	LargeKeys topkeys.Large
 	// Listening returns the address of the first listener, or zero if it is not TCP.
 	Listening func() net.TCPAddr
 	// Background runs fn in a goroutine that shutdown waits for. It returns false if the server is
@@ -42,7 +46,7 @@ type Server struct {
 	reloadMu        sync.Mutex // held by DEBUG RELOAD
 }
 
-// New returns a Server. The caller must set Exports, Listening and Background.
+// New returns a Server. The caller must set its other exported fields.
 func New(p Process, c Cluster) *Server {
 	if p.Wall == nil {
 		p.Wall = time.Now

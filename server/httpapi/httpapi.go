@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
 // Executor runs a command on behalf of a user. It is safe for concurrent use. Canceling ctx aborts
@@ -51,6 +52,8 @@ type Options struct {
 	Executor Executor
 	Cluster  Cluster
 	Backups  *backup.Source
+	// Diagnose judges the cluster, for GET /status.
+	Diagnose func() diagnosis.Report
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
 	// Denies reports whether protected mode rejects the client with the given host:port address.

@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
 // node is a fake node with an in-memory string map and configurable members.
@@ -168,6 +169,9 @@ func start(t *testing.T, n *node) string {
 	}
 	s := New(Options{
 		Executor: n, Cluster: n,
+		Diagnose: func() diagnosis.Report {
+			return diagnosis.Report{Verdict: diagnosis.Degraded, Findings: []diagnosis.Finding{{Code: diagnosis.Hot, Key: "secret"}}}
+		},
 		Metrics:        http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "metrics here") }),
 		Denies:         func(client string) bool { return n.denied != nil && n.denied(client) },
 		Users:          n,
@@ -590,6 +594,7 @@ func TestStatus(t *testing.T) {
 	nodes := got["nodes"].([]any)
 	first, second := nodes[0].(map[string]any), nodes[1].(map[string]any)
 	if got["leader_id"] != "n1" || got["role"] != "leader" || first["match_index"] != 9.0 || second["match_index"] != nil || second["http"] != "n2:8080" ||
+		got["verdict"] != "degraded" || !strings.Contains(body, "hot-key") || strings.Contains(body, "secret") ||
 		got["cluster_version"] != 2.0 || first["known_version"] != 3.0 || second["known_version"] != nil {
 		t.Errorf("got %s", body)
 	}

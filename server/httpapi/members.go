@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
 // maxMemberRequestBytes limits the body size of membership requests.
@@ -171,7 +172,10 @@ type memberJSON struct {
 func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), statusTimeout)
 	defer cancel()
+	diagnosed := make(chan diagnosis.Report, 1)
+	go func() { diagnosed <- s.Diagnose() }()
 	st := s.Cluster.Status(ctx)
+	report := <-diagnosed
 	nodes := make([]memberJSON, 0, len(st.Nodes))
 	for _, n := range st.Nodes {
 		m := memberJSON{ID: n.ID, Role: string(n.Role), Raft: n.Raft, RESP: n.RESP, HTTP: n.HTTP, Voter: n.Voter, Alive: n.Alive}
@@ -187,22 +191,26 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		nodes = append(nodes, m)
 	}
 	writeJSON(w, http.StatusOK, struct {
-		NodeID        string       `json:"node_id"`
-		ClusterID     string       `json:"cluster_id"`
-		Version       uint64       `json:"cluster_version"`
-		Role          string       `json:"role"`
-		Term          uint64       `json:"term"`
-		LeaderID      string       `json:"leader_id"`
-		Leader        string       `json:"leader"`
-		LeaderHTTP    string       `json:"leader_http"`
-		CommitIndex   uint64       `json:"commit_index"`
-		AppliedIndex  uint64       `json:"applied_index"`
-		LastLogIndex  uint64       `json:"last_log_index"`
-		SnapshotIndex uint64       `json:"snapshot_index"`
-		Nodes         []memberJSON `json:"nodes"`
-		SlowIndex     uint64       `json:"slow_entry_index"`
-		SlowMS        int64        `json:"slow_entry_ms"`
+		Verdict       diagnosis.Verdict   `json:"verdict"`
+		Tolerates     int                 `json:"tolerated_failures"`
+		Findings      []diagnosis.Finding `json:"findings"`
+		NodeID        string              `json:"node_id"`
+		ClusterID     string              `json:"cluster_id"`
+		Version       uint64              `json:"cluster_version"`
+		Role          string              `json:"role"`
+		Term          uint64              `json:"term"`
+		LeaderID      string              `json:"leader_id"`
+		Leader        string              `json:"leader"`
+		LeaderHTTP    string              `json:"leader_http"`
+		CommitIndex   uint64              `json:"commit_index"`
+		AppliedIndex  uint64              `json:"applied_index"`
+		LastLogIndex  uint64              `json:"last_log_index"`
+		SnapshotIndex uint64              `json:"snapshot_index"`
+		Nodes         []memberJSON        `json:"nodes"`
+		SlowIndex     uint64              `json:"slow_entry_index"`
+		SlowMS        int64               `json:"slow_entry_ms"`
 	}{
+		report.Verdict, report.Tolerates, report.Redacted(),
 		st.NodeID, st.ClusterID, st.ClusterVersion, string(st.Role), st.Term, st.Leader.ID, st.Leader.RESP, st.Leader.HTTP,
 		st.CommitIndex, st.AppliedIndex, st.LastLogIndex, st.SnapshotIndex, nodes, st.Slow.Index, st.Slow.Running.Milliseconds(),
 	})

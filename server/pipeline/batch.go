@@ -242,6 +242,7 @@ func (b *Batch) reauthorize(it *item) error {
 // finish records the batch's statistics and resets it. It runs after the last reply is written.
 func (b *Batch) finish() {
 	b.next = len(b.items)
+	b.sampleKeys(b.items)
 	b.record(b.items, b.dataCount, b.cfg.Now().Sub(b.start)-b.Waiter.Waited)
 	if b.cfg.Monitors.Active() {
 		b.feedMonitors(b.items)

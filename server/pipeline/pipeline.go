@@ -31,6 +31,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/cmdstats"
 	"github.com/raftkv/raftkv/server/internal/monitor"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/topkeys"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -95,6 +96,7 @@ type Config struct {
 	KeyWatcher *block.KeyWatcher
 	Recorder   *cmdstats.Recorder
 	Monitors   *monitor.Hub
+	HotKeys    *topkeys.Hot
 	Logger     *slog.Logger
 	Now        func() time.Time
 	// ScriptReads is a semaphore for reads that run a script. The next log entry waits for every

@@ -29,6 +29,7 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/topkeys"
 	"github.com/raftkv/raftkv/server/tracking"
 	"github.com/raftkv/raftkv/server/users"
 	"golang.org/x/time/rate"
@@ -97,6 +98,7 @@ type Shared struct {
 	Notify     notify.Sender
 	Pause      pause.Gate
 	Sleep      pause.Sleep
+	HotKeys    topkeys.Hot
 
 	commands     *commandTable
 	monitors     monitor.Hub
@@ -137,7 +139,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
-		ScriptReads: make(chan struct{}, runtime.NumCPU()),
+		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)

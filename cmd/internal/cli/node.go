@@ -98,6 +98,7 @@ func runNode(args []string, env environment) error {
 		return err
 	}
 	go maxprocs.Govern(ctx)
+	go p.server.Inspector().Run(ctx)
 	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes)
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)

@@ -69,7 +69,7 @@ func (p *process) newServers() {
 	p.registerMetrics()
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
-		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(),
+		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,

@@ -1,0 +1,91 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+const inspectFlags = spec.Admin | spec.NoScript | spec.Stale | spec.Loading | spec.NoMulti
+
+var declRaftDoctor = command{
+	Command: spec.Command{
+		Name: "RAFT.DOCTOR", Syntax: "[JSON]", Group: spec.RaftGroup, Flags: inspectFlags, Since: "7.4.0",
+		Cost: "O(N*N), where N is the number of nodes", Tips: []string{"nondeterministic_output"},
+		Summary: "Diagnoses the cluster: a verdict, and each problem with its cause and a next step. JSON adds every node's report. Works without a quorum.",
+	},
+	run: cmdRaftDoctor,
+}
+
+func cmdRaftDoctor(s caller, args [][]byte, w *resp.Writer) error {
+	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "JSON") {
+		return resp.ErrSyntax
+	}
+	report := s.srv.Inspect.Diagnose()
+	if len(args) == 2 {
+		return writeJSON(w, report)
+	}
+	w.Verbatim("txt", report.String())
+	return nil
+}
+
+func declRaftInspect() command {
+	sub := func(name, syntax, cost, summary string, run handler) command {
+		return command{
+			Command: spec.Command{
+				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: inspectFlags, Since: "7.4.0",
+				Cost: cost, Summary: summary, Tips: []string{"nondeterministic_output"},
+			},
+			run: run,
+		}
+	}
+	const perNode = "O(N), where N is the number of nodes"
+	return command{
+		Command: spec.Command{
+			Name: "RAFT.INSPECT", Group: spec.RaftGroup, Since: "7.4.0", Cost: "Depends on the subcommand.",
+			Summary: "A container for the data behind raftkv top and the web console. The replies are JSON.",
+		},
+		sub: []command{
+			sub("BIGKEYS", "", "O(N) in the background, where N is the number of keys", "Lists the largest keys, from a throttled scan of this node's data.", cmdInspectBigKeys),
+			helpCommand("RAFT.INSPECT", spec.RaftGroup, spec.Loading|spec.Stale, "7.4.0"),
+			sub("HISTORY", "[unix-time-milliseconds]", perNode, "Returns each node's load, latency and memory over the last hour, or since the given time.", cmdInspectHistory),
+			sub("HOTKEYS", "", perNode, "Lists the keys that the clients of all nodes accessed most in the last few seconds.", cmdInspectHotKeys),
+		},
+	}
+}
+
+func cmdInspectBigKeys(s caller, _ [][]byte, w *resp.Writer) error {
+	ctx, cancel := context.WithTimeout(s.Context(), statusTimeout)
+	defer cancel()
+	return writeJSON(w, s.srv.LargeKeys.Top(ctx))
+}
+
+func cmdInspectHistory(s caller, args [][]byte, w *resp.Writer) (err error) {
+	var since int64
+	if len(args) > 3 {
+		return resp.ErrSyntax
+	}
+	if len(args) == 3 {
+		if since, err = strconv.ParseInt(string(args[2]), 10, 64); err != nil {
+			return resp.ErrNotInteger
+		}
+	}
+	return writeJSON(w, s.srv.Inspect.History(s.Context(), since))
+}
+
+func cmdInspectHotKeys(s caller, _ [][]byte, w *resp.Writer) error {
+	return writeJSON(w, s.srv.Inspect.HotKeys(s.Context()))
+}
+
+func writeJSON(w *resp.Writer, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	w.Bulk(text)
+	return nil
+}

@@ -1,0 +1,119 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
+
+// maxLag is the number of log entries by which a voter may trail the leader. A busy leader appends
+// that many in a few seconds.
+const maxLag = 10_000
+
+// checkAvailability reports why the cluster cannot commit writes, if it cannot.
+func (r *Report) checkAvailability(t topology) {
+	if i := slices.IndexFunc(r.Members, func(m Member) bool { return m.is(api.Removed) }); i >= 0 && r.Members[i].ID == r.Reporter {
+		r.add(Finding{
+			Code: NodeRemoved, Severity: Critical, Nodes: []string{r.Reporter},
+			Cause: r.Reporter + " was removed from its cluster and serves no data.",
+			Next:  "Stop it, and point clients at a member. To add it again, empty its data directory first.",
+		})
+		return
+	}
+	var missing []string
+	for i := range r.Members {
+		if m := &r.Members[i]; m.Voter && !slices.Contains(t.working, m) {
+			missing = append(missing, m.ID)
+		}
+	}
+	switch {
+	case t.voters == 0:
+		r.add(Finding{
+			Code: NoLeader, Severity: Critical, Nodes: []string{r.Reporter},
+			Cause: r.Reporter + " is still loading, or has not joined a cluster yet.",
+			Next:  "Wait. If this lasts, read its log, and check its --join addresses.",
+		})
+	case len(t.working) < t.quorum():
+		r.add(Finding{
+			Code: NoQuorum, Severity: Critical, Nodes: missing,
+			Cause: fmt.Sprintf("%s finds %d of %d voters working, and a quorum is %d.", r.Reporter, len(t.working), t.voters, t.quorum()),
+			Next: fmt.Sprintf("Bring back %s. If they are running, %s is cut off: ask one of them. If they are lost permanently, see raftkv help recover.",
+				list(missing), r.Reporter),
+		})
+	case r.Leader == "":
+		r.add(Finding{
+			Code: NoLeader, Severity: Critical,
+			Cause: fmt.Sprintf("There is no leader, although %d of %d voters are running.", len(t.working), t.voters),
+			Next:  "An election takes about a second. If this lasts, check the network between the voters.",
+		})
+	}
+}
+
+// checkLinks reports running members that cannot reach each other.
+func (r *Report) checkLinks() {
+	for i := range r.Members {
+		for j := i + 1; j < len(r.Members); j++ {
+			a, b := &r.Members[i], &r.Members[j]
+			if a.linkError(b.ID) == "" {
+				a, b = b, a
+			}
+			if !a.Up || !b.Up || a.linkError(b.ID) == "" {
+				continue
+			}
+			cause := fmt.Sprintf("%s cannot reach %s", a.ID, b.ID)
+			switch {
+			case b.linkError(a.ID) != "":
+				cause = fmt.Sprintf("%s and %s cannot reach each other", a.ID, b.ID)
+			case b.Node != nil:
+				cause = fmt.Sprintf("One-way partition: %s, but %s reaches %s", cause, b.ID, a.ID)
+			}
+			r.add(Finding{
+				Code: Partition, Severity: Warning, Nodes: []string{a.ID, b.ID},
+				Cause: fmt.Sprintf("%s (%s).", cause, a.linkError(b.ID)),
+				Next:  fmt.Sprintf("Check firewalls, routes, DNS and certificates from %s to %s.", a.ID, b.Raft),
+			})
+		}
+	}
+}
+
+// checkMember reports the problems of one member.
+func (r *Report) checkMember(m *Member) {
+	add := func(code Code, severity Severity, cause, next string) {
+		r.add(Finding{Code: code, Severity: severity, Nodes: []string{m.ID}, Cause: m.ID + cause + ".", Next: next})
+	}
+	if !m.Up {
+		add(NodeDown, Warning, fmt.Sprintf(" is down: no response for %s (%s)", seconds(m.SilentFor), m.Error),
+			"Start it, or read its log if it is running: it may be loading or cut off. If its disk is lost, use raftkv members replace "+m.ID+".")
+		return
+	}
+	if m.is(api.Diverged) {
+		add(Diverged, Warning, " holds different data from the other members, so it serves no reads", "Run RAFT.REBUILD "+m.ID+", and report the bug.")
+	}
+	n := m.Node
+	if n == nil {
+		return
+	}
+	// What stalls a follower only costs redundancy; on the leader it stalls every client.
+	stall := Warning
+	if m.ID == r.Leader {
+		stall = Critical
+	}
+	switch {
+	case n.Loading:
+		add(Lagging, Warning, " is loading its data after a restart", "Wait before you restart another node.")
+	case n.Disk.Hung:
+		add(DiskHung, stall, " has a disk write that has not returned for seconds", "Check its disk and kernel log, or replace the node.")
+	case n.SlowEntry > 0:
+		add(SlowEntry, stall, " has been applying one log entry for "+seconds(n.SlowEntry),
+			"Its log names the commands. If the entry never finishes, see raftkv help poison.")
+	case m.Lag > maxLag && m.Voter:
+		add(Lagging, Warning, fmt.Sprintf(" is %d log entries behind the leader", m.Lag), "If the lag does not shrink, check its disk, CPU and network.")
+	}
+	checkResources(n, r.Time, add)
+}
+
+func seconds(s float64) string {
+	return time.Duration(s * float64(time.Second)).Round(time.Second).String()
+}

@@ -1,0 +1,123 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+
+// healthy returns a cluster of n voters, named n1, n2 and so on. n1 leads.
+func healthy(n int) Cluster {
+	c := Cluster{Time: now, Reporter: "n1"}
+	for i := range n {
+		node := &Node{Version: "1.0", Role: "follower", Term: 2, LastIndex: 50_000, Links: map[string]Link{}, Memory: Memory{Policy: "noeviction"}}
+		c.Members = append(c.Members, Member{ID: fmt.Sprint("n", i+1), Voter: true, Up: true, Node: node})
+	}
+	c.Members[0].Node.Role = "leader"
+	return c
+}
+
+func (c *Cluster) node(i int) *Node { return c.Members[i-1].Node }
+
+func (c *Cluster) stop(i int) {
+	c.Members[i-1].Up, c.Members[i-1].Node, c.Members[i-1].Error = false, nil, "connection refused"
+	for j, m := range c.Members {
+		if m.Up {
+			c.cut(j+1, i)
+		}
+	}
+}
+
+func (c *Cluster) cut(from, to int) {
+	c.node(from).Links[fmt.Sprint("n", to)] = Link{Error: "no response"}
+}
+
+func (c *Cluster) slowDisk(i int) { c.node(i).Disk = Disk{Syncs: 100, SyncP50: 61} }
+
+func TestDiagnose(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		voters    int
+		change    func(c *Cluster)
+		verdict   Verdict
+		tolerates int
+		codes     []Code
+		says      string
+	}{
+		{"three", 3, func(*Cluster) {}, Healthy, 1, nil, "healthy: the cluster tolerates 1 more failure"},
+		{"five", 5, func(*Cluster) {}, Healthy, 2, nil, "2 more failures"},
+		{"seventeen", 17, func(*Cluster) {}, Healthy, 8, nil, ""},
+		{"one", 1, func(*Cluster) {}, Healthy, 0, []Code{FewVoters}, ""},
+		{"learner", 4, func(c *Cluster) { c.Members[3].Voter = false; c.stop(4) }, Degraded, 1, []Code{NodeDown}, ""},
+		{"dead node", 3, func(c *Cluster) { c.stop(3) }, Degraded, 0, []Code{NodeDown}, "n3 is down"},
+		{"no quorum", 3, func(c *Cluster) { c.stop(2); c.stop(3) }, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "Bring back n2 and n3"},
+		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 1, []Code{NoLeader}, ""},
+		{"one-way partition", 3, func(c *Cluster) { c.cut(3, 2) }, Degraded, 1, []Code{Partition}, "n3 cannot reach n2, but n2 reaches n3"},
+		{"partition", 3, func(c *Cluster) { c.cut(3, 2); c.cut(2, 3) }, Degraded, 0, []Code{Partition}, "cannot reach each other"},
+		{"slow follower", 3, func(c *Cluster) { c.slowDisk(2) }, Degraded, 1, []Code{DiskSlow}, "Writes do not wait"},
+		{"slow followers", 3, func(c *Cluster) { c.slowDisk(2); c.slowDisk(3) }, Degraded, 1, []Code{DiskSlow}, "n2 (61 ms) and n3 (61 ms)"},
+		{"slow leader", 3, func(c *Cluster) { c.slowDisk(1) }, Degraded, 1, []Code{DiskSlow}, "members transfer"},
+		{"one slow sync", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 1, SyncP50: 90} }, Healthy, 1, nil, ""},
+		{"hung disk", 3, func(c *Cluster) { c.node(2).Disk.Hung = true }, Degraded, 0, []Code{DiskHung}, ""},
+		{"full disk", 3, func(c *Cluster) { c.node(2).Disk = Disk{Free: 1 << 20, Total: 1 << 30, Low: true} }, Degraded, 1, []Code{DiskFull}, "1.0 MiB of 1.0 GiB"},
+		{"stuck leader", 3, func(c *Cluster) { c.node(1).SlowEntry = 12 }, Unavailable, 1, []Code{SlowEntry}, "for 12s"},
+		{"lag", 3, func(c *Cluster) { c.node(2).LastIndex = 1 }, Degraded, 1, []Code{Lagging}, "49999 log entries"},
+		{"diverged", 3, func(c *Cluster) { c.node(2).Role = "diverged" }, Degraded, 1, []Code{Diverged}, "RAFT.REBUILD n2"},
+		{"out of memory", 3, func(c *Cluster) {
+			c.node(1).Memory.Data, c.node(1).Memory.Max, c.node(2).Load.OOM = 99, 100, 1
+		}, Degraded, 1, []Code{MemoryFull}, "rejected with OOM"},
+		{"cache", 3, func(c *Cluster) {
+			c.node(1).Memory, c.node(1).Load.Evictions = Memory{Data: 101, Max: 100, Policy: "allkeys-lru"}, 5
+		}, Healthy, 1, []Code{MemoryFull}, "evicting 5 keys"},
+		{"clients", 3, func(c *Cluster) { c.node(1).Clients = Clients{Connected: 95, Max: 100} }, Degraded, 1, []Code{MaxClients}, ""},
+		{"hot key", 3, func(c *Cluster) { c.HotKey = &HotKey{`"k"`, 9000, 0.6} }, Healthy, 1, []Code{Hot}, `Key: "k"`},
+		{"only key", 3, func(c *Cluster) { c.HotKey = &HotKey{`"k"`, 20, 1} }, Healthy, 1, nil, ""},
+		{"certificate in weeks", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 20) }, Healthy, 1, []Code{Certificate}, ""},
+		{"certificate in days", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 3) }, Degraded, 1, []Code{Certificate}, "expires 3 days from now"},
+		{"backup by one node", 3, func(c *Cluster) {
+			c.node(1).Backup, c.node(2).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)}, &Backup{Every: 60, Last: now}
+		}, Healthy, 1, nil, ""},
+		{"old backup", 3, func(c *Cluster) { c.node(1).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)} }, Degraded, 1, []Code{Backups}, "1h0m0s old"},
+		{"archive", 3, func(c *Cluster) { c.node(1).Archive = &Archive{Error: "denied"} }, Degraded, 1, []Code{Archiving}, "denied"},
+		{"snapshots", 3, func(c *Cluster) { c.node(3).SnapshotFailing = true }, Degraded, 1, []Code{Snapshots}, ""},
+		{"import", 3, func(c *Cluster) { c.node(1).ImportOpen = true }, Degraded, 1, []Code{ImportOpen}, ""},
+		{"older leader", 3, func(c *Cluster) { c.Members[0].Node, c.Members[0].Role = nil, "leader" }, Healthy, 1, []Code{MixedVersion}, "older release"},
+		{"removed", 1, func(c *Cluster) { c.node(1).Role, c.Members[0].Voter = "removed", false }, Unavailable, 0, []Code{NodeRemoved}, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := healthy(tt.voters)
+			tt.change(&c)
+			r := Diagnose(c)
+			var codes []Code
+			for _, f := range r.Findings {
+				if codes = append(codes, f.Code); f.Next == "" || !slices.Contains(Codes, f.Code) {
+					t.Errorf("finding %+v has no next step, or is not in Codes", f)
+				}
+			}
+			if r.Verdict != tt.verdict || r.Tolerates != tt.tolerates || !slices.Equal(codes, tt.codes) || !strings.Contains(r.String(), tt.says) {
+				t.Errorf("got %s\nwant %s, tolerating %d, with %v and %q", &r, tt.verdict, tt.tolerates, tt.codes, tt.says)
+			}
+		})
+	}
+}
+
+func TestDeposedLeaderIsNotTheLeader(t *testing.T) {
+	c := healthy(3)
+	c.node(3).Role, c.node(3).Term = "leader", 3
+	if r := Diagnose(c); r.Leader != "n3" || r.Term != 3 || r.Members[0].Role != "follower" {
+		t.Errorf("got leader %s in term %d, and n1 as %s", r.Leader, r.Term, r.Members[0].Role)
+	}
+}
+
+func TestRedactedOmitsKeys(t *testing.T) {
+	c := healthy(3)
+	c.HotKey = &HotKey{`"secret"`, 9000, 0.6}
+	r := Diagnose(c)
+	if got := fmt.Sprint(r.Redacted()); strings.Contains(got, "secret") || r.Findings[0].Key == "" {
+		t.Errorf("redacted: %s; original: %v", got, r.Findings)
+	}
+}

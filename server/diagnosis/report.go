@@ -1,0 +1,213 @@
+// Package diagnosis turns the members' own reports into a verdict on the cluster, and findings that
+// each name a cause and a next step. It is a pure function of its input and does no I/O; package
+// inspect gathers the reports.
+//
+// The JSON form of these types is exchanged between nodes and served to clients, so fields may be
+// added but not renamed.
+package diagnosis
+
+import "time"
+
+// A Verdict summarizes the state of the cluster.
+type Verdict string
+
+// The verdicts, from best to worst.
+const (
+	Healthy     Verdict = "healthy"
+	Degraded    Verdict = "degraded"    // the cluster serves, but needs attention
+	Unavailable Verdict = "unavailable" // the cluster cannot commit writes
+)
+
+// Severity is a finding's effect on the verdict.
+type Severity string
+
+// The severities, from worst to mildest.
+const (
+	Critical Severity = "critical" // makes the cluster unavailable
+	Warning  Severity = "warning"  // makes the cluster degraded
+	Notice   Severity = "notice"   // does not change the verdict
+)
+
+// A Report is one node's diagnosis of the cluster.
+type Report struct {
+	Verdict Verdict `json:"verdict"`
+	// Tolerates is the number of further voters that may fail, whichever they are.
+	Tolerates int       `json:"tolerated_failures"`
+	Findings  []Finding `json:"findings"` // most severe first
+	Cluster
+}
+
+// Cluster is the input of a diagnosis.
+type Cluster struct {
+	Time     time.Time `json:"time"`
+	Reporter string    `json:"reporter"` // the node that gathered the reports
+	ID       string    `json:"cluster_id"`
+	Version  uint64    `json:"cluster_version"`
+	// Leader and Term are set by Diagnose. Leader is empty if there is none.
+	Leader  string   `json:"leader"`
+	Term    uint64   `json:"term"`
+	Members []Member `json:"members"` // sorted by ID
+	// HotKey is the most accessed key, if any key was accessed recently.
+	HotKey *HotKey `json:"-"`
+}
+
+// A Finding is one problem.
+type Finding struct {
+	Code     Code     `json:"code"`
+	Severity Severity `json:"severity"`
+	Nodes    []string `json:"nodes,omitempty"` // empty if it concerns the whole cluster
+	Cause    string   `json:"cause"`
+	Next     string   `json:"next_step"`
+	// Key is the quoted name of the key concerned. It is separate from Cause so that it can be kept
+	// out of logs and /status.
+	Key string `json:"key,omitempty"`
+}
+
+// A Member is a node as the cluster's configuration lists it, together with its own report.
+type Member struct {
+	ID    string `json:"id"`
+	Role  string `json:"role"` // an api.Role
+	Voter bool   `json:"voter"`
+	RESP  string `json:"resp"`
+	HTTP  string `json:"http"`
+	Raft  string `json:"raft"`
+	// Up reports whether the reporter reached the member, directly or through another member.
+	Up bool `json:"up"`
+	// Error and SilentFor describe a member that is not up.
+	Error     string  `json:"error,omitempty"`
+	SilentFor float64 `json:"silent_seconds,omitempty"`
+	Lag       uint64  `json:"lag"` // log entries behind the leader
+	// Node is nil if the member is not up, or runs a binary that sends no report.
+	Node *Node `json:"node"`
+}
+
+// Node is what a member reports about itself.
+type Node struct {
+	Version string    `json:"version"` // of the binary
+	Started time.Time `json:"started"`
+	Role    string    `json:"role"`
+	Term    uint64    `json:"term"`
+	// LastIndex is the end of the node's log, and AppliedIndex that of its state.
+	LastIndex    uint64 `json:"last_index"`
+	AppliedIndex uint64 `json:"applied_index"`
+	Loading      bool   `json:"loading"`
+	// SlowEntry is how long the entry being applied has been running, if that is over a second.
+	SlowEntry float64 `json:"slow_entry_seconds,omitempty"`
+	// Links describes the node's connections to the other members, by their IDs.
+	Links map[string]Link `json:"links"`
+
+	Disk    Disk    `json:"disk"`
+	Memory  Memory  `json:"memory"`
+	Clients Clients `json:"clients"`
+	Load    Load    `json:"load"`
+
+	// Certificate is when the first of the node's certificates and CAs expires.
+	Certificate     time.Time `json:"certificate_expiry,omitzero"`
+	SnapshotFailing bool      `json:"snapshot_failing"`
+	ImportOpen      bool      `json:"import_open"`
+	Backup          *Backup   `json:"backup,omitempty"`
+	Archive         *Archive  `json:"archive,omitempty"`
+}
+
+// A Link is the connection from one member to another.
+type Link struct {
+	// Error is empty if the other member responds and accepts new connections.
+	Error     string  `json:"error,omitempty"`
+	RoundTrip float64 `json:"round_trip_ms"` // recent median; 0 if unknown
+}
+
+// Disk describes the file system of the data directory.
+type Disk struct {
+	Free  int64 `json:"free_bytes"`
+	Total int64 `json:"total_bytes"`
+	// Syncs is the number of recent log writes, from which the percentiles are computed.
+	Syncs   int64   `json:"recent_syncs"`
+	SyncP50 float64 `json:"sync_p50_ms"`
+	SyncP99 float64 `json:"sync_p99_ms"`
+	Low     bool    `json:"low"` // free space is below the reserve
+	Hung    bool    `json:"hung"`
+}
+
+// Memory describes the node's memory use, in bytes.
+type Memory struct {
+	Data     int64  `json:"data_bytes"` // what maxmemory limits
+	Resident int64  `json:"resident_bytes"`
+	Max      int64  `json:"maxmemory"` // 0 means no limit
+	Policy   string `json:"policy"`
+	Keys     int64  `json:"keys"`
+}
+
+// Clients counts client connections.
+type Clients struct {
+	Connected int64 `json:"connected"`
+	Blocked   int64 `json:"blocked"`
+	Max       int64 `json:"max"`
+}
+
+// Load describes the node's traffic in the last few seconds. Rates are per second.
+type Load struct {
+	Commands   float64 `json:"commands_per_second"`
+	Errors     float64 `json:"errors_per_second"`
+	OOM        float64 `json:"oom_per_second"`
+	Evictions  float64 `json:"evictions_per_second"`
+	LatencyP50 float64 `json:"latency_p50_ms"`
+	LatencyP99 float64 `json:"latency_p99_ms"`
+}
+
+// Backup is the state of scheduled backups.
+type Backup struct {
+	Every   float64   `json:"every_seconds"`
+	Last    time.Time `json:"last,omitzero"` // the newest backup that the node has seen
+	Running bool      `json:"running"`
+	Failing bool      `json:"failing"`
+}
+
+// Archive is the state of continuous archiving.
+type Archive struct {
+	Index uint64    `json:"index"` // the last archived log index
+	Last  time.Time `json:"last,omitzero"`
+	// Lag is the age of the oldest change that the node has yet to archive.
+	Lag   float64 `json:"lag_seconds"`
+	Error string  `json:"error,omitempty"`
+}
+
+// A HotKey is a key and its access rate across the cluster.
+type HotKey struct {
+	Key   string  // quoted
+	Rate  float64 // accesses per second
+	Share float64 // of all key accesses, from 0 to 1
+}
+
+// A Code identifies a kind of finding. It labels the finding's metric and its runbook entry.
+type Code string
+
+// The codes of all findings.
+const (
+	NoQuorum     Code = "no-quorum"
+	NoLeader     Code = "no-leader"
+	NodeDown     Code = "node-down"
+	NodeRemoved  Code = "node-removed"
+	Partition    Code = "partition"
+	Diverged     Code = "diverged"
+	Lagging      Code = "lagging"
+	SlowEntry    Code = "slow-entry"
+	DiskHung     Code = "disk-hung"
+	DiskSlow     Code = "disk-slow"
+	DiskFull     Code = "disk-full"
+	MemoryFull   Code = "maxmemory"
+	MaxClients   Code = "maxclients"
+	Hot          Code = "hot-key"
+	Certificate  Code = "certificate"
+	Snapshots    Code = "snapshot-failing"
+	Backups      Code = "backup-failing"
+	Archiving    Code = "archive-behind"
+	ImportOpen   Code = "import-open"
+	MixedVersion Code = "mixed-versions"
+	FewVoters    Code = "few-voters"
+)
+
+// Codes lists every code.
+var Codes = []Code{
+	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
+	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ImportOpen, MixedVersion, FewVoters,
+}

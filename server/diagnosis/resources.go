@@ -1,0 +1,213 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+// Thresholds of the findings. The manual's runbook repeats them.
+const (
+	slowSyncMS     = 25 // median; a network volume takes about 1 to 5 ms
+	minSyncs       = 3  // fewer samples say little about a disk
+	nearlyFull     = 0.9
+	certNotice     = 30 * 24 * time.Hour
+	certWarning    = 7 * 24 * time.Hour
+	maxArchiveLag  = 30 // seconds
+	hotKeyShare    = 0.25
+	hotKeyMinRate  = 500 // accesses per second
+	overdueBackups = 2   // periods without a backup
+)
+
+// checkResources reports what one node is running out of.
+func checkResources(n *Node, now time.Time, add func(code Code, severity Severity, cause, next string)) {
+	free := fmt.Sprintf(" has %s of %s free on its disk", bytes(n.Disk.Free), bytes(n.Disk.Total))
+	switch {
+	case n.Disk.Low:
+		add(DiskFull, Warning, free+", less than its reserve; a leader in this state rejects writes", "Free space or grow the volume.")
+	case n.Disk.Total > 0 && float64(n.Disk.Total-n.Disk.Free) > nearlyFull*float64(n.Disk.Total):
+		add(DiskFull, Notice, free, "Free space or grow the volume.")
+	}
+	if c := n.Clients; c.Max > 0 && float64(c.Connected) >= nearlyFull*float64(c.Max) {
+		add(MaxClients, Warning, fmt.Sprintf(" has %d clients, and maxclients is %d", c.Connected, c.Max),
+			"Look for a connection leak with CLIENT LIST, or raise maxclients.")
+	}
+	if n.SnapshotFailing {
+		add(Snapshots, Warning, " cannot write snapshots, so its log keeps growing", "Its log has the error.")
+	}
+	if left := n.Certificate.Sub(now); !n.Certificate.IsZero() && left < certNotice {
+		severity := Notice
+		if left < certWarning {
+			severity = Warning
+		}
+		verb := "expires"
+		if left < 0 {
+			verb = "expired"
+		}
+		add(Certificate, severity,
+			fmt.Sprintf(" has a certificate that %s %s (%s)", verb, humanize.RelTime(n.Certificate, now, "ago", "from now"), n.Certificate.UTC().Format(time.RFC3339)),
+			"Renew it with raftkv certs, and send the node SIGHUP.")
+	}
+}
+
+// checkDiskLatency reports slow disks in one finding, because their effect depends on how many there
+// are: a write waits for the leader's disk and for the fastest majority.
+func (r *Report) checkDiskLatency() {
+	var slow, figures []string
+	voters, slowVoters := 0, 0
+	for _, m := range r.reporting() {
+		isSlow := m.Node.Disk.Syncs >= minSyncs && m.Node.Disk.SyncP50 >= slowSyncMS
+		if isSlow {
+			slow, figures = append(slow, m.ID), append(figures, fmt.Sprintf("%s (%.0f ms)", m.ID, m.Node.Disk.SyncP50))
+		}
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && isSlow {
+			slowVoters++
+		}
+	}
+	if len(slow) == 0 {
+		return
+	}
+	f := Finding{
+		Code: DiskSlow, Severity: Warning, Nodes: slow,
+		Cause: "Slow disk on " + list(figures) + ", by the median time to sync the log. ",
+		Next:  "Look for other I/O on that volume, or an exhausted IOPS quota.",
+	}
+	switch leads := slices.Contains(slow, r.Leader); {
+	case voters-slowVoters < newTopology(r.Members).quorum():
+		f.Cause += "Every write waits for it."
+	case leads:
+		f.Cause += "Every write waits for the leader's disk."
+		f.Next = "Move leadership with raftkv members transfer. " + f.Next
+	default:
+		f.Cause += "Writes do not wait for it unless another node fails."
+	}
+	r.add(f)
+}
+
+// checkMemory reports maxmemory. The leader enforces it, but any node may have relayed the errors.
+func (r *Report) checkMemory() {
+	var mem Memory
+	var rejected, evicted float64
+	for _, m := range r.reporting() {
+		rejected, evicted = rejected+m.Node.Load.OOM, max(evicted, m.Node.Load.Evictions)
+		if m.ID == r.Leader {
+			mem = m.Node.Memory
+		}
+	}
+	if mem.Max == 0 {
+		return
+	}
+	f := Finding{
+		Code: MemoryFull, Severity: Notice,
+		Cause: fmt.Sprintf("The data takes %s, and maxmemory is %s", bytes(mem.Data), bytes(mem.Max)),
+		Next:  "Find the largest keys with raftkv top, raise maxmemory, or set a maxmemory-policy that evicts.",
+	}
+	full := float64(mem.Data) / float64(mem.Max)
+	switch evicts := mem.Policy != "noeviction"; {
+	case rejected > 0 && full >= nearlyFull, !evicts && full >= 1:
+		f.Severity, f.Cause = Warning, f.Cause+": writes are rejected with OOM."
+	case evicted > 0:
+		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", mem.Policy, humanize.CommafWithDigits(evicted, 1))
+		f.Next = "Nothing, if this is a cache. Otherwise raise maxmemory."
+	case !evicts && full >= nearlyFull:
+		f.Cause += ": writes will soon be rejected with OOM."
+	default:
+		return
+	}
+	r.add(f)
+}
+
+// checkBackups reports failing backups and archiving. Any node may take a backup, so only the newest
+// that any node has seen counts.
+func (r *Report) checkBackups() {
+	var failing []string
+	var newest time.Time
+	var period time.Duration
+	for _, m := range r.reporting() {
+		if b := m.Node.Backup; b != nil {
+			period = time.Duration(b.Every * float64(time.Second))
+			if b.Last.After(newest) {
+				newest = b.Last
+			}
+			if b.Failing {
+				failing = append(failing, m.ID)
+			}
+		}
+		if a := m.Node.Archive; a != nil && (a.Error != "" || a.Lag > maxArchiveLag) {
+			cause := fmt.Sprintf("%s is %s behind in archiving changes", m.ID, seconds(a.Lag))
+			if a.Error != "" {
+				cause += " (" + a.Error + ")"
+			}
+			r.add(Finding{
+				Code: Archiving, Severity: Warning, Nodes: []string{m.ID},
+				Cause: cause + ", so recent writes cannot be restored.", Next: "Check the destination of --backup-to: credentials, network and free space.",
+			})
+		}
+	}
+	f := Finding{Code: Backups, Severity: Warning, Nodes: failing, Next: "The nodes' logs have the error. Check the destination of --backup-to."}
+	switch {
+	case len(failing) > 0:
+		f.Cause = "The last scheduled backup failed on " + list(failing) + "."
+	case !newest.IsZero() && r.Time.Sub(newest) > overdueBackups*period+time.Minute:
+		f.Cause = fmt.Sprintf("The newest backup is %s old, but one is due every %s.", seconds(r.Time.Sub(newest).Seconds()), period)
+	default:
+		return
+	}
+	r.add(f)
+}
+
+// checkCluster reports what concerns no single member.
+func (r *Report) checkCluster() {
+	var versions []string
+	importing := false
+	for _, m := range r.Members {
+		switch {
+		case m.Node != nil:
+			versions, importing = append(versions, m.Node.Version), importing || m.Node.ImportOpen
+		case m.Up:
+			versions = append(versions, "an older release that sends no report")
+		}
+	}
+	if importing {
+		r.add(Finding{
+			Code: ImportOpen, Severity: Warning, Cause: "An import is open, so other clients' writes are rejected with READONLY.",
+			Next: "Finish it with raftkv import --cut-over, or abort it; see raftkv help import.",
+		})
+	}
+	if h := r.HotKey; h != nil && h.Share >= hotKeyShare && h.Rate >= hotKeyMinRate {
+		r.add(Finding{
+			Code: Hot, Severity: Notice, Key: h.Key,
+			Cause: fmt.Sprintf("One hot key gets %.0f%% of all accesses, about %s a second.", 100*h.Share, humanize.Comma(int64(h.Rate))),
+			Next:  "If it slows other clients, cache it in the application or split it. raftkv top lists the hottest keys.",
+		})
+	}
+	if slices.Sort(versions); len(slices.Compact(slices.Clone(versions))) > 1 {
+		r.add(Finding{
+			Code: MixedVersion, Severity: Notice, Cause: "The members run different binaries: " + list(slices.Compact(versions)) + ".",
+			Next: "Finish the upgrade, one node at a time.",
+		})
+	}
+	if voters := newTopology(r.Members).voters; voters == 1 || voters == 2 {
+		r.add(Finding{
+			Code: FewVoters, Severity: Notice, Cause: "With fewer than three voters, the cluster stops if one fails.",
+			Next: "Add nodes with raftkv members add.",
+		})
+	}
+}
+
+func bytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+
+// list joins items as in "a, b and c".
+func list(items []string) string {
+	last := len(items) - 1
+	if last < 1 {
+		return strings.Join(items, "")
+	}
+	return strings.Join(items[:last], ", ") + " and " + items[last]
+}

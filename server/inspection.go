@@ -1,0 +1,72 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/stats"
+)
+
+// Inspector returns the source of diagnoses and history. The caller runs it.
+func (s *Server) Inspector() *inspect.Inspector { return s.commands.Inspect }
+
+// newInspector connects an Inspector to the server's counters.
+func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
+	var importing atomic.Bool
+	s.shared.Machine.OnSettings(func(state *system.State) { importing.Store(state.Importing() != system.SharedImport) })
+	await := o.Await
+	if await == nil {
+		await = func(_ context.Context, d time.Duration) { s.sleep(d) }
+	}
+	return inspect.New(inspect.Config{
+		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
+		Counters: func() inspect.Counters { return s.counters(rep) },
+		Describe: func(n *diagnosis.Node) {
+			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()
+			n.Loading = s.shared.Loader != nil && s.shared.Loader.Loading()
+			if o.Schedule != nil {
+				st := o.Schedule.Status()
+				n.Backup = &diagnosis.Backup{Every: o.Schedule.Every.Seconds(), Running: st.Running, Failing: st.Failing}
+				if st.Last != 0 {
+					n.Backup.Last = time.Unix(st.Last, 0)
+				}
+			}
+			if o.Describe != nil {
+				o.Describe(n)
+			}
+		},
+	})
+}
+
+func (s *Server) counters(rep Replicator) inspect.Counters {
+	sh := s.shared
+	c := inspect.Counters{
+		Latency: sh.Stats.DataLatency(),
+		Memory:  diagnosis.Memory{Data: sh.Machine.Bytes(), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
+		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Max: sh.Settings.MaxClients.Load()},
+	}
+	for _, client := range sh.Clients.All() {
+		if client.Blocked() {
+			c.Clients.Blocked++
+		}
+	}
+	codes, counts := sh.Stats.Errors()
+	for _, n := range counts {
+		c.Errors += n
+	}
+	if i := slices.Index(codes, "OOM"); i >= 0 {
+		c.OOM = counts[i]
+	}
+	keys, _ := stats.ReadUnlessStuck(func() bool { return rep.SlowEntry().Index != 0 }, sh.Machine.Stats)
+	c.Evictions = int64(keys.Evicted)
+	for _, db := range keys.Databases {
+		c.Memory.Keys += int64(db.Keys)
+	}
+	return c
+}

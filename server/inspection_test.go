@@ -1,0 +1,62 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/topkeys"
+)
+
+func jsonReply[T any](t *testing.T, s *testServer, words ...string) (v T) {
+	t.Helper()
+	reply, err := resp.Parse([]byte(localDo(t, s, words...)))
+	if err == nil {
+		err = json.Unmarshal(reply.Str, &v)
+	}
+	if err != nil {
+		t.Fatalf("%q: %v in %q", words, err, reply.Str)
+	}
+	return v
+}
+
+func withNodeID(o *Options) { o.NodeID = "node1" }
+
+func TestDoctor(t *testing.T) {
+	s := newTestServer(t, withNodeID)
+	localDo(t, s, "SET", "k", "v")
+	r := jsonReply[diagnosis.Report](t, s, "RAFT.DOCTOR", "JSON")
+	if r.Leader != "node1" || r.Members[0].Node == nil || r.Members[0].Node.Memory.Keys != 1 || r.Members[1].Up {
+		t.Errorf("got %+v", r)
+	}
+	if got := localDo(t, s, "RAFT.DOCTOR"); !strings.Contains(got, r.Summary()) || !strings.Contains(got, "node2 is down") {
+		t.Errorf("got %q", got)
+	}
+	if got := jsonReply[map[string][]inspect.Sample](t, s, "RAFT.INSPECT", "HISTORY", "0"); got["node1"] == nil {
+		t.Errorf("got history %v", got)
+	}
+}
+
+func TestTopKeys(t *testing.T) {
+	s := newTestServer(t, withNodeID)
+	for i := range 2000 {
+		localDo(t, s, "SET", fmt.Sprint("k", i), strings.Repeat("v", i%1000+i/1000))
+		localDo(t, s, "GET", "hot")
+	}
+	localDo(t, s, "RPUSH", "list", strings.Repeat("v", 5000))
+	if hot := jsonReply[topkeys.HotKeys](t, s, "RAFT.INSPECT", "HOTKEYS"); len(hot.Keys) != 1 || hot.Keys[0].Name != `"hot"` {
+		t.Errorf("hot keys: %+v", hot)
+	}
+	var large topkeys.LargeKeys
+	until(t, "the scan has finished", func() bool {
+		large = jsonReply[topkeys.LargeKeys](t, s, "RAFT.INSPECT", "BIGKEYS")
+		return !large.Finished.IsZero()
+	})
+	if large.Scanned != 2001 || len(large.Keys) != topkeys.Count || large.Keys[0].Type != "list" || large.Keys[1].Name != `"k1999"` {
+		t.Errorf("largest keys: %+v", large)
+	}
+}
