@@ -48,6 +48,8 @@ type Config struct {
 	JoinToken string
 	// Network selects the timeouts; empty means "lan".
 	Network Network
+	// LeaderPriority makes a leader yield to this node if its own priority is lower.
+	LeaderPriority int
 	// LeaderWait is how long a request waits for a leader. It should be longer than a
 	// failover.
 	LeaderWait time.Duration

@@ -74,6 +74,7 @@ type Node struct {
 	hints        *leadership.HintCache
 	former       *leadership.FormerCluster
 	transferer   *leadership.Transferer
+	yielder      *leadership.Yielder
 	elector      *failover.Elector
 	clockMonitor *failover.ClockMonitor
 	diskMonitor  *failover.DiskMonitor
@@ -158,7 +159,7 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
-		n.elector.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.elector.Run, n.yielder.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run,

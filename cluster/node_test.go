@@ -41,17 +41,18 @@ type testNode struct {
 	wait           time.Duration // how long to wait for a leader
 	auditEvery     time.Duration // the interval between audits; 0 for no automatic ones
 	network        replica.Network
-	known          bool                  // peers may know the address, so an uninitialized node listens first
-	maxVersion     uint64                // newest supported cluster version; 0 for the default
-	snapshotPolicy *snapshot.Policy      // snapshot policy; nil for the default
-	logs           io.Writer             // nil to print the end of the log if the test fails
-	evictor        func() write.Evictor  // creates the evictor; nil for none
-	hold           *writeHold            // delays disk writes; nil for none
-	diskLatency    time.Duration         // added to each write to the log or the vote
-	logStore       logstore.Kind         // empty for testKind
-	onDial         func(addr string)     // called before each outgoing connection; may be nil
-	onBatch        func()                // called before each entry; may be nil
-	entrySteps     int64                 // work budget of an entry; 0 for the default
+	known          bool                 // peers may know the address, so an uninitialized node listens first
+	maxVersion     uint64               // newest supported cluster version; 0 for the default
+	snapshotPolicy *snapshot.Policy     // snapshot policy; nil for the default
+	logs           io.Writer            // nil to print the end of the log if the test fails
+	evictor        func() write.Evictor // creates the evictor; nil for none
+	hold           *writeHold           // delays disk writes; nil for none
+	diskLatency    time.Duration        // added to each write to the log or the vote
+	logStore       logstore.Kind        // empty for testKind
+	onDial         func(addr string)    // called before each outgoing connection; may be nil
+	onBatch        func()               // called before each entry; may be nil
+	entrySteps     int64                // work budget of an entry; 0 for the default
+	priority       int
 	production     bool                  // use TCP and the default clock, ticker and file sizes
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused        atomic.Int64          // how many got that error
@@ -109,7 +110,7 @@ func (tn *testNode) config(id string, join []string) Config {
 	cfg := Config{
 		NodeID: id, DataDir: tn.dir, RaftAddr: tn.addr, RaftAdvertise: cmp.Or(tn.advertise, tn.addr),
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
-		Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
+		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}

@@ -109,7 +109,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.peers = &peer.Monitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
-		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
+		Network: n.cfg.Network, Ports: n.cfg.Ports, Priority: n.cfg.LeaderPriority, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
 		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)
@@ -124,6 +124,11 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	n.transferer = &leadership.Transferer{
 		State: n.state, Trans: n.trans, Timing: n.timing, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
 		Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
+	}
+	n.yielder = &leadership.Yielder{
+		State: n.state, Tasks: n.tasks, Log: n.log, Priority: n.cfg.LeaderPriority, Leadership: n.leadership,
+		Transferer: n.transferer, Peers: n.peers,
+		Outranked: func() bool { return n.peers.Liveness.Outranks(n.cfg.LeaderPriority) },
 	}
 }
 

@@ -32,6 +32,7 @@ type peerInfo struct {
 	at        time.Time // time of the report, or of the first failed poll if there was none
 	lastIndex uint64
 	ports     api.Ports
+	priority  int
 	oldBinary bool
 }
 
@@ -61,7 +62,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	delete(l.timeouts, id)
 	l.contacts[id] = contact{time.Now(), !p.Diverged}
 	l.stopping[id] = p.Ending
-	t := peerInfo{at: time.Now(), lastIndex: p.Last, oldBinary: p.Ports == nil}
+	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
 	if p.Ports != nil {
 		t.ports = *p.Ports
 	}
@@ -212,6 +213,18 @@ func (l *Liveness) LastContact(id string) (contact, bool) {
 	defer l.mu.Unlock()
 	s, ok := l.contacts[id]
 	return s, ok && time.Since(s.at) < livenessTTL
+}
+
+// Outranks reports whether any responsive member has a leader priority above the given one.
+func (l *Liveness) Outranks(priority int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id := range l.contacts {
+		if l.info[id].priority > priority {
+			return true
+		}
+	}
+	return false
 }
 
 // isStopping reports whether a member has announced a shutdown.

@@ -3,6 +3,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -34,6 +35,7 @@ type Monitor struct {
 	Watchdog *poison.Watchdog
 	Network  replica.Network
 	Ports    api.Ports
+	Priority int
 
 	Disk          *replica.DiskHealth
 	Divergence    Divergence
@@ -62,6 +64,7 @@ type Progress struct {
 	Snapshot    SnapshotState
 	Waits       bool       `json:",omitempty"` // the clone guard has not yet allowed the node to vote
 	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
+	Priority    int        `json:",omitempty"` // for leadership
 	// Busy indicates that the node is applying a slow entry or replaying its log.
 	Busy bool `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
@@ -75,7 +78,7 @@ func (p *Monitor) Progress() Progress {
 		return Progress{Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion, Ports: &p.Ports}
 	}
 	own := Progress{
-		Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
+		Priority: p.Priority, Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
 		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Low() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
@@ -173,16 +176,25 @@ func (p *Monitor) BestSuccessor(ctx context.Context) (id string, progress Progre
 	return PickSuccessor(p.PollVoters(ctx))
 }
 
-// PickSuccessor picks a voter that has not diverged, preferring free disk space and then the
-// longest log.
+// PickSuccessor picks a voter that has not diverged, preferring free disk space, then the
+// highest priority, then the longest log.
 func PickSuccessor(voters map[string]Progress) (best string, bestProgress Progress) {
 	for id, p := range voters {
-		better := best == "" || bestProgress.Short && !p.Short || bestProgress.Short == p.Short && p.Last > bestProgress.Last
+		better := best == "" || bestProgress.Short && !p.Short || bestProgress.Short == p.Short &&
+			cmp.Or(cmp.Compare(p.readyPriority(), bestProgress.readyPriority()), cmp.Compare(p.Last, bestProgress.Last)) > 0
 		if !p.Diverged && better {
 			best, bestProgress = id, p
 		}
 	}
 	return best, bestProgress
+}
+
+// readyPriority is the node's priority, or 0 while a transfer to it would be slow.
+func (p *Progress) readyPriority() int {
+	if p.Busy || p.Waits {
+		return 0
+	}
+	return p.Priority
 }
 
 // PollAll polls all other members concurrently and records the results.

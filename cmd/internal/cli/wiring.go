@@ -38,7 +38,7 @@ func (p *process) openNode() (err error) {
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken),
-		RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
+		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
 	var netErr *net.OpError
 	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &netErr) {

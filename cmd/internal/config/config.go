@@ -50,6 +50,7 @@ type Config struct {
 	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
 	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
+	LeaderPriority    uint8         `group:"clients" default:"0" placeholder:"0-255" help:"Preference for this node as the leader. A leader transfers leadership to a healthy voter with a higher priority within about 10 seconds."`
 	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer the environment or the config file: flags are visible to other local users."`
 	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"With yes, a node without a password refuses non-loopback listen addresses and remote clients."`
 	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"Maximum number of concurrent Redis clients. The same limit applies separately to HTTP clients."`
