@@ -19,6 +19,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
@@ -27,8 +28,9 @@ const (
 	caDays = 3650
 	// backdate is subtracted from a certificate's start time, to allow for clock skew between
 	// machines.
-	backdate = 5 * time.Minute
-	caName   = "ca"
+	backdate     = 5 * time.Minute
+	caName       = "ca"
+	clientPrefix = "client-"
 )
 
 // GenerateOptions specifies the certificates that Generate creates.
@@ -61,10 +63,9 @@ func Generate(o GenerateOptions) (paths []string, err error) {
 			return nil, err
 		}
 	}
-	end := now.AddDate(0, 0, o.Days)
-	if end.After(ca.cert.NotAfter) {
-		return nil, fmt.Errorf("the CA expires on %s, in less than the requested %d days: reduce --days, or create a new CA in another --dir",
-			ca.cert.NotAfter.UTC().Format(time.DateOnly), o.Days)
+	end, err := ca.expiryAfter(now, o.Days)
+	if err != nil {
+		return nil, err
 	}
 	for _, id := range o.Nodes {
 		t := template(id, now, end)
@@ -78,7 +79,7 @@ func Generate(o GenerateOptions) (paths []string, err error) {
 	for _, name := range o.Clients {
 		t := template(name, now, end)
 		t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-		if err := w.sign("client-"+name, t, ca); err != nil {
+		if err := w.sign(clientPrefix+name, t, ca); err != nil {
 			return nil, err
 		}
 	}
@@ -86,8 +87,19 @@ func Generate(o GenerateOptions) (paths []string, err error) {
 }
 
 type authority struct {
-	cert *x509.Certificate
-	key  crypto.Signer
+	cert    *x509.Certificate
+	key     crypto.Signer
+	trusted []*x509.Certificate // all of ca.crt, including cert
+}
+
+// expiryAfter returns the expiry of a certificate that is valid for the given number of days.
+func (ca *authority) expiryAfter(now time.Time, days int) (time.Time, error) {
+	end := now.AddDate(0, 0, days)
+	if end.After(ca.cert.NotAfter) {
+		return end, fmt.Errorf("the CA expires on %s, in less than the requested %d days: reduce --days, or replace the CA with --rotate-ca",
+			ca.cert.NotAfter.UTC().Format(time.DateOnly), days)
+	}
+	return end, nil
 }
 
 // loadCA returns the CA in dir, or nil if there is none.
@@ -109,26 +121,29 @@ func loadCA(dir string) (*authority, error) {
 	if certPEM == nil || keyPEM == nil {
 		return nil, fmt.Errorf("invalid CA: %s and %s must both be PEM files", certPath, keyPath)
 	}
-	cert, err := x509.ParseCertificate(certPEM.Bytes)
+	trusted, err := readCertificates(certPath)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", certPath, err)
+		return nil, err
 	}
 	key, err := x509.ParsePKCS8PrivateKey(keyPEM.Bytes)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", keyPath, err)
 	}
 	signer, ok := key.(crypto.Signer)
-	public, comparable := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
-	if !ok || !cert.IsCA || !comparable || !public.Equal(signer.Public()) {
-		return nil, fmt.Errorf("invalid CA: %s and %s must be a CA certificate and its private key", certPath, keyPath)
+	for _, cert := range trusted {
+		public, comparable := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+		if ok && cert.IsCA && comparable && public.Equal(signer.Public()) {
+			return &authority{cert, signer, trusted}, nil
+		}
 	}
-	return &authority{cert, signer}, nil
+	return nil, fmt.Errorf("invalid CA: %s and %s must be a CA certificate and its private key", certPath, keyPath)
 }
 
 // writer buffers files so that none is written until all are generated.
 type writer struct {
-	dir   string
-	files []file
+	dir     string
+	replace bool // existing files may be replaced
+	files   []file
 }
 
 type file struct {
@@ -152,7 +167,7 @@ func (w *writer) makeCA(now time.Time) (*authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &authority{cert, key}, w.add(caName, der, key)
+	return &authority{cert: cert, key: key}, w.add(caName, der, key)
 }
 
 // sign generates a key and a certificate signed by ca.
@@ -174,12 +189,12 @@ func (w *writer) add(name string, der []byte, key *ecdsa.PrivateKey) error {
 		return err
 	}
 	for _, f := range []file{
-		{name + ".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})},
+		{name + ".crt", encodeCertificate(der)},
 		{name + ".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})},
 	} {
 		f.name = filepath.Join(w.dir, f.name)
-		if _, err := os.Lstat(f.name); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s already exists: remove it first, or choose another --dir", f.name)
+		if _, err := os.Lstat(f.name); !w.replace && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s already exists: replace it with --renew, or choose another --dir", f.name)
 		}
 		if slices.ContainsFunc(w.files, func(other file) bool { return other.name == f.name }) {
 			return fmt.Errorf("duplicate output file %s: give each certificate a different name", f.name)
@@ -191,13 +206,8 @@ func (w *writer) add(name string, der []byte, key *ecdsa.PrivateKey) error {
 
 func (w *writer) flush() (paths []string, err error) {
 	for _, f := range w.files {
-		out, err := os.OpenFile(f.name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
+		if err := atomicfile.Write(f.name, f.text); err != nil {
 			return paths, err
-		}
-		_, err = out.Write(f.text)
-		if err := errors.Join(err, out.Close()); err != nil {
-			return paths, fmt.Errorf("%s: %w", f.name, err)
 		}
 		paths = append(paths, f.name)
 	}

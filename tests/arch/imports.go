@@ -98,7 +98,7 @@ var rules = []rule{
 	{"server/internal/*", with(requestPath, "server/internal/*", "server/latency", "server/slowlog", "server/stats")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}},
-	{"server/certs", []string{"resp/rawconn", "cluster/sys/uring", "server/textfile"}},
+	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
 	{"server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/tracking")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},

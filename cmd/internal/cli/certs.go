@@ -22,7 +22,17 @@ func runCerts(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	paths, err := certs.Generate(certs.GenerateOptions{Dir: cfg.Dir, Nodes: cfg.NodeIDs, Hosts: cfg.Hosts, Clients: cfg.Clients, Days: cfg.Days})
+	var paths []string
+	switch o := (certs.GenerateOptions{Dir: cfg.Dir, Nodes: cfg.NodeIDs, Hosts: cfg.Hosts, Clients: cfg.Clients, Days: cfg.Days}); {
+	case cfg.Renew:
+		paths, err = certs.Renew(o)
+	case cfg.RotateCA:
+		paths, err = certs.RotateCA(cfg.Dir)
+	case cfg.RetireCA:
+		paths, err = certs.RetireCA(cfg.Dir)
+	default:
+		paths, err = certs.Generate(o)
+	}
 	if err != nil {
 		return err
 	}
