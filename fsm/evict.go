@@ -179,11 +179,25 @@ func (c *Candidates) Named(ps []entry.Proposal, fn func(Candidate)) {
 	}
 }
 
-// SetAccessStats sets the source of the idle times and access frequencies that reads report.
-func (m *Machine) SetAccessStats(u keyspace.AccessStats) {
+// Usage holds the IDLETIME and FREQ options of RESTORE.
+type Usage = keyspace.Usage
+
+// An AccessTracker keeps a node's key access statistics. Its methods are called under the Machine's
+// lock, and must not block or call the Machine.
+type AccessTracker interface {
+	keyspace.AccessStats
+	keyspace.AccessLog
+	// Applied reports the latest key version after each entry and each restored snapshot.
+	Applied(version uint64)
+}
+
+// TrackAccess sets the source of the idle times and access frequencies that reads report.
+func (m *Machine) TrackAccess(t AccessTracker) {
 	m.mu.Lock()
-	m.access = u
-	m.mu.Unlock()
+	defer m.mu.Unlock()
+	m.access = t
+	m.keys.SetAccessLog(t)
+	t.Applied(m.keys.Counter())
 }
 
 // Victims is the inverse of Evict. p must satisfy IsEviction. The returned keys alias p.

@@ -34,9 +34,9 @@ type Machine struct {
 	// Node-local state.
 	observers observers
 	changes   changeWriter
-	access    keyspace.AccessStats
-	prefetch  prefetcher  // empty between entries
-	recorder  resp.Writer // records replies for deduplication
+	access    AccessTracker // may be nil
+	prefetch  prefetcher    // empty between entries
+	recorder  resp.Writer   // records replies for deduplication
 
 	expired, evicted uint64
 	evictedBytes     int64 // see BytesBeforeEviction
@@ -61,6 +61,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.keys = keys
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))
+	m.keys.SetAccessLog(m.access)
 	m.cache.clear()
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)
@@ -79,6 +80,9 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	}
 	if end, hasDue := m.dedup.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
+	}
+	if m.access != nil {
+		m.access.Applied(m.keys.Counter())
 	}
 	m.observers.deliverEvents(at, state)
 	next := &published{

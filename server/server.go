@@ -133,6 +133,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	}
 	m.OnNotifications(o.Notify, s.shared.Notify.Enqueue)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
+	s.shared.Evictor.Join(rep, o.Queries)
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)
 	s.commands.Exports.ShareFiles(o.Backups.Slots())

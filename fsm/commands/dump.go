@@ -134,10 +134,11 @@ var declRestoreAsking = Command{
 	LegacySteps: legacyRestore,
 }
 
-type restoreOptions struct{ replace, absolute bool }
+type restoreOptions struct {
+	replace, absolute bool
+	usage             keyspace.Usage
+}
 
-// cmdRestore implements RESTORE. It accepts but ignores IDLETIME and FREQ, because access
-// statistics are not part of the replicated state.
 func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	opts, err := parseRestoreOptions(args)
 	if err != nil {
@@ -173,6 +174,7 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	} else {
 		t.Set(args[1], value, deadline)
 	}
+	t.SetUsage(args[1], opts.usage)
 	if replaces { // Redis deletes the old value first
 		t.Notify(keyspace.Creations, "new", args[1])
 	}
@@ -292,7 +294,8 @@ func restoreSteps(o *rdb.Object) (steps int) {
 }
 
 func parseRestoreOptions(args Args) (opts restoreOptions, err error) {
-	idle, freq := false, false
+	u := &opts.usage
+	u.IdleSeconds, u.Frequency = -1, -1
 	for i := 4; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch {
@@ -300,12 +303,12 @@ func parseRestoreOptions(args Args) (opts restoreOptions, err error) {
 			opts.replace = true
 		case is(args[i], "ABSTTL"):
 			opts.absolute = true
-		case is(args[i], "IDLETIME") && more && !freq:
+		case is(args[i], "IDLETIME") && more && u.Frequency < 0:
 			i++
-			idle, err = true, checkRange(args[i], math.MaxInt64, resp.ErrRestoreIdle)
-		case is(args[i], "FREQ") && more && !idle:
+			u.IdleSeconds, err = parseUpTo(args[i], math.MaxInt64, resp.ErrRestoreIdle)
+		case is(args[i], "FREQ") && more && u.IdleSeconds < 0:
 			i++
-			freq, err = true, checkRange(args[i], math.MaxUint8, resp.ErrRestoreFreq)
+			u.Frequency, err = parseUpTo(args[i], math.MaxUint8, resp.ErrRestoreFreq)
 		default:
 			err = resp.ErrSyntax
 		}
@@ -316,14 +319,13 @@ func parseRestoreOptions(args Args) (opts restoreOptions, err error) {
 	return opts, nil
 }
 
-// checkRange checks that arg is an integer in [0, hi]. It returns errRange for an integer outside
-// that range.
-func checkRange(arg []byte, hi int64, errRange resp.Error) error {
+// parseUpTo parses an integer in [0, hi]. It returns errRange for an integer outside that range.
+func parseUpTo(arg []byte, hi int64, errRange resp.Error) (int64, error) {
 	n, err := parseInt(arg)
 	if err == nil && (n < 0 || n > hi) {
 		err = errRange
 	}
-	return err
+	return n, err
 }
 
 // restoreGrowth estimates the memory that RESTORE adds. A string need not be decoded, because its

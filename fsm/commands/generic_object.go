@@ -64,12 +64,13 @@ var declObjectFreq = Command{
 
 // cmdObjectFreq replies from this node's local access statistics.
 func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
-	if _, ok := getNoNotify(v, args[2]); !ok {
+	e, ok := getNoNotify(v, args[2])
+	if !ok {
 		w.Null()
 		return nil
 	}
 	if v.Access != nil {
-		if n, ok := v.Access.Frequency(v.DB(), args[2]); ok {
+		if n, ok := v.Access.Frequency(v.DB(), args[2], v.WriteVersion(e)); ok {
 			w.Int(n)
 			return nil
 		}
@@ -84,17 +85,17 @@ var declObjectIdleTime = Command{
 	Read:    cmdObjectIdleTime,
 }
 
-// cmdObjectIdleTime replies from this node's local access statistics. Without statistics it replies
-// 0, so that clients do not delete a key that is still in use.
+// cmdObjectIdleTime replies from this node's access statistics. Where the reply must be the same on
+// all replicas it is 0, so that clients do not delete a key that is still in use.
 func cmdObjectIdleTime(v *keyspace.View, args Args, w *resp.Writer) error {
-	if _, ok := getNoNotify(v, args[2]); !ok {
+	e, ok := getNoNotify(v, args[2])
+	if !ok {
 		w.Null()
 		return nil
 	}
 	var idle int64
 	if v.Access != nil {
-		idle, _ = v.Access.Idle(v.DB(), args[2])
-		if _, counts := v.Access.Frequency(v.DB(), args[2]); counts {
+		if idle, ok = v.Access.Idle(v.DB(), args[2], v.WriteVersion(e)); !ok {
 			return resp.ErrLFU
 		}
 	}

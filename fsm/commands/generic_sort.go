@@ -452,6 +452,7 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 	key := make([]byte, 0, star+len(member)+len(tail))
 	key = bigcopy.Append(bigcopy.Append(bigcopy.Append(key, pattern[:star]), member), tail)
 	v.Spend(changeSteps + 3*hashSteps(key))
+	v.MarkUsed(key)
 	if field != nil {
 		h, err := keyspace.FindHash(v, key)
 		if err != nil {

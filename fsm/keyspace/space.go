@@ -51,11 +51,12 @@ type Space struct {
 	written int
 	shared  int
 	// The remaining fields collect output for observers, and are zero if there are none.
-	events   *Events
-	signals  *Signals
-	notified *Events
-	classes  Class
-	effects  *Effects
+	events    *Events
+	signals   *Signals
+	notified  *Events
+	classes   Class
+	effects   *Effects
+	accessLog AccessLog
 }
 
 type database struct {

@@ -55,13 +55,6 @@ type Cache interface {
 	Put(version, n uint64)
 }
 
-// AccessStats reports how keys were used. ok is false if the eviction policy does not track that
-// statistic.
-type AccessStats interface {
-	Idle(db int, key []byte) (seconds int64, ok bool)
-	Frequency(db int, key []byte) (n int64, ok bool)
-}
-
 // data returns the database. Do not cache the result: FLUSHDB and SWAPDB replace it.
 func (v *View) data() *database { return v.space.dbs[v.index] }
 

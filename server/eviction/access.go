@@ -10,27 +10,30 @@ import (
 
 // accessTable is a lock-free, set-associative table of key access statistics. A key's hash selects
 // a row, and a tag from the same hash identifies its record in that row. A full row replaces its
-// least used record. Capacity is at least twice the key count, so a key that is deleted and soon
-// recreated keeps its history.
+// least used record. Concurrent updates of one row may be lost.
 type accessTable struct {
-	epoch time.Time
 	rows  []row
-	shift int // the top bits of the hash select the row
+	shift int    // the top bits of the hash select the row
+	since uint32 // the tick at which recording began
 }
 
-// row is one set of the table. Its eight records fill a cache line.
-type row [8]atomic.Uint64
+// row is one set of the table, and fills a cache line.
+type row struct {
+	records [7]atomic.Uint64
+	// dropped is the most recently used record that the row has replaced. No key without a record
+	// was accessed later.
+	dropped atomic.Uint64
+}
 
 const (
-	minRows = 1 << 9
-	tick    = 10 * time.Millisecond // 32 bits of ticks span more than a year
+	rowSlots   = 8 // 8-byte words per row
+	minRowBits = 9
+	tick       = 10 * time.Millisecond // 32 bits of ticks span more than a year
 )
 
 // record packs a key's statistics, from the high bits down: a 24-bit hash tag, the 32-bit tick of
-// the last access, and the 8-bit LFU counter.
+// the last access, and the 8-bit LFU counter. The zero record marks an empty slot.
 type record uint64
-
-const tagBits = 24
 
 func newRecord(tag uint64, at, count uint32) record {
 	return record(tag<<40 | uint64(at)<<8 | uint64(count))
@@ -38,6 +41,21 @@ func newRecord(tag uint64, at, count uint32) record {
 func (m record) tag() uint64   { return uint64(m) >> 40 }
 func (m record) at() uint32    { return uint32(m >> 8) }
 func (m record) count() uint32 { return uint32(m & 255) }
+
+// splitBits is half the size of a tag. The upper half repeats the hash bits that select a row in
+// larger tables, so that a record can be moved to its row when the table grows.
+const splitBits = 12
+
+// tagOf returns the nonzero tag of a hash.
+func tagOf(h uint64) uint64 {
+	return h<<minRowBits>>(64-splitBits)<<splitBits | h&(1<<splitBits-1) | 1
+}
+
+var seed = maphash.MakeSeed()
+
+func hashKey(db int, key []byte) uint64 {
+	return maphash.Bytes(seed, key) ^ uint64(db)*0x9e3779b97f4a7c15
+}
 
 // maxAhead is the furthest, in ticks, that a record's access time can be ahead of the caller's
 // clock. A larger difference is treated as a time in the past.
@@ -53,72 +71,116 @@ func (m record) idle(at uint32) uint32 {
 	return at - m.at()
 }
 
-func newAccessTable(keys int, now time.Time) *accessTable {
-	n := max(minRows, 4*keys/len(row{}))
-	log := bits.Len(uint(n - 1))
-	return &accessTable{epoch: now, rows: make([]row, 1<<log), shift: 64 - log}
+// newAccessTable returns a table with at least the given number of slots.
+func newAccessTable(slots int, since uint32) *accessTable {
+	log := max(minRowBits, bits.Len(uint(max(slots-1, 0)/rowSlots)))
+	return &accessTable{rows: make([]row, 1<<log), shift: 64 - log, since: since}
 }
 
-// grown returns a table large enough for the given number of keys, which may be u itself.
-func (u *accessTable) grown(keys int) *accessTable {
-	if 2*keys <= len(u.rows)*len(row{}) {
-		return u
-	}
-	next := newAccessTable(keys, u.epoch)
-	for i, each := 0, len(next.rows)/len(u.rows); i < len(next.rows); i++ {
-		for j := range next.rows[i] { // records copied into the wrong row are eventually replaced
-			next.rows[i][j].Store(u.rows[i/each][j].Load())
-		}
-	}
-	return next
+func (u *accessTable) slots() int        { return len(u.rows) * rowSlots }
+func (u *accessTable) row(h uint64) *row { return &u.rows[h>>u.shift] }
+
+// find returns the record of a hash, or 0.
+func (u *accessTable) find(h uint64) record {
+	m, _ := u.row(h).find(tagOf(h))
+	return m
 }
 
-var seed = maphash.MakeSeed()
-
-// find returns a key's row, tag, record and index in the row. The index is -1 if there is no
-// record.
-func (u *accessTable) find(db int, key []byte) (r *row, tag uint64, m record, at int) {
-	h := maphash.Bytes(seed, key) ^ uint64(db)*0x9e3779b97f4a7c15
-	r, tag = &u.rows[h>>u.shift], h&(1<<tagBits-1)|1 // tags are nonzero, because a zero record marks an empty slot
-	for i := range r {
-		if m := record(r[i].Load()); m.tag() == tag {
-			return r, tag, m, i
-		}
+// idle returns the ticks since the last access to a hash. If the table has dropped its record, or
+// never had one, the result is a lower bound.
+func (u *accessTable) idle(h uint64, at uint32) uint32 {
+	if m := u.find(h); m != 0 {
+		return m.idle(at)
 	}
-	return r, tag, 0, -1
+	idle := at - u.since
+	if m := record(u.row(h).dropped.Load()); m != 0 {
+		idle = min(idle, m.idle(at))
+	}
+	return idle
 }
 
-// touch records an access. Concurrent updates may be lost.
-func (u *accessTable) touch(db int, key []byte, now time.Time, f scorer) {
-	r, tag, m, i := u.find(db, key)
-	at := u.ticks(now)
-	count := uint32(initialCounter)
-	if i >= 0 {
+// touch records an access. It reports whether that added a record to a row that is filling up.
+func (u *accessTable) touch(h uint64, at uint32, f scorer) (crowded bool) {
+	r, tag := u.row(h), tagOf(h)
+	m, i := r.find(tag)
+	if m == 0 {
+		return r.put(newRecord(tag, at, initialCounter), at, f) >= len(r.records)/2
+	}
+	count := m.count()
+	if f.LFU {
 		count = f.increment(f.decayed(m, at))
-	} else {
-		i = r.leastUsed(at, f)
 	}
 	if next := newRecord(tag, at, count); next != m { // avoid needless cache line invalidation
-		r[i].Store(uint64(next))
+		r.records[i].Store(uint64(next))
+	}
+	return false
+}
+
+// copyTo copies the records used in the last maxIdle ticks to a larger table.
+func (u *accessTable) copyTo(next *accessTable, maxIdle, at uint32, f scorer) {
+	// A record's tag tells the first known bits of the row number that u lacks. In huge tables it
+	// is copied to all rows that remain possible, where the wrong copies are eventually replaced.
+	used, added := 64-u.shift-minRowBits, u.shift-next.shift
+	known := min(added, max(0, splitBits-used))
+	for i := range u.rows {
+		children := next.rows[i<<added:][:1<<added]
+		if m := record(u.rows[i].dropped.Load()); m != 0 {
+			for j := range children {
+				children[j].drop(m, at)
+			}
+		}
+		for j := range u.rows[i].records {
+			m := record(u.rows[i].records[j].Load())
+			if m == 0 || m.idle(at) > maxIdle {
+				continue
+			}
+			first := 0
+			if known > 0 {
+				first = int(m.tag()>>(2*splitBits-used-known)) & (1<<known - 1) << (added - known)
+			}
+			for k := range 1 << (added - known) {
+				r := &children[first+k]
+				if old, _ := r.find(m.tag()); old == 0 || m.idle(at) < old.idle(at) {
+					r.put(m, at, f)
+				}
+			}
+		}
 	}
 }
 
-// chooseLeastUsed returns the index of the record to replace.
-func (r *row) leastUsed(at uint32, f scorer) int {
-	best, worst := 0, uint64(0)
-	for i := range r {
-		m := record(r[i].Load())
-		if m == 0 {
-			return i
-		}
-		if s := f.score(m, at); s >= worst {
-			best, worst = i, s
+// find returns the record with a tag and its index. If there is none, it returns 0 and the number
+// of records.
+func (r *row) find(tag uint64) (m record, i int) {
+	for i := range r.records {
+		if m := record(r.records[i].Load()); m == 0 || m.tag() == tag {
+			return m, i
 		}
 	}
-	return best
+	return 0, len(r.records)
 }
 
-func (u *accessTable) ticks(now time.Time) uint32 { return uint32(now.Sub(u.epoch) / tick) }
+// put stores m, and returns the result of find for its tag. A full row drops its least used record.
+func (r *row) put(m record, at uint32, f scorer) int {
+	_, found := r.find(m.tag())
+	i := found
+	if i == len(r.records) {
+		worst := uint64(0)
+		for j := range r.records {
+			if s := f.score(record(r.records[j].Load()), at); s >= worst {
+				i, worst = j, s
+			}
+		}
+		r.drop(record(r.records[i].Load()), at)
+	}
+	r.records[i].Store(uint64(m))
+	return found
+}
+
+func (r *row) drop(m record, at uint32) {
+	if old := record(r.dropped.Load()); old == 0 || m.idle(at) < old.idle(at) {
+		r.dropped.Store(uint64(m))
+	}
+}
 
 // scorer updates and compares access statistics. It uses Redis's logarithmic LFU counter, which
 // grows probabilistically according to Factor (lfu-log-factor) and drops by one for every Decay

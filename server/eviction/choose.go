@@ -29,7 +29,7 @@ func (s *selection) run() {
 	switch {
 	case s.policy.ttl:
 		s.chooseByExpiry(false)
-	case s.access != nil:
+	case s.policy.ranks():
 		s.chooseLeastUsed()
 	default:
 		s.chooseRandom()
@@ -124,8 +124,7 @@ func (s *selection) chooseLeastUsed() {
 }
 
 func (s *selection) score(v fsm.Victim) uint64 {
-	_, _, m, _ := s.access.find(v.DB, v.Key)
-	return s.scorer().score(m, s.access.ticks(s.now))
+	return s.scorer().score(s.recordOf(s.access, v, s.now), s.ticks(s.now))
 }
 
 // popBest pops the best pooled key that still exists and has not been accessed since it was sampled.
@@ -136,7 +135,7 @@ func (s *selection) popBest() (fsm.Candidate, bool) {
 			return fsm.Candidate{}, false
 		}
 		c, found := s.keys.Find(v.DB, v.Key)
-		if found && !s.chosen[c.Version] && s.score(v) >= score {
+		if found && !s.chosen[c.Version] && s.score(c.Victim) >= score {
 			return c, true
 		}
 	}

@@ -1,6 +1,6 @@
 // Package eviction chooses the keys that the leader evicts under maxmemory-policy, and tracks key
-// accesses for that purpose. Access statistics are node-local and not persisted; only the chosen
-// keys go into the log.
+// accesses for that purpose and for OBJECT IDLETIME. Access statistics are node-local and not
+// persisted; only the chosen keys go into the log.
 package eviction
 
 import (
@@ -23,7 +23,14 @@ type Evictor struct {
 	settings *settings.Settings
 	now      func() time.Time
 	policy   atomic.Pointer[policy]
-	access   atomic.Pointer[accessTable] // nil unless the policy is LRU or LFU
+	cluster  Cluster     // nil before Join
+	queries  api.Queries // nil before Join
+
+	epoch      time.Time // the start of the clock that access and writes use
+	access     atomic.Pointer[accessTable]
+	writes     writeClock
+	growing    atomic.Bool   // a goroutine is resizing access
+	nextGrowth atomic.Uint32 // the earliest tick at which to start another
 
 	// The remaining fields are used only by Plan.
 	budget api.Budget // memory budget of the previous log entry
@@ -38,6 +45,8 @@ type policy struct {
 	evicts, volatile, lru, lfu, ttl bool
 }
 
+func (p *policy) ranks() bool { return p.lru || p.lfu }
+
 func parsePolicy(name string) *policy {
 	return &policy{
 		name: name, evicts: name != system.NoEviction, volatile: strings.HasPrefix(name, "volatile-"),
@@ -47,9 +56,9 @@ func parsePolicy(name string) *policy {
 
 // New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
-	e := &Evictor{machine: m, settings: s, now: now, chosen: make(map[uint64]bool)}
+	e := &Evictor{machine: m, settings: s, now: now, epoch: now(), chosen: make(map[uint64]bool)}
 	m.OnSettings(e.updatePolicy)
-	m.SetAccessStats(e)
+	m.TrackAccess(e)
 	return e
 }
 
@@ -67,51 +76,13 @@ func (e *Evictor) updatePolicy(state *system.State) {
 	// Do not evict during an exclusive import: the import could later modify an evicted key and
 	// thereby recreate only part of it.
 	p.evicts = p.evicts && state.Importing() == system.SharedImport
-	if old := e.policy.Swap(p); old != nil && *old == *p {
-		return
-	}
-	e.access.Store(nil)
-	if p.lru || p.lfu {
-		e.access.Store(newAccessTable(0, e.now()))
+	if old := e.policy.Swap(p); old == nil || old.lfu != p.lfu { // the counters are kept only under LFU
+		e.access.Store(newAccessTable(0, e.ticks(e.now())))
 	}
 }
 
 // Policy returns the effective maxmemory-policy.
 func (e *Evictor) Policy() string { return e.policy.Load().name }
-
-// TracksAccess reports whether the policy needs access statistics.
-func (e *Evictor) TracksAccess() bool { return e.access.Load() != nil }
-
-// Used records an access to a key.
-func (e *Evictor) Used(db int, key []byte) {
-	if u := e.access.Load(); u != nil {
-		u.touch(db, key, e.now(), e.scorer())
-	}
-}
-
-func (e *Evictor) scorer() scorer {
-	return scorer{Factor: e.settings.LFUFactor.Load(), Decay: e.settings.LFUDecay.Load(), LFU: e.policy.Load().lfu}
-}
-
-// Idle returns the seconds since a key was last accessed. ok is false unless the policy is LRU.
-func (e *Evictor) Idle(db int, key []byte) (seconds int64, ok bool) {
-	u := e.access.Load()
-	if u == nil || e.policy.Load().lfu {
-		return 0, false
-	}
-	_, _, m, _ := u.find(db, key)
-	return int64(time.Duration(m.idle(u.ticks(e.now()))) * tick / time.Second), true
-}
-
-// Frequency returns a key's LFU counter. ok is false unless the policy is LFU.
-func (e *Evictor) Frequency(db int, key []byte) (n int64, ok bool) {
-	u := e.access.Load()
-	if u == nil || !e.policy.Load().lfu {
-		return 0, false
-	}
-	_, _, m, _ := u.find(db, key)
-	return int64(e.scorer().decayed(m, u.ticks(e.now()))), true
-}
 
 // EvictsAny reports whether the policy may evict any key, with or without a TTL. If so, writes are
 // always admitted.
@@ -145,16 +116,3 @@ func (e *Evictor) excess() int64 {
 
 // Overfull reports whether the keyspace exceeds maxmemory and has evictable keys.
 func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.CanEvict() }
-
-// grow resizes the access table to fit the keyspace.
-func (e *Evictor) grow(u *accessTable, c *fsm.Candidates) *accessTable {
-	keys := 0
-	for db := range fsm.Databases {
-		keys += c.Len(db, false)
-	}
-	next := u.grown(keys)
-	if next != u && !e.access.CompareAndSwap(u, next) { // the policy changed concurrently
-		return u
-	}
-	return next
-}

@@ -314,11 +314,11 @@ func TestIdleAndFrequency(t *testing.T) {
 	r.do("SET", "b", "1")
 	r.now = r.now.Add(10 * time.Second)
 	for key, want := range map[string]int64{"a": 100, "b": 10} {
-		if got, ok := r.e.Idle(0, []byte(key)); got != want || !ok {
-			t.Errorf("%s was idle for %d s, %v, want %d", key, got, ok, want)
+		if got := r.object("IDLETIME", key); got != want {
+			t.Errorf("%s was idle for %d s, want %d", key, got, want)
 		}
 	}
-	if _, ok := r.e.Frequency(0, []byte("a")); ok {
+	if _, ok := r.e.Frequency(0, []byte("a"), 0); ok {
 		t.Error("Frequency succeeded under an LRU policy")
 	}
 	r.policy("volatile-lfu")
@@ -327,7 +327,7 @@ func TestIdleAndFrequency(t *testing.T) {
 	}
 	r.e.Used(0, []byte("b"))
 	frequency := func(key string) int64 {
-		n, ok := r.e.Frequency(0, []byte(key))
+		n, ok := r.e.Frequency(0, []byte(key), 0)
 		if !ok {
 			t.Error("Frequency failed under an LFU policy")
 		}
@@ -341,12 +341,8 @@ func TestIdleAndFrequency(t *testing.T) {
 	if got := frequency("a"); got != before-3 {
 		t.Errorf("three minutes later the counter is %d, was %d", got, before)
 	}
-	if _, ok := r.e.Idle(0, []byte("a")); ok {
+	if _, ok := r.e.Idle(0, []byte("a"), 0); ok {
 		t.Error("Idle succeeded under an LFU policy")
-	}
-	r.policy(system.NoEviction)
-	if _, ok := r.e.Idle(0, []byte("a")); ok || r.e.TracksAccess() {
-		t.Error("accesses are tracked although the policy does not need them")
 	}
 }
 

@@ -77,22 +77,20 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 // choose returns up to maxKeys victims, enough to free the needed number of bytes, and their total
 // size. It never chooses a key that a proposal in spared accesses.
 func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
-	u := e.access.Load()
-	if need <= 0 && u == nil {
+	if e.RanksByAccess() && e.growing.CompareAndSwap(false, true) {
+		e.grow()
+		e.growing.Store(false)
+	}
+	if need <= 0 {
 		return nil, 0
 	}
 	e.machine.WithCandidates(func(c *fsm.Candidates) {
-		if u != nil {
-			u = e.grow(u, c)
-		}
-		if need > 0 {
-			c.Draw = rand.Uint64
-			s := selection{Evictor: e, keys: c, policy: e.policy.Load(), access: u, now: e.now(), need: need, maxVictims: maxKeys}
-			clear(e.chosen)
-			c.Named(spared, func(key fsm.Candidate) { e.chosen[key.Version] = true })
-			s.run()
-			victims, size = s.victims, need-s.need
-		}
+		c.Draw = rand.Uint64
+		s := selection{Evictor: e, keys: c, policy: e.policy.Load(), access: e.access.Load(), now: e.now(), need: need, maxVictims: maxKeys}
+		clear(e.chosen)
+		c.Named(spared, func(key fsm.Candidate) { e.chosen[key.Version] = true })
+		s.run()
+		victims, size = s.victims, need-s.need
 	})
 	return victims, size
 }

@@ -9,6 +9,7 @@ import (
 // Add returns an error, and writes no reply, if the command does not fit under maxmemory.
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
+	b.orderUsage(decl, args)
 	reserved, err := b.memory.Admit(db, decl, args)
 	if err != nil && !b.isDuplicate(db, args, b.Credentials) {
 		return err
@@ -31,6 +32,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
+	b.adoptNoTouch()
 	var reserved int64
 	if t.denyOOM {
 		var err error

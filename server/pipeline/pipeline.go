@@ -4,6 +4,7 @@
 //
 //	admit.go    check maxmemory and append the command to the Batch
 //	batch.go    at Flush, decide where the batch runs
+//	access.go   record the keys that it uses
 //	propose.go  build proposals, submit them to the log and wait for the results
 //	reply.go    write the replies
 //	record.go   update statistics and feed MONITOR
@@ -135,4 +136,7 @@ type env struct {
 	memory    admission.Gate
 	reading   api.Reading   // how the last read was served
 	positions []spec.KeyPos // scratch space
+	// usagePending is set if a batched command reports or sets a key's access statistics.
+	usagePending bool
+	noTouch      bool // CLIENT NO-TOUCH, as of the batched commands
 }

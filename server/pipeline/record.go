@@ -157,37 +157,3 @@ func (e *env) feedMonitors(items []item) {
 		}
 	}
 }
-
-// touchKeys notifies the evictor of the keys that the items access. A follower that serves the
-// reads itself also notifies the leader.
-func (e *env) touchKeys(items []item) {
-	if !e.cfg.Evictor.TracksAccess() || e.Info.NoTouch.Load() {
-		return
-	}
-	_, isLeader, _ := e.cfg.Leader.Leader()
-	notifyLeader := !isLeader && e.Route.ReadsLocally()
-	for i := range items {
-		if it := &items[i]; it.decl != nil {
-			e.touch(it.db, it.decl, it.args, notifyLeader)
-		} else if it.txn != nil {
-			for _, q := range it.txn.dataCommands {
-				e.touch(q.DB, q.Decl, q.Args, notifyLeader)
-			}
-		}
-	}
-}
-
-// noTouchCommands inspect a key without counting as an access, as in Redis.
-var noTouchCommands = map[string]bool{"EXISTS": true, "EXPIRETIME": true, "OBJECT": true, "PEXPIRETIME": true, "PTTL": true, "TTL": true, "TYPE": true}
-
-func (e *env) touch(db int, decl *spec.Command, args [][]byte, notifyLeader bool) {
-	if decl.Kind != spec.Write && (noTouchCommands[decl.Name] || noTouchCommands[decl.Container]) {
-		return
-	}
-	e.positions, _ = spec.Keys(e.positions[:0], decl, args)
-	for _, p := range e.positions {
-		if e.cfg.Evictor.Used(db, args[p.Pos]); notifyLeader {
-			e.cfg.Notifier.Used(db, args[p.Pos])
-		}
-	}
-}

@@ -61,6 +61,9 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 	if e.Tracker.scripts {
 		o.tracker = e.Tracker.client
 	}
+	if o.noTouch = e.noTouch; e.cfg.Evictor.RanksByAccess() {
+		o.leader = e.leaderNotifier()
+	}
 	// A script's growth is unpredictable, so a script that starts below maxmemory may exceed it.
 	o.caller.Full = e.memory.OutOfMemory()
 	return &o.caller
@@ -74,6 +77,8 @@ type scriptObserver struct {
 	prefixArgs int // number of arguments, such as those of RAFT.ONCE, before the script command
 	account    *users.Account
 	tracker    *tracking.Client // the client that may cache the script's reads, or nil
+	leader     Notifier         // set if the leader must be notified of key accesses
+	noTouch    bool             // CLIENT NO-TOUCH
 
 	monitored    bool
 	monitorLines [][]byte
@@ -98,13 +103,14 @@ func (it *item) observer(k int) *scriptObserver {
 	return o
 }
 
-// Ran records a command issued by the script, for statistics, MONITOR and client tracking.
+// Ran records a command issued by the script, for statistics, eviction, MONITOR and client tracking.
 func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint32) {
 	rec := o.env.cfg.Recorder
 	decl := rec.Catalog.Find(args)
 	if decl == nil {
 		return
 	}
+	o.touchKeys(db, decl, args)
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
 		for _, p := range positions {

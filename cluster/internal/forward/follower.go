@@ -403,6 +403,9 @@ func (f *Follower) Used(db int, key []byte) {
 	if len(f.keyAccesses)+len(key) < maxKeyAccessBytes {
 		f.keyAccesses = appendKeyAccess(f.keyAccesses, db, key)
 	}
+	if len(f.keyAccesses) >= maxKeyAccessBytes/16 { // a node that only reads would overflow before the next Sweep
+		f.signal()
+	}
 }
 
 // HasWork reports whether there is anything to send or any sent proposal is awaiting its outcome.

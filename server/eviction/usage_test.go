@@ -1,0 +1,105 @@
+package eviction
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// object returns the reply to OBJECT IDLETIME or OBJECT FREQ.
+func (r *rig) object(sub, key string) int64 {
+	r.t.Helper()
+	w := resp.NewWriter(2, nil)
+	args := [][]byte{[]byte("OBJECT"), []byte(sub), []byte(key)}
+	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: args, Read: true}}}, r.now.UnixMilli(), w); err != nil {
+		r.t.Fatal(err)
+	}
+	v, err := resp.Parse(w.Bytes())
+	if err != nil || v.Err() != nil {
+		r.t.Fatalf("OBJECT %s %s: %q", sub, key, w.Bytes())
+	}
+	return v.Int
+}
+
+// Keys that are only written need no records.
+func TestIdleTimeOfWrittenKeys(t *testing.T) {
+	r := newRig(t, system.NoEviction, 0)
+	for i := range 100 {
+		r.log(newKeys(100*i, 100))
+		r.now = r.now.Add(time.Second)
+	}
+	for i := range 100 {
+		if got, want := r.object("IDLETIME", fmt.Sprintf("key:%06d", 100*i+50)), int64(100-i); got != want {
+			t.Errorf("a key of entry %d was idle for %d s, want %d", i, got, want)
+		}
+	}
+	if got := len(r.e.access.Load().rows); got != 1<<minRowBits {
+		t.Errorf("the table has %d rows, want the minimum", got)
+	}
+}
+
+func TestWriteClockIsSmallAndAccurate(t *testing.T) {
+	var c writeClock
+	const step, n = 100 * time.Millisecond, 300_000
+	for i := range n {
+		c.observe(uint64(i), time.Duration(i)*step)
+	}
+	if len(c.samples) > 4000 {
+		t.Errorf("%d samples", len(c.samples))
+	}
+	for i := 0; i < n; i += 997 {
+		want := time.Duration(n-i) * step
+		if got := c.age(uint64(i), n*step); got > want || got < want-want/100 {
+			t.Fatalf("version %d has age %v, want %v or slightly less", i, got, want)
+		}
+	}
+}
+
+// An application may delete a key that looks idle, so a table that overflows or grows must never
+// overstate an idle time.
+func TestIdleTimeIsALowerBound(t *testing.T) {
+	for _, keys := range []int{500, 20_000} {
+		u, hashes := newAccessTable(0, 0), make([]uint64, keys)
+		random, now := rand.New(rand.NewPCG(1, 2)), uint32(keys+1)
+		for i := range hashes {
+			hashes[i] = random.Uint64()
+			u.touch(hashes[i], uint32(i+1), scorer{})
+		}
+		for _, slots := range []int{1 << 13, 1 << 17} {
+			next := newAccessTable(slots, 0)
+			u.copyTo(next, math.MaxUint32, now, scorer{})
+			u = next
+			records := 0
+			for i := range u.rows {
+				_, n := u.rows[i].find(0)
+				records += n
+			}
+			if records > keys {
+				t.Errorf("%d keys have %d records in %d slots", keys, records, slots)
+			}
+			for i, h := range hashes {
+				if got, want := u.idle(h, now), now-uint32(i+1); got > want || keys <= 500 && got != want {
+					t.Fatalf("key %d of %d, %d slots: idle for %d ticks, want %d", i, keys, slots, got, want)
+				}
+			}
+		}
+	}
+}
+
+func FuzzUsageRequest(f *testing.F) {
+	f.Add([]byte("\x00\x01k\x0f\x00"))
+	f.Add([]byte("\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"))
+	r := newRig(f, system.NoEviction, 0)
+	f.Fuzz(func(t *testing.T, request []byte) {
+		if response, err := r.e.answerUsage(context.Background(), request); err == nil && len(response)%usageSize != 0 {
+			t.Errorf("the response has %d bytes", len(response))
+		}
+	})
+}
