@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -153,6 +154,28 @@ func testFeedFiltersAndSteps(t *testing.T) {
 	f = s.open("prefix=none")
 	s.run("SET x v")
 	for f.next().Index != int64(s.fake.machine.Applied().Index) {
+	}
+}
+
+// A reader of one type learns of every command that ends a value of that type.
+func TestFeedReportsReplacedValues(t *testing.T) { simulate(t, testFeedReportsReplacedValues) }
+
+func testFeedReportsReplacedValues(t *testing.T) {
+	s := newFeedServer(t)
+	s.run("SADD set m", "ZADD zset 1 m")
+	for _, command := range []string{
+		"SET k v", "SET k v EX 100", "SET k v PXAT 1", "SETEX k 100 v", "MSET k v text v", "DEL k text", "UNLINK k text",
+		"RENAME text k", "COPY text k REPLACE", "RESTORE k 0 " + dumpOfTen + " REPLACE", "BITOP NOT k text",
+		"SUNIONSTORE k set", "SINTERSTORE k set none", "ZUNIONSTORE k 1 zset", "ZRANGESTORE k zset 0 -1", "PEXPIRE k -1",
+		`EVAL "redis.call('SET','k','v')" 0`,
+	} {
+		s.run("DEL k", "RPUSH k a", "SET text v")
+		f := s.open("type=list")
+		f.next()
+		s.run("SET text w", command, "RPUSH end a")
+		if e := f.change(); !slices.Contains(e.Keys, "k") {
+			t.Errorf("after %s the first change is %v", command, e.Command)
+		}
 	}
 }
 

@@ -49,6 +49,22 @@ func (t Type) String() string {
 	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}[t]
 }
 
+// Types is a set of value types.
+type Types uint8
+
+// With returns the set with t added.
+func (s Types) With(t Type) Types { return s | 1<<t }
+
+// Contains reports whether the set has the type that the TYPE command calls name.
+func (s Types) Contains(name string) bool {
+	for t := String; t <= Stream; t++ {
+		if s&(1<<t) != 0 && t.String() == name {
+			return true
+		}
+	}
+	return false
+}
+
 // Cause is the reason for a change.
 type Cause uint8
 
@@ -70,6 +86,9 @@ type Subject struct {
 	Keys  [][]byte
 	Type  Type // for a removed key, the type it had
 	Cause Cause
+	// Affected holds the types of all values that the causing command changed, removed or
+	// overwrote. It need not include Type.
+	Affected Types
 }
 
 // Change is one effect: a command that reproduces a write on a copy of the data.
@@ -125,16 +144,17 @@ func (e *GoneError) Error() string {
 // A stored change is a header, its keys (each with a 4-byte length), and its command. These are the
 // offsets of the header fields.
 const (
-	offBegins  = 0
-	offEnds    = 1
-	offDB      = 2
-	offKind    = 3 // Type in the low nibble, Cause in the high
-	offPlace   = 4
-	offIndex   = 8
-	offTime    = 16
-	offKeys    = 24 // size of the keys
-	offCommand = 32 // size of the command
-	headerSize = 40
+	offBegins   = 0
+	offEnds     = 1
+	offDB       = 2
+	offKind     = 3 // Type in the low nibble, Cause in the high
+	offPlace    = 4
+	offIndex    = 8
+	offTime     = 16
+	offKeys     = 24 // size of the keys
+	offCommand  = 32 // size of the command
+	offAffected = 40
+	headerSize  = 41
 )
 
 var le = binary.LittleEndian
@@ -151,7 +171,7 @@ func cursorOf(head []byte) Cursor {
 // decode sets c to alias the stored change b.
 func (c *Change) decode(b []byte) {
 	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(b[offDB])
-	c.Type, c.Cause = Type(b[offKind]&15), Cause(b[offKind]>>4)
+	c.Type, c.Cause, c.Affected = Type(b[offKind]&15), Cause(b[offKind]>>4), Types(b[offAffected])
 	c.Cursor, c.Time = cursorOf(b), int64(le.Uint64(b[offTime:]))
 	end := headerSize + int(le.Uint64(b[offKeys:]))
 	c.Keys, c.RESP = c.Keys[:0], b[end:len(b):len(b)]

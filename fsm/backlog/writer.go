@@ -37,7 +37,7 @@ func (w *Writer) Add(s *Subject, args [][]byte) {
 		command += lineSize(len(arg)) + len(arg) + 2
 	}
 	var head [headerSize]byte
-	head[offDB], head[offKind] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4
+	head[offDB], head[offKind], head[offAffected] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4, byte(s.Affected)
 	le.PutUint32(head[offPlace:], w.at.place)
 	le.PutUint64(head[offIndex:], w.index)
 	le.PutUint64(head[offTime:], uint64(w.time))

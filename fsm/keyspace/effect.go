@@ -16,7 +16,8 @@ type Effects struct {
 	log *backlog.Writer
 
 	written        []Written
-	wholeDBChanged bool // an entire database changed
+	affected       backlog.Types // types of the values that were changed, removed or overwritten
+	wholeDBChanged bool          // an entire database changed
 	// hidden lists the expired but still stored keys that the command treated as absent.
 	hidden []Written
 	// fields lists the changed hash fields, if wantFields is set.
@@ -147,7 +148,7 @@ func (e *Effects) clone(b []byte) []byte {
 // Repeat writes the command args to the backlog unchanged, as the effect on all keys that it
 // changed.
 func (e *Effects) Repeat(db int, args [][]byte) {
-	s := backlog.Subject{DB: db, Keys: e.keys[:0]}
+	s := backlog.Subject{DB: db, Keys: e.keys[:0], Affected: e.affected}
 	for i := range e.written {
 		w := &e.written[i]
 		first := s.Keys[:min(len(s.Keys), 2)] // MOVE and LMOVE write a key twice
@@ -190,14 +191,18 @@ func (e *Effects) End() {
 	e.Flush()
 	if !e.overflowed && max(cap(e.written), cap(e.hidden), cap(e.fields), cap(e.words)) <= maxRetainedWords {
 		e.written, e.hidden, e.fields, e.buf = e.written[:0], e.hidden[:0], e.fields[:0], e.buf[:0]
-		e.wholeDBChanged = false
+		e.wholeDBChanged, e.affected = false, 0
 		return
 	}
 	*e = Effects{log: e.log, wantFields: e.wantFields}
 }
 
 func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte) {
-	e.log.Add(&backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.backlogType(), Cause: cause}, args)
+	s := backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.backlogType(), Cause: cause}
+	if cause == backlog.Command {
+		s.Affected = e.affected
+	}
+	e.log.Add(&s, args)
 }
 
 func (t Type) backlogType() backlog.Type { return backlog.String + backlog.Type(t) }
@@ -210,12 +215,16 @@ func (t *Txn) recordWrite(key []byte, of Type) {
 	if e == nil {
 		return
 	}
+	e.recordType(of)
 	if n := len(e.written); n > 0 && e.written[n-1].is(t.index, key) {
 		e.written[n-1].Type = of
 		return
 	}
 	e.written = append(e.written, Written{t.index, e.clone(key), of})
 }
+
+// recordType records that the command changed, removed or overwrote a value of type t.
+func (e *Effects) recordType(t Type) { e.affected = e.affected.With(t.backlogType()) }
 
 // recordDBWrite records that the command removed or moved every key of d.
 func (s *Space) recordDBWrite(d *database) {

@@ -109,6 +109,8 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	if removed {
 		t.effects.recordRemoval(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
+	} else if replaced && t.effects != nil {
+		t.effects.recordType(oldObj.kind())
 	}
 	if !replaced || removed {
 		t.data().recordCreation(at.pos%buckets, m.version)

@@ -229,7 +229,7 @@ func (f *Feed) filter(c *backlog.Change) bool {
 	whole := len(keys) == len(c.Keys)
 	keys = slices.CompactFunc(keys, bytes.Equal) // MOVE lists the same key for both databases
 	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: c.Type.String(), Cause: c.Cause.String(), More: f.inStep}
-	if len(c.Keys) > 0 && !f.matches(&f.change) {
+	if len(c.Keys) > 0 && !f.matches(keys, c.Affected.With(c.Type)) {
 		return false
 	}
 	f.args = c.Args(f.args[:0])
@@ -263,12 +263,13 @@ func destination(args [][]byte) int {
 	return -1
 }
 
-// matches reports whether a change to keys passes the type and prefix filters.
-func (q *Query) matches(c *Change) bool {
-	if len(q.Types) > 0 && !slices.Contains(q.Types, c.Type) {
+// matches reports whether a change to keys passes the type and prefix filters. A reader of one type
+// also gets the change that replaces a value of that type with another.
+func (q *Query) matches(keys [][]byte, types backlog.Types) bool {
+	if len(q.Types) > 0 && !slices.ContainsFunc(q.Types, types.Contains) {
 		return false
 	}
-	return slices.ContainsFunc(c.Keys, func(key []byte) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool {
 		return len(q.Prefixes) == 0 || slices.ContainsFunc(q.Prefixes, func(p []byte) bool { return bytes.HasPrefix(key, p) })
 	})
 }
