@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // DBStats holds the INFO statistics of one database.
@@ -15,6 +16,8 @@ type Stats struct {
 	Evicted   uint64    // keys evicted
 	// Hits and Misses count key lookups by reads of this node's clients.
 	Hits, Misses uint64
+	Imports      int               // open imports
+	ImportMode   system.ImportMode // the strictest of their modes
 }
 
 // Stats returns the keyspace statistics.
@@ -25,6 +28,8 @@ func (m *Machine) Stats() Stats {
 	m.status.mu.Lock()
 	s.Hits, s.Misses = m.status.hits, m.status.misses
 	m.status.mu.Unlock()
+	state := m.status.load().system
+	s.Imports, s.ImportMode = len(state.Imports()), state.Importing()
 	now := m.Now()
 	for db := range keyspace.Databases {
 		s.Databases = append(s.Databases, m.keys.Stats(db, now))

@@ -7,6 +7,7 @@
 //	RAFTKV_FAULT        a comma-separated list of Switch values
 //	RAFTKV_FAULT_CLOCK  a file containing a signed wall clock offset in milliseconds
 //	RAFTKV_FAULT_DISK   a file; log and vote writes block while it exists
+//	RAFTKV_SLOW_DISK    a delay for log and vote writes, on Linux; the "slowdisk" tag enables only this
 package faults
 
 // Switch names an injectable bug.

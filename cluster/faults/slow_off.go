@@ -1,4 +1,4 @@
-//go:build !slowdisk || !linux
+//go:build (!slowdisk && !faults) || !linux
 
 package faults
 

@@ -10,6 +10,7 @@ import (
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
+	"raft.doctor": 9, "raft.inspect": 9, "raft.slowlog": 9,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +

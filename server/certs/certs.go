@@ -62,8 +62,9 @@ type Store struct {
 
 // bundle is one loaded version of the files.
 type bundle struct {
-	cert  *tls.Certificate // Leaf is set
-	roots *x509.CertPool   // nil without a CA
+	cert  *tls.Certificate    // Leaf is set
+	roots *x509.CertPool      // nil without a CA
+	cas   []*x509.Certificate // the certificates in roots
 	// clients is the TLS configuration of the RESP and HTTP ports.
 	clients *tls.Config
 }
@@ -211,7 +212,7 @@ func (s *Store) load() (*bundle, error) {
 	}
 	l := &bundle{cert: &cert}
 	if s.files.CA != "" {
-		if l.roots, err = s.readRoots(s.files.CA); err != nil {
+		if l.roots, l.cas, err = s.readRoots(s.files.CA); err != nil {
 			return nil, err
 		}
 	}
@@ -224,6 +225,14 @@ func (s *Store) Clients() *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.get().clients, nil },
+	}
+}
+
+// ServerOnly is like Clients, but never requests a client certificate.
+func (s *Store) ServerOnly() *tls.Config {
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.get().cert, nil },
 	}
 }
 

@@ -17,7 +17,7 @@ func ClientConfig(files Files, log *slog.Logger) (c *tls.Config, err error) {
 		}
 		c.Certificates, c.RootCAs = []tls.Certificate{*l.cert}, l.roots
 	} else if files.CA != "" {
-		c.RootCAs, err = s.readRoots(files.CA)
+		c.RootCAs, _, err = s.readRoots(files.CA)
 	}
 	return c, err
 }

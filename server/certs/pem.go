@@ -47,14 +47,14 @@ func (s *Store) readPEM(path string) ([]byte, error) {
 	return text, nil
 }
 
-func (s *Store) readRoots(path string) (*x509.CertPool, error) {
+func (s *Store) readRoots(path string) (*x509.CertPool, []*x509.Certificate, error) {
 	text, err := s.readPEM(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("no PEM certificate found in %s", path)
+		return nil, nil, fmt.Errorf("no PEM certificate found in %s", path)
 	}
-	return roots, nil
+	return roots, parseCertificates(text), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/stats"
 )
 
@@ -127,20 +128,34 @@ func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 // latencyAdvice is what LATENCY DOCTOR recommends for each event.
 var latencyAdvice = map[string]string{
 	latency.Command: "SLOWLOG GET names the slow commands. Those that read or delete a large value are faster with several small ones.",
-	latency.FastCommand: "These commands have little to do themselves, so they waited: for the log, for a slow command before them, or for the processor. " +
-		"See aof-fsync-always, and whether other programs take the processor's time.",
+	latency.FastCommand: "These commands have little to do themselves, so they waited for a slow command before them, or for the processor. " +
+		"Check whether other programs take the processor's time.",
 	latency.DiskWrite: "Every write waits for this disk. Other programs may use it too, or it is slow to confirm that data is stored; " +
 		"SSDs that keep their cache without power are fast.",
+	latency.Queue:       "Writes waited for earlier log entries, a leader or the processor.",
+	latency.Forward:     "Forwarded writes waited for the leader, the network or this node's disk. Run LATENCY DOCTOR on the leader.",
+	latency.Replication: "Writes waited for the followers' disks or the network. RAFT.SLOWLOG shows each follower's time.",
+	latency.ReadQuorum:  "Reads waited for a quorum round, or for earlier writes to be applied.",
 }
 
+// cmdLatencyDoctor explains the slowest requests, which needs no latency-monitor-threshold, and then
+// lists the events as Redis does.
 func cmdLatencyDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	all := s.Latency.Events()
 	var b strings.Builder
+	causes := slowlog.Explain(s.Slowlog.Requests.Slowest(), s.srv.inspector.Local().Timings.Peers, s.Now())
+	if len(causes) > 0 {
+		fmt.Fprintf(&b, "The slowest requests of the last %.0f minutes (RAFT.SLOWLOG) spent their time in:\n", slowlog.ExplainPeriod.Minutes())
+		for _, c := range causes {
+			fmt.Fprintf(&b, "- %s, %d%%: %s\n", c.Stage, c.Percent, c.Advice)
+		}
+		b.WriteByte('\n')
+	}
 	switch {
 	case len(all) == 0 && s.Latency.Threshold.Load() == 0:
-		b.WriteString("Nothing is observed. CONFIG SET latency-monitor-threshold <milliseconds> says what takes too long.\n")
+		b.WriteString("Latency spikes are not recorded. Enable that with CONFIG SET latency-monitor-threshold <milliseconds>.\n")
 	case len(all) == 0:
-		b.WriteString("Nothing took too long.\n")
+		b.WriteString("No latency spikes were recorded.\n")
 	}
 	now := s.Now().Unix()
 	for i := range all {

@@ -4,9 +4,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/slowlog"
 )
 
-func slowlogCommands() []command { return []command{declModule(), declSlowlog()} }
+func slowlogCommands() []command { return []command{declModule(), declSlowlog(), declRaftSlowlog} }
 
 func declSlowlog() command {
 	sub := func(name, syntax, summary string, tips []string, run handler) command {
@@ -74,6 +75,72 @@ func cmdSlowlogReset(s caller, _ [][]byte, w *resp.Writer) error {
 	s.Slowlog.Reset()
 	w.OK()
 	return nil
+}
+
+var declRaftSlowlog = command{
+	Command: spec.Command{
+		Name: "RAFT.SLOWLOG", Syntax: "[count]", Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale, Since: "7.2.0",
+		Cost: "O(N), where N is the number of entries", Tips: []string{"request_policy:all_nodes", "nondeterministic_output"},
+		Summary: "Returns this node's slowest recent requests, with their microseconds by stage and by follower.",
+	},
+	run: cmdRaftSlowlog,
+}
+
+func cmdRaftSlowlog(s caller, args [][]byte, w *resp.Writer) error {
+	count := int64(10)
+	switch {
+	case len(args) > 2:
+		return resp.WrongArity(string(args[0]))
+	case len(args) == 2:
+		var ok bool
+		if count, ok = decimal.ParseInt(args[1]); !ok || count < -1 {
+			return errSlowlogCount
+		}
+	}
+	list := s.Slowlog.Requests.Slowest()
+	if count >= 0 && count < int64(len(list)) {
+		list = list[:count]
+	}
+	w.Array(len(list))
+	for i := range list {
+		writeSlowRequest(w, &list[i])
+	}
+	return nil
+}
+
+func writeSlowRequest(w *resp.Writer, q *slowlog.Request) {
+	number := func(name string, n int64) {
+		w.BulkString(name)
+		w.Int(n)
+	}
+	w.Map(9)
+	number("time", q.At.Unix())
+	number("usec", q.Took.Microseconds())
+	w.BulkString("command")
+	writeStrings(w, q.Args)
+	number("commands", int64(q.Commands))
+	w.BulkString("client")
+	w.BulkString(q.Addr)
+	w.BulkString("name")
+	w.BulkString(q.Name)
+	number("index", int64(q.Index))
+	w.BulkString("stages")
+	w.Map(len(q.Stages))
+	for stage := range slowlog.NumStages {
+		number(stage.String(), q.Stages[stage].Microseconds())
+	}
+	w.BulkString("followers")
+	w.Map(len(q.Followers))
+	for _, f := range q.Followers {
+		w.BulkString(f.ID)
+		w.Map(2)
+		if f.Took < 0 {
+			number("ack", -1)
+		} else {
+			number("ack", f.Took.Microseconds())
+		}
+		number("round_trip", f.RoundTrip.Microseconds())
+	}
 }
 
 func declModule() command {

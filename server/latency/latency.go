@@ -17,6 +17,14 @@ const (
 	DiskWrite   = "aof-fsync-always" // a write and sync of this node's log
 )
 
+// Events for the time that commands wait before they execute. Redis has no such waits.
+const (
+	Queue       = "raft-queue"       // a write waited for its log entry to be proposed
+	Forward     = "raft-forward"     // a forwarded write waited for its commit
+	Replication = "raft-replication" // a write waited for followers
+	ReadQuorum  = "raft-read-quorum" // a read waited for its barrier
+)
+
 // Monitor keeps the recent spikes of each event. It is safe for concurrent use.
 type Monitor struct {
 	// Threshold is the minimum duration of a spike in milliseconds; 0 disables recording.
@@ -42,9 +50,15 @@ type Spike struct {
 // maxSpikes is the history length per event, as in Redis.
 const maxSpikes = 160
 
+// IsSpike reports whether took reaches the threshold.
+func (m *Monitor) IsSpike(took time.Duration) bool {
+	threshold := m.Threshold.Load()
+	return threshold > 0 && took.Milliseconds() >= threshold
+}
+
 // Observe records an event if it reaches the threshold. Otherwise it costs one atomic load.
 func (m *Monitor) Observe(event string, took time.Duration) {
-	if threshold := m.Threshold.Load(); threshold > 0 && took.Milliseconds() >= threshold {
+	if m.IsSpike(took) {
 		m.add(event, Spike{time.Now().Unix(), took.Milliseconds()})
 	}
 }

@@ -1,12 +1,18 @@
-// Package metrics exposes a node's Prometheus metrics. Events are recorded through a Registry;
-// everything else is read from a Source at scrape time. The package depends on neither the server
-// nor the Raft implementation.
+// Package metrics exposes a node's Prometheus metrics. It depends on neither the server nor the Raft
+// implementation.
+//
+// To add a metric, declare it in a package-level variable and report it from a function that is
+// passed to Registry.Register:
+//
+//	var descJobs = metrics.NewCounter("jobs_total", "Jobs finished.", "result")
+//
+//	registry.Register(func(out metrics.Scrape) { out.Int(descJobs, done.Load(), "ok") })
 package metrics
 
 import (
 	"context"
 	"net/http"
-	"strconv"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,37 +22,21 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
-// Connections counts RESP client connections.
-type Connections struct {
-	Open               int64
-	Accepted, Rejected int64 // cumulative
-}
-
-// Database holds the key counts of one database.
-type Database struct{ Keys, Expires int }
-
-// Source supplies values at scrape time. Every function except Backups is required, and all must be
-// safe for concurrent use.
+// Source supplies a node's Raft and backup state at scrape time. Every function except Backups is
+// required, and all must be safe for concurrent use.
 type Source struct {
-	Connections func() Connections
-	// Commands calls each with every command's name and call count. Names must come from
-	// declarations, never from clients, to bound cardinality.
-	Commands func(each func(name string, calls int64))
-	// Databases returns the counts by database index, or nil while a slow log entry holds the
-	// keyspace lock.
-	Databases func() []Database
-	// Bytes returns the memory used by keys and values.
-	Bytes func() int64
 	// Status returns the data of RAFT.STATUS. Nodes that do not respond before ctx is done count as
 	// unreachable.
 	Status func(ctx context.Context) api.Status
+	// Local returns the node's own statistics.
+	Local func() api.Local
 	// LastSnapshot returns the Unix time of the last completed snapshot, or 0.
 	LastSnapshot func() int64
-	// SnapshotUnloadable reports whether the latest snapshot failed validation.
-	SnapshotUnloadable func() bool
 	// Backups returns the status of scheduled backups; see backup.Status. It is nil if there is no
 	// schedule.
 	Backups func() (last, failures int64)
+	// BackupEvery is the interval between scheduled backups.
+	BackupEvery time.Duration
 	// Version and Commit identify the binary.
 	Version, Commit string
 }
@@ -66,11 +56,11 @@ func New() *Registry {
 	r := &Registry{
 		registry: prometheus.NewRegistry(),
 		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "raftkv_write_seconds", Help: "Time until a write was durable on a quorum; a pipelined write counts the whole pipeline's time.",
+			Name: descWrites.Name, Help: descWrites.Help,
 			Buckets: prometheus.ExponentialBucketsRange(100e-6, 10, 21),
 		}),
 		batches: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "raftkv_batch_proposals", Help: "Proposals in a log entry that this node proposed.",
+			Name: descBatches.Name, Help: descBatches.Help,
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
 		}),
 	}
@@ -79,8 +69,12 @@ func New() *Registry {
 	return r
 }
 
+// Register adds a function that reports metrics on every scrape. It may be called concurrently, and
+// must not report a series that another function reports.
+func (r *Registry) Register(collect func(Scrape)) { r.registry.MustRegister(collector(collect)) }
+
 // Watch registers the metrics read from src. It must be called at most once.
-func (r *Registry) Watch(src Source) { r.registry.MustRegister(&collector{src}) }
+func (r *Registry) Watch(src Source) { r.Register(src.collect) }
 
 // Write records the latency of a write.
 func (r *Registry) Write(took time.Duration) { r.writes.Observe(took.Seconds()) }
@@ -96,103 +90,78 @@ func (r *Registry) Handler() http.Handler {
 	})
 }
 
-// collector reads a Source at scrape time.
-type collector struct{ src Source }
-
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("raftkv_"+name, help, labels, nil)
-}
-
 var (
-	descInfo      = desc("info", "Identity of this node; always 1.", "node_id", "cluster_id", "version", "commit")
-	descOpen      = desc("connections", "Redis clients connected now.")
-	descAccepted  = desc("connections_accepted_total", "Redis client connections accepted.")
-	descRejected  = desc("connections_rejected_total", "Connections rejected because of maxclients.")
-	descCommands  = desc("commands_total", "Client commands executed.", "command")
-	descKeys      = desc("keys", "Keys in a database.", "db")
-	descExpires   = desc("keys_expiring", "Keys in a database that have an expiry time.", "db")
-	descBytes     = desc("keys_bytes", "Memory used by keys and values.")
-	descRole      = desc("raft_role", "1 for this node's current role, 0 for the other roles.", "role")
-	descVersion   = desc("raft_cluster_version", "Cluster version, which decides how commands behave; it rises once all members support a newer one.")
-	descTerm      = desc("raft_term", "Current Raft term.")
-	descHasLeader = desc("raft_has_leader", "1 if this node knows a leader.")
-	descCommit    = desc("raft_commit_index", "Last log index known to be committed.")
-	descApplied   = desc("raft_applied_index", "Last log index applied here.")
-	descLast      = desc("raft_last_log_index", "Last index of this node's log.")
-	descSnapIndex = desc("raft_snapshot_index", "Log index of the last snapshot.")
-	descSnapTime  = desc("raft_last_snapshot_timestamp_seconds", "Completion time of the last snapshot; 0 if there is none.")
-	descSnapBad   = desc("raft_snapshot_unloadable", "1 if this node's latest snapshot failed validation and was discarded; the log grows until one succeeds.")
-	descBackup    = desc("backup_last_success_timestamp_seconds", "Start time of the latest successful scheduled backup; 0 if there is none. Requires --backup-to.")
-	descBackupBad = desc("backup_failures_total", "Failed scheduled backup attempts on this node.")
-	descDiverged  = desc("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
-	descAuditTime = desc("raft_last_audit_timestamp_seconds", "Completion time of the last audit known to this node; 0 if there is none.")
-	descAuditBad  = desc("raft_audit_differing_nodes", "Nodes whose state differed or was undecided in the last audit.")
-	descSlowIndex = desc("raft_slow_entry_index", "Log index of the entry that has been running for more than a second; 0 if there is none.")
-	descSlowTime  = desc("raft_slow_entry_seconds", "How long the current slow log entry has been running; 0 if there is none.")
-	descSlowCount = desc("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
-	descPeerUp    = desc("raft_node_reachable", "1 if the member responded during this scrape.", "id")
-	descPeerFault = desc("raft_node_problem", "1 if the member is running but peers cannot connect to it or its binary is too old.", "id")
-	descPeerLag   = desc("raft_node_lag", "Log entries by which the member lags; reported only for reachable members.", "id")
+	descWrites      = NewHistogram("write_seconds", "Time until a write was durable on a quorum; a pipelined write counts the whole pipeline's time.")
+	descBatches     = NewHistogram("batch_proposals", "Proposals in a log entry that this node proposed.")
+	descBuild       = NewGauge("build_info", "The binary that this node runs; always 1.", "version", "commit", "goversion")
+	descInfo        = NewGauge("info", "Identity of this node; always 1.", "node_id", "cluster_id", "version", "commit")
+	descRole        = NewGauge("raft_role", "1 for this node's current role, 0 for the other roles.", "role")
+	descVersion     = NewGauge("raft_cluster_version", "Cluster version, which decides how commands behave; it rises once all members support a newer one.")
+	descTerm        = NewGauge("raft_term", "Current Raft term.")
+	descHasLeader   = NewGauge("raft_has_leader", "1 if this node knows a leader.")
+	descCommit      = NewGauge("raft_commit_index", "Last log index known to be committed.")
+	descApplied     = NewGauge("raft_applied_index", "Last log index applied here.")
+	descLast        = NewGauge("raft_last_log_index", "Last index of this node's log.")
+	descSnapIndex   = NewGauge("raft_snapshot_index", "Log index of the last snapshot.")
+	descSnapTime    = NewGauge("raft_last_snapshot_timestamp_seconds", "Completion time of the last snapshot; 0 if there is none.")
+	descBackup      = NewGauge("backup_last_success_timestamp_seconds", "Start time of the latest successful scheduled backup; 0 if there is none. Requires --backup-to.")
+	descBackupAge   = NewGauge("backup_age_seconds", "Time since the start of the latest successful scheduled backup; absent if there is none.")
+	descBackupEvery = NewGauge("backup_interval_seconds", "The --backup-every setting.")
+	descBackupBad   = NewCounter("backup_failures_total", "Failed scheduled backup attempts on this node.")
+	descDiverged    = NewGauge("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
+	descAuditTime   = NewGauge("raft_last_audit_timestamp_seconds", "Completion time of the last audit known to this node; 0 if there is none.")
+	descAuditBad    = NewGauge("raft_audit_differing_nodes", "Nodes whose state differed or was undecided in the last audit.")
+	descSlowIndex   = NewGauge("raft_slow_entry_index", "Log index of the entry that has been running for more than a second; 0 if there is none.")
+	descSlowTime    = NewGauge("raft_slow_entry_seconds", "How long the current slow log entry has been running; 0 if there is none.")
+	descSlowCount   = NewCounter("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
+	descPeerUp      = NewGauge("raft_node_reachable", "1 if the member responded during this scrape.", "id")
+	descPeerFault   = NewGauge("raft_node_problem", "1 if the member is running but peers cannot connect to it or its binary is too old.", "id")
+	descPeerLag     = NewGauge("raft_node_lag", "Log entries by which the member lags; reported only for reachable members.", "id")
 )
 
-// Describe implements prometheus.Collector. Describing nothing makes this an unchecked collector,
-// which avoids a second list of metrics; the registry validates them on collection.
-func (c *collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c *collector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+func (src *Source) collect(out Scrape) {
+	out.Int(descBuild, 1, src.Version, src.Commit, runtime.Version())
+	out.Int(descSnapTime, src.LastSnapshot())
+	local := src.Local()
+	collectLocal(out, &local)
+	if src.Backups != nil {
+		last, failures := src.Backups()
+		out.Int(descBackup, last)
+		out.Int(descBackupBad, failures)
+		out.Float(descBackupEvery, src.BackupEvery.Seconds())
+		if last != 0 {
+			out.Int(descBackupAge, max(0, time.Now().Unix()-last))
+		}
 	}
-	counter := func(d *prometheus.Desc, v int64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-	}
-	conns := c.src.Connections()
-	gauge(descOpen, float64(conns.Open))
-	counter(descAccepted, conns.Accepted)
-	counter(descRejected, conns.Rejected)
-	c.src.Commands(func(name string, calls int64) { counter(descCommands, calls, name) })
-	for n, db := range c.src.Databases() {
-		gauge(descKeys, float64(db.Keys), strconv.Itoa(n))
-		gauge(descExpires, float64(db.Expires), strconv.Itoa(n))
-	}
-	gauge(descBytes, float64(c.src.Bytes()))
-	gauge(descSnapTime, float64(c.src.LastSnapshot()))
-	gauge(descSnapBad, oneIf(c.src.SnapshotUnloadable()))
-	if c.src.Backups != nil {
-		last, failures := c.src.Backups()
-		gauge(descBackup, float64(last))
-		counter(descBackupBad, failures)
-	}
-	c.collectRaft(gauge, counter)
+	src.collectRaft(out)
 }
 
-func (c *collector) collectRaft(gauge func(*prometheus.Desc, float64, ...string), counter func(*prometheus.Desc, int64, ...string)) {
+func (src *Source) collectRaft(out Scrape) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
-	st := c.src.Status(ctx)
-	gauge(descInfo, 1, st.NodeID, st.ClusterID, c.src.Version, c.src.Commit)
+	st := src.Status(ctx)
+	out.Float(descInfo, 1, st.NodeID, st.ClusterID, src.Version, src.Commit)
 	for _, role := range []api.Role{api.Leader, api.Follower, api.Candidate, api.Learner, api.Removed, api.Diverged} {
-		gauge(descRole, oneIf(st.Role == role), string(role))
+		out.Bool(descRole, st.Role == role, string(role))
 	}
-	gauge(descVersion, float64(st.ClusterVersion))
-	gauge(descTerm, float64(st.Term))
-	gauge(descHasLeader, oneIf(st.Leader.ID != ""))
-	gauge(descCommit, float64(st.CommitIndex))
-	gauge(descApplied, float64(st.AppliedIndex))
-	gauge(descLast, float64(st.LastLogIndex))
-	gauge(descSnapIndex, float64(st.SnapshotIndex))
-	gauge(descSlowIndex, float64(st.Slow.Index))
-	gauge(descSlowTime, st.Slow.Running.Seconds())
-	counter(descSlowCount, st.Slow.Total)
-	gauge(descDiverged, oneIf(st.Role == api.Diverged))
-	gauge(descAuditTime, float64(st.Audit.Time))
-	gauge(descAuditBad, float64(differing(st.Audit)))
+	out.Float(descVersion, float64(st.ClusterVersion))
+	out.Float(descTerm, float64(st.Term))
+	out.Bool(descHasLeader, st.Leader.ID != "")
+	out.Float(descCommit, float64(st.CommitIndex))
+	out.Float(descApplied, float64(st.AppliedIndex))
+	out.Float(descLast, float64(st.LastLogIndex))
+	out.Float(descSnapIndex, float64(st.SnapshotIndex))
+	out.Float(descSlowIndex, float64(st.Slow.Index))
+	out.Float(descSlowTime, st.Slow.Running.Seconds())
+	out.Int(descSlowCount, st.Slow.Total)
+	out.Bool(descDiverged, st.Role == api.Diverged)
+	out.Float(descAuditTime, float64(st.Audit.Time))
+	out.Float(descAuditBad, float64(differing(st.Audit)))
 	for _, n := range st.Nodes {
-		gauge(descPeerUp, oneIf(n.Reachable), n.ID)
-		gauge(descPeerFault, oneIf(n.Problem != ""), n.ID)
+		out.Bool(descPeerUp, n.Reachable, n.ID)
+		out.Bool(descPeerFault, n.Problem != "", n.ID)
 		if n.Reachable {
-			gauge(descPeerLag, float64(n.Lag), n.ID)
+			out.Float(descPeerLag, float64(n.Lag), n.ID)
 		}
 	}
 }
@@ -204,11 +173,4 @@ func differing(r api.AuditReport) (count int) {
 		}
 	}
 	return count
-}
-
-func oneIf(b bool) float64 {
-	if b {
-		return 1
-	}
-	return 0
 }

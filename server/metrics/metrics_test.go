@@ -13,17 +13,17 @@ import (
 
 func source() Source {
 	return Source{
-		Connections: func() Connections { return Connections{Open: 2, Accepted: 7, Rejected: 1} },
-		Databases:   func() []Database { return []Database{{Keys: 5, Expires: 3}, {}} },
-		Bytes:       func() int64 { return 4096 },
-		Commands: func(each func(string, int64)) {
-			each("get", 2)
-			each("config", 1)
-		},
 		LastSnapshot: func() int64 { return 1700000000 },
 
-		SnapshotUnloadable: func() bool { return true },
-		Version:            "v1", Commit: "abc",
+		Local: func() api.Local {
+			l := api.Local{Snapshots: api.Snapshots{Unloadable: true, Failures: 2}, Disk: api.DiskSpace{Free: 5, Total: 9}}
+			h := api.Histogram{Count: 4, Sum: time.Minute}
+			h.Buckets[0], h.Buckets[2] = 1, 2
+			l.Timings.Peers = []api.PeerTimings{{ID: "n2", Ack: api.Timing{Histogram: h}}}
+			return l
+		},
+		Backups: func() (last, failures int64) { return 1700000000, 3 }, BackupEvery: time.Hour,
+		Version: "v1", Commit: "abc",
 		Status: func(ctx context.Context) api.Status {
 			return api.Status{
 				NodeID: "n1", ClusterID: "c", Role: api.Follower, Term: 4, Leader: system.Member{ID: "n2"},
@@ -55,17 +55,9 @@ func TestMetrics(t *testing.T) {
 	r.Batch(3)
 	got := scrape(t, r)
 	for _, want := range []string{
-		`raftkv_commands_total{command="get"} 2`,
-		`raftkv_commands_total{command="config"} 1`,
 		`raftkv_write_seconds_count 1`,
 		`raftkv_batch_proposals_bucket{le="2"} 0`,
 		`raftkv_batch_proposals_bucket{le="4"} 1`,
-		`raftkv_connections 2`,
-		`raftkv_connections_accepted_total 7`,
-		`raftkv_connections_rejected_total 1`,
-		`raftkv_keys{db="0"} 5`,
-		`raftkv_keys_expiring{db="0"} 3`,
-		`raftkv_keys_bytes 4096`,
 		`raftkv_info{cluster_id="c",commit="abc",node_id="n1",version="v1"} 1`,
 		`raftkv_raft_role{role="follower"} 1`,
 		`raftkv_raft_role{role="leader"} 0`,
@@ -83,6 +75,16 @@ func TestMetrics(t *testing.T) {
 		`raftkv_raft_audit_differing_nodes 1`,
 		`raftkv_raft_node_reachable{id="n3"} 0`,
 		`raftkv_raft_node_lag{id="n2"} 3`,
+		`raftkv_raft_snapshot_failures_total 2`,
+		`raftkv_disk_free_bytes 5`,
+		`raftkv_raft_node_ack_seconds_bucket{id="n2",le="5e-05"} 1`,
+		`raftkv_raft_node_ack_seconds_bucket{id="n2",le="10"} 3`,
+		`raftkv_raft_node_ack_seconds_bucket{id="n2",le="+Inf"} 4`,
+		`raftkv_raft_node_ack_seconds_sum{id="n2"} 60`,
+		`raftkv_backup_interval_seconds 3600`,
+		`raftkv_backup_age_seconds `,
+		`raftkv_build_info{commit="abc",goversion="go`,
+		`# TYPE raftkv_backup_failures_total counter`,
 		`go_goroutines `,
 		`process_resident_memory_bytes `,
 	} {

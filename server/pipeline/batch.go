@@ -48,6 +48,7 @@ type Batch struct {
 	// The state of the Flush in progress.
 	flushing  bool // prevents reentry from a session command inside EXEC
 	start     time.Time
+	stamps    stamps
 	next      int // index of the first unanswered item
 	mark      int // offset of that item's reply in the output
 	results   results
@@ -243,7 +244,9 @@ func (b *Batch) reauthorize(it *item) error {
 func (b *Batch) finish() {
 	b.next = len(b.items)
 	b.sampleKeys(b.items)
-	b.record(b.items, b.dataCount, b.cfg.Now().Sub(b.start)-b.Waiter.Waited)
+	total := b.cfg.Now().Sub(b.start) - b.Waiter.Waited
+	b.record(b.items, b.dataCount, total, b.recordStages(total))
+	b.stamps = stamps{}
 	if b.cfg.Monitors.Active() {
 		b.feedMonitors(b.items)
 	}

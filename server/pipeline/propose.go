@@ -107,6 +107,7 @@ func (b *Batch) propose(ps []api.Proposal) {
 // result is split in two, and the returned ps has a placeholder so that the indexes still match.
 func (b *Batch) submit(ps []api.Proposal, from int) []api.Proposal {
 	if b.results.expect(ps, from); from < len(ps) {
+		ps[len(ps)-1].Trace = &b.stamps.entry
 		b.cfg.Log.Submit(ps[from:])
 		<-b.results.ready
 	}

@@ -28,6 +28,7 @@ func (b *Batch) read() {
 		return
 	}
 	now, err := b.awaitLevel(b.Route.ReadsLocally())
+	b.endBarrier()
 	if err != nil {
 		b.refuseAll(err)
 		return

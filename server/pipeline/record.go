@@ -11,8 +11,9 @@ import (
 
 // record updates the statistics for a batch of n data commands whose overall duration was total.
 // Each command is charged its own run time, which is measured only for slow commands, plus an equal
-// share of the remainder.
-func (e *env) record(items []item, n int, total time.Duration) {
+// share of the remainder. The latency monitor has its own events for the time that the batch waited,
+// so it does not charge that time to the commands.
+func (e *env) record(items []item, n int, total, waited time.Duration) {
 	if n == 0 {
 		return
 	}
@@ -29,6 +30,10 @@ func (e *env) record(items []item, n int, total time.Duration) {
 		}
 	}
 	share := max(0, remainder) / time.Duration(n)
+	activeShare := share
+	if waited > 0 {
+		activeShare = max(0, remainder-waited) / time.Duration(n)
+	}
 	for i := 0; i < len(items); {
 		it, run := &items[i], 1
 		switch {
@@ -36,6 +41,7 @@ func (e *env) record(items []item, n int, total time.Duration) {
 		case it.txn != nil:
 			for k, q := range it.txn.dataCommands {
 				rec.DataCalls(q.Decl, 1, it.runTime(k)+share, total)
+				rec.ObserveLatency(q.Decl, it.runTime(k)+activeShare)
 				rec.LogIfSlow(e.Info, q.Args, it.runTime(k)+share)
 			}
 		case it.decl != nil:
@@ -44,6 +50,7 @@ func (e *env) record(items []item, n int, total time.Duration) {
 				run++
 			}
 			rec.DataCalls(it.decl, run, each, total)
+			rec.ObserveLatency(it.decl, it.runTime(0)+activeShare)
 			if rec.Slowlog.Slow(each) {
 				for j := i; j < i+run; j++ {
 					rec.LogIfSlow(e.Info, items[j].args, each)

@@ -1,5 +1,5 @@
-// Package slowlog keeps recent slow commands, with passwords redacted. Callers measure the
-// commands.
+// Package slowlog keeps recent slow commands, and the slowest requests with their time by stage,
+// with passwords redacted. Callers measure the commands.
 package slowlog
 
 import (
@@ -14,6 +14,7 @@ import (
 type Log struct {
 	Threshold atomic.Int64 // microseconds; 0 logs every command, negative logs none
 	MaxLen    atomic.Int64 // maximum number of entries
+	Requests  Requests
 
 	mu      sync.Mutex
 	next    int64   // guarded by mu; the next ID
@@ -42,6 +43,11 @@ func New(threshold, maxLen int64) *Log {
 func (l *Log) Slow(took time.Duration) bool {
 	threshold := l.Threshold.Load()
 	return threshold >= 0 && took.Microseconds() >= threshold
+}
+
+// KeepsRequest reports whether a request that finished at the given time belongs in l.Requests.
+func (l *Log) KeepsRequest(at time.Time, took time.Duration) bool {
+	return l.Slow(took) && l.MaxLen.Load() > 0 && l.Requests.Admits(at, took)
 }
 
 // Add assigns e an ID and records it with a truncated, redacted copy of args.
@@ -73,8 +79,9 @@ func (l *Log) Len() int {
 	return len(l.entries)
 }
 
-// Reset removes all entries.
+// Reset removes all entries and requests.
 func (l *Log) Reset() {
+	l.Requests.Reset()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries = nil

@@ -127,17 +127,9 @@ func (s *Stats) Usage() []Usage {
 // Calls invokes fn with the lower-case name and cumulative call count of each command that has run.
 // Subcommands count toward their parent command.
 func (s *Stats) Calls(fn func(name string, calls int64)) {
-	l := &s.commands
-	l.mu.Lock()
-	list := l.sortedLocked()
-	l.mu.Unlock()
-	for i := 0; i < len(list); {
-		name, n := list[i].container, int64(0)
-		for ; i < len(list) && list[i].container == name; i++ {
-			n += list[i].took.calls()
-		}
-		if n > 0 {
-			fn(name, n)
+	for _, t := range s.Totals() {
+		if t.Took.Count > 0 {
+			fn(t.Name, t.Took.Count)
 		}
 	}
 }

@@ -38,13 +38,6 @@ func bucketUpperBound(bucket int) time.Duration {
 	return time.Duration(bucket-16*e+1) << e << unitShift
 }
 
-func (h *histogram) calls() (n int64) {
-	for i := range h {
-		n += h[i].Load()
-	}
-	return n
-}
-
 // Step is the number of calls that took at most Micros microseconds.
 type Step struct{ Micros, Calls int64 }
 

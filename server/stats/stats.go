@@ -24,6 +24,7 @@ type Stats struct {
 	errors            atomic.Int64 // error replies
 
 	commands commands
+	reads    Command // all reads, with the latency of their whole batch
 	codes    errorCodes
 	rates    rates
 
@@ -98,13 +99,15 @@ const maxErrorCodes = 128
 // errorCodes counts errors by their first word.
 type errorCodes struct {
 	mu     sync.Mutex
-	counts map[string]int64 // guarded by mu
+	counts map[string]int64           // guarded by mu; since the last reset
+	totals [len(knownCodes) + 1]int64 // guarded by mu; since startup, by codeIndex
 }
 
 func (w *errorCodes) count(text string) {
 	word, _, _ := strings.Cut(text, " ")
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.totals[codeIndex(word)]++
 	if w.counts == nil {
 		w.counts = make(map[string]int64)
 	}

@@ -94,7 +94,7 @@ var rules = []rule{
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/conn", []string{"resp", "resp/rawconn", "resp/request", "server/settings", "server/stats"}},
-	{"server/pipeline", with(requestPath, "server/internal/*", "server/tracking")},
+	{"server/pipeline", with(requestPath, "server/internal/*", "server/slowlog", "server/tracking")},
 	{"server/internal/*", with(requestPath, "server/internal/*", "server/latency", "server/slowlog", "server/stats")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*"}},
 	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export"}},
@@ -122,7 +122,7 @@ var rules = []rule{
 	{"cmd/internal/importer/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/internal/client", []string{"resp"}},
 	{"cmd/docs", nil},
-	{"cmd/docs/generate", []string{"resp/spec", "server", "cmd/internal/config", "fsm"}},
+	{"cmd/docs/generate", []string{"cmd/internal/cli", "server/metrics", "resp/spec", "server", "cmd/internal/config", "fsm"}},
 	{"cmd/*", []string{"cmd/internal/cli"}},
 	// Test support code sees the product from outside, except for the in-memory state machine and
 	// the command declarations.

@@ -1,5 +1,5 @@
-// Command generate regenerates the manual's command and settings references from the declarations
-// in the code. Run it with make docs.
+// Command generate regenerates the manual's command, settings and metrics references from the
+// declarations in the code. Run it with make docs.
 package main
 
 import (
@@ -17,6 +17,7 @@ var sections = []struct {
 }{
 	{"commands.md", "commands", commands},
 	{"configuration.md", "settings", settings},
+	{"metrics.md", "metrics", metricList},
 }
 
 func main() {

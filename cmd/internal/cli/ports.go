@@ -11,7 +11,8 @@ import (
 // listeners holds a node's client-facing listeners.
 type listeners struct {
 	resp, http net.Listener
-	extra      []extraPort // only the enabled ports
+	metrics    net.Listener // nil without --metrics-addr
+	extra      []extraPort  // only the enabled ports
 }
 
 // extraPort is an optional RESP port in addition to --resp-addr.
@@ -48,6 +49,9 @@ func (p *process) openPorts() (err error) {
 	if p.ports.http, err = p.listenClients("--http-addr", p.cfg.HTTPAddr, certs.HTTPRejections); err != nil {
 		return err
 	}
+	if p.ports.metrics, err = p.listenMetrics(); err != nil {
+		return err
+	}
 	p.cfg.RESPAdvertise = advertisedAddr(p.cfg.RESPAdvertise, p.ports.resp)
 	p.cfg.HTTPAdvertise = advertisedAddr(p.cfg.HTTPAdvertise, p.ports.http)
 	for _, f := range []extraPort{
@@ -69,7 +73,7 @@ func (p *process) openPorts() (err error) {
 
 // closePorts closes any open listeners after a failed start.
 func (p *process) closePorts() {
-	for _, ln := range []net.Listener{p.ports.resp, p.ports.http} {
+	for _, ln := range []net.Listener{p.ports.resp, p.ports.http, p.ports.metrics} {
 		if ln != nil {
 			ln.Close()
 		}
@@ -82,6 +86,9 @@ func (p *process) closePorts() {
 func (p *process) servePorts() {
 	p.serve("RESP", func() error { return p.server.Serve(p.ports.resp) })
 	p.serve("HTTP", func() error { return p.http.Serve(p.ports.http) })
+	if p.ports.metrics != nil {
+		p.serve("metrics", func() error { return p.http.ServeMonitoring(p.ports.metrics) })
+	}
 	for _, f := range p.ports.extra {
 		p.serve(f.name, func() error { return p.server.ServeAt(f.kind, f.ln) })
 	}
@@ -92,6 +99,9 @@ func (p *process) addresses() []any {
 	all := []any{"resp", p.ports.resp.Addr().String(), "http", p.ports.http.Addr().String(), "raft", p.cfg.RaftAddr}
 	for _, f := range p.ports.extra {
 		all = append(all, f.name, f.ln.Addr().String())
+	}
+	if p.ports.metrics != nil {
+		all = append(all, "metrics", p.ports.metrics.Addr().String())
 	}
 	return all
 }

@@ -17,10 +17,8 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
-	"github.com/raftkv/raftkv/server/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
-	"github.com/raftkv/raftkv/server/stats"
 )
 
 // usersFile is the file in the data directory that caches the latest set of ACL users.
@@ -54,6 +52,7 @@ func (p *process) openNode() (err error) {
 // newServers creates the RESP and HTTP servers.
 func (p *process) newServers() {
 	p.initBackups()
+	p.latency.Threshold.Store(p.cfg.LatencyMonitor)
 	p.server = server.New(server.Options{
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
@@ -99,31 +98,4 @@ func (p *process) settings() *settings.Settings {
 	s.ExportTarget.Store(&p.cfg.ExportTarget)
 	s.DropFieldExpiry.Store(p.cfg.DropFieldExpiry == "yes")
 	return s
-}
-
-// registerMetrics connects the metrics registry to its data sources.
-func (p *process) registerMetrics() {
-	p.metrics.WatchExports(p.exportMetrics)
-	p.metrics.Watch(metrics.Source{
-		Connections: func() (c metrics.Connections) {
-			c.Open, c.Accepted, c.Rejected = p.server.Connections()
-			return c
-		},
-		Commands: p.server.Calls,
-		Databases: func() []metrics.Database {
-			var dbs []metrics.Database
-			keys, _ := stats.ReadUnlessStuck(func() bool { return p.node.SlowEntry().Index != 0 }, p.machine.Stats)
-			for _, db := range keys.Databases {
-				dbs = append(dbs, metrics.Database{Keys: db.Keys, Expires: db.Expires})
-			}
-			return dbs
-		},
-		Bytes:        p.machine.Bytes,
-		Status:       p.node.Status,
-		LastSnapshot: p.node.LastSnapshot,
-
-		SnapshotUnloadable: func() bool { return p.node.Local().Snapshots.Unloadable },
-		Backups:            p.backups.stats(),
-		Version:            p.version, Commit: p.commit,
-	})
 }

@@ -31,10 +31,11 @@ func (c *Config) checkAddresses() error {
 		{"forward", c.ForwardAddr, &c.ForwardAdvertise, true, true},
 		{"sentinel", c.SentinelAddr, &c.SentinelAdvertise, true, true},
 		{"outside", c.OutsideAddr, &c.OutsideAdvertise, true, true},
+		{"metrics", c.MetricsAddr, nil, true, true}, // never advertised
 	} {
 		flag := "--" + a.name + "-addr"
 		if a.optional && a.bind == "" {
-			if *a.advertise != "" {
+			if a.advertise != nil && *a.advertise != "" {
 				return Usagef("--%s-advertise requires %s HOST:PORT", a.name, flag)
 			}
 			continue
@@ -69,6 +70,9 @@ func (c *Config) checkAddresses() error {
 
 // deriveAdvertise validates the advertised address, or defaults it to the bind address.
 func deriveAdvertise(name, bind string, advertise *string) error {
+	if advertise == nil {
+		return nil
+	}
 	if *advertise == "" {
 		if host, _, _ := splitAddress(bind); isWildcard(host) {
 			return Usagef("--%s-addr %s is a wildcard address: set --%s-advertise HOST:PORT to the address that others should use", name, bind, name)

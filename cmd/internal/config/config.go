@@ -41,6 +41,7 @@ type Config struct {
 	SentinelAdvertise string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the Sentinel listener (default: --sentinel-addr)."`
 	OutsideAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional Redis listener for clients in another network. They are redirected to the members' --outside-advertise addresses, so set it on all nodes."`
 	OutsideAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the outside listener (default: --outside-addr)."`
+	MetricsAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional HTTP listener that serves only metrics and health probes, and never asks for a client certificate."`
 	Network           string        `group:"addresses" enum:"lan,wan" default:"lan" help:"Network profile: lan (round trips up to about 20 ms) or wan (up to about 150 ms). It sets how quickly an unresponsive leader is replaced. Use the same value on all nodes."`
 	FollowerMode      string        `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands that need the leader: redirect replies with MOVED, like Redis Cluster; forward proxies them, so that every node acts as a standalone Redis."`
 	FollowerRole      string        `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone listeners: master suits load balancers; replica suits clients that are given all nodes and expect one master. It forwards writes in both cases."`
@@ -58,6 +59,7 @@ type Config struct {
 	TCPKeepAlive      int           `group:"clients" name:"tcp-keepalive" default:"300" help:"Seconds between TCP keep-alive probes; 0 turns them off."`
 	SlowlogSlower     int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Slow log threshold in microseconds; 0 logs every command, -1 disables the slow log."`
 	SlowlogLen        int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"Maximum number of entries in the slow log."`
+	LatencyMonitor    int64         `group:"clients" name:"latency-monitor-threshold" default:"0" help:"Record events that take at least this many milliseconds for the LATENCY command; 0 records none."`
 	MaxBulk           Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Maximum size of a command argument, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
 	MaxMemory         Bytes         `group:"clients" name:"maxmemory" default:"0" help:"Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes."`
 	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Eviction policy at --maxmemory, until CONFIG SET maxmemory-policy sets a cluster-wide policy. Use the same value on all nodes."`
@@ -293,6 +295,7 @@ func (c *Config) checkNumbers() error {
 		{"tcp-keepalive", int64(c.TCPKeepAlive), 0, 1<<31 - 1},
 		{"slowlog-log-slower-than", c.SlowlogSlower, -1, 1<<63 - 1},
 		{"slowlog-max-len", c.SlowlogLen, 0, 1<<63 - 1},
+		{"latency-monitor-threshold", c.LatencyMonitor, 0, 1<<63 - 1},
 	} {
 		if n.got < n.min || n.got > n.max {
 			return Usagef("--%s must be between %d and %d, not %d", n.flag, n.min, n.max, n.got)

@@ -37,12 +37,13 @@ func (r *Recorder) Call(decl *spec.Command, took time.Duration, failed bool) {
 func (r *Recorder) DataCalls(decl *spec.Command, n int, each, total time.Duration) {
 	u := r.Stats.Of(withoutPrefix(decl))
 	u.Ran(n, each)
-	if u.Write && r.OnWrite != nil {
+	if !u.Write {
+		r.Stats.Read(n, total)
+	} else if r.OnWrite != nil {
 		for range n {
 			r.OnWrite(total)
 		}
 	}
-	r.ObserveLatency(decl, each)
 }
 
 // Failed records that a data command returned an error.
@@ -70,7 +71,7 @@ func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duratio
 	if !r.Slowlog.Slow(took) {
 		return
 	}
-	if decl := r.Catalog.Find(args); decl != nil && decl.Flags&spec.SkipSlowlog != 0 {
+	if r.skipsSlowlog(args) {
 		return
 	}
 	e := slowlog.Entry{At: r.Now().Unix(), Took: took.Microseconds()}
@@ -78,6 +79,32 @@ func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duratio
 		e.Addr, e.Name = c.Addr(), c.Name()
 	}
 	r.Slowlog.Add(e, args)
+}
+
+// WantsStages reports whether a batch was slow enough for the slow log or the latency monitor.
+func (r *Recorder) WantsStages(total time.Duration) bool {
+	return r.Slowlog.Slow(total) || r.Latency.IsSpike(total)
+}
+
+// ObserveWaits reports a batch's waits to the latency monitor. The disk reports its own writes.
+func (r *Recorder) ObserveWaits(s *slowlog.Stages) {
+	r.Latency.Observe(latency.Queue, s[slowlog.Queue])
+	r.Latency.Observe(latency.Forward, s[slowlog.Forward])
+	r.Latency.Observe(latency.Replication, s[slowlog.Replication])
+	r.Latency.Observe(latency.ReadQuorum, s[slowlog.Quorum])
+}
+
+// LogRequest adds a batch to RAFT.SLOWLOG without retaining args, which is one of its commands.
+func (r *Recorder) LogRequest(c *clients.Client, args [][]byte, q slowlog.Request) {
+	if len(args) > 0 && !r.skipsSlowlog(args) {
+		q.Addr, q.Name = c.Addr(), c.Name()
+		r.Slowlog.Requests.Add(q, args)
+	}
+}
+
+func (r *Recorder) skipsSlowlog(args [][]byte) bool {
+	decl := r.Catalog.Find(args)
+	return decl != nil && decl.Flags&spec.SkipSlowlog != 0
 }
 
 func withoutPrefix(decl *spec.Command) *spec.Command {
