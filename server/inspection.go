@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -49,24 +48,28 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 	c := inspect.Counters{
 		Latency: sh.Stats.DataLatency(),
 		Memory:  diagnosis.Memory{Data: sh.Machine.Bytes(), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
-		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Max: sh.Settings.MaxClients.Load()},
+		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Blocked: s.blockedClients(), Max: sh.Settings.MaxClients.Load()},
 	}
-	for _, client := range sh.Clients.All() {
-		if client.Blocked() {
-			c.Clients.Blocked++
+	for code, n := range sh.Stats.ErrorTotals() {
+		if c.Errors += n; code == "OOM" {
+			c.OOM = n
 		}
 	}
-	codes, counts := sh.Stats.Errors()
-	for _, n := range counts {
-		c.Errors += n
+	keys, ok := stats.ReadUnlessStuck(func() bool { return rep.SlowEntry().Index != 0 }, sh.Machine.Stats)
+	if c.Evictions = int64(keys.Evicted); !ok {
+		c.Evictions = -1
 	}
-	if i := slices.Index(codes, "OOM"); i >= 0 {
-		c.OOM = counts[i]
-	}
-	keys, _ := stats.ReadUnlessStuck(func() bool { return rep.SlowEntry().Index != 0 }, sh.Machine.Stats)
-	c.Evictions = int64(keys.Evicted)
 	for _, db := range keys.Databases {
 		c.Memory.Keys += int64(db.Keys)
 	}
 	return c
+}
+
+func (s *Server) blockedClients() (n int64) {
+	for _, client := range s.shared.Clients.All() {
+		if client.Blocked() {
+			n++
+		}
+	}
+	return n
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/metrics"
 	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/stats"
@@ -37,6 +38,10 @@ var (
 	descExpired   = metrics.NewCounter("keys_expired_total", "Expired keys removed. Every node counts each key, and again if it replays its log.")
 	descImports   = metrics.NewGauge("imports_open", "Imports that have been neither cut over nor aborted.")
 	descExclusive = metrics.NewGauge("import_exclusive", "1 if an open import makes the cluster refuse client writes.")
+
+	descVerdict   = metrics.NewGauge("cluster_verdict", "1 for this node's current verdict on the cluster: healthy, degraded or unavailable.", "verdict")
+	descTolerates = metrics.NewGauge("cluster_tolerated_failures", "Further voters that may fail, as this node sees the cluster.")
+	descFindings  = metrics.NewGauge("cluster_finding", "1 for each current finding of raftkv status and each member that it names; member is empty for the whole cluster.", "code", "severity", "member")
 )
 
 // SlowRequests returns the slowest recent requests with their time by stage, slowest first.
@@ -45,6 +50,7 @@ func (s *Server) SlowRequests() []slowlog.Request { return s.shared.Slowlog.Requ
 // CollectMetrics reports the metrics of clients, commands and keys. While stuck returns true, a
 // slow log entry holds the keyspace lock, and the metrics that need the lock are omitted.
 func (s *Server) CollectMetrics(out metrics.Scrape, stuck func() bool) {
+	s.collectDiagnosis(out)
 	s.collectClients(out)
 	s.collectCommands(out)
 	out.Int(descBytes, s.shared.Machine.Bytes())
@@ -54,19 +60,33 @@ func (s *Server) CollectMetrics(out metrics.Scrape, stuck func() bool) {
 	}
 }
 
+func (s *Server) collectDiagnosis(out metrics.Scrape) {
+	r := s.Inspector().Diagnose()
+	for _, v := range []diagnosis.Verdict{diagnosis.Healthy, diagnosis.Degraded, diagnosis.Unavailable} {
+		out.Bool(descVerdict, v == r.Verdict, string(v))
+	}
+	out.Int(descTolerates, int64(r.Tolerates))
+	series := map[[3]string]bool{} // a member may be in several partitions
+	for _, f := range r.Findings {
+		for _, member := range f.Nodes {
+			series[[3]string{string(f.Code), string(f.Severity), member}] = true
+		}
+		if len(f.Nodes) == 0 {
+			series[[3]string{string(f.Code), string(f.Severity), ""}] = true
+		}
+	}
+	for labels := range series {
+		out.Int(descFindings, 1, labels[:]...)
+	}
+}
+
 func (s *Server) collectClients(out metrics.Scrape) {
 	open, accepted, rejected := s.Connections()
 	out.Int(descOpen, open)
 	out.Int(descAccepted, accepted)
 	out.Int(descRejected, rejected)
 	out.Int(descMaxClients, s.shared.Settings.MaxClients.Load())
-	blocked := int64(0)
-	for _, c := range s.shared.Clients.All() {
-		if c.Blocked() {
-			blocked++
-		}
-	}
-	out.Int(descBlocked, blocked)
+	out.Int(descBlocked, s.blockedClients())
 	out.Int(descReceived, s.shared.Stats.BytesIn.Load())
 	out.Int(descSent, s.shared.Stats.BytesOut.Load())
 	denied := s.shared.Users.Log.Denied()

@@ -49,7 +49,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 		}
 		add(Certificate, severity,
 			fmt.Sprintf(" has a certificate that %s %s (%s)", verb, humanize.RelTime(n.Certificate, now, "ago", "from now"), n.Certificate.UTC().Format(time.RFC3339)),
-			"Renew it with raftkv certs, and send the node SIGHUP.")
+			"Renew it, for example with raftkv certs --renew; see raftkv help security.")
 	}
 }
 

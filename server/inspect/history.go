@@ -22,10 +22,11 @@ const (
 // Counters is a snapshot of a node's cumulative counters and gauges.
 type Counters struct {
 	// Latency counts data commands by duration. Administrative commands would distort it.
-	Latency                stats.Histogram
-	Errors, OOM, Evictions int64
-	Memory                 diagnosis.Memory
-	Clients                diagnosis.Clients
+	Latency     stats.Histogram
+	Errors, OOM int64
+	Evictions   int64 // negative if unknown, because the state machine is stuck
+	Memory      diagnosis.Memory
+	Clients     diagnosis.Clients
 }
 
 // A Sample describes a node during the interval that ends at Time. Latencies are 0 if nothing
@@ -96,14 +97,18 @@ func (h *history) recent(now time.Time, c Counters) diagnosis.Load {
 
 func loadBetween(from, to reading) diagnosis.Load {
 	seconds := max(to.at.Sub(from.at), time.Millisecond).Seconds()
-	rate := func(n int64) float64 { return math.Round(100*float64(max(n, 0))/seconds) / 100 } // a reset makes n negative
+	rate := func(n int64) float64 { return math.Round(100*float64(n)/seconds) / 100 }
+	evicted := int64(0)
+	if from.Evictions >= 0 && to.Evictions >= 0 {
+		evicted = to.Evictions - from.Evictions
+	}
 	latency, commands := to.Latency, int64(0)
 	for i := range latency {
 		latency[i] -= from.Latency[i]
 		commands += latency[i]
 	}
 	return diagnosis.Load{
-		Commands: rate(commands), Errors: rate(to.Errors - from.Errors), OOM: rate(to.OOM - from.OOM), Evictions: rate(to.Evictions - from.Evictions),
+		Commands: rate(commands), Errors: rate(to.Errors - from.Errors), OOM: rate(to.OOM - from.OOM), Evictions: rate(evicted),
 		LatencyP50: millis(latency.Percentile(50)), LatencyP99: millis(latency.Percentile(99)),
 	}
 }

@@ -3,8 +3,10 @@ package cli
 import (
 	"crypto/tls"
 	"net"
+	"time"
 
 	"github.com/raftkv/raftkv/server/certs"
+	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/metrics"
 )
 
@@ -35,6 +37,21 @@ func (s *certStores) collectMetrics(out metrics.Scrape) {
 		out.Int(descCertExpiry, cert.Unix(), port)
 		if !ca.IsZero() {
 			out.Int(descCAExpiry, ca.Unix(), port)
+		}
+	}
+}
+
+// describe adds the earliest expiry of a certificate or CA to the node's report.
+func (s *certStores) describe(n *diagnosis.Node) {
+	for _, store := range []*certs.Store{s.clients, s.nodes} {
+		if store == nil {
+			continue
+		}
+		cert, ca := store.Expiry()
+		for _, expiry := range []time.Time{cert, ca} {
+			if !expiry.IsZero() && (n.Certificate.IsZero() || expiry.Before(n.Certificate)) {
+				n.Certificate = expiry
+			}
 		}
 	}
 }
