@@ -86,8 +86,10 @@ func (n *Node) Listen(ctx context.Context) { n.publisher.hub.Listen(ctx) }
 
 // OnMessage sets the pub/sub callbacks. The deliver callback passes messages to local clients and
 // sets their Receivers field; the listening callback reports whether there are subscribers. Neither
-// may block or call the Node. Call OnMessage before Start.
-func (n *Node) OnMessage(deliver func([]api.Message), listening func() bool) {
+// may block or call the Node. The watch callback attaches a watcher to the local subscriptions, or
+// detaches it if passed nil. Call OnMessage before Start.
+func (n *Node) OnMessage(deliver func([]api.Message), listening func() bool, watch func(api.SubscriptionWatcher)) {
+	n.publisher.hub.Watch = watch
 	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
 }
 

@@ -169,6 +169,7 @@ func (n *Node) wireRequests() {
 	n.publisher.hub = broadcast.New(broadcast.Options{
 		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Timeout: n.cfg.LeaderWait, Log: n.log,
 	})
+	n.proposer.Audience = n.publisher.hub
 }
 
 // wireMembership creates the parts that add, remove and upgrade members.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -73,14 +74,18 @@ const messageOverhead = 128
 
 // publishCommand declares PUBLISH or SPUBLISH. The proposing node sends the message through the
 // normal pub/sub path, which keeps all messages in one order. The reply must be deterministic, so
-// it is always 0.
+// it is 1 unless the entry records that the cluster had no subscriber at all.
 func publishCommand(name, syntax string, shard bool) command {
 	c := connCommand(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
 		h.published += len(args[1]) + len(args[2]) + messageOverhead
 		if h.observer() != nil {
 			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
 		}
-		w.Int(0)
+		if h.a.version() >= feature.ScriptPublish && h.a.batch.MayHaveSubscribers() {
+			w.Int(1)
+		} else {
+			w.Int(0)
+		}
 		return nil
 	})
 	c.Kind = spec.Write

@@ -25,8 +25,12 @@ func (s *Server) RunForwarded(ctx context.Context, c api.Caller, args [][]byte) 
 // Deliver sends published messages to this node's subscribers and sets each message's Receivers.
 func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 
-// HasSubscribers reports whether this node has any subscribers.
-func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Clients() > 0 }
+// HasSubscribers reports whether a published message could reach a client of this node.
+func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() }
+
+// WatchSubscriptions reports this node's subscriptions, and every change to them, to w. A nil w
+// stops the reports.
+func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) { s.shared.PubSub.Watch(w) }
 
 // Authenticate tries each login in turn and returns the name of the first user that authenticates.
 // There can be several logins because an HTTP token may be either "user:password" or a bare

@@ -24,6 +24,8 @@ func TestClient(t *testing.T) {
 		{"CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'\r\n"},
 		{`CLIENT SETINFO lib-ver "1 2"`, "-ERR lib-ver cannot contain spaces, newlines or special characters.\r\n"},
 		{"CLIENT CAPA redirect", "+OK\r\n"},
+		{"CLIENT IMPORT-SOURCE off", "+OK\r\n"},
+		{"CLIENT IMPORT-SOURCE on", "-ERR Server is not in import mode\r\n"},
 		{"CLIENT LIST TYPE foo", "-ERR Unknown client type 'foo'\r\n"},
 		{"CLIENT LIST TYPE pubsub", "$0\r\n\r\n"},
 		{"CLIENT LIST ID 98 99", "$0\r\n\r\n"},

@@ -113,6 +113,7 @@ func (f *fake) entry(ps []api.Proposal) (deferred []api.Proposal) {
 	var refused error
 	var sizes []int
 	b := &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: f.now}
+	b.Subscribers = f.own != nil && f.own.HasSubscribers()
 	for i := range ps {
 		sizes = append(sizes, len(ps[i].Commands))
 		if refused == nil && f.refuse != nil {

@@ -131,7 +131,7 @@ func TestScriptPublishes(t *testing.T) {
 	listener, c := s.dial(), s.dial()
 	listener.send("SUBSCRIBE c\r\n")
 	listener.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")
-	c.roundTrip(inline(`EVAL "return redis.call('PUBLISH', 'c', 'hello')" 0`), ":0\r\n")
+	c.roundTrip(inline(`EVAL "return redis.call('PUBLISH', 'c', 'hello')" 0`), ":1\r\n")
 	listener.expect("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$5\r\nhello\r\n")
 }
 

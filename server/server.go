@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/eviction"
@@ -95,7 +96,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if o.Latency == nil {
 		o.Latency = new(latency.Monitor)
 	}
-	if o.Queries == nil {
+	hasPeers := o.Queries != nil
+	if !hasPeers {
 		o.Queries = &soleMember{id: o.NodeID}
 	}
 	if o.Logger == nil {
@@ -145,6 +147,10 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
+	if hasPeers {
+		s.shared.Clients.RandomizeIDs()
+	}
+	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 })
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
 	m.OnUsers(s.shared.Users.Update)
 	started := time.Now()

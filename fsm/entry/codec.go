@@ -13,7 +13,7 @@ import (
 // A batch is encoded as follows. Numbers are varints unless a size is given.
 //
 //	version          cluster version
-//	flags            wall offset (v4); steps, maxmemory, evicts (v8)
+//	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
@@ -41,6 +41,7 @@ const (
 	flagSteps
 	flagMaxMemory
 	flagEvicts
+	flagSubscribers
 )
 
 // Caller flags.
@@ -114,7 +115,7 @@ func (b *Batch) flags() (flags uint64) {
 		flags |= flagIf(b.Budget.Steps != 0, flagSteps) | flagIf(b.Budget.MaxMemory != 0, flagMaxMemory) |
 			flagIf(b.Budget.Evicts, flagEvicts)
 	}
-	return flags
+	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
 
 func flagIf(cond bool, flag uint64) uint64 {
@@ -316,12 +317,13 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, feature.Newest)
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
-		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts)
+		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
+		flagIf(version >= feature.ScriptPublish, flagSubscribers)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
 	flags := d.flags(known)
-	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Proposals: ps}
+	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
 	if flags&flagWallOffset != 0 {
 		b.WallOffset = d.varint()
 	}

@@ -256,7 +256,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
-		{"unknown batch flag", change(1, flagEvicts<<1), ErrVersion},
+		{"unknown batch flag", change(1, flagSubscribers<<1), ErrVersion},
 		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
@@ -389,6 +389,27 @@ func TestBudgetHasItsVersion(t *testing.T) {
 		const form = "\x08\x0e\x01\x00\x00\x00\x00\x00\x00\x00\x04\xd8\x04\x80\x01\x02\x00"
 		if version == feature.Budgets && string(data) != form {
 			t.Errorf("got %q, want %q", data, form)
+		}
+	}
+}
+
+func TestSubscribersHaveTheirVersion(t *testing.T) {
+	for _, tt := range []struct {
+		version           uint16
+		subscribers, want bool
+	}{
+		{feature.ScriptPublish, false, false},
+		{feature.ScriptPublish, true, true},
+		{feature.ScriptPublish - 1, false, true}, // the entry cannot rule them out
+		{feature.ScriptPublish - 1, true, true},
+	} {
+		proposed := &Batch{Version: tt.version, Subscribers: tt.subscribers}
+		logged, err := Decode(Append(nil, proposed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if a, b := proposed.MayHaveSubscribers(), logged.MayHaveSubscribers(); a != tt.want || b != tt.want {
+			t.Errorf("%+v: got %v on the proposer and %v on a replica", tt, a, b)
 		}
 	}
 }

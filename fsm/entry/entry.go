@@ -2,6 +2,8 @@
 // the time and random seed that make applying it deterministic. It does not interpret the commands.
 package entry
 
+import "github.com/raftkv/raftkv/fsm/feature"
+
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version at the node that wrote the entry, and determines its encoding.
@@ -16,10 +18,16 @@ type Batch struct {
 	// WallOffset is the leader's wall-clock time minus Now, in milliseconds. It is not encoded
 	// below feature.WallClock.
 	WallOffset int64
+	// Subscribers is set unless the leader knew that no node had a pub/sub subscriber. It decides
+	// the reply to PUBLISH in a script. It is not encoded below feature.ScriptPublish.
+	Subscribers bool
 	// Budget limits the cost of applying the entry.
 	Budget    Budget
 	Proposals []Proposal
 }
+
+// MayHaveSubscribers returns false only if the entry records that there were no subscribers.
+func (b *Batch) MayHaveSubscribers() bool { return b.Subscribers || b.Version < feature.ScriptPublish }
 
 // Proposal is a sequence of commands that one connection submits together.
 type Proposal struct {

@@ -65,4 +65,6 @@ const (
 	ClusterMemory = 9 // maxmemory and related limits are cluster settings
 	ScriptAPI     = 9 // scripts have the server object, os.clock and INFO
 	ScriptPublish = 9 // PUBLISH in a script reports whether there may be receivers
+
+	ForwardedOrigin = 9 // a forwarded command carries its client's address and name
 )

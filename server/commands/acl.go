@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -56,7 +57,7 @@ func declACL() command {
 			helpCommand("ACL", spec.Server, spec.Loading|spec.Stale, "6.0.0"),
 			sub("LIST", "", "Lists the users and their rules in ACL SETUSER syntax.", cmdACLList),
 			unavailable(sub("LOAD", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
-			sub("LOG", "[count | RESET]", "Lists or clears this node's recent ACL denials.", cmdACLLog),
+			scoped(sub("LOG", "[count | RESET]", "Lists or clears the recent ACL denials; in cluster mode, this node's.", cmdACLLog)),
 			unavailable(sub("SAVE", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
 			setuser,
 			sub("USERS", "", "Returns the names of the users.", cmdACLUsers),
@@ -225,16 +226,17 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 	case len(args) > 3:
 		return resp.SubcommandSyntax(args[0], args[1])
 	case len(args) == 3 && spec.Upper(args[2]) == "RESET":
-		s.Users.Log.Reset()
-		w.OK()
-		return nil
+		return s.reset(clusterwide.ACLDenials, args, w)
 	case len(args) == 3:
 		var ok bool
 		if count, ok = decimal.ParseInt(args[2]); !ok {
 			return resp.ErrNotInteger
 		}
 	}
-	entries := s.Users.Log.Latest(int(min(count, math.MaxInt32)))
+	entries, err := s.view().Denials(int(min(count, math.MaxInt32)))
+	if err != nil {
+		return err
+	}
 	now := s.Now()
 	w.Array(len(entries))
 	for i := range entries {
@@ -246,7 +248,7 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 			w.BulkString(text)
 		}
 		w.BulkString("age-seconds")
-		w.Double(float64(now.Sub(e.At).Milliseconds()) / 1000)
+		w.Double(float64(max(0, now.Sub(e.At).Milliseconds())) / 1000)
 		w.BulkString("client-info")
 		w.BulkString(e.Client)
 		w.BulkString("entry-id")

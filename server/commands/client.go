@@ -1,16 +1,13 @@
 package commands
 
 import (
-	"math"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/session"
-	"github.com/raftkv/raftkv/server/users"
 )
 
 func clientCommands() []command { return []command{declClient()} }
@@ -20,8 +17,13 @@ const (
 	adminClientFlags = clientFlags | spec.Admin
 )
 
-const killSyntax = "<ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] [USER username]" +
-	" [ADDR ip:port] [LADDR ip:port] [SKIPME <YES | NO>] [MAXAGE seconds]>"
+// filterSyntax lists the options of CLIENT LIST and CLIENT KILL.
+const filterSyntax = "[ID client-id [client-id ...]] [TYPE " + typeSyntax + "] [USER username] [ADDR ip:port] [LADDR ip:port]" +
+	" [SKIPME <YES | NO>] [MAXAGE seconds] [NAME name] [IDLE seconds] [FLAGS flags] [LIB-NAME name] [LIB-VER version] [DB db]" +
+	" [CAPA capa] [IP ip] [NOT-ID client-id [client-id ...]] [NOT-TYPE " + typeSyntax + "] [NOT-USER username] [NOT-ADDR ip:port]" +
+	" [NOT-LADDR ip:port] [NOT-NAME name] [NOT-FLAGS flags] [NOT-LIB-NAME name] [NOT-LIB-VER version] [NOT-DB db] [NOT-CAPA capa] [NOT-IP ip]"
+
+const typeSyntax = "<NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB>"
 
 func declClient() command {
 	sub := func(name, syntax, since, summary string, run handler) command {
@@ -36,14 +38,15 @@ func declClient() command {
 		c.Flags = adminClientFlags
 		return c
 	}
+	wide := func(c command) command { return scoped(admin(c)) }
 	info := sub("INFO", "", "6.2.0", "Describes this connection.", cmdClientInfo)
 	info.Tips = []string{"nondeterministic_output"}
-	kill := admin(sub("KILL", killSyntax, "2.4.0",
+	kill := wide(sub("KILL", "<ip:port | "+filterSyntax+">", "2.4.0",
 		"Closes the connections that match all filters.", cmdClientKill))
 	kill.Arity = -3
 	kill.Cost = "O(N), where N is the number of connections"
-	list := admin(sub("LIST", "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0",
-		"Describes the connections, one per line.", cmdClientList))
+	list := wide(sub("LIST", filterSyntax, "2.4.0",
+		"Describes the connections that match all filters, one per line.", cmdClientList))
 	list.Tips = info.Tips
 	list.Cost = kill.Cost
 	tracking := sub("TRACKING", trackingSyntax, "6.0.0",
@@ -52,10 +55,9 @@ func declClient() command {
 	capa := sub("CAPA", "capability [capability ...]", "8.0.0",
 		"Declares client capabilities. After CAPA redirect, a follower replies REDIRECT, as in Valkey.", cmdClientCapa)
 	capa.Early = false // must not change how earlier commands in the pipeline are routed
-	unblock := admin(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Unblocks a client that is waiting in a blocking command.", cmdClientUnblock))
-	unblock.Early = false // an earlier LPUSH in the pipeline may unblock the client first
-	pause := admin(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
-		"Suspends writes, or all commands, from this node's clients for the given milliseconds.", cmdClientPause))
+	unblock := wide(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Unblocks a client that is waiting in a blocking command.", cmdClientUnblock))
+	pause := wide(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
+		"Suspends writes, or all commands, for the given milliseconds. In cluster mode, only on this node.", cmdClientPause))
 	pause.Differs = true
 	return command{
 		Command: spec.Command{
@@ -69,6 +71,7 @@ func declClient() command {
 			sub("GETREDIR", "", "6.0.0", "Returns the ID of the client that receives this connection's invalidation messages.", cmdClientGetredir),
 			helpCommand("CLIENT", spec.Connection, spec.Loading|spec.Stale, "5.0.0"),
 			sub("ID", "", "5.0.0", "Returns this connection's client ID.", cmdClientID),
+			sub("IMPORT-SOURCE", "<ON | OFF>", "8.1.0", "Accepts only OFF, like a Valkey that is not in import mode. See raftkv import.", cmdClientImportSource),
 			info,
 			kill,
 			list,
@@ -81,7 +84,7 @@ func declClient() command {
 			tracking,
 			sub("TRACKINGINFO", "", "6.2.0", "Returns this connection's client-side caching settings.", cmdClientTrackinginfo),
 			unblock,
-			admin(sub("UNPAUSE", "", "6.2.0", "Resumes clients suspended by CLIENT PAUSE.", cmdClientUnpause)),
+			wide(sub("UNPAUSE", "", "6.2.0", "Resumes clients suspended by CLIENT PAUSE.", cmdClientUnpause)),
 		},
 	}
 }
@@ -91,6 +94,7 @@ func cmdClientCapa(s caller, args [][]byte, w *resp.Writer) error {
 	for _, capability := range args[2:] {
 		if spec.Upper(capability) == "REDIRECT" {
 			s.EnableRedirects()
+			s.CapaRedirect.Store(true)
 		}
 	}
 	w.OK()
@@ -143,172 +147,75 @@ func cmdClientInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-const errClientID resp.Error = "ERR Invalid client ID"
+func cmdClientImportSource(_ caller, args [][]byte, w *resp.Writer) error {
+	if spec.Upper(args[2]) != "OFF" {
+		return resp.Error("ERR Server is not in import mode")
+	}
+	w.OK()
+	return nil
+}
+
+// parseFilter parses the options of CLIENT LIST or CLIENT KILL.
+func (s caller) parseFilter(options [][]byte, kill bool) (*clients.Filter, error) {
+	p := clients.Parser{
+		Kill: kill, Caller: s.ID(), Databases: session.Databases,
+		UserExists: func(name string) bool {
+			return s.Users.Table().Get(name) != nil || s.SyncUsers() && s.Users.Table().Get(name) != nil
+		},
+	}
+	return p.Parse(options)
+}
 
 func cmdClientList(s caller, args [][]byte, w *resp.Writer) error {
-	list := s.Clients.All()
-	switch {
-	case len(args) == 2:
-	case len(args) == 4 && spec.Upper(args[2]) == "TYPE":
-		kind, err := clientType(args[3])
-		if err != nil {
-			return err
-		}
-		list = slices.DeleteFunc(list, func(c *session.Session) bool { return kindOf(c) != kind })
-	case len(args) > 3 && spec.Upper(args[2]) == "ID":
-		list = nil
-		for _, a := range args[3:] {
-			id, ok := decimal.ParseInt(a)
-			if !ok {
-				return errClientID
-			}
-			if c, ok := s.Clients.Get(id); ok {
-				list = append(list, c)
-			}
-		}
-	default:
-		return resp.ErrSyntax
+	f, err := s.parseFilter(args[2:], false)
+	if err != nil {
+		return err
+	}
+	list, err := s.view().Clients(f)
+	if err != nil {
+		return err
 	}
 	var b strings.Builder
 	for _, c := range list {
-		b.WriteString(c.Describe())
+		b.WriteString(c.Line)
 	}
 	w.Verbatim("txt", b.String())
 	return nil
 }
 
-// clientType parses a TYPE argument. Raft peers are not clients, so MASTER matches nothing and
-// REPLICA matches only Redis servers that replicate from this node.
-func clientType(word []byte) (kind string, err error) {
-	switch kind = spec.Upper(word); kind {
-	case "NORMAL", "MASTER", "REPLICA", "PUBSUB":
-		return kind, nil
-	case "SLAVE":
-		return "REPLICA", nil
-	}
-	return "", resp.Error("ERR Unknown client type '" + string(word) + "'")
-}
-
-// kindOf returns the client type of a connection.
-func kindOf(s *session.Session) string {
-	if s.IsReplica() {
-		return "REPLICA"
-	}
-	if s.Subscribed() {
-		return "PUBSUB"
-	}
-	return "NORMAL"
-}
-
-// killFilter selects the connections that CLIENT KILL closes. All fields must match; a zero field
-// matches any connection.
-type killFilter struct {
-	id          int64
-	kind        string
-	addr, local string
-	user        *users.Account
-	age         time.Duration // minimum age
-	skipMe      bool
-}
-
-func (f *killFilter) matches(s *session.Session, me caller) bool {
-	switch {
-	case f.skipMe && s == me.Session,
-		f.id != 0 && f.id != s.ID(), f.kind != "" && f.kind != kindOf(s),
-		f.addr != "" && f.addr != s.Addr(), f.local != "" && f.local != s.LocalAddr(),
-		f.user != nil && !f.user.Same(s.Account()), f.age > 0 && s.Age(me.Now()) < f.age:
-		return false
-	}
-	return true
-}
-
-const (
-	errKillID     resp.Error = "ERR client-id should be greater than 0"
-	errMaxAge     resp.Error = "ERR maxage is not an integer or out of range"
-	errMaxAgeZero resp.Error = "ERR maxage should be greater than 0"
-)
-
-func (f *killFilter) set(t *users.Table, name, value []byte) (err error) {
-	switch spec.Upper(name) {
-	case "ID":
-		id, ok := decimal.ParseInt(value)
-		if !ok || id < 1 {
-			return errKillID
+func cmdClientKill(s caller, args [][]byte, w *resp.Writer) error {
+	if len(args) == 3 {
+		n, err := s.kill(args, &clients.Filter{Is: map[string]string{"ADDR": string(args[2])}})
+		if err == nil && n == 0 {
+			err = resp.Error("ERR No such client")
 		}
-		f.id = id
-	case "TYPE":
-		f.kind, err = clientType(value)
-	case "ADDR":
-		f.addr = string(value)
-	case "LADDR":
-		f.local = string(value)
-	case "USER":
-		if f.user = t.Get(string(value)); f.user == nil {
-			return resp.Error("ERR No such user '" + string(value) + "'")
-		}
-	case "SKIPME":
-		f.skipMe, err = parseYesNo(value)
-	case "MAXAGE":
-		seconds, ok := decimal.ParseInt(value)
-		switch {
-		case !ok:
-			return errMaxAge
-		case seconds < 1:
-			return errMaxAgeZero
-		}
-		f.age = time.Duration(min(seconds, int64(math.MaxInt64/time.Second))) * time.Second
-	default:
-		return resp.ErrSyntax
+		return replyOKOnSuccess(w, err)
 	}
+	f, err := s.parseFilter(args[2:], true)
+	if err != nil {
+		return err
+	}
+	n, err := s.kill(args, f)
+	w.Int(int64(n))
 	return err
 }
 
-func parseYesNo(word []byte) (bool, error) {
-	switch spec.Upper(word) {
-	case "YES":
-		return true, nil
-	case "NO":
-		return false, nil
-	}
-	return false, resp.ErrSyntax
-}
-
-func cmdClientKill(s caller, args [][]byte, w *resp.Writer) error {
-	if len(args) == 3 {
-		if s.killAll(&killFilter{addr: string(args[2])}) == 0 {
-			return resp.Error("ERR No such client")
-		}
-		w.OK()
-		return nil
-	}
-	f := &killFilter{skipMe: true}
-	for i := 2; i < len(args); i += 2 {
-		if i+1 == len(args) {
-			return resp.ErrSyntax
-		}
-		if err := f.set(s.Users.Table(), args[i], args[i+1]); err != nil {
-			return err
-		}
-	}
-	w.Int(int64(s.killAll(f)))
-	return nil
-}
-
-// killAll closes the matching connections and returns their number. The caller's connection closes
+// kill closes the matching connections and returns their number. The caller's connection closes
 // after its reply.
-func (s caller) killAll(f *killFilter) (n int) {
-	for _, c := range s.Clients.All() {
-		if !f.matches(c, s) {
-			continue
-		}
-		n++
-		if c == s.Session {
+func (s caller) kill(args [][]byte, f *clients.Filter) (n int, err error) {
+	err = s.change(args, func(v clusterwide.View) (err error) {
+		self := s.ID() != 0 && f.Matcher()(s.Attributes())
+		f.NotIDs = append(f.NotIDs, s.ID())
+		if n, err = v.Kill(f); self {
+			n++
 			s.Quit()
-		} else {
-			c.Kill()
 		}
-	}
-	return n
+		if limit := f.MaxMatches(); limit > 0 && n >= limit { // no other node can have a match
+			return nil
+		}
+		return err
+	})
+	return n, err
 }
 
 func cmdClientNoEvict(s caller, args [][]byte, w *resp.Writer) error {

@@ -3,6 +3,7 @@ package commands
 import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/clusterwide"
 )
 
 const errPauseMode resp.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"
@@ -22,13 +23,9 @@ func cmdClientPause(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	s.Pause.Begin(duration, all)
-	w.OK()
-	return nil
+	return replyOKOnSuccess(w, s.change(args, func(v clusterwide.View) error { return v.Pause(duration, all) }))
 }
 
-func cmdClientUnpause(s caller, _ [][]byte, w *resp.Writer) error {
-	s.Pause.End()
-	w.OK()
-	return nil
+func cmdClientUnpause(s caller, args [][]byte, w *resp.Writer) error {
+	return replyOKOnSuccess(w, s.change(args, clusterwide.View.Unpause))
 }

@@ -58,7 +58,7 @@ func parseTrackingMode(s caller, options [][]byte) (m tracking.Mode, err error) 
 			if !ok {
 				return m, resp.ErrNotInteger
 			}
-			if _, ok := s.Clients.Get(id); !ok {
+			if m.Relay, ok = s.view().Redirect(s.Session, id); !ok {
 				return m, errRedirectUnknown
 			}
 			m.Redirect = id

@@ -4,6 +4,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/clusterwide"
 )
 
 // cmdClientUnblock validates the TIMEOUT or ERROR option before the client ID, as Redis does. If
@@ -27,7 +28,11 @@ func cmdClientUnblock(s caller, args [][]byte, w *resp.Writer) error {
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	c, ok := s.Clients.Get(id)
-	w.Int(int64(boolToInt(ok && c.Unblock(withError))))
-	return nil
+	var unblocked bool
+	err := s.change(args, func(v clusterwide.View) (err error) {
+		unblocked, err = v.Unblock(id, withError)
+		return err
+	})
+	w.Int(int64(boolToInt(unblocked)))
+	return err
 }

@@ -46,7 +46,7 @@ func declConfig() command {
 		sub: []command{
 			get,
 			helpCommand("CONFIG", spec.Server, spec.Loading|spec.Stale, "5.0.0"),
-			sub("RESETSTAT", "", "Resets the statistics reported by INFO.", cmdConfigResetstat),
+			scoped(sub("RESETSTAT", "", "Resets the statistics reported by INFO.", cmdConfigResetstat)),
 			rewrite,
 			set,
 		},
@@ -343,12 +343,6 @@ func (c *configChange) replicate(s caller, args [][]byte) error {
 			return err
 		}
 	}
-	return nil
-}
-
-func cmdConfigResetstat(s caller, _ [][]byte, w *resp.Writer) error {
-	s.Stats.Reset(keyspaceCounts(s.Machine.Stats()))
-	w.OK()
 	return nil
 }
 

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,9 +17,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/internal/route"
-	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/stats"
 )
@@ -29,7 +30,7 @@ var declInfo = command{
 		Name: "INFO", Syntax: "[section [section ...]]", Group: spec.Server, Flags: spec.Loading | spec.Stale,
 		Categories: spec.CatDangerous, Since: "1.0.0", Cost: "O(N), where N is the number of nodes and clients",
 		Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
-		Summary: "Returns information about this node, in sections of name:value lines.",
+		Summary: "Returns information and statistics, in sections of name:value lines.",
 	},
 	run: cmdInfo,
 }
@@ -105,9 +106,10 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 // infoReport builds an INFO reply.
 type infoReport struct {
 	caller
-	b            strings.Builder
-	cachedStatus *api.Status
-	data         *dataStats
+	b              strings.Builder
+	cachedStatus   *api.Status
+	data           *dataStats
+	cachedActivity *clusterwide.Activity
 }
 
 // dataStats holds the statistics that require the Machine's lock.
@@ -143,6 +145,15 @@ func (r *infoReport) dataStats() *dataStats {
 	return r.data
 }
 
+// activity loads the statistics of the nodes that the client sees, once per report.
+func (r *infoReport) activity() *clusterwide.Activity {
+	if r.cachedActivity == nil {
+		a := r.view().Activity()
+		r.cachedActivity = &a
+	}
+	return r.cachedActivity
+}
+
 // dataField writes a field derived from dataStats, or nothing if those statistics are unavailable.
 func (r *infoReport) dataField(name string, value any) {
 	if r.dataStats().ok {
@@ -174,27 +185,19 @@ func (r *infoReport) server() {
 }
 
 func (r *infoReport) clients() {
-	all := r.Clients.All()
-	blocked, input, output := 0, 0, 0
-	for _, s := range all {
-		if s.Blocked() {
-			blocked++
-		}
-		b := s.Buffers()
-		input, output = max(input, b.Query), max(output, b.Replies+b.Messages)
-	}
-	r.field("connected_clients", len(all))
+	n := r.view().Connections()
+	r.field("connected_clients", n.Connected)
 	r.field("cluster_connections", 0) // nodes do not talk over client ports
-	r.field("maxclients", r.Settings.MaxClients.Load())
-	r.field("client_recent_max_input_buffer", input) // current value, not a recent peak
-	r.field("client_recent_max_output_buffer", output)
-	r.field("blocked_clients", blocked)
-	r.field("tracking_clients", r.Tracking.Stats().Clients)
-	r.field("pubsub_clients", r.PubSub.Clients())
-	waits := block.Count(r.Waits())
-	r.field("clients_in_timeout_table", waits.Timed)
-	r.field("total_blocking_keys", waits.Keys)
-	r.field("total_blocking_keys_on_nokey", waits.Deletion)
+	r.field("maxclients", n.Limit)
+	r.field("client_recent_max_input_buffer", n.MaxInput) // current value, not a recent peak
+	r.field("client_recent_max_output_buffer", n.MaxOutput)
+	r.field("blocked_clients", n.Blocked)
+	r.field("tracking_clients", n.Tracking)
+	r.field("pubsub_clients", n.PubSub)
+	r.field("watching_clients", n.Watching)
+	r.field("clients_in_timeout_table", n.Timed)
+	r.field("total_blocking_keys", n.BlockingKeys.Count())
+	r.field("total_blocking_keys_on_nokey", n.DeletionKeys.Count())
 }
 
 func (r *infoReport) persistence() {
@@ -243,15 +246,16 @@ func (r *infoReport) stats() {
 	for i := range machine.Databases {
 		due += machine.Databases[i].Due
 	}
-	n := r.Stats.SinceReset(keyspaceCounts(machine.Stats))
-	ops, in, out := r.Stats.Rates(r.Now())
+	a := r.activity()
+	n := &a.Counts
+	machine.ok = machine.ok && !a.Stuck
 	r.field("total_connections_received", n.Connections)
 	r.field("total_commands_processed", n.Commands)
-	r.field("instantaneous_ops_per_sec", int64(ops))
+	r.field("instantaneous_ops_per_sec", int64(a.OpsRate))
 	r.field("total_net_input_bytes", n.BytesIn)
 	r.field("total_net_output_bytes", n.BytesOut)
-	r.field("instantaneous_input_kbps", fmt.Sprintf("%.2f", in/1024))
-	r.field("instantaneous_output_kbps", fmt.Sprintf("%.2f", out/1024))
+	r.field("instantaneous_input_kbps", fmt.Sprintf("%.2f", a.InRate/1024))
+	r.field("instantaneous_output_kbps", fmt.Sprintf("%.2f", a.OutRate/1024))
 	r.field("rejected_connections", n.Rejected)
 	syncs := r.srv.inspector.Local().Syncs
 	r.field("sync_full", syncs.Full)
@@ -264,29 +268,24 @@ func (r *infoReport) stats() {
 	r.dataField("evicted_scripts", machine.scripts.Evicted)
 	r.dataField("keyspace_hits", n.Hits)
 	r.dataField("keyspace_misses", n.Misses)
-	r.field("pubsub_channels", r.PubSub.Size(pubsub.Channel))
-	r.field("pubsub_patterns", r.PubSub.Size(pubsub.Pattern))
-	r.field("pubsubshard_channels", r.PubSub.Size(pubsub.Shard))
+	r.field("pubsub_channels", a.Channels.Count())
+	r.field("pubsub_patterns", a.Patterns.Count())
+	r.field("pubsubshard_channels", a.Shards.Count())
 	for _, none := range []string{"latest_fork_usec", "total_forks", "migrate_cached_sockets"} {
 		r.field(none, 0)
 	}
-	t := r.Tracking.Stats()
+	t := a.Tracking
 	r.field("tracking_total_keys", t.Keys)
 	r.field("tracking_total_items", t.Items)
 	r.field("tracking_total_prefixes", t.Prefixes)
 	r.field("total_error_replies", n.Errors)
 	r.field("client_query_buffer_limit_disconnections", n.QueryDisconnects)
 	r.field("client_output_buffer_limit_disconnections", n.OutputDisconnects)
-	denied := r.Users.Log.Denied()
+	denied := a.Denied
 	r.field("acl_access_denied_auth", denied[acl.DeniedAuth])
 	r.field("acl_access_denied_cmd", denied[acl.DeniedCommand])
 	r.field("acl_access_denied_key", denied[acl.DeniedKey])
 	r.field("acl_access_denied_channel", denied[acl.DeniedChannel])
-}
-
-// keyspaceCounts returns the counters that CONFIG RESETSTAT resets.
-func keyspaceCounts(m fsm.Stats) stats.Keyspace {
-	return stats.Keyspace{Expired: m.Expired, Evicted: m.Evicted, Hits: m.Hits, Misses: m.Misses}
 }
 
 func (r *infoReport) replication() {
@@ -368,9 +367,11 @@ func (r *infoReport) cpu() {
 // commandstats reports call counts and durations. Pipelined commands that wait for the log together
 // each get an equal share of the wait.
 func (r *infoReport) commandstats() {
-	for _, u := range r.Stats.Usage() {
+	usage := r.activity().Commands
+	for _, name := range slices.Sorted(maps.Keys(usage)) {
+		u := usage[name]
 		micros := u.Nanos / 1000
-		r.field("cmdstat_"+u.Name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+		r.field("cmdstat_"+name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
 			u.Calls, micros, float64(micros)/float64(max(u.Calls, 1)), u.Rejected, u.Failed))
 	}
 }
@@ -395,9 +396,9 @@ func (r *infoReport) latencystats() {
 }
 
 func (r *infoReport) errorstats() {
-	words, counts := r.Stats.Errors()
-	for i, word := range words {
-		r.field("errorstat_"+word, fmt.Sprintf("count=%d", counts[i]))
+	counts := r.activity().Errors
+	for _, code := range slices.Sorted(maps.Keys(counts)) {
+		r.field("errorstat_"+code, fmt.Sprintf("count=%d", counts[code]))
 	}
 }
 

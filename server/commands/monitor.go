@@ -10,7 +10,7 @@ func monitorCommands() []command { return []command{declMonitor} }
 var declMonitor = command{
 	Command: spec.Command{
 		Name: "MONITOR", Differs: true, Group: spec.Server, Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale, Since: "1.0.0", Cost: "O(1)",
-		Summary: "Streams every command run by this node's clients, until RESET.",
+		Summary: "Streams every command until RESET. In cluster mode, only those of this node's clients.",
 	},
 	run: cmdMonitor,
 }
@@ -23,6 +23,7 @@ func cmdMonitor(s caller, _ [][]byte, w *resp.Writer) error {
 		return errMonitorInMulti
 	}
 	if s.Monitor() {
+		s.view().Monitor()
 		w.OK()
 	}
 	return nil

@@ -1,11 +1,9 @@
 package commands
 
 import (
-	"slices"
 	"strings"
+	"time"
 
-	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/pubsub"
@@ -114,7 +112,7 @@ var declPublish = command{
 	Command: spec.Command{
 		Name: "PUBLISH", Differs: true, Syntax: "channel message", Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale | spec.Fast,
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
-		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node.",
+		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of receivers; in cluster mode, on this node.",
 	},
 	run: publish(false), Ordering: session.Ordering{Inline: publishInline(false)},
 }
@@ -140,16 +138,38 @@ func publish(shard bool) handler {
 	}
 }
 
+// inlineCountTimeout is how long EXEC waits for the leader to count a message's receivers.
+const inlineCountTimeout = time.Second
+
 // publishInline returns the handler for PUBLISH inside a transaction that writes. It publishes
 // while the transaction is applied, so all clients see messages and writes in the same order. The
-// reply may be sent before subscribers receive the message.
-func publishInline(shard bool) func(s *session.Session, args [][]byte) []byte {
-	return func(s *session.Session, args [][]byte) []byte {
-		m := api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID()}
-		w := resp.NewWriter(2, nil)
-		w.Int(int64(s.PubSub.Receivers(shard, m.Channel)))
+// reply may be sent before subscribers receive the message. If the leader's count does not arrive,
+// the reply covers only this node.
+func publishInline(shard bool) func(s *session.Session, args [][]byte) func(w *resp.Writer) {
+	return func(s *session.Session, args [][]byte) func(w *resp.Writer) {
+		m := s.NewMessage(args, shard)
+		n := s.PubSub.Receivers(shard, m.Channel)
+		if !m.CountRemote {
+			s.Replicator.Post(m)
+			return func(w *resp.Writer) { w.Int(int64(n)) }
+		}
+		counted, deadline := make(chan int, 1), time.Now().Add(inlineCountTimeout)
+		m.OnDelivery = func(receivers int) { counted <- receivers }
 		s.Replicator.Post(m)
-		return w.Bytes()
+		return func(w *resp.Writer) { w.Int(int64(awaitCount(counted, deadline, n))) }
+	}
+}
+
+// awaitCount returns the number from counted, or fallback if there is none by the deadline.
+func awaitCount(counted <-chan int, deadline time.Time, fallback int) int {
+	if len(counted) > 0 {
+		return <-counted
+	}
+	select {
+	case n := <-counted:
+		return n
+	case <-time.After(time.Until(deadline)):
+		return fallback
 	}
 }
 
@@ -160,7 +180,7 @@ func declPubsub() command {
 				Name: name, Syntax: syntax, Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale, Since: since,
 				Cost: "O(N), where N is the number of names", Summary: summary,
 			},
-			run: run, Ordering: early,
+			run: run,
 		}
 	}
 	help := helpCommand("PUBSUB", spec.PubSubGroup, spec.Loading|spec.Stale, "6.2.0")
@@ -168,7 +188,7 @@ func declPubsub() command {
 	return command{
 		Command: spec.Command{
 			Name: "PUBSUB", Group: spec.PubSubGroup, Since: "2.8.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands that describe the subscriptions of this node's clients.",
+			Summary: "A container for commands that describe subscriptions; in cluster mode, those of this node's clients.",
 		},
 		sub: []command{
 			sub("CHANNELS", "[pattern]", "2.8.0", "Lists the channels that have subscribers.", listActiveChannels(pubsub.Channel)),
@@ -186,28 +206,30 @@ func listActiveChannels(k pubsub.Kind) handler {
 		if len(args) > 3 {
 			return resp.SubcommandSyntax(args[0], args[1])
 		}
-		names := s.PubSub.Active(k)
+		var pattern []byte
 		if len(args) > 2 {
-			pattern := string(args[2])
-			names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(pattern, name) })
+			pattern = append([]byte{}, args[2]...) // not nil, even if empty
 		}
+		names, err := s.view().Channels(k, pattern)
 		writeStrings(w, names)
-		return nil
+		return err
 	}
 }
 
 func cmdPubsubNumpat(s caller, _ [][]byte, w *resp.Writer) error {
-	w.Int(int64(s.PubSub.Size(pubsub.Pattern)))
-	return nil
+	patterns, err := s.view().Channels(pubsub.Pattern, nil)
+	w.Int(int64(len(patterns)))
+	return err
 }
 
 func numSubscribers(k pubsub.Kind) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
-		w.Array(2 * (len(args) - 2))
-		for _, name := range args[2:] {
-			w.Bulk(name)
-			w.Int(int64(s.PubSub.Subscribers(k, name)))
+		counts, err := s.view().Subscribers(k, args[2:])
+		w.Array(2 * len(counts))
+		for i, n := range counts {
+			w.Bulk(args[2+i])
+			w.Int(int64(n))
 		}
-		return nil
+		return err
 	}
 }

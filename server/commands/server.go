@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/inspect"
 	"github.com/raftkv/raftkv/server/topkeys"
@@ -24,6 +25,7 @@ import (
 type Server struct {
 	Process
 	Exports   *export.Exports
+	Nodes     *clusterwide.Service
 	Inspect   *inspect.Inspector
 	LargeKeys topkeys.Large
 	// Listening returns the address of the first listener, or zero if it is not TCP.

@@ -1,9 +1,12 @@
 package commands
 
 import (
+	"math"
+
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/slowlog"
 )
 
@@ -16,7 +19,7 @@ func declSlowlog() command {
 				Name: name, Syntax: syntax, Group: spec.Server, Flags: spec.Admin | spec.Loading | spec.Stale, Since: "2.2.12",
 				Cost: "O(N), where N is the number of entries", Tips: append([]string{"request_policy:all_nodes"}, tips...), Summary: summary,
 			},
-			run: run, Ordering: early,
+			run: run,
 		}
 	}
 	return command{
@@ -48,9 +51,12 @@ func cmdSlowlogGet(s caller, args [][]byte, w *resp.Writer) error {
 		}
 		count = n
 	}
-	list := s.Slowlog.Latest()
-	if count >= 0 && count < int64(len(list)) {
-		list = list[:count]
+	if count < 0 || count > math.MaxInt32 {
+		count = math.MaxInt32
+	}
+	list, err := s.view().Slowlog(int(count))
+	if err != nil {
+		return err
 	}
 	w.Array(len(list))
 	for i := range list {
@@ -67,14 +73,13 @@ func cmdSlowlogGet(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdSlowlogLen(s caller, _ [][]byte, w *resp.Writer) error {
-	w.Int(int64(s.Slowlog.Len()))
-	return nil
+	list, err := s.view().Slowlog(math.MaxInt32)
+	w.Int(int64(len(list)))
+	return err
 }
 
-func cmdSlowlogReset(s caller, _ [][]byte, w *resp.Writer) error {
-	s.Slowlog.Reset()
-	w.OK()
-	return nil
+func cmdSlowlogReset(s caller, args [][]byte, w *resp.Writer) error {
+	return s.reset(clusterwide.SlowCommands, args, w)
 }
 
 var declRaftSlowlog = command{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/tidwall/redcon"
 )
 
@@ -22,7 +23,22 @@ const (
 	// forwardedAs marks a command that needs its caller's name or permissions. The encoding is
 	// forwardedAs, the credentials, and then the command.
 	forwardedAs = "AS"
+	// forwardedFrom precedes a command or transaction, with its client's address and name.
+	forwardedFrom = "FROM"
 )
+
+func encodeOrigin(c *clients.Client, forwarded [][]byte) [][]byte {
+	return append([][]byte{[]byte(forwardedFrom), []byte(c.Addr()), []byte(c.Name())}, forwarded...)
+}
+
+// DecodeOrigin splits the client's address and name off forwarded arguments. Both are empty if the
+// follower did not send them.
+func DecodeOrigin(forwarded [][]byte) (addr, name string, rest [][]byte) {
+	if len(forwarded) > 3 && string(forwarded[0]) == forwardedFrom {
+		return string(forwarded[1]), string(forwarded[2]), forwarded[3:]
+	}
+	return "", "", forwarded
+}
 
 func encodeCommand(args [][]byte, caller *api.Script) [][]byte {
 	if caller == nil || len(caller.Permissions) == 0 && caller.User == nil {

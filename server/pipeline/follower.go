@@ -1,6 +1,9 @@
 package pipeline
 
-import "github.com/raftkv/raftkv/cluster/api"
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
+)
 
 // sharedBarrier is the result of the read barrier that a batch's reads share.
 type sharedBarrier struct {
@@ -82,6 +85,9 @@ func (b *Batch) forward(it *item) {
 		args = encodeTransaction(it.txn, b.transactionProposal(it).Commands)
 	} else {
 		args = encodeCommand(it.args, b.newCaller(it.decl, it.args, b.Identity.Account(), nil))
+	}
+	if b.cfg.Machine.Version() >= feature.ForwardedOrigin {
+		args = encodeOrigin(b.Info, args)
 	}
 	var reply []byte
 	b.waitBetweenReplies(func() {

@@ -37,12 +37,12 @@ type Queued struct {
 	DB    int          // set by Append
 	Local LocalCommand // nil for a data command
 	// Inline, if set, runs a session command at its position among the transaction's writes and
-	// returns its reply. The state machine calls it, so it must not block.
-	Inline func(args [][]byte) (reply []byte)
+	// returns the function that writes its reply. The state machine calls it, so it must not block.
+	Inline func(args [][]byte) (reply func(w *resp.Writer))
 
-	proto       int    // RESP version of the reply; 0 means the session's version at EXEC
-	inlineReply []byte // the result of Inline
-	credentials []byte // set if the transaction was forwarded
+	proto       int                  // RESP version of the reply; 0 means the session's version at EXEC
+	inlineReply func(w *resp.Writer) // the result of Inline
+	credentials []byte               // set if the transaction was forwarded
 }
 
 // A LocalCommand is a queued command that the session runs, rather than the state machine.
@@ -212,7 +212,7 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 			w.Raw(elements[:n])
 			elements = elements[n:]
 		case q.inlineReply != nil:
-			w.Raw(q.inlineReply)
+			q.inlineReply(w)
 		default:
 			q.Local.Run(q, w)
 		}

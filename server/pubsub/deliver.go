@@ -10,7 +10,7 @@ import (
 // or 0; that client gets its command's reply first. Deliver never blocks on a client, and all
 // clients see messages in call order.
 func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
-	if t.Clients() == 0 || isSentinelChannel(channel) {
+	if t.Clients() == 0 || IsSentinelChannel(channel) {
 		return 0
 	}
 	t.mu.Lock()
@@ -42,7 +42,7 @@ func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	if shard {
 		return t.Subscribers(Shard, channel)
 	}
-	if isSentinelChannel(channel) {
+	if IsSentinelChannel(channel) {
 		return 0
 	}
 	t.mu.Lock()

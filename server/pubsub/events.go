@@ -2,9 +2,9 @@ package pubsub
 
 import "github.com/raftkv/raftkv/fsm/glob"
 
-// isSentinelChannel reports whether channel carries Sentinel events. Clients may not publish there,
+// IsSentinelChannel reports whether channel carries Sentinel events. Clients may not publish there,
 // or they could redirect other clients to any address.
-func isSentinelChannel(channel []byte) bool {
+func IsSentinelChannel[T string | []byte](channel T) bool {
 	switch string(channel) {
 	case "+switch-master", "+slave", "+sdown", "-sdown", "+sentinel", "+reboot":
 		return true

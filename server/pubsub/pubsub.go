@@ -7,17 +7,19 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // Kind is the type of a subscription.
-type Kind uint8
+type Kind = api.SubscriptionKind
 
 // The subscription kinds. Shard channels are a separate namespace that PUBLISH does not reach.
 const (
-	Channel Kind = iota
-	Pattern
-	Shard
-	numKinds
+	Channel  = api.ChannelSubscription
+	Pattern  = api.PatternSubscription
+	Shard    = api.ShardSubscription
+	numKinds = Shard + 1
 )
 
 // Conn is the output side of a client connection. It must be safe for concurrent use.
@@ -40,6 +42,7 @@ type Client struct {
 	// AllEvents lets any of the client's patterns match Sentinel events; see Announce.
 	AllEvents atomic.Bool
 	counts    [numKinds]atomic.Int32
+	changed   atomic.Bool // see TakeChanged
 	// names maps each subscription to the client's index in topic.clients. It is guarded by
 	// Table.mu.
 	names [numKinds]map[string]int
@@ -67,12 +70,14 @@ type topic struct {
 // Table holds a node's subscriptions. The zero value is ready to use, and it is safe for concurrent
 // use.
 type Table struct {
-	clients atomic.Int64 // number of subscribed clients
+	clients   atomic.Int64 // number of subscribed clients
+	reachable atomic.Int64 // number of subscriptions that a published message can match
 
 	mu       sync.Mutex
 	topics   [numKinds]map[string]*topic // guarded by mu
 	patterns []*topic                    // guarded by mu; scanned for each message
 	buf      []byte                      // guarded by mu; encoding buffer
+	watcher  api.SubscriptionWatcher     // guarded by mu; may be nil
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
@@ -102,6 +107,7 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 		tp.onlyEvents++
 	}
 	c.counts[k].Add(1)
+	t.reportLocked(c, k, tp, 1)
 }
 
 func (t *Table) addLocked(k Kind, name string) *topic {
@@ -138,6 +144,7 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 	if c.OnlyEvents {
 		tp.onlyEvents--
 	}
+	t.reportLocked(c, k, tp, -1)
 	if last == 0 {
 		delete(t.topics[k], name)
 		if k == Pattern {

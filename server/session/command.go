@@ -40,9 +40,10 @@ type Ordering struct {
 	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a
 	// nil Writer. If Run returns an error, that error is the reply.
 	Deferred bool
-	// Inline, if set, runs the command at its position among a transaction's writes and returns the
-	// reply. The state machine calls it on an arbitrary goroutine, so it must not block.
-	Inline func(s *Session, args [][]byte) (reply []byte)
+	// Inline, if set, runs the command at its position among a transaction's writes. The state
+	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
+	// result, which may wait, to write the reply.
+	Inline func(s *Session, args [][]byte) (reply func(w *resp.Writer))
 	// Predict, if set, returns the effects that the call will have when it runs as the given
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.

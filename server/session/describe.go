@@ -3,9 +3,11 @@ package session
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/pubsub"
 )
 
@@ -45,6 +47,42 @@ func (s *Session) Describe() string {
 	if tracked {
 		redirect = t.Redirect
 	}
+	b := s.Buffers()
+	libName, libVer := s.Library()
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
+		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
+		" events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
+		int64(s.Idle(now)/time.Second), flagsOf(s), s.db(),
+		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
+		b.Query, b.QueryFree, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
+		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
+}
+
+// Attributes returns the properties that CLIENT LIST and CLIENT KILL filter by. It is safe for
+// concurrent use.
+func (s *Session) Attributes() clients.Attributes {
+	now := s.Now()
+	a := clients.Attributes{
+		ID: s.ID(), Type: "NORMAL", Addr: s.Addr(), LocalAddr: s.LocalAddr(), User: s.Account().Name, Name: s.Name(),
+		Flags: flagsOf(s), DB: s.db(), Age: s.Age(now), Idle: s.Idle(now),
+	}
+	a.IP, _, _ = net.SplitHostPort(a.Addr)
+	a.LibName, a.LibVer = s.Library()
+	if s.IsReplica() {
+		a.Type = "REPLICA"
+	} else if s.Subscribed() {
+		a.Type = "PUBSUB"
+	}
+	if s.CapaRedirect.Load() {
+		a.Capa = "r"
+	}
+	return a
+}
+
+// flagsOf returns the flags field of CLIENT LIST.
+func flagsOf(s *Session) string {
+	t, tracked := s.Tracking.Info(s.ID())
 	var flags []byte
 	for _, f := range []struct {
 		on     bool
@@ -57,14 +95,5 @@ func (s *Session) Describe() string {
 			flags = append(flags, f.letter)
 		}
 	}
-	b := s.Buffers()
-	libName, libVer := s.Library()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
-		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
-		" events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
-		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
-		max(0, now.UnixMilli()-s.LastActive.Load())/1000, cmp.Or(string(flags), "N"), s.db(),
-		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
-		b.Query, b.QueryFree, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
-		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
+	return cmp.Or(string(flags), "N")
 }

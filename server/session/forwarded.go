@@ -25,6 +25,8 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	s := newSession(sh, Port{Mode: Cluster}, nil)
 	defer s.cancel()
 	s.Trust()
+	addr, name, args := pipeline.DecodeOrigin(args)
+	s.SetOrigin(addr, name)
 	s.SetDB(c.DB)
 	s.SetProto(c.Proto)
 	if pipeline.IsTransaction(args) {

@@ -58,6 +58,14 @@ func (m *messaging) AwaitSubscribed() {
 	m.s.Replicator.Listen(ctx)
 }
 
+// syncSubscriptions waits until the leader knows of the pipeline's changes to the client's
+// subscriptions, so that a PUBLISH after the replies counts them on any node.
+func (m *messaging) syncSubscriptions() {
+	if m.subscriber.TakeChanged() {
+		m.s.PubSub.Sync(m.s.ctx)
+	}
+}
+
 // Unsubscribe removes a subscription.
 func (m *messaging) Unsubscribe(k pubsub.Kind, name []byte) {
 	m.s.PubSub.Unsubscribe(&m.subscriber, k, name)
@@ -95,7 +103,7 @@ func (m *messaging) Monitor() bool {
 		return false
 	}
 	m.s.out.HoldPushes() // the reply comes first
-	m.s.monitors.Add(m.s.out)
+	m.s.monitors.Add(m.s.out, m.s.SeesCluster())
 	return true
 }
 
@@ -164,14 +172,21 @@ func (p *publishBatch) reset() {
 	}
 }
 
-// Publish implements PUBLISH and SPUBLISH. It returns the number of local receivers.
+// NewMessage returns the message of a PUBLISH or SPUBLISH command.
+func (m *messaging) NewMessage(args [][]byte, shard bool) api.Message {
+	count := m.s.SeesCluster() && (shard || !pubsub.IsSentinelChannel(args[1]))
+	return api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: m.s.ID(), CountRemote: count}
+}
+
+// Publish implements PUBLISH and SPUBLISH. It returns the number of receivers on the nodes that the
+// client sees.
 func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error) {
 	s := m.s
-	msg := api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID()}
+	msg := m.NewMessage(args, shard)
 	if s.nc == nil || s.executing || m.Subscribed() { // a subscriber gets each message right after its reply
 		ms := [1]api.Message{msg}
 		err := m.broadcast(ms[:])
-		return ms[0].Receivers, err
+		return ms[0].Receivers + ms[0].Remote, err
 	}
 	p := &m.published
 	if len(p.messages) == 0 || s.index-p.first >= len(p.messages) {
@@ -179,7 +194,8 @@ func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error
 		m.batchFollowing(args, shard)
 		p.err = m.broadcast(p.messages)
 	}
-	return p.messages[s.index-p.first].Receivers, p.err
+	own := &p.messages[s.index-p.first]
+	return own.Receivers + own.Remote, p.err
 }
 
 // batchFollowing adds the messages of the next commands in the pipeline to the batch. It stops at
@@ -195,7 +211,7 @@ func (m *messaging) batchFollowing(args [][]byte, shard bool) {
 		if err != nil || !bytes.Equal(next[0], args[0]) || !a.All() && a.Check(decl, next).Reason != acl.Allowed {
 			return
 		}
-		p.messages = append(p.messages, api.Message{Shard: shard, Channel: next[1], Payload: next[2], Client: s.ID()})
+		p.messages = append(p.messages, m.NewMessage(next, shard))
 	}
 }
 

@@ -188,7 +188,7 @@ func (m *multi) authorizeQueue(t *pipeline.Transaction) {
 				db = effects.DB
 			}
 			if c.cmd.Inline != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
-				q.Inline = func(args [][]byte) []byte { return c.cmd.Inline(s, args) }
+				q.Inline = func(args [][]byte) func(*resp.Writer) { return c.cmd.Inline(s, args) }
 			}
 			continue
 		}

@@ -158,6 +158,7 @@ func (s *Session) endPipeline() bool {
 	s.batch.Flush()
 	s.frames, s.args = nil, nil // their memory is about to be reused
 	s.published.reset()
+	s.syncSubscriptions()
 	s.in.EndPipeline()
 	// Decide before writing the replies, which would prompt the client to send another pipeline.
 	s.closing = s.closing || s.in.ShouldStop()

@@ -75,6 +75,7 @@ type Session struct {
 	args       [][]byte // the current command
 	forceReply bool     // send the reply whatever the reply mode
 	wrapped    bool     // RAFT.READ is running a command, and still needs its own arguments
+	nodeOnly   bool     // RAFT.NODE is running a command
 	flushed    bool     // the output was flushed while the command ran
 }
 

@@ -41,8 +41,8 @@ const largeCommandBudget = 1 << 30
 // A Broadcaster distributes pub/sub messages across the cluster.
 type Broadcaster interface {
 	// Publish delivers ms consecutively to the subscribers on all nodes, in a single global order. It
-	// returns once local subscribers have the messages, and sets Receivers. After an error, no message
-	// was sent.
+	// returns once local subscribers have the messages, and sets Receivers and Remote. After an error,
+	// no message was sent.
 	Publish(ctx context.Context, ms []api.Message) error
 	// Listen waits until this node will receive all future messages. Without a leader it gives up
 	// after a short time. Call it after a client subscribes.
@@ -166,8 +166,14 @@ func (sh *Shared) Deliver(ms []api.Message) {
 		} else {
 			m.Receivers = sh.PubSub.Deliver(m.Channel, m.Payload, m.Client)
 		}
+		if m.OnDelivery != nil {
+			m.OnDelivery(m.Receivers + m.Remote)
+		}
 	}
 }
+
+// Monitors returns the set of clients that have sent MONITOR.
+func (sh *Shared) Monitors() *monitor.Hub { return &sh.monitors }
 
 // Coalesce calls deliver and combines the messages it pushes into one write per client.
 func (sh *Shared) Coalesce(deliver func()) {

@@ -128,6 +128,9 @@ func (s *Session) activePause(decl *spec.Command) *pause.Pause {
 	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.txn) || decl.FullName() == "client|unpause" {
 		return nil
 	}
+	if decl.Name == "RAFT.NODE" { // the command that it runs is checked instead
+		return nil
+	}
 	if decl.Kind != spec.Session {
 		if _, redirected := s.RedirectTarget(decl, s.args); redirected {
 			return nil

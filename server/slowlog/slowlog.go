@@ -29,6 +29,9 @@ type Entry struct {
 	Args []string
 	Addr string // client address
 	Name string // client name
+
+	// Added orders the entries of several nodes. It is in Unix microseconds, and unique in a Log.
+	Added int64
 }
 
 // New returns an empty log. Redis's defaults are 10,000 microseconds and 128 entries.
@@ -55,7 +58,10 @@ func (l *Log) Add(e Entry, args [][]byte) {
 	e.Args = truncate(HideSecrets(args))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.ID = l.next
+	e.ID, e.Added = l.next, time.Now().UnixMicro()
+	if n := len(l.entries); n > 0 {
+		e.Added = max(e.Added, l.entries[n-1].Added+1)
+	}
 	l.next++
 	l.entries = append(l.entries, e)
 	if extra := int64(len(l.entries)) - l.MaxLen.Load(); extra > 0 {

@@ -174,14 +174,15 @@ func (t *Table) Flush(c *Client) {
 // send queues p for c or its redirect target. As in Redis, an invalidation for the client's own
 // change follows the reply. The caller holds mu.
 func (t *Table) send(c *Client, p *payload, own bool) {
+	if c.mode.Relay != nil {
+		t.outgoing = append(t.outgoing, delivery{c.mode.Relay, p.push()})
+		return
+	}
 	to := c.conn
 	if r := c.mode.Redirect; r != 0 && r != c.id {
 		other, ok := t.Find(r)
 		if !ok {
-			c.redirectBroken = true
-			if c.conn.PushProto() > 2 {
-				t.outgoing = append(t.outgoing, delivery{c.conn, redirectBroken(r)})
-			}
+			t.breakRedirect(c)
 			return
 		}
 		to = other
@@ -221,8 +222,7 @@ const Channel = "__redis__:invalidate"
 func (p *payload) push() []byte {
 	if p.asPush == nil {
 		w := resp.NewWriter(3, nil)
-		w.Push(2)
-		w.BulkString("invalidate")
+		w.Raw([]byte(pushHeader))
 		p.asPush = p.write(w)
 	}
 	return p.asPush
@@ -230,13 +230,18 @@ func (p *payload) push() []byte {
 
 func (p *payload) publication() []byte {
 	if p.asPublication == nil {
-		w := resp.NewWriter(2, nil)
-		w.Array(3)
-		w.BulkString("message")
-		w.BulkString(Channel)
-		p.asPublication = p.write(w)
+		p.asPublication = p.write(publicationHeader())
 	}
 	return p.asPublication
+}
+
+// publicationHeader starts a message for a RESP2 subscriber. The keys must follow.
+func publicationHeader() *resp.Writer {
+	w := resp.NewWriter(2, nil)
+	w.Array(3)
+	w.BulkString("message")
+	w.BulkString(Channel)
+	return w
 }
 
 func (p *payload) write(w *resp.Writer) []byte {

@@ -45,6 +45,7 @@ type Mode struct {
 	OptOut    bool     // track all reads except after CLIENT CACHING NO
 	NoLoop    bool     // skip the client's own changes
 	Redirect  int64    // ID of the client that gets the invalidations; 0 for this client
+	Relay     Relay    // leads to that client if it is on another node; otherwise nil
 }
 
 // Client is a connection's tracking state. Unless noted, Table methods that take a Client must be
@@ -97,7 +98,7 @@ type Table struct {
 
 // delivery is a message waiting to be pushed.
 type delivery struct {
-	to      Conn
+	to      interface{ Push(message []byte) }
 	message []byte
 }
 

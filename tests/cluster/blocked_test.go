@@ -17,7 +17,7 @@ import (
 func awaitBlocked(t *testing.T, n *proc.Node, count int) {
 	t.Helper()
 	proc.Eventually(t, proc.Timeout, "a client waits", func() error {
-		info, err := n.Do("INFO", "clients")
+		info, err := n.Do("RAFT.NODE", "INFO", "clients")
 		if err == nil && !strings.Contains(fmt.Sprint(info), fmt.Sprintf("blocked_clients:%d\r\n", count)) {
 			err = errors.New("not yet")
 		}

@@ -33,6 +33,9 @@ type Options struct {
 	Deliver func(ms []api.Message)
 	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
+	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
+	// it is called with nil.
+	Watch func(w api.SubscriptionWatcher)
 	// Timeout is how long a message waits for a leader.
 	Timeout time.Duration
 	Log     *slog.Logger
@@ -42,6 +45,7 @@ type Options struct {
 // It is safe for concurrent use.
 type Hub struct {
 	Options
+	audience audience
 
 	mu        sync.Mutex     // guards the fields below
 	lead      *leaderState   // nil unless leading
@@ -75,8 +79,8 @@ func (p *publication) finish(err error) {
 
 // Publish sends messages to subscribers on all nodes. Other messages are not interleaved with them
 // unless the leader changes. Publish returns after local delivery and sets each message's
-// Receivers. If the leader is lost during the call, delivery on other nodes is unknown and
-// Receivers is 0. An error means that nothing was sent.
+// Receivers and Remote. If the leader is lost during the call, delivery on other nodes is unknown
+// and both are 0. An error means that nothing was sent.
 func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	h.mu.Lock()
 	if h.readyLocked() {

@@ -13,6 +13,7 @@ import (
 type uplink struct {
 	h          *Hub
 	feed       Feed
+	reporter   *reporter      // nil if the leader runs an older binary, which counts no receivers
 	requested  bool           // the leader was asked to send all messages
 	subscribed bool           // the leader has acknowledged that request
 	unwanted   int            // consecutive messages received without a local subscriber
@@ -25,7 +26,11 @@ type uplink struct {
 func (u *uplink) send(p *publication) {
 	for i := p.next; i < len(p.ms) && !u.broken; i++ {
 		u.h.body = appendMessage(u.h.body[:0], &p.ms[i])
-		if u.feed.Send(codePublish, u.h.body) != nil { // the leader is gone or not reading
+		code := codePublish
+		if p.ms[i].CountRemote && u.reporter != nil {
+			code = codePublishCounted
+		}
+		if u.feed.Send(code, u.h.body) != nil { // the leader is gone or not reading
 			u.broken = true
 			u.feed.Close()
 		} else if i == p.next {
@@ -53,10 +58,18 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	if err := f.Send(codeJoin, body); err != nil {
 		return err
 	}
-	if code, _, err := f.Receive(); err != nil || code != codeWelcome {
+	code, welcome, err := f.Receive()
+	if err != nil || code != codeWelcome {
 		return ErrNotLeading
 	}
 	u := &uplink{h: h, feed: f, requested: listens, subscribed: listens}
+	if len(welcome) > 0 && welcome[0] == 1 && h.Watch != nil {
+		u.reporter = newReporter(f)
+		defer u.reporter.stop()
+		h.Watch(u.reporter)
+		defer h.Watch(nil)
+		u.reporter.start()
+	}
 	h.mu.Lock()
 	h.uplink = u
 	h.releaseLocked()
@@ -86,18 +99,28 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 func (u *uplink) receive() (clean bool) {
 	for {
 		code, body, err := u.feed.Receive()
-		if err == nil && code == codeSubscribed {
+		switch {
+		case err != nil || code == codeEnd:
+			return err == nil
+		case code == codeSubscribed:
 			u.onSubscribed()
-			continue
-		}
-		if err != nil || code != codeMessage && code != codeEcho {
-			return err == nil && code == codeEnd
-		}
-		m, err := readMessage(body)
-		if err != nil || !u.deliver(m, code == codeEcho) {
+		case code == codeReported && u.reporter != nil:
+			u.reporter.onAck()
+		case !u.onMessage(code, body):
 			return false
 		}
 	}
+}
+
+// onMessage decodes and delivers a message. It returns false if the leader broke the protocol.
+func (u *uplink) onMessage(code uint8, body []byte) bool {
+	remote, ok := 0, code == codeMessage || code == codeEcho
+	if code == codeEchoCounted {
+		remote, body, ok = readCount(body)
+	}
+	m, err := readMessage(body)
+	m.Remote = remote
+	return ok && err == nil && u.deliver(m, code != codeMessage)
 }
 
 // deliver passes m to local subscribers. If echo is true, m is the leader's echo of this node's
@@ -114,10 +137,11 @@ func (u *uplink) deliver(m api.Message, echo bool) bool {
 		return false
 	}
 	p := u.sent[0]
-	m.Client = p.ms[p.next].Client
+	own := &p.ms[p.next]
+	m.Client, m.OnDelivery = own.Client, own.OnDelivery
 	ms := []api.Message{m}
 	u.h.Deliver(ms)
-	p.ms[p.next].Receivers = ms[0].Receivers
+	own.Receivers, own.Remote = ms[0].Receivers, m.Remote
 	if p.next++; p.next == len(p.ms) {
 		u.sent[0], u.sent = nil, u.sent[1:]
 		p.finish(nil)
@@ -131,8 +155,9 @@ func (h *Hub) Listen(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	h.awaitLocked(ctx, h.subscribeLocked)
+	h.mu.Unlock()
+	h.audience.awaitClaim(ctx)
 }
 
 // subscribeLocked asks the leader for all messages if needed, and reports whether this node is

@@ -3,6 +3,7 @@ package broadcast
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -12,10 +13,10 @@ import (
 // leaderState is the Hub's state while leading. Its fields are guarded by Hub.mu.
 type leaderState struct {
 	term     uint64
-	isLeader func() bool   // reports whether this node still leads in term
-	open     bool          // sequencing has started; it is delayed so that joining followers do not miss messages
-	awaited  []string      // followers that have not joined yet
-	feeds    map[Feed]bool // follower feeds; true if the follower has subscribers
+	isLeader func() bool // reports whether this node still leads in term
+	open     bool        // sequencing has started; it is delayed so that joining followers do not miss messages
+	awaited  []string    // followers that have not joined yet
+	feeds    map[Feed]*follower
 }
 
 // joinTimeout is how long a new leader waits for followers. Live followers join within
@@ -28,7 +29,7 @@ func (h *Hub) Lead(term uint64, isLeader func() bool, others []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stepDownLocked()
-	l := &leaderState{term: term, isLeader: isLeader, awaited: slices.Clone(others), feeds: make(map[Feed]bool)}
+	l := &leaderState{term: term, isLeader: isLeader, awaited: slices.Clone(others), feeds: make(map[Feed]*follower)}
 	h.lead = l
 	h.notifyLocked()
 	if len(others) == 0 {
@@ -138,6 +139,7 @@ func (h *Hub) awaitLocked(ctx context.Context, cond func() bool) bool {
 }
 
 func (h *Hub) notifyLocked() {
+	h.refreshAudienceLocked()
 	if h.changed != nil {
 		close(h.changed)
 		h.changed = nil
@@ -150,30 +152,46 @@ const maxReusedBody = 64 << 10
 // sequenceLocked appends messages to the total order by sending them to all nodes. from is the
 // originating follower, or nil.
 func (h *Hub) sequenceLocked(ms []api.Message, from Feed) {
+	if from != nil {
+		h.Deliver(ms) // first, because the echo includes this node's receivers
+	}
 	if len(h.lead.feeds) > 0 {
 		for i := range ms {
 			h.sendLocked(&ms[i], from)
 		}
 	}
-	h.Deliver(ms)
+	if from == nil {
+		h.Deliver(ms)
+	}
 }
 
+// sendLocked sends m to the followers that need it, and sets m.Remote.
 func (h *Hub) sendLocked(m *api.Message, from Feed) {
-	body := h.body[:0]
-	for f, listens := range h.lead.feeds {
-		code := codeMessage
-		if f == from {
-			code = codeEcho
-		} else if !listens {
+	if m.CountRemote {
+		m.Remote = h.lead.countLocked(m, from)
+	}
+	body, start := h.body[:0], 0 // the message is at body[start:]
+	if m.CountRemote && from != nil {
+		body = binary.AppendUvarint(body, uint64(min(m.Receivers+m.Remote, math.MaxInt32)))
+		start = len(body)
+	}
+	for feed, f := range h.lead.feeds {
+		if feed != from && !f.listens {
 			continue
 		}
-		if len(body) == 0 {
+		if len(body) == start {
 			body = appendMessage(body, m)
 		}
-		if err := f.Send(code, body); err != nil { // the follower is gone or not reading
-			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", f.ID(), "error", err)
-			delete(h.lead.feeds, f)
-			f.Close()
+		code, frame := codeMessage, body[start:]
+		if feed == from && m.CountRemote {
+			code, frame = codeEchoCounted, body
+		} else if feed == from {
+			code = codeEcho
+		}
+		if err := feed.Send(code, frame); err != nil { // the follower is gone or not reading
+			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", feed.ID(), "error", err)
+			delete(h.lead.feeds, feed)
+			feed.Close()
 		}
 	}
 	if h.body = body; cap(body) > maxReusedBody {
@@ -215,33 +233,44 @@ func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
 		return nil
 	}
 	l := h.lead
-	if l.term != term || f.Send(codeWelcome, nil) != nil {
+	if l.term != term || f.Send(codeWelcome, []byte{1}) != nil {
 		return nil
 	}
-	l.feeds[f] = listens
+	l.feeds[f] = &follower{listens: listens}
 	h.followers++
-	if l.awaited = slices.DeleteFunc(l.awaited, func(id string) bool { return id == f.ID() }); len(l.awaited) == 0 {
-		h.openLocked(l)
+	h.refreshAudienceLocked()
+	if !listens { // otherwise wait for its subscriptions, or the first counts would be too low
+		h.arrivedLocked(l, f.ID())
 	}
 	return l
+}
+
+// arrivedLocked stops waiting for a follower, and starts sequencing if it was the last.
+func (h *Hub) arrivedLocked(l *leaderState, id string) {
+	if l.awaited = slices.DeleteFunc(l.awaited, func(other string) bool { return other == id }); len(l.awaited) == 0 {
+		h.openLocked(l)
+	}
 }
 
 // handle processes one message from a follower.
 func (h *Hub) handle(l *leaderState, f Feed, code uint8, body []byte) error {
 	switch code {
-	case codePublish:
+	case codePublish, codePublishCounted:
 		m, err := readMessage(body)
-		if err == nil {
+		if m.CountRemote = code == codePublishCounted; err == nil {
 			err = h.handlePublish(l, f, m)
 		}
 		return err
+	case codeReport:
+		return h.handleReport(l, f, body)
 	case codeSubscribe, codeUnsubscribe:
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if _, joined := l.feeds[f]; !joined {
 			return nil
 		}
-		if l.feeds[f] = code == codeSubscribe; code == codeSubscribe {
+		l.feeds[f].listens = code == codeSubscribe
+		if h.refreshAudienceLocked(); code == codeSubscribe {
 			return f.Send(codeSubscribed, nil)
 		}
 		return nil

@@ -1,23 +1,29 @@
 package broadcast
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // Message codes. They are part of the wire format. Each comment starts with the sender.
 const (
-	codeJoin        uint8 = iota + 1 // follower: first message; the term, and 1 if it has subscribers
-	codeWelcome                      // leader: join accepted, effective from the next message
-	codeSubscribe                    // follower: it now has subscribers
-	codeSubscribed                   // leader: acknowledges codeSubscribe
-	codeUnsubscribe                  // follower: it no longer has subscribers
-	codePublish                      // follower: a message to sequence
-	codeMessage                      // leader: the next message
-	codeEcho                         // leader: the next message, which is the follower's oldest outstanding one
-	codeEnd                          // leader: last message, on stepping down or dropping the follower
+	codeJoin           uint8 = iota + 1 // follower: first message; the term, and 1 if it has subscribers
+	codeWelcome                         // leader: join accepted, effective from the next message; 1 if it accepts reports
+	codeSubscribe                       // follower: it now has subscribers
+	codeSubscribed                      // leader: acknowledges codeSubscribe
+	codeUnsubscribe                     // follower: it no longer has subscribers
+	codePublish                         // follower: a message to sequence
+	codeMessage                         // leader: the next message
+	codeEcho                            // leader: the next message, which is the follower's oldest outstanding one
+	codeEnd                             // leader: last message, on stepping down or dropping the follower
+	codeReport                          // follower: changes to its subscriptions
+	codeReported                        // leader: acknowledges codeReport
+	codePublishCounted                  // follower: like codePublish, but asks for codeEchoCounted
+	codeEchoCounted                     // leader: like codeEcho, after the number of receivers on other nodes (uvarint)
 )
 
 // flagShard marks a message for a shard channel.
@@ -49,4 +55,61 @@ func readMessage(b []byte) (m api.Message, err error) {
 	b = b[1+size:]
 	m.Channel, m.Payload = b[:n:n], b[n:]
 	return m, nil
+}
+
+// The first byte of a report. It is complete if the follower has no further changes to send.
+const (
+	reportPartial = iota
+	reportComplete
+)
+
+// maxReportedName is the length of the longest channel or pattern that is reported by name. A longer
+// name is reported by its hash as kindOversized, which matches no message.
+const maxReportedName = 1 << 20
+
+const (
+	kindOversized = api.ShardSubscription + 1
+	numKinds      = kindOversized + 1
+)
+
+// appendSubscription encodes one element of a report: a byte for the kind, the number of
+// subscribers and the length of the name (uvarints), and the name.
+func appendSubscription(b []byte, t topic, clients int) []byte {
+	if len(t.name) > maxReportedName {
+		sum := sha256.Sum256(append([]byte{byte(t.kind)}, t.name...))
+		t = topic{kindOversized, string(sum[:])}
+	}
+	b = binary.AppendUvarint(append(b, byte(t.kind)), uint64(clients))
+	return append(binary.AppendUvarint(b, uint64(len(t.name))), t.name...)
+}
+
+// readReport calls set for each element of a report.
+func readReport(b []byte, set func(t topic, clients int)) (complete bool, err error) {
+	if len(b) == 0 || b[0] > reportComplete {
+		return false, errMalformed
+	}
+	complete, b = b[0] == reportComplete, b[1:]
+	for len(b) > 0 {
+		kind := api.SubscriptionKind(b[0])
+		clients, rest, ok := readCount(b[1:])
+		if !ok || kind >= numKinds {
+			return false, errMalformed
+		}
+		n, rest, ok := readCount(rest)
+		if !ok || n > len(rest) {
+			return false, errMalformed
+		}
+		set(topic{kind, string(rest[:n])}, clients)
+		b = rest[n:]
+	}
+	return complete, nil
+}
+
+// readCount reads a uvarint that fits in 31 bits.
+func readCount(b []byte) (n int, rest []byte, ok bool) {
+	v, size := binary.Uvarint(b)
+	if size <= 0 || v > math.MaxInt32 {
+		return 0, nil, false
+	}
+	return int(v), b[size:], true
 }

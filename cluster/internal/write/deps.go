@@ -36,3 +36,9 @@ type Leadership interface {
 	Leader() (m system.Member, self, ok bool)
 	Serving() (term uint64, ok bool)
 }
+
+// Audience reports whether there are pub/sub subscribers. It is implemented by broadcast.Hub.
+type Audience interface {
+	BeginEntry() (subscribers bool)
+	EndEntry()
+}

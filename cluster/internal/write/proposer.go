@@ -47,6 +47,7 @@ type Proposer struct {
 	Leadership Leadership
 	Lifecycle  Lifecycle
 	Outbox     *Outbox
+	Audience   Audience
 	Evictor    Evictor // nil disables eviction
 
 	wantedLogClock atomic.Int64 // the log clock value that a reader is waiting for
@@ -190,6 +191,7 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 
 // send submits an entry to Raft and waits for its outcome.
 func (p *Proposer) send(f *Inflight) {
+	defer p.Audience.EndEntry()
 	r := p.State.Raft.Load()
 	f.proposed = time.Now()
 	p.Outbox.inflight.Store(f)
@@ -239,6 +241,7 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 // buildBatch builds and encodes the batch for f.
 func (p *Proposer) buildBatch(f *Inflight, ps []entry.Proposal) {
 	f.batch = p.NewBatch(ps)
+	f.batch.Subscribers = p.Audience.BeginEntry()
 	p.setBudget(f)
 	size := entry.HeadSize
 	for i := range f.batch.Proposals {

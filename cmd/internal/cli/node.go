@@ -136,7 +136,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
 		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
-		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers)
+		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())
 		err = p.startAndServe()
 	}

@@ -182,9 +182,9 @@ func (b *Wait) Allowed(t *users.Table) bool {
 
 // Counts summarizes the blocked clients for INFO.
 type Counts struct {
-	Timed    int // clients with a timeout
-	Keys     int // distinct keys being waited on
-	Deletion int // keys whose deletion ends a wait (XREADGROUP)
+	Timed    int      // clients with a timeout
+	Keys     []string // distinct keys being waited on, each after a byte for its database
+	Deletion []string // keys whose deletion ends a wait (XREADGROUP)
 }
 
 // Count summarizes waits.
@@ -203,10 +203,10 @@ func Count(waits []*Wait) (n Counts) {
 			keys[k] = keys[k] || b.Decl.Name == "XREADGROUP"
 		}
 	}
-	n.Keys = len(keys)
-	for _, deletion := range keys {
-		if deletion {
-			n.Deletion++
+	for k, deletion := range keys {
+		name := string(rune(k.db)) + k.key
+		if n.Keys = append(n.Keys, name); deletion {
+			n.Deletion = append(n.Deletion, name)
 		}
 	}
 	return n

@@ -14,16 +14,17 @@ import (
 // A Client holds the attributes of a session that other goroutines may read. It is safe for
 // concurrent use after Init.
 type Client struct {
-	NoEvict     atomic.Bool
-	NoTouch     atomic.Bool
-	Monitoring  atomic.Bool                  // the client has sent MONITOR
-	Replicating atomic.Bool                  // the client is following this node with SYNC or PSYNC
-	LastActive  atomic.Int64                 // Unix milliseconds of the last command
-	LastCommand atomic.Pointer[spec.Command] // nil before the first command
-	DB          atomic.Int32
-	Queued      atomic.Int32 // commands queued by MULTI; -1 outside a transaction
-	QueuedBytes atomic.Int64
-	WatchedKeys atomic.Int32
+	NoEvict      atomic.Bool
+	NoTouch      atomic.Bool
+	CapaRedirect atomic.Bool                  // the client has sent CLIENT CAPA redirect
+	Monitoring   atomic.Bool                  // the client has sent MONITOR
+	Replicating  atomic.Bool                  // the client is following this node with SYNC or PSYNC
+	LastActive   atomic.Int64                 // Unix milliseconds of the last command
+	LastCommand  atomic.Pointer[spec.Command] // nil before the first command
+	DB           atomic.Int32
+	Queued       atomic.Int32 // commands queued by MULTI; -1 outside a transaction
+	QueuedBytes  atomic.Int64
+	WatchedKeys  atomic.Int32
 
 	id        int64
 	addr      string
@@ -46,11 +47,20 @@ func (c *Client) Init(id int64, nc net.Conn, now time.Time) {
 	c.Queued.Store(-1)
 }
 
+// SetOrigin names the client on whose behalf a session without a connection runs. It must be called
+// before c is shared.
+func (c *Client) SetOrigin(addr, name string) { c.addr, c.name = addr, name }
+
 // ID returns the client ID, or 0 for a session without a connection.
 func (c *Client) ID() int64 { return c.id }
 
 // Age returns the time since the client connected.
 func (c *Client) Age(now time.Time) time.Duration { return now.Sub(c.created) }
+
+// Idle returns the time since the client's last command.
+func (c *Client) Idle(now time.Time) time.Duration {
+	return time.Duration(max(0, now.UnixMilli()-c.LastActive.Load())) * time.Millisecond
+}
 
 // Addr returns the client's address.
 func (c *Client) Addr() string { return c.addr }

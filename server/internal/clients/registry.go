@@ -2,6 +2,7 @@ package clients
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,10 @@ type Registry[C interface{ ID() int64 }] struct {
 	mu     sync.Mutex
 	byID   map[int64]C // guarded by mu
 }
+
+// RandomizeIDs moves the sequence of IDs to a random start, so that in practice no two processes
+// issue the same ID. IDs have 14 digits, which JavaScript and Lua represent and print exactly.
+func (r *Registry[C]) RandomizeIDs() { r.lastID.Store(1e13 + rand.Int64N(8e13)) }
 
 // NextID returns an unused client ID.
 func (r *Registry[C]) NextID() int64 { return r.lastID.Add(1) }

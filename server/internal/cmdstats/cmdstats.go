@@ -2,6 +2,7 @@
 package cmdstats
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/raftkv/raftkv/resp/spec"
@@ -76,7 +77,8 @@ func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duratio
 	}
 	e := slowlog.Entry{At: r.Now().Unix(), Took: took.Microseconds()}
 	if c != nil {
-		e.Addr, e.Name = c.Addr(), c.Name()
+		// An HTTP request has no address, but Jedis fails unless it can parse one.
+		e.Addr, e.Name = cmp.Or(c.Addr(), "?:0"), c.Name()
 	}
 	r.Slowlog.Add(e, args)
 }

@@ -1,9 +1,10 @@
 // Package monitor implements MONITOR: it formats the commands run by this node's clients and sends
-// them to the monitoring clients.
+// them to the monitoring clients, and to the nodes that have such clients.
 package monitor
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,14 @@ type Hub struct {
 
 	active   atomic.Bool
 	mu       sync.Mutex
-	monitors map[*conn.Writer]bool // guarded by mu
+	monitors map[*conn.Writer]bool // guarded by mu; true if the monitor also gets other nodes' commands
+	relays   []Relay               // guarded by mu
+}
+
+// A Relay carries lines to the monitors on another node.
+type Relay interface {
+	// Push queues a line without blocking. It may retain the line.
+	Push(line []byte)
 }
 
 // A Source is the session that ran a command.
@@ -33,17 +41,17 @@ type Source struct {
 	Out  *conn.Writer
 }
 
-// Active reports whether there are any monitors.
+// Active reports whether there are any monitors or relays.
 func (h *Hub) Active() bool { return h.active.Load() }
 
-// Add starts sending commands to w.
-func (h *Hub) Add(w *conn.Writer) {
+// Add starts sending this node's commands to w, and also those of other nodes if relayed is set.
+func (h *Hub) Add(w *conn.Writer, relayed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.monitors == nil {
 		h.monitors = make(map[*conn.Writer]bool)
 	}
-	h.monitors[w] = true
+	h.monitors[w] = relayed
 	h.active.Store(true)
 }
 
@@ -52,7 +60,49 @@ func (h *Hub) Remove(w *conn.Writer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.monitors, w)
-	h.active.Store(len(h.monitors) > 0)
+	h.active.Store(len(h.monitors)+len(h.relays) > 0)
+}
+
+// AddRelay starts sending this node's commands to r.
+func (h *Hub) AddRelay(r Relay) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.relays = append(h.relays, r)
+	h.active.Store(true)
+}
+
+// RemoveRelay stops sending commands to r.
+func (h *Hub) RemoveRelay(r Relay) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.relays = slices.DeleteFunc(h.relays, func(other Relay) bool { return other == r })
+	h.active.Store(len(h.monitors)+len(h.relays) > 0)
+}
+
+// WantsRelayed reports whether any monitor wants the commands of other nodes.
+func (h *Hub) WantsRelayed() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, relayed := range h.monitors {
+		if relayed {
+			return true
+		}
+	}
+	return false
+}
+
+// Relayed sends lines from another node's Relay to the monitors that want them.
+func (h *Hub) Relayed(lines [][]byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for w, relayed := range h.monitors {
+		if !relayed {
+			continue
+		}
+		for _, line := range lines {
+			w.Push(line)
+		}
+	}
 }
 
 // Feed sends a command to the monitors. db is the database selected after the command. As in
@@ -75,6 +125,9 @@ func (h *Hub) Send(src Source, line []byte) {
 		} else {
 			w.Push(line)
 		}
+	}
+	for _, r := range h.relays {
+		r.Push(line)
 	}
 }
 
