@@ -25,10 +25,16 @@ const python = "/usr/bin/python3"
 
 // program returns a command that runs an application against c.
 func program(c *proc.Cluster, name string, args ...string) *exec.Cmd {
+	return programAt(c.Leader().RESP, c.Addrs(), name, args...)
+}
+
+// programAt returns a command that runs an application against addr, or against all if it uses
+// several addresses.
+func programAt(addr string, all []string, name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = "testdata"
 	cmd.Env = append(os.Environ(),
-		"REDIS_URL=redis://"+c.Leader().RESP+"/0", "RQ_REDIS_URL=redis://"+c.Leader().RESP+"/0", "REDIS_NODES="+strings.Join(c.Addrs(), " "),
+		"REDIS_URL=redis://"+addr+"/0", "RQ_REDIS_URL=redis://"+addr+"/0", "REDIS_NODES="+strings.Join(all, " "),
 		"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.", "NODE_PATH="+modules())
 	return cmd
 }

@@ -73,7 +73,10 @@ integration() {
 	# Frameworks, for tests/programs.
 	debian php-cli php-illuminate-bus php-illuminate-cache php-illuminate-config php-illuminate-events \
 		php-illuminate-queue php-illuminate-redis php-redis php-symfony-cache php-symfony-lock \
-		python3-celery python3-channels-redis python3-django-redis python3-limits python3-rq ruby-sidekiq
+		python3-celery python3-channels-redis python3-django-cacheops python3-django-redis python3-limits python3-rq \
+		ruby-sidekiq
+	# Without a Python in the prefix, the module lands at its top, for Debian's Python to import.
+	conda redis-py --no-deps redis-py=7.4.0
 	node_packages tests/programs/testdata node
 	# Client libraries, for tests/harness/clients.
 	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis

@@ -1,0 +1,96 @@
+//go:build integration
+
+package programs
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+// expectOutput runs cmd and compares its output with want, ignoring surrounding white space.
+func expectOutput(t *testing.T, cmd *exec.Cmd, want string) {
+	t.Helper()
+	if got, want := strings.Join(run(t, cmd), "\n"), strings.TrimSpace(want); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// Three forwarding nodes give an application the same results as one Redis.
+func TestThreeNodesActAsOneRedis(t *testing.T) {
+	t.Parallel()
+	redisPy, err := filepath.Abs("../../.build/redis-py") // Debian's is too old for client-side caching
+	proc.Must(t, err)
+	for _, tt := range []struct {
+		name  string
+		flags []string // for both servers
+		env   []string
+		run   []string
+		want  string
+	}{
+		{
+			name: "socket.io",
+			run:  []string{"node", "socketio_nodes.js"},
+			want: "servers 3 3 3\nsockets 3 3 3\nanswers 3 3 3",
+		},
+		{
+			name:  "django-cacheops",
+			flags: []string{"--maxmemory", "8mb", "--maxmemory-policy", "allkeys-lru"},
+			run:   []string{python, "cacheops_eviction.py"},
+			want:  "full True\nevicted True\ncached 50\nstale 0",
+		},
+		{
+			name: "redis-py's client-side cache",
+			env:  []string{"PYTHONPATH=" + redisPy},
+			run:  []string{python, "client_cache.py"},
+			want: "read 1\nagain 1\nmostly cached True\nafter SET 2\nafter a script 3\nafter FLUSHALL None",
+		},
+	} {
+		check := func(t *testing.T, addrs ...string) {
+			cmd := programAt(addrs[len(addrs)-1], addrs, tt.run[0], tt.run[1:]...)
+			cmd.Env = append(cmd.Env, tt.env...)
+			expectOutput(t, cmd, tt.want)
+		}
+		t.Run(tt.name+" on Redis", func(t *testing.T) {
+			t.Parallel()
+			addr := realredis.Redis74.Listen(t, tt.flags...).Addr
+			check(t, addr, addr, addr)
+		})
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			c := proc.StartCluster(t, 3, append([]string{"--follower-mode", "forward"}, tt.flags...)...)
+			check(t, c.Addrs()...) // the last node is a follower
+		})
+	}
+}
+
+// GLIDE's standalone client requires exactly one master among its addresses.
+func TestGLIDE(t *testing.T) {
+	t.Parallel()
+	need(t, "node", "-e", `require("@valkey/valkey-glide")`)
+	check := func(t *testing.T, addrs []string, env ...string) {
+		cmd := programAt(addrs[0], addrs, "node", "glide.js")
+		cmd.Env = append(cmd.Env, env...)
+		expectOutput(t, cmd, "transaction 1 2\nscript 3\nreplica 3\nwrite 4")
+	}
+	t.Run("Redis", func(t *testing.T) {
+		master := realredis.Redis74.Listen(t, "--repl-diskless-sync-delay", "0")
+		replica := realredis.Redis74.Listen(t, "--replicaof", strings.Replace(master.Addr, ":", " ", 1))
+		check(t, []string{replica.Addr, master.Addr})
+	})
+	t.Run("one follower, after a Sentinel query", func(t *testing.T) {
+		follower := proc.StartCluster(t, 3, "--follower-mode", "forward").Follower()
+		follower.MustDo("SENTINEL", "REPLICAS", "mymaster")
+		check(t, []string{follower.RESP}, "FAILOVER=1")
+	})
+	t.Run("all nodes", func(t *testing.T) {
+		check(t, proc.StartCluster(t, 3, "--follower-mode", "forward", "--follower-role", "replica").Addrs(), "FAILOVER=1")
+	})
+	t.Run("cluster", func(t *testing.T) {
+		check(t, proc.StartCluster(t, 3).Addrs(), "CLUSTER=1", "FAILOVER=1")
+	})
+}
