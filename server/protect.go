@@ -1,9 +1,8 @@
 package server
 
 import (
-	"net/netip"
-
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
 )
 
 const (
@@ -23,11 +22,9 @@ const (
 )
 
 // ProtectedModeRejects reports whether protected mode rejects the client at the given host:port.
-// Protected mode rejects non-loopback clients while the default user has no password. A node never
-// starts in that state, but CONFIG SET can remove the password.
+// Protected mode rejects non-loopback clients while the default user has no password.
 func (s *Server) ProtectedModeRejects(client string) bool {
-	at, err := netip.ParseAddrPort(client)
-	if !s.shared.Settings.Protected.Load() || err == nil && at.Addr().Unmap().IsLoopback() {
+	if !s.shared.Settings.Protected.Load() || conn.IsLocal(client) {
 		return false
 	}
 	s.shared.AwaitUsers() // the password may have been removed while this node was down

@@ -17,6 +17,7 @@ func (s *Server) watchUsers() {
 			if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Stopping); err == nil {
 				settled = true
 				s.shared.Users.MarkCaughtUp()
+				s.background(s.proposeInitialSettings)
 			} else if !s.sleep(catchUpInterval) {
 				return
 			}

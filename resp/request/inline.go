@@ -16,7 +16,7 @@ func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 		}
 		return f, false, nil
 	}
-	args, ok := splitArgs(bytes.TrimSuffix(rest[:end], []byte("\r")))
+	args, ok := SplitArgs(bytes.TrimSuffix(rest[:end], []byte("\r")))
 	if !ok {
 		return f, false, ErrQuotes
 	}
@@ -48,11 +48,11 @@ func multibulk(args [][]byte) []byte {
 	return b
 }
 
-// splitArgs splits a line into arguments by Redis's rules (sds.c:sdssplitargs). Spaces separate
+// SplitArgs splits a line into arguments by Redis's rules (sds.c:sdssplitargs). Spaces separate
 // arguments. Double quotes allow the escapes \n \r \t \b \a \xHH, and \c for any other character c;
 // single quotes allow only \'. A closing quote must be followed by a space or the end of the line.
 // ok is false if the quotes are unbalanced.
-func splitArgs(line []byte) (args [][]byte, ok bool) {
+func SplitArgs(line []byte) (args [][]byte, ok bool) {
 	if i := bytes.IndexByte(line, 0); i >= 0 {
 		line = line[:i] // Redis reads the line as a C string
 	}

@@ -19,6 +19,7 @@ type Commands struct {
 	byName        map[string]int  // full name ("get", "config|set") → index in list
 	ordered       []int           // indexes in list, sorted by command ID
 	unimplemented map[string]bool // Redis commands that RaftKV lacks, by full name; true if the command has subcommands
+	noScript      []int           // indexes in list; see DenyInScripts
 }
 
 // commandInfo describes a command or subcommand.

@@ -50,7 +50,7 @@ func (u *User) compile() {
 	for _, s := range u.selectors {
 		u.compiled.Selectors = append(u.compiled.Selectors, s.compile(u.commands))
 	}
-	u.encoded = u.Permissions().Encode()
+	u.encoded = u.encode()
 }
 
 // DefaultUser returns the initial default user: unrestricted and without a password.

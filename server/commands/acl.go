@@ -95,6 +95,9 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 		if string(a) == users.Default {
 			return resp.Error("ERR The 'default' user cannot be removed")
 		}
+		if s.Users.Table().Get(string(a)).Defined() {
+			return resp.Error("ERR The user '" + string(a) + "' is defined in this node's configuration: remove it there first, or disable it with ACL SETUSER")
+		}
 		names = append(names, string(a))
 	}
 	deleted := 0

@@ -116,7 +116,7 @@ func constParameter(name, value string) parameter {
 // its current value succeeds.
 func startupOnly(name, flag string, get func(s caller) string) parameter {
 	return parameter{name: name, get: get, check: func(s caller, given string) (func(), error) {
-		if !strings.EqualFold(given, get(s)) {
+		if !strings.EqualFold(given, get(s)) && !s.reports(name, given) {
 			return nil, fmt.Errorf("it cannot be changed while the node runs: start the node with %s", flag)
 		}
 		return func() {}, nil
@@ -260,7 +260,7 @@ func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	w.Map(len(found))
 	for _, p := range found {
 		w.BulkString(p.name)
-		w.BulkString(p.get(s))
+		w.BulkString(p.report(s))
 	}
 	return nil
 }

@@ -33,6 +33,10 @@ type Server struct {
 	// Background runs fn in a goroutine that shutdown waits for. It returns false if the server is
 	// already stopping.
 	Background func(fn func()) bool
+	// Reported overrides the values that CONFIG GET returns, by setting name.
+	Reported map[string]string
+
+	initial []system.Value // see SetAtStartup
 
 	inspector   Inspector
 	membership  Membership

@@ -24,13 +24,21 @@ func Descriptor(nc net.Conn) int {
 	return fd
 }
 
-// control calls f with the socket underneath nc. It does nothing if nc is not a TCP connection.
+// socketOf returns the TCP or Unix domain socket underneath nc.
+func socketOf(nc net.Conn) (syscall.Conn, bool) {
+	if c, ok := nc.(*unixConn); ok {
+		return c, true
+	}
+	return TCP(nc)
+}
+
+// control calls f with the socket underneath nc. It does nothing if nc has no socket.
 func control(nc net.Conn, f func(fd uintptr)) error {
-	tcp, ok := TCP(nc)
+	socket, ok := socketOf(nc)
 	if !ok {
 		return nil
 	}
-	raw, err := tcp.SyscallConn()
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}

@@ -39,11 +39,11 @@ func (r *Reader) ReadAhead() bool {
 }
 
 func (r *Reader) awaitHangup() error {
-	tcp, ok := TCP(r.nc)
+	socket, ok := socketOf(r.nc)
 	if !ok {
 		return request.ErrFull
 	}
-	raw, err := tcp.SyscallConn()
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func flagsOf(s *Session) string {
 		letter byte
 	}{
 		{s.Monitoring.Load(), 'O'}, {s.IsReplica(), 'S'}, {s.Subscribed(), 'P'}, {s.Queued.Load() >= 0, 'x'}, {s.Blocked(), 'b'},
-		{tracked, 't'}, {t.Broken, 'R'}, {t.Broadcast, 'B'}, {s.Readonly(), 'r'}, {s.NoEvict.Load(), 'e'}, {s.NoTouch.Load(), 'T'},
+		{tracked, 't'}, {t.Broken, 'R'}, {t.Broadcast, 'B'}, {s.Readonly(), 'r'}, {conn.IsUnix(s.Addr()), 'U'}, {s.NoEvict.Load(), 'e'}, {s.NoTouch.Load(), 'T'},
 	} {
 		if f.on {
 			flags = append(flags, f.letter)

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
@@ -26,6 +26,20 @@ const (
 // dispatch looks up and authorizes one command. It then queues the command in the open transaction,
 // runs it as a session command, or adds it to the batch.
 func (s *Session) dispatch(args [][]byte) {
+	if renames := s.Catalog.Renames; renames != nil && !s.Trusted() {
+		declared, err := renames.Resolve(args)
+		if err != nil {
+			s.args = args
+			s.reject(nil, err)
+			return
+		}
+		args = declared
+	}
+	s.dispatchDeclared(args)
+}
+
+// dispatchDeclared is dispatch after rename-command has been applied.
+func (s *Session) dispatchDeclared(args [][]byte) {
 	s.args = args
 	s.Sleep.Wait(s.ctx, s.Stopping)
 	if s.nc != nil && looksLikeHTTP(args[0]) {
@@ -53,7 +67,7 @@ func (s *Session) dispatch(args [][]byte) {
 	}
 	if err == nil && s.mustAwaitLoading(decl) {
 		if err = s.awaitLoading(decl); err == nil {
-			s.dispatch(args) // start over: the users may have changed
+			s.dispatchDeclared(args) // start over: the users may have changed
 			return
 		}
 	}
@@ -62,7 +76,7 @@ func (s *Session) dispatch(args [][]byte) {
 			s.closing = true
 			return
 		}
-		s.dispatch(args) // start over: the users may have changed
+		s.dispatchDeclared(args) // start over: the users may have changed
 		return
 	}
 	switch {
@@ -240,8 +254,7 @@ func (s *Session) reject(decl *spec.Command, err error) {
 
 // debugAllowed reports whether enable-debug-command lets the client at addr run DEBUG.
 func debugAllowed(setting, addr string) bool {
-	ap, err := netip.ParseAddrPort(addr)
-	return setting == "yes" || setting == "local" && err == nil && ap.Addr().Unmap().IsLoopback()
+	return setting == "yes" || setting == "local" && conn.IsLocal(addr)
 }
 
 // looksLikeHTTP reports whether a command name is part of an HTTP request. A web page or proxy can

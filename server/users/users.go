@@ -46,8 +46,9 @@ type Users struct {
 
 	// buildMu is separate from mu so that the state machine never waits for a table to be built.
 	buildMu sync.Mutex
-	table   *Table          // the latest table; guarded by buildMu
-	warned  map[string]bool // warnings already logged; guarded by buildMu
+	table   *Table              // the latest table; guarded by buildMu
+	warned  map[string]bool     // warnings already logged; guarded by buildMu
+	defined map[string]*Account // see Define; guarded by buildMu
 
 	file      string        // path for Persist; empty disables it
 	persisted *system.Users // content of the file; owned by Persist
@@ -168,13 +169,16 @@ func (u *Users) buildLocked(raw *system.Users) *Table {
 			t.byName[record.Name] = u.loadLocked(record)
 		}
 	}
+	if raw != denyAll {
+		u.addDefinedLocked(t)
+	}
 	if t.byName[Default] == nil {
 		user := u.Commands.DefaultUser()
 		if u.requirePass != nil {
 			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
 		}
 		t.byName[Default] = &Account{User: user}
-	} else if u.requirePass != nil && raw != denyAll && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
+	} else if u.requirePass != nil && raw != denyAll && t.Logged(Default) && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
 		u.warned[Default] = true
 		u.logger.Warn("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default")
 	}
@@ -187,7 +191,7 @@ func (u *Users) loadLocked(record system.User) *Account {
 		u.warned["rules of "+record.Name] = true
 		u.logger.Warn("user has ACL rules from a newer version; unknown rules grant no permissions", "user", record.Name, "error", err)
 	}
-	return &Account{User: user, record: record}
+	return &Account{User: user, record: record, defined: u.defined[record.Name] != nil}
 }
 
 // Login checks a user name and password in constant time.
@@ -227,14 +231,17 @@ func (t *Table) Logged(name string) bool {
 // Account is a user at one revision.
 type Account struct {
 	*acl.User
-	record system.User
+	record  system.User
+	defined bool // see Defined
 }
 
 // With returns a copy of the account with different rules.
-func (a *Account) With(user *acl.User) *Account { return &Account{User: user, record: a.record} }
+func (a *Account) With(user *acl.User) *Account {
+	return &Account{User: user, record: a.record, defined: a.defined}
+}
 
 // Same reports whether a and b are revisions of the same user. A user that was deleted and
-// recreated is a different user. The default user is never deleted.
+// recreated is a different user. The default user and configured users are never deleted.
 func (a *Account) Same(b *Account) bool {
-	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default)
+	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default || a.defined)
 }

@@ -63,7 +63,22 @@ redis() {
 	sh tests/tools/valkey.sh .build/valkey
 }
 
+# Debian's redis.conf comes with the package redis-server. Installing it would start a service.
+redis_conf() {
+	[ ! -f .build/debian-redis/etc/redis/redis.conf ] || return 0
+	echo "unpacking redis-server into .build/debian-redis"
+	rm -rf .build/debian-redis
+	mkdir -p .build/debian-redis
+	(
+		cd .build/debian-redis
+		download() { apt-get -qq -o APT::Sandbox::User=root download redis-server; }
+		download || { as_root apt-get -qq update && download; }
+		dpkg -x redis-server_*.deb .
+	)
+}
+
 integration() {
+	redis_conf
 	redis
 	debian curl e2fsprogs gcc iproute2 libc6-dev strace util-linux
 	# The versions that data is imported from and exported to.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/poison"
@@ -69,6 +68,7 @@ func subcommands() []subcommand {
 		{"log", runLog},
 		{"recover", runRecover},
 		{"migrate", runMigrate},
+		{"config", runConfig},
 		{"certs", runCerts},
 		{"health", runHealth},
 	}
@@ -98,8 +98,11 @@ func dispatch(args []string, env environment) error {
 	case "version":
 		return runNode([]string{"--version"}, env)
 	}
-	if ext := filepath.Ext(args[0]); ext == ".yml" || ext == ".yaml" || ext == ".conf" {
+	if config.IsYAMLName(args[0]) {
 		return config.Usagef("unknown command %q: to use a settings file, pass --config %s", args[0], args[0])
+	}
+	if startsLikeRedis(args[0]) {
+		return runNode(args, env)
 	}
 	return config.Usagef("unknown command %q: the commands are %s and help (see raftkv --help)", args[0], strings.Join(subcommandNames(), ", "))
 }

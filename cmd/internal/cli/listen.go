@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"syscall"
 )
 
@@ -30,6 +32,56 @@ func explainListen(flag, addr string, err error) error {
 		return fmt.Errorf("cannot resolve the host in %s: check %s", addr, flag)
 	}
 	return fmt.Errorf("cannot listen on %s: %w (choose another address with %s)", addr, err, flag)
+}
+
+// isUnavailable reports whether a listen error means that this machine lacks the address or its
+// protocol.
+func isUnavailable(err error) bool {
+	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EPROTONOSUPPORT)
+}
+
+// An idleListener stands in for a port that is not opened. Accept blocks until Close.
+type idleListener struct {
+	closed chan struct{}
+	once   sync.Once
+}
+
+func newIdleListener() net.Listener { return &idleListener{closed: make(chan struct{})} }
+
+func (l *idleListener) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l *idleListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+func (l *idleListener) Addr() net.Addr { return noAddr{} }
+
+type noAddr struct{}
+
+func (noAddr) Network() string { return "tcp" }
+func (noAddr) String() string  { return "none" }
+
+var errNoRaftPort = errors.New("this node has no Raft port: restart it with --raft-addr HOST:PORT")
+
+// listenRaft binds the Raft port, unless the node runs without one.
+func (p *process) listenRaft(network, addr string) (net.Listener, error) {
+	if p.cfg.Redis.NoRaft {
+		return newIdleListener(), nil
+	}
+	return net.Listen(network, addr)
+}
+
+// dialRaft connects to a peer. A node without a Raft port must not gain peers, which could never
+// reach it.
+func (p *process) dialRaft(ctx context.Context, network, addr string) (net.Conn, error) {
+	if p.cfg.Redis.NoRaft {
+		return nil, errNoRaftPort
+	}
+	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
 // advertisedAddr returns advertise, with port 0 replaced by the port that ln is bound to.

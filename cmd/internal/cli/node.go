@@ -17,9 +17,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
+	"github.com/raftkv/raftkv/cmd/internal/service"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
-	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/metrics"
@@ -54,30 +54,53 @@ type process struct {
 	failed          chan error    // receives the first listener failure
 	stop            chan struct{} // closed by SHUTDOWN
 	stopOnce        sync.Once
+	parent          *service.Parent // nil unless this is a background process
+	removePID       func()          // nil until the PID file is written
 	version, commit string
 	output          settings.OutputLimits
 	notify          fsm.Class
 	latency         latency.Monitor
 }
 
-// runNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it.
+// runNode runs a node, in the background if it is configured so.
 func runNode(args []string, env environment) error {
-	cfg, done, err := config.Parse(args, env.environ, env.stdout)
+	cfg := new(config.Config)
+	parent, err := service.Attach(env.environ, cfg)
+	if parent != nil {
+		if err == nil {
+			err = serveNode(cfg, env, parent)
+		}
+		parent.Report(err)
+		return err
+	}
+	cfg, done, err := config.ParseInvocation(invocation(args, env))
 	if err != nil || done {
 		return err
 	}
-	output, err := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits)
+	if err := checkNode(cfg); err != nil {
+		return err
+	}
+	if cfg.Detaches(env.environ) {
+		return service.Detach(cfg)
+	}
+	return serveNode(cfg, env, nil)
+}
+
+// serveNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it. cfg must
+// have passed checkNode. parent is nil unless this is a background process.
+func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err error) {
+	output, _ := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits)
+	notify, _ := fsm.ParseClasses(cfg.Notify)
+	out, err := logOutput(cfg, env)
 	if err != nil {
-		return config.Usagef("--client-output-buffer-limit: %v", err)
+		return err
 	}
-	notify, ok := fsm.ParseClasses(cfg.Notify)
-	if !ok {
-		return config.Usagef("--notify-keyspace-events: invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", cfg.Notify)
-	}
-	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
-		return config.Usagef("--export-target: %v", err)
-	}
-	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: env.stderr})
+	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: out})
+	defer func() {
+		if err != nil && cfg.LogFile != "" { // a background process has no standard error
+			log.Error("exiting", "error", err)
+		}
+	}()
 	defer gctune.Start(env.environ, log)()
 	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
 	signals := make(chan os.Signal, 2)
@@ -88,12 +111,13 @@ func runNode(args []string, env environment) error {
 	defer signal.Stop(hangups)
 	p := &process{
 		cfg: cfg, log: log, level: level, machine: fsm.New(), metrics: metrics.New(),
-		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify,
+		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify, parent: parent,
 	}
 	p.version, p.commit = config.Release()
 	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	defer p.removePIDFile()
 	if err := p.start(ctx); err != nil {
 		return err
 	}
@@ -133,12 +157,16 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.log.Warn(warning)
 	}
 	p.warnWorldAccessible()
+	p.logUnusedDirectives()
+	p.writePIDFile()
 	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
 		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())
-		err = p.startAndServe()
+		if err = p.server.Configure(startupOf(p.cfg)); err == nil {
+			err = p.startAndServe()
+		}
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
@@ -146,6 +174,9 @@ func (p *process) start(ctx context.Context) (err error) {
 		return errors.Join(err, p.node.Stop(ctx))
 	}
 	p.log.With("version", p.version, "commit", p.commit, "data-dir", p.cfg.DataDir).Info("node started", p.addresses()...)
+	if p.cfg.Redis.AsServer {
+		p.log.Info("Ready to accept connections") // scripts and test libraries wait for Redis's line
+	}
 	return nil
 }
 

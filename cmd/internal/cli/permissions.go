@@ -42,12 +42,7 @@ func (p *process) warnWorldAccessible() {
 
 // secretFiles returns the configured files that contain secrets.
 func (p *process) secretFiles() (paths []string) {
-	if p.cfg.SecretsInFile {
-		paths = append(paths, p.cfg.ConfigFile)
-	}
-	if p.cfg.SecretInclude != "" {
-		paths = append(paths, p.cfg.SecretInclude)
-	}
+	paths = slices.Clone(p.cfg.SecretFiles)
 	clients, _ := p.cfg.ClientFiles()
 	nodes, _ := p.cfg.RaftFiles()
 	for _, key := range []string{clients.Key, nodes.Key} {

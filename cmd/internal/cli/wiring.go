@@ -30,7 +30,7 @@ const httpBodyBudget = 1 << 30
 func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
 		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
-		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise,
+		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise, Listen: p.listenRaft, Dial: p.dialRaft,
 		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise, Ports: p.advertised(),
 		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,

@@ -25,7 +25,7 @@ func (c *Config) checkAddresses() error {
 		optional  bool
 	}{
 		// The Raft port cannot be 0, because join requests need it before the node listens.
-		{"raft", c.RaftAddr, &c.RaftAdvertise, false, false},
+		{"raft", c.RaftAddr, &c.RaftAdvertise, c.Redis.NoRaft, false},
 		{"resp", c.RESPAddr, &c.RESPAdvertise, true, false},
 		{"http", c.HTTPAddr, &c.HTTPAdvertise, true, false},
 		{"forward", c.ForwardAddr, &c.ForwardAdvertise, true, true},
@@ -62,10 +62,27 @@ func (c *Config) checkAddresses() error {
 			open = flag + " " + a.bind
 		}
 	}
-	if open != "" && c.RequirePass == "" && c.ProtectedMode != "no" {
-		return Usagef("%s can be reached from other machines and no password is set: set --requirepass, listen on 127.0.0.1, or allow it with --protected-mode no", open)
+	return c.checkProtected(open)
+}
+
+// checkProtected handles a node that other machines can reach without a password. open is the flag
+// and value of such an address, if there is one.
+func (c *Config) checkProtected(open string) error {
+	for _, l := range c.Redis.Listeners {
+		host, _, _ := net.SplitHostPort(l.Addr)
+		if loopback, err := isLoopback(host); err == nil && !loopback {
+			open = l.Addr
+			break
+		}
 	}
-	return nil
+	switch {
+	case open == "" || c.RequirePass != "" || c.ProtectedMode == "no" || c.definesDefaultUser():
+		return nil
+	case c.Redis.AsServer: // Redis starts, and refuses the clients
+		c.Warnings = append(c.Warnings, "no password is set, so clients on other machines are refused: set requirepass, or protected-mode no")
+		return nil
+	}
+	return Usagef("%s can be reached from other machines and no password is set: set --requirepass, listen on 127.0.0.1, or allow it with --protected-mode no", open)
 }
 
 // deriveAdvertise validates the advertised address, or defaults it to the bind address.

@@ -1,6 +1,6 @@
 // Package config parses and validates the command line of raftkv and its subcommands. A node's
-// settings come from flags, RAFTKV_* environment variables and an optional YAML file, in that order
-// of precedence. The package starts nothing and opens no sockets.
+// settings come from flags, RAFTKV_* environment variables, a redis.conf and a YAML file, in that
+// order of precedence. The package starts nothing and opens no sockets.
 package config
 
 import (
@@ -20,7 +20,7 @@ import (
 // Config is a node's validated configuration, with all defaults filled in. Settings shared with
 // Redis use Redis's names.
 type Config struct {
-	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required."`
+	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required unless the node is started like redis-server."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
 	DiskReserve   Bytes         `group:"node" default:"64mb" help:"Minimum free space on the data disk. Below it, a leader transfers leadership to a node with more space, or refuses writes if there is none."`
 	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, with 10% jitter; 0 disables audits."`
@@ -52,7 +52,7 @@ type Config struct {
 	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
 	LeaderPriority    uint8         `group:"clients" default:"0" placeholder:"0-255" help:"Preference for this node as the leader. A leader transfers leadership to a healthy voter with a higher priority within about 10 seconds."`
-	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer the environment or the config file: flags are visible to other local users."`
+	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer --requirepass-file, the environment or the config file: flags are visible to other local users."`
 	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"With yes, a node without a password refuses non-loopback listen addresses and remote clients."`
 	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"Maximum number of concurrent Redis clients. The same limit applies separately to HTTP clients."`
 	Timeout           int           `group:"clients" default:"0" help:"Close a client's connection after this many idle seconds; 0 means never."`
@@ -71,15 +71,18 @@ type Config struct {
 	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"With yes, exports to servers without hash field TTLs drop those TTLs instead of failing."`
 	TLS
 	Backups
-	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error" default:"info" help:"debug, verbose, info, warn or error. CONFIG SET loglevel changes it while the node runs."`
+	Service
+	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error,nothing" default:"info" help:"debug, verbose, info, warn, error or nothing. CONFIG SET loglevel changes it while the node runs."`
 	LogFormat  string `group:"log" enum:"text,json" default:"text" help:"text or json."`
-	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes."`
+	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes, or a redis.conf."`
 	Version    bool   `group:"other" help:"Print version, commit and Go version."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
-	// SecretsInFile is true if ConfigFile contains a password or join token.
-	SecretsInFile bool `kong:"-"`
-	// SecretInclude is the path of the included file if it contains a password or join token.
-	SecretInclude string `kong:"-"`
+	// SecretFiles lists the configuration files that contain a password or token.
+	SecretFiles []string `kong:"-"`
+	// Redis holds the effects of redis-server's directives that are not flags.
+	Redis Redis `kong:"-"`
+	// Origins holds the file and line, or the variable, of each setting that has one.
+	Origins map[string]string `kong:"-"`
 	// Ignored holds, by name, the values given for Redis settings that RaftKV accepts but ignores.
 	Ignored map[string]string `kong:"-"`
 	// Warnings lists configuration problems for the node to log.
@@ -100,7 +103,8 @@ func (e usageError) Is(target error) bool { return target == ErrUsage }
 func Usagef(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
 
 const description = "A Redis-compatible server that keeps every acknowledged write on a majority of its nodes.\n\n" +
-	"raftkv --node-id ID runs a node. The other commands (each has --help):\n\n" +
+	"raftkv --node-id ID runs a node. raftkv redis.conf, or raftkv redis-server with Redis's arguments, runs a single node as Redis would. " +
+	"The other commands (each has --help):\n\n" +
 	"    raftkv run-local   run three nodes on this machine\n" +
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
@@ -109,48 +113,91 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv log         list the log entries of a stopped node\n" +
 	"    raftkv recover     recover from quorum loss or a poison log entry\n" +
 	"    raftkv migrate     convert a stopped node's log to another format\n" +
+	"    raftkv config      check a configuration and print the effective settings\n" +
 	"    raftkv certs       generate TLS certificates\n" +
 	"    raftkv health      check whether a running node is alive or ready\n" +
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +
-	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file."
+	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file. " +
+	"A password or token can be read from a file instead: --requirepass-file FILE, or RAFTKV_REQUIREPASS_FILE."
 
 // Parse builds a node's configuration from args (without the binary name), environ (in the format
 // of os.Environ) and the config file they name. done is true if it wrote the help or version text
 // to out instead. Errors are single lines that match ErrUsage.
 func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err error) {
+	return ParseInvocation(Invocation{Args: args, Environ: environ, Stdout: out})
+}
+
+// Invocation describes how a node's process was started.
+type Invocation struct {
+	Binary        string // the name under which the binary was run
+	Args, Environ []string
+	Stdin         io.Reader // read only if an argument is "-"
+	Stdout        io.Writer
+}
+
+// ParseInvocation is like Parse, and also considers the binary's name and standard input.
+func ParseInvocation(in Invocation) (cfg *Config, done bool, err error) {
 	cfg = &Config{}
-	src := newResolver(environ)
-	parser, err := kong.New(cfg, append(parserOptions("raftkv", description, out), kong.Resolvers(src))...)
+	if _, done, err = cfg.parse(in, newResolver(in.Environ)); done || err != nil {
+		return nil, done, err
+	}
+	return cfg, false, nil
+}
+
+// parse fills in c and returns the flags, whose targets are its fields.
+func (c *Config) parse(in Invocation, src *resolver) (flags []*kong.Flag, done bool, err error) {
+	parser, err := kong.New(c, append(parserOptions("raftkv", description, in.Stdout), kong.Resolvers(src))...)
 	if err != nil {
 		return nil, false, err
 	}
-	if done, err := printHelpOrVersion(parser, args, out); done || err != nil {
+	if done, err := printHelpOrVersion(parser, in.Args, in.Stdout); done || err != nil {
 		return nil, done, err
 	}
-	if err := src.checkEnvNames(parser.Model.Flags); err != nil {
+	flags = parser.Model.Flags
+	if err := src.checkEnvNames(flags); err != nil {
 		return nil, false, err
 	}
-	if args, err = normalizeArgs(args, parser.Model.Flags); err != nil {
+	args, err := src.takeRedisArgs(in, flags)
+	if err == nil {
+		args, err = normalizeArgs(args, flags)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	ctx, err := parser.Parse(src.takeInert(args))
 	if err != nil {
 		return nil, false, src.explain(err)
 	}
+	return flags, false, src.withOrigin(c.complete(ctx, src))
+}
+
+// complete adds the settings that kong does not handle, and validates c.
+func (c *Config) complete(ctx *kong.Context, src *resolver) (err error) {
 	if err := rejectEmpty(ctx, "node-id"); err != nil {
-		return nil, false, src.withOrigin(err)
+		return err
 	}
-	if cfg.Ignored, err = src.readInert(); err != nil {
-		return nil, false, err
+	if c.Ignored, err = src.readInert(); err != nil {
+		return err
 	}
-	cfg.SecretsInFile, cfg.SecretInclude = src.secrets()
 	if !isSet(ctx, "leader-wait") {
-		cfg.LeaderWait = leaderWaits[cfg.Network]
+		c.LeaderWait = leaderWaits[c.Network]
 	}
-	if err := cmp.Or(cfg.check(), cfg.checkBackups(ctx)); err != nil {
-		return nil, false, src.withOrigin(err)
+	if err := c.readSecrets(src, ctx.Model.Flags); err != nil {
+		return err
 	}
-	return cfg, false, nil
+	if err := c.applyRedis(src); err != nil {
+		return err
+	}
+	if len(src.origin) > 0 {
+		c.Origins = src.origin
+	}
+	c.ConfigFile = cmp.Or(src.commandLine.File, c.ConfigFile)
+	return cmp.Or(c.check(), c.checkBackups(ctx), c.checkPlaceholders(src, ctx.Model.Flags))
+}
+
+// Invalid returns a usage error about a setting's value, which names the origin of the value.
+func (c *Config) Invalid(setting string, err error) error {
+	return (&resolver{origin: c.Origins}).withOrigin(Usagef("--%s: %v", setting, err))
 }
 
 // leaderWaits holds the default --leader-wait for each --network. Each default exceeds the time
@@ -238,6 +285,7 @@ func (c *Config) check() error {
 	if err := c.trimSecrets(); err != nil {
 		return err
 	}
+	c.OutputLimits = plainSizes(c.OutputLimits)
 	if err := c.checkNumbers(); err != nil {
 		return err
 	}
@@ -251,6 +299,9 @@ func (c *Config) check() error {
 		return err
 	}
 	if err := c.checkAddresses(); err != nil {
+		return err
+	}
+	if err := c.Service.check(); err != nil {
 		return err
 	}
 	if err := c.checkTLS(); err != nil {

@@ -37,6 +37,7 @@ func TestDefaults(t *testing.T) {
 		SlowlogSlower: 10000, SlowlogLen: 128, DiskReserve: 64 << 20, AuditInterval: time.Hour, IOUring: "yes",
 		Backlog: 16 << 20, ExportTarget: "auto", DropFieldExpiry: "no",
 		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
+		Service: Service{Daemonize: "no", Supervised: "no"},
 		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24},
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -107,7 +108,6 @@ func TestUsageErrors(t *testing.T) {
 		{"bad id", []string{"--node-id", "a b"}, "", "", []string{"--node-id", `"a b"`}},
 		{"long id", []string{"--node-id", strings.Repeat("x", 65)}, "", "", []string{"at most 64"}},
 		{"typo", []string{"--nod-id", "n"}, "", "", []string{"unknown flag --nod-id", "--node-id"}},
-		{"Redis's name", append(id, "--port", "6379"), "", "", []string{"unknown flag --port: use --resp-addr HOST:PORT"}},
 		{"no value", []string{"--node-id"}, "", "", []string{"--node-id: the value is missing"}},
 		{"no duration", append(id, "--leader-wait"), "", "", []string{"--leader-wait: the value is missing"}},
 		{"a flag for a value", append(id, "--join", "--data-dir", "d"), "", "", []string{"--join: the value is missing: --data-dir is a flag"}},
@@ -149,7 +149,7 @@ func TestUsageErrors(t *testing.T) {
 		{"bulk", append(id, "--proto-max-bulk-len", "512k"), "", "", []string{"--proto-max-bulk-len", "1048576"}},
 		{"query buffer", append(id, "--client-query-buffer-limit", "1000kb"), "", "", []string{"--client-query-buffer-limit", "1048576"}},
 		{"memory", append(id, "--maxmemory", "50%"), "", "", []string{"--maxmemory", "50%"}},
-		{"bulk's unit", append(id, "--proto-max-bulk-len", "1tb"), "", "", []string{"--proto-max-bulk-len", "1tb"}},
+		{"bulk's unit", append(id, "--proto-max-bulk-len", "1xb"), "", "", []string{"--proto-max-bulk-len", "1xb"}},
 		{"wait", append(id, "--leader-wait", "2h"), "", "", []string{"--leader-wait"}},
 		{"no such network", append(id, "--network", "moon"), "", "", []string{"--network must be one of"}},
 		{"log store", append(id, "--log-store", "bbolt"), "", "", []string{"--log-store must be bolt or segments", "bbolt"}},
@@ -360,7 +360,10 @@ func TestBytes(t *testing.T) {
 	}{
 		{text: "0"}, {text: "1048576", want: 1 << 20}, {text: "5b", want: 5}, {text: "2k", want: 2000}, {text: "2KB", want: 2048},
 		{text: "3m", want: 3_000_000}, {text: "3mb", want: 3 << 20}, {text: "1g", want: 1_000_000_000}, {text: "1Gb", want: 1 << 30},
-		{text: "", bad: true}, {text: "mb", bad: true}, {text: "-1", bad: true}, {text: "1.5mb", bad: true}, {text: "9223372036854775807kb", bad: true},
+		{text: "1Gi", want: 1 << 30}, {text: "1GiB", want: 1 << 30}, {text: "1.5gb", want: 3 << 29}, {text: "512 MB", want: 512 << 20},
+		{text: "1tb", want: 1 << 40}, {text: "1.1kb", want: 1126}, {text: "1e3", want: 1000},
+		{text: "1.5", bad: true}, {text: "1,5gb", bad: true}, {text: "0.0001kb", bad: true}, {text: "1ib", bad: true},
+		{text: "", bad: true}, {text: "mb", bad: true}, {text: "-1", bad: true}, {text: "9223372036854775807kb", bad: true},
 	} {
 		var got Bytes
 		if err := got.UnmarshalText([]byte(tt.text)); (err != nil) != tt.bad || got != tt.want {

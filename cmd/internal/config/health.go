@@ -33,6 +33,9 @@ func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, e
 	}
 	h = &Health{}
 	done, err = parseSubcommand(h, subcommand{"raftkv health", healthDescription, out, settings}, args)
+	if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
+		return h, false, Usagef("%s sets no http-addr, so the node's HTTP port changes with each start: add http-addr HOST:PORT", settings.path)
+	}
 	if err == nil && !done {
 		err = settings.withOrigin(h.check())
 	}

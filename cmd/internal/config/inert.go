@@ -60,15 +60,13 @@ func (s *resolver) takeInert(args []string) (rest []string) {
 // readInert returns the inert settings that were set, by name, with values normalized as CONFIG GET
 // reports them.
 func (s *resolver) readInert() (map[string]string, error) {
-	for _, name := range inertNames() { // the environment overrides the file
+	for _, name := range inertNames() {
 		p := findInert(name)
 		if _, given := s.inert[p.Name]; given {
 			continue
 		}
-		if v, ok := s.env[envName(name)]; ok {
-			s.inert[p.Name], s.origin[p.Name] = v, envName(name)+" in the environment"
-		} else if v, ok := s.file[name]; ok {
-			s.inert[p.Name], s.origin[p.Name] = v.value, v.position()
+		if v, ok := s.lookup(name); ok {
+			s.inert[p.Name], s.origin[p.Name] = v.value, v.origin
 		}
 	}
 	if len(s.inert) == 0 {
@@ -80,8 +78,11 @@ func (s *resolver) readInert() (map[string]string, error) {
 		if other, ok := synonyms[strings.ToLower(value)]; err != nil && ok {
 			shown, err = findInert(name).Parse(other)
 		}
+		if size := plainSize(value); err != nil && size != value {
+			shown, err = findInert(name).Parse(size)
+		}
 		if err != nil {
-			return nil, s.withOrigin(Usagef("--%s: %v", name, err))
+			return nil, Usagef("--%s: %v", name, err)
 		}
 		kept[name] = shown
 	}

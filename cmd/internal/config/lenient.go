@@ -5,13 +5,15 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 )
 
 // lenientMappers returns kong mappers that accept surrounding whitespace, any letter case, true for
-// yes, and large numbers as Helm prints them (1e+09).
+// yes, large numbers as Helm prints them (1e+09), and durations in days.
 func lenientMappers() []kong.Option {
 	next := kong.NewRegistry().RegisterDefaults()
 	kind := func(sample any, normalize func(*kong.Value, string) string) kong.Option {
@@ -20,6 +22,7 @@ func lenientMappers() []kong.Option {
 	}
 	return []kong.Option{
 		kind("", normalizeString), kind(0, normalizeInt), kind(int64(0), normalizeInt),
+		kong.TypeMapper(reflect.TypeFor[time.Duration](), normalizing(next.ForType(reflect.TypeFor[time.Duration]()), normalizeDuration)),
 		// Secrets are taken verbatim; trimSecrets only strips a trailing newline.
 		kong.TypeMapper(reflect.TypeFor[Secret](), next.ForType(reflect.TypeOf(""))),
 	}
@@ -59,7 +62,32 @@ func normalizeString(v *kong.Value, text string) string {
 	return text
 }
 
-func normalizeInt(_ *kong.Value, text string) string { return canonicalInt(text) }
+// normalizeInt also converts a duration for the settings that Redis measures in seconds.
+func normalizeInt(v *kong.Value, text string) string {
+	if v.Name == "timeout" || v.Name == "tcp-keepalive" {
+		if d, err := time.ParseDuration(normalizeDuration(v, text)); err == nil && d%time.Second == 0 {
+			return strconv.FormatInt(int64(d/time.Second), 10)
+		}
+	}
+	return canonicalInt(text)
+}
+
+var daysPattern = regexp.MustCompile(`^([0-9]{1,5}(?:\.[0-9]{1,5})?)d([0-9].*)?$`)
+
+// normalizeDuration rewrites leading days, which package time lacks, as hours.
+func normalizeDuration(_ *kong.Value, text string) string {
+	text = strings.TrimSpace(text)
+	m := daysPattern.FindStringSubmatch(text)
+	if m == nil {
+		return text
+	}
+	hours, _ := time.ParseDuration(m[1] + "h") // the pattern admits only valid numbers
+	inHours := (24 * hours).String() + m[2]
+	if _, err := time.ParseDuration(inHours); err != nil {
+		return text
+	}
+	return inHours
+}
 
 var (
 	floatPattern = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE]\+?[0-9]{1,2})?$`)

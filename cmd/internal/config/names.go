@@ -23,7 +23,7 @@ func settingNames(flags []*kong.Flag) []string {
 // checkEnvNames rejects unknown RAFTKV_* variables, so that typos do not go unnoticed.
 func (s *resolver) checkEnvNames(flags []*kong.Flag) error {
 	var known []string
-	for _, name := range append(settingNames(flags), inertNames()...) {
+	for _, name := range slices.Concat(settingNames(flags), secretFileNames(flags), inertNames()) {
 		known = append(known, envName(name))
 	}
 	var unknown []string
@@ -124,5 +124,9 @@ func isEmpty(value any) bool {
 // mayBeEmpty reports whether an empty value is meaningful for a setting. For example, an empty
 // requirepass means no password, as in Redis.
 func mayBeEmpty(setting string) bool {
-	return setting == "requirepass" || setting == "notify-keyspace-events" || findInert(setting) != nil
+	switch setting {
+	case "requirepass", "notify-keyspace-events", "aclfile", "logfile", "pidfile", "unixsocket", "unixsocketgroup":
+		return true
+	}
+	return findInert(setting) != nil
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,32 +14,104 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 
+	"github.com/raftkv/raftkv/cmd/internal/redisconf"
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// resolver is a kong.Resolver that supplies flags missing from the command line, first from the
-// environment and then from the YAML file.
+// resolver is a kong.Resolver that supplies the flags that kong has not parsed, from the source
+// with the highest rank.
 type resolver struct {
-	nodeFlags []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
-	env       map[string]string // non-empty variables only
-	loaded    bool
-	file      map[string]fileSetting
-	path      string
-	origin    map[string]string // origin of each flag's value, for error messages
-	inert     map[string]string // raw values of inert settings
+	nodeFlags   []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
+	env         map[string]string // non-empty variables only
+	loaded      bool
+	parsed      []string // the flags that kong found on the command line
+	file        map[string]fileSetting
+	path        string
+	origin      map[string]string // origin of each flag's value, for error messages; empty for the command line
+	inert       map[string]string // raw values of inert settings
+	secretFiles map[string]string // the file from which each secret was read, if any
+
+	commandLine redisconf.CommandLine // the arguments, if they need redis-server's syntax
+	stdin       io.Reader
+	redis       *redisconf.Config // the directives of commandLine and of a redis.conf; set by load
+	asServer    bool              // the word redis-server or a redis.conf was given
+	mayBeServer bool              // the binary's name or the flags are Redis's, which counts only without a node ID
+}
+
+// rank orders the sources of settings by precedence.
+type rank int
+
+const (
+	fromDefault rank = iota
+	fromYAML
+	fromRedisConf
+	fromEnvironment
+	fromFlag
+)
+
+const commandLine = "command line"
+
+// sourcedValue is the text of a setting, with its source.
+type sourcedValue struct {
+	value  string
+	origin string // empty for the command line
+	rank   rank
+}
+
+// lookup returns a setting's value from the source with the highest rank, other than the flags that
+// kong has parsed.
+func (s *resolver) lookup(name string) (v sourcedValue, ok bool) {
+	d, isDirective := s.redis.Settings[name]
+	if isDirective {
+		v = sourcedValue{value: d.Value(), rank: fromRedisConf}
+		if d.File != "" {
+			v.origin = d.Source()
+		}
+	}
+	// Kubernetes sets RAFTKV_PORT for a service named raftkv.
+	if value, inEnv := s.env[envName(name)]; d.FromFlag {
+		v.rank = fromFlag
+	} else if inEnv && !isForeignVariable(envName(name), value) {
+		v = sourcedValue{value, envName(name) + " in the environment", fromEnvironment}
+	} else if line, inFile := s.file[name]; inFile && !isDirective {
+		v = sourcedValue{line.value, line.position(), fromYAML}
+	}
+	return v, v.rank > fromDefault
+}
+
+// rank returns the rank of the source that determines a setting.
+func (s *resolver) rank(name string) rank {
+	if slices.Contains(s.parsed, name) {
+		return fromFlag
+	}
+	v, _ := s.lookup(name)
+	return v.rank
+}
+
+// describe names the source that determines a setting.
+func (s *resolver) describe(name string) string {
+	v, ok := s.lookup(name)
+	switch {
+	case slices.Contains(s.parsed, name), ok && v.origin == "":
+		return commandLine
+	case ok:
+		return v.origin
+	}
+	return "default"
 }
 
 // fileSetting is a value from a config file, with its position.
 type fileSetting struct {
-	value string
-	path  string
-	line  int
+	value  string
+	path   string
+	line   int
+	isList bool
 }
 
 func (s fileSetting) position() string { return fmt.Sprintf("%s, line %d", s.path, s.line) }
 
 func newResolver(environ []string) *resolver {
-	s := &resolver{env: make(map[string]string), origin: make(map[string]string), inert: make(map[string]string)}
+	s := &resolver{env: make(map[string]string), origin: make(map[string]string), inert: make(map[string]string), secretFiles: make(map[string]string)}
 	for _, e := range environ {
 		// Treat empty variables as unset, because container tools often define them.
 		if name, value, _ := strings.Cut(e, "="); value != "" {
@@ -64,8 +137,7 @@ func envName(flag string) string {
 // Validate implements kong.Resolver. The file is validated when it is loaded instead.
 func (s *resolver) Validate(*kong.Application) error { return nil }
 
-// Resolve implements kong.Resolver. It returns nil if neither environment nor file sets
-// the flag.
+// Resolve implements kong.Resolver. It returns nil if no source sets the flag.
 func (s *resolver) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	if flag.Name == "help" || flag.Name == "version" {
 		return nil, nil
@@ -79,28 +151,23 @@ func (s *resolver) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 			return nil, err
 		}
 	}
-	if v, ok := s.env[envName(flag.Name)]; ok {
-		s.origin[flag.Name] = envName(flag.Name) + " in the environment"
-		return v, nil
+	v, ok := s.lookup(flag.Name)
+	if !ok {
+		return nil, nil
 	}
-	if v, ok := s.file[flag.Name]; ok {
-		s.origin[flag.Name] = v.position()
-		return v.value, nil
-	}
-	return nil, nil
+	s.origin[flag.Name] = v.origin
+	return v.value, nil
 }
 
-// secrets reports whether the main config file contains a secret, even an overridden one, and
-// returns the path of the included file if that file does.
-func (s *resolver) secrets() (inFile bool, included string) {
-	for _, name := range []string{"requirepass", "join-token", "masterauth"} {
-		if one, ok := s.file[name]; ok && one.value != "" && one.path == s.path {
-			inFile = true
-		} else if ok && one.value != "" {
-			included = one.path
-		}
+// filesWith returns the config files that give a setting a value, even an overridden one.
+func (s *resolver) filesWith(name string) (paths []string) {
+	if line := s.file[name]; line.value != "" {
+		paths = append(paths, line.path)
 	}
-	return inFile, included
+	if d := s.redis.Settings[name]; d.Value() != "" && d.File != "" {
+		paths = append(paths, d.File)
+	}
+	return paths
 }
 
 // wrongTypePattern matches kong's error for a value of the wrong type, without the strconv or time error
@@ -131,15 +198,12 @@ func (s *resolver) explain(err error) error {
 	if m := wrongTypePattern.FindStringSubmatch(text); m != nil {
 		text = m[1] + ": " + m[3] + " is not a " + valueKinds[m[2]]
 	}
-	if name, unknown := strings.CutPrefix(text, "unknown flag "); unknown && redisFlags[name] != "" {
-		text = "unknown flag " + name + ": use " + redisFlags[name]
+	if name, unknown := strings.CutPrefix(text, "unknown flag --"); unknown && !strings.Contains(name, " ") {
+		if near := Nearest(name, redisconf.Names()); near != "" { // kong knows only RaftKV's flags
+			text += `, did you mean "--` + near + `"?`
+		}
 	}
 	return s.withOrigin(Usagef("%s (see raftkv --help)", text))
-}
-
-// redisFlags maps Redis flags to their RaftKV equivalents.
-var redisFlags = map[string]string{
-	"--port": "--resp-addr HOST:PORT", "--bind": "--resp-addr HOST:PORT", "--dir": "--data-dir DIR",
 }
 
 // withOrigin adds the origin of a setting (an environment variable or a file and line) to an error
@@ -151,37 +215,60 @@ func (s *resolver) withOrigin(err error) error {
 	}
 	text, ok := strings.CutPrefix(err.Error(), "--")
 	name, _, _ := strings.Cut(strings.ReplaceAll(text, ":", " "), " ")
-	if where := s.origin[name]; ok && where != "" {
+	where, known := s.origin[name]
+	if !known && s.redis != nil && s.redis.Settings[name].File != "" { // a directive that is not a flag
+		where = s.redis.Settings[name].Source()
+	}
+	if ok && where != "" {
 		return Usagef("%s: %s", where, text)
 	}
 	return err
 }
 
-// load reads the file named by --config or RAFTKV_CONFIG, if any.
+// load reads the file named by --config or RAFTKV_CONFIG, if any, and the directives.
 func (s *resolver) load(ctx *kong.Context) error {
 	s.path = s.env[envName("config")]
 	for _, p := range ctx.Path {
-		if p.Flag != nil && p.Flag.Name == "config" {
+		if p.Flag == nil || p.Resolved {
+			continue
+		}
+		if s.parsed = append(s.parsed, p.Flag.Name); p.Flag.Name == "config" {
 			s.path, _ = ctx.FlagValue(p.Flag).(string)
 		}
 	}
-	if s.path == "" {
-		return nil
-	}
-	data, err := textfile.Read(s.path)
-	if err != nil {
-		return Usagef("--config %s: %v: specify a readable YAML file", s.path, err)
+	for _, d := range s.commandLine.Flags {
+		if d.Name == "config" {
+			s.path = d.Value()
+		}
 	}
 	flags := ctx.Model.Flags
 	if s.nodeFlags != nil {
 		flags = s.nodeFlags
 	}
+	if s.path == "" {
+		return s.loadDirectives(nil, flags)
+	}
+	data, err := textfile.Read(s.path)
+	if err != nil {
+		return Usagef("--config %s: %v: specify a readable YAML file", s.path, err)
+	}
+	if !IsYAMLName(s.path) && redisconf.IsConf(data) {
+		return s.loadDirectives(data, flags)
+	}
 	names := slices.DeleteFunc(settingNames(flags), func(name string) bool { return name == "config" })
-	names = slices.Concat(names, inertNames(), []string{includeKey})
+	names = slices.Concat(names, secretFileNames(flags), inertNames(), []string{includeKey})
 	if s.file, err = parseYAML(s.path, data, names); err != nil {
 		return err
 	}
-	return s.readIncluded(names)
+	if err := s.readIncluded(names); err != nil {
+		return err
+	}
+	return s.loadDirectives(nil, flags)
+}
+
+// IsYAMLName reports whether path has the extension of a YAML file.
+func IsYAMLName(path string) bool {
+	return strings.HasSuffix(path, ".yml") || strings.HasSuffix(path, ".yaml")
 }
 
 // parseYAML parses a flat mapping of settings to values. known lists the valid names.
@@ -195,6 +282,9 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 		return nil, Usagef("%s%s", path, describeYAMLError(err))
 	}
 	found := make(map[string]fileSetting)
+	for len(file.Docs) > 1 && isEmptyDocument(file.Docs[len(file.Docs)-1]) { // templates often end with ---
+		file.Docs = file.Docs[:len(file.Docs)-1]
+	}
 	if len(file.Docs) > 1 {
 		return nil, Usagef("%s: the file must hold one YAML document, not %d", path, len(file.Docs))
 	}
@@ -218,6 +308,11 @@ func parseYAML(path string, data []byte, known []string) (map[string]fileSetting
 	return found, nil
 }
 
+func isEmptyDocument(doc *ast.DocumentNode) bool {
+	_, isComment := doc.Body.(*ast.CommentGroupNode)
+	return doc.Body == nil || isComment
+}
+
 // describeYAMLError formats a YAML syntax error with its position and a hint. The result is meant
 // to follow the file name.
 func describeYAMLError(err error) string {
@@ -237,6 +332,9 @@ func addSetting(settings map[string]fileSetting, path string, e *ast.MappingValu
 	name := e.Key.GetToken().Value
 	line := e.Key.GetToken().Position.Line
 	i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) })
+	if i < 0 && slices.Contains(redisconf.Names(), strings.ToLower(name)) {
+		return Usagef("%s, line %d: %s is a directive of redis-server: put it in a redis.conf, or pass it as a flag", path, line, name)
+	}
 	if i < 0 {
 		return Usagef("%s, line %d: unknown setting %q%s", path, line, name, suggest(name, known))
 	}
@@ -251,10 +349,11 @@ func addSetting(settings map[string]fileSetting, path string, e *ast.MappingValu
 	if strings.ContainsRune(value, utf8.RuneError) {
 		return Usagef("%s, line %d: %s: the value is not valid UTF-8: save the file as UTF-8", path, line, name)
 	}
-	if _, list := e.Value.(*ast.SequenceNode); value == "" && !list && !mayBeEmpty(name) {
+	_, list := e.Value.(*ast.SequenceNode)
+	if value == "" && !list && !mayBeEmpty(name) {
 		return Usagef("%s, line %d: %s: the value is empty: remove the line to use the default", path, line, name)
 	}
-	settings[name] = fileSetting{value: value, path: path, line: line}
+	settings[name] = fileSetting{value: value, path: path, line: line, isList: list}
 	return nil
 }
 
@@ -284,7 +383,7 @@ func scalarText(n ast.Node) (string, error) {
 		}
 		return strings.Join(parts, ","), nil
 	}
-	return "", errors.New("expected a plain value, as on the command line")
+	return "", errors.New("expected a plain value, as on the command line: put it in quotes if it starts with a symbol")
 }
 
 // suggest returns an error suffix that proposes the known setting closest to name.

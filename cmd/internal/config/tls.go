@@ -6,7 +6,7 @@ type TLS struct {
 	TLSPaths
 	TLSAuthClients string `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether Redis and HTTP clients need a certificate: yes, no, or optional (none is needed, but a wrong one is refused)."`
 	InsecureRaft   string `group:"tls" enum:"yes,no" default:"no" help:"With yes, allow a non-loopback --raft-addr without TLS. Anyone who can reach the Raft port can then join the cluster."`
-	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer the environment or the config file: flags are visible to other local users."`
+	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer --join-token-file, the environment or the config file: flags are visible to other local users."`
 }
 
 // TLSPaths holds the settings that name certificate and key files.
@@ -75,7 +75,7 @@ func (c *Config) checkTLS() error {
 	if withTLS && clients.CA == "" && c.TLSAuthClients != "no" {
 		return Usagef("--tls-ca-cert-file is missing: it is required to verify client certificates; if clients have none, set --tls-auth-clients no")
 	}
-	if err := c.checkCA(); err != nil {
+	if err := c.checkCA(); err != nil && (!c.Redis.NoRaft || !withTLS) {
 		return err
 	}
 	if c.InsecureRaft != "yes" && c.RaftIsExposed() {
@@ -85,6 +85,14 @@ func (c *Config) checkTLS() error {
 		return Usagef("--join is missing: --join-token requires it")
 	}
 	return nil
+}
+
+// RaftFiles is like TLSPaths.RaftFiles, but ok is also false if the Raft port is not opened.
+func (c *Config) RaftFiles() (f TLSFiles, ok bool) {
+	if c.Redis.NoRaft {
+		return TLSFiles{}, false
+	}
+	return c.TLSPaths.RaftFiles()
 }
 
 // RaftIsExposed reports whether other machines can reach the Raft port without TLS.

@@ -16,9 +16,11 @@ const maxPrefixes = 2
 
 // A Catalog is an immutable index of the session and data commands.
 type Catalog struct {
-	All    []spec.Command // sorted by name
-	byName *spec.Table[spec.Command]
-	subs   map[string]*spec.Table[spec.Command] // by upper-case container name
+	All []spec.Command // sorted by name
+	// Renames is nil unless rename-command is used. It must be set before the first session.
+	Renames *Renames
+	byName  *spec.Table[spec.Command]
+	subs    map[string]*spec.Table[spec.Command] // by upper-case container name
 }
 
 // New returns the Catalog of the given session and data commands.

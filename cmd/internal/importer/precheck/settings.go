@@ -41,7 +41,7 @@ func (s *checker) checkSettings(n *node) {
 		s.add(action, "The server uses TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
 	}
 	if n.config["unixsocket"] != "" {
-		s.add(note, "The server has a Unix socket. Clients that use it need a TCP address for RaftKV.")
+		s.add(note, "The server has a Unix socket. Start the nodes with --unixsocket for the clients that use it.")
 	}
 	var inert []string
 	for _, p := range settings.Inerts {

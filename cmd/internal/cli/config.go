@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/redisconf"
+	"github.com/raftkv/raftkv/cmd/internal/service"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// runConfig checks a node's configuration and prints the effective settings.
+func runConfig(args []string, env environment) error {
+	if len(args) > 0 && config.IsYAMLName(args[0]) {
+		args = append([]string{"--config"}, args...)
+	}
+	cfg, all, done, err := config.Explain(invocation(args, env))
+	if err != nil || done {
+		return err
+	}
+	if err := checkNode(cfg); err != nil {
+		return err
+	}
+	if err := new(certStores).open(cfg, slog.New(slog.DiscardHandler)); err != nil {
+		return err
+	}
+	for _, warning := range cfg.Warnings {
+		fmt.Fprintln(env.stderr, "warning: "+client.Printable(warning))
+	}
+	table := tabwriter.NewWriter(env.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "SETTING\tVALUE\tSOURCE")
+	for _, e := range all {
+		fmt.Fprintf(table, "%s\t%s\t%s\n", e.Name, cell(e.Value), cell(e.Source))
+	}
+	return table.Flush()
+}
+
+// cell quotes text if it is empty or would not be shown faithfully.
+func cell(text string) string {
+	if quoted := strconv.Quote(text); text == "" || quoted[1:len(quoted)-1] != text || strings.TrimSpace(text) != text {
+		return quoted
+	}
+	return text
+}
+
+func invocation(args []string, env environment) config.Invocation {
+	return config.Invocation{Binary: os.Args[0], Args: args, Environ: env.environ, Stdin: os.Stdin, Stdout: env.stdout}
+}
+
+// startsLikeRedis reports whether a first argument that is not a subcommand is redis-server or a
+// configuration file, rather than a misspelled subcommand.
+func startsLikeRedis(first string) bool {
+	info, err := os.Stat(first)
+	return redisconf.IsServerName(first) || redisconf.IsServerName(os.Args[0]) || strings.ContainsAny(first, "./") || err == nil && !info.IsDir()
+}
+
+// checkNode validates the settings that package config cannot, and normalizes cfg.ExportTarget.
+func checkNode(cfg *config.Config) (err error) {
+	if _, err := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits); err != nil {
+		return cfg.Invalid("client-output-buffer-limit", err)
+	}
+	if _, ok := fsm.ParseClasses(cfg.Notify); !ok {
+		return cfg.Invalid("notify-keyspace-events", fmt.Errorf("invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", cfg.Notify))
+	}
+	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
+		return cfg.Invalid("export-target", err)
+	}
+	if st := startupOf(cfg); len(st.Renames)+len(st.Users)+len(st.Settings) > 0 {
+		// Use a throwaway server, so that an error is found before the disk is touched.
+		if err := server.New(server.Options{}, nil, fsm.New()).Configure(st); err != nil {
+			return config.Usagef("%v", err)
+		}
+	}
+	return nil
+}
+
+// startupOf returns the directives that the server interprets.
+func startupOf(cfg *config.Config) server.Startup {
+	st := server.Startup{Reported: cfg.Redis.Reported}
+	for _, d := range cfg.Redis.Renames {
+		st.Renames = append(st.Renames, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
+	}
+	for _, d := range cfg.Redis.Users {
+		st.Users = append(st.Users, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
+	}
+	for _, d := range cfg.Redis.Tunables {
+		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})
+	}
+	return st
+}
+
+// logOutput returns the destination of the node's log.
+func logOutput(cfg *config.Config, env environment) (io.Writer, error) {
+	switch {
+	case cfg.LogFile != "":
+		file, err := service.OpenLog(cfg.LogFile)
+		if err != nil {
+			return nil, fmt.Errorf("logfile: %w", err)
+		}
+		return file, nil
+	case cfg.Redis.AsServer:
+		return env.stdout, nil
+	}
+	return env.stderr, nil
+}
+
+// logUnusedDirectives names the directives that have no effect. An inert setting that differs from
+// its default is logged separately, with the reason.
+func (p *process) logUnusedDirectives() {
+	names := slices.Clone(p.cfg.Redis.Unused)
+	for _, inert := range settings.Inerts {
+		if value, given := p.cfg.Ignored[inert.Name]; given && value == inert.Default {
+			names = append(names, inert.Name)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		p.log.Info("these Redis settings have no effect", "settings", strings.Join(names, " "))
+	}
+}
+
+// writePIDFile writes the PID file, if one is configured. As in Redis, a failure is not fatal.
+func (p *process) writePIDFile() {
+	if p.cfg.PIDFile == "" {
+		return
+	}
+	var err error
+	if p.removePID, err = service.WritePID(p.cfg.PIDFile); err != nil {
+		p.log.Warn("cannot write the PID file", "error", err)
+	}
+}
+
+func (p *process) removePIDFile() {
+	if p.removePID != nil {
+		p.removePID()
+	}
+}

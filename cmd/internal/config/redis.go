@@ -1,0 +1,217 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cmd/internal/redisconf"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Redis holds what redis-server's directives configure beyond the flags of Config.
+type Redis struct {
+	// AsServer is set if the node was started like redis-server, and so uses Redis's defaults.
+	AsServer bool
+	// NoRESP, NoHTTP and NoRaft are set for the TCP ports that are not opened.
+	NoRESP, NoHTTP, NoRaft bool
+	// Listeners, if any, replace the listener on RESPAddr.
+	Listeners []redisconf.Listener
+	// Users, Renames and Tunables are as in redisconf.Config. Users includes those of ACLFile.
+	Users, Renames, Tunables []redisconf.Directive
+	// Unused names the directives without effect that are not inert settings, sorted.
+	Unused []string
+	// Reported holds values for CONFIG GET that differ from those of a node without such settings.
+	Reported map[string]string
+}
+
+const (
+	// soleNodeID names a node that was started like redis-server, without --node-id.
+	soleNodeID = "node1"
+	// anyLoopbackPort lets the kernel choose a port. It also stands for a port that is not opened.
+	anyLoopbackPort = "127.0.0.1:0"
+)
+
+// applyRedis completes c with the directives that are not flags and, if the node was started like
+// redis-server, with Redis's defaults.
+func (c *Config) applyRedis(src *resolver) error {
+	r := src.redis
+	has := func(name string) bool { return src.rank(name) > fromDefault }
+	c.Redis.AsServer = src.asServer || slices.ContainsFunc([]string{"port", "tls-port", "bind", "dir", "cluster-enabled"}, has)
+	alone := !has("node-id") && !has("join") && (c.Redis.AsServer || src.mayBeServer)
+	c.Redis.AsServer = c.Redis.AsServer || alone
+	if c.Redis.AsServer && !has("follower-mode") && !strings.EqualFold(r.Value("cluster-enabled"), "yes") {
+		c.FollowerMode = "forward"
+	}
+	if err := c.applyListeners(src, alone); err != nil {
+		return err
+	}
+	if alone && !has("raft-addr") && !has("raft-advertise") {
+		c.RaftAddr, c.Redis.NoRaft = anyLoopbackPort, true
+	}
+	if alone && !has("http-addr") {
+		c.HTTPAddr, c.Redis.NoHTTP = anyLoopbackPort, c.Redis.NoRESP
+	}
+	if alone && c.FollowerMode == "forward" { // such a node redirects no client
+		c.RESPAdvertise = cmp.Or(c.RESPAdvertise, loopbackForWildcard(c.RESPAddr))
+		c.HTTPAdvertise = cmp.Or(c.HTTPAdvertise, loopbackForWildcard(c.HTTPAddr))
+	}
+	if err := c.applyDir(src, alone); err != nil {
+		return Usagef("%v", err)
+	}
+	c.Redis.Renames, c.Redis.Unused = r.Renames, slices.Sorted(maps.Keys(r.Unused))
+	for _, name := range slices.Sorted(maps.Keys(r.Tunables)) {
+		c.Redis.Tunables = append(c.Redis.Tunables, normalizeTunable(r.Tunables[name]))
+	}
+	c.reportService()
+	return c.loadUsers(r.Users)
+}
+
+// applyListeners applies port, tls-port and bind, unless resp-addr takes precedence.
+func (c *Config) applyListeners(src *resolver, alone bool) error {
+	r, own := src.redis, src.rank("resp-addr")
+	for _, name := range []string{"port", "tls-port", "bind"} {
+		if d, ok := r.Settings[name]; ok && src.rank(name) <= own {
+			r.Unused[name] = d
+			delete(r.Settings, name)
+		}
+	}
+	_, hasBind := r.Settings["bind"]
+	if !hasBind && r.Value("port") == "" && r.Value("tls-port") == "" && (!alone || own > fromDefault) {
+		return nil
+	}
+	bind, oldPort, err := splitAddress(c.RESPAddr)
+	if err != nil {
+		return Usagef("--resp-addr: %v", err)
+	}
+	if hasBind {
+		bind = r.Value("bind")
+	} else if isWildcard(bind) || alone && own == fromDefault {
+		bind = redisconf.DefaultBind
+	}
+	port, _ := strconv.Atoi(cmp.Or(r.Value("port"), strconv.Itoa(oldPort))) // validated by package redisconf
+	tlsPort, _ := strconv.Atoi(r.Value("tls-port"))
+	switch {
+	case tlsPort != 0 && c.TLSCertFile == "":
+		return Usagef("--tls-port: tls-cert-file and tls-key-file are missing")
+	case tlsPort != 0 && tlsPort == port:
+		return Usagef("--tls-port: port is %d as well: set port 0 to accept only TLS", port)
+	case tlsPort == 0 && port != 0 && c.TLSCertFile != "":
+		port, tlsPort = 0, port // as with resp-addr, a certificate is never silently unused
+		c.Warnings = append(c.Warnings, fmt.Sprintf("port %d accepts only TLS, because tls-cert-file is set and tls-port is not", tlsPort))
+	}
+	c.Redis.Listeners = redisconf.Listeners(bind, port, tlsPort)
+	c.Redis.Reported = map[string]string{"bind": bind, "port": strconv.Itoa(port), "tls-port": strconv.Itoa(tlsPort)}
+	if len(c.Redis.Listeners) == 0 {
+		if c.RESPAddr, c.Redis.NoRESP = anyLoopbackPort, true; c.UnixSocket == "" {
+			return Usagef("the node would not listen for clients: set port, tls-port or unixsocket")
+		}
+		return nil
+	}
+	c.RESPAddr = c.Redis.Listeners[0].Addr
+	// An advertised address follows the port that it was written for, as in the container image.
+	host, advertised, err := splitAddress(c.RESPAdvertise)
+	if err == nil && advertised == oldPort && own > fromDefault && src.rank("resp-advertise") <= own {
+		c.RESPAdvertise = net.JoinHostPort(host, strconv.Itoa(cmp.Or(tlsPort, port)))
+	}
+	return nil
+}
+
+// loopbackForWildcard returns the loopback address that reaches a wildcard listener, or "" for any
+// other listener.
+func loopbackForWildcard(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	switch {
+	case err != nil || !isWildcard(host):
+		return ""
+	case host == "::":
+		return net.JoinHostPort("::1", port)
+	}
+	return net.JoinHostPort("127.0.0.1", port)
+}
+
+// applyDir chooses the data directory unless data-dir takes precedence, and names a node that is
+// alone.
+func (c *Config) applyDir(src *resolver, alone bool) (err error) {
+	r, own := src.redis, src.rank("data-dir")
+	choose := r.HasDir() && src.rank("dir") > own || alone && own == fromDefault
+	if choose {
+		_, port, _ := splitAddress(c.RESPAddr) // checked later
+		if r.HasDir() && isDataDir(r.Value("dir")) {
+			c.DataDir = r.Value("dir")
+		} else if c.DataDir, err = r.DataDir(port); err != nil {
+			return err
+		}
+	}
+	if alone {
+		id, _ := datadir.ReadIdentity(filepath.Join(c.DataDir, datadir.IdentityFile)) // opening the directory reports any damage
+		c.NodeID = cmp.Or(id.NodeID, soleNodeID)
+	}
+	for _, name := range []string{"appenddirname", "appendfilename"} {
+		if d, ok := r.Settings[name]; ok {
+			r.Unused[name] = d
+		}
+	}
+	if !choose || isDataDir(c.DataDir) {
+		return nil
+	}
+	if others := redisconf.Siblings(c.DataDir); len(others) > 0 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("starting empty in %s; to use the data in %s instead, pass --data-dir", c.DataDir, strings.Join(others, " or ")))
+	}
+	if len(c.Join) > 0 {
+		return nil // the data comes from the cluster
+	}
+	return r.CheckNoRedisData(c.NodeID, c.DataDir)
+}
+
+// isDataDir reports whether a node has used dir before.
+func isDataDir(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, datadir.IdentityFile))
+	return err == nil || errors.Is(err, fs.ErrPermission) // opening the directory reports the latter
+}
+
+// normalizeTunable rewrites a size in the units that CONFIG SET understands.
+func normalizeTunable(d redisconf.Directive) redisconf.Directive {
+	if slices.ContainsFunc(system.Settings(), func(s system.Setting) bool { return s.Name == d.Name && s.Bytes }) {
+		d.Args = []string{plainSize(d.Value())}
+	}
+	return d
+}
+
+// loadUsers collects the users of the directives and of the ACL file.
+func (c *Config) loadUsers(users []redisconf.Directive) error {
+	if c.ACLFile != "" {
+		more, err := redisconf.ReadUsers(c.ACLFile)
+		if err != nil {
+			return Usagef("--aclfile: %v", err)
+		}
+		users = append(users, more...)
+	}
+	for _, d := range users {
+		for _, rule := range d.Args[1:] {
+			if password, ok := strings.CutPrefix(rule, ">"); ok && isPlaceholder(password) {
+				return Usagef("%s: user %q: the password %s; if it is meant literally, write # and its SHA-256 hash", d.Source(), d.Args[0], looksLikeVariable)
+			}
+		}
+		if d.File != "" && slices.ContainsFunc(d.Args[1:], func(rule string) bool { return strings.HasPrefix(rule, ">") }) {
+			c.addSecretFile(d.File)
+		}
+	}
+	if c.Redis.Users = users; c.definesDefaultUser() && c.RequirePass != "" {
+		c.Warnings = append(c.Warnings, "requirepass is ignored, as in Redis, because the configuration defines the default user")
+	}
+	return nil
+}
+
+func (c *Config) definesDefaultUser() bool {
+	return slices.ContainsFunc(c.Redis.Users, func(d redisconf.Directive) bool { return d.Args[0] == "default" })
+}

@@ -1,0 +1,53 @@
+package service
+
+import (
+	"io/fs"
+	"os"
+	"sync"
+)
+
+// A LogFile appends to the file at a path. Like Redis, it needs no signal after rotation: a write
+// that finds the file renamed or removed creates a new file. It is safe for concurrent use.
+type LogFile struct {
+	path string
+
+	mu   sync.Mutex
+	file *os.File    // guarded by mu
+	info fs.FileInfo // of file; guarded by mu
+}
+
+// OpenLog opens or creates the file at path.
+func OpenLog(path string) (*LogFile, error) {
+	l := &LogFile{path: path}
+	if err := l.reopen(); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// Write implements io.Writer. While a new file cannot be created, it appends to the old file.
+func (l *LogFile) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if info, err := os.Stat(l.path); err != nil || !os.SameFile(info, l.info) {
+		_ = l.reopen()
+	}
+	return l.file.Write(b)
+}
+
+func (l *LogFile) reopen() error {
+	file, err := os.OpenFile(l.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o640)
+	if err != nil {
+		return err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		file.Close()
+		return err
+	}
+	if l.file != nil {
+		l.file.Close()
+	}
+	l.file, l.info = file, info
+	return nil
+}

@@ -1,0 +1,96 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+)
+
+// Startup holds the parts of a redis.conf that only the server can interpret.
+type Startup struct {
+	// Renames are rename-command directives: Name is the command, and Args holds its new name,
+	// which is empty to disable the command.
+	Renames []Directive
+	// Users are user directives: Name is the user, and Args are ACL SETUSER rules.
+	Users []Directive
+	// Settings are CONFIG SET parameters: Args holds the value. A cluster-wide setting is proposed
+	// once the node has caught up, unless the cluster has changed its value.
+	Settings []Directive
+	// Reported overrides what CONFIG GET returns for settings of the process, such as logfile.
+	Reported map[string]string
+}
+
+// Directive is one line of a configuration.
+type Directive struct {
+	Name   string
+	Args   []string
+	Source string // file and line, for error messages
+}
+
+// Configure applies st. It may be called once, before the server runs any command. It does not use
+// the cluster, so it can also validate a configuration on a Server without a Replicator.
+func (s *Server) Configure(st Startup) error {
+	if err := s.renameCommands(st.Renames); err != nil {
+		return err
+	}
+	for _, d := range st.Users {
+		if err := s.shared.Users.Define(d.Name, d.Args); err != nil {
+			return fmt.Errorf("%s: user %q: %w", d.Source, d.Name, err)
+		}
+	}
+	for _, d := range st.Settings {
+		if err := s.commands.SetAtStartup(s.shared, d.Name, strings.Join(d.Args, " ")); err != nil {
+			return fmt.Errorf("%s: %s: %w", d.Source, d.Name, err)
+		}
+	}
+	s.commands.Reported = st.Reported
+	return nil
+}
+
+func (s *Server) renameCommands(list []Directive) error {
+	if len(list) == 0 {
+		return nil
+	}
+	renames := catalog.NewRenames(s.shared.Catalog)
+	for _, d := range list {
+		if err := renames.Add(d.Name, d.Args[0]); err != nil {
+			return fmt.Errorf("%s: %w: %q", d.Source, err, d.Name)
+		}
+	}
+	s.shared.Catalog.Renames = renames
+	// Every replica runs a script, whatever its own configuration. The restriction therefore
+	// travels in the log entry, as part of the caller's permissions.
+	s.shared.Users.Commands.DenyInScripts(renames.Hidden())
+	return nil
+}
+
+// proposeInitialSettings proposes the configured cluster-wide settings that still have their
+// default values. The caller must have passed a read barrier.
+func (s *Server) proposeInitialSettings() {
+	for _, v := range s.commands.InitialSettings() {
+		switch current := s.shared.Machine.Setting(v.Name); {
+		case current == v.N:
+		case current != new(system.State).Setting(v.Name):
+			s.shared.Log.Warn("configured value is ignored because the cluster already has one; change it with CONFIG SET",
+				"setting", v.Name, "configured", v.N, "cluster", current)
+		default:
+			if err := s.proposeSetting(v); err != nil {
+				s.shared.Log.Warn("cannot apply a configured setting; use CONFIG SET", "setting", v.Name, "error", err)
+			}
+		}
+	}
+}
+
+func (s *Server) proposeSetting(v system.Value) error {
+	reply, err := s.shared.Replicator.Forward(s.shared.Stopping, api.Caller{Proto: 2}, system.SettingsSet(v).Args)
+	if err != nil {
+		return err
+	}
+	value, err := resp.Parse(reply)
+	return errors.Join(err, value.Err())
+}
