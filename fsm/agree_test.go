@@ -403,7 +403,7 @@ func (g *generator) arguments(args [][]byte, list []spec.Argument) [][]byte {
 			n := 1 + g.IntN(3)
 			args = append(args, strconv.AppendInt(nil, int64(n), 10))
 			for range n {
-				args = append(args, g.key())
+				args = g.argument(args, &list[i+1])
 			}
 			i++ // the keys
 			continue
@@ -474,8 +474,10 @@ func (g *generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 		return append(args, strconv.AppendInt(nil, g.Int64N(200)*g.Int64N(200)-50, 10))
 	case a.Name == "encoding":
 		return append(args, []byte([]string{"u1", "u8", "i5", "i64", "u63"}[g.IntN(5)]))
-	case a.Name == "operation":
-		return append(args, []byte([]string{"AND", "OR", "XOR", "NOT"}[g.IntN(4)]))
+	case a.Name == "lowerbound" || a.Name == "upperbound":
+		return append(args, g.integer(a.Name))
+	case strings.HasSuffix(a.Name, "-digest"):
+		return append(args, []byte("0123456789abcdef"))
 	case g.group == spec.SortedSet && (a.Name == "min" || a.Name == "max" || a.Name == "start" || a.Name == "stop"):
 		return append(args, g.end())
 	}

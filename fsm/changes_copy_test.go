@@ -116,7 +116,8 @@ func (h *history) step(to dataCopy) {
 		{"XADD stream" + i + " * f v", "XGROUP CREATE stream" + i + " g" + strconv.Itoa(g.IntN(3)) + " 0"},
 		{"XREADGROUP GROUP g" + strconv.Itoa(g.IntN(3)) + " c1 COUNT 2 STREAMS stream" + i + " >"},
 		{"GEOADD sorted-set" + i + " 1." + i + " 2 a 3 4.5 " + key, "GEOSEARCHSTORE " + key + " sorted-set" + i + " FROMLONLAT 1 2 BYRADIUS 900 km STOREDIST"},
-		{"SADD set" + i + " 1 2 3 4 5 6 7 8 " + key, "ZADD sorted-set" + i + " 1 1 1 20 1 300 2 4000"},
+		{"SADD set" + i + " 1 2 3 4 5 6 7 8 " + key, "ZADD sorted-set" + i + " 0 0 1 1 1 20 1 300 2 4000", "ZREMRANGEBYRANK sorted-set" + i + " 0 0"},
+		{"MSETEX 2 k1 1 " + key + " 2 PX 90", "INCREX k1 UBOUND 2 PERSIST", "SET k1 3 IFEQ 2", "BITOP DIFF k2 k1 " + key, "DELEX k1 IFNE " + i},
 	}
 	if h.timed {
 		field := "field" + strconv.Itoa(g.IntN(5))

@@ -164,7 +164,7 @@ func writeError(w *resp.Writer, mark int, err error) {
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	c, err := m.status.find(args)
 	if err != nil {
-		return nil, err
+		return nil, explainUnknown(args, err)
 	}
 	if c.Words > 0 {
 		return c.declare(args, m.status.version())
@@ -173,6 +173,17 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 		return c.oppositeKind, nil
 	}
 	return &c.Command.Command, nil
+}
+
+// explainUnknown replaces the lookup error of a command whose whole data type is missing. Apply
+// keeps Redis's text, because its replies may be stored.
+func explainUnknown(args [][]byte, err error) error {
+	if len(args) > 0 {
+		if family := spec.UnsupportedFamily(args[0]); family != "" {
+			return resp.UnsupportedFamily(args[0], family)
+		}
+	}
+	return err
 }
 
 // Specs returns the resolved declarations of all data commands, including those too new for the

@@ -71,7 +71,8 @@ func TestHistoryIsRedis(t *testing.T) {
 			continue
 		}
 		compared++
-		want.history = slices.DeleteFunc(want.history, func(version string) bool { return strings.HasPrefix(version, "8.") }) // Valkey only
+		afterFork := func(version string) bool { return strings.HasPrefix(version, "8.") } // Redis and Valkey have diverged
+		got.history, want.history = slices.DeleteFunc(got.history, afterFork), slices.DeleteFunc(want.history, afterFork)
 		if got.flags != want.flags || got.deprecated != want.deprecated || !slices.Equal(got.history, want.history) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/bits"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -21,9 +22,9 @@ func bitmapCommands() []Command {
 
 var declBitCount = Command{
 	Command: spec.Command{
-		Name: "BITCOUNT", Syntax: "key [start end [BYTE | BIT]]",
+		Name: "BITCOUNT", Syntax: "key [start [end [BYTE | BIT]]]",
 		Group: spec.Bitmap, Keys: spec.OneKey(spec.RO | spec.Access),
-		BlockNames: [][2]string{{"start_end_byte_or_bit", "index"}},
+		BlockNames: [][2]string{{"start_end_byte_or_bit", "index"}, {"end_byte_or_bit", "end_index"}},
 		Since:      "2.6.0", Cost: "O(N) with N the length of the string, or of the part that is looked at",
 		Summary: "Counts the bits that are set in a string or in a part of it.",
 	},
@@ -31,11 +32,19 @@ var declBitCount = Command{
 }
 
 func cmdBitCount(v *keyspace.View, args Args, w *resp.Writer) error {
+	if v.ClusterVersion >= feature.Redis88 {
+		if len(args) == 3 { // Valkey allows a start alone
+			args = Args{args[0], args[1], args[2], []byte("-1")}
+		}
+		if err := checkBitRange(args[2:]); err != nil {
+			return err
+		}
+	}
 	text, ok, err := v.String(args[1])
 	if err != nil {
 		return err
 	}
-	if !ok { // like Redis, ignore the remaining arguments
+	if !ok {
 		w.Int(0)
 		return nil
 	}
@@ -52,6 +61,18 @@ func cmdBitCount(v *keyspace.View, args Args, w *resp.Writer) error {
 	v.Steps += r.steps()
 	w.Int(countBits(text, r))
 	return nil
+}
+
+// checkBitRange validates the range of BITCOUNT or BITPOS. Since 7.4, Redis does so before it looks
+// up the key.
+func checkBitRange(args Args) (err error) {
+	if len(args) > 3 {
+		return resp.ErrSyntax
+	}
+	if len(args) > 0 {
+		_, err = parseBitPosRange(args, 0)
+	}
+	return err
 }
 
 var declBitPos = Command{
@@ -72,6 +93,11 @@ func cmdBitPos(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	if bit != 0 && bit != 1 {
 		return resp.ErrBitArgument
+	}
+	if v.ClusterVersion >= feature.Redis88 {
+		if err := checkBitRange(args[3:]); err != nil {
+			return err
+		}
 	}
 	text, ok, err := v.String(args[1])
 	switch {

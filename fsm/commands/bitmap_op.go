@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/bits"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -9,11 +10,11 @@ import (
 
 var declBitOp = Command{
 	Command: spec.Command{
-		Name: "BITOP", Syntax: "operation destkey key [key ...]",
+		Name: "BITOP", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
 		Group: spec.Bitmap, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(2, spec.OW|spec.Update), {Flags: spec.RO | spec.Access, Index: 3, Last: -1, Step: 1}},
 		Since: "2.6.0", Cost: "O(N) with N the length of all strings together",
-		Summary: "Stores the result of a bitwise AND, OR, XOR or NOT of strings.",
+		Summary: "Stores the result of a bitwise operation on strings.",
 	},
 	Write: cmdBitOp,
 	Grows: func(v *keyspace.View, args Args) int64 {
@@ -26,12 +27,12 @@ var declBitOp = Command{
 		}
 		return stringCost(int64(longest))
 	},
-	Effects:     asVerbatim,
+	Effects:     Effect{emit: emitBitOp},
 	LegacySteps: legacyTotal,
 }
 
 func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	op, err := parseBitOp(args)
+	op, err := parseBitOp(args, t.ClusterVersion)
 	if err != nil {
 		return err
 	}
@@ -56,38 +57,103 @@ func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-func parseBitOp(args Args) (bits.Op, error) {
-	for op, word := range []string{bits.And: "AND", bits.Or: "OR", bits.Xor: "XOR", bits.Not: "NOT"} {
-		switch {
-		case !is(args[1], word):
-		case bits.Op(op) == bits.Not && len(args) != 4:
-			return 0, resp.ErrBitOpNot
+// bitOperator is an operator of BITOP.
+type bitOperator struct {
+	name       string
+	minSources int
+	from       uint64 // the cluster version that added it
+	// apply computes a chunk of the result in c.sum.
+	apply func(c *bitChunk, sources []keyspace.Text)
+}
+
+var bitOperators = [...]bitOperator{
+	{"AND", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.And, sources) }},
+	{"OR", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Or, sources) }},
+	{"XOR", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Xor, sources) }},
+	{"NOT", 1, 0, func(c *bitChunk, sources []keyspace.Text) { bits.Combine(bits.Not, c.sum, c.load(sources[0])) }},
+	{"DIFF", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.AndNot, sources) }},
+	{"DIFF1", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.AndNot, sources) }},
+	{"ANDOR", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.And, sources) }},
+	{"ONE", 1, feature.Redis88, (*bitChunk).exactlyOne},
+}
+
+func parseBitOp(args Args, version uint64) (*bitOperator, error) {
+	for i := range bitOperators {
+		switch op, sources := &bitOperators[i], len(args)-3; {
+		case !is(args[1], op.name) || version < op.from:
+		case op.name == "NOT" && sources != 1:
+			return nil, resp.ErrBitOpNot
+		case sources < op.minSources:
+			return nil, resp.BitOpSources(op.name)
 		default:
-			return bits.Op(op), nil
+			return op, nil
 		}
 	}
-	return 0, resp.ErrSyntax
+	return nil, resp.ErrSyntax
+}
+
+// emitBitOp repeats the call if every Redis version has its operator, and emits the result
+// otherwise.
+func emitBitOp(t *keyspace.Txn, args Args) {
+	if _, err := parseBitOp(args, feature.First); err != nil {
+		emitValues(t, args)
+	} else {
+		emitVerbatim(t, args)
+	}
 }
 
 // combine applies op to texts chunk by chunk. Shorter texts are zero-padded to size.
-func combine(op bits.Op, texts []keyspace.Text, size int) *keyspace.LongString {
+func combine(op *bitOperator, texts []keyspace.Text, size int) *keyspace.LongString {
 	const chunkSize = 64 << 10
 	result := keyspace.NewLongString(size)
-	sum, next := make([]byte, min(size, chunkSize)), make([]byte, min(size, chunkSize))
-	for at := 0; at < size; at += chunkSize {
-		sum = sum[:min(chunkSize, size-at)]
-		next = next[:len(sum)]
-		copyPadded(sum, texts[0], at)
-		if op == bits.Not {
-			bits.Combine(op, sum, sum)
-		}
-		for _, text := range texts[1:] {
-			copyPadded(next, text, at)
-			bits.Combine(op, sum, next)
-		}
-		result.Append(sum)
+	c := bitChunk{sum: make([]byte, min(size, chunkSize)), next: make([]byte, min(size, chunkSize))}
+	for ; c.at < size; c.at += chunkSize {
+		c.sum = c.sum[:min(chunkSize, size-c.at)]
+		c.next = c.next[:len(c.sum)]
+		op.apply(&c, texts)
+		result.Append(c.sum)
 	}
 	return result
+}
+
+// bitChunk holds the buffers for the chunk of a BITOP that starts at offset at.
+type bitChunk struct {
+	at        int
+	sum, next []byte // of equal length
+	seen      []byte // used only by exactlyOne
+}
+
+// load returns the chunk of a source. It is valid until the next call.
+func (c *bitChunk) load(source keyspace.Text) []byte {
+	copyPadded(c.next, source, c.at)
+	return c.next
+}
+
+// fold combines the sources from left to right.
+func (c *bitChunk) fold(op bits.Op, sources []keyspace.Text) {
+	copyPadded(c.sum, sources[0], c.at)
+	for _, source := range sources[1:] {
+		bits.Combine(op, c.sum, c.load(source))
+	}
+}
+
+// unionWithFirst combines the union of the later sources with the first.
+func (c *bitChunk) unionWithFirst(op bits.Op, sources []keyspace.Text) {
+	c.fold(bits.Or, sources[1:])
+	bits.Combine(op, c.sum, c.load(sources[0]))
+}
+
+// exactlyOne keeps the bits that are set in exactly one source.
+func (c *bitChunk) exactlyOne(sources []keyspace.Text) {
+	copyPadded(c.sum, sources[0], c.at)
+	c.seen = append(c.seen[:0], c.sum...)
+	for _, source := range sources[1:] {
+		next := c.load(source)
+		bits.Combine(bits.AndNot, c.sum, next)
+		bits.Combine(bits.AndNot, next, c.seen) // only the bits that are new
+		bits.Combine(bits.Or, c.sum, next)
+		bits.Combine(bits.Or, c.seen, next)
+	}
 }
 
 // copyPadded fills dst from text, starting at offset at, and zeroes the remainder.

@@ -113,7 +113,7 @@ func startScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Write
 		w.Array(0)
 		return c, o, false, nil
 	}
-	o, err = parseScanOptions(args[3:], false)
+	o, err = parseScanOptions(v, args)
 	o.cursor = cursor
 	return c, o, err == nil, err
 }

@@ -4,11 +4,13 @@ package commands
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/realredis"
 )
 
 // extended lists the commands that have an argument from a newer Redis.
@@ -34,6 +36,27 @@ func TestCommandInfoSameAsRedis(t *testing.T) {
 		}
 		if got != want && extended[c.Name] == "" {
 			t.Errorf("%s\n got %q\nwant %q", c.FullName(), got, want)
+		}
+	}
+}
+
+// TestNewerCommandInfo compares COMMAND INFO with the server that introduced each string command.
+func TestNewerCommandInfo(t *testing.T) {
+	for ref, names := range map[*realredis.Reference][]string{
+		realredis.Redis8:  {"DELEX", "DIGEST", "INCREX", "MSETEX", "SET"},
+		realredis.Valkey9: {"DELIFEQ"},
+	} {
+		real := &realRedis{t, ref.Run(t).Client(t)}
+		for _, c := range All() {
+			if !slices.Contains(names, c.Name) {
+				continue
+			}
+			var w resp.Writer
+			w.Array(1)
+			spec.WriteInfo(&w, &c.Command)
+			if got, want := string(w.Bytes()), string(real.do("COMMAND", "INFO", c.Name)); got != want {
+				t.Errorf("%s\n got %q\nwant %q", c.Name, got, want)
+			}
 		}
 	}
 }

@@ -24,7 +24,7 @@ var record = flag.String("record", "", "write the list of released commands of t
 // newForms maps commands that gained options after a release to the cluster version below which the
 // handler rejects those options.
 var newForms = map[string]uint64{
-	"BITOP": feature.Redis88, "GEOSEARCH": feature.Redis88, "GEOSEARCHSTORE": feature.Redis88, "HSCAN": feature.Redis88,
+	"BITCOUNT": feature.Redis88, "BITOP": feature.Redis88, "GEOSEARCH": feature.Redis88, "GEOSEARCHSTORE": feature.Redis88, "HSCAN": feature.Redis88,
 	"HSETEX": feature.Redis88, "SET": feature.Redis88, "ZINTER": feature.Redis88, "ZINTERSTORE": feature.Redis88,
 	"ZSCAN": feature.Redis88, "ZUNION": feature.Redis88, "ZUNIONSTORE": feature.Redis88,
 	"XADD": feature.StreamRefs, "XREADGROUP": feature.StreamRefs, "XTRIM": feature.StreamRefs,

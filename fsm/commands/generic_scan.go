@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -70,7 +71,7 @@ func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	if !ok {
 		return resp.ErrInvalidCursor
 	}
-	o, err := parseScanOptions(args[2:], true)
+	o, err := parseScanOptions(v, args)
 	if err != nil {
 		return err
 	}
@@ -94,34 +95,50 @@ type scanOptions struct {
 	hasPattern bool
 	count      int64
 	typ        []byte // nil for all types
+	namesOnly  bool   // NOVALUES or NOSCORES
 }
 
-// parseScanOptions parses the options after the cursor of SCAN, SSCAN, HSCAN and ZSCAN. TYPE is
-// accepted only if allowType is set.
-func parseScanOptions(args Args, allowType bool) (o scanOptions, err error) {
+// parseScanOptions parses the options after the cursor of a call of SCAN, SSCAN, HSCAN or ZSCAN.
+func parseScanOptions(v *keyspace.View, call Args) (o scanOptions, err error) {
 	o.count = 10
-	for ; len(args) > 0; args = args[2:] {
-		if len(args) < 2 {
+	ofKeys, args := is(call[0], "SCAN"), call[2:]
+	if !ofKeys {
+		args = args[1:]
+	}
+	for current := v.ClusterVersion >= feature.Redis88; len(args) > 0; {
+		consumed := 2
+		switch word := args[0]; {
+		case current && is(word, "NOVALUES"):
+			if o.namesOnly, consumed = true, 1; !is(call[0], "HSCAN") {
+				return o, resp.ErrNoValues
+			}
+		case current && is(word, "NOSCORES"):
+			if o.namesOnly, consumed = true, 1; !is(call[0], "ZSCAN") {
+				return o, resp.ErrNoScores
+			}
+		case len(args) < 2:
 			return o, resp.ErrSyntax
-		}
-		switch {
-		case is(args[0], "COUNT"):
+		case is(word, "COUNT"):
 			if o.count, err = parseInt(args[1]); err != nil {
 				return o, err
 			}
 			if o.count < 1 {
 				return o, resp.ErrSyntax
 			}
-		case is(args[0], "MATCH"):
+		case is(word, "MATCH"):
 			o.pattern, o.hasPattern = string(args[1]), true
-		case allowType && is(args[0], "TYPE"):
+		case ofKeys && is(word, "TYPE"):
 			o.typ = append([]byte{}, args[1]...)
 		default:
 			return o, resp.ErrSyntax
 		}
+		args = args[consumed:]
 	}
 	return o, nil
 }
+
+// width returns the number of reply elements per member of a hash or sorted set.
+func (o *scanOptions) width() int { return 2 - boolInt(o.namesOnly) }
 
 // parseCursor parses a cursor like C's strtoul without leading spaces: an optional sign and decimal
 // digits, up to a NUL. A minus negates modulo 2^64, and an empty string is 0. Source:

@@ -183,10 +183,6 @@ func writePoint(w *resp.Writer, p geo.Point) {
 		if text == "-0" {
 			text = "0"
 		}
-		if w.Proto() == 3 {
-			w.Raw([]byte("," + text + "\r\n"))
-		} else {
-			w.BulkString(text)
-		}
+		writeDoubleText(w, []byte(text))
 	}
 }

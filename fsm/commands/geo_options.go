@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/geo"
 	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -21,6 +22,7 @@ type geoSearch struct {
 	form     searchForm
 	readOnly bool   // STORE and STOREDIST are not allowed
 	name     []byte // command name as sent by the client
+	polygons bool   // the cluster version allows BYPOLYGON
 
 	storeKey  []byte // destination, or nil
 	storeDist bool   // store distances as scores
@@ -39,6 +41,7 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 	if s.name == nil {
 		s.name = args[0]
 	}
+	s.polygons = v.ClusterVersion >= feature.Redis88
 	z, ok, err := keyspace.Find[keyspace.ZSetValue](v, args[1])
 	if err != nil {
 		return err
@@ -71,7 +74,10 @@ func (s *geoSearch) parse(v *keyspace.View, args Args) error {
 	if err != nil {
 		return err
 	}
-	return s.check()
+	if err := s.check(); err != nil {
+		return err
+	}
+	return s.preparePolygon(v)
 }
 
 // check rejects incompatible options.
@@ -82,11 +88,13 @@ func (s *geoSearch) check() error {
 		return resp.ErrGeoSearchStoreWith
 	case stores && (s.withDist || s.withHash || s.withCoord):
 		return resp.ErrGeoStoreWith
+	case s.area.Vertices != nil: // a polygon is its own center and shape
 	case s.form == byOptions && !s.fromMember && !s.fromPoint:
 		return resp.ExactlyOne("FROMMEMBER or FROMLONLAT", s.name)
 	case s.form == byOptions && !s.byRadius && !s.area.Box:
 		return resp.ExactlyOne("BYRADIUS and BYBOX", s.name)
-	case s.any && s.count == 0:
+	}
+	if s.any && s.count == 0 {
 		return resp.ErrGeoAny
 	}
 	return nil
@@ -132,6 +140,9 @@ func (s *geoSearch) parseAreaOption(args Args) (consumed int, err error) {
 	more := len(args) - 1
 	switch {
 	case s.form != byOptions:
+	case is(args[0], "BYPOLYGON") && more >= 2 && s.polygons && !s.fromMember && !s.fromPoint && !s.byRadius && !s.area.Box:
+		return s.parsePolygon(args[1:])
+	case s.area.Vertices != nil:
 	case is(args[0], "FROMMEMBER") && more >= 1 && !s.fromPoint:
 		s.fromMember = true
 		if s.z != nil { // a missing key has no members to look up

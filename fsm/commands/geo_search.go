@@ -16,7 +16,8 @@ import (
 const (
 	searchCost   = "O(N + log M) with N the number of members around the area and M the size of the sorted set"
 	radiusOption = "[WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]"
-	searchArea   = "<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]]"
+	searchArea   = "[FROMMEMBER member | FROMLONLAT longitude latitude] <BYRADIUS radius <M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI> | " +
+		"BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> [ASC | DESC] [COUNT count [ANY]]"
 )
 
 var declGeoRadius = Command{
@@ -77,10 +78,10 @@ var declGeoRadiusByMemberRO = Command{
 
 var declGeoSearch = Command{
 	Command: spec.Command{
-		Name: "GEOSEARCH", Syntax: "key " + searchArea + " [WITHCOORD] [WITHDIST] [WITHHASH]",
+		Name: "GEOSEARCH", Syntax: "key " + searchArea + " [WITHCOORD] [WITHDIST] [WITHHASH]", Arity: -7,
 		Group: spec.Geo, BlockNames: countBlock, Keys: spec.OneKey(spec.RO | spec.Access),
 		Since: "6.2.0", Cost: searchCost,
-		Summary: "Returns the members inside a circle or a rectangle.",
+		Summary: "Returns the members inside a circle, a rectangle or a polygon.",
 	},
 	Read: func(v *keyspace.View, args Args, w *resp.Writer) error {
 		return readSearch(v, args, w, geoSearch{form: byOptions})
@@ -89,11 +90,11 @@ var declGeoSearch = Command{
 
 var declGeoSearchStore = Command{
 	Command: spec.Command{
-		Name: "GEOSEARCHSTORE", Syntax: "destination source " + searchArea + " [STOREDIST]",
+		Name: "GEOSEARCHSTORE", Syntax: "destination source " + searchArea + " [STOREDIST]", Arity: -8,
 		Group: spec.Geo, BlockNames: countBlock, Flags: spec.DenyOOM,
 		Keys:  []spec.KeySpec{spec.KeyAt(1, spec.OW|spec.Update), spec.KeyAt(2, spec.RO|spec.Access)},
 		Since: "6.2.0", Cost: searchCost,
-		Summary: "Stores the members inside a circle or a rectangle.",
+		Summary: "Stores the members inside a circle, a rectangle or a polygon.",
 	},
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args[1:], w, geoSearch{form: byOptions, name: args[0], storeKey: args[1]})

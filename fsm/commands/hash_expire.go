@@ -1,6 +1,9 @@
 package commands
 
 import (
+	"errors"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -217,12 +220,11 @@ func expireFields(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) 
 	if err != nil {
 		return err
 	}
-	var cond expireCondition
-	rest := args[3:]
-	if c, err := parseExpireCondition(rest[:1]); err == nil { // at most one condition is allowed
-		cond, rest = c, rest[1:]
+	parse := parseExpiringFields
+	if t.ClusterVersion < feature.Redis88 {
+		parse = parseExpiringFields74
 	}
-	names, err := parseFields(rest, resp.ErrFieldsAboveZero)
+	cond, names, err := parse(args[3:])
 	if err != nil {
 		return err
 	}
@@ -249,6 +251,51 @@ func expireFields(t *keyspace.Txn, args Args, expiry expiryArg, w *resp.Writer) 
 		notify(t, ev, gone)
 	}
 	return nil
+}
+
+// parseExpiringFields parses the arguments after the time. As in Redis 8, a condition may follow
+// the fields, and as in Valkey, XX may be combined with GT or LT.
+func parseExpiringFields(args Args) (cond expireCondition, names Args, err error) {
+	for ; len(args) > 0; args = args[1:] {
+		if !is(args[0], "FIELDS") {
+			c, err := parseExpireCondition(args[:1])
+			if err != nil {
+				return cond, nil, resp.UnknownFieldOption(args[0])
+			}
+			cond = expireCondition{cond.nx || c.nx, cond.xx || c.xx, cond.gt || c.gt, cond.lt || c.lt}
+			continue
+		}
+		switch {
+		case names != nil:
+			return cond, nil, resp.ErrFieldsTwice
+		case len(args) < 3:
+			return cond, nil, resp.ErrFieldsTooShort
+		}
+		if names, err = countedFields(args[1:], 1); errors.Is(err, resp.ErrFieldsInvalid) {
+			err = resp.ErrFieldsAboveZero
+		}
+		if err != nil {
+			return cond, nil, err
+		}
+		args = args[1+len(names):]
+	}
+	switch {
+	case names == nil:
+		err = resp.ErrFieldsMissing
+	case cond.nx && (cond.xx || cond.gt || cond.lt), cond.gt && cond.lt:
+		err = resp.ErrFieldConditions
+	}
+	return cond, names, err
+}
+
+// parseExpiringFields74 is like parseExpiringFields, but accepts only one condition, before the
+// fields.
+func parseExpiringFields74(args Args) (cond expireCondition, names Args, err error) {
+	if c, err := parseExpireCondition(args[:1]); err == nil {
+		cond, args = c, args[1:]
+	}
+	names, err = parseFields(args, resp.ErrFieldsAboveZero)
+	return cond, names, err
 }
 
 // maxFieldTime is the latest allowed field expiry. Redis reserves the higher bits. Source:

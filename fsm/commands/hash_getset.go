@@ -110,10 +110,9 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 
 var declHSetEx = Command{
 	Command: spec.Command{
-		Name: "HSETEX",
-		Syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] " +
-			"FIELDS numfields field value [field value ...]",
-		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Name:   "HSETEX",
+		Syntax: "key [NX | XX] [FNX | FXX] " + setExpiryOptions + " FIELDS numfields field value [field value ...]",
+		Group:  spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "8.0.0", Cost: "O(N) with N the number of fields to set",
 		Summary: "Sets hash fields and their expiry, optionally only if none or all of them exist.",
 	},
@@ -141,6 +140,10 @@ func cmdHSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	h, err := keyspace.EditHash(t, args[1])
 	if err != nil {
 		return err
+	}
+	if o.nx && h.Exists() || o.xx && !h.Exists() {
+		w.Int(0)
+		return nil
 	}
 	for i := 0; i < len(o.fields) && (o.ifNone || o.ifAll); i += 2 {
 		if _, exists := h.Get(o.fields[i]); exists != o.ifAll {
@@ -191,7 +194,8 @@ type fieldOptions struct {
 	at            int64 // log time; valid if timed
 	timed         bool
 	keep, persist bool
-	ifNone, ifAll bool
+	ifNone, ifAll bool // FNX and FXX
+	nx, xx        bool // conditions on the key, as in Valkey
 }
 
 // parseFieldOptions parses the arguments of HGETEX, or of HSETEX if isSet is true. Options may
@@ -234,6 +238,10 @@ func parseFieldOptions(t *keyspace.Txn, args Args, isSet bool) (o fieldOptions, 
 				return o, resp.ErrOneFieldCondition
 			}
 			o.ifNone, o.ifAll = is(word, "FNX"), is(word, "FXX")
+		case isSet && (is(word, "NX") || is(word, "XX")) && t.ClusterVersion >= feature.Redis88:
+			if o.nx, o.xx = o.nx || is(word, "NX"), o.xx || is(word, "XX"); o.nx && o.xx {
+				return o, resp.ErrSyntax
+			}
 		default:
 			return o, resp.UnknownFieldOption(word)
 		}

@@ -125,7 +125,7 @@ func (w fieldWriter) write(f hash.Field) {
 
 var declHScan = Command{
 	Command: spec.Command{
-		Name: "HSCAN", Syntax: "key cursor [MATCH pattern] [COUNT count]",
+		Name: "HSCAN", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
 		Group: spec.Hash, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of fields",
@@ -146,7 +146,7 @@ func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	var o scanOptions
 	if h.Exists() { // like Redis, check the options only if the hash exists
-		if o, err = parseScanOptions(args[3:], false); err != nil {
+		if o, err = parseScanOptions(v, args); err != nil {
 			return err
 		}
 	}
@@ -159,10 +159,12 @@ func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	})
 	w.Array(2)
 	w.BulkString(strconv.FormatUint(next, 10))
-	w.Array(2 * len(found))
+	w.Array(o.width() * len(found))
 	for _, f := range found {
 		w.Bulk(f.Name)
-		w.Bulk(f.Value)
+		if !o.namesOnly {
+			w.Bulk(f.Value)
+		}
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ type ourObserved struct {
 
 func observeOurs(classes keyspace.Class, watched []dbKey) *ourObserved {
 	o := &ourObserved{ours: newOurs(2), watched: watched}
-	o.version = feature.Blocking
+	o.version = feature.Newest
 	o.space.SetNotifications(classes|keyspace.ByEvent, &o.events)
 	o.missed = func(db int, key []byte) { o.space.Txn(db, 0, 0).Notify(keyspace.Misses, "keymiss", key) }
 	return o
@@ -305,10 +305,12 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 }
 
 // recordings are the files recorded from a real Redis.
-var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt"}
+var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt", "testdata/notifications_valkey9.txt"}
 
 // recordedBy names the reference server for commands that the default reference lacks.
-var recordedBy = map[string]*realredis.Reference{"notifications_fields.txt": realredis.Redis74, "notifications_redis8.txt": realredis.Redis8}
+var recordedBy = map[string]*realredis.Reference{
+	"notifications_fields.txt": realredis.Redis74, "notifications_redis8.txt": realredis.Redis8, "notifications_valkey9.txt": realredis.Valkey9,
+}
 
 // TestNotifications compares notifications and touched keys with the recordings.
 func TestNotifications(t *testing.T) {

@@ -12,9 +12,13 @@ func stringCommands() []Command {
 		declAppend, declGet, declGetDel, declGetRange, declGetSet, declMGet, declMSet,
 		declMSetNX, declSetNX, declSetRange, declStrLen, declSubStr,
 		// string_set.go
-		declGetEx, declPSetEx, declSet, declSetEx,
+		declGetEx, declMSetEx, declPSetEx, declSet, declSetEx,
+		// string_compare.go
+		declDelEx, declDelIfEq, declDigest,
 		// string_number.go
 		declDecr, declDecrBy, declIncr, declIncrBy, declIncrByFloat,
+		// string_increx.go
+		declIncrEx,
 		// string_lcs.go
 		declLCS,
 	}

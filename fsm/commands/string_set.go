@@ -9,6 +9,8 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
+const setExpiryOptions = "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]"
+
 var declGetEx = Command{
 	Command: spec.Command{
 		Name: "GETEX", Syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
@@ -22,7 +24,7 @@ var declGetEx = Command{
 }
 
 func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parseSetOptions(args[2:], false)
+	o, err := parseSetOptions(args[2:], ofGetEx)
 	if err != nil {
 		return err
 	}
@@ -44,6 +46,56 @@ func cmdGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
+var declMSetEx = Command{
+	Command: spec.Command{
+		Name: "MSETEX", Syntax: "numkeys key value [key value ...] [NX | XX] " + setExpiryOptions,
+		Group: spec.String, Flags: spec.DenyOOM,
+		Keys:  []spec.KeySpec{{Flags: spec.OW | spec.Update, Index: 1, KeyCount: true, FirstKey: 1, Step: 2}},
+		Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+		Since: "8.4.0", Cost: "O(N) with N the number of keys",
+		Summary: "Stores strings under several keys with one expiry, optionally only if none or all of the keys exist.",
+	},
+	From:    feature.Redis88,
+	Write:   cmdMSetEx,
+	Effects: asValues,
+}
+
+func cmdMSetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	n, err := parseIntMin(args[1], 1, resp.ErrMSetExNumKeys)
+	switch {
+	case err != nil || n > math.MaxInt32:
+		return resp.ErrMSetExNumKeys
+	case n > int64(len(args)-2)/2:
+		return resp.ErrMSetExPairCount
+	}
+	pairs := args[2 : 2+2*n]
+	o, err := parseSetOptions(args[2+2*n:], ofMSetEx)
+	if err != nil {
+		return err
+	}
+	var expireAt keyspace.Deadline
+	if o.expiry.given() {
+		if expireAt, err = o.expiry.deadline(t, "msetex"); err != nil {
+			return err
+		}
+	}
+	for i := 0; i < len(pairs) && (o.nx || o.xx); i += 2 {
+		if t.Exists(pairs[i]) != o.xx {
+			w.Int(0)
+			return nil
+		}
+	}
+	for ; len(pairs) > 0; pairs = pairs[2:] {
+		if o.keepTTL {
+			expireAt = expiryOf(t, pairs[0])
+		}
+		t.SetString(pairs[0], pairs[1], expireAt)
+		notifySet(t, pairs[0], expireAt, o.expiry.given())
+	}
+	w.Int(1)
+	return nil
+}
+
 var declPSetEx = Command{
 	Command: spec.Command{
 		Name: "PSETEX", Syntax: "key milliseconds value",
@@ -59,7 +111,7 @@ var declPSetEx = Command{
 
 var declSet = Command{
 	Command: spec.Command{
-		Name: "SET", Syntax: "key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+		Name: "SET", Syntax: "key value [NX | XX | " + comparisons + "] [GET] " + setExpiryOptions,
 		Group: spec.String, Flags: spec.DenyOOM,
 		Keys: withNotes(spec.OneKey(spec.RW|spec.Access|spec.Update|spec.VariableFlags),
 			"RW and ACCESS due to the optional `GET` argument"),
@@ -71,21 +123,29 @@ var declSet = Command{
 	Effects: asSet(2),
 }
 
-// setKeyFlags returns the key flags of a SET call, which reads the key only if the GET option is
-// given.
+// setKeyFlags returns the key flags of a SET call, which returns the old value only with GET, and
+// reads it only with GET or a comparison.
 func setKeyFlags(args [][]byte) spec.KeyFlags {
+	flags := spec.OW | spec.Update
 	for i := 3; i < len(args); i++ {
 		if is(args[i], "GET") {
 			return spec.RW | spec.Access | spec.Update
 		}
+		if comparisonOf(args[i]) != noComparison {
+			flags = spec.RW | spec.Update
+		}
 	}
-	return spec.OW | spec.Update
+	return flags
 }
 
 func cmdSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parseSetOptions(args[3:], true)
+	o, err := parseSetOptions(args[3:], ofSet)
 	if err != nil {
 		return err
+	}
+	compares := o.compare.kind != noComparison
+	if compares && t.ClusterVersion < feature.Redis88 {
+		return resp.ErrSyntax
 	}
 	var expireAt keyspace.Deadline
 	if o.expiry.given() {
@@ -95,6 +155,14 @@ func cmdSet(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	if o.get {
 		if _, err := getInWrite(t, args[1], w); err != nil {
+			return err
+		}
+	}
+	if compares {
+		if holds, err := o.compare.holdsAt(t, args[1]); !holds || err != nil {
+			if !o.get {
+				w.Null()
+			}
 			return err
 		}
 	}
@@ -162,29 +230,42 @@ func withNotes(keys []spec.KeySpec, notes string) []spec.KeySpec {
 	return keys
 }
 
-// setOptions are the options of SET and GETEX.
+// optionSet selects the options that parseSetOptions accepts.
+type optionSet uint8
+
+const (
+	ofSet optionSet = iota
+	ofMSetEx
+	ofGetEx
+)
+
+// setOptions are the options of SET, MSETEX and GETEX.
 type setOptions struct {
 	nx, xx, get, keepTTL, persist bool
 	expiry                        expiryArg
+	compare                       comparison
 }
 
-// parseSetOptions parses the options of SET or GETEX. Conflicting options are a syntax error; for a
-// repeated option the last value wins.
-func parseSetOptions(args Args, set bool) (o setOptions, err error) {
+// parseSetOptions parses the options of SET, MSETEX or GETEX. Conflicting options are a syntax
+// error; for a repeated option the last value wins.
+func parseSetOptions(args Args, of optionSet) (o setOptions, err error) {
+	set := of != ofGetEx
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		switch {
-		case set && is(arg, "NX") && !o.xx:
+		case set && is(arg, "NX") && !o.xx && o.compare.kind == noComparison:
 			o.nx = true
-		case set && is(arg, "XX") && !o.nx:
+		case set && is(arg, "XX") && !o.nx && o.compare.kind == noComparison:
 			o.xx = true
-		case set && is(arg, "GET"):
+		case of == ofSet && is(arg, "GET"):
 			o.get = true
 		case set && is(arg, "KEEPTTL") && !o.expiry.given():
 			o.keepTTL = true
 		case !set && is(arg, "PERSIST") && !o.expiry.given():
 			o.persist = true
 		case i+1 < len(args) && !o.keepTTL && !o.persist && o.expiry.read(arg, args[i+1]):
+			i++
+		case i+1 < len(args) && of == ofSet && !o.nx && !o.xx && o.compare.read(arg, args[i+1]):
 			i++
 		default:
 			return o, resp.ErrSyntax

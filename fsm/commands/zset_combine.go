@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -43,7 +44,7 @@ var declZDiffStore = Command{
 
 var declZInter = Command{
 	Command: spec.Command{
-		Name: "ZINTER", Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+		Name: "ZINTER", Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 		Group: spec.SortedSet, Keys: countedKeys(1, spec.RO|spec.Access),
 		Since: "6.2.0", Cost: interCost,
 		Summary: "Returns the members that are in all of the given sorted sets.",
@@ -79,7 +80,7 @@ func cmdZInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
 
 var declZInterStore = Command{
 	Command: spec.Command{
-		Name: "ZINTERSTORE", Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+		Name: "ZINTERSTORE", Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
 		Group: spec.SortedSet, Keys: combinedStoreKeys(), Flags: spec.DenyOOM,
 		Since: "2.0.0", Cost: interCost,
 		Summary: "Stores the members that are in all of the given sorted sets.",
@@ -92,7 +93,7 @@ var declZInterStore = Command{
 
 var declZUnion = Command{
 	Command: spec.Command{
-		Name: "ZUNION", Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+		Name: "ZUNION", Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 		Group: spec.SortedSet, Keys: countedKeys(1, spec.RO|spec.Access),
 		Since: "6.2.0", Cost: unionCost,
 		Summary: "Returns the members that are in at least one of the given sorted sets.",
@@ -103,7 +104,7 @@ var declZUnion = Command{
 
 var declZUnionStore = Command{
 	Command: spec.Command{
-		Name: "ZUNIONSTORE", Differs: true, Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+		Name: "ZUNIONSTORE", Differs: true, Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
 		Group: spec.SortedSet, Keys: combinedStoreKeys(), Flags: spec.DenyOOM,
 		Since: "2.0.0", Cost: unionCost,
 		Summary: "Stores the members that are in at least one of the given sorted sets.",
@@ -163,6 +164,7 @@ type combination struct {
 
 	inputs     []weightedSource
 	aggregate  func(a, b float64) float64
+	counts     bool // every score is taken as 1
 	withScores bool
 	limit      int64 // 0 means no limit
 }
@@ -262,8 +264,8 @@ func (c *combination) parseOption(args Args) (consumed int, err error) {
 		}
 		return 1 + len(c.inputs), nil
 	case scored && len(args) >= 2 && is(args[0], "AGGREGATE"):
-		switch {
-		case is(args[1], "SUM"):
+		switch c.counts = is(args[1], "COUNT") && c.view.ClusterVersion >= feature.Redis88; {
+		case is(args[1], "SUM"), c.counts:
 			c.aggregate = sum
 		case is(args[1], "MIN"):
 			c.aggregate = minScore
@@ -307,7 +309,12 @@ func maxScore(a, b float64) float64 {
 
 // applyWeight multiplies score by weight. The conversion prevents a fused multiply-add, which would
 // make replicas on different CPUs diverge.
-func applyWeight(score, weight float64) float64 { return float64(score * weight) }
+func (c *combination) applyWeight(score, weight float64) float64 {
+	if c.counts {
+		return weight
+	}
+	return float64(score * weight)
+}
 
 func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 	switch c.kind {
@@ -346,7 +353,7 @@ func (c *combination) score(in *weightedSource, member []byte) (score float64, o
 func (c *combination) union(b *zset.Builder) {
 	for _, in := range c.inputs {
 		in.Each(func(member []byte, score float64) bool {
-			score = applyWeight(score, in.weight)
+			score = c.applyWeight(score, in.weight)
 			if math.IsNaN(score) {
 				score = 0
 			}
@@ -362,7 +369,7 @@ func (c *combination) union(b *zset.Builder) {
 func (c *combination) inter(fn func(member []byte, score float64) bool) {
 	first, rest := c.inputs[0], c.inputs[1:]
 	first.Each(func(member []byte, score float64) bool {
-		result := applyWeight(score, first.weight)
+		result := c.applyWeight(score, first.weight)
 		if math.IsNaN(result) {
 			result = 0
 		}
@@ -371,7 +378,7 @@ func (c *combination) inter(fn func(member []byte, score float64) bool) {
 			if !ok {
 				return chargeVisit(c.view)
 			}
-			result = c.aggregate(result, applyWeight(other, in.weight))
+			result = c.aggregate(result, c.applyWeight(other, in.weight))
 		}
 		return chargeVisit(c.view) && fn(member, result)
 	})

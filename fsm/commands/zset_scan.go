@@ -13,7 +13,7 @@ import (
 
 var declZScan = Command{
 	Command: spec.Command{
-		Name: "ZSCAN", Syntax: "key cursor [MATCH pattern] [COUNT count]",
+		Name: "ZSCAN", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 		Group: spec.SortedSet, Keys: spec.OneKey(spec.RO | spec.Access),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the size of the sorted set",
@@ -37,10 +37,13 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 		}
 	})
 	w.BulkString(strconv.FormatUint(next, 10))
-	w.Array(2 * len(members))
+	w.Array(o.width() * len(members))
 	var text [32]byte
 	for i, member := range members {
 		w.Bulk(member)
+		if o.namesOnly {
+			continue
+		}
 		w.Bulk(appendScanScore(text[:0], scores[i], z.Small(), v.ClusterVersion >= feature.Redis72)) // a bulk string even in RESP3
 	}
 	return nil

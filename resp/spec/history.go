@@ -27,11 +27,12 @@ const (
 	historyGeoRadius       = "6.2.0 ANY, with COUNT. | 7.0.0 Units in upper case."
 	historyGeoUnits        = "7.0.0 Units in upper case."
 	historyMissingKeyTTL   = "2.8.0 Returns -2 for a key that does not exist."
+	historyAggregateCount  = "8.8.0 AGGREGATE COUNT."
 	historyBitUnits        = "7.0.0 BYTE and BIT."
 )
 
 // history maps each lower-case command name to its changes, written as "version text" and separated
-// by " | ". The versions come from Redis 7.2's command table.
+// by " | ". The versions come from Redis's command table.
 var history = map[string]string{
 	"acl|getuser":          "6.2.0 Shows channels. | 7.0.0 Shows selectors, and keys and channels as rules.",
 	"acl|log":              "7.2.0 Shows each entry's id, and when it was made and last changed.",
@@ -85,7 +86,7 @@ var history = map[string]string{
 	"sadd":                 historyMultipleValues,
 	"scan":                 "6.0.0 TYPE.",
 	"script|flush":         "6.2.0 ASYNC and SYNC.",
-	"set":                  "2.6.12 EX, PX, NX and XX. | 6.0.0 KEEPTTL. | 6.2.0 GET, EXAT and PXAT. | 7.0.0 NX together with GET.",
+	"set":                  "2.6.12 EX, PX, NX and XX. | 6.0.0 KEEPTTL. | 6.2.0 GET, EXAT and PXAT. | 7.0.0 NX together with GET. | 8.4.0 IFEQ, IFNE, IFDEQ and IFDNE.",
 	"shutdown":             "7.0.0 NOW, FORCE and ABORT.",
 	"slowlog|get":          "4.0.0 Returns the client's address and name.",
 	"spop":                 "3.2.0 The count.",
@@ -105,10 +106,14 @@ var history = map[string]string{
 	"xsetid":               "7.0.0 ENTRIESADDED and MAXDELETEDID.",
 	"xtrim":                "6.2.0 MINID and LIMIT.",
 	"zadd":                 "2.4.0 Takes several members. | 3.0.2 XX, NX, CH and INCR. | 6.2.0 GT and LT.",
+	"zinter":               historyAggregateCount,
+	"zinterstore":          historyAggregateCount,
 	"zrange":               "6.2.0 REV, BYSCORE, BYLEX and LIMIT.",
 	"zrangebyscore":        "2.0.0 WITHSCORES.",
 	"zrank":                historyWithScore,
 	"zrem":                 "2.4.0 Takes several members.",
 	"zrevrangebyscore":     "2.1.6 The limits can be left out of the range.",
 	"zrevrank":             historyWithScore,
+	"zunion":               historyAggregateCount,
+	"zunionstore":          historyAggregateCount,
 }

@@ -300,13 +300,13 @@ func valueType(name string) ArgumentType {
 	switch name {
 	case "pattern":
 		return Pattern
-	case "score", "longitude", "latitude", "radius", "width", "height", "weight":
+	case "score", "longitude", "latitude", "radius", "width", "height", "weight", "float":
 		return Double
 	case "seconds", "milliseconds", "count", "index", "offset", "start", "stop", "end", "cursor",
 		"db", "index1", "index2", "destination-db", "numkeys", "increment", "decrement", "len", "min-match-len",
 		"timeout", "ttl", "rank", "num-matches", "numreplicas", "numlocal", "bit", "slot", "length",
 		"protover", "client-id", "minidletime", "min-idle-time", "port", "limit", "frequency", "maxage",
-		"ms", "entries_read", "entries_added":
+		"num-vertices", "integer", "ms", "entries_read", "entries_added":
 		return Integer
 	}
 	if strings.HasPrefix(name, "unix-time") {

@@ -104,6 +104,9 @@ var declBgsave = command{
 }
 
 func cmdBgsave(s caller, args [][]byte, w *resp.Writer) error {
+	if len(args) == 2 && strings.EqualFold(string(args[1]), "CANCEL") {
+		return errBgsaveCancel
+	}
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SCHEDULE") {
 		return resp.ErrSyntax
 	}
@@ -177,6 +180,8 @@ func shutdownOptions(args [][]byte) (save, force, abort bool, err error) {
 		switch option := spec.Upper(a); option {
 		case "SAVE", "NOSAVE", "NOW", "FORCE", "ABORT":
 			seen[option] = true
+		case "SAFE", "FAILOVER":
+			return false, false, false, errShutdownModifier
 		default:
 			return false, false, false, resp.ErrSyntax
 		}

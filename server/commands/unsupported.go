@@ -36,6 +36,14 @@ const (
 	hintRewriteAOF = "every write is in the Raft log already; use RAFT.SNAPSHOT or BGSAVE to cut it"
 	hintFailover   = "use RAFT.TRANSFER"
 	hintReset      = "a node's identity never changes; use RAFT.LEAVE"
+	hintSlotStats  = "one group of nodes serves all slots; use INFO and CLUSTER COUNTKEYSINSLOT"
+	hintFlushSlots = "keys are not indexed by slot; use SCAN and UNLINK, or FLUSHALL"
+)
+
+// Errors for Valkey's options of commands that are otherwise available.
+const (
+	errBgsaveCancel     resp.Error = "ERR BGSAVE CANCEL is not available: a save ends only when it is complete or the node shuts down"
+	errShutdownModifier resp.Error = "ERR SHUTDOWN SAFE and FAILOVER are not available: a plain SHUTDOWN transfers leadership first and loses no writes"
 )
 
 // unsupportedCommands returns the top-level Redis commands that are deliberately not implemented.
@@ -61,10 +69,14 @@ func unsupportedCommands() []command {
 	}
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
+		unsupported(server("CLUSTERSCAN", "cursor [option ...]", "9.1.0", 0), "one group of nodes serves all slots; use SCAN"),
+		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
 		unsupported(failover, hintFailover),
+		unsupported(server("HOTKEYS", "subcommand [argument ...]", "8.6.0", spec.Admin|spec.NoScript), "use RAFT.INSPECT HOTKEYS"),
 		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
 		unsupported(server("REPLICAOF", "host port", "5.0.0", role), hintImport),
 		unsupported(slaveof, hintImport),
+		unsupported(server("TRIMSLOTS", "RANGES numranges start-slot end-slot [start-slot end-slot ...]", "8.4.0", spec.Admin|spec.NoScript), hintFlushSlots),
 	}
 }
 
@@ -75,17 +87,24 @@ func clusterUnsupported() []command {
 		{"ADDSLOTS", "slot [slot ...]", "3.0.0", hintSlots},
 		{"ADDSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", hintSlots},
 		{"BUMPEPOCH", "", "3.0.0", hintReplicaOf},
+		{"CANCELSLOTMIGRATIONS", "", "9.0.0", hintSlots},
 		{"DELSLOTS", "slot [slot ...]", "3.0.0", hintSlots},
 		{"DELSLOTSRANGE", "start-slot end-slot [start-slot end-slot ...]", "7.0.0", hintSlots},
 		{"FAILOVER", "[FORCE | TAKEOVER]", "3.0.0", hintFailover},
+		{"FLUSHSLOT", "slot [ASYNC | SYNC]", "9.0.0", hintFlushSlots},
 		{"FLUSHSLOTS", "", "3.0.0", hintSlots},
 		{"FORGET", "node-id", "3.0.0", "use RAFT.LEAVE"},
+		{"GETSLOTMIGRATIONS", "", "9.0.0", hintSlots},
 		{"MEET", "ip port [cluster-bus-port]", "3.0.0", "use RAFT.JOIN"},
+		{"MIGRATESLOTS", "argument [argument ...]", "9.0.0", hintSlots},
+		{"MIGRATION", "argument [argument ...]", "8.4.0", hintSlots},
 		{"REPLICATE", "node-id", "3.0.0", hintReplicaOf},
 		{"RESET", "[HARD | SOFT]", "3.0.0", hintReset},
 		{"SAVECONFIG", "", "3.0.0", "the membership is in the Raft log"},
 		{"SET-CONFIG-EPOCH", "config-epoch", "3.0.0", hintReplicaOf},
 		{"SETSLOT", "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", "3.0.0", hintSlots},
+		{"SLOT-STATS", "argument [argument ...]", "8.2.0", hintSlotStats},
+		{"SYNCSLOTS", "argument [argument ...]", "8.4.0", hintSlots},
 	}
 	commands := make([]command, len(list))
 	for i, e := range list {

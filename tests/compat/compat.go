@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -186,6 +187,9 @@ func queryKnown(c *realredis.Conn) (*known, error) {
 	}
 	k := &known{map[string]bool{}, map[string]map[string]bool{}}
 	k.add(docs)
+	for _, op := range []string{"AND", "OR", "XOR", "NOT"} { // 7.0 does not list them
+		k.tokens["bitop"][op] = true
+	}
 	return k, nil
 }
 
@@ -226,17 +230,15 @@ func (r *Result) Summary() string {
 	}
 	text := fmt.Sprintf("%d commands (RESP2 %d, RESP3 %d; %d of them ran in transactions) and %d looks at the state in %d sequences; %d commands without an error, of %d names\n",
 		r.Commands, r.ByProto[2], r.ByProto[3], r.Queued, r.Checks, r.Sequences, good, len(r.Ran))
-	text += fmt.Sprintf("%d rules about allowed differences, %d of them end the sequence\n", len(rules)+len(undefinedCases)+len(divergences), len(undefinedCases))
+	text += fmt.Sprintf("%d rules about allowed differences, %d of them end the sequence\n", len(rules)+len(undefinedCases)+len(divergences)+len(exceptions), len(undefinedCases))
 	if len(r.LeftOut) > 0 {
 		text += "left out: " + strings.Join(r.LeftOut, ", ") + "\n"
 	}
 	if len(r.Rarely) > 0 {
 		text += "rarely without an error: " + strings.Join(r.Rarely, ", ") + "\n"
 	}
-	for _, p := range undefinedCases {
-		if n := r.Diverged[p.why]; n > 0 {
-			text += fmt.Sprintf("%d sequences ended early: %s\n", n, p.why)
-		}
+	for _, why := range slices.Sorted(maps.Keys(r.Diverged)) {
+		text += fmt.Sprintf("%d sequences ended early: %s\n", r.Diverged[why], why)
 	}
 	if len(names) > 0 {
 		return text + "DIFFERENT: " + strings.Join(names, ", ") + "\n"

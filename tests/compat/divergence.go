@@ -26,7 +26,10 @@ type divergence struct {
 	diverges bool
 }
 
-var redis72, redis70 = realredis.Followed, realredis.Former
+var redis72, redis70, redis8, valkey9 = realredis.Followed, realredis.Former, realredis.Redis8, realredis.Valkey9
+
+// References lists the servers that Run can compare with.
+var References = []*realredis.Reference{redis70, redis72, redis8, valkey9}
 
 // divergences is the source of the table in DESIGN.md. TestTable keeps the two in sync.
 var divergences = []divergence{
@@ -42,12 +45,11 @@ var divergences = []divergence{
 	{"lpos", "the lowest rank is refused", []string{"RPUSH k a", "LPOS k a RANK -9223372036854775808"}, redis72, lowestRank, false},
 	{"xread", "+ is the last entry (Redis 7.4)", []string{"XADD k 1-1 a b", "XREAD STREAMS k +"}, redis72, errorContains("Invalid stream ID"), true},
 	{"xsetid", "an id below that of an entry that was deleted", []string{"XADD k 2-1 a b", "XDEL k 2-1", "XSETID k 1-1"}, redis72, always, true},
+	{"bitcount bitpos", "the range is checked before the key (Redis 7.4), and may be a start alone", []string{"BITCOUNT k x y"}, redis72, ranges, false},
 
 	{"scan sscan hscan zscan", "Valkey refuses a negative or empty cursor, but takes one after a space", []string{"SCAN -1"}, redis70, cursor, false},
 	{"scan", "Valkey refuses an unknown type", []string{"SCAN 0 TYPE x"}, redis70, errorContains("unknown type name"), false},
 	{"xreadgroup", "Valkey explains why a group cannot read from +", []string{"XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k +"}, redis70, errorContains("+ ID is meaningless"), false},
-	{"bitcount bitpos", "Valkey checks the range even if the key does not exist, its unit before its end, and accepts a start alone",
-		[]string{"BITCOUNT k x y"}, redis70, ranges, false},
 	{"lset", "7.2 and Valkey truncate the index of a short list to 32 bits", []string{"RPUSH k a", "LSET k 9223372036854775807 b"}, redis70, always, true},
 	{"lrem", "Valkey refuses the lowest count", []string{"LREM k -9223372036854775808 a"}, redis70, errorContains("value is out of range"), true},
 	{"multi", "in Valkey, MULTI inside a transaction aborts it", []string{"MULTI", "MULTI"}, redis70, errorContains("not allowed inside a transaction"), true},
@@ -83,7 +85,7 @@ func offersLong(args [][]byte) bool {
 
 func cursor(x *exchange) bool { return errorContains("invalid cursor")(x) || x.ours[0] == '-' }
 
-func ranges(x *exchange) bool { return x.theirs[0] == '-' || len(x.args) == 3 }
+func ranges(x *exchange) bool { return failed(x.ours) || len(x.args) == 3 }
 
 // errorContains excuses errors that contain words.
 func errorContains(words string) func(*exchange) bool {
@@ -101,7 +103,8 @@ func named(name string) func(*exchange) bool {
 func (x *exchange) excused(name string) (ok, parts bool) {
 	for i := range divergences {
 		a := &divergences[i]
-		if a.follows != x.player.ref && a.excuse != nil && slices.Contains(strings.Fields(a.commands), name) && a.excuse(x) {
+		agrees := a.follows == x.player.ref || a.follows == redis72 && isNewer(x.player.ref)
+		if !agrees && a.excuse != nil && slices.Contains(strings.Fields(a.commands), name) && a.excuse(x) {
 			return true, a.diverges
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat/gen"
 	"github.com/raftkv/raftkv/tests/peer"
 	"github.com/raftkv/raftkv/tests/realredis"
@@ -40,6 +41,8 @@ type player struct {
 	// putBack is set if a member popped by our SPOP was re-added, under the thresholds in force at
 	// that time.
 	putBack bool
+	// timedFields is set if a hash may have had expiring fields.
+	timedFields bool
 }
 
 // play runs a sequence and returns the first difference, or nil.
@@ -171,7 +174,8 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	x.open(ran)
 	p.count(x)
 	p.shuffled = p.shuffled || has(x.args[:1], "SPOP") || has(x.args[:1], "CONFIG")
-	p.enlarged = p.enlarged || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT") || p.ref == redis72 && offersLong(x.args)
+	p.timedFields = p.timedFields || timesFields(x.args)
+	p.enlarged = p.enlarged || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT") || p.ref != redis70 && offersLong(x.args)
 	if strings.EqualFold(string(x.args[0]), "DUMP") && len(x.theirs) > 0 && x.theirs[0] == '$' && x.ours[0] == '$' {
 		p.keepDump(x.ours)
 		p.keepDump(x.theirs)
@@ -403,6 +407,12 @@ func (p *player) typeOf(db int, key string) string {
 	defer func() { p.session.db = before }()
 	p.session.db = db
 	return p.query("TYPE", key).Text()
+}
+
+// writes reports whether the named command may change the keyspace.
+func (r *rig) writes(name string) bool {
+	i := slices.IndexFunc(r.specs, func(c spec.Command) bool { return c.FullName() == name })
+	return i < 0 || r.specs[i].Kind != spec.Read
 }
 
 // fullName returns a command's name in the format of spec.Command.FullName.

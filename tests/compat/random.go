@@ -134,7 +134,7 @@ func sameScan(x *exchange, a, b resp.Value) bool {
 // finishScan completes an iteration and returns its deduplicated results.
 func (x *exchange) finishScan(v resp.Value, do func([][]byte) ([]byte, error)) (found []string, ok bool) {
 	name := strings.ToUpper(string(x.args[0]))
-	pairs := name == "HSCAN" || name == "ZSCAN"
+	pairs := (name == "HSCAN" || name == "ZSCAN") && !hasAny(x.args, "NOVALUES", "NOSCORES")
 	args := slices.Clone(x.args)
 	for range 10_000 {
 		if len(v.Elems) != 2 {

@@ -40,11 +40,13 @@ type rule struct {
 // rules lists all permitted differences. Every other reply, and every error, must match byte for
 // byte.
 var rules = []rule{
+	{"httl hexpiretime", "as ttl, for each field", eachWithin(2), false},
+	{"hpttl hpexpiretime", "as pttl, for each field", eachWithin(3000), false},
 	{"ttl expiretime", "the clock goes on between the two runs of a command", within(2), false},
 	{"pttl pexpiretime", "the same, in milliseconds", within(3000), false},
 	{"object|idletime", "always 0 here, because a read changes nothing; in Redis it may even seem to go back", integers, false},
 	{"object|refcount", "what Redis shares depends on the history", integers, false},
-	{"object|encoding", "for strings and lists it depends on the content here, and in Redis also on the history; in Redis, a set with too many integers becomes a hash table even if it would fit a listpack; 7.2 chooses the large encoding by the number of members that a command names, duplicates included; and SORT, a read, converts a sorted set to the large encoding", sameEncoding, false},
+	{"object|encoding", "for strings and lists it depends on the content here, and in Redis also on the history; in Redis, a set with too many integers becomes a hash table even if it would fit a listpack; 7.2 chooses the large encoding by the number of members that a command names, duplicates included; and SORT, a read, converts a sorted set to the large encoding; each server has its own encoding for expiring fields", sameEncoding, false},
 	{"memory|usage", "memory is laid out differently, and Redis also answers for expired keys", sameUsage, false},
 	{"dbsize", "Redis counts expired keys until somebody looks at them", sameCount, false},
 	{"keys sunion sinter sdiff", "the order is that of a hash table", sameMembers, false},
@@ -141,7 +143,7 @@ func (x *exchange) compareAs(name string) verdict {
 			return same
 		}
 		return differs
-	case name == "restore" && x.player.ref == redis72 && overflows(x.args):
+	case name == "restore" && x.player.ref != redis70 && overflows(x.args):
 		x.player.result.Diverged[endless]++
 		return diverged
 	case name == "sort" && x.after != nil && bytes.Equal(x.ours, x.theirs):
@@ -161,7 +163,7 @@ func (x *exchange) compareAs(name string) verdict {
 			return diverged
 		}
 	}
-	return differs
+	return x.excepted(name)
 }
 
 func (x *exchange) matches(name string) bool {
@@ -187,7 +189,7 @@ func (x *exchange) matches(name string) bool {
 // later member is too long.
 func sortedZero(x *exchange) bool {
 	unsigned := strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n")
-	large := x.player.enlarged || x.player.shuffled && x.player.ref == redis72
+	large := x.player.enlarged || x.player.shuffled && x.player.ref != redis70
 	return large && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
 }
 
@@ -263,6 +265,13 @@ func within(n int64) func(*exchange, resp.Value, resp.Value) bool {
 	}
 }
 
+// eachWithin is like within, for arrays.
+func eachWithin(n int64) func(*exchange, resp.Value, resp.Value) bool {
+	return func(x *exchange, a, b resp.Value) bool {
+		return a.Kind == b.Kind && slices.EqualFunc(a.Elems, b.Elems, func(p, q resp.Value) bool { return p.Int == q.Int || within(n)(x, p, q) })
+	}
+}
+
 func integers(_ *exchange, a, b resp.Value) bool {
 	return a.Kind == resp.KindInt && b.Kind == resp.KindInt
 }
@@ -278,6 +287,10 @@ func sameCount(x *exchange, a, b resp.Value) bool {
 func sameEncoding(x *exchange, a, b resp.Value) bool {
 	ofStrings, ofLists := []string{"int", "embstr", "raw"}, []string{"listpack", "quicklist"}
 	switch x.player.typeOf(x.player.session.db, string(x.args[2])) {
+	case "hash":
+		if x.player.timedFields && a.Text() != "hashtable" && (b.Text() == "listpackex" || b.Text() == "hashtable" && x.player.ref == valkey9) {
+			return true
+		}
 	case "list":
 		return a.Kind == b.Kind && slices.Contains(ofLists, a.Text()) && slices.Contains(ofLists, b.Text())
 	case "set":
@@ -287,7 +300,7 @@ func sameEncoding(x *exchange, a, b resp.Value) bool {
 			a.Text() == "hashtable" && b.Text() == "listpack" && x.player.putBack
 	}
 	if a.Text() == "listpack" && (b.Text() == "skiplist" || b.Text() == "hashtable") {
-		return x.player.enlarged || x.player.shuffled && x.player.ref == redis72
+		return x.player.enlarged || x.player.shuffled && x.player.ref != redis70
 	}
 	return a.Kind == b.Kind && slices.Contains(ofStrings, a.Text()) && slices.Contains(ofStrings, b.Text())
 }
@@ -315,7 +328,7 @@ func sameMembers(_ *exchange, a, b resp.Value) bool {
 // hash table, a compact set after differing SPOPs, and a set that may be a hash table in Redis.
 func (p *player) unordered(key string) bool {
 	return p.query("OBJECT", "ENCODING", key).Text() == "hashtable" ||
-		p.shuffled && p.ref == redis72 && p.typeOf(p.session.db, key) == "hash" ||
+		(p.shuffled && p.ref != redis70 || p.timedFields) && p.typeOf(p.session.db, key) == "hash" ||
 		(p.shuffled || p.ref == redis70) && p.typeOf(p.session.db, key) == "set"
 }
 

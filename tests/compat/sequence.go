@@ -67,7 +67,7 @@ func (r *rig) sequence(seed, n uint64) *sequence {
 // argument verbatim, so a newline in it would break the protocol.
 func (r *rig) command() (*spec.Command, [][]byte) {
 	for {
-		if c, args := r.gen.Command(); c.FullName() != "function|list" || !has(args, "\r\n") {
+		if c, args := r.gen.Command(); (c.FullName() != "function|list" || !has(args, "\r\n")) && !repliesTwice(args) {
 			return c, args
 		}
 	}

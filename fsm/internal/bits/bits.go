@@ -42,12 +42,13 @@ func Find(b []byte, set bool) int {
 // Op is a bitwise operation.
 type Op byte
 
-// The operations of BITOP. Not is unary.
+// The operations from which BITOP's operators are built. Not is unary, and AndNot is a &^ b.
 const (
 	And Op = iota
 	Or
 	Xor
 	Not
+	AndNot
 )
 
 // Combine stores a op b in a. The slices must have equal length. Not stores the complement of b.
@@ -71,6 +72,8 @@ func (op Op) apply(a, b uint64) uint64 {
 		return a | b
 	case Xor:
 		return a ^ b
+	case AndNot:
+		return a &^ b
 	}
 	return ^b
 }

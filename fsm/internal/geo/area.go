@@ -2,18 +2,25 @@ package geo
 
 import "math"
 
-// Area is a circle or a rectangle around a position. Unit is the number of meters per unit of
-// Radius, Width and Height.
+// Area is a circle or a rectangle around a position, or a polygon. Unit is the number of meters per
+// unit of Radius, Width and Height.
 type Area struct {
 	Center        Point
 	Unit          float64
 	Box           bool // a rectangle rather than a circle
 	Radius        float64
 	Width, Height float64
+	Vertices      []Point // set only by Polygon
 }
 
 // Distance returns the distance of p from the center in meters, and whether p is inside the area.
 func (a *Area) Distance(p Point) (meters float64, inside bool) {
+	if a.Vertices != nil {
+		if !a.inPolygon(p) {
+			return 0, false
+		}
+		return Distance(a.Center, p), true
+	}
 	if !a.Box {
 		radius := float64(a.Radius * a.Unit)
 		// Fast path: most outside points can be rejected by latitude alone.
@@ -78,6 +85,11 @@ func (a *Area) cells() (cells [9]cell) {
 		step--
 		cells = neighbors(encode(a.Center, longitudes, latitudes, step))
 	}
+	if a.Vertices != nil {
+		var p Point
+		p, step = a.polygonCover(step)
+		cells = neighbors(encode(p, longitudes, latitudes, step))
+	}
 	if step < 2 {
 		return cells
 	}
@@ -98,6 +110,9 @@ func (a *Area) cells() (cells [9]cell) {
 
 // bounds returns the area's bounding box.
 func (a *Area) bounds() (longitude, latitude span) {
+	if a.Vertices != nil {
+		return a.polygonBounds()
+	}
 	width, height := a.Radius, a.Radius
 	if a.Box {
 		width, height = a.Width/2, a.Height/2
@@ -120,6 +135,9 @@ func (a *Area) step() uint {
 	if a.Box {
 		w, h := a.Width/2, a.Height/2
 		meters = math.Sqrt(float64(w*w) + float64(h*h))
+	}
+	if a.Vertices != nil {
+		meters = a.polygonRadius()
 	}
 	if meters = float64(meters * a.Unit); meters == 0 {
 		return maxStep

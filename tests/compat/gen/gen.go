@@ -126,6 +126,7 @@ func (g *Generator) Command() (*spec.Command, [][]byte) {
 	names := len(args)
 	args = g.sequence(args, g.syntax[c])
 	g.fit(args)
+	args = g.fitArea(args)
 	return c, g.mutate(args, names)
 }
 

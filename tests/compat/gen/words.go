@@ -25,7 +25,10 @@ func Keys() (keys []string) {
 }
 
 // weights boosts commands that create state needed by many other commands.
-var weights = map[string]int{"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2}
+var weights = map[string]int{
+	"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2,
+	"zadd": 3, "geoadd": 3, "set": 2,
+}
 
 // AnyKey returns a key that the next commands may use.
 func (g *Generator) AnyKey() []byte {
@@ -123,7 +126,12 @@ var words = map[string]func(*Generator) string{
 	"ms":                   func(g *Generator) string { return g.pick("0", "1000000", "-1") },
 	"num-matches":          (*Generator).small,
 	"offset":               (*Generator).offset,
-	"operation":            func(g *Generator) string { return g.pick("AND", "OR", "XOR", "NOT", "not") },
+	"ifeq-value":           (*Generator).compared,
+	"ifne-value":           (*Generator).compared,
+	"ifdeq-digest":         (*Generator).digest,
+	"ifdne-digest":         (*Generator).digest,
+	"lowerbound":           (*Generator).counterBound,
+	"upperbound":           (*Generator).counterBound,
 	"pattern":              (*Generator).pattern,
 	"pivot":                (*Generator).member,
 	"radius":               (*Generator).distance,
@@ -159,6 +167,8 @@ func (g *Generator) word(a *spec.Argument) []byte {
 		return []byte(g.time(a.Name))
 	case g.name == "setbit" && a.Name == "value":
 		return []byte(words["bit"](g))
+	case a.Name == "value" && g.group == spec.String && g.IntN(3) == 0:
+		return []byte(g.compared())
 	case words[a.Name] != nil:
 		return []byte(words[a.Name](g))
 	case a.Type == spec.Integer:

@@ -21,14 +21,14 @@ func main() {
 	flag.Uint64Var(&o.Seed, "seed", 0, "random seed; 0 picks one")
 	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua) or clients (blocking and Pub/Sub)")
 	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
-	against := flag.String("against", realredis.Followed.Name, "the Redis to compare with: "+realredis.Followed.Name+" or "+realredis.Former.Name)
+	against := flag.String("against", realredis.Followed.Name, "the server to compare with: 7.0, 7.2, 8.8 or valkey-9.1")
 	flag.Parse()
-	switch *against {
-	case realredis.Followed.Name:
-		o.Against = realredis.Followed
-	case realredis.Former.Name:
-		o.Against = realredis.Former
-	default:
+	for _, ref := range compat.References {
+		if ref.Name == *against {
+			o.Against = ref
+		}
+	}
+	if o.Against == nil {
 		fmt.Fprintf(os.Stderr, "compat: there is no %s to compare with\n", *against)
 		os.Exit(2)
 	}
@@ -60,7 +60,7 @@ func compare(o compat.Options) (differing int, err error) {
 		parts = []func(compat.Options) (int, error){compareClients}
 	case o.Only == inLua:
 		parts = []func(compat.Options) (int, error){compareLua}
-	case o.Only == "" && o.Against == realredis.Followed: // 7.0 serves blocked clients differently and has different script errors
+	case o.Only == "" && o.Against == realredis.Followed: // the others serve blocked clients differently or have different script errors
 		parts = append(parts, compareClients, compareLua)
 	}
 	for _, part := range parts {

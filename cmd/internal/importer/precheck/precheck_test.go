@@ -70,7 +70,7 @@ func TestFindings(t *testing.T) {
 	do(t, s, "VADD v\x1b VALUES 1 1 e", "DELEX k", "HSETEX h EX 1000 FIELDS 1 f v", "SET big "+strings.Repeat("x", 2<<20), "EVAL return 0",
 		"PUBLISH c m", "ACL SETUSER app on >secret", "REPLICAOF NO ONE", "DEBUG POPULATE 100", "SELECT 1", "DEBUG POPULATE 5000", "SELECT 20", "SET k v")
 	do(t, s, "SUBSCRIBE __sentinel__:hello")
-	check(t, at(s), 3, "Redis 8.8.0", "DELEX (calls: 1), VADD (calls: 1)", "!HSETEX", "keys in 20", `type vectorset cannot be imported, such as "v\x1b"`,
+	check(t, at(s), 3, "Redis 8.8.0", "VADD (calls: 1)", "!DELEX", "!HSETEX", "keys in 20", `type vectorset cannot be imported, such as "v\x1b"`,
 		"--maxmemory-policy='allkeys-lru'", "CONFIG SET set-max-intset-entries 9", "hz, masterauth", "automatically: app", "!secret", "PUBLISH",
 		`"big" in database 0`, "hash fields have TTLs", "NOSCRIPT", "SET repl-backlog-size", "'slave ", "Sentinels are monitoring", "outside the sample", "!No blockers")
 }

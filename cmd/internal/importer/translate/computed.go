@@ -2,14 +2,13 @@ package translate
 
 import (
 	"bytes"
-	"slices"
 )
 
 // The commands in this file are replicated without their results; the replica recomputes them.
 
-// bitop rewrites the operators added in Redis 8.2 in terms of AND, OR and XOR. The destination is
-// the only place for intermediate results, so a source needed by a later step must be a different
-// key.
+// bitop rewrites the operators added in Redis 8.2 in terms of AND, OR and XOR where it can, so that
+// a cluster below version 9 accepts them. The destination is the only place for intermediate
+// results, so a source needed by a later step must be a different key.
 func bitop(dst []command, args command, _ int64) ([]command, string) {
 	op, to, first, others := args[1], args[2], args[3], args[4:]
 	if is(op, "AND", "OR", "XOR", "NOT") {
@@ -37,28 +36,6 @@ func bitop(dst []command, args command, _ int64) ([]command, string) {
 			dst = append(dst, step("OR", to, other), step("XOR", to, other))
 		}
 		return dst, ""
-	}
-	return nil, "RaftKV does not support this operator, and cannot emulate it for these keys"
-}
-
-func zstore(dst []command, args command, _ int64) ([]command, string) {
-	keys, ok := countedArgs(args, 2, 1)
-	if !ok {
-		return nil, malformed
-	}
-	if slices.ContainsFunc(args[3+len(keys):], func(word []byte) bool { return is(word, "COUNT") }) {
-		return nil, "RaftKV does not support AGGREGATE COUNT"
-	}
-	return append(dst, args), ""
-}
-
-func geoSearchStore(dst []command, args command, _ int64) ([]command, string) {
-	for i := 3; i < len(args); i++ {
-		if is(args[i], "FROMMEMBER") {
-			i++
-		} else if is(args[i], "BYPOLYGON") {
-			return nil, "RaftKV does not support BYPOLYGON"
-		}
 	}
 	return append(dst, args), ""
 }

@@ -77,13 +77,6 @@ func msetex(dst []command, args command, now int64) ([]command, string) {
 	return dst, ""
 }
 
-func msetexKeys(dst [][]byte, args command) [][]byte {
-	for pairs, _ := countedArgs(args, 1, 2); len(pairs) > 0; pairs = pairs[2:] {
-		dst = append(dst, pairs[0])
-	}
-	return dst
-}
-
 // expiryOf extracts the expiry option of SET, MSETEX or HSETEX, converted to an absolute time. It
 // drops the other options: they are either conditions that are known to have held, or they affect
 // only the reply.

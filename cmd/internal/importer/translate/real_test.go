@@ -198,21 +198,17 @@ var notSent = []string{"debug", "pfdebug", "pfselftest"}
 func TestRedis8OnlyCommands(t *testing.T) {
 	f, r := follow(t, realredis.Redis8), rand.New(rand.NewPCG(8, 2))
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
-	refusals := 0
 	for range 300 {
 		f.run(words("MSET a " + pick("abc", "z") + " b Q1 c ~~0z"))
 		line := "BITOP " + pick("DIFF", "DIFF1", "ANDOR", "one")
 		for range 2 + r.IntN(4) {
 			line += " " + pick("a", "b", "c", "d", "none")
 		}
-		if f.run(words(line)); f.catchUp() != nil {
-			refusals++
-			f.run(words("DEL a b c d none"))
+		f.run(words(line))
+		if err := f.catchUp(); err != nil {
+			t.Fatalf("%s: %v", line, err)
 		}
 		f.compare("a", "b", "c", "d", "none")
-	}
-	if refusals > 100 {
-		t.Errorf("%d of 300 were refused", refusals)
 	}
 	for range 100 {
 		f.run(words("DEL x"))

@@ -40,8 +40,9 @@ var translated = [][2]string{
 	{"XIDMPRECORD x p i 1-1", ""},
 	{"PFCOUNT k", ""},
 	{"EVAL return 0", "EVAL return 0"},
-	{"GEOSEARCHSTORE d s FROMMEMBER BYPOLYGON BYRADIUS 1 m", "GEOSEARCHSTORE d s FROMMEMBER BYPOLYGON BYRADIUS 1 m"},
-	{"ZUNIONSTORE d 1 COUNT", "ZUNIONSTORE d 1 COUNT"},
+	{"GEOSEARCHSTORE d s BYPOLYGON 3 0 0 0 5 5 0", "GEOSEARCHSTORE d s BYPOLYGON 3 0 0 0 5 5 0"},
+	{"ZINTERSTORE d 1 a AGGREGATE COUNT", "ZINTERSTORE d 1 a AGGREGATE COUNT"},
+	{"BITOP ONE k a b c", "BITOP ONE k a b c"},
 }
 
 func TestTranslations(t *testing.T) {
@@ -55,8 +56,8 @@ func TestTranslations(t *testing.T) {
 // refused pairs untranslatable commands with the key that their error must name.
 var refused = [][2]string{
 	{"JSON.SET k $ 1", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"}, {"XNACK k g FAIL IDS 1 1-1", "k"},
-	{"XADD k ACKED MAXLEN 1 1-1 f v", "k"}, {"XTRIM k MAXLEN 1 DELREF", "k"}, {"BITOP ONE k a b c", "k"}, {"BITOP DIFF1 k k a", "k"},
-	{"ZINTERSTORE k 1 a AGGREGATE COUNT", "k"}, {"GEOSEARCHSTORE k s BYPOLYGON 3 0 0 0 5 5 0", "k"}, {"EVAL math.random() 1 k", "k"},
+	{"XADD k ACKED MAXLEN 1 1-1 f v", "k"}, {"XTRIM k MAXLEN 1 DELREF", "k"},
+	{"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
 	{"LMOVEM k d LEFT LEFT COUNT 0 OBO", "k"}, {"ZMOVE k d MIDDLE", "k"}, {"ZMOVEMEMBER k d MEMBERS 2 a", "k"}, {"SADDEX k MEMBERS 2 a", "k"},

@@ -1,0 +1,53 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Below its cluster version, a new option fails exactly as it does in an older binary.
+func TestRedis88OptionsAreGated(t *testing.T) {
+	const syntax = "-ERR syntax error"
+	tests := []struct{ line, former, now string }{
+		{"SET s a IFEQ a", syntax, "+OK"},
+		{"SET s a IFDNE 0000000000000000 EX 0", syntax, "-ERR invalid expire time in 'set' command"},
+		{"BITOP ONE d s", syntax, ":1"},
+		{"BITOP DIFF d s", syntax, "-ERR BITOP DIFF must be called with at least two source keys."},
+		{"BITCOUNT s 0", syntax, ":3"},
+		{"BITCOUNT none x y", ":0", "-ERR value is not an integer or out of range"},
+		{"BITPOS none 1 x", ":-1", "-ERR value is not an integer or out of range"},
+		{"HSCAN h 0 NOVALUES", syntax, "*2 $1 0 *1 $1 f"},
+		{"ZSCAN z 0 NOSCORES", syntax, "*2 $1 0 *1 $1 m"},
+		{"SCAN 0 NOVALUES", syntax, "-ERR NOVALUES option can only be used in HSCAN"},
+		{"HSETEX h XX FIELDS 1 f 1", "-ERR unknown argument: XX", ":1"},
+		{"HEXPIRE h 9 FIELDS 1 f XX", "-ERR The `numfields` parameter must match the number of arguments", "*1 :0"},
+		{"ZUNIONSTORE d 1 z AGGREGATE COUNT", syntax, ":1"},
+		{"GEOSEARCHSTORE d z BYPOLYGON 3 0 0 0 5 5 0", syntax, ":1"},
+		{"DELEX none", "-ERR unknown command 'DELEX', with args beginning with: 'none' ", ":0"},
+	}
+	r := &rig{t: t, m: New(), now: start}
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Redis88-1))
+	r.do("SET s a", "HSET h f 1", "GEOADD z 1 1 m")
+	for _, tt := range tests {
+		r.want(tt.line+", before", r.do(tt.line), tt.former)
+	}
+	r.system(system.ClusterVersion(feature.Redis88))
+	for _, tt := range tests {
+		r.want(tt.line, r.do(tt.line), tt.now)
+	}
+}
+
+func TestPolygonLimits(t *testing.T) {
+	r := newRig(t)
+	r.eval("for i = 1, 5001 do redis.call('geoadd', 'g', 1, 1, i) end")
+	for vertices, want := range map[int]string{100_000: "-ERR BYPOLYGON is limited to", 100_001: "-ERR BYPOLYGON accepts at most"} {
+		line := fmt.Sprintf("GEOSEARCHSTORE d g BYPOLYGON %d 0 0 0 5%s", vertices, strings.Repeat(" 5 0", vertices-2))
+		if got := r.run(strings.Fields(line)...); !strings.HasPrefix(got, want) {
+			t.Errorf("%d vertices: got %.80q, want %q", vertices, got, want)
+		}
+	}
+}

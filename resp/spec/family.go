@@ -1,0 +1,43 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+)
+
+// families lists the data types and modules of Redis 8 and Valkey 9 that RaftKV lacks. A name that
+// ends in a dot is a prefix.
+var families = []struct {
+	what  string
+	names []string
+}{
+	{"JSON documents", []string{"JSON."}},
+	{"search indexes", []string{"FT.", "_FT."}},
+	{"Bloom filters", []string{"BF."}},
+	{"cuckoo filters", []string{"CF."}},
+	{"count-min sketches", []string{"CMS."}},
+	{"top-k lists", []string{"TOPK."}},
+	{"t-digests", []string{"TDIGEST."}},
+	{"time series", []string{"TS."}},
+	{"vector sets", strings.Fields("VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM")},
+	{"arrays", strings.Fields("ARCOUNT ARDEL ARDELRANGE ARGET ARGETRANGE ARGREP ARINFO ARINSERT ARLASTITEMS ARLEN ARMGET ARMSET " +
+		"ARNEXT AROP ARRING ARSCAN ARSEEK ARSET")},
+}
+
+// UnsupportedFamily returns the data type or module to which a command belongs, such as "vector
+// sets", if RaftKV lacks it as a whole. Otherwise it returns "".
+func UnsupportedFamily(command []byte) string {
+	if len(command) > maxName {
+		return ""
+	}
+	name := Upper(command)
+	if dot := strings.IndexByte(name, '.'); dot >= 0 {
+		name = name[:dot+1]
+	}
+	for _, f := range families {
+		if slices.Contains(f.names, name) {
+			return f.what
+		}
+	}
+	return ""
+}
