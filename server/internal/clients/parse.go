@@ -27,8 +27,8 @@ type Parser struct {
 	UserExists func(name string) bool
 }
 
-// Parse returns the Filter for args. A repeated option replaces the earlier one, except that IDs
-// accumulate.
+// Parse returns the Filter for args. A repeated option replaces the earlier one, as in Redis, except
+// that NOT-ID accumulates.
 func (p *Parser) Parse(args [][]byte) (*Filter, error) {
 	f := &Filter{Is: make(map[string]string), IsNot: make(map[string]string)}
 	skipMe := p.Kill
@@ -40,7 +40,7 @@ func (p *Parser) Parse(args [][]byte) (*Filter, error) {
 		var err error
 		switch option {
 		case "ID":
-			f.IDs, rest, err = p.ids(f.IDs, args[1:])
+			f.IDs, rest, err = p.ids(args[1:])
 		case "NOT-ID":
 			f.NotIDs, rest, err = appendIDs(f.NotIDs, args[1:], 1)
 		case "SKIPME":
@@ -68,14 +68,14 @@ func (p *Parser) Parse(args [][]byte) (*Filter, error) {
 
 // ids parses the values of ID. Redis's CLIENT LIST accepts any integer, and takes all further
 // arguments for IDs.
-func (p *Parser) ids(ids []int64, args [][]byte) (_ []int64, rest [][]byte, err error) {
+func (p *Parser) ids(args [][]byte) (ids []int64, rest [][]byte, err error) {
 	if p.Kill {
-		if ids, rest, err = appendIDs(ids, args, 1); err != nil {
+		if ids, rest, err = appendIDs(nil, args, 1); err != nil {
 			err = errKillID
 		}
 		return ids, rest, err
 	}
-	if ids, rest, err = appendIDs(ids, args, math.MinInt64); err != nil || len(rest) > 0 && !isOption(spec.Upper(rest[0])) {
+	if ids, rest, err = appendIDs(nil, args, math.MinInt64); err != nil || len(rest) > 0 && !isOption(spec.Upper(rest[0])) {
 		err = errListID
 	}
 	return ids, rest, err
