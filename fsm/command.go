@@ -89,7 +89,10 @@ func find(args [][]byte, version uint64) (*command, error) {
 	}
 	if c.sub != nil && len(args) > 1 {
 		sub, ok := c.sub.Get(args[1])
-		if !ok || sub.From > version {
+		if ok && max(sub.From, sub.Changed) > version {
+			sub = sub.fallback
+		}
+		if !ok || sub == nil {
 			return c, resp.UnknownSubcommand(args[0], args[1])
 		}
 		c = sub

@@ -189,7 +189,7 @@ func (r *reader) runScript(c *command, cmd *entry.Command) error {
 	db := r.view.DB()
 	r.host.r = r
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true}
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true, ClusterVersion: r.version()}
 	err := c.Script(&ctx, cmd.Args, r.w)
 	r.breaker.observe(err)
 	r.host.r, r.host.cmd = nil, nil

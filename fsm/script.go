@@ -246,7 +246,7 @@ func (h *host) find(args [][]byte) (*command, error) {
 	case err == nil:
 		return c, nil
 	case c == nil:
-		return findConnCommand(args)
+		return h.findConn(args)
 	case c.sub != nil && len(args) > 1:
 		return nil, errUnknownScriptCommand
 	}
@@ -326,7 +326,7 @@ func (h *host) Permits(args [][]byte) (ok, known bool) {
 	c, _ := find(args, h.version()) // use the cluster version, because older binaries lack newer commands
 	if c == nil {
 		var err error
-		if c, err = findConnCommand(args); err != nil {
+		if c, err = h.findConn(args); err != nil {
 			return false, errors.Is(err, errForbiddenInScript)
 		}
 	}

@@ -26,6 +26,7 @@ var connTable = sync.OnceValue(func() *spec.Table[command] {
 			w.Bulk(args[1])
 			return nil
 		}),
+		infoCommand(),
 		connCommand("PING", "[message]", func(_ *host, args [][]byte, w *resp.Writer) error {
 			switch len(args) {
 			case 1:
@@ -60,6 +61,15 @@ func findConnCommand(args [][]byte) (*command, error) {
 		return nil, errForbiddenInScript
 	}
 	return nil, errUnknownScriptCommand
+}
+
+// findConn is like findConnCommand, but forbids a command that is too new for the cluster version.
+func (h *host) findConn(args [][]byte) (*command, error) {
+	c, err := findConnCommand(args)
+	if err == nil && c.From > h.version() {
+		return nil, errForbiddenInScript
+	}
+	return c, err
 }
 
 // message is a PUBLISH from a script. It is held until the script ends, because a limit may roll

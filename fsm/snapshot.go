@@ -43,6 +43,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		Pending:   m.chunks.Parts(),
 		Scripts:   m.scripts.freeze(),
 		Libraries: m.scripts.cache.Libraries.Codes(),
+		APIs:      m.scripts.cache.Libraries.APIs(),
 		Dedup:     m.dedup.Freeze(),
 	}}
 }
@@ -117,8 +118,15 @@ func loadScripts(loaded *snapshot.Loaded) (*script.Cache, error) {
 			return nil, fmt.Errorf("%w: duplicate or invalid script", snapshot.ErrCorrupt)
 		}
 	}
-	for _, code := range loaded.Libraries {
-		if _, err := cache.Libraries.Load(code, false); err != nil {
+	for i, code := range loaded.Libraries {
+		api := script.Redis72
+		if loaded.APIs != nil {
+			api = script.API(loaded.APIs[i])
+		}
+		if api > script.APIOf(loaded.System.Effective()) {
+			return nil, fmt.Errorf("%w: function library with API %d", snapshot.ErrCorrupt, api)
+		}
+		if _, err := cache.Libraries.Load(code, api, false); err != nil {
 			return nil, fmt.Errorf("%w: function library: %v", snapshot.ErrCorrupt, err)
 		}
 	}

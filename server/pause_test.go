@@ -39,6 +39,23 @@ func TestPauseAll(t *testing.T) {
 	}
 }
 
+// As in Redis, a script that only reads runs during a write pause, even if it is not cached yet.
+func TestPauseWriteLetsReadOnlyScriptsRun(t *testing.T) {
+	simulate(t, testPauseWriteLetsReadOnlyScriptsRun)
+}
+
+func testPauseWriteLetsReadOnlyScriptsRun(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("CLIENT PAUSE 100000000 WRITE\r\n", "+OK\r\n")
+	c.roundTrip(`EVAL "#!lua flags=no-writes\nreturn 2" 0`+"\r\n", ":2\r\n")
+	c.roundTrip("MULTI\r\n"+`EVAL "#!lua flags=no-writes\nreturn 3" 0`+"\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n:3\r\n")
+	const sha = "77f21361171213377cb083e2ffc2ae24ffdff8fb"
+	c.roundTrip(`SCRIPT LOAD "#!lua flags=no-writes\nreturn 1"`+"\r\nEVALSHA "+sha+" 0\r\n", bulk(sha)+":1\r\n")
+	c.send(`EVAL "#!lua\nreturn 4" 0` + "\r\n")
+	until(t, "a script that may write waits", func() bool { return s.shared.Clients.All()[0].Blocked() })
+}
+
 // A pause also holds HTTP requests, but not redirects or commands forwarded by other nodes.
 func TestPauseConcernsThisNode(t *testing.T) {
 	s := newTestServer(t)

@@ -67,8 +67,10 @@ type Command struct {
 	// Sub lists the subcommands of a container command such as XGROUP.
 	Sub []Command
 	// Fallback, if set, holds the read-only handlers to use while the cluster version is below
-	// From. They reply as older binaries do.
+	// From or Changed. They reply as older binaries do.
 	Fallback *Command
+	// Changed, if set, is the cluster version in which a subcommand replaced its Fallback.
+	Changed uint64
 }
 
 // All returns all data commands, with Kind, Container and Subcommands set.

@@ -78,10 +78,25 @@ func cmdObjectFreq(v *keyspace.View, args Args, w *resp.Writer) error {
 	return resp.ErrNoLFU
 }
 
-var declObjectHelp = helpSubcommand(spec.Generic, "6.2.0")
+var declObjectHelp = changedIn(feature.ScriptAPI, helpSubcommand(spec.Generic, "6.2.0"), 5,
+	"OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+	"ENCODING <key>",
+	"    Returns how a value is encoded internally.",
+	"FREQ <key>",
+	"    Returns how often a key is used, on a logarithmic scale, if maxmemory-policy",
+	"    is an LFU one.",
+	"IDLETIME <key>",
+	"    Returns for how many seconds a key was not used, if maxmemory-policy is an",
+	"    LRU one, otherwise 0.",
+	"REFCOUNT <key>",
+	"    Returns the number of references to a value: 1, except for small shared",
+	"    integers.",
+	"HELP",
+	"    Print this help.",
+)
 
 var declObjectIdleTime = Command{
-	Command: objectSpec("IDLETIME", "2.2.3", "Returns for how many seconds a key was not used, if maxmemory-policy is an LRU one, otherwise 0."),
+	Command: objectSpec("IDLETIME", "2.2.3", "Returns the seconds since a key was last used, unless maxmemory-policy is an LFU one."),
 	Read:    cmdObjectIdleTime,
 }
 

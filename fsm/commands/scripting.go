@@ -106,7 +106,7 @@ var declScript = Command{
 		Summary: "Manages the script cache.",
 	},
 	From: feature.Blocking,
-	Sub:  []Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad},
+	Sub:  []Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad, declScriptShow},
 }
 
 var declScriptDebug = Command{
@@ -164,7 +164,21 @@ var declScriptFlush = Command{
 	},
 }
 
-var declScriptHelp = helpSubcommand(spec.Scripting, "5.0.0")
+var declScriptHelp = changedIn(feature.ScriptAPI, helpSubcommand(spec.Scripting, "5.0.0"), 6,
+	"SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+	"DEBUG (YES|SYNC|NO)",
+	"    Says that there is no debugger.",
+	"EXISTS <sha1> [<sha1> ...]",
+	"    Says which scripts the cluster knows.",
+	"FLUSH [ASYNC|SYNC]",
+	"    Forgets all scripts.",
+	"KILL",
+	"    Says that no script runs: one that takes too long ends by itself.",
+	"LOAD <script>",
+	"    Keeps a script for EVALSHA until SCRIPT FLUSH.",
+	"HELP",
+	"    Print this help.",
+)
 
 var declScriptKill = Command{
 	Command: spec.Command{
@@ -192,5 +206,23 @@ var declScriptLoad = Command{
 			w.BulkString(s.Name)
 		}
 		return err
+	},
+}
+
+var declScriptShow = Command{
+	Command: spec.Command{
+		Name: "SHOW", Syntax: "sha1",
+		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
+		Since: "8.0.0", Cost: "O(N) with N the length of the script.",
+		Summary: "Returns the source of a cached script.",
+	},
+	From: feature.ScriptAPI, Reads: true,
+	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+		s := c.Cache.Find(args[2])
+		if s == nil {
+			return resp.Error("NOSCRIPT No matching script.")
+		}
+		w.Bulk(s.Text)
+		return nil
 	},
 }

@@ -15,7 +15,7 @@ type Context struct {
 	ReadOnly bool
 	// Full is set if the keyspace exceeds maxmemory and nothing can be evicted.
 	Full bool
-	// ClusterVersion is the version at the log entry, or 0 in a read.
+	// ClusterVersion is the cluster version in effect.
 	ClusterVersion uint64
 }
 
@@ -62,6 +62,7 @@ func (c *Context) script(s *Script, call Call, w *resp.Writer) error {
 		return err
 	}
 	c.Runner.useLimits(&c.Limits)
+	c.Runner.useAPI(APIOf(c.ClusterVersion))
 	return c.Runner.run(c.Host, code, call, w)
 }
 

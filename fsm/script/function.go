@@ -23,6 +23,7 @@ type Library struct {
 	Name      string
 	Code      []byte // including the shebang line
 	Functions []*Function
+	API       API
 
 	proto *lua.Proto
 	steps int // steps taken to register its functions
@@ -87,6 +88,15 @@ func (l Libraries) Codes() [][]byte {
 	return codes
 }
 
+// APIs returns the API of each library, in the order of Codes.
+func (l Libraries) APIs() []byte {
+	apis := make([]byte, len(l.list))
+	for i, lib := range l.list {
+		apis[i] = byte(lib.API)
+	}
+	return apis
+}
+
 // Count returns the number of functions.
 func (l Libraries) Count() int { return len(l.functions) }
 
@@ -115,7 +125,7 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 
 // LoadLibrary calls l.Load and charges the work to the Runner.
 func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
-	lib, err := l.Load(code, replace)
+	lib, err := l.Load(code, APIOf(c.ClusterVersion), replace)
 	if lib != nil {
 		c.Runner.Steps += lib.loadSteps() + l.Count()
 	} else {
@@ -132,7 +142,7 @@ func (lib *Library) loadSteps() int {
 
 // Load compiles and adds a library. It overwrites a library of the same name only if replace is
 // set.
-func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
+func (l *Libraries) Load(code []byte, api API, replace bool) (*Library, error) {
 	name, rest, err := parseLibraryHeader(code)
 	if err != nil {
 		return nil, err
@@ -140,7 +150,7 @@ func (l *Libraries) Load(code []byte, replace bool) (*Library, error) {
 	if _, exists := l.find(name); exists && !replace {
 		return nil, resp.Error("ERR Library '" + name + "' already exists")
 	}
-	lib, err := load(name, code, rest)
+	lib, err := load(name, code, rest, api)
 	if err != nil {
 		return nil, err
 	}

@@ -15,11 +15,11 @@ var loadLimits = lua.Limits{Steps: 2_000_000, Memory: 16 << 20}
 
 // load compiles a library and runs it to discover its functions. rest is the code after the shebang
 // line.
-func load(name string, code, rest []byte) (lib *Library, err error) {
+func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	if len(code) > MaxSource {
 		return nil, resp.Error("ERR a library may have at most 1 MB of source")
 	}
-	lib = &Library{Name: name, Code: bytes.Clone(code)}
+	lib = &Library{Name: name, Code: bytes.Clone(code), API: api}
 	if lib.proto, err = lua.Compile("@user_function", rest); err != nil {
 		return nil, resp.Error("ERR Error compiling function: " + err.Error())
 	}
@@ -60,7 +60,7 @@ type libraryInstance struct {
 // load runs a library's code in a new State.
 func (r *Runner) load(lib *Library) (*libraryInstance, error) {
 	scripts, host := r.state, r.host
-	s := r.newState()
+	s := r.newState(lib.API)
 	r.host = loadHost{}
 	defer func() { r.state, r.host = scripts, host }()
 	l := &libraryInstance{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
@@ -95,10 +95,13 @@ func (l *libraryInstance) globals() *lua.Table {
 	all := l.state.Globals.GetString("redis").Table()
 	redis, globals := lua.NewTable(m, 0, 8), lua.NewTable(m, 0, 1)
 	redis.SetString("register_function", lua.NewFunction("register_function", l.register))
-	for _, name := range [...]string{"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM"} {
-		redis.SetString(name, all.GetString(name))
+	for _, name := range [...]string{"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM",
+		"VALKEY_VERSION", "VALKEY_VERSION_NUM", "SERVER_NAME"} {
+		if v := all.GetString(name); !v.IsNil() {
+			redis.SetString(name, v)
+		}
 	}
-	globals.SetString("redis", lua.TableOf(redis))
+	l.library.API.setRedis(globals, redis)
 	redis.Meta = lua.NewTable(m, 0, 1)
 	redis.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal))
 	globals.Meta = redis.Meta

@@ -10,14 +10,8 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// The Redis version reported to scripts.
-const (
-	Version       = "7.2.11"
-	versionNumber = 7<<16 | 2<<8 | 11
-)
-
 // redisTable builds the global table "redis".
-func (r *Runner) redisTable(m *lua.Meter) *lua.Table {
+func (r *Runner) redisTable(m *lua.Meter, api API) *lua.Table {
 	t := lua.NewTable(m, 0, 32)
 	for _, f := range []struct {
 		name string
@@ -25,7 +19,7 @@ func (r *Runner) redisTable(m *lua.Meter) *lua.Table {
 	}{
 		{"call", func(c *lua.Call) error { return r.command(c, true) }},
 		{"pcall", func(c *lua.Call) error { return r.command(c, false) }},
-		{"log", r.log},
+		{"log", func(c *lua.Call) error { return r.log(c, api) }},
 		{"setresp", r.setresp},
 		{"sha1hex", r.sha1hex},
 		{"error_reply", r.errorReply},
@@ -44,11 +38,12 @@ func (r *Runner) redisTable(m *lua.Meter) *lua.Table {
 	}{
 		{"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
 		{"REPL_NONE", 0}, {"REPL_AOF", 1}, {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2}, {"REPL_ALL", 3},
-		{"REDIS_VERSION_NUM", versionNumber},
 	} {
 		t.SetString(n.name, lua.NumberOf(n.value))
 	}
-	t.SetString("REDIS_VERSION", lua.StringOf(Version))
+	for _, f := range api.versionFields() {
+		t.SetString(f.name, f.value)
+	}
 	return t
 }
 
@@ -181,7 +176,7 @@ func (r *Runner) arguments(c *lua.Call) error {
 	return nil
 }
 
-func (r *Runner) log(c *lua.Call) error {
+func (r *Runner) log(c *lua.Call, api API) error {
 	if c.Len() < 2 {
 		return r.raise("redis.log() requires two arguments or more.")
 	}
@@ -191,7 +186,10 @@ func (r *Runner) log(c *lua.Call) error {
 	}
 	n := toInt64(level)
 	if n < 0 || n > 3 {
-		return r.raise("Invalid debug level.")
+		if api == Redis72 {
+			return r.raise("Invalid debug level.")
+		}
+		return r.raise("Invalid log level.")
 	}
 	var line []byte
 	for i := 2; i <= c.Len() && len(line) < maxLogLine; i++ {

@@ -37,6 +37,7 @@ type Runner struct {
 	Steps, Bytes int
 
 	state  *lua.State
+	api    API // of the state for scripts
 	host   Host
 	flags  Flags
 	limits Limits
@@ -110,9 +111,16 @@ func (r *Runner) localScript(text []byte) (*Script, error) {
 	return r.local.Add(text, 0)
 }
 
+// useAPI selects the API of later scripts.
+func (r *Runner) useAPI(api API) {
+	if r.api != api {
+		r.api, r.state = api, nil
+	}
+}
+
 func (r *Runner) begin(h Host, f Flags) {
 	if r.state == nil || r.state.Changed() {
-		r.state = r.newState()
+		r.state = r.newState(r.api)
 	}
 	r.state.SetLimits(r.limits.Limits)
 	r.state.Meter.Random = h.Seed()

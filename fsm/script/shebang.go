@@ -77,3 +77,9 @@ func parseShebang(text []byte) (f Flags, source []byte, err error) {
 	}
 	return f, text[end:], nil
 }
+
+// DeclaresNoWrites reports whether a script's shebang line has the no-writes flag.
+func DeclaresNoWrites(text []byte) bool {
+	f, _, _ := parseShebang(text)
+	return f&NoWrites != 0
+}

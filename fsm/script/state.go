@@ -15,13 +15,16 @@ var libraries = []struct {
 }
 
 // newState returns an interpreter with read-only globals.
-func (r *Runner) newState() *lua.State {
+func (r *Runner) newState(api API) *lua.State {
 	s := lua.NewState(loadLimits) // each run sets its own limits
 	r.state = s
 	for _, l := range libraries {
 		s.Globals.SetString(l.name, lua.TableOf(l.make(s.Meter)))
 	}
-	s.Globals.SetString("redis", lua.TableOf(r.redisTable(s.Meter)))
+	api.setRedis(s.Globals, r.redisTable(s.Meter, api))
+	if api >= Redis74 {
+		s.Globals.SetString("os", lua.TableOf(osTable(s)))
+	}
 	s.Strings = lua.NewTable(s.Meter, 0, 1)
 	s.Strings.SetString("__index", s.Globals.GetString("string"))
 	s.Globals.Meta = lua.NewTable(s.Meter, 0, 1)

@@ -55,7 +55,7 @@ type loader struct {
 	Loaded
 	discard       bool // see Validate
 	keys          keySink
-	sections      [secImports + 1]bool // tags already read
+	sections      [secAPIs + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -98,6 +98,8 @@ func (l *loader) section(tag byte) bool {
 		l.readScripts()
 	case tag == secLibraries:
 		l.readLibraries()
+	case tag == secAPIs:
+		l.readAPIs()
 	case tag == secDedup:
 		l.readDedup()
 	case tag == secImports:

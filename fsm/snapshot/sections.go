@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -108,6 +110,20 @@ func (c *chunkWriter) libraries(s *Frozen) {
 		put(c, code)
 	}
 	c.end()
+	if slices.ContainsFunc(s.APIs, func(api byte) bool { return api != 0 }) {
+		c.begin(secAPIs)
+		put(c, s.APIs)
+		c.end()
+	}
+}
+
+func (l *loader) readAPIs() {
+	size := l.uvarint()
+	if size == 0 || size != uint64(len(l.Libraries)) {
+		l.corrupt("script APIs do not match the libraries")
+		return
+	}
+	l.stream(size, func(b []byte) { l.APIs = append(l.APIs, b...) })
 }
 
 func (l *loader) readLibraries() {

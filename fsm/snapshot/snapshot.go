@@ -38,6 +38,7 @@ const (
 	secLibraries = 12 // function libraries (see sections.go)
 	secDedup     = 13 // sessions, idempotency keys and the last fencing token (see sections.go)
 	secImports   = 14 // open imports (see sections.go)
+	secAPIs      = 15 // the script API of each function library; follows secLibraries, and is omitted if all are 0
 )
 
 // Chunk flags.
@@ -88,6 +89,7 @@ type Frozen struct {
 	Pending   []chunk.Part
 	Scripts   Scripts
 	Libraries [][]byte      // source of each function library
+	APIs      []byte        // script API of each library
 	Dedup     *dedup.Frozen // may be nil
 }
 
@@ -99,5 +101,6 @@ type Loaded struct {
 	Pending   []chunk.Part
 	Scripts   Scripts
 	Libraries [][]byte     // source of each function library
+	APIs      []byte       // script API of each library; nil if all are 0
 	Dedup     *dedup.Store // nil if empty
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/block"
@@ -125,7 +126,7 @@ func (s *Session) download(send func(ctx context.Context, w io.Writer) error, on
 // either, although it is in Redis.
 func (s *Session) activePause(decl *spec.Command) *pause.Pause {
 	p := s.Pause.Current()
-	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.txn) || decl.FullName() == "client|unpause" {
+	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.args, s.txn) || decl.FullName() == "client|unpause" {
 		return nil
 	}
 	if decl.Name == "RAFT.NODE" { // the command that it runs is checked instead
@@ -144,6 +145,11 @@ func (s *Session) awaitUnpause(decl *spec.Command) error {
 	s.batch.Flush() // answer the earlier commands first
 	if err := s.FlushOutput(); err != nil {
 		return err
+	}
+	if catalog.RunsScript(decl) { // an earlier command may have loaded the script, with its flags
+		if current, err := s.Machine.Lookup(s.args); err == nil {
+			decl = current
+		}
 	}
 	for p := s.activePause(decl); p != nil; p = s.activePause(decl) {
 		if s.nc == nil {
@@ -165,12 +171,16 @@ func (s *Session) awaitUnpause(decl *spec.Command) error {
 
 // pausedAsWrite reports whether CLIENT PAUSE WRITE applies to a command. As in Redis, it also covers
 // non-writes that a master may propagate to its replicas. txn is the open transaction, or nil.
-func pausedAsWrite(decl *spec.Command, txn *pipeline.Transaction) bool {
+func pausedAsWrite(decl *spec.Command, args [][]byte, txn *pipeline.Transaction) bool {
 	switch decl.Name {
 	case "EXEC":
-		return txn != nil && slices.ContainsFunc(txn.Queue, func(q pipeline.Queued) bool { return pausedAsWrite(q.Decl, nil) })
+		return txn != nil && slices.ContainsFunc(txn.Queue, func(q pipeline.Queued) bool { return pausedAsWrite(q.Decl, q.Args, nil) })
 	case "PFCOUNT", "PUBLISH", "SPUBLISH":
 		return true
+	case "EVAL": // a script that is not cached yet is logged even if it only reads
+		if decl.Prefix == nil && script.DeclaresNoWrites(args[1]) {
+			return false
+		}
 	}
-	return catalog.Modifies(decl)
+	return catalog.Modifies(decl) && decl.Container != "SCRIPT"
 }

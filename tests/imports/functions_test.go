@@ -1,0 +1,33 @@
+//go:build integration
+
+package imports
+
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/realredis"
+)
+
+func TestFunctionLibrariesOfValkey(t *testing.T) {
+	t.Parallel()
+	source := realredis.Valkey9.Listen(t)
+	url, from := "redis://"+source.Addr, client(t, source.Addr, 0)
+	load := func(code string) {
+		t.Helper()
+		if err := from.FunctionLoad(t.Context(), code).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	load("#!lua name=valkey\nserver.register_function('echo', function(_, args) return server.call('ECHO', args[1]) end)")
+	start(t, nil, "--check", url).wantExit(0)
+	n := node(t)
+	start(t, n, "--cut-over", url).wantExit(0)
+	if got := n.MustDo("FCALL", "echo", 0, "hello"); got != "hello" {
+		t.Errorf("the imported function returned %v", got)
+	}
+
+	source = realredis.Valkey9.Listen(t)
+	url, from = "redis://"+source.Addr, client(t, source.Addr, 0)
+	load("#!lua name=slow\nfor i = 1, 3e6 do end server.register_function('f', function() end)")
+	start(t, nil, "--check", url).wantExit(1, "slow", "steps")
+}
