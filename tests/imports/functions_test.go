@@ -29,5 +29,5 @@ func TestFunctionLibrariesOfValkey(t *testing.T) {
 	source = realredis.Valkey9.Listen(t)
 	url, from = "redis://"+source.Addr, client(t, source.Addr, 0)
 	load("#!lua name=slow\nfor i = 1, 3e6 do end server.register_function('f', function() end)")
-	start(t, nil, "--check", url).wantExit(1, "slow", "steps")
+	start(t, nil, "--check", url).wantExit(1, "cannot load the function library slow")
 }

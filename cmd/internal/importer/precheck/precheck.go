@@ -127,6 +127,7 @@ func (s *checker) checkNode(n *node) error {
 	s.checkSettings(n)
 	s.checkUsers(n)
 	s.checkCode(n)
+	s.checkLibraries(n)
 	s.tryCopy(n, "FUNCTION DUMP", func() error { return s.probe.CopyFunctions(n.Conn) })
 	s.checkScripts(n)
 	s.checkPermissions(n)
