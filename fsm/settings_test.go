@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -24,6 +25,9 @@ func TestSettingsAreLimits(t *testing.T) {
 	seen := map[keyspace.Limits]string{}
 	for _, s := range system.Settings() {
 		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // not limits
+			continue
+		}
+		if s.From == feature.ClusterMemory { // only the leader reads these
 			continue
 		}
 		if strings.HasPrefix(s.Name, "script-") { // see TestScriptLimitsAreSettings

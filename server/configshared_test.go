@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // A node that becomes leader while its forwarded change commits must still wait to apply the
@@ -53,10 +54,12 @@ func TestFollowerShowsSetting(t *testing.T) {
 		})
 	}
 	asked("PING\r\nCONFIG GET HASH-max-listpack-entries timeout", "+PONG\r\n*4\r\n"+reply[4:]+bulk("timeout")+bulk("0"), 1)
-	asked("CONFIG GET hash-max-listpack-entrie[s]", reply, 0)
+	asked("CONFIG GET hash-max-listpack-entrie[s]", reply, 1)
 	asked("CONFIG GET timeout", "*2\r\n"+bulk("timeout")+bulk("0"), 0)
 	for _, err := range []error{api.ErrNoLeader, context.DeadlineExceeded, &api.NotLeaderError{}} {
 		s.fake.set(func(f *fake) { f.barrierErr = err })
 		asked("CONFIG GET hash-max-listpack-entries", reply, 1)
 	}
+	s.fake.set(func(f *fake) { f.leader = system.Member{} })
+	asked("CONFIG GET hash-max-listpack-entrie[s]", reply, 0)
 }

@@ -27,6 +27,15 @@ type Setting struct {
 // MaxMemoryPolicy names the eviction policy setting. Its value is an index into Policies.
 const MaxMemoryPolicy = "maxmemory-policy"
 
+// These settings tell the leader when and what to evict. Apply does not read them, because each entry
+// carries its own memory budget. Until one is set, each node uses its own value.
+const (
+	MaxMemory        = "maxmemory"
+	MaxMemorySamples = "maxmemory-samples"
+	LFUDecayTime     = "lfu-decay-time"
+	LFULogFactor     = "lfu-log-factor"
+)
+
 // Policies lists the eviction policies in Redis's order. The log stores the index, so the order
 // must not change.
 var Policies = []string{
@@ -52,8 +61,12 @@ var settings = [...]Setting{
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 	{Name: "hll-sparse-max-bytes", Default: 3000, Max: math.MaxInt64, Bytes: true},
+	{Name: LFUDecayTime, Default: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
+	{Name: LFULogFactor, Default: 10, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Min: math.MinInt32, Max: math.MaxInt32},
+	{Name: MaxMemory, Max: math.MaxInt64, Bytes: true, From: feature.ClusterMemory},
 	{Name: MaxMemoryPolicy, Default: 7, Max: 7, From: feature.Eviction},
+	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: NotifyKeyspaceEvents, Max: 1<<15 - 1, From: feature.Notifications},
 	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},

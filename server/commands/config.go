@@ -37,7 +37,7 @@ func declConfig() command {
 	rewrite := unavailable(sub("REWRITE", "", "the configuration file is never written.", cmdConfigRewrite))
 	rewrite.Since = "2.8.0"
 	get := sub("GET", "parameter [parameter ...]", "Returns the settings whose names match a pattern.", cmdConfigGet)
-	get.Late = requestsSharedSetting
+	get.Late = matchesSharedSetting
 	return command{
 		Command: spec.Command{
 			Name: "CONFIG", Group: spec.Server, Since: "2.0.0", Cost: "Depends on subcommand.",
@@ -62,7 +62,9 @@ type parameter struct {
 	// replicate is an alternative to check that changes the setting on all nodes.
 	replicate func(s caller, value string) error
 	// parseShared is an alternative to check that parses a new value for a cluster-wide setting.
+	// If check is set too, it applies while the cluster version is below sharedFrom.
 	parseShared func(value string) (system.Value, error)
+	sharedFrom  uint64
 }
 
 // intParameter declares a mutable integer setting.
@@ -144,12 +146,8 @@ var parameters = allParameters(
 				return func() { s.Settings.Percentiles.Store(&shown) }, err
 			},
 		},
-		intParameter("lfu-decay-time", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUDecay }),
-		intParameter("lfu-log-factor", 0, math.MaxInt32, func(s caller) settingField { return &s.Settings.LFUFactor }),
 		{name: "loglevel", get: getLogLevel, check: checkLogLevel},
 		{name: "maxclients", get: maxClientsSetting.get, check: checkMaxClients},
-		sizeParameter("maxmemory", 0, func(s caller) settingField { return &s.Settings.MaxMemory }),
-		intParameter("maxmemory-samples", 1, math.MaxInt32, func(s caller) settingField { return &s.Settings.Samples }),
 		minReplicas("min-replicas-to-write"),
 		minReplicas("min-slaves-to-write"),
 		startupOnly("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),
@@ -244,19 +242,24 @@ func findParameter(name []byte) (*parameter, bool) {
 	return nil, false
 }
 
-func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
-	if requestsSharedSetting(args) {
-		s.catchUp()
-	}
-	var found []*parameter
+// matchParameters returns the settings whose names match any of the glob patterns.
+func matchParameters(patterns [][]byte) (found []*parameter) {
 	for i := range parameters {
 		p := &parameters[i]
-		if slices.ContainsFunc(args[2:], func(pattern []byte) bool {
+		if slices.ContainsFunc(patterns, func(pattern []byte) bool {
 			return glob.Match(strings.ToLower(string(pattern)), p.name)
 		}) {
 			found = append(found, p)
 		}
 	}
+	return found
+}
+
+func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
+	if s.needsCatchUp(args) {
+		s.catchUp()
+	}
+	found := matchParameters(args[2:])
 	w.Map(len(found))
 	for _, p := range found {
 		w.BulkString(p.name)
@@ -311,7 +314,7 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 	switch {
 	case p.replicate != nil:
 		c.replicated = append(c.replicated, func(s caller) error { return p.replicate(s, value) })
-	case p.parseShared != nil:
+	case p.isShared(s):
 		v, err := p.parseShared(value) // if a setting and its alias are both given, the last value wins, as in Redis
 		c.shared = append(c.shared, v)
 		return err

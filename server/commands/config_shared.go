@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
@@ -33,7 +34,7 @@ func sharedParameter(name string, setting system.Setting) parameter {
 	if codec.parse == nil {
 		codec = numberCodec(setting)
 	}
-	return parameter{
+	p := parameter{
 		name: name,
 		get: func(s caller) string {
 			switch setting.Name { // these use a node-local value until the cluster sets one
@@ -42,6 +43,9 @@ func sharedParameter(name string, setting system.Setting) parameter {
 			case system.NotifyKeyspaceEvents:
 				return s.Machine.NotifyClasses().String()
 			}
+			if field := s.Settings.Mirror(setting.Name); field != nil {
+				return codec.format(field.Load())
+			}
 			return codec.format(s.Machine.Setting(setting.Name))
 		},
 		parseShared: func(value string) (system.Value, error) {
@@ -49,6 +53,20 @@ func sharedParameter(name string, setting system.Setting) parameter {
 			return system.Value{Name: setting.Name, N: n}, err
 		},
 	}
+	if setting.From == feature.ClusterMemory { // earlier versions had these as node settings
+		p.sharedFrom = setting.From
+		p.check = func(s caller, value string) (func(), error) {
+			n, err := codec.parse(value)
+			return func() { s.Settings.Mirror(setting.Name).Store(n) }, err
+		}
+	}
+	return p
+}
+
+// isShared reports whether a change of p goes through the log as a cluster-wide setting.
+func (p *parameter) isShared(s caller) bool {
+	version := s.Machine.Version()
+	return p.parseShared != nil && (version == 0 || version >= p.sharedFrom)
 }
 
 // sharedCodec converts between a setting's text and the integer stored in the log.
@@ -89,13 +107,27 @@ func numberCodec(setting system.Setting) sharedCodec {
 	}
 }
 
-// requestsSharedSetting reports whether a CONFIG GET asks for a cluster-wide setting by name. Glob
-// patterns are ignored so that CONFIG GET * returns immediately, even without a leader.
+// requestsSharedSetting reports whether a CONFIG GET asks for a cluster-wide setting by name.
 func requestsSharedSetting(args [][]byte) bool {
 	return slices.ContainsFunc(args[2:], func(name []byte) bool {
 		p, ok := findParameter(name)
 		return ok && p.parseShared != nil
 	})
+}
+
+// matchesSharedSetting is like requestsSharedSetting, but also accepts glob patterns.
+func matchesSharedSetting(args [][]byte) bool {
+	return slices.ContainsFunc(matchParameters(args[2:]), func(p *parameter) bool { return p.parseShared != nil })
+}
+
+// needsCatchUp reports whether a CONFIG GET must wait for the latest cluster-wide settings. Without a
+// leader, patterns do not wait, so that CONFIG GET * returns immediately.
+func (s caller) needsCatchUp(args [][]byte) bool {
+	if requestsSharedSetting(args) {
+		return true
+	}
+	_, self, known := s.Replicator.Leader()
+	return known && !self && matchesSharedSetting(args)
 }
 
 // catchUpTimeout bounds how long CONFIG GET waits for the latest values.

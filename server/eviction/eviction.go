@@ -57,6 +57,7 @@ func parsePolicy(name string) *policy {
 // New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 	e := &Evictor{machine: m, settings: s, now: now, epoch: now(), chosen: make(map[uint64]bool)}
+	m.OnSettings(s.Adopt)
 	m.OnSettings(e.updatePolicy)
 	m.TrackAccess(e)
 	return e

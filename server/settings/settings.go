@@ -5,6 +5,7 @@ package settings
 import (
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -16,7 +17,7 @@ type Settings struct {
 	KeepAlive  atomic.Int64 // TCP keepalive interval in seconds; 0 disables it
 	MaxBulk    atomic.Int64 // proto-max-bulk-len, in bytes
 	MaxCommand CommandLimit // size limit of a command or transaction
-	MaxMemory  atomic.Int64 // keyspace size limit in bytes; 0 means unlimited
+	MaxMemory  atomic.Int64 // effective keyspace size limit in bytes; 0 means unlimited
 	MaxQuery   atomic.Int64 // client-query-buffer-limit, in bytes
 	Output     atomic.Pointer[OutputLimits]
 	// TrackedKeys is tracking-table-max-keys, the limit on keys tracked for client-side caching; 0
@@ -70,6 +71,31 @@ func New() *Settings {
 	output := DefaultOutputLimits
 	s.Output.Store(&output)
 	return s
+}
+
+// Mirror returns the field that holds the effective value of a cluster-wide setting, or nil if there
+// is none. The field holds this node's own value until the cluster has one.
+func (s *Settings) Mirror(name string) *atomic.Int64 {
+	switch name {
+	case system.MaxMemory:
+		return &s.MaxMemory
+	case system.MaxMemorySamples:
+		return &s.Samples
+	case system.LFUDecayTime:
+		return &s.LFUDecay
+	case system.LFULogFactor:
+		return &s.LFUFactor
+	}
+	return nil
+}
+
+// Adopt copies the values that the cluster has set into their mirrors.
+func (s *Settings) Adopt(state *system.State) {
+	for _, v := range state.Overrides() {
+		if field := s.Mirror(v.Name); field != nil {
+			field.Store(v.N)
+		}
+	}
 }
 
 // CommandLimit is the maximum size of a command. It rises once the cluster can split large commands

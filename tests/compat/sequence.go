@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -145,6 +146,9 @@ func words(list ...string) [][]byte {
 // settingsOf returns the numeric settings that both sides support.
 func settingsOf(c *realredis.Conn) (names []string, err error) {
 	for _, s := range system.Settings() {
+		if s.From == feature.ClusterMemory { // the servers count memory differently
+			continue
+		}
 		raw, err := c.Do(words("CONFIG", "GET", s.Name))
 		if err != nil {
 			return nil, err

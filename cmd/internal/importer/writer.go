@@ -270,7 +270,7 @@ func (w *writer) receive() (err error) {
 // clusterError wraps an error from the cluster, adding advice for the operator where possible.
 func clusterError(err error) error {
 	if client.Code(err) == "OOM" {
-		return fmt.Errorf("destination cluster: %w Raise maxmemory on every node. Eviction is suspended during a live or AOF import", err)
+		return fmt.Errorf("destination cluster: %w Raise maxmemory with CONFIG SET. Eviction is suspended during a live or AOF import", err)
 	}
 	return fmt.Errorf("destination cluster: %w", err)
 }

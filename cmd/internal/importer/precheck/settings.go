@@ -96,7 +96,7 @@ func (n *node) configSets() (lines string) {
 		}
 	}
 	for _, p := range system.Settings() {
-		if !p.Hidden {
+		if !p.Hidden && p.Name != system.MaxMemory { // flags covers maxmemory
 			add(p.Name, cmp.Or(n.config[p.Name], n.config[p.Alias]), p.Default, "once")
 		}
 	}
@@ -105,8 +105,7 @@ func (n *node) configSets() (lines string) {
 		name     string
 		standard int64
 	}{
-		{"latency-monitor-threshold", 0}, {"lfu-decay-time", ours.LFUDecay.Load()}, {"lfu-log-factor", ours.LFUFactor.Load()},
-		{"maxmemory-samples", ours.Samples.Load()}, {"tracking-table-max-keys", ours.TrackedKeys.Load()},
+		{"latency-monitor-threshold", 0}, {"tracking-table-max-keys", ours.TrackedKeys.Load()},
 	} {
 		add(p.name, n.config[p.name], p.standard, "on each node, after each start")
 	}
