@@ -36,6 +36,7 @@ type applier struct {
 	machine    *fsm.Machine
 	watchdog   *poison.Watchdog
 	leaderWait time.Duration
+	tap        LogTap // may be nil
 
 	auditor           *repair.Auditor
 	book              *datadir.AddressBook
@@ -95,6 +96,9 @@ func (a *applier) Apply(l *raft.Log) any {
 	a.clock.Observe(a.machine.Clocks())
 	a.updateAddressBook(b, l.Index)
 	a.snapshotter.AddWrites(b)
+	if a.tap != nil { // before the replies, which release b
+		a.tap.Append(at, b, l.Data)
+	}
 	if f != nil {
 		a.outbox.Complete(f, cut, a.replyError())
 	} else if writers != nil {
@@ -220,6 +224,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	at := a.machine.Applied().Index
 	if at > a.startupSnapshotIndex {
 		a.divergence.Installed(at)
+	}
+	if c := a.machine.Clocks(); a.tap != nil {
+		a.tap.Skip(at, c.Now+c.WallOffset)
 	}
 	a.snapshotter.Restored(in.bytes)
 	a.outbox.Forwarded.Abandon()

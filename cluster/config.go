@@ -56,6 +56,8 @@ type Config struct {
 	Logger     *slog.Logger
 	// OnBatch, if set, is called with the number of proposals in each entry.
 	OnBatch func(proposals int)
+	// Tap, if set, receives the committed entries.
+	Tap LogTap
 	// OnDiskWrite, if set, is called with the duration of each write to the Raft log or the vote
 	// store.
 	OnDiskWrite func(took time.Duration)

@@ -95,6 +95,7 @@ func (l *launcher) start() error {
 	conf := l.raftConfig()
 	conf.NotifyCh = notify
 	machine := l.applier
+	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	r, err := raft.NewRaft(conf, restorer{machine, reconciled}, wakingLog{store, l.trans}, stable, snaps, trans)
 	if err != nil && machine.restoreErr != nil {

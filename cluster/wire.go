@@ -258,7 +258,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,
 		auditor: n.auditor, book: n.book, clock: n.clock, disk: n.disk, divergence: n.divergence,
 		leadership: n.leadership, outbox: n.outbox, rebuilder: n.rebuilder, proposalForwarder: n.proposalForwarder,
-		snapshotter: n.snapshotter, terms: terms,
+		snapshotter: n.snapshotter, terms: terms, tap: n.cfg.Tap,
 	}
 	n.launcher = &launcher{
 		state: n.state, tasks: n.tasks, log: n.log, machine: n.machine, trans: n.trans, dir: n.dir,

@@ -50,6 +50,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
 		m.scripts.usageHash = seed(m.scripts.usageHash, uint64(a.budget.steps))
 	}
+	m.observers.deliverNotice(&a, before.system)
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
 	return a.budget.cut
@@ -103,16 +104,17 @@ func (m *Machine) advance(at Position) *published {
 
 // applier applies the proposals of one entry while holding Machine.mu.
 type applier struct {
-	m       *Machine
-	index   uint64
-	term    uint64
-	batch   *entry.Batch   // batch.ID seeds the random numbers
-	replies []*resp.Writer // one per proposal, or nil
-	now     int64
-	system  *system.State
-	txn     *keyspace.Txn // for the last database used; nil at first
-	finder  finder
-	budget  budget
+	m        *Machine
+	index    uint64
+	term     uint64
+	batch    *entry.Batch   // batch.ID seeds the random numbers
+	replies  []*resp.Writer // one per proposal, or nil
+	now      int64
+	system   *system.State
+	txn      *keyspace.Txn // for the last database used; nil at first
+	finder   finder
+	progress progress
+	budget   budget
 	// logged and local count the replicated commands and the node-local reads run so far. They are
 	// separate because a logged command's random seed must not depend on reads, which other nodes
 	// never see.
@@ -235,6 +237,7 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 			return
 		}
 	}
+	a.progress.proposal, a.progress.index, a.progress.command = i, j, cmd
 	a.runCommand(db, cmd, w, a.prefetchHint(i, p, j))
 }
 

@@ -82,6 +82,9 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 	t.Steps = 0
 	err := c.write(t, args, w)
 	a.budget.steps += int64(t.Steps)
+	if err == nil {
+		a.noteWrite(c, t, args)
+	}
 	return err
 }
 

@@ -2,9 +2,12 @@ package fsm
 
 import (
 	"slices"
+	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // observers holds the node-local callbacks of a Machine, and collects what each entry has to report
@@ -12,6 +15,7 @@ import (
 type observers struct {
 	onUsers    []func(*system.Users)
 	onSettings []func(*system.State)
+	onNotice   []func(*Notice)
 	listeners  []*listener
 	waiters    Waiters // may be nil
 
@@ -54,6 +58,99 @@ func (o *observers) systemChanged(old, next *system.State) {
 		for _, fn := range o.onSettings {
 			fn(next)
 		}
+	}
+}
+
+// Notice describes an entry that ran a destructive command or changed the system state.
+type Notice struct {
+	Index         uint64
+	Time          int64 // wall-clock time in Unix milliseconds; 0 before the first timestamp
+	Flushes       []Flush
+	Before, After *system.State
+	Replayed      bool // an earlier process may have applied the entry; see SuppressReplay
+}
+
+// Flush is a FLUSHALL, FLUSHDB or SWAPDB that took effect.
+type Flush struct {
+	Text string
+	// Args is the client's command, which may be a script or a prefix such as RAFT.ONCE.
+	Args [][]byte
+	// Position counts the entry's logged commands that precede the client's command or, inside a
+	// transaction, the transaction. It is the same on every replica.
+	Position int
+
+	command *entry.Command
+}
+
+// maxFlushes limits the Flushes of one entry, because a script can run them in a loop.
+const maxFlushes = 16
+
+// OnNotice registers fn to receive m's notices, before the entry's replies are sent. fn must not
+// block, call the Machine or retain Flush.Args.
+func OnNotice(m *Machine, fn func(*Notice)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.observers.onNotice = append(m.observers.onNotice, fn)
+}
+
+// progress is the client's command that an applier is running, and the flushes so far.
+type progress struct {
+	proposal, index int
+	command         *entry.Command
+	flushes         []Flush
+}
+
+// noteWrite records a write that has succeeded, if it is destructive.
+func (a *applier) noteWrite(c *command, t *keyspace.Txn, args [][]byte) {
+	if c.Categories&spec.CatDangerous != 0 && len(a.m.observers.onNotice) > 0 {
+		a.progress.addFlush(a.batch, c.Name, t, args)
+	}
+}
+
+func (p *progress) addFlush(b *entry.Batch, name string, t *keyspace.Txn, args [][]byte) {
+	if name != "FLUSHALL" && name != "FLUSHDB" && name != "SWAPDB" || len(p.flushes) == maxFlushes {
+		return
+	}
+	f := Flush{Text: name, Args: p.command.Args, command: p.command}
+	switch name {
+	case "FLUSHDB":
+		f.Text += " of database " + strconv.Itoa(t.DB())
+	case "SWAPDB":
+		f.Text += " " + string(args[1]) + " " + string(args[2])
+	}
+	if t.Scripted {
+		f.Text += " in a script"
+	}
+	for i := range b.Proposals[:p.proposal+1] {
+		q := &b.Proposals[i]
+		for j := range q.Commands {
+			if i == p.proposal && (q.Atomic || q.System || j == p.index) { // a chunked proposal is a system command
+				break
+			}
+			if !q.Commands[j].Read {
+				f.Position++
+			}
+		}
+	}
+	p.flushes = append(p.flushes, f)
+}
+
+// undoFlushes forgets the flushes of a script that was rolled back.
+func (p *progress) undoFlushes() {
+	p.flushes = slices.DeleteFunc(p.flushes, func(f Flush) bool { return f.command == p.command })
+}
+
+// deliverNotice runs the OnNotice callbacks, if the entry warrants it.
+func (o *observers) deliverNotice(a *applier, before *system.State) {
+	if len(a.progress.flushes) == 0 && a.system == before {
+		return
+	}
+	n := &Notice{
+		Index: a.index, Time: a.now + a.m.keys.WallOffset(), Flushes: a.progress.flushes, Before: before, After: a.system,
+		Replayed: o.isReplay != nil && o.isReplay(a.index),
+	}
+	for _, fn := range o.onNotice {
+		fn(n)
 	}
 }
 

@@ -119,6 +119,7 @@ func (a *applier) finishScript(err error) {
 	if isLimitError(err) {
 		a.m.keys.Undo()
 		a.m.changes.undoScript()
+		a.progress.undoFlushes()
 		a.txn = nil
 	} else {
 		a.m.keys.Commit()
@@ -294,7 +295,9 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 	case c.Write == nil || h.a == nil:
 		err = c.read(v, args, w)
 	default:
-		err = c.write(h.a.txn, args, w)
+		if err = c.write(h.a.txn, args, w); err == nil {
+			h.a.noteWrite(c, h.a.txn, args)
+		}
 	}
 	exhausted = v.Exhausted()
 	v.Scripted = false // the entry's next command reuses the view

@@ -36,6 +36,9 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 					n.Backup.Last = time.Unix(st.Last, 0)
 				}
 			}
+			if st := o.Archiver.Status(); st.Enabled {
+				n.Archive = &diagnosis.Archive{Index: st.Index, Last: st.Time, Lag: st.Lag.Seconds(), Error: st.Error}
+			}
 			if o.Describe != nil {
 				o.Describe(n)
 			}

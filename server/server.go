@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/latency"
@@ -46,6 +47,8 @@ type Options struct {
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
 	// Describe, if set, adds what only the process knows to the node's report.
 	Describe func(*diagnosis.Node)
+	// Events is the node's timeline, or nil.
+	Events *events.Timeline
 	// Notify is the value of notify-keyspace-events until a cluster-wide value is set.
 	Notify fsm.Class
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
@@ -118,6 +121,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
 		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
+	s.shared.Events = o.Events
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{

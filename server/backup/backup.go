@@ -5,6 +5,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -48,11 +49,13 @@ type Source struct {
 	Reserve int64
 
 	slots chan struct{} // semaphore of MaxConcurrent slots
+	// background serializes scheduled backups and the archive's bases, which leaves a slot for clients.
+	background chan struct{}
 }
 
 // NewSource returns an unthrottled Source.
 func NewSource(m *fsm.Machine, c Cluster) *Source {
-	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, slots: make(chan struct{}, MaxConcurrent)}
+	return &Source{Machine: m, Cluster: c, Snapshot: m.Snapshot, slots: make(chan struct{}, MaxConcurrent), background: make(chan struct{}, 1)}
 }
 
 // Options selects a backup's content and target format.
@@ -115,6 +118,41 @@ func (s *Source) acquireSlot(ctx context.Context, wait bool) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (s *Source) acquireBackground(ctx context.Context) error {
+	select {
+	case s.background <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// ErrNotCurrent means that the node cannot confirm that its state is the cluster's, because it has
+// no leader or has diverged.
+var ErrNotCurrent = errors.New("this node's state is not confirmed by a leader")
+
+// TakeSnapshot waits for a slot and returns a snapshot of the state machine, with the wall-clock
+// time of its last entry or a later one. The caller must call release, which is idempotent.
+func (s *Source) TakeSnapshot(ctx context.Context) (snap *fsm.Snapshot, now int64, release func(), err error) {
+	if err := s.acquireBackground(ctx); err != nil {
+		return nil, 0, nil, err
+	}
+	if err := s.acquireSlot(ctx, true); err != nil {
+		<-s.background
+		return nil, 0, nil, err
+	}
+	free := func() { <-s.slots; <-s.background }
+	if _, err := s.Cluster.FollowerBarrier(ctx); err != nil {
+		free()
+		return nil, 0, nil, fmt.Errorf("%w: %w", ErrNotCurrent, err)
+	}
+	snap, clocks := s.Machine.Snapshot(), s.Machine.Clocks()
+	if now = clocks.Now + clocks.WallOffset; clocks.Now == 0 { // no entry has had a timestamp yet
+		now = time.Now().UnixMilli()
+	}
+	return snap, now, sync.OnceFunc(func() { snap.Release(); free() }), nil
 }
 
 // Take returns a backup that includes every write acknowledged before the call. It fails with

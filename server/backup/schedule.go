@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/backup/store"
+	"github.com/raftkv/raftkv/server/events"
 )
 
 const (
@@ -36,12 +36,15 @@ type Schedule struct {
 	Store  store.Store
 	Every  time.Duration // the period, in whole seconds
 	Keep   int           // backups to retain; 0 keeps all
-	NodeID string
+	// KeepFor is how long backups are protected from much smaller successors; 0 means forever.
+	KeepFor time.Duration
+	NodeID  string
 	// Members returns the members and their liveness.
 	Members func() []api.MemberStatus
 	// Wall returns the cluster's wall-clock time.
-	Wall func() time.Time
-	Log  *slog.Logger
+	Wall   func() time.Time
+	Log    *slog.Logger
+	Events *events.Timeline // may be nil
 
 	mu     sync.Mutex
 	status Status // guarded by mu
@@ -95,6 +98,7 @@ func (s *Schedule) Run(ctx context.Context) {
 			s.Log.Error("cannot remove old backups; will retry after the next backup", "error", err)
 		} else {
 			s.Log.Error("scheduled backup failed; will retry", "error", err)
+			s.Events.Add(events.Event{Kind: events.Backup, Text: "scheduled backup failed: " + err.Error()})
 		}
 	}
 }
@@ -143,10 +147,15 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 	}
 	s.updateStatus(func(st *Status) { st.Running = true })
 	defer s.updateStatus(func(st *Status) { st.Running = false })
-	if err := s.Source.save(ctx, out, Options{}, s.Log.With("file", s.Store.Location(name))); err != nil {
+	if err := s.Source.acquireBackground(ctx); err != nil {
+		return false, err
+	}
+	err = s.Source.save(ctx, out, Options{}, s.Log.With("file", s.Store.Location(name)))
+	if <-s.Source.background; err != nil {
 		return false, err
 	}
 	s.updateStatus(func(st *Status) { st.Last = now.Unix() })
+	s.Events.Add(events.Event{Kind: events.Backup, Text: "backup written to " + s.Store.Location(name)})
 	return true, s.prune(ctx, name)
 }
 
@@ -222,19 +231,4 @@ func (s *Schedule) removeAbandoned(ctx context.Context, files []file, now time.T
 			s.Log.Warn("cannot remove an unfinished backup", "error", err)
 		}
 	}
-}
-
-// prune removes the oldest backups beyond s.Keep. It ignores files that sort after the backup just
-// made, so that two nodes never remove each other's backups and future-dated files cannot crowd out
-// valid backups.
-func (s *Schedule) prune(ctx context.Context, newest string) error {
-	if s.Keep == 0 {
-		return nil
-	}
-	files, err := s.list(ctx)
-	files = slices.DeleteFunc(files, func(f file) bool { return !f.finished || f.name >= newest })
-	for _, f := range files[min(len(files), s.Keep-1):] {
-		err = errors.Join(err, s.Store.Remove(ctx, f.name))
-	}
-	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -363,6 +364,8 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 		if err != nil || len(changes) == 0 {
 			return err
 		}
+		claim := s.claim("") // now, because the change may delete the caller
+		claim.Kind, claim.After = events.ACL, s.Machine.Applied().Index
 		err = s.replicate(system.UsersSet(t.Revision(), changes...))
 		switch {
 		case err == nil:
@@ -372,6 +375,10 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 				if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
 					return api.ErrUnknownOutcome // committed, but not applied here yet
 				}
+			}
+			for _, c := range changes {
+				claim.Subject = c.Name
+				s.Events.Attribute(claim)
 			}
 			return nil
 		case err != resp.Error("ERR "+system.ErrUsersChanged.Error()):

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
@@ -66,7 +67,9 @@ func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 	if _, port := route.HostPort(r.Raft); port <= 0 || port > 65535 {
 		return resp.Error("ERR '" + r.Raft + "' is not a Raft address; use host:port")
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.membership.Join(ctx, r) })
+	return s.awaitOK(w, func(ctx context.Context) error {
+		return s.Events.ChangeMember(ctx, s.claim(r.ID), func() error { return s.srv.membership.Join(ctx, r) })
+	})
 }
 
 var declRaftLeave = command{
@@ -86,7 +89,14 @@ func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return leave(ctx, id) })
+	return s.awaitOK(w, func(ctx context.Context) error {
+		return s.Events.ChangeMember(ctx, s.claim(id), func() error { return leave(ctx, id) })
+	})
+}
+
+// claim returns a claim that the caller changed the given user or member.
+func (s caller) claim(subject string) events.Claim {
+	return events.Claim{Subject: subject, User: s.Account().Name, Address: events.Address(s.Context(), s.Addr())}
 }
 
 // optionalID returns the node ID argument, or "" if there is none.

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -80,6 +81,7 @@ func (r *infoReport) backups() {
 	if r.srv.DataDir != "" {
 		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
 	}
+	r.archive(r.srv.Archiver.Status())
 	r.field("backup_scheduled", boolToInt(r.srv.Schedule != nil))
 	if r.srv.Schedule == nil {
 		return
@@ -92,6 +94,30 @@ func (r *infoReport) backups() {
 	r.field("backup_last_time", st.Last)
 	r.field("backup_last_status", status)
 	r.field("backup_failures", st.Failures)
+}
+
+// archive writes the archive fields of INFO persistence.
+func (r *infoReport) archive(st archiver.Status) {
+	if r.field("archive_enabled", boolToInt(st.Enabled)); !st.Enabled {
+		return
+	}
+	status, last := "ok", int64(0)
+	if st.Error != "" {
+		status = "err"
+	}
+	if !st.Time.IsZero() {
+		last = st.Time.Unix()
+	}
+	r.field("archive_writer", st.Writer)
+	r.field("archive_restorable", boolToInt(st.Restorable))
+	r.field("archive_last_index", st.Index)
+	r.field("archive_last_time", last)
+	r.field("archive_lag_ms", st.Lag.Milliseconds())
+	r.field("archive_pending_bytes", st.Pending)
+	r.field("archive_last_status", status)
+	r.field("archive_last_error", strings.Join(strings.Fields(st.Error), " "))
+	r.field("archive_failures", st.Failures)
+	r.field("archive_gaps", st.Gaps)
 }
 
 var declBgsave = command{

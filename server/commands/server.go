@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/inspect"
@@ -75,6 +76,8 @@ type Process struct {
 	Backups *backup.Source
 	// Schedule is the backup schedule, or nil.
 	Schedule *backup.Schedule
+	// Archiver keeps the archive for point-in-time recovery. It is nil if there is none.
+	Archiver *archiver.Archiver
 	// SentinelName is the master name for SENTINEL. It defaults to DefaultSentinelName.
 	SentinelName string
 	// RedisVersion, if set, overrides the Redis version reported to clients.

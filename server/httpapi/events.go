@@ -20,14 +20,14 @@ const (
 	eventChunkSize = 32 << 10
 )
 
-// events is an export.Sink that writes NDJSON or server-sent events.
-type events struct {
+// eventWriter is an export.Sink that writes NDJSON or server-sent events.
+type eventWriter struct {
 	out *bufio.Writer // errors are sticky, so only an event's last write is checked
 	to  *deadlineWriter
 	sse bool
 }
 
-func beginEvents(w http.ResponseWriter, sse bool) *events {
+func beginEvents(w http.ResponseWriter, sse bool) *eventWriter {
 	kind := ndjson
 	if sse {
 		kind = eventStream
@@ -40,11 +40,11 @@ func beginEvents(w http.ResponseWriter, sse bool) *events {
 	h.Set("X-Accel-Buffering", "no") // disable nginx buffering
 	to := &deadlineWriter{w: w, control: http.NewResponseController(w)}
 	_ = to.control.SetReadDeadline(time.Time{}) // supported by all our connections
-	return &events{out: bufio.NewWriterSize(to, eventChunkSize), to: to, sse: sse}
+	return &eventWriter{out: bufio.NewWriterSize(to, eventChunkSize), to: to, sse: sse}
 }
 
 // begin writes the fields common to all events.
-func (e *events) begin(name string, at export.Cursor) {
+func (e *eventWriter) begin(name string, at export.Cursor) {
 	if e.sse {
 		fmt.Fprintf(e.out, "id: %s\nevent: %s\ndata: ", at, name)
 	}
@@ -53,7 +53,7 @@ func (e *events) begin(name string, at export.Cursor) {
 
 // finish writes the remaining text of an event and, for server-sent events, the blank line that
 // ends it.
-func (e *events) finish(last string) error {
+func (e *eventWriter) finish(last string) error {
 	if e.sse {
 		last += "\n"
 	}
@@ -61,7 +61,7 @@ func (e *events) finish(last string) error {
 	return err
 }
 
-func (e *events) Change(c *export.Change) error {
+func (e *eventWriter) Change(c *export.Change) error {
 	e.begin("change", c.Cursor)
 	fmt.Fprintf(e.out, `,"time":%d,"db":%d,"type":"%s","cause":"%s","more":%t`, c.Time, c.DB, c.Type, c.Cause, c.More)
 	e.writeList("keys", "key_encoding", c.Keys)
@@ -72,7 +72,7 @@ func (e *events) Change(c *export.Change) error {
 }
 
 // writeList writes a JSON array of strings. If any element is not UTF-8, all are base64-encoded.
-func (e *events) writeList(name, encoding string, list [][]byte) {
+func (e *eventWriter) writeList(name, encoding string, list [][]byte) {
 	binary := slices.ContainsFunc(list, func(word []byte) bool { return !utf8.Valid(word) })
 	write := func(part []byte) bool {
 		_, err := e.out.Write(part)
@@ -100,7 +100,7 @@ func (e *events) writeList(name, encoding string, list [][]byte) {
 	}
 }
 
-func (e *events) Progress(at export.Cursor, idle bool) error {
+func (e *eventWriter) Progress(at export.Cursor, idle bool) error {
 	if idle && e.sse {
 		return e.finish(": up to date\n")
 	}
@@ -108,7 +108,7 @@ func (e *events) Progress(at export.Cursor, idle bool) error {
 	return e.finish("}\n")
 }
 
-func (e *events) Flush() error {
+func (e *eventWriter) Flush() error {
 	if err := e.out.Flush(); err != nil {
 		return err
 	}
@@ -116,10 +116,10 @@ func (e *events) Flush() error {
 	return e.to.control.Flush()
 }
 
-func (e *events) Interrupt() { e.to.interrupt() }
+func (e *eventWriter) Interrupt() { e.to.interrupt() }
 
 // end writes the final event, best effort.
-func (e *events) end(why endJSON) {
+func (e *eventWriter) end(why endJSON) {
 	if e.sse {
 		e.out.WriteString("event: end\ndata: ")
 	}

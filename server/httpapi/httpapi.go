@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/events"
 )
 
 // Executor runs a command on behalf of a user. It is safe for concurrent use. Canceling ctx aborts
@@ -47,13 +48,14 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Secure is required.
+// Options configures a Server. Every field except Events and Secure is required.
 type Options struct {
 	Executor Executor
 	Cluster  Cluster
 	Backups  *backup.Source
 	// Diagnose judges the cluster, for GET /status.
 	Diagnose func() diagnosis.Report
+	Events   *events.Timeline
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
 	// Denies reports whether protected mode rejects the client with the given host:port address.

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+
+	"github.com/raftkv/raftkv/server/events"
 )
 
 // jsonErrorConn converts net/http's own error responses to JSON. net/http answers a malformed
@@ -24,7 +26,7 @@ type connKey struct{}
 
 // withConn is the http.Server's ConnContext hook.
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
+	return context.WithValue(events.WithAddress(ctx, c.RemoteAddr().String()), connKey{}, c)
 }
 
 // enterHandler marks the request's connection as being in a handler.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/events"
 )
 
 // maxMemberRequestBytes limits the body size of membership requests.
@@ -31,7 +32,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
 	defer cancel()
-	if err := s.Cluster.Join(ctx, in); err != nil {
+	if err := s.changeMember(ctx, r, in.ID, func() error { return s.Cluster.Join(ctx, in) }); err != nil {
 		s.writeMemberError(w, err)
 		return
 	}
@@ -119,7 +120,7 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	if force {
 		leave = s.Cluster.ForceLeave
 	}
-	if err := leave(ctx, id); err != nil {
+	if err := s.changeMember(ctx, r, id, func() error { return leave(ctx, id) }); err != nil {
 		var refused *api.RefusedError
 		if errors.As(err, &refused) && id != "" && !s.isMember(id) {
 			writeError(w, http.StatusNotFound, refused.Reason)
@@ -131,6 +132,11 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, struct {
 		Left bool `json:"left"`
 	}{true})
+}
+
+// changeMember runs a membership change and attributes it to the request's client.
+func (s *Server) changeMember(ctx context.Context, r *http.Request, id string, change func() error) error {
+	return s.Events.ChangeMember(ctx, events.Claim{Subject: id, User: userOf(r), Address: r.RemoteAddr}, change)
 }
 
 // isMember reports whether id is a member, according to local state.

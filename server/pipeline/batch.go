@@ -44,6 +44,7 @@ type Batch struct {
 	scriptReads bool         // some item runs a read-only script
 	userTable   *users.Table // the user table that authorized the first data command
 	lastWrite   uint64
+	flushBefore uint64 // Events.LastFlush before the batch ran
 
 	// The state of the Flush in progress.
 	flushing  bool // prevents reentry from a session command inside EXEC
@@ -122,7 +123,7 @@ func (b *Batch) Flush() {
 	b.flushing = true
 	defer func() { b.flushing = false }()
 	b.start = b.cfg.Now()
-	b.Waiter.Waited = 0
+	b.Waiter.Waited, b.flushBefore = 0, b.cfg.Events.LastFlush()
 	b.run()
 	if !b.Parked() {
 		b.finish()
@@ -247,6 +248,7 @@ func (b *Batch) finish() {
 	total := b.cfg.Now().Sub(b.start) - b.Waiter.Waited
 	b.record(b.items, b.dataCount, total, b.recordStages(total))
 	b.stamps = stamps{}
+	b.attributeFlushes()
 	if b.cfg.Monitors.Active() {
 		b.feedMonitors(b.items)
 	}

@@ -92,6 +92,9 @@ func (b *Batch) forward(it *item) {
 	var reply []byte
 	b.waitBetweenReplies(func() {
 		reply, err = b.cfg.Log.Forward(b.Session.Context(), api.Caller{DB: it.db, Proto: it.proto}, args)
+		if err == nil {
+			b.awaitFlushes(it)
+		}
 	})
 	b.barrier = sharedBarrier{}    // later reads must see this write
 	if t := b.Tracker; t.scripts { // only the leader knows which keys the script read

@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/auth"
@@ -98,6 +99,7 @@ type Config struct {
 	Recorder   *cmdstats.Recorder
 	Monitors   *monitor.Hub
 	HotKeys    *topkeys.Hot
+	Events     *events.Timeline // may be nil
 	Logger     *slog.Logger
 	Now        func() time.Time
 	// ScriptReads is a semaphore for reads that run a script. The next log entry waits for every

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/auth"
@@ -71,6 +72,7 @@ type Shared struct {
 	Evictor  *eviction.Evictor
 	Stats    *stats.Stats
 	Slowlog  *slowlog.Log
+	Events   *events.Timeline // may be nil
 	Latency  *latency.Monitor
 	Log      *slog.Logger
 	Now      func() time.Time
@@ -140,6 +142,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
+		Events: sh.Events,
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)

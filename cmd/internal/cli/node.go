@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/service"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/metrics"
@@ -50,6 +51,7 @@ type process struct {
 	ports           listeners
 	certs           certStores
 	backups         backups
+	events          *events.Timeline
 	serving         sync.WaitGroup
 	failed          chan error    // receives the first listener failure
 	stop            chan struct{} // closed by SHUTDOWN
@@ -134,7 +136,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.certs.open(p.cfg, p.log); err != nil {
 		return err
 	}
-	if err := p.backups.open(p.cfg); err != nil {
+	if err := p.backups.open(p.cfg, p.machine); err != nil {
 		return err
 	}
 	defer func() {
@@ -160,6 +162,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.logUnusedDirectives()
 	p.writePIDFile()
 	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
+		p.startEvents(ctx)
 		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
@@ -297,6 +300,7 @@ func (p *process) shutdownGracefully() error {
 	})
 	drained.Wait()
 	p.serving.Wait()
+	p.backups.archiver.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	return p.node.Stop(ctx)

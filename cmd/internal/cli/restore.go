@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
+	"github.com/raftkv/raftkv/cmd/internal/pitr"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -33,6 +34,8 @@ type restorer struct {
 	name string // file name for messages
 	in   io.Reader
 	size int64
+	// fromArchive is set if in comes from package pitr, which describes the origin itself.
+	fromArchive bool
 
 	mu     sync.Mutex
 	origin backup.Origin // guarded by mu
@@ -40,7 +43,7 @@ type restorer struct {
 	err    error         // first error from reading or applying extras; guarded by mu
 }
 
-// runRestore loads an RDB file into a new or running cluster.
+// runRestore loads an RDB file, or a state from the archive, into a new or running cluster.
 func runRestore(args []string, env environment) error {
 	cfg, done, err := config.ParseRestore(args, env.stdout)
 	if err != nil || done {
@@ -56,6 +59,9 @@ func runRestore(args []string, env environment) error {
 	ctx, stop := signalContext()
 	defer stop()
 	context.AfterFunc(ctx, stop) // let a second signal kill the process if a read is blocked
+	if cfg.List {
+		return pitr.List(ctx, cfg, env.stdout)
+	}
 	in, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -68,7 +74,11 @@ func runRestore(args []string, env environment) error {
 }
 
 func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
-	if r.name = r.cfg.File; r.name == "-" {
+	if r.name = r.cfg.File; pitr.IsArchive(ctx, r.cfg) {
+		r.fromArchive = true
+		return pitr.Open(ctx, r.cfg, r.env.stdout, r.env.stderr)
+	}
+	if r.name == "-" {
 		if r.name = "standard input"; progress.IsTerminal(os.Stdin) {
 			return nil, config.Usagef("refusing to read a backup from a terminal: specify a file or redirect the input")
 		}
@@ -95,7 +105,7 @@ func (r *restorer) printf(format string, args ...any) {
 }
 
 func (r *restorer) printOrigin() {
-	if r.origin.Cluster != "" {
+	if r.origin.Cluster != "" && !r.fromArchive {
 		r.printf("The backup is from cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
 	}
 }

@@ -3,15 +3,21 @@ package cli
 import (
 	"context"
 	"io"
+	"strings"
 	"sync/atomic"
+	"time"
 
+	"github.com/raftkv/raftkv/cluster"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/archive"
+	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/events"
 )
 
 // backups holds a node's backup components.
@@ -19,7 +25,16 @@ type backups struct {
 	source   *backup.Source
 	store    store.Store      // nil without --backup-to
 	schedule *backup.Schedule // nil without --backup-to
+
+	// These are nil unless changes are archived.
+	archive  store.Store
+	tail     *archiver.Tail
+	archiver *archiver.Archiver
 }
+
+// archiveHeadroom is the disk space that the archive leaves for the Raft log and snapshots, in
+// addition to minFreeSpace and twice the size of the data.
+const archiveHeadroom = 128 << 20
 
 // minFreeSpace returns the disk space that a backup must leave free. It exceeds --disk-reserve, so
 // that the log can grow during the backup without the node refusing writes.
@@ -27,18 +42,40 @@ func minFreeSpace(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg
 
 // open validates the backup settings. It does not contact the store, because a node must start even
 // if the store is unreachable.
-func (b *backups) open(cfg *config.Config) error {
+func (b *backups) open(cfg *config.Config, m *fsm.Machine) (err error) {
 	switch {
 	case store.IsS3(cfg.BackupTo):
-		s3, err := store.NewS3(cfg.BackupTo, cfg.S3Endpoint)
+		if b.store, err = store.NewS3(cfg.BackupTo, cfg.S3Endpoint); err == nil {
+			b.archive, err = store.NewS3(strings.TrimRight(cfg.BackupTo, "/")+"/"+archive.Subdirectory, cfg.S3Endpoint)
+		}
 		if err != nil {
 			return config.Usagef("--backup-to: %v", err)
 		}
-		b.store = s3
 	case cfg.BackupTo != "":
-		b.store = store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
+		dir := store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
+		b.store = dir
+		dir.Path, dir.Headroom = dir.Location(archive.Subdirectory), func() int64 { return archiveHeadroom + 2*m.Bytes() }
+		b.archive = dir
+	}
+	if b.store != nil && cfg.BackupArchive != "no" {
+		b.tail = archiver.NewTail(m)
 	}
 	return nil
+}
+
+// tap returns the value of cluster.Config.Tap.
+func (b *backups) tap() cluster.LogTap {
+	if b.tail == nil {
+		return nil
+	}
+	return b.tail
+}
+
+// startEvents creates the node's timeline. It must be called before the node replays its log.
+func (p *process) startEvents(ctx context.Context) {
+	p.events = events.New(events.Node{ID: p.cfg.NodeID, Machine: p.machine, Barrier: p.node.FollowerBarrier})
+	go p.events.Run(ctx, p.log)
+	go p.events.WatchElections(ctx, p.node)
 }
 
 // initBackups creates the backup source and schedule. It must be called after openNode, which locks
@@ -57,9 +94,16 @@ func (p *process) initBackups() {
 	_ = store.Dir{Path: p.cfg.DataDir}.Remove(context.Background(), commands.DumpFile+store.Unfinished)
 	if b.store != nil {
 		b.schedule = &backup.Schedule{
-			Source: b.source, Store: b.store, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep,
-			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log,
+			Source: b.source, Store: b.store, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep, KeepFor: time.Duration(p.cfg.BackupKeepFor),
+			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,
 		}
+	}
+	if b.tail != nil {
+		b.archiver = archiver.Start(archiver.Config{
+			Tail: b.tail, Source: b.source, Store: b.archive, Every: p.cfg.BackupEvery, KeepFor: time.Duration(p.cfg.BackupKeepFor),
+			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,
+		})
+		p.metrics.Register(b.archiver.Collect)
 	}
 }
 

@@ -36,7 +36,7 @@ func (p *process) openNode() (err error) {
 		DiskReserve: int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
 		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken),
-		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
+		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, Tap: p.backups.tap(), OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
 	var netErr *net.OpError
 	if errors.Is(err, syscall.EADDRINUSE) || errors.As(err, &netErr) {
@@ -58,17 +58,19 @@ func (p *process) newServers() {
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
 		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
+		Events: p.events,
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
 			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
-			Backups: p.backups.source, Schedule: p.backups.schedule, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
+			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)
 	p.registerMetrics()
 	local := p.server.NewLocal()
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
+		Events: p.events,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,

@@ -2,7 +2,9 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,10 +13,33 @@ import (
 
 // Backups holds a node's settings for scheduled backups.
 type Backups struct {
-	BackupTo    string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Directory or s3://BUCKET/PATH for scheduled backups. Nodes that share a location coordinate to make one backup per interval."`
-	BackupEvery time.Duration `group:"backups" default:"1h" help:"Interval between scheduled backups, aligned to the clock: 1h runs on the hour, 24h at midnight UTC."`
-	BackupKeep  int           `group:"backups" default:"24" help:"Number of scheduled backups to keep; 0 keeps all."`
+	BackupTo      string        `group:"backups" placeholder:"PLACE" type:"plain" help:"Directory or s3://BUCKET/PATH for scheduled backups and the archive of changes. Nodes that share a location coordinate to write each only once."`
+	BackupEvery   time.Duration `group:"backups" default:"1h" help:"Interval between scheduled backups, aligned to the clock: 1h runs on the hour, 24h at midnight UTC."`
+	BackupKeep    int           `group:"backups" default:"24" help:"Number of scheduled backups to keep; 0 keeps all."`
+	BackupKeepFor Age           `group:"backups" default:"24h" placeholder:"DURATION" help:"How far back the archive can restore any moment, such as 36h or 7d; 0 keeps everything. For as long, backups are not displaced by much smaller ones."`
+	BackupArchive string        `group:"backups" default:"yes" enum:"yes,no" help:"Archive every change to --backup-to, for point-in-time recovery: yes or no."`
 	S3
+}
+
+// Age is a duration that is not negative and may start with a number of days, as in 7d or 1d12h.
+type Age time.Duration
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *Age) UnmarshalText(text []byte) error {
+	days, rest, hasDays := strings.Cut(string(text), "d")
+	if !hasDays {
+		days, rest = "0", days
+	} else if rest == "" {
+		rest = "0"
+	}
+	n, daysErr := strconv.ParseUint(days, 10, 16)
+	d, err := time.ParseDuration(rest)
+	total := d + time.Duration(n)*24*time.Hour
+	if daysErr != nil || err != nil || d < 0 || total < 0 {
+		return fmt.Errorf("%q is not a duration such as 90m, 36h or 7d", text)
+	}
+	*a = Age(total)
+	return nil
 }
 
 // S3 holds the settings for s3:// locations.
@@ -37,6 +62,8 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 	switch {
 	case b.BackupTo == "" && (isSet(ctx, "backup-every") || isSet(ctx, "backup-keep")):
 		return Usagef("--backup-every and --backup-keep need --backup-to")
+	case b.BackupTo == "" && isSet(ctx, "backup-keep-for"):
+		return Usagef("--backup-keep-for needs --backup-to")
 	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
 		return Usagef("--backup-every must be a whole number of seconds and at least 1s, not %s", b.BackupEvery)
 	case b.BackupKeep < 0:
@@ -81,24 +108,27 @@ func (s S3) checkFile(file string) error {
 
 // Restore is the configuration of raftkv restore.
 type Restore struct {
-	File     string `arg:"" type:"plain" help:"The RDB file, s3://BUCKET/NAME, or - for standard input."`
+	File     string `arg:"" type:"plain" help:"The RDB file, the directory given to --backup-to, either as s3://BUCKET/PATH, or - for standard input."`
 	NodeID   string `group:"node" placeholder:"ID" help:"Restore into a new cluster whose first node has this ID."`
 	DataDir  string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of the new node. It must be empty (default: ./data/NODE-ID)."`
 	LogStore string `group:"node" placeholder:"KIND" help:"Log format of the new node: segments (the default) or bolt. It must match the node's --log-store."`
 	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into a running cluster through this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password can also be set in REDISCLI_AUTH."`
 	ClientTLS
 
-	Flush     bool   `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
-	Replace   bool   `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
-	DB        *int   `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
-	Prefix    string `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
-	DryRun    bool   `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. Needs no cluster."`
-	AllowLoss bool   `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup."`
+	Until     *string `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a FLUSHALL, FLUSHDB or SWAPDB, the restore stops just before that command."`
+	List      bool    `group:"backups" help:"List the archive's restorable ranges and destructive commands, and exit."`
+	Cluster   string  `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
+	Flush     bool    `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
+	Replace   bool    `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
+	DB        *int    `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
+	Prefix    string  `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
+	DryRun    bool    `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. Needs no cluster."`
+	AllowLoss bool    `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
-const restoreDescription = "Restores a backup, or any RDB file from Redis or Valkey. With --node-id it creates the data directory of a new cluster's first node, " +
+const restoreDescription = "Restores a backup, any RDB file from Redis or Valkey, or any moment in the archive that --backup-to keeps. With --node-id it creates the data directory of a new cluster's first node, " +
 	"including users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
 
 // ParseRestore parses the arguments of raftkv restore. Its results are as for Parse.
@@ -111,8 +141,15 @@ func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err erro
 	return r, done, err
 }
 
+// NeedsArchive reports whether a flag was given that applies only to an archive.
+func (r *Restore) NeedsArchive() bool { return r.Until != nil || r.List || r.Cluster != "" }
+
 func (r *Restore) check() error {
 	switch {
+	case r.List && *r != Restore{File: r.File, List: true, Cluster: r.Cluster, S3: r.S3}:
+		return Usagef("--list restores nothing, so it can be combined only with --cluster and --s3-endpoint")
+	case r.List:
+		return nil
 	case r.Node != "" && (r.NodeID != "" || r.DataDir != "" || r.LogStore != ""):
 		return Usagef("--node (for a running cluster) cannot be combined with --node-id, --data-dir or --log-store (for a new cluster)")
 	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
@@ -28,6 +29,8 @@ type Dir struct {
 	// Reserve is the number of bytes that must stay free on the disk. Writes that would use them
 	// fail.
 	Reserve int64
+	// Headroom, if set, returns further bytes that must stay free.
+	Headroom func() int64
 }
 
 // Location implements Store.
@@ -36,10 +39,16 @@ func (d Dir) Location(name string) string { return filepath.Join(d.Path, name) }
 // Create implements Store. If another writer has an unfinished file of the same name, Create
 // replaces that file and the other writer's Commit fails.
 func (d Dir) Create(_ context.Context, name string, _ int64) (File, error) {
-	return uring.Isolated(func() (File, error) { return d.create(name) })
+	return uring.Isolated(func() (File, error) {
+		f, err := d.create(name)
+		if err != nil {
+			return nil, err
+		}
+		return f, nil
+	})
 }
 
-func (d Dir) create(name string) (File, error) {
+func (d Dir) create(name string) (*dirFile, error) {
 	if d.AutoCreate {
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return nil, err
@@ -56,9 +65,52 @@ func (d Dir) create(name string) (File, error) {
 	return &dirFile{dir: d, file: f, path: path}, nil
 }
 
-// Open implements Store. It does not need uring.Isolate, because only raftkv restore reads backups,
-// and that command has no Raft log open.
-func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
+// Put implements Store.
+func (d Dir) Put(_ context.Context, name string, content []byte) (err error) {
+	uring.Isolate(func() { err = d.put(name, content) })
+	return err
+}
+
+func (d Dir) put(name string, content []byte) error {
+	f, err := d.create(name)
+	if err != nil {
+		return err
+	}
+	defer f.abort()
+	if err := d.checkSpace(int64(len(content))); err != nil {
+		return err
+	}
+	f.untilSync = syncBytes
+	for part := range slices.Chunk(content, syncBytes) {
+		if _, err := f.write(part); err != nil {
+			return err
+		}
+	}
+	return f.commit()
+}
+
+// Open implements Store. The file is an io.Seeker.
+func (d Dir) Open(_ context.Context, name string) (in io.ReadCloser, size int64, err error) {
+	uring.Isolate(func() { in, size, err = d.open(name) })
+	return in, size, err
+}
+
+type isolatedFile struct{ file *os.File }
+
+func (f isolatedFile) Read(b []byte) (int, error) {
+	return uring.Isolated(func() (int, error) { return f.file.Read(b) })
+}
+
+func (f isolatedFile) Seek(offset int64, whence int) (int64, error) {
+	return f.file.Seek(offset, whence)
+}
+
+func (f isolatedFile) Close() (err error) {
+	uring.Isolate(func() { err = f.file.Close() })
+	return err
+}
+
+func (d Dir) open(name string) (io.ReadCloser, int64, error) {
 	f, err := os.Open(d.Location(name))
 	if err != nil {
 		return nil, 0, err
@@ -71,7 +123,7 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) 
 		f.Close()
 		return nil, 0, err
 	}
-	return f, info.Size(), nil
+	return isolatedFile{f}, info.Size(), nil
 }
 
 // List implements Store. It returns only regular files.
@@ -130,6 +182,9 @@ func (f *dirFile) write(b []byte) (int, error) {
 func (d Dir) checkSpace(bytes int64) error {
 	if d.Reserve == 0 {
 		return nil
+	}
+	if d.Headroom != nil {
+		d.Reserve += d.Headroom()
 	}
 	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Reserve { // if statfs fails, let the write report the problem
 		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Reserve)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -114,9 +115,20 @@ func (s *S3) Create(ctx context.Context, name string, size int64) (File, error) 
 	return f, nil
 }
 
+// Put implements Store with a single request.
+func (s *S3) Put(ctx context.Context, name string, content []byte) error {
+	return s.request(ctx, name, func(ctx context.Context) error {
+		_, err := s.client.PutObject(ctx, s.bucket, s.path+name, bytes.NewReader(content), int64(len(content)), checksum(content), "", minio.PutObjectOptions{DisableContentSha256: true})
+		return err
+	})
+}
+
 // Open implements Store.
 func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.path+name, minio.GetObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		err = fs.ErrNotExist
+	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("%s: %w", s.Location(name), err)
 	}

@@ -16,7 +16,9 @@ type Store interface {
 	// Create starts a file of approximately size bytes. List shows it immediately, with the
 	// Unfinished suffix. An existing file of the same name remains until Commit.
 	Create(ctx context.Context, name string, size int64) (File, error)
-	// Open returns a file and its size.
+	// Put atomically and durably creates or replaces a small file.
+	Put(ctx context.Context, name string, content []byte) error
+	// Open returns a file and its size. If there is no such file, the error wraps fs.ErrNotExist.
 	Open(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	// List returns the names that start with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)

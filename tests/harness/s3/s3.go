@@ -21,6 +21,8 @@ type Server struct {
 	URL string
 	// RefuseParts makes the server reject the parts of multipart uploads.
 	RefuseParts atomic.Bool
+	// RefuseAll makes the server reject every request.
+	RefuseAll atomic.Bool
 
 	tb      testing.TB
 	handler http.Handler
@@ -36,7 +38,7 @@ func Start(tb testing.TB) *Server {
 	}
 	s := &Server{tb: tb, handler: gofakes3.New(backend).Server()}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.RefuseParts.Load() && r.URL.Query().Has("partNumber") {
+		if s.RefuseAll.Load() || s.RefuseParts.Load() && r.URL.Query().Has("partNumber") {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}

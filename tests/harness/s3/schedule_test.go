@@ -24,11 +24,11 @@ func TestScheduledBackups(t *testing.T) {
 	const place = "s3://" + Bucket + "/kv"
 	bucket, err := store.NewS3(place, server.URL)
 	proc.Must(t, err)
-	c := proc.StartCluster(t, 3, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "2")
+	c := proc.StartCluster(t, 3, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "2", "--backup-keep-for", "1s")
 	finished := func() []string {
 		names, err := bucket.List(ctx, "")
 		proc.Must(t, err)
-		return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, store.Unfinished) })
+		return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".rdb") })
 	}
 	awaitTwoWith := func(value string) {
 		t.Helper()

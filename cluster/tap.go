@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// A LogTap receives the committed entries that have commands, in order, after they are applied. Its
+// methods must not block.
+type LogTap interface {
+	// Append receives an entry. data encodes b and is immutable; b is valid only during the call.
+	Append(at fsm.Position, b *entry.Batch, data []byte)
+	// Skip reports that the next entry follows index. now is the wall-clock time at index in Unix
+	// milliseconds, or 0 if it is unknown.
+	Skip(index uint64, now int64)
+}
+
+// backfillTap passes the tap the trailing entries that the startup snapshot covers. They are not
+// replayed, but the previous process may have exited before its tap had finished with them.
+func backfillTap(tap LogTap, logs raft.LogStore, snapshotIndex uint64) {
+	first, err := logs.FirstIndex()
+	if tap == nil || err != nil || first == 0 || first > snapshotIndex {
+		return
+	}
+	first = max(first, snapshotIndex-min(snapshotIndex, replica.TrailingLogs))
+	tap.Skip(first-1, 0)
+	var decoder entry.Decoder
+	for index := first; index <= snapshotIndex; index++ {
+		var l raft.Log
+		if logs.GetLog(index, &l) != nil {
+			return // restoring the snapshot skips the rest
+		}
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		b, err := decoder.Decode(l.Data)
+		if err != nil {
+			return
+		}
+		tap.Append(fsm.Position{Index: l.Index, Term: l.Term}, b, l.Data)
+	}
+}

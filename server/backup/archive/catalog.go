@@ -1,0 +1,209 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/server/backup/store"
+)
+
+const (
+	headSuffix     = ".head"
+	nameTimeLayout = "20060102T150405.000Z"
+)
+
+// File is what the name of a base or segment says about it.
+type File struct {
+	Cluster string
+	Base    bool
+	After   uint64 // segments only; see Segment
+	Last    Point  // without its ID
+	Marked  bool   // the segment has Marks
+}
+
+// Name returns the file's name.
+func (f File) Name() string {
+	last := fmt.Sprintf("%012d-%s", f.Last.Index, time.UnixMilli(f.Last.Time).UTC().Format(nameTimeLayout))
+	switch {
+	case f.Base:
+		return f.Cluster + ".base-" + last
+	case f.Marked:
+		last += "-flush"
+	}
+	return segmentPrefix(f.Cluster, f.After) + last
+}
+
+func segmentPrefix(cluster string, after uint64) string {
+	return fmt.Sprintf("%s.log-%012d-", cluster, after)
+}
+
+var namePattern = regexp.MustCompile(`^([0-9a-f-]{1,36})\.(?:base|log-(\d+))-(\d+)-(\d{8}T\d{6}\.\d{3}Z)(-flush)?$`)
+
+// parseName is the inverse of File.Name.
+func parseName(name string) (f File, ok bool) {
+	m := namePattern.FindStringSubmatch(name)
+	if m == nil {
+		return f, false
+	}
+	f = File{Cluster: m[1], Base: m[2] == "", Marked: m[5] != ""}
+	f.After, _ = strconv.ParseUint(m[2], 10, 64)
+	f.Last.Index, _ = strconv.ParseUint(m[3], 10, 64)
+	t, _ := time.Parse(nameTimeLayout, m[4])
+	f.Last.Time = t.UnixMilli()
+	return f, f.After < f.Last.Index && f.Name() == name // the comparison also catches the errors above
+}
+
+// Next returns the end of the longest segment that starts exactly after the given index.
+func Next(ctx context.Context, s store.Store, cluster string, after uint64) (last Point, ok bool, err error) {
+	names, err := s.List(ctx, segmentPrefix(cluster, after))
+	for _, name := range names {
+		if f, valid := parseName(name); valid && f.Last.Index > last.Index {
+			last, ok = f.Last, true
+		}
+	}
+	return last, ok, err
+}
+
+// Catalog lists one cluster's files.
+type Catalog struct {
+	Store    store.Store
+	Cluster  string
+	Bases    []File // by index
+	Segments []File // by After; they may overlap
+
+	unfinished []File
+}
+
+// List returns the catalogs of the clusters whose ID starts with prefix, sorted by ID. It reads no
+// files, and ignores names that are not part of an archive.
+func List(ctx context.Context, s store.Store, prefix string) ([]*Catalog, error) {
+	names, err := s.List(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	byID := make(map[string]*Catalog)
+	for _, name := range names {
+		name, unfinished := strings.CutSuffix(name, store.Unfinished)
+		f, ok := parseName(name)
+		if !ok {
+			continue
+		}
+		c := byID[f.Cluster]
+		if c == nil {
+			c = &Catalog{Store: s, Cluster: f.Cluster}
+			byID[f.Cluster] = c
+		}
+		switch {
+		case unfinished:
+			c.unfinished = append(c.unfinished, f)
+		case f.Base:
+			c.Bases = append(c.Bases, f)
+		default:
+			c.Segments = append(c.Segments, f)
+		}
+	}
+	for _, c := range byID {
+		slices.SortFunc(c.Bases, func(a, b File) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
+		slices.SortFunc(c.Segments, func(a, b File) int { return cmp.Compare(a.After, b.After) })
+	}
+	return slices.SortedFunc(maps.Values(byID), func(a, b *Catalog) int { return cmp.Compare(a.Cluster, b.Cluster) }), nil
+}
+
+// Range is a part of the cluster's history in which every state can be restored, if the files are
+// intact.
+type Range struct {
+	From, To Point
+	Bases    []File // by index; not empty
+}
+
+// Ranges returns the restorable ranges, oldest first.
+func (c *Catalog) Ranges() (ranges []Range) {
+	rest := c.Segments
+	for _, b := range c.Bases {
+		if n := len(ranges); n == 0 || b.Last.Index > ranges[n-1].To.Index {
+			ranges = append(ranges, Range{From: b.Last, To: b.Last})
+		}
+		r := &ranges[len(ranges)-1]
+		r.Bases = append(r.Bases, b)
+		for ; len(rest) > 0 && rest[0].After <= r.To.Index; rest = rest[1:] {
+			if rest[0].Last.Index > r.To.Index {
+				r.To = rest[0].Last
+			}
+		}
+	}
+	return ranges
+}
+
+// End returns the newest point that the archive is known to have reached, restorable or not. The
+// head reveals that the last segments are missing. It is only a hint, so End works without it.
+func (c *Catalog) End(ctx context.Context) (end Point) {
+	for _, f := range slices.Concat(c.Bases, c.Segments) {
+		if f.Last.Index > end.Index {
+			end = f.Last
+		}
+	}
+	// A running cluster may have moved the head since the listing.
+	if h, err := ReadHead(ctx, c.Store, c.Cluster); err == nil && h.Last.Index > end.Index {
+		if _, grown, _ := Next(ctx, c.Store, c.Cluster, end.Index); !grown {
+			return h.Last
+		}
+	}
+	return end
+}
+
+// Marks returns the destructive commands, oldest first. It reads only the segments that have any,
+// and continues past unreadable segments.
+func (c *Catalog) Marks(ctx context.Context) (marks []Mark, err error) {
+	seen := uint64(0)
+	marked := slices.DeleteFunc(slices.Clone(c.Segments), func(f File) bool { return !f.Marked })
+	for s, readErr := range readAhead(ctx, c.Store, marked) {
+		if readErr != nil {
+			err = cmp.Or(err, readErr)
+			continue
+		}
+		for _, m := range s.Marks {
+			if m.Index > seen {
+				marks = append(marks, m)
+			}
+		}
+		seen = max(seen, s.File().Last.Index)
+	}
+	return marks, err
+}
+
+// Prune removes the files that are not needed to restore any moment since cutoff, and unfinished
+// files that have been superseded. Bases go first, so an interrupted Prune leaves no base without
+// its segments. The Catalog is stale afterwards.
+func (c *Catalog) Prune(ctx context.Context, cutoff time.Time) error {
+	var keep, newestBase, newestSegment uint64
+	for _, b := range c.Bases {
+		if newestBase = b.Last.Index; b.Last.Time <= cutoff.UnixMilli() {
+			keep = newestBase
+		}
+	}
+	for _, f := range slices.Concat(c.Bases, c.Segments) {
+		if f.Last.Index < keep || f.Last.Index == keep && !f.Base {
+			if err := c.Store.Remove(ctx, f.Name()); err != nil {
+				return err
+			}
+		}
+		if !f.Base {
+			newestSegment = max(newestSegment, f.Last.Index)
+		}
+	}
+	var errs []error
+	for _, f := range c.unfinished {
+		if f.Last.Index <= newestBase || !f.Base && f.Last.Index <= newestSegment {
+			errs = append(errs, c.Store.Remove(ctx, f.Name()+store.Unfinished))
+		}
+	}
+	return errors.Join(errs...)
+}

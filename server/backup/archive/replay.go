@@ -1,0 +1,243 @@
+package archive
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/server/backup/store"
+)
+
+// readAheadFiles is the number of segments that are read at once, to hide the latency of S3.
+const readAheadFiles = 8
+
+// Result is a restored state.
+type Result struct {
+	Machine *fsm.Machine
+	Base    Point // where the replay started
+	At      Point // the last entry that was applied, perhaps only in part
+	// Excluded is the destructive command before which the replay stopped, and Included is the last
+	// that it applied. Either may be nil.
+	Excluded, Included *Mark
+	// AtEnd reports that the archive has nothing after At.
+	AtEnd bool
+	// Skipped holds the errors of the unreadable files that other files made up for.
+	Skipped []error
+}
+
+// Replay returns the state at t. It verifies every file that it uses, and never returns a state
+// short of t, except for a time after the archive's end. progress receives the position from time to
+// time.
+func (c *Catalog) Replay(ctx context.Context, t Target, progress func(Point)) (*Result, error) {
+	span, err := c.resolve(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	r := &replay{store: c.Store, target: t, progress: progress}
+	if t.Index == 0 && !t.within(span.To) {
+		r.end = span.To.Index
+	}
+	for {
+		if err := r.load(ctx, span.Bases); err != nil {
+			return nil, err
+		}
+		switch err := r.run(ctx, slices.Clone(c.Segments)); err {
+		case nil:
+			r.AtEnd = r.At.Index == r.end
+			return &r.Result, nil
+		case errUnmarked:
+		default:
+			return nil, err
+		}
+	}
+}
+
+// errUnmarked means that the target entry ran a destructive command for which its segment has no
+// Mark. Result.Excluded now locates the command, and the replay must start over.
+var errUnmarked = errors.New("unmarked destructive command")
+
+type replay struct {
+	Result
+	store    store.Store
+	target   Target
+	end      uint64 // the archive's last index, if the target lies beyond it
+	progress func(Point)
+	decoder  entry.Decoder
+	flushes  []Mark // of the entry being applied
+	done     bool
+}
+
+// load restores the first readable base.
+func (r *replay) load(ctx context.Context, bases []File) error {
+	r.Result, r.done = Result{Excluded: r.Excluded}, false
+	for _, f := range bases {
+		r.progress(f.Last)
+		err := r.loadBase(ctx, f)
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		r.Skipped = append(r.Skipped, err)
+	}
+	return fmt.Errorf("no base snapshot can be loaded: %w", errors.Join(r.Skipped...))
+}
+
+func (r *replay) loadBase(ctx context.Context, f File) error {
+	file, _, err := r.store.Open(ctx, f.Name())
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	defer context.AfterFunc(ctx, func() { file.Close() })()
+	var b Base
+	in, m := bufio.NewReaderSize(file, 256<<10), fsm.New()
+	if err = readHeader(in, &b); err == nil {
+		switch err = m.Restore(in); {
+		case fsm.IsNewerVersion(err):
+			err = fmt.Errorf("%w: %w", ErrNewer, err)
+		case err != nil:
+			err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		case b.File() != f || m.ClusterID() != f.Cluster || m.Applied().Index != f.Last.Index:
+			err = errMisnamed
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.store.Location(f.Name()), err)
+	}
+	fsm.OnNotice(m, func(n *fsm.Notice) {
+		for _, f := range n.Flushes {
+			r.flushes = append(r.flushes, Mark{Point{Index: n.Index, Time: n.Time}, f.Text, f.Position})
+		}
+	})
+	r.Machine, r.Base, r.At = m, b.At, b.At
+	return nil
+}
+
+// run applies segments until it reaches the target. If a segment is unreadable, it looks for another
+// path.
+func (r *replay) run(ctx context.Context, segments []File) error {
+	var unreadable error
+	for !r.reached() {
+		files, read := path(segments, r.At.Index, r.target), 0
+		if len(files) == 0 {
+			return fmt.Errorf("%w; --until %d restores the state before it, as of %s", cmp.Or(unreadable, errors.New("a file is missing")), r.At.Index, FormatTime(r.At.Time))
+		}
+		for s, err := range readAhead(ctx, r.store, files) {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err != nil {
+				unreadable, r.Skipped = err, append(r.Skipped, err)
+				segments = slices.DeleteFunc(segments, func(f File) bool { return f == files[read] })
+				break
+			}
+			if err := r.applySegment(s); err != nil || r.reached() {
+				return err
+			}
+			read++
+		}
+	}
+	return nil
+}
+
+func (r *replay) reached() bool {
+	return r.done || r.target.within(r.At) || r.end != 0 && r.At.Index >= r.end
+}
+
+// applySegment applies the entries that follow r.At, up to the target.
+func (r *replay) applySegment(s *Segment) error {
+	defer func() { r.progress(r.At) }()
+	previous := s.After
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		if previous.Conflicts(r.At) {
+			return fmt.Errorf("%s continues a different history at index %d: two copies of this cluster wrote to the archive", r.store.Location(s.File().Name()), r.At.Index)
+		}
+		if previous = e.Point; e.Index <= r.At.Index {
+			continue
+		}
+		if r.done = !r.target.includes(e.Point); r.done {
+			return nil
+		}
+		if at := slices.IndexFunc(s.Marks, func(m Mark) bool { return m.Index == e.Index }); e.Index == r.target.Index && at >= 0 && r.Excluded == nil {
+			r.Excluded = &s.Marks[at]
+		}
+		if err := r.apply(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *replay) apply(e *Entry) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("log entry %d cannot be applied (%v); --until %d restores the state before it", e.Index, cause, r.At.Index)
+		}
+	}()
+	b, err := r.decoder.Decode(e.Data)
+	if err != nil {
+		return fmt.Errorf("log entry %d: %w", e.Index, err)
+	}
+	if e.Index == r.target.Index && r.Excluded != nil {
+		truncate(b, r.Excluded.Position)
+	}
+	r.flushes = nil
+	r.Machine.Apply(fsm.Position{Index: e.Index, Term: e.Term}, b, nil)
+	if r.At = e.Point; len(r.flushes) == 0 {
+		return nil
+	}
+	if e.Index == r.target.Index && r.Excluded == nil {
+		r.Excluded = &r.flushes[0]
+		return errUnmarked
+	}
+	r.Included = &r.flushes[len(r.flushes)-1]
+	return nil
+}
+
+// truncate keeps only the first n commands of b. It also keeps the eviction candidates, which come
+// last but serve the earlier commands.
+func truncate(b *entry.Batch, n int) {
+	kept := b.Proposals[:0]
+	for _, p := range b.Proposals {
+		if fsm.IsEviction(&p) {
+			kept, n = append(kept, p), max(n-1, 0)
+		} else if n > 0 {
+			p.Commands = p.Commands[:min(n, len(p.Commands))]
+			kept, n = append(kept, p), n-len(p.Commands)
+		}
+	}
+	b.Proposals = kept
+}
+
+// readAhead yields the given segments in order.
+func readAhead(ctx context.Context, s store.Store, files []File) iter.Seq2[*Segment, error] {
+	type result struct {
+		segment *Segment
+		err     error
+	}
+	return func(yield func(*Segment, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var queue []chan result
+		for i := range files {
+			for _, f := range files[i+len(queue) : min(i+readAheadFiles, len(files))] {
+				done := make(chan result, 1)
+				queue = append(queue, done)
+				go func() {
+					segment, err := readSegment(ctx, s, f)
+					done <- result{segment, err}
+				}()
+			}
+			r := <-queue[0]
+			if queue = queue[1:]; !yield(r.segment, r.err) {
+				return
+			}
+		}
+	}
+}

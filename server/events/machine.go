@@ -1,0 +1,94 @@
+package events
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// notice records an entry's destructive commands, and its changes to members and users. Entries
+// that are replayed after a restart appear in the timeline but are not logged again.
+func (t *Timeline) notice(n *fsm.Notice) {
+	record := func(kind Kind, subject, text string) {
+		e := Event{Kind: kind, Text: text, Index: n.Index, subject: subject}
+		if n.Time > 0 {
+			e.Time = time.UnixMilli(n.Time)
+		}
+		if n.Replayed {
+			t.Add(e)
+		} else {
+			t.record(e)
+		}
+	}
+	for _, f := range n.Flushes {
+		record(Destructive, Command(f.Args), f.Text)
+		t.lastFlush.Store(n.Index)
+	}
+	diffMembers(n.Before, n.After, func(id, text string) { record(Membership, id, text) })
+	diffUsers(n.Before.Users(), n.After.Users(), func(name, text string) { record(ACL, name, text) })
+}
+
+// Command returns the Claim.Subject of a command that is destructive, or whose script is. It is a
+// hash of the size and the start of the first arguments, so its cost is bounded.
+func Command(args [][]byte) string {
+	const maxArgs, maxBytes = 64, 1024
+	h := sha256.New()
+	for _, arg := range args[:min(len(args), maxArgs)] {
+		fmt.Fprintf(h, "%d:%s", len(arg), arg[:min(len(arg), maxBytes)])
+	}
+	return string(h.Sum(nil))
+}
+
+func diffMembers(before, after *system.State, report func(id, text string)) {
+	for _, m := range after.Members() {
+		role := ""
+		if m.Learner {
+			role = " as a learner"
+		}
+		switch old, existed := before.Member(m.ID); {
+		case !existed:
+			report(m.ID, fmt.Sprintf("%s added at %s%s", m.ID, m.Raft, role))
+		case old.Raft != m.Raft || old.Learner != m.Learner:
+			report(m.ID, fmt.Sprintf("%s is now at %s%s", m.ID, m.Raft, role))
+		}
+	}
+	for _, m := range before.Members() {
+		if _, exists := after.Member(m.ID); !exists {
+			report(m.ID, m.ID+" removed")
+		}
+	}
+}
+
+func diffUsers(before, after *system.Users, report func(name, text string)) {
+	if before == after || after == nil {
+		return
+	}
+	for _, u := range after.List {
+		if old, _ := before.Get(u.Name); old != u {
+			report(u.Name, "user "+u.Name+" set to "+redact(u.Rules))
+		}
+	}
+	if before == nil {
+		return
+	}
+	for _, u := range before.List {
+		if _, exists := after.Get(u.Name); !exists {
+			report(u.Name, "user "+u.Name+" deleted")
+		}
+	}
+}
+
+// redact returns stored ACL rules on one line, without passwords or their hashes.
+func redact(rules string) string {
+	list := strings.Split(rules, "\n")
+	for i, rule := range list {
+		if rule != "" && strings.IndexByte("#!><", rule[0]) >= 0 {
+			list[i] = rule[:1] + "(redacted)"
+		}
+	}
+	return strings.Join(list, " ")
+}
