@@ -154,7 +154,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if hasPeers {
 		s.shared.Clients.RandomizeIDs()
 	}
-	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 })
+	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 }, s.commands.PrepareSetting(s.shared))
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
 	m.OnUsers(s.shared.Users.Update)
 	started := time.Now()

@@ -19,6 +19,8 @@ type Service struct {
 	sh    *session.Shared
 	stuck func() bool
 
+	config configState
+
 	mu       sync.Mutex
 	activity map[string]Activity      // guarded by mu; each other member's last answer
 	relays   map[string]*monitorRelay // guarded by mu; by the node that has monitors
@@ -27,9 +29,11 @@ type Service struct {
 
 // New returns a Service that answers queries from now on. stuck reports whether a slow log entry
 // holds the state machine's lock.
-func New(sh *session.Shared, stuck func() bool) *Service {
+func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
 	s := &Service{sh: sh, stuck: stuck, activity: make(map[string]Activity), relays: make(map[string]*monitorRelay)}
+	s.config.prepare = prepare
 	for _, t := range []interface{ register(*Service) }{
+		checkConfigTopic, applyConfigTopic,
 		listTopic, killTopic, unblockTopic, pauseTopic, locateTopic, invalidateTopic,
 		channelsTopic, subscribersTopic, monitorTopic, monitorLinesTopic,
 		slowlogTopic, denialsTopic, connectionsTopic, activityTopic, resetTopic,

@@ -30,7 +30,7 @@ func declConfig() command {
 			run: run, Ordering: early,
 		}
 	}
-	set := sub("SET", "parameter value [parameter value ...]", "Changes settings atomically. Node settings last until restart; cluster-wide settings are persistent.", cmdConfigSet)
+	set := sub("SET", "parameter value [parameter value ...]", "Changes settings atomically. Cluster-wide settings are persistent. The others last until restart, and cover all nodes in standalone mode.", cmdConfigSet)
 	set.Differs = true
 	set.Early = false // setting requirepass writes to the Raft log, so it must stay in order
 	set.Tips = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
@@ -65,6 +65,7 @@ type parameter struct {
 	// If check is set too, it applies while the cluster version is below sharedFrom.
 	parseShared func(value string) (system.Value, error)
 	sharedFrom  uint64
+	fixed       bool // check accepts only this node's current value, or nothing
 }
 
 // intParameter declares a mutable integer setting.
@@ -117,7 +118,7 @@ func constParameter(name, value string) parameter {
 // startupOnly declares a setting that is mutable in Redis but needs a restart here. Setting it to
 // its current value succeeds.
 func startupOnly(name, flag string, get func(s caller) string) parameter {
-	return parameter{name: name, get: get, check: func(s caller, given string) (func(), error) {
+	return parameter{name: name, get: get, fixed: true, check: func(s caller, given string) (func(), error) {
 		if !strings.EqualFold(given, get(s)) && !s.reports(name, given) {
 			return nil, fmt.Errorf("it cannot be changed while the node runs: start the node with %s", flag)
 		}
@@ -134,8 +135,8 @@ var parameters = allParameters(
 		{name: "client-output-buffer-limit", get: func(s caller) string { return s.Settings.Output.Load().String() }, check: checkOutputLimits},
 		sizeParameter("client-query-buffer-limit", 1<<20, func(s caller) settingField { return &s.Settings.MaxQuery }),
 		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Mode == session.Cluster) }},
-		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: rejectProtected},
-		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: rejectProtected},
+		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: rejectProtected, fixed: true},
+		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: rejectProtected, fixed: true},
 		{name: "enable-debug-command", get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
 		intParameter("latency-monitor-threshold", 0, math.MaxInt64, func(s caller) settingField { return &s.Latency.Threshold }),
 		boolParameter("latency-tracking", func(s caller) *atomic.Bool { return &s.Settings.LatencyTracking }),
@@ -264,87 +265,6 @@ func cmdConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	for _, p := range found {
 		w.BulkString(p.name)
 		w.BulkString(p.report(s))
-	}
-	return nil
-}
-
-// cmdConfigSet validates all values before applying any. Replicated changes go first, so that local
-// settings are untouched if replication fails.
-func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
-	pairs := args[2:]
-	if len(pairs)%2 != 0 {
-		return resp.ErrSyntax
-	}
-	var seen []*parameter
-	for i := 0; i < len(pairs); i += 2 {
-		p, ok := findParameter(pairs[i])
-		if !ok {
-			return resp.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + string(pairs[i]) + "'")
-		}
-		seen = append(seen, p)
-	}
-	var c configChange
-	for i, p := range seen {
-		err := error(settings.Error("duplicate parameter"))
-		if !slices.Contains(seen[:i], p) {
-			err = c.add(s, p, string(pairs[2*i+1]))
-		}
-		if err != nil {
-			return resp.Error("ERR CONFIG SET failed (possibly related to argument '" + p.name + "') - " + err.Error())
-		}
-	}
-	if err := c.replicate(s, args); err != nil {
-		return err
-	}
-	for _, change := range c.local {
-		change()
-	}
-	w.OK()
-	return nil
-}
-
-// configChange collects the validated changes of a CONFIG SET.
-type configChange struct {
-	local      []func()             // settings of this node
-	shared     []system.Value       // cluster-wide settings
-	replicated []func(caller) error // other replicated changes, such as requirepass
-}
-
-func (c *configChange) add(s caller, p *parameter, value string) error {
-	switch {
-	case p.replicate != nil:
-		c.replicated = append(c.replicated, func(s caller) error { return p.replicate(s, value) })
-	case p.isShared(s):
-		v, err := p.parseShared(value) // if a setting and its alias are both given, the last value wins, as in Redis
-		c.shared = append(c.shared, v)
-		return err
-	case p.check != nil:
-		change, err := p.check(s, value)
-		c.local = append(c.local, change)
-		return err
-	default:
-		return settings.Error("can't set immutable config")
-	}
-	return nil
-}
-
-// replicate commits the changes that affect all nodes.
-func (c *configChange) replicate(s caller, args [][]byte) error {
-	if len(c.replicated)+len(c.shared) == 0 {
-		return nil
-	}
-	if err := s.AuthorizeLatest(args); err != nil {
-		return err
-	}
-	if len(c.shared) > 0 {
-		if err := s.changeSettings(c.shared); err != nil {
-			return err
-		}
-	}
-	for _, change := range c.replicated {
-		if err := change(s); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -60,7 +60,8 @@ var declRaftNode = command{
 // scopedCommands lists the commands that cover all nodes in standalone mode and that RAFT.NODE
 // can restrict.
 var scopedCommands = []string{
-	"acl|log", "client|kill", "client|list", "client|pause", "client|unblock", "client|unpause", "config|resetstat", "info", "monitor",
+	"acl|log", "client|kill", "client|list", "client|pause", "client|unblock", "client|unpause", "info", "monitor",
+	"config|get", "config|resetstat", "config|set",
 	"pubsub|channels", "pubsub|numpat", "pubsub|numsub", "pubsub|shardchannels", "pubsub|shardnumsub",
 	"slowlog|get", "slowlog|len", "slowlog|reset",
 }

@@ -23,6 +23,10 @@ func TestMaxMemoryBelongsToTheCluster(t *testing.T) {
 	wantSetting(t, follower, "maxmemory", fmt.Sprint(1<<30))
 	first.MustDo("SETRANGE", "large", 2<<20, "x")
 	follower.MustDo("CONFIG", "SET", "maxmemory", "1mb", "maxmemory-samples", 7, "lfu-log-factor", 3, "lfu-decay-time", 4)
+	follower.MustDo("CONFIG", "SET", "slowlog-max-len", 9)
+	for _, n := range c.Nodes {
+		wantSetting(t, n, "slowlog-max-len", "9")
+	}
 	check := func() {
 		t.Helper()
 		for _, n := range c.Nodes {
