@@ -85,8 +85,7 @@ func (o *scriptObserver) touchKeys(db int, decl *spec.Command, args [][]byte) {
 	if o.noTouch && decl.Name != "TOUCH" || !countsAsAccess(decl) || setsUsage(decl, args) {
 		return
 	}
-	var buf [4]spec.KeyPos
-	positions, _ := spec.Keys(buf[:0], decl, args)
+	positions, _ := spec.Keys(o.positions[:0], decl, args)
 	for _, p := range positions {
 		if e.Used(db, args[p.Pos]); o.leader != nil {
 			o.leader.Used(db, args[p.Pos])

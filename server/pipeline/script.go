@@ -79,6 +79,7 @@ type scriptObserver struct {
 	tracker    *tracking.Client // the client that may cache the script's reads, or nil
 	leader     Notifier         // set if the leader must be notified of key accesses
 	noTouch    bool             // CLIENT NO-TOUCH
+	positions  [2]spec.KeyPos   // scratch space
 
 	monitored    bool
 	monitorLines [][]byte
