@@ -318,7 +318,8 @@ func (a *applier) txnFor(db int) *keyspace.Txn {
 	if a.txn == nil || a.txn.DB() != db {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
 		a.txn.ClusterVersion, a.txn.Access = a.version(), a.m.access
-		if a.activeImport != nil && a.activeImport.Mode == system.ReplicaImport {
+		a.txn.Imported = a.activeImport != nil
+		if a.txn.Imported && a.activeImport.Mode == system.ReplicaImport {
 			a.txn.ExpireNothing()
 		}
 	}

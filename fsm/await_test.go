@@ -35,7 +35,7 @@ func TestServingMatchesApply(t *testing.T) {
 					want = *w
 				}
 			})
-			m.Serving(func(count func(int, *Wait, int) int) {
+			m.Serving(0, func(count func(int, *Wait, int) int) {
 				for i := range want.Keys {
 					serves = max(serves, count(p.DB, &want, i))
 				}

@@ -26,7 +26,8 @@ func (s *published) waitFor(args [][]byte) (w Wait, waits bool) {
 	if err != nil || c.Waits == nil || version < feature.Blocking {
 		return w, false
 	}
-	return c.Waits(args, commands.LongestTimeout(version, s.now+s.wallOffset))
+	w, waits = c.Waits(args, commands.LongestTimeout(version, s.now+s.wallOffset))
+	return w, waits && (!w.Claims || version >= feature.StreamRefs)
 }
 
 // Await checks whether a blocking command must run now and passes the result to begin. run is true
@@ -62,11 +63,11 @@ func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 }
 
 // Serving calls fn under the read lock, passing a function that returns how many clients waiting
-// for w could be served now from w.Keys[i]. fn must not call the Machine.
-func (m *Machine) Serving(fn func(serves func(db int, w *Wait, i int) int)) {
+// for w could be served from w.Keys[i] at log time now. fn must not call the Machine.
+func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int) int)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	at := keyspace.Instant{Logged: m.status.current.now, Now: m.status.current.now}
+	at := keyspace.Instant{Logged: m.status.current.now, Now: max(now, m.status.current.now)}
 	fn(func(db int, w *Wait, i int) int { return w.Serves(m.keys.View(db, at), i) })
 }
 

@@ -17,6 +17,7 @@ type realCopy struct {
 	t    *testing.T
 	conn *realredis.Conn
 	db   int
+	refs bool // the server has the stream commands of Redis 8.8
 }
 
 func (to *realCopy) ask(db int, args [][]byte) []byte {
@@ -32,6 +33,11 @@ func (to *realCopy) ask(db int, args [][]byte) []byte {
 }
 
 func (to *realCopy) apply(c *backlog.Change, args [][]byte) error {
+	if !to.refs {
+		if args = StreamEffect(args); args == nil {
+			return nil
+		}
+	}
 	if reply := to.ask(c.DB, args); reply[0] == '-' {
 		return fmt.Errorf("%s", reply)
 	}
@@ -39,13 +45,14 @@ func (to *realCopy) apply(c *backlog.Change, args [][]byte) error {
 }
 
 func TestEffectsMakeACopyOnRedis(t *testing.T) {
-	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74} {
+	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74, realredis.Redis8} {
 		t.Run(ref.Name, func(t *testing.T) {
-			to, timed := &realCopy{t: t, conn: ref.Run(t).Client(t)}, ref == realredis.Redis74
+			to := &realCopy{t: t, conn: ref.Run(t).Client(t), refs: ref == realredis.Redis8}
+			timed := to.refs || ref == realredis.Redis74
 			for seed := range effectSeeds(tier.Size(1, 5)) {
 				to.ask(0, words("FLUSHALL"))
 				to.ask(0, words("FUNCTION FLUSH"))
-				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed})
+				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed, refs: to.refs})
 			}
 		})
 	}

@@ -178,6 +178,9 @@ func headOf(c *backlog.Change) string {
 func (h *history) run(to dataCopy, d detail) {
 	const entries = 400
 	d.times = h.steady()
+	if !d.refs { // the copy would get a consumer that stands in for released entries
+		h.g.specs = slices.DeleteFunc(h.g.specs, func(c *spec.Command) bool { return c.Name == "XNACK" })
+	}
 	for i := range entries {
 		if h.step(to); i == entries/2 {
 			h.follower.Machine = restartFollower(h.t, h.plain, h.follower.Machine)
@@ -200,7 +203,7 @@ func (h *history) run(to dataCopy, d detail) {
 }
 
 // detail selects what is compared in addition to the values.
-type detail struct{ times, fieldTimes, deliveries bool }
+type detail struct{ times, fieldTimes, deliveries, refs bool }
 
 // describe queries the data and returns one line per query and reply.
 func describe(ask func(int, [][]byte) []byte, d detail) (lines []string) {
@@ -299,7 +302,12 @@ func streamFacts(reply []byte, d detail) (facts []string) {
 		name := flat(pair[0])[0]
 		list, _ := realredis.Elements(pair[1])
 		switch name {
-		case "radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time", "lag", "recorded-first-entry-id":
+		case "radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time", "lag", "recorded-first-entry-id", "iids-duplicates":
+		case "idmp-duration", "idmp-maxsize", "iids-added", "nacked-count": // we omit them until they are used
+			if value := flat(pair[1])[0]; d.refs && value != "0" && (value != "100" || name[:4] != "idmp") {
+				facts = append(facts, name, value)
+			}
+		case "pids-tracked", "iids-tracked": // they depend on the copy's clock
 		case "groups", "consumers":
 			for _, one := range list {
 				facts = append(facts, streamFacts(one, d)...)
@@ -371,7 +379,7 @@ func TestEffectsMakeACopyOnAMachine(t *testing.T) {
 	for seed := range effectSeeds(tier.Size(2, 14)) {
 		r := newRig(t)
 		r.do("RAFT.IMPORT OPEN i me REPLICA")
-		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true})
+		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true, refs: true})
 	}
 	for _, name := range []string{"DEL expired", "HDEL expired", "DEL evicted", "XCLAIM command", "SREM command", "HPEXPIREAT command",
 		"HPERSIST command", "RESTORE command", "FUNCTION command", "LMOVE command", "ZREMRANGEBYRANK command", "SWAPDB command"} {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,8 +14,8 @@ import (
 )
 
 // No generated write may add more than Growth predicts, and only DenyOOM commands may add more than
-// a key's overhead. The exceptions, which Redis does not flag either, are SMOVE, HGETEX and the
-// commands that create pending entries or consumers.
+// a key's overhead. The exceptions, which Redis does not flag either, are SMOVE, HGETEX, XCFGSET and
+// the commands that create pending entries or consumers.
 func TestGrowthIsABound(t *testing.T) {
 	const few = 64 // a deadline and its index entry
 	g, m := newGenerator(9), New()
@@ -41,7 +42,7 @@ func TestGrowthIsABound(t *testing.T) {
 		if got > limit {
 			t.Errorf("%.80q added %d bytes, %d were predicted", bytes.Join(cmd.Args, []byte(" ")), got, limit)
 		}
-		if got > few && decl.Flags&spec.DenyOOM == 0 && decl.Name != "SMOVE" && decl.Name != "HGETEX" && !makesPending(decl.Name) {
+		if got > few && decl.Flags&spec.DenyOOM == 0 && !slices.Contains(growsUnflagged, decl.Name) {
 			t.Errorf("%.80q added %d bytes and is not flagged DenyOOM", bytes.Join(cmd.Args, []byte(" ")), got)
 		}
 		grown[decl.Name] = grown[decl.Name] || got > few
@@ -59,9 +60,7 @@ func TestGrowthIsABound(t *testing.T) {
 	}
 }
 
-func makesPending(name string) bool {
-	return name == "XREADGROUP" || name == "XCLAIM" || name == "XAUTOCLAIM"
-}
+var growsUnflagged = []string{"SMOVE", "HGETEX", "XCFGSET", "XREADGROUP", "XCLAIM", "XAUTOCLAIM", "XNACK"}
 
 // Some growth is unrelated to the argument sizes: the gap before an offset, the source of a copy,
 // the digits of a sum.

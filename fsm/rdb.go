@@ -85,6 +85,10 @@ func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 		}
 		r.keys = commands.CountFileKeys(s.state.Keys, now)
 	}
+	if r.keys.HasStreamRefs {
+		o.For = o.For.WithStreamRefs()
+		r.options = o
+	}
 	if o.Content&RDBLibraries != 0 {
 		r.libraries = s.state.Libraries
 	}
@@ -196,3 +200,7 @@ func ConvertPayload(payload []byte, t RDBTarget, drop bool) ([]byte, error) {
 func ReplayRestore(args [][]byte, t RDBTarget, emit func(args [][]byte)) (bool, error) {
 	return rdb.Replay(args, t, emit)
 }
+
+// StreamEffect adapts an effect to a server older than Redis 8.8. It returns nil if the server
+// needs no command.
+func StreamEffect(args [][]byte) [][]byte { return rdb.StreamEffect(args) }

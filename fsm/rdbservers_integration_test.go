@@ -117,8 +117,7 @@ func TestRDBOfRedis8(t *testing.T) {
 	server.do("XNACK", "jobs", "g", "FAIL", "IDS", 1, "1-1")
 	ours := machineStore(t)
 	want := []string{
-		"array: an array of Redis 8.8", "jobs: " + string(rdb.LostRelease), "once: " + string(rdb.LostProducers),
-		"ring: an array of Redis 8.8", "vectors: a value of the module type vectorset",
+		"array: an array of Redis 8.8", "ring: an array of Redis 8.8", "vectors: a value of the module type vectorset",
 	}
 	if got := ours.load(server.save()); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -131,6 +130,7 @@ func TestRDBOfRedis8(t *testing.T) {
 		}
 	}
 	for _, s := range []*store{server, ours} { // only the released entry is idle for so long
+		s.do("XADD", "once", "IDMP", "producer", "first", "*", "f", "v")
 		got := slices.Concat(s.do("XLEN", "once"), s.do("XAUTOCLAIM", "jobs", "g", "bob", day, 0, "JUSTID"))
 		if !slices.Equal(got, []string{"1", "0-0", "1-1"}) {
 			t.Errorf("got %q", got)

@@ -28,6 +28,8 @@ func encodingLimits(s *system.State) keyspace.Limits {
 	l.Set.Value = int(s.Setting("set-max-listpack-value"))
 	l.Stream.Bytes = int(s.Setting("stream-node-max-bytes"))
 	l.Stream.Entries = int(s.Setting("stream-node-max-entries"))
+	l.StreamRetention.Seconds = int(s.Setting("stream-idmp-duration"))
+	l.StreamRetention.Size = int(s.Setting("stream-idmp-maxsize"))
 	l.ZSet.Entries = int(s.Setting("zset-max-listpack-entries"))
 	l.ZSet.Value = int(s.Setting("zset-max-listpack-value"))
 	return l

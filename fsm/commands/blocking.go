@@ -3,6 +3,7 @@ package commands
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
@@ -17,6 +18,10 @@ type Wait struct {
 	IDs Args
 	// Group and Consumer are set for XREADGROUP.
 	Group, Consumer []byte
+	// Claims is set for XREADGROUP with CLAIM, which also takes entries that have been idle for
+	// MinIdle milliseconds. Such a call can become ready without any write.
+	Claims  bool
+	MinIdle int64
 	// To is the destination key of BLMOVE and BRPOPLPUSH, and nil for other commands.
 	To []byte
 	// Timeout is in milliseconds. 0 means forever.
@@ -48,7 +53,7 @@ func (w *Wait) WrongType(v *keyspace.View) bool {
 func (w *Wait) Serves(v *keyspace.View, i int) int {
 	e, ok := v.Peek(w.Keys[i])
 	if w.Group != nil {
-		return w.undelivered(e.Value(), i)
+		return w.deliverable(v, e.Value(), i)
 	}
 	if ok && e.Type() != w.For {
 		return 0
@@ -67,22 +72,26 @@ func (w *Wait) Serves(v *keyspace.View, i int) int {
 	return e.Value().(keyspace.Collection).Len()
 }
 
-// undelivered returns the number of entries that the group has yet to deliver. It returns 1 if the
-// group is gone, so that the call runs and fails.
-func (w *Wait) undelivered(stored keyspace.Value, i int) int {
+// deliverable returns the number of entries that the group has yet to deliver or the call can
+// claim. It returns 1 if the call must run for another reason: to fail because the group is gone, or
+// to create the group's claim queue.
+func (w *Wait) deliverable(v *keyspace.View, stored keyspace.Value, i int) int {
 	s, ok := stored.(keyspace.StreamValue)
 	if !ok {
 		return 1
 	}
 	g, ok := s.Group(w.Group)
-	if !ok || !isNew(w.IDs[i]) {
+	if !ok || !isNew(w.IDs[i]) || w.Claims && !g.HasQueue() {
 		return 1
 	}
-	from, more := g.Last().Next()
-	if !more { // the ID space is exhausted
-		return 0
+	n := 0
+	if w.Claims {
+		n = claimable(v, g, w.MinIdle)
 	}
-	return s.Count(from, stream.MaxID)
+	if from, more := g.Last().Next(); more { // otherwise the ID space is exhausted
+		n += s.Count(from, stream.MaxID)
+	}
+	return n
 }
 
 // seenInterval is how often, in milliseconds, a blocked XREADGROUP is executed through the Raft log
@@ -170,9 +179,10 @@ func waitsToMove(args Args, maxTimeout int64) (w Wait, err error) {
 // the BLOCK option is given.
 func waitsForEntries(group bool) func(Args, int64) (Wait, bool) {
 	return func(args Args, maxTimeout int64) (Wait, bool) {
-		o, err := parseReadOptions(args, group, maxTimeout)
+		o, err := parseReadOptions(args, group, maxTimeout, feature.Newest)
 		return Wait{
 			Keys: o.keys, IDs: o.ids, For: keyspace.Stream, Group: o.group, Consumer: o.consumer, Timeout: o.timeout,
+			Claims: o.claims, MinIdle: o.minIdle,
 		}, err == nil && o.block
 	}
 }

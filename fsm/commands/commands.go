@@ -6,7 +6,6 @@ package commands
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -76,7 +75,7 @@ type Command struct {
 // All returns all data commands, with Kind, Container and Subcommands set.
 func All() []Command {
 	all := slices.Concat(
-		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), withMinVersion(feature.Streams, streamCommands()),
+		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), streamCommands(),
 		geoCommands(), bitmapCommands(), hyperLogLogCommands(), genericCommands(), serverCommands(),
 		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
 	)

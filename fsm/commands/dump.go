@@ -209,7 +209,7 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 	}
 	valid := validPayload(v.ClusterVersion, args[3]) && eachPart(v, args[3], func(o *rdb.Object) bool {
 		if add(o.Items); o.Kind == rdb.Stream {
-			n += streamGrowth(o.Stream) / 2
+			n += (streamGrowth(o.Stream) + streamRefsGrowth(v, o.Stream)) / 2
 		}
 		return prepay(v, restoreSteps(o)) == nil
 	})
@@ -353,7 +353,7 @@ func restoredSize(v *keyspace.View, payload []byte) int64 {
 			n += 2*int64(len(b)) + int64(len(b))/4 + overhead
 		}
 		if o.Kind == rdb.Stream {
-			n += streamGrowth(o.Stream)
+			n += streamGrowth(o.Stream) + streamRefsGrowth(v, o.Stream)
 		}
 		return true
 	})

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/internal/hash"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
@@ -21,6 +20,8 @@ type FileKeys struct {
 	// EdgeStreams counts the streams that some Redis versions cannot load from an RDB file, because
 	// of the length of a field or value (see rdb.IsEdgeItem).
 	EdgeStreams int
+	// HasStreamRefs is set if a stream has state that only Redis 8.8 can hold.
+	HasStreamRefs bool
 	// OmitEdgeStreams makes Write skip the streams counted in EdgeStreams; Replay then creates them
 	// with commands. Guard makes Write emit a guard key (see rdb.File.Guard).
 	OmitEdgeStreams, Guard bool
@@ -54,6 +55,9 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			}
 			if isEdgeStream(it) {
 				k.EdgeStreams++
+			}
+			if s, is := it.Members.(keyspace.StreamValue); is && hasRefs(s) {
+				k.HasStreamRefs = true
 			}
 			if h, is := it.Members.(keyspace.HashValue); is && k.hasFieldTTL(h) {
 				if k.TimedHashes++; k.TimedHashes <= maxFirstTimed {
@@ -120,18 +124,14 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 			})
 		})
 	case keyspace.StreamValue:
-		writeStream(f.Stream(key, v.FilledNodes()), v, k.streamTime)
+		writeStream(f.Stream(key, v.FilledNodes()), v, k.streamClock())
 	default:
 		panic("commands: an RDB file has no form for a " + v.Type().String())
 	}
 }
 
-// streamTime converts a stream timestamp from log time to wall time.
-func (k *FileKeys) streamTime(ms int64) int64 {
-	if ms == stream.Never {
-		return ms
-	}
-	return ms + k.keys.WallOffset()
+func (k *FileKeys) streamClock() streamClock {
+	return streamClock{offset: k.keys.WallOffset(), now: k.now + k.keys.WallOffset()}
 }
 
 func (k *FileKeys) hash(f *rdb.File, key rdb.Key, h keyspace.HashValue) {

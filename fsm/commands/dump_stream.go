@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -10,13 +11,32 @@ var streamCodec = dumpCodec{kind: rdb.Stream, append: appendStream, make: restor
 
 func appendStream(v *keyspace.View, key, dst []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.StreamValue](v, key)
+	clock := streamClock{offset: v.Wall() - v.Now(), now: v.Wall()}
+	if hasRefs(s) {
+		v.Spend(s.Size() / 32) // IIDs and pending entries can far outnumber the entries
+		write := func(w *rdb.StreamWriter) { writeStream(w, s, clock) }
+		return append(dst, rdb.Oldest.WithStreamRefs().StreamPayload(s.FilledNodes(), write)...)
+	}
 	w := rdb.NewStreamWriter(dst, s.Nodes())
-	writeStream(w, s, func(ms int64) int64 { return toWall(v, ms) })
+	writeStream(w, s, clock)
 	return w.End()
 }
 
-// writeStream writes the whole stream. wall converts log time to wall time.
-func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, wall func(ms int64) int64) {
+// streamClock converts the times in a stream to wall time.
+type streamClock struct {
+	offset int64 // wall time minus log time
+	now    int64 // wall time
+}
+
+func (c streamClock) wall(ms int64) int64 {
+	if ms == stream.Never {
+		return ms
+	}
+	return ms + c.offset
+}
+
+// writeStream writes the whole stream.
+func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, clock streamClock) {
 	var node rdb.StreamNode
 	s.EachNode(func(n stream.Node) {
 		node.First, node.Last, node.Total, node.Size = rdb.ID(n.First), rdb.ID(n.Last), n.Total, n.Size
@@ -29,7 +49,10 @@ func writeStream(w *rdb.StreamWriter, s keyspace.StreamValue, wall func(ms int64
 	w.Head(&rdb.StreamHead{
 		Length: s.Len(), Last: rdb.ID(s.Last()), First: rdb.ID(s.First()), MaxDeleted: rdb.ID(s.MaxDeleted()), EntriesAdded: s.Added(),
 	}, s.Groups())
-	s.EachGroup(func(name []byte, g *stream.Group) { dumpGroup(w, name, g, wall) })
+	s.EachGroup(func(name []byte, g *stream.Group) { dumpGroup(w, name, g, clock) })
+	if w.HoldsRefs() {
+		dumpIdempotency(w, s.Idempotency(), clock.now)
+	}
 }
 
 func dumpEntry(e *stream.Entry) rdb.StreamEntry {
@@ -43,21 +66,44 @@ func dumpEntry(e *stream.Entry) rdb.StreamEntry {
 	return d
 }
 
-func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, wall func(ms int64) int64) {
+// dumpGroup writes a group. If the form cannot hold released entries, it gives them to the consumer
+// with the empty name.
+func dumpGroup(w *rdb.StreamWriter, name []byte, g *stream.Group, clock streamClock) {
 	w.Group(&rdb.StreamGroup{Name: name, Last: rdb.ID(g.Last()), Read: g.Read()}, g.Pending())
 	g.Ascend(stream.ID{}, func(p stream.Pending) bool {
-		w.Pending(rdb.StreamPending{ID: rdb.ID(p.ID), Time: wall(p.Time), Count: p.Count})
+		if !p.Released() {
+			p.Time = clock.wall(p.Time)
+		}
+		w.Pending(rdb.StreamPending{ID: rdb.ID(p.ID), Time: p.Time, Count: p.Count})
 		return true
 	})
-	w.Consumers(g.Consumers())
+	writeReleased := func() { g.EachReleased(func(p stream.Pending) { w.Owned(rdb.ID(p.ID)) }) }
+	adopts := g.Released() > 0 && !w.HoldsRefs()
+	if _, exists := g.Consumer(nil); adopts && !exists {
+		w.Consumers(g.Consumers() + 1)
+		w.Consumer(rdb.StreamConsumer{}, g.Released())
+		writeReleased()
+	} else {
+		w.Consumers(g.Consumers())
+	}
 	g.EachConsumer(func(c *stream.Consumer) bool {
-		w.Consumer(rdb.StreamConsumer{Name: c.Name(), Seen: wall(c.Seen), Active: wall(c.Active)}, c.Pending())
+		head := rdb.StreamConsumer{Name: c.Name(), Seen: clock.wall(c.Seen), Active: clock.wall(c.Active)}
+		if adopts && len(c.Name()) == 0 {
+			w.Consumer(head, c.Pending()+g.Released())
+			writeReleased()
+		} else {
+			w.Consumer(head, c.Pending())
+		}
 		g.AscendOf(c, stream.ID{}, func(p stream.Pending) bool {
 			w.Owned(rdb.ID(p.ID))
 			return true
 		})
 		return true
 	})
+	if w.HoldsRefs() {
+		w.Released(g.Released())
+		writeReleased()
+	}
 }
 
 func restoreStream(t *keyspace.Txn, o *rdb.Object) restorer {
@@ -83,11 +129,14 @@ func finishStream(t *keyspace.Txn, b *stream.Builder, o *rdb.Object) keyspace.Co
 	for i := range o.Stream.Groups {
 		g := &o.Stream.Groups[i]
 		if o.Stream.Uncounted {
-			g.Read = s.ReadUpTo(stream.ID(g.Last))
+			g.Read = s.ReadUpTo(stream.ID(g.Last), counting(&t.View))
 		}
 		if !restoreGroup(&t.View, s, g) {
 			return nil
 		}
+	}
+	if t.ClusterVersion >= feature.StreamRefs && !restoreIdempotency(t, s, o.Stream.Idempotency) {
+		return nil
 	}
 	return keyspace.StreamValue{Stream: s}
 }
@@ -117,7 +166,11 @@ func restoreGroup(v *keyspace.View, s *stream.Stream, g *rdb.StreamGroup) bool {
 	}
 	e, _ := s.Edit(g.Name)
 	consumers := make([]*stream.Consumer, len(g.Consumers))
-	for i := range g.Consumers {
+	n := len(consumers)
+	if v.ClusterVersion >= feature.StreamRefs {
+		n = len(g.RealConsumers())
+	}
+	for i := range n {
 		c := &g.Consumers[i]
 		if _, exists := e.Consumer(c.Name); exists {
 			return false
@@ -126,8 +179,16 @@ func restoreGroup(v *keyspace.View, s *stream.Stream, g *rdb.StreamGroup) bool {
 		consumers[i].Active = fromWall(v, c.Active)
 	}
 	for i := range g.Pending {
-		p := &g.Pending[i]
-		e.Assign(stream.Pending{ID: stream.ID(p.ID), Time: fromWall(v, p.Time), Count: p.Count}, consumers[p.Owner])
+		if p := &g.Pending[i]; p.Owner < n {
+			e.Assign(stream.Pending{ID: stream.ID(p.ID), Time: fromWall(v, p.Time), Count: p.Count}, consumers[p.Owner])
+		}
+	}
+	if v.ClusterVersion >= feature.StreamRefs && len(g.Released) > 0 {
+		v.Spend(len(g.Pending) * changeSteps)
+		e.CreateQueue()
+		for _, i := range g.Released {
+			e.Release(stream.ID(g.Pending[i].ID), g.Pending[i].Count)
+		}
 	}
 	return true
 }

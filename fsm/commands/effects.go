@@ -28,8 +28,6 @@ var (
 	asDeadline = Effect{emit: emitDeadline}
 	asFloatSum = Effect{emit: emitFloatSum}
 	asRestore  = Effect{emit: emitRestoreCall}
-	asXAdd     = Effect{emit: emitXAdd}
-	asXTrim    = Effect{emit: emitXTrim}
 	// byHandler emits nothing. It is for handlers that call Txn.Effect themselves.
 	byHandler = Effect{emit: func(*keyspace.Txn, Args) {}}
 )

@@ -5,25 +5,37 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
-// emitXAdd emits the entry with its final ID. Trimming is emitted as an exact length, because "~"
-// depends on the node layout.
-func emitXAdd(t *keyspace.Txn, args Args) {
-	o, n, _ := parseAddOptions(t, args[2:], true)
-	s, e := writtenStream(t, args[1]), t.Effect("XADD", args[1], keyspace.Stream)
-	if o.trims {
-		e.Word("MAXLEN").Word("=").Int(int64(s.Len()))
+// addExactLength appends a trimming option that yields the current length. "~" cannot be
+// propagated, because it depends on the node layout.
+func addExactLength(e *keyspace.Effects, s keyspace.StreamValue) {
+	e.Word("MAXLEN").Word("=").Int(int64(s.Len()))
+}
+
+func emitTrim(t *keyspace.Txn, key []byte, s keyspace.StreamValue) {
+	addExactLength(t.Effect("XTRIM", key, keyspace.Stream), s)
+}
+
+// emitRetention emits the stream's retention of IIDs, if it has idempotency state.
+func emitRetention(t *keyspace.Txn, key []byte, s keyspace.StreamValue) {
+	if m := s.Idempotency(); m != nil {
+		t.Effect("XCFGSET", key, keyspace.Stream).Word("IDMP-DURATION").Int(int64(m.Seconds)).Word("IDMP-MAXSIZE").Int(int64(m.Size))
 	}
-	addID(e, s.Last()).Arg(args[2+n+1:]...)
 }
 
-func emitXTrim(t *keyspace.Txn, args Args) {
-	t.Effect("XTRIM", args[1], keyspace.Stream).Word("MAXLEN").Word("=").Int(int64(writtenStream(t, args[1]).Len()))
-}
-
-func writtenStream(t *keyspace.Txn, key []byte) keyspace.StreamValue {
-	e, _ := t.Get(key)
-	return e.Value().(keyspace.StreamValue)
-}
+// asGroupPosition is the effect of XGROUP CREATE and SETID. It is verbatim, but followed by what a
+// replica would not derive itself: a capped ENTRIESREAD, and the retention of a new stream.
+var asGroupPosition = Effect{emit: func(t *keyspace.Txn, args Args) {
+	emitVerbatim(t, args)
+	s, _, _ := keyspace.Find[keyspace.StreamValue](&t.View, args[2])
+	g, _ := s.Group(args[3])
+	create := is(args[1], "CREATE")
+	if o, _ := parseGroupOptions(args, create); o.read != g.Read() {
+		consumerOp{t: t, key: args[2], group: args[3]}.emitSetID(g)
+	}
+	if create && s.Added() == 0 {
+		emitRetention(t, args[2], s)
+	}
+}}
 
 func addID(e *keyspace.Effects, id stream.ID) *keyspace.Effects {
 	if e == nil {
@@ -48,13 +60,19 @@ func (c consumerOp) xgroup(sub string) *keyspace.Effects {
 func (c consumerOp) emitCreate() { c.xgroup("CREATECONSUMER").Arg(c.consumer) }
 
 // emitSetID emits the group's read position.
-func (c consumerOp) emitSetID(g stream.Editor) {
+func (c consumerOp) emitSetID(g *stream.Group) {
 	addID(c.xgroup("SETID"), g.Last()).Word("ENTRIESREAD").Int(g.Read())
 }
 
 // emitAck emits the removal of a pending entry.
 func (c consumerOp) emitAck(id stream.ID) {
 	addID(c.t.Effect("XACK", c.key, keyspace.Stream).Arg(c.group), id)
+}
+
+// emitRelease emits the release of a pending entry with its resulting delivery count.
+func (c consumerOp) emitRelease(id stream.ID, count int64) {
+	e := c.t.Effect("XNACK", c.key, keyspace.Stream).Arg(c.group).Word("FAIL").Word("IDS").Int(1)
+	addID(e, id).Word("RETRYCOUNT").Int(max(count, 0)).Word("FORCE").Flush()
 }
 
 // emitClaim emits the assignment of a pending entry to the consumer.

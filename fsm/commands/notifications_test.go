@@ -305,11 +305,15 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 }
 
 // recordings are the files recorded from a real Redis.
-var recordings = []string{"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt", "testdata/notifications_valkey9.txt"}
+var recordings = []string{
+	"testdata/notifications.txt", "testdata/notifications_fields.txt", "testdata/notifications_redis8.txt", "testdata/notifications_valkey9.txt",
+	"testdata/notifications_streams.txt",
+}
 
 // recordedBy names the reference server for commands that the default reference lacks.
 var recordedBy = map[string]*realredis.Reference{
 	"notifications_fields.txt": realredis.Redis74, "notifications_redis8.txt": realredis.Redis8, "notifications_valkey9.txt": realredis.Valkey9,
+	"notifications_streams.txt": realredis.Redis8,
 }
 
 // TestNotifications compares notifications and touched keys with the recordings.

@@ -9,7 +9,7 @@ import (
 )
 
 func streamCommands() []Command {
-	return []Command{
+	first := withMinVersion(feature.Streams, []Command{
 		// stream.go
 		declXAdd, declXDel, declXLen, declXRange, declXRevRange, declXSetID, declXTrim,
 		// stream_claim.go
@@ -20,12 +20,20 @@ func streamCommands() []Command {
 		declXInfo,
 		// stream_read.go
 		declXRead, declXReadGroup,
-	}
+	})
+	return append(first, withMinVersion(feature.StreamRefs, []Command{
+		// stream_delete.go
+		declXAckDel, declXDelEx,
+		// stream_idempotent.go
+		declXCfgSet, declXIdmpRecord,
+		// stream_nack.go
+		declXNack,
+	})...)
 }
 
 var declXAdd = Command{
 	Command: spec.Command{
-		Name: "XADD", Syntax: "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+		Name: "XADD", Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP pid iid] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
 		BlockNames: [][2]string{{"maxlen_or_minid_equal_or_approximately_threshold", "trim"}},
 		Group:      spec.Stream, Flags: spec.DenyOOM | spec.Fast,
 		Keys:  []spec.KeySpec{{Flags: spec.RW | spec.Update, Index: 1, Step: 1, Notes: "UPDATE instead of INSERT because of the optional trimming feature"}},
@@ -35,11 +43,11 @@ var declXAdd = Command{
 	},
 	Write:   cmdXAdd,
 	Grows:   growsByStream,
-	Effects: asXAdd,
+	Effects: byHandler,
 }
 
 func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, n, err := parseAddOptions(t, args[2:], true)
+	o, n, err := parseAddOptions(&t.View, args[2:], true)
 	if err != nil {
 		return err
 	}
@@ -58,23 +66,31 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
+	if o.once.producer != nil && o.once.iid == nil {
+		o.once.iid = contentIID(t, fields)
+	}
 	var last stream.ID
 	if ok {
+		if id, duplicate := o.once.find(t, s); duplicate && !o.hasID {
+			s.EditIdempotency().Duplicates++
+			markMetaChanged(t, args[1], "")
+			writeID(w, id)
+			return nil
+		}
 		last = s.Last()
 	}
-	id, err := o.newID(last, uint64(t.Wall()))
+	id, err := o.newID(&t.View, last)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		s = t.NewStream()
-		t.Set(args[1], s, 0)
+		s = createStream(t, args[1])
 	}
 	s.Append(id, fields, t.Limits().Stream)
 	if t.ClusterVersion >= feature.ReloadableValues {
 		s.DropSuperseded()
 	}
-	trimmed := o.trims && trim(t, s, o.trim) > 0
+	trimmed := o.finishAdd(t, args[1], s, fields) > 0
 	markChanged(t, event{keyspace.Streams, "xadd", args[1]})
 	if trimmed {
 		t.Notify(keyspace.Streams, "xtrim", args[1])
@@ -82,6 +98,43 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	t.Signal(args[1])
 	writeID(w, id)
 	return nil
+}
+
+// finishAdd records the IID of the entry just appended, trims the stream and emits the effects. It
+// returns the number of entries trimmed.
+func (o *addOptions) finishAdd(t *keyspace.Txn, key []byte, s keyspace.StreamValue, fields Args) (trimmed int) {
+	sweepIIDs(t, s)
+	e := t.Effect("XADD", key, keyspace.Stream)
+	// XIDMPRECORD needs the entry to exist, and XADD cannot express DELREF or ACKED to every replica.
+	trimsLater := o.trims && (o.once.producer != nil || o.refs.checksGroups())
+	if o.trims && !trimsLater {
+		trimmed = trim(t, s, o.trim)
+		addExactLength(e, s)
+	}
+	addID(e, s.Last()).Arg(fields...)
+	if s.Added() == 1 { // the stream may be new
+		emitRetention(t, key, s)
+	}
+	if o.once.producer != nil {
+		o.once.record(t, key, s, s.Last())
+	}
+	if trimsLater {
+		trimmed = o.trimAndEmit(t, key, s)
+	}
+	return trimmed
+}
+
+// trimAndEmit trims s, emits the effects if it has changed, and returns the number of entries
+// removed.
+func (o *addOptions) trimAndEmit(t *keyspace.Txn, key []byte, s keyspace.StreamValue) (removed int) {
+	if o.refs.checksGroups() {
+		return (&deleter{t: t, s: s, key: key, mode: o.refs}).trim(o.trim)
+	}
+	nodes := s.Nodes()
+	if removed = trim(t, s, o.trim); removed > 0 || s.Nodes() != nodes {
+		emitTrim(t, key, s)
+	}
+	return removed
 }
 
 // trim trims s, charges for the work, and returns the number of entries removed.
@@ -97,7 +150,8 @@ func entrySteps(e stream.Entry) int { return rankSteps + visitSteps*e.Len() + co
 
 // newID returns the ID of the entry to append after last. Source: redis/src/t_stream.c:xaddCommand,
 // streamAppendItem (7.0).
-func (o *addOptions) newID(last stream.ID, now uint64) (id stream.ID, err error) {
+func (o *addOptions) newID(v *keyspace.View, last stream.ID) (id stream.ID, err error) {
+	now := uint64(v.Wall())
 	next, ok := last.Next()
 	switch {
 	case !ok:
@@ -107,22 +161,28 @@ func (o *addOptions) newID(last stream.ID, now uint64) (id stream.ID, err error)
 	case !o.hasID:
 		return next, nil
 	case !o.hasSeq && o.id.MS == last.MS:
-		if next.MS != last.MS {
+		if next.MS == last.MS {
+			return next, nil
+		}
+		if v.ClusterVersion < feature.StreamRefs {
 			return id, resp.ErrStreamTooLarge // the error that Redis 7.0 returns here
 		}
-		return next, nil
+		return id, resp.ErrStreamIDSmall
 	case !last.Less(o.id):
 		return id, resp.ErrStreamIDSmall
 	}
 	return o.id, nil
 }
 
-// growsByStream accounts for creating the stream.
-func growsByStream(v *keyspace.View, args Args) int64 {
-	if _, ok := v.Peek(args[1]); ok {
-		return 0
+// growsByStream accounts for creating the stream and recording an IID.
+func growsByStream(v *keyspace.View, args Args) (n int64) {
+	if o, _, err := parseAddOptions(v, args[2:], true); err == nil && o.once.producer != nil {
+		n = idempotencyGrowth(v, args[1], o.once)
 	}
-	return stream.EmptySize
+	if _, ok := v.Peek(args[1]); !ok {
+		n += newStreamGrowth(v)
+	}
+	return n
 }
 
 func writeID(w *resp.Writer, id stream.ID) {
@@ -133,10 +193,13 @@ func writeID(w *resp.Writer, id stream.ID) {
 }
 
 func writeEntry(w *resp.Writer, e stream.Entry) {
-	if w == nil {
-		return
+	if w != nil {
+		w.Array(2)
+		writeIDAndFields(w, e)
 	}
-	w.Array(2)
+}
+
+func writeIDAndFields(w *resp.Writer, e stream.Entry) {
 	writeID(w, e.ID)
 	w.Array(2 * e.Len())
 	e.Each(func(field, value []byte) {
@@ -353,21 +416,21 @@ func markMetaChanged(t *keyspace.Txn, key []byte, event string) {
 
 var declXTrim = Command{
 	Command: spec.Command{
-		Name: "XTRIM", Syntax: "key <<MAXLEN | MINID> [= | ~] threshold [LIMIT count]>",
-		BlockNames: [][2]string{{"maxlen_or_minid_equal_or_approximately_threshold", "trim"}},
+		Name: "XTRIM", Syntax: "key <<MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]>",
+		BlockNames: [][2]string{{"maxlen_or_minid_equal_or_approximately_threshold_keepref_or_delref_or_acked", "trim"}},
 		Group:      spec.Stream, Keys: spec.OneKey(spec.RW | spec.Delete),
 		Tips:  []string{"nondeterministic_output"},
 		Since: "5.0.0", Cost: "O(log N) with N the number of entries",
 		Summary: "Removes the oldest entries of a stream, down to a length or up to an ID.",
 	},
 	Write:   cmdXTrim,
-	Effects: asXTrim,
+	Effects: byHandler,
 }
 
 // cmdXTrim implements XTRIM. With "~" it removes only whole stream nodes, as Redis does. The node
 // boundaries are the same on every replica (see fsm/internal/stream).
 func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, _, err := parseAddOptions(t, args[2:], false)
+	o, _, err := parseAddOptions(&t.View, args[2:], false)
 	if err != nil {
 		return err
 	}
@@ -378,7 +441,7 @@ func cmdXTrim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	n := 0
 	if ok {
 		nodes := s.Nodes()
-		n = trim(t, s, o.trim)
+		n = o.trimAndEmit(t, args[1], s)
 		switch {
 		case n > 0:
 			markChanged(t, event{keyspace.Streams, "xtrim", args[1]})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -138,16 +139,19 @@ type addOptions struct {
 	trim     stream.Trim
 	limit    int64
 	hasLimit bool
+	refs     refMode
+	once     idempotentAdd
 }
 
 // parseAddOptions parses the options and returns the number of arguments consumed, excluding XADD's
 // ID. Source: redis/src/t_stream.c:streamParseAddOrTrimArgsOrReply.
-func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int, err error) {
+func parseAddOptions(v *keyspace.View, args Args, xadd bool) (o addOptions, n int, err error) {
+	refs := v.ClusterVersion >= feature.StreamRefs
 	for ; n < len(args); n++ {
 		word, more := args[n], len(args)-1-n
 		switch {
 		case xadd && is(word, "*"):
-			return o, n, o.complete(t, xadd)
+			return o, n, o.complete(v, xadd)
 		case (is(word, "MAXLEN") || is(word, "MINID")) && more > 0:
 			used, err := o.parseStrategy(args[n:])
 			if err != nil {
@@ -165,16 +169,29 @@ func parseAddOptions(t *keyspace.Txn, args Args, xadd bool) (o addOptions, n int
 			o.hasLimit = true
 		case xadd && is(word, "NOMKSTREAM"):
 			o.noCreate = true
-		case xadd:
-			if err = o.parseID(word); err == nil {
-				err = o.complete(t, xadd)
+		case refs && o.refs.parse(word):
+		case refs && xadd && (is(word, "IDMPAUTO") && more > 0 || is(word, "IDMP") && more > 1):
+			used := 1
+			if is(word, "IDMP") {
+				used = 2
 			}
-			return o, n, err
+			if err = o.once.parse(args[n+1:][:used]); err != nil {
+				return o, n, err
+			}
+			n += used
+		case xadd:
+			if err = o.parseID(word); err != nil {
+				return o, n, err
+			}
+			if o.once.producer != nil && !v.Imported { // a master propagates the option with the ID
+				return o, n, resp.ErrIdmpExplicitID
+			}
+			return o, n, o.complete(v, xadd)
 		default:
 			return o, n, resp.ErrSyntax
 		}
 	}
-	return o, n, o.complete(t, xadd)
+	return o, n, o.complete(v, xadd)
 }
 
 // parseStrategy parses MAXLEN or MINID and returns the number of arguments consumed after the
@@ -215,7 +232,7 @@ func (o *addOptions) parseID(arg []byte) (err error) {
 
 // complete validates the combination of options. With "~", LIMIT defaults to the number of entries
 // in 100 stream nodes.
-func (o *addOptions) complete(t *keyspace.Txn, xadd bool) error {
+func (o *addOptions) complete(v *keyspace.View, xadd bool) error {
 	switch {
 	case o.limit > 0 && !o.trims:
 		return resp.ErrTrimLimitAlone
@@ -224,7 +241,7 @@ func (o *addOptions) complete(t *keyspace.Txn, xadd bool) error {
 	case o.hasLimit && !o.trim.Whole:
 		return resp.ErrTrimLimitExact
 	case !o.hasLimit && o.trim.Whole:
-		o.limit = int64(100 * t.Limits().Stream.Entries)
+		o.limit = int64(100 * v.Limits().Stream.Entries)
 		if o.limit <= 0 {
 			o.limit = 10_000
 		}

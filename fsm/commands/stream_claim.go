@@ -1,6 +1,9 @@
 package commands
 
 import (
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -35,7 +38,7 @@ func cmdXAck(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	n := 0
 	for _, id := range ids {
 		if g.Ack(id) {
-			t.Spend(2 * changeSteps)
+			t.Spend(2*changeSteps + queueSteps(g.Group))
 			n++
 		}
 	}
@@ -177,7 +180,7 @@ func (c *claimer) claim(id stream.ID) {
 	p, exists := c.g.Find(id)
 	if !c.s.Has(id) {
 		if exists {
-			c.t.Spend(2 * changeSteps)
+			c.t.Spend(2*changeSteps + queueSteps(c.g.Group))
 			c.g.Ack(id)
 			c.emitAck(id)
 			c.deleted = append(c.deleted, id)
@@ -189,20 +192,28 @@ func (c *claimer) claim(id stream.ID) {
 		return
 	case !exists:
 		p = stream.Pending{ID: id, Count: 1}
-	case c.idle > 0 && c.t.Now()-p.Time < c.idle:
+	case c.idle > 0 && !p.Released() && c.t.Now()-p.Time < c.idle:
 		return
 	}
 	p.Time = c.at
 	if c.retries >= 0 {
 		p.Count = c.retries
 	} else if !c.justID {
-		p.Count++
+		p.Count = nextDelivery(&c.t.View, p.Count)
 	}
-	c.t.Spend(c.deliverySteps())
+	c.t.Spend(c.deliverySteps(c.g))
 	c.g.Assign(p, c.to)
 	c.emitClaim(p)
 	c.to.Active = c.t.Now()
 	c.claimed = append(c.claimed, id)
+}
+
+// nextDelivery increments a delivery count. The maximum, which XNACK FATAL sets, is permanent.
+func nextDelivery(v *keyspace.View, count int64) int64 {
+	if count == math.MaxInt64 && v.ClusterVersion >= feature.StreamRefs {
+		return count
+	}
+	return count + 1
 }
 
 // write writes the claimed entries.
@@ -220,8 +231,8 @@ func (c *claimer) write(w *resp.Writer) {
 
 // deliverySteps returns the cost of making an entry pending. It includes copying the key, group and
 // consumer names into the replication effect.
-func (c consumerOp) deliverySteps() int {
-	return 3*changeSteps + copySteps(len(c.key)+len(c.group)+len(c.consumer))
+func (c consumerOp) deliverySteps(g stream.Editor) int {
+	return 3*changeSteps + queueSteps(g.Group) + copySteps(len(c.key)+len(c.group)+len(c.consumer))
 }
 
 // touch returns the consumer for writing, creating it if necessary, and updates its last-seen time.
@@ -279,7 +290,7 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	if g.Raise(last) {
-		c.emitSetID(g)
+		c.emitSetID(g.Group)
 	}
 	c.to = c.touch(g)
 	for _, id := range ids {
@@ -445,7 +456,7 @@ func writePendingRange(v *keyspace.View, w *resp.Writer, g *stream.Group, r pend
 			return false
 		}
 		v.Steps += memberSteps
-		if r.idle == 0 || now-p.Time >= r.idle {
+		if r.idle == 0 || p.Released() || now-p.Time >= r.idle {
 			found = append(found, p)
 		}
 		return true
@@ -459,8 +470,12 @@ func writePendingRange(v *keyspace.View, w *resp.Writer, g *stream.Group, r pend
 	for _, p := range found {
 		w.Array(4)
 		writeID(w, p.ID)
-		w.Bulk(g.Owner(p).Name())
-		w.Int(max(0, now-p.Time))
+		w.Bulk(g.Owner(p))
+		if p.Released() {
+			w.Int(-1)
+		} else {
+			w.Int(max(0, now-p.Time))
+		}
 		w.Int(p.Count)
 	}
 }

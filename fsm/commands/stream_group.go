@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -24,8 +25,8 @@ var declXGroupCreate = Command{
 		Summary: "Creates a consumer group that reads from an ID on. MKSTREAM also creates the stream.",
 	},
 	Write:   cmdXGroupCreate,
-	Grows:   func(*keyspace.View, Args) int64 { return stream.EmptySize + stream.GroupSize },
-	Effects: asVerbatim,
+	Grows:   func(v *keyspace.View, _ Args) int64 { return newStreamGrowth(v) + stream.GroupSize },
+	Effects: asGroupPosition,
 }
 
 // groupOptions are the options of CREATE and SETID.
@@ -55,6 +56,23 @@ func parseGroupOptions(args Args, create bool) (o groupOptions, err error) {
 	return o, nil
 }
 
+// entriesRead returns the value of ENTRIESREAD. As in Redis 8.8, it is capped so that the lag cannot
+// be negative.
+func (o groupOptions) entriesRead(t *keyspace.Txn, s keyspace.StreamValue) int64 {
+	if t.ClusterVersion >= feature.StreamRefs && o.read > 0 && uint64(o.read) > s.Added() {
+		return int64(s.Added())
+	}
+	return o.read
+}
+
+// counting returns the rules for a group's entries-read counter and lag.
+func counting(v *keyspace.View) stream.Counting {
+	if v.ClusterVersion < feature.StreamRefs {
+		return stream.Counting70
+	}
+	return stream.Counting88
+}
+
 func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o, err := parseGroupOptions(args, true)
 	if err != nil {
@@ -80,10 +98,9 @@ func cmdXGroupCreate(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	}
 	if !ok {
-		s = t.NewStream()
-		t.Set(args[2], s, 0)
+		s = createStream(t, args[2])
 	}
-	if !s.Create(args[3], last, o.read) {
+	if !s.Create(args[3], last, o.entriesRead(t, s)) {
 		return resp.ErrGroupBusy
 	}
 	markMetaChanged(t, args[2], "xgroup-create")
@@ -152,7 +169,9 @@ func cmdXGroupDelConsumer(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	pending := 0
 	if c, ok := g.Consumer(args[4]); ok {
 		pending = c.Pending()
-		if pending < g.Pending() { // otherwise the whole pending table is dropped at once
+		if g.HasQueue() {
+			t.Spend(pending * 2 * changeSteps)
+		} else if pending < g.Pending() { // otherwise the whole pending table is dropped at once
 			t.Spend(min(pending*changeSteps, g.Pending()*visitSteps+(g.Pending()-pending)*lookupSteps))
 		}
 		g.Remove(c)
@@ -200,7 +219,7 @@ var declXGroupSetID = Command{
 		Summary: "Sets the ID from which a group reads on.",
 	},
 	Write:   cmdXGroupSetID,
-	Effects: asVerbatim,
+	Effects: asGroupPosition,
 }
 
 func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
@@ -221,7 +240,7 @@ func cmdXGroupSetID(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	} else if last, err = parseAnyID(args[4], 0); err != nil {
 		return err
 	}
-	g.SetLast(last, o.read)
+	g.SetLast(last, o.entriesRead(t, s))
 	markMetaChanged(t, args[2], "xgroup-setid")
 	w.OK()
 	return nil

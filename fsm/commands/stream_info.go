@@ -94,17 +94,17 @@ func cmdXInfoGroups(v *keyspace.View, args Args, w *resp.Writer) error {
 		w.Bulk(name)
 		writeNamedInt(w, "consumers", int64(g.Consumers()))
 		writeNamedInt(w, "pending", int64(g.Pending()))
-		writeProgress(w, s, g)
+		writeProgress(v, w, s, g)
 	})
 	return nil
 }
 
 // writeProgress writes the three map entries that describe a group's read position.
-func writeProgress(w *resp.Writer, s keyspace.StreamValue, g *stream.Group) {
+func writeProgress(v *keyspace.View, w *resp.Writer, s keyspace.StreamValue, g *stream.Group) {
 	writeNamedID(w, "last-delivered-id", g.Last())
 	w.BulkString("entries-read")
 	writeIntOrNull(w, g.Read(), g.Read() != stream.Unknown)
-	lag, ok := s.Lag(g)
+	lag, ok := s.Lag(g, counting(v))
 	w.BulkString("lag")
 	writeIntOrNull(w, lag, ok)
 }
@@ -150,8 +150,7 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 		}
 	}
 	if len(options) > 0 {
-		w.Map(9)
-		writeStreamHead(w, s)
+		writeStreamHead(v, w, s, 2)
 		w.BulkString("entries")
 		writeRange(w, s, idRange{end: stream.MaxID}, count)
 		w.BulkString("groups")
@@ -159,8 +158,7 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 		s.EachGroup(func(name []byte, g *stream.Group) { writeGroup(w, s, name, fullGroup{g, v, count}) })
 		return nil
 	}
-	w.Map(10)
-	writeStreamHead(w, s)
+	writeStreamHead(v, w, s, 3)
 	writeNamedInt(w, "groups", int64(s.Groups()))
 	w.BulkString("first-entry")
 	writeEdge(w, s, s.First())
@@ -169,10 +167,17 @@ func cmdXInfoStream(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-// writeStreamHead writes the seven map entries that describe the stream itself. If radix-tree-keys
-// is above 1, radix-tree-nodes differs from the value in Redis, which depends on the shape of its
-// radix tree.
-func writeStreamHead(w *resp.Writer, s keyspace.StreamValue) {
+// writeStreamHead starts a map with the entries that describe the stream itself; the caller must
+// write the given number of further entries. If radix-tree-keys is above 1, radix-tree-nodes differs
+// from the value in Redis, which depends on the shape of its radix tree.
+//
+// The fields of Redis 8.6 and 8.8 appear only once their feature has been used, because older
+// releases of go-redis fail on a field that they do not know.
+func writeStreamHead(v *keyspace.View, w *resp.Writer, s keyspace.StreamValue, further int) {
+	if s.Idempotency() != nil {
+		further += idempotencyFields
+	}
+	w.Map(7 + further)
 	writeNamedInt(w, "length", int64(s.Len()))
 	writeNamedInt(w, "radix-tree-keys", int64(s.Nodes()))
 	writeNamedInt(w, "radix-tree-nodes", int64(s.Nodes()+1))
@@ -180,6 +185,9 @@ func writeStreamHead(w *resp.Writer, s keyspace.StreamValue) {
 	writeNamedID(w, "max-deleted-entry-id", s.MaxDeleted())
 	writeNamedInt(w, "entries-added", int64(s.Added()))
 	writeNamedID(w, "recorded-first-entry-id", s.First())
+	if m := s.Idempotency(); m != nil {
+		writeIdempotency(v, w, m)
+	}
 }
 
 // writeEdge writes the first or last entry, or null if the stream is empty.
@@ -210,6 +218,14 @@ func toWall(v *keyspace.View, ms int64) int64 {
 	return ms + v.Wall() - v.Now()
 }
 
+// deliveryTime returns the wall time of p's last delivery, which is 0 if p is released.
+func deliveryTime(v *keyspace.View, p stream.Pending) int64 {
+	if p.Released() {
+		return 0
+	}
+	return toWall(v, p.Time)
+}
+
 // fromWall is the inverse of toWall.
 func fromWall(v *keyspace.View, ms int64) int64 {
 	if ms == stream.Never {
@@ -226,11 +242,18 @@ func (g fullGroup) limit(n int) int {
 }
 
 func writeGroup(w *resp.Writer, s keyspace.StreamValue, name []byte, g fullGroup) {
-	w.Map(7)
+	if g.HasQueue() { // see writeStreamHead
+		w.Map(8)
+	} else {
+		w.Map(7)
+	}
 	w.BulkString("name")
 	w.Bulk(name)
-	writeProgress(w, s, g.Group)
+	writeProgress(g.v, w, s, g.Group)
 	writeNamedInt(w, "pel-count", int64(g.Pending()))
+	if g.HasQueue() {
+		writeNamedInt(w, "nacked-count", int64(g.Released()))
+	}
 	w.BulkString("pending")
 	n := g.limit(g.Pending())
 	w.Array(n)
@@ -241,8 +264,8 @@ func writeGroup(w *resp.Writer, s keyspace.StreamValue, name []byte, g fullGroup
 		n--
 		w.Array(4)
 		writeID(w, p.ID)
-		w.Bulk(g.Owner(p).Name())
-		w.Int(toWall(g.v, p.Time))
+		w.Bulk(g.Owner(p))
+		w.Int(deliveryTime(g.v, p))
 		w.Int(p.Count)
 		return true
 	})

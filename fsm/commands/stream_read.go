@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -27,6 +28,8 @@ var declXRead = Command{
 type readOptions struct {
 	group, consumer []byte // XREADGROUP only
 	noAck           bool
+	claims          bool
+	minIdle         int64 // CLAIM in milliseconds
 	count           int64 // 0 means no limit
 	block           bool
 	timeout         int64 // BLOCK in milliseconds; 0 blocks forever
@@ -34,8 +37,8 @@ type readOptions struct {
 }
 
 // parseReadOptions parses the arguments. maxTimeout bounds BLOCK. Source:
-// redis/src/t_stream.c:xreadCommand (7.2).
-func parseReadOptions(args Args, group bool, maxTimeout int64) (o readOptions, err error) {
+// redis/src/t_stream.c:xreadCommand.
+func parseReadOptions(args Args, group bool, maxTimeout int64, version uint64) (o readOptions, err error) {
 	for i := 1; i < len(args) && o.keys == nil; i++ {
 		more := len(args) - i - 1
 		switch word := args[i]; {
@@ -52,6 +55,12 @@ func parseReadOptions(args Args, group bool, maxTimeout int64) (o readOptions, e
 				return o, resp.ErrTimeoutRange
 			}
 			o.block, o.timeout = true, ms
+		case is(word, "CLAIM") && more > 0 && version >= feature.StreamRefs:
+			i++
+			if o.minIdle, err = parseMinIdle(args[i], group); err != nil {
+				return o, err
+			}
+			o.claims = true
 		case is(word, "COUNT") && more > 0:
 			i++
 			if o.count, err = parseInt(args[i]); err != nil {
@@ -62,6 +71,8 @@ func parseReadOptions(args Args, group bool, maxTimeout int64) (o readOptions, e
 			switch {
 			case more%2 != 0 && group:
 				return o, resp.ErrGroupUnbalanced
+			case more%2 != 0 && version >= feature.StreamRefs:
+				return o, resp.ErrReadUnbalanced74
 			case more%2 != 0:
 				return o, resp.ErrReadUnbalanced
 			}
@@ -90,8 +101,22 @@ func parseReadOptions(args Args, group bool, maxTimeout int64) (o readOptions, e
 	return o, nil
 }
 
+// parseMinIdle parses the argument of CLAIM.
+func parseMinIdle(arg []byte, group bool) (int64, error) {
+	switch ms, ok := decimal.ParseInt(arg); {
+	case !group:
+		return 0, resp.ErrReadClaim
+	case !ok:
+		return 0, resp.ErrReadIdleInt
+	case ms < 0:
+		return 0, resp.ErrReadIdleBelow0
+	default:
+		return ms, nil
+	}
+}
+
 func cmdXRead(v *keyspace.View, args Args, w *resp.Writer) error {
-	o, err := parseReadOptions(args, false, maxTimeoutAt(v))
+	o, err := parseReadOptions(args, false, maxTimeoutAt(v), v.ClusterVersion)
 	if err != nil {
 		return err
 	}
@@ -161,13 +186,13 @@ func readAfter(s keyspace.StreamValue, exists bool, arg []byte) (id stream.ID, e
 
 var declXReadGroup = Command{
 	Command: spec.Command{
-		Name: "XREADGROUP", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+		Name: "XREADGROUP", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
 		BlockNames: [][2]string{{"key_id", "streams"}},
 		Group:      spec.Stream, Flags: spec.Blocking,
 		Keys:     []spec.KeySpec{{Flags: spec.RO | spec.Access, Keyword: "STREAMS", StartFrom: 4, Last: -1, Step: 1, Limit: 2}},
 		CallKeys: readGroupKeys,
 		Since:    "5.0.0", Cost: "O(log N + M log P) for each stream with N the number of its entries, M of those returned, P of the pending ones",
-		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group.",
+		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group. CLAIM first takes over idle entries.",
 	},
 	Write:   cmdXReadGroup,
 	Grows:   readGroupGrowth,
@@ -179,7 +204,7 @@ var declXReadGroup = Command{
 // for the first argument equal to STREAMS, which may be a group or consumer name, so relying on
 // them would let a user bypass key ACLs.
 func readGroupKeys(args [][]byte) (keys []spec.KeyPos) {
-	o, err := parseReadOptions(args, true, math.MaxInt64)
+	o, err := parseReadOptions(args, true, math.MaxInt64, feature.Newest)
 	if err != nil {
 		return nil
 	}
@@ -190,7 +215,7 @@ func readGroupKeys(args [][]byte) (keys []spec.KeyPos) {
 }
 
 func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
-	o, err := parseReadOptions(args, true, maxTimeoutAt(&t.View))
+	o, err := parseReadOptions(args, true, maxTimeoutAt(&t.View), t.ClusterVersion)
 	if err != nil {
 		return err
 	}
@@ -208,6 +233,8 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return resp.NoGroupToRead(key, o.group)
 		case is(o.ids[i], "$"):
 			return resp.ErrReadLast
+		case is(o.ids[i], "+") && t.ClusterVersion >= feature.StreamRefs:
+			return resp.ErrReadPlus
 		case is(o.ids[i], ">"):
 			after[i] = stream.MaxID // Redis also treats MaxID as ">"
 			continue
@@ -238,44 +265,124 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 }
 
 // read reads one stream for XREADGROUP and reports whether the stream appears in the reply. With an
-// explicit ID it always appears; with ">" (MaxID) it appears only if it has new entries. The
+// explicit ID it always appears; with ">" (MaxID) it appears only if it has entries to deliver. The
 // consumer is created if necessary and marked as seen. It is marked as active only if entries
 // become pending. Source: redis/src/t_stream.c:xreadCommand, streamReplyWithRange (7.2).
 func (o *readOptions) read(t *keyspace.Txn, key []byte, after stream.ID, w *resp.Writer) bool {
 	s, g, _, _ := editGroup(t, key, o.group)
 	op := consumerOp{t, key, o.group, o.consumer}
 	c := op.touch(g)
-	if after == stream.MaxID && !g.Last().Less(s.Top()) {
-		return false
-	}
 	if after != stream.MaxID {
 		writeReadKey(w, key)
 		o.redeliver(op, s, historyRead{g, c, after}, w)
 		return true
 	}
-	from, _ := g.Last().Next()
-	writeReadKey(w, key)
-	n := s.Count(from, stream.MaxID)
-	if o.count > 0 {
-		n = int(min(int64(n), o.count))
+	d := delivery{op, s, g, c}
+	claimed := o.claim(d)
+	n := 0
+	if from, _ := g.Last().Next(); g.Last().Less(s.Top()) {
+		n = o.limit(s.Count(from, stream.MaxID), len(claimed))
 	}
-	w.Array(n)
-	s.Ascend(from, func(e stream.Entry) bool {
-		g.Deliver(e.ID)
-		if !o.noAck {
-			p := stream.Pending{ID: e.ID, Time: t.Now(), Count: 1}
-			t.Spend(op.deliverySteps())
-			g.Assign(p, c)
-			op.emitClaim(p)
-			c.Active = t.Now()
+	if len(claimed)+n == 0 {
+		return false
+	}
+	writeReadKey(w, key)
+	w.Array(len(claimed) + n)
+	for _, p := range claimed {
+		e, _ := s.Get(p.ID)
+		t.Spend(rankSteps + entrySteps(e))
+		writeClaimedEntry(w, e, max(0, t.Wall()-deliveryTime(&t.View, p)), p.Count)
+	}
+	if n > 0 {
+		o.deliver(d, n, w)
+	}
+	return true
+}
+
+// limit caps n at what COUNT allows after the given number of entries.
+func (o *readOptions) limit(n, taken int) int {
+	if o.count > 0 {
+		return int(min(int64(n), o.count-int64(taken)))
+	}
+	return n
+}
+
+// delivery is a consumer's request for entries that it does not own yet.
+type delivery struct {
+	consumerOp
+	s  keyspace.StreamValue
+	g  stream.Editor
+	to *stream.Consumer
+}
+
+// assign makes an entry pending for the consumer.
+func (d delivery) assign(id stream.ID, count int64) {
+	p := stream.Pending{ID: id, Time: d.t.Now(), Count: count}
+	d.t.Spend(d.deliverySteps(d.g))
+	d.g.Assign(p, d.to)
+	d.emitClaim(p)
+	d.to.Active = d.t.Now()
+}
+
+// claim implements CLAIM. It returns the entries that it took over, in their previous state.
+func (o *readOptions) claim(d delivery) (claimed []stream.Pending) {
+	if !o.claims {
+		return nil
+	}
+	createQueue(d.t, d.g)
+	// Claimed entries move behind all claimable ones, so none is taken twice.
+	for n := claimable(&d.t.View, d.g.Group, o.minIdle); n > 0 && o.limit(1, len(claimed)) > 0; n-- {
+		p := d.g.NextClaimable()
+		d.t.Spend(rankSteps + 2*lookupSteps)
+		if !d.s.Has(p.ID) {
+			d.t.Spend(3 * changeSteps)
+			d.g.Park(p)
+			continue
 		}
-		t.Spend(entrySteps(e))
-		writeEntry(w, e)
+		d.assign(p.ID, nextDelivery(&d.t.View, p.Count))
+		claimed = append(claimed, p)
+	}
+	return claimed
+}
+
+// claimable returns the number of g's pending entries that have been idle for minIdle. As in Redis,
+// a released entry has been idle since 1970. g must have a claim queue.
+func claimable(v *keyspace.View, g *stream.Group, minIdle int64) int {
+	if minIdle > v.Wall() {
+		return 0
+	}
+	return g.Claimable(v.Now() - minIdle)
+}
+
+// deliver delivers the next n entries that the group has not read.
+func (o *readOptions) deliver(d delivery, n int, w *resp.Writer) {
+	from, _ := d.g.Last().Next()
+	how := counting(&d.t.View)
+	d.s.Ascend(from, func(e stream.Entry) bool {
+		d.g.Deliver(e.ID, how)
+		if !o.noAck {
+			d.assign(e.ID, 1)
+		}
+		d.t.Spend(entrySteps(e))
+		if o.claims {
+			writeClaimedEntry(w, e, 0, 0)
+		} else {
+			writeEntry(w, e)
+		}
 		n--
 		return n > 0
 	})
-	op.emitSetID(g)
-	return true
+	d.emitSetID(d.g.Group)
+}
+
+// writeClaimedEntry writes an entry with its idle time and its number of earlier deliveries.
+func writeClaimedEntry(w *resp.Writer, e stream.Entry, idle, deliveries int64) {
+	if w != nil {
+		w.Array(4)
+		writeIDAndFields(w, e)
+		w.Int(idle)
+		w.Int(deliveries)
+	}
 }
 
 // historyRead is a consumer's request to reread its pending entries with IDs greater than a given
@@ -289,10 +396,7 @@ type historyRead struct {
 // redeliver redelivers a consumer's pending entries. Deleted entries are returned as null.
 func (o *readOptions) redeliver(op consumerOp, s keyspace.StreamValue, a historyRead, w *resp.Writer) {
 	from, _ := a.after.Next()
-	n := a.c.PendingFrom(from)
-	if o.count > 0 {
-		n = int(min(int64(n), o.count))
-	}
+	n := o.limit(a.c.PendingFrom(from), 0)
 	w.Array(n)
 	a.g.AscendOf(a.c, from, func(p stream.Pending) bool {
 		if n == 0 {
@@ -300,7 +404,7 @@ func (o *readOptions) redeliver(op consumerOp, s keyspace.StreamValue, a history
 		}
 		n--
 		e, ok := s.Get(p.ID)
-		op.t.Spend(op.deliverySteps() + entrySteps(e))
+		op.t.Spend(op.deliverySteps(a.g) + entrySteps(e))
 		if !ok {
 			w.Array(2)
 			writeID(w, p.ID)
@@ -309,7 +413,7 @@ func (o *readOptions) redeliver(op consumerOp, s keyspace.StreamValue, a history
 		}
 		writeEntry(w, e)
 		p.Time = op.t.Now()
-		p.Count++
+		p.Count = nextDelivery(&op.t.View, p.Count)
 		a.g.Update(p)
 		op.emitClaim(p)
 		return true
@@ -328,7 +432,7 @@ func isNew(arg []byte) bool {
 
 // readGroupGrowth accounts for the consumer and for the entries that become pending.
 func readGroupGrowth(v *keyspace.View, args Args) int64 {
-	o, err := parseReadOptions(args, true, math.MaxInt64)
+	o, err := parseReadOptions(args, true, math.MaxInt64, v.ClusterVersion)
 	if err != nil {
 		return 0
 	}
@@ -340,15 +444,19 @@ func readGroupGrowth(v *keyspace.View, args Args) int64 {
 		}
 		grows += consumerGrowth(o.consumer)
 		s, ok := e.Value().(keyspace.StreamValue)
-		if !ok || o.noAck || !isNew(o.ids[i]) {
+		if !ok || !isNew(o.ids[i]) {
 			continue
 		}
-		if g, ok := s.Group(o.group); ok {
-			n := int64(s.Count(g.Last(), stream.MaxID))
-			if o.count > 0 {
-				n = min(n, o.count)
-			}
-			grows += n * stream.PendingSize
+		g, ok := s.Group(o.group)
+		if !ok {
+			continue
+		}
+		each := int64(stream.PendingSize)
+		if o.claims || g.HasQueue() {
+			grows, each = grows+queueGrowth(g), each+stream.QueuedSize
+		}
+		if !o.noAck {
+			grows += int64(o.limit(s.Count(g.Last(), stream.MaxID), 0)) * each
 		}
 	}
 	return grows

@@ -414,6 +414,7 @@ func sameStreamReply(got, want any, timed bool) bool {
 	}
 	pending := len(a) == 5 && strings.HasPrefix(fmt.Sprint(a[1]), "$") && strings.HasPrefix(fmt.Sprint(a[3]), ":")
 	own := len(a) == 4 && strings.HasPrefix(fmt.Sprint(a[1]), "$") && strings.HasPrefix(fmt.Sprint(a[2]), ":")
+	claimed := len(a) == 5 && strings.HasPrefix(fmt.Sprint(a[2]), "[") && strings.HasPrefix(fmt.Sprint(a[3]), ":")
 	for i := range a {
 		before := any("")
 		if i > 0 {
@@ -429,7 +430,7 @@ func sameStreamReply(got, want any, timed bool) bool {
 			}
 			continue
 		default:
-			timed = pending && i == 3 || own && i == 2
+			timed = (pending || claimed) && i == 3 || own && i == 2
 		}
 		if !sameStreamReply(a[i], b[i], timed) {
 			return false
@@ -658,7 +659,7 @@ func makeConsumer(real *realRedis, args []string, reply []byte) {
 		for i := range args {
 			argv[i] = []byte(args[i])
 		}
-		if o, err := parseReadOptions(argv, true, math.MaxInt64); err == nil {
+		if o, err := parseReadOptions(argv, true, math.MaxInt64, 0); err == nil {
 			for _, key := range o.keys {
 				real.do("XGROUP", "CREATECONSUMER", string(key), string(o.group), string(o.consumer))
 			}

@@ -94,6 +94,8 @@ type Limits struct {
 	ZSet     zset.Limits
 	// Stream limits the size of a stream node. Approximate ("~") trimming removes only whole nodes.
 	Stream stream.Limits
+	// StreamRetention is how long and how many idempotent IDs a new stream remembers.
+	StreamRetention stream.Retention
 }
 
 // DefaultLimits are the defaults of Redis 7.0.
@@ -105,6 +107,8 @@ var DefaultLimits = Limits{
 	ListNode:  -2,
 	ZSet:      zset.Limits{Entries: 128, Value: 64},
 	Stream:    stream.Limits{Bytes: 4096, Entries: 100},
+
+	StreamRetention: stream.DefaultRetention,
 }
 
 // SetLimits changes the limits. Values keep their encoding until they are modified.

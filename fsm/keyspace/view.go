@@ -25,6 +25,9 @@ type View struct {
 	OwnedBytes int
 	// Scripted is set when a script runs the command. SORT then orders sets deterministically.
 	Scripted bool
+	// Imported is set when an import runs the command, which may then have a form that Redis accepts
+	// only from its master.
+	Imported bool
 	// Steps is the work that commands have reported with Spend, in units of 10 ns. It counts
 	// against the budget of a script or log entry, so it must not depend on memory layout.
 	Steps int

@@ -262,12 +262,13 @@ func reencodeStream(t *testing.T, s *StreamObject) {
 	}
 	again := roundTrip(t, w.End()).Stream
 	for _, s := range []*StreamObject{s, again} {
-		s.Uncounted = false
+		s.Uncounted, s.Idempotency = false, nil
 		for i := range s.Nodes {
 			s.Nodes[i].Size = 0
 			s.Nodes[i].Entries = append([]StreamEntry{}, s.Nodes[i].Entries...)
 		}
 		for i := range s.Groups {
+			s.Groups[i].Released, s.Groups[i].Placeholder = nil, false
 			for j := range s.Groups[i].Consumers {
 				s.Groups[i].Consumers[j].Active = 0
 			}

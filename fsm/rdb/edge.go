@@ -23,7 +23,7 @@ func (n *StreamNode) HasEdgeItem() bool {
 }
 
 // HasOldListpacks reports whether t uses the listpack encoding of Redis before 8.8.
-func (t Target) HasOldListpacks() bool { return t != Redis8 && t != Valkey9 }
+func (t Target) HasOldListpacks() bool { return t != Redis8 && t != redis88 && t != Valkey9 }
 
 // guardKey is the key that Guard writes. Redis prints it when rejecting the file.
 const guardKey = "raftkv: this file would crash Redis 8.8 and later; write one with raftkv backup --for redis-8"
@@ -70,7 +70,8 @@ func Replay(restore [][]byte, t Target, emit func(args [][]byte)) (replayed bool
 		return false, err
 	}
 	// Redis checks that no group has read more entries than were ever added.
-	empty := &StreamObject{StreamHead: StreamHead{EntriesAdded: stream.EntriesAdded}, Groups: stream.Groups}
+	empty := &StreamObject{StreamHead: StreamHead{EntriesAdded: stream.EntriesAdded}, Groups: stream.Groups, Idempotency: stream.Idempotency}
+	t = t.forStream(empty)
 	w := &writer{}
 	w.object(&Object{Kind: Stream, Stream: empty}, t, false)
 	emit(slices.Concat(restore[:3], [][]byte{w.end(uint16(t.version(false)))}, restore[4:]))

@@ -76,8 +76,6 @@ type Loss string
 // Possible losses.
 const (
 	LostKeyMeta      Loss = "module metadata attached to the key"
-	LostProducers    Loss = "the idempotency IDs that XADD IDMP uses to detect duplicate entries"
-	LostRelease      Loss = `the released state of XNACK entries (they become pending for consumer "")`
 	LostMemberExpiry Loss = "the expiry times of set members (the members will not expire)"
 	LostNoEvict      Loss = "the key's eviction protection set by BLESS"
 )

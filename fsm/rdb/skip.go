@@ -75,18 +75,13 @@ func (r *Reader) skipStream(form byte) {
 	if form >= formStream2 {
 		s.skipLengths(5) // first ID, highest deleted ID, entries added
 	}
-	released := false
-	s.repeat(func() { released = s.skipGroup(form) || released })
-	if released {
-		r.record.Lost = append(r.record.Lost, LostRelease)
-	}
-	if form >= formStream4 && s.skipProducers() {
-		r.record.Lost = append(r.record.Lost, LostProducers)
+	s.repeat(func() { s.skipGroup(form) })
+	if form >= formStream4 {
+		s.skipIdempotency()
 	}
 }
 
-// skipGroup skips a consumer group and reports whether it has entries released by XNACK.
-func (s *source) skipGroup(form byte) (released bool) {
+func (s *source) skipGroup(form byte) {
 	s.skipString()
 	s.skipLengths(2)
 	if form >= formStream2 {
@@ -102,18 +97,18 @@ func (s *source) skipGroup(form byte) (released bool) {
 		}
 		s.repeat(id)
 	})
-	return form >= formStream5 && s.repeat(id) > 0
+	if form >= formStream5 {
+		s.repeat(id) // released entries
+	}
 }
 
-// skipProducers skips the state of XADD IDMP and reports whether it has any producers.
-func (s *source) skipProducers() bool {
+func (s *source) skipIdempotency() {
 	s.skipLengths(2) // retention time and size
-	n := s.repeat(func() {
+	s.repeat(func() {
 		s.skipString()
 		s.repeat(func() { s.skipString(); s.skipLengths(2) })
 	})
 	s.skipLengths(2) // counters
-	return n > 0
 }
 
 // skipForeign skips a value of an unsupported type and returns its description.

@@ -21,6 +21,8 @@ type StreamObject struct {
 	// StoredLength is the length declared in the payload. Redis does not verify it on load, so it
 	// may be wrong. Length is always the actual entry count.
 	StoredLength uint64
+	// Idempotency is nil in the forms before Redis 8.6.
+	Idempotency *StreamIdempotency
 }
 
 // StreamHead is a stream's metadata.
@@ -59,6 +61,11 @@ type StreamGroup struct {
 	Read      int64 // entries read; -1 if unknown
 	Pending   []StreamPending
 	Consumers []StreamConsumer
+	// Released lists the entries that XNACK released, in order, as indexes into Pending. For readers
+	// that require an owner, they belong to the consumer with the empty name. Placeholder is set if
+	// that consumer was appended to Consumers only for this purpose.
+	Released    []int
+	Placeholder bool
 }
 
 // StreamPending is an entry that was delivered but not acknowledged.
@@ -85,17 +92,17 @@ const (
 // StreamWriter writes a stream to a payload or File. Its methods must be called in this order, with
 // accurate counts:
 //
-//	Node* Head (Group Pending* Consumers (Consumer Owned*)*)*
+//	Node* Head (Group Pending* Consumers (Consumer Owned*)* (Released Owned*)?)* Idempotency?
 type StreamWriter struct {
 	w              *writer
 	pack, body     listpack
-	hasActiveTime  bool // the form includes a consumer's Active time
+	form           byte
 	skipEmptyNodes bool // skip empty nodes, which Redis 8.8 rejects
 }
 
 // NewStreamWriter starts the payload of a stream with the given number of nodes.
 func NewStreamWriter(dst []byte, nodes int) *StreamWriter {
-	s := &StreamWriter{w: newWriter(dst, formStream2)}
+	s := &StreamWriter{w: newWriter(dst, formStream2), form: formStream2}
 	s.w.length(uint64(nodes))
 	return s
 }
@@ -135,7 +142,7 @@ func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
 	s.w.more()
 	s.w.string(c.Name)
 	s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Seen))
-	if s.hasActiveTime {
+	if s.form >= formStream3 {
 		s.w.b = binary.LittleEndian.AppendUint64(s.w.b, uint64(c.Active))
 	}
 	s.w.length(uint64(pending))
@@ -166,21 +173,50 @@ func (s *StreamWriter) object(o *StreamObject) {
 	}
 	s.Head(&o.StreamHead, len(o.Groups))
 	for i := range o.Groups {
-		g := &o.Groups[i]
-		s.Group(g, len(g.Pending))
-		owned := make([][]ID, len(g.Consumers))
-		for _, p := range g.Pending {
-			s.Pending(p)
-			owned[p.Owner] = append(owned[p.Owner], p.ID)
-		}
-		s.Consumers(len(g.Consumers))
-		for j, c := range g.Consumers {
-			s.Consumer(c, len(owned[j]))
-			for _, id := range owned[j] {
-				s.Owned(id)
-			}
+		s.group(&o.Groups[i])
+	}
+	if s.HoldsRefs() {
+		s.decodedIdempotency(o.Idempotency)
+	}
+}
+
+// group writes a whole group.
+func (s *StreamWriter) group(g *StreamGroup) {
+	consumers, released := g.Consumers, make([]bool, len(g.Pending))
+	if s.HoldsRefs() {
+		consumers = g.RealConsumers()
+		for _, i := range g.Released {
+			released[i] = true
 		}
 	}
+	s.Group(g, len(g.Pending))
+	owned := make([][]ID, len(consumers))
+	for i, p := range g.Pending {
+		if s.Pending(p); !released[i] {
+			owned[p.Owner] = append(owned[p.Owner], p.ID)
+		}
+	}
+	s.Consumers(len(consumers))
+	for i, c := range consumers {
+		s.Consumer(c, len(owned[i]))
+		for _, id := range owned[i] {
+			s.Owned(id)
+		}
+	}
+	if s.HoldsRefs() {
+		s.Released(len(g.Released))
+		for _, i := range g.Released {
+			s.Owned(g.Pending[i].ID)
+		}
+	}
+}
+
+// RealConsumers returns Consumers without the placeholder.
+func (g *StreamGroup) RealConsumers() []StreamConsumer {
+	if g.Placeholder {
+		return g.Consumers[:len(g.Consumers)-1]
+	}
+	return g.Consumers
 }
 
 // WrongLength reports whether the declared length differs from the entry count.
@@ -212,21 +248,8 @@ func (r *reader) stream(form byte, value *Object) {
 		o.Groups = append(o.Groups, r.group(form))
 	}
 	if form >= formStream4 {
-		r.skipProducers()
+		o.Idempotency = r.idempotency()
 	}
-}
-
-// skipProducers skips the state of XADD IDMP (see LostProducers).
-func (r *reader) skipProducers() {
-	r.id() // two settings
-	for range r.count(2) {
-		r.string()
-		for range r.count(3) {
-			r.string()
-			r.id()
-		}
-	}
-	r.id() // two counters
 }
 
 // rawID is the size of a binary ID.
@@ -300,22 +323,24 @@ func (r *reader) group(form byte) (g StreamGroup) {
 	return g
 }
 
-// releasedEntries reads the IDs of pending entries that XNACK released. RaftKV requires an owner, so they
-// are assigned to the unnamed consumer, matching XPENDING in Redis. Their delivery time is 0, so
-// XAUTOCLAIM claims them immediately.
+// releasedEntries reads the IDs of pending entries that XNACK released. Their delivery time is 0,
+// so even a server without XNACK lets XAUTOCLAIM claim them immediately.
 func (r *reader) releasedEntries(g *StreamGroup) {
 	n := r.count(rawID)
 	owner := slices.IndexFunc(g.Consumers, func(c StreamConsumer) bool { return len(c.Name) == 0 })
 	if n > 0 && owner < 0 {
 		owner, g.Consumers = len(g.Consumers), append(g.Consumers, StreamConsumer{Name: []byte{}})
+		g.Placeholder = true
 	}
 	for range n {
-		r.assignPending(g, owner)
+		if at := r.assignPending(g, owner); !r.bad {
+			g.Released = append(g.Released, at)
+		}
 	}
 }
 
-// assignPending reads a pending ID and assigns it to consumer i.
-func (r *reader) assignPending(g *StreamGroup, i int) {
+// assignPending reads a pending ID and assigns it to consumer i. It returns the entry's index.
+func (r *reader) assignPending(g *StreamGroup, i int) int {
 	id := r.rawID()
 	at, end := 0, len(g.Pending)
 	for at < end {
@@ -327,7 +352,8 @@ func (r *reader) assignPending(g *StreamGroup, i int) {
 	}
 	if at == len(g.Pending) || g.Pending[at].ID != id || g.Pending[at].Owner >= 0 {
 		r.bad = true
-		return
+		return 0
 	}
 	g.Pending[at].Owner = i
+	return at
 }

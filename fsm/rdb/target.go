@@ -13,7 +13,8 @@ type Target uint8
 
 // Supported targets.
 const (
-	// Oldest is the oldest Redis that can hold the data: 7.0, or 7.4 if any hash field expires.
+	// Oldest is the oldest Redis that can hold the data: 7.0, 7.4 if any hash field expires, or 8.8
+	// if a stream has refs.
 	Oldest Target = iota
 	Redis70
 	Redis72
@@ -24,6 +25,8 @@ const (
 	Valkey8
 	Valkey90
 	Valkey9 // 9.1 and later
+	// redis88 replaces Oldest and Redis8 for data that needs it; see WithStreamRefs.
+	redis88
 )
 
 var targets = [...]struct {
@@ -40,11 +43,12 @@ var targets = [...]struct {
 	Valkey8:  {"valkey-8", versionRedis72},
 	Valkey90: {"valkey-9.0", versionValkey9},
 	Valkey9:  {"valkey-9", versionValkey9},
+	redis88:  {"redis-8", versionRedis88},
 }
 
 // TargetNames returns the names of all targets except Oldest.
 func TargetNames() (names []string) {
-	for _, t := range targets[Redis70:] {
+	for _, t := range targets[Redis70:redis88] {
 		names = append(names, t.name)
 	}
 	return names
@@ -76,6 +80,9 @@ func (t Target) version(timed bool) int {
 
 // streamForm returns t's stream form, which includes consumer active times since Redis 7.2.
 func (t Target) streamForm() byte {
+	if t == redis88 {
+		return formStream5
+	}
 	if t.version(false) >= versionRedis72 {
 		return formStream3
 	}
@@ -84,7 +91,7 @@ func (t Target) streamForm() byte {
 
 // streamWriter returns a writer for the body of a stream in t's form.
 func (t Target) streamWriter(w *writer) *StreamWriter {
-	s := &StreamWriter{w: w, hasActiveTime: t.streamForm() == formStream3, skipEmptyNodes: true}
+	s := &StreamWriter{w: w, form: t.streamForm(), skipEmptyNodes: true}
 	s.pack.short = !t.HasOldListpacks()
 	s.body.short = s.pack.short
 	return s
@@ -134,6 +141,7 @@ func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 		return nil, ErrFieldExpiry
 	}
 	timed = timed && t.HoldsFieldExpiry()
+	t = t.forStream(o.Stream)
 	w := &writer{}
 	w.object(o, t, timed)
 	return w.end(uint16(t.version(timed))), nil

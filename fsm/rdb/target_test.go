@@ -63,7 +63,7 @@ func FuzzConvert(f *testing.F) {
 		if err != nil || !slices.EqualFunc(items, o.Items, bytes.Equal) {
 			t.Fatalf("in parts: %q, %v", items, err)
 		}
-		for target := range Target(len(targets)) {
+		for target := range redis88 {
 			converts(t, payload, o, target)
 		}
 	})
@@ -80,15 +80,24 @@ func converts(t *testing.T, payload []byte, o *Object, target Target) {
 	}
 	got := roundTrip(t, converted)
 	version := versionOf(converted)
-	if version > target.version(true) || !target.canLoad(formIn(converted[0], version)) {
+	target = target.forStream(o.Stream)
+	refs := target == redis88
+	if version > target.version(true) || !refs && !target.canLoad(formIn(converted[0], version)) {
 		t.Fatalf("%s gets form %d in version %d", target, converted[0], version)
 	}
 	same := got.Kind == o.Kind && slices.EqualFunc(got.Items, o.Items, bytes.Equal) && slices.Equal(got.Scores, o.Scores)
 	if timed && target.HoldsFieldExpiry() {
 		same = same && slices.Equal(got.Expires, o.Expires)
 	}
-	if o.Kind == Stream && target.streamForm() == formStream3 {
-		same = same && got.Stream.StreamHead == o.Stream.StreamHead && reflect.DeepEqual(got.Stream.Groups, o.Stream.Groups)
+	if o.Kind == Stream && target.streamForm() >= formStream3 {
+		groups := slices.Clone(o.Stream.Groups)
+		for i := 0; i < len(groups) && !refs; i++ {
+			groups[i].Released, groups[i].Placeholder = nil, false
+		}
+		same = same && got.Stream.StreamHead == o.Stream.StreamHead && reflect.DeepEqual(got.Stream.Groups, groups)
+	}
+	if refs && o.Stream.Idempotency != nil {
+		same = same && reflect.DeepEqual(got.Stream.Idempotency, o.Stream.Idempotency)
 	}
 	if !same {
 		t.Fatalf("for %s, %+v became %+v", target, o, got)

@@ -75,6 +75,8 @@ var settings = [...]Setting{
 	{Name: "set-max-intset-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "set-max-listpack-entries", Default: 128, Max: math.MaxInt64},           // since Redis 7.2
 	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // since Redis 7.2
+	{Name: "stream-idmp-duration", Default: 100, Min: 1, Max: 86400, From: feature.StreamRefs},
+	{Name: "stream-idmp-maxsize", Default: 100, Min: 1, Max: 10000, From: feature.StreamRefs},
 	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
 	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},

@@ -97,6 +97,14 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 		if !d.target.HoldsFieldExpiry() {
 			return nil, false, nil
 		}
+	case "XCFGSET", "XIDMPRECORD", "XNACK":
+		if !d.target.HoldsStreamRefs() {
+			w := resp.NewWriter(2, nil)
+			if older := fsm.StreamEffect(c.Args(args)); older != nil {
+				writeCommand(w, older)
+			}
+			return w.Bytes(), false, nil
+		}
 	case "RESTORE":
 		return d.restore(c, c.Args(args))
 	}

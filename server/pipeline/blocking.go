@@ -267,7 +267,7 @@ func (e *env) canServe(p *api.Content) (ready bool) {
 			wait = *w
 		}
 	})
-	m.Serving(func(serves func(db int, w *fsm.Wait, i int) int) {
+	m.Serving(m.Now(), func(serves func(db int, w *fsm.Wait, i int) int) {
 		for i := range wait.Keys {
 			ready = ready || serves(p.DB, &wait, i) > 0
 		}

@@ -20,14 +20,15 @@ type List struct {
 	count    atomic.Int64 // number of waiters
 	work     atomic.Int64 // len(urgent) + len(ready)
 
-	mu      sync.Mutex            // guards the fields below
-	byKey   map[dbKey]*keyWaiters // keys that have waiters
-	urgent  []*Waiter             // waiters that must run in the next entry
-	ready   []*keyWaiters         // keys that may have new data, in signal order
-	bytes   int                   // total size of the waiters
-	lastSeq uint64                // sequence number of the newest waiter
-	picks   uint64                // number of Pick calls
-	closed  error                 // error for new waiters after Close
+	mu       sync.Mutex            // guards the fields below
+	byKey    map[dbKey]*keyWaiters // keys that have waiters
+	urgent   []*Waiter             // waiters that must run in the next entry
+	ready    []*keyWaiters         // keys that may have new data, in signal order
+	bytes    int                   // total size of the waiters
+	lastSeq  uint64                // sequence number of the newest waiter
+	picks    uint64                // number of Pick calls
+	claimers claimPoll
+	closed   error // error for new waiters after Close
 }
 
 // Waiter is a blocking command that has not been served yet.
@@ -102,6 +103,7 @@ func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 		w.nodes[i] = node{w: w, key: i}
 		l.waitersFor(dbKey{w.DB, string(want.Keys[i])}).add(&w.nodes[i])
 	}
+	l.watchClaims(w)
 	l.bytes += w.Size
 	l.count.Add(1)
 	if urgent {
@@ -149,6 +151,7 @@ func (l *List) remove(w *Waiter) {
 			delete(l.byKey, s.id)
 		}
 	}
+	l.unwatchClaims(w)
 	w.state, w.nodes = detached, nil
 	l.bytes -= w.Size
 	l.count.Add(-1)

@@ -13,7 +13,7 @@ type keyWaiters struct {
 }
 
 // queue is a FIFO of a key's waiters that compete for the same data: all waiters on a list, the
-// readers of a stream, or the consumers of one group.
+// readers of a stream, or the consumers of one group with the same CLAIM option.
 type queue struct {
 	owner       *keyWaiters
 	first, last *node
@@ -47,7 +47,8 @@ func (s *keyWaiters) add(p *node) {
 // accepts reports whether w belongs in the queue.
 func (l *queue) accepts(w *Waiter) bool {
 	first := l.first.w
-	return first.want.For == w.want.For && first.readOnly() == w.readOnly() && bytes.Equal(first.want.Group, w.want.Group)
+	return first.want.For == w.want.For && first.readOnly() == w.readOnly() && bytes.Equal(first.want.Group, w.want.Group) &&
+		first.want.Claims == w.want.Claims && first.want.MinIdle == w.want.MinIdle
 }
 
 func (l *queue) add(p *node) {

@@ -121,7 +121,7 @@ func (s *sim) command() string {
 func (s *sim) entry(lines []string, mayFail bool) {
 	ps := make([]entry.Proposal, 0, 8)
 	var ws []*Waiter
-	s.m.Serving(func(serves func(int, *fsm.Wait, int) int) {
+	s.m.Serving(0, func(serves func(int, *fsm.Wait, int) int) {
 		ws = s.l.Pick(serves, func(fill func(fsm.Fill)) {
 			for _, line := range lines {
 				p := proposal(line)
@@ -220,7 +220,7 @@ func (s *sim) drain() {
 		}
 		s.entry(nil, false)
 	}
-	s.m.Serving(func(serves func(int, *fsm.Wait, int) int) {
+	s.m.Serving(0, func(serves func(int, *fsm.Wait, int) int) {
 		for _, w := range s.waiting {
 			for i, key := range w.want.Keys {
 				if n := serves(0, &w.want, i); s.done[w] == 0 && n > 0 {

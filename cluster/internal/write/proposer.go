@@ -179,7 +179,7 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	if !p.Outbox.Waiters.Any() || p.Disk.RejectsWrites() {
 		return nil
 	}
-	p.Machine.Serving(func(serves func(db int, w *fsm.Wait, i int) int) {
+	p.Machine.Serving(p.Clock.Now(), func(serves func(db int, w *fsm.Wait, i int) int) {
 		ws = p.Outbox.Waiters.Pick(serves, func(fill func(fsm.Fill)) {
 			for _, it := range items {
 				fsm.Fills(&it.Proposal.Proposal, fill)

@@ -9,6 +9,8 @@ type None = struct{}
 type Workspace struct {
 	Hasher Hasher
 	Cursor Cursor[None]
+	// Scratch is a reusable buffer for encoding a record.
+	Scratch []byte
 
 	// The member passed to Expect, with its position and probe. The caller owns the probe and may
 	// reuse it for another member.

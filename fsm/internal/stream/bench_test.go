@@ -31,7 +31,7 @@ func pendingAll(n int) *Stream {
 	c := e.Create([]byte("alice"), 1)
 	for i := range n {
 		id := ID{uint64(i + 1), 0}
-		e.Deliver(id)
+		e.Deliver(id, Counting88)
 		e.Assign(Pending{ID: id, Time: 1, Count: 1}, c)
 	}
 	return s

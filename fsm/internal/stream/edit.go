@@ -24,6 +24,11 @@ func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 		own := *g
 		own.epoch = s.epoch
 		own.consumers, own.names, own.pending = g.consumers.Fork(), g.names.Fork(), g.pending.Fork()
+		if g.queue != nil {
+			queue := *g.queue
+			queue.order = queue.order.Fork()
+			own.queue = &queue
+		}
 		g = &own
 		put(s.groups, namePosition(name), name, g)
 	}
@@ -46,20 +51,6 @@ func (e Editor) Raise(id ID) bool {
 	}
 	e.last = id
 	return true
-}
-
-// Deliver records the delivery of an entry. An ID above Last advances Last and Read. Source:
-// redis/src/t_stream.c:streamReplyWithRange (7.0).
-func (e Editor) Deliver(id ID) {
-	if !e.last.Less(id) {
-		return
-	}
-	if e.read != Unknown && !e.s.hasTombstonesFrom(id) {
-		e.read++
-	} else if e.s.added > 0 {
-		e.read = e.s.ReadUpTo(id)
-	}
-	e.last = id
 }
 
 // Own returns a writable version of c.
@@ -101,12 +92,13 @@ func (e Editor) Remove(c *Consumer) {
 	e.grow(-consumerCost(c.name) - c.pendingBytes)
 }
 
-// dropPending removes c's entries from the group's pending table. If c owns most of them, it is
-// faster to rebuild the table from the others.
+// dropPending removes c's entries from the group's pending table. If c owns most of them and there
+// is no queue to update, it is faster to rebuild the table from the others.
 func (e Editor) dropPending(c *Consumer) {
 	cursor := &e.s.ws.Cursor
-	if 2*c.pending.Len() < e.pending.Len() {
+	if 2*c.pending.Len() < e.pending.Len() || e.queue != nil {
 		c.pending.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+			e.dequeue(idAt(pos, r.Key))
 			cursor.Seek(e.pending, pos, r.Key, nil)
 			return cursor.Delete()
 		})
@@ -131,49 +123,63 @@ func pendingCost(key int) int { return entryCost(key, pendingDataSize) + entryCo
 // Assign makes p pending for a consumer, taking it from its previous owner if any. The consumer
 // must have been made writable by Own.
 func (e Editor) Assign(p Pending, to *Consumer) {
+	p.ticket = e.nextTicket()
+	e.transfer(p, to)
+}
+
+// transfer stores p with its ticket unchanged. If to is nil, p becomes released.
+func (e Editor) transfer(p Pending, to *Consumer) {
 	var buf [maxKeyLen]byte
 	key := p.ID.key(&buf)
+	if p.consumer = noConsumer; to != nil {
+		p.consumer = to.number
+	}
 	old, exists := e.Find(p.ID)
-	if exists && old.consumer != to.number {
+	e.store(p)
+	switch {
+	case !exists:
+		e.grow(pendingCost(len(key)))
+	case old.consumer == p.consumer:
+		return
+	default:
 		e.unlink(p.ID, key, old.consumer)
 	}
-	p.consumer = to.number
-	e.Update(p)
-	if exists && old.consumer == to.number {
-		return
-	}
-	c := &e.s.ws.Cursor
-	if !c.SeekEnd(to.pending, p.ID.MS, key) {
-		c.Seek(to.pending, p.ID.MS, key, nil)
-	}
-	c.Put(key, nil, nil, nil)
-	to.pendingBytes += pendingCost(len(key))
-	if !exists {
-		e.grow(pendingCost(len(key)))
+	if to != nil {
+		e.s.putRecord(to.pending, p.ID.MS, key, nil)
+		to.pendingBytes += pendingCost(len(key))
 	}
 }
 
-// Update inserts or updates the delivery time and count of a pending entry.
+// Update changes the delivery time and count of a pending entry.
 func (e Editor) Update(p Pending) {
+	p.ticket = e.nextTicket()
+	e.store(p)
+}
+
+// store writes p to the pending table and the claim queue.
+func (e Editor) store(p Pending) {
+	e.dequeue(p.ID)
 	var buf [maxKeyLen]byte
-	key := p.ID.key(&buf)
-	var data [pendingDataSize]byte
+	var data [pendingDataSize + 8]byte
 	b := binary.LittleEndian.AppendUint64(data[:0], p.consumer)
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Time))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Count))
-	c := &e.s.ws.Cursor
-	if !c.SeekEnd(e.pending, p.ID.MS, key) {
-		c.Seek(e.pending, p.ID.MS, key, nil)
+	if p.ticket != 0 {
+		b = binary.LittleEndian.AppendUint64(b, p.ticket)
 	}
-	c.Put(key, nil, b, nil)
+	e.s.putRecord(e.pending, p.ID.MS, p.ID.key(&buf), b)
+	if e.queue != nil {
+		e.enqueue(p)
+	}
 }
 
 // unlink removes id from a consumer's pending IDs.
 func (e Editor) unlink(id ID, key []byte, consumer uint64) {
+	if consumer == noConsumer {
+		return
+	}
 	from := e.Own(e.byNumber(consumer))
-	c := &e.s.ws.Cursor
-	c.Seek(from.pending, id.MS, key, nil)
-	c.Delete()
+	e.s.removeRecord(from.pending, id.MS, key)
 	from.pendingBytes -= pendingCost(len(key))
 }
 
@@ -186,9 +192,8 @@ func (e Editor) Ack(id ID) bool {
 	var buf [maxKeyLen]byte
 	key := id.key(&buf)
 	e.unlink(id, key, p.consumer)
-	c := &e.s.ws.Cursor
-	c.Seek(e.pending, id.MS, key, nil)
-	c.Delete()
+	e.dequeue(id)
+	e.s.removeRecord(e.pending, id.MS, key)
 	e.grow(-pendingCost(len(key)))
 	return true
 }

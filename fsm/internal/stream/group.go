@@ -15,6 +15,7 @@ type Group struct {
 	consumers  *dict.Table[Consumer]  // by consumer number
 	names      *dict.Table[dict.None] // consumer numbers by name
 	pending    *dict.Table[dict.None] // delivered but unacknowledged entries, by ID
+	queue      *claimQueue            // nil until CreateQueue
 	lastNumber uint64                 // last consumer number assigned
 	bytes      int
 }
@@ -47,12 +48,16 @@ const (
 // Pending is an entry that was delivered to a consumer but not acknowledged.
 type Pending struct {
 	ID       ID
-	consumer uint64
+	consumer uint64 // number of the owner, or noConsumer
+	ticket   uint64 // orders entries at the same position in the claim queue
 	// Time is the last delivery time in Unix milliseconds. Count is the number of deliveries.
 	Time, Count int64
 }
 
+// pendingDataSize is the size of a pending record without the ticket, which is omitted if it is 0.
 const pendingDataSize = 24
+
+const noConsumer = 0
 
 // namePosition uses a name's first eight bytes as its table position, which keeps names sorted.
 func namePosition(name []byte) uint64 {
@@ -143,14 +148,23 @@ func (g *Group) Find(id ID) (p Pending, ok bool) {
 }
 
 func readPending(id ID, b []byte) Pending {
-	return Pending{
+	p := Pending{
 		ID: id, consumer: binary.LittleEndian.Uint64(b),
 		Time: int64(binary.LittleEndian.Uint64(b[8:])), Count: int64(binary.LittleEndian.Uint64(b[16:])),
 	}
+	if len(b) > pendingDataSize {
+		p.ticket = binary.LittleEndian.Uint64(b[pendingDataSize:])
+	}
+	return p
 }
 
-// Owner returns the consumer that owns p.
-func (g *Group) Owner(p Pending) *Consumer { return g.byNumber(p.consumer) }
+// Owner returns the name of the consumer that owns p, which is empty if p is released.
+func (g *Group) Owner(p Pending) []byte {
+	if p.Released() {
+		return nil
+	}
+	return g.byNumber(p.consumer).name
+}
 
 // Edge returns the ID of the first or last pending entry. The group must have pending entries.
 func (g *Group) Edge(last bool) ID {
@@ -176,50 +190,6 @@ func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
 		p, _ := g.Find(idAt(pos, r.Key))
 		return fn(p)
 	})
-}
-
-// hasTombstonesFrom reports whether an entry with an ID >= id has been deleted, ignoring deletions
-// before the first live entry. Source: redis/src/t_stream.c:streamRangeHasTombstones (7.0.15).
-func (s *Stream) hasTombstonesFrom(id ID) bool {
-	return s.Len() > 0 && s.maxDeleted != ID{} && !s.maxDeleted.Less(s.First()) && !s.maxDeleted.Less(id)
-}
-
-// ReadUpTo returns the number of entries ever added up to id, or Unknown. Source:
-// redis/src/t_stream.c:streamEstimateDistanceFromFirstEverEntry (7.0).
-func (s *Stream) ReadUpTo(id ID) int64 {
-	switch {
-	case s.added == 0:
-		return 0
-	case s.Len() == 0 && !s.last.Less(id), id == s.last:
-		return int64(s.added)
-	case s.last.Less(id):
-		return Unknown
-	}
-	first := s.First()
-	if (s.maxDeleted == ID{}) || s.maxDeleted.Less(first) {
-		switch {
-		case id.Less(first):
-			return int64(s.added) - int64(s.Len())
-		case id == first:
-			return int64(s.added) - int64(s.Len()) + 1
-		}
-	}
-	return Unknown
-}
-
-// Lag returns the number of entries that g has yet to read. ok is false if that is unknown. Source:
-// redis/src/t_stream.c:streamReplyWithCGLag (7.0).
-func (s *Stream) Lag(g *Group) (n int64, ok bool) {
-	if s.added == 0 {
-		return 0, true
-	}
-	if g.read != Unknown && !s.hasTombstonesFrom(g.last) {
-		return int64(s.added) - g.read, true
-	}
-	if read := s.ReadUpTo(g.last); read != Unknown {
-		return int64(s.added) - read, true
-	}
-	return 0, false
 }
 
 func put[P any](t *dict.Table[P], pos uint64, key []byte, ref *P) {

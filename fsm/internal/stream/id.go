@@ -83,3 +83,12 @@ func idAt(pos uint64, key []byte) ID {
 func appendID(b []byte, id ID) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, id.MS), id.Seq)
 }
+
+// rawIDSize is the size of an ID in fixed-width, order-preserving form.
+const rawIDSize = 16
+
+func appendRawID(b []byte, id ID) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.MS), id.Seq)
+}
+
+func readRawID(b []byte) ID { return ID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])} }

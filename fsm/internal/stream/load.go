@@ -17,7 +17,7 @@ type Loader struct {
 	parser
 	s     *Stream
 	group Editor    // current group
-	owner *Consumer // current consumer
+	owner *Consumer // current consumer; nil for released entries
 }
 
 // NewLoader returns a Loader.
@@ -40,14 +40,28 @@ func (l *Loader) Add(part []byte) error {
 	case partGroup:
 		s.Create(l.groupName, l.delivered, l.read)
 		l.group, _ = s.Edit(l.groupName)
+	case partQueue:
+		l.group.CreateQueue()
+		l.group.queue.lastTicket, l.owner = l.lastTicket, nil
 	case partConsumer:
 		l.owner = l.group.Create(l.consumerName, l.seen)
 		l.owner.Active = l.active
-	case partPending:
+	case partPending, partReleased:
 		if _, exists := l.group.Find(l.pending.ID); exists {
-			return errDuplicatePending
+			return errDuplicate
 		}
-		l.group.Assign(l.pending, l.owner)
+		l.group.transfer(l.pending, l.owner)
+	case partIdempotency:
+		e := s.EditIdempotency()
+		e.Retention, e.Added, e.Duplicates = l.idempotency.Retention, l.idempotency.Added, l.idempotency.Duplicates
+	case partProducer:
+		s.EditIdempotency().touch(l.producerName, l.newest)
+	case partIID:
+		e := s.EditIdempotency()
+		stored := e.Stored()
+		if e.Record(l.producerName, l.data, l.recorded); e.Stored() == stored {
+			return errDuplicate
+		}
 	}
 	return nil
 }
@@ -64,7 +78,7 @@ func (l *Loader) Done() (*Stream, error) {
 type Validator struct {
 	parser
 	hasher dict.Hasher
-	owned  dict.Duplicates // the pending entries of the current group
+	owned  dict.Duplicates // the pending entries of the current group, or the IIDs of the current producer
 }
 
 // NewValidator returns a Validator.
@@ -76,11 +90,13 @@ func (v *Validator) Add(part []byte) error {
 		return err
 	}
 	switch part[0] {
-	case partGroup:
+	case partGroup, partProducer:
 		if v.owned.Done() {
-			return errDuplicatePending
+			return errDuplicate
 		}
-	case partPending:
+	case partIID:
+		v.owned.Add(v.hasher.Hash(v.data))
+	case partPending, partReleased:
 		var buf [2 * binary.MaxVarintLen64]byte
 		v.owned.Add(v.hasher.Hash(appendID(buf[:0], v.pending.ID)))
 	}
@@ -92,12 +108,12 @@ func (v *Validator) Done() error {
 	err := v.finish()
 	v.parser = parser{}
 	if v.owned.Done() {
-		return errDuplicatePending
+		return errDuplicate
 	}
 	return err
 }
 
-var errDuplicatePending = errors.New("duplicate pending stream entry")
+var errDuplicate = errors.New("duplicate pending entry or idempotent ID in a stream")
 
 // parser decodes and validates the parts of one stream. Its fields hold the latest part of each
 // kind.
@@ -108,16 +124,24 @@ type parser struct {
 	added            uint64
 
 	order nodeOrder
-	data  []byte // a node's names or an entry's data; aliases the part
+	data  []byte // a node's names, an entry's data or an IID; aliases the part
 
-	groupName []byte
-	delivered ID
-	read      int64
+	groupName  []byte
+	delivered  ID
+	read       int64
+	queued     bool // the group has a claim queue
+	lastTicket uint64
 
 	consumerName []byte
 	seen, active int64
 
 	pending Pending
+
+	idempotency  Idempotency // only the exported fields are set
+	producerName []byte
+	newest       uint64
+	iids         int // IIDs of the current producer
+	recorded     ID
 }
 
 // parse validates the next part.
@@ -140,6 +164,21 @@ func (p *parser) parse(part []byte) (err error) {
 		err = p.parseConsumer(&r)
 	case partPending:
 		err = p.parsePending(&r)
+	case partQueue:
+		p.queued, p.lastTicket = true, r.uint()
+		r.bad = r.bad || len(r.b) > 0
+	case partReleased:
+		p.pending = Pending{ID: r.id(), Count: r.int(), ticket: r.uint()}
+		r.bad = r.bad || len(r.b) > 0
+	case partIdempotency:
+		p.idempotency = readIdempotency(&r)
+	case partProducer:
+		err = p.parseProducer(&r)
+	case partIID:
+		p.recorded = r.id()
+		p.data = r.b
+		p.iids++
+		r.bad = r.bad || p.iids > p.idempotency.Size || p.recorded.MS > p.newest
 	}
 	if r.bad {
 		return fmt.Errorf("invalid stream chunk of kind %d", part[0])
@@ -155,12 +194,20 @@ func mayFollow(previous, kind byte) bool {
 		return previous == 0
 	case partNode, partEntry:
 		return previous != 0 && previous < partGroup
-	case partGroup:
-		return previous != 0
+	case partGroup, partIdempotency:
+		return previous != 0 && previous < partIdempotency
+	case partQueue:
+		return previous == partGroup
+	case partReleased:
+		return previous == partQueue || previous == partReleased
 	case partConsumer:
-		return previous >= partGroup
+		return previous >= partGroup && previous < partIdempotency
 	case partPending:
-		return previous >= partConsumer
+		return previous == partConsumer || previous == partPending
+	case partProducer:
+		return previous >= partIdempotency
+	case partIID:
+		return previous >= partProducer
 	}
 	return false
 }
@@ -209,13 +256,13 @@ func (p *parser) parseGroup(r *reader) error {
 	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
 		return errors.New("consumer groups are out of order")
 	}
-	p.groupName = bigcopy.Append(p.groupName[:0], r.b)
+	p.groupName, p.queued = bigcopy.Append(p.groupName[:0], r.b), false
 	return nil
 }
 
 func (p *parser) parseConsumer(r *reader) error {
 	p.seen, p.active = r.int(), r.int()
-	if p.previous >= partConsumer && bytes.Compare(p.consumerName, r.b) >= 0 {
+	if (p.previous == partConsumer || p.previous == partPending) && bytes.Compare(p.consumerName, r.b) >= 0 {
 		return errors.New("stream consumers are out of order")
 	}
 	p.consumerName = bigcopy.Append(p.consumerName[:0], r.b)
@@ -225,10 +272,22 @@ func (p *parser) parseConsumer(r *reader) error {
 func (p *parser) parsePending(r *reader) error {
 	before := p.pending.ID
 	p.pending = Pending{ID: r.id(), Time: r.int(), Count: r.int()}
+	if p.queued {
+		p.pending.ticket = r.uint()
+	}
 	r.bad = r.bad || len(r.b) > 0
 	if p.previous == partPending && !before.Less(p.pending.ID) {
 		return errors.New("pending stream entries are out of order")
 	}
+	return nil
+}
+
+func (p *parser) parseProducer(r *reader) error {
+	p.newest, p.iids = r.uint(), 0
+	if p.previous != partIdempotency && bytes.Compare(p.producerName, r.b) >= 0 {
+		return errors.New("stream producers are out of order")
+	}
+	p.producerName = bigcopy.Append(p.producerName[:0], r.b)
 	return nil
 }
 

@@ -9,7 +9,9 @@ import (
 
 // The first byte of a snapshot part is its kind. Parts appear in this order:
 //
-//	stream (node entry*)* (group (consumer pending*)*)*
+//	stream (node entry*)* (group (queue released*)? (consumer pending*)*)* (idempotency (producer iid*)*)?
+//
+// In a group with a queue, a pending part ends with the entry's ticket.
 const (
 	partStream   = 1
 	partNode     = 2
@@ -17,6 +19,13 @@ const (
 	partGroup    = 4
 	partConsumer = 5
 	partPending  = 6
+
+	// Since feature.StreamRefs:
+	partQueue       = 7
+	partReleased    = 8
+	partIdempotency = 9
+	partProducer    = 10
+	partIID         = 11
 )
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error.
@@ -43,6 +52,9 @@ func (s *Stream) Parts(fn func(part []byte) error) error {
 			err = g.parts(name, fn)
 		}
 	})
+	if err == nil && s.idempotency != nil {
+		err = s.idempotency.parts(fn)
+	}
 	return err
 }
 
@@ -72,6 +84,15 @@ func (g *Group) parts(name []byte, fn func(part []byte) error) error {
 	b := appendID([]byte{partGroup}, g.last)
 	b = binary.AppendVarint(b, g.read)
 	err := fn(bigcopy.Append(b, name))
+	if err == nil && g.queue != nil {
+		err = fn(binary.AppendUvarint(append(b[:0], partQueue), g.queue.lastTicket))
+	}
+	g.EachReleased(func(p Pending) {
+		if err == nil {
+			b = binary.AppendVarint(appendID(append(b[:0], partReleased), p.ID), p.Count)
+			err = fn(binary.AppendUvarint(b, p.ticket))
+		}
+	})
 	g.EachConsumer(func(c *Consumer) bool {
 		if err == nil {
 			b = binary.AppendVarint(append(b[:0], partConsumer), c.Seen)
@@ -82,7 +103,10 @@ func (g *Group) parts(name []byte, fn func(part []byte) error) error {
 			g.AscendOf(c, ID{}, func(p Pending) bool {
 				b = appendID(append(b[:0], partPending), p.ID)
 				b = binary.AppendVarint(b, p.Time)
-				err = fn(binary.AppendVarint(b, p.Count))
+				if b = binary.AppendVarint(b, p.Count); g.queue != nil {
+					b = binary.AppendUvarint(b, p.ticket)
+				}
+				err = fn(b)
 				return err == nil
 			})
 		}

@@ -30,6 +30,12 @@ func sample() *Stream {
 			e.Assign(Pending{ID: ID{uint64(len(name)), 0}, Time: 8, Count: 1}, c)
 		}
 	}
+	g, _ := s.Edit([]byte("g"))
+	g.CreateQueue()
+	g.Release(ID{99, 0}, 1)
+	for _, producer := range asBytes([]string{"p", "q"}) {
+		s.EditIdempotency().Record(producer, []byte("iid"), ID{99, 0})
+	}
 	return s
 }
 
@@ -121,7 +127,8 @@ func TestLoaderRejectsInvalid(t *testing.T) {
 			lastNode = i
 		}
 	}
-	if n := len(good); load(append(slices.Clone(good), good[n-3])) == nil {
+	n := slices.IndexFunc(good, func(part string) bool { return part[0] == partIdempotency })
+	if load(slices.Insert(slices.Clone(good), n, good[n-3])) == nil {
 		t.Errorf("an entry that is pending for two consumers (%q) was accepted", good[n-3])
 	}
 	for i := range good {
@@ -144,7 +151,7 @@ func TestPartsReadOverflow(t *testing.T) {
 	s.Create([]byte("g"), ID{}, math.MaxInt64)
 	e, _ := s.Edit([]byte("g"))
 	s.added = 1
-	e.Deliver(ID{1, 0})
+	e.Deliver(ID{1, 0}, Counting70)
 	if e.Read() != math.MinInt64 {
 		t.Fatalf("read %d, want the lowest number", e.Read())
 	}

@@ -33,7 +33,8 @@ type Stream struct {
 	maxDeleted ID     // highest ID deleted, excluding trimming
 	added      uint64 // entries ever added
 	bytes      int
-	scratch    []byte
+
+	idempotency *Idempotency // nil until it is first needed
 
 	log    *dict.UndoLog // may be nil
 	shared bool          // the epoch has advanced since Track
@@ -111,7 +112,7 @@ func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
 const sameNames = 1
 
 func (s *Stream) encode(pairs [][]byte, same bool) []byte {
-	b := s.scratch[:0]
+	b := s.ws.Scratch[:0]
 	head := uint64(len(pairs)/2) << 1
 	if same {
 		head |= sameNames
@@ -123,8 +124,8 @@ func (s *Stream) encode(pairs [][]byte, same bool) []byte {
 		}
 	}
 	const keep = 4096
-	if s.scratch = b; cap(b) > keep {
-		s.scratch = nil
+	if s.ws.Scratch = b; cap(b) > keep {
+		s.ws.Scratch = nil
 	}
 	return b
 }
@@ -134,15 +135,10 @@ func entryCost(key, data int) int { return key + data + dict.RecordCost(key, dat
 
 // Delete removes an entry and reports whether it existed.
 func (s *Stream) Delete(id ID) bool {
-	var buf [maxKeyLen]byte
-	c := &s.ws.Cursor
-	if !c.Seek(s.entries, id.MS, id.key(&buf), nil) {
+	cost, ok := s.removeEntry(id)
+	if !ok {
 		return false
 	}
-	data, _ := c.Data()
-	cost := entryCost(len(id.key(&buf)), len(data))
-	c.Delete()
-	s.bytes -= cost
 	n, _ := s.nodeOf(id)
 	n.live--
 	n.cost -= cost
@@ -162,6 +158,20 @@ func (s *Stream) Delete(id ID) bool {
 	return true
 }
 
+// removeEntry removes an entry without updating its node, and returns the memory that it used.
+func (s *Stream) removeEntry(id ID) (cost int, ok bool) {
+	var buf [maxKeyLen]byte
+	c := &s.ws.Cursor
+	if !c.Seek(s.entries, id.MS, id.key(&buf), nil) {
+		return 0, false
+	}
+	data, _ := c.Data()
+	cost = entryCost(len(id.key(&buf)), len(data))
+	c.Delete()
+	s.bytes -= cost
+	return cost, true
+}
+
 // Clone returns a writable copy in constant time. s must not be modified afterwards.
 func (s *Stream) Clone() *Stream {
 	c := *s
@@ -170,7 +180,7 @@ func (s *Stream) Clone() *Stream {
 		c.groups = s.groups.Fork()
 	}
 	c.epoch++
-	c.scratch, c.log = nil, nil
+	c.log = nil
 	return &c
 }
 
@@ -181,10 +191,7 @@ func (s *Stream) Track(log *dict.UndoLog) {
 	s.nodes.Track(log)
 	s.groups.Track(log)
 	s.log, s.shared = log, false
-	log.OnUndo(func() {
-		*s = before
-		s.scratch = nil
-	})
+	log.OnUndo(func() { *s = before })
 }
 
 // beginUndoEpoch starts a new epoch if the undo log is active, so groups and consumers are copied on write.

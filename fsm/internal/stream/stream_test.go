@@ -211,7 +211,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 				t.Fatalf("%s: %v after %v", what, p.ID, before)
 			}
 			before = p.ID
-			got[p.ID] = modelPending{string(g.Owner(p).Name()), p.Time, p.Count}
+			got[p.ID] = modelPending{string(g.Owner(p)), p.Time, p.Count}
 			return true
 		})
 		own, lastName := 0, ""
@@ -271,11 +271,19 @@ func counted(s *Stream) (sum int) {
 		one := GroupSize + len(name) + dict.RecordCost(len(name), 0)
 		g.EachConsumer(func(c *Consumer) bool { one += consumerCost(c.Name()); return true })
 		g.pending.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { one += pendingCost(len(r.Key)); return true })
+		if g.HasQueue() {
+			one += QueueSize + QueuedSize*g.queue.order.Len()
+		}
 		if one != g.bytes {
 			panic(fmt.Sprint("group of ", g.bytes, " bytes, counted are ", one))
 		}
 		sum += one
 	})
+	if m := s.Idempotency(); m != nil {
+		sum += IdempotencySize
+		m.byNewest.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { sum += ProducerSize(len(r.Key)); return true })
+		m.byIID.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { sum += IIDSize(len(r.Key)); return true })
+	}
 	return sum
 }
 

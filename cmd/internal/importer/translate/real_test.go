@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat/gen"
@@ -60,6 +61,7 @@ type follower struct {
 	start          int64 // the Machine's frozen clock; keys expire only when the server deletes them
 	exact          bool  // the server sends absolute times
 	seen           []string
+	steps          int // import steps so far
 }
 
 func follow(t *testing.T, ref *realredis.Reference) *follower {
@@ -122,10 +124,22 @@ func (f *follower) catchUp() (refusal error) {
 			commands, err := Append(nil, args, time.Now().UnixMilli())
 			refusal = errors.Join(refusal, err)
 			for _, c := range commands {
+				if is(c[0], "XADD") && parseTrimOptions(c).idempotent {
+					c = f.asImportStep(c)
+				}
 				f.must(f.apply(f.db, c).Err())
 			}
 		}
 	}
+}
+
+// asImportStep wraps a command whose form is accepted only in an import.
+func (f *follower) asImportStep(c command) command {
+	if f.steps++; f.steps == 1 {
+		f.must(f.apply(0, words("RAFT.IMPORT OPEN i me SHARED")).Err())
+	}
+	step := importstep.Append(nil, importstep.Command{DB: f.db, Args: c})
+	return append(words(fmt.Sprint("RAFT.IMPORT RUN i me ", f.steps, " at")), step)
 }
 
 func (f *follower) apply(db int, args command) resp.Value {
@@ -194,7 +208,8 @@ func TestStreamsOfRealServers(t *testing.T) {
 // notSent lists commands excluded from random generation because they do not affect values.
 var notSent = []string{"debug", "pfdebug", "pfselftest"}
 
-// TestRedis8OnlyCommands covers the commands that translate to several commands or to a script.
+// TestRedis8OnlyCommands covers BITOP, which translates to several commands, and the stream
+// commands whose effect depends on the consumer groups.
 func TestRedis8OnlyCommands(t *testing.T) {
 	f, r := follow(t, realredis.Redis8), rand.New(rand.NewPCG(8, 2))
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
@@ -225,6 +240,8 @@ func TestRedis8OnlyCommands(t *testing.T) {
 			f.run(words("XADD x " + fresh + " f v"))
 			id := func() string { return pick("1", "2", "3", "4", "9") + pick("", "-0", "-1") }
 			mode, ids := pick("", "KEEPREF", "DELREF", "ACKED", "acked"), " IDS 4 "+id()+" "+id()+" "+id()+" "+fresh+" "
+			f.run(words("XNACK x g " + pick("SILENT", "FAIL", "FATAL") + ids))
+			f.run(words("XTRIM x MAXLEN " + pick("~", "=") + " 7 " + mode))
 			f.run(words(pick("XDELEX x ", "XACKDEL x g ", "XACKDEL x h ") + pick(mode+ids, ids+mode)))
 			f.compare("x")
 		}

@@ -128,9 +128,6 @@ var rules = map[string]rule{
 	"BITOP":  {minArgs: 4, apply: bitop},
 	"HSETEX": {minArgs: 6, apply: hsetex}, "HPEXPIREAT": {minArgs: 6, apply: hpexpireat},
 	"XADD": {minArgs: 5, apply: xadd}, "XTRIM": {minArgs: 4, apply: xtrim},
-	"XDELEX": {minArgs: 5, apply: xdelex}, "XACKDEL": {minArgs: 6, apply: xackdel},
-	"XCFGSET": {apply: drop}, "XIDMPRECORD": {apply: drop}, // they only matter to XADD with IDMP
-	"XNACK":  {apply: unsupported("RaftKV does not support pending entries without a consumer")},
 	"EVAL":   {minArgs: 3, apply: eval},
 	"LMOVEM": {minArgs: 5, apply: lmovem, keys: moveKeys},
 	"ZMOVE":  {minArgs: 4, apply: zmove, keys: moveKeys}, "ZMOVEMEMBER": {minArgs: 6, apply: zmovemember, keys: moveKeys},

@@ -37,7 +37,9 @@ var translated = [][2]string{
 	{"SADDEX s MNX KEEPTTL MEMBERS 2 MEMBERS b", "SADD s MEMBERS b"},
 	{"SPERSIST s MEMBERS 1 a", ""},
 	{"BLESS CLEAR k NO-EVICT", ""},
-	{"XIDMPRECORD x p i 1-1", ""},
+	{"XIDMPRECORD x p i 1-1", "XIDMPRECORD x p i 1-1"},
+	{"XADD x IDMP p LIMIT * f v", ""},
+	{"XADD x IDMP p LIMIT ACKED MAXLEN = 1 LIMIT 5 1-1 f v", "XADD x IDMP p LIMIT ACKED MAXLEN = 1 1-1 f v"},
 	{"PFCOUNT k", ""},
 	{"EVAL return 0", "EVAL return 0"},
 	{"GEOSEARCHSTORE d s BYPOLYGON 3 0 0 0 5 5 0", "GEOSEARCHSTORE d s BYPOLYGON 3 0 0 0 5 5 0"},
@@ -55,14 +57,13 @@ func TestTranslations(t *testing.T) {
 
 // refused pairs untranslatable commands with the key that their error must name.
 var refused = [][2]string{
-	{"JSON.SET k $ 1", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"}, {"XNACK k g FAIL IDS 1 1-1", "k"},
-	{"XADD k ACKED MAXLEN 1 1-1 f v", "k"}, {"XTRIM k MAXLEN 1 DELREF", "k"},
+	{"JSON.SET k $ 1", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"},
 	{"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
 	{"LMOVEM k d LEFT LEFT COUNT 0 OBO", "k"}, {"ZMOVE k d MIDDLE", "k"}, {"ZMOVEMEMBER k d MEMBERS 2 a", "k"}, {"SADDEX k MEMBERS 2 a", "k"},
 	{"SPEXPIREAT k 5 MEMBERS 1 a", "k"}, {"BLESS SET k NO-EVICT", "k"},
-	{"HSETEX k FIELDS 2 f v", "k"}, {"XDELEX k IDS 2 1-1", "k"}, {"GEOSEARCHSTORE k s x", "k"},
+	{"HSETEX k FIELDS 2 f v", "k"}, {"XTRIM k MAXLEN 1 NEWER", "k"}, {"GEOSEARCHSTORE k s x", "k"},
 }
 
 func TestRefusalsNameCommandAndKey(t *testing.T) {

@@ -1,0 +1,178 @@
+package stream
+
+import (
+	"bytes"
+	"container/heap"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+)
+
+// References finds the groups in which entries are pending. It merges the groups' pending tables,
+// so a pass costs time in the sum of groups and entries, not in their product. While it is in use,
+// no group may be created or destroyed, and no entry may become pending.
+type References struct {
+	// Seeks counts the searches in pending tables so far.
+	Seeks int
+
+	s       *Stream
+	next    referenceHeap
+	minLast ID // lowest last delivered ID of any group
+}
+
+// GroupIndex is a group's rank in the order of names.
+type GroupIndex int
+
+// reference is the next pending entry of a group.
+type reference struct {
+	id    ID
+	group GroupIndex
+}
+
+type referenceHeap []reference
+
+func (h referenceHeap) Len() int           { return len(h) }
+func (h referenceHeap) Less(i, j int) bool { return h[i].less(h[j]) }
+func (h referenceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *referenceHeap) Push(x any)        { *h = append(*h, x.(reference)) }
+
+func (h *referenceHeap) Pop() any {
+	*h = (*h)[:len(*h)-1]
+	return nil
+}
+
+func (a reference) less(b reference) bool {
+	return a.id.Less(b.id) || a.id == b.id && a.group < b.group
+}
+
+// References starts a pass over the stream's IDs.
+func (s *Stream) References() *References {
+	r := &References{s: s, minLast: MaxID}
+	s.EachGroup(func(_ []byte, g *Group) {
+		if g.Pending() > 0 {
+			r.next = append(r.next, reference{g.Edge(false), GroupIndex(r.Seeks)})
+		}
+		if r.Seeks++; g.last.Less(r.minLast) {
+			r.minLast = g.last
+		}
+	})
+	heap.Init(&r.next)
+	return r
+}
+
+// Unread reports whether some group has yet to read id.
+func (r *References) Unread(id ID) bool { return r.minLast.Less(id) }
+
+// AppendHolders appends the groups in which id is pending. IDs must increase from call to call.
+func (r *References) AppendHolders(dst []GroupIndex, id ID) []GroupIndex {
+	for len(r.next) > 0 && !id.Less(r.next[0].id) {
+		top, from, more := &r.next[0], id, true
+		if top.id == id {
+			dst = append(dst, top.group)
+			from, more = id.Next()
+		}
+		r.Seeks++
+		_, g, _ := r.s.groups.At(int(top.group))
+		if pos, p, ok := g.Ref.pending.At(rank(g.Ref.pending, from)); ok && more {
+			top.id = idAt(pos, p.Key)
+			heap.Fix(&r.next, 0)
+		} else {
+			heap.Pop(&r.next)
+		}
+	}
+	return dst
+}
+
+// GroupName returns a copy of a group's name.
+func (s *Stream) GroupName(i GroupIndex) []byte {
+	_, r, _ := s.groups.At(int(i))
+	return bytes.Clone(r.Key)
+}
+
+// Verdict is the decision of TrimEach's callback about an entry.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Remove   Verdict = iota
+	Keep             // keep the entry and try the next
+	KeepRest         // keep the entry and all later ones
+)
+
+// TrimEach is like Trim, but passes each candidate to decide, which may modify only the stream's
+// groups. Kept entries still count towards MaxLen, so newer ones are removed in their place.
+// t.Whole is ignored. It also returns the number of nodes visited. Source:
+// redis/src/t_stream.c:streamTrim (8.8).
+func (s *Stream) TrimEach(t Trim, decide func(ID) Verdict) (removed, visited int) {
+	var ids []ID
+	kept := 0 // entries in the nodes before node i
+	for i := 0; i < s.Nodes() && (t.ByID || uint64(s.Len()) > t.MaxLen); visited++ {
+		n := s.nodeAt(i)
+		if t.Limit > 0 && removed+n.live > t.Limit {
+			break
+		}
+		whole := t.ByID && n.last.Less(t.MinID) || !t.ByID && uint64(s.Len()-n.live) >= t.MaxLen
+		ids = ids[:0]
+		s.entries.AscendAt(kept, func(pos uint64, r dict.Record[dict.None]) bool {
+			ids = append(ids, idAt(pos, r.Key))
+			return len(ids) < n.live
+		})
+		before := s.Len()
+		stopped := s.trimEntries(&n, ids[:n.live], t, decide)
+		removed += before - s.Len()
+		if whole && n.live == 0 {
+			s.removeNode(i, n)
+			continue
+		}
+		s.updateNode(i, n)
+		if stopped || !whole {
+			break
+		}
+		i, kept = i+1, kept+n.live
+	}
+	return removed, visited
+}
+
+// trimEntries removes entries of n and updates its counts. It reports whether trimming is over.
+func (s *Stream) trimEntries(n *node, ids []ID, t Trim, decide func(ID) Verdict) (stopped bool) {
+	for _, id := range ids {
+		if t.ByID && !id.Less(t.MinID) || !t.ByID && uint64(s.Len()) <= t.MaxLen {
+			return true
+		}
+		switch decide(id) {
+		case KeepRest:
+			return true
+		case Remove:
+			cost, _ := s.removeEntry(id)
+			n.live--
+			n.cost -= cost
+		}
+	}
+	return false
+}
+
+// nodeAt returns the node with rank i.
+func (s *Stream) nodeAt(i int) node {
+	if pos, r, ok := s.nodes.At(i); ok {
+		return readNode(pos, r)
+	}
+	return s.tail
+}
+
+// updateNode stores the counts of n, the node with rank i.
+func (s *Stream) updateNode(i int, n node) {
+	switch {
+	case i == s.nodes.Len():
+		s.tail.live, s.tail.cost = n.live, n.cost
+	case n.live != s.nodeAt(i).live:
+		s.storeNode(n)
+	}
+}
+
+// removeNode removes n, the empty node with rank i.
+func (s *Stream) removeNode(i int, n node) {
+	if i == s.nodes.Len() {
+		s.dropTail()
+	} else {
+		s.dropNode(n)
+	}
+}
