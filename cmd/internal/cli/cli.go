@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/commands"
 )
 
 // Process exit codes.
@@ -82,6 +83,11 @@ func subcommandNames() (names []string) {
 }
 
 func dispatch(args []string, env environment) error {
+	if asksRedisVersion(args) {
+		// Test libraries parse this line to choose their flags.
+		fmt.Fprintf(env.stdout, "Redis server v=%s (RaftKV)\n", commands.RedisVersion)
+		args = []string{"--version"}
+	}
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return runNode(args, env)
 	}

@@ -65,6 +65,13 @@ func startsLikeRedis(first string) bool {
 	return redisconf.IsServerName(first) || redisconf.IsServerName(os.Args[0]) || strings.ContainsAny(first, "./") || err == nil && !info.IsDir()
 }
 
+// asksRedisVersion reports whether the command line is redis-server --version.
+func asksRedisVersion(args []string) bool {
+	line := append([]string{os.Args[0]}, args...)
+	return len(line) >= 2 && len(line) <= 3 && redisconf.IsServerName(line[len(line)-2]) &&
+		(line[len(line)-1] == "--version" || line[len(line)-1] == "-v")
+}
+
 // checkNode validates the settings that package config cannot, and normalizes cfg.ExportTarget.
 func checkNode(cfg *config.Config) (err error) {
 	if _, err := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits); err != nil {

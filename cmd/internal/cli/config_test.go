@@ -252,3 +252,11 @@ func TestConfigSubcommand(t *testing.T) {
 		t.Errorf("raftkv config created files: %v", entries)
 	}
 }
+
+func TestRedisServerVersion(t *testing.T) {
+	for _, flag := range []string{"-v", "--version"} {
+		if code, out, _ := inProcess(nil, "redis-server", flag); code != exitOK || !strings.HasPrefix(out, "Redis server v=7.") || !strings.Contains(out, "\nraftkv ") {
+			t.Errorf("%s: exit status %d, %q", flag, code, out)
+		}
+	}
+}

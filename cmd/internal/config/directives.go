@@ -19,8 +19,9 @@ func (s *resolver) takeRedisArgs(in Invocation, flags []*kong.Flag) (rest []stri
 	if len(args) > 0 && redisconf.IsServerName(args[0]) {
 		args, s.asServer = args[1:], true
 	}
-	s.mayBeServer = redisconf.IsServerName(in.Binary) || onlyRedisFlags(args)
-	if !s.asServer && !needsRedisSyntax(args, flags) {
+	named, onlyRedis := redisconf.IsServerName(in.Binary), onlyRedisFlags(args)
+	s.mayBeServer = named || onlyRedis
+	if !s.asServer && (!named || !onlyRedis) && !needsRedisSyntax(args, flags) {
 		return args, nil
 	}
 	if s.commandLine, err = redisconf.ParseArgs(args); err != nil {

@@ -194,6 +194,9 @@ func (c *Config) loadUsers(users []redisconf.Directive) error {
 		if err != nil {
 			return Usagef("--aclfile: %v", err)
 		}
+		if len(more) == 0 {
+			c.Warnings = append(c.Warnings, "aclfile "+c.ACLFile+" defines no users")
+		}
 		users = append(users, more...)
 	}
 	for _, d := range users {

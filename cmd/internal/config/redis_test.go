@@ -65,6 +65,7 @@ func TestEffectiveSettings(t *testing.T) {
 		"raftkv --requirepass hunter2 --save 60 1":                        {"bind=* -::*", "save=60 1"},
 		"raftkv /usr/bin/valkey-server --save 60 1 --loglevel warning":    {"log-level=warn", "save=60 1"},
 		"/usr/bin/redis-server":                                           {"node-id=node1", "data-dir=raftkv-data-6379"},
+		"redis-server --save 60 1 --save 10 9 --requirepass -hunter2":     {"save=60 1 10 9"},
 		"raftkv redis.conf --timeout 6":                                   {"timeout=6 <command line"},
 		"RAFTKV_TIMEOUT=7 RAFTKV_PORT=tcp://10.0.0.1:1 raftkv redis.conf": {"timeout=7 <RAFTKV_TIMEOUT in the environment", "port=7000"},
 		"raftkv redis.conf -":                                             {"timeout=9 <standard input, line 1"},
@@ -168,6 +169,7 @@ func TestSecretSources(t *testing.T) {
 		{"RAFTKV_REQUIREPASS=x raftkv --node-id a --requirepass-file secret", "${hunter2} ", ""},
 		{"RAFTKV_REQUIREPASS_FILE=missing raftkv --node-id a --requirepass x", "x", ""},
 		{"RAFTKV_REQUIREPASS_FILE=secret raftkv --config variable.yaml", "${hunter2} ", ""},
+		{"raftkv --node-id a --aclfile blank", "", "defines no users"},
 		{"raftkv --config variable.yaml --data-dir used", "${REDIS_PASSWORD}", "looks like a variable"},
 	} {
 		cfg, _, err := ParseInvocation(invoke(tt.line))

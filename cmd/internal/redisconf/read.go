@@ -20,9 +20,10 @@ import (
 
 // Limits on the input.
 const (
-	maxBytes = 16 << 20 // of all files together
-	maxFiles = 1024
-	maxDepth = 16 // of nested includes
+	maxBytes  = 16 << 20 // of all files together
+	maxFiles  = 1024
+	maxDepth  = 16   // of nested includes
+	maxDirLen = 4096 // each relative dir extends the path
 )
 
 // Directive is one line of a redis.conf, or one flag with its arguments.
@@ -132,6 +133,9 @@ func (r *Reader) add(d Directive) error {
 		return r.include(d)
 	case d.Name == "dir" && len(d.Args) == 1 && d.Args[0] != "":
 		r.dir = resolve(r.dir, d.Args[0]) // Redis changes its working directory at once
+		if len(r.dir) > maxDirLen {
+			return d.errorf("the path is longer than %d bytes", maxDirLen)
+		}
 		d.Args = []string{r.dir}
 	}
 	r.Directives = append(r.Directives, d)

@@ -136,6 +136,7 @@ func TestErrors(t *testing.T) {
 		"include [":             "syntax error in pattern",
 		"include a.conf":        `b.conf, line 2: include: cannot read "a.conf": the file includes itself`,
 
+		strings.Repeat("dir a\n", maxDirLen):               "the path is longer",
 		"include large.conf\ninclude large.conf":           "at most 16 MiB",
 		strings.Repeat("include empty.conf\n", maxFiles+1): "at most 1024 files",
 		strings.Repeat("join abcdefg\n", maxValue/8+1):     "longer than",
