@@ -72,6 +72,8 @@ func (n *node) flags() (lines string) {
 			continue
 		case name == "log-format" || name == "protected-mode" || name == "enable-debug-command": // should not be copied blindly
 			continue
+		case strings.HasPrefix(name, "unixsocket"): // has its own note
+			continue
 		case name == "repl-backlog-size": // not used for replication between RaftKV nodes
 			continue
 		case name == "client-output-buffer-limit":
