@@ -43,12 +43,9 @@ func (s *Schedule) prune(ctx context.Context, newest string) error {
 
 // size returns the size of a file, or 0 if another node has just removed it.
 func (s *Schedule) size(ctx context.Context, name string) (int64, error) {
-	in, size, err := s.Store.Open(ctx, name)
+	size, err := s.Store.Size(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
-	} else if err != nil {
-		return 0, err
 	}
-	in.Close()
-	return size, nil
+	return size, err
 }

@@ -338,6 +338,24 @@ func TestCloseArchivesTheRest(t *testing.T) {
 	})
 }
 
+func TestEntriesArriveBeforeTheSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, "c1", newBucket())
+		n := s.nodes[0]
+		s.restart(n, 0)
+		c := n.Config
+		s.kill(n)
+		n.link, n.m = &link{bucket: newBucket()}, fsm.New()
+		c.Store, c.Source, c.Tail = n.link, backup.NewSource(n.m, confirmed{}), NewTail(n.m)
+		n.Archiver = Start(c)
+		c.Tail.Skip(1, 0)
+		synctest.Wait()
+		n.m.Replace(s.machine())
+		c.Tail.Skip(1, 0)
+		s.check(1, 0)
+	})
+}
+
 func TestLocalDirectoriesAreComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, "c1", newBucket(), newBucket(), newBucket()).start()

@@ -64,6 +64,11 @@ func (l *link) Open(_ context.Context, name string) (io.ReadCloser, int64, error
 	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), err
 }
 
+func (l *link) Size(ctx context.Context, name string) (int64, error) {
+	_, size, err := l.Open(ctx, name)
+	return size, err
+}
+
 func (l *link) List(_ context.Context, prefix string) (names []string, err error) {
 	err = l.do(func() {
 		for name := range l.files {

@@ -113,8 +113,8 @@ func (t *Tail) Skip(index uint64, now int64) {
 	if index != t.lastLocked().Index {
 		t.dropLocked(len(t.items))
 		t.after, t.lost = archive.Point{Index: index, Time: now}, cmp.Or(t.lost, time.Now())
-		signal(t.wake)
 	}
+	signal(t.wake) // the cluster ID may have been unknown when the earlier entries arrived
 }
 
 func (t *Tail) lastLocked() archive.Point {

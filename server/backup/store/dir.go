@@ -126,6 +126,15 @@ func (d Dir) open(name string) (io.ReadCloser, int64, error) {
 	return isolatedFile{f}, info.Size(), nil
 }
 
+// Size implements Store.
+func (d Dir) Size(_ context.Context, name string) (int64, error) {
+	info, err := uring.Isolated(func() (fs.FileInfo, error) { return os.Stat(d.Location(name)) })
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
 // List implements Store. It returns only regular files.
 func (d Dir) List(_ context.Context, prefix string) (names []string, err error) {
 	files, err := uring.Isolated(func() ([]fs.DirEntry, error) { return os.ReadDir(d.Path) })

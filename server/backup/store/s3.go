@@ -135,6 +135,19 @@ func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, int64, error
 	return body, info.Size, nil
 }
 
+// Size implements Store.
+func (s *S3) Size(ctx context.Context, name string) (size int64, err error) {
+	err = s.request(ctx, name, func(ctx context.Context) error {
+		for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.path + name}) {
+			if size = object.Size; object.Err != nil || object.Key == s.path+name {
+				return object.Err
+			}
+		}
+		return cmp.Or(ctx.Err(), fs.ErrNotExist)
+	})
+	return size, err
+}
+
 // List implements Store.
 func (s *S3) List(ctx context.Context, prefix string) (names []string, err error) {
 	err = s.request(ctx, "", func(ctx context.Context) error {

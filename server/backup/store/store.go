@@ -20,6 +20,8 @@ type Store interface {
 	Put(ctx context.Context, name string, content []byte) error
 	// Open returns a file and its size. If there is no such file, the error wraps fs.ErrNotExist.
 	Open(ctx context.Context, name string) (io.ReadCloser, int64, error)
+	// Size is like Open for the size alone, and needs only the permission to list files.
+	Size(ctx context.Context, name string) (int64, error)
 	// List returns the names that start with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
 	// Remove removes a finished or unfinished file. A missing file is not an error.
