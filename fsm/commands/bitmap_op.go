@@ -44,7 +44,7 @@ func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		}
 		longest = max(longest, texts[i].Len())
 	}
-	if err := prepay(&t.View, copySteps(longest)*len(texts)); err != nil {
+	if err := prepay(&t.View, copySteps(longest)*len(texts)*op.cost); err != nil {
 		return err
 	}
 	if longest == 0 {
@@ -61,20 +61,21 @@ func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
 type bitOperator struct {
 	name       string
 	minSources int
+	cost       int    // per source, relative to a copy
 	from       uint64 // the cluster version that added it
 	// apply computes a chunk of the result in c.sum.
 	apply func(c *bitChunk, sources []keyspace.Text)
 }
 
 var bitOperators = [...]bitOperator{
-	{"AND", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.And, sources) }},
-	{"OR", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Or, sources) }},
-	{"XOR", 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Xor, sources) }},
-	{"NOT", 1, 0, func(c *bitChunk, sources []keyspace.Text) { bits.Combine(bits.Not, c.sum, c.load(sources[0])) }},
-	{"DIFF", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.AndNot, sources) }},
-	{"DIFF1", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.AndNot, sources) }},
-	{"ANDOR", 2, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.And, sources) }},
-	{"ONE", 1, feature.Redis88, (*bitChunk).exactlyOne},
+	{"AND", 1, 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.And, sources) }},
+	{"OR", 1, 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Or, sources) }},
+	{"XOR", 1, 1, 0, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.Xor, sources) }},
+	{"NOT", 1, 1, 0, func(c *bitChunk, sources []keyspace.Text) { bits.Combine(bits.Not, c.sum, c.load(sources[0])) }},
+	{"DIFF", 2, 1, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.fold(bits.AndNot, sources) }},
+	{"DIFF1", 2, 1, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.AndNot, sources) }},
+	{"ANDOR", 2, 1, feature.Redis88, func(c *bitChunk, sources []keyspace.Text) { c.unionWithFirst(bits.And, sources) }},
+	{"ONE", 1, 3, feature.Redis88, (*bitChunk).exactlyOne},
 }
 
 func parseBitOp(args Args, version uint64) (*bitOperator, error) {

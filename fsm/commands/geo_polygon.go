@@ -17,7 +17,7 @@ const (
 	maxEdgeTests = 500_000_000
 
 	vertexSteps = 30 // parse a vertex and add it to the center
-	edgeTests   = 16 // per step
+	edgeTests   = 10 // per step
 
 	errVertices  resp.Error = "ERR BYPOLYGON accepts at most 100000 vertices"
 	errEdgeTests resp.Error = "ERR BYPOLYGON is limited to 500000000 vertices times nearby members: simplify or split the polygon"
@@ -59,5 +59,5 @@ func (s *geoSearch) preparePolygon(v *keyspace.View) error {
 	if v.Spend(vertices * vertexSteps); nearby > maxEdgeTests/vertices {
 		return errEdgeTests
 	}
-	return prepay(v, nearby*vertices/edgeTests)
+	return prepay(v, nearby*distanceSteps+nearby*vertices/edgeTests)
 }

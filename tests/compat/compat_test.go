@@ -12,7 +12,7 @@ import (
 
 // TestSameAsRedis is a short, fixed-seed run of make compat.
 func TestSameAsRedis(t *testing.T) {
-	for _, ref := range []*realredis.Reference{redis72, redis70} {
+	for _, ref := range References {
 		t.Run(ref.Name, func(t *testing.T) { sameAs(t, ref) })
 	}
 }

@@ -39,17 +39,16 @@ var divergences = []divergence{
 	{"object|encoding", "a short list is a listpack", []string{"RPUSH k a", "OBJECT ENCODING k"}, redis72, named("quicklist"), false},
 	{"object|encoding", "a small set of texts is a listpack", []string{"SADD k a", "OBJECT ENCODING k"}, redis72, named("hashtable"), false},
 	{"blpop brpop blmpop blmove brpoplpush bzpopmin bzpopmax bzmpop xread xreadgroup", "a timeout that is too large", []string{"BLPOP k inf"}, redis72, tooLong, true},
-	{"xread", "keys without an id", []string{"XREAD STREAMS a b 0"}, redis72, errorContains("Unbalanced XREAD list"), false},
 	{"xreadgroup", "keys without an id, of a group", []string{"XREADGROUP GROUP g c STREAMS a b >"}, redis72, errorContains("Unbalanced XREAD list"), false},
 	{"zrank zrevrank", "WITHSCORE", []string{"ZADD k 1 a", "ZRANK k a WITHSCORE"}, redis72, errorContains("wrong number of arguments"), true},
 	{"lpos", "the lowest rank is refused", []string{"RPUSH k a", "LPOS k a RANK -9223372036854775808"}, redis72, lowestRank, false},
 	{"xread", "+ is the last entry (Redis 7.4)", []string{"XADD k 1-1 a b", "XREAD STREAMS k +"}, redis72, errorContains("Invalid stream ID"), true},
+	{"xreadgroup", "a group cannot read from + (Redis 7.4)", []string{"XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k +"}, redis72, readsPlus, false},
 	{"xsetid", "an id below that of an entry that was deleted", []string{"XADD k 2-1 a b", "XDEL k 2-1", "XSETID k 1-1"}, redis72, always, true},
 	{"bitcount bitpos", "the range is checked before the key (Redis 7.4), and may be a start alone", []string{"BITCOUNT k x y"}, redis72, ranges, false},
 
 	{"scan sscan hscan zscan", "Valkey refuses a negative or empty cursor, but takes one after a space", []string{"SCAN -1"}, redis70, cursor, false},
 	{"scan", "Valkey refuses an unknown type", []string{"SCAN 0 TYPE x"}, redis70, errorContains("unknown type name"), false},
-	{"xreadgroup", "Valkey explains why a group cannot read from +", []string{"XGROUP CREATE k g 0 MKSTREAM", "XREADGROUP GROUP g c STREAMS k +"}, redis70, errorContains("+ ID is meaningless"), false},
 	{"lset", "7.2 and Valkey truncate the index of a short list to 32 bits", []string{"RPUSH k a", "LSET k 9223372036854775807 b"}, redis70, always, true},
 	{"lrem", "Valkey refuses the lowest count", []string{"LREM k -9223372036854775808 a"}, redis70, errorContains("value is out of range"), true},
 	{"multi", "in Valkey, MULTI inside a transaction aborts it", []string{"MULTI", "MULTI"}, redis70, errorContains("not allowed inside a transaction"), true},
@@ -65,6 +64,10 @@ var divergences = []divergence{
 func always(*exchange) bool { return true }
 
 func tooLong(x *exchange) bool { return bytes.Contains(x.ours, []byte("timeout is out of range")) }
+
+func readsPlus(x *exchange) bool {
+	return bothFailed(x) && bytes.Contains(x.ours, []byte("+ ID is meaningless"))
+}
 
 func lowestRank(x *exchange) bool { return bytes.Contains(x.ours, []byte("value must between")) }
 

@@ -30,7 +30,7 @@ func sameDump(x *exchange, a, b resp.Value) bool {
 	case rdb.List:
 		return slices.EqualFunc(ours.Items, theirs.Items, bytes.Equal)
 	case rdb.Stream:
-		return sameStreams(ours.Stream, theirs.Stream)
+		return sameStreams(ours.Stream, theirs.Stream, x.player.ref == redis8)
 	}
 	if a.Str[0] == formIntset && b.Str[0] == formIntset || !bytes.Equal(versionOf(a.Str), versionOf(b.Str)) || ours.Kind == rdb.ZSet && x.player.ref == redis70 {
 		return slices.EqualFunc(ours.Items, theirs.Items, bytes.Equal) && slices.Equal(ours.Scores, theirs.Scores)
@@ -40,8 +40,13 @@ func sameDump(x *exchange, a, b resp.Value) bool {
 	return ok && ok2 && bytes.Equal(plain, other)
 }
 
-// sameStreams compares streams, and allows small differences in times.
-func sameStreams(a, b *rdb.StreamObject) bool {
+// sameStreams compares streams, and allows small differences in times. It compares the groups' read
+// counts only if counters is set.
+func sameStreams(a, b *rdb.StreamObject, counters bool) bool {
+	if idempotencyOf(a) != idempotencyOf(b) {
+		return false
+	}
+	a.Idempotency, b.Idempotency = nil, nil
 	near := func(p, q *int64) {
 		if max(*p-*q, *q-*p) <= maxSkew {
 			*p = *q
@@ -49,6 +54,9 @@ func sameStreams(a, b *rdb.StreamObject) bool {
 	}
 	for i := 0; i < min(len(a.Groups), len(b.Groups)); i++ {
 		g, h := &a.Groups[i], &b.Groups[i]
+		if !counters {
+			g.Read = h.Read
+		}
 		for j := 0; j < min(len(g.Pending), len(h.Pending)); j++ {
 			near(&g.Pending[j].Time, &h.Pending[j].Time)
 		}
@@ -62,6 +70,15 @@ func sameStreams(a, b *rdb.StreamObject) bool {
 		}
 	}
 	return reflect.DeepEqual(a, b)
+}
+
+// idempotencyOf summarizes a stream's idempotency state. The order of its producers is not defined.
+func idempotencyOf(s *rdb.StreamObject) string {
+	m := rdb.DefaultIdempotency()
+	if s.Idempotency != nil {
+		m = *s.Idempotency
+	}
+	return fmt.Sprint(m.Seconds, m.Size, m.Added, m.Duplicates, m.IIDs, m.Bytes)
 }
 
 // formIntset is the type byte of an intset payload.

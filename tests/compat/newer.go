@@ -11,11 +11,11 @@ import (
 	"github.com/raftkv/raftkv/tests/realredis"
 )
 
-// exception is a difference from Redis 8.8 or Valkey 9.1. In nearly all of them the two servers
-// disagree, and RaftKV matches the other.
+// exception is a difference that arises because Redis 8.8 and Valkey 9.1 disagree with each other or
+// with 7.2. In nearly all of them RaftKV matches one of the two.
 type exception struct {
-	ref      *realredis.Reference
-	commands string // space-separated full names
+	ref      *realredis.Reference // nil for all
+	commands string               // space-separated full names
 	why      string
 	applies  func(x *exchange) bool
 }
@@ -27,6 +27,10 @@ const (
 )
 
 var exceptions = []exception{
+	{nil, "xread", "since Redis 7.4, the error for a key without an ID mentions +", func(x *exchange) bool {
+		return x.player.ref != redis8 && errorContains("Unbalanced")(x) && bytes.Contains(x.ours, []byte("Unbalanced"))
+	}},
+
 	{redis8, "geopos " + geoSearches, "Redis 8 writes coordinates with the fewest digits; 7.4 and Valkey with 17 decimals", sameNumbers},
 	{redis8, "bitcount", "a start alone is valid in Valkey", func(x *exchange) bool { return len(x.args) == 3 && failed(x.theirs) }},
 	{redis8, "bitcount", "Valkey checks the unit before the end", func(x *exchange) bool { return len(x.args) == 5 && bothFailed(x) }},
@@ -34,13 +38,16 @@ var exceptions = []exception{
 		return errorContains("Multiple condition flags")(x) && has(x.args, "XX") && (has(x.args, "GT") || has(x.args, "LT"))
 	}},
 	{redis8, "hsetex", "NX and XX are valid in Valkey", func(x *exchange) bool { return errorContains("unknown argument")(x) && hasAny(x.args, "NX", "XX") }},
+	{redis8, "xnack", "Redis has another error for a count above 2^31", func(x *exchange) bool {
+		return errorContains("numids must be")(x) && bytes.Contains(x.ours, []byte("match numids"))
+	}},
 	{redis8, "set", "Redis accepts NX or XX after a comparison, but not before it", func(x *exchange) bool {
 		return isSyntaxError(x.ours) && hasAny(x.args, "NX", "XX") && hasAny(x.args, "IFEQ", "IFNE", "IFDEQ", "IFDNE")
 	}},
 
 	{valkey9, fieldCommands + " msetex", "Valkey has its own error texts for commands that it added after Redis", bothFailed},
-	{valkey9, fieldCommands, "Valkey accepts any word for FIELDS and later times, and checks a time only after the conditions", func(x *exchange) bool {
-		return slices.ContainsFunc([]string{"FIELDS", "unknown argument", "expire time", "not an integer"}, func(text string) bool {
+	{valkey9, fieldCommands, "Valkey accepts any word for FIELDS, later times and repeated options, and checks a time only after the conditions", func(x *exchange) bool {
+		return slices.ContainsFunc([]string{"FIELDS", "unknown argument", "expire time", "not an integer", "Only one of"}, func(text string) bool {
 			return failed(x.ours) && bytes.Contains(x.ours, []byte(text))
 		})
 	}},
@@ -62,7 +69,7 @@ var exceptions = []exception{
 func (x *exchange) excepted(name string) verdict {
 	for i := range exceptions {
 		e := &exceptions[i]
-		if e.ref != x.player.ref || e.commands != "" && !slices.Contains(strings.Fields(e.commands), name) || !e.applies(x) {
+		if e.ref != nil && e.ref != x.player.ref || e.commands != "" && !slices.Contains(strings.Fields(e.commands), name) || !e.applies(x) {
 			continue
 		}
 		if failed(x.ours) != failed(x.theirs) && (x.player.writes(name) || x.player.session.multi) {
@@ -91,6 +98,9 @@ func repliesTwice(args [][]byte) bool {
 // timesFields reports whether a command may give hash fields an expiry. Redis then orders the fields
 // by expiry, and Valkey moves them to a hash table.
 func timesFields(args [][]byte) bool {
+	if has(args[:1], "RESTORE") && len(args) > 3 && len(args[3]) > 0 {
+		return 22 <= args[3][0] && args[3][0] <= 25 // the RDB types of such hashes
+	}
 	return hasAny(args[:1], "HEXPIRE", "HPEXPIRE", "HEXPIREAT", "HPEXPIREAT", "HGETEX", "HSETEX")
 }
 

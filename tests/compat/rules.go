@@ -17,6 +17,7 @@ var leftOut = map[string]string{
 	"debug":          "looks into the process, and Redis refuses it by default",
 	"migrate":        "needs another server",
 	"restore-asking": "is RESTORE",
+	"xidmprecord":    "is for replicas; the IDs of old entries expire at once here, and in Redis at its next periodic scan",
 	"object|help":    "lists our subcommands, in our own words",
 	"memory|help":    "as OBJECT HELP",
 	"xinfo|help":     "as OBJECT HELP",
@@ -57,7 +58,8 @@ var rules = []rule{
 	{"spop", "random: the same number; then our set is made the same as Redis's again", samePops, true},
 	{"scan hscan sscan zscan", "cursors and order are those of a hash table; whole walks must find the same", sameScan, true},
 	{"sort sort_ro", "if a set is not to be sorted, the order is that of a hash table", sameSort, true},
-	{"xpending xinfo|consumers xinfo|stream", "the clock goes on, so idle and delivery times differ; a consumer has one more field, inactive or active-time as in 7.2, and also counts as seen when it gets nothing; radix-tree-nodes describes a tree that we do not have", sameStream, false},
+	{"xreadgroup", "the clock goes on, so the idle times of CLAIM differ", sameClaims, false},
+	{"xpending xinfo|consumers xinfo|groups xinfo|stream", "the clock goes on, so idle and delivery times differ; a consumer has one more field, inactive or active-time as in 7.2, and also counts as seen when it gets nothing; radix-tree-nodes describes a tree that we do not have; the fields of Redis 8 appear here only once their feature is used; read counts and lags follow Redis 8", sameStream, false},
 }
 
 // undefinedCases lists cases in which Redis does not define the result. The states may diverge
@@ -74,6 +76,7 @@ var undefinedCases = []struct {
 	{"exec", "for WATCH, a change of a stream's groups or last id changes the key here, and not in Redis", groupsChanged},
 	{"zscore zmscore zincrby zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrandmember zscan zunion zinter zdiff",
 		"a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
+	{"xreadgroup", "after one stream's history, Redis ignores CLAIM for the streams that follow", claimsAfterHistory},
 	{"restore", endless, func(*exchange) bool { return false }}, // detected by compareAs
 	{"exec", madeInside, func(*exchange) bool { return false }}, // detected by compare
 	{"exec", "the version of an absent key rises when another key is created in its bucket, and when databases are swapped", absentChanged},

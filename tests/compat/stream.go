@@ -13,10 +13,26 @@ const maxSkew = 5000
 // sameStream compares consumer group replies, allowing small differences in the fields listed in
 // timeNames and in the third element of a pending entry.
 func sameStream(x *exchange, a, b resp.Value) bool {
+	if x.player.ref != redis8 {
+		forgetCounters(a)
+		forgetCounters(b)
+	}
 	return sameTimes(a, b, strings.ToUpper(string(x.args[0])) == "XPENDING")
 }
 
+// forgetCounters clears the groups' read counts and lags. Redis 8 has corrected them, so only that
+// reference can check them.
+func forgetCounters(v resp.Value) {
+	for i := range v.Elems {
+		if name := v.Elems[i].Text(); (name == "entries-read" || name == "lag") && i+1 < len(v.Elems) {
+			v.Elems[i+1] = resp.Value{Kind: resp.KindInt}
+		}
+		forgetCounters(v.Elems[i])
+	}
+}
+
 func sameTimes(a, b resp.Value, pending bool) bool {
+	b = withoutUnused(a, b)
 	a, ok := withoutActive(a, b)
 	if !ok {
 		return false
@@ -27,6 +43,9 @@ func sameTimes(a, b resp.Value, pending bool) bool {
 	for i := range a.Elems {
 		p, q := a.Elems[i], b.Elems[i]
 		if i > 0 && a.Elems[i-1].Text() == "radix-tree-nodes" && p.Kind == resp.KindInt && q.Kind == resp.KindInt {
+			continue
+		}
+		if i > 0 && a.Elems[i-1].Text() == "pids-tracked" && p.Int <= q.Int { // Redis counts the producer of a failed XADD
 			continue
 		}
 		isTime := pending && i == 2 && len(a.Elems) == 4 || i > 0 && timeNames[a.Elems[i-1].Text()] ||
@@ -45,6 +64,46 @@ func sameTimes(a, b resp.Value, pending bool) bool {
 		}
 	}
 	return true
+}
+
+// unusedFields maps the XINFO fields that Redis 8 added to their values in a stream that does not use
+// the feature.
+var unusedFields = map[string]int64{
+	"idmp-duration": 100, "idmp-maxsize": 100, "pids-tracked": 0, "iids-tracked": 0, "iids-added": 0, "iids-duplicates": 0, "nacked-count": 0,
+}
+
+// withoutUnused removes the unused fields from Redis's reply b, if our reply a lacks them.
+func withoutUnused(a, b resp.Value) resp.Value {
+	for i := len(b.Elems) - 2; i >= 0; i -= 2 {
+		name := b.Elems[i].Text()
+		if unused, ok := unusedFields[name]; ok && (b.Elems[i+1].Int == unused || name == "pids-tracked") {
+			if _, shown := a.Lookup(name); !shown {
+				b.Elems = slices.Concat(b.Elems[:i], b.Elems[i+2:])
+			}
+		}
+	}
+	return b
+}
+
+// sameClaims compares replies of XREADGROUP. With CLAIM, each entry ends with its idle time and its
+// delivery count, like a pending entry.
+func sameClaims(x *exchange, a, b resp.Value) bool {
+	return has(x.args, "CLAIM") && sameClaimed(a, b)
+}
+
+// claimsAfterHistory reports whether an XREADGROUP with CLAIM reads new entries after a history.
+func claimsAfterHistory(x *exchange) bool {
+	_, _, keys := attempt(x.args)
+	ids := x.args[len(x.args)-len(keys):]
+	history := slices.IndexFunc(ids, func(id []byte) bool { return string(id) != ">" })
+	return has(x.args, "CLAIM") && history >= 0 && has(ids[history:], ">")
+}
+
+func sameClaimed(a, b resp.Value) bool {
+	if len(a.Elems) == 4 && len(b.Elems) == 4 && a.Elems[2].Kind == resp.KindInt && within(maxSkew)(nil, a.Elems[2], b.Elems[2]) {
+		a.Elems = slices.Concat(a.Elems[:2], b.Elems[2:3], a.Elems[3:])
+	}
+	return a.Kind == b.Kind && a.Int == b.Int && a.Text() == b.Text() && slices.EqualFunc(a.Elems, b.Elems, sameClaimed)
 }
 
 var timeNames = map[string]bool{"idle": true, "seen-time": true, "inactive": true, "active-time": true}
@@ -84,7 +143,7 @@ func attempt(args [][]byte) (group, consumer []byte, keys [][]byte) {
 			case word == "GROUP" && i+2 < len(args):
 				group, consumer = args[i+1], args[i+2]
 				i += 2
-			case word == "BLOCK" || word == "COUNT":
+			case word == "BLOCK" || word == "COUNT" || word == "CLAIM":
 				i++
 			case word == "STREAMS":
 				rest := args[i+1:]

@@ -26,15 +26,36 @@ func (g *Generator) counterBound() string {
 	return g.integer()
 }
 
+// fitProducer makes most idempotent XADD calls valid, which requires a generated ID. It turns most of
+// them into plain calls, because such an ID makes the stream reject the small IDs that other commands
+// can find.
+func (g *Generator) fitProducer(args [][]byte) [][]byte {
+	at := indexOf(args, "IDMP", "IDMPAUTO")
+	if g.name != "xadd" || at < 0 || g.IntN(10) == 0 {
+		return args
+	}
+	end := min(at+2, len(args))
+	if at == indexOf(args, "IDMP") {
+		end = min(at+3, len(args))
+	}
+	if g.IntN(3) > 0 {
+		return slices.Delete(args, at, end)
+	}
+	return slices.Concat([][]byte{args[0], []byte(g.pick("x1", "x1", "x1", "x0"))}, args[at:end], [][]byte{[]byte("*"), []byte("f"), []byte(g.compared())})
+}
+
+// indexOf returns the position of the first of words in args, or -1.
+func indexOf(args [][]byte, words ...string) int {
+	return slices.IndexFunc(args, func(a []byte) bool { return slices.Contains(words, strings.ToUpper(string(a))) })
+}
+
 // fitArea makes most areas of a GEOSEARCH valid. The syntax cannot say that a polygon has no
 // center and that the other shapes need one.
 func (g *Generator) fitArea(args [][]byte) [][]byte {
 	if !strings.HasPrefix(g.name, "geosearch") || g.IntN(8) == 0 {
 		return args
 	}
-	find := func(words ...string) int {
-		return slices.IndexFunc(args, func(a []byte) bool { return slices.Contains(words, strings.ToUpper(string(a))) })
-	}
+	find := func(words ...string) int { return indexOf(args, words...) }
 	center, shape := find("FROMMEMBER", "FROMLONLAT"), find("BYRADIUS", "BYBOX", "BYPOLYGON")
 	switch {
 	case shape < 0:

@@ -127,6 +127,7 @@ func (g *Generator) Command() (*spec.Command, [][]byte) {
 	args = g.sequence(args, g.syntax[c])
 	g.fit(args)
 	args = g.fitArea(args)
+	args = g.fitProducer(args)
 	return c, g.mutate(args, names)
 }
 
@@ -244,7 +245,7 @@ func counted(list []spec.Argument, at int) bool {
 		at > 0 && isCount(list[at-1].Name)
 }
 
-func isCount(name string) bool { return name == "numkeys" || name == "numfields" }
+func isCount(name string) bool { return name == "numkeys" || name == "numfields" || name == "numids" }
 
 func (g *Generator) argument(args [][]byte, a *spec.Argument) [][]byte {
 	switch a.Type {

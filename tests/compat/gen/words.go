@@ -27,7 +27,7 @@ func Keys() (keys []string) {
 // weights boosts commands that create state needed by many other commands.
 var weights = map[string]int{
 	"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2,
-	"zadd": 3, "geoadd": 3, "set": 2,
+	"xackdel": 1, "xnack": 2, "zadd": 3, "geoadd": 3, "set": 2,
 }
 
 // AnyKey returns a key that the next commands may use.
@@ -49,6 +49,10 @@ func (g *Generator) Setting(name string) int64 {
 		return []int64{-2, -1, -5, -6, 0, 1, 2, 3, 4, 5, 8, 64}[g.IntN(12)]
 	case name == "hll-sparse-max-bytes":
 		return []int64{0, 20, 60, 200, 3000, 16000, 20000}[g.IntN(7)]
+	case name == "stream-idmp-duration": // too long to pass during a sequence
+		return []int64{1000, 86400}[g.IntN(2)]
+	case name == "stream-idmp-maxsize":
+		return 1 + g.Int64N(4)
 	case name == "stream-node-max-bytes":
 		return []int64{0, 1, 40, 60, 100, 200, 4096}[g.IntN(7)]
 	case g.IntN(12) == 0:
@@ -102,6 +106,10 @@ var words = map[string]func(*Generator) string{
 	"groupname":      func(g *Generator) string { return g.pick("g1", "g1", "g1", "g1", "g2", "g3") },
 	"height":         (*Generator).distance,
 	"id":             (*Generator).id,
+	"idmp-duration":  func(g *Generator) string { return g.pick("1000", "2000", "86400", "86401", "0") },
+	"idmp-maxsize":   func(g *Generator) string { return g.pick("1", "2", "3", "10000", "10001", "0") },
+	"iid":            func(g *Generator) string { return g.pick("i1", "i1", "i2", "i3", "i4") },
+	"pid":            func(g *Generator) string { return g.pick("p1", "p1", "p2") },
 	"increment":      (*Generator).increment,
 	"index":          (*Generator).small,
 	"index1":         (*Generator).db,

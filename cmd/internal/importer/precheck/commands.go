@@ -44,9 +44,9 @@ func (s *checker) countCommands(n *node) {
 	if !seen && len(n.info) > 0 {
 		s.add(unchecked, "The commands in use: INFO has no commandstats. Compare your application with raftkv help commands.")
 	}
-	if n.info["valkey_version"] != "" || n.major() >= 8 || n.major() == 7 && n.info["redis_version"] >= "7.4" {
-		s.add(unchecked, "Command options. RaftKV supports the options of Redis 7.2; search your application for newer ones, such as "+
-			"IFEQ of SET, DIFF of BITOP, ACKED and IDMP of XADD, or CLAIM of XREADGROUP.")
+	if n.info["valkey_version"] != "" || n.major() >= 8 {
+		s.add(unchecked, "Command options. RaftKV supports the options of data commands up to Redis 8.8 and Valkey 9.1; "+
+			"search your application for later ones.")
 	}
 }
 
