@@ -85,7 +85,7 @@ func (s *Snapshot) RDB(o RDBOptions) (*RDB, error) {
 		}
 		r.keys = commands.CountFileKeys(s.state.Keys, now)
 	}
-	if r.keys.HasStreamRefs {
+	if r.RefStreams() > 0 {
 		o.For = o.For.WithStreamRefs()
 		r.options = o
 	}
@@ -117,6 +117,13 @@ func (r *RDB) Keys() int { return r.keys.Len() }
 // TimedHashes returns the number of hashes with expiring fields. If it is not zero, a file written
 // for the default target needs Redis 7.4 or later.
 func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
+
+// RefStreams returns the number of streams with idempotency state or released entries. If it is not
+// zero, a file written for the default target needs Redis 8.8, and older targets lose that state.
+func (r *RDB) RefStreams() int { return r.keys.RefStreams }
+
+// HasOldListpacks reports whether the file encodes EdgeStreams as servers before Redis 8.8 do.
+func (r *RDB) HasOldListpacks() bool { return r.options.For.HasOldListpacks() }
 
 // EdgeStreams returns the number of streams with a field or value whose encoding changed
 // incompatibly in Redis 8.8. A file with such streams loads either before 8.8 or from 8.8 on,

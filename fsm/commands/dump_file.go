@@ -20,8 +20,8 @@ type FileKeys struct {
 	// EdgeStreams counts the streams that some Redis versions cannot load from an RDB file, because
 	// of the length of a field or value (see rdb.IsEdgeItem).
 	EdgeStreams int
-	// HasStreamRefs is set if a stream has state that only Redis 8.8 can hold.
-	HasStreamRefs bool
+	// RefStreams counts the streams with state that only Redis 8.8 can hold.
+	RefStreams int
 	// OmitEdgeStreams makes Write skip the streams counted in EdgeStreams; Replay then creates them
 	// with commands. Guard makes Write emit a guard key (see rdb.File.Guard).
 	OmitEdgeStreams, Guard bool
@@ -57,7 +57,7 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 				k.EdgeStreams++
 			}
 			if s, is := it.Members.(keyspace.StreamValue); is && hasRefs(s) {
-				k.HasStreamRefs = true
+				k.RefStreams++
 			}
 			if h, is := it.Members.(keyspace.HashValue); is && k.hasFieldTTL(h) {
 				if k.TimedHashes++; k.TimedHashes <= maxFirstTimed {

@@ -66,6 +66,9 @@ func cmdXAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		w.Null()
 		return nil
 	}
+	if err := o.once.checkLength(); err != nil {
+		return err
+	}
 	if o.once.producer != nil && o.once.iid == nil {
 		o.once.iid = contentIID(t, fields)
 	}

@@ -45,7 +45,7 @@ func (o *idempotentAdd) parse(args Args) error {
 		o.iid = args[1]
 	}
 	o.producer = args[0]
-	return o.checkLength()
+	return nil
 }
 
 func (o *idempotentAdd) checkLength() error {
@@ -227,12 +227,12 @@ func cmdXIdmpRecord(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	o := idempotentAdd{args[2], args[3]}
 	s, err := editStream(t, args[1])
 	switch {
-	case err != nil:
-		return err
 	case len(o.producer) == 0:
 		return resp.ErrRecordProducer
 	case len(o.iid) == 0:
 		return resp.ErrRecordIID
+	case err != nil:
+		return err
 	case !s.Has(id):
 		return resp.ErrRecordNoEntry
 	}

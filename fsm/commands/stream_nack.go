@@ -43,7 +43,7 @@ func parseNackOptions(args Args) (o nackOptions, err error) {
 		switch {
 		case is(args[0], "IDS") && len(args) > 1:
 			n, ok := decimal.ParseInt(args[1])
-			if !ok || n < 1 {
+			if !ok || n < 1 || n > math.MaxInt32 {
 				return o, resp.ErrNackNumIDs
 			}
 			if n > int64(len(args)-2) {

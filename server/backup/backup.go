@@ -84,6 +84,9 @@ type Summary struct {
 	// EdgeStreams counts the streams that contain a value whose encoding changed in Redis 8.8 and
 	// Valkey 9.1, which makes the file incompatible with those servers.
 	EdgeStreams int `json:"streams_not_for_redis_8_8,omitempty"`
+	// RefStreams counts the streams with idempotency state or released entries, which only RaftKV and
+	// Redis 8.8 can hold.
+	RefStreams int `json:"streams_needing_redis_8_8,omitempty"`
 	// Dropped describes the hashes whose field expiry times were dropped.
 	Dropped string `json:"dropped,omitempty"`
 }
@@ -181,7 +184,8 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	}
 	b.file.SinglePass()
 	b.Keys, b.UsersWithheld = b.file.Keys(), extras.UsersWithheld
-	if o.For.HasOldListpacks() {
+	b.RefStreams = b.file.RefStreams()
+	if b.file.HasOldListpacks() {
 		b.EdgeStreams = b.file.EdgeStreams()
 	}
 	if lost := b.file.Dropped(); lost != nil {

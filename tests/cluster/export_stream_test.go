@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -75,7 +76,7 @@ func TestStreamRefsReachReplicasAndBackups(t *testing.T) {
 	for ref, flags := range map[*realredis.Reference][]string{realredis.Redis8: nil, realredis.Redis74: {"--for", "redis-7.4"}} {
 		dir := t.TempDir()
 		args := append([]string{"backup", "--node", n.RESP, filepath.Join(dir, "dump.rdb")}, flags...)
-		if out, err := exec.Command(proc.Build(t), args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(proc.Build(t), args...).CombinedOutput(); err != nil || !strings.Contains(string(out), "3 of the backup's streams") {
 			t.Fatalf("%v: %s", err, out)
 		}
 		c := redis.NewClient(&redis.Options{Network: "unix", Addr: ref.Run(t, "--dir", dir).Socket})

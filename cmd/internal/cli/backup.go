@@ -233,7 +233,13 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value used by %s of the backup's streams, so those servers need a backup with --for redis-8 or --for valkey-9.\n",
 			progress.Count(sum.EdgeStreams))
 	}
-	if sum.TimedHashes > 0 && cfg.For == "" {
+	if target, _ := fsm.ParseRDBTarget(cfg.For); sum.RefStreams > 0 && !target.HoldsStreamRefs() {
+		fmt.Fprintf(env.stderr, "Warning: %s of the backup's streams use XADD IDMP or XNACK, which %s lacks. The file omits idempotent IDs and gives released entries to the consumer \"\".\n",
+			progress.Count(sum.RefStreams), target)
+	} else if sum.RefStreams > 0 && cfg.For == "" {
+		fmt.Fprintf(env.stderr, "%s of the backup's streams use XADD IDMP or XNACK, so only RaftKV and Redis 8.8 or later can load the file; see --for.\n", progress.Count(sum.RefStreams))
+	}
+	if sum.TimedHashes > 0 && sum.RefStreams == 0 && cfg.For == "" {
 		fmt.Fprintf(env.stderr, "Field TTLs are set in %s of the backup's hashes, so only RaftKV and Redis 7.4 or later can load the file; see --for.\n", progress.Count(sum.TimedHashes))
 	}
 }
