@@ -51,6 +51,20 @@ func (k *Workspace) Position(member []byte) uint64 {
 	return k.Hasher.Hash(member) >> (64 - memberBits)
 }
 
+// PutAt inserts or replaces the record at (pos, key). It is fastest for a new last record.
+func (k *Workspace) PutAt(t *Table[None], pos uint64, key, data []byte) {
+	if !k.Cursor.SeekEnd(t, pos, key) {
+		k.Cursor.Seek(t, pos, key, nil)
+	}
+	k.Cursor.Put(key, nil, data, nil)
+}
+
+// DeleteAt removes the record at (pos, key), if there is one.
+func (k *Workspace) DeleteAt(t *Table[None], pos uint64, key []byte) {
+	k.Cursor.Seek(t, pos, key, nil)
+	k.Cursor.Delete()
+}
+
 // RecordCost returns a record's memory overhead: 14 bytes for the slot and lengths, 4 for inner
 // nodes, and 10% for free space in pages. It depends only on the given lengths.
 func RecordCost(key, data int) int {

@@ -145,7 +145,7 @@ func (e Editor) transfer(p Pending, to *Consumer) {
 		e.unlink(p.ID, key, old.consumer)
 	}
 	if to != nil {
-		e.s.putRecord(to.pending, p.ID.MS, key, nil)
+		e.s.ws.PutAt(to.pending, p.ID.MS, key, nil)
 		to.pendingBytes += pendingCost(len(key))
 	}
 }
@@ -167,7 +167,7 @@ func (e Editor) store(p Pending) {
 	if p.ticket != 0 {
 		b = binary.LittleEndian.AppendUint64(b, p.ticket)
 	}
-	e.s.putRecord(e.pending, p.ID.MS, p.ID.key(&buf), b)
+	e.s.ws.PutAt(e.pending, p.ID.MS, p.ID.key(&buf), b)
 	if e.queue != nil {
 		e.enqueue(p)
 	}
@@ -179,7 +179,7 @@ func (e Editor) unlink(id ID, key []byte, consumer uint64) {
 		return
 	}
 	from := e.Own(e.byNumber(consumer))
-	e.s.removeRecord(from.pending, id.MS, key)
+	e.s.ws.DeleteAt(from.pending, id.MS, key)
 	from.pendingBytes -= pendingCost(len(key))
 }
 
@@ -193,7 +193,7 @@ func (e Editor) Ack(id ID) bool {
 	key := id.key(&buf)
 	e.unlink(id, key, p.consumer)
 	e.dequeue(id)
-	e.s.removeRecord(e.pending, id.MS, key)
+	e.s.ws.DeleteAt(e.pending, id.MS, key)
 	e.grow(-pendingCost(len(key)))
 	return true
 }

@@ -198,7 +198,7 @@ func (e IdempotencyEditor) Record(name, iid []byte, id ID) {
 	e.lastTicket++
 	var buf [rawIDSize + 8]byte
 	data := binary.BigEndian.AppendUint64(appendRawID(buf[:0], id), e.lastTicket)
-	e.s.putRecord(e.byIID, p.number, iid, data)
+	e.s.ws.PutAt(e.byIID, p.number, iid, data)
 	c := &e.s.ws.Cursor
 	c.Seek(e.byAge, p.number, data[rawIDSize:], nil)
 	c.Put(data[rawIDSize:], data[:rawIDSize], iid, nil)
@@ -219,19 +219,19 @@ func (e IdempotencyEditor) touch(name []byte, ms uint64) producer {
 	case p.newest >= ms:
 		return p
 	default:
-		e.s.removeRecord(e.byNewest, p.newest, name)
+		e.s.ws.DeleteAt(e.byNewest, p.newest, name)
 	}
 	p.newest = ms
 	var buf [16]byte
 	data := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(buf[:0], p.number), p.newest)
-	e.s.putRecord(e.producers, namePosition(name), name, data)
-	e.s.putRecord(e.byNewest, p.newest, name, nil)
+	e.s.ws.PutAt(e.producers, namePosition(name), name, data)
+	e.s.ws.PutAt(e.byNewest, p.newest, name, nil)
 	return p
 }
 
 func (e IdempotencyEditor) forget(p producer, iid []byte, ticket [8]byte) {
-	e.s.removeRecord(e.byIID, p.number, iid)
-	e.s.removeRecord(e.byAge, p.number, ticket[:])
+	e.s.ws.DeleteAt(e.byIID, p.number, iid)
+	e.s.ws.DeleteAt(e.byAge, p.number, ticket[:])
 	e.grow(-IIDSize(len(iid)))
 }
 
@@ -258,8 +258,8 @@ func (e IdempotencyEditor) Sweep() (size int) {
 		return len(r.Key) + before - e.bytes
 	}
 	name := bigcopy.Clone(r.Key)
-	e.s.removeRecord(e.byNewest, p.newest, name)
-	e.s.removeRecord(e.producers, namePosition(name), name)
+	e.s.ws.DeleteAt(e.byNewest, p.newest, name)
+	e.s.ws.DeleteAt(e.producers, namePosition(name), name)
 	e.grow(-ProducerSize(len(name)))
 	return before - e.bytes
 }

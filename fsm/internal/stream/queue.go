@@ -139,7 +139,7 @@ func (e Editor) nextTicket() uint64 {
 
 func (e Editor) enqueue(p Pending) {
 	var buf [queueKeySize]byte
-	e.s.putRecord(e.queue.order, p.position(), p.queueKey(&buf), nil)
+	e.s.ws.PutAt(e.queue.order, p.position(), p.queueKey(&buf), nil)
 	e.grow(QueuedSize)
 	if p.Released() {
 		e.queue.released++
@@ -157,23 +157,9 @@ func (e Editor) dequeue(id ID) {
 		return
 	}
 	var buf [queueKeySize]byte
-	e.s.removeRecord(e.queue.order, p.position(), p.queueKey(&buf))
+	e.s.ws.DeleteAt(e.queue.order, p.position(), p.queueKey(&buf))
 	e.grow(-QueuedSize)
 	if p.Released() {
 		e.queue.released--
 	}
-}
-
-func (s *Stream) putRecord(t *dict.Table[dict.None], pos uint64, key, data []byte) {
-	c := &s.ws.Cursor
-	if !c.SeekEnd(t, pos, key) {
-		c.Seek(t, pos, key, nil)
-	}
-	c.Put(key, nil, data, nil)
-}
-
-func (s *Stream) removeRecord(t *dict.Table[dict.None], pos uint64, key []byte) {
-	c := &s.ws.Cursor
-	c.Seek(t, pos, key, nil)
-	c.Delete()
 }
