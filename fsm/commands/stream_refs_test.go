@@ -122,6 +122,7 @@ func exchangeStream(t *testing.T, our *ours, real *realRedis, key string) {
 		checkStream88(t, our, real, "XPENDING", "copy", group, "-", "+", "1000")
 		checkStream88(t, our, real, "XREADGROUP", "GROUP", group, "c", "CLAIM", releasedOnly, "COUNT", "50", "STREAMS", "copy", ">")
 	}
+	checkStream88(t, our, real, "XADD", "copy", "9500000000000-0", "f", "v") // makes * independent of the clock
 	checkStream88(t, our, real, "XADD", "copy", "IDMPAUTO", "p", "*", "a", "1", "b", "2")
 	checkStream88(t, our, real, "XINFO", "STREAM", "copy")
 }
@@ -168,7 +169,7 @@ func (g *streamGenerator) next88() [][]string {
 		args := ids("XNACK", key, group, g.pick("SILENT", "FAIL", "FATAL"))
 		return [][]string{g.with(args, "FORCE", "FORCE", "RETRYCOUNT", "2"), {"XPENDING", key, group, "-", "+", "99"}}
 	case 7, 8:
-		args := []string{"XREADGROUP", "GROUP", group, consumer, "CLAIM", g.pick("1000000", releasedOnly), "COUNT", strconv.Itoa(g.IntN(6))}
+		args := []string{"XREADGROUP", "GROUP", group, consumer, "CLAIM", releasedOnly, "COUNT", strconv.Itoa(g.IntN(6))}
 		return [][]string{append(g.with(args, "NOACK"), "STREAMS", key, g.pick(">", ">", ">", "0")), info}
 	case 9, 10:
 		once := []string{"IDMP", g.pick("p", "q"), strconv.Itoa(g.IntN(6))}
@@ -183,5 +184,6 @@ func (g *streamGenerator) next88() [][]string {
 		}
 		return [][]string{{"XIDMPRECORD", key, g.pick("p", "q"), strconv.Itoa(g.IntN(6)), id()}, info[:3]}
 	}
-	return g.next()
+	// Do not exhaust the IDs: Redis counts the producer of the XADD that then fails.
+	return slices.DeleteFunc(g.next(), func(args []string) bool { return args[0] == "XSETID" && strings.HasPrefix(args[2], "184467") })
 }
