@@ -69,9 +69,15 @@ func (r *Report) checkLinks() {
 			case b.Node != nil:
 				cause = fmt.Sprintf("One-way partition: %s, but %s reaches %s", cause, b.ID, a.ID)
 			}
+			cause += " (" + a.ID + ": " + a.linkError(b.ID) + ")."
+			if a.ID == r.Leader {
+				cause += " " + b.ID + " receives no writes from the leader."
+			} else if b.ID == r.Leader && b.linkError(a.ID) != "" {
+				cause += " " + a.ID + " receives no writes from the leader."
+			}
 			r.add(Finding{
 				Code: Partition, Severity: Warning, Nodes: []string{a.ID, b.ID},
-				Cause: fmt.Sprintf("%s (%s).", cause, a.linkError(b.ID)),
+				Cause: cause,
 				Next:  fmt.Sprintf("Check firewalls, routes, DNS and certificates from %s to %s.", a.ID, b.Raft),
 			})
 		}
@@ -84,8 +90,19 @@ func (r *Report) checkMember(m *Member) {
 		r.add(Finding{Code: code, Severity: severity, Nodes: []string{m.ID}, Cause: m.ID + cause + ".", Next: next})
 	}
 	if !m.Up {
-		add(NodeDown, Warning, fmt.Sprintf(" is down: no response for %s (%s)", seconds(m.SilentFor), m.Error),
-			"Start it, or read its log if it is running: it may be loading or cut off. If its disk is lost, use raftkv members replace "+m.ID+".")
+		cause, next := " is down", "Start it, or read its log if it is running: it may be loading or cut off."
+		if r.Leader == "" { // the fault may be the reporter's, and members cannot be replaced
+			cause += " or cut off from " + r.Reporter
+		} else {
+			next += " If its disk is lost, use raftkv members replace " + m.ID + "."
+		}
+		if m.SilentFor >= 1 {
+			cause += ": no response for " + seconds(m.SilentFor)
+		}
+		if m.Error != "" {
+			cause += " (" + m.Error + ")"
+		}
+		add(NodeDown, Warning, cause, next)
 		return
 	}
 	if m.is(api.Diverged) {

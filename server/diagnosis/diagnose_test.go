@@ -62,6 +62,14 @@ func TestDiagnose(t *testing.T) {
 		{"slow followers", 3, func(c *Cluster) { c.slowDisk(2); c.slowDisk(3) }, Degraded, 1, []Code{DiskSlow}, "n2 (61 ms) and n3 (61 ms)"},
 		{"slow leader", 3, func(c *Cluster) { c.slowDisk(1) }, Degraded, 1, []Code{DiskSlow}, "members transfer"},
 		{"one slow sync", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 1, SyncP50: 90} }, Healthy, 1, nil, ""},
+		{"slow start", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 4, SyncP50: 34} }, Healthy, 1, nil, ""},
+		{"few very slow syncs", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 4, SyncP50: 60} }, Degraded, 1, []Code{DiskSlow}, ""},
+		{"leader cannot reach a follower", 3, func(c *Cluster) { c.cut(1, 3) }, Degraded, 1, []Code{Partition}, "n3 receives no writes"},
+		{"cut off", 3, func(c *Cluster) {
+			c.stop(2)
+			c.stop(3)
+			c.node(1).Role = "follower"
+		}, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "n2 is down or cut off from n1 (connection refused).\n  Next: Start it, or read its log if it is running: it may be loading or cut off.\n"},
 		{"hung disk", 3, func(c *Cluster) { c.node(2).Disk.Hung = true }, Degraded, 0, []Code{DiskHung}, ""},
 		{"full disk", 3, func(c *Cluster) { c.node(2).Disk = Disk{Free: 1 << 20, Total: 1 << 30, Low: true} }, Degraded, 1, []Code{DiskFull}, "1.0 MiB of 1.0 GiB"},
 		{"stuck leader", 3, func(c *Cluster) { c.node(1).SlowEntry = 12 }, Unavailable, 1, []Code{SlowEntry}, "for 12s"},
@@ -77,7 +85,9 @@ func TestDiagnose(t *testing.T) {
 		{"hot key", 3, func(c *Cluster) { c.HotKey = &HotKey{`"k"`, 9000, 0.6} }, Healthy, 1, []Code{Hot}, `Key: "k"`},
 		{"only key", 3, func(c *Cluster) { c.HotKey = &HotKey{`"k"`, 20, 1} }, Healthy, 1, nil, ""},
 		{"certificate in weeks", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 20) }, Healthy, 1, []Code{Certificate}, ""},
-		{"certificate in days", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 3) }, Degraded, 1, []Code{Certificate}, "expires 3 days from now"},
+		{"certificate in days", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 3) }, Degraded, 1, []Code{Certificate}, "expires in 3 days"},
+		{"certificate in 47 hours", 3, func(c *Cluster) { c.node(2).Certificate = now.Add(47 * time.Hour) }, Degraded, 1, []Code{Certificate}, "expires in 2 days"},
+		{"expired certificate", 3, func(c *Cluster) { c.node(2).Certificate = now.Add(-5 * time.Hour) }, Degraded, 1, []Code{Certificate}, "expired 5 hours ago"},
 		{"backup by one node", 3, func(c *Cluster) {
 			c.node(1).Backup, c.node(2).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)}, &Backup{Every: 60, Last: now}
 		}, Healthy, 1, nil, ""},

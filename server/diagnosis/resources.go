@@ -13,6 +13,7 @@ import (
 const (
 	slowSyncMS     = 25 // median; a network volume takes about 1 to 5 ms
 	minSyncs       = 3  // fewer samples say little about a disk
+	manySyncs      = 10 // with fewer, such as those of a start, the threshold is doubled
 	nearlyFull     = 0.9
 	certNotice     = 30 * 24 * time.Hour
 	certWarning    = 7 * 24 * time.Hour
@@ -43,12 +44,12 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 		if left < certWarning {
 			severity = Warning
 		}
-		verb := "expires"
+		when := "expires in " + roughly(left)
 		if left < 0 {
-			verb = "expired"
+			when = "expired " + roughly(-left) + " ago"
 		}
 		add(Certificate, severity,
-			fmt.Sprintf(" has a certificate that %s %s (%s)", verb, humanize.RelTime(n.Certificate, now, "ago", "from now"), n.Certificate.UTC().Format(time.RFC3339)),
+			fmt.Sprintf(" has a certificate that %s (%s)", when, n.Certificate.UTC().Format(time.RFC3339)),
 			"Renew it, for example with raftkv certs --renew; see raftkv help security.")
 	}
 }
@@ -59,7 +60,7 @@ func (r *Report) checkDiskLatency() {
 	var slow, figures []string
 	voters, slowVoters := 0, 0
 	for _, m := range r.reporting() {
-		isSlow := m.Node.Disk.Syncs >= minSyncs && m.Node.Disk.SyncP50 >= slowSyncMS
+		isSlow := m.Node.Disk.isSlow()
 		if isSlow {
 			slow, figures = append(slow, m.ID), append(figures, fmt.Sprintf("%s (%.0f ms)", m.ID, m.Node.Disk.SyncP50))
 		}
@@ -88,6 +89,10 @@ func (r *Report) checkDiskLatency() {
 		f.Cause += "Writes do not wait for it unless another node fails."
 	}
 	r.add(f)
+}
+
+func (d Disk) isSlow() bool {
+	return d.Syncs >= manySyncs && d.SyncP50 >= slowSyncMS || d.Syncs >= minSyncs && d.SyncP50 >= 2*slowSyncMS
 }
 
 // checkMemory reports maxmemory. The leader enforces it, but any node may have relayed the errors.
@@ -199,6 +204,17 @@ func (r *Report) checkCluster() {
 			Next: "Add nodes with raftkv members add.",
 		})
 	}
+}
+
+// roughly rounds d to minutes, hours or days.
+func roughly(d time.Duration) string {
+	switch {
+	case d < 90*time.Minute:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	case d < 36*time.Hour:
+		return fmt.Sprintf("%.0f hours", d.Hours())
+	}
+	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }
 
 func bytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -59,7 +60,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		if m.ID == st.NodeID {
 			continue
 		}
-		link := diagnosis.Link{Error: st.Unreachable[m.ID]}
+		link := diagnosis.Link{Error: strings.ReplaceAll(st.Unreachable[m.ID], context.DeadlineExceeded.Error(), "timed out")}
 		if link.Error == "" && !m.Reachable {
 			link.Error = "no response"
 		}
