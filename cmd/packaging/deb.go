@@ -71,6 +71,10 @@ func (r *release) debContents(b *binary) (files.Contents, error) {
 		settings,
 		content(b.path, "/usr/bin/raftkv", 0o755),
 		content("deb/raftkv.service", "/lib/systemd/system/raftkv.service", 0o644),
+		// These load the output of raftkv completion, because a binary for another architecture cannot run here.
+		content("deb/completion.bash", "/usr/share/bash-completion/completions/raftkv", 0o644),
+		content("deb/completion.zsh", "/usr/share/zsh/vendor-completions/_raftkv", 0o644),
+		content("deb/completion.fish", "/usr/share/fish/vendor_completions.d/raftkv.fish", 0o644),
 		content("deb/lintian-overrides", "/usr/share/lintian/overrides/raftkv", 0o644),
 	}
 	for _, f := range []file{

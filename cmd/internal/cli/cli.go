@@ -10,8 +10,13 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/poison"
+	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/members"
+	"github.com/raftkv/raftkv/cmd/internal/status"
+	"github.com/raftkv/raftkv/cmd/internal/top"
 	"github.com/raftkv/raftkv/server/commands"
 )
 
@@ -22,6 +27,10 @@ const (
 	exitUsage     = 2 // invalid command line or config file
 	exitPoison    = 3 // a log entry would crash the process again
 	exitPermanent = 4 // see permanentError
+
+	exitDegraded    = 5 // the verdicts of raftkv status
+	exitUnavailable = 6
+	exitNoAnswer    = 7 // status, top or members reached no node
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
@@ -41,7 +50,13 @@ func run(args []string, env environment) int {
 	if err == nil {
 		return exitOK
 	}
+	if code, ok := errors.AsType[exitStatus](err); ok {
+		return int(code)
+	}
 	fmt.Fprintln(env.stderr, "raftkv: "+client.Printable(err.Error()))
+	if errors.Is(err, admin.ErrNoAnswer) {
+		return exitNoAnswer
+	}
 	if errors.Is(err, config.ErrUsage) {
 		return exitUsage
 	}
@@ -55,23 +70,28 @@ func run(args []string, env environment) int {
 }
 
 type subcommand struct {
-	name string
-	run  func(args []string, env environment) error
+	name  string
+	run   func(args []string, env environment) error
+	flags any // the struct that declares the flags, for shell completion
 }
 
 func subcommands() []subcommand {
 	return []subcommand{
-		{"run-local", runLocal},
-		{"import", runImport},
-		{"backup", runBackup},
-		{"restore", runRestore},
-		{"check", runCheck},
-		{"log", runLog},
-		{"recover", runRecover},
-		{"migrate", runMigrate},
-		{"config", runConfig},
-		{"certs", runCerts},
-		{"health", runHealth},
+		{"run-local", runLocal, new(config.Local)},
+		{"import", runImport, new(config.Import)},
+		{"backup", runBackup, new(config.Backup)},
+		{"restore", runRestore, new(config.Restore)},
+		{"check", runCheck, new(config.Check)},
+		{"log", runLog, new(config.Log)},
+		{"recover", runRecover, new(config.Recover)},
+		{"migrate", runMigrate, new(config.Migrate)},
+		{"config", runConfig, new(config.Config)},
+		{"certs", runCerts, new(config.Certs)},
+		{"health", runHealth, new(config.Health)},
+		{"status", runStatus, new(status.Flags)},
+		{"top", runTop, new(top.Flags)},
+		{"members", runMembers, new(members.Flags)},
+		{"completion", runCompletion, new(completion.Flags)},
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/raftkv/raftkv/cmd/internal/admin"
+	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
 
@@ -33,21 +35,38 @@ func runHealth(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
+	var node client.Address
+	name := cfg.HTTPAddr
+	if cfg.Node != "" {
+		node, err = nodeAddress(cfg.Remote, env)
+		name = node.Host
+	} else {
+		node, err = withCredentials(node, cfg.ClientTLS, passwordVariable, env)
+	}
+	if err != nil {
+		return err
+	}
 	for end := time.Now().Add(cfg.Wait); ; time.Sleep(healthPollInterval) {
-		status, err := probeHealth(cfg)
+		status, err := probeHealth(cfg, node)
 		if err == nil {
 			_, err = fmt.Fprintln(env.stdout, status)
 			return err
 		}
 		if !time.Now().Before(end) || errors.As(err, new(permanentError)) {
-			return fmt.Errorf("%s: %w", cfg.HTTPAddr, err)
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 }
 
-// probeHealth sends one request and, on success, returns the status that the node reported.
-func probeHealth(cfg *config.Health) (string, error) {
+// probeHealth sends one request and, on success, returns the status that the node reported. node
+// holds the address from --node, if any, and the client's TLS configuration.
+func probeHealth(cfg *config.Health, node client.Address) (_ string, err error) {
 	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
+	if cfg.Node != "" {
+		if to.Host, err = httpAddress(node); err != nil {
+			return "", err
+		}
+	}
 	if cfg.Ready || cfg.Voter {
 		to.Path, want = "/readyz", "ready"
 	}
@@ -59,7 +78,9 @@ func probeHealth(cfg *config.Health) (string, error) {
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // unlike DefaultTransport, ignores proxies
 	var certRequested atomic.Bool
-	if cfg.TLSCertFile != "" {
+	if node.TLS != nil {
+		to.Scheme, transport.TLSClientConfig = "https", node.TLS
+	} else if cfg.TLSCertFile != "" && cfg.Node == "" {
 		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &certRequested)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
@@ -84,6 +105,20 @@ func probeHealth(cfg *config.Health) (string, error) {
 		return want, nil
 	}
 	return "", err
+}
+
+// httpAddress asks a node for its HTTP address.
+func httpAddress(node client.Address) (string, error) {
+	session := admin.NewSession(node)
+	defer session.Close()
+	report, err := session.Report(context.Background())
+	if err != nil {
+		return "", errors.New(err.Error()) // drop ErrNoAnswer: a failed check always exits with 1
+	}
+	if self := report.Member(report.Reporter); self != nil && self.HTTP != "" {
+		return self.HTTP, nil
+	}
+	return "", errors.New("the node reports no HTTP address: use --http-addr")
 }
 
 // healthTLS returns a client configuration that sets certRequested when the node asks for a

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"os/signal"
 	"strings"
@@ -12,8 +14,22 @@ import (
 	"github.com/raftkv/raftkv/server/certs"
 )
 
-// nodeAddress parses --node and adds its credentials.
+const passwordVariable = "REDISCLI_AUTH"
+
+// nodeAddress returns the address and credentials that r selects. --config supplies what the other
+// flags and REDISCLI_AUTH leave open.
 func nodeAddress(r config.Remote, env environment) (client.Address, error) {
+	return resolveAddress(r, env, r.ConfigFile != "")
+}
+
+// localNodeAddress is like nodeAddress, but without --node it also uses a node's environment
+// variables, so that the command needs no flags in the node's container. Commands that copy data do
+// not, because a stray variable would silently select another cluster.
+func localNodeAddress(r config.Remote, env environment) (client.Address, error) {
+	return resolveAddress(r, env, r.ConfigFile != "" || r.Node == "")
+}
+
+func resolveAddress(r config.Remote, env environment, useSettings bool) (client.Address, error) {
 	a, err := client.Parse(r.Node)
 	if err != nil {
 		return a, config.Usagef("--node: %v", err)
@@ -21,17 +37,30 @@ func nodeAddress(r config.Remote, env environment) (client.Address, error) {
 	if a.DB > 0 {
 		return a, config.Usagef("--node: the URL must not select a database")
 	}
-	return withCredentials(a, r.ClientTLS, "REDISCLI_AUTH", env)
+	if useSettings {
+		hasPassword := a.User != "" || a.Password != "" || env.get(passwordVariable) != ""
+		own, err := config.ReadAccess(r.ConfigFile, env.environ, !hasPassword)
+		if err != nil {
+			return a, err
+		}
+		if r.Node == "" {
+			a.Network, a.Host, a.Aliases.Announced = own.Network, own.Addr, own.Advertised
+		}
+		a.Password = cmp.Or(a.Password, string(own.Password))
+		if own.UseTLS && a.Network == "tcp" {
+			a.TLS, r.CACert = &tls.Config{MinVersion: tls.VersionTLS12}, cmp.Or(r.CACert, own.CACert)
+			if r.Cert == "" && r.Key == "" {
+				r.Cert, r.Key = own.Cert, own.Key
+			}
+		}
+	}
+	return withCredentials(a, r.ClientTLS, passwordVariable, env)
 }
 
 // withCredentials adds the TLS files to a and, if a has no password, takes it from the given
 // environment variable.
 func withCredentials(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
-	for _, v := range env.environ {
-		if password, is := strings.CutPrefix(v, variable+"="); is && a.Password == "" {
-			a.Password = password
-		}
-	}
+	a.Password = cmp.Or(a.Password, env.get(variable))
 	if (files.Cert == "") != (files.Key == "") {
 		return a, config.Usagef("a client certificate and its key must be given together")
 	}
@@ -45,4 +74,14 @@ func withCredentials(a client.Address, files config.ClientTLS, variable string, 
 // signalContext returns a context that is canceled by SIGINT or SIGTERM.
 func signalContext() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+}
+
+// get returns the value of an environment variable, or "" if it is unset.
+func (env environment) get(name string) string {
+	for _, v := range env.environ {
+		if value, is := strings.CutPrefix(v, name+"="); is && value != "" {
+			return value
+		}
+	}
+	return ""
 }

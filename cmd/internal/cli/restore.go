@@ -113,7 +113,7 @@ func (r *restorer) printOrigin() {
 // intoCluster restores into a running cluster, or performs a dry run.
 func (r *restorer) intoCluster(ctx context.Context) error {
 	if r.cfg.Node != "" {
-		node, err := nodeAddress(config.Remote{Node: r.cfg.Node, ClientTLS: r.cfg.ClientTLS}, r.env)
+		node, err := nodeAddress(config.Remote{Node: r.cfg.Node, ClientTLS: r.cfg.ClientTLS, ConfigFile: r.cfg.ConfigFile}, r.env)
 		if err != nil {
 			return err
 		}

@@ -73,13 +73,17 @@ func (c *Conn) login() (err error) {
 	case a.Password != "":
 		_, err = c.Do("AUTH", a.Password)
 	default:
-		if _, err = c.Do("PING"); Code(err) != "" && Code(err) != "NOAUTH" && Code(err) != "DENIED" {
+		if _, err = c.Do("PING"); Code(err) != "" && !isRefusal(err) && Code(err) != "NOAUTH" && Code(err) != "DENIED" {
 			return nil // the server is loading, or the user may not run PING
 		}
 	}
 	switch {
 	case err == nil:
 		return nil
+	case isRefusal(err) && strings.Contains(err.Error(), "TLS"):
+		return fmt.Errorf("%s accepts only TLS: use rediss://%[1]s, or --cacert", c.Address)
+	case isRefusal(err):
+		return fmt.Errorf("%s refuses the connection: %w", c.Address, err)
 	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply would echo the password
 		return fmt.Errorf("cannot authenticate to %s: unknown command AUTH", c.Address)
 	case Code(err) == "NOAUTH":
@@ -88,6 +92,11 @@ func (c *Conn) login() (err error) {
 		return fmt.Errorf("%s does not speak the Redis protocol (for TLS, use rediss://): %w", c.Address, err)
 	}
 	return fmt.Errorf("cannot authenticate to %s: %w", c.Address, err)
+}
+
+// isRefusal reports whether err is a reply that a server sends before it closes a new connection.
+func isRefusal(err error) bool {
+	return Code(err) == "ERR" && (strings.Contains(err.Error(), "accepts only TLS") || strings.Contains(err.Error(), "max number of clients"))
 }
 
 // Close closes the connection. It is idempotent and safe for concurrent use.

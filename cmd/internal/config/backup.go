@@ -114,6 +114,7 @@ type Restore struct {
 	LogStore string `group:"node" placeholder:"KIND" help:"Log format of the new node: segments (the default) or bolt. It must match the node's --log-store."`
 	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into a running cluster through this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password can also be set in REDISCLI_AUTH."`
 	ClientTLS
+	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
 
 	Until     *string `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a FLUSHALL, FLUSHDB or SWAPDB, the restore stops just before that command."`
 	List      bool    `group:"backups" help:"List the archive's restorable ranges and destructive commands, and exit."`
@@ -158,6 +159,8 @@ func (r *Restore) check() error {
 		return Usagef("--allow-loss needs --node-id: a restore into a running cluster always skips unsupported data")
 	case r.Node != "":
 		return nil
+	case r.ConfigFile != "":
+		return Usagef("--config needs --node: it supplies credentials, but never selects the cluster to overwrite")
 	case r.Flush || r.Replace:
 		return Usagef("--flush and --replace need --node: they apply to the keys of a running cluster")
 	case r.DryRun && r.NodeID == "":

@@ -106,6 +106,9 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"raftkv --node-id ID runs a node. raftkv redis.conf, or raftkv redis-server with Redis's arguments, runs a single node as Redis would. " +
 	"The other commands (each has --help):\n\n" +
 	"    raftkv run-local   run three nodes on this machine\n" +
+	"    raftkv status      diagnose a running cluster\n" +
+	"    raftkv top         show live rates, latency, and the hottest and largest keys\n" +
+	"    raftkv members     list, add, remove or replace nodes, or transfer leadership\n" +
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
 	"    raftkv restore     restore a backup into a new or running cluster\n" +
@@ -116,6 +119,7 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv config      check a configuration and print the effective settings\n" +
 	"    raftkv certs       generate TLS certificates\n" +
 	"    raftkv health      check whether a running node is alive or ready\n" +
+	"    raftkv completion  print a completion script for bash, zsh or fish\n" +
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +
 	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file. " +
 	"A password or token can be read from a file instead: --requirepass-file FILE, or RAFTKV_REQUIREPASS_FILE."

@@ -16,12 +16,13 @@ type Health struct {
 	TLSCertFile    string        `group:"tls" name:"tls-cert-file" placeholder:"FILE" type:"plain" help:"The node's certificate or a client certificate. Setting it enables TLS."`
 	TLSKeyFile     string        `group:"tls" name:"tls-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-cert-file."`
 	TLSAuthClients string        `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether the node requires client certificates. The certificate is presented only with yes."`
-	ConfigFile     string        `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The address and certificate are read from it, or from the node's environment variables."`
-	Help           bool          `group:"other" short:"h" help:"Print this help."`
+	Remote
+	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
 const healthDescription = "Checks whether the node on this machine is alive. A node that is loading its data or has no quorum counts as alive, " +
-	"because a restart would not help. No password is needed. Exit status: 0 if the check passes, 1 if it fails, 2 for a usage error."
+	"because a restart would not help. The address and certificate come from --config or the node's environment variables, and no password is needed. " +
+	"With --node, it logs in to that node to ask for its HTTP address. Exit status: 0 if the check passes, 1 if it fails, 2 for a usage error."
 
 // ParseHealth parses the arguments of raftkv health, taking defaults from the node's environment
 // and config file. A wildcard HTTPAddr is replaced by the loopback address. Its results are as for
@@ -33,7 +34,14 @@ func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, e
 	}
 	h = &Health{}
 	done, err = parseSubcommand(h, subcommand{"raftkv health", healthDescription, out, settings}, args)
-	if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
+	if err == nil && !done && h.Node != "" {
+		if settings.rank("http-addr") == fromFlag {
+			return h, false, Usagef("--node cannot be combined with --http-addr: both name the node")
+		}
+		if settings.rank("config") != fromFlag { // --node may name a node of another cluster
+			h.ConfigFile = ""
+		}
+	} else if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
 		return h, false, Usagef("%s sets no http-addr, so the node's HTTP port changes with each start: add http-addr HOST:PORT", settings.path)
 	}
 	if err == nil && !done {

@@ -108,6 +108,24 @@ func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err erro
 	return m, done, err
 }
 
+// ParseFlags parses the arguments of a subcommand whose flags another package declares, as the
+// struct that into points to. Its results are as for Parse.
+func ParseFlags(into Declaration, args []string, out io.Writer) (done bool, err error) {
+	name, description := into.Describe()
+	if done, err = parseSubcommand(into, subcommand{name: "raftkv " + name, description: description, out: out}, args); err != nil || done {
+		return done, err
+	}
+	return false, into.Check()
+}
+
+// A Declaration is a pointer to a struct with kong's tags that declares a subcommand's flags.
+type Declaration interface {
+	// Describe returns the subcommand's name and the text for --help.
+	Describe() (name, description string)
+	// Check returns a usage error if the parsed values are invalid.
+	Check() error
+}
+
 // subcommand describes a subcommand to parseSubcommand.
 type subcommand struct {
 	name, description string

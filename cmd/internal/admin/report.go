@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/diagnosis"
+)
+
+// A Report is a diagnosis and its source.
+type Report struct {
+	diagnosis.Report
+	// JSON is the report as the node sent it, including fields that this binary does not know.
+	JSON []byte `json:"-"`
+	// Limited is set if the node runs a release without RAFT.DOCTOR. The diagnosis is then derived
+	// from RAFT.STATUS, and covers only roles and lag.
+	Limited bool `json:"limited,omitempty"`
+}
+
+// Member returns the member with the given ID, or nil.
+func (r *Report) Member(id string) *diagnosis.Member {
+	if i := slices.IndexFunc(r.Members, func(m diagnosis.Member) bool { return m.ID == id }); i >= 0 {
+		return &r.Members[i]
+	}
+	return nil
+}
+
+func (s *Session) fetch(ctx context.Context) (*Report, error) {
+	v, err := s.Do(ctx, QueryTimeout, "RAFT.DOCTOR", "JSON")
+	r := &Report{JSON: v.Str, Limited: isUnknownCommand(err)}
+	if r.Limited {
+		v, err = s.Do(ctx, QueryTimeout, "RAFT.STATUS")
+	}
+	switch {
+	case isUnknownCommand(err):
+		return nil, fmt.Errorf("%s does not know RAFT.STATUS: it is not the client port of a RaftKV node", s.nodes[0])
+	case client.Code(err) != "":
+		return nil, fmt.Errorf("%s: %w", s.nodes[0], err)
+	case err != nil:
+		return nil, err
+	case r.Limited:
+		r.Report = diagnosis.Diagnose(parseStatus(v))
+		r.JSON, err = json.Marshal(r)
+		return r, err
+	case json.Unmarshal(v.Str, &r.Report) != nil || r.Verdict == "":
+		return nil, fmt.Errorf("%s sent an invalid reply to RAFT.DOCTOR", s.nodes[0])
+	}
+	return r, nil
+}
+
+func isUnknownCommand(err error) bool {
+	return client.Code(err) == "ERR" && strings.Contains(err.Error(), "unknown command")
+}
+
+// parseStatus converts a reply to RAFT.STATUS from any release. Missing fields count as zero.
+func parseStatus(status resp.Value) diagnosis.Cluster {
+	field := func(v resp.Value, name string) resp.Value {
+		for i := 0; i+1 < len(v.Elems); i += 2 {
+			if v.Elems[i].Text() == name {
+				return v.Elems[i+1]
+			}
+		}
+		return resp.Value{}
+	}
+	c := diagnosis.Cluster{
+		Time: time.Now(), Reporter: field(status, "node-id").Text(), ID: field(status, "cluster-id").Text(),
+		Version: uint64(field(status, "cluster-version").Int), Term: uint64(field(status, "term").Int),
+	}
+	if field(status, "role").Text() == string(api.Removed) { // it lists the members of its former cluster
+		c.Members = []diagnosis.Member{{ID: c.Reporter, Role: string(api.Removed), Up: true}}
+		return c
+	}
+	for _, n := range field(status, "nodes").Elems {
+		role := field(n, "role").Text()
+		c.Members = append(c.Members, diagnosis.Member{
+			ID: field(n, "id").Text(), Role: role, RESP: field(n, "resp").Text(), HTTP: field(n, "http").Text(), Raft: field(n, "raft").Text(),
+			Voter: field(n, "voter").Text() != "no" && role != string(api.Learner),
+			Up:    role != string(api.Down) && !field(n, "match-index").IsNull(),
+			Lag:   uint64(field(n, "lag").Int),
+		})
+	}
+	return c
+}

@@ -1,0 +1,152 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cmd/internal/admin"
+	"github.com/raftkv/raftkv/cmd/internal/terminal"
+	"github.com/raftkv/raftkv/server/diagnosis"
+)
+
+const (
+	// maxTextWidth keeps paragraphs readable on a wide terminal.
+	maxTextWidth = 100
+	// maxVersionWidth fits a release's version, and the start of a development build's.
+	maxVersionWidth = 16
+)
+
+func render(r *admin.Report, failure error, columns int) []terminal.Line {
+	textWidth := min(columns, maxTextWidth)
+	lines := slices.Concat(
+		terminal.Wrap(nil, Headline(r, failure), textWidth),
+		terminal.Wrap(nil, terminal.Dim.Text(Source(r)), textWidth),
+		[]terminal.Line{nil},
+		nodeTable(r).Lines(columns))
+	paragraph := func(prefix, text terminal.Line) { lines = append(lines, terminal.Wrap(prefix, text, textWidth)...) }
+	for _, f := range r.Findings {
+		lines = append(lines, nil, Label(f))
+		paragraph(terminal.Space(2), terminal.Plain.Text(f.Cause))
+		if f.Key != "" {
+			paragraph(terminal.Dim.Text("  Key:  "), terminal.Bold.Text(f.Key))
+		}
+		paragraph(terminal.Dim.Text("  Next: "), terminal.Plain.Text(f.Next))
+	}
+	if r.Limited {
+		lines = append(lines, nil)
+		paragraph(nil, terminal.Yellow.Text(r.Reporter+" runs an older release, which reports only roles and lag. "+
+			"To check disks, memory and certificates too, ask an upgraded node."))
+	}
+	return lines
+}
+
+// Headline returns the verdict as one line. If failure is not nil, r is outdated, and the line
+// describes the failure instead.
+func Headline(r *admin.Report, failure error) terminal.Line {
+	if failure != nil {
+		return terminal.Join(terminal.Red.Strong().Text("UNKNOWN"), terminal.Plain.Text(": "+failure.Error()+"; this is the last known state"))
+	}
+	style := map[diagnosis.Verdict]terminal.Style{diagnosis.Healthy: terminal.Green, diagnosis.Unavailable: terminal.Red}[r.Verdict]
+	verdict := string(r.Verdict)
+	return terminal.Join(cmp.Or(style, terminal.Yellow).Strong().Text(strings.ToUpper(verdict)), terminal.Plain.Text(strings.TrimPrefix(r.Summary(), verdict)))
+}
+
+// Source names the leader, and the origin and time of the report.
+func Source(r *admin.Report) string {
+	leader := "No leader"
+	if r.Leader != "" {
+		leader = "Leader " + r.Leader
+	}
+	return fmt.Sprintf("%s, term %d. Reported by %s at %s.", leader, r.Term, r.Reporter, r.Time.Local().Format(time.TimeOnly))
+}
+
+// Label returns a finding's severity and code.
+func Label(f diagnosis.Finding) terminal.Line {
+	return terminal.Join(severityStyle(f.Severity).Strong().Text(strings.ToUpper(string(f.Severity))), terminal.Bold.Text(" "+string(f.Code)))
+}
+
+func severityStyle(s diagnosis.Severity) terminal.Style {
+	return cmp.Or(map[diagnosis.Severity]terminal.Style{diagnosis.Critical: terminal.Red, diagnosis.Notice: terminal.Cyan}[s], terminal.Yellow)
+}
+
+// Role returns a member's role, colored by what it means for the cluster.
+func Role(m *diagnosis.Member) terminal.Line {
+	styles := map[api.Role]terminal.Style{
+		api.Leader: terminal.Green, api.Candidate: terminal.Yellow, api.Down: terminal.Red, api.Diverged: terminal.Red, api.Removed: terminal.Red,
+	}
+	return styles[api.Role(m.Role)].Text(m.Role)
+}
+
+// Highlight returns the style for a figure of the member id: that of the most severe finding about
+// the member with one of the given codes.
+func Highlight(r *admin.Report, id string, codes ...diagnosis.Code) terminal.Style {
+	for _, f := range r.Findings {
+		if slices.Contains(codes, f.Code) && (len(f.Nodes) == 0 || slices.Contains(f.Nodes, id)) {
+			return severityStyle(f.Severity).Strong()
+		}
+	}
+	return terminal.Plain
+}
+
+func nodeTable(r *admin.Report) *terminal.Table {
+	t := &terminal.Table{Columns: []terminal.Column{
+		{Title: "NODE"}, {Title: "ROLE"}, {Title: "VERSION", Optional: 4}, {Title: "LAG", Right: true},
+		{Title: "DISK SYNC", Right: true}, {Title: "DISK FREE", Right: true, Optional: 2}, {Title: "MEMORY", Right: true, Optional: 1},
+		{Title: "CLIENTS", Right: true, Optional: 3}, {Title: "ADDRESS", Optional: 5},
+	}}
+	for _, m := range r.Members {
+		figure := func(text string, codes ...diagnosis.Code) terminal.Line {
+			return Highlight(r, m.ID, codes...).Text(text)
+		}
+		none := terminal.Dim.Text("-")
+		version, lag, sync, free, memory, clients := none, none, none, none, none, none
+		if m.Up && r.Leader != "" {
+			lag = figure(humanize.Comma(int64(m.Lag)), diagnosis.Lagging)
+		}
+		if n := m.Node; n != nil {
+			version = terminal.Plain.Text(n.Version).Truncate(maxVersionWidth)
+			sync = figure(Millis(n.Disk.SyncP50), diagnosis.DiskSlow, diagnosis.DiskHung)
+			memory = figure(Memory(n.Memory), diagnosis.MemoryFull)
+			clients = figure(humanize.Comma(n.Clients.Connected), diagnosis.MaxClients)
+			if n.Disk.Total > 0 {
+				free = figure(Bytes(n.Disk.Free), diagnosis.DiskFull)
+			}
+		} else if m.Up && (!r.Limited || m.ID == r.Reporter) {
+			version = terminal.Dim.Text("older")
+		}
+		t.Add(terminal.Bold.Text(m.ID), Role(&m), version, lag, sync, free, memory, clients, terminal.Dim.Text(m.RESP))
+	}
+	return t
+}
+
+// Memory formats the size of the data and, if there is a limit, its share of the limit.
+func Memory(m diagnosis.Memory) string {
+	if m.Max <= 0 {
+		return Bytes(m.Data)
+	}
+	return fmt.Sprintf("%s (%.0f%%)", Bytes(m.Data), 100*float64(m.Data)/float64(m.Max))
+}
+
+// Bytes formats a size.
+func Bytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+
+// Millis formats a latency in milliseconds, where 0 means unknown.
+func Millis(ms float64) string {
+	switch {
+	case ms <= 0:
+		return "-"
+	case ms < 1:
+		return fmt.Sprintf("%.2f ms", max(ms, 0.01))
+	case ms < 10:
+		return fmt.Sprintf("%.1f ms", ms)
+	case ms < 1000:
+		return fmt.Sprintf("%.0f ms", ms)
+	}
+	return fmt.Sprintf("%.1f s", ms/1000)
+}

@@ -1,0 +1,2 @@
+# bash completion for raftkv
+eval "$(raftkv completion bash)"

@@ -1,0 +1,2 @@
+# fish completion for raftkv
+raftkv completion fish | source
