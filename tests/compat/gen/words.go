@@ -286,7 +286,11 @@ func (g *Generator) db() string { return g.pick("0", "0", "1", "1", "2", "15", "
 func (g *Generator) offset() string {
 	switch g.IntN(12) {
 	case 0:
-		return g.pick("-1", "x", "4294967296", "536870912", "9223372036854775807", "-0", "01", "#9223372036854775807")
+		limit := "536870912"
+		if g.group == spec.Bitmap { // as a bit offset it is valid, and 64 MB strings make the clocks drift apart
+			limit = "4294967296"
+		}
+		return g.pick("-1", "x", "4294967296", limit, "9223372036854775807", "-0", "01", "#9223372036854775807")
 	case 1:
 		return strconv.Itoa(g.IntN(200_000))
 	case 2:
