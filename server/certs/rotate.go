@@ -70,7 +70,7 @@ func (s *Store) verifyPending(ctx context.Context) error {
 		return nil
 	}
 	if err := peers.accept(ctx, old, next); err != nil {
-		return fmt.Errorf("%w (to change the CA, first add the new one to the CA file of every node; see raftkv help operating)", err)
+		return fmt.Errorf("%w (to change the CA, first add the new one to the CA file of every node; see raftkv help renew)", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,7 +39,7 @@ func (r *Report) checkAvailability(t topology) {
 		r.add(Finding{
 			Code: NoQuorum, Severity: Critical, Nodes: missing,
 			Cause: fmt.Sprintf("%s finds %d of %d voters working, and a quorum is %d.", r.Reporter, len(t.working), t.voters, t.quorum()),
-			Next: fmt.Sprintf("Bring back %s. If they are running, %s is cut off: ask one of them. If they are lost permanently, see raftkv help recover.",
+			Next: fmt.Sprintf("Bring back %s. If they are running, %s is cut off: ask one of them. If they are lost permanently, see raftkv help lost-quorum.",
 				list(missing), r.Reporter),
 		})
 	case r.Leader == "":

@@ -50,7 +50,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 		}
 		add(Certificate, severity,
 			fmt.Sprintf(" has a certificate that %s (%s)", when, n.Certificate.UTC().Format(time.RFC3339)),
-			"Renew it, for example with raftkv certs --renew; see raftkv help security.")
+			"Renew it, for example with raftkv certs --renew; see raftkv help renew.")
 	}
 }
 
