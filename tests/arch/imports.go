@@ -155,7 +155,7 @@ var owners = []struct {
 	{"github.com/google/uuid", []string{"cluster/**"}},
 	{"golang.org/x/sys", []string{"cluster/**"}},
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
-	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/packaging"}},
+	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/monitoring", "tests/packaging"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/gctune"}},
 	{"github.com/dustin/go-humanize", []string{"cmd/**", "server/diagnosis"}},
 	{"github.com/mattn/go-isatty", []string{"cmd/internal/progress"}},

@@ -63,22 +63,25 @@ redis() {
 	sh tests/tools/valkey.sh .build/valkey
 }
 
-# Debian's redis.conf comes with the package redis-server. Installing it would start a service.
-redis_conf() {
-	[ ! -f .build/debian-redis/etc/redis/redis.conf ] || return 0
-	echo "unpacking redis-server into .build/debian-redis"
-	rm -rf .build/debian-redis
-	mkdir -p .build/debian-redis
+# unpack DIRECTORY PACKAGE FILE unpacks a Debian package that would start a service if it were
+# installed, unless its FILE is already there.
+unpack() {
+	[ ! -e ".build/$1/$3" ] || return 0
+	echo "unpacking $2 into .build/$1"
+	rm -rf ".build/$1"
+	mkdir -p ".build/$1"
 	(
-		cd .build/debian-redis
-		download() { apt-get -qq -o APT::Sandbox::User=root download redis-server; }
-		download || { as_root apt-get -qq update && download; }
-		dpkg -x redis-server_*.deb .
+		cd ".build/$1"
+		download() { apt-get -qq -o APT::Sandbox::User=root download "$1"; }
+		download "$2" || { as_root apt-get -qq update && download "$2"; }
+		dpkg -x "$2"_*.deb .
+		rm "$2"_*.deb
 	)
 }
 
 integration() {
-	redis_conf
+	unpack debian-redis redis-server etc/redis/redis.conf
+	unpack prometheus prometheus usr/bin/promtool
 	redis
 	debian curl e2fsprogs gcc iproute2 libc6-dev strace util-linux
 	# The versions that data is imported from and exported to.
@@ -101,17 +104,9 @@ integration() {
 
 # tests/packaging starts systemd in namespaces, and renders files with Helm and Compose.
 packaging() {
-	debian adduser iproute2 systemd
+	debian adduser curl iproute2 systemd
+	unpack prometheus prometheus usr/bin/promtool
 	conda packaging/tools kubernetes-helm=4.2.0 docker-compose=5.5.1
-}
-
-# Debian's etcd-server starts a service when it is installed, so it is only unpacked.
-etcd() {
-	[ ! -x .build/etcd/usr/bin/etcd ] || return 0
-	echo "unpacking etcd-server into .build/etcd"
-	as_root apt-get -qq update
-	mkdir -p .build/etcd
-	(cd .build/etcd && apt-get -qq -o APT::Sandbox::User=root download etcd-server && dpkg -x etcd-server_*.deb . && rm etcd-server_*.deb)
 }
 
 case ${1-} in
@@ -124,7 +119,7 @@ nightly)
 bench)
 	integration
 	debian linux-perf
-	etcd
+	unpack etcd etcd-server usr/bin/etcd
 	;;
 release)
 	redis

@@ -1,0 +1,145 @@
+// Package monitoring tests the shipped alert rules, the Grafana dashboard and the runbook. From the
+// integration tier on, a real Prometheus scrapes real nodes and evaluates the rules.
+package monitoring
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+const (
+	rulesFile     = "../../cmd/packaging/chart/monitoring/raftkv-alerts.yaml"
+	dashboardFile = "../../cmd/packaging/chart/monitoring/raftkv-dashboard.json"
+	runbookURL    = "https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#"
+)
+
+func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+
+// A rule is an alerting rule, or a recording rule if Alert is empty.
+type rule struct {
+	Alert, Expr         string
+	Labels, Annotations map[string]string
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	proc.Must(t, err)
+	return string(text)
+}
+
+func readRules(t *testing.T) (rules []rule) {
+	t.Helper()
+	var file struct{ Groups []struct{ Rules []rule } }
+	proc.Must(t, yaml.Unmarshal([]byte(readFile(t, rulesFile)), &file))
+	for _, group := range file.Groups {
+		rules = append(rules, group.Rules...)
+	}
+	if len(rules) == 0 {
+		t.Fatal("there are no rules")
+	}
+	return rules
+}
+
+func readAlerts(t *testing.T) []rule {
+	t.Helper()
+	return slices.DeleteFunc(readRules(t), func(r rule) bool { return r.Alert == "" })
+}
+
+// selector matches a metric's name and its matchers, if any. It also matches the label raftkv_cluster.
+var selector = regexp.MustCompile(`\b(up|(?:raftkv|process|go)_[\w:]+)\b(\{[^}]*\})?`)
+
+// selectors returns the metric names in a PromQL expression, each with its matchers.
+func selectors(expr string) (names, matchers []string) {
+	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
+		if m[1] != "raftkv_cluster" {
+			names, matchers = append(names, m[1]), append(matchers, m[2])
+		}
+	}
+	return names, matchers
+}
+
+func wantScoped(t *testing.T, expr, matcher string) {
+	t.Helper()
+	names, matchers := selectors(expr)
+	for i, name := range names {
+		if !strings.Contains(matchers[i], matcher) {
+			t.Errorf("%s lacks the matcher %s in %s", name, matcher, expr)
+		}
+	}
+}
+
+// wantHelp checks the first line that raftkv help prints for a query.
+func wantHelp(t *testing.T, binary, query, want string) {
+	t.Helper()
+	out, err := exec.Command(binary, "help", query).CombinedOutput()
+	if got, _, _ := strings.Cut(string(out), "\n"); err != nil || got != want {
+		t.Errorf("raftkv help %s begins with %q (%v), want %q", query, got, err, want)
+	}
+}
+
+func TestRulesUseKnownCodesAndTheClusterMatcher(t *testing.T) {
+	for _, r := range readRules(t) {
+		wantScoped(t, r.Expr, `raftkv_cluster!=""`)
+		for _, m := range regexp.MustCompile(`code=~?"(.*?)"`).FindAllStringSubmatch(r.Expr, -1) {
+			for code := range strings.SplitSeq(m[1], "|") {
+				if !slices.Contains(diagnosis.Codes, diagnosis.Code(code)) {
+					t.Errorf("%s: no finding has the code %q", r.Alert, code)
+				}
+			}
+		}
+	}
+}
+
+func TestAlertsLinkToTheRunbook(t *testing.T) {
+	binary, runbook := proc.Build(t), readFile(t, "../../cmd/docs/troubleshooting.md")
+	for _, a := range readAlerts(t) {
+		if severity := a.Labels["severity"]; a.Annotations["summary"] == "" || severity != "warning" && severity != "critical" {
+			t.Errorf("%s lacks a summary or a severity", a.Alert)
+		}
+		entry, ok := strings.CutPrefix(a.Annotations["runbook_url"], runbookURL)
+		if !ok || !strings.Contains(runbook, "\n### "+entry+"\n") {
+			t.Errorf("%s links to %q, which is not in the runbook", a.Alert, entry)
+		}
+		if got := a.Annotations["description"]; !strings.Contains(got, "raftkv help "+entry+".") {
+			t.Errorf("%s: %q does not name the entry %s", a.Alert, got, entry)
+		}
+		wantHelp(t, binary, entry, "### "+entry)
+		wantHelp(t, binary, a.Alert, "### "+entry)
+	}
+}
+
+func TestEveryFindingHasARunbookEntry(t *testing.T) {
+	binary := proc.Build(t)
+	for _, code := range diagnosis.Codes {
+		wantHelp(t, binary, string(code), "### "+string(code))
+	}
+}
+
+// The next steps of findings refer to the manual by search, which a new heading can divert.
+func TestHelpReferences(t *testing.T) {
+	headings := map[string]string{
+		"import":      "# Importing from Redis",
+		"lost-quorum": "## Lost quorum",
+		"poison":      "# Poison entries",
+		"renew":       "## Renew certificates and rotate the CA",
+	}
+	binary := proc.Build(t)
+	sources, err := filepath.Glob("../../server/diagnosis/*.go")
+	proc.Must(t, err)
+	for _, path := range sources {
+		for _, m := range regexp.MustCompile(`raftkv help ([a-z-]+)`).FindAllStringSubmatch(readFile(t, path), -1) {
+			wantHelp(t, binary, m[1], headings[m[1]])
+		}
+	}
+}
