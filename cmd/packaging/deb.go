@@ -76,6 +76,8 @@ func (r *release) debContents(b *binary) (files.Contents, error) {
 		content("deb/completion.zsh", "/usr/share/zsh/vendor-completions/_raftkv", 0o644),
 		content("deb/completion.fish", "/usr/share/fish/vendor_completions.d/raftkv.fish", 0o644),
 		content("deb/lintian-overrides", "/usr/share/lintian/overrides/raftkv", 0o644),
+		content(alertsFile, "/usr/share/raftkv/raftkv-alerts.yaml", 0o644),
+		content(dashboardFile, "/usr/share/raftkv/raftkv-dashboard.json", 0o644),
 	}
 	for _, f := range []file{
 		{name: "/usr/share/man/man1/raftkv.1.gz", data: compress(manual)},

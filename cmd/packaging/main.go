@@ -58,7 +58,7 @@ func run(out, version string, archs []string, prebuilt string) error {
 			}
 		}
 	}
-	if err := errors.Join(r.writeChart(), r.writeCompose()); err != nil {
+	if err := errors.Join(r.writeChart(), r.writeCompose(), r.writeMonitoring()); err != nil {
 		return err
 	}
 	return r.writeSums()

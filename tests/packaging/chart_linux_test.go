@@ -46,20 +46,39 @@ type object struct {
 	}
 }
 
-// render returns the chart's StatefulSet after checking that its pods can discover each other.
-func render(t *testing.T, values string) object {
+// manifests holds the text of the chart's objects, by KIND/NAME.
+type manifests map[string]string
+
+func (m manifests) decode(t *testing.T, name string, into any) {
+	t.Helper()
+	if m[name] == "" {
+		t.Fatalf("the chart has no %s", name)
+	}
+	proc.Must(t, yaml.Unmarshal([]byte(m[name]), into))
+}
+
+// render renders the chart as the release kv in the namespace db.
+func render(t *testing.T, values string) manifests {
 	t.Helper()
 	helm, chart := tool(t, "helm"), released(t, "raftkv-*.tgz")
 	output(t, exec.Command(helm, "lint", "--strict", chart, "--set", values))
-	objects := make(map[string]object)
+	m := manifests{}
 	for text := range strings.SplitSeq(output(t, exec.Command(helm, "template", "kv", chart, "-n", "db", "--set", values)), "\n---\n") {
 		var o object
 		proc.Must(t, yaml.Unmarshal([]byte(text), &o))
-		objects[o.Kind+"/"+o.Metadata.Name] = o
+		m[o.Kind+"/"+o.Metadata.Name] = text + "\n"
 	}
-	set := objects["StatefulSet/kv"]
-	if set.Spec.Policy != "Parallel" || !objects["Service/"+set.Spec.ServiceName].Spec.NotReady {
-		t.Fatalf("a cold start would block itself: %+v", objects)
+	return m
+}
+
+// statefulSet returns the StatefulSet after checking that its pods can discover each other.
+func (m manifests) statefulSet(t *testing.T) (set object) {
+	t.Helper()
+	var service object
+	m.decode(t, "StatefulSet/kv", &set)
+	m.decode(t, "Service/"+set.Spec.ServiceName, &service)
+	if set.Spec.Policy != "Parallel" || !service.Spec.NotReady {
+		t.Fatalf("a cold start would block itself: %+v, %+v", set, service)
 	}
 	return set
 }
@@ -92,11 +111,13 @@ func TestChart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, set := newEngine(t), render(t, values+",safeToStopWaitSeconds=1")
+			e, chart := newEngine(t), render(t, values+",safeToStopWaitSeconds=1,metrics.serviceMonitor.enabled=true")
+			set := chart.statefulSet(t)
 			login := []string{"-a", "secret"}
 			if name == "TLS" {
 				dir := filepath.Join(e.root, "tls")
-				output(t, exec.Command(released(t, "raftkv_*_linux_ARCH"), "certs", "--dir", dir, "--node-id", "kv-0,kv-1,kv-2", "--client", "app"))
+				output(t, exec.Command(released(t, "raftkv_*_linux_ARCH"), "certs", "--dir", dir, "--node-id", "kv-0,kv-1,kv-2", "--client", "app",
+					"--host", "kv-nodes.db.svc.cluster.local"))
 				output(t, exec.Command("chown", "-R", e.config.User, dir))
 				login = append(login, "--tls", "--cacert", dir+"/ca.crt", "--cert", dir+"/client-app.crt", "--key", dir+"/client-app.key")
 			}
@@ -120,6 +141,7 @@ func TestChart(t *testing.T) {
 				e.awaitProbe(ready, pods...)
 			}
 			startAll()
+			wantIn(t, e.scrape(chart, pods[0]), `raftkv_info{`, `node_id="kv-0"`)
 			for i, pod := range pods { // a rolling restart
 				preStop := spec.Lifecycle.PreStop.Exec.Command
 				e.awaitProbe(preStop, pod)

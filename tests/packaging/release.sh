@@ -41,7 +41,8 @@ chart() {
 	echo "== Kubernetes's API server takes the chart"
 	helm template kv "$release"/raftkv-*.tgz -n db >"$work/chart.yaml"
 	helm template more "$release"/raftkv-*.tgz -n db \
-		--set replicas=5,tls.secretName=kv,antiAffinity=preferred,storage.className=ssd,nodeSelector.disk=ssd >>"$work/chart.yaml"
+		--set replicas=5,tls.secretName=kv,antiAffinity=preferred,storage.className=ssd,nodeSelector.disk=ssd \
+		--set metrics.dashboard.enabled=true >>"$work/chart.yaml"
 	unshare -npf --kill-child sh -eus "$work" <<'END'
 cd "$1"
 ip link set lo up

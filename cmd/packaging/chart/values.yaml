@@ -55,6 +55,32 @@ safeToStopWaitSeconds: 600
 # Lets only the nodes reach the Raft port. Without TLS nothing else protects it.
 networkPolicy: true
 
+# Every pod serves /metrics on port 9121, which needs a password but no client certificate.
+metrics:
+  # For the Prometheus Operator. The labels must match the selectors of your Prometheus.
+  serviceMonitor:
+    enabled: false
+    labels: {}
+    interval: 30s
+    # Prometheus logs in with the client password. To give it less, create a user with
+    # ACL SETUSER prometheus on >PASSWORD +info, and name an existing secret with the keys username
+    # and password.
+    secretName: ""
+    # With TLS, a name in every pod's certificate. The default is RELEASE-nodes.NAMESPACE.svc.DOMAIN.
+    serverName: ""
+  # The alerts for this release. They need the label raftkv_cluster="NAMESPACE/RELEASE", which the
+  # ServiceMonitor adds.
+  prometheusRule:
+    enabled: false
+    labels: {}
+    # Names of alerts to leave out, such as RaftKVDiskSlow.
+    without: []
+  # A ConfigMap for Grafana's sidecar. The dashboard shows all clusters, so enable it in one release.
+  dashboard:
+    enabled: false
+    labels:
+      grafana_dashboard: "1"
+
 clusterDomain: cluster.local
 nodeSelector: {}
 tolerations: []

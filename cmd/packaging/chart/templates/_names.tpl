@@ -12,3 +12,8 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
+
+{{- /* The value of the label raftkv_cluster in Prometheus. */}}
+{{- define "raftkv.cluster" -}}
+{{ .Release.Namespace }}/{{ .Release.Name }}
+{{- end }}

@@ -9,7 +9,7 @@ spec:
     matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 6379}, {port: 8080}]
+    - ports: [{port: 6379}, {port: 8080}, {port: 9121}]
     - ports: [{port: 8000}]
       from:
         - podSelector:

@@ -10,7 +10,7 @@ spec:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: http, port: 8080, targetPort: http}
 ---
-# For the nodes. No pod is ready before it has found the others, so this lists all of them.
+# For the nodes and Prometheus. No pod is ready before it has found the others, so this lists all of them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,3 +22,4 @@ spec:
   selector: {{- include "raftkv.selector" . | nindent 4 }}
   ports:
     - {name: raft, port: 8000, targetPort: raft}
+    - {name: metrics, port: 9121, targetPort: metrics}

@@ -68,6 +68,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: RAFTKV_NODE_ID, value: "$(POD_NAME)"}
             - {name: RAFTKV_RAFT_ADDR, value: "0.0.0.0:8000"}
+            - {name: RAFTKV_METRICS_ADDR, value: "0.0.0.0:9121"}
             - {name: RAFTKV_RAFT_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8000"}
             - {name: RAFTKV_RESP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:6379"}
             - {name: RAFTKV_HTTP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8080"}
@@ -96,6 +97,7 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 8080}
             - {name: raft, containerPort: 8000}
+            - {name: metrics, containerPort: 9121}
           # A pod keeps running while the cluster needs it for its quorum. A hook cannot veto the stop,
           # so after the wait it stops anyway.
           lifecycle:
