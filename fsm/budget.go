@@ -83,7 +83,7 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 	err := c.write(t, args, w)
 	a.budget.steps += int64(t.Steps)
 	if err == nil {
-		a.noteWrite(c, t, args)
+		noteWrite(a, c, t, args)
 	}
 	return err
 }

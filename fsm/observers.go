@@ -101,7 +101,7 @@ type progress struct {
 }
 
 // noteWrite records a write that has succeeded, if it is destructive.
-func (a *applier) noteWrite(c *command, t *keyspace.Txn, args [][]byte) {
+func noteWrite(a *applier, c *command, t *keyspace.Txn, args [][]byte) {
 	if c.Categories&spec.CatDangerous != 0 && len(a.m.observers.onNotice) > 0 {
 		a.progress.addFlush(a.batch, c.Name, t, args)
 	}

@@ -296,7 +296,7 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 		err = c.read(v, args, w)
 	default:
 		if err = c.write(h.a.txn, args, w); err == nil {
-			h.a.noteWrite(c, h.a.txn, args)
+			noteWrite(h.a, c, h.a.txn, args)
 		}
 	}
 	exhausted = v.Exhausted()

@@ -129,19 +129,19 @@ func decodeSegment(b []byte) (*Segment, error) {
 	return s, nil
 }
 
-// Base describes a snapshot of the state machine.
-type Base struct {
+// BaseHeader describes a base, which is a snapshot of the state machine.
+type BaseHeader struct {
 	Cluster string `json:"cluster"`
 	At      Point  `json:"at"`
 }
 
 // File returns the base's place in the archive.
-func (b Base) File() File {
+func (b BaseHeader) File() File {
 	return File{Cluster: b.Cluster, Base: true, Last: Point{Index: b.At.Index, Time: b.At.Time}}
 }
 
-// Header returns the start of the base's file. The snapshot, which has its own checksums, follows.
-func (b Base) Header() []byte { return appendHeader(nil, b) }
+// Encode returns the start of the base's file. The snapshot, which has its own checksums, follows.
+func (b BaseHeader) Encode() []byte { return appendHeader(nil, b) }
 
 // Head is a hint that saves the nodes from listing the archive. Everything up to Last is durable
 // before the head says so.

@@ -94,7 +94,7 @@ func (r *replay) loadBase(ctx context.Context, f File) error {
 	}
 	defer file.Close()
 	defer context.AfterFunc(ctx, func() { file.Close() })()
-	var b Base
+	var b BaseHeader
 	in, m := bufio.NewReaderSize(file, 256<<10), fsm.New()
 	if err = readHeader(in, &b); err == nil {
 		switch err = m.Restore(in); {

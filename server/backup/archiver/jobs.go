@@ -60,14 +60,14 @@ func (a *Archiver) writeBase(ctx context.Context, cluster string) (at archive.Po
 	}
 	defer release()
 	index := snap.Position().Index
-	b := archive.Base{Cluster: cluster, At: archive.Point{Index: index, ID: a.Tail.id(index), Time: now}}
+	b := archive.BaseHeader{Cluster: cluster, At: archive.Point{Index: index, ID: a.Tail.id(index), Time: now}}
 	out, err := a.Store.Create(ctx, b.File().Name(), a.Source.Machine.Bytes())
 	if err != nil {
 		return at, 0, err
 	}
 	defer out.Abort()
 	snap.SinglePass()
-	if _, err = out.Write(b.Header()); err == nil {
+	if _, err = out.Write(b.Encode()); err == nil {
 		size, err = snap.WriteValidated(a.Source.Paced(ctx, out))
 	}
 	if release(); err == nil {
