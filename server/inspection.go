@@ -25,6 +25,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 	}
 	return inspect.New(inspect.Config{
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
+		Slowlog: o.Slowlog, Events: o.Events,
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()

@@ -8,7 +8,9 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/topkeys"
 )
 
@@ -38,6 +40,21 @@ func TestDoctor(t *testing.T) {
 	}
 	if got := jsonReply[map[string][]inspect.Sample](t, s, "RAFT.INSPECT", "HISTORY", "0"); got["node1"] == nil {
 		t.Errorf("got history %v", got)
+	}
+}
+
+func TestInspectSlowEventsAndBackups(t *testing.T) {
+	s := newTestServer(t, func(o *Options) { o.NodeID, o.Slowlog = "node1", slowlog.New(0, 128) })
+	localDo(t, s, "SET", "\xff", "v")
+	slow := jsonReply[map[string]inspect.SlowReport](t, s, "RAFT.INSPECT", "SLOW")["node1"]
+	if len(slow.Requests) != 1 || string(slow.Requests[0].Args[1]) != "\xff" || len(slow.Requests[0].Stages) != int(slowlog.NumStages) {
+		t.Errorf("got %+v, want the SET with its binary key and all stages", slow)
+	}
+	if got := jsonReply[[]events.Event](t, s, "RAFT.INSPECT", "EVENTS"); got == nil || len(got) != 0 {
+		t.Errorf("got events %#v without a timeline, want an empty list", got)
+	}
+	if got := jsonReply[inspect.BackupReport](t, s, "RAFT.INSPECT", "BACKUPS"); got.Location != "" || got.Files == nil {
+		t.Errorf("got %+v without a schedule, want no location and an empty list", got)
 	}
 }
 

@@ -8,9 +8,12 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/inspect"
 )
 
-const inspectFlags = spec.Admin | spec.NoScript | spec.Stale | spec.Loading | spec.NoMulti
+// inspectFlags includes SkipSlowlog because these commands wait for other nodes, and the console
+// polls them.
+const inspectFlags = spec.Admin | spec.NoScript | spec.Stale | spec.Loading | spec.NoMulti | spec.SkipSlowlog
 
 var declRaftDoctor = command{
 	Command: spec.Command{
@@ -50,18 +53,29 @@ func declRaftInspect() command {
 			Summary: "A container for the data behind raftkv top and the web console. The replies are JSON.",
 		},
 		sub: []command{
+			sub("BACKUPS", "", "O(N), where N is the number of files", "Lists the backups and the restorable periods in this node's backup store.", cmdInspectBackups),
 			sub("BIGKEYS", "", "O(N) in the background, where N is the number of keys", "Lists the largest keys, from a throttled scan of this node's data.", cmdInspectBigKeys),
+			sub("EVENTS", "", perNode, "Lists recent elections, backups, destructive commands, and changes to members and users.", cmdInspectEvents),
 			helpCommand("RAFT.INSPECT", spec.RaftGroup, spec.Loading|spec.Stale, "7.4.0"),
 			sub("HISTORY", "[unix-time-milliseconds]", perNode, "Returns each node's load, latency and memory over the last hour, or since the given time.", cmdInspectHistory),
 			sub("HOTKEYS", "", perNode, "Lists the keys that the clients of all nodes accessed most in the last few seconds.", cmdInspectHotKeys),
+			sub("SLOW", "", perNode, "Returns each node's slowest recent requests by stage, and their causes.", cmdInspectSlow),
 		},
 	}
+}
+
+func cmdInspectBackups(s caller, _ [][]byte, w *resp.Writer) error {
+	return writeJSON(w, inspect.Backups(s.Context(), s.srv.Schedule, s.srv.Archiver))
 }
 
 func cmdInspectBigKeys(s caller, _ [][]byte, w *resp.Writer) error {
 	ctx, cancel := context.WithTimeout(s.Context(), statusTimeout)
 	defer cancel()
 	return writeJSON(w, s.srv.LargeKeys.Top(ctx))
+}
+
+func cmdInspectEvents(s caller, _ [][]byte, w *resp.Writer) error {
+	return writeJSON(w, s.srv.Inspect.Events(s.Context()))
 }
 
 func cmdInspectHistory(s caller, args [][]byte, w *resp.Writer) (err error) {
@@ -79,6 +93,10 @@ func cmdInspectHistory(s caller, args [][]byte, w *resp.Writer) (err error) {
 
 func cmdInspectHotKeys(s caller, _ [][]byte, w *resp.Writer) error {
 	return writeJSON(w, s.srv.Inspect.HotKeys(s.Context()))
+}
+
+func cmdInspectSlow(s caller, _ [][]byte, w *resp.Writer) error {
+	return writeJSON(w, s.srv.Inspect.Slow(s.Context()))
 }
 
 func writeJSON(w *resp.Writer, v any) error {

@@ -58,6 +58,8 @@ type Options struct {
 	Events   *events.Timeline
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
+	// Console, if set, wraps the API's handler to add the web console's routes.
+	Console func(api http.Handler) http.Handler
 	// Denies reports whether protected mode rejects the client with the given host:port address.
 	Denies func(client string) bool
 	Users  Users
@@ -116,6 +118,9 @@ func New(o Options) *Server {
 		writeError(w, http.StatusForbidden, "web pages from another origin may not change anything here")
 	}))
 	s.handler = protection.Handler(http.HandlerFunc(s.dispatch))
+	if o.Console != nil {
+		s.handler = o.Console(s.handler)
+	}
 	s.http = http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,

@@ -1,6 +1,6 @@
 // Package inspect gathers what operators need to see from all members: their reports for package
-// diagnosis, their recent history, and their hottest keys. It uses direct queries, so it works
-// without a leader. See DESIGN.md.
+// diagnosis, their recent history, events, slow requests and hottest keys. It uses direct queries,
+// so it works without a leader. See DESIGN.md.
 package inspect
 
 import (
@@ -13,6 +13,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/slowlog"
 	"github.com/raftkv/raftkv/server/topkeys"
 )
 
@@ -21,6 +23,8 @@ const (
 	topicReport  = "inspect.report"
 	topicHistory = "inspect.history"
 	topicHotKeys = "inspect.hotkeys"
+	topicEvents  = "inspect.events"
+	topicSlow    = "inspect.slow"
 )
 
 const (
@@ -48,6 +52,8 @@ type Config struct {
 	Cluster Cluster
 	Queries api.Queries
 	Hot     *topkeys.Hot
+	Slowlog *slowlog.Log
+	Events  *events.Timeline // may be nil
 	// Counters returns the node's cumulative counters and its gauges.
 	Counters func() Counters
 	// Describe fills in the parts of the node's report that come from neither Cluster nor Counters.
@@ -72,6 +78,8 @@ func New(cfg Config) *Inspector {
 	handle(cfg.Queries, topicReport, in.handleReport)
 	handle(cfg.Queries, topicHistory, func(_ context.Context, since int64) ([]Sample, error) { return in.history.since(since), nil })
 	handle(cfg.Queries, topicHotKeys, func(context.Context, struct{}) (topkeys.HotKeys, error) { return cfg.Hot.Top(time.Now()), nil })
+	handle(cfg.Queries, topicEvents, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
+	handle(cfg.Queries, topicSlow, in.handleSlow)
 	return in
 }
 

@@ -99,6 +99,9 @@ integration() {
 	# Client libraries, for tests/harness/clients.
 	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis
 	node_packages tests/harness/clients/testdata clients/node
+	# The browser and its driver, for tests/console.
+	debian chromium
+	node_packages tests/console/testdata console
 	conda actionlint actionlint
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/console"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/settings"
@@ -68,10 +69,14 @@ func (p *process) newServers() {
 	}, p.node, p.machine)
 	p.registerMetrics()
 	local := p.server.NewLocal()
+	web := console.New(console.Options{
+		NodeID: p.cfg.NodeID, Users: p.server, Executor: local, Denies: p.server.ProtectedModeRejects,
+		Advertised: p.cfg.HTTPAdvertise, Hosts: p.cfg.HTTPHosts, Secure: p.certs.clients != nil,
+	})
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
 		Events: p.events,
-		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server,
+		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,
 	})

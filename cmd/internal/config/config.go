@@ -35,6 +35,7 @@ type Config struct {
 	RaftAdvertise     string        `group:"addresses" placeholder:"HOST:PORT" help:"Address at which the other nodes reach this one (default: --raft-addr)."`
 	RESPAdvertise     string        `group:"addresses" name:"resp-advertise" placeholder:"HOST:PORT" help:"Address at which Redis clients reach this node (default: --resp-addr)."`
 	HTTPAdvertise     string        `group:"addresses" name:"http-advertise" placeholder:"HOST:PORT" help:"Address at which HTTP clients reach this node (default: --http-addr)."`
+	HTTPHosts         []string      `group:"addresses" name:"http-hosts" placeholder:"NAME" help:"Further DNS names under which the web console may be used without a password; IP addresses, localhost and --http-advertise always work. If set, a node without a password also refuses other names in its HTTP API. This prevents DNS rebinding."`
 	ForwardAddr       string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional Redis listener on which the node acts as a standalone Redis and forwards commands to the leader, regardless of --follower-mode."`
 	ForwardAdvertise  string        `group:"addresses" placeholder:"HOST:PORT" help:"Advertised address of the forwarding listener (default: --forward-addr)."`
 	SentinelAddr      string        `group:"addresses" placeholder:"HOST:PORT" help:"Additional listener on which the node acts as a Redis Sentinel and serves no keys. The other ports also accept SENTINEL commands."`

@@ -1,0 +1,146 @@
+// Talks to the node that served the page. URLs are relative, so a proxy may add a path prefix.
+
+import { fromText, toText } from './bytes.js';
+import { confirmCommands } from './dialog.js';
+
+/** connection emits "lost" and "found" for the node, and "unauthorized" when the session ends. */
+export const connection = new EventTarget();
+
+/** A Failure is a refused request or an error reply. Its kind is denied, offline, canceled or error. */
+export class Failure extends Error {
+  constructor(message, kind = message.startsWith('NOPERM') ? 'denied' : 'error') {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+// The token is not a cookie: browsers send cookies to every port of a host, and with forged requests.
+const tokenKey = `raftkv.session:${location.pathname}`;
+export const hasToken = () => sessionStorage.getItem(tokenKey) !== null;
+
+const queryTimeout = 15_000;
+const actionTimeout = 130_000; // longer than the server's
+
+async function post(endpoint, body = {}, timeout = queryTimeout) {
+  let response, result;
+  try {
+    response = await fetch(`console/api/${endpoint}`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json', 'Console-Session': sessionStorage.getItem(tokenKey) ?? 'none' },
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(timeout),
+    });
+    result = await response.json(); // fails on a proxy's error page
+  } catch {
+    connection.dispatchEvent(new Event('lost'));
+    throw new Failure('The node did not answer. If this was a change, it may or may not have been applied.', 'offline');
+  }
+  connection.dispatchEvent(new Event('found'));
+  if (response.ok) return result;
+  if (response.status === 401 && endpoint !== 'login') {
+    sessionStorage.removeItem(tokenKey);
+    connection.dispatchEvent(new Event('unauthorized'));
+  }
+  throw Object.assign(new Failure(result.error ?? `HTTP status ${response.status}`), { status: response.status });
+}
+
+/** session returns {user, node}. */
+export const session = () => post('session', {}, 4000);
+
+export async function login(user, password) {
+  const identity = await post('login', { user, password });
+  sessionStorage.setItem(tokenKey, identity.token);
+  return identity;
+}
+
+export async function logout() {
+  await post('logout').catch(() => {}); // an unreachable node lets the session expire
+  sessionStorage.removeItem(tokenKey);
+}
+
+/**
+ * pipeline runs commands, whose arguments are byte strings or numbers, and returns their replies as
+ * {type, bytes, items, omitted}; the list's millis is the round trip. Unless confirmed is set, it asks
+ * before destructive commands run.
+ */
+export async function pipeline(commands, { db = 0, confirmed = false, timeout } = {}) {
+  const request = { db, confirmed, commands: commands.map((args) => args.map((arg) => btoa(arg))) };
+  const start = performance.now();
+  const { replies, warnings } = await post('run', request, timeout);
+  if (!warnings) return Object.assign(replies.map(decode), { millis: performance.now() - start });
+  if (!await confirmCommands(commands, warnings, db)) throw new Failure('Canceled. Nothing was run.', 'canceled');
+  return pipeline(commands, { db, confirmed: true, timeout });
+}
+
+/** act is like pipeline, for commands that may take long. */
+export const act = (commands, options) => pipeline(commands, { ...options, timeout: actionTimeout });
+
+function decode({ type, bytes = '', items = [], omitted = 0 }) {
+  return { type, bytes: atob(bytes), items: items.map(decode), omitted };
+}
+
+export const isError = (reply) => reply.type === '-' || reply.type === '!';
+
+/** value converts a reply to a byte string, number, array or null. It throws an error reply. */
+export function value(reply) {
+  if (isError(reply)) throw new Failure(toText(reply.bytes));
+  if (reply.omitted) throw new Failure('The reply is too large for the console. Use redis-cli.');
+  if ('*~%>'.includes(reply.type)) return reply.items.map(value);
+  if (reply.type === '_') return null;
+  return reply.type === ':' ? Number(reply.bytes) : reply.bytes;
+}
+
+/** Truncated stands for a string that did not fit in the response. */
+export class Truncated {
+  constructor(bytes) {
+    this.bytes = bytes;
+  }
+}
+
+/** partial is like value, but accepts truncated strings. */
+export function partial(reply) {
+  if (reply.type === '$' && reply.omitted) return new Truncated(reply.bytes);
+  return reply.items.length && !reply.omitted ? reply.items.map(partial) : value(reply);
+}
+
+/** optional is like value, but returns undefined for an error reply. */
+export const optional = (reply) => (isError(reply) ? undefined : value(reply));
+
+/** call runs one command and returns its value. */
+export async function call(args, options) {
+  return value((await pipeline([args], options))[0]);
+}
+
+/** callJSON runs a command whose reply is JSON. */
+export async function callJSON(...words) {
+  return JSON.parse(toText(await call(words.map((word) => fromText(String(word))))));
+}
+
+/** change runs writes and returns the last value. Several writes run as one transaction. */
+export async function change(commands, options) {
+  if (commands.length === 1) return value((await act(commands, options))[0]);
+  // Without MULTI, the writes that follow it would run one by one.
+  (await pipeline([['MULTI'], ['DISCARD']], options)).slice(0, 1).forEach(value);
+  return (await act([['MULTI'], ...commands, ['EXEC']], options)).map(value).at(-1).at(-1);
+}
+
+/** pairs turns [a, b, c, d] into [[a, b], [c, d]]. */
+export const pairs = (list) => Array.from({ length: list.length >> 1 }, (_, i) => [list[2 * i], list[2 * i + 1]]);
+
+/**
+ * poll calls load now, and again interval milliseconds after each call ends, until signal is aborted.
+ * It pauses in a hidden tab, and stops after a denial, which would otherwise flood ACL LOG.
+ */
+export async function poll({ signal, interval, load, fail }) {
+  while (!signal.aborted) {
+    try {
+      await load();
+    } catch (error) {
+      if (!(error instanceof Failure)) reportError(error);
+      if (!signal.aborted) fail(error);
+      if (error.kind === 'denied') return;
+    }
+    await new Promise((resolve) => setTimeout(resolve, interval));
+    if (document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
+  }
+}

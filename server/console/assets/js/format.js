@@ -1,0 +1,41 @@
+// Formats numbers and times. The locale is fixed, to match the rest of the text.
+
+const numbers = (options) => new Intl.NumberFormat('en-US', options).format;
+const significant = numbers({ maximumSignificantDigits: 3 });
+
+export const count = numbers({ maximumFractionDigits: 0 });
+export const compact = numbers({ notation: 'compact', maximumSignificantDigits: 3 });
+export const plural = (n, noun, nouns = `${noun}s`) => `${count(n)} ${n === 1 ? noun : nouns}`;
+export const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.');
+
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
+  const n = bytes / 1024 ** power;
+  return `${n >= 1000 ? count(n) : significant(n)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+export function millis(ms) {
+  if (ms >= 1000) return `${significant(ms / 1000)} s`;
+  return `${significant(ms < 1 ? Math.round(ms * 1000) / 1000 : ms)} ms`;
+}
+
+/** duration returns the two largest units, as in "3h 20m". */
+export function duration(seconds) {
+  const s = Math.max(0, Math.round(seconds));
+  const parts = [[Math.floor(s / 86400), 'd'], [Math.floor(s / 3600) % 24, 'h'], [Math.floor(s / 60) % 60, 'm'], [s % 60, 's']];
+  const first = parts.findIndex(([n]) => n);
+  return first < 0 ? '0s' : parts.slice(first, first + 2).filter(([n]) => n).map((part) => part.join('')).join(' ');
+}
+
+export const ago = (time, now = Date.now()) => `${duration((now - new Date(time)) / 1000)} ago`;
+
+const times = (options) => {
+  const format = new Intl.DateTimeFormat('en-US', { hourCycle: 'h23', hour: '2-digit', minute: '2-digit', ...options });
+  return (time) => format.format(new Date(time));
+};
+export const minute = times({});
+export const clock = times({ second: '2-digit' });
+export const date = times({ month: 'short', day: 'numeric', second: '2-digit' });
+
+export const sum = (list, get = (x) => x) => list.reduce((total, item) => total + get(item), 0);
+export const max = (list, get = (x) => x) => list.reduce((largest, item) => Math.max(largest, get(item)), 0);

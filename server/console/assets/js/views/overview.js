@@ -1,0 +1,80 @@
+import { memberRole, memberTone, verdicts } from '../cluster.js';
+import { h, patch } from '../dom.js';
+import * as format from '../format.js';
+import { icon } from '../icons.js';
+import { badge, card, failure, loading, meter, page, stat, table } from '../ui.js';
+import { charts } from './charts.js';
+import { timeline } from './timeline.js';
+import { topology } from './topology.js';
+
+export function overview(context) {
+  const { cluster, signal } = context;
+  const summary = h('.stack');
+  const nodes = h('div');
+  const history = charts(context);
+  const details = h('.stack',
+    h('.split', topology(context), timeline(context, history.mark)),
+    history.el,
+    card({ title: 'Nodes' }, nodes));
+  cluster.watch(signal, () => {
+    const { report, error } = cluster;
+    details.hidden = !report;
+    if (report) {
+      patch(summary, headline(report, Boolean(error)), findings(report));
+      patch(nodes, table('Nodes', nodeColumns(report), report.members));
+    } else {
+      patch(summary, page({ title: 'Overview' }, h('.card', error ? failure(error) : loading())));
+    }
+  });
+  return [summary, details];
+}
+
+function headline(report, stale) {
+  const verdict = stale ? { label: 'Unknown', icon: 'plug' } : verdicts[report.verdict];
+  const nodes = report.members.map((m) => m.node).filter(Boolean);
+  const memory = (report.members.find((m) => m.id === report.leader)?.node ?? nodes[0])?.memory;
+  const p99 = format.max(nodes, (n) => n.load.latency_p99_ms);
+  return h('header.headline',
+    h('.verdict', h('.verdict-icon', { class: verdict.tone }, icon(verdict.icon)), h('div',
+      h('h1', h('span.sr-only', 'Overview: '), verdict.label),
+      h('p.muted', stale ? `Last seen ${report.verdict} at ${format.clock(report.time)}` : describe(report)))),
+    h('dl.stats',
+      stat('Commands', format.compact(Math.round(format.sum(nodes, (n) => n.load.commands_per_second))), '/s'),
+      stat('Latency p99', p99 ? format.millis(p99) : '–'),
+      stat('Keys', memory ? format.compact(memory.keys) : '–'),
+      stat('Data', memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
+}
+
+function describe({ members, verdict, tolerated_failures: tolerated }) {
+  const up = `${members.filter((m) => m.up).length} of ${format.plural(members.length, 'node')} up`;
+  if (verdict === 'unavailable') return `${up} · cannot commit writes`;
+  return `${up} · tolerates ${tolerated > 0 ? format.plural(tolerated, 'failure') : 'no further failure'}`;
+}
+
+const severities = { critical: ['bad', 'error'], warning: ['warn', 'warning'], notice: ['note', 'info'] };
+
+function findings(report) {
+  return report.findings?.length > 0 && h('ul.findings', { 'aria-label': 'Findings' }, report.findings.map((f) => {
+    const [tone, name] = severities[f.severity];
+    return h('li', { class: tone }, icon(name),
+      h('div', h('strong', h('span.sr-only', `${f.severity}: `), f.cause, f.key && [' ', h('code.bytes', f.key)]), h('p', f.next_step)),
+      h('code.finding-code', f.code));
+  }));
+}
+
+function nodeColumns(report) {
+  const column = (title, cell, kind = 'number') => ({ title, class: kind, cell: (m) => (m.node ? cell(m.node, m) : h('span.muted', '–')) });
+  const roleTone = (m) => (m.up ? m.id === report.leader && 'accent' : 'bad');
+  return [
+    { title: 'Node', cell: (m) => h('span.named', h('span.dot', { class: memberTone(report, m) }), h('strong', m.id), h('span.muted', m.resp)) },
+    { title: 'Role', cell: (m) => badge(memberRole(m), roleTone(m)) },
+    column('Lag', (_, m) => format.count(m.lag)),
+    column('Commands/s', (n) => format.count(n.load.commands_per_second)),
+    column('Disk p99', (n) => (n.disk.recent_syncs ? format.millis(n.disk.sync_p99_ms) : '–')),
+    column('Disk free', ({ disk }) => [format.size(disk.free_bytes), disk.total_bytes > 0 && meter(disk.free_bytes / disk.total_bytes, disk.low && 'bad')]),
+    column('Memory', (n) => format.size(n.memory.resident_bytes)),
+    column('Clients', (n) => format.count(n.clients.connected)),
+    column('Uptime', (n) => format.duration((new Date(report.time) - new Date(n.started)) / 1000)),
+    column('Version', (n) => h('span.muted.clip', { title: n.version }, n.version), 'version'),
+  ];
+}

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+const (
+	defaultUser = "default"
+	// noSession is the value of sessionHeader before a login.
+	noSession     = "none"
+	maxLoginBytes = 16 << 10
+)
+
+var (
+	errLoginRequired = &apiError{http.StatusUnauthorized, "log in first"}
+	errSessionEnded  = &apiError{http.StatusUnauthorized, "the session has ended; log in again"}
+	errWrongPassword = &apiError{http.StatusUnauthorized, "wrong user name or password, or the user is disabled"}
+)
+
+// identity tells the pages who they act as, and on which node.
+type identity struct {
+	User  string `json:"user"`
+	Node  string `json:"node"`
+	Token string `json:"token,omitempty"` // only in the response to a login
+}
+
+// authenticate returns the request's user. A request without a session runs as the default user, if
+// that user needs no password.
+func (c *Console) authenticate(r *http.Request) (user string, err error) {
+	token := r.Header.Get(sessionHeader)
+	if token == noSession {
+		switch {
+		case !c.Users.Open():
+			return "", errLoginRequired
+		case c.mayBeRebound(r):
+			return "", errUnknownHost
+		}
+		return defaultUser, nil
+	}
+	s, ok := c.sessions.use(token)
+	if !ok {
+		return "", errSessionEnded
+	}
+	if current, _ := c.Users.Fingerprint(s.user); current != s.fingerprint {
+		c.sessions.remove(token)
+		return "", errSessionEnded
+	}
+	return s.user, nil
+}
+
+func (c *Console) describeSession(r *http.Request) (identity, error) {
+	user, err := c.authenticate(r)
+	return identity{User: user, Node: c.NodeID}, err
+}
+
+func (c *Console) login(r *http.Request) (identity, error) {
+	var form struct{ User, Password string }
+	if err := readJSON(r, maxLoginBytes, &form); err != nil {
+		return identity{}, err
+	}
+	login := system.Login{User: cmp.Or(form.User, defaultUser), Password: form.Password}
+	if _, ok := c.Users.Authenticate(r.RemoteAddr, login); !ok {
+		return identity{}, errWrongPassword
+	}
+	fingerprint, passwordless := c.Users.Fingerprint(login.User)
+	// Check again, so that an old password cannot obtain a session with the new fingerprint.
+	if _, ok := c.Users.Authenticate(r.RemoteAddr, login); !ok || fingerprint == "" {
+		return identity{}, errWrongPassword
+	}
+	if passwordless && c.mayBeRebound(r) {
+		return identity{}, errUnknownHost
+	}
+	return identity{User: login.User, Node: c.NodeID, Token: c.sessions.add(login.User, fingerprint)}, nil
+}

@@ -1,0 +1,88 @@
+package inspect
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/archive"
+	"github.com/raftkv/raftkv/server/backup/archiver"
+)
+
+const (
+	// maxListed limits the files, and the ranges, of a BackupReport to the newest.
+	maxListed = 200
+	// listTimeout limits the time to list the backup store.
+	listTimeout = 10 * time.Second
+)
+
+// A BackupReport describes one node's backup store. Location is empty if the node has none.
+type BackupReport struct {
+	Time     time.Time      `json:"time"`
+	Location string         `json:"location"`
+	Every    float64        `json:"every_seconds"`
+	Keep     int            `json:"keep"`
+	Failing  bool           `json:"failing"`
+	Files    []backup.Entry `json:"files"` // newest first
+	Archive  *ArchiveReport `json:"archive,omitempty"`
+	Error    string         `json:"error,omitempty"` // why the store could not be listed
+}
+
+// An ArchiveReport describes the archive for point-in-time recovery.
+type ArchiveReport struct {
+	Writer string       `json:"writer"`
+	Lag    float64      `json:"lag_seconds"`
+	Error  string       `json:"error,omitempty"`
+	Ranges []Restorable `json:"ranges"` // newest first
+}
+
+// Restorable is a period in which every state can be restored.
+type Restorable struct {
+	From LogPoint `json:"from"`
+	To   LogPoint `json:"to"`
+}
+
+// A LogPoint is a log index and its time.
+type LogPoint struct {
+	Index uint64    `json:"index"`
+	Time  time.Time `json:"time"`
+}
+
+// Backups lists the stores of a schedule and an archiver. Either may be nil.
+func Backups(ctx context.Context, s *backup.Schedule, a *archiver.Archiver) BackupReport {
+	r := BackupReport{Time: time.Now(), Files: []backup.Entry{}}
+	if s == nil {
+		return r
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	r.Location, r.Every, r.Keep, r.Failing = s.Store.Location(""), s.Every.Seconds(), s.Keep, s.Status().Failing
+	files, err := s.Entries(ctx)
+	r.Files = append(r.Files, files[:min(len(files), maxListed)]...)
+	if st := a.Status(); st.Enabled {
+		r.Archive = &ArchiveReport{Writer: st.Writer, Lag: st.Lag.Seconds(), Error: st.Error, Ranges: []Restorable{}}
+		if err == nil {
+			err = r.Archive.listRanges(ctx, a)
+		}
+	}
+	if err != nil {
+		r.Error = "cannot list the backup store: " + err.Error()
+	}
+	return r
+}
+
+func (r *ArchiveReport) listRanges(ctx context.Context, a *archiver.Archiver) error {
+	cluster := a.Source.Machine.ClusterID()
+	catalogs, err := archive.List(ctx, a.Store, cluster)
+	point := func(p archive.Point) LogPoint { return LogPoint{p.Index, time.UnixMilli(p.Time)} }
+	for _, c := range catalogs {
+		if c.Cluster != cluster {
+			continue
+		}
+		ranges := c.Ranges()
+		for i := len(ranges) - 1; i >= 0 && len(r.Ranges) < maxListed; i-- {
+			r.Ranges = append(r.Ranges, Restorable{point(ranges[i].From), point(ranges[i].To)})
+		}
+	}
+	return err
+}

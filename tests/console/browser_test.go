@@ -1,0 +1,87 @@
+//go:build integration
+
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// browse runs a script from testdata. It gets settings as JSON.
+func browse(t *testing.T, script string, settings map[string]any) {
+	t.Helper()
+	chromium, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatalf("%v; run make deps", err)
+	}
+	modules, err := filepath.Abs("../../.build/console/node_modules")
+	proc.Must(t, err)
+	settings["chromium"] = chromium
+	text, err := json.Marshal(settings)
+	proc.Must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "node", filepath.Join("testdata", script), string(text))
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "NODE_PATH="+modules), 5*time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	t.Logf("%s", out)
+}
+
+// The pages are served by a follower, behind a proxy that adds a path prefix and rewrites Host.
+func TestPages(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, stable, "--backup-to", t.TempDir(), "--slowlog-log-slower-than", "0")
+	leader, follower := c.Leader(), c.Follower()
+	members := tier.Size(20_000, 1_000_000)
+	for i := 0; i < members; i += 10_000 {
+		args := []any{"SADD", "large:set"}
+		for j := range 10_000 {
+			args = append(args, i+j)
+		}
+		leader.MustDo(args...)
+	}
+	leader.MustDo("SET", "large:string", "x"+strings.Repeat("é", 50_000))
+	leader.MustDo("ACL", "SETUSER", "admin", "on", ">admin", "~*", "&*", "+@all")
+	leader.MustDo("ACL", "SETUSER", "reader", "on", ">reader", "~large:*", "+@read")
+
+	target, err := url.Parse(follower.URL("/"))
+	proc.Must(t, err)
+	proxy := httptest.NewServer(http.StripPrefix("/db", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}))
+	defer proxy.Close()
+	browse(t, "pages.js", map[string]any{"url": proxy.URL + "/db/", "members": members})
+}
+
+// The script kills the leader, then the other follower, and then its own node.
+func TestFailover(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, stable)
+	nodes := map[string]any{}
+	for _, n := range c.Nodes {
+		nodes[n.ID] = n.URL("/")
+	}
+	control := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if n := c.Node(r.FormValue("node")); r.URL.Path == "/kill" {
+			n.Kill()
+		} else {
+			n.Start()
+		}
+	}))
+	defer control.Close()
+	browse(t, "failover.js", map[string]any{"nodes": nodes, "leader": c.Leader().ID, "follower": c.Follower().ID, "control": control.URL})
+}
