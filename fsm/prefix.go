@@ -22,7 +22,7 @@ func (c *command) unwrap(args [][]byte, version uint64) (*command, [][]byte, err
 		}
 	}
 	if err == nil {
-		err = inner.Prefixable(c.Name, args)
+		err = inner.Prefixable(c.Name, args, version)
 	}
 	return inner, args, err
 }

@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"errors"
-	"math"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -273,10 +272,8 @@ func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
 	if c.Flags&spec.DenyOOM != 0 && h.full() && !h.wrote && f&script.AllowOOM == 0 {
 		return resp.ErrOOM
 	}
-	if c.Group == spec.Stream && c.Waits != nil {
-		if _, waits := c.Waits(args, math.MaxInt64); waits {
-			return resp.Error("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
-		}
+	if c.Group == spec.Stream && c.WouldBlock(args, h.version()) {
+		return resp.Error("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return nil
 }

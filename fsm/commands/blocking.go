@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -173,6 +174,16 @@ func waitsToMove(args Args, maxTimeout int64) (w Wait, err error) {
 	w.Keys, w.For, w.To = args[1:2], keyspace.List, args[2]
 	w.Timeout, err = parseTimeout(args[len(args)-1], maxTimeout)
 	return w, err
+}
+
+// WouldBlock reports whether a call of c waits if it finds no data. Below feature.StreamRefs, a call
+// with CLAIM is a syntax error instead.
+func (c *Command) WouldBlock(args Args, version uint64) bool {
+	if c.Waits == nil {
+		return false
+	}
+	w, waits := c.Waits(args, math.MaxInt64)
+	return waits && (!w.Claims || version >= feature.StreamRefs)
 }
 
 // waitsForEntries returns the Command.Waits function for XREAD and XREADGROUP, which block only if

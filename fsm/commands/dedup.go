@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"math"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -130,15 +129,13 @@ func Sequence(arg []byte) (uint64, error) {
 // Prefixable returns an error if c cannot be wrapped by the command named prefix, such as
 // RAFT.ONCE. Every node executes the wrapped command and may cache its reply, so the reply must be
 // identical on all nodes.
-func (c *Command) Prefixable(prefix string, args Args) error {
+func (c *Command) Prefixable(prefix string, args Args, version uint64) error {
 	switch {
 	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
 	case c.Flags&spec.Admin != 0, c.InMachine, c.Plain != nil, c.Script != nil && !c.HasKeys():
 		return NotPrefixable(prefix, c.FullName())
-	case c.Waits != nil:
-		if _, waits := c.Waits(args, math.MaxInt64); waits {
-			return resp.Error("ERR " + prefix + " cannot run a command that waits: use its form that does not")
-		}
+	case c.WouldBlock(args, version):
+		return resp.Error("ERR " + prefix + " cannot run a command that waits: use its form that does not")
 	}
 	return nil
 }
