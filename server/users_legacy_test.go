@@ -2,12 +2,14 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // Before cluster version 4, rules unknown to older binaries are rejected, because those binaries
@@ -46,5 +48,31 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 	c.roundTrip("ACL SETUSER app -@admin -eval\r\n", ok)
 	if got := rules(); got != "as-given on sanitize-payload ~* resetchannels -@all +@read -@admin -eval" {
 		t.Errorf("stored as %s", got)
+	}
+}
+
+// A binary cannot parse a rule that names a command added after its release, so every such command
+// needs an entry in package acl's minVersions.
+func TestRulesCannotNameNewerCommands(t *testing.T) {
+	// These are the commands beyond Redis 7.2 that need no entry.
+	known := slices.Concat(spec.Redis72(), strings.Fields(`
+		client|capa hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl
+		raft.audit raft.help raft.join raft.leave raft.rebuild raft.snapshot raft.status raft.transfer
+		raft.token raft.token|create raft.token|help raft.token|list raft.token|off`))
+	s := newTestServer(t)
+	for _, c := range s.shared.Catalog.All {
+		for _, decl := range slices.Concat(c.Subcommands, []spec.Command{c}) {
+			name := strings.ToLower(decl.FullName())
+			user, err := s.shared.Users.Commands.NewUser("app").Modify([]string{"-" + name})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.Contains(known, name) && user.CheckFor(feature.VerbatimRules) == nil {
+				t.Errorf("a rule can name %s at cluster version %d", name, feature.VerbatimRules)
+			}
+			if err := user.CheckFor(feature.Newest); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
 	}
 }

@@ -5,12 +5,17 @@ import (
 	"strings"
 )
 
-// minVersions maps a command to the lowest cluster version at which ACL rules may name it. An entry
-// also covers the command's subcommands.
+// minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
+// it. A command's entry also covers its subcommands.
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
-	"raft.doctor": 9, "raft.inspect": 9, "raft.slowlog": 9,
+	"raft.doctor": 9, "raft.inspect": 9, "raft.node": 9, "raft.slowlog": 9,
+	"delex": 9, "delifeq": 9, "digest": 9, "increx": 9, "msetex": 9, "script|show": 9,
+	"xackdel": 9, "xcfgset": 9, "xdelex": 9, "xidmprecord": 9, "xnack": 9,
+	"client|import-source": 9, "clusterscan": 9, "commandlog": 9, "hotkeys": 9, "trimslots": 9,
+	"cluster|cancelslotmigrations": 9, "cluster|flushslot": 9, "cluster|getslotmigrations": 9, "cluster|migrateslots": 9,
+	"cluster|migration": 9, "cluster|slot-stats": 9, "cluster|syncslots": 9,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
@@ -21,8 +26,9 @@ const needsVersionFormat = "A rule can name this command once all nodes run a ve
 func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
-			if name, _, _ := strings.Cut(rule[1:], "|"); minVersions[name] > version {
-				return &RuleError{rule, redisError(fmt.Sprintf(needsVersionFormat, minVersions[name]))}
+			command, _, _ := strings.Cut(rule[1:], "|")
+			if needed := max(minVersions[command], minVersions[rule[1:]]); needed > version {
+				return &RuleError{rule, redisError(fmt.Sprintf(needsVersionFormat, needed))}
 			}
 		}
 	}
