@@ -47,6 +47,9 @@ func (c *Catalog) Replay(ctx context.Context, t Target, progress func(Point)) (*
 		if err := r.load(ctx, span.Bases); err != nil {
 			return nil, err
 		}
+		if err := r.checkBase(ctx, c.Segments); err != nil {
+			return nil, err
+		}
 		switch err := r.run(ctx, slices.Clone(c.Segments)); err {
 		case nil:
 			r.AtEnd = r.At.Index == r.end
@@ -115,6 +118,29 @@ func (r *replay) loadBase(ctx context.Context, f File) error {
 		}
 	})
 	r.Machine, r.Base, r.At = m, b.At, b.At
+	return nil
+}
+
+// checkBase returns an error if the loaded base already shows the effect of a destructive command
+// that the target excludes.
+func (r *replay) checkBase(ctx context.Context, segments []File) error {
+	index := r.target.Index
+	if r.Base.Index != index {
+		return nil
+	}
+	for _, f := range segments {
+		if !f.Marked || index <= f.After || f.Last.Index < index {
+			continue
+		}
+		s, err := readSegment(ctx, r.store, f)
+		if err != nil {
+			return err
+		}
+		if at := slices.IndexFunc(s.Marks, func(m Mark) bool { return m.Index == index }); at >= 0 {
+			cause := cmp.Or(errors.Join(r.Skipped...), errors.New("no earlier base snapshot leads to it"))
+			return fmt.Errorf("cannot restore the state before %q at index %d: %w", s.Marks[at].Text, index, cause)
+		}
+	}
 	return nil
 }
 
