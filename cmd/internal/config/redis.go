@@ -143,6 +143,7 @@ func loopbackForWildcard(addr string) string {
 // alone.
 func (c *Config) applyDir(src *resolver, alone bool) (err error) {
 	r, own := src.redis, src.rank("data-dir")
+	configured := c.DataDir
 	choose := r.HasDir() && src.rank("dir") > own || alone && own == fromDefault
 	if choose {
 		_, port, _ := splitAddress(c.RESPAddr) // checked later
@@ -161,16 +162,28 @@ func (c *Config) applyDir(src *resolver, alone bool) (err error) {
 			r.Unused[name] = d
 		}
 	}
-	if !choose || isDataDir(c.DataDir) {
+	if choose || own == fromDefault || c.Redis.AsServer && own == fromYAML { // the container image sets data-dir in YAML
+		c.warnOfOtherData(configured)
+	}
+	if !choose || isDataDir(c.DataDir) || len(c.Join) > 0 { // a joining node's data comes from the cluster
 		return nil
 	}
-	if others := redisconf.Siblings(c.DataDir); len(others) > 0 {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("starting empty in %s; to use the data in %s instead, pass --data-dir", c.DataDir, strings.Join(others, " or ")))
-	}
-	if len(c.Join) > 0 {
-		return nil // the data comes from the cluster
-	}
 	return r.CheckNoRedisData(c.NodeID, c.DataDir)
+}
+
+// warnOfOtherData warns if the node starts empty although slightly different arguments would select
+// a directory with data. configured is the value of data-dir, which dir may have overridden.
+func (c *Config) warnOfOtherData(configured string) {
+	dir := cmp.Or(c.DataDir, defaultDataDir(c.NodeID))
+	if isDataDir(dir) {
+		return
+	}
+	others := slices.Concat([]string{cmp.Or(configured, defaultDataDir(c.NodeID))}, redisconf.DataDirsIn(filepath.Dir(dir)), redisconf.DataDirsIn("."))
+	slices.Sort(others)
+	others = slices.DeleteFunc(slices.Compact(others), func(other string) bool { return !isDataDir(other) })
+	if len(others) > 0 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("starting empty in %s; to use the data in %s instead, pass --data-dir", dir, strings.Join(others, " or ")))
+	}
 }
 
 // isDataDir reports whether a node has used dir before.

@@ -208,3 +208,32 @@ func TestDetaches(t *testing.T) {
 		}
 	}
 }
+
+// A small change of the arguments can select another data directory, which must not go unnoticed.
+func TestWarnsOfDataLeftBehind(t *testing.T) {
+	for _, tt := range []struct {
+		used, line string
+		warns      bool
+	}{
+		{"raftkv-data-7000", "raftkv --port 7000", false},
+		{"raftkv-data-7000", "raftkv --port 7001", true},
+		{"raftkv-data-7000", "raftkv --port 7000 --node-id node1", true},
+		{"raftkv-data-7000", "raftkv --port 7000 --dir volume", true},
+		{"raftkv-data-7000", "raftkv --port 7000 --data-dir new", false},
+		{"data/node1", "raftkv --port 7000", true},
+		{"data/a", "raftkv --node-id a --dir volume", true},
+		{"data/a", "raftkv --node-id b", false},
+		{"volume/data", "RAFTKV_CONFIG=image.yaml raftkv redis-server --dir volume", true},
+		{"volume/raftkv-data", "RAFTKV_CONFIG=image.yaml raftkv redis-server", true},
+	} {
+		inDir(t, map[string]string{
+			tt.used + "/identity.json": redisFiles["used/identity.json"], "volume/.keep": "", "image.yaml": "node-id: n\ndata-dir: volume/data\n",
+		})
+		cfg, _, err := ParseInvocation(invoke(tt.line))
+		if err != nil {
+			t.Errorf("%s: %v", tt.line, err)
+		} else if got := strings.Join(cfg.Warnings, "\n"); strings.Contains(got, "to use the data in "+tt.used+" instead") != tt.warns {
+			t.Errorf("%s with data in %s: got the warnings %q", tt.line, tt.used, got)
+		}
+	}
+}

@@ -67,14 +67,13 @@ func (c *Config) CheckNoRedisData(nodeID, dataDir string) error {
 	return nil
 }
 
-// Siblings returns the existing data directories that DataDir would choose for other ports or
-// values of dbfilename.
-func Siblings(dataDir string) (others []string) {
-	entries, _ := os.ReadDir(filepath.Dir(dataDir)) // an unreadable directory fails the start anyway
+// DataDirsIn returns the paths in parent that DataDir would choose for some port or dbfilename.
+func DataDirsIn(parent string) (paths []string) {
+	entries, _ := os.ReadDir(parent) // the result is only a hint
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), dataDirName) && e.Name() != filepath.Base(dataDir) {
-			others = append(others, e.Name())
+		if strings.HasPrefix(e.Name(), dataDirName) {
+			paths = append(paths, filepath.Join(parent, e.Name()))
 		}
 	}
-	return others
+	return paths
 }
