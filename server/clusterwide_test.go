@@ -132,6 +132,14 @@ func TestNodeScopeChecksPermissions(t *testing.T) {
 	c.wantCount("RAFT.NODE CLIENT LIST", "^-NOPERM", 1)
 }
 
+func TestNodeScopeResolvesRenames(t *testing.T) {
+	s := newTestServer(t)
+	if err := s.renameCommands([]Directive{{Name: "RAFT.NODE", Args: []string{"HERE"}}}); err != nil {
+		t.Fatal(err)
+	}
+	s.dial().roundTrip("HERE HERE PUBSUB NUMPAT\r\nHERE PUBSUB NUMPAT\r\n", "-ERR RAFT.NODE cannot run 'raft.node'\r\n:0\r\n")
+}
+
 func TestSlowlogCoversAllNodes(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		m := newMesh(t, session.Standalone)
@@ -179,6 +187,29 @@ func TestControlOfOtherNodesClients(t *testing.T) {
 	})
 }
 
+// A killed client is gone before its goroutine has noticed.
+func TestKilledClientIsNotListed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := newMesh(t, session.Standalone)
+		admin := m.servers[0].dial()
+		for range 20 {
+			id := m.servers[0].dial().clientID()
+			admin.roundTrip("CLIENT KILL ID "+id+"\r\nCLIENT KILL ID "+id+"\r\nCLIENT LIST ID "+id+"\r\n", ":1\r\n:0\r\n$0\r\n\r\n")
+		}
+	})
+}
+
+// As in Redis, a command that is rejected for its name or arity is still the client's last.
+func TestLastCommandWasRejected(t *testing.T) {
+	s := newTestServer(t)
+	c, admin := s.dial(), s.dial()
+	list := "CLIENT LIST ID " + c.clientID()
+	c.call("GET")
+	admin.wantCount(list, " cmd=get ", 1)
+	c.call("NOSUCH")
+	admin.wantCount(list, " cmd=NULL ", 1)
+}
+
 func TestAbsentMember(t *testing.T) {
 	for _, tt := range []struct {
 		fault error
@@ -186,6 +217,7 @@ func TestAbsentMember(t *testing.T) {
 	}{
 		{api.ErrMemberDown, `^\+OK`},
 		{api.ErrUnknownTopic, `^-ERR node3 did not confirm the command \(the member runs an older binary\)`},
+		{api.ErrQueryRefused, `^-ERR node3 did not confirm the command \(the member refused the request\)`},
 		{context.DeadlineExceeded, `^-ERR node3 did not confirm the command \(no answer in time\)`},
 	} {
 		simulate(t, func(t *testing.T) {

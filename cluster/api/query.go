@@ -38,6 +38,8 @@ const MaxQuery = 31 << 20
 var (
 	// ErrUnknownTopic means that the member runs a binary without a handler for the topic.
 	ErrUnknownTopic = errors.New("the member runs an older binary")
+	// ErrQueryRefused means that the member is running, but was too busy or its handler failed.
+	ErrQueryRefused = errors.New("the member refused the request")
 	// ErrMemberDown means that the member was not asked, because it has stopped responding.
 	ErrMemberDown = errors.New("the member is down")
 )

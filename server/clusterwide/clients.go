@@ -56,6 +56,7 @@ var killTopic = topic[clients.Filter, int]{"clients.kill", func(s *Service, f cl
 	list := s.matching(&f)
 	for _, c := range list {
 		c.Kill()
+		s.sh.Clients.Remove(c) // its goroutine may still be busy when the next report is made
 	}
 	s.sh.PubSub.Sync(s.sh.Aborted) // a PUBLISH after the reply must not count them
 	return len(list)

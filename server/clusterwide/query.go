@@ -111,7 +111,7 @@ func (g *gathered[A]) add(a api.Answer) {
 	switch {
 	case a.Err == nil:
 		g.err = err
-	case errors.Is(err, api.ErrUnknownTopic):
+	case errors.Is(err, api.ErrUnknownTopic), errors.Is(err, api.ErrQueryRefused):
 		g.unconfirmed = &UnconfirmedError{a.Node, err}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
 		g.unconfirmed = &UnconfirmedError{a.Node, errTimeout}

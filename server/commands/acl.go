@@ -348,7 +348,11 @@ const maxUserAttempts = 16
 // changeUsers replicates the changes that edit derives from the current user table, if any. It
 // returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	return s.Spare(func() error { return s.commitUserChanges(edit) })
+	err := s.Spare(func() error { return s.commitUserChanges(edit) })
+	if err == nil {
+		s.view().SyncUsers()
+	}
+	return err
 }
 
 func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange, error)) error {

@@ -67,7 +67,14 @@ var scopedCommands = []string{
 }
 
 func cmdRaftNode(s caller, args [][]byte, _ *resp.Writer) error {
-	if decl := s.Catalog.Find(args[1:]); decl != nil && !slices.Contains(scopedCommands, decl.FullName()) {
+	line := args[1:]
+	if renames := s.Catalog.Renames; renames != nil && !s.Trusted() {
+		var err error
+		if line, err = renames.Resolve(line); err != nil {
+			return err
+		}
+	}
+	if decl := s.Catalog.Find(line); decl != nil && !slices.Contains(scopedCommands, decl.FullName()) {
 		return resp.Error("ERR RAFT.NODE cannot run '" + decl.FullName() + "'")
 	}
 	s.RunOnNode(args[1:])

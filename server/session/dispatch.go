@@ -64,6 +64,8 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 			s.LastCommand.Store(decl)
 		}
 		err = s.authorize(decl, cmd)
+	} else if s.nc != nil {
+		s.LastCommand.Store(s.Catalog.Find(args))
 	}
 	if err == nil && s.mustAwaitLoading(decl) {
 		if err = s.awaitLoading(decl); err == nil {

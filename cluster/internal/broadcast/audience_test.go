@@ -96,6 +96,23 @@ func TestLeaderCountsReceivers(t *testing.T) {
 	})
 }
 
+// A client may subscribe after its node has sent the join, and stop waiting before the welcome.
+func TestSubscriptionDuringJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newSubscribedNode(t, "a"), newSubscribedNode(t, "b")
+		ours, theirs := feed("b", "a")
+		t.Cleanup(ours.Close)
+		go b.Follow(ours, 1)
+		synctest.Wait()
+		b.set(api.ChannelSubscription, "c", 1)
+		a.Lead(1, always, []string{"b"})
+		go a.Accept(theirs)
+		synctest.Wait()
+		a.mustPublish(t, "1")
+		b.want(t, "c=1/0")
+	})
+}
+
 // A new leader's first count includes subscriptions that need several reports.
 func TestCountAfterLeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

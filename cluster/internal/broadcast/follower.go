@@ -72,6 +72,9 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	}
 	h.mu.Lock()
 	h.uplink = u
+	if h.Listening() { // a client may have subscribed during the join, and given up on Listen
+		u.subscribe()
+	}
 	h.releaseLocked()
 	h.notifyLocked()
 	h.mu.Unlock()

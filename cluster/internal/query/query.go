@@ -46,6 +46,8 @@ func (r *Router) Ask(ctx context.Context, node, topic string, request []byte) ap
 	switch {
 	case errors.Is(err, transport.ErrUnknownKind):
 		a.Err = api.ErrUnknownTopic
+	case isRefusal(err):
+		a.Err = fmt.Errorf("%w: %w", api.ErrQueryRefused, err)
 	case err != nil:
 		a.Err = err
 	case len(response) == 0 || response[0] != statusOK:
@@ -54,6 +56,11 @@ func (r *Router) Ask(ctx context.Context, node, topic string, request []byte) ap
 		a.Body = response[1:]
 	}
 	return a
+}
+
+func isRefusal(err error) bool {
+	_, remote := errors.AsType[*transport.RemoteError](err)
+	return remote || errors.Is(err, transport.ErrBusy) || errors.Is(err, transport.ErrMembersOnly)
 }
 
 // AskAll implements api.Queries.

@@ -198,6 +198,9 @@ func Count(waits []*Wait) (n Counts) {
 			continue
 		}
 		positions, _ := spec.Keys(nil, b.Decl, b.Args)
+		if b.Decl.Name == "BLMOVE" || b.Decl.Name == "BRPOPLPUSH" { // they do not wait on the destination
+			positions = positions[:1]
+		}
 		for _, p := range positions {
 			k := dbKey{b.DB, string(b.Args[p.Pos])}
 			keys[k] = keys[k] || b.Decl.Name == "XREADGROUP"
