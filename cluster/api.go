@@ -84,11 +84,11 @@ func (n *Node) Post(m api.Message) { n.publisher.hub.Post(m) }
 // published afterward. It gives up after a short time if there is no leader.
 func (n *Node) Listen(ctx context.Context) { n.publisher.hub.Listen(ctx) }
 
-// OnMessage sets the pub/sub callbacks. The deliver callback passes messages to local clients and
-// sets their Receivers field; the listening callback reports whether there are subscribers. Neither
-// may block or call the Node. The watch callback attaches a watcher to the local subscriptions, or
-// detaches it if passed nil. Call OnMessage before Start.
-func (n *Node) OnMessage(deliver func([]api.Message), listening func() bool, watch func(api.SubscriptionWatcher)) {
+// SetPubSubCallbacks must be called before Start. The deliver callback passes messages to local
+// clients and sets their Receivers field; the listening callback reports whether there are
+// subscribers. Neither may block or call the Node. The watch callback attaches a watcher to the
+// local subscriptions, or detaches it if passed nil.
+func (n *Node) SetPubSubCallbacks(deliver func([]api.Message), listening func() bool, watch func(api.SubscriptionWatcher)) {
 	n.publisher.hub.Watch = watch
 	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
 }

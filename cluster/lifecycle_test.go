@@ -158,7 +158,7 @@ func testInterruptedBootstrap(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := d.Identity()
-	id.State, id.Cluster, id.Stores, id.LogStore = datadir.Bootstrapper, id.UUID, true, testKind()
+	id.State, id.Cluster, id.StoresCreated, id.LogStore = datadir.Bootstrapper, id.UUID, true, testKind()
 	logs, err := id.LogKind().Create(d.Path(), id.Cluster, logstore.WithTicker(ticker.NewTicker()), logstore.WithSegmentSize(testSegmentSize))
 	if err != nil {
 		t.Fatal(err)

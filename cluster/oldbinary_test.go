@@ -27,7 +27,7 @@ func (tn *testNode) refusesOlderBinary(t *testing.T) {
 	if err == nil {
 		must(t, n.Stop(background(t)))
 	}
-	if want := fmt.Sprintf("cluster at version %d, this program knows up to %d", feature.Newest, tn.maxVersion); err == nil || !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("cluster at version %d, but this binary supports up to %d", feature.Newest, tn.maxVersion); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%s: Open = %v, want %q", tn.cfg.NodeID, err, want)
 	}
 }

@@ -365,7 +365,7 @@ func testOldBinaryCannotJoin(t *testing.T) {
 // leader would resend the snapshot forever.
 func TestNewerDataIsFatal(t *testing.T) { simulate(t, testNewerDataIsFatal) }
 func testNewerDataIsFatal(t *testing.T) {
-	const remedy = "this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one"
+	const remedy = "but this binary supports up to %d; start this node with the version of raftkv that wrote it, or a newer one"
 	for name, meet := range map[string]func(a *applier){
 		"entry": func(a *applier) {
 			b := &entry.Batch{Version: feature.Newest + 1, Proposals: []entry.Proposal{{System: true, Commands: []entry.Command{system.ClusterVersion(feature.Newest + 1)}}}}

@@ -61,7 +61,7 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 	h := &history{t: t, g: newGenerator(seed), seed: seed, timed: fieldExpiry, proposer: New(), follower: follower{Machine: New()}, plain: New(), names: names}
 	h.g.now = future
 	h.own, h.its = follow(t, h.proposer), follow(t, h.follower.Machine)
-	h.proposer.OnNotifications(keyspace.EveryClass, func(Class, []Notification) {})
+	h.proposer.OnNotifications(keyspace.ValidClassMask, func(Class, []Notification) {})
 	// Mostly writes from one group, so that they build on each other.
 	themes := []spec.Group{spec.Hash, spec.Stream, spec.SortedSet, spec.SetGroup, spec.List, spec.String, spec.Generic}
 	var specs []*spec.Command

@@ -124,7 +124,7 @@ func loadScripts(loaded *snapshot.Loaded) (*script.Cache, error) {
 			api = script.API(loaded.APIs[i])
 		}
 		if api > script.APIOf(loaded.System.Effective()) {
-			return nil, fmt.Errorf("%w: function library with API %d", snapshot.ErrCorrupt, api)
+			return nil, fmt.Errorf("%w: function library has unsupported API version %d", snapshot.ErrCorrupt, api)
 		}
 		if _, err := cache.Libraries.Load(code, api, false); err != nil {
 			return nil, fmt.Errorf("%w: function library: %v", snapshot.ErrCorrupt, err)

@@ -72,7 +72,7 @@ func (p *undoPair) clear(low bool) {
 	p.tried.SetLimits(limits)
 	p.plain.SetLimits(limits)
 	p.tried.SetSignals(&p.signals)
-	p.tried.SetNotifications(keyspace.EveryClass, &p.events)
+	p.tried.SetNotifications(keyspace.ValidClassMask, &p.events)
 }
 
 // command makes a command and a seed for it.

@@ -175,7 +175,7 @@ func TestUsersOfVersionOne(t *testing.T) {
 func TestUnknownVersionStopsTheMachine(t *testing.T) {
 	r := oldRig(t)
 	defer func() {
-		want := fmt.Sprintf("fsm: log entry of a newer version: cluster version %d, this program knows up to %d", feature.Newest+1, feature.Newest)
+		want := fmt.Sprintf("fsm: log entry was written by a newer version: cluster version %d, but this binary supports up to %d", feature.Newest+1, feature.Newest)
 		if got := recover(); got != want {
 			t.Errorf("panicked with %v, want %q", got, want)
 		}

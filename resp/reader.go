@@ -78,7 +78,7 @@ func malformed(format string, args ...any) error {
 
 func (r *Reader) value(depth int) (Value, error) {
 	if depth > MaxDepth {
-		return Value{}, malformed("nested more than %d deep", MaxDepth)
+		return Value{}, malformed("nesting exceeds %d levels", MaxDepth)
 	}
 	for {
 		if _, err := r.r.Peek(1); err != nil {
@@ -118,12 +118,12 @@ func (r *Reader) body(kind Kind, text []byte, depth int) (Value, error) {
 		return Value{Kind: kind, Str: text, Double: f}, err
 	case KindBigNumber:
 		if !isBigNumber(text) {
-			return Value{}, malformed("big number %.40q", text)
+			return Value{}, malformed("invalid big number %.40q", text)
 		}
 		return Value{Kind: kind, Str: text}, nil
 	case KindBool:
 		if len(text) != 1 || text[0] != 't' && text[0] != 'f' {
-			return Value{}, malformed("boolean %.40q", text)
+			return Value{}, malformed("invalid boolean %.40q", text)
 		}
 		v := Value{Kind: kind}
 		if text[0] == 't' {
@@ -132,7 +132,7 @@ func (r *Reader) body(kind Kind, text []byte, depth int) (Value, error) {
 		return v, nil
 	case KindNull:
 		if len(text) != 0 {
-			return Value{}, malformed("null %.40q", text)
+			return Value{}, malformed("invalid null %.40q", text)
 		}
 		return Value{Kind: kind}, nil
 	case KindBulk, KindBulkError, KindVerbatim:
@@ -152,7 +152,7 @@ func (r *Reader) bulk(kind Kind, text []byte) (Value, error) {
 		return Value{Kind: KindNull}, nil
 	}
 	if n < 0 || n > MaxBulk {
-		return Value{}, malformed("length %d", n)
+		return Value{}, malformed("invalid length %d", n)
 	}
 	data, err := r.take(int(n) + 2)
 	if err != nil {
@@ -164,7 +164,7 @@ func (r *Reader) bulk(kind Kind, text []byte) (Value, error) {
 	v := Value{Kind: kind, Str: data[:n:n]}
 	if kind == KindVerbatim {
 		if n < 4 || data[3] != ':' {
-			return Value{}, malformed("verbatim string without a format")
+			return Value{}, malformed("verbatim string has no format prefix")
 		}
 		v.Format, v.Str = string(data[:3]), v.Str[4:]
 	}
@@ -180,7 +180,7 @@ func (r *Reader) aggregate(kind Kind, text []byte, depth int) (Value, error) {
 		return Value{Kind: KindNull}, nil
 	}
 	if n < 0 || n > MaxElems {
-		return Value{}, malformed("length %d", n)
+		return Value{}, malformed("invalid length %d", n)
 	}
 	if kind == KindMap {
 		n *= 2
@@ -205,7 +205,7 @@ func (r *Reader) line() ([]byte, error) {
 			return nil, err
 		}
 		if len(line)+len(part) > MaxLine {
-			return nil, malformed("a line of more than %d bytes", MaxLine)
+			return nil, malformed("line exceeds %d bytes", MaxLine)
 		}
 		line = append(line, part...)
 		if err == nil {
@@ -214,7 +214,7 @@ func (r *Reader) line() ([]byte, error) {
 	}
 	n := len(line) - 2
 	if n < 1 || line[n] != '\r' || bytes.IndexByte(line[:n], '\r') >= 0 {
-		return nil, malformed("line %.40q", line)
+		return nil, malformed("invalid line %.40q", line)
 	}
 	return line[:n:n], nil
 }
@@ -241,7 +241,7 @@ func (r *Reader) take(n int) ([]byte, error) {
 func parseInt(text []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
-		return 0, malformed("integer %.40q", text)
+		return 0, malformed("invalid integer %.40q", text)
 	}
 	return n, nil
 }
@@ -259,12 +259,12 @@ func parseWireDouble(text []byte) (float64, error) {
 		switch {
 		case '0' <= c && c <= '9', c == '-', c == '+', c == '.', c == 'e', c == 'E':
 		default:
-			return 0, malformed("double %.40q", text)
+			return 0, malformed("invalid double %.40q", text)
 		}
 	}
 	f, err := strconv.ParseFloat(string(text), 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return 0, malformed("double %.40q", text)
+		return 0, malformed("invalid double %.40q", text)
 	}
 	return f, nil
 }

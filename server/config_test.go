@@ -96,7 +96,7 @@ func TestConfigAcceptsInertSettings(t *testing.T) {
 func TestConfigRejectsUnsupportedValues(t *testing.T) {
 	c := newTestServer(t).dial()
 	for _, tt := range []struct{ name, value, why string }{
-		{"min-replicas-to-write", "1", "a write waits for a majority of the nodes, here for 0 besides the leader"},
+		{"min-replicas-to-write", "1", "must be at most 0: a write waits only for a quorum, which is the leader plus 0 of the other voters"},
 		{"cluster-allow-reads-when-down", "yes", "a read needs a majority, so that it never misses an acknowledged write"},
 		{"cluster-node-timeout", "50", "--network says at start how soon a silent leader is replaced"},
 		{"replica-priority", "0", "only a node that joined as a learner never leads"},

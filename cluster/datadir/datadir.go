@@ -126,7 +126,7 @@ func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 // kind matches any log.
 func (d *Dir) CheckLogKind(want logstore.Kind) error {
 	id := d.Identity()
-	if current := id.LogKind(); want != "" && id.Stores && want != current {
+	if current := id.LogKind(); want != "" && id.StoresCreated && want != current {
 		return fmt.Errorf("data dir %s has log store %q, not %q; start with --log-store %s or without it, or convert the log first: raftkv migrate --data-dir %s --log-store %s",
 			d.path, current, want, current, d.path, want)
 	}

@@ -55,8 +55,9 @@ type Identity struct {
 	Former []string `json:"former,omitempty"`
 	// Learner is set if the node asked to join as a non-voter.
 	Learner bool `json:"learner,omitempty"`
-	// Stores is set once the log and the vote store exist. After that, a missing store is an error.
-	Stores bool `json:"stores,omitempty"`
+	// StoresCreated is set once the log and the vote store exist. After that, a missing store is an
+	// error.
+	StoresCreated bool `json:"stores,omitempty"`
 	// Bootstrapped is set once the initial configuration is in the log.
 	Bootstrapped bool `json:"bootstrapped,omitempty"`
 	// StoresIn is the subdirectory that holds the log, vote and snapshots after a recover or
@@ -104,7 +105,7 @@ func (id Identity) WithVersion(version uint64) Identity {
 // given supported version.
 func (id Identity) CheckVersion(path string, supported uint64) error {
 	if id.ClusterVersion > supported {
-		return fmt.Errorf("data dir %s belongs to a cluster at version %d, this program knows up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, supported)
+		return fmt.Errorf("data dir %s belongs to a cluster at version %d, but this binary supports up to %d; start this node with the version of raftkv that wrote it, or a newer one", path, id.ClusterVersion, supported)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 func TestFlippedIdentity(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, IdentityFile)
-	must(t, WriteIdentity(path, Identity{Format: 1, NodeID: "n1", UUID: "11111111-2222-3333-4444-555555555555", State: Joiner, Cluster: "c2", Seeds: []string{"h:1"}, Stores: true}))
+	must(t, WriteIdentity(path, Identity{Format: 1, NodeID: "n1", UUID: "11111111-2222-3333-4444-555555555555", State: Joiner, Cluster: "c2", Seeds: []string{"h:1"}, StoresCreated: true}))
 	want, err := ReadIdentity(path)
 	must(t, err)
 	good, err := os.ReadFile(path)

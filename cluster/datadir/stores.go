@@ -19,7 +19,7 @@ func (d *Dir) Store(name string) string { return filepath.Join(d.Stores(), name)
 func (d *Dir) OpenStores(kind logstore.Kind, opts ...logstore.Option) (logstore.Store, *logstore.VoteStore, error) {
 	id := d.Identity()
 	openLog, openVote := id.LogKind().Open, logstore.OpenVote
-	if !id.Stores {
+	if !id.StoresCreated {
 		id.LogStore = cmp.Or(kind, id.LogStore, logstore.DefaultKind)
 		openLog, openVote = id.LogKind().Create, logstore.CreateVote
 	}
@@ -28,8 +28,8 @@ func (d *Dir) OpenStores(kind logstore.Kind, opts ...logstore.Option) (logstore.
 		return nil, nil, err
 	}
 	votes, err := openVote(d.Store(VoteFile), id.Cluster)
-	if err == nil && !id.Stores {
-		id.Stores = true
+	if err == nil && !id.StoresCreated {
+		id.StoresCreated = true
 		if err = d.Save(id); err != nil {
 			votes.Close()
 		}

@@ -20,8 +20,8 @@ func TestStoresAreCreatedOnce(t *testing.T) {
 			must(t, err)
 			must(t, logs.Close())
 			must(t, votes.Close())
-			if got := d.Identity(); !got.Stores || got.LogKind() != want {
-				t.Errorf("asked for %q, then %q: stores %v, log %q, want %q", asked, kind, got.Stores, got.LogKind(), want)
+			if got := d.Identity(); !got.StoresCreated || got.LogKind() != want {
+				t.Errorf("asked for %q, then %q: stores %v, log %q, want %q", asked, kind, got.StoresCreated, got.LogKind(), want)
 			}
 		}
 		must(t, os.Remove(d.Store(VoteFile)))

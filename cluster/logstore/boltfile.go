@@ -190,7 +190,7 @@ func openError(path string, err error) error {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return inUse(path)
 	case errors.As(err, &pathErr):
-		return fmt.Errorf("%s: cannot be opened: %w", path, pathErr.Err)
+		return fmt.Errorf("cannot open %s: %w", path, pathErr.Err)
 	case errors.As(err, &errno):
 		return fmt.Errorf("%s: %w", path, err) // out of memory or disk space
 	default:

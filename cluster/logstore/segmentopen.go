@@ -188,7 +188,7 @@ func listError(path string, err error) error {
 	case errors.Is(err, syscall.ENOTDIR):
 		return foreign(path, "is not a directory")
 	}
-	return fmt.Errorf("%s: cannot be opened: %w", path, stripPath(err))
+	return fmt.Errorf("cannot open %s: %w", path, stripPath(err))
 }
 
 // stripPath unwraps an *os.PathError.

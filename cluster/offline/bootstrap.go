@@ -48,7 +48,7 @@ func (r *Recovery) newIdentity() datadir.Identity {
 	old := r.Report.id
 	id := datadir.Identity{
 		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
-		Stores: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
+		StoresCreated: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
 	// A cluster has the UUID of the directory that bootstrapped it, so the directory needs a new
 	// UUID. If the old bootstrapper kept its UUID in a new cluster, Identity.RulesOut would wrongly

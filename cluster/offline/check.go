@@ -45,7 +45,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	}
 	if err != nil {
 		r.addFinding(err)
-		id = datadir.Identity{StoresIn: id.StoresIn, Stores: true}
+		id = datadir.Identity{StoresIn: id.StoresIn, StoresCreated: true}
 	}
 	r.id = id
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
@@ -57,7 +57,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	if free, err := statfs.Free(dir); err == nil {
 		r.FreeBytes = uint64(free)
 	}
-	if id.Stores {
+	if id.StoresCreated {
 		r.readStores(filepath.Join(dir, id.StoresIn))
 	}
 	return r, nil

@@ -62,7 +62,7 @@ func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err erro
 		return nil, newest, fmt.Errorf("%s contains no %s: it is not a RaftKV data dir", dir, datadir.IdentityFile)
 	case err != nil:
 		return nil, newest, err
-	case !id.Stores:
+	case !id.StoresCreated:
 		return nil, newest, fmt.Errorf("%s has no log: the node was never a member of a cluster", dir)
 	}
 	stores := filepath.Join(dir, id.StoresIn)

@@ -41,7 +41,7 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 		return nil, err
 	case len(r.Findings) > 0:
 		return nil, fmt.Errorf("data dir check failed: %s", r.Findings[0])
-	case !r.id.Stores:
+	case !r.id.StoresCreated:
 		return nil, fmt.Errorf("%s has no log yet: start the node with --log-store %s", dir, to)
 	}
 	m := &Migration{From: r.id.LogKind(), To: to, Entries: r.Log.Entries}

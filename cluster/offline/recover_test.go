@@ -37,7 +37,7 @@ func survivor(t *testing.T, snapshot bool) string {
 	dir := filepath.Join(t.TempDir(), "data")
 	must(t, os.Mkdir(dir, 0o700))
 	file := func(name string) string { return filepath.Join(dir, name) }
-	must(t, datadir.WriteIdentity(file(datadir.IdentityFile), datadir.Identity{Format: 1, NodeID: "n1", UUID: oldCluster, State: datadir.Bootstrapper, Cluster: oldCluster, Stores: true, Bootstrapped: true}))
+	must(t, datadir.WriteIdentity(file(datadir.IdentityFile), datadir.Identity{Format: 1, NodeID: "n1", UUID: oldCluster, State: datadir.Bootstrapper, Cluster: oldCluster, StoresCreated: true, Bootstrapped: true}))
 	writeAddressBook(t, dir, map[string]string{"n2": "127.0.0.1:1"})
 	votes, err := logstore.CreateVote(file(datadir.VoteFile), oldCluster)
 	must(t, err)

@@ -79,7 +79,7 @@ func (r *Restore) prepare(nodeID string) error {
 	}
 	r.id = datadir.Identity{
 		Format: 1, NodeID: nodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
-		Stores: true, Bootstrapped: true, Former: old.Former,
+		StoresCreated: true, Bootstrapped: true, Former: old.Former,
 	}
 	r.id.Cluster, r.id.StoresIn = r.id.UUID, datadir.RestoredPrefix+r.id.UUID
 	return nil

@@ -330,7 +330,7 @@ func TestList(t *testing.T) {
 17.1 chunk (bytes 10 to 35 of 35, of large command 000000000000000f)
 17.1 db0 SET "large" (+1 argument, 7 bytes)
 18 cluster (no commands: advances the clock)
-19 4 - - (cannot be decoded: log entry is corrupt: it is cut off)`
+19 4 - - (cannot be decoded: log entry is corrupt: unexpected end of data)`
 	if got := list(ListOptions{From: first}); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	errMuted   = errors.New("this node sends no Raft messages, because its disk hangs")
+	errMuted   = errors.New("not sending Raft messages: disk is not responding")
 	errAbstain = errors.New("not campaigning: disk is nearly full, state has diverged, or data directory is an older copy")
 )
 

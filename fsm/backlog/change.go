@@ -123,13 +123,13 @@ func (c *Change) Args(dst [][]byte) [][]byte {
 }
 
 // ErrOff means that the backlog is disabled on this node.
-var ErrOff = errors.New("this node keeps no journal of changes")
+var ErrOff = errors.New("replication backlog is disabled")
 
 // ErrBehind means that a Reader's lag exceeded Options.MaxLag.
-var ErrBehind = errors.New("the reader is too far behind the changes")
+var ErrBehind = errors.New("backlog reader is too far behind")
 
 // ErrClosed is returned by a Reader after Close.
-var ErrClosed = errors.New("the reader of changes is closed")
+var ErrClosed = errors.New("backlog reader is closed")
 
 // GoneError means that the requested changes are no longer available: they were overwritten, or a
 // snapshot replaced the state.

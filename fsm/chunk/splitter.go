@@ -97,7 +97,7 @@ func (c *Splitter) Next(size int) Chunk {
 	return chunk
 }
 
-var errMalformed = errors.New("the pieces of a command make none")
+var errMalformed = errors.New("chunks do not form a valid command")
 
 // Join decodes a reassembled proposal. Its arguments alias data.
 func Join(data []byte) (*entry.Proposal, error) {

@@ -126,7 +126,7 @@ func (k *FileKeys) item(f *rdb.File, it keyspace.Item) {
 	case keyspace.StreamValue:
 		writeStream(f.Stream(key, v.FilledNodes()), v, k.streamClock())
 	default:
-		panic("commands: an RDB file has no form for a " + v.Type().String())
+		panic("commands: no RDB encoding for type " + v.Type().String())
 	}
 }
 

@@ -60,7 +60,7 @@ var declHIncrByFloat = Command{
 	},
 	Write: cmdHIncrByFloat,
 	Grows: func(v *keyspace.View, args Args) int64 {
-		return hashConversionGrowth(v, args) + maxLongDouble + maxLongDouble/8
+		return hashConversionGrowth(v, args) + maxLongDoubleLen + maxLongDoubleLen/8
 	},
 	Effects: asFields,
 }

@@ -24,13 +24,13 @@ const (
 	// ldMinExp marks the underflow threshold: 2^(ldMinExp-1) is half the smallest positive number
 	// and rounds to zero.
 	ldMinExp = -16445
-	// maxLongDouble is the maximum length of a string that Redis accepts as a long double.
-	maxLongDouble = 5*1024 - 1
+	// maxLongDoubleLen is the maximum length of a string that Redis accepts as a long double.
+	maxLongDoubleLen = 5*1024 - 1
 )
 
 // longDoubleArg is like parseLongDouble but charges v for the work.
 func longDoubleArg(v *keyspace.View, text []byte) (longDouble, error) {
-	if len(text) > maxLongDouble {
+	if len(text) > maxLongDoubleLen {
 		return longDouble{}, resp.ErrNotFloat
 	}
 	v.Spend(parseLongDoubleSteps(text))
@@ -40,7 +40,7 @@ func longDoubleArg(v *keyspace.View, text []byte) (longDouble, error) {
 // parseLongDoubleSteps returns the cost of parseLongDouble, which expands every digit, including
 // the digits implied by the exponent.
 func parseLongDoubleSteps(text []byte) int {
-	digits := min(len(text), maxLongDouble)
+	digits := min(len(text), maxLongDoubleLen)
 	text = text[:digits]
 	mark, perDigit := "eE", 2
 	if bytes.ContainsAny(text, "xX") {
@@ -68,7 +68,7 @@ func (a longDouble) formatSteps() int {
 // rounding to nearest even. It rejects surrounding spaces, NaN, overflow and underflow to zero.
 // Source: redis/src/util.c:string2ld.
 func parseLongDouble(s string) (longDouble, error) {
-	if len(s) > maxLongDouble {
+	if len(s) > maxLongDoubleLen {
 		return longDouble{}, resp.ErrNotFloat
 	}
 	text := s

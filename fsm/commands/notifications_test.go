@@ -324,7 +324,7 @@ func TestNotifications(t *testing.T) {
 	}
 	for _, file := range recordings {
 		lines := readNotifications(t, file)
-		for i, o := range runScript(t, lines, observeOurs(keyspace.EveryClass, watchedKeys())) {
+		for i, o := range runScript(t, lines, observeOurs(keyspace.ValidClassMask, watchedKeys())) {
 			if got := o.lines(); got != lines[i].recorded {
 				t.Errorf("%s\n got\n%swant\n%s", lines[i].text, got, lines[i].recorded)
 			}

@@ -24,7 +24,7 @@ var declIncrEx = Command{
 	},
 	From:    feature.Redis88,
 	Write:   cmdIncrEx,
-	Grows:   func(*keyspace.View, Args) int64 { return maxLongDouble },
+	Grows:   func(*keyspace.View, Args) int64 { return maxLongDoubleLen },
 	Effects: asValues,
 }
 
@@ -251,7 +251,7 @@ func (s *floatSum) limit(v *keyspace.View, l sumLimits) error {
 
 func (s *floatSum) add(v *keyspace.View, text keyspace.Text, found bool, w *resp.Writer) ([]byte, error) {
 	old, ok := new(big.Float), !found
-	if found && text.Len() <= maxLongDouble {
+	if found && text.Len() <= maxLongDoubleLen {
 		old, ok = parseBigFloat(v, flatten(text))
 	}
 	switch {

@@ -80,7 +80,7 @@ var declIncrByFloat = Command{
 		Summary: "Increments the value of a key by a floating-point number. A missing key counts as 0.",
 	},
 	Write:   cmdIncrByFloat,
-	Grows:   func(*keyspace.View, Args) int64 { return maxLongDouble },
+	Grows:   func(*keyspace.View, Args) int64 { return maxLongDoubleLen },
 	Effects: asFloatSum,
 }
 
@@ -91,7 +91,7 @@ func cmdIncrByFloat(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	old := longDouble{}
 	if found {
-		if text.Len() > maxLongDouble {
+		if text.Len() > maxLongDoubleLen {
 			return resp.ErrNotFloat
 		}
 		if old, err = longDoubleArg(&t.View, flatten(text)); err != nil {

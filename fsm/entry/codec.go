@@ -71,7 +71,7 @@ const (
 var (
 	// ErrVersion means that a newer binary wrote the batch. This binary must not apply it or any
 	// later entry.
-	ErrVersion = errors.New("log entry of a newer version")
+	ErrVersion = errors.New("log entry was written by a newer version")
 	// ErrCorrupt means that the data is not a valid batch.
 	ErrCorrupt = errors.New("log entry is corrupt")
 )
@@ -286,7 +286,7 @@ func (d *Decoder) Decode(data []byte) (*Batch, error) {
 	d.d.begin(data)
 	d.batch = d.d.batch(ps)
 	if len(d.d.rest) > 0 {
-		d.d.corrupt("bytes behind its end") // keeps an earlier error
+		d.d.corrupt("trailing data") // keeps an earlier error
 	}
 	if d.d.err != nil {
 		return nil, d.d.err
@@ -314,7 +314,7 @@ func (d *decoder) begin(data []byte) {
 func (d *decoder) batch(ps []Proposal) Batch {
 	version := d.uvarint()
 	if d.err == nil && (version == 0 || version > feature.Newest) {
-		d.err = fmt.Errorf("%w: version %d, this program knows up to %d", ErrVersion, version, feature.Newest)
+		d.err = fmt.Errorf("%w: version %d, but this binary supports up to %d", ErrVersion, version, feature.Newest)
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
@@ -363,7 +363,7 @@ func (d *decoder) proposal() Proposal {
 	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Parked: flags&flagParked != 0}
 	if flags&flagTicket != 0 {
 		if p.Ticket = (Ticket{Term: d.uvarint(), Number: d.fixed64()}); p.Ticket.Term == 0 {
-			d.corrupt("a ticket has no term")
+			d.corrupt("ticket has a zero term")
 		}
 	}
 	if flags&flagDB != 0 {
@@ -432,7 +432,7 @@ func (d *decoder) uvarint() uint64 {
 	}
 	v, n := binary.Uvarint(d.rest)
 	if n <= 0 {
-		d.corrupt("a number is cut off or too large")
+		d.corrupt("truncated or overflowing varint")
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -442,7 +442,7 @@ func (d *decoder) uvarint() uint64 {
 func (d *decoder) varint() int64 {
 	v, n := binary.Varint(d.rest)
 	if n <= 0 {
-		d.corrupt("a number is cut off or too large")
+		d.corrupt("truncated or overflowing varint")
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -451,7 +451,7 @@ func (d *decoder) varint() int64 {
 
 func (d *decoder) fixed64() uint64 {
 	if len(d.rest) < 8 {
-		d.corrupt("it is cut off")
+		d.corrupt("unexpected end of data")
 		return 0
 	}
 	v := binary.LittleEndian.Uint64(d.rest)
@@ -472,7 +472,7 @@ func (d *decoder) flags(known uint64) uint64 {
 func (d *decoder) db() int {
 	n := d.uvarint()
 	if n > math.MaxUint32 {
-		d.corrupt("a database's number is too large")
+		d.corrupt("database number is out of range")
 		return 0
 	}
 	return int(int32(n))
@@ -482,7 +482,7 @@ func (d *decoder) db() int {
 func (d *decoder) count() int {
 	n := d.uvarint()
 	if n > uint64(len(d.rest)) {
-		d.corrupt("a count is larger than what follows")
+		d.corrupt("count exceeds the remaining data")
 		return 0
 	}
 	return int(n)

@@ -42,7 +42,7 @@ func (s *Space) NewLoader(t Type) (Loader, error) {
 	case Stream:
 		return wrapLoader(stream.NewLoader(&s.workspace), func(v *stream.Stream) Collection { return StreamValue{v} }), nil
 	}
-	return nil, fmt.Errorf("value of unknown type %d", t)
+	return nil, fmt.Errorf("unknown value type %d", t)
 }
 
 // rawLoader is the loader of a collection package, which builds a T.

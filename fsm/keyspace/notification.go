@@ -39,8 +39,8 @@ const (
 // Creations.
 const AllClasses = Generic | Strings | Lists | Sets | Hashes | ZSets | Expiries | Evictions | Streams | Modules
 
-// EveryClass has all valid bits set.
-const EveryClass = AllClasses | Misses | Creations | ByKey | ByEvent
+// ValidClassMask has all valid bits set.
+const ValidClassMask = AllClasses | Misses | Creations | ByKey | ByEvent
 
 // letters maps classes to letters, in the order Redis prints them.
 var letters = [...]struct {

@@ -19,7 +19,7 @@ func TestClasses(t *testing.T) {
 		if !ok || c.String() != want {
 			t.Errorf("%q: got %q, %v; want %q", given, c, ok, want)
 		}
-		if c > EveryClass {
+		if c > ValidClassMask {
 			t.Errorf("%q: %d is too large", given, c)
 		}
 	}
@@ -35,7 +35,7 @@ func TestClasses(t *testing.T) {
 func TestExpiriesNotify(t *testing.T) {
 	s := newSpace()
 	var events Events
-	s.SetNotifications(EveryClass, &events)
+	s.SetNotifications(ValidClassMask, &events)
 	want := func(what, want string) {
 		t.Helper()
 		var got []string
@@ -63,7 +63,7 @@ func TestExpiriesNotify(t *testing.T) {
 	want("deleted before its removal", "new gone")
 	s.RemoveDue(21, 10)
 	want("deleted and removed", "expired gone")
-	s.SetNotifications(EveryClass&^(ByKey|ByEvent), &events)
+	s.SetNotifications(ValidClassMask&^(ByKey|ByEvent), &events)
 	set("x", 0)
 	want("nobody could get it", "")
 }

@@ -172,7 +172,7 @@ func (s *Space) Counter() uint64 { return s.counter }
 func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 	switch {
 	case db < 0 || db >= Databases:
-		return fmt.Errorf("creation versions for invalid database %d", db)
+		return fmt.Errorf("invalid database %d in creation versions", db)
 	case bucket == WholeDatabase:
 		s.dbs[db].base = version
 	case bucket == PresentKeys:
@@ -196,7 +196,7 @@ func (s *Space) LoadItem(db int, it Item) error {
 	switch {
 	case Type(it.Type) != String:
 		if it.Members == nil || it.Members.Type() != Type(it.Type) {
-			return fmt.Errorf("value of unknown type %d", it.Type)
+			return fmt.Errorf("unknown value type %d", it.Type)
 		}
 		obj, inline = &object{value: it.Members, epoch: s.epochs.Now(), size: it.Members.Size()}, nil
 	case it.Long.long != nil:

@@ -40,7 +40,7 @@ func (s *Space) Validator() *Validator {
 // NewLoader returns a Loader whose Done returns no collection.
 func (v *Validator) NewLoader(t Type) (Loader, error) {
 	if t == String || int(t) >= len(v.loaders) {
-		return nil, fmt.Errorf("value of unknown type %d", t)
+		return nil, fmt.Errorf("unknown value type %d", t)
 	}
 	return v.loaders[t], nil
 }
@@ -53,7 +53,7 @@ func (v *Validator) LoadItem(db int, it Item) error {
 	// Ascending order rules out duplicates.
 	pos := v.space.position(it.Key)
 	if v.stored[db] > 0 && (pos < v.pos || pos == v.pos && bytes.Compare(it.Key, v.key) <= 0) {
-		return errors.New("the key is repeated or out of order")
+		return errors.New("duplicate or out-of-order key")
 	}
 	v.pos, v.key = pos, bigcopy.Append(v.key[:0], it.Key)
 	v.stored[db]++

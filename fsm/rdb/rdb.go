@@ -13,10 +13,10 @@ import (
 )
 
 // ErrPayload is returned for a payload with an unknown version or a bad checksum.
-var ErrPayload = errors.New("version or checksum of a payload are wrong")
+var ErrPayload = errors.New("payload has an unsupported version or a bad checksum")
 
 // ErrFormat is returned for a payload whose content is malformed.
-var ErrFormat = errors.New("payload does not hold a value")
+var ErrFormat = errors.New("malformed payload")
 
 // Kind is a Redis data type.
 type Kind byte

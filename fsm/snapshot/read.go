@@ -195,7 +195,7 @@ func (l *loader) flag(known byte, what string) bool { return l.knownFlags(known,
 func (l *loader) knownFlags(known byte, what string) byte {
 	flags := l.byte()
 	if l.err == nil && flags&^known != 0 {
-		l.fail(fmt.Errorf("%w: a %s with unknown flags %#x", ErrVersion, what, flags))
+		l.fail(fmt.Errorf("%w: %s has unknown flags %#x", ErrVersion, what, flags))
 	}
 	return flags & known
 }
@@ -276,7 +276,7 @@ func (l *loader) value(it *keyspace.Item) error {
 	case n <= keyspace.InlineMax:
 		it.Value = l.readN(n, &l.text)
 	case n > math.MaxInt:
-		return fmt.Errorf("a string of %d bytes", n)
+		return fmt.Errorf("string length %d is too large", n)
 	case l.discard:
 		l.skip(n)
 	default:
@@ -300,7 +300,7 @@ func (l *loader) collection(it *keyspace.Item) error {
 			break
 		}
 		if n > maxPart {
-			err = fmt.Errorf("a member of %d bytes", n)
+			err = fmt.Errorf("member length %d is too large", n)
 		} else if part := l.readN(n, &l.text); l.err == nil {
 			err = load.Add(part)
 		}

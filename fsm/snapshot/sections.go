@@ -32,7 +32,7 @@ func (l *loader) readPending() {
 		p.Last = l.varint()
 		have := l.uvarint()
 		if l.err == nil && (size > chunk.MaxSize || have >= size) {
-			l.corrupt("invalid size of an incomplete proposal")
+			l.corrupt("incomplete proposal has an invalid size")
 			return
 		}
 		p.Size = int(size)

@@ -69,7 +69,7 @@ const (
 
 var (
 	// ErrVersion means that a newer binary wrote the snapshot.
-	ErrVersion = errors.New("snapshot of a newer version")
+	ErrVersion = errors.New("snapshot was written by a newer version")
 	// ErrCorrupt means that the data is not a valid snapshot.
 	ErrCorrupt = errors.New("snapshot is damaged")
 )

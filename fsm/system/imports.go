@@ -92,7 +92,7 @@ func (s *State) WithoutImports(remove func(Import) bool) *State {
 func (s *State) WithImports(all []Import) (*State, error) {
 	for i, imp := range all {
 		if imp.Mode > ReplicaImport || i > 0 && all[i-1].Name >= imp.Name || i == MaxImports {
-			return nil, fmt.Errorf("import %q has an unknown mode, is out of order, or is one too many", imp.Name)
+			return nil, fmt.Errorf("import %q has an unknown mode, is out of order, or exceeds the limit of %d imports", imp.Name, MaxImports)
 		}
 	}
 	return s.withImports(all), nil

@@ -156,7 +156,7 @@ func (s *State) WithSettings(values []Value) (*State, error) {
 			return nil, err
 		}
 		if slices.ContainsFunc(values[:i], func(w Value) bool { return w.Name == v.Name }) {
-			return nil, fmt.Errorf("setting %q twice", v.Name)
+			return nil, fmt.Errorf("duplicate setting %q", v.Name)
 		}
 	}
 	return s.withSettings(values), nil

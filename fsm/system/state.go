@@ -37,17 +37,17 @@ const maxIDs = 1 << 16
 // in any order.
 func NewState(clusterID string, version uint64, members []Member, departed []Departure) (*State, error) {
 	if version > feature.Newest {
-		return nil, fmt.Errorf("cluster version %d, this program knows up to %d", version, feature.Newest)
+		return nil, fmt.Errorf("cluster version %d, but this binary supports up to %d", version, feature.Newest)
 	}
 	if len(members)+len(departed) > maxIDs {
-		return nil, fmt.Errorf("%d node ids; there are at most %d", len(members)+len(departed), maxIDs)
+		return nil, fmt.Errorf("too many node IDs: %d (limit %d)", len(members)+len(departed), maxIDs)
 	}
 	s := &State{clusterID: clusterID, version: version, members: slices.Clone(members), departed: slices.Clone(departed)}
 	slices.SortFunc(s.members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
 	slices.SortFunc(s.departed, func(a, b Departure) int { return strings.Compare(a.ID, b.ID) })
 	for i := range s.members {
 		if s.members[i].ID == "" {
-			return nil, fmt.Errorf("a member without an id")
+			return nil, fmt.Errorf("member has an empty node ID")
 		}
 		if i > 0 && s.members[i].ID == s.members[i-1].ID {
 			return nil, fmt.Errorf("duplicate member %q", s.members[i].ID)

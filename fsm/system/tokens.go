@@ -81,13 +81,13 @@ func (s *State) Tokens() (open []Token, required bool) {
 // WithTokens validates the tokens of a snapshot and returns a copy of s with them.
 func (s *State) WithTokens(open []Token, required bool) (*State, error) {
 	if len(open) > maxTokens {
-		return s, fmt.Errorf("%d join tokens; there are at most %d", len(open), maxTokens)
+		return s, fmt.Errorf("too many join tokens: %d (limit %d)", len(open), maxTokens)
 	}
 	open = slices.Clone(open)
 	slices.SortFunc(open, func(a, b Token) int { return strings.Compare(a.Hash, b.Hash) })
 	for i, t := range open {
 		if !validHash(t.Hash) || i > 0 && t.Hash == open[i-1].Hash {
-			return s, errors.New("a join token is invalid or listed twice")
+			return s, errors.New("invalid or duplicate join token hash")
 		}
 	}
 	return s.withTokens(&tokens{required: required, unused: open}), nil

@@ -91,7 +91,7 @@ func (s *State) WithUsers(u *Users) (*State, error) {
 		}
 	}
 	if len(list) > maxUsers {
-		return nil, fmt.Errorf("%d users; there are at most %d", len(list), maxUsers)
+		return nil, fmt.Errorf("too many users: %d (limit %d)", len(list), maxUsers)
 	}
 	next := *s
 	next.users = &Users{Revision: u.Revision, List: list}

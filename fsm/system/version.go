@@ -96,7 +96,7 @@ func (s *State) raiseVersion(word string) (*State, error) {
 	case have == 0:
 		return s, fmt.Errorf("there is no cluster yet")
 	case n > feature.Newest:
-		return s, fmt.Errorf("%w: cluster version %d, this program knows up to %d", entry.ErrVersion, n, feature.Newest)
+		return s, fmt.Errorf("%w: cluster version %d, but this binary supports up to %d", entry.ErrVersion, n, feature.Newest)
 	case n < have:
 		return s, fmt.Errorf("the cluster is at version %d already", have)
 	case n == have:

@@ -145,8 +145,8 @@ func (n *node) finish() error {
 	return nil
 }
 
-// appendNode appends a bracket to a sequence. It merges "x [x ...]" into a repeated x; on its own,
-// "[x ...]" is an optional repeated x.
+// appendNode appends the bracketed group n to seq. "x [x ...]" becomes one or more x; "[x ...]" with
+// no x before it becomes zero or more x.
 func appendNode(seq []node, n node) []node {
 	if !n.dots {
 		return append(seq, n)

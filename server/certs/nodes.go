@@ -103,7 +103,7 @@ func (l *bundle) verifyNode(chain []*x509.Certificate, host string) error {
 		return errors.New("no certificate")
 	}
 	if l.roots == nil {
-		return errors.New("there is no CA to check it against")
+		return errors.New("no CA is configured to verify the certificate")
 	}
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {

@@ -65,7 +65,7 @@ func minReplicas(name string) parameter {
 			}
 		}
 		if n, _ := strconv.Atoi(value); n > voters/2 {
-			return nil, fmt.Errorf("a write waits for a majority of the nodes, here for %d besides the leader", voters/2)
+			return nil, fmt.Errorf("must be at most %d: a write waits only for a quorum, which is the leader plus %[1]d of the other voters", voters/2)
 		}
 		return apply, nil
 	}

@@ -207,7 +207,8 @@ func (f *tailer) watch(ctx context.Context, check func() error) error {
 		if _, err := f.x.barrier(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(check(), translateErr(f.Err())); err != nil { // the sender may be blocked in a write
+		// Check here too: the sender cannot notice these errors while it is blocked in a write.
+		if err := cmp.Or(check(), translateErr(f.Err())); err != nil {
 			return err
 		}
 		timeout, limited := f.x.settings.Output.Load().Replica.SoftTimeout(int(f.Unread()))

@@ -59,7 +59,7 @@ func backupOptions(query string) (o backup.Options, err error) {
 				err = errors.New("drop-field-expiry must be true or false")
 			}
 		default:
-			err = fmt.Errorf("%q is not known: the parameters are for and drop-field-expiry", name)
+			err = fmt.Errorf(`unknown parameter %q; valid parameters are "for" and "drop-field-expiry"`, name)
 		}
 	}
 	return o, err

@@ -159,7 +159,7 @@ func checkOldBinary(t *testing.T, c *proc.Cluster, old int64) {
 		}
 	}
 	ends(proc.NewNode(t, "node4", stable, "--join", c.Leader().Raft).Start(), fmt.Sprintf("knows cluster versions up to %d, and the cluster is at %d", old, old+1))
-	knows := fmt.Sprintf("version %d, this program knows up to %d; start this node with the version of raftkv that wrote it", old+1, old)
+	knows := fmt.Sprintf("version %d, but this binary supports up to %d; start this node with the version of raftkv that wrote it", old+1, old)
 	n := c.Follower()
 	next := n.Binary
 	n.Term()

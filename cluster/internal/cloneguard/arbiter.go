@@ -60,7 +60,7 @@ func (a *arbiter) handleCalls() {
 			return nil, err
 		}
 		if a.Node.Identity().State == datadir.Left || !a.ownsDir(from.ID, c.Dir) {
-			return nil, fmt.Errorf("this node does not know %s as a member", from.ID)
+			return nil, fmt.Errorf("%s is not a known member", from.ID)
 		}
 		return json.Marshal(a.judge(ctx, from.ID, c))
 	})
@@ -318,7 +318,8 @@ func (a *arbiter) saveLocked(sync bool) {
 	a.dirty = false
 }
 
-// close waits for onNewInstance goroutines and closes the file. No new ones may start.
+// close waits for the onNewInstance goroutines and closes the file. The caller must ensure that no
+// more goroutines are started.
 func (a *arbiter) close() {
 	a.wg.Wait()
 	a.file.Close()

@@ -40,7 +40,7 @@ func (s *Session) fetch(ctx context.Context) (*Report, error) {
 	}
 	switch {
 	case isUnknownCommand(err):
-		return nil, fmt.Errorf("%s does not know RAFT.STATUS: it is not the client port of a RaftKV node", s.nodes[0])
+		return nil, fmt.Errorf("%s does not support RAFT.STATUS: it is not the client port of a RaftKV node", s.nodes[0])
 	case client.Code(err) != "":
 		return nil, fmt.Errorf("%s: %w", s.nodes[0], err)
 	case err != nil:

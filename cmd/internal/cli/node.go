@@ -165,7 +165,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.startEvents(ctx)
 		p.newServers()
 		p.node.OnForward(p.server.RunForwarded)
-		p.node.OnMessage(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
+		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())
 		if err = p.server.Configure(startupOf(p.cfg)); err == nil {
 			err = p.startAndServe()

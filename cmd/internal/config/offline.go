@@ -93,7 +93,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 		err = settings.withOrigin(cmp.Or(r.checkPairs(), r.checkCA()))
 	}
 	if err == nil && r.Until != nil && *r.Until == 0 {
-		err = Usagef("--until: the first log index is 1")
+		err = Usagef("--until must be at least 1")
 	}
 	return r, done, err
 }

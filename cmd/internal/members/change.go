@@ -63,7 +63,7 @@ func (c *change) replace(ctx context.Context, id string, next newNode) error {
 	}
 	for _, m := range c.report.Members {
 		if m.Raft == next.raft && m.ID != id && m.ID != next.id {
-			return fmt.Errorf("%s is the address of the member %s", m.Raft, m.ID)
+			return fmt.Errorf("address %s is in use by member %s", m.Raft, m.ID)
 		}
 	}
 	if old.Up {

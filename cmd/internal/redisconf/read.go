@@ -195,7 +195,7 @@ func (r *Reader) load(path string) (text []byte, info fs.FileInfo, err error) {
 		}
 	}()
 	if r.files++; r.files > maxFiles {
-		return nil, nil, fmt.Errorf("a configuration may have at most %d files", maxFiles)
+		return nil, nil, fmt.Errorf("too many configuration files (limit %d)", maxFiles)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -211,7 +211,7 @@ func (r *Reader) load(path string) (text []byte, info fs.FileInfo, err error) {
 func (r *Reader) readAll(from io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(from, int64(maxBytes-r.size+1)))
 	if r.size += len(data); r.size > maxBytes {
-		return nil, fmt.Errorf("a configuration may have at most %d MiB", maxBytes>>20)
+		return nil, fmt.Errorf("configuration is too large (limit %d MiB)", maxBytes>>20)
 	}
 	return textfile.Decode(data), err
 }

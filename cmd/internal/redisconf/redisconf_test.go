@@ -137,8 +137,8 @@ func TestErrors(t *testing.T) {
 		"include a.conf":        `b.conf, line 2: include: cannot read "a.conf": the file includes itself`,
 
 		strings.Repeat("dir a\n", maxDirLen):               "the path is longer",
-		"include large.conf\ninclude large.conf":           "at most 16 MiB",
-		strings.Repeat("include empty.conf\n", maxFiles+1): "at most 1024 files",
+		"include large.conf\ninclude large.conf":           "too large (limit 16 MiB)",
+		strings.Repeat("include empty.conf\n", maxFiles+1): "too many configuration files (limit 1024)",
 		strings.Repeat("join abcdefg\n", maxValue/8+1):     "longer than",
 		"bind" + strings.Repeat(" ::1", maxBind+1):         "at most 16 addresses",
 	} {

@@ -90,8 +90,8 @@ func (m *Map) addTimes() {
 	}
 }
 
-// ExpiryGrowth returns the increase in Size when a field first gets an expiry, excluding the time
-// itself.
+// ExpiryGrowth returns how much Size grows when the hash gets its first field expiry, which adds an
+// empty expiry slot to every field of a small hash. It excludes the bytes of the new timestamp.
 func (m *Map) ExpiryGrowth() int {
 	if m.large != nil || m.timed {
 		return 0

@@ -161,7 +161,7 @@ func (p *packer) table(t *lua.Table, depth int) error {
 	return nil
 }
 
-// count returns the number of keys, and whether they are 1 to n.
+// count returns the number of keys in t and reports whether the keys are exactly the integers 1..n.
 func (p *packer) count(t *lua.Table) (n int, isArray bool, err error) {
 	highest := int32(0)
 	isArray = true

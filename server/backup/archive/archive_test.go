@@ -155,7 +155,7 @@ func TestReplay(t *testing.T) {
 		{"before a gap", "b2 2-4 6-9", Target{Index: 4}, "n=4."},
 		{"in a gap", "b2 2-4 b7 7-9", Target{Time: timeOf(6)}, "gap between index 4"},
 		{"after a gap", "b2 2-4 b7 7-9", Target{}, "n=9."},
-		{"damaged segment", "b2 2-4 4-6! 6-9", Target{}, "checksum is wrong; --until 4 restores"},
+		{"damaged segment", "b2 2-4 4-6! 6-9", Target{}, "checksum mismatch; pass --until 4 to restore"},
 		{"truncated segment", "b2 2-4 4-9<", Target{}, "truncated"},
 		{"before the damage", "b2 2-4 4-9!", Target{Index: 4}, "n=4."},
 		{"an overlap replaces the damage", "b2 2-7! 2-4 4-9", Target{}, "n=9."},
@@ -206,7 +206,7 @@ func TestForeignFilesAreRejected(t *testing.T) {
 		t.Errorf("a fork: %s", got)
 	}
 	must(t, os.WriteFile(h.dir.Location(h.segment(5, 9).File().Name()), h.segment(5, 8).Encode(), 0o600))
-	if got := counter(t, h.catalog(), Target{}); !strings.Contains(got, "does not match its name") {
+	if got := counter(t, h.catalog(), Target{}); !strings.Contains(got, "does not match the file name") {
 		t.Errorf("a renamed file: %s", got)
 	}
 }

@@ -115,7 +115,7 @@ func decodeSegment(b []byte) (*Segment, error) {
 	}
 	end := len(b) - crc32.Size
 	if in.Len() <= crc32.Size || le.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
-		return nil, fmt.Errorf("%w: it is truncated, or its checksum is wrong", ErrDamaged)
+		return nil, fmt.Errorf("%w: truncated data or checksum mismatch", ErrDamaged)
 	}
 	for rest, last := b[len(b)-in.Len():end], s.After.Index; len(rest) > 0; {
 		if len(rest) < entryHeader || le.Uint64(rest) <= last || int64(le.Uint32(rest[32:])) > int64(len(rest)-entryHeader) {
@@ -178,7 +178,7 @@ func ReadHead(ctx context.Context, s store.Store, cluster string) (h Head, err e
 	return h, nil
 }
 
-var errMisnamed = fmt.Errorf("%w: its content does not match its name", ErrDamaged)
+var errMisnamed = fmt.Errorf("%w: content does not match the file name", ErrDamaged)
 
 // readSegment reads and verifies a segment.
 func readSegment(ctx context.Context, s store.Store, f File) (*Segment, error) {
@@ -203,7 +203,7 @@ func readFile(ctx context.Context, s store.Store, name string) ([]byte, error) {
 	}
 	defer in.Close()
 	if size < 0 || size > maxFile {
-		return nil, fmt.Errorf("%s: %w: it has %d bytes", s.Location(name), ErrDamaged, size)
+		return nil, fmt.Errorf("%s: %w: invalid size of %d bytes", s.Location(name), ErrDamaged, size)
 	}
 	b := make([]byte, size)
 	if _, err := io.ReadFull(in, b); err != nil {
@@ -236,11 +236,11 @@ func readHeader(in io.Reader, fields any) error {
 	b, end := read.Bytes(), read.Len()-crc32.Size
 	switch {
 	case err == io.EOF:
-		return fmt.Errorf("%w: it is truncated", ErrDamaged)
+		return fmt.Errorf("%w: truncated header", ErrDamaged)
 	case err != nil:
 		return err
 	case le.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
-		return fmt.Errorf("%w: its header's checksum is wrong", ErrDamaged)
+		return fmt.Errorf("%w: header checksum mismatch", ErrDamaged)
 	case le.Uint32(b[len(magic):]) != format:
 		return ErrNewer
 	case json.Unmarshal(b[fixed:end], fields) != nil:

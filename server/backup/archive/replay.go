@@ -151,7 +151,7 @@ func (r *replay) run(ctx context.Context, segments []File) error {
 	for !r.reached() {
 		files, read := path(segments, r.At.Index, r.target), 0
 		if len(files) == 0 {
-			return fmt.Errorf("%w; --until %d restores the state before it, as of %s", cmp.Or(unreadable, errors.New("a file is missing")), r.At.Index, FormatTime(r.At.Time))
+			return fmt.Errorf("%w; pass --until %d to restore up to the last readable entry (%s)", cmp.Or(unreadable, errors.New("a file is missing")), r.At.Index, FormatTime(r.At.Time))
 		}
 		for s, err := range readAhead(ctx, r.store, files) {
 			if ctx.Err() != nil {
@@ -203,7 +203,7 @@ func (r *replay) applySegment(s *Segment) error {
 func (r *replay) apply(e *Entry) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("log entry %d cannot be applied (%v); --until %d restores the state before it", e.Index, cause, r.At.Index)
+			err = fmt.Errorf("log entry %d cannot be applied (%v); pass --until %d to restore up to the previous entry", e.Index, cause, r.At.Index)
 		}
 	}()
 	b, err := r.decoder.Decode(e.Data)

@@ -36,7 +36,7 @@ func (c *Catalog) resolve(ctx context.Context, t Target) (Range, error) {
 		i--
 	}
 	if i < 0 {
-		return Range{}, fmt.Errorf("that is before the oldest state in the archive, which is %s", ranges[0].From)
+		return Range{}, fmt.Errorf("the requested point is before the oldest state in the archive, which is %s", ranges[0].From)
 	}
 	r := ranges[i]
 	if !t.within(r.To) {

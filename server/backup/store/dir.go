@@ -218,7 +218,7 @@ func (f *dirFile) commit() error {
 		return err
 	}
 	if !f.ownsName() {
-		return fmt.Errorf("%s was removed meanwhile, perhaps by another backup to the same file", f.file.Name())
+		return fmt.Errorf("%s was removed during the write, perhaps by another backup to the same file", f.file.Name())
 	}
 	if err := atomicfile.Rename(f.file.Name(), f.path); err != nil {
 		return err

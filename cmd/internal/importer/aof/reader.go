@@ -66,7 +66,7 @@ func (t *Tail) unit() string {
 }
 
 // ErrTruncated indicates that a file other than the last is truncated, so writes are missing.
-var ErrTruncated = errors.New("file is truncated, but only the last AOF file may be")
+var ErrTruncated = errors.New("file is truncated, which is allowed only for the last AOF file")
 
 const bufferSize = 64 << 10
 
