@@ -57,6 +57,7 @@ func TestDiagnose(t *testing.T) {
 		{"no quorum", 3, func(c *Cluster) { c.stop(2); c.stop(3) }, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "Bring back n2 and n3"},
 		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 1, []Code{NoLeader}, ""},
 		{"one-way partition", 3, func(c *Cluster) { c.cut(3, 2) }, Degraded, 1, []Code{Partition}, "n3 cannot reach n2, but n2 reaches n3"},
+		{"one-way partition from the leader", 3, func(c *Cluster) { c.cut(1, 3) }, Degraded, 0, []Code{Partition}, "n1 cannot reach n3"},
 		{"partition", 3, func(c *Cluster) { c.cut(3, 2); c.cut(2, 3) }, Degraded, 0, []Code{Partition}, "cannot reach each other"},
 		{"slow follower", 3, func(c *Cluster) { c.slowDisk(2) }, Degraded, 1, []Code{DiskSlow}, "Writes do not wait"},
 		{"slow followers", 3, func(c *Cluster) { c.slowDisk(2); c.slowDisk(3) }, Degraded, 1, []Code{DiskSlow}, "n2 (61 ms) and n3 (61 ms)"},

@@ -13,6 +13,7 @@ const maxExactVoters = 15
 type topology struct {
 	voters  int       // including those that are down
 	working []*Member // the voters that can store entries
+	leader  *Member   // nil if there is none
 }
 
 func newTopology(members []Member) topology {
@@ -23,6 +24,9 @@ func newTopology(members []Member) topology {
 			continue
 		}
 		t.voters++
+		if m.Up && m.is(api.Leader) {
+			t.leader = m
+		}
 		if m.Up && (m.Node == nil || !m.Node.Disk.Hung && !m.Node.Loading) {
 			t.working = append(t.working, m)
 		}
@@ -33,18 +37,21 @@ func newTopology(members []Member) topology {
 func (t topology) quorum() int { return t.voters/2 + 1 }
 
 // reach returns the set of working voters that would follow m as leader, as bits that index
-// t.working. A leader dials its followers, so only that direction counts.
+// t.working. A leader dials its followers, so only that direction counts. A voter that the
+// current leader cannot reach has a stale log, so only other stale voters would elect it.
 func (t topology) reach(m *Member) (set uint) {
 	if m.is(api.Diverged) {
 		return 0 // votes, but never leads
 	}
 	for i, v := range t.working {
-		if m.linkError(v.ID) == "" {
+		if m.linkError(v.ID) == "" && (!t.isStale(m) || t.isStale(v)) {
 			set |= 1 << i
 		}
 	}
 	return set
 }
+
+func (t topology) isStale(m *Member) bool { return t.leader != nil && t.leader.linkError(m.ID) != "" }
 
 // tolerates returns the largest k such that, whichever k working voters fail, a survivor can still
 // reach a quorum. It returns a negative number if none can now.
