@@ -44,3 +44,16 @@ func TestInfoOfLogAndSnapshots(t *testing.T) {
 	s.fake.set(func(f *fake) { f.leader = system.Member{} })
 	check("without a leader", map[string]string{"master_last_io_seconds_ago": "-1", "master_link_down_since_seconds": "1"})
 }
+
+func TestInfoCountsHashesWithExpiringFields(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("HSET h a 1 b 2\r\nHEXPIRE h 100 FIELDS 1 a\r\n", ":2\r\n*1\r\n:1\r\n")
+	if got, want := infoFields(t, s)["db0"], "keys=1,expires=0,avg_ttl=0,subexpiry=1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	c.roundTrip("HPERSIST h FIELDS 1 a\r\n", "*1\r\n:1\r\n")
+	if got, want := infoFields(t, s)["db0"], "keys=1,expires=0,avg_ttl=0"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -137,6 +137,8 @@ type Stats struct {
 	Expires int
 	AvgTTL  int64 // sampled mean time to live, in milliseconds
 	Due     int   // expired keys not yet removed
+	// TimedHashes counts the stored hashes that have a field with a deadline.
+	TimedHashes int
 }
 
 // Stats returns the statistics of db at log time now.
@@ -144,7 +146,7 @@ func (s *Space) Stats(db int, now int64) Stats {
 	d := s.dbs[db]
 	due := d.dueBy(now)
 	live := d.expiring() - due
-	st := Stats{Keys: d.keys.Len() - due, Expires: max(0, live-d.fieldsOnly), Due: due}
+	st := Stats{Keys: d.keys.Len() - due, Expires: max(0, live-d.fieldsOnly), Due: due, TimedHashes: d.fieldDeadlines.Len()}
 	const samples = 32 // spread evenly over the index
 	var left []int64
 	for i, n := 0, min(samples, live); i < n; i++ {

@@ -408,9 +408,14 @@ func (r *infoReport) cluster() {
 
 func (r *infoReport) keyspace() {
 	for i, db := range r.dataStats().Databases {
-		if db.Keys > 0 {
-			r.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expires, db.AvgTTL))
+		if db.Keys == 0 {
+			continue
 		}
+		text := fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expires, db.AvgTTL)
+		if db.TimedHashes > 0 { // Redis 7.4 always adds it, but older exporters reject a fourth value
+			text += fmt.Sprintf(",subexpiry=%d", db.TimedHashes)
+		}
+		r.field(fmt.Sprintf("db%d", i), text)
 	}
 }
 

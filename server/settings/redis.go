@@ -63,6 +63,7 @@ var Inerts = []Inert{
 	{Name: "crash-log-enabled", Default: "yes", parse: yesNo},
 	{Name: "crash-memcheck-enabled", Default: "yes", parse: yesNo},
 	{Name: "dynamic-hz", Default: "yes", parse: yesNo},
+	{Name: "hide-user-data-from-log", Default: "no", parse: yesNo, Why: "the log still names the keys of an entry that stalls or crashes a node"},
 	{Name: "hz", Default: "10", parse: func(value string) (string, error) {
 		n, err := Number(value, 0, math.MaxInt32)
 		if err != nil {
@@ -81,6 +82,8 @@ var Inerts = []Inert{
 	{Name: "locale-collate", parse: text, rejects: allBut("", "C", "POSIX"), Why: "SORT ALPHA compares bytes"},
 	{Name: "masterauth", Secret: true, parse: text, Why: whyPeerTLS},
 	{Name: "masteruser", parse: text, Why: whyPeerTLS},
+	{Name: "max-new-connections-per-cycle", Default: "10", parse: number(1, 1000)},
+	{Name: "max-new-tls-connections-per-cycle", Default: "1", parse: number(1, 1000)},
 	{Name: "maxmemory-clients", Default: "0", parse: sizeOrPercent, rejects: allBut("0", "0%"), Why: "client-output-buffer-limit and client-query-buffer-limit bound what each client takes"},
 	{Name: "maxmemory-eviction-tenacity", Default: "10", parse: number(0, 100)},
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Default: "10", parse: number(0, math.MaxInt32), Why: whyDurable},

@@ -47,13 +47,13 @@ var unused = strings.Fields(`
 	commandlog-large-reply-max-len commandlog-large-request-max-len commandlog-reply-larger-than
 	commandlog-request-larger-than debug-context disable-thp dual-channel-replication-enabled enable-module-command
 	enable-protected-configs events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed
-	hide-user-data-from-log io-threads io-threads-do-reads key-load-delay key-memory-histograms list-max-ziplist-entries
+	io-threads io-threads-do-reads key-load-delay key-memory-histograms list-max-ziplist-entries
 	list-max-ziplist-value log-timestamp-format lookahead lua-enable-deprecated-api lua-enable-insecure-api
-	lua-replicate-commands masterauth-file max-new-connections-per-cycle max-new-tls-connections-per-cycle mptcp
+	lua-replicate-commands masterauth-file mptcp
 	prefetch-batch-max-size rdb-key-save-delay rdb-version-check rdbchecksum rdma-bind rdma-completion-vector rdma-rx-size
 	repl-mptcp replica-full-sync-buffer-limit server-cpulist server_cpulist set-proc-title
 	slot-migration-max-failover-repl-bytes slowlog-entry-max-argc slowlog-entry-max-string-len socket-mark-id
-	stream-idmp-duration stream-idmp-maxsize syslog-enabled syslog-facility syslog-ident tcp-backlog
+	syslog-enabled syslog-facility syslog-ident tcp-backlog
 	tls-auto-reload-interval tls-cluster tls-replication use-exit-on-panic vset-force-single-threaded-execution
 	watchdog-period`)
 
