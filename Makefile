@@ -78,8 +78,8 @@ security: ## try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
 model: ## visit every state of a large model of the commit rule; takes 1 GB
 	RAFTKV_MODEL=large $(LONG_TEST) ./tests/model
-compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts
-	$(GO) run ./tests/compat/run -against $(or $(AGAINST),7.2) -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
+compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
+	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
 chaos: ## inject faults and check what clients saw; NODES=3 DURATION=4m SEED=n ONLY=flap,swap
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
 clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/compat"
+	"github.com/raftkv/raftkv/tests/compat/forward"
 	"github.com/raftkv/raftkv/tests/compat/live"
 	"github.com/raftkv/raftkv/tests/compat/scripts"
 	"github.com/raftkv/raftkv/tests/realredis"
@@ -22,6 +23,7 @@ func main() {
 	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua) or clients (blocking and Pub/Sub)")
 	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the server to compare with: 7.0, 7.2, 8.8 or valkey-9.1")
+	via := flag.String("via", "", "forward: use random nodes of a forwarding cluster")
 	flag.Parse()
 	for _, ref := range compat.References {
 		if ref.Name == *against {
@@ -36,7 +38,7 @@ func main() {
 		o.Seed = 1 + rand.Uint64N(1<<32)
 	}
 	fmt.Printf("# against %s, seed %d\n", *against, o.Seed)
-	differing, err := compare(o)
+	differing, err := compare(o, *via)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)
 		os.Exit(2)
@@ -53,9 +55,13 @@ const (
 )
 
 // compare returns how many commands and scripts differ.
-func compare(o compat.Options) (differing int, err error) {
+func compare(o compat.Options, via string) (differing int, err error) {
 	parts := []func(compat.Options) (int, error){compareCommands}
 	switch {
+	case via == "forward" && o.Only == "" && (o.Against == realredis.Redis8 || o.Against == realredis.Valkey9):
+		return compareForwarding(o)
+	case via != "":
+		return 0, fmt.Errorf("-via %s: it must be forward, against 8.8 or valkey-9.1, and without -only", via)
 	case o.Only == several:
 		parts = []func(compat.Options) (int, error){compareClients}
 	case o.Only == inLua:
@@ -102,6 +108,17 @@ func compareClients(o compat.Options) (differing int, err error) {
 	result, err := live.Run(live.Options{
 		Redis: redis, Ours: node, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out,
 	})
+	if err != nil {
+		return 0, err
+	}
+	fmt.Printf("%sin %v\n", result.Summary(), time.Since(start).Round(time.Second))
+	return result.Differing, nil
+}
+
+// compareForwarding runs the comparison of three forwarding nodes with one Redis.
+func compareForwarding(o compat.Options) (differing int, err error) {
+	start := time.Now()
+	result, err := forward.Run(forward.Options{Against: o.Against, Commands: o.Commands, Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out})
 	if err != nil {
 		return 0, err
 	}

@@ -1,0 +1,85 @@
+package forward
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
+)
+
+const numNodes = 3
+
+// cluster is a set of processes in forwarding mode.
+type cluster struct {
+	dir   string
+	nodes []*node
+}
+
+type node struct {
+	proc.Process
+	resp, raft, http string
+}
+
+// startCluster builds raftkv, starts the nodes, and waits until all are voters.
+func startCluster() (*cluster, error) {
+	binary := os.Getenv(proc.BinaryEnv)
+	if binary == "" {
+		var err error
+		if binary, err = proc.Binary(""); err != nil {
+			return nil, err
+		}
+	}
+	dir, err := os.MkdirTemp("", "raftkv-forward-")
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{dir: dir}
+	for range numNodes {
+		if err := c.add(binary); err != nil {
+			err = fmt.Errorf("%w\n%s", err, c.nodes[len(c.nodes)-1].LogTail(5))
+			c.stop()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *cluster) add(binary string) (err error) {
+	name := fmt.Sprint("node", len(c.nodes)+1)
+	n := &node{Process: proc.Process{Name: name, LogPath: filepath.Join(c.dir, name+".log")}}
+	c.nodes = append(c.nodes, n)
+	for _, addr := range []*string{&n.resp, &n.raft, &n.http} {
+		if *addr, err = ports.Find(); err != nil {
+			return err
+		}
+	}
+	cmd := exec.Command(binary, "--node-id", name, "--data-dir", filepath.Join(c.dir, name), "--follower-mode", "forward",
+		"--resp-addr", n.resp, "--raft-addr", n.raft, "--http-addr", n.http)
+	if n != c.nodes[0] {
+		cmd.Args = append(cmd.Args, "--join", c.nodes[0].raft)
+	}
+	cmd.Env = proc.Environ()
+	if err := n.Launch(cmd); err != nil {
+		return err
+	}
+	return proc.Poll(proc.Timeout, func() error {
+		conn, err := dial("tcp", n.resp)
+		if err != nil {
+			return err
+		}
+		defer conn.close()
+		v, err := conn.do("FLUSHALL")
+		return errors.Join(err, v.Err())
+	})
+}
+
+func (c *cluster) stop() {
+	for _, n := range c.nodes {
+		n.KillProcess()
+	}
+	os.RemoveAll(c.dir)
+}
