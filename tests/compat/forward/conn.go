@@ -76,6 +76,19 @@ func (c *conn) awaitMessages(n int) error {
 	return nil
 }
 
+// skipThrough discards MONITOR lines up to and including the first that ends in suffix.
+func (c *conn) skipThrough(suffix string) error {
+	for {
+		if err := c.awaitMessages(1); err != nil {
+			return fmt.Errorf("no MONITOR line with %s: %w", suffix, err)
+		}
+		line := c.inbox[0].Text()
+		if c.inbox = c.inbox[1:]; strings.HasSuffix(line, suffix) {
+			return nil
+		}
+	}
+}
+
 // awaitClose reads until the server closes the connection.
 func (c *conn) awaitClose() error {
 	v, err := c.reply()

@@ -191,6 +191,15 @@ func (r *round) restrict() {
 func (r *round) monitor() {
 	c := r.fresh()
 	r.do(c, "MONITOR")
+	for _, o := range r.clients[:numNodes] { // a node may still be relaying earlier commands
+		marker := r.expand("marker$n")
+		r.do(o, "ECHO "+marker)
+		for _, conn := range c.conns {
+			if r.failure == nil {
+				r.check(conn.skipThrough(`"` + marker + `"`))
+			}
+		}
+	}
 	c.listens = true
 	for range 1 + r.IntN(4) {
 		r.do(r.observer(), r.commands(monitoredCommands, 1+r.IntN(3))...)
