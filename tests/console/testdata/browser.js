@@ -11,7 +11,7 @@ async function browse(url, script) {
     executablePath: settings.chromium,
     args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
   });
-  const page = await browser.newPage({ reducedMotion: 'reduce' });
+  const page = await browser.newPage({ reducedMotion: 'reduce', ignoreHTTPSErrors: Boolean(settings.privateCA) });
   const problems = [];
   page.on('pageerror', (error) => problems.push(error.stack));
   page.on('console', (message) => /Content Security Policy|Trusted/i.test(message.text()) && problems.push(message.text()));

@@ -94,7 +94,7 @@ export class Chart {
         const line = `M${run.map((i) => `${x(times[i])} ${y(s.values[i])}`).join('L')}`;
         return [
           s.filled && svg('path.area', { d: `${line}V${bottom}H${x(times[run[0]])}z` }),
-          svg('path.line', { class: s.dashed && 'dashed', d: `${line}h0` })];
+          svg('path.line', { class: run.length === 1 ? 'lone' : s.dashed && 'dashed', d: `${line}h0` })];
       }))),
       at >= 0 && [vertical('cursor', times[at]),
         series.map((s) => s.values[at] != null && svg('circle', { class: s.color, cx: x(times[at]), cy: y(s.values[at]), r: 3.5 }))],

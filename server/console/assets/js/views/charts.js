@@ -75,7 +75,8 @@ function buildSeries(report, { range, samples }) {
   const peak = (field) => (bucket) => format.max(bucket, (s) => s[field]) || null; // 0 means that nothing was measured
   const perNode = (reduce, style) => nodes.map(({ name, color, buckets }) => ({ name, color, values: buckets.map(reduce), ...style }));
   const across = (reduce, combine = format.max) => times.map((_, i) => combine(nodes, (n) => reduce(n.buckets[i]) ?? 0) || null);
-  const errors = across(mean('errors_per_second'), format.sum);
+  // No errors is a value, not a gap: the line and the legend return to 0.
+  const errors = across(mean('errors_per_second'), format.sum).map((sum, i) => sum ?? (nodes.some((n) => n.buckets[i].length) ? 0 : null));
   const limit = format.max(report.members, (m) => m.node?.memory.maxmemory ?? 0);
   const data = across(peak('data_bytes'));
   return {

@@ -53,11 +53,15 @@ function describe({ members, verdict, tolerated_failures: tolerated }) {
 
 const severities = { critical: ['bad', 'error'], warning: ['warn', 'warning'], notice: ['note', 'info'] };
 
+// The findings whose next step is to look at the hottest or the largest keys.
+const keyFindings = new Set(['hot-key', 'maxmemory']);
+
 function findings(report) {
   return report.findings?.length > 0 && h('ul.findings', { 'aria-label': 'Findings' }, report.findings.map((f) => {
     const [tone, name] = severities[f.severity];
     return h('li', { class: tone }, icon(name),
-      h('div', h('strong', h('span.sr-only', `${f.severity}: `), f.cause, f.key && [' ', h('code.bytes', f.key)]), h('p', f.next_step)),
+      h('div', h('strong', h('span.sr-only', `${f.severity}: `), f.cause, f.key && [' ', h('code.bytes', f.key)]),
+        h('p', f.next_step, keyFindings.has(f.code) && [' ', h('a', { href: '#/top' }, 'Open Top keys')])),
       h('code.finding-code', f.code));
   }));
 }

@@ -114,7 +114,11 @@ function detail(report, { id, up, node, lag, silent_seconds: silent }, leads) {
   if (!up) return `silent for ${format.duration(silent ?? 0)}`;
   if (!node) return 'sends no report';
   if (node.loading) return 'loading';
-  if (report.findings?.some((f) => f.code === 'disk-slow' && f.nodes?.includes(id))) return `disk ${format.millis(node.disk.sync_p50_ms)}`;
+  // On an idle cluster, a follower that the leader cannot reach has no lag.
+  if (report.members.find((m) => m.id === report.leader)?.node?.links[id]?.error) return 'not replicating';
+  const has = (code) => report.findings?.some((f) => f.code === code && f.severity !== 'notice' && f.nodes?.includes(id));
+  if (has('disk-slow')) return `disk ${format.millis(node.disk.sync_p50_ms)}`;
+  if (has('certificate')) return 'renew certificate';
   if (leads || !report.leader) return `index ${format.count(node.last_index)}`;
   return lag ? `${format.count(lag)} behind` : 'in sync';
 }
