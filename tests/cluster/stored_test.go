@@ -68,6 +68,13 @@ var (
 		"HSETEX newer PXAT 4102444800000 FIELDS 3 a 1 b 2 c 3", "HGETEX newer PERSIST FIELDS 1 b", "HGETDEL newer FIELDS 1 c",
 	}, 8: {
 		"CONFIG SET script-max-steps 300000000", "RAFT.SNAPSHOT", "CONFIG SET maxmemory 100mb", "CONFIG SET script-max-reply 100mb",
+	}, 9: {
+		"FUNCTION LOAD #!lua␣name=valkey⏎server.register_function('triple',function(_,args)return␣3*args[1]end)",
+		"XADD jobs 1-1 f v", "XADD jobs 2-1 f v", "XCFGSET jobs IDMP-DURATION 500 IDMP-MAXSIZE 7", "XADD jobs IDMP producer first * f v",
+		"XGROUP CREATE jobs workers 0", "XREADGROUP GROUP workers w COUNT 2 STREAMS jobs >", "XNACK jobs workers FAIL IDS 1 1-1",
+		"CONFIG SET maxmemory 200mb", "RAFT.SNAPSHOT",
+		"XADD jobs IDMP producer first * f v", "XACKDEL jobs workers DELREF IDS 1 2-1", "SET cas 1", "SET cas 2 IFEQ 1", "SET cas 3 IFEQ 1",
+		"EVAL return␣server.call('SET',KEYS[1],server.call('PUBLISH','nobody','m')) 1 receivers",
 	}}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
@@ -80,6 +87,8 @@ var (
 		"GET imported", "RAFT.IMPORT LIST", "HGETALL newer", "HPEXPIRETIME newer FIELDS 3 a b c",
 	}, 8: {
 		"CONFIG GET script-max-steps", "CONFIG GET script-max-reply", "GET deferred",
+	}, 9: {
+		"FCALL triple 0 14", "XLEN jobs", "XPENDING jobs workers", "CONFIG GET maxmemory", "GET cas", "GET receivers",
 	}}
 )
 
