@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/raftkv/raftkv/cmd/internal/client"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/tests/ports"
@@ -36,8 +36,11 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 			if !strings.Contains(printed, forward) {
 				t.Errorf("forwarding port %s is not printed:\n%s", forward, printed)
 			}
-			plain := redis.NewClient(&redis.Options{Addr: forward, ReadTimeout: waitTimeout})
-			if err := plain.Set(t.Context(), "k", "v", 0).Err(); err != nil {
+			plain, err := client.Dial(t.Context(), client.Address{Network: "tcp", Host: forward})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := plain.Do("SET", "k", "v"); err != nil {
 				t.Errorf("SET at %s: %v", forward, err)
 			}
 			plain.Close()
