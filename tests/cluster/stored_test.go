@@ -73,7 +73,7 @@ var (
 		"XADD jobs 1-1 f v", "XADD jobs 2-1 f v", "XCFGSET jobs IDMP-DURATION 500 IDMP-MAXSIZE 7", "XADD jobs IDMP producer first * f v",
 		"XGROUP CREATE jobs workers 0", "XREADGROUP GROUP workers w COUNT 2 STREAMS jobs >", "XNACK jobs workers FAIL IDS 1 1-1",
 		"CONFIG SET maxmemory 200mb", "RAFT.SNAPSHOT",
-		"XADD jobs IDMP producer first * f v", "XACKDEL jobs workers DELREF IDS 1 2-1", "SET cas 1", "SET cas 2 IFEQ 1", "SET cas 3 IFEQ 1",
+		"XADD jobs IDMP producer first * f v", "XACKDEL jobs workers DELREF IDS 1 2-1", "SET cas 1", "SET cas 2 IFEQ 1", "DELEX cas IFEQ 1",
 		"EVAL return␣server.call('SET',KEYS[1],server.call('PUBLISH','nobody','m')) 1 receivers",
 	}}
 	readsOf = map[int][]string{5: {
