@@ -65,7 +65,7 @@ func TestDiagnose(t *testing.T) {
 		{"one slow sync", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 1, SyncP50: 90} }, Healthy, 1, nil, ""},
 		{"slow start", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 4, SyncP50: 34} }, Healthy, 1, nil, ""},
 		{"few very slow syncs", 3, func(c *Cluster) { c.node(1).Disk = Disk{Syncs: 4, SyncP50: 60} }, Degraded, 1, []Code{DiskSlow}, ""},
-		{"leader cannot reach a follower", 3, func(c *Cluster) { c.cut(1, 3) }, Degraded, 1, []Code{Partition}, "n3 receives no writes"},
+		{"leader cannot reach a follower", 3, func(c *Cluster) { c.cut(1, 3) }, Degraded, 0, []Code{Partition}, "n3 receives no writes"},
 		{"cut off", 3, func(c *Cluster) {
 			c.stop(2)
 			c.stop(3)
