@@ -33,7 +33,7 @@ var notInInfo = map[string][]string{
 		"rdb_last_load_keys_*", "aof_rewrites_consecutive_failures", "*_eviction_exceeded_time", "unexpected_error_replies",
 		"dump_payload_sanitizations", "replicas_waiting_psync",
 	},
-	"Valkey's own": {"server_name", "valkey_version", "availability_zone", "watching_clients", "total_watched_keys"},
+	"Valkey's own": {"server_name", "valkey_version", "availability_zone", "total_watched_keys"},
 }
 
 // TestInfoHasRedisFields compares INFO field names with real servers.
