@@ -166,6 +166,7 @@ var (
 		"calling command from script", "calling Redis command from script",
 		"ERR Unknown command called", "ERR Unknown Redis command called",
 		"ERR This command is not", "ERR This Redis command is not",
+		"an ID or '$' must be", "an ID, '+', or '$' must be", // Redis 7.4 added XREAD +
 	)
 	lengths = regexp.MustCompile(`\$\d+\r\n`)
 )
