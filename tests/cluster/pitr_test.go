@@ -170,10 +170,11 @@ func TestRestoreFromArchive(t *testing.T) {
 	n.Term()
 
 	segments, _ := filepath.Glob(filepath.Join(dir, "archive", "*.log-*Z"))
-	content := readFile(t, segments[0])
-	proc.Must(t, os.WriteFile(segments[0], content[:len(content)-1], 0o600))
-	wantOutput(t, 1, filepath.Base(segments[0])+": the file is damaged", "restore", dir, "--dry-run")
-	proc.Must(t, os.Remove(segments[0]))
+	needed := segments[len(segments)-2] // the base may already cover the first segments
+	content := readFile(t, needed)
+	proc.Must(t, os.WriteFile(needed, content[:len(content)-1], 0o600))
+	wantOutput(t, 1, filepath.Base(needed)+": the file is damaged", "restore", dir, "--dry-run")
+	proc.Must(t, os.Remove(needed))
 	wantOutput(t, 1, "the archive has a gap", "restore", dir, "--dry-run")
 	wantOutput(t, 2, "is not a log index", "restore", dir, "--until", "", "--dry-run")
 

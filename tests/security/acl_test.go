@@ -95,8 +95,9 @@ var keyed = []string{
 	"XACK @ g 1", "XADD @ * f v", "XADD @ NOMKSTREAM MAXLEN ~ 9 * f v", "XAUTOCLAIM @ g c 0 0", "XCLAIM @ g c 0 1", "XDEL @ 1", "XGROUP CREATE @ g 0 MKSTREAM", "XGROUP CREATECONSUMER @ g c", "XGROUP DELCONSUMER @ g c",
 	"XGROUP DESTROY @ g", "XGROUP SETID @ g 0", "XINFO CONSUMERS @ g", "XINFO GROUPS @", "XINFO STREAM @ FULL", "XLEN @", "XPENDING @ g", "XRANGE @ - +", "XREAD COUNT 1 STREAMS @ @ 0 0", "XREAD BLOCK 1 STREAMS @ 0",
 	"XREADGROUP GROUP g c STREAMS @ @ > >", "XREVRANGE @ + -", "XSETID @ 9-9", "XTRIM @ MAXLEN 9",
+	"XACKDEL @ g IDS 1 1-1", "XCFGSET @ IDMP-MAXSIZE 5", "XDELEX @ IDS 1 1-1", "XIDMPRECORD @ p i 1-1", "XNACK @ g FAIL IDS 1 1-1",
 
-	"DUMP @",
+	"DELEX @ IFEQ v", "DELIFEQ @ v", "DIGEST @", "DUMP @", "INCREX @", "MSETEX 2 @ 1 @ 2",
 }
 
 // entryNodes returns the nodes to which a restricted user connects.
