@@ -138,7 +138,7 @@ func TestFormerMasterServesItsSentinelClients(t *testing.T) {
 	clustered, plain := plainAt(t, leader.RESP).Conn(), plainAt(t, leader.RESP).Conn()
 	defer clustered.Close()
 	defer plain.Close()
-	proc.Must(t, clustered.ClusterSlots(ctx).Err())
+	proc.Must(t, clustered.Do(ctx, "CLUSTER", "SLOTS").Err())
 	proc.Must(t, plain.Incr(ctx, "n").Err())
 	next.MustDo("RAFT.TRANSFER", next.ID)
 	if n, err := plain.Incr(ctx, "n").Result(); n != 2 {

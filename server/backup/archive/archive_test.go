@@ -245,10 +245,10 @@ func FuzzDecodeSegment(f *testing.F) {
 func TestPruneKeepsEveryMomentSinceCutoff(t *testing.T) {
 	for cutoff := uint64(1); cutoff <= 11; cutoff++ {
 		h := newHistory(t)
-		c := h.write("b2 1-3 3-4 b5 4-6 6-8 b8 8-10")
+		h.write("b2 1-3 3-4 b5 4-6 6-8 b8 8-10")
 		must(t, os.WriteFile(h.dir.Location(h.segment(3, 5).File().Name()+store.Unfinished), nil, 0o600))
 		must(t, h.catalog().Prune(t.Context(), time.UnixMilli(timeOf(cutoff))))
-		c = h.catalog()
+		c := h.catalog()
 		from, segments := uint64(2), 5
 		if cutoff >= 8 {
 			from, segments = 8, 1
