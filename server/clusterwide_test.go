@@ -133,10 +133,7 @@ func TestNodeScopeChecksPermissions(t *testing.T) {
 }
 
 func TestNodeScopeResolvesRenames(t *testing.T) {
-	s := newTestServer(t)
-	if err := s.renameCommands([]Directive{{Name: "RAFT.NODE", Args: []string{"HERE"}}}); err != nil {
-		t.Fatal(err)
-	}
+	s := newConfiguredServer(t, &Startup{Renames: []Directive{{Name: "RAFT.NODE", Args: []string{"HERE"}}}})
 	s.dial().roundTrip("HERE HERE PUBSUB NUMPAT\r\nHERE PUBSUB NUMPAT\r\n", "-ERR RAFT.NODE cannot run 'raft.node'\r\n:0\r\n")
 }
 

@@ -329,6 +329,12 @@ type testServer struct {
 
 func newTestServer(t *testing.T, change ...func(*Options)) *testServer {
 	t.Helper()
+	return newConfiguredServer(t, nil, change...)
+}
+
+// newConfiguredServer is like newTestServer, but applies st, if set, before the server starts.
+func newConfiguredServer(t *testing.T, st *Startup, change ...func(*Options)) *testServer {
+	t.Helper()
 	f := newFake(t)
 	o := Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler)}
 	for _, c := range change {
@@ -336,6 +342,11 @@ func newTestServer(t *testing.T, change ...func(*Options)) *testServer {
 	}
 	s := New(o, f, f.machine)
 	f.own = s
+	if st != nil {
+		if err := s.Configure(*st); err != nil {
+			t.Fatal(err)
+		}
+	}
 	ln := listen(t)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ln) }()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,24 +19,28 @@ import (
 
 // rig is a Machine that plans eviction before each entry, as a leader does.
 type rig struct {
-	t     testing.TB
-	m     *fsm.Machine
-	e     *Evictor
-	s     *settings.Settings
-	now   time.Time
-	index uint64
+	t       testing.TB
+	m       *fsm.Machine
+	e       *Evictor
+	s       *settings.Settings
+	elapsed atomic.Int64 // the Evictor reads the clock in the background
+	index   uint64
 }
 
 func newRig(t testing.TB, policy string, maxMemory int64) *rig {
 	t.Helper()
-	r := &rig{t: t, m: fsm.New(), s: settings.New(), now: time.UnixMilli(1e12)}
+	r := &rig{t: t, m: fsm.New(), s: settings.New()}
 	r.s.MaxMemory.Store(maxMemory)
-	r.e = New(r.m, r.s, func() time.Time { return r.now })
+	r.e = New(r.m, r.s, r.now)
 	r.system(system.ClusterInit("test"))
 	r.system(system.ClusterVersion(feature.Newest))
 	r.policy(policy)
 	return r
 }
+
+func (r *rig) now() time.Time { return time.UnixMilli(1e12).Add(time.Duration(r.elapsed.Load())) }
+
+func (r *rig) advance(d time.Duration) { r.elapsed.Add(int64(d)) }
 
 func (r *rig) policy(name string) {
 	r.t.Helper()
@@ -78,7 +83,7 @@ func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 	for i := range ps {
 		replies[i] = resp.NewWriter(2, nil)
 	}
-	b := &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now.UnixMilli(), Budget: budget, Proposals: ps}
+	b := &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now().UnixMilli(), Budget: budget, Proposals: ps}
 	cut := r.m.Apply(fsm.Position{Index: r.index, Term: 1}, b, replies)
 	for i := range replies {
 		if b := replies[i].Bytes(); len(b) > 0 && b[0] == '-' {
@@ -91,7 +96,7 @@ func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 // has reports whether a key exists.
 func (r *rig) has(key string) bool {
 	w := resp.NewWriter(2, nil)
-	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: [][]byte{[]byte("EXISTS"), []byte(key)}, Read: true}}}, r.now.UnixMilli(), w); err != nil {
+	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: [][]byte{[]byte("EXISTS"), []byte(key)}, Read: true}}}, r.now().UnixMilli(), w); err != nil {
 		r.t.Fatal(err)
 	}
 	return string(w.Bytes()) == ":1\r\n"
@@ -105,7 +110,7 @@ func (r *rig) keys(n int) {
 		} else {
 			r.do("SET", key, "v", "EX", fmt.Sprint(3600*i))
 		}
-		r.now = r.now.Add(time.Second)
+		r.advance(time.Second)
 	}
 }
 
@@ -166,9 +171,9 @@ func TestPolicies(t *testing.T) {
 // A node's own policy applies once the cluster version supports eviction, until the cluster sets a
 // policy.
 func TestOwnPolicy(t *testing.T) {
-	r := &rig{t: t, m: fsm.New(), s: settings.New(), now: time.UnixMilli(1e12)}
+	r := &rig{t: t, m: fsm.New(), s: settings.New()}
 	r.s.Policy = "allkeys-random"
-	r.e = New(r.m, r.s, func() time.Time { return r.now })
+	r.e = New(r.m, r.s, r.now)
 	want := func(when, policy string) {
 		t.Helper()
 		if got := r.e.Policy(); got != policy || r.e.EvictsAny() != (policy == "allkeys-random") {
@@ -193,7 +198,7 @@ func TestEvictionForLargeValue(t *testing.T) {
 	for i := range n {
 		r.do("SET", fmt.Sprint("k", i), "v")
 	}
-	r.now = r.now.Add(time.Second)
+	r.advance(time.Second)
 	r.s.MaxMemory.Store(r.m.Bytes())
 	r.do("SETRANGE", "large", fmt.Sprint(r.m.Bytes()*9/10), "x")
 	entries := 0
@@ -278,7 +283,7 @@ func TestExpiredGoFirst(t *testing.T) {
 	for i := range 5000 {
 		r.do("SET", fmt.Sprint("k", i), "v", "PX", "1000")
 	}
-	r.now = r.now.Add(time.Minute)
+	r.advance(time.Minute)
 	r.log() // advancing the clock removes some
 	r.s.MaxMemory.Store(r.m.Bytes() - 10000)
 	r.log()
@@ -296,7 +301,7 @@ func TestOldestOfFew(t *testing.T) {
 		r := newRig(t, "allkeys-lru", 0)
 		for i := range 5 {
 			r.do("SET", fmt.Sprint("k", i), "v")
-			r.now = r.now.Add(time.Second)
+			r.advance(time.Second)
 		}
 		r.s.MaxMemory.Store(r.m.Bytes() - 1)
 		r.log()
@@ -310,9 +315,9 @@ func TestOldestOfFew(t *testing.T) {
 func TestIdleAndFrequency(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	r.do("SET", "a", "1")
-	r.now = r.now.Add(90 * time.Second)
+	r.advance(90 * time.Second)
 	r.do("SET", "b", "1")
-	r.now = r.now.Add(10 * time.Second)
+	r.advance(10 * time.Second)
 	for key, want := range map[string]int64{"a": 100, "b": 10} {
 		if got := r.object("IDLETIME", key); got != want {
 			t.Errorf("%s was idle for %d s, want %d", key, got, want)
@@ -337,7 +342,7 @@ func TestIdleAndFrequency(t *testing.T) {
 		t.Errorf("counters %d and %d after 1000 uses and one", a, b)
 	}
 	before := frequency("a")
-	r.now = r.now.Add(3*time.Minute + time.Second)
+	r.advance(3*time.Minute + time.Second)
 	if got := frequency("a"); got != before-3 {
 		t.Errorf("three minutes later the counter is %d, was %d", got, before)
 	}
@@ -354,7 +359,7 @@ func TestHitRate(t *testing.T) {
 		hits := 0
 		const reads = 50_000
 		for range reads {
-			r.now = r.now.Add(time.Millisecond)
+			r.advance(time.Millisecond)
 			if key := fmt.Sprint("key:", popular.Uint64()); r.has(key) {
 				r.e.Used(0, []byte(key))
 				hits++

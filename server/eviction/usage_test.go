@@ -18,7 +18,7 @@ func (r *rig) object(sub, key string) int64 {
 	r.t.Helper()
 	w := resp.NewWriter(2, nil)
 	args := [][]byte{[]byte("OBJECT"), []byte(sub), []byte(key)}
-	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: args, Read: true}}}, r.now.UnixMilli(), w); err != nil {
+	if err := r.m.Read(&api.Content{Commands: []api.Command{{Args: args, Read: true}}}, r.now().UnixMilli(), w); err != nil {
 		r.t.Fatal(err)
 	}
 	v, err := resp.Parse(w.Bytes())
@@ -33,7 +33,7 @@ func TestIdleTimeOfWrittenKeys(t *testing.T) {
 	r := newRig(t, system.NoEviction, 0)
 	for i := range 100 {
 		r.log(newKeys(100*i, 100))
-		r.now = r.now.Add(time.Second)
+		r.advance(time.Second)
 	}
 	for i := range 100 {
 		if got, want := r.object("IDLETIME", fmt.Sprintf("key:%06d", 100*i+50)), int64(100-i); got != want {
