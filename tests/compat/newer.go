@@ -60,7 +60,7 @@ var exceptions = []exception{
 	}},
 	{valkey9, "set", "Valkey refuses a repeated IFEQ", func(x *exchange) bool { return isSyntaxError(x.theirs) && occurrences(x.args, "IFEQ") > 1 }},
 	{valkey9, "", "Valkey no longer reads a float that is hexadecimal, empty or has a space before it", func(x *exchange) bool {
-		return (errorContains("float")(x) || errorContains("need numeric")(x)) && hasAny(x.args, "0x10", "(0x10", " 1", "( 1", "", "(")
+		return (errorContains("float")(x) || errorContains("need numeric")(x)) && hasAny(x.args, "0x10", "-0x10", "(0x10", "(-0x10", " 1", "( 1", "", "(")
 	}},
 }
 
@@ -106,13 +106,18 @@ func timesFields(args [][]byte) bool {
 
 // sameNumbers reports whether the replies differ only in how they write coordinates.
 func sameNumbers(x *exchange) bool {
+	return sameApartFrom(x, func(p, q float64) bool { return math.Abs(p-q) <= 1e-16 })
+}
+
+// sameApartFrom reports whether the replies differ only in numbers that are near each other.
+func sameApartFrom(x *exchange, isNear func(p, q float64) bool) bool {
 	ours, err := resp.Parse(x.ours)
 	theirs, err2 := resp.Parse(x.theirs)
 	var equal func(a, b resp.Value) bool
 	equal = func(a, b resp.Value) bool {
 		p, err := strconv.ParseFloat(string(a.Str), 64)
 		q, err2 := strconv.ParseFloat(string(b.Str), 64)
-		near := err == nil && err2 == nil && math.Abs(p-q) <= 1e-16
+		near := err == nil && err2 == nil && isNear(p, q)
 		return a.Kind == b.Kind && a.Int == b.Int && (near || bytes.Equal(a.Str, b.Str)) && slices.EqualFunc(a.Elems, b.Elems, equal)
 	}
 	return err == nil && err2 == nil && equal(ours, theirs)

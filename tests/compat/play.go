@@ -43,6 +43,8 @@ type player struct {
 	putBack bool
 	// timedFields is set if a hash may have had expiring fields.
 	timedFields bool
+	// polygonDistances is set if a sorted set may hold distances from the center of a polygon.
+	polygonDistances bool
 }
 
 // play runs a sequence and returns the first difference, or nil.
@@ -174,6 +176,7 @@ func (p *player) exchange(x *exchange, f form) (err error) {
 	x.open(ran)
 	p.count(x)
 	p.shuffled = p.shuffled || has(x.args[:1], "SPOP") || has(x.args[:1], "CONFIG")
+	p.polygonDistances = p.polygonDistances || has(x.args, "BYPOLYGON") && has(x.args, "STOREDIST")
 	p.timedFields = p.timedFields || timesFields(x.args)
 	p.enlarged = p.enlarged || strings.HasPrefix(strings.ToUpper(string(x.args[0])), "SORT") || p.ref != redis70 && offersLong(x.args)
 	if strings.EqualFold(string(x.args[0]), "DUMP") && len(x.theirs) > 0 && x.theirs[0] == '$' && x.ours[0] == '$' {

@@ -74,13 +74,15 @@ var undefinedCases = []struct {
 	{"sort sort_ro", "Redis never resets errno, so it blames this command for an earlier number that was too large", staleErrno},
 	{"xread", "an empty stream has no last entry; Valkey returns an error", errorContains("last element ID is")},
 	{"exec", "for WATCH, a change of a stream's groups or last id changes the key here, and not in Redis", groupsChanged},
-	{"zscore zmscore zincrby zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrandmember zscan zunion zinter zdiff",
-		"a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
+	{showScores, "a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
+	{showScores + " dump", "the last bit of a stored distance from a polygon's center depends on the C library", storedPolygonDistance},
 	{"xreadgroup", "after one stream's history, Redis ignores CLAIM for the streams that follow", claimsAfterHistory},
 	{"restore", endless, func(*exchange) bool { return false }}, // detected by compareAs
 	{"exec", madeInside, func(*exchange) bool { return false }}, // detected by compare
 	{"exec", "the version of an absent key rises when another key is created in its bucket, and when databases are swapped", absentChanged},
 }
+
+const showScores = "zscore zmscore zincrby zpopmin zpopmax zmpop zrange zrevrange zrangebyscore zrevrangebyscore zrandmember zscan zunion zinter zdiff"
 
 const madeInside = "7.2 creates a consumer even if it gets nothing, and 7.0 does not; inside a transaction this cannot be corrected"
 
@@ -193,7 +195,19 @@ func (x *exchange) matches(name string) bool {
 func sortedZero(x *exchange) bool {
 	unsigned := strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n")
 	large := x.player.enlarged || x.player.shuffled && x.player.ref != redis70
-	return large && unsigned.Replace(string(x.ours)) == unsigned.Replace(string(x.theirs))
+	ours, theirs := strings.Fields(unsigned.Replace(string(x.ours))), strings.Fields(unsigned.Replace(string(x.theirs)))
+	if has(x.args[:1], "ZSCAN") { // its order is not defined
+		slices.Sort(ours)
+		slices.Sort(theirs)
+	}
+	return large && slices.Equal(ours, theirs)
+}
+
+// storedPolygonDistance reports whether GEOSEARCHSTORE has stored distances from a polygon, and the
+// replies agree to 12 digits or are DUMP payloads.
+func storedPolygonDistance(x *exchange) bool {
+	near := func(p, q float64) bool { return math.Abs(p-q) <= 1e-12*math.Abs(p) }
+	return x.player.polygonDistances && (has(x.args[:1], "DUMP") || sameApartFrom(x, near))
 }
 
 func sortsTexts(x *exchange) bool {
