@@ -334,13 +334,13 @@ func TestStatsExcludeFields(t *testing.T) {
 		h.Set(hash.Field{Name: []byte("f"), Expires: 1_000_000})
 		h.Done()
 	}
-	if st := s.Stats(0, 0); st != (Stats{Keys: 100}) {
+	if st := s.Stats(0, 0); st != (Stats{Keys: 100, TimedHashes: 100}) {
 		t.Errorf("%+v", st)
 	}
 	for i := range 50 {
 		s.Txn(0, 1, 0).SetExpiry(fmt.Appendf(nil, "h%d", i), 5000)
 	}
-	if st := s.Stats(0, 1000); st != (Stats{Keys: 100, Expires: 50, AvgTTL: 4000}) {
+	if st := s.Stats(0, 1000); st != (Stats{Keys: 100, Expires: 50, AvgTTL: 4000, TimedHashes: 100}) {
 		t.Errorf("%+v", st)
 	}
 }
