@@ -153,6 +153,7 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		})
 	}
 	wg.Wait()
+	report.Unreachable = s.peers.Liveness.ConnectErrors(report.Nodes)
 	last := report.LastLogIndex
 	for _, p := range answers {
 		if p.Role == api.Leader {
@@ -164,9 +165,6 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		m.MatchIndex, m.LastContactMS, m.Knows = p.Last, p.LastContact, p.Knows
 		m.Lag = last - min(last, p.Last)
 		m.Voter = m.Voter && !p.Waits
-		if m.ID == s.state.ID {
-			report.Unreachable = p.Unreachable
-		}
 		if m.Reachable {
 			m.Problem = connectProblem(m.ID, report.Nodes, answers)
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -46,7 +47,16 @@ func testStatusOfDeadMembers(t *testing.T) {
 		if !is(api.Down, false)() {
 			t.Errorf("%s is stopped, and said to be %+v", id, status(id))
 		}
+		eventually(t, id+" is unreachable", func() bool { return leader.Status(background(t)).Unreachable[id] != "" })
 		tt.tn.run(t, id)
+		eventually(t, id+" responds", func() bool {
+			st := leader.Status(background(t))
+			responds := slices.ContainsFunc(st.Nodes, func(m api.MemberStatus) bool { return m.ID == id && m.Reachable })
+			if responds && st.Unreachable[id] != "" {
+				t.Fatalf("%s responds, but is reported as unreachable: %s", id, st.Unreachable[id])
+			}
+			return responds
+		})
 		eventually(t, id+" follows again", is(tt.role, true))
 	}
 }

@@ -35,7 +35,8 @@ func TestReplaceRunningNode(t *testing.T) {
 	cmd, await := background(t, "members", "--node", old.RESP, "replace", old.ID, next.ID, next.Raft)
 	await("Waiting for node4 to start")
 	d.Add(next.Start())
-	await("node4 is a voter.*Removed " + old.ID + ".*tolerates 1 more failure")
+	await("node4 is a voter.*Removed " + old.ID)
+	awaitRedundancy(t, next)
 	proc.Must(t, cmd.Wait())
 	old.Kill()
 	d.WaitVoters(3)
@@ -59,7 +60,8 @@ func TestReplaceLostDisk(t *testing.T) {
 	cmd, await := background(t, "members", "--node", d.Observer.RESP, "replace", lost.ID)
 	await("removed first.*Removed " + lost.ID + ".*Waiting for " + lost.ID + " to start")
 	lost.Start()
-	await(lost.ID + " is a voter.*tolerates 1 more failure")
+	await(lost.ID + " is a voter")
+	awaitRedundancy(t, lost)
 	proc.Must(t, cmd.Wait())
 	d.WaitCaughtUp(lost)
 	proc.WantKeys(t, []*proc.Node{lost}, keys)
@@ -95,4 +97,13 @@ func TestClientsShareConfig(t *testing.T) {
 	wantOutput(t, "restore "+backup+" --config "+yaml+" --node "+n.RESP, 0)
 	wantOutput(t, "status "+strings.Replace(flags, "secret", "wrong", 1), 1, "WRONGPASS")
 	wantOutput(t, "status --node "+n.RESP, 1, "TLS")
+}
+
+// awaitRedundancy polls, because a node that has just joined may still be connecting to its peers.
+func awaitRedundancy(t *testing.T, n *proc.Node) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, "a failure to be tolerated", func() error {
+		_, out := raftkv(t, "status", "--node", n.RESP)
+		return match(out, "tolerates 1 more failure")
+	})
 }

@@ -159,6 +159,24 @@ func (l *Liveness) unreachable(members []raft.Server) (errs map[string]string) {
 	return errs
 }
 
+// ConnectErrors is like unreachable, given members that have just been polled. A member that
+// responded is listed only if it rejects new connections, since its cached poll error is stale.
+func (l *Liveness) ConnectErrors(polled []api.MemberStatus) map[string]string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	errs := map[string]string{}
+	for _, m := range polled {
+		err := l.reconnectErrs[m.ID]
+		if !m.Reachable && l.errs[m.ID] != nil {
+			err = l.errs[m.ID]
+		}
+		if err != nil {
+			errs[m.ID] = err.Error()
+		}
+	}
+	return errs
+}
+
 // runsOldBinary reports whether a member's last answer came from a binary that is too old.
 func (l *Liveness) runsOldBinary(id string) bool {
 	l.mu.Lock()
