@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -32,6 +33,8 @@ type sim struct {
 	log     []*entry.Batch // log[i] has index i+2
 	state   *fsm.Machine   // has applied the whole log
 	keepFor time.Duration
+	// applying is held while an entry is applied on some nodes and not on others.
+	applying sync.Mutex
 }
 
 type node struct {
@@ -42,10 +45,14 @@ type node struct {
 	alive atomic.Bool
 }
 
-type confirmed struct{}
+// FollowerBarrier waits, as a node's does, until every committed entry has been applied.
+func (s *sim) FollowerBarrier(context.Context) (int64, error) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	return 0, nil
+}
 
-func (confirmed) FollowerBarrier(context.Context) (int64, error) { return 0, nil }
-func (confirmed) Tick(context.Context, int64) error              { return nil }
+func (*sim) Tick(context.Context, int64) error { return nil }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -102,7 +109,7 @@ func (s *sim) restart(n *node, compacted int) {
 	n.alive.Store(true)
 	n.link.down.Store(false)
 	n.Archiver = Start(Config{
-		Tail: tail, Source: backup.NewSource(n.m, confirmed{}), Store: n.link, NodeID: n.id, Every: time.Minute, KeepFor: s.keepFor,
+		Tail: tail, Source: backup.NewSource(n.m, s), Store: n.link, NodeID: n.id, Every: time.Minute, KeepFor: s.keepFor,
 		Wall: time.Now, Log: slog.New(slog.DiscardHandler), Members: func() (all []api.MemberStatus) {
 			for _, n := range s.nodes {
 				all = append(all, api.MemberStatus{Member: system.Member{ID: n.id}, Alive: n.alive.Load()})
@@ -125,6 +132,8 @@ func (s *sim) applyTo(m *fsm.Machine, i int) (fsm.Position, *entry.Batch) {
 }
 
 func (s *sim) commit(ps ...entry.Proposal) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
 	s.log = append(s.log, &entry.Batch{Version: feature.Newest, ID: rand.Uint64(), Now: time.Now().UnixMilli(), Proposals: ps})
 	s.applyTo(s.state, len(s.log)-1)
 	for _, n := range s.nodes {
@@ -346,7 +355,7 @@ func TestEntriesArriveBeforeTheSnapshot(t *testing.T) {
 		c := n.Config
 		s.kill(n)
 		n.link, n.m = &link{bucket: newBucket()}, fsm.New()
-		c.Store, c.Source, c.Tail = n.link, backup.NewSource(n.m, confirmed{}), NewTail(n.m)
+		c.Store, c.Source, c.Tail = n.link, backup.NewSource(n.m, s), NewTail(n.m)
 		n.Archiver = Start(c)
 		c.Tail.Skip(1, 0)
 		synctest.Wait()
