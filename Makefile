@@ -82,6 +82,8 @@ compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
 chaos: ## inject faults and check what clients saw; NODES=3 DURATION=4m SEED=n ONLY=flap,swap
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
+soak: build ## run mixed traffic with regular failovers, and check for lost writes and leaks; DURATION=1h EVERY=1m DATA=DIR
+	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) -data "$(DATA)"
 clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill
 	@$(call HARNESS,clients/run) -only "$(ONLY)"
 

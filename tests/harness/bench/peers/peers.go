@@ -172,7 +172,7 @@ func (p *processes) Close() {
 func (p *processes) await(ctx context.Context, limit time.Duration, check func() error) error {
 	var ended error
 	err := proc.Poll(limit, func() error {
-		if ended = errors.Join(ctx.Err(), p.exitError()); ended != nil {
+		if ended = errors.Join(ctx.Err(), p.Exited()); ended != nil {
 			return nil
 		}
 		return check()
@@ -183,8 +183,8 @@ func (p *processes) await(ctx context.Context, limit time.Duration, check func()
 	return nil
 }
 
-// exitError returns an error with the log tail of a process that has exited, if any.
-func (p *processes) exitError() error {
+// Exited returns an error with the log tail of a process that has exited, if any.
+func (p *processes) Exited() error {
 	for _, n := range p.nodes {
 		if !n.Running() {
 			return fmt.Errorf("%s has ended: %s", n.Name, n.LogTail(3))
