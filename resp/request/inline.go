@@ -27,7 +27,7 @@ func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 	r.pos = r.start
 	if len(args) > 0 {
 		raw := multibulk(args)
-		f = Frame{Raw: raw[:len(raw):len(raw)], Argc: len(args)}
+		f = Frame{Raw: raw[:len(raw):len(raw)], Args: r.splitValid(raw)}
 	}
 	return f, true, nil
 }

@@ -86,7 +86,7 @@ func (r *Reader) readLazy() (ok bool, err error) {
 // Release frees the buffer behind the frames of the last Next, unless it also holds unread input.
 // The caller must not use the frames afterwards.
 func (r *Reader) Release() {
-	clear(r.frames) // the frames would keep the buffer reachable
+	r.Recycle()
 	r.shrink()
 	if len(r.buf) == 0 && cap(r.buf) <= busyBufferSize {
 		(*lazyBuffer)(r).Put()

@@ -1,7 +1,7 @@
 // Package request is the framing guard between a socket and redcon's parser, which is not safe on
-// untrusted input. It splits the stream into complete commands, checks every length against Redis's
-// limits, and allocates only for bytes that have arrived. Inline commands are converted to
-// multibulk form. The package does not interpret commands.
+// untrusted input. It splits the stream into commands and their arguments, checks every length
+// against Redis's limits, and allocates only for bytes that have arrived. Inline commands are
+// converted to multibulk form. The package does not interpret commands.
 package request
 
 import (
@@ -70,8 +70,9 @@ type Frame struct {
 	// Raw is the command in multibulk form. Its capacity equals its length. It is valid
 	// until the next call of Next.
 	Raw []byte
-	// Argc is the number of arguments, including the name; at least 1.
-	Argc int
+	// Args holds the name and the arguments, which point into Raw and have no spare capacity. It is
+	// nil if Raw is nil, and valid until the next call of Next or Recycle.
+	Args [][]byte
 	// TooLarge marks a command that was discarded for exceeding Limits.MaxCommand. Raw is nil.
 	TooLarge bool
 	// NoMemory marks a command that was discarded because the Budget was exhausted. Raw is nil.
@@ -85,6 +86,7 @@ type Reader struct {
 	buf         []byte     // received bytes; buf[start:] has not been returned yet
 	start       int        // offset of the current command
 	frames      []Frame
+	arena       *arena       // backs the frames' Args; nil after Recycle
 	filled      bool         // the last read filled the buffer, so it should grow
 	lastUsed    int          // bytes in the buffer when it was last emptied
 	abandoned   bool         // buf must not be overwritten; see Abandon
@@ -118,6 +120,7 @@ func (r *Reader) SetReservation(res *Reservation) { r.reservation = res }
 // Next returns the complete commands that are buffered, reading from the source until there is at
 // least one. It invalidates the frames of earlier calls. An error ends the stream.
 func (r *Reader) Next(lim Limits) ([]Frame, error) {
+	r.Recycle()
 	r.shrink()
 	r.reserve(cap(r.buf))
 	for {
@@ -174,7 +177,7 @@ func (r *Reader) publishSize() {
 
 // Abandon gives up ownership of the memory behind the frames of the last Next, so the caller may
 // retain them indefinitely.
-func (r *Reader) Abandon() { r.abandoned = true }
+func (r *Reader) Abandon() { r.abandoned, r.arena = true, nil }
 
 // parseFrames splits the buffered input into commands. It reports an error only after the preceding
 // commands have been returned.
@@ -182,12 +185,16 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	r.frames = r.frames[:0]
 	size := 0
 	for len(r.frames) < maxPipelineCommands && size < maxPipelineBytes {
-		f, ok, err := r.parseFrame(lim)
-		if err != nil && len(r.frames) == 0 {
-			return nil, err
-		}
-		if err != nil || !ok {
-			break
+		var f Frame
+		if !r.parseWhole(&lim, &f) {
+			next, ok, err := r.parseFrame(lim)
+			if err != nil && len(r.frames) == 0 {
+				return nil, err
+			}
+			if err != nil || !ok {
+				break
+			}
+			f = next
 		}
 		size += len(f.Raw)
 		r.frames = append(r.frames, f)
@@ -195,8 +202,8 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	return r.frames, nil
 }
 
-// parseFrame returns the next command; ok is false if it is incomplete. An error does not advance
-// the position, so the next call returns it again.
+// parseFrame is the incremental parser. It returns the next command; ok is false if it is
+// incomplete. An error does not advance the position, so the next call returns it again.
 func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 	for r.argc == 0 {
 		if r.start == len(r.buf) {
@@ -207,7 +214,7 @@ func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 		} else {
 			ok, err = r.count(lim)
 		}
-		if err != nil || !ok || f.Argc > 0 {
+		if err != nil || !ok || f.Raw != nil {
 			return f, ok, err
 		}
 	}
@@ -221,9 +228,10 @@ func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 			return f, false, err
 		}
 	}
-	f = Frame{Argc: r.argc, TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory}
+	f = Frame{TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory}
 	if !r.skipping {
 		f.Raw = r.buf[r.start:r.pos:r.pos]
+		f.Args = r.splitValid(f.Raw)
 	}
 	r.start = r.pos
 	r.parser = parser{pos: r.pos}

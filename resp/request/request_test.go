@@ -25,13 +25,13 @@ func collect(src io.Reader, lim Limits) (frames []string, err error) {
 		}
 		for _, f := range list {
 			if f.TooLarge {
-				frames = append(frames, fmt.Sprintf("large/%d", f.Argc))
+				frames = append(frames, "large")
 				continue
 			}
 			if cap(f.Raw) != len(f.Raw) {
 				return frames, errors.New("a frame whose capacity runs on")
 			}
-			frames = append(frames, fmt.Sprintf("%q/%d", f.Raw, f.Argc))
+			frames = append(frames, fmt.Sprintf("%q/%d", f.Raw, len(f.Args)))
 		}
 	}
 }
@@ -74,9 +74,9 @@ func TestFrames(t *testing.T) {
 		{"good ones before an error", "PING\r\n*a\r\n", wide, []string{ping}, ErrMultibulkLength},
 		{"cut short", "*2\r\n$3\r\nGET\r\n$5\r\nab", wide, nil, io.EOF},
 		{"too large, and the next", "*2\r\n$3\r\nGET\r\n$50\r\n" + strings.Repeat("x", 50) + "\r\nPING\r\n",
-			Limits{MaxBulk: 100, MaxCommand: 40}, []string{"large/2", ping}, io.EOF},
+			Limits{MaxBulk: 100, MaxCommand: 40}, []string{"large", ping}, io.EOF},
 		{"too large in many arguments", "*9\r\n" + strings.Repeat("$4\r\nabcd\r\n", 9) + "PING\r\n",
-			Limits{MaxBulk: 100, MaxCommand: 40}, []string{"large/9", ping}, io.EOF},
+			Limits{MaxBulk: 100, MaxCommand: 40}, []string{"large", ping}, io.EOF},
 		{"unauthenticated, many arguments", "*11\r\n", Limits{MaxBulk: 100, MaxCommand: 100, Unauthenticated: true}, nil, ErrUnauthMultibulk},
 		{"unauthenticated, many inline", "a b c d e f g h i j k\r\n", Limits{MaxBulk: 100, MaxCommand: 100, Unauthenticated: true}, nil, ErrUnauthMultibulk},
 		{"unauthenticated, long", "*1\r\n$16385\r\n", Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20, Unauthenticated: true}, nil, ErrUnauthBulk},
@@ -246,8 +246,8 @@ func TestQueryLimit(t *testing.T) {
 		err      error
 	}{
 		{"dropped, too long", "PING\r\n*1\r\n$300000\r\n" + strings.Repeat("x", 300_000), []string{`"*1\r\n$4\r\nPING\r\n"/1`}, ErrQuery},
-		{"dropped, not too long", "*1\r\n$150000\r\n" + strings.Repeat("x", 150_000) + "\r\n", []string{"large/1"}, io.EOF},
-		{"two that are not too long", strings.Repeat("*1\r\n$150000\r\n"+strings.Repeat("x", 150_000)+"\r\n", 2), []string{"large/1", "large/1"}, io.EOF},
+		{"dropped, not too long", "*1\r\n$150000\r\n" + strings.Repeat("x", 150_000) + "\r\n", []string{"large"}, io.EOF},
+		{"two that are not too long", strings.Repeat("*1\r\n$150000\r\n"+strings.Repeat("x", 150_000)+"\r\n", 2), []string{"large", "large"}, io.EOF},
 		{"many arguments", "*1000000\r\n" + strings.Repeat("$1\r\na\r\n", 50_000), nil, ErrQuery},
 		{"announced", "PING\r\n*1\r\n$300000\r\n", []string{`"*1\r\n$4\r\nPING\r\n"/1`}, ErrQuery},
 	} {

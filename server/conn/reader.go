@@ -7,13 +7,11 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/tidwall/redcon"
 )
 
 const (
@@ -42,7 +40,6 @@ type Reader struct {
 	socket        *socketReader // nil with TLS
 	guard         *request.Reader
 	reservation   *request.Reservation
-	arena         *arena       // nil between pipelines
 	idleExempt    func() bool  // reports whether the client is exempt from the idle timeout
 	lastActive    atomic.Int64 // Unix milliseconds, by the system clock
 	drainDeadline time.Time    // set once shutdown is noticed
@@ -85,28 +82,6 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 	}
 }
 
-// Parse splits a frame into arguments, which are valid until EndPipeline. Their capacity is
-// clipped, so appending to one argument cannot overwrite the next.
-func (r *Reader) Parse(f request.Frame) ([][]byte, error) {
-	if r.arena == nil {
-		r.arena = arenaPool.Get().(*arena)
-	}
-	all := r.arena.args
-	if cap(all)-len(all) < f.Argc {
-		all = make([][]byte, 0, max(2*cap(all), f.Argc))
-	}
-	used := len(all)
-	ok, args, _, rest, err := redcon.ReadNextCommand(f.Raw, all[used:used:cap(all)])
-	if err != nil {
-		return nil, err
-	}
-	if !ok || len(rest) > 0 || len(args) != f.Argc {
-		return nil, request.ProtocolError("invalid command")
-	}
-	r.arena.args = all[:used+len(args)]
-	return ClipArgs(args), nil
-}
-
 // ClipArgs removes the spare capacity that redcon's parser leaves in args and in each argument.
 func ClipArgs(args [][]byte) [][]byte {
 	for i, a := range args {
@@ -115,33 +90,15 @@ func ClipArgs(args [][]byte) [][]byte {
 	return slices.Clip(args)
 }
 
-// arena backs the argument slices of one pipeline.
-type arena struct{ args [][]byte }
-
-var arenaPool = sync.Pool{New: func() any { return &arena{make([][]byte, 0, 64)} }}
-
-// EndPipeline recycles the argument slices returned by Parse.
-func (r *Reader) EndPipeline() {
-	if r.arena != nil && cap(r.arena.args) <= 4096 {
-		clear(r.arena.args)
-		r.arena.args = r.arena.args[:0]
-		arenaPool.Put(r.arena)
-	}
-	r.arena = nil
-}
+// EndPipeline recycles the argument slices of the frames that Next returned.
+func (r *Reader) EndPipeline() { r.guard.Recycle() }
 
 // ReleaseBuffer is like EndPipeline but also frees the input buffer, ahead of a long wait.
-func (r *Reader) ReleaseBuffer() {
-	r.EndPipeline()
-	r.guard.Release()
-}
+func (r *Reader) ReleaseBuffer() { r.guard.Release() }
 
 // Abandon prevents the current pipeline's memory from being reused. A proposal with an unknown
 // outcome still refers to that memory and may be applied much later.
-func (r *Reader) Abandon() {
-	r.guard.Abandon()
-	r.arena = nil
-}
+func (r *Reader) Abandon() { r.guard.Abandon() }
 
 // BufferSize returns the used and free bytes of the input buffer. It is safe for concurrent use.
 func (r *Reader) BufferSize() (used, free int) { return r.guard.Held() }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/tidwall/redcon"
 )
 
 // This file detects disconnects while a command is blocked.
@@ -130,8 +129,8 @@ func (w *watcher) readReplica() {
 			return
 		}
 		for _, f := range frames {
-			if complete, args, _, _, err := redcon.ReadNextCommand(f.Raw, nil); complete && err == nil {
-				w.onInput(args)
+			if f.Args != nil {
+				w.onInput(f.Args)
 			}
 		}
 	}

@@ -204,11 +204,11 @@ func (m *messaging) batchFollowing(args [][]byte, shard bool) {
 	s, p := m.s, &m.published
 	decl, a := s.Catalog.Find(args), s.Account()
 	for _, f := range s.frames[s.index+1:] {
-		if f.TooLarge || f.NoMemory || f.Argc != 3 || len(p.messages) == maxPublishBatch {
+		next := f.Args
+		if len(next) != 3 || len(p.messages) == maxPublishBatch {
 			return
 		}
-		next, err := s.in.Parse(f)
-		if err != nil || !bytes.Equal(next[0], args[0]) || !a.All() && a.Check(decl, next).Reason != acl.Allowed {
+		if !bytes.Equal(next[0], args[0]) || !a.All() && a.Check(decl, next).Reason != acl.Allowed {
 			return
 		}
 		p.messages = append(p.messages, m.NewMessage(next, shard))

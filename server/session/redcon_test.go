@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/server/conn"
 	"github.com/tidwall/redcon"
 )
 
@@ -97,13 +96,10 @@ func BenchmarkRedcon(b *testing.B) {
 	})
 	b.Run("detached", func(b *testing.B) {
 		b.ReportAllocs()
-		var r conn.Reader
-		frame := request.Frame{Raw: input[:len(input)/depth], Argc: 2}
-		for n := 0; n < b.N; n += depth {
-			for range depth {
-				_, _ = r.Parse(frame)
-			}
-			r.EndPipeline()
+		r := request.NewReader(input)
+		for n := 0; n < b.N; {
+			frames, _ := r.Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
+			n += len(frames)
 		}
 	})
 }

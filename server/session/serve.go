@@ -114,7 +114,6 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 	for i := range s.frames {
 		s.index = i
 		var args [][]byte
-		var err error
 		switch f := &s.frames[i]; {
 		case f.TooLarge:
 			s.markDirty()
@@ -128,10 +127,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 		case parsed != nil:
 			args = conn.ClipArgs(parsed[i].Args)
 		default:
-			if args, err = s.in.Parse(*f); err != nil {
-				s.protocolError(err)
-				return
-			}
+			args = f.Args
 		}
 		if s.Port().Mode == Sentinel && !isSentinelCommand(args[0]) {
 			s.args = args

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +16,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/latency"
@@ -129,12 +130,11 @@ func TestWireError(t *testing.T) {
 	}
 }
 
-// redcon accepts everything that the guard lets through.
+// redcon accepts everything that the guard lets through, and splits it the same way.
 func FuzzGuardAgreesWithRedcon(f *testing.F) {
 	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "SET a 'b'\r\nGET \"\\x00\"\r\n", "*2\r\n$0\r\n\r\n$1\r\n\n\r\n", "$3\r\nabc\r\n"} {
 		f.Add([]byte(seed))
 	}
-	s := &conn.Reader{}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		r := request.NewReader(strings.NewReader(string(in)))
 		for {
@@ -143,11 +143,8 @@ func FuzzGuardAgreesWithRedcon(f *testing.F) {
 				return
 			}
 			for _, frame := range frames {
-				if _, err := s.Parse(frame); err != nil {
-					t.Fatalf("%q: %v", frame.Raw, err)
-				}
-				if c, err := redcon.Parse(frame.Raw); err != nil || len(c.Args) != frame.Argc {
-					t.Fatalf("%q: %d arguments, %v, want %d", frame.Raw, len(c.Args), err, frame.Argc)
+				if c, err := redcon.Parse(frame.Raw); err != nil || !slices.EqualFunc(c.Args, frame.Args, bytes.Equal) {
+					t.Fatalf("%q: redcon got %q, %v; the guard got %q", frame.Raw, c.Args, err, frame.Args)
 				}
 			}
 		}

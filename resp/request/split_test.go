@@ -1,0 +1,59 @@
+package request
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// readArgs returns the arguments of every command in src, and the error that ends it.
+func readArgs(src io.Reader, lim Limits) string {
+	var got strings.Builder
+	for r := NewReader(src); ; {
+		frames, err := r.Next(lim)
+		if err != nil {
+			return got.String() + err.Error()
+		}
+		for _, f := range frames {
+			fmt.Fprintf(&got, "%q %v\n", f.Args, f.TooLarge)
+		}
+	}
+}
+
+// Input that arrives at once takes the single-pass parser, and input that arrives byte by byte takes
+// the incremental one.
+func TestBothParsersAgree(t *testing.T) {
+	const valid = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\nvalue\r\n$1\r\nx\r\n*2\r\n$3\r\nGET\r\n$10\r\n0123456789\r\n"
+	const alphabet = "*$0129-+ \r\n"
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 5000 {
+		in := []byte(valid)
+		for range rng.IntN(3) {
+			in[rng.IntN(len(in))] = alphabet[rng.IntN(len(alphabet))]
+		}
+		lim := Limits{MaxBulk: 9 + rng.Int64N(9), MaxCommand: 28 + rng.Int64N(20), MaxQuery: rng.Int64N(2) * (28 + rng.Int64N(20))}
+		whole, single := readArgs(bytes.NewReader(in), lim), readArgs(iotest.OneByteReader(bytes.NewReader(in)), lim)
+		if whole != single {
+			t.Fatalf("%q with %+v:\nat once: %s\nbyte by byte: %s", in, lim, whole, single)
+		}
+	}
+}
+
+// Appending to one argument or command must not overwrite the next.
+func TestArgumentsAreClipped(t *testing.T) {
+	frames, err := NewReader(strings.NewReader("*2\r\n$1\r\na\r\n$1\r\nb\r\nc d\r\n")).Next(wide)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range frames {
+		_ = append(f.Args[0], "overwritten"...)
+		_ = append(f.Args, []byte("overwritten"))
+	}
+	if got, want := fmt.Sprintf("%s %s", frames[0].Args, frames[1].Args), "[a b] [c d]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
