@@ -105,8 +105,8 @@ func (w *deleteWorker) sleep(d time.Duration) bool {
 	}
 }
 
-// remove truncates a file in steps and then unlinks it. When sleep returns false, it unlinks the
-// remainder immediately.
+// remove truncates a file in steps and then unlinks it. Once sleep returns false, it takes steps of
+// at least deleteStep; even without sleeps, those let other writers use the journal in between.
 func (d *deleter) remove(path string, sleep func(time.Duration) bool) error {
 	truncErr := ignoreNotExist(d.truncate(path, sleep))
 	if err := ignoreNotExist(d.disk.remove(path)); err != nil {
@@ -121,15 +121,15 @@ func (d *deleter) truncate(path string, sleep func(time.Duration) bool) error {
 		return err
 	}
 	size, err := f.Size()
-	for err == nil && size > d.step {
-		size -= d.step
+	for step := d.step; err == nil && size > step; {
+		size -= step
 		start := time.Now()
 		maxprocs.WillBlock()
 		if err = f.Truncate(size); err != nil {
 			break
 		}
 		if !sleep(min(maxDeleteSleep, max(minDeleteSleep, deleteSleepFactor*time.Since(start)))) {
-			break
+			step = max(step, deleteStep)
 		}
 	}
 	return errors.Join(err, f.Close())

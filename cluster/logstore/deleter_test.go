@@ -205,7 +205,7 @@ func TestOpenSnapshotIsNotTruncated(t *testing.T) {
 	for i := range uint64(3) {
 		writeSnapshot(t, s, 2+i, content)
 	}
-	s.Close()
+	s.deleter.flush()
 	var got int
 	buf := make([]byte, 1<<16)
 	for {
@@ -225,6 +225,7 @@ func TestOpenSnapshotIsNotTruncated(t *testing.T) {
 	if len(s.readers) > 0 {
 		t.Errorf("still read: %v", s.readers)
 	}
+	s.Close()
 	if names, err := os.ReadDir(s.dir); err != nil || len(names) != 1 {
 		t.Errorf("there are %v, %v; only the newest should be", names, err)
 	}

@@ -10,7 +10,15 @@ import (
 	"os"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
+
+// Rewinder is implemented by the readers that Snapshots.Open returns.
+type Rewinder interface {
+	// Rewind makes the next Read start at the beginning of the content.
+	Rewind() error
+}
 
 // snapshotReader streams a snapshot's content, verifying each block before returning any of it.
 type snapshotReader struct {
@@ -19,6 +27,7 @@ type snapshotReader struct {
 	head snapshotHeader
 
 	headerSum uint32
+	start     int64  // file offset of the first block
 	nextBlock uint64 // sequence number of the next block
 	total     uint64 // content size, from the verified trailer
 	remaining uint64 // content bytes not yet loaded
@@ -51,6 +60,7 @@ func (r *snapshotReader) readFrame() error {
 	if err != nil {
 		return err
 	}
+	r.start = int64(headSize)
 	var end [trailerSize]byte
 	if _, err := r.file.ReadAt(end[:], info.Size()-trailerSize); err != nil {
 		return err
@@ -117,6 +127,13 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// Rewind implements Rewinder.
+func (r *snapshotReader) Rewind() error {
+	r.nextBlock, r.remaining, r.ready = 0, r.total, nil
+	_, r.err = r.file.Seek(r.start, io.SeekStart)
+	return r.err
+}
+
 // load reads and verifies the next block.
 func (r *snapshotReader) load() error {
 	if r.remaining == 0 {
@@ -127,6 +144,7 @@ func (r *snapshotReader) load() error {
 		r.block = make([]byte, blockPrefix+size)
 	}
 	block := r.block[:blockPrefix+size]
+	maxprocs.WillBlock()
 	if _, err := io.ReadFull(r.file, block); err != nil {
 		return snapshotDamaged(r.path, err)
 	}

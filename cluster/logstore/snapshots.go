@@ -38,12 +38,14 @@ type Snapshots struct {
 	votes *VoteStore // records the newest snapshot's index; may be nil; guarded by mu
 	// readers counts the open readers by snapshot ID. Guarded by mu.
 	readers map[string]int
+	// reaped lists the IDs of renamed snapshots that their last reader must delete. Guarded by mu.
+	reaped []string
 }
 
 // OpenSnapshots opens the store in dir, creating dir with mode 0700 if necessary and removing
 // unfinished snapshots. It fails if the newest snapshot's header or trailer is corrupt. The store
-// keeps retain snapshots, at least 1; only the newest is used, the rest are for operators. logger
-// may be nil.
+// keeps retain snapshots, at least 1; only the newest is used, the rest are for offline recovery.
+// logger may be nil.
 func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, error) {
 	if retain < 1 {
 		return nil, fmt.Errorf("%s: invalid snapshot retention count %d: must be at least 1", dir, retain)
@@ -159,17 +161,34 @@ func (s *Snapshots) removeLeftovers() error {
 	if err != nil {
 		return err
 	}
+	var paths []string
 	for _, e := range entries {
 		name, ours := strings.CutSuffix(e.Name(), snapshotSuffix+tmpSuffix)
 		if _, err := parseID(name); !ours || err != nil {
 			continue
 		}
 		s.logger.Info("removing an unfinished snapshot", "file", e.Name())
-		if err := os.Remove(filepath.Join(s.dir, e.Name())); err != nil {
+		paths = append(paths, filepath.Join(s.dir, e.Name()))
+	}
+	if err := atomicfile.SyncDir(s.dir); err != nil { // the deleter needs durable names
+		return err
+	}
+	for _, path := range paths {
+		if err := s.removeTemporary(path); err != nil {
 			return err
 		}
 	}
-	return atomicfile.SyncDir(s.dir)
+	return nil
+}
+
+// removeTemporary removes a file that has a temporary name: in the background if it is large, and
+// otherwise immediately.
+func (s *Snapshots) removeTemporary(path string) error {
+	if info, err := os.Stat(path); err == nil && info.Size() > 2*deleteStep {
+		s.deleter.enqueue(path)
+		return nil
+	}
+	return s.disk.remove(path)
 }
 
 // Create starts a snapshot. It becomes visible when the sink is closed successfully.
@@ -249,17 +268,22 @@ type pinnedReader struct {
 	unpin func()
 }
 
-// Close unpins and closes the file.
+// Close closes and unpins the file.
 func (l *pinnedReader) Close() error {
-	l.once.Do(l.unpin)
+	defer l.once.Do(l.unpin)
 	return l.snapshotReader.Close()
 }
 
 func (s *Snapshots) unpin(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readers[id]--; s.readers[id] == 0 {
-		delete(s.readers, id)
+	if s.readers[id]--; s.readers[id] > 0 {
+		return
+	}
+	delete(s.readers, id)
+	if i := slices.Index(s.reaped, id); i >= 0 {
+		s.reaped = slices.Delete(s.reaped, i, i+1)
+		s.deleter.enqueue(s.path(id) + tmpSuffix)
 	}
 }
 
@@ -280,31 +304,48 @@ func (s *Snapshots) Bytes() (total int64, err error) {
 	return total, err
 }
 
-// reap deletes all but the newest retain snapshots. Errors are only logged, because the new
-// snapshot is already durable. The caller holds mu.
-func (s *Snapshots) reap() {
+// Prune deletes the snapshots below the given index, except the newest.
+func (s *Snapshots) Prune(below uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reap(below)
+}
+
+// reap deletes the snapshots beyond the retention count or below the given index, but never the
+// newest. Errors are only logged, because the newest snapshot is durable. The caller holds mu.
+func (s *Snapshots) reap(below uint64) {
 	ids, err := s.ids()
 	if err != nil {
 		s.logger.Warn("cannot list snapshots", "error", err)
 		return
 	}
-	var paths []string
-	for _, id := range ids[min(s.retain, len(ids)):] {
+	keep := min(s.retain, len(ids))
+	for keep > 1 && ids[keep-1].index < below {
+		keep--
+	}
+	if keep == len(ids) {
+		return
+	}
+	var renamed []string
+	for _, id := range ids[keep:] {
 		path := s.path(id.String())
-		if s.readers[id.String()] > 0 {
-			err = s.disk.remove(path) // unlinking keeps the content intact for open readers
-		} else if err = s.disk.rename(path, path+tmpSuffix); err == nil {
-			paths = append(paths, path+tmpSuffix)
-		}
-		if err != nil {
+		if err := s.disk.rename(path, path+tmpSuffix); err != nil {
 			s.logger.Warn("cannot remove an old snapshot", "error", err)
+			continue
 		}
+		renamed = append(renamed, id.String())
 	}
 	if err := s.disk.syncDir(s.dir); err != nil { // the next startup removes the renamed files
 		s.logger.Warn("cannot remove an old snapshot", "error", err)
 		return
 	}
-	s.deleter.enqueue(paths...)
+	for _, id := range renamed {
+		if s.readers[id] > 0 {
+			s.reaped = append(s.reaped, id)
+		} else {
+			s.deleter.enqueue(s.path(id) + tmpSuffix)
+		}
+	}
 }
 
 // ids lists the snapshots, newest first.

@@ -174,10 +174,52 @@ func TestAReaderOutlivesRetention(t *testing.T) {
 	want := noise(3 * blockSize)
 	_, r, err := s.Open(writeSnapshot(t, s, 1, want))
 	check(t, err)
-	defer r.Close()
 	writeSnapshot(t, s, 2, nil)
-	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("read %d bytes, %v, want %d", len(got), err, len(want))
+	s.deleter.flush()
+	for range 2 {
+		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("read %d bytes, %v, want %d", len(got), err, len(want))
+		}
+		check(t, r.(Rewinder).Rewind())
+	}
+	if left := names(t, s.dir); len(left) != 2 {
+		t.Errorf("files: %v; closing an unlinked file would free all of its blocks at once", left)
+	}
+	check(t, r.Close())
+	s.deleter.flush()
+	if left := names(t, s.dir); len(left) != 1 {
+		t.Errorf("files after Close: %v, want one", left)
+	}
+}
+
+// Unlinking a large file would block the log's fsyncs.
+func TestLargeUnfinishedSnapshotIsTruncatedInSteps(t *testing.T) {
+	s := openSnapshots(t, t.TempDir(), 1)
+	k := create(t, s, 5, 1)
+	_, err := k.Write(make([]byte, 3*deleteStep))
+	check(t, err)
+	file, err := os.Open(filepath.Join(s.dir, names(t, s.dir)[0]))
+	check(t, err)
+	defer file.Close()
+	check(t, k.Cancel())
+	s.deleter.flush()
+	info, err := file.Stat()
+	check(t, err)
+	if left := names(t, s.dir); left != nil || info.Size() > deleteStep {
+		t.Errorf("left: %v, unlinked at %d bytes; want none, at most %d", left, info.Size(), deleteStep)
+	}
+}
+
+func TestPrune(t *testing.T) {
+	s := openSnapshots(t, t.TempDir(), 2)
+	writeSnapshot(t, s, 10, nil)
+	writeSnapshot(t, s, 20, nil)
+	for _, step := range []struct{ below, want int }{{10, 2}, {11, 1}, {99, 1}} {
+		s.Prune(uint64(step.below))
+		s.deleter.flush()
+		if got := names(t, s.dir); len(got) != step.want || newest(t, s).Index != 20 {
+			t.Errorf("below %d: kept %v, want %d with the newest", step.below, got, step.want)
+		}
 	}
 }
 

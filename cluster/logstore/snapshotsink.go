@@ -136,7 +136,7 @@ func (k *sink) Close() error {
 	if k.err = k.store.recordNewest(parseValidID(k.id).index); k.err != nil {
 		return k.err // safe, because hashicorp/raft does not compact the log after an error
 	}
-	k.store.reap()
+	k.store.reap(0)
 	return nil
 }
 
@@ -169,8 +169,11 @@ func (k *sink) Cancel() error {
 }
 
 func (k *sink) discard() error {
-	k.file.Close() // may already be closed
-	return k.store.disk.remove(k.tmp)
+	k.file.Close()    // may already be closed
+	if k.err != nil { // the disk may be full
+		return k.store.disk.remove(k.tmp)
+	}
+	return k.store.removeTemporary(k.tmp)
 }
 
 func blockSum(seed uint32, number uint64, content []byte) uint32 {
