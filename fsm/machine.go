@@ -38,6 +38,9 @@ type Machine struct {
 	prefetch  prefetcher    // empty between entries
 	recorder  resp.Writer   // records replies for deduplication
 
+	openSnapshots int    // snapshots not yet released
+	revocations   uint64 // calls to RevokeSnapshots
+
 	expired, evicted uint64
 	evictedBytes     int64 // see BytesBeforeEviction
 }

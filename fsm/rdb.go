@@ -147,7 +147,7 @@ func (r *RDB) SinglePass() { r.s.SinglePass() }
 func (r *RDB) WriteTo(w io.Writer) (int64, error) {
 	state := &r.s.state
 	wall := state.Now + state.Keys.WallOffset()
-	f := rdb.NewFile(w, r.options.For, r.TimedHashes() > 0)
+	f := rdb.NewFile(revocableWriter{r.s, w}, r.options.For, r.TimedHashes() > 0)
 	f.Aux("ctime", strconv.FormatInt(wall/1000, 10))
 	f.Aux("raftkv-cluster-id", state.System.ClusterID())
 	f.Aux("raftkv-index", strconv.FormatUint(state.Index, 10))

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
@@ -24,7 +25,13 @@ const DigestForm = 2
 type Snapshot struct {
 	m     *Machine
 	state snapshot.Frozen
+
+	revocations uint64 // m.revocations when the snapshot was taken
+	released    bool   // guarded by m.mu
 }
+
+// ErrRevoked is returned when writing a snapshot after RevokeSnapshots.
+var ErrRevoked = errors.New("this node is replacing its state with the leader's")
 
 // Snapshot returns an immutable snapshot of the current state, in time independent of the number of
 // keys.
@@ -36,7 +43,8 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.status.load()
-	return &Snapshot{m, snapshot.Frozen{
+	m.openSnapshots++
+	return &Snapshot{m: m, revocations: m.revocations, state: snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
@@ -60,6 +68,10 @@ func (s *Snapshot) Release() {
 	defer s.m.mu.Unlock()
 	s.state.Keys.Release()
 	s.state.Dedup.Release()
+	if !s.released {
+		s.released = true
+		s.m.openSnapshots--
+	}
 }
 
 // Position returns the log position of the snapshot.
@@ -68,12 +80,40 @@ func (s *Snapshot) Position() Position {
 }
 
 // WriteTo serializes the snapshot. Every replica writes the same bytes.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return snapshot.Write(w, &s.state) }
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+	return snapshot.Write(revocableWriter{s, w}, &s.state)
+}
+
+// revocableWriter fails once the snapshot is revoked.
+type revocableWriter struct {
+	s *Snapshot
+	w io.Writer
+}
+
+func (r revocableWriter) Write(b []byte) (int, error) {
+	m := r.s.m
+	m.mu.RLock()
+	revoked := m.revocations != r.s.revocations
+	m.mu.RUnlock()
+	if revoked {
+		return 0, ErrRevoked
+	}
+	return r.w.Write(b)
+}
+
+// RevokeSnapshots makes every open snapshot of m fail with ErrRevoked when it is written, so that
+// its owner releases it. It returns the number of snapshots that are still open.
+func RevokeSnapshots(m *Machine) (open int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.revocations++
+	return m.openSnapshots
+}
 
 // Digest returns the SHA-256 of the serialized snapshot, which covers all replicated state.
 func (s *Snapshot) Digest() [32]byte {
 	h := sha256.New()
-	if _, err := s.WriteTo(h); err != nil {
+	if _, err := snapshot.Write(h, &s.state); err != nil {
 		panic("fsm: digest: " + err.Error()) // hashing cannot fail, so the state is corrupt
 	}
 	return [32]byte(h.Sum(nil))
@@ -106,6 +146,38 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.scripts.cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
 	m.changes.reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
+	return nil
+}
+
+// ValidateSnapshot runs Restore's checks on the snapshot in r without building the state, and
+// returns the snapshot's position.
+func ValidateSnapshot(r io.Reader) (Position, error) {
+	loaded, err := snapshot.Validate(r)
+	if err != nil {
+		return Position{}, err
+	}
+	_, err = loadScripts(loaded)
+	return Position{Index: loaded.Index, Term: loaded.Term}, err
+}
+
+// Reload is like Replace, but drops m's data before it calls load for the new state, so that only
+// one state is in memory. An open snapshot keeps the old data alive; see RevokeSnapshots.
+//
+// Meanwhile m acts as it does during a long Apply: methods that need the data wait, and the others
+// report the old position, users and settings. If load fails, m stays locked forever, because it
+// has no state to serve, and the process must exit.
+func Reload(m *Machine, load func() (*Machine, error)) error {
+	m.mu.Lock()
+	empty := keyspace.New([16]byte{})
+	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
+	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
+	m.cache.clear()
+	fresh, err := load()
+	if err != nil {
+		return err
+	}
+	m.replaceLocked(fresh)
+	m.mu.Unlock()
 	return nil
 }
 
