@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -104,7 +105,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	} else if writers != nil {
 		a.outbox.Forwarded.Complete(b, cut, writers, a.replyError())
 	}
-	a.snapshotter.AddBytes(len(l.Data), ended.Sub(began))
+	a.snapshotter.AddBytes(l.Index, len(l.Data), ended.Sub(began))
 	a.state.Applied.Index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()
@@ -213,10 +214,14 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 // snapshot sent by a leader.
 func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	in := &countingReader{Reader: rc}
-	if err := a.machine.Restore(in); err != nil {
+	if a.state.Applied.Broken.Load() {
+		return errBroken
+	}
+	size, err := a.load(rc)
+	if err != nil {
 		a.restoreErr = withUpgradeHint(err)
-		if fsm.IsNewerVersion(err) { // the leader would resend it forever
+		// The leader would resend a newer snapshot forever, and a broken node has no state to keep.
+		if fsm.IsNewerVersion(err) || a.state.Applied.Broken.Load() {
 			a.tasks.Fail(a.restoreErr)
 		}
 		return err
@@ -228,7 +233,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if c := a.machine.Clocks(); a.tap != nil {
 		a.tap.Skip(at, c.Now+c.WallOffset)
 	}
-	a.snapshotter.Restored(in.bytes)
+	a.snapshotter.Restored(size)
 	a.outbox.Forwarded.Abandon()
 	a.state.Applied.Restored.Store(at) // set before Index, or the proposer would mistake an entry covered by the snapshot for a lost one
 	a.state.Applied.Index.Store(at)
@@ -237,6 +242,27 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.state.Changed.Broadcast()
 	a.state.Applied.Broadcast()
 	return nil
+}
+
+// load replaces the state with the snapshot in r and returns the snapshot's size. If there is an
+// old state, load validates the file, frees the old state and reads the file again.
+func (a *applier) load(r io.Reader) (size int64, err error) {
+	if wrapper, ok := r.(raft.ReadCloserWrapper); ok {
+		r = wrapper.WrappedReadCloser()
+	}
+	in := &countingReader{Reader: r}
+	file, ok := r.(logstore.Rewinder)
+	if !ok || a.machine.Applied().Index == 0 {
+		err = a.machine.Restore(in)
+		return in.bytes, err
+	}
+	if _, err = fsm.ValidateSnapshot(in); err == nil {
+		err = file.Rewind()
+	}
+	if err == nil {
+		err = a.state.Reload(a.tasks.Ctx, func(m *fsm.Machine) error { return m.Restore(r) })
+	}
+	return in.bytes, err
 }
 
 type countingReader struct {

@@ -520,7 +520,13 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 	take := func(change func(*rebuild.Offer)) (*fsm.Machine, error) {
 		rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer}
 		change(&rb.From)
-		return n2.rebuilder.Load(rb)
+		file, err := n2.rebuilder.Download(rb)
+		if err != nil {
+			return nil, err
+		}
+		defer n2.rebuilder.Spools.Remove(file)
+		m := fsm.New()
+		return m, m.Restore(file)
 	}
 	n2.rebuilder.ChunkSize = 1000
 	for name, change := range map[string]func(*rebuild.Offer){

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 
 	"github.com/hashicorp/raft"
 
@@ -97,7 +98,7 @@ func (l *launcher) start() error {
 	machine := l.applier
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled}, wakingLog{store, l.trans}, stable, snaps, trans)
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{pacedLog{store, l.state, l.tasks.Ctx}, l.trans}, stable, snaps, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}
@@ -105,7 +106,7 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.SetRaftRunning(true)
-	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
+	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
@@ -145,7 +146,8 @@ func (l *launcher) requestFilter(reconciled *logstore.ReconciledLog) transport.F
 // restorer wraps the applier to notify the log store of each restored snapshot.
 type restorer struct {
 	*applier
-	logs *logstore.ReconciledLog
+	logs  *logstore.ReconciledLog
+	snaps *logstore.Snapshots
 }
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
@@ -156,6 +158,9 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 	if err := r.logs.SnapshotInstalled(); err != nil {
 		r.tasks.Fail(fmt.Errorf("cannot read the newest snapshot: %w", err))
 		return err
+	}
+	if r.machine.Applied().Index > r.startupSnapshotIndex {
+		r.snaps.Prune(math.MaxUint64) // the log does not lead from an older snapshot to the leader's
 	}
 	return nil
 }

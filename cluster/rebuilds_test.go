@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -107,41 +109,38 @@ func testReplay(t *testing.T) {
 	offer := n1.prepareCopy(t)
 	n1.fill(t, 1000, "v")
 	settle(t, nodes...)
-	begin := func() *repair.RebuildJob {
-		rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer, Ended: make(chan error, 1)}
-		fresh, err := n2.rebuilder.Load(rb)
-		if err != nil {
-			t.Fatal(err)
-		}
-		rb.Fresh.Store(fresh)
-		return rb
+	rb := &repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer}
+	replay := func(to fsm.Position) (*fsm.Machine, error) {
+		file, err := n2.rebuilder.Download(rb)
+		must(t, err)
+		defer n2.rebuilder.Spools.Remove(file)
+		m := fsm.New()
+		return m, n2.rebuilder.Replay(m, file, to)
 	}
 	to := n2.machine.Applied()
 
-	rb := begin()
-	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), to); err != nil || rb.Fresh.Load().Digest() != n2.machine.Digest() {
+	must(t, n2.rebuilder.CheckReplay(rb, to.Index))
+	if m, err := replay(to); err != nil || m.Digest() != n2.machine.Digest() {
 		t.Errorf("replay: %v", err)
 	}
-	rb = begin()
-	another := to
-	another.Term++
-	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), another); err == nil {
+	if _, err := replay(fsm.Position{Index: to.Index, Term: to.Term + 1}); err == nil {
 		t.Error("the log leads to a place where this node has never been")
 	}
-	rb = begin()
 	was := n2.state.Applied.Restored.Swap(offer.Index)
-	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), to); err == nil {
+	if n2.rebuilder.CheckReplay(rb, to.Index) == nil {
 		t.Error("entries that a snapshot may have skipped are replayed")
 	}
 	n2.state.Applied.Restored.Store(was)
-	if err := n2.Snapshot(background(t)); err != nil {
-		t.Fatal(err)
-	}
-	n1.write(t, "SET k w")
-	settle(t, nodes...)
-	rb = begin()
-	if err := n2.rebuilder.Replay(rb, rb.Fresh.Load(), n2.machine.Applied()); !errors.Is(err, raft.ErrLogNotFound) {
+	must(t, n2.Snapshot(background(t)))
+	if err := n2.rebuilder.CheckReplay(rb, to.Index); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("replay of what the log does not hold any more: %v", err)
+	}
+	rb.From.Index++
+	if _, err := n2.rebuilder.Download(rb); err == nil {
+		t.Error("a copy at the wrong index was accepted")
+	}
+	if left, _ := filepath.Glob(filepath.Join(n2.dir, rebuild.Pattern)); len(left) > 0 {
+		t.Errorf("downloads were not removed: %v", left)
 	}
 }
 

@@ -150,7 +150,7 @@ func testRebuildSnapshotIsNotThrottled(t *testing.T) {
 	if got := s.Urgency(); got != 0 {
 		t.Errorf("urgency %v, want 0", got)
 	}
-	tn.rebuilder.Job.Store(&repair.RebuildJob{Installed: true})
+	tn.rebuilder.Job.Store(&repair.RebuildJob{Installed: 1})
 	defer tn.rebuilder.Job.Store(nil)
 	if got := s.Urgency(); got != 1 {
 		t.Errorf("while it is rebuilt: urgency %v, want 1", got)

@@ -13,8 +13,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
-// Loading reports whether Start has yet to restore the node's state.
-func (n *Node) Loading() bool { return n.state.Loading.Load() }
+// Loading reports whether the node lacks its data: Start has yet to restore it, or it is being
+// replaced with the leader's.
+func (n *Node) Loading() bool { return n.state.Loading.Load() || n.state.Reloading.Load() }
 
 // LeaderACLRevision returns the ACL revision from a recent leader hint.
 func (n *Node) LeaderACLRevision() (revision uint64, ok bool) { return n.hints.UsersRevision() }

@@ -206,7 +206,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.snapshotter = &snapshot.Snapshotter{
 		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers, Stats: n.stats,
-		Rebuilding: func() bool { return n.rebuilder.Running() },
+		Liveness: &n.peers.Liveness, Rebuilding: func() bool { return n.rebuilder.Running() },
 	}
 	n.snapshotter.Init()
 	n.auditor = &repair.Auditor{

@@ -138,7 +138,7 @@ func (r *infoReport) dataStats() *dataStats {
 	if r.data == nil {
 		m, cluster := r.Machine, r.srv.inspector
 		data, _ := stats.ReadUnlessStuck(
-			func() bool { return cluster.SlowEntry().Index != 0 },
+			func() bool { return cluster.SlowEntry().Index != 0 || r.Loading() },
 			func() dataStats { return dataStats{m.Stats(), m.Scripts(), true} })
 		r.data = &data
 	}

@@ -12,8 +12,8 @@ import (
 
 // A Loader is a node that serves clients while it restores its state. *cluster.Node implements it.
 type Loader interface {
-	// Loading reports whether the state is still being restored. During that time the Replicator
-	// reports the leader found by PollLeaderHints.
+	// Loading reports whether the state is being restored: at startup, when the Replicator reports
+	// the leader found by PollLeaderHints, or from a leader's snapshot.
 	Loading() bool
 	// PollLeaderHints polls the other nodes for the current leader until ctx is canceled.
 	PollLeaderHints(ctx context.Context)
@@ -98,7 +98,7 @@ func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
 			return decl.Name != "MULTI" // if MULTI failed, the commands after it would run individually
 		}
 	}
-	if !refused && (caughtUp || !s.Loading()) {
+	if !refused && !s.Loading() {
 		return false
 	}
 	if slices.Contains(statelessCommands, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {

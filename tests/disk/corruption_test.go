@@ -125,6 +125,10 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 	keys := proc.Fill(t, leader.Client(), "a", 200)
 	awaitKeys(t, victim, keys)
 	victim.MustDo("RAFT.SNAPSHOT")
+	older, err := filepath.Glob(victim.Dir + "/snapshots/*.snap")
+	proc.Must(t, err)
+	olderData, err := os.ReadFile(older[0])
+	proc.Must(t, err)
 	keys = append(keys, proc.Fill(t, leader.Client(), "b", 200)...)
 	awaitKeys(t, victim, keys)
 	victim.MustDo("RAFT.SNAPSHOT")
@@ -134,6 +138,7 @@ func corruptAll(t *testing.T, size int, rnd *rand.Rand) {
 	awaitKeys(t, victim, keys)
 	victim.Kill()
 	good := victim.Dir
+	proc.Must(t, os.WriteFile(older[0], olderData, 0o600)) // as after a crash before its deletion
 	kinds := damages(rnd)
 	if snaps, err := filepath.Glob(good + "/snapshots/*.snap"); err != nil || len(snaps) != 2 {
 		t.Fatalf("%d snapshots, %v; want 2", len(snaps), err)

@@ -1,5 +1,6 @@
 // Package rebuild spools a copy of a node's state to a file in its data directory, so that another
-// node can fetch it in parts. It does not know how the parts are sent or who may request them.
+// node can fetch it in parts into a file of its own. It does not know how the parts are sent or who
+// may request them.
 package rebuild
 
 import (
@@ -121,8 +122,7 @@ func (sp *Spools) Capture(nonce string, state func() *fsm.Snapshot) {
 
 // fill writes state to the spool's file.
 func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
-	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
-	file, err := sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := sp.create()
 	sum := sha256.New()
 	var size int64
 	if err == nil {
@@ -144,8 +144,56 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	}
 }
 
+// create creates an empty spool file.
+func (sp *Spools) create() (*os.File, error) {
+	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
+	return sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
+// Download saves another node's copy, validates it, and returns the file positioned at its start.
+// The caller must pass the file to Remove.
+func (sp *Spools) Download(o Offer, r io.Reader) (_ *os.File, err error) {
+	if err := sp.CheckSpace(o.Size); err != nil {
+		return nil, err
+	}
+	file, err := sp.create()
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			sp.Remove(file)
+		}
+	}()
+	b := bufio.NewWriterSize(spoolWriter{sp, file}, MaxPart)
+	if _, err := io.Copy(b, r); err != nil {
+		return nil, err
+	}
+	if err := b.Flush(); err != nil {
+		return nil, err
+	}
+	at, err := fsm.ValidateSnapshot(io.NewSectionReader(file, 0, o.Size))
+	if err != nil {
+		return nil, err
+	}
+	if at.Index != o.Index {
+		return nil, fmt.Errorf("the leader's state should be at index %d, but is at %d", o.Index, at.Index)
+	}
+	_, err = file.Seek(0, io.SeekStart)
+	return file, err
+}
+
+// Remove closes and deletes a spool file.
+func (sp *Spools) Remove(file *os.File) {
+	file.Close()
+	if err := sp.cfg.Dir.Root().Remove(filepath.Base(file.Name())); err != nil {
+		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", file.Name(), "error", err)
+	}
+}
+
 // spoolWriter writes to a spool file. It checks free space before every write, because the disk has
-// other writers, and fails once the node stops.
+// other writers, and fails once the node stops. It syncs every write, because a backlog of dirty
+// pages would delay the log's fsyncs.
 type spoolWriter struct {
 	sp   *Spools
 	file *os.File
@@ -158,7 +206,11 @@ func (f spoolWriter) Write(b []byte) (int, error) {
 	if err := f.sp.CheckSpace(int64(len(b))); err != nil {
 		return 0, err
 	}
-	return f.file.Write(b)
+	n, err := f.file.Write(b)
+	if err == nil {
+		err = f.file.Sync()
+	}
+	return n, err
 }
 
 // Reached reports whether the spool's log entry has been applied.
@@ -226,14 +278,10 @@ func (sp *Spools) discard(s *Spool) {
 	if s.idle != nil {
 		s.idle.Stop()
 	}
-	if s.file == nil {
-		return
+	if s.file != nil {
+		sp.Remove(s.file)
+		s.file = nil
 	}
-	s.file.Close()
-	if err := sp.cfg.Dir.Root().Remove(filepath.Base(s.file.Name())); err != nil {
-		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", s.file.Name(), "error", err)
-	}
-	s.file = nil
 }
 
 // Close deletes all copies.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -30,8 +31,6 @@ const (
 	chunkTimeout  = 10 * time.Second
 	chunkAttempts = 5
 	chunkBackoff  = 500 * time.Millisecond
-	// maxFinalReplay is roughly how many entries may be replayed while the applier is blocked.
-	maxFinalReplay = 1024
 )
 
 // ErrRebuilding rejects a snapshot that would compact entries needed by a running rebuild.
@@ -76,11 +75,13 @@ type RebuildJob struct {
 	Nonce string
 	Ctx   context.Context
 	From  rebuild.Offer
-	// Fresh passes the rebuilt state to the applier. Whichever goroutine swaps the pointer to nil
-	// owns the state.
-	Fresh     atomic.Pointer[fsm.Machine]
-	Ended     chan error // receives the result of the applier's attempt to install the state
-	Installed bool       // owned by the applier
+	// Copy passes the downloaded state to the applier. Whichever goroutine swaps the pointer to nil
+	// may use the file.
+	Copy  atomic.Pointer[os.File]
+	Ended chan error // receives the result of the applier's attempt to install the state
+	// Installed is the index at which the applier installed the state, or 0. Other goroutines may
+	// read it after receiving from Ended.
+	Installed uint64
 }
 
 // Running reports whether this node is being rebuilt.
@@ -140,9 +141,8 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 	}
 }
 
-// run loads a copy of the leader's state into a second Machine while the applier keeps running. The
-// second Machine catches up from the local log, replaces the first, and is written to disk. Only
-// then does the node serve again.
+// run downloads a copy of the leader's state while the applier keeps running. The applier then
+// replaces its state with the copy and writes it to disk. Only then does a diverged node serve again.
 func (r *Rebuilder) run(rb *RebuildJob) error {
 	id := r.State.ID
 	r.Log.Info("rebuilding this node's state from the leader")
@@ -151,16 +151,16 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 	if err != nil {
 		return r.clientError(err)
 	}
-	fresh, err := r.Load(rb)
+	file, err := r.Download(rb)
 	r.ReleaseCopy(rb.From.From, rb.Nonce)
 	if err == nil {
-		err = r.install(rb, fresh)
+		err = r.install(rb, file)
 	}
 	if err != nil {
 		r.Log.Error("rebuild failed", "error", err)
 		return r.clientError(err)
 	}
-	index := fresh.Applied().Index
+	index := rb.Installed
 	if err := r.Divergence.Clear(index); err != nil {
 		return r.clientError(err)
 	}
@@ -177,37 +177,28 @@ func (r *Rebuilder) clientError(err error) error {
 	return api.Refusef("%s was not rebuilt: %v", r.State.ID, err)
 }
 
-// Load restores the leader's copy into a new Machine.
-func (r *Rebuilder) Load(rb *RebuildJob) (*fsm.Machine, error) {
-	fresh := fsm.New()
-	if err := fresh.Restore(rb.From.Reader(int64(r.ChunkSize), func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) })); err != nil {
-		return nil, err
-	}
-	if got := fresh.Applied().Index; got != rb.From.Index {
-		return nil, fmt.Errorf("the leader's state should be at index %d, but is at %d", rb.From.Index, got)
-	}
-	return fresh, nil
+// Download fetches the leader's copy into a file and validates it.
+func (r *Rebuilder) Download(rb *RebuildJob) (*os.File, error) {
+	fetch := func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) }
+	return r.Spools.Download(rb.From, rb.From.Reader(int64(r.ChunkSize), fetch))
 }
 
-// install hands the rebuilt state to the applier and persists it. To get the applier to run even in
-// an idle cluster, it requests a snapshot. The applier swaps in the new state first, so the
+// install hands the file to the applier and persists the new state. To get the applier to run even
+// in an idle cluster, it requests a snapshot. The applier swaps in the new state first, so the
 // snapshot contains it.
-func (r *Rebuilder) install(rb *RebuildJob, fresh *fsm.Machine) error {
+func (r *Rebuilder) install(rb *RebuildJob, file *os.File) error {
+	defer r.Spools.Remove(file)
+	if r.State.AwaitApplied(rb.Ctx, rb.From.Index) != nil {
+		return errors.New("this node does not catch up with the leader's log")
+	}
 	for {
-		if err := r.catchUp(rb, fresh); err != nil {
-			return err
-		}
-		rb.Fresh.Store(fresh)
+		rb.Copy.Store(file)
 		err := r.Snapshotter.Write(rb.Ctx, 0)
-		if rb.Fresh.Swap(nil) == nil { // the applier took it
-			select {
-			case failed := <-rb.Ended:
-				if failed != nil {
-					return failed
-				}
-				return r.persist(rb.Ctx, fresh.Applied().Index, err)
-			case <-rb.Ctx.Done():
+		if rb.Copy.Swap(nil) == nil { // the applier took it, and needs the file even if rb.Ctx is done
+			if failed := <-rb.Ended; failed != nil {
+				return failed
 			}
+			return r.persist(rb.Ctx, rb.Installed, err)
 		}
 		if task.Sleep(rb.Ctx, replica.RetryInterval); rb.Ctx.Err() != nil {
 			return errors.Join(errors.New("the leader's state could not be taken over in time"), err)
@@ -218,40 +209,31 @@ func (r *Rebuilder) install(rb *RebuildJob, fresh *fsm.Machine) error {
 	}
 }
 
-// catchUp replays the log into the new Machine until it is close to the applier's position.
-func (r *Rebuilder) catchUp(rb *RebuildJob, fresh *fsm.Machine) error {
-	for {
-		applied := r.State.Applied.C()
-		to := r.Machine.Applied()
-		if to.Index >= fresh.Applied().Index {
-			if err := r.Replay(rb, fresh, to); err != nil {
-				return err
-			}
-			if r.Machine.Applied().Index-to.Index <= maxFinalReplay {
-				return nil
-			}
-			continue
-		}
-		select {
-		case <-applied:
-		case <-rb.Ctx.Done():
-			return errors.New("this node does not catch up with the leader's log")
-		}
+// CheckReplay returns an error unless the local log has every entry from the copy's index up to the
+// given one. SwapIn blocks snapshots during a rebuild, so that they do not compact those entries.
+func (r *Rebuilder) CheckReplay(rb *RebuildJob, to uint64) error {
+	if r.State.Applied.Restored.Load() >= rb.From.Index { // the log lacks the entries that the snapshot skipped
+		return errors.New("the leader sent a snapshot first; run it again if this node still differs")
 	}
+	first, err := r.State.Raft.Load().Logs.FirstIndex()
+	if err == nil && (to < rb.From.Index || first > rb.From.Index+1) {
+		err = raft.ErrLogNotFound
+	}
+	if err != nil {
+		return fmt.Errorf("this node's log: %w", err)
+	}
+	return nil
 }
 
-// Replay applies local log entries to the new Machine, up to the given position. The entries are
-// still in the log, because SwapIn blocks snapshots during a rebuild.
-func (r *Rebuilder) Replay(rb *RebuildJob, fresh *fsm.Machine, to fsm.Position) error {
+// Replay restores file into the empty Machine m, and applies local log entries up to the given
+// position.
+func (r *Rebuilder) Replay(m *fsm.Machine, file *os.File, to fsm.Position) error {
+	if err := m.Restore(file); err != nil {
+		return err
+	}
 	rn := r.State.Raft.Load()
 	var decoder entry.Decoder
-	for i := fresh.Applied().Index + 1; i <= to.Index; i++ {
-		switch {
-		case rb.Ctx.Err() != nil:
-			return errors.New("it took too long")
-		case r.State.Applied.Restored.Load() >= rb.From.Index: // the log lacks the entries that the snapshot skipped
-			return errors.New("the leader sent a snapshot first; run it again if this node still differs")
-		}
+	for i := m.Applied().Index + 1; i <= to.Index; i++ {
 		var l raft.Log
 		if err := rn.Logs.GetLog(i, &l); err != nil {
 			return fmt.Errorf("this node's log: %w", err)
@@ -263,9 +245,9 @@ func (r *Rebuilder) Replay(rb *RebuildJob, fresh *fsm.Machine, to fsm.Position) 
 		if err != nil {
 			return err
 		}
-		fresh.Apply(fsm.Position{Index: l.Index, Term: l.Term}, b, nil)
+		m.Apply(fsm.Position{Index: l.Index, Term: l.Term}, b, nil)
 	}
-	if got := fresh.Applied(); got != to {
+	if got := m.Applied(); got != to {
 		return fmt.Errorf("this node's log leads to entry %d of term %d instead of %d of %d", got.Index, got.Term, to.Index, to.Term)
 	}
 	return nil
@@ -298,39 +280,43 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 	}
 }
 
-// SwapIn installs the rebuilt state if a rebuild is running. The applier calls it before each
-// snapshot, and is blocked only while the last few entries are replayed. If SwapIn returns an
-// error, the snapshot must be skipped, because it would compact entries that the rebuild still
-// needs.
+// SwapIn installs the downloaded state if a rebuild is running. The applier calls it before each
+// snapshot. If SwapIn returns an error, the snapshot must be skipped, because it would compact
+// entries that the rebuild still needs.
 func (r *Rebuilder) SwapIn() error {
 	rb := r.Job.Load()
-	if rb == nil || rb.Installed {
+	if rb == nil || rb.Installed != 0 {
 		return nil
 	}
-	fresh := rb.Fresh.Swap(nil)
-	if fresh == nil {
+	file := rb.Copy.Swap(nil)
+	if file == nil {
 		return ErrRebuilding
 	}
-	at := r.Machine.Applied()
-	if at.Index-fresh.Applied().Index > 2*maxFinalReplay {
-		rb.Fresh.Store(fresh)
-		return ErrRebuilding
-	}
-	err := r.Replay(rb, fresh, at)
-	if err == nil && r.State.Raft.Load().State() == raft.Leader {
-		err = api.Refusef("%s leads now; run it again", r.State.ID)
-	}
-	if err == nil {
-		r.Machine.Replace(fresh)
-		r.Divergence.Replaced(at.Index)
-		r.Clock.Observe(r.Machine.Clocks())
-		r.Book.SetMembers(r.Machine.Members(), at.Index, false)
-		r.State.Changed.Broadcast()
-		r.State.Applied.Broadcast()
-		rb.Installed = true
-	}
+	err := r.reload(rb, file)
 	rb.Ended <- err
 	return err
+}
+
+// reload replaces the state with the copy in file, brought up to the same position.
+func (r *Rebuilder) reload(rb *RebuildJob, file *os.File) error {
+	at := r.Machine.Applied()
+	if err := r.CheckReplay(rb, at.Index); err != nil {
+		return err
+	}
+	if r.State.Raft.Load().State() == raft.Leader {
+		return api.Refusef("%s leads now; run it again", r.State.ID)
+	}
+	if err := r.State.Reload(r.Tasks.Ctx, func(m *fsm.Machine) error { return r.Replay(m, file, at) }); err != nil {
+		r.Tasks.Fail(fmt.Errorf("cannot load the leader's state: %w; restart this node to return to its previous state", err))
+		return err
+	}
+	r.Divergence.Replaced(at.Index)
+	r.Clock.Observe(r.Machine.Clocks())
+	r.Book.SetMembers(r.Machine.Members(), at.Index, false)
+	r.State.Changed.Broadcast()
+	r.State.Applied.Broadcast()
+	rb.Installed = at.Index
+	return nil
 }
 
 // HandleSpool copies the leader's state to a file for another node to fetch.

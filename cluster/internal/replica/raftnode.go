@@ -14,16 +14,17 @@ import (
 )
 
 // TrailingLogs is how many entries are kept after a snapshot, so that a brief outage needs no
-// snapshot transfer.
+// snapshot transfer. Package snapshot also limits their size.
 const TrailingLogs = 4096
 
 // RaftNode is a running hashicorp/raft instance and its stores.
 type RaftNode struct {
 	*raft.Raft
-	Disk  *disk.Disk
-	Logs  logstore.Store
-	Votes *logstore.VoteStore
-	Snaps *logstore.Snapshots
+	Disk    *disk.Disk
+	Logs    logstore.Store
+	Guarded raft.LogStore // Logs as hashicorp/raft sees it; see disk.Disk.Guard
+	Votes   *logstore.VoteStore
+	Snaps   *logstore.Snapshots
 
 	pending  sync.RWMutex // read-locked while a caller waits on a future
 	stopping atomic.Bool
@@ -73,14 +74,14 @@ func (r *RaftNode) Close() error {
 	return errors.Join(r.Logs.Close(), r.Votes.Close())
 }
 
-// Compact deletes the log entries that the newest snapshot covers, except for the last one.
-func (r *RaftNode) Compact() error {
-	end := r.SnapshotIndex()
-	first, err := r.Logs.FirstIndex()
-	if err != nil || first == 0 || first >= end {
-		return err
+// Compact deletes the log entries before keep, which a snapshot must cover. It returns the first
+// index that remains, or 0 if the log is empty.
+func (r *RaftNode) Compact(keep uint64) (first uint64, err error) {
+	first, err = r.Logs.FirstIndex()
+	if err != nil || first == 0 || first >= keep {
+		return first, err
 	}
-	return r.Logs.DeleteRange(first, end-1)
+	return keep, r.Guarded.DeleteRange(first, keep-1)
 }
 
 // LastEntry returns the term and index of the last entry in the log or snapshot, as compared in

@@ -34,9 +34,11 @@ type State struct {
 
 	Raft    atomic.Pointer[RaftNode] // nil while the node is uninitialized
 	Loading atomic.Bool              // the stored state has not been restored yet
-	Applied Applied
-	Timings timing.Recorder
-	Changed task.Signal // fires when the leader, the membership or this node's ability to serve changes
+	// Reloading is set while Reload runs, and permanently if it fails.
+	Reloading atomic.Bool
+	Applied   Applied
+	Timings   timing.Recorder
+	Changed   task.Signal // fires when the leader, the membership or this node's ability to serve changes
 }
 
 // Applied tracks how far the log has been applied. Its signal fires when the index or the log clock

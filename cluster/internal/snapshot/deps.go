@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 )
 
@@ -10,6 +11,11 @@ import (
 // It is implemented by repair.Divergence.
 type Divergence interface {
 	CanSnapshot() bool
+}
+
+// Liveness reports the other members' last responses. It is implemented by peer.Liveness.
+type Liveness interface {
+	Status(id string) api.MemberStatus
 }
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.

@@ -12,7 +12,7 @@ type Policy struct {
 	// snapshot of the same size.
 	MinBytes, MaxBytes int64
 	// The policy is evaluated once per Tick. Once the node has been nearly idle for Ticks
-	// consecutive evaluations, the threshold drops to Idle bytes or a quarter of the previous
+	// consecutive evaluations, the threshold drops to Idle bytes or a sixteenth of the previous
 	// snapshot's size, whichever is larger.
 	Idle  int64
 	Ticks int
@@ -26,8 +26,9 @@ type Policy struct {
 // defaultPolicy is the policy used outside tests.
 var defaultPolicy = Policy{MinBytes: 32 << 20, MaxBytes: 1 << 30, Idle: 8 << 20, Ticks: 3, Tick: time.Second, BytesPerSecond: 8 << 20}
 
-// maxIdleBytes is how much a node may apply per tick and still count as idle.
-const maxIdleBytes = 64 << 10
+// idleBytes returns how much a node may apply per tick and still count as idle. At that rate, a
+// large state is written at most every 128 ticks.
+func idleBytes(size int64) int64 { return max(64<<10, min(size/2048, 1<<20)) }
 
 // weight returns how many bytes an entry counts for, given its size and apply time.
 func (c *Policy) weight(size int, took time.Duration) int64 {
@@ -40,7 +41,7 @@ func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2
 
 // due reports whether a snapshot is due.
 func (c *Policy) due(pendingBytes, size int64, idleTicks int) bool {
-	return pendingBytes >= c.threshold(size) || idleTicks >= c.Ticks && pendingBytes >= max(c.Idle, size/4)
+	return pendingBytes >= c.threshold(size) || idleTicks >= c.Ticks && pendingBytes >= max(c.Idle, size/16)
 }
 
 // urgent reports whether a snapshot is due even while another member is writing its own.

@@ -25,7 +25,7 @@ func TestSnapshotIsDue(t *testing.T) {
 		{"little, idle", 8 * mib, 0, 3, true, false},
 		{"too little, idle", 8*mib - 1, 0, 3, false, false},
 		{"little of much, idle", 8 * mib, 300 * mib, 3, false, false},
-		{"a quarter of much, idle", 75 * mib, 300 * mib, 3, true, false},
+		{"a sixteenth of much, idle", 20 * mib, 320 * mib, 3, true, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,5 +1,5 @@
-// Package snapshot decides when a node takes a snapshot, staggers snapshots across members, and
-// throttles the writing. It does not know the snapshot format.
+// Package snapshot decides when a node takes a snapshot, staggers snapshots across members,
+// throttles the writing, and compacts the log. It does not know the snapshot format.
 package snapshot
 
 import (
@@ -32,18 +32,23 @@ type Snapshotter struct {
 	Log   *slog.Logger
 
 	Divergence Divergence
+	Liveness   Liveness
 	Peers      Peers
 	Stats      *Stats
 
 	Policy         Policy
+	TrailingBytes  int64        // see minTrailingBytes
 	writeMu        task.Mutex   // serializes snapshots, since each sets TrailingLogs
 	Rebuilding     func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
 	waitingClients atomic.Int32 // number of clients waiting for a snapshot
+	sizes          logSizes
+	holding        atomic.Bool // the log has entries that are kept only for a lagging member
+	revoked        atomic.Bool // the snapshot in progress was abandoned for a newer state from the leader
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (s *Snapshotter) Init() {
-	s.Policy, s.writeMu = defaultPolicy, task.NewMutex()
+	s.Policy, s.TrailingBytes, s.writeMu = defaultPolicy, minTrailingBytes, task.NewMutex()
 }
 
 // Run writes a snapshot whenever one is due and no other member is writing its own.
@@ -52,8 +57,9 @@ func (s *Snapshotter) Run() {
 	var c logadapter.Dedup
 	for s.Tasks.Ctx.Err() == nil {
 		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
+		s.releaseHeld()
 		pendingBytes, size := s.Stats.BytesSinceSnapshot(), s.Stats.Size.Load()
-		if idle++; pendingBytes-before > maxIdleBytes || pendingBytes < before {
+		if idle++; pendingBytes-before > idleBytes(size) || pendingBytes < before {
 			idle = 0
 		}
 		before = pendingBytes
@@ -123,10 +129,8 @@ func (s *Snapshotter) Order() (ids []string) {
 	return ids
 }
 
-// Write takes a snapshot and keeps the given number of trailing entries in the log. If trailing is
-// 0, it still keeps the last entry that the snapshot covers. hashicorp/raft does not consult the
-// snapshot for that entry's term, so a follower that lacked the entry but had later uncommitted
-// ones would reject a new leader forever.
+// Write takes a snapshot and compacts the log down to the given number of trailing entries. If
+// trailing is 0, no entries are kept for lagging members either.
 func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	r := s.State.Raft.Load()
 	if r == nil {
@@ -137,16 +141,16 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 		s.writeMu <- struct{}{}
 		defer s.writeMu.Unlock()
 		conf := r.ReloadableConfig()
-		if conf.TrailingLogs = trailing; trailing == 0 {
-			conf.TrailingLogs = math.MaxUint64 // Compact deletes the entries instead
-		}
+		conf.TrailingLogs = math.MaxUint64 // compact deletes the entries instead
 		err := r.ReloadConfig(conf)
 		if err == nil {
-			err = r.Snapshot().Error()
+			if err = r.Snapshot().Error(); s.revoked.Swap(false) {
+				err = raft.ErrNothingNewToSnapshot
+			}
 			s.Stats.attempted(err)
 		}
-		if err == nil && trailing == 0 {
-			err = r.Compact()
+		if err == nil {
+			err = s.compact(r, trailing)
 		}
 		conf.TrailingLogs = replica.TrailingLogs
 		done <- errors.Join(err, r.ReloadConfig(conf))
@@ -176,12 +180,19 @@ func (s *Snapshotter) BackingOff() bool { return s.Stats.unloadable.backingOff(t
 func (s *Snapshotter) AddWrites(b *entry.Batch) { s.Stats.Applied.writes.Add(countWrites(b)) }
 
 // AddBytes counts an applied entry toward the next snapshot.
-func (s *Snapshotter) AddBytes(size int, took time.Duration) {
+func (s *Snapshotter) AddBytes(index uint64, size int, took time.Duration) {
+	s.sizes.add(index, size)
 	s.Stats.Applied.Bytes.Add(s.Policy.weight(size, took))
 }
 
 // Restored records that the state was restored from a snapshot of the given size.
-func (s *Snapshotter) Restored(size int64) { s.Stats.record(s.Stats.Applied.load(), size) }
+func (s *Snapshotter) Restored(size int64) { s.record(s.Stats.Applied.load(), size) }
+
+// record records a snapshot of the given size. A compressed snapshot understates the cost of writing
+// and loading the state, so the size counts as at least that of the data.
+func (s *Snapshotter) record(covered totals, size int64) {
+	s.Stats.record(covered, max(size, s.State.Machine.Bytes()))
+}
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
 func (s *Snapshotter) Capture(view *fsm.Snapshot) *FSMSnapshot {
@@ -205,7 +216,9 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	defer s.s.Stats.begin()()
 	s.state.SinglePass()
 	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.Tasks.Ctx, sink, s.Urgency))
-	if errors.Is(err, fsm.ErrUnloadable) {
+	if errors.Is(err, fsm.ErrRevoked) {
+		s.s.revoked.Store(true)
+	} else if errors.Is(err, fsm.ErrUnloadable) {
 		s.s.Log.Error("snapshot failed validation and was discarded; no data is lost, but the log grows until a snapshot succeeds. "+
 			"This is a bug in raftkv: please report it. If the error names a key, rewrite or delete that key and run RAFT.SNAPSHOT",
 			"index", s.state.Position().Index, "error", err, "retry_in", s.s.Stats.unloadable.fail(time.Now()))
@@ -217,7 +230,7 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	s.s.Stats.record(s.covers, size)
+	s.s.record(s.covers, size)
 	s.s.Stats.written.Add(1)
 	s.s.Stats.lastFinishedAt.Store(time.Now().Unix())
 	s.s.Log.Log(s.s.Tasks.Ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day

@@ -17,10 +17,10 @@ import (
 // Stats describes the newest snapshot, whether taken locally or received from a leader, and the
 // entries applied since.
 type Stats struct {
-	Applied        counters   // total applied by this process
-	mu             sync.Mutex // serializes updates of covered and size
-	covered        counters   // the part of applied that the snapshot covers
-	Size           atomic.Int64
+	Applied        counters     // total applied by this process
+	mu             sync.Mutex   // serializes updates of covered and size
+	covered        counters     // the part of applied that the snapshot covers
+	Size           atomic.Int64 // of the snapshot or the data in it, whichever is larger
 	lastFinishedAt atomic.Int64 // when the last local snapshot finished, in Unix seconds
 	Wants          atomic.Bool
 	Writing        atomic.Int32 // snapshots in progress

@@ -23,7 +23,7 @@ func (p *process) registerMetrics() {
 		Backups: p.backups.stats(), BackupEvery: p.cfg.BackupEvery, Version: p.version, Commit: p.commit,
 	})
 	p.metrics.Register(func(out metrics.Scrape) {
-		p.server.CollectMetrics(out, func() bool { return p.node.SlowEntry().Index != 0 })
+		p.server.CollectMetrics(out, func() bool { return p.node.SlowEntry().Index != 0 || p.node.Loading() })
 	})
 	p.metrics.Register(p.certs.collectMetrics)
 }

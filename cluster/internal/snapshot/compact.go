@@ -1,0 +1,124 @@
+package snapshot
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+)
+
+const (
+	// The entries that a snapshot covers are kept only within the newest minTrailingBytes of the log,
+	// or the state's size divided by trailingDivisor if that is more.
+	minTrailingBytes = 64 << 20
+	trailingDivisor  = 16
+	// maxAbsence is how long a leader keeps entries for a member that does not respond. It covers a
+	// restart.
+	maxAbsence = 2 * time.Minute
+)
+
+// compact deletes the log entries that the newest snapshot covers, except those among the newest
+// trailing entries and those that a lagging member needs. It then deletes the older snapshot, unless
+// that is small and offline recovery could replay the log from it. The caller must hold writeMu.
+//
+// The snapshot's last entry always stays. hashicorp/raft does not consult the snapshot for that
+// entry's term, so a follower that lacked the entry but had later uncommitted ones would reject a
+// new leader forever.
+func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
+	size, last := s.Stats.Size.Load(), r.LastIndex()
+	keep := max(last-min(last, trailing)+1, s.sizes.within(max(s.TrailingBytes, size/trailingDivisor)))
+	keep = min(keep, r.SnapshotIndex())
+	needed := keep
+	if trailing > 0 && r.State() == raft.Leader {
+		// Beyond the size of the state, sending a snapshot is cheaper than sending the log.
+		needed = min(keep, max(s.slowestMember(), s.sizes.within(max(s.TrailingBytes, size))))
+	}
+	s.holding.Store(needed < keep)
+	first, err := r.Compact(needed)
+	if err != nil {
+		return err
+	}
+	s.sizes.forget(first)
+	if size > s.TrailingBytes {
+		r.Snaps.Prune(math.MaxUint64)
+	} else if first > 0 {
+		r.Snaps.Prune(first - 1)
+	}
+	return nil
+}
+
+// releaseHeld deletes entries that were kept only for a lagging member, once it no longer needs them.
+func (s *Snapshotter) releaseHeld() {
+	if !s.holding.Load() || s.writeMu.Lock(s.Tasks.Ctx) != nil {
+		return
+	}
+	defer s.writeMu.Unlock()
+	if err := s.compact(s.State.Raft.Load(), replica.TrailingLogs); err != nil {
+		s.Log.Debug("cannot compact the log", "error", err)
+	}
+}
+
+// slowestMember returns the lowest last log index among the other members that responded recently.
+func (s *Snapshotter) slowestMember() uint64 {
+	lowest := uint64(math.MaxUint64)
+	for _, server := range s.State.Servers() {
+		if id := string(server.ID); id != s.State.ID {
+			if heard := s.Liveness.Status(id).Heard; heard.Ago < maxAbsence {
+				lowest = min(lowest, heard.Index)
+			}
+		}
+	}
+	return lowest
+}
+
+// markInterval is the resolution of logSizes, in bytes.
+const markInterval = 256 << 10
+
+// logSizes maps log indexes to byte offsets, for the entries that this process has applied.
+type logSizes struct {
+	total, marked int64 // bytes applied, and the offset of the last mark; owned by the applier
+
+	mu    sync.Mutex
+	marks []mark // oldest first; guarded by mu
+}
+
+// mark is the offset at which an entry ends.
+type mark struct {
+	index  uint64
+	offset int64
+}
+
+// add records an applied entry.
+func (l *logSizes) add(index uint64, size int) {
+	if l.total += int64(size); l.total-l.marked < markInterval {
+		return
+	}
+	l.marked = l.total
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.marks = append(l.marks, mark{index, l.total})
+}
+
+// within returns the index at which the newest bytes of the log start, or 0 if the log is not known
+// to be that long.
+func (l *logSizes) within(bytes int64) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range slices.Backward(l.marks) {
+		if l.marks[len(l.marks)-1].offset-m.offset >= bytes {
+			return m.index + 1
+		}
+	}
+	return 0
+}
+
+// forget drops the marks of deleted entries. first is the first index in the log.
+func (l *logSizes) forget(first uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.index+1 < first })
+}

@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+// snapshotFiles returns the number of snapshots on disk.
+func (tn *testNode) snapshotFiles(t *testing.T) int {
+	t.Helper()
+	files, err := filepath.Glob(tn.dir + "/snapshots/*.snap")
+	must(t, err)
+	return len(files)
+}
+
+// A follower with data validates the leader's snapshot and then reloads, which revokes the snapshots
+// that would keep the old data in memory.
+func TestInstallReloads(t *testing.T) { simulate(t, testInstallReloads) }
+func testInstallReloads(t *testing.T) {
+	nodes := trio(t)
+	n1, n3 := nodes[0], nodes[2]
+	n1.write(t, "SET k old")
+	settle(t, nodes...)
+	must(t, n3.Snapshot(background(t)))
+	n1.write(t, "SET k new")
+	must(t, n1.Snapshot(background(t)))
+	settle(t, nodes...)
+	snaps := n1.state.Raft.Load().Snaps
+	metas, err := snaps.List()
+	must(t, err)
+	_, file, err := snaps.Open(metas[0].ID)
+	must(t, err)
+
+	held := n3.machine.Snapshot()
+	done := make(chan error, 1)
+	go func() { done <- n3.launcher.applier.Restore(file) }() // the cluster is idle, so Raft does not use the applier
+	eventually(t, "n3 is loading", n3.Loading)
+	eventually(t, "the snapshot is revoked", func() bool { _, err := held.WriteTo(io.Discard); return errors.Is(err, fsm.ErrRevoked) })
+	held.Release()
+	must(t, <-done)
+	if got := n3.read(t, "GET k"); got != "$3\r\nnew\r\n" || n3.Loading() {
+		t.Errorf("GET k = %q, loading %v", got, n3.Loading())
+	}
+}
+
+// rewindable is a snapshot file in memory.
+type rewindable struct{ *bytes.Reader }
+
+func (rewindable) Close() error { return nil }
+func (r rewindable) Rewind() error {
+	_, err := r.Seek(0, io.SeekStart)
+	return err
+}
+
+func TestCorruptSnapshotKeepsTheState(t *testing.T) { simulate(t, testCorruptSnapshotKeepsTheState) }
+func testCorruptSnapshotKeepsTheState(t *testing.T) {
+	tn := newNode(t, "n1")
+	tn.run(t, "n1")
+	tn.write(t, "SET k v")
+	var b bytes.Buffer
+	s := tn.machine.Snapshot()
+	_, err := s.WriteTo(&b)
+	s.Release()
+	must(t, err)
+	b.Bytes()[b.Len()-1]++
+	if tn.launcher.applier.Restore(rewindable{bytes.NewReader(b.Bytes())}) == nil {
+		t.Fatal("a corrupt snapshot was restored")
+	}
+	if tn.Loading() || tn.read(t, "GET k") != "$1\r\nv\r\n" {
+		t.Error("the old state is gone")
+	}
+}
+
+// Trailing entries are limited by size, except on a leader while a member needs them. An older
+// snapshot stays only while the log leads from it.
+func TestCompaction(t *testing.T) { simulate(t, testCompaction) }
+func testCompaction(t *testing.T) {
+	nodes := trio(t)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	n1.snapshotter.TrailingBytes, n2.snapshotter.TrailingBytes = 256<<10, 256<<10
+	snapshot := func(tn *testNode) { must(t, tn.snapshotter.Write(background(t), replica.TrailingLogs)) }
+	n1.write(t, "SET k v")
+	settle(t, nodes...)
+	snapshot(n2)
+	n1.write(t, "SET k w")
+	settle(t, nodes...)
+	snapshot(n2)
+	if first, files := n2.Local().FirstIndex, n2.snapshotFiles(t); first != 1 || files != 2 {
+		t.Errorf("small entries: the log starts at %d, with %d snapshots; want 1 and 2", first, files)
+	}
+	n3.stop(t)
+	left := n1.machine.Applied().Index
+	for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
+		n1.write(t, "SET "+key+" "+strings.Repeat("v", 256<<10))
+	}
+	settle(t, n1, n2)
+	snapshot(n1)
+	snapshot(n2)
+	if first, files := n2.Local().FirstIndex, n2.snapshotFiles(t); first <= left+1 || files != 1 {
+		t.Errorf("large entries: the log starts at %d, with %d snapshots; want above %d and 1", first, files, left+1)
+	}
+	if first := n1.Local().FirstIndex; first > left {
+		t.Errorf("the leader's log starts at %d, but n3 stopped at %d", first, left)
+	}
+	n3.run(t, "n3")
+	settle(t, nodes...)
+	if at := n3.state.Applied.Restored.Load(); at != 0 {
+		t.Errorf("n3 needed the snapshot at %d", at)
+	}
+	eventually(t, "the leader deletes the entries", func() bool { return n1.Local().FirstIndex > left+1 })
+}
+
+// largeLog is a log of 1 MiB entries.
+type largeLog struct{ raft.LogStore }
+
+func (largeLog) GetLog(index uint64, e *raft.Log) error {
+	*e = raft.Log{Index: index, Data: make([]byte, 1<<20)}
+	return nil
+}
+
+func TestReplayIsPaced(t *testing.T) { simulate(t, testReplayIsPaced) }
+func testReplayIsPaced(t *testing.T) {
+	tn := newNode(t, "n1")
+	tn.run(t, "n1")
+	for range 100 {
+		tn.write(t, "SET k v")
+	}
+	state := new(replica.State) // has applied nothing
+	state.Raft.Store(tn.state.Raft.Load())
+	log := pacedLog{largeLog{}, state, t.Context()}
+	for _, tt := range []struct {
+		name           string
+		applied, index uint64
+		want           time.Duration
+	}{
+		{"first batch", 0, maxAppendEntries, 0},
+		{"far ahead", 0, 100, maxPaceWait},
+		{"applier has caught up", 50, 100, 0},
+		{"uncommitted", 0, 1000, 0},
+	} {
+		state.Applied.Index.Store(tt.applied)
+		start := time.Now()
+		must(t, log.GetLog(tt.index, new(raft.Log)))
+		if got := time.Since(start); got != tt.want {
+			t.Errorf("%s: waited %v of simulated time, want %v", tt.name, got, tt.want)
+		}
+	}
+}
