@@ -70,8 +70,8 @@ func (t *traffic) operations() []operation {
 func (t *traffic) expand(command string) (args []any) {
 	for word := range strings.FieldsSeq(command) {
 		for mark, limit := range map[string]int{"%K": t.keys, "%k": smallKeys, "%m": smallLength, "%l": largeKeys} {
-			if strings.Contains(word, mark) {
-				word = strings.Replace(word, mark, strconv.Itoa(rand.N(limit)), 1)
+			if before, after, found := strings.Cut(word, mark); found {
+				word = before + strconv.Itoa(rand.N(limit)) + after
 			}
 		}
 		switch word {
