@@ -202,3 +202,35 @@ func TestChunksKeepCaller(t *testing.T) {
 		t.Errorf("got the caller %+v, want %+v", got, caller)
 	}
 }
+
+// A snapshot shares the reassembly buffer of an incomplete proposal, so the value stored from that
+// buffer must not be modified in place.
+func TestSnapshotOfChunksIgnoresLaterWrites(t *testing.T) {
+	m, at := bootstrapped(feature.Chunks)
+	apply := func(p entry.Proposal) {
+		at.Index++
+		m.Apply(at, &entry.Batch{Version: feature.Chunks, ID: 1, Now: 1000, Proposals: []entry.Proposal{p}}, nil)
+	}
+	set := entry.Command{Args: args("SET", "k", string(bytes.Repeat([]byte("a"), 300_000)))}
+	c := chunk.Split(&entry.Proposal{Commands: []entry.Command{set}}, 1, feature.Chunks)
+	first := c.Next(200_000)
+	apply(first.Proposal())
+	want := snapshotOf(t, m)
+	snap := m.Snapshot()
+	defer snap.Release()
+
+	c.Advance()
+	last := c.Next(200_000)
+	apply(last.Proposal())
+	apply(entry.Proposal{Commands: []entry.Command{{Args: args("SETRANGE", "k", "1", "b")}}})
+	if got := ask(t, m, "GETRANGE", "k", "0", "2"); got != "$3\r\naba\r\n" {
+		t.Fatalf("GETRANGE = %q", got)
+	}
+	var got bytes.Buffer
+	if _, err := snap.WriteTo(&got); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(got.Bytes(), want) {
+		t.Error("a later write changed the snapshot")
+	}
+}

@@ -23,7 +23,8 @@ type Part struct {
 type Buffer struct{ parts []Part }
 
 // Put adds a chunk at log time now. accepted is false if the chunk is out of sequence. For the last
-// chunk, Put removes the serialized proposal from the buffer and returns it; the caller owns it.
+// chunk, Put removes the serialized proposal from the buffer and returns it. The caller may keep
+// it but must not modify it, because earlier results of Parts share its memory.
 func (s *Buffer) Put(p Chunk, now int64) (whole []byte, accepted bool) {
 	if len(p.Data) == 0 {
 		return nil, false

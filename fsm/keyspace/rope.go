@@ -20,7 +20,7 @@ type rope struct {
 // chunk holds chunkSize bytes, except that a rope's last chunk may be shorter. It is never empty.
 type chunk struct {
 	data []byte
-	// owned is set if no other rope shares data, so it may be written.
+	// owned is set if nothing else shares data, so it may be written.
 	owned bool
 }
 
@@ -31,12 +31,13 @@ func newRope(text []byte) *rope {
 	return r
 }
 
-// ropeOf returns a rope that takes ownership of text.
+// ropeOf returns a rope that shares text, which must never change. The rope does not write to text
+// either: a snapshot may still be reading it as part of an incomplete proposal.
 func ropeOf(text []byte) *rope {
 	r := &rope{size: len(text), chunks: make([]chunk, 0, (len(text)+chunkSize-1)/chunkSize)}
 	for len(text) > 0 {
 		n := min(chunkSize, len(text))
-		r.chunks = append(r.chunks, chunk{data: text[:n:n], owned: true})
+		r.chunks = append(r.chunks, chunk{data: text[:n:n]})
 		text = text[n:]
 	}
 	return r
