@@ -68,3 +68,9 @@ const (
 
 	ForwardedOrigin = 9 // a forwarded command carries its client's address and name
 )
+
+// Version 10.
+const (
+	SnapshotBlocks  = 10 // snapshots consist of blocks that can be decoded in parallel
+	RepeatedStreams = 10 // XREADGROUP limits the work that repeating a key can cause
+)
