@@ -1,0 +1,124 @@
+package dict
+
+import (
+	"fmt"
+	"math/rand"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func (e entry) addTo(b *Builder[int]) bool {
+	half := len(e.data) / 2
+	return b.Add(e.pos, []byte(e.data[:half]), Record[int]{Key: []byte(e.key), Data: []byte(e.data[half:]), Ref: e.ref})
+}
+
+func randomModel(r *rand.Rand, pick picker, n int) (m model) {
+	for range n {
+		e := entry{data: randomData(r)}
+		if e.pos, e.key = pick(r); r.Intn(20) == 0 {
+			e.ref = new(int)
+		}
+		m.put(e)
+	}
+	return m
+}
+
+func TestBuilder(t *testing.T) {
+	for _, p := range pickers {
+		for _, order := range []string{"ascending", "one swap", "shuffled"} {
+			t.Run(p.name+"/"+order, func(t *testing.T) {
+				r := rand.New(rand.NewSource(1))
+				var all, run Builder[int] // reused for each size
+				for _, n := range []int{0, 1, 30, 2000} {
+					want := randomModel(r, p.pick, n)
+					input := slices.Clone(want)
+					swap := func(i, j int) { input[i], input[j] = input[j], input[i] }
+					if order == "shuffled" {
+						r.Shuffle(len(input), swap)
+					} else if order == "one swap" && n > 1 {
+						swap(len(input)/2, len(input)-1)
+					}
+					for i, e := range input {
+						if !e.addTo(&run) || (r.Intn(100) == 0 || i == len(input)-1) && !all.Join(&run) {
+							t.Fatalf("record %d was taken for a duplicate", i)
+						}
+					}
+					tab := all.Table()
+					check(t, tab)
+					equal(t, "built", tab, want)
+					emptyOut(t, r, tab, want)
+				}
+			})
+		}
+	}
+}
+
+func TestBuilderRejectsDuplicates(t *testing.T) {
+	records := []entry{{pos: 0, key: "a"}, {pos: 1, key: "a"}, {pos: 1, key: "b"}}
+	for _, again := range records {
+		var direct, joined, next Builder[int]
+		for _, e := range records {
+			e.addTo(&direct)
+			e.addTo(&joined)
+		}
+		if again.addTo(&next); again.addTo(&direct) || joined.Join(&next) {
+			t.Errorf("%v was accepted twice", again)
+		}
+	}
+}
+
+// The sizes are around the point where the tree gains a level.
+func TestBuilderBalancesInnerNodes(t *testing.T) {
+	data := make([]byte, maxPage/2)
+	for _, leaves := range []int{2, maxInner, maxInner + 1, 2*maxInner + 1} {
+		var b Builder[int]
+		for i := range leaves {
+			b.Add(uint64(i/3), nil, Record[int]{Key: []byte{byte(i % 3)}, Data: data})
+		}
+		tab := b.Table()
+		check(t, tab)
+		for i := range leaves {
+			if rank, found := tab.Rank(uint64(i/3), []byte{byte(i % 3)}); !found || rank != i {
+				t.Fatalf("%d leaves: Rank of record %d = %d, %v", leaves, i, rank, found)
+			}
+		}
+	}
+}
+
+func TestIndexer(t *testing.T) {
+	var x Indexer[int]
+	latePicker := func(r *rand.Rand) (uint64, string) {
+		return 1, strings.Repeat("p", r.Intn(3)*40) + strings.Repeat("\x00", r.Intn(50)) + fmt.Sprint(r.Intn(3))[:r.Intn(2)]
+	}
+	picks := []picker{latePicker}
+	for _, p := range pickers {
+		picks = append(picks, p.pick)
+	}
+	for _, pick := range picks {
+		r := rand.New(rand.NewSource(1))
+		want := randomModel(r, pick, 2000)
+		source := New[int]()
+		for i, at := range r.Perm(len(want)) {
+			put(source, uint64(2*i), want[at].key, fmt.Sprint(at))
+			put(source, uint64(2*i+1), "omitted", "")
+			want[at].data, want[at].ref = fmt.Sprint(2*i), nil
+		}
+		got, ok := x.Build(source, Index[int]{
+			Position: func(r Record[int]) (uint64, bool) {
+				var at int
+				_, err := fmt.Sscan(string(r.Data), &at)
+				return want[at].pos, err == nil
+			},
+			Data: func(pos uint64, _ Record[int]) []byte { return fmt.Append(nil, pos) },
+		})
+		if !ok {
+			t.Fatal("Build found a duplicate")
+		}
+		check(t, got)
+		equal(t, "index", got, want)
+		if _, ok := x.Build(source, Index[int]{Position: func(Record[int]) (uint64, bool) { return 1, true }}); ok {
+			t.Error("Build accepted a key twice at one position")
+		}
+	}
+}

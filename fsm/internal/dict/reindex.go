@@ -1,0 +1,170 @@
+package dict
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// Index describes a table that holds keys of a source table at other positions.
+type Index[P any] struct {
+	// Len is the expected number of records.
+	Len int
+	// Position returns the position of a source record in the index, or false to omit the record.
+	Position func(r Record[P]) (pos uint64, ok bool)
+	// Data returns the data for the source record at pos. It may be nil, and may reuse its result.
+	Data func(pos uint64, r Record[P]) []byte
+}
+
+// Indexer builds indexes by sorting, which is several times faster than inserting in random order.
+// It needs 16 bytes of temporary memory per record, and keeps them for the next index. The zero
+// value is ready to use.
+type Indexer[P any] struct {
+	leaves  []*node[P]
+	entries []indexEntry
+	builder Builder[P]
+	touched byte // keeps the compiler from removing the loads in touch
+}
+
+// indexEntry is a record's position in the index and its place in the source.
+type indexEntry struct {
+	pos        uint64
+	leaf, slot uint32
+}
+
+// Build returns an index of source. ok is false if a key would appear twice at one position.
+func (x *Indexer[P]) Build(source *Table[P], index Index[P]) (t *Table[P], ok bool) {
+	x.collect(source, index)
+	defer func() { clear(x.leaves) }()
+	x.sort(x.entries, 0)
+	const batch = 32
+	for entries := range slices.Chunk(x.entries, batch) {
+		x.touch(entries)
+		for _, e := range entries {
+			n := x.leaves[e.leaf]
+			r := n.record(int(e.slot))
+			var data []byte
+			if index.Data != nil {
+				data = index.Data(n.pos(int(e.slot)), r)
+			}
+			if !x.builder.Add(e.pos, nil, Record[P]{Key: r.Key, Data: data}) {
+				x.builder = Builder[P]{}
+				return nil, false
+			}
+		}
+	}
+	return x.builder.Table(), true
+}
+
+func (x *Indexer[P]) collect(source *Table[P], index Index[P]) {
+	x.leaves, x.entries = x.leaves[:0], x.entries[:0]
+	if cap(x.entries) < index.Len {
+		x.entries = make([]indexEntry, 0, index.Len)
+	}
+	source.root.eachLeaf(sortKey{}, func(n *node[P]) bool {
+		for i := range n.n {
+			if pos, ok := index.Position(n.record(int(i))); ok {
+				x.entries = append(x.entries, indexEntry{pos, uint32(len(x.leaves)), i})
+			}
+		}
+		x.leaves = append(x.leaves, n)
+		return true
+	})
+}
+
+// touch loads the entries' records in a tight loop, so that their cache misses overlap.
+func (x *Indexer[P]) touch(entries []indexEntry) {
+	var sum byte
+	for _, e := range entries {
+		sum += x.leaves[e.leaf].page[e.slot*slotSize+8]
+	}
+	for _, e := range entries {
+		sum += x.leaves[e.leaf].raw(int(e.slot))[0]
+	}
+	x.touched = sum
+}
+
+func (x *Indexer[P]) key(e indexEntry) []byte { return x.leaves[e.leaf].key(int(e.slot)) }
+
+// sort orders entries by pos and then by key, with an in-place radix sort. The keys of entries with
+// equal pos are known to agree in their first depth bytes.
+func (x *Indexer[P]) sort(entries []indexEntry, depth int) {
+	const few = 24
+	if len(entries) <= few {
+		x.insertionSort(entries)
+		return
+	}
+	lo, hi := uint64(math.MaxUint64), uint64(0)
+	for _, e := range entries {
+		lo, hi = min(lo, e.pos), max(hi, e.pos)
+	}
+	if lo == hi {
+		x.sortByKey(entries, depth)
+		return
+	}
+	width := min(8, bits.Len(uint(len(entries)))-2)
+	shift := uint(max(0, bits.Len64(hi-lo)-width)) & 63
+	var next, end [256]int // of each bucket
+	for _, e := range entries {
+		end[byte((e.pos-lo)>>shift)]++
+	}
+	buckets := end[:1<<width]
+	for b := 1; b < len(buckets); b++ {
+		next[b] = end[b-1]
+		end[b] += end[b-1]
+	}
+	from := 0
+	for b, to := range buckets {
+		for next[b] < to {
+			// Each swap puts one entry into its bucket, and does not wait for the previous swap.
+			for i := next[b]; i < to; i++ {
+				at := &next[byte((entries[i].pos-lo)>>shift)]
+				entries[i], entries[*at] = entries[*at], entries[i]
+				*at++
+			}
+		}
+		x.sort(entries[from:to], depth)
+		from = to
+	}
+}
+
+// sortByKey sorts entries with equal pos, by letting the next 8 bytes of each key stand in for it.
+func (x *Indexer[P]) sortByKey(entries []indexEntry, depth int) {
+	const maxPrefix = 64 // ends the recursion for keys that differ late, or only in trailing zeros
+	if depth >= maxPrefix {
+		slices.SortFunc(entries, x.compare)
+		return
+	}
+	pos := entries[0].pos
+	for i, e := range entries {
+		var word [8]byte
+		key := x.key(e)
+		copy(word[:], key[min(depth, len(key)):])
+		entries[i].pos = binary.BigEndian.Uint64(word[:])
+	}
+	x.sort(entries, depth+8)
+	for i := range entries {
+		entries[i].pos = pos
+	}
+}
+
+func (x *Indexer[P]) insertionSort(entries []indexEntry) {
+	for i := 1; i < len(entries); i++ {
+		e, j := entries[i], i
+		for ; j > 0 && (e.pos < entries[j-1].pos || e.pos == entries[j-1].pos && x.compare(e, entries[j-1]) < 0); j-- {
+			entries[j] = entries[j-1]
+		}
+		entries[j] = e
+	}
+}
+
+func (x *Indexer[P]) compare(a, b indexEntry) int {
+	if a.pos != b.pos {
+		return cmp.Compare(a.pos, b.pos)
+	}
+	return bigcopy.Compare(x.key(a), x.key(b))
+}
