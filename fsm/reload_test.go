@@ -52,7 +52,7 @@ func (p *reloadPair) apply(proposal entry.Proposal) string {
 	if _, err := s.WriteValidated(&data); err != nil {
 		p.fail("%v", err)
 	}
-	if !bytes.Equal(data.Bytes(), stream(p.t, p.plain.m)) {
+	if !bytes.Equal(stream(p.t, p.restart.m), stream(p.t, p.plain.m)) {
 		p.fail("the snapshots differ")
 	}
 	if err := p.restart.m.Restore(&data); err != nil {

@@ -13,15 +13,19 @@ import (
 // bug, because every state that Apply can reach must be loadable.
 var ErrUnloadable = errors.New("this state would not load from its snapshot")
 
-// WriteValidated is like WriteTo, but also runs Restore's checks on the bytes as they are written,
-// without building a second state. If a check fails, the error wraps ErrUnloadable. After any
-// error, the caller must discard the output.
+// WriteValidated writes the snapshot for storage: compressed, if the cluster version allows it, so
+// replicas may write different bytes. n is the size before compression.
+//
+// It runs Restore's checks on the bytes as they are written, without building a second state. If a
+// check fails, the error wraps ErrUnloadable. After any error, the caller must discard the output.
 func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
+	compressed := *s
+	compressed.state.Compress = true
 	// The writer is a coroutine of the loader, so validation needs no extra CPU core and is
 	// throttled by w.
-	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = s.WriteTo(tee{w, yield}) })
+	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = compressed.WriteTo(tee{w, yield}) })
 	defer stop()
-	loaded, invalid := snapshot.Validate(&pullReader{next: next})
+	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next})
 	if invalid == nil {
 		_, invalid = loadScripts(loaded)
 	}

@@ -188,31 +188,43 @@ func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 // LoadItem restores a key reported by Snapshot.Each, possibly of another Space. Strings are copied
 // (long ones copy-on-write), but a collection must come from a Loader of s.
 func (s *Space) LoadItem(db int, it Item) error {
-	if err := it.check(db); err != nil {
+	if db < 0 || db >= Databases {
+		return fmt.Errorf("invalid database %d", db)
+	}
+	c, err := s.contentOf(&it)
+	if err != nil {
 		return err
 	}
-	var obj *object
-	inline := it.Value
-	switch {
-	case Type(it.Type) != String:
-		if it.Members == nil || it.Members.Type() != Type(it.Type) {
-			return fmt.Errorf("unknown value type %d", it.Type)
-		}
-		obj, inline = &object{value: it.Members, epoch: s.epochs.Now(), size: it.Members.Size()}, nil
-	case it.Long.long != nil:
-		r := it.Long.long
-		obj, inline = &object{value: r.Clone(), epoch: s.epochs.Now(), size: r.Size()}, nil
+	if it.Long.long != nil && Type(it.Type) == String {
+		c.obj.value = it.Long.long.Clone()
 	}
-	m := meta{version: it.Version, expireAt: it.ExpireAt}
-	s.dbs[db].load(s.position(it.Key), it.Key, content{m, inline, obj})
+	s.dbs[db].put(place{pos: s.position(it.Key)}, it.Key, c)
 	return nil
 }
 
-// check returns an error if the item cannot be stored in db. It ignores Members.
-func (it *Item) check(db int) error {
+// contentOf checks an item and returns what to store for it, without copying its value.
+func (s *Space) contentOf(it *Item) (c content, err error) {
+	if err := it.check(); err != nil {
+		return c, err
+	}
+	c.version, c.expireAt = it.Version, it.ExpireAt
 	switch {
-	case db < 0 || db >= Databases:
-		return fmt.Errorf("invalid database %d", db)
+	case Type(it.Type) != String:
+		if it.Members == nil || it.Members.Type() != Type(it.Type) {
+			return c, fmt.Errorf("unknown value type %d", it.Type)
+		}
+		c.obj = &object{value: it.Members, epoch: s.epochs.Now(), size: it.Members.Size()}
+	case it.Long.long != nil:
+		c.obj = &object{value: it.Long.long, epoch: s.epochs.Now(), size: it.Long.long.Size()}
+	default:
+		c.inline = it.Value
+	}
+	return c, nil
+}
+
+// check returns an error if the item cannot be stored. It ignores Members.
+func (it *Item) check() error {
+	switch {
 	case it.ExpireAt == math.MinInt64:
 		return fmt.Errorf("invalid deadline %d", it.ExpireAt)
 	case it.Version > maxVersion:
@@ -223,20 +235,6 @@ func (it *Item) check(db int) error {
 		return fmt.Errorf("inline string of %d bytes is too long", len(it.Value))
 	}
 	return nil
-}
-
-// load is put, optimized for keys that arrive in table order.
-func (d *database) load(pos uint64, key []byte, c content) {
-	if !d.cursor.SeekEnd(d.keys, pos, key) {
-		d.put(place{pos: pos}, key, c)
-		return
-	}
-	c.setFieldDeadlines()
-	var h header
-	b := h.set(c.meta)
-	d.cursor.Put(key, b, c.inline, c.obj)
-	d.bytes += c.size(key, b)
-	d.reschedule(key, meta{}, c.meta)
 }
 
 // Exists reports whether an item from Each is live at log time now. Snapshots include expired keys

@@ -13,22 +13,27 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Validator runs the same checks as a Space's loading methods, but stores nothing. It must not be
-// used after an error.
-type Validator struct {
+// validator is a Run that stores nothing.
+type validator struct {
 	space   *Space
 	loaders [Stream + 1]Loader
-	stored  [Databases]int
 
-	// The previous key and its position.
+	keys        int
+	first, last placedKey // valid if keys > 0
+}
+
+// placedKey is a copy of a key with its position.
+type placedKey struct {
 	pos uint64
 	key []byte
 }
 
-// Validator returns a Validator for a snapshot of a Space with the same hash key. The keys must come
-// in the order of Snapshot.Each.
-func (s *Space) Validator() *Validator {
-	return &Validator{space: s, loaders: [...]Loader{
+func (p *placedKey) set(pos uint64, key []byte) { p.pos, p.key = pos, bigcopy.Append(p.key[:0], key) }
+
+// NewValidator returns a Run that applies the checks of NewRun but stores nothing. Its Loaders return
+// no collections, and Item.Long may be unset. The keys must come in the order of Snapshot.Each.
+func (s *Space) NewValidator() Run {
+	return &validator{space: s, loaders: [...]Loader{
 		List:   discardingLoader{new(list.Validator)},
 		Set:    discardingLoader{set.NewValidator(s.hasher)},
 		ZSet:   discardingLoader{zset.NewValidator(s.hasher)},
@@ -37,31 +42,57 @@ func (s *Space) Validator() *Validator {
 	}}
 }
 
-// NewLoader returns a Loader whose Done returns no collection.
-func (v *Validator) NewLoader(t Type) (Loader, error) {
+// Loader implements Run.
+func (v *validator) Loader(t Type) (Loader, error) {
 	if t == String || int(t) >= len(v.loaders) {
 		return nil, fmt.Errorf("unknown value type %d", t)
 	}
 	return v.loaders[t], nil
 }
 
-// LoadItem checks a key. it.Long and it.Members may be unset.
-func (v *Validator) LoadItem(db int, it Item) error {
-	if err := it.check(db); err != nil {
+// Add implements Run.
+func (v *validator) Add(it *Item) error {
+	if err := it.check(); err != nil {
 		return err
 	}
-	// Ascending order rules out duplicates.
 	pos := v.space.position(it.Key)
-	if v.stored[db] > 0 && (pos < v.pos || pos == v.pos && bytes.Compare(it.Key, v.key) <= 0) {
-		return errors.New("duplicate or out-of-order key")
+	if err := v.admit(pos, it.Key); err != nil {
+		return err
 	}
-	v.pos, v.key = pos, bigcopy.Append(v.key[:0], it.Key)
-	v.stored[db]++
+	v.last.set(pos, it.Key)
+	v.keys++
 	return nil
 }
 
-// Stored returns the number of keys in db that LoadItem has accepted.
-func (v *Validator) Stored(db int) int { return v.stored[db] }
+// Join implements Run.
+func (v *validator) Join(next Run) error {
+	other := next.(*validator)
+	if other.keys == 0 {
+		return nil
+	}
+	if err := v.admit(other.first.pos, other.first.key); err != nil {
+		return err
+	}
+	v.last, other.last = other.last, v.last
+	v.keys, other.keys = v.keys+other.keys, 0
+	return nil
+}
+
+// admit checks that a key follows all earlier keys, which rules out duplicates.
+func (v *validator) admit(pos uint64, key []byte) error {
+	if v.keys == 0 {
+		v.first.set(pos, key)
+	} else if pos < v.last.pos || pos == v.last.pos && bytes.Compare(key, v.last.key) <= 0 {
+		return errors.New("duplicate or out-of-order key")
+	}
+	return nil
+}
+
+// Finish implements Run.
+func (v *validator) Finish(int) (keys int) {
+	keys, v.keys = v.keys, 0
+	return keys
+}
 
 // partValidator validates one type of collection.
 type partValidator interface {

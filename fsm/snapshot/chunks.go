@@ -1,43 +1,27 @@
 package snapshot
 
 import (
-	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// chunkReader reads chunks and verifies each before use. After the first error, all reads return
+// chunkReader decodes the payloads of consecutive chunks. After the first error, all reads return
 // zero and every section appears to have ended.
 type chunkReader struct {
-	r      *bufio.Reader
-	buf    []byte
+	ahead  []frame      // chunks that were read in advance, which come first
+	frames *frameReader // nil if there are no chunks beyond ahead
+	frame  frame        // the last chunk taken from frames
+	plain  []byte       // buffer for a decompressed payload
+
 	rest   []byte // unread payload of the current chunk
 	tag    byte
 	flags  byte
-	crc    uint32
-	offset int64
+	offset int64 // of the end of the current chunk
 	err    error
-}
-
-func newChunkReader(r io.Reader) *chunkReader {
-	return &chunkReader{r: bufio.NewReaderSize(r, chunkHeaderSize+chunkPayload+4), flags: flagLast}
-}
-
-func (c *chunkReader) readMagic() {
-	var head [len(magic) + 2]byte
-	c.read(head[:])
-	if c.err == nil && string(head[:len(magic)]) != magic {
-		c.corrupt("not a RaftKV snapshot")
-	}
-	if format := binary.LittleEndian.Uint16(head[len(magic):]); c.err == nil && format != Format {
-		c.fail(fmt.Errorf("%w: format %d, but this binary supports %d", ErrVersion, format, Format))
-	}
-	c.crc = crc32.Update(0, castagnoli, head[:])
 }
 
 func (c *chunkReader) fail(err error) {
@@ -47,58 +31,46 @@ func (c *chunkReader) fail(err error) {
 	c.rest, c.flags = nil, flagLast
 }
 
-func (c *chunkReader) corrupt(what string) {
-	c.fail(fmt.Errorf("%w: %s (before byte %d)", ErrCorrupt, what, c.offset))
-}
+func (c *chunkReader) corrupt(what string) { c.fail(corruptAt(c.offset, what)) }
 
-// read fills b.
-func (c *chunkReader) read(b []byte) {
-	if c.err != nil {
-		return
-	}
-	n, err := io.ReadFull(c.r, b)
-	c.offset += int64(n)
-	switch {
-	case err == nil:
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		c.corrupt("unexpected end of data")
-	default:
-		c.fail(fmt.Errorf("read snapshot: %w", err))
-	}
+func corruptAt(offset int64, what string) error {
+	return fmt.Errorf("%w: %s (before byte %d)", ErrCorrupt, what, offset)
 }
 
 func (c *chunkReader) readChunk() {
-	var head [chunkHeaderSize]byte
-	c.read(head[:])
-	size := binary.LittleEndian.Uint32(head[2:])
-	if c.err == nil && size > maxPayload {
-		c.corrupt("chunk too large")
-	}
 	if c.err != nil {
 		return
 	}
-	if cap(c.buf) < int(size)+4 {
-		c.buf = make([]byte, max(int(size), chunkPayload)+4)
-	}
-	body := c.buf[:size+4]
-	c.read(body)
-	if c.err != nil {
+	f := &c.frame
+	if len(c.ahead) > 0 {
+		f, c.ahead = &c.ahead[0], c.ahead[1:]
+	} else if err := c.frames.next(f); err != nil {
+		c.fail(err)
 		return
 	}
-	c.crc = crc32.Update(crc32.Update(c.crc, castagnoli, head[:]), castagnoli, body[:size])
-	if binary.LittleEndian.Uint32(body[size:]) != c.crc {
-		c.corrupt("checksum mismatch")
+	c.tag, c.flags, c.rest, c.offset = f.tag, f.flags, f.payload, f.end
+	if c.flags&flagCompressed != 0 {
+		c.decompress()
+	}
+}
+
+func (c *chunkReader) decompress() {
+	if size, err := s2.DecodedLen(c.rest); err != nil || size > chunkPayload {
+		c.corrupt("compressed chunk has an invalid size")
 		return
 	}
-	c.tag, c.flags, c.rest = head[0], head[1], body[:size]
-	if c.flags&^knownFlags != 0 {
-		c.fail(fmt.Errorf("%w: unknown flags %#x", ErrVersion, c.flags&^knownFlags))
+	if c.plain == nil {
+		c.plain = make([]byte, chunkPayload)
+	}
+	var err error
+	if c.rest, err = s2.Decode(c.plain, c.rest); err != nil {
+		c.corrupt("invalid compressed chunk")
 	}
 }
 
 // next opens the next section and returns its tag. The previous section must be fully consumed.
 func (c *chunkReader) next() byte {
-	if !c.atEnd() {
+	if !c.atEnd() || c.flags&flagLast == 0 {
 		c.corrupt("trailing data in section")
 	}
 	c.readChunk()
@@ -108,21 +80,18 @@ func (c *chunkReader) next() byte {
 	return c.tag
 }
 
-// more refills rest if it is empty. It returns false at the end of the section.
+// more refills rest if it is empty. It returns false at the end of the section or block.
 func (c *chunkReader) more() bool {
 	for len(c.rest) == 0 {
-		if c.flags&flagLast != 0 {
+		if c.flags&(flagLast|flagBlockEnd) != 0 {
 			return false
 		}
-		tag := c.tag
-		if c.readChunk(); c.err == nil && c.tag != tag {
-			c.corrupt("truncated section")
-		}
+		c.readChunk()
 	}
 	return true
 }
 
-// atEnd reports whether the section is fully consumed.
+// atEnd reports whether the section or block is fully consumed.
 func (c *chunkReader) atEnd() bool { return !c.more() }
 
 func (c *chunkReader) skipSection() {
@@ -132,7 +101,7 @@ func (c *chunkReader) skipSection() {
 }
 
 func (c *chunkReader) byte() byte {
-	if !c.more() {
+	if len(c.rest) == 0 && !c.more() {
 		c.corrupt("section too short")
 		return 0
 	}
@@ -145,6 +114,15 @@ func (c *chunkReader) byte() byte {
 func (c *chunkReader) ReadByte() (byte, error) {
 	b := c.byte()
 	return b, c.err
+}
+
+// knownFlags reads a flags byte and fails if any bit is not in known.
+func (c *chunkReader) knownFlags(known byte, what string) byte {
+	flags := c.byte()
+	if c.err == nil && flags&^known != 0 {
+		c.fail(fmt.Errorf("%w: %s has unknown flags %#x", ErrVersion, what, flags))
+	}
+	return flags & known
 }
 
 func (c *chunkReader) uvarint() uint64 {

@@ -1,37 +1,45 @@
 package snapshot
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"math"
 
+	"github.com/raftkv/raftkv/fsm/internal/parallel"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Read reads a complete snapshot. The error is a single line, and wraps ErrVersion, ErrCorrupt or
-// the error from r.
-func Read(r io.Reader) (*Loaded, error) { return read(r, false) }
+// Read reads a complete snapshot, decoding its keys on all cores. Only the calling goroutine uses r.
+// The error is a single line, and wraps ErrVersion, ErrCorrupt or the error from r.
+func Read(r io.Reader) (*Loaded, error) { return new(loader).read(r) }
 
 // Validate runs the same checks as Read on the output of Write, but discards the keys, Pending and
 // Dedup. Its memory use depends on the longest key and member, not on the data size.
-func Validate(r io.Reader) (*Loaded, error) { return read(r, true) }
+func Validate(r io.Reader) (*Loaded, error) { return (&loader{discard: true}).read(r) }
 
-func read(r io.Reader, discard bool) (*Loaded, error) {
-	l := &loader{chunkReader: newChunkReader(r), discard: discard}
-	l.readMagic()
+// ValidateSerially is like Validate, but uses only the calling goroutine and buffers a single chunk.
+func ValidateSerially(r io.Reader) (*Loaded, error) {
+	return (&loader{discard: true, serial: true}).read(r)
+}
+
+func (l *loader) read(r io.Reader) (*Loaded, error) {
+	frames, err := readFrames(r)
+	if err != nil {
+		return nil, err
+	}
+	l.chunkReader = &chunkReader{frames: frames, flags: flagLast}
 	if l.next() != secHeader {
 		l.corrupt("missing header")
 	}
 	l.header()
 	for l.err == nil && l.section(l.next()) {
 	}
-	if l.err == nil && !l.atEnd() {
+	if l.err == nil && (!l.atEnd() || l.flags&flagLast == 0) {
 		l.corrupt("end marker is not empty")
 	}
-	l.expectEOF()
+	if l.err == nil {
+		l.err = frames.expectEOF()
+	}
 	if l.err == nil {
 		l.finish()
 	}
@@ -42,19 +50,16 @@ func read(r io.Reader, discard bool) (*Loaded, error) {
 	return &loaded, nil
 }
 
-// keySink is a keyspace.Space or a keyspace.Validator.
-type keySink interface {
-	NewLoader(t keyspace.Type) (keyspace.Loader, error)
-	LoadItem(db int, it keyspace.Item) error
-	Stored(db int) int
-}
-
 // loader builds a state from sections.
 type loader struct {
 	*chunkReader
 	Loaded
-	discard       bool // see Validate
-	keys          keySink
+	discard bool       // see Validate
+	serial  bool       // see ValidateSerially
+	keys    keyDecoder // its Run collects the keys of the current database
+	jobs    parallel.Queue
+	idle    []*blockJob
+
 	sections      [secAPIs + 1]bool // tags already read
 	clusterID     string
 	version       uint64
@@ -67,7 +72,7 @@ type loader struct {
 	imports       []system.Import             // nil before its section
 	tokenRequired bool                        // joining requires a token
 	seenDBs       [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
-	key, text     []byte                      // buffers for data that spans chunks
+	text          []byte                      // buffer for data that spans chunks
 }
 
 // section reads one section and reports whether another follows.
@@ -137,9 +142,7 @@ func (l *loader) header() {
 	}
 	l.Space = keyspace.New(state.HashKey())
 	l.Space.SetCounter(l.counter)
-	if l.keys = l.Space; l.discard {
-		l.keys = l.Space.Validator()
-	}
+	l.keys = l.newKeyDecoder(l.chunkReader)
 }
 
 func (l *loader) readMembers() {
@@ -191,15 +194,6 @@ func (l *loader) readWall() {
 // flag reads a flags byte in which only one bit is defined, and reports whether that bit is set.
 func (l *loader) flag(known byte, what string) bool { return l.knownFlags(known, what) != 0 }
 
-// knownFlags reads a flags byte and fails if any bit is not in known.
-func (l *loader) knownFlags(known byte, what string) byte {
-	flags := l.byte()
-	if l.err == nil && flags&^known != 0 {
-		l.fail(fmt.Errorf("%w: %s has unknown flags %#x", ErrVersion, what, flags))
-	}
-	return flags & known
-}
-
 func (l *loader) string() string { return string(l.bytes(&l.text)) }
 
 // readDBNumber reads a database number, which may appear only once per kind of section.
@@ -215,102 +209,6 @@ func (l *loader) readDBNumber(kind int) int {
 	return int(db)
 }
 
-func (l *loader) database() {
-	db := l.readDBNumber(0)
-	n := l.uvarint()
-	for i := uint64(0); i < n && l.err == nil; i++ {
-		l.item(db)
-	}
-	if l.err == nil && uint64(l.keys.Stored(db)) != n {
-		l.corrupt("duplicate key")
-	}
-}
-
-func (l *loader) item(db int) {
-	it := keyspace.Item{Type: l.byte()}
-	flags := l.knownFlags(flagExpiry|flagWall, "key")
-	it.Version = l.uvarint()
-	if flags != 0 {
-		l.deadline(&it, flags)
-	}
-	// Copy the key, because reading the value may overwrite the chunk buffer.
-	l.key = bigcopy.Append(l.key[:0], l.bytes(&l.text))
-	it.Key = l.key
-	err := l.value(&it)
-	switch {
-	case l.err != nil || err != nil:
-	case it.Version > l.counter:
-		err = errors.New("version exceeds the version counter")
-	default:
-		err = l.keys.LoadItem(db, it)
-	}
-	if err != nil {
-		const shown = 200
-		l.corrupt(fmt.Sprintf("key %q in database %d: %v", it.Key[:min(len(it.Key), shown)], db, err))
-	}
-}
-
-func (l *loader) deadline(it *keyspace.Item, flags byte) {
-	at := l.uvarint()
-	if at > math.MaxInt64 || flags&flagExpiry == 0 {
-		l.corrupt("invalid key deadline")
-		return
-	}
-	it.ExpireAt = keyspace.Deadline(at)
-	if flags&flagWall != 0 {
-		it.ExpireAt = keyspace.ByWall(int64(at))
-	}
-}
-
-// value reads an item's value. Long strings and collection members are streamed to their final
-// location.
-//
-// Command size limits do not apply, because a serialized part of a collection also holds lengths
-// and may span several arguments. A bogus length is harmless, because memory is allocated only as
-// data arrives.
-func (l *loader) value(it *keyspace.Item) error {
-	if keyspace.Type(it.Type) != keyspace.String {
-		return l.collection(it)
-	}
-	switch n := l.uvarint(); {
-	case n <= keyspace.InlineMax:
-		it.Value = l.readN(n, &l.text)
-	case n > math.MaxInt:
-		return fmt.Errorf("string length %d is too large", n)
-	case l.discard:
-		l.skip(n)
-	default:
-		long := keyspace.NewLongString(int(n))
-		l.stream(n, long.Append)
-		it.Long = long.Text()
-	}
-	return nil
-}
-
-// maxPart is the maximum size of a serialized part of a collection: the longest record that the
-// keyspace's tables can hold.
-const maxPart = math.MaxUint32
-
-// collection reads parts up to the empty terminator.
-func (l *loader) collection(it *keyspace.Item) error {
-	load, err := l.keys.NewLoader(keyspace.Type(it.Type))
-	for err == nil && l.err == nil {
-		n := l.uvarint()
-		if n == 0 {
-			break
-		}
-		if n > maxPart {
-			err = fmt.Errorf("member length %d is too large", n)
-		} else if part := l.readN(n, &l.text); l.err == nil {
-			err = load.Add(part)
-		}
-	}
-	if err == nil && l.err == nil {
-		it.Members, err = load.Done()
-	}
-	return err
-}
-
 func (l *loader) created() {
 	db := l.readDBNumber(1)
 	for l.err == nil && !l.atEnd() {
@@ -324,19 +222,6 @@ func (l *loader) created() {
 				l.corrupt(err.Error())
 			}
 		}
-	}
-}
-
-// expectEOF fails if data follows the end marker.
-func (l *loader) expectEOF() {
-	if l.err != nil {
-		return
-	}
-	switch _, err := l.r.ReadByte(); {
-	case err == nil:
-		l.corrupt("trailing data after the end marker")
-	case !errors.Is(err, io.EOF):
-		l.fail(fmt.Errorf("read snapshot: %w", err))
 	}
 }
 

@@ -1,6 +1,12 @@
 // Package snapshot serializes the replicated state as a header, tagged sections and an end marker,
-// split into checksummed chunks. Reading and writing are streamed, and buffer at most one chunk and
-// one value. The package knows nothing of files, Raft or how the state changes.
+// split into checksummed chunks. Reading and writing are streamed. The package knows nothing of
+// files, Raft or how the state changes.
+//
+//	snapshot: magic, format, chunk...
+//	chunk:    tag, flags, payload length, payload, CRC32C
+//
+// From feature.SnapshotBlocks, the chunks of a database section form blocks of whole keys, which
+// are decoded in parallel, and a chunk's payload may be compressed.
 package snapshot
 
 import (
@@ -43,9 +49,11 @@ const (
 
 // Chunk flags.
 const (
-	flagLast     = 1 // the last chunk of its section
-	flagOptional = 2 // a reader that does not know the section may skip it
-	knownFlags   = flagLast | flagOptional
+	flagLast       = 1 // the last chunk of its section
+	flagOptional   = 2 // a reader that does not know the section may skip it
+	flagBlockEnd   = 4 // the last chunk of a block: the next chunk starts with a key
+	flagCompressed = 8 // the payload is an S2 block of at most chunkPayload bytes
+	knownFlags     = flagLast | flagOptional | flagBlockEnd | flagCompressed
 )
 
 // chunkHeaderSize is the size of a chunk header: tag, flags and a 4-byte payload length. The payload is
@@ -58,6 +66,10 @@ const (
 	chunkPayload = 64 << 10
 	maxPayload   = 1 << 20
 )
+
+// blockSize is the uncompressed size at which a writer ends a block, after the current key. It
+// affects digests, so changing it needs a new cluster version.
+const blockSize = 240 << 10
 
 // Key, member and join-token flags.
 const (
@@ -91,6 +103,10 @@ type Frozen struct {
 	Libraries [][]byte      // source of each function library
 	APIs      []byte        // script API of each library
 	Dedup     *dedup.Frozen // may be nil
+
+	// Compress asks Write to compress, if the cluster version allows it. The output then depends on
+	// the compression library, so it must not be hashed for comparison with other replicas.
+	Compress bool
 }
 
 // Loaded is a state read from a snapshot.

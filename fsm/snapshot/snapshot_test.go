@@ -56,7 +56,7 @@ func write(t testing.TB, s *Frozen) []byte {
 	t.Helper()
 	var buf bytes.Buffer
 	n, err := Write(&buf, s)
-	if err != nil || n != int64(buf.Len()) {
+	if err != nil || !s.Compress && n != int64(buf.Len()) {
 		t.Fatalf("Write = %d, %v; %d bytes written", n, err, buf.Len())
 	}
 	return buf.Bytes()

@@ -5,14 +5,19 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Write writes a state and returns the number of bytes. Equal states give equal bytes.
+// Write writes a state and returns its size in bytes before compression. Without s.Compress, equal
+// states give equal bytes.
 func Write(w io.Writer, s *Frozen) (int64, error) {
 	c := &chunkWriter{w: w, buf: make([]byte, chunkHeaderSize, chunkHeaderSize+chunkPayload+4)}
+	if c.blocks = s.System.Version() >= feature.SnapshotBlocks; c.blocks && s.Compress {
+		c.compressor = new(compressor)
+	}
 	c.writeMagic()
 	c.header(s)
 	c.members(s)
@@ -41,21 +46,28 @@ type chunkWriter struct {
 	buf     []byte // space for the header, then the payload so far
 	crc     uint32 // over all chunks so far
 	tag     byte
-	written int64
+	written int64 // before compression
 	err     error
+
+	blocks     bool        // split databases into blocks
+	blockBytes int         // payload flushed since the start of the block
+	compressor *compressor // nil if compression is off
 }
 
 func (c *chunkWriter) writeMagic() {
 	head := binary.LittleEndian.AppendUint16([]byte(magic), Format)
 	c.crc = crc32.Update(0, castagnoli, head)
-	c.emit(head)
+	c.emit(head, len(head))
 }
 
-func (c *chunkWriter) emit(b []byte) {
+// emit writes b, which stands for size bytes of uncompressed output.
+func (c *chunkWriter) emit(b []byte, size int) {
 	if c.err == nil {
 		var n int
-		n, c.err = c.w.Write(b)
-		c.written += int64(n)
+		if n, c.err = c.w.Write(b); c.err != nil {
+			size = n
+		}
+		c.written += int64(size)
 	}
 }
 
@@ -67,10 +79,17 @@ func (c *chunkWriter) end() { c.flush(flagLast) }
 
 // flush writes the payload so far as a chunk.
 func (c *chunkWriter) flush(flags byte) {
-	c.buf[0], c.buf[1] = c.tag, flags
-	binary.LittleEndian.PutUint32(c.buf[2:], uint32(len(c.buf)-chunkHeaderSize))
-	c.crc = crc32.Update(c.crc, castagnoli, c.buf)
-	c.emit(binary.LittleEndian.AppendUint32(c.buf, c.crc))
+	if c.blockBytes += len(c.buf) - chunkHeaderSize; flags != 0 {
+		c.blockBytes = 0
+	}
+	chunk := c.buf
+	if smaller := c.compressor.compress(chunk[chunkHeaderSize:]); smaller != nil {
+		chunk, flags = smaller, flags|flagCompressed
+	}
+	chunk[0], chunk[1] = c.tag, flags
+	binary.LittleEndian.PutUint32(chunk[2:], uint32(len(chunk)-chunkHeaderSize))
+	c.crc = crc32.Update(c.crc, castagnoli, chunk)
+	c.emit(binary.LittleEndian.AppendUint32(chunk, c.crc), len(c.buf)+4)
 	c.buf = c.buf[:chunkHeaderSize]
 }
 
@@ -98,6 +117,10 @@ func (c *chunkWriter) byte(b byte) {
 
 // put writes a length-prefixed byte string.
 func put[T ~string | ~[]byte](c *chunkWriter, b T) {
+	if len(c.buf)+binary.MaxVarintLen64+len(b) <= chunkHeaderSize+chunkPayload {
+		c.buf = append(binary.AppendUvarint(c.buf, uint64(len(b))), b...)
+		return
+	}
 	c.uvarint(uint64(len(b)))
 	fill(c, b)
 }
@@ -224,7 +247,10 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 	c.uvarint(uint64(db))
 	c.uvarint(uint64(keys.Len(db)))
 	err := keys.Each(db, func(it keyspace.Item) error {
-		c.item(it)
+		if c.blocks && c.blockBytes+len(c.buf)-chunkHeaderSize >= blockSize {
+			c.flush(flagBlockEnd)
+		}
+		c.item(&it)
 		return c.err // stop after a write error
 	})
 	if c.err == nil {
@@ -234,7 +260,7 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 }
 
 // item writes a key: type, flags, version, optional deadline, name and value.
-func (c *chunkWriter) item(it keyspace.Item) {
+func (c *chunkWriter) item(it *keyspace.Item) {
 	var flags byte
 	at := int64(it.ExpireAt)
 	if at != 0 {

@@ -18,11 +18,14 @@ var exempt = []struct{ dir, name string }{
 	{"fsm", "sync"}, // for the Machine's lock
 }
 
+// concurrent is the one package in fsm/** that may use goroutines. It returns results in order.
+const concurrent = "fsm/internal/parallel"
+
 // Determinism checks that replicated code (fsm/**) depends only on the log.
 func Determinism(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
-		if f.Test || !matches("fsm/**", f.Package) {
+		if f.Test || !matches("fsm/**", f.Package) || f.Package == concurrent {
 			continue
 		}
 		f.imports(func(spec *ast.ImportSpec, name string) {

@@ -56,7 +56,8 @@ var rules = []rule{
 	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // Lua's standard libraries
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
-	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/dedup", "fsm/chunk", "fsm/system")},
+	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
+	{"fsm/internal/parallel", nil},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
@@ -167,6 +168,7 @@ var owners = []struct {
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-hclog", []string{"cluster/**"}},
 	{"go.etcd.io/bbolt", []string{"cluster/**"}},
+	{"github.com/klauspost/compress", []string{"fsm/snapshot"}},
 	{"github.com/zeebo/xxh3", []string{"fsm/commands", "tests/compat/gen"}},
 	{"golang.org/x/term", []string{"cmd/internal/terminal"}},
 	{"golang.org/x/text", []string{"cmd/internal/terminal"}},

@@ -54,14 +54,19 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader rebuilds a hash from the output of Parts. It validates its input.
+// Loader rebuilds a series of hashes from the output of Parts. It validates its input, and must not
+// be used after an error. It only reads its workspace, so Loaders may run concurrently.
 type Loader struct {
 	parser
-	m *Map
+	ws *dict.Workspace
+	m  *Map // nil before the first part
+
+	large, expiring dict.Builder[dict.None]
+	indexer         dict.Indexer[dict.None]
 }
 
 // NewLoader returns a Loader.
-func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
+func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser: parser{hasher: ws.Hasher}, ws: ws} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -71,44 +76,64 @@ func (l *Loader) Add(part []byte) error {
 	case err != nil:
 		return err
 	case first:
+		l.m = New(l.ws)
 		l.m.timed, l.m.lastExpiry = l.kind == kindTimed, l.expired
-		if l.kind == kindLarge {
-			l.m.large = dict.New[dict.None]()
-		}
 	case l.kind == kindLarge:
-		return l.m.load(f)
+		return l.addField(f)
 	default:
 		l.m.small, l.m.n = bytes.Clone(part), l.fields
 	}
 	return nil
 }
 
-// Done returns the hash.
+// Done returns the current hash and resets l.
 func (l *Loader) Done() (*Map, error) {
-	if err := l.finish(); err != nil {
+	err := l.finish()
+	if err == nil && l.kind == kindLarge {
+		err = l.buildTables()
+	}
+	if err != nil {
 		return nil, err
 	}
-	return l.m, nil
+	m := l.m
+	l.parser, l.m = parser{hasher: l.hasher}, nil
+	return m, nil
 }
 
-// load adds a field to a large hash. Fields arrive in table order unless the cluster's hash key has
-// changed.
-func (m *Map) load(f Field) error {
-	if f.Expires != 0 || m.expiring != nil {
-		if _, exists := m.fetch(f.Name); exists {
-			return errDuplicate
-		}
-	}
+// addField adds a field to a large hash. Fields arrive in table order unless the cluster's hash key
+// has changed.
+func (l *Loader) addField(f Field) error {
+	var buf [timeSize]byte
+	table, head, size := &l.large, []byte(nil), cost(len(f.Name), len(f.Value))
 	if f.Expires != 0 {
-		m.putExpiring(f)
-		return nil
+		table, head, size = &l.expiring, encodeTime(f.Expires, &buf), expiringCost(len(f.Name), len(f.Value))
 	}
-	c, pos := &m.ws.Cursor, m.ws.Position(f.Name)
-	if !c.SeekEnd(m.large, pos, f.Name) && c.Seek(m.large, pos, f.Name, nil) {
+	if !table.Add(l.ws.Position(f.Name), head, dict.Record[dict.None]{Key: f.Name, Data: f.Value}) {
 		return errDuplicate
 	}
-	c.Put(f.Name, nil, f.Value, nil)
-	m.bytes += cost(len(f.Name), len(f.Value))
+	l.m.bytes += size
+	return nil
+}
+
+// buildTables completes a large hash.
+func (l *Loader) buildTables() error {
+	m := l.m
+	if m.large = l.large.Table(); l.expiring.Len() == 0 {
+		return nil
+	}
+	m.expiring = l.expiring.Table()
+	inBoth := false
+	m.expiring.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+		_, inBoth = m.large.Get(pos, r.Key)
+		return !inBoth
+	})
+	if inBoth {
+		return errDuplicate
+	}
+	m.due, _ = l.indexer.Build(m.expiring, dict.Index[dict.None]{ // names are unique
+		Len:      m.expiring.Len(),
+		Position: func(r dict.Record[dict.None]) (uint64, bool) { return uint64(expiringField(r).Expires), true },
+	})
 	return nil
 }
 

@@ -66,7 +66,8 @@ func largeParts(v []byte, fn func(part []byte) error) error {
 	return nil
 }
 
-// Loader rebuilds a list from the output of Parts. It validates its input.
+// Loader rebuilds a series of lists from the output of Parts. It validates its input, and must not
+// be used after an error.
 type Loader struct {
 	parser
 	l    List
@@ -82,10 +83,8 @@ func (l *Loader) Add(part []byte) error {
 	if err != nil {
 		return err
 	}
-	for at := 0; at < len(packed); {
-		var v []byte
-		v, at = packed.Next(at)
-		l.l.PushBack(v)
+	for len(packed) > 0 {
+		packed = l.l.appendPage(packed)
 	}
 	if long != nil {
 		l.appendLong(long)
@@ -93,12 +92,43 @@ func (l *Loader) Add(part []byte) error {
 	return nil
 }
 
-// Done returns the list.
+// Done returns the current list and resets l.
 func (l *Loader) Done() (*List, error) {
 	if err := l.finish(); err != nil {
 		return nil, err
 	}
-	return &l.l, nil
+	list := l.l
+	*l = Loader{}
+	return &list, nil
+}
+
+// appendPage appends the first element of items, and as many more as fit into its page. It returns
+// the remaining elements.
+func (l *List) appendPage(items pack.Seq) (rest pack.Seq) {
+	v, from := items.Next(0)
+	l.PushBack(v)
+	n, _ := l.leaf(l.n-1, false)
+	to, count, size := from, 0, 0
+	for to < len(items) && !n.large {
+		v, next := items.Next(to)
+		if len(v) > maxPacked || n.used()+size+itemSize(len(v)) > maxPage {
+			break
+		}
+		to, count, size = next, count+1, size+itemSize(len(v))
+	}
+	if count == 0 {
+		return items[to:]
+	}
+	n, _ = l.edit(l.n-1, false, count)
+	at := n.open(int(n.hi), size)
+	for from < to {
+		v, from = items.Next(from)
+		putItem(n.buf[at:], v)
+		at += itemSize(len(v))
+	}
+	n.n += int32(count)
+	l.bytes += size
+	return items[to:]
 }
 
 // initialLongCap is the initial buffer size for a long element.

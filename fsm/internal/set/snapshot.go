@@ -35,14 +35,17 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader rebuilds a set from the output of Parts. It validates its input.
+// Loader rebuilds a series of sets from the output of Parts. It validates its input, and must not
+// be used after an error. It only reads its workspace, so Loaders may run concurrently.
 type Loader struct {
 	parser
-	s *Set
+	ws    *dict.Workspace
+	s     *Set // nil before the first part
+	large dict.Builder[dict.None]
 }
 
 // NewLoader returns a Loader.
-func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
+func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser: parser{hasher: ws.Hasher}, ws: ws} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -52,11 +55,13 @@ func (l *Loader) Add(part []byte) error {
 	case err != nil:
 		return err
 	case first:
-		if s.form, s.width = l.form, l.width; s.form == formLarge {
-			s.large = dict.New[dict.None]()
+		l.s = New(l.ws)
+		l.s.form, l.s.width = l.form, l.width
+	case s.form == formLarge: // members arrive in table order unless the cluster's hash key has changed
+		if !l.large.Add(l.ws.Position(member), nil, dict.Record[dict.None]{Key: member}) {
+			return errDuplicate
 		}
-	case s.form == formLarge:
-		return s.load(member)
+		s.bytes += cost(len(member))
 	case s.form == formPacked:
 		s.small, s.n = bytes.Clone(part), l.members
 	default:
@@ -65,24 +70,17 @@ func (l *Loader) Add(part []byte) error {
 	return nil
 }
 
-// Done returns the set.
+// Done returns the current set and resets l.
 func (l *Loader) Done() (*Set, error) {
 	if err := l.finish(); err != nil {
 		return nil, err
 	}
-	return l.s, nil
-}
-
-// load adds a member to a large set. Members arrive in table order unless the cluster's hash key
-// has changed.
-func (s *Set) load(member []byte) error {
-	c, pos := &s.ws.Cursor, s.ws.Position(member)
-	if !c.SeekEnd(s.large, pos, member) && c.Seek(s.large, pos, member, nil) {
-		return errDuplicate
+	s := l.s
+	if s.form == formLarge {
+		s.large = l.large.Table()
 	}
-	c.Put(member, nil, nil, nil)
-	s.bytes += cost(len(member))
-	return nil
+	l.parser, l.s = parser{hasher: l.hasher}, nil
+	return s, nil
 }
 
 // Validator applies a Loader's checks to a series of sets without building them.

@@ -74,6 +74,9 @@ func (l *Loader) Done() (*Stream, error) {
 	return l.s, nil
 }
 
+// SetWorkspace replaces the workspace that s was loaded with by one with the same hasher.
+func (s *Stream) SetWorkspace(ws *dict.Workspace) { s.ws = ws }
+
 // Validator applies a Loader's checks to a series of streams without building them.
 type Validator struct {
 	parser

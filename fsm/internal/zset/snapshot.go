@@ -40,14 +40,19 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 	return err
 }
 
-// Loader rebuilds a sorted set from the output of Parts. It validates its input.
+// Loader rebuilds a series of sorted sets from the output of Parts. It validates its input, and must not
+// be used after an error. It only reads its workspace, so Loaders may run concurrently.
 type Loader struct {
 	parser
-	s *Set
+	ws *dict.Workspace
+	s  *Set // nil before the first part
+
+	byScore dict.Builder[dict.None]
+	indexer dict.Indexer[dict.None]
 }
 
 // NewLoader returns a Loader.
-func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser{hasher: ws.Hasher}, New(ws)} }
+func NewLoader(ws *dict.Workspace) *Loader { return &Loader{parser: parser{hasher: ws.Hasher}, ws: ws} }
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
@@ -56,34 +61,43 @@ func (l *Loader) Add(part []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case first && l.kind == kindLarge:
-		l.s.byMember, l.s.byScore = dict.New[dict.None](), dict.New[dict.None]()
-	case l.kind == kindLarge:
-		return l.s.load(member, score)
-	case !first:
+	case first:
+		l.s = New(l.ws)
+	case l.kind == kindLarge: // parse has checked the order
+		l.byScore.Add(sortableScore(score), nil, dict.Record[dict.None]{Key: member, Data: sign(score)})
+		l.s.bytes += memberCost(len(member)) + scoreCost(len(member), score)
+	default:
 		l.s.small, l.s.n = bytes.Clone(part), l.members
 	}
 	return nil
 }
 
-// Done returns the sorted set.
+// Done returns the current sorted set and resets l.
 func (l *Loader) Done() (*Set, error) {
 	if err := l.finish(); err != nil {
 		return nil, err
 	}
-	return l.s, nil
+	s := l.s
+	if l.kind == kindLarge && !l.buildTables() {
+		return nil, errDuplicate
+	}
+	l.parser, l.s = parser{hasher: l.hasher}, nil
+	return s, nil
 }
 
-// load adds the next member to a large set.
-func (s *Set) load(member []byte, score float64) error {
-	c, pos, data := &s.ws.Cursor, s.ws.Position(member), encode(score)
-	if c.Seek(s.byMember, pos, member, nil) {
-		return errDuplicate
-	}
-	c.Put(member, nil, data[:], nil)
-	s.bytes += memberCost(len(member))
-	s.putScore(member, score)
-	return nil
+// buildTables completes a large set and reports whether its members are unique.
+func (l *Loader) buildTables() (ok bool) {
+	var data [scoreSize]byte
+	l.s.byScore = l.byScore.Table()
+	l.s.byMember, ok = l.indexer.Build(l.s.byScore, dict.Index[dict.None]{
+		Len:      l.members,
+		Position: func(r dict.Record[dict.None]) (uint64, bool) { return l.ws.Position(r.Key), true },
+		Data: func(pos uint64, r dict.Record[dict.None]) []byte {
+			data = encode(scoreOf(pos, r.Data))
+			return data[:]
+		},
+	})
+	return ok
 }
 
 // Validator applies a Loader's checks to a series of sorted sets without building them.

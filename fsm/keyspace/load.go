@@ -1,0 +1,154 @@
+package keyspace
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/stream"
+)
+
+// Run loads consecutive keys of one database from a snapshot. The Runs of a Space may be filled
+// concurrently, while nothing else uses the Space. A Run must not be used after an error.
+type Run interface {
+	// Loader returns the Loader for the next key's collection.
+	Loader(t Type) (Loader, error)
+	// Add adds a key. It copies Key and Value, and takes ownership of Long and Members.
+	Add(it *Item) error
+	// Join moves the keys of next, which must be of the same kind, to the end of this Run.
+	Join(next Run) error
+	// Finish makes the keys the content of db, which must be empty, and returns their number. The Run
+	// is empty afterwards.
+	Finish(db int) int
+}
+
+var errDuplicateKey = errors.New("duplicate key")
+
+// NewRun returns an empty Run. It is fastest for keys in the order of Snapshot.Each.
+func (s *Space) NewRun() Run { return &tableRun{space: s} }
+
+// tableRun is a Run that builds the database's tables.
+type tableRun struct {
+	space   *Space
+	loaders [Stream]Loader // created on first use
+	streams dict.Workspace // used instead of the Space's workspace, which other Runs share
+	keys    dict.Builder[object]
+	runTotals
+}
+
+// runTotals holds the sums over a Run's keys.
+type runTotals struct {
+	bytes      int64
+	fieldsOnly int
+	indexed    [len(indexKinds)]int // records for each deadline index
+}
+
+// indexKinds describes the deadline indexes of a database, in the order of meta.indexPositions.
+var indexKinds = [...]struct {
+	of   func(d *database) *deadlineIndex
+	data func(pos uint64, r dict.Record[object]) []byte
+}{
+	{of: func(d *database) *deadlineIndex { return &d.logDeadlines }},
+	{of: func(d *database) *deadlineIndex { return &d.wallDeadlines }},
+	{of: func(d *database) *deadlineIndex { return &d.fieldDeadlines }},
+	{of: func(d *database) *deadlineIndex { return &d.dualDeadlines }, data: wallDeadlineData},
+}
+
+func wallDeadlineData(_ uint64, r dict.Record[object]) []byte {
+	return binary.LittleEndian.AppendUint64(nil, uint64(-entryOf(r).ExpireAt()))
+}
+
+// indexPositions returns the key's position in each deadline index, or 0 where it has none. It must
+// agree with database.reschedule.
+func (m *meta) indexPositions() [len(indexKinds)]int64 {
+	byLog, byWall := m.deadlines()
+	dual := byLog
+	if byWall == 0 {
+		dual = 0
+	}
+	return [...]int64{byLog, byWall, m.first, dual}
+}
+
+// Loader implements Run.
+func (r *tableRun) Loader(t Type) (l Loader, err error) {
+	if t == Stream {
+		r.streams.Hasher = r.space.hasher
+		return wrapLoader(stream.NewLoader(&r.streams), func(v *stream.Stream) Collection {
+			v.SetWorkspace(&r.space.workspace)
+			return StreamValue{v}
+		}), nil
+	}
+	if int(t) >= len(r.loaders) {
+		return nil, fmt.Errorf("unknown value type %d", t)
+	}
+	if r.loaders[t] == nil { // the other types' Loaders are reusable, and only read the workspace
+		r.loaders[t], err = r.space.NewLoader(t)
+	}
+	return r.loaders[t], err
+}
+
+// Add implements Run.
+func (r *tableRun) Add(it *Item) error {
+	c, err := r.space.contentOf(it)
+	if err != nil {
+		return err
+	}
+	c.setFieldDeadlines()
+	var h header
+	head := h.set(c.meta)
+	if !r.keys.Add(r.space.position(it.Key), head, dict.Record[object]{Key: it.Key, Data: c.inline, Ref: c.obj}) {
+		return errDuplicateKey
+	}
+	r.bytes += c.size(it.Key, head)
+	if c.expireAt == 0 && c.first == 0 {
+		return nil
+	}
+	for i, pos := range c.indexPositions() {
+		if pos != 0 {
+			r.indexed[i]++
+		}
+	}
+	if c.expireAt == 0 && c.last != 0 {
+		r.fieldsOnly++
+	}
+	return nil
+}
+
+// Join implements Run.
+func (r *tableRun) Join(next Run) error {
+	other := next.(*tableRun)
+	if !r.keys.Join(&other.keys) {
+		return errDuplicateKey
+	}
+	r.bytes += other.bytes
+	r.fieldsOnly += other.fieldsOnly
+	for i, n := range other.indexed {
+		r.indexed[i] += n
+	}
+	other.runTotals = runTotals{}
+	return nil
+}
+
+// Finish implements Run.
+func (r *tableRun) Finish(db int) int {
+	d := r.space.dbs[db]
+	d.keys, d.bytes, d.fieldsOnly = r.keys.Table(), r.bytes, r.fieldsOnly
+	d.keys.Track(&r.space.log)
+	var indexer dict.Indexer[object]
+	for i, kind := range indexKinds {
+		if r.indexed[i] == 0 {
+			continue
+		}
+		position := func(rec dict.Record[object]) (uint64, bool) {
+			m := metaOf(rec.Data)
+			pos := m.indexPositions()[i]
+			return uint64(pos), pos != 0
+		}
+		index := kind.of(d)
+		index.Table, _ = indexer.Build(d.keys, dict.Index[object]{Len: r.indexed[i], Position: position, Data: kind.data}) // keys are unique
+		index.Track(&r.space.log)
+	}
+	r.runTotals = runTotals{}
+	return d.keys.Len()
+}

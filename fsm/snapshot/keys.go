@@ -1,0 +1,116 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// keyDecoder decodes the keys of a database section into a Run.
+type keyDecoder struct {
+	*chunkReader
+	run     keyspace.Run
+	db      int
+	counter uint64 // the highest valid key version
+	discard bool   // run is a validator
+
+	item      keyspace.Item
+	key, text []byte // buffers for the current key, and for data that spans chunks
+}
+
+// block decodes keys up to the end of the current block.
+func (d *keyDecoder) block() {
+	for d.more() {
+		d.next()
+	}
+}
+
+// next decodes one key.
+func (d *keyDecoder) next() {
+	it := &d.item
+	*it = keyspace.Item{Type: d.byte()}
+	flags := d.knownFlags(flagExpiry|flagWall, "key")
+	it.Version = d.uvarint()
+	if flags != 0 {
+		d.deadline(it, flags)
+	}
+	// Copy the key, because reading the value may overwrite the chunk buffer.
+	d.key = bigcopy.Append(d.key[:0], d.bytes(&d.text))
+	it.Key = d.key
+	err := d.value(it)
+	switch {
+	case d.err != nil || err != nil:
+	case it.Version > d.counter:
+		err = errors.New("version exceeds the version counter")
+	default:
+		err = d.run.Add(it)
+	}
+	if err != nil {
+		const shown = 200
+		d.corrupt(fmt.Sprintf("key %q in database %d: %v", it.Key[:min(len(it.Key), shown)], d.db, err))
+	}
+}
+
+func (d *keyDecoder) deadline(it *keyspace.Item, flags byte) {
+	at := d.uvarint()
+	if at > math.MaxInt64 || flags&flagExpiry == 0 {
+		d.corrupt("invalid key deadline")
+		return
+	}
+	it.ExpireAt = keyspace.Deadline(at)
+	if flags&flagWall != 0 {
+		it.ExpireAt = keyspace.ByWall(int64(at))
+	}
+}
+
+// value reads an item's value. Long strings and collection members are streamed to their final
+// location.
+//
+// Command size limits do not apply, because a serialized part of a collection also holds lengths
+// and may span several arguments. A bogus length is harmless, because memory is allocated only as
+// data arrives.
+func (d *keyDecoder) value(it *keyspace.Item) error {
+	if keyspace.Type(it.Type) != keyspace.String {
+		return d.collection(it)
+	}
+	switch n := d.uvarint(); {
+	case n <= keyspace.InlineMax:
+		it.Value = d.readN(n, &d.text)
+	case n > math.MaxInt:
+		return fmt.Errorf("string length %d is too large", n)
+	case d.discard:
+		d.skip(n)
+	default:
+		long := keyspace.NewLongString(int(n))
+		d.stream(n, long.Append)
+		it.Long = long.Text()
+	}
+	return nil
+}
+
+// maxPart is the maximum size of a serialized part of a collection: the longest record that the
+// keyspace's tables can hold.
+const maxPart = math.MaxUint32
+
+// collection reads parts up to the empty terminator.
+func (d *keyDecoder) collection(it *keyspace.Item) error {
+	load, err := d.run.Loader(keyspace.Type(it.Type))
+	for err == nil && d.err == nil {
+		n := d.uvarint()
+		if n == 0 {
+			break
+		}
+		if n > maxPart {
+			err = fmt.Errorf("member length %d is too large", n)
+		} else if part := d.readN(n, &d.text); d.err == nil {
+			err = load.Add(part)
+		}
+	}
+	if err == nil && d.err == nil {
+		it.Members, err = load.Done()
+	}
+	return err
+}
