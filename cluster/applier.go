@@ -96,7 +96,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	}
 	a.clock.Observe(a.machine.Clocks())
 	a.updateAddressBook(b, l.Index)
-	a.snapshotter.AddWrites(b)
+	a.snapshotter.AddEntry(l, b, ended.Sub(began))
 	if a.tap != nil { // before the replies, which release b
 		a.tap.Append(at, b, l.Data)
 	}
@@ -105,7 +105,6 @@ func (a *applier) Apply(l *raft.Log) any {
 	} else if writers != nil {
 		a.outbox.Forwarded.Complete(b, cut, writers, a.replyError())
 	}
-	a.snapshotter.AddBytes(l.Index, len(l.Data), ended.Sub(began))
 	a.state.Applied.Index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
 		a.clock.Lead()

@@ -70,6 +70,57 @@ func testSnapshotFallsDue(t *testing.T) {
 	}
 }
 
+// New keys and large values postpone a snapshot; small overwrites do not.
+func TestSnapshotIsPostponed(t *testing.T) {
+	const minBytes = 16 << 10
+	sets := func(n, keys, size int) (commands []string) {
+		for i := range n {
+			commands = append(commands, fmt.Sprintf("SET k%d %s", i%keys, strings.Repeat("v", size)))
+		}
+		return commands
+	}
+	for _, tt := range []struct {
+		name     string
+		commands []string
+		due      bool
+	}{
+		{"overwrites", sets(32, 1, 1<<10), true},
+		{"new keys", sets(32, 32, 1<<10), false},
+		{"many new keys", sets(160, 160, 1<<10), true},
+		{"large values", sets(16, 1, 4<<10), false},
+		{"many large values", sets(40, 1, 4<<10), true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				tn := newNode(t, "n1")
+				tn.snapshotPolicy = &snapshot.Policy{MinBytes: minBytes, MaxBytes: 1 << 30, Idle: 1 << 30, Tick: time.Second}
+				tn.run(t, "n1")
+				for _, command := range tt.commands {
+					tn.write(t, command)
+				}
+				time.Sleep(5 * time.Second)
+				if got := tn.Status(t.Context()).SnapshotIndex > 0; got != tt.due {
+					t.Errorf("snapshot written: got %v, want %v", got, tt.due)
+				}
+			})
+		})
+	}
+}
+
+// A value that arrives in chunks is written once, after its last chunk.
+func TestNoSnapshotBetweenChunks(t *testing.T) { simulate(t, testNoSnapshotBetweenChunks) }
+func testNoSnapshotBetweenChunks(t *testing.T) {
+	tn := newNode(t, "n1")
+	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 16 << 10, MaxBytes: 1 << 30, Idle: 1 << 30, Tick: time.Millisecond}
+	tn.diskLatency = 100 * time.Millisecond
+	tn.run(t, "n1")
+	tn.write(t, "SET k "+strings.Repeat("v", 6<<20))
+	time.Sleep(5 * time.Second)
+	if got := tn.snapshotter.Stats.Info(time.Now()).Written; got != 1 {
+		t.Errorf("got %d snapshots, want 1", got)
+	}
+}
+
 // A slow script takes few bytes of the log, but each start would run it again. This test runs
 // in real time, because a script takes no simulated time.
 func TestSnapshotAfterSlowEntries(t *testing.T) {

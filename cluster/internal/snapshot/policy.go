@@ -9,7 +9,7 @@ type Policy struct {
 	// Under load, a snapshot is due once the entries applied since the previous snapshot add up to
 	// half its size, clamped to [MinBytes, MaxBytes]. That keeps both write amplification and
 	// replay time proportional to the state. Replaying is a few times slower than loading a
-	// snapshot of the same size.
+	// snapshot of the same size. Policy.limit describes the exceptions.
 	MinBytes, MaxBytes int64
 	// The policy is evaluated once per Tick. Once the node has been nearly idle for Ticks
 	// consecutive evaluations, the threshold drops to Idle bytes or a sixteenth of the previous
@@ -39,13 +39,39 @@ func (c *Policy) weight(size int, took time.Duration) int64 {
 // snapshot's size.
 func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2, c.MaxBytes)) }
 
+// backlog describes the entries applied since the previous snapshot, in bytes.
+type backlog struct {
+	size   int64 // the previous snapshot's size
+	weight int64 // the entries, as computed by Policy.weight
+	live   int64 // the growth of the data, up to the size of the entries
+	large  int64 // the entries that consist of large values
+	chunks int64 // the buffered chunks of incomplete proposals
+}
+
+const (
+	// largeCommand is the average size of a command from which an entry consists of large values.
+	largeCommand = 2 << 10
+	// cheapFactor times MinBytes is the lowest limit for entries that are live data or large values.
+	cheapFactor = 8
+)
+
+// limit returns the weight at which a snapshot is due under load. It exceeds the threshold when a
+// snapshot would gain little: it cannot free live data or buffered chunks, and large values replay
+// at the speed of a copy.
+func (c *Policy) limit(b backlog) int64 {
+	threshold, cheap := c.threshold(b.size), cheapFactor*c.MinBytes
+	live := min(b.live, max(cheap, b.size)-threshold)
+	large := min(b.large, cheap-threshold)
+	return min(threshold+max(live, large, 0)+b.chunks, max(threshold, c.MaxBytes))
+}
+
 // due reports whether a snapshot is due.
-func (c *Policy) due(pendingBytes, size int64, idleTicks int) bool {
-	return pendingBytes >= c.threshold(size) || idleTicks >= c.Ticks && pendingBytes >= max(c.Idle, size/16)
+func (c *Policy) due(b backlog, idleTicks int) bool {
+	return b.weight >= c.limit(b) || idleTicks >= c.Ticks && b.weight >= max(c.Idle, b.size/16)
 }
 
 // urgent reports whether a snapshot is due even while another member is writing its own.
-func (c *Policy) urgent(pendingBytes, size int64) bool { return pendingBytes >= c.threshold(size)*3/2 }
+func (c *Policy) urgent(b backlog) bool { return b.weight >= c.limit(b)*3/2 }
 
 // quietPeriod is how long there must be no writes before clients are considered to have stopped
 // writing. Clients under steady load write more often than this.

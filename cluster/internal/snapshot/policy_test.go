@@ -29,10 +29,38 @@ func TestSnapshotIsDue(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if due, pressing := c.due(tt.behind, tt.size, tt.idle), c.urgent(tt.behind, tt.size); due != tt.due || pressing != tt.pressing {
+			b := backlog{size: tt.size, weight: tt.behind}
+			if due, pressing := c.due(b, tt.idle), c.urgent(b); due != tt.due || pressing != tt.pressing {
 				t.Errorf("got due %v, pressing %v; want %v, %v", due, pressing, tt.due, tt.pressing)
 			}
 		})
+	}
+}
+
+func TestLimit(t *testing.T) {
+	const mib = 1 << 20
+	tests := []struct {
+		name                      string
+		size, live, large, chunks int64
+		want                      int64
+	}{
+		{name: "overwrites", want: 32},
+		{name: "some growth", live: 10, want: 42},
+		{name: "growth of a small state", live: 900, want: 256},
+		{name: "growth of a large state", size: 600, live: 900, want: 600},
+		{name: "growth of a huge state", size: 5000, live: 5000, want: 1024},
+		{name: "some large values", large: 10, want: 42},
+		{name: "large values in a small state", size: 100, large: 900, want: 256},
+		{name: "large values in a large state", size: 600, large: 900, want: 300},
+		{name: "growth by large values", live: 900, large: 900, want: 256},
+		{name: "chunks", large: 500, chunks: 500, want: 756},
+		{name: "many chunks", large: 1000, chunks: 1000, want: 1024},
+	}
+	for _, tt := range tests {
+		b := backlog{size: tt.size * mib, live: tt.live * mib, large: tt.large * mib, chunks: tt.chunks * mib}
+		if got := defaultPolicy.limit(b); got != tt.want*mib {
+			t.Errorf("%s: got %d MiB, want %d", tt.name, got/mib, tt.want)
+		}
 	}
 }
 

@@ -58,12 +58,12 @@ func (s *Snapshotter) Run() {
 	for s.Tasks.Ctx.Err() == nil {
 		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
 		s.releaseHeld()
-		pendingBytes, size := s.Stats.BytesSinceSnapshot(), s.Stats.Size.Load()
-		if idle++; pendingBytes-before > idleBytes(size) || pendingBytes < before {
+		pending := s.Stats.backlog()
+		if idle++; pending.weight-before > idleBytes(pending.size+pending.live) || pending.weight < before {
 			idle = 0
 		}
-		before = pendingBytes
-		if !s.Policy.due(pendingBytes, size, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
+		before = pending.weight
+		if !s.Policy.due(pending, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
 			continue
 		}
 		if s.BackingOff() {
@@ -71,7 +71,7 @@ func (s *Snapshotter) Run() {
 		}
 		var err error
 		s.Stats.Wants.Store(true)
-		if s.Policy.urgent(pendingBytes, size) || s.MyTurn() {
+		if s.Policy.urgent(pending) || s.MyTurn() {
 			err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
 		}
 		s.Stats.Wants.Store(false) // before the backoff, so peers do not wait for this node
@@ -176,22 +176,36 @@ func (s *Snapshotter) WriteNow(ctx context.Context) error {
 // BackingOff reports whether automatic snapshots are suspended after a failed validation.
 func (s *Snapshotter) BackingOff() bool { return s.Stats.unloadable.backingOff(time.Now()) }
 
-// AddWrites counts the client writes in an applied entry.
-func (s *Snapshotter) AddWrites(b *entry.Batch) { s.Stats.Applied.writes.Add(countWrites(b)) }
-
-// AddBytes counts an applied entry toward the next snapshot.
-func (s *Snapshotter) AddBytes(index uint64, size int, took time.Duration) {
-	s.sizes.add(index, size)
-	s.Stats.Applied.Bytes.Add(s.Policy.weight(size, took))
+// AddEntry counts an entry toward the next snapshot. The applier calls it after applying l, which
+// decodes to b.
+func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) {
+	size, applied := len(l.Data), &s.Stats.Applied
+	s.sizes.add(l.Index, size)
+	writes := countWrites(b)
+	large := int64(size) >= max(writes, 1)*largeCommand
+	if large {
+		applied.large.Add(int64(size))
+	}
+	if large || s.Stats.chunks.Load() > 0 {
+		buffered, _ := s.State.Machine.PendingChunks()
+		s.Stats.chunks.Store(buffered)
+	}
+	applied.writes.Add(writes)
+	applied.logged.Add(int64(size))
+	applied.data.Store(s.State.Machine.Bytes())
+	applied.Bytes.Add(s.Policy.weight(size, took))
 }
 
 // Restored records that the state was restored from a snapshot of the given size.
-func (s *Snapshotter) Restored(size int64) { s.record(s.Stats.Applied.load(), size) }
+func (s *Snapshotter) Restored(size int64) {
+	s.Stats.Applied.data.Store(s.State.Machine.Bytes())
+	s.record(s.Stats.Applied.load(), size)
+}
 
 // record records a snapshot of the given size. A compressed snapshot understates the cost of writing
 // and loading the state, so the size counts as at least that of the data.
 func (s *Snapshotter) record(covered totals, size int64) {
-	s.Stats.record(covered, max(size, s.State.Machine.Bytes()))
+	s.Stats.record(covered, max(size, covered.data))
 }
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
@@ -248,7 +262,9 @@ func (s *FSMSnapshot) Urgency() float64 {
 	if s.s.waitingClients.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now()) {
 		return 1
 	}
-	return 2 * float64(r.Applied.Bytes.Load()-s.covers.bytes) / float64(s.s.Policy.threshold(r.Size.Load()))
+	next := r.Applied.load().since(s.covers)
+	next.size = max(r.Size.Load(), s.covers.data)
+	return 2 * float64(next.weight) / float64(s.s.Policy.limit(next))
 }
 
 // Release frees the view. hashicorp/raft calls it whether or not Persist ran.

@@ -18,9 +18,10 @@ import (
 // entries applied since.
 type Stats struct {
 	Applied        counters     // total applied by this process
-	mu             sync.Mutex   // serializes updates of covered and size
-	covered        counters     // the part of applied that the snapshot covers
+	mu             sync.Mutex   // guards covered, and serializes updates of Size
+	covered        totals       // the part of applied that the snapshot covers
 	Size           atomic.Int64 // of the snapshot or the data in it, whichever is larger
+	chunks         atomic.Int64 // bytes buffered for incomplete chunked proposals
 	lastFinishedAt atomic.Int64 // when the last local snapshot finished, in Unix seconds
 	Wants          atomic.Bool
 	Writing        atomic.Int32 // snapshots in progress
@@ -34,12 +35,26 @@ type Stats struct {
 }
 
 // counters accumulates applied log volume.
-type counters struct{ Bytes, writes atomic.Int64 }
+type counters struct {
+	Bytes  atomic.Int64 // all entries, as computed by Policy.weight
+	logged atomic.Int64 // size of all entries
+	large  atomic.Int64 // size of the entries that consist of large values
+	writes atomic.Int64 // client writes
+	data   atomic.Int64 // size of the data after the last entry
+}
 
 // totals is a point-in-time copy of counters.
-type totals struct{ bytes, writes int64 }
+type totals struct{ bytes, logged, large, writes, data int64 }
 
-func (w *counters) load() totals { return totals{w.Bytes.Load(), w.writes.Load()} }
+func (w *counters) load() totals {
+	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.writes.Load(), w.data.Load()}
+}
+
+// since describes the entries between earlier and t. It leaves size and chunks zero.
+func (t totals) since(earlier totals) backlog {
+	live := max(0, min(t.data-earlier.data, t.logged-earlier.logged))
+	return backlog{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large}
+}
 
 // countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
 func countWrites(b *entry.Batch) (n int64) {
@@ -61,7 +76,16 @@ func countWrites(b *entry.Batch) (n int64) {
 }
 
 // BytesSinceSnapshot returns the size of the entries applied since the snapshot, as computed by Policy.weight.
-func (s *Stats) BytesSinceSnapshot() int64 { return s.Applied.Bytes.Load() - s.covered.Bytes.Load() }
+func (s *Stats) BytesSinceSnapshot() int64 { return s.backlog().weight }
+
+// backlog describes the entries applied since the snapshot.
+func (s *Stats) backlog() backlog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.Applied.load().since(s.covered)
+	b.size, b.chunks = s.Size.Load(), s.chunks.Load()
+	return b
+}
 
 // begin records the start of a snapshot and returns a function that records its end.
 func (s *Stats) begin() (end func()) {
@@ -86,7 +110,10 @@ func (s *Stats) attempted(err error) {
 
 // Info returns the snapshot statistics for INFO.
 func (s *Stats) Info(now time.Time) api.Snapshots {
-	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: s.Applied.writes.Load() - s.covered.writes.Load()}
+	s.mu.Lock()
+	changes := s.Applied.writes.Load() - s.covered.writes
+	s.mu.Unlock()
+	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: changes}
 	f.Unloadable, f.Failures, f.Failing = s.unloadable.failed(), s.failures.Load(), s.failing.Load()
 	if at := s.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
@@ -102,11 +129,10 @@ func (s *Stats) Info(now time.Time) api.Snapshots {
 func (s *Stats) record(covered totals, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if covered.bytes >= s.covered.Bytes.Load() {
+	if covered.bytes >= s.covered.bytes {
 		s.unloadable.clear()
 		s.Size.Store(size)
-		s.covered.Bytes.Store(covered.bytes)
-		s.covered.writes.Store(covered.writes)
+		s.covered = covered
 	}
 }
 
