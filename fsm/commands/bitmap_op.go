@@ -16,7 +16,8 @@ var declBitOp = Command{
 		Since: "2.6.0", Cost: "O(N) with N the length of all strings together",
 		Summary: "Stores the result of a bitwise operation on strings.",
 	},
-	Write: cmdBitOp,
+	Write:   cmdBitOp,
+	Repeats: repeatedKeys,
 	Grows: func(v *keyspace.View, args Args) int64 {
 		longest := 0
 		for _, key := range args[3:] {

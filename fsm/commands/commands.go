@@ -40,6 +40,10 @@ type Command struct {
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
 	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
+	// Repeats is set for Write commands whose work is multiplied by repeating an argument. It returns
+	// the size of the values that a call reads again, which must be identical on every replica. All
+	// makes the handler reject a call for which that exceeds maxRepeated.
+	Repeats func(*spec.Command, *keyspace.View, Args) int
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int
@@ -112,6 +116,9 @@ func (c *Command) complete() {
 		c.Kind = spec.Write
 	default:
 		c.Kind = spec.Session
+	}
+	if c.Repeats != nil {
+		c.Write = c.limitRepeats()
 	}
 	if c.Fallback != nil {
 		before := *c.Fallback

@@ -30,6 +30,7 @@ var declSort = Command{
 		Summary: "Sorts the members of a list, set or sorted set, by their own values or by values in other keys.",
 	},
 	Write:       cmdSort,
+	Repeats:     repeatedGets,
 	Grows:       sortGrowth,
 	Expands:     expandsBySort,
 	Effects:     asValues,

@@ -281,6 +281,7 @@ var declPFMerge = Command{
 		Summary: "Merges HyperLogLogs into the destination key.",
 	},
 	Write:       cmdPFMerge,
+	Repeats:     repeatedKeys,
 	Grows:       func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
 	Effects:     asValues,
 	LegacySteps: legacyTotal,

@@ -72,5 +72,5 @@ const (
 // Version 10.
 const (
 	SnapshotBlocks  = 10 // snapshots consist of blocks that can be decoded in parallel
-	RepeatedStreams = 10 // XREADGROUP limits the work that repeating a key can cause
+	RepeatedStreams = 10 // XREADGROUP and other writes limit the work that repeating a key can cause
 )
