@@ -17,11 +17,16 @@ var declRaftAudit = command{
 	run: cmdRaftAudit,
 }
 
+// auditTimeout allows for digests that are throttled to 20% under write load.
+const auditTimeout = 5 * raftTimeout
+
 func cmdRaftAudit(s caller, _ [][]byte, w *resp.Writer) error {
 	var report api.AuditReport
-	err := s.await(func(ctx context.Context) (err error) {
+	var err error
+	s.Block(func(context.Context) {
+		ctx, cancel := context.WithTimeout(s.Aborted, auditTimeout)
+		defer cancel()
 		report, err = s.srv.maintenance.Audit(ctx)
-		return err
 	})
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ var rules = []rule{
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
-	{"cluster/internal/audit", []string{"fsm", "cluster/api"}},
+	{"cluster/internal/audit", []string{"fsm", "cluster/api", "cluster/sys/throttle"}},
 	{"cluster/internal/batch", []string{"fsm/entry", "fsm/chunk", "cluster/api"}},
 	{"cluster/internal/broadcast", []string{"cluster/api", "fsm/glob"}},
 	{"cluster/internal/cloneguard", []string{"cluster/sys/ticker", "cluster/datadir", "cluster/internal/logadapter", "cluster/transport", "fsm", "fsm/system"}},

@@ -8,9 +8,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"io"
 	"sync"
+	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -22,8 +23,9 @@ var ErrNoDigest = errors.New("this node has no digest of that place in the log")
 
 // Digests computes digests of one node's state, one at a time.
 type Digests struct {
-	ctx   context.Context // canceled when the node stops
-	spawn func(func())    // starts a goroutine that the node waits for on shutdown
+	ctx     context.Context // canceled when the node stops
+	spawn   func(func())    // starts a goroutine that the node waits for on shutdown
+	applied func() uint64   // returns the node's applied index
 
 	mu      sync.Mutex // guards the fields below
 	latest  []*Digest  // oldest first
@@ -32,9 +34,9 @@ type Digests struct {
 }
 
 // NewDigests returns an empty Digests. It computes on a goroutine started by spawn, until ctx is
-// done.
-func NewDigests(ctx context.Context, spawn func(func())) *Digests {
-	return &Digests{ctx: ctx, spawn: spawn}
+// done. applied returns the node's applied index, which shows whether clients are writing.
+func NewDigests(ctx context.Context, spawn func(func()), applied func() uint64) *Digests {
+	return &Digests{ctx: ctx, spawn: spawn, applied: applied}
 }
 
 // Digest is a hash of the state at one log index.
@@ -77,7 +79,8 @@ func (ds *Digests) work() {
 		}
 		h, sum := sha256.New(), ""
 		d.state.SinglePass()
-		if _, err := d.state.WriteTo(ctxWriter{ds.ctx, h}); err == nil {
+		load := writeLoad{applied: ds.applied, now: time.Now}
+		if _, err := d.state.WriteTo(throttle.NewWriter(ds.ctx, h, load.urgency)); err == nil {
 			sum = hex.EncodeToString(h.Sum(nil))
 		}
 		d.finish(sum)
@@ -116,15 +119,27 @@ func (d *Digest) Await(ctx context.Context) (sum string, err error) {
 	return d.sum, nil
 }
 
-// ctxWriter fails writes once ctx is done.
-type ctxWriter struct {
-	ctx context.Context
-	w   io.Writer
+// quietAfter is how long no entry must have been applied before a digest runs at full speed.
+const quietAfter = 500 * time.Millisecond
+
+// writeLoad throttles a digest while entries are being applied. All members compute it at once, so
+// at full speed it would delay every step of a write by a scheduler's time slice.
+type writeLoad struct {
+	applied func() uint64
+	now     func() time.Time
+
+	index   uint64    // the last result of applied
+	changed time.Time // when index was first seen
 }
 
-func (u ctxWriter) Write(b []byte) (int, error) {
-	if err := u.ctx.Err(); err != nil {
-		return 0, err
+// urgency returns the fraction of the throttle's sleeps to skip.
+func (l *writeLoad) urgency() float64 {
+	index, now := l.applied(), l.now()
+	if index != l.index || l.changed.IsZero() {
+		l.index, l.changed = index, now
 	}
-	return u.w.Write(b)
+	if now.Sub(l.changed) >= quietAfter {
+		return 1
+	}
+	return 0
 }

@@ -65,7 +65,7 @@ type Auditor struct {
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (a *Auditor) Init() {
-	a.running, a.Digests = make(chan struct{}, 1), audit.NewDigests(a.Tasks.Ctx, a.Tasks.Go)
+	a.running, a.Digests = make(chan struct{}, 1), audit.NewDigests(a.Tasks.Ctx, a.Tasks.Go, a.State.Applied.Index.Load)
 }
 
 // Audit runs an audit on the leader and returns its report. It may be called on any node.
@@ -244,7 +244,7 @@ func (a *Auditor) Run() {
 		if _, ok := a.Leadership.Serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, time.Minute))
+		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, 5*time.Minute))
 		report, err := a.HandleAudit(ctx)
 		cancel()
 		if err != nil {
