@@ -12,12 +12,14 @@ type savepoint struct {
 	fieldExpiries int
 	signals       int // length of the signal list
 	notified      int
+	written       int64 // the sum of Written over all earlier savepoints; see Mirror.Pinned
 }
 
 // Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
 func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
+	s.savepoint.written += int64(s.written)
 	s.written, s.shared = 0, 0
 	b := &s.savepoint
 	b.fieldExpiries, b.counter = s.fieldExpiries, s.counter

@@ -22,6 +22,8 @@ type Cursor[P any] struct {
 	leaf  *node[P]
 	i     int  // index of the record or insertion point in leaf
 	pages pool // free pages, shared across tables
+
+	copied int64 // see Copied
 }
 
 // noPath is the depth of a cursor that reached its leaf through a Probe and so has no path from the
@@ -215,6 +217,9 @@ func (c *Cursor[P]) own() {
 	}
 	if c.leaf.epoch == t.epochs.now { // a node's epoch is at least that of its children
 		return
+	}
+	if !t.epochs.Owns(c.leaf.epoch) {
+		c.copied += int64(len(c.leaf.page))
 	}
 	c.findPath()
 	t.moves++

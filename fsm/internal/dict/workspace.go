@@ -43,11 +43,9 @@ func (k *Workspace) Seek(t *Table[None], member []byte) bool {
 // in a float64 for clients without 64-bit integers.
 const memberBits = 53
 
-// Position returns the position of member in a hash-ordered table.
+// Position returns the position of member in a hash-ordered table. Readers call it while the writer
+// runs, so it must use nothing but the Hasher.
 func (k *Workspace) Position(member []byte) uint64 {
-	if k.expects(member) {
-		return k.pos
-	}
 	return k.Hasher.Hash(member) >> (64 - memberBits)
 }
 

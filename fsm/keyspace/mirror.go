@@ -1,0 +1,108 @@
+package keyspace
+
+import "github.com/raftkv/raftkv/fsm/internal/dict"
+
+// A Mirror is a read-only copy of a Space that shares all of its data. Filling it copies only the
+// roots of the tables and leaves the Space untouched, so it costs the writer nothing. It is valid
+// until the next write, unless the writer calls Pin first. The zero value is empty, and a Mirror may
+// be filled again after Clear.
+//
+// A Mirror has no creation buckets, so it cannot tell the Version of an absent key.
+type Mirror struct {
+	space  Space
+	source *Space
+	// sources holds the source's databases that have keys, and copies the storage for their mirrors.
+	// All other databases are mirrored by empty.
+	sources, copies [Databases]*database
+	empty           *database
+
+	pinned    bool
+	last      uint64 // newest object epoch in the Mirror, if pinned
+	allocated int64  // sourceAllocated at the time of Pin
+}
+
+// Fill makes m a copy of s. It may run concurrently with other readers of s.
+func (m *Mirror) Fill(s *Space) {
+	if m.empty == nil {
+		m.empty = m.space.newDatabase()
+	}
+	c := &m.space
+	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
+	c.counter, c.limits, c.offline, c.wallOffset, c.accessLog = s.counter, s.limits, s.offline, s.wallOffset, s.accessLog
+	for i, d := range s.dbs {
+		if d.keys.Len() == 0 {
+			if c.dbs[i] != m.empty { // usually unchanged, and a store needs a write barrier
+				c.dbs[i] = m.empty
+			}
+			continue
+		}
+		if m.copies[i] == nil {
+			m.copies[i] = c.newDatabase()
+		}
+		m.sources[i], c.dbs[i] = d, m.copies[i]
+		c.dbs[i].totals = d.totals
+		from := d.tables()
+		for j, t := range c.dbs[i].tables() {
+			t.Mirror(from[j])
+		}
+	}
+}
+
+func (d *database) tables() [5]*dict.Table[object] {
+	return [...]*dict.Table[object]{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table}
+}
+
+// Space returns the copy, from which the caller may create Views.
+func (m *Mirror) Space() *Space { return &m.space }
+
+// Pin keeps m valid during later writes, which copy shared data before they modify it. Only the
+// writer may call Pin, before its first write since Fill. m may have readers.
+func (m *Mirror) Pin() {
+	m.pinned, m.last, m.allocated = true, m.source.epochs.Copy(), m.sourceAllocated()
+	for i, d := range m.sources {
+		if d == nil {
+			continue
+		}
+		from := d.tables()
+		for j, t := range m.copies[i].tables() {
+			t.Pin(from[j])
+		}
+	}
+}
+
+// Pinned estimates the memory that only m keeps alive: what the writer has copied or written since
+// Pin, but at most the size of m. Only the writer may call it.
+func (m *Mirror) Pinned() int64 { return min(m.sourceAllocated()-m.allocated, m.space.Bytes()) }
+
+func (m *Mirror) sourceAllocated() int64 {
+	s := m.source
+	n := s.savepoint.written + int64(s.written) + s.workspace.Cursor.Copied()
+	for _, d := range m.sources {
+		if d != nil {
+			n += d.cursor.Copied()
+			for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.wallDeadlines, &d.dualDeadlines, &d.fieldDeadlines} {
+				n += index.cursor.Copied()
+			}
+		}
+	}
+	return n
+}
+
+// Clear drops all references to the source and undoes Pin. m must have no readers, and only the
+// writer may call Clear.
+func (m *Mirror) Clear() {
+	if m.pinned {
+		m.source.epochs.Release(m.last)
+	}
+	for i, d := range m.sources {
+		if d == nil {
+			continue
+		}
+		for _, t := range m.copies[i].tables() {
+			t.Release()
+			t.Mirror(m.empty.keys)
+		}
+		m.sources[i] = nil
+	}
+	m.source, m.pinned = nil, false
+}
