@@ -182,8 +182,8 @@ func (c *Candidates) Named(ps []entry.Proposal, fn func(Candidate)) {
 // Usage holds the IDLETIME and FREQ options of RESTORE.
 type Usage = keyspace.Usage
 
-// An AccessTracker keeps a node's key access statistics. Its methods are called under the Machine's
-// lock, and must not block or call the Machine.
+// An AccessTracker keeps a node's key access statistics. Apply and reads call its methods
+// concurrently. They must not block or call the Machine.
 type AccessTracker interface {
 	keyspace.AccessStats
 	keyspace.AccessLog

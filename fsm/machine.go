@@ -5,7 +5,6 @@ package fsm
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
@@ -19,11 +18,10 @@ import (
 // Restore must be serialized in log order.
 type Machine struct {
 	status   status // has its own lock
-	cache    cache  // has its own lock
 	timer    commandTimer
 	nextSeed func() uint64 // status.nextSeed, bound once to avoid an allocation per read
 
-	mu sync.RWMutex // guards the fields below
+	mu stateLock // guards the fields below
 
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
@@ -32,6 +30,7 @@ type Machine struct {
 	scripts scripting
 
 	// Node-local state.
+	cache     *cache // belongs to keys; has its own lock
 	observers observers
 	changes   changeWriter
 	access    AccessTracker // may be nil
@@ -50,7 +49,8 @@ type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
 func New() *Machine {
-	m := &Machine{keys: keyspace.New([16]byte{}), dedup: new(dedup.Store)}
+	m := &Machine{keys: keyspace.New([16]byte{}), dedup: new(dedup.Store), cache: new(cache)}
+	m.mu.readerLeft.L = &m.mu.views
 	m.status.current = new(published)
 	m.nextSeed, m.prefetch.members = m.status.nextSeed, true
 	m.scripts.cache = new(script.Cache)
@@ -65,7 +65,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))
 	m.keys.SetAccessLog(m.access)
-	m.cache.clear()
+	m.cache = new(cache)
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)
 	if hadKeys || keys.Counter() > 0 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -16,47 +17,36 @@ import (
 // time.
 var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not yet by log time")
 
-// Read runs a read-only proposal against the current state. Reads may run concurrently. now is this
-// node's estimate of the leader's clock, and is used for remaining TTLs; it is clamped to at least
-// the log time.
+// Read runs a read-only proposal against the current state. Reads may run concurrently, and a long
+// read also runs concurrently with Apply, whose changes it does not see. now is this node's estimate
+// of the leader's clock, and is used for remaining TTLs; it is clamped to at least the log time.
 //
 // The only error is ErrTickNeeded, in which case w is unchanged.
 func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
-	r := readers.Get().(*reader)
+	r, scheduler := newReader(m, w), m.mu.scheduler
 	defer r.release()
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	logged := m.status.current.now
-	r.m, r.w, r.at = m, w, keyspace.Instant{Logged: logged, Now: max(now, logged)}
-	mark, proto := w.Mark(), w.Proto()
-	switch {
-	case !isDB(p.DB):
-		w.Error(resp.ErrDBRange)
-	case p.Atomic && !r.watchesUnchanged(p.Watches):
-		w.NullArray()
-	default:
-		if p.Atomic {
-			w.Array(len(p.Commands))
-		}
-		r.client = p.Client
-		r.runCommands(p)
+	r.mustBeShort = scheduler != nil
+	if err := r.run(p, now); err == nil || !errors.Is(err, errLongRead) {
+		return err
 	}
-	if r.tickNeeded {
-		w.Truncate(mark)
-		w.SetProto(proto)
-		return ErrTickNeeded
-	}
-	m.status.countLookups(r.hits, r.misses)
-	r.notifyMisses()
-	return nil
+	scheduler.BeginLong() // wait without a view, which would pin memory
+	defer scheduler.EndLong()
+	r.mustBeShort = false
+	return r.run(p, now)
 }
 
-// reader runs one read-only proposal while holding the Machine's read lock.
+// errLongRead means that a read must wait for the ReadScheduler.
+var errLongRead = errors.New("the read is likely to take long")
+
+// reader runs one read-only proposal on a readView.
 type reader struct {
 	m          *Machine
+	state      *readView // nil unless run is in progress
 	at         keyspace.Instant
 	w          *resp.Writer
 	tickNeeded bool
+	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
+	mustBeShort bool
 
 	hits, misses uint64
 	missed       []Notification // keymiss notifications, if enabled
@@ -64,45 +54,109 @@ type reader struct {
 
 	// The remaining fields are reused across proposals.
 	view     keyspace.View
+	estimate keyspace.View // for isLong, whose lookups must not count as hits or misses
 	finder   finder
 	prefetch prefetcher
 
-	cache cacheView
-
 	runner  *script.Runner // nil until the first script
+	scripts script.Cache
 	host    host
 	breaker breaker
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
+func newReader(m *Machine, w *resp.Writer) *reader {
+	r := readers.Get().(*reader)
+	r.m, r.w = m, w
+	return r
+}
+
 // release resets r and returns it to the pool.
 func (r *reader) release() {
-	r.prefetch.drop()
-	r.view.Reset(nil, 0, keyspace.Instant{})
-	r.cache = cacheView{}
-	r.m, r.w, r.tickNeeded, r.hits, r.misses, r.missed = nil, nil, false, 0, 0, nil
+	r.m, r.w = nil, nil
 	readers.Put(r)
 }
 
-// watchesUnchanged reports whether the watched keys are unchanged. Expiry of a key or field counts
-// as a change only once log time reaches the deadline. If it has not yet, the read fails with
-// ErrTickNeeded.
-func (r *reader) watchesUnchanged(watches []entry.Watch) bool {
-	for i := range watches {
-		if w := &watches[i]; isDB(w.DB) {
-			v := r.m.keys.View(w.DB, r.at)
+// run runs p on the current state. If it returns an error, it has written nothing.
+func (r *reader) run(p *entry.Proposal, now int64) error {
+	unchanged := r.enter(p, now)
+	defer r.leave(p)
+	w := r.w
+	mark, proto := w.Mark(), w.Proto()
+	var err error
+	switch {
+	case !isDB(p.DB):
+		w.Error(resp.ErrDBRange)
+	case !unchanged:
+		w.NullArray()
+	default:
+		if p.Atomic {
+			w.Array(len(p.Commands))
+		}
+		r.client = p.Client
+		err = r.runCommands(p)
+	}
+	if err == nil && r.tickNeeded {
+		err = ErrTickNeeded
+	}
+	if err != nil {
+		w.Truncate(mark)
+		w.SetProto(proto)
+		return err
+	}
+	r.m.status.countLookups(r.hits, r.misses)
+	if len(r.missed) > 0 {
+		r.state.onNotify(r.state.classes, r.missed)
+	}
+	return nil
+}
+
+// enter acquires a view of the current state, and reports whether the keys that p watches are
+// unchanged in it. Expiry of a key or field counts as a change only once log time reaches the
+// deadline. If it has not yet, the read fails with ErrTickNeeded.
+func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
+	m, watching := r.m, p.Atomic && len(p.Watches) > 0
+	if !watching {
+		r.state = m.mu.enterCurrent()
+	}
+	if r.state == nil {
+		m.mu.RLock()
+		defer m.mu.RUnlock()
+		r.state = m.mu.enter(m)
+	}
+	r.at = keyspace.Instant{Logged: r.state.now, Now: max(now, r.state.now)}
+	if !watching {
+		return true
+	}
+	for i := range p.Watches { // a view has no versions of absent keys, so use the keyspace itself
+		if w := &p.Watches[i]; isDB(w.DB) {
+			v := m.keys.View(w.DB, r.at)
 			v.Watch(w.Key)
 			r.tickNeeded = r.tickNeeded || v.TickNeeded()
 		}
 	}
-	return watchesUnchanged(r.m.keys, watches, r.at.Logged)
+	return watchesUnchanged(m.keys, p.Watches, r.at.Logged)
 }
 
-func (r *reader) runCommands(p *entry.Proposal) {
-	v := &r.view
+// leave undoes enter.
+func (r *reader) leave(p *entry.Proposal) {
+	r.prefetch.drop()
+	r.view.Reset(nil, 0, keyspace.Instant{})
+	if r.m.mu.leave(r.state) {
+		for i := range p.Commands {
+			p.Commands[i].Overtaken = p.Commands[i].Caller != nil
+		}
+	}
+	r.state, r.tickNeeded, r.hits, r.misses, r.missed = nil, false, 0, 0, nil
+}
+
+// runCommands runs the commands of p. The only error is errLongRead.
+func (r *reader) runCommands(p *entry.Proposal) error {
+	v, keys := &r.view, r.state.keys.Space()
 	r.openView(p.DB)
 	r.breaker = breaker{armed: p.Atomic}
+	check := r.mustBeShort
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
 			r.w.SetProto(int(p.Commands[i].Proto))
@@ -117,12 +171,18 @@ func (r *reader) runCommands(p *entry.Proposal) {
 		}
 		hint := -1
 		if len(p.Commands) > 1 {
-			hint = r.prefetch.hint(r.m.keys, p, i, nil)
+			hint = r.prefetch.hint(keys, p, i, nil)
 			v.Expect(&r.prefetch.keys, hint)
 		}
 		mark := r.w.Mark()
 		c, err := r.prefetch.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
 		if err == nil {
+			// The commands so far were all fast. They have no side effects, so they may run again.
+			if check && (!c.fast || len(p.Commands)+len(p.Commands[i].Args) > commands.LongRead) {
+				if check = false; r.isLong(p, i) {
+					return errLongRead
+				}
+			}
 			began := r.m.timer.start(c, &p.Commands[i])
 			if c.Script != nil {
 				err = r.runScript(c, &p.Commands[i])
@@ -136,20 +196,57 @@ func (r *reader) runCommands(p *entry.Proposal) {
 		}
 	}
 	r.closeView()
+	return nil
+}
+
+// isLong reports whether the commands of p from the given index on are likely to take long.
+func (r *reader) isLong(p *entry.Proposal, from int) bool {
+	const visitsPerMicro = 10
+	visits, v := 0, &r.estimate
+	defer v.Reset(nil, 0, keyspace.Instant{})
+	for i := from; i < len(p.Commands) && visits < commands.LongRead; i++ {
+		cmd := &p.Commands[i]
+		visits += len(cmd.Args)
+		switch c, err := r.finder.find(cmd.Args, r.version()); {
+		case err != nil || c.fast || !isDB(p.DBOf(i)):
+		case c.Read != nil:
+			v.Reset(r.state.keys.Space(), p.DBOf(i), r.at)
+			v.ClusterVersion = r.version()
+			visits += c.Visits(v, cmd.Args)
+		case cmd.Caller != nil:
+			visits += int(cmd.Caller.Cost) * visitsPerMicro
+		}
+	}
+	return visits >= commands.LongRead
+}
+
+// IsLongRead reports whether the read-only commands of p are likely to take milliseconds in the
+// current state of m. Such a read should not share a log entry with writes, because it would run
+// inside Apply.
+func IsLongRead(m *Machine, p *entry.Proposal) bool {
+	r := newReader(m, nil)
+	defer r.release()
+	r.enter(p, 0)
+	defer r.leave(p)
+	return r.isLong(p, 0)
 }
 
 // openView points the view at db.
 func (r *reader) openView(db int) {
-	r.view.Reset(r.m.keys, db, r.at)
+	s := r.state
+	r.view.Reset(s.keys.Space(), db, r.at)
 	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
 	r.w.LongDoubles(r.version() < feature.Redis72)
-	r.cache = cacheView{&r.m.cache, r.m.keys}
-	r.view.Cache, r.view.Access = &r.cache, r.m.access
-	r.trackMisses()
+	r.view.Cache, r.view.Access = s.cache, s.access
+	if s.onNotify != nil && s.classes&keyspace.Misses != 0 {
+		r.view.Missed = func(db int, key []byte) {
+			r.missed = append(r.missed, Notification{Class: keyspace.Misses, Event: "keymiss", DB: db, Key: key, Client: r.client})
+		}
+	}
 }
 
 // version returns the cluster version in effect.
-func (r *reader) version() uint64 { return r.m.status.current.system.Effective() }
+func (r *reader) version() uint64 { return r.state.system.Effective() }
 
 // closeView adds the view's hit and miss counts to r, and records whether the read must fail with
 // ErrTickNeeded.
@@ -157,22 +254,6 @@ func (r *reader) closeView() {
 	v := &r.view
 	r.tickNeeded = r.tickNeeded || v.TickNeeded()
 	r.hits, r.misses = r.hits+v.Hits, r.misses+v.Misses
-}
-
-// trackMisses makes the view collect keymiss notifications if they are enabled.
-func (r *reader) trackMisses() {
-	if r.m.observers.onNotify == nil || r.m.observers.classes(r.m.status.current.system)&keyspace.Misses == 0 {
-		return
-	}
-	r.view.Missed = func(db int, key []byte) {
-		r.missed = append(r.missed, Notification{Class: keyspace.Misses, Event: "keymiss", DB: db, Key: key, Client: r.client})
-	}
-}
-
-func (r *reader) notifyMisses() {
-	if len(r.missed) > 0 {
-		r.m.observers.onNotify(r.m.observers.classes(r.m.status.current.system), r.missed)
-	}
 }
 
 // runScript runs a scripting command as a read.
@@ -189,10 +270,11 @@ func (r *reader) runScript(c *command, cmd *entry.Command) error {
 	db := r.view.DB()
 	r.host.r = r
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: r.m.scripts.cache, Limits: scriptLimits(r.m.status.current.system), ReadOnly: true, ClusterVersion: r.version()}
+	r.scripts.Catalog = r.state.scripts
+	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: &r.scripts, Limits: scriptLimits(r.state.system), ReadOnly: true, ClusterVersion: r.version()}
 	err := c.Script(&ctx, cmd.Args, r.w)
 	r.breaker.observe(err)
-	r.host.r, r.host.cmd = nil, nil
+	r.host.r, r.host.cmd, r.scripts.Catalog = nil, nil, script.Catalog{}
 	if r.view.DB() != db {
 		r.closeView()
 		r.openView(db)

@@ -167,11 +167,10 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 // report the old position, users and settings. If load fails, m stays locked forever, because it
 // has no state to serve, and the process must exit.
 func Reload(m *Machine, load func() (*Machine, error)) error {
-	m.mu.Lock()
+	m.mu.lockDrained()
 	empty := keyspace.New([16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
 	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
-	m.cache.clear()
 	fresh, err := load()
 	if err != nil {
 		return err

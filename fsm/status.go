@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// status is the part of a Machine that stays readable while a long command holds Machine.mu. Its
+// status is the part of a Machine that stays readable while a long entry holds Machine.mu. Its
 // lock is held only briefly. To hold both, take Machine.mu first.
 type status struct {
 	mu sync.Mutex

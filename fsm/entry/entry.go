@@ -88,7 +88,10 @@ type Command struct {
 	// Proto, if not 0, is the RESP version for this and later replies. It is set after a HELLO
 	// inside a transaction. It is not encoded.
 	Proto uint8
-	OwnDB int32
+	// Overtaken is set by the Machine if later entries were applied while the command ran as a read.
+	// It is set only for commands that have a Caller, and is not encoded.
+	Overtaken bool
+	OwnDB     int32
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32

@@ -38,7 +38,9 @@ type Script struct {
 	Used uint64
 	Flags
 
-	code *lua.Proto // nil after a restart, until a log entry runs it
+	// code is immutable, because reads run concurrently with log entries. It is nil for a script from
+	// a snapshot, which the first log entry that runs it compiles into lateCode.
+	code, lateCode *lua.Proto
 }
 
 // New checks and compiles a script.

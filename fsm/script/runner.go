@@ -89,11 +89,14 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 		}
 		return t.code, nil
 	}
+	if s.lateCode != nil {
+		return s.lateCode, nil
+	}
 	_, source, err := parseShebang(s.Text)
 	if err == nil {
-		s.code, err = compile(source)
+		s.lateCode, err = compile(source)
 	}
-	return s.code, err
+	return s.lateCode, err
 }
 
 // maxLocalScripts caps the scripts that a Runner caches for reads.

@@ -20,6 +20,9 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	if (write || b.writes) && (b.reads >= maxReadsPerWriteBatch || script || b.scriptReads) {
 		b.Flush()
 	}
+	if write != b.writes && len(b.items) > 0 {
+		b.separateLongReads(item{args: args, decl: decl, db: db}, write)
+	}
 	b.scriptReads = b.scriptReads || script
 	if write {
 		b.writes = true
@@ -47,6 +50,9 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	scriptReads := t.scripts && !t.Writes // see Add
 	if t.Writes && b.scriptReads || scriptReads && b.writes {
 		b.Flush()
+	}
+	if t.Writes != b.writes && len(b.items) > 0 {
+		b.separateLongReads(item{txn: t}, t.Writes)
 	}
 	b.scriptReads = b.scriptReads || scriptReads
 	b.writes = b.writes || t.Writes

@@ -102,8 +102,8 @@ type Config struct {
 	Events     *events.Timeline // may be nil
 	Logger     *slog.Logger
 	Now        func() time.Time
-	// ScriptReads is a semaphore for reads that run a script. The next log entry waits for every
-	// read in progress and a script may take seconds, so its size should be the number of CPUs.
+	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin
+	// memory meanwhile, so its size should be the number of CPUs.
 	ScriptReads chan struct{}
 
 	scriptCosts scriptCosts

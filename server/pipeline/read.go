@@ -144,6 +144,9 @@ func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
 // has not recorded that yet, a read at the local level uses the log's latest timestamp instead of
 // waiting.
 func (e *env) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
+	if e.Tracker.scripts {
+		defer e.Tracker.flushIfOvertaken(p)
+	}
 	if e.Route.Level().Kind != api.Unbounded {
 		return e.readAt(p, now, w)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// keysPerStep bounds how long a scan holds the state machine's read lock: tens of microseconds.
+	// keysPerStep bounds how long a scan can delay a writer: tens of microseconds.
 	keysPerStep = 512
 	// A scan works for burst at a time, and then sleeps so that it uses a fifth of a core.
 	burst, pause = 2 * time.Millisecond, 8 * time.Millisecond

@@ -38,9 +38,9 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 	t.evict()
 }
 
-// ScriptRead tracks a key that the client's script read but that was not known when Begin ran. The
-// caller holds the Machine's lock, so the read is ordered with respect to writes. ScriptRead never
-// blocks and is safe for concurrent use.
+// ScriptRead tracks a key that the client's script read but that was not known when Begin ran. If
+// a write was applied between the script's snapshot and this call, the caller must Flush the client.
+// ScriptRead never blocks and is safe for concurrent use.
 func (t *Table) ScriptRead(c *Client, key []byte) {
 	c.scriptHasRead.Store(true)
 	t.inbox.mu.Lock()
