@@ -27,9 +27,10 @@ const (
 // governor is the state shared by Govern and WillBlock. It is global because GOMAXPROCS is
 // process-wide.
 var governor struct {
-	single atomic.Bool // GOMAXPROCS is lowered to 1
-	needed atomic.Bool // WillBlock was called since the last sample
-	mu     sync.Mutex  // serializes changes to single
+	single atomic.Bool  // GOMAXPROCS is lowered to 1
+	needed atomic.Bool  // WillBlock was called since the last sample
+	holds  atomic.Int32 // long reads in progress
+	mu     sync.Mutex   // serializes changes to single
 }
 
 // urgent triggers an immediate sample.
@@ -85,7 +86,7 @@ func Govern(ctx context.Context) {
 		now := time.Now()
 		total, _ := cpuTime()
 		s := sample{took: now.Sub(last), used: total - used, needed: governor.needed.Swap(false)}
-		s.needed = s.needed || governor.single.Load() && s.took > interval+maxLateness
+		s.needed = s.needed || governor.holds.Load() > 0 || governor.single.Load() && s.took > interval+maxLateness
 		single := p.next(s)
 		setSingleP(single)
 		if last, used, interval = time.Now(), total, sampleInterval; single && s.load() < idleLoad {

@@ -116,6 +116,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify, parent: parent,
 	}
 	p.version, p.commit = config.Release()
+	fsm.SetReadScheduler(p.machine, maxprocs.NewReadScheduler())
 	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
