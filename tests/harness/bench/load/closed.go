@@ -3,6 +3,7 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -28,30 +29,47 @@ type Closed struct {
 	// Replicas, if nonzero, appends a WAIT for that many replicas to each pipeline containing a
 	// SET. The WAIT does not count as a request.
 	Replicas int
-	Over     Keyspace
+	// Command, if set, replaces SET. It must reply with a status, a string or a non-negative integer.
+	// Each __rand_int__ in it becomes a random number below Over.Keys, as in redis-benchmark.
+	Command []string
+	Over    Keyspace
 }
 
 // Run loads the server for the given duration. It stops at the first error reply, because errors
 // are fast and would inflate throughput.
 func (l Closed) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
+	p, err := l.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer p.Close()
+	return p.Run(ctx, duration)
+}
+
+// Connect opens the connections, for a caller that must not measure their cost.
+func (l Closed) Connect(ctx context.Context) (*Loop, error) {
 	poller, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
-	key := AppendKey(nil, 0)
-	p := &loop{
+	key := []byte("key:" + randomMark)
+	write := [][]byte{wordSet, key, l.Over.value()}
+	if l.Command != nil {
+		write = wordsOf(l.Command)
+	}
+	p := &Loop{
 		Closed: l, poller: poller, random: l.Over.random(rand.Int()), in: make([]byte, 256<<10),
-		get: encode(wordGet, key), set: encode(wordSet, key, l.Over.value()),
+		get: newTemplate(encode(wordGet, key)), set: newTemplate(encode(write...)),
 		wait: encode([]byte("WAIT"), []byte(strconv.Itoa(l.Replicas)), []byte("0")),
 	}
-	defer p.close()
 	addrs := append([]string{l.Addr}, l.Others...)
 	for i := range l.Conns {
 		if err := p.dial(ctx, addrs[i%len(addrs)]); err != nil {
+			p.Close()
 			return nil, err
 		}
 	}
-	return &p.out, p.run(ctx, duration)
+	return p, nil
 }
 
 func encode(words ...[]byte) []byte {
@@ -60,15 +78,44 @@ func encode(words ...[]byte) []byte {
 	return c.out
 }
 
-// loop is the state of a running Closed.
-type loop struct {
+func wordsOf(command []string) (words [][]byte) {
+	for _, word := range command {
+		words = append(words, []byte(word))
+	}
+	return words
+}
+
+// randomMark stands for a random number of the same length.
+const randomMark = "__rand_int__"
+
+// template is an encoded command with the offsets of its random numbers.
+type template struct {
+	text    []byte
+	numbers []int
+}
+
+func newTemplate(text []byte) template {
+	t := template{text: text}
+	for at := 0; ; at += len(randomMark) {
+		next := bytes.Index(text[at:], []byte(randomMark))
+		if next < 0 {
+			return t
+		}
+		at += next
+		t.numbers = append(t.numbers, at)
+	}
+}
+
+// Loop is a Closed with open connections.
+type Loop struct {
 	Closed
-	poller         int
-	callers        []caller
-	get, set, wait []byte // encoded commands, with key number 0
-	random         *rand.Rand
-	in             []byte
-	out            Outcome
+	poller   int
+	callers  []caller
+	get, set template
+	wait     []byte // the encoded WAIT
+	random   *rand.Rand
+	in       []byte
+	out      *Outcome
 }
 
 // caller is a connection with one pipeline in flight.
@@ -82,18 +129,14 @@ type caller struct {
 }
 
 // dial connects and detaches the socket from Go's netpoller, which would wake a second thread.
-func (p *loop) dial(ctx context.Context, addr string) error {
+func (p *Loop) dial(ctx context.Context, addr string) error {
 	c, err := Dial(ctx, addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	if p.First != nil {
-		var first [][]byte
-		for _, word := range p.First {
-			first = append(first, []byte(word))
-		}
-		if err := errors.Join(c.Deadline(time.Now().Add(replyTimeout)), c.Do(first...)); err != nil {
+		if err := errors.Join(c.Deadline(time.Now().Add(replyTimeout)), c.Do(wordsOf(p.First)...)); err != nil {
 			return err
 		}
 	}
@@ -116,18 +159,25 @@ func (p *loop) dial(ctx context.Context, addr string) error {
 	return p.watch(syscall.EPOLL_CTL_ADD, len(p.callers)-1, syscall.EPOLLIN)
 }
 
-func (p *loop) watch(op, number int, events uint32) error {
+func (p *Loop) watch(op, number int, events uint32) error {
 	return syscall.EpollCtl(p.poller, op, p.callers[number].fd, &syscall.EpollEvent{Events: events, Fd: int32(number)})
 }
 
-func (p *loop) close() {
+// Close closes the connections.
+func (p *Loop) Close() {
 	for i := range p.callers {
 		syscall.Close(p.callers[i].fd)
 	}
 	syscall.Close(p.poller)
 }
 
-func (p *loop) run(ctx context.Context, duration time.Duration) error {
+// Run is like Closed.Run. It may be called again after it has succeeded.
+func (p *Loop) Run(ctx context.Context, duration time.Duration) (*Outcome, error) {
+	p.out = &Outcome{}
+	return p.out, p.run(ctx, duration)
+}
+
+func (p *Loop) run(ctx context.Context, duration time.Duration) error {
 	start := time.Now()
 	end := start.Add(duration)
 	for i := range p.callers {
@@ -160,7 +210,7 @@ func (p *loop) run(ctx context.Context, duration time.Duration) error {
 
 // poll waits for socket events. Like the reads and writes, it uses a raw system call, so the
 // runtime's sysmon thread does not keep waking. The scheduler can still preempt it with a signal.
-func (p *loop) poll(events []syscall.EpollEvent) (int, error) {
+func (p *Loop) poll(events []syscall.EpollEvent) (int, error) {
 	const milliseconds = 100
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.poller), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), milliseconds, 0, 0)
 	return result(n, errno)
@@ -186,7 +236,7 @@ func result(n uintptr, errno syscall.Errno) (int, error) {
 }
 
 // serve handles a socket event and reports whether the caller has received its last reply.
-func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error) {
+func (p *Loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error) {
 	number := int(e.Fd)
 	c := &p.callers[number]
 	if e.Events&syscall.EPOLLOUT != 0 {
@@ -211,8 +261,7 @@ func (p *loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error
 }
 
 // begin sends a caller's next pipeline.
-func (p *loop) begin(number int, now time.Time) error {
-	const keyAt = len("*3\r\n$3\r\nSET\r\n$16\r\n")
+func (p *Loop) begin(number int, now time.Time) error {
 	c := &p.callers[number]
 	// If the commands never vary, rewrite only their keys and avoid copying the values.
 	same := len(c.pipeline) > 0 && (p.Reads == 0 || p.Reads == 1)
@@ -223,11 +272,13 @@ func (p *loop) begin(number int, now time.Time) error {
 			command, writes = p.set, true
 		}
 		if same {
-			pipeline = pipeline[:at+len(command)]
+			pipeline = pipeline[:at+len(command.text)]
 		} else {
-			pipeline = append(pipeline, command...)
+			pipeline = append(pipeline, command.text...)
 		}
-		AppendKey(pipeline[at+keyAt:], p.random.IntN(p.Over.Keys))
+		for _, offset := range command.numbers {
+			putDigits(pipeline[at+offset:][:len(randomMark)], p.random.IntN(p.Over.Keys))
+		}
 	}
 	c.due = p.Pipeline
 	if writes && p.Replicas > 0 {
@@ -238,7 +289,7 @@ func (p *loop) begin(number int, now time.Time) error {
 	return p.send(number)
 }
 
-func (p *loop) send(number int) error {
+func (p *Loop) send(number int) error {
 	c := &p.callers[number]
 	n, err := transfer(syscall.SYS_WRITE, c.fd, c.unsent)
 	c.unsent = c.unsent[n:]

@@ -1,9 +1,6 @@
 package load
 
-import (
-	"bytes"
-	"math/rand/v2"
-)
+import "math/rand/v2"
 
 // keyLength is the length of a key in redis-benchmark's format, key:000000000042.
 const keyLength = 16
@@ -11,11 +8,16 @@ const keyLength = 16
 // AppendKey overwrites dst with the key for number.
 func AppendKey(dst []byte, number int) []byte {
 	dst = append(dst[:0], "key:000000000000"...)
-	for i := keyLength - 1; number > 0 && i >= 4; i-- {
+	putDigits(dst[len("key:"):keyLength], number)
+	return dst
+}
+
+// putDigits fills dst with number, padded with zeros.
+func putDigits(dst []byte, number int) {
+	for i := len(dst) - 1; i >= 0; i-- {
 		dst[i] = byte('0' + number%10)
 		number /= 10
 	}
-	return dst
 }
 
 // Keyspace describes the keys and values of a load.
@@ -24,7 +26,16 @@ type Keyspace struct {
 	Size int // of each value, in bytes
 }
 
-func (k Keyspace) value() []byte { return bytes.Repeat([]byte("v"), k.Size) }
+// value returns random printable bytes, like redis-benchmark's. A repeated byte would make
+// compressed snapshots of large values nearly free.
+func (k Keyspace) value() []byte {
+	value := make([]byte, k.Size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	for i, b := range value {
+		value[i] = '0' + b%64
+	}
+	return value
+}
 
 // random returns a per-caller source for choosing keys.
 func (k Keyspace) random(caller int) *rand.Rand {

@@ -83,11 +83,12 @@ func TestSkip(t *testing.T) {
 // Values larger than the socket buffers need partial reads and writes.
 func TestClosedWithLargeValues(t *testing.T) {
 	const size = 8 << 20
+	value := string(Keyspace{Size: size}.value())
 	addr := serve(t, func(args []string) string {
 		if args[0] == "GET" {
 			return "$8388608\r\n" + strings.Repeat("\n", size) + "\r\n"
 		}
-		if len(args[2]) != size || strings.Trim(args[2], "v") != "" {
+		if args[2] != value {
 			return "-ERR another value\r\n"
 		}
 		return "+OK\r\n"
@@ -166,7 +167,7 @@ func TestFillStoresEveryKeyOnce(t *testing.T) {
 		t.Errorf("%d different commands, want %d", len(stored), keys)
 	}
 	for number := range keys {
-		if want := fmt.Sprintf("SET key:%012d vv", number); stored[want] != 1 {
+		if want := fmt.Sprintf("SET key:%012d %s", number, Keyspace{Size: 2}.value()); stored[want] != 1 {
 			t.Fatalf("%s came %d times", want, stored[want])
 		}
 	}
