@@ -3,6 +3,7 @@
 package peers
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,8 +14,8 @@ import (
 	"unsafe"
 )
 
-// Usage is the resource usage of processes, excluding their children, since they started or over an
-// interval.
+// Usage is the resource usage of processes since they started or over an interval. It covers all their
+// threads, which include io_uring's workers.
 type Usage struct {
 	CPU time.Duration // as the scheduler measures it, to the nanosecond
 	// The kernel samples user and system time at each tick, so these give the split of CPU but do
@@ -22,6 +23,10 @@ type Usage struct {
 	UserTicks, SystemTicks time.Duration
 	Switches               int64 // voluntary and involuntary, over all live threads
 	Written                int64 // bytes sent to the block layer
+	// Children is the CPU time of child processes that have exited. CPU does not include it.
+	Children time.Duration
+
+	threads map[string]int64 // switches since each live thread started, by thread ID
 }
 
 // Memory is the memory of processes, in bytes. Resident includes mapped pages of files, and
@@ -30,6 +35,7 @@ type Memory struct{ Resident, Anonymous, Peak int64 }
 
 // UsageOf adds up what these processes have used.
 func UsageOf(pids []int) (sum Usage, err error) {
+	sum.threads = map[string]int64{}
 	for _, pid := range pids {
 		var clocks [3]time.Duration
 		for kind := range clocks {
@@ -45,24 +51,33 @@ func UsageOf(pids []int) (sum Usage, err error) {
 		if err != nil {
 			return sum, err
 		}
-		switches, err := switchesOf(pid)
+		stat, err := procFile(pid, "stat")
 		if err != nil {
+			return sum, err
+		}
+		children, err := childrenTime(stat)
+		if err = errors.Join(err, countSwitches(pid, sum.threads)); err != nil {
 			return sum, err
 		}
 		sum.CPU += clocks[exactClock]
 		sum.UserTicks += clocks[userClock]
 		sum.SystemTicks += clocks[tickClock] - clocks[userClock]
-		sum.Switches += switches
+		sum.Children += children
 		sum.Written += written
 	}
-	return sum, nil
+	return sum.Since(Usage{}), nil
 }
 
-// Since returns the usage accumulated after before.
+// Since returns the usage accumulated after before. Switches omits threads that have exited
+// meanwhile, as idle workers of io_uring do.
 func (u Usage) Since(before Usage) Usage {
+	var switches int64
+	for thread, count := range u.threads {
+		switches += count - before.threads[thread]
+	}
 	return Usage{
 		CPU: u.CPU - before.CPU, UserTicks: u.UserTicks - before.UserTicks, SystemTicks: u.SystemTicks - before.SystemTicks,
-		Switches: u.Switches - before.Switches, Written: u.Written - before.Written,
+		Switches: switches, Written: u.Written - before.Written, Children: u.Children - before.Children, threads: u.threads,
 	}
 }
 
@@ -91,12 +106,24 @@ func cpuClock(pid, kind int) (time.Duration, error) {
 	return time.Duration(t.Nano()), nil
 }
 
-// switchesOf sums the context switches of all threads. /proc/PID/status covers only the main
+// childrenTime returns the sum of cutime and cstime in the text of /proc/PID/stat.
+func childrenTime(stat string) (time.Duration, error) {
+	const cutime, tick = 13, 10 * time.Millisecond // counted from the field after the name; USER_HZ is 100
+	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	if len(fields) < cutime+2 {
+		return 0, fmt.Errorf("too few fields in %q", stat)
+	}
+	var user, system int64
+	_, err := fmt.Sscan(fields[cutime]+" "+fields[cutime+1], &user, &system)
+	return time.Duration(user+system) * tick, err
+}
+
+// countSwitches stores the context switches of each thread. /proc/PID/status covers only the main
 // thread.
-func switchesOf(pid int) (sum int64, err error) {
+func countSwitches(pid int, into map[string]int64) error {
 	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
 	if err != nil {
-		return 0, err
+		return err
 	}
 	for _, thread := range threads {
 		status, err := procFile(pid, filepath.Join("task", thread.Name(), "status"))
@@ -106,12 +133,12 @@ func switchesOf(pid int) (sum int64, err error) {
 		for _, name := range []string{"voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"} {
 			count, err := field(status, name)
 			if err != nil {
-				return 0, err
+				return err
 			}
-			sum += count
+			into[thread.Name()] += count
 		}
 	}
-	return sum, nil
+	return nil
 }
 
 // MemoryOf returns the memory of one process.
@@ -128,6 +155,11 @@ func MemoryOf(pid int) (m Memory, err error) {
 		*into = kib << 10
 	}
 	return m, nil
+}
+
+// ResetPeak sets a process's Memory.Peak to its current resident memory.
+func ResetPeak(pid int) error {
+	return os.WriteFile(filepath.Join("/proc", strconv.Itoa(pid), "clear_refs"), []byte("5"), 0)
 }
 
 func procFile(pid int, name string) (string, error) {
