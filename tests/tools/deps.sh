@@ -63,6 +63,13 @@ redis() {
 	sh tests/tools/valkey.sh .build/valkey
 }
 
+# servers PACKAGE=VERSION...
+servers() {
+	for server; do
+		conda "servers/${server%=*}-${server#*=}" "$server"
+	done
+}
+
 # unpack DIRECTORY PACKAGE FILE unpacks a Debian package that would start a service if it were
 # installed, unless its FILE is already there.
 unpack() {
@@ -85,9 +92,7 @@ integration() {
 	redis
 	debian curl e2fsprogs gcc iproute2 libc6-dev strace util-linux
 	# The versions that data is imported from and exported to.
-	for server in redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0; do
-		conda "servers/${server%=*}-${server#*=}" "$server"
-	done
+	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	# Frameworks, for tests/programs.
 	debian php-cli php-illuminate-bus php-illuminate-cache php-illuminate-config php-illuminate-events \
 		php-illuminate-queue php-illuminate-redis php-redis php-symfony-cache php-symfony-lock \
@@ -120,8 +125,9 @@ nightly)
 	debian linux-perf
 	;;
 bench)
-	integration
-	debian linux-perf
+	redis
+	servers redis-server=8.8.0 valkey-server=9.1.0
+	debian gcc libc6-dev linux-perf strace
 	unpack etcd etcd-server usr/bin/etcd
 	;;
 release)

@@ -107,7 +107,7 @@ func coldCluster(c *peers.Raft) restartable {
 }
 
 func coldRedis(s *peers.Redis) restartable {
-	return restartable{s.KillAll, s.Launch, []load.Prober{s.Probe()}}
+	return restartable{s.KillAll, func() error { return s.Launch(0) }, []load.Prober{s.Probe()}}
 }
 
 // coldStartTimeout is the longest allowed time for a cold start.

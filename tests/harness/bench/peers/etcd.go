@@ -122,11 +122,6 @@ func (e *EtcdCluster) status(ctx context.Context, node int) (*clientv3.StatusRes
 	return c.Status(ctx, e.endpoints[node])
 }
 
-// Signal sends a node's process a signal.
-func (e *EtcdCluster) Signal(node int, sig os.Signal) <-chan struct{} {
-	return e.nodes[node].Signal(sig)
-}
-
 // Restart restarts a node and waits until it has caught up.
 func (e *EtcdCluster) Restart(ctx context.Context, node int) error {
 	if err := e.launch(e.nodes[node]); err != nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+
+	"github.com/raftkv/raftkv/tests/realredis"
 )
 
 // sources lists the names under which each binary may be installed, including Debian's.
@@ -24,8 +26,29 @@ var sources = map[string]struct {
 	"strace":          {[]string{"strace"}, "strace", "--version"},
 }
 
+// unpacked lists the servers that make deps puts under .build.
+var unpacked = map[string]*realredis.Reference{Redis8: realredis.Redis8, Valkey9: realredis.Valkey9}
+
+// Program returns the name under which Find knows the binary of a Redis or Valkey system.
+func Program(system string) string {
+	switch {
+	case unpacked[system] != nil:
+		return system
+	case system == Valkey:
+		return "valkey-server"
+	}
+	return "redis-server"
+}
+
 // Find returns the path of a peer's binary.
 func Find(program string) (string, error) {
+	if ref := unpacked[program]; ref != nil {
+		cmd, err := ref.Command()
+		if err != nil {
+			return "", err
+		}
+		return cmd.Path, nil
+	}
 	s := sources[program]
 	for _, name := range s.names {
 		if path, err := exec.LookPath(name); err == nil {

@@ -30,6 +30,8 @@ const (
 	RedisEverysec = "redis everysec"
 	RedisWait     = "redis wait" // appendfsync always, with two replicas that clients WAIT for
 	Valkey        = "valkey"     // appendfsync always
+	Redis8        = "redis 8.8"  // appendfsync always
+	Valkey9       = "valkey 9.1" // appendfsync always
 	Etcd          = "etcd"
 	Echo          = "echo"
 )
@@ -132,6 +134,13 @@ func (p *processes) PIDs() (pids []int) {
 	return pids
 }
 
+// Signal signals a node's process and returns a channel that is closed when it exits, or nil if it
+// is not running.
+func (p *processes) Signal(node int, sig os.Signal) <-chan struct{} { return p.nodes[node].Signal(sig) }
+
+// Launch restarts a node without waiting for it.
+func (p *processes) Launch(node int) error { return p.launch(p.nodes[node]) }
+
 // SignalAll sends all processes a signal.
 func (p *processes) SignalAll(sig os.Signal) {
 	for _, n := range p.nodes {
@@ -153,6 +162,7 @@ func (p *processes) awaitPersisted(ctx context.Context, addrs []string) error {
 			}
 			for _, busy := range []string{"aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1", "rdb_bgsave_in_progress:1", "loading:1"} {
 				if strings.Contains(info, busy) {
+					time.Sleep(50 * time.Millisecond) // polling costs the servers CPU time, which may be measured
 					return errors.New(busy)
 				}
 			}

@@ -152,12 +152,6 @@ func (r *Raft) Leader(ctx context.Context) (leader int, err error) {
 	return leader, err
 }
 
-// Signal sends a node's process a signal.
-func (r *Raft) Signal(node int, sig os.Signal) <-chan struct{} { return r.nodes[node].Signal(sig) }
-
-// Launch restarts a node without waiting for it.
-func (r *Raft) Launch(node int) error { return r.launch(r.nodes[node]) }
-
 // Restart restarts a node and waits until it is serving and has applied the leader's current commit
 // index.
 func (r *Raft) Restart(ctx context.Context, node int) error {
@@ -236,6 +230,49 @@ func (r *Raft) Snapshot(ctx context.Context) error {
 // SnapshotOf makes a node write a snapshot of its state.
 func (r *Raft) SnapshotOf(ctx context.Context, node int) error {
 	return r.do(ctx, r.addrs[node].resp, "RAFT.SNAPSHOT").Err()
+}
+
+// SendSnapshot makes the leader send a snapshot to a running follower, and waits until the follower
+// has installed it. The follower is paused until the leader has compacted the entries it lacks.
+func (r *Raft) SendSnapshot(ctx context.Context, follower int) error {
+	const entries = 5000 // a snapshot leaves at most 4,096 in the log
+	leader, err := r.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	r.Signal(follower, syscall.SIGSTOP)
+	defer r.Signal(follower, syscall.SIGCONT)
+	probe := load.NewProbe(r.addrs[leader].resp)
+	defer probe.Close()
+	for range entries {
+		if err := probe.Write(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.SnapshotOf(ctx, leader); err != nil {
+		return err
+	}
+	sent, err := r.status(ctx, leader)
+	if err != nil {
+		return err
+	}
+	r.Signal(follower, syscall.SIGCONT)
+	var own *proc.Status
+	err = r.await(ctx, commandTimeout, func() (err error) {
+		if own, err = r.status(ctx, follower); err == nil && own.AppliedIndex < sent.CommitIndex {
+			err = fmt.Errorf("the follower has applied %d of %d", own.AppliedIndex, sent.CommitIndex)
+		}
+		return err
+	})
+	if err == nil && own.SnapshotIndex < sent.SnapshotIndex {
+		err = errors.New("the follower caught up without a snapshot")
+	}
+	return err
+}
+
+// AwaitKey waits until a node answers a linearizable read of a key with a value.
+func (r *Raft) AwaitKey(ctx context.Context, node int, key string) error {
+	return r.awaitKey(ctx, r.addrs[node].resp, key)
 }
 
 // Settled waits until no node writes a snapshot.
@@ -324,4 +361,4 @@ func do(ctx context.Context, addr string, args ...any) *redis.Cmd {
 const dialTimeout = time.Second
 
 // commandTimeout is generous because a snapshot of millions of keys is slow.
-const commandTimeout = 2 * time.Minute
+const commandTimeout = 3 * time.Minute

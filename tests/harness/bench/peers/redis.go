@@ -25,9 +25,9 @@ type Redis struct {
 // Replicas is how many replicas the system RedisWait has.
 const Replicas = 2
 
-// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait or Valkey, with appendonly
-// yes. RDB files are off, because the append-only file has everything. All other settings that
-// bear on speed are the defaults.
+// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait, Redis8, Valkey or Valkey9,
+// with appendonly yes. RDB files are off, because the append-only file has everything. All other
+// settings that bear on speed are the defaults.
 func StartRedis(ctx context.Context, system string, opts Options) (*Redis, error) {
 	r := &Redis{processes: processes{name: system, opts: opts}}
 	return started(r, r.start(ctx))
@@ -37,16 +37,14 @@ func (r *Redis) start(ctx context.Context) error {
 	if err := r.encrypt(); err != nil {
 		return err
 	}
-	program, fsync, count := "redis-server", "always", 1
+	fsync, count := "always", 1
 	switch r.name {
 	case RedisEverysec:
 		fsync = "everysec"
 	case RedisWait:
 		count += Replicas
-	case Valkey:
-		program = "valkey-server"
 	}
-	binary, err := serverNamed(program, r.opts.Dir)
+	binary, err := serverNamed(Program(r.name), r.opts.Dir)
 	if err != nil {
 		return err
 	}
@@ -59,7 +57,7 @@ func (r *Redis) start(ctx context.Context) error {
 		env = append(env, preload)
 	}
 	for i := range count {
-		n, err := r.prepare(fmt.Sprintf("%s%d", program, i+1), binary, fsync)
+		n, err := r.prepare(fmt.Sprintf("%s%d", filepath.Base(binary), i+1), binary, fsync)
 		if err != nil {
 			return err
 		}
@@ -115,7 +113,7 @@ func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
 // its name, so one installed under another name is symlinked into dir.
 func serverNamed(name, dir string) (string, error) {
 	path, err := Find(name)
-	if err != nil || filepath.Base(path) == name {
+	if err != nil || strings.HasSuffix(path, "-server") {
 		return path, err
 	}
 	link := filepath.Join(dir, name)
@@ -125,8 +123,30 @@ func serverNamed(name, dir string) (string, error) {
 // Addr returns the server's address.
 func (r *Redis) Addr(context.Context) (string, error) { return r.addr, nil }
 
-// Launch restarts the process without waiting for it.
-func (r *Redis) Launch() error { return r.launch(r.nodes[0]) }
+// AwaitKey waits until a server has loaded its data and returns a value for a key.
+func (r *Redis) AwaitKey(ctx context.Context, node int, key string) error {
+	return r.awaitKey(ctx, r.addrs[node], key)
+}
+
+// Save writes an RDB file, which must be on the file system of the server's directory.
+func (r *Redis) Save(ctx context.Context, file string) error {
+	if err := r.do(ctx, r.addr, "SAVE").Err(); err != nil {
+		return err
+	}
+	return os.Rename(r.rdb(), file)
+}
+
+// RestartFrom restarts the server from such a file and without an AOF. It does not wait.
+func (r *Redis) RestartFrom(file string) error {
+	r.KillAll()
+	if err := os.Link(file, r.rdb()); err != nil {
+		return err
+	}
+	r.nodes[0].args = append(r.nodes[0].args, "--appendonly", "no")
+	return r.Launch(0)
+}
+
+func (r *Redis) rdb() string { return filepath.Join(r.opts.Dir, r.NodeName(0), "dump.rdb") }
 
 // Probe returns a client.
 func (r *Redis) Probe() load.Prober { return load.NewProbe(r.addr) }

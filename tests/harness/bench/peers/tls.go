@@ -3,9 +3,11 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -91,13 +93,32 @@ func (p *processes) User() *load.User { return p.user }
 
 // do runs one command on a server of the system.
 func (p *processes) do(ctx context.Context, addr string, args ...any) *redis.Cmd {
-	client := redis.NewClient(&redis.Options{
+	client := p.client(addr)
+	defer client.Close()
+	return client.Do(ctx, args...)
+}
+
+// awaitKey waits until a server returns a value for a key.
+func (p *processes) awaitKey(ctx context.Context, addr, key string) error {
+	return p.await(ctx, commandTimeout, func() error {
+		client := p.client(addr)
+		defer client.Close()
+		pipe := client.Pipeline()
+		pipe.ReadOnly(ctx) // for a follower; Redis rejects it
+		get := pipe.Get(ctx, key)
+		if _, err := pipe.Exec(ctx); get.Val() == "" {
+			return cmp.Or(get.Err(), err, errors.New(key+" is empty"))
+		}
+		return nil
+	})
+}
+
+func (p *processes) client(addr string) *redis.Client {
+	return redis.NewClient(&redis.Options{
 		Addr: addr, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		DialTimeout:              dialTimeout, ReadTimeout: commandTimeout, TLSConfig: p.clientTLS,
 	})
-	defer client.Close()
-	return client.Do(ctx, args...)
 }
 
 // get sends an HTTP GET to one of the system's servers and returns the status code.
