@@ -26,10 +26,13 @@ import (
 type Options struct {
 	Out    io.Writer // receives progress lines
 	RaftKV string    // the binary under test
-	Slow   string    // RaftKV built with the slowdisk tag; required for nonzero Delays
-	Self   string    // a binary that runs package echo when peers.EchoEnv is set
-	Work   string    // an empty directory for data, on a real disk
-	Only   []string  // names of parts; all if empty
+	// Baseline is another RaftKV binary that the parts "requests" and "bulk" measure too, or empty.
+	Baseline string
+	Slow     string   // RaftKV built with the slowdisk tag; required for nonzero Delays
+	Self     string   // a binary that runs package echo when peers.EchoEnv is set
+	Work     string   // an empty directory for data, on a real disk
+	Flags    []string // extra flags for all RaftKV nodes
+	Only     []string // names of parts; all if empty
 	// Without names systems to leave out.
 	Without []string
 	// Delays are the extra fsync latencies that the "disks" part measures, in order. If empty, it
@@ -37,6 +40,9 @@ type Options struct {
 	Delays []time.Duration
 	Rounds int // 0 selects each part's default
 	Scale  Scale
+	// Save, if set, receives the results so far at points where no measurement is running. It must
+	// not keep them.
+	Save func(*Results)
 }
 
 // fixture identifies the servers that a part needs.
@@ -58,6 +64,8 @@ type part struct {
 // parts lists the parts in execution order. Cold start precedes snapshot, which changes the data on
 // disk.
 var parts = []part{
+	{"requests", "CPU per request and throughput, compared with Redis 7.0, Redis 8.8 and Valkey 9.1", ownServers, (*runner).requests},
+	{"bulk", "load, restart, stalls, memory, disk use and import of a large data set, compared with the same", ownServers, (*runner).bulk},
 	{"set", "SET of 64 B", allSystems, throughput("set")},
 	{"get", "GET of 64 B", allSystems, throughput("get")},
 	{"mix", "90 % GET, 10 % SET", allSystems, throughput("mix")},
@@ -94,7 +102,7 @@ type runner struct {
 	res     *Results
 	started time.Time
 	ticks   ticks // at the start
-	turns   int   // rounds of the part "disks"
+	turns   int   // rounds of the parts that run one system at a time
 	dirs    int   // number of directories created by dir
 
 	allServers []peers.Server // nil unless running
@@ -107,12 +115,13 @@ type runner struct {
 
 // Default numbers of rounds.
 const (
-	defaultRounds     = 3
-	defaultDiskRounds = 7 // for the "disks" part
+	defaultRounds = 3
+	defaultTurns  = 7 // for the parts "requests", "bulk" and "disks"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
-// others. Run returns an error only if the run is impossible.
+// others, and an interrupted run returns the results so far. Run returns an error only if the run is
+// impossible.
 func Run(ctx context.Context, opts Options) (*Results, error) {
 	chosen, err := choose(opts.Only)
 	if err = errors.Join(err, opts.check()); err != nil {
@@ -120,7 +129,10 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	}
 	r := &runner{Options: opts, res: &Results{}, started: time.Now(), rates: map[string]float64{}}
 	if r.turns = r.Rounds; r.Rounds == 0 {
-		r.Rounds, r.turns = defaultRounds, defaultDiskRounds
+		r.Rounds, r.turns = defaultRounds, defaultTurns
+	}
+	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks"}, p.name) }) {
+		r.Rounds = r.turns // for the report
 	}
 	if err := r.recordConditions(); err != nil {
 		return nil, err
@@ -131,12 +143,13 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 		r.logf("%s: %s", p.name, p.what)
 		if err := r.runPart(ctx, p); err != nil {
 			if ctx.Err() != nil {
-				return nil, ctx.Err()
+				r.res.Failed = append(r.res.Failed, p.name+": interrupted")
+				break
 			}
-			r.res.Failed = append(r.res.Failed, p.name+": "+err.Error())
-			r.logf("%s FAILED: %v", p.name, err)
+			r.noteFailed(ctx, p.name, err)
 			r.closeFixtures()
 		}
+		r.save()
 	}
 	r.closeFixtures()
 	return r.res, r.finishConditions()
@@ -164,7 +177,7 @@ func (r *runner) runPart(ctx context.Context, p part) (err error) {
 
 // check rejects unknown systems, a run without RaftKV, and delays that cannot be injected.
 func (o *Options) check() error {
-	others := append(slices.Clone(systems[1:]), peers.RedisWait, peers.Valkey)
+	others := append(slices.Clone(systems[1:]), peers.RedisWait, peers.Valkey, peers.Redis8, peers.Valkey9)
 	for _, name := range o.Without {
 		if !slices.Contains(others, name) {
 			return fmt.Errorf("%q cannot be left out, only some of %s", name, strings.Join(others, ","))
@@ -218,6 +231,20 @@ func (r *runner) noteSkipped(format string, args ...any) {
 	}
 }
 
+// noteFailed records a failed measurement, unless the run was interrupted.
+func (r *runner) noteFailed(ctx context.Context, what string, err error) {
+	if ctx.Err() == nil {
+		r.res.Failed = append(r.res.Failed, what+": "+err.Error())
+		r.logf("%s FAILED: %v", what, err)
+	}
+}
+
+func (r *runner) save() {
+	if r.Save != nil {
+		r.Save(r.res)
+	}
+}
+
 // dir makes a new empty directory for a system's data.
 func (r *runner) dir() (string, error) {
 	r.dirs++
@@ -236,6 +263,7 @@ type startOptions struct {
 	trace, tls     bool
 	delay          time.Duration
 	nodes, clients int
+	flags          []string
 }
 
 func (r *runner) startWith(ctx context.Context, name string, more startOptions) (peers.Server, error) {
@@ -252,8 +280,9 @@ func (r *runner) startWith(ctx context.Context, name string, more startOptions) 
 		opts.Certs = r.certs
 	}
 	switch name {
-	case peers.RaftKV:
-		if opts.Binary = r.RaftKV; more.delay > 0 {
+	case peers.RaftKV, Baseline:
+		opts.Flags = slices.Concat(r.Flags, more.flags)
+		if opts.Binary = r.binary(name); more.delay > 0 {
 			opts.Binary = r.Slow
 		}
 		return asServer(peers.StartRaftKV(ctx, opts))
@@ -267,15 +296,19 @@ func (r *runner) startWith(ctx context.Context, name string, more startOptions) 
 		}
 		return asServer(peers.StartEtcd(ctx, opts))
 	}
-	program := "redis-server"
-	if name == peers.Valkey {
-		program = "valkey-server"
-	}
-	if _, err := peers.Find(program); err != nil {
+	if _, err := peers.Find(peers.Program(name)); err != nil {
 		r.noteSkipped("%s: %v", name, err)
 		return nil, nil
 	}
 	return asServer(peers.StartRedis(ctx, name, opts))
+}
+
+// binary returns the path of RaftKV or of the Baseline.
+func (r *runner) binary(name string) string {
+	if name == Baseline {
+		return r.Baseline
+	}
+	return r.RaftKV
 }
 
 // asServer converts s to a peers.Server, which is nil on error.

@@ -45,7 +45,10 @@ func (r *runner) recordConditions() (err error) {
 	c.Commit = output("git", "describe", "--always", "--dirty", "--abbrev=12")
 	c.Kernel = output("uname", "-sr")
 	c.CPU, c.MemoryGB = processor(), memoryGB()
-	c.Versions = versions()
+	c.Versions, c.Flags = versions(), r.Flags
+	if r.Baseline != "" {
+		c.Versions[Baseline] = output(r.Baseline, "--version")
+	}
 	r.logf("load average %.2f, others use %.0f %% of the cores, fdatasync %.0f µs on %s", c.Load, 100*c.Busy, c.Fdatasync[0], c.Filesystem)
 	for _, w := range c.Warnings() {
 		r.logf("WARNING: %s", w)
@@ -236,7 +239,7 @@ func versions() map[string]string {
 			found[program] = v
 		}
 	}
-	for _, program := range []string{"redis-server", "valkey-server"} {
+	for _, program := range []string{"redis-server", "valkey-server", peers.Redis8, peers.Valkey9} {
 		if path, err := peers.Find(program); err == nil {
 			found[program] = output(path, "--version")
 		}

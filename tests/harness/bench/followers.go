@@ -49,7 +49,7 @@ func (r *runner) followers(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c, err := peers.StartRaftKV(ctx, peers.Options{Binary: r.RaftKV, Dir: dir, Flags: []string{"--follower-mode", "forward"}})
+	c, err := peers.StartRaftKV(ctx, peers.Options{Binary: r.RaftKV, Dir: dir, Flags: append([]string{"--follower-mode", "forward"}, r.Flags...)})
 	if err != nil {
 		return err
 	}

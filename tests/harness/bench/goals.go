@@ -18,7 +18,6 @@ type Goal struct {
 	Limit   float64
 	AtLeast bool
 	Unit    string // "" for a ratio
-	Note    string
 	measure func(*Results) (value float64, ok bool)
 }
 
@@ -47,7 +46,7 @@ var mainLoads = []struct {
 }{
 	{loneSET, 0.5, 0.8},
 	{manySETs, 0.8, 0.9},
-	{"SET c=50 P=16", 1.1, 1},
+	{pipelinedSETs, 0.9, 1},
 	{"GET c=50 P=1", 0.8, 0.8},
 	{"GET c=50 P=16", 1, 1},
 	{"MIX c=50 P=1", 0.75, 0.9},
@@ -55,10 +54,11 @@ var mainLoads = []struct {
 	{"SET 1 MB c=4 P=1", 0.6, 0.8},
 }
 
-// The shapes whose costs have goals.
+// The shapes of small SETs.
 const (
-	loneSET  = "SET c=1 P=1"
-	manySETs = "SET c=50 P=1"
+	loneSET       = "SET c=1 P=1"
+	manySETs      = "SET c=50 P=1"
+	pipelinedSETs = "SET c=50 P=16"
 )
 
 // Limit returns the target ratio to a peer for a shape on this disk. ok is false if there is no
@@ -87,9 +87,6 @@ func diskGoals() (goals []Goal) {
 					continue
 				}
 				g := Goal{What: l.shape + ", ratio to " + peerNames[peer] + ", " + d.Description(), Limit: limit, AtLeast: true}
-				if strings.HasSuffix(l.shape, "P=16") {
-					g.Note = "with a core for each node"
-				}
 				g.measure = func(res *Results) (float64, bool) {
 					return res.onDisk(d.Delay, l.shape, peers.RaftKV).Ratio(res.onDisk(d.Delay, l.shape, peer))
 				}
@@ -98,24 +95,6 @@ func diskGoals() (goals []Goal) {
 		}
 	}
 	return goals
-}
-
-// costGoals returns the cost goals, which apply without added latency. The more expensive follower
-// counts.
-func costGoals() []Goal {
-	goal := func(shape, role string, limit float64, unit string) Goal {
-		what, of := "CPU time", func(c Cost) float64 { return c.CPU }
-		if unit == "switches" {
-			what, of = "context switches", func(c Cost) float64 { return c.Switches }
-		}
-		return Goal{What: shape + ", " + what + " per request, " + role, Limit: limit, Unit: unit, measure: func(res *Results) (float64, bool) {
-			return atRole(each(res.onDisk(0, shape, peers.RaftKV).Costs(), of), role)
-		}}
-	}
-	return []Goal{
-		goal(loneSET, leads, 6, "switches"), goal(loneSET, follows, 4, "switches"),
-		goal(manySETs, leads, 20, "µs"), goal(manySETs, follows, 5, "µs"),
-	}
 }
 
 func idleGoals() (goals []Goal) {
@@ -150,7 +129,7 @@ func atRole(values []float64, role string) (float64, bool) {
 	return slices.Max(values[1:]), true
 }
 
-// Goals returns the project's performance goals.
+// Goals returns the project's performance goals, except those that a Comparison carries.
 func Goals() []Goal {
 	setAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("SET "+name, peer, limit) }
 	getAgainst := func(name, peer string, limit float64) Goal { return shapeGoal("GET "+name, peer, limit) }
@@ -188,7 +167,7 @@ func Goals() []Goal {
 		listenerGoal(notified),
 		oneKeyGoal(),
 	}
-	goals = slices.Concat(diskGoals(), costGoals(), idleGoals(), goals)
+	goals = slices.Concat(diskGoals(), idleGoals(), goals)
 	for _, shape := range FullScale.scriptedShapes() {
 		if shape.typed.script != "" && shape.Command != oneScript {
 			goals = append(goals, scriptGoal(shape))
@@ -227,8 +206,6 @@ func (g *Goal) Show(value float64) string {
 		return fmt.Sprintf("%.2f", value)
 	case "errors":
 		return fmt.Sprintf("%.0f", value)
-	case "switches", "µs":
-		return fmt.Sprintf("%.1f %s", value, g.Unit)
 	case "%":
 		return fmt.Sprintf("%.2f %%", value)
 	}

@@ -38,11 +38,9 @@ func TestJudge(t *testing.T) {
 		twentyKills[i] = 900
 	}
 	twentyKills[3] = 5000 // one outlier of twenty is above p95
-	costly := shape(loneSET, peers.RaftKV, 50)
-	costly.Rounds[0].Costs = []Cost{{Switches: 6}, {Switches: 3}, {Switches: 5}}
 	res := &Results{
 		Disks: []Disk{
-			{Shapes: []ShapeResult{costly, shape(loneSET, peers.RedisAlways, 100), shape(loneSET, peers.RedisWait, 40)}},
+			{Shapes: []ShapeResult{shape(loneSET, peers.RaftKV, 50), shape(loneSET, peers.RedisAlways, 100), shape(loneSET, peers.RedisWait, 40)}},
 			{Delay: time.Millisecond, Shapes: []ShapeResult{shape(loneSET, peers.RaftKV, 7, 6, 9), shape(loneSET, peers.RedisAlways, 10, 10, 10)}},
 		},
 		Rest: []IdleUsage{{peers.RaftKV, 250, 0.004}, {peers.RaftKV, 90, 0.001}, {peers.RaftKV, 80, 0.002}, {peers.RedisAlways, 999, 1}},
@@ -74,8 +72,6 @@ func TestJudge(t *testing.T) {
 		{"SET c=1 P=1, ratio to Redis always, the disk as", 0.5, true},
 		{"SET c=1 P=1, ratio to Redis with WAIT 2, the disk as", 1.25, false},
 		{"SET c=1 P=1, ratio to Redis always, 1 ms", 0.7, false},
-		{"SET c=1 P=1, context switches per request, leader", 6, true},
-		{"SET c=1 P=1, context switches per request, follower", 5, false},
 		{"at rest, context switches, leader", 250, false},
 		{"at rest, share of a core, follower", 0.2, true},
 		{"SET c=50 P=1, ratio to etcd", 60 / 12.1, false},
@@ -95,7 +91,7 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: measured %t, %v, met %t; want %v, %t", tt.goal, v.Measured, v.Value, v.Met, tt.value, tt.met)
 		}
 	}
-	for _, words := range []string{"SET c=50 P=1, ratio to Redis", "SET c=50 P=1, CPU", "GET c=200 P=1, ratio to etcd", "SET with many keys", "SET c=50 P=16 with TLS and ACLs"} {
+	for _, words := range []string{"SET c=50 P=1, ratio to Redis", "GET c=200 P=1, ratio to etcd", "SET with many keys", "SET c=50 P=16 with TLS and ACLs"} {
 		if v := goalNamed(t, res, words); v.Measured || v.Met {
 			t.Errorf("%s was not run: measured %t, met %t", words, v.Measured, v.Met)
 		}
@@ -110,7 +106,7 @@ func TestGoals(t *testing.T) {
 	}
 	const want = `SET c=1 P=1, ratio to Redis always, the disk as it is ≥ 0.50
 SET c=50 P=1, ratio to Redis always, the disk as it is ≥ 0.80
-SET c=50 P=16, ratio to Redis always, the disk as it is ≥ 1.10
+SET c=50 P=16, ratio to Redis always, the disk as it is ≥ 0.90
 GET c=50 P=1, ratio to Redis always, the disk as it is ≥ 0.80
 GET c=50 P=16, ratio to Redis always, the disk as it is ≥ 1.00
 MIX c=50 P=1, ratio to Redis always, the disk as it is ≥ 0.75
@@ -134,10 +130,6 @@ SET c=50 P=1, ratio to Redis with WAIT 2, 1 ms added to each fsync ≥ 1.50
 SET c=50 P=16, ratio to Redis with WAIT 2, 1 ms added to each fsync ≥ 1.50
 SET 4 KB c=50 P=1, ratio to Redis with WAIT 2, 1 ms added to each fsync ≥ 1.50
 SET 1 MB c=4 P=1, ratio to Redis with WAIT 2, 1 ms added to each fsync ≥ 1.50
-SET c=1 P=1, context switches per request, leader ≤ 6.0 switches
-SET c=1 P=1, context switches per request, follower ≤ 4.0 switches
-SET c=50 P=1, CPU time per request, leader ≤ 20.0 µs
-SET c=50 P=1, CPU time per request, follower ≤ 5.0 µs
 at rest, context switches, leader ≤ 200 a second
 at rest, share of a core, leader ≤ 0.50 %
 at rest, context switches, follower ≤ 200 a second

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -10,6 +11,7 @@ import (
 // Results are all measurements of a run. Fields of parts that did not run are empty.
 type Results struct {
 	Conditions  Conditions       `json:"conditions"`
+	Comparisons []Comparison     `json:"comparisons,omitempty"`
 	Shapes      []ShapeResult    `json:"shapes,omitempty"`
 	Disks       []Disk           `json:"disks,omitempty"`
 	Rest        []IdleUsage      `json:"rest,omitempty"`
@@ -214,12 +216,16 @@ type Conditions struct {
 	Rounds int                `json:"rounds"`
 	Quick  bool               `json:"quick"` // reduced sizes for development; figures are unreliable
 	Parts  []string           `json:"parts"`
+	Flags  []string           `json:"flags,omitempty"` // extra flags of RaftKV's nodes
 }
 
 // Warnings lists conditions that make the figures doubtful.
 func (c *Conditions) Warnings() (warnings []string) {
 	if c.Quick {
 		warnings = append(warnings, "quick run: sizes are reduced, so the figures are unreliable")
+	}
+	if len(c.Flags) > 0 {
+		warnings = append(warnings, fmt.Sprintf("RaftKV ran with the extra flags %q", c.Flags))
 	}
 	if c.Rounds < 3 {
 		warnings = append(warnings, "fewer than three rounds: medians are unreliable")

@@ -52,16 +52,19 @@ func (st *rotation) close() {
 
 // suspend pauses the running system once its persistence work is done.
 func (st *rotation) suspend(ctx context.Context) error {
-	s := st.running
-	if s == nil {
+	if st.running == nil {
 		return nil
 	}
-	if err := s.Settled(ctx); err != nil {
-		return err
+	defer st.abandon()
+	return st.running.Settled(ctx)
+}
+
+// abandon pauses the running system immediately, so a broken system cannot fail the next turn.
+func (st *rotation) abandon() {
+	if st.running != nil {
+		st.running.SignalAll(syscall.SIGSTOP)
+		st.running = nil
 	}
-	s.SignalAll(syscall.SIGSTOP)
-	st.running = nil
-	return nil
 }
 
 // activate makes s the only running system and waits until it serves. A resumed cluster may hold an

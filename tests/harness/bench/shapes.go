@@ -66,6 +66,9 @@ const mixReads = 0.9
 type Scale struct {
 	Long      time.Duration // duration of one measurement
 	Turn      time.Duration // the same for the "disks" part, which has many more
+	Brief     time.Duration // the same for the "requests" part, which has the most
+	Bulk      int           // keys of the "bulk" part
+	Huge      int           // bytes of its single large value
 	Keys      int           // keyspace of the throughput shapes
 	Million   int           // keys for memory, snapshots and cold starts
 	Many      int           // keys and members for growth, compared with Million
@@ -96,12 +99,14 @@ func (s *Scale) conns(shape Shape) int { return min(shape.Conns, cmp.Or(s.Conns,
 var FullScale = Scale{
 	Long: 1500 * time.Millisecond, Turn: time.Second, Keys: 100_000, Million: 1_000_000, Many: 10_000_000, Kills: 20, PeerKills: 5,
 	Window: 4 * time.Second, Rate: 4000, Around: 3 * time.Second, Waiting: 10_000, Idle: time.Minute, Steady: 40 * time.Second,
+	Brief: 350 * time.Millisecond, Bulk: 3_000_000, Huge: 300e6,
 }
 
 // QuickScale is for development.
 var QuickScale = Scale{
 	Long: 300 * time.Millisecond, Turn: 300 * time.Millisecond, Keys: 10_000, Million: 50_000, Many: 500_000, Kills: 3, PeerKills: 2,
 	Window: time.Second, Rate: 2000, Around: 2 * time.Second, Waiting: 1000, Idle: 2 * time.Second, Steady: 2 * time.Second,
+	Brief: 50 * time.Millisecond, Bulk: 20_000, Huge: 3e6,
 }
 
 // defaultValueSize is in bytes.

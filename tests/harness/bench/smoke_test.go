@@ -52,7 +52,7 @@ func TestSmoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", os.Getenv("PATH")+":"+valkey)
-	for _, program := range []string{"redis-server", "redis-benchmark", "valkey-server", "cc", "strace"} {
+	for _, program := range []string{"redis-server", "redis-benchmark", "valkey-server", peers.Redis8, peers.Valkey9, "cc", "strace"} {
 		if _, err := peers.Find(program); err != nil {
 			t.Fatalf("%v: run make deps", err)
 		}
@@ -70,7 +70,7 @@ func TestSmoke(t *testing.T) {
 		Scale: bench.Scale{
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Many: 4000, Kills: 1, PeerKills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Around: 300 * time.Millisecond, Waiting: 20, Idle: 200 * time.Millisecond,
-			Steady: 100 * time.Millisecond, Conns: 5,
+			Steady: 100 * time.Millisecond, Conns: 5, Brief: 20 * time.Millisecond, Bulk: 2000, Huge: 2e6,
 		},
 	})
 	if err != nil {
@@ -80,6 +80,7 @@ func TestSmoke(t *testing.T) {
 		t.Fatalf("%q\n%s", res.Failed, progress.String())
 	}
 	t.Log(progress.String())
+	checkComparisons(t, res)
 	checkShapes(t, res)
 	checkDisks(t, res)
 	checkRest(t, res)
@@ -89,6 +90,18 @@ func TestSmoke(t *testing.T) {
 		}
 	}
 	checkReport(t, res)
+}
+
+// checkComparisons expects every row, and a verdict and a second peer where they apply.
+func checkComparisons(t *testing.T, res *bench.Results) {
+	if len(res.Comparisons) != 88 {
+		t.Errorf("%d comparisons, want 88", len(res.Comparisons))
+	}
+	for _, c := range res.Comparisons {
+		if _, judged := c.Met(); judged != (c.Goal != 0) || !c.Absolute && c.SecondPeer() == "" {
+			t.Errorf("%+v", c)
+		}
+	}
 }
 
 // checkShapes expects a throughput of every shape and system that took part.

@@ -32,6 +32,20 @@ func Text(w io.Writer, res *bench.Results) {
 
 // Write puts report.md, speed.md, results.json and the pictures into a directory.
 func Write(dir string, res *bench.Results) error {
+	if err := WriteTables(dir, res); err != nil { // first, so a failed picture loses nothing
+		return err
+	}
+	pictures, err := drawAll(dir, res)
+	if err != nil {
+		return err
+	}
+	return write(dir, res, pictures)
+}
+
+// WriteTables is like Write without the pictures. It is cheap enough to call during a run.
+func WriteTables(dir string, res *bench.Results) error { return write(dir, res, nil) }
+
+func write(dir string, res *bench.Results, pictures []picture) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -43,10 +57,6 @@ func Write(dir string, res *bench.Results) error {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(dir, "results.json"), append(raw, '\n'), 0o644); err != nil {
-		return err
-	}
-	pictures, err := drawAll(dir, res)
-	if err != nil {
 		return err
 	}
 	var page bytes.Buffer
@@ -156,6 +166,7 @@ func Speed(w io.Writer, res *bench.Results) {
 		}
 		fmt.Fprintf(w, "<!-- %s: end -->\n", part.mark)
 	}
+	block(w, "comparison", &res.Conditions, comparisons(res)...)
 	speedOnDisks(w, res)
 	block(w, "cost of idle", &res.Conditions, idleUsage(res))
 	block(w, "memory", &res.Conditions, memoryVersusRedis(res))

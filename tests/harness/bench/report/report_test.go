@@ -138,7 +138,7 @@ func TestText(t *testing.T) {
 		"SET c=50 P=16 RaftKV 2.00 10.0 3.33", // CPU; 800 bytes written for 16 and 64; a third of it per node
 		"SET c=50 P=16 RaftKV 60.0 1,000 60.0", "RaftKV 1,000,000 0 300 0 0 315", "RaftKV 1,000,000 after a snapshot 2.00 3.00",
 		"RaftKV 1,000,000 4,000 with 1.00 2.00 3.00 4.00 1.00", "RaftKV SIGTERM 1 8.00 8.00 8.00 9.00 9.00 5 1 12.0", "go-redis, SIGTERM: gone",
-		"100 to 10,000 keys SAVE in s RaftKV 2.00 20.0 10.00 0.50", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always, 1 ms added to each fsync (with a core for each node) ≥ 1.00 0.60 NO",
+		"100 to 10,000 keys SAVE in s RaftKV 2.00 20.0 10.00 0.50", "SET c=50 P=16 RaftKV 10 (1.00) 8 (1.50) 0.80", "LEFT OUT: etcd: there is none", "FAILED: growth: it broke", "SET c=50 P=16, ratio to Redis always, 1 ms added to each fsync ≥ 1.00 0.60 NO",
 		"0.90 0.50 0.60", "Hypervisor: KVM, steal time 2.0 %. A wake-up takes 20 µs, after 1 ms of sleep 45 µs.",
 		"of one core, idle: RaftKV 8 %")
 }
@@ -183,6 +183,24 @@ func TestSpeedOfWaiting(t *testing.T) {
 	wantLines(t, got.String(), ":|\n| one"+row+"| two"+row+"\n- 1,000 blocked clients: RaftKV 4.0 KB each, 2.0 % of a core (1.0 % without them)\n")
 }
 
+func TestComparisons(t *testing.T) {
+	res := &bench.Results{Comparisons: []bench.Comparison{
+		{Table: "Rates", What: "SET", Higher: true, Goal: 0.8, Rounds: map[string][]float64{
+			peers.RaftKV: {60, 90, 70}, peers.RedisAlways: {100, 100, 100}, peers.Redis8: {120, 120, 120}, peers.Valkey9: {140, 140, 140},
+		}},
+		{Table: "Stalls", What: "audit", Goal: 50, Absolute: true, Rounds: map[string][]float64{peers.RaftKV: {20, 30, 70}}},
+	}}
+	var got bytes.Buffer
+	Speed(&got, res)
+	wantLines(t, got.String(), "| SET | 70.0 | 100 | 0.70 (0.60–0.90) | 140 (Valkey 9.1) | 0.50 (0.43–0.64) | ≥ 0.8× | NO |\n",
+		"| audit | 30.0 (20.0–70.0) | – | – | – | – | ≤ 50 | yes |\n", "Medians of 3 rounds")
+
+	res.Comparisons[1].Rounds[bench.Baseline] = []float64{200, 300, 350}
+	got.Reset()
+	Speed(&got, res)
+	wantLines(t, got.String(), "| met | baseline | ratio |\n", "| NO | – | – |\n", "| yes | 300 | 0.10 (0.10–0.20) |\n")
+}
+
 func TestPictures(t *testing.T) {
 	dir := t.TempDir()
 	pictures, err := drawAll(dir, results())
@@ -216,7 +234,7 @@ func TestSkippedPartsAreOmitted(t *testing.T) {
 			t.Errorf("%s is there: %v", name, err)
 		}
 	}
-	if all := tables(res); len(all) != 2 { // memory and the goals
-		t.Errorf("%d tables, want 2", len(all))
+	if all := tables(res); len(all) != 1 {
+		t.Errorf("%d tables, want 1", len(all))
 	}
 }

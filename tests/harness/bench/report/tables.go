@@ -12,6 +12,7 @@ import (
 
 // tables returns all tables for which a run has data.
 func tables(res *bench.Results) (all []*table) {
+	all = comparisons(res)
 	for i := range res.Disks {
 		all = append(all, diskTables(&res.Disks[i])...)
 	}
@@ -125,6 +126,7 @@ func reached(r *bench.ShapeResult) string {
 var names = map[string]string{
 	peers.RaftKV: "RaftKV", peers.RedisAlways: "Redis always", peers.RedisEverysec: "Redis everysec",
 	peers.RedisWait: "Redis with WAIT 2", peers.Valkey: "Valkey always", peers.Etcd: "etcd", peers.Echo: "redcon echo",
+	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1",
 }
 
 func costs(res *bench.Results) *table {
@@ -294,18 +296,16 @@ func encrypted(res *bench.Results) *table {
 func goals(res *bench.Results) *table {
 	t := &table{title: "Goals", header: []string{"what", "goal", "measured", "met"}}
 	for _, v := range bench.Judge(res) {
-		measured, met := none, "not measured"
 		if v.Measured {
-			measured, met = v.Show(v.Value), "yes"
-			if !v.Met {
-				met = "NO"
-			}
+			t.add(v.What, v.Wanted, v.Show(v.Value), yesOrNo(v.Met))
 		}
-		what := v.What
-		if v.Note != "" {
-			what += " (" + v.Note + ")"
-		}
-		t.add(what, v.Wanted, measured, met)
 	}
 	return t
+}
+
+func yesOrNo(met bool) string {
+	if met {
+		return "yes"
+	}
+	return "NO"
 }

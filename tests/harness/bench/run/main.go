@@ -53,16 +53,20 @@ func fail(err error) {
 
 func parse() (*settings, error) {
 	s := &settings{Options: bench.Options{Out: os.Stdout}}
-	var only, without, delays string
+	var only, without, delays, flags string
 	var long time.Duration
 	var quick bool
+	var keys int
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
+	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure in the parts requests and bulk, such as an older build")
+	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
+	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
 	flag.StringVar(&delays, "delay", "", "comma-separated fsync delays for the disks part, such as 0,200us,1ms")
-	flag.DurationVar(&long, "long", 0, "duration of each load (default: 1s for disks, otherwise 1.5s)")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for disks, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
-	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,echo,etcd")
-	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for disks, otherwise 3)")
+	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,redis 8.8,valkey 9.1,echo,etcd")
+	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for requests, bulk and disks, otherwise 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
 	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "parent directory for the results")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
@@ -70,17 +74,20 @@ func parse() (*settings, error) {
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
 	}
-	if s.Rounds < 0 || long < 0 {
-		return nil, errors.New("-rounds and -long must not be negative")
+	if s.Rounds < 0 || long < 0 || keys < 0 {
+		return nil, errors.New("-rounds, -long and -keys must not be negative")
 	}
 	comma := func(r rune) bool { return r == ',' }
 	s.Only, s.Without = strings.FieldsFunc(only, comma), strings.FieldsFunc(without, comma)
-	s.Scale = bench.FullScale
+	s.Flags, s.Scale = strings.Fields(flags), bench.FullScale
 	if quick {
 		s.Scale = bench.QuickScale
 	}
 	if long > 0 {
-		s.Scale.Long, s.Scale.Turn = long, long
+		s.Scale.Long, s.Scale.Turn, s.Scale.Brief = long, long, long
+	}
+	if keys > 0 {
+		s.Scale.Bulk = keys
 	}
 	for _, word := range strings.FieldsFunc(delays, comma) {
 		delay, err := time.ParseDuration(strings.TrimSpace(word))
@@ -106,15 +113,20 @@ func (s *settings) run() (code int, err error) {
 	if err := s.prepare(); err != nil {
 		return 0, err
 	}
+	s.Save = func(res *bench.Results) {
+		if err := report.WriteTables(s.dirOf(res), res); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
+		}
+	}
 	res, err := bench.Run(ctx, s.Options)
 	if err = errors.Join(err, os.RemoveAll(s.Work)); err != nil {
 		return 0, err
 	}
-	report.Text(s.Out, res)
-	dir := filepath.Join(s.results, res.Conditions.Started.Format("20060102-150405")+"-"+res.Conditions.Commit)
+	dir := s.dirOf(res)
 	if err := report.Write(dir, res); err != nil {
 		return 0, err
 	}
+	report.Text(s.Out, res)
 	fmt.Fprintf(s.Out, "\nSummary:\n\n")
 	report.Speed(s.Out, res)
 	fmt.Fprintf(s.Out, "\nwritten to %s\n", dir)
@@ -122,6 +134,11 @@ func (s *settings) run() (code int, err error) {
 		return 1, nil
 	}
 	return 0, nil
+}
+
+// dirOf returns the directory of a run's report.
+func (s *settings) dirOf(res *bench.Results) string {
+	return filepath.Join(s.results, res.Conditions.Started.Format("20060102-150405")+"-"+res.Conditions.Commit)
 }
 
 // prepare creates the data directory and locates the binaries.
@@ -134,11 +151,16 @@ func (s *settings) prepare() (err error) {
 			return err
 		}
 	}
-	if s.RaftKV, err = filepath.Abs(s.RaftKV); err != nil {
-		return err
-	}
-	if _, err := os.Stat(s.RaftKV); err != nil {
-		return err
+	for _, binary := range []*string{&s.RaftKV, &s.Baseline} {
+		if *binary == "" {
+			continue
+		}
+		if *binary, err = filepath.Abs(*binary); err != nil {
+			return err
+		}
+		if _, err := os.Stat(*binary); err != nil {
+			return err
+		}
 	}
 	if s.Self, err = os.Executable(); err != nil {
 		return err
