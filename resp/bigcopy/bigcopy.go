@@ -10,6 +10,7 @@ package bigcopy
 import (
 	"bytes"
 	"strings"
+	"unsafe"
 )
 
 // Chunk is the number of bytes copied between preemption points.
@@ -17,6 +18,18 @@ const Chunk = 256 << 10
 
 // Text is a string or byte slice.
 type Text interface{ ~string | ~[]byte }
+
+// Buffer is like make([]byte, 0, n), but does not zero the memory, which takes about as long as
+// filling it. The spare capacity holds stale data: the caller must overwrite whatever it reslices.
+func Buffer(n int) []byte {
+	if n == 0 {
+		return nil
+	}
+	var s strings.Builder // Grow is the only exported allocator that does not zero
+	s.Grow(n)
+	s.WriteByte(0) // an empty string need not point to the allocation
+	return unsafe.Slice(unsafe.StringData(s.String()), n)[:0]
+}
 
 // Copy is like the builtin copy. If the slices overlap, dst must not start after src.
 func Copy(dst, src []byte) int {
@@ -60,7 +73,7 @@ func Clone(b []byte) []byte {
 	if len(b) <= Chunk {
 		return append([]byte(nil), b...)
 	}
-	clone := make([]byte, len(b))
+	clone := Buffer(len(b))[:len(b)]
 	copyLong(clone, b)
 	return clone
 }

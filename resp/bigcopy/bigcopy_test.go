@@ -35,3 +35,18 @@ func TestMatchesBuiltins(t *testing.T) {
 		}
 	}
 }
+
+func TestBuffer(t *testing.T) {
+	for _, n := range []int{0, 1, 100, Chunk, 3*Chunk + 1} {
+		want := bytes.Repeat([]byte{'x'}, n)
+		b, other := Buffer(n), Buffer(n)
+		if len(b) != 0 || cap(b) != n {
+			t.Fatalf("Buffer(%d) has length %d and capacity %d", n, len(b), cap(b))
+		}
+		b = append(b, want...)
+		clear(other[:n])
+		if !bytes.Equal(b, want) {
+			t.Errorf("two buffers of %d bytes overlap", n)
+		}
+	}
+}
