@@ -2,9 +2,52 @@ package request
 
 import (
 	"io"
+	"math/bits"
+	"sync"
+	"unsafe"
 
-	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
+
+const (
+	// maxGrowth is the largest ratio of a buffer's size to the bytes received. Each step of growth
+	// copies the command, so doubling would copy every byte once more.
+	maxGrowth = 4
+	// Buffers above maxRetainedBuffer and up to maxPooledBuffer are pooled, in multiples of
+	// pooledGrain.
+	maxPooledBuffer = 4 << 20
+	pooledGrain     = 256 << 10
+)
+
+// largePools holds free buffers, indexed by size/pooledGrain.
+var largePools [maxPooledBuffer/pooledGrain + 1]sync.Pool
+
+// largePool returns the pool for buffers of exactly size bytes, or nil.
+func largePool(size int) *sync.Pool {
+	if size <= maxRetainedBuffer || size > maxPooledBuffer || size%pooledGrain != 0 {
+		return nil
+	}
+	return &largePools[size/pooledGrain]
+}
+
+// newBuffer returns an empty buffer of size bytes, which are not zeroed.
+func newBuffer(size int) []byte {
+	if pool := largePool(size); pool != nil {
+		if first, ok := pool.Get().(*byte); ok {
+			return unsafe.Slice(first, size)[:0]
+		}
+	}
+	return bigcopy.Buffer(size)
+}
+
+// freeBuffer recycles b, to which no frame may refer.
+func freeBuffer(b []byte) {
+	if pool := largePool(cap(b)); pool != nil {
+		pool.Put(unsafe.SliceData(b))
+	} else {
+		putBuffer(b)
+	}
+}
 
 // shrink resets or frees the buffer if all of it has been consumed.
 func (r *Reader) shrink() {
@@ -16,6 +59,9 @@ func (r *Reader) shrink() {
 		r.lastUsed = used
 	}
 	if c := cap(r.buf); r.abandoned || c > maxRetainedBuffer || c > busyBufferSize && used < c/4 {
+		if !r.abandoned {
+			freeBuffer(r.buf)
+		}
 		r.buf = nil
 	}
 	r.abandoned = false
@@ -37,10 +83,8 @@ func (r *Reader) grow(keep bool) bool {
 	switch {
 	case size == 0:
 		size = minBufferSize
-	case unread*2 > size: // double, so the buffer is at most twice the bytes received
-		if size *= 2; size > maxRetainedBuffer {
-			size = max(unread+minBufferSize, int(min(int64(size), r.expectedSize(size/2))))
-		}
+	case unread*2 > size:
+		size = r.largerSize(unread)
 	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
 		size = max(busyBufferSize, 2*unread)
 	case r.filled && size < busyBufferSize:
@@ -53,8 +97,12 @@ func (r *Reader) grow(keep bool) bool {
 		copy(r.buf, r.buf[r.start:])
 		r.buf = r.buf[:unread]
 	} else {
-		next := make([]byte, 0, max(size, unread+minBufferSize))
-		r.buf, r.abandoned = resp.AppendInSteps(next, r.buf[r.start:]), false
+		old := r.buf
+		r.buf, r.abandoned = newBuffer(max(size, unread+minBufferSize))[:unread], false
+		bigcopy.Copy(r.buf, old[r.start:])
+		if !keep {
+			freeBuffer(old)
+		}
 	}
 	r.pos -= r.start
 	r.start = 0
@@ -75,13 +123,34 @@ func (r *Reader) reserve(size int) bool {
 	return true
 }
 
-// expectedSize returns the known size of the incoming command. If further arguments of unknown
-// length follow, it returns at least 1.25 times size.
-func (r *Reader) expectedSize(size int) int64 {
-	if r.left > 1 {
-		return max(r.declared, int64(size+size/4))
+// largerSize returns the size of the next buffer for a command of which unread bytes have arrived.
+// Before rounding, it is at most maxGrowth times the bytes of this command or the previous input,
+// so a declared length alone allocates nothing.
+func (r *Reader) largerSize(unread int) int {
+	size := 2 * cap(r.buf)
+	if size > maxRetainedBuffer {
+		size = unread + minBufferSize
+		if r.left != 1 { // more arguments of unknown length follow
+			size = max(size, cap(r.buf)+cap(r.buf)/4)
+		}
 	}
-	return r.declared
+	want := r.declared
+	if r.left > 1 {
+		want += minBufferSize // for trailing options, as in SET key value EX 10
+	}
+	// Work backward from the declared size, so that the last copy is as short as possible.
+	limit := maxGrowth * int64(max(unread, min(r.lastUsed, maxPooledBuffer/maxGrowth)))
+	for want > limit {
+		want = (want + maxGrowth - 1) / maxGrowth
+	}
+	size = max(size, int(want))
+	switch {
+	case size <= maxRetainedBuffer:
+		return 1 << bits.Len(uint(size-1))
+	case size <= maxPooledBuffer:
+		return (size + pooledGrain - 1) / pooledGrain * pooledGrain
+	}
+	return size
 }
 
 // growIfFilled doubles the buffer if the last read filled it and all its data has been consumed.
