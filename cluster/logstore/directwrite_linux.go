@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -95,9 +96,26 @@ func (w *directWriter) grow(n int) (length int) {
 }
 
 // freeBuffer frees the buffer.
-func (w *directWriter) freeBuffer() { w.buf, w.end = nil, 0 }
+func (w *directWriter) freeBuffer() {
+	if buf := w.buf; len(buf) >= minPooledBuffer {
+		directBuffers.Put(&buf)
+	}
+	w.buf, w.end = nil, 0
+}
 
+// directBuffers passes large buffers from one segment to the next. A segment takes only 15 appends
+// of 1 MiB.
+var directBuffers sync.Pool // of *[]byte
+
+const minPooledBuffer = 128 << 10
+
+// alignedBuffer returns an aligned buffer of at least size bytes, with arbitrary contents.
 func alignedBuffer(size int) []byte {
+	if size >= minPooledBuffer {
+		if b, ok := directBuffers.Get().(*[]byte); ok && len(*b) >= size {
+			return *b
+		}
+	}
 	b := make([]byte, size+directBlock)
 	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) & (directBlock - 1)
 	return b[skip : skip+size : skip+size]
@@ -107,6 +125,7 @@ func alignedBuffer(size int) []byte {
 // harmless.
 func (w *directWriter) release() {
 	_ = w.close()
+	w.freeBuffer()
 	*w = directWriter{disabled: true}
 }
 

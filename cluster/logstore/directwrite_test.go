@@ -212,3 +212,40 @@ func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
 		t.Errorf("%d entries are there", next-1)
 	}
 }
+
+// Large appends reuse the previous segment's buffer, whose old contents never reach the file.
+func TestDirectBufferIsReused(t *testing.T) {
+	const size, segments = 1 << 20, 40
+	dir, reused := t.TempDir(), 0
+	var last *byte
+	for i := range segments {
+		f, err := osFS{}.create(filepath.Join(dir, "f"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := f.buffer(0, size)[:size]
+		if &b[0] == last {
+			reused++
+		}
+		last = &b[0]
+		copy(b, bytes.Repeat([]byte{0xff}, 2*directBlock))
+		if i == segments-1 {
+			const at = 100
+			got := make([]byte, directBlock)
+			if err := f.Truncate(directBlock); err != nil {
+				t.Fatal(err)
+			}
+			if err := f.append([]byte{1}, at); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := f.ReadAt(got, 0); err != nil || got[at] != 1 || bytes.Count(got, []byte{0}) != directBlock-1 {
+				t.Errorf("the block holds stale bytes: %x, %v", got, err)
+			}
+		}
+		f.finishAppends()
+		f.Close()
+	}
+	if reused == 0 { // a sync.Pool may drop any buffer
+		t.Error("every segment allocated its own buffer")
+	}
+}

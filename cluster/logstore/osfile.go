@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // osFile implements file on the real file system. Appends use io_uring where available, so that no
@@ -80,7 +81,7 @@ func (f *osFile) buffer(at int64, size int) []byte {
 	if b := f.direct.buffer(at, size); b != nil {
 		return b
 	}
-	return make([]byte, 0, size)
+	return bigcopy.Buffer(size)
 }
 
 func (f *osFile) append(b []byte, at int64) error {

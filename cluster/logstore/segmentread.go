@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // readAhead is the buffer size for sequential reads.
@@ -68,7 +70,7 @@ func (p location) read(index uint64) (raft.Log, error) {
 		}
 		size = h.size()
 	}
-	b := make([]byte, size)
+	b := bigcopy.Buffer(int(size))[:size]
 	if _, err := p.seg.file.ReadAt(b, p.at); err != nil {
 		return raft.Log{}, err
 	}

@@ -166,14 +166,29 @@ func (e *encoder) add(head record, data, ext []byte) {
 	head.at, head.batchOffset, head.prev = e.at(), e.batchOffset, e.prev
 	e.last = len(e.buf)
 	e.buf = append(e.buf, make([]byte, recordHeaderSize)...)
+	head.bodySum = 0
+	for len(data) > copyStep {
+		head.bodySum = e.addSummed(head.bodySum, data[:copyStep])
+		data = data[copyStep:]
+	}
+	rest := len(e.buf)
 	e.buf = append(append(e.buf, data...), ext...)
 	for len(e.buf)%recordAlign != 0 {
 		e.buf = append(e.buf, 0)
 	}
-	b := e.buf[e.last:]
-	head.bodySum = crc32.Checksum(b[recordHeaderSize:], castagnoli)
-	head.put(b, e.seed)
+	head.bodySum = crc32.Update(head.bodySum, castagnoli, e.buf[rest:])
+	head.put(e.buf[e.last:], e.seed)
 	e.head, e.prev = head, head.sum
+}
+
+// copyStep is how much of an entry is copied at a time, so that the checksum finds the bytes in the
+// CPU cache and the goroutine stays preemptible.
+const copyStep = 96 << 10
+
+// addSummed appends b and returns sum updated with it.
+func (e *encoder) addSummed(sum uint32, b []byte) uint32 {
+	e.buf = append(e.buf, b...)
+	return crc32.Update(sum, castagnoli, b)
 }
 
 func (e *encoder) addLog(log *raft.Log) {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"io"
 	"time"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // MaxMessage limits the size of a call's request or response, in bytes.
@@ -68,16 +70,15 @@ func readHeader(r io.Reader, buf []byte) (header, error) {
 // readBody reads n bytes. It allocates at most first bytes up front and grows the buffer as data
 // arrives, so a bogus length cannot exhaust memory.
 func readBody(r io.Reader, n, first int) ([]byte, error) {
-	buf := make([]byte, min(n, first))
-	for got := 0; ; {
-		m, err := io.ReadFull(r, buf[got:])
-		if got += m; err != nil || got == n {
-			return buf, err
+	buf := []byte{}
+	for size := min(n, first); len(buf) < n; size = min(n, 2*size) {
+		got := len(buf)
+		buf = bigcopy.Append(bigcopy.Buffer(size), buf)[:size]
+		if _, err := io.ReadFull(r, buf[got:]); err != nil {
+			return nil, err
 		}
-		grown := make([]byte, min(n, 2*len(buf)))
-		copy(grown, buf)
-		buf = grown
 	}
+	return buf, nil
 }
 
 // millis converts d to a header timeout. The result is at least 1, because 0 means no timeout.

@@ -1,6 +1,10 @@
 package chunk
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
 
 const (
 	// MaxSize caps one serialized proposal, and all incomplete proposals combined.
@@ -37,16 +41,16 @@ func (s *Buffer) Put(p Chunk, now int64) (whole []byte, accepted bool) {
 		s.makeSpace(p.Size)
 		i = len(s.parts)
 		// Preallocating is safe, because the leader already holds the whole proposal.
-		s.parts = append(s.parts, Part{ID: p.ID, Size: p.Size, Data: make([]byte, 0, p.Size)})
+		s.parts = append(s.parts, Part{ID: p.ID, Size: p.Size, Data: bigcopy.Buffer(p.Size)})
 	}
 	if i < 0 || s.parts[i].Size != p.Size || len(s.parts[i].Data) != p.Offset {
 		return nil, false
 	}
 	part := &s.parts[i]
 	if cap(part.Data) < p.Size { // restored from a snapshot
-		part.Data = append(make([]byte, 0, p.Size), part.Data...)
+		part.Data = bigcopy.Append(bigcopy.Buffer(p.Size), part.Data)
 	}
-	part.Data, part.Last = append(part.Data, p.Data...), now
+	part.Data, part.Last = bigcopy.Append(part.Data, p.Data), now
 	if !p.Last() {
 		return nil, true
 	}

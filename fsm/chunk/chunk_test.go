@@ -141,3 +141,17 @@ func FuzzJoin(f *testing.F) {
 		}
 	})
 }
+
+// The chunks inside a long argument are not copied.
+func TestChunksAliasLongArgument(t *testing.T) {
+	const size = 1000
+	p := entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte("k"), make([]byte, 100*size)}}}}
+	s := Split(&p, 1, 4)
+	allocs := testing.AllocsPerRun(50, func() { // the warm-up run takes the first chunk, which has the header
+		s.Next(size)
+		s.Advance()
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations per chunk, want 0", allocs)
+	}
+}

@@ -69,8 +69,14 @@ func (c *Splitter) Restart() { c.from = cursor{rest: c.head, arg: -1} }
 // Advance moves past the chunk that Next last returned. Until then, Next starts at the same offset.
 func (c *Splitter) Advance() { c.from = c.to }
 
-// Next returns a non-empty chunk of about size bytes.
+// Next returns a non-empty chunk of about size bytes. A chunk that lies within one argument aliases
+// that argument.
 func (c *Splitter) Next(size int) Chunk {
+	if p := c.from; len(p.rest) >= size {
+		c.to = p
+		c.to.at, c.to.rest = p.at+size, p.rest[size:]
+		return Chunk{ID: c.id, Size: c.size, Offset: p.at, Data: p.rest[:size:size]}
+	}
 	data := make([]byte, 0, min(size, c.size-c.from.at)+2*binary.MaxVarintLen64)
 	p := c.from
 	for len(data) < size && p.at+len(data) < c.size {

@@ -26,8 +26,10 @@ type chunk struct {
 
 // newRope returns a rope holding a copy of text.
 func newRope(text []byte) *rope {
-	r := &rope{}
-	r.write(0, text)
+	r := ropeOf(text)
+	for i := range r.chunks {
+		r.writable(i) // copies into memory that need not be zeroed first
+	}
 	return r
 }
 
@@ -186,7 +188,7 @@ func (s *LongString) Append(data []byte) {
 	for len(data) > 0 {
 		if r.size == len(r.chunks)*chunkSize {
 			capacity := min(chunkSize, max(s.size-r.size, len(data)))
-			r.chunks = append(r.chunks, chunk{data: make([]byte, 0, capacity), owned: true})
+			r.chunks = append(r.chunks, chunk{data: bigcopy.Buffer(capacity), owned: true})
 		}
 		c := &r.chunks[len(r.chunks)-1]
 		n := min(len(data), chunkSize-len(c.data))
