@@ -29,6 +29,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // Proposer batches proposals into log entries, with one entry in flight at a time, and ensures that
@@ -264,7 +265,7 @@ func (p *Proposer) NewBatch(ps []entry.Proposal) entry.Batch {
 func (p *Proposer) encode(b *entry.Batch, size int) []byte {
 	const large = 64 << 10 // above this size, wasting some capacity is cheaper than copying
 	if size >= large {
-		return entry.Append(make([]byte, 0, size), b)
+		return entry.Append(bigcopy.Buffer(size), b)
 	}
 	p.encoded = entry.Append(p.encoded[:0], b)
 	return bytes.Clone(p.encoded)
