@@ -81,7 +81,7 @@ func leaderOf(t *testing.T, ms []*member) (leader *member) {
 	return leader
 }
 
-// Three nodes addressed by ID elect a leader, replicate batches that need truncating, and transfer
+// Three nodes addressed by ID elect a leader, replicate batches that need splitting, and transfer
 // leadership. One member restarts twice: at the same address, then at a new one.
 func TestCluster(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -100,7 +100,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if len(req.Entries) == 0 && p.upToDate(req) {
 		return p.quiesce(req)
 	}
-	return p.send(req, resp)
+	return p.sendInParts(req, resp)
 }
 
 // upToDate reports whether req is redundant: the follower has acknowledged an empty request that

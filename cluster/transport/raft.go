@@ -77,30 +77,52 @@ func (r *raftTransport) LocalAddr() raft.ServerAddress {
 	return raft.ServerAddress(r.t.Identity().ID)
 }
 
-// AppendEntries truncates req.Entries to maxAppend bytes and sends the request; Raft sends the
-// remaining entries next (replication.go, updateLastAppended). If the peer is unreachable,
-// AppendEntries waits for it; see awaitPeer.
+// AppendEntries sends req in parts of at most maxAppend bytes. resp answers the first part. If a
+// later part fails, AppendEntries truncates req.Entries to those that the peer stored, and Raft
+// sends the rest next (replication.go, updateLastAppended).
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	r.prepare(req)
 	if isHeartbeat(req) && r.t.quiesced.wait(string(id)) && !r.t.cfg.Replicates(string(id), req.Term) {
 		return errDeposed
 	}
-	for !r.t.muted.Load() {
-		reachable := r.t.calls.nextHandshake(string(id))
-		sent := time.Now()
-		err := r.roundTrip(string(id), req, resp)
-		if err == nil {
-			r.appended(string(id), sent, req, resp)
+	first := nextPart(req, 0)
+	if err := r.appendWhenReachable(string(id), first, resp); err != nil || !resp.Success {
+		return err
+	}
+	stored := len(first.Entries)
+	for stored < len(req.Entries) && r.mayContinue(string(id), req.Term) {
+		part, answer := nextPart(req, stored), new(raft.AppendEntriesResponse)
+		if r.appendOnce(string(id), part, answer) != nil || !answer.Success {
+			break
 		}
-		if err == nil || isHeartbeat(req) || !r.awaitPeer(string(id), req.Term, err, reachable) {
+		stored += len(part.Entries)
+	}
+	req.Entries = req.Entries[:stored]
+	return nil
+}
+
+// appendWhenReachable sends req. If the peer is unreachable, it waits for it; see awaitPeer.
+func (r *raftTransport) appendWhenReachable(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	for !r.t.muted.Load() {
+		reachable := r.t.calls.nextHandshake(id)
+		err := r.appendOnce(id, req, resp)
+		if err == nil || isHeartbeat(req) || !r.awaitPeer(id, req.Term, err, reachable) {
 			return err
 		}
 	}
 	return errMuted
 }
 
-// AppendEntriesPipeline returns a pipeline on a dedicated connection. Pipelined requests can be
-// truncated too, because Raft rereads a request after sending it and again after the response.
+func (r *raftTransport) appendOnce(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	sent := time.Now()
+	err := r.roundTrip(id, req, resp)
+	if err == nil {
+		r.appended(id, sent, req, resp)
+	}
+	return err
+}
+
+// AppendEntriesPipeline returns a pipeline on a dedicated connection.
 func (r *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
 	c, err := r.getConn(string(id))
 	if err != nil {
@@ -208,24 +230,37 @@ func (r *raftTransport) closed() bool {
 	}
 }
 
-// prepare truncates req and caps its commit index at the last durable index. Every outgoing
-// AppendEntries goes through it.
+// prepare caps the commit index of req at the last durable index. Every outgoing AppendEntries goes
+// through it.
 func (r *raftTransport) prepare(req *raft.AppendEntriesRequest) {
-	truncateEntries(req)
 	if durable := r.t.cfg.Durable; durable != nil {
 		req.LeaderCommitIndex = durable(req.LeaderCommitIndex)
 	}
 }
 
-// truncateEntries limits req.Entries to maxAppend bytes. It always keeps the first entry, which
-// makes a follower discard a conflicting log tail.
-func truncateEntries(req *raft.AppendEntriesRequest) {
-	size := 0
-	for i, e := range req.Entries {
-		size += len(e.Data) + len(e.Extensions) + entryOverhead
-		if i > 0 && size > maxAppend {
-			req.Entries = req.Entries[:i:i]
-			return
+// mayContinue reports whether further parts of a request of the given term may be sent.
+func (r *raftTransport) mayContinue(id string, term uint64) bool {
+	return !r.t.muted.Load() && (r.t.cfg.Replicates == nil || r.t.cfg.Replicates(id, term))
+}
+
+// nextPart returns a request for as many of req.Entries[from:] as fit in maxAppend bytes, or req
+// itself if all of it fits. A part has at least one entry, which makes a follower discard a
+// conflicting log tail.
+func nextPart(req *raft.AppendEntriesRequest, from int) *raft.AppendEntriesRequest {
+	to, size := from, 0
+	for ; to < len(req.Entries); to++ {
+		e := req.Entries[to]
+		if size += len(e.Data) + len(e.Extensions) + entryOverhead; to > from && size > maxAppend {
+			break
 		}
 	}
+	if to-from == len(req.Entries) {
+		return req
+	}
+	part := *req
+	part.Entries = req.Entries[from:to:to]
+	if from > 0 {
+		part.PrevLogEntry, part.PrevLogTerm = req.Entries[from-1].Index, req.Entries[from-1].Term
+	}
+	return &part
 }

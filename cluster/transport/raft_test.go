@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +17,8 @@ type follower struct {
 	mu   sync.Mutex
 	got  []any
 	data []byte // contents of the last snapshot
+
+	rejectFrom uint64 // if set, appends with this PrevLogEntry or a higher one are rejected
 }
 
 func follow(t testing.TB, n *Transport) *follower {
@@ -44,7 +47,8 @@ func (f *follower) answer(rpc raft.RPC) (any, error) {
 	f.got = append(f.got, rpc.Command)
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		return &raft.AppendEntriesResponse{Term: req.Term, Success: true, LastLog: uint64(len(req.Entries))}, nil
+		success := f.rejectFrom == 0 || req.PrevLogEntry < f.rejectFrom
+		return &raft.AppendEntriesResponse{Term: req.Term, Success: success, LastLog: uint64(len(req.Entries))}, nil
 	case *raft.RequestVoteRequest:
 		return &raft.RequestVoteResponse{Term: req.Term, Granted: true}, nil
 	case *raft.RequestPreVoteRequest:
@@ -119,62 +123,99 @@ func TestHeartbeatHandlerIsIgnored(t *testing.T) {
 	}
 }
 
-// With or without a pipeline, the entries left in the request are exactly those sent, so Raft
-// resumes at the right index.
-func TestAppendEntriesIsTruncated(t *testing.T) {
+// appenders send a request with and without a pipeline. They return the index up to which Raft would
+// consider the entries stored.
+var appenders = map[string]func(*testing.T, raft.Transport, *raft.AppendEntriesRequest) int{
+	"single": func(t *testing.T, trans raft.Transport, req *raft.AppendEntriesRequest) int {
+		var resp raft.AppendEntriesResponse
+		if err := trans.AppendEntries("node2", "node2", req, &resp); err != nil || !resp.Success {
+			t.Fatalf("got %+v, %v", resp, err)
+		}
+		return len(req.Entries)
+	},
+	"pipeline": func(t *testing.T, trans raft.Transport, req *raft.AppendEntriesRequest) int {
+		p, err := trans.AppendEntriesPipeline("node2", "node2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Close()
+		total, result := len(req.Entries), make(chan int, 1)
+		go func() { // like Raft, stop consuming after a rejection
+			stored := 0
+			for ready := range p.Consumer() {
+				if !ready.Response().Success {
+					break
+				}
+				if stored += len(ready.Request().Entries); stored == total {
+					break
+				}
+			}
+			result <- stored
+		}()
+		if _, err := p.AppendEntries(req, new(raft.AppendEntriesResponse)); err != nil {
+			t.Fatal(err)
+		}
+		return <-result
+	},
+}
+
+// A large request arrives in consecutive parts, so Raft need not read its entries again.
+func TestAppendEntriesIsSplit(t *testing.T) {
 	const mib = 1 << 20
 	tests := []struct {
 		name  string
 		sizes []int
-		want  int
+		want  []int // entries per part
 	}{
-		{"nothing", nil, 0},
-		{"small ones", []int{10, 20, 30}, 3},
-		{"ten of 1 MiB", []int{mib, mib, mib, mib, mib, mib, mib, mib, mib, mib}, 3},
-		{"exactly full", []int{2*mib - entryOverhead, 2*mib - entryOverhead, 0}, 2},
-		{"first too large alone", []int{6 * mib, 1}, 1},
-		{"last too large", []int{1, 6 * mib}, 1},
-	}
-	send := map[string]func(*testing.T, raft.Transport, *raft.AppendEntriesRequest){
-		"single": func(t *testing.T, trans raft.Transport, req *raft.AppendEntriesRequest) {
-			var resp raft.AppendEntriesResponse
-			if err := trans.AppendEntries("node2", "node2", req, &resp); err != nil {
-				t.Fatal(err)
-			}
-			if resp.LastLog != uint64(len(req.Entries)) {
-				t.Errorf("the follower got %d entries, %d are left in the request", resp.LastLog, len(req.Entries))
-			}
-		},
-		"pipeline": func(t *testing.T, trans raft.Transport, req *raft.AppendEntriesRequest) {
-			p, err := trans.AppendEntriesPipeline("node2", "node2")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer p.Close()
-			if _, err := p.AppendEntries(req, new(raft.AppendEntriesResponse)); err != nil {
-				t.Fatal(err)
-			}
-			ready := <-p.Consumer()
-			if err := ready.Error(); err != nil {
-				t.Fatal(err)
-			}
-			if ready.Request() != req || ready.Response().LastLog != uint64(len(req.Entries)) {
-				t.Errorf("the follower got %d entries, %d are left in the request", ready.Response().LastLog, len(req.Entries))
-			}
-		},
+		{"nothing", nil, []int{0}},
+		{"small ones", []int{10, 20, 30}, []int{3}},
+		{"ten of 1 MiB", slices.Repeat([]int{mib}, 10), []int{3, 3, 3, 1}},
+		{"exactly full", []int{2*mib - entryOverhead, 2*mib - entryOverhead, 0}, []int{2, 1}},
+		{"first too large alone", []int{6 * mib, 1}, []int{1, 1}},
+		{"last too large", []int{1, 6 * mib}, []int{1, 1}},
 	}
 	for _, tt := range tests {
-		for how, f := range send {
+		for how, send := range appenders {
 			t.Run(tt.name+", "+how, func(t *testing.T) {
 				_, n1, n2 := pair(t)
-				follow(t, n2)
+				f := follow(t, n2)
 				req := &raft.AppendEntriesRequest{Term: 1, Entries: entries(tt.sizes...)}
-				f(t, n1.Raft(), req)
-				if len(req.Entries) != tt.want {
-					t.Errorf("%d entries left, want %d", len(req.Entries), tt.want)
+				if stored := send(t, n1.Raft(), req); stored != len(tt.sizes) || len(req.Entries) != stored {
+					t.Errorf("%d entries stored and %d left in the request, want %d", stored, len(req.Entries), len(tt.sizes))
+				}
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				var got []int
+				last := uint64(0)
+				for _, command := range f.got {
+					part := command.(*raft.AppendEntriesRequest)
+					if part.PrevLogEntry != last || part.PrevLogTerm != min(last, 1) {
+						t.Errorf("the part after entry %d follows entry %d of term %d", last, part.PrevLogEntry, part.PrevLogTerm)
+					}
+					got, last = append(got, len(part.Entries)), last+uint64(len(part.Entries))
+				}
+				if !slices.Equal(got, tt.want) {
+					t.Errorf("got parts of %v entries, want %v", got, tt.want)
 				}
 			})
 		}
+	}
+}
+
+// After a rejected part, the earlier parts count as stored, and at most one more is sent.
+func TestRejectedPartEndsRequest(t *testing.T) {
+	for how, send := range appenders {
+		t.Run(how, func(t *testing.T) {
+			_, n1, n2 := pair(t)
+			f := follow(t, n2)
+			f.mu.Lock()
+			f.rejectFrom = 2
+			f.mu.Unlock()
+			req := &raft.AppendEntriesRequest{Term: 1, Entries: entries(slices.Repeat([]int{3 << 20}, 8)...)}
+			if stored := send(t, n1.Raft(), req); stored != 2 || len(req.Entries) > 4 {
+				t.Errorf("%d entries stored and %d left in the request, want 2 and at most 4", stored, len(req.Entries))
+			}
+		})
 	}
 }
 

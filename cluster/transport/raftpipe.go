@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,6 +27,8 @@ type pipeline struct {
 	once   sync.Once
 	failed chan struct{} // closed when err is set
 	last   *appendFuture // last request sent; used only by the sending goroutine
+
+	rejected atomic.Bool // the peer rejected a request, so Raft has stopped consuming responses
 
 	mu           sync.Mutex      // guards the fields below
 	freed        sync.Cond       // signaled when queue shrinks or err is set
@@ -49,7 +52,26 @@ func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
 // partially sent requests.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
-// send truncates and sends req, then blocks until fewer than maxInFlight requests are unanswered.
+// sendInParts sends req in parts of at most maxAppend bytes, each with its own future, and returns
+// the first. If it stops early, it truncates req.Entries to those sent; Raft rereads the request to
+// learn where to resume.
+func (p *pipeline) sendInParts(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	part := nextPart(req, 0)
+	first, err := p.send(part, resp)
+	if part == req {
+		return first, err
+	}
+	sent := len(part.Entries)
+	for err == nil && sent < len(req.Entries) && !p.rejected.Load() && p.c.r.mayContinue(p.c.id, req.Term) {
+		part = nextPart(req, sent)
+		_, err = p.send(part, new(raft.AppendEntriesResponse))
+		sent += len(part.Entries)
+	}
+	req.Entries = req.Entries[:sent]
+	return first, err
+}
+
+// send sends req, then blocks until fewer than maxInFlight requests are unanswered.
 // Blocking afterwards lets Raft's next request include all entries that arrive meanwhile.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	t := p.c.r.t
@@ -138,6 +160,9 @@ func (p *pipeline) receive() {
 		}
 		if f.err == nil {
 			p.c.r.appended(p.c.id, f.start, f.req, f.resp)
+		}
+		if f.err != nil || !f.resp.Success {
+			p.rejected.Store(true)
 		}
 		f.answered.Done()
 		if !p.deliver(f) {
@@ -243,7 +268,7 @@ func (f *appendFuture) Error() error {
 // Start returns the time the request was made.
 func (f *appendFuture) Start() time.Time { return f.start }
 
-// Request returns the request as sent, after truncation.
+// Request returns the request as sent, which may be a part of the request that Raft made.
 func (f *appendFuture) Request() *raft.AppendEntriesRequest { return f.req }
 
 // Response returns the response. It is valid once Error has returned nil.
