@@ -87,7 +87,7 @@ func (r *Reader) grow(keep bool) bool {
 		size = r.largerSize(unread)
 	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
 		size = max(busyBufferSize, 2*unread)
-	case r.filled && size < busyBufferSize:
+	case r.filled && size < r.maxBusySize():
 		size *= 2
 	}
 	if charged && !r.reserve(size) {
@@ -153,9 +153,18 @@ func (r *Reader) largerSize(unread int) int {
 	return size
 }
 
+// maxBusySize returns the size up to which the buffer grows while reads fill it. A connection has
+// one pipeline in flight, so this size limits how much a bulk load writes per commit.
+func (r *Reader) maxBusySize() int {
+	if r.skipping {
+		return busyBufferSize
+	}
+	return maxPipelineBytes
+}
+
 // growIfFilled doubles the buffer if the last read filled it and all its data has been consumed.
 func (r *Reader) growIfFilled(unread int) {
-	if unread == 0 && r.start == 0 && r.filled && cap(r.buf) < busyBufferSize {
+	if unread == 0 && r.start == 0 && r.filled && cap(r.buf) < r.maxBusySize() {
 		r.buf = make([]byte, 0, cap(r.buf)*2)
 		r.filled = false
 	}

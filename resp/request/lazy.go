@@ -30,7 +30,7 @@ func (l *lazyBuffer) Get() []byte {
 	switch {
 	case l.buf != nil:
 	case l.filled:
-		l.buf = getBuffer(busyBufferSize)
+		l.buf = getBuffer(max(busyBufferSize-1, l.lastUsed))
 	default:
 		l.buf = getBuffer(l.lastUsed)
 	}
@@ -43,8 +43,8 @@ func (l *lazyBuffer) Put() {
 }
 
 // bufferPools holds free buffers by size class: minBufferSize, twice that, and so on up to
-// busyBufferSize.
-var bufferPools [5]sync.Pool
+// maxRetainedBuffer.
+var bufferPools [9]sync.Pool
 
 // sizeClass returns the smallest class whose buffers exceed n bytes, or the largest class.
 func sizeClass(n int) int { return min(bits.Len(uint(n/minBufferSize)), len(bufferPools)-1) }
@@ -68,7 +68,7 @@ func putBuffer(b []byte) {
 // readLazy reads without holding a buffer while it waits. ok is false if the source is not a
 // LazyReader or the current buffer cannot be released.
 func (r *Reader) readLazy() (ok bool, err error) {
-	if r.lazy == nil || len(r.buf) > 0 || r.abandoned || cap(r.buf) > busyBufferSize {
+	if r.lazy == nil || len(r.buf) > 0 || r.abandoned || cap(r.buf) > maxRetainedBuffer {
 		return false, nil
 	}
 	n, ok, err := r.lazy.ReadLazy((*lazyBuffer)(r))
@@ -88,7 +88,7 @@ func (r *Reader) readLazy() (ok bool, err error) {
 func (r *Reader) Release() {
 	r.Recycle()
 	r.shrink()
-	if len(r.buf) == 0 && cap(r.buf) <= busyBufferSize {
+	if len(r.buf) == 0 && cap(r.buf) <= maxRetainedBuffer {
 		(*lazyBuffer)(r).Put()
 		r.publishSize()
 	}

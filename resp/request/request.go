@@ -58,7 +58,7 @@ const (
 	maxUnauthBulk       = 16384
 	maxLine             = 64 * 1024 // length of an inline command or a length header
 	minBufferSize       = 4 * 1024
-	busyBufferSize      = 64 * 1024   // a busy connection's buffer grows to this size
+	busyBufferSize      = 64 * 1024   // a larger buffer is freed unless it was well used
 	maxRetainedBuffer   = 1024 * 1024 // a larger buffer is freed once it is empty
 	maxPipelineBytes    = 1024 * 1024
 	maxPipelineCommands = 4096
