@@ -3,6 +3,7 @@ package snapshot
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/klauspost/compress/s2"
 
@@ -149,7 +150,21 @@ func (c *chunkReader) varint() int64 {
 
 // bytes reads a length-prefixed byte string, which is valid until the next read. A string that
 // spans chunks is assembled in buf.
-func (c *chunkReader) bytes(buf *[]byte) []byte { return c.readN(c.uvarint(), buf) }
+func (c *chunkReader) bytes(buf *[]byte) []byte { return c.readN(c.length(), buf) }
+
+// maxLength is the length of the longest key, string or part of a collection: the longest record
+// that the keyspace's tables can hold. Compressed chunks could supply more from a small file.
+const maxLength = min(math.MaxUint32, math.MaxInt)
+
+// length reads the length of a byte string.
+func (c *chunkReader) length() uint64 {
+	n := c.uvarint()
+	if n > maxLength {
+		c.corrupt(fmt.Sprintf("length %d is too large", n))
+		return 0
+	}
+	return n
+}
 
 // readN reads n bytes.
 func (c *chunkReader) readN(n uint64, buf *[]byte) []byte {

@@ -76,11 +76,9 @@ func (d *keyDecoder) value(it *keyspace.Item) error {
 	if keyspace.Type(it.Type) != keyspace.String {
 		return d.collection(it)
 	}
-	switch n := d.uvarint(); {
+	switch n := d.length(); {
 	case n <= keyspace.InlineMax:
 		it.Value = d.readN(n, &d.text)
-	case n > math.MaxInt:
-		return fmt.Errorf("string length %d is too large", n)
 	case d.discard:
 		d.skip(n)
 	default:
@@ -91,23 +89,15 @@ func (d *keyDecoder) value(it *keyspace.Item) error {
 	return nil
 }
 
-// maxPart is the maximum size of a serialized part of a collection: the longest record that the
-// keyspace's tables can hold.
-const maxPart = math.MaxUint32
-
 // collection reads parts up to the empty terminator.
 func (d *keyDecoder) collection(it *keyspace.Item) error {
 	load, err := d.run.Loader(keyspace.Type(it.Type))
-	for err == nil && d.err == nil {
-		n := d.uvarint()
-		if n == 0 {
+	for err == nil {
+		part := d.bytes(&d.text)
+		if len(part) == 0 { // also after an error
 			break
 		}
-		if n > maxPart {
-			err = fmt.Errorf("member length %d is too large", n)
-		} else if part := d.readN(n, &d.text); d.err == nil {
-			err = load.Add(part)
-		}
+		err = load.Add(part)
 	}
 	if err == nil && d.err == nil {
 		it.Members, err = load.Done()
