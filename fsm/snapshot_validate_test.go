@@ -85,6 +85,20 @@ func TestWriteErrorIsNoValidationError(t *testing.T) {
 	}
 }
 
+func TestStoredSnapshotIsCompressed(t *testing.T) {
+	r := newRig(t)
+	fill(t, r, 10_000)
+	var stored bytes.Buffer
+	n, err := r.m.Snapshot().WriteValidated(&stored)
+	if want := len(stream(t, r.m)); err != nil || n != int64(want) || stored.Len() > want/2 {
+		t.Fatalf("WriteValidated = %d, %v and wrote %d bytes; want %d, and at most half of that written", n, err, stored.Len(), want)
+	}
+	loaded := New()
+	if err := loaded.Restore(&stored); err != nil || loaded.Digest() != r.m.Digest() {
+		t.Errorf("Restore returned %v, or built another state", err)
+	}
+}
+
 func TestValidationBuildsNoSecondState(t *testing.T) {
 	r, value := newRig(t), strings.Repeat("v", 4000)
 	for i := range 500 {

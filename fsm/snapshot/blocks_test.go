@@ -2,11 +2,14 @@ package snapshot
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/s2"
@@ -161,6 +164,44 @@ func TestBadBlocksAreRejected(t *testing.T) {
 			if _, err := read(bytes.NewReader(data)); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("%s: %s: got error %v", name, how, err)
 			}
+		}
+	}
+}
+
+// A few compressed chunks can stand for gigabytes, so an impossible length must fail before its data
+// is read.
+func TestImpossibleLengthIsRejectedAtOnce(t *testing.T) {
+	zeros := slices.Repeat([]part{{secDatabase, flagCompressed, s2.Encode(nil, make([]byte, chunkPayload))}}, 1000)
+	for name, prefix := range map[string][]byte{
+		"key":    {0, 0, 4},
+		"string": {0, 0, 4, 1, 'k'},
+		"member": {byte(keyspace.Hash), 0, 4, 1, 'k'},
+	} {
+		start := []part{goodHeader, {secDatabase, flagBlockEnd, []byte{0, 1}}, {secDatabase, 0, binary.AppendUvarint(prefix, 1<<40)}}
+		data := build(slices.Concat(start, zeros, []part{{secDatabase, flagLast, nil}, goodEnd})...)
+		for how, read := range readers {
+			if _, err := read(bytes.NewReader(data)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "is too large") {
+				t.Errorf("%s: %s: got error %v", name, how, err)
+			}
+		}
+	}
+}
+
+// Audits compare digests of the uncompressed form between binaries, so the boundaries of chunks and
+// blocks must not move within a cluster version.
+func TestBoundariesAreFrozen(t *testing.T) {
+	for version, want := range map[uint64]string{
+		9:  "c531ed1402369ef214619e543cada9f0c2d016a10a8439322a33cbce498e42d6",
+		10: "5c0a55ab943799f3dda07efe820e846e655467ce52438b8283617e1d1c52bad5",
+	} {
+		data := write(t, filled(t, version, func(f filler) {
+			for i := range 3000 {
+				f.SetString(name("key", i), make([]byte, i%500), 0)
+			}
+			f.SetString([]byte("long"), make([]byte, 300_000), 0)
+		}))
+		if got := fmt.Sprintf("%x", sha256.Sum256(data)); got != want {
+			t.Errorf("version %d: got digest %s, want %s", version, got, want)
 		}
 	}
 }

@@ -6,7 +6,7 @@
 //	chunk:    tag, flags, payload length, payload, CRC32C
 //
 // From feature.SnapshotBlocks, the chunks of a database section form blocks of whole keys, which
-// are decoded in parallel, and a chunk's payload may be compressed.
+// are decoded in parallel, and a chunk's payload may be compressed. See DESIGN.md.
 package snapshot
 
 import (
