@@ -75,6 +75,8 @@ var (
 		"CONFIG SET maxmemory 200mb", "RAFT.SNAPSHOT",
 		"XADD jobs IDMP producer first * f v", "XACKDEL jobs workers DELREF IDS 1 2-1", "SET cas 1", "SET cas 2 IFEQ 1", "DELEX cas IFEQ 1",
 		"EVAL return␣server.call('SET',KEYS[1],server.call('PUBLISH','nobody','m')) 1 receivers",
+	}, 10: { // each of these values fills a block of compressed chunks
+		"SETRANGE block1 250000 one", "SETRANGE block2 250000 two", "SETRANGE block3 250000 three", "RAFT.SNAPSHOT", "APPEND block2 s",
 	}}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
@@ -89,6 +91,8 @@ var (
 		"CONFIG GET script-max-steps", "CONFIG GET script-max-reply", "GET deferred",
 	}, 9: {
 		"FCALL triple 0 14", "XLEN jobs", "XPENDING jobs workers", "CONFIG GET maxmemory", "GET cas", "GET receivers",
+	}, 10: {
+		"GETRANGE block1 249999 -1", "GETRANGE block2 249999 -1", "GETRANGE block3 249999 -1", "BITCOUNT block3",
 	}}
 )
 
