@@ -75,7 +75,7 @@ func (r *tableRun) Loader(t Type) (l Loader, err error) {
 	if t == Stream {
 		r.streams.Hasher = r.space.hasher
 		return wrapLoader(stream.NewLoader(&r.streams), func(v *stream.Stream) Collection {
-			v.SetWorkspace(&r.space.workspace)
+			stream.SetWorkspace(v, &r.space.workspace)
 			return StreamValue{v}
 		}), nil
 	}

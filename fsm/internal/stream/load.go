@@ -75,7 +75,7 @@ func (l *Loader) Done() (*Stream, error) {
 }
 
 // SetWorkspace replaces the workspace that s was loaded with by one with the same hasher.
-func (s *Stream) SetWorkspace(ws *dict.Workspace) { s.ws = ws }
+func SetWorkspace(s *Stream, ws *dict.Workspace) { s.ws = ws }
 
 // Validator applies a Loader's checks to a series of streams without building them.
 type Validator struct {
