@@ -274,11 +274,13 @@ func (n *node[P]) remove(i int) {
 	}
 }
 
-// trim shrinks a page that is less than half used, or an oversized page whose contents now fit in
-// maxPage.
+// trim shrinks a page that is less than three quarters used (half, below minPage), or an oversized
+// page whose contents now fit in maxPage. With more slack, values that change size would take far
+// more memory than RecordCost counts.
 func (n *node[P]) trim(pages *pool) {
 	const small = 256 // not worth shrinking
-	if used := n.used(); len(n.page) > small && used < len(n.page)/2 || len(n.page) > maxPage && used <= maxPage {
+	used, size := n.used(), len(n.page)
+	if size > small && used < size/2 || size > minPage && used < size/4*3 || size > maxPage && used <= maxPage {
 		old := *n
 		n.packFrom(&old, 0, int(n.n), pages)
 	}
