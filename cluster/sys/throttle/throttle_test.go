@@ -20,7 +20,7 @@ type testWriter struct {
 func newTestWriter(ctx context.Context, takes time.Duration, urgency func() float64) *testWriter {
 	p := &testWriter{clock: time.Unix(1, 0), takes: takes}
 	p.Writer = Writer{
-		ctx: ctx, w: p, urgency: urgency, burstStart: p.clock,
+		ctx: ctx, w: p, urgency: urgency, burstStart: p.clock, abandoned: changes(&abandonedAll),
 		now: func() time.Time { return p.clock },
 		sleep: func(_ context.Context, d time.Duration) {
 			p.rests = append(p.rests, d)
@@ -85,4 +85,34 @@ func TestWriterCanceled(t *testing.T) {
 	if _, err := p.Writer.Write([]byte("def")); !errors.Is(err, context.Canceled) || p.out.String() != "abc" {
 		t.Errorf("got %v, wrote %q", err, p.out.String())
 	}
+}
+
+func TestHurry(t *testing.T) {
+	p := newTestWriter(t.Context(), time.Millisecond, nil)
+	for _, hurry := range []bool{true, false} {
+		Hurry(hurry)
+		if _, err := p.Writer.Write([]byte("abc")); err != nil || (len(p.rests) == 0) != hurry {
+			t.Errorf("Hurry(%v): error %v, sleeps %v", hurry, err, p.rests)
+		}
+	}
+}
+
+func TestAbandon(t *testing.T) {
+	var out bytes.Buffer
+	check := func(name string, w *Writer, want error) {
+		t.Helper()
+		if _, err := w.Write([]byte("abc")); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	required, optional := NewWriter(t.Context(), &out, nil), NewOptionalWriter(t.Context(), &out, nil)
+	AbandonOptional()
+	check("required", required, nil)
+	check("optional", optional, ErrAbandoned)
+	later := NewOptionalWriter(t.Context(), &out, nil)
+	check("created later", later, nil)
+	AbandonAll()
+	check("required, after AbandonAll", required, ErrAbandoned)
+	check("optional, after AbandonAll", later, ErrAbandoned)
+	check("created after AbandonAll", NewWriter(t.Context(), &out, nil), nil)
 }
