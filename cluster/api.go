@@ -204,6 +204,9 @@ func (n *Node) Wall() time.Time { return n.clock.Wall() }
 // SetEvictor sets the evictor. It must be called before Start.
 func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 
+// Memory returns the part of the node that a memory budget works with.
+func (n *Node) Memory() Memory { return Memory{n.peers, n.stats} }
+
 // Ports returns the additional client addresses that a member has reported.
 func (n *Node) Ports(id string) api.Ports {
 	if id == n.cfg.NodeID {

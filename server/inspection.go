@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/stats"
 )
 
@@ -53,6 +54,9 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 		Latency: sh.Stats.DataLatency(),
 		Memory:  diagnosis.Memory{Data: sh.Machine.Bytes(), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
 		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Blocked: s.blockedClients(), Max: sh.Settings.MaxClients.Load()},
+	}
+	if m := s.commands.Memory.Status(); m.Limit != 0 {
+		c.Memory.Limit, c.Memory.Room, c.Memory.SafeMax = m.Limit, m.Own.Room, memory.SafeMaxMemory(m.Limit)
 	}
 	for code, n := range sh.Stats.ErrorTotals() {
 		if c.Errors += n; code == "OOM" {

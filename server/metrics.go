@@ -32,6 +32,9 @@ var (
 	descExpires   = metrics.NewGauge("keys_expiring", "Keys in a database that have an expiry time.", "db")
 	descBytes     = metrics.NewGauge("keys_bytes", "Memory used by keys and values.")
 	descMaxMemory = metrics.NewGauge("maxmemory_bytes", "The limit on raftkv_keys_bytes; 0 if there is none.")
+	descLimit     = metrics.NewGauge("memory_limit_bytes", "Memory of the node's cgroup or machine.")
+	descUsed      = metrics.NewGauge("memory_used_bytes", "Memory in use, without garbage.")
+	descCapacity  = metrics.NewGauge("memory_capacity_bytes", "The raftkv_keys_bytes above which a voter is short of memory and writes get OOM.")
 	descHits      = metrics.NewCounter("keyspace_hits_total", "Key lookups by this node's reads that found the key.")
 	descMisses    = metrics.NewCounter("keyspace_misses_total", "Key lookups by this node's reads that found no key.")
 	descEvicted   = metrics.NewCounter("keys_evicted_total", "Keys evicted at maxmemory. Every node counts each eviction, and again if it replays its log.")
@@ -55,6 +58,11 @@ func (s *Server) CollectMetrics(out metrics.Scrape, stuck func() bool) {
 	s.collectCommands(out)
 	out.Int(descBytes, s.shared.Machine.Bytes())
 	out.Int(descMaxMemory, s.shared.Settings.MaxMemory.Load())
+	if m := s.commands.Memory.Status(); m.Limit != 0 {
+		out.Int(descLimit, m.Limit)
+		out.Int(descUsed, m.Used)
+		out.Int(descCapacity, max(m.Cluster.Capacity, 0))
+	}
 	if keys, ok := stats.ReadUnlessStuck(stuck, s.shared.Machine.Stats); ok {
 		collectKeys(out, &keys)
 	}

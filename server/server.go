@@ -140,6 +140,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	m.OnNotifications(o.Notify, s.shared.Notify.Enqueue)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.shared.Evictor.Join(rep, o.Queries)
+	if o.Memory != nil {
+		s.shared.Evictor.WatchMemory(o.Memory.Limits)
+	}
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)
 	s.commands.Exports.ShareFiles(o.Backups.Slots())

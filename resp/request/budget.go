@@ -9,10 +9,10 @@ import (
 // exhausted, new large commands are refused. Connections whose commands have been trickling in for
 // a long time are evicted first, so that slow clients cannot hog the budget.
 type Budget struct {
-	limit int64
-	now   func() time.Time
+	now func() time.Time
 
 	mu     sync.Mutex
+	limit  int64                  // guarded by mu
 	used   int64                  // guarded by mu
 	usages map[*Reservation]usage // guarded by mu; non-empty reservations
 }
@@ -29,6 +29,13 @@ const slowAfter = 10 * time.Second
 // NewBudget returns a Budget of limit bytes that uses now as its clock.
 func NewBudget(limit int64, now func() time.Time) *Budget {
 	return &Budget{limit: limit, now: now, usages: map[*Reservation]usage{}}
+}
+
+// SetLimit changes the limit. Reservations above it keep their memory, but cannot grow.
+func (r *Budget) SetLimit(limit int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.limit = limit
 }
 
 // A Reservation is one connection's share of a Budget. It is not safe for concurrent use. A nil

@@ -17,6 +17,10 @@ import (
 //	used_memory_dataset   keys and values; identical on every node
 //	used_memory_overhead  the rest of used_memory: connections, recent log entries, garbage
 //	maxmemory             the limit on used_memory_dataset
+//	memory_limit          the memory of the cgroup or machine
+//	memory_limit_used     the part of it that is in use, without garbage
+//	memory_capacity       the used_memory_dataset at which the first voter is short of memory
+//	memory_short          1 if writes are rejected for that reason
 //	used_memory_startup   used_memory before any data was loaded
 //	used_memory_rss       resident set size, including the binary, stacks and mapped files
 //	allocator_allocated   same as used_memory
@@ -47,6 +51,7 @@ func (r *infoReport) memory() {
 	r.scripts()
 	r.size("maxmemory", uint64(r.Settings.MaxMemory.Load()))
 	r.field("maxmemory_policy", r.Evictor.Policy())
+	r.memoryBudget()
 	r.ratio("allocator_frag", m.active, m.used)
 	r.ratio("allocator_rss", m.heap, m.active)
 	r.ratio("rss_overhead", m.rss, m.heap)
@@ -59,6 +64,22 @@ func (r *infoReport) memory() {
 	r.field("mem_allocator", "go")
 	r.field("active_defrag_running", 0)
 	r.field("lazyfree_pending_objects", 0)
+}
+
+// memoryBudget reports the limits that apply whatever maxmemory is.
+func (r *infoReport) memoryBudget() {
+	s := r.srv.Memory.Status()
+	if s.Limit == 0 {
+		return
+	}
+	r.size("memory_limit", uint64(s.Limit))
+	r.size("memory_limit_used", uint64(s.Used))
+	r.size("memory_capacity", uint64(max(s.Cluster.Capacity, 0)))
+	short := 0
+	if r.Evictor.Room() < 0 {
+		short = 1
+	}
+	r.field("memory_short", short)
 }
 
 // scripts reports the cached scripts and functions, which are identical on every node. The

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/topkeys"
 )
 
@@ -78,6 +79,8 @@ type Process struct {
 	Schedule *backup.Schedule
 	// Archiver keeps the archive for point-in-time recovery. It is nil if there is none.
 	Archiver *archiver.Archiver
+	// Memory keeps the process within its memory limit. It may be nil.
+	Memory *memory.Budget
 	// SentinelName is the master name for SENTINEL. It defaults to DefaultSentinelName.
 	SentinelName string
 	// RedisVersion, if set, overrides the Redis version reported to clients.

@@ -79,6 +79,15 @@ func TestDiagnose(t *testing.T) {
 		{"out of memory", 3, func(c *Cluster) {
 			c.node(1).Memory.Data, c.node(1).Memory.Max, c.node(2).Load.OOM = 99, 100, 1
 		}, Degraded, 1, []Code{MemoryFull}, "rejected with OOM"},
+		{"short of memory", 3, func(c *Cluster) {
+			c.node(1).Memory, c.node(3).Memory = Memory{Data: 80, Limit: 900, Room: 700}, Memory{Data: 80, Limit: 100, Room: -1}
+		}, Degraded, 1, []Code{MemoryFull}, "n3 is near its memory limit"},
+		{"nearly short of memory", 3, func(c *Cluster) {
+			c.node(2).Memory = Memory{Data: 78, Limit: 100, Room: 2}
+		}, Healthy, 1, []Code{MemoryFull}, "will soon be rejected"},
+		{"learner short of memory", 4, func(c *Cluster) {
+			c.Members[3].Voter, c.node(4).Memory = false, Memory{Data: 80, Limit: 100, Room: -1}
+		}, Healthy, 1, nil, ""},
 		{"cache", 3, func(c *Cluster) {
 			c.node(1).Memory, c.node(1).Load.Evictions = Memory{Data: 101, Max: 100, Policy: "allkeys-lru"}, 5
 		}, Healthy, 1, []Code{MemoryFull}, "evicting 5 keys"},

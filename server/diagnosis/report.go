@@ -135,6 +135,12 @@ type Memory struct {
 	Max      int64  `json:"maxmemory"` // 0 means no limit
 	Policy   string `json:"policy"`
 	Keys     int64  `json:"keys"`
+	// Limit is the memory of the node's cgroup or machine. If it is 0, the fields below are unknown.
+	Limit int64 `json:"limit_bytes,omitempty"`
+	// Room is how much more data fits. It is negative if the node is short of memory.
+	Room int64 `json:"room_bytes,omitempty"`
+	// SafeMax is the largest recommended maxmemory.
+	SafeMax int64 `json:"safe_maxmemory,omitempty"`
 }
 
 // Clients counts client connections.

@@ -105,7 +105,7 @@ func (r *Report) checkMemory() {
 			mem = m.Node.Memory
 		}
 	}
-	if mem.Max == 0 {
+	if r.checkMemoryLimits(mem.Max) || mem.Max == 0 {
 		return
 	}
 	f := Finding{
@@ -126,6 +126,36 @@ func (r *Report) checkMemory() {
 		return
 	}
 	r.add(f)
+}
+
+// checkMemoryLimits reports the voter with the least room, if it is short of memory or will be
+// before the data reaches maxMemory. It returns true if it adds a finding.
+func (r *Report) checkMemoryLimits(maxMemory int64) bool {
+	var mem Memory
+	var id string
+	for _, m := range r.reporting() {
+		if own := m.Node.Memory; m.Voter && own.Limit != 0 && (id == "" || own.Room < mem.Room) {
+			mem, id = own, m.ID
+		}
+	}
+	capacity := mem.Data + mem.Room
+	f := Finding{
+		Code: MemoryFull, Severity: Notice, Nodes: []string{id},
+		Cause: fmt.Sprintf("%s is near its memory limit of %s, with %s of data", id, bytes(mem.Limit), bytes(mem.Data)),
+		Next:  fmt.Sprintf("Delete keys or add memory. For a cache, set maxmemory to at most %s and a maxmemory-policy that evicts.", bytes(mem.SafeMax)),
+	}
+	switch {
+	case id == "":
+		return false
+	case mem.Room < 0:
+		f.Severity, f.Cause = Warning, f.Cause+": writes are rejected with OOM."
+	case float64(mem.Data) >= nearlyFull*float64(capacity) && (maxMemory == 0 || maxMemory > capacity):
+		f.Cause += ": writes will soon be rejected with OOM."
+	default:
+		return false
+	}
+	r.add(f)
+	return true
 }
 
 // checkBackups reports failing backups and archiving. Any node may take a backup, so only the newest

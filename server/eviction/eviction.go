@@ -25,6 +25,7 @@ type Evictor struct {
 	policy   atomic.Pointer[policy]
 	cluster  Cluster     // nil before Join
 	queries  api.Queries // nil before Join
+	limits   func() api.MemoryLimits
 
 	epoch      time.Time // the start of the clock that access and writes use
 	access     atomic.Pointer[accessTable]
@@ -56,7 +57,7 @@ func parsePolicy(name string) *policy {
 
 // New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
-	e := &Evictor{machine: m, settings: s, now: now, epoch: now(), chosen: make(map[uint64]bool)}
+	e := &Evictor{machine: m, settings: s, now: now, limits: unlimited, epoch: now(), chosen: make(map[uint64]bool)}
 	m.OnSettings(s.Adopt)
 	m.OnSettings(e.updatePolicy)
 	m.TrackAccess(e)

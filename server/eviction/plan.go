@@ -31,7 +31,18 @@ const (
 // The entry evicts only as many as it needs, and defers its remaining commands if it runs out of
 // victims. If the cluster version is below feature.Budgets, an entry evicts all its victims, so
 // Plan chooses only enough for the excess.
+//
+// The budget also keeps the keyspace within the members' memory; see WatchMemory.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
+	capacity := e.limits().Capacity
+	b, victims = e.planMaxMemory(ps, capacity)
+	if e.machine.Version() >= feature.Budgets {
+		b = restrict(b, e.machine.Bytes(), capacity, len(victims) > 0)
+	}
+	return b, victims
+}
+
+func (e *Evictor) planMaxMemory(ps []api.Content, capacity int64) (b api.Budget, victims []fsm.Victim) {
 	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
 	if limit == 0 {
 		e.budget = api.Budget{}
@@ -46,7 +57,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	var need int64
 	if evicts {
 		need = size - limit
-		if budgeted {
+		if budgeted && capacity >= limit { // otherwise the keyspace cannot grow to the limit
 			need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastDivisor)
 		}
 	}

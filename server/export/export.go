@@ -39,6 +39,7 @@ type Exports struct {
 	cluster   Cluster
 	settings  *settings.Settings
 	fileSlots chan struct{} // semaphore for RDB transfers
+	maxLag    int64         // see LimitLag
 
 	mu        sync.Mutex // guards the fields below, and the marked fields of Replica and stream
 	replicas  []*Replica
@@ -46,6 +47,7 @@ type Exports struct {
 	acked     chan struct{} // closed and replaced whenever a replica's acknowledged index may have advanced
 	rejection rejection
 	counts    Counts
+	transfers map[*Client]bool // clients that are receiving an RDB file
 }
 
 // Counts holds export statistics. All but Readers are cumulative.
@@ -60,8 +62,15 @@ type Counts struct {
 // New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.EnableBacklog(s.Backlog.Load())
-	return &Exports{machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{})}
+	return &Exports{
+		machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{}),
+		maxLag: math.MaxInt64, transfers: make(map[*Client]bool),
+	}
 }
+
+// LimitLag caps the bytes of changes that are kept for a slow replica or reader, whatever its output
+// limit is. It must be called before the first export.
+func (x *Exports) LimitLag(bytes int64) { x.maxLag = bytes }
 
 // SetBacklog changes repl-backlog-size.
 func (x *Exports) SetBacklog(size int64) {
@@ -149,7 +158,7 @@ func (f *tailer) options() backlog.Options {
 	if keep == 0 {
 		keep = math.MaxInt64
 	}
-	return backlog.Options{MaxLag: keep, Wake: f.wake}
+	return backlog.Options{MaxLag: min(keep, f.x.maxLag), Wake: f.wake}
 }
 
 func (f *tailer) wake() { signal(f.woken) }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -54,6 +56,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	}
 	snap := x.machine.Snapshot()
 	defer snap.Release()
+	defer x.trackTransfer(c)()
 	d := x.dialectOf(c.MinTarget, "")
 	file, err := c.prepareRDB(snap, d, fsm.RDBOptions{Aux: aux(snap)})
 	if err != nil {
@@ -71,6 +74,29 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 // ShareFiles replaces the semaphore that limits RDB transfers, so that backups can count toward the
 // same limit. sem must have capacity MaxFiles. ShareFiles must be called before the first export.
 func (x *Exports) ShareFiles(sem chan struct{}) { x.fileSlots = sem }
+
+// AbandonFiles disconnects the clients that are receiving an RDB file, which frees its snapshot.
+func (x *Exports) AbandonFiles() {
+	x.mu.Lock()
+	clients := slices.Collect(maps.Keys(x.transfers))
+	x.mu.Unlock()
+	for _, c := range clients {
+		c.Log.Warn("abandoning an RDB transfer, because this node is short of memory")
+		c.Disconnect()
+	}
+}
+
+// trackTransfer registers c with AbandonFiles until done is called.
+func (x *Exports) trackTransfer(c *Client) (done func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.transfers[c] = true
+	return func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		delete(x.transfers, c)
+	}
+}
 
 func (x *Exports) acquireFile() (release func(), err error) {
 	select {

@@ -218,6 +218,7 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 }
 
 func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *fsm.RDB) error {
+	defer r.x.trackTransfer(r.Client)()
 	if r.requested != nil {
 		if _, err := fmt.Fprintf(w, "+FULLRESYNC %s %d\r\n", r.stream.id, firstOffset); err != nil {
 			return err

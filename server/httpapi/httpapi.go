@@ -110,7 +110,7 @@ type Server struct {
 func New(o Options) *Server {
 	s := &Server{Options: o}
 	s.routes = s.makeRoutes()
-	s.bodies.max = o.MaxBodies
+	s.LimitBodies(o.MaxBodies)
 	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
 	// other clients are unaffected.
 	protection := http.NewCrossOriginProtection()
@@ -157,6 +157,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	return err
 }
+
+// LimitBodies replaces Options.MaxBodies. It is safe for concurrent use.
+func (s *Server) LimitBodies(bytes int64) { s.bodies.max.Store(bytes) }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -115,7 +115,7 @@ var errBusy = errors.New("too many large requests at once; nothing was done")
 
 // budget limits the total memory used by request bodies.
 type budget struct {
-	max  int64
+	max  atomic.Int64
 	used atomic.Int64
 }
 
@@ -134,7 +134,7 @@ type budgetedBody struct {
 func (r *budgetedBody) Read(p []byte) (int, error) {
 	n, err := r.ReadCloser.Read(p)
 	r.taken += int64(n)
-	if r.budget.used.Add(int64(n)) > r.budget.max {
+	if r.budget.used.Add(int64(n)) > r.budget.max.Load() {
 		return n, errBusy
 	}
 	return n, err

@@ -175,6 +175,9 @@ func (sh *Shared) Deliver(ms []api.Message) {
 	}
 }
 
+// LargeCommands returns the memory budget of large commands.
+func (sh *Shared) LargeCommands() *request.Budget { return sh.readerConfig.Budget }
+
 // Monitors returns the set of clients that have sent MONITOR.
 func (sh *Shared) Monitors() *monitor.Hub { return &sh.monitors }
 

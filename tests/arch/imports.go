@@ -100,7 +100,7 @@ var rules = []rule{
 	{"server/pipeline", with(requestPath, "server/internal/*", "server/slowlog", "server/topkeys", "server/tracking", "server/events")},
 	{"server/internal/*", with(requestPath, "server/internal/*", "server/latency", "server/slowlog", "server/stats")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*", "server/internal/catalog"}},
-	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export", "server/inspect", "server/topkeys", "server/backup/archiver", "server/clusterwide", "server/events"}},
+	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export", "server/inspect", "server/topkeys", "server/backup/archiver", "server/clusterwide", "server/events", "server/memory"}},
 	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
 	{"server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/topkeys", "server/tracking", "fsm/script", "server/events")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},

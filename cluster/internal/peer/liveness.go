@@ -18,13 +18,14 @@ type Liveness struct {
 	shuttingDown atomic.Bool // this node has announced its shutdown
 
 	mu            sync.Mutex
-	contacts      map[string]contact         // guarded by mu; last response of each member not known to be down
-	mismatched    map[string]replica.Network // guarded by mu; members with a different network setting
-	stopping      map[string]bool            // guarded by mu; members that announced a shutdown
-	errs          map[string]error           // guarded by mu; error from the last poll, if it failed
-	timeouts      map[string]int             // guarded by mu; consecutive timeouts
-	reconnectErrs map[string]error           // guarded by mu; responsive members to which new connections fail
-	info          map[string]peerInfo        // guarded by mu; kept while the member is down
+	contacts      map[string]contact          // guarded by mu; last response of each member not known to be down
+	mismatched    map[string]replica.Network  // guarded by mu; members with a different network setting
+	stopping      map[string]bool             // guarded by mu; members that announced a shutdown
+	errs          map[string]error            // guarded by mu; error from the last poll, if it failed
+	timeouts      map[string]int              // guarded by mu; consecutive timeouts
+	reconnectErrs map[string]error            // guarded by mu; responsive members to which new connections fail
+	info          map[string]peerInfo         // guarded by mu; kept while the member is down
+	memory        map[string]api.MemoryLimits // guarded by mu; from the last poll
 }
 
 // peerInfo is what a member last reported about itself.

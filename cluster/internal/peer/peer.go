@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,6 +48,7 @@ type Monitor struct {
 	DropFeeds func(gone func(id string) bool)
 
 	Liveness Liveness
+	memory   atomic.Pointer[api.Memory] // see ReportMemory
 }
 
 // Progress is the status that a node reports to its peers. It is encoded as JSON.
@@ -69,6 +71,8 @@ type Progress struct {
 	Busy bool `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
+	// Memory is nil from older binaries, and from a node that does not know its limit.
+	Memory *api.Memory `json:",omitempty"`
 }
 
 // Progress returns this node's own progress.
@@ -83,6 +87,7 @@ func (p *Monitor) Progress() Progress {
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	own.Memory = p.memory.Load()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
@@ -213,6 +218,7 @@ func (p *Monitor) PollAll() {
 				p.update(id, func() {
 					if err == nil {
 						p.Liveness.recordResponse(id, progress)
+						p.Liveness.recordMemory(id, progress, p.Machine.Bytes())
 					} else {
 						p.Liveness.RecordFailure(id, err, ctx.Err() == nil)
 					}

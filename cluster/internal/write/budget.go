@@ -2,7 +2,9 @@ package write
 
 import (
 	"cmp"
+	"time"
 
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -13,12 +15,21 @@ import (
 // this value needs no new cluster version.
 const defaultEntrySteps = 10_000_000
 
-// Evictor enforces maxmemory on the leader.
+const (
+	// copiedPage is what a command is assumed to make an open snapshot retain.
+	copiedPage = 4 << 10
+	// maxWriteDelay bounds the delay of one entry, which also holds up all entries behind it.
+	maxWriteDelay = 250 * time.Millisecond
+)
+
+// Evictor enforces maxmemory and the members' memory limits on the leader.
 type Evictor interface {
 	// Used records a key access by a client of another node.
 	Used(db int, key []byte)
 	// Overfull reports whether there are keys to evict. It is cheap.
 	Overfull() bool
+	// WriteRate returns the bytes per second to which a member needs writes limited, or 0. It is cheap.
+	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.
 	// Only the leader calls it, after it has applied the previous entry.
 	Plan(ps []entry.Proposal) (entry.Budget, []fsm.Victim)
@@ -37,6 +48,26 @@ func (p *Proposer) setBudget(f *Inflight) {
 	if p.Machine.Version() >= feature.Budgets {
 		b.Budget.Steps = cmp.Or(p.EntrySteps, defaultEntrySteps)
 	}
+}
+
+// paceWrites delays an entry while a member needs slower writes. It must run before the entry is
+// stamped with the time.
+func (p *Proposer) paceWrites(ps []entry.Proposal) {
+	if p.Evictor == nil {
+		return
+	}
+	if rate := p.Evictor.WriteRate(); rate > 0 {
+		task.Sleep(p.Tasks.Ctx, writeDelay(ps, rate))
+	}
+}
+
+// writeDelay returns how long an entry must wait to stay within rate bytes per second.
+func writeDelay(ps []entry.Proposal, rate int64) time.Duration {
+	bytes := 0
+	for i := range ps {
+		bytes += max(ps[i].Size(), len(ps[i].Commands)*copiedPage)
+	}
+	return min(time.Duration(bytes)*time.Second/time.Duration(rate), maxWriteDelay)
 }
 
 // needsEviction reports whether keys must be evicted even without client writes.

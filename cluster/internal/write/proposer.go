@@ -241,6 +241,7 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 
 // buildBatch builds and encodes the batch for f.
 func (p *Proposer) buildBatch(f *Inflight, ps []entry.Proposal) {
+	p.paceWrites(ps)
 	f.batch = p.NewBatch(ps)
 	f.batch.Subscribers = p.Audience.BeginEntry()
 	p.setBudget(f)

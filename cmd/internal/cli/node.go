@@ -23,6 +23,7 @@ import (
 	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -52,6 +53,7 @@ type process struct {
 	certs           certStores
 	backups         backups
 	events          *events.Timeline
+	memory          *memory.Budget // nil if the limit is unknown
 	serving         sync.WaitGroup
 	failed          chan error    // receives the first listener failure
 	stop            chan struct{} // closed by SHUTDOWN
@@ -165,6 +167,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
 		p.startEvents(ctx)
 		p.newServers()
+		p.watchMemory(ctx)
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())

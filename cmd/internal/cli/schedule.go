@@ -85,7 +85,7 @@ func (p *process) initBackups() {
 	b.source = backup.NewSource(p.machine, p.node)
 	b.source.Reserve = minFreeSpace(p.cfg)
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
-		return throttle.NewWriter(ctx, w, urgency)
+		return throttle.NewOptionalWriter(ctx, w, urgency)
 	}
 	if faults.On(faults.StaleBackup) {
 		b.source.Snapshot = staleSnapshots(p.machine)

@@ -18,15 +18,13 @@ import (
 	"github.com/raftkv/raftkv/server/console"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/slowlog"
 )
 
 // usersFile is the file in the data directory that caches the latest set of ACL users.
 const usersFile = "users.json"
-
-// httpBodyBudget limits the total memory of all HTTP request bodies in flight.
-const httpBodyBudget = 1 << 30
 
 func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
@@ -53,6 +51,7 @@ func (p *process) openNode() (err error) {
 // newServers creates the RESP and HTTP servers.
 func (p *process) newServers() {
 	p.initBackups()
+	p.memory = p.newMemoryBudget()
 	p.latency.Threshold.Store(p.cfg.LatencyMonitor)
 	p.server = server.New(server.Options{
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
@@ -64,7 +63,7 @@ func (p *process) newServers() {
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
 			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
-			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
+			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)
 	p.registerMetrics()
@@ -78,7 +77,7 @@ func (p *process) newServers() {
 		Events: p.events,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
-		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: httpBodyBudget, Logger: p.log,
+		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: memory.MaxRequests, Logger: p.log,
 	})
 }
 

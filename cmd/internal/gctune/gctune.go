@@ -6,7 +6,6 @@ package gctune
 
 import (
 	"log/slog"
-	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -14,8 +13,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // Headroom is how much the heap may grow between two GC cycles. Go's default of 100% of the live
@@ -28,10 +25,6 @@ const (
 	minHeadroomDivisor, maxHeadroomDivisor = 10, 4
 	// maxCyclesPerSecond is the GC frequency above which headroom is increased.
 	maxCyclesPerSecond = 5
-
-	// memoryLimitRatio is the fraction of available memory used as the soft limit. The rest is left
-	// for mapped files, the OS and dirty log pages.
-	memoryLimitRatio = 0.9
 )
 
 // heapStats holds the figures that determine the cost of garbage collection.
@@ -75,15 +68,16 @@ type tuner struct {
 }
 
 // Start sets the soft memory limit and keeps adjusting GOGC until stop is called, which restores
-// the previous settings. It does nothing if environ sets GOGC or GOMEMLIMIT.
+// the previous settings. It leaves GOGC alone if environ sets GOGC or GOMEMLIMIT, and never raises
+// the limit.
 func Start(environ []string, log *slog.Logger) (stop func()) {
+	limit := limitMemory(log)
 	if overridden(environ) {
-		return func() {}
+		return func() { debug.SetMemoryLimit(limit) }
 	}
 	c := &tuner{lastCycle: time.Now(), allocated: allocated(), releaser: newIdleReleaser(idlePeriod)}
 	prev := c.adjust()
 	c.arm()
-	limit := limitMemory(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem), log)
 	return func() {
 		debug.SetMemoryLimit(limit)
 		c.mu.Lock()
@@ -102,19 +96,6 @@ func overridden(environ []string) bool {
 		name, value, _ := strings.Cut(v, "=")
 		return value != "" && (name == "GOGC" || name == "GOMEMLIMIT")
 	})
-}
-
-// limitMemory sets the soft memory limit to a fraction of the available memory and returns the
-// previous limit. Above the limit the GC may use half the CPUs, which is preferable to an OOM kill
-// caused by garbage.
-func limitMemory(available memlimit.Provider, log *slog.Logger) (prev int64) {
-	limit, err := memlimit.ApplyRatio(available, memoryLimitRatio)()
-	if err != nil {
-		log.Warn("cannot determine available memory; not setting a soft memory limit", "error", err)
-		return debug.SetMemoryLimit(-1)
-	}
-	log.Debug("soft memory limit", "bytes", limit)
-	return debug.SetMemoryLimit(int64(min(limit, math.MaxInt64)))
 }
 
 // sentinel is an object whose cleanup signals the end of a GC cycle. It is too large for the tiny

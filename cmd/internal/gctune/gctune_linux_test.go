@@ -1,7 +1,6 @@
 package gctune
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,33 +8,12 @@ import (
 	"testing"
 )
 
-// The soft limit is a fraction of the cgroup's or machine's memory, and is left unchanged if
-// neither is known.
+// Start sets a soft limit below the machine's memory.
 func TestMemoryLimit(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	before := debug.SetMemoryLimit(-1)
-	defer debug.SetMemoryLimit(before)
-	for _, tt := range []struct {
-		bytes uint64
-		err   error
-		want  int64
-	}{
-		{10 << 30, nil, 9 << 30},
-		{0, errors.New("unknown"), before},
-	} {
-		debug.SetMemoryLimit(before)
-		if was := limitMemory(func() (uint64, error) { return tt.bytes, tt.err }, log); was != before {
-			t.Errorf("the limit was %d, not %d", before, was)
-		}
-		if got := debug.SetMemoryLimit(-1); got != tt.want {
-			t.Errorf("%d bytes: the limit is %d, want %d", tt.bytes, got, tt.want)
-		}
-	}
-	debug.SetMemoryLimit(before)
-	stop := Start(nil, log)
+	stop := Start(nil, slog.New(slog.DiscardHandler))
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
 	stop()
-	if got <= 0 || got > int64(float64(total)*memoryLimitRatio) {
+	if got <= 0 || got > total-total/machineReserveDivisor {
 		t.Errorf("machine has %d bytes, but the limit is %d", total, got)
 	}
 }

@@ -109,16 +109,20 @@ func gcPercent() int { return int(readMetric("/gc/gogc:percent")) }
 // skipped small adjustments.
 func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
 
-// GOGC and GOMEMLIMIT in the environment disable tuning.
+// GOGC and GOMEMLIMIT in the environment disable tuning, but not the soft limit.
 func TestEnvironmentDisablesTuning(t *testing.T) {
-	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
+	before := gcPercent()
+	_, usable, err := Limits()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
 		stop := Start([]string{"A=b", v}, slog.New(slog.DiscardHandler))
 		if got := gcPercent(); got != before {
 			t.Errorf("with %s GOGC changed to %d", v, got)
 		}
-		if got := debug.SetMemoryLimit(-1); got != limit {
-			t.Errorf("with %s the memory limit changed to %d", v, got)
+		if got := debug.SetMemoryLimit(-1); got != usable {
+			t.Errorf("with %s the memory limit is %d, want %d", v, got, usable)
 		}
 		stop()
 	}

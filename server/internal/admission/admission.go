@@ -5,6 +5,8 @@
 // in-flight writes exceeds the limit, unless maxmemory-policy can evict keys. The check is an
 // estimate. The exact limit is enforced when the write is applied, by a memory budget stored in its
 // log entry.
+//
+// Such a command is also rejected while a member is short of memory (see package memory).
 package admission
 
 import (
@@ -72,7 +74,13 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 	if catalog.RunsScript(decl) && g.OutOfMemory() {
 		g.batch.Flush()
 	}
-	if decl.Flags&spec.DenyOOM == 0 || g.c.limit() == 0 {
+	if decl.Flags&spec.DenyOOM == 0 {
+		return 0, nil
+	}
+	if g.short() {
+		return 0, resp.ErrOOM
+	}
+	if g.c.limit() == 0 {
 		return 0, nil
 	}
 	if g.oversized(Size(args)) {
@@ -91,6 +99,8 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 // total size of its arguments, and growth predicts the bytes that it adds to the keyspace.
 func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, err error) {
 	switch {
+	case g.short():
+		return 0, resp.ErrOOM
 	case g.c.limit() == 0:
 		return 0, nil
 	case g.oversized(size):
@@ -101,8 +111,11 @@ func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, 
 	return g.reserve(growth())
 }
 
-// OutOfMemory reports whether the keyspace is above maxmemory and eviction cannot help.
-func (g *Gate) OutOfMemory() bool { return g.enforced() && g.c.full() && !g.c.Evictor.CanEvict() }
+// OutOfMemory reports whether a member is short of memory, or the keyspace is above maxmemory and
+// eviction cannot help.
+func (g *Gate) OutOfMemory() bool {
+	return g.exhausted() || g.enforced() && g.c.full() && !g.c.Evictor.CanEvict()
+}
 
 // Hold keeps a reservation until the next Release.
 func (g *Gate) Hold(reserved int64) { g.held += reserved }
@@ -113,6 +126,18 @@ func (g *Gate) Release() {
 		g.c.reserved.Add(-g.held)
 		g.held = 0
 	}
+}
+
+// exhausted reports whether this node proposes the session's writes and a member is short of memory.
+func (g *Gate) exhausted() bool { return g.c.Evictor.Room() < 0 && g.route.ProposesWrites() }
+
+// short is like exhausted, but first runs the batch, whose deletes may make room.
+func (g *Gate) short() bool {
+	if !g.exhausted() {
+		return false
+	}
+	g.batch.Flush()
+	return g.exhausted()
 }
 
 // enforced reports whether this node may have to reject the session's writes.

@@ -40,7 +40,7 @@ func Pressure(ctx context.Context, opts Options) (*Result, error) {
 	if opts.Untimed {
 		opts.flags = append(opts.flags, "--network", "wan")
 	}
-	// These are the settings that a node derives from a cgroup with that limit.
+	// These are about the settings that a node derives from a cgroup with that limit.
 	opts.env = []string{fmt.Sprint("GOMEMLIMIT=", pressureCap*9/10), "GOGC=50"}
 	r, err := newRun(opts)
 	if err != nil {
@@ -127,8 +127,8 @@ func expected(err error) bool {
 	if err == nil || errors.Is(err, redis.Nil) {
 		return true
 	}
-	code, _, _ := strings.Cut(err.Error(), " ")
-	return code == "ERR" || code == "OOM" || code == "EXECABORT" || code == "WRONGTYPE"
+	code, text, _ := strings.Cut(err.Error(), " ")
+	return code == "ERR" || code == "OOM" || code == "EXECABORT" || code == "WRONGTYPE" || text == "Too many large commands at once"
 }
 
 // note writes a line to the run's output.

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/raftkv/raftkv/cluster/sys/throttle"
+	"github.com/raftkv/raftkv/cluster/sys/ticker"
+	"github.com/raftkv/raftkv/cmd/internal/gctune"
+	"github.com/raftkv/raftkv/server/memory"
+)
+
+// replicaLagDivisor caps the changes kept for a slow Redis replica at a fraction of the limit.
+const replicaLagDivisor = 16
+
+// newMemoryBudget returns the process's memory budget, or nil if the limit is unknown. The budget
+// must not run before newServers has returned.
+func (p *process) newMemoryBudget() *memory.Budget {
+	limit, usable, err := gctune.Limits()
+	if err != nil {
+		return nil // gctune.Start has logged the error
+	}
+	node := p.node.Memory()
+	return memory.New(memory.Config{
+		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: node.Limits,
+		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
+		Snapshotting: func() bool { return node.WritingSnapshot() || len(p.backups.source.Slots()) > 0 },
+		OnStatus: func(s memory.Status) {
+			node.Report(s.Own)
+			p.server.LimitRequests(s.Requests)
+			p.http.LimitBodies(s.Requests)
+			throttle.Hurry(s.Hurry)
+		},
+		AbandonTransfers: func() {
+			throttle.AbandonOptional()
+			p.server.Exports().AbandonFiles()
+		},
+		AbandonSnapshots: throttle.AbandonAll,
+		ShedClients:      func(keep int64) { p.server.ShedClients(keep) }, // p.server is still nil
+	})
+}
+
+// watchMemory runs the memory budget until ctx is done.
+func (p *process) watchMemory(ctx context.Context) {
+	if p.memory == nil {
+		return
+	}
+	p.memory.Check(time.Now()) // before the first client
+	limit := p.memory.Status().Limit
+	p.server.Exports().LimitLag(limit / replicaLagDivisor)
+	if safe := memory.SafeMaxMemory(limit); int64(p.cfg.MaxMemory) > safe+limit/100 {
+		p.log.Warn("--maxmemory leaves too little of the memory limit; writes may be rejected with OOM before it is reached, and before any key is evicted",
+			"maxmemory", humanize.IBytes(uint64(p.cfg.MaxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
+	}
+	go p.memory.Run(ctx, ticker.Next, gctune.Cycles(ctx))
+}

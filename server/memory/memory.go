@@ -1,0 +1,273 @@
+// Package memory keeps a node within its memory limit. It measures the whole heap, whatever holds
+// it, and derives how much the keyspace may still grow and what must give way when memory is short.
+// It acts only through callbacks, and knows nothing about keys, clients or Raft. See DESIGN.md.
+package memory
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
+
+// Thresholds, in percent of Config.Usable.
+const (
+	fullPercent     = 92 // writes that need memory are rejected
+	criticalPercent = 97 // snapshots are abandoned
+	refillPercent   = 2  // how far above fullPercent new data may replace deleted data
+	clientsPercent  = 2  // what client buffers may keep when clients are disconnected
+	marginPercent   = 1  // smaller amounts are measurement noise
+)
+
+const (
+	// gracePeriod is how long writes are rejected before backups and clients give way to them.
+	gracePeriod = 10 * time.Second
+	// Forced collections pause for at least minCollectPause, and take at most a tenth of the time.
+	minCollectPause    = 200 * time.Millisecond
+	collectPauseFactor = 9
+	// A snapshot that is using up the room limits writes to a rate at which the rest lasts for
+	// drainSeconds, so the rate falls with the room.
+	drainSeconds = 3
+	minWriteRate = 4 << 20
+	// requestCopies is how many times its size a large request may take in memory.
+	requestCopies = 4
+	// The process is checked every nearInterval if less than a quarter of its memory is left.
+	nearInterval, farInterval = 250 * time.Millisecond, time.Second
+	// MaxRequests is the most memory that large requests may use, however much is free.
+	MaxRequests = 1 << 30
+)
+
+// unlimited is the Status of a node whose memory has not been measured.
+var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests}
+
+// Heap is a measurement of the process's memory, in bytes.
+type Heap struct {
+	Cycles  uint64 // completed garbage collections
+	Live    int64  // objects that the last collection kept
+	Objects int64  // all objects, including garbage
+	Holes   int64  // free slots between objects, which only objects of the same size can use
+	Runtime int64  // stacks and the runtime's own structures
+}
+
+// Config connects a Budget to the node. All fields are required.
+type Config struct {
+	// Limit is the memory of the cgroup or machine, and Usable the part of it that Go may use.
+	Limit, Usable int64
+	Log           *slog.Logger
+
+	Measure func() Heap
+	Collect func()       // runs a garbage collection and waits for it
+	Data    func() int64 // size of the keyspace, as maxmemory counts it
+	// Snapshotting reports whether a snapshot, backup or export is being written.
+	Snapshotting func() bool
+	// Peers returns the limits that the other voters impose.
+	Peers func() api.MemoryLimits
+
+	// OnStatus is called after every check.
+	OnStatus func(Status)
+	// AbandonTransfers fails the backups and exports in progress, and AbandonSnapshots the node's
+	// own snapshots.
+	AbandonTransfers, AbandonSnapshots func()
+	// ShedClients disconnects the clients with the largest buffers, until the rest hold at most keep
+	// bytes.
+	ShedClients func(keep int64)
+}
+
+// Status is the result of a check. Sizes are in bytes.
+type Status struct {
+	Limit int64 // see Config; 0 before the first check
+	Used  int64 // memory in use, without garbage
+	// Own is what this node reports to its peers.
+	Own api.Memory
+	// Cluster combines the limits of this node and the other voters.
+	Cluster api.MemoryLimits
+	// Requests is the memory that large requests may use.
+	Requests int64
+	// Hurry is set if snapshots and backups must not be throttled.
+	Hurry bool
+}
+
+// A Budget watches one process. Status and Limits are safe for concurrent use.
+type Budget struct {
+	cfg    Config
+	status atomic.Pointer[Status]
+
+	// The remaining fields belong to Check.
+	heap         Heap
+	data         int64
+	dataAtCycle  int64 // size of the keyspace at the last collection
+	peakData     int64
+	snapshotting bool
+	baseline     int64 // lowest overhead since the open snapshots began
+	slow         bool  // the open snapshots have taken half of the free memory
+	released     bool  // something other than data may have been freed since the last collection
+	collectedAt  time.Time
+	nextCollect  time.Time
+	fullSince    time.Time // zero unless this node is full
+	warned       bool      // the log says that writes are rejected
+}
+
+// New returns a Budget that imposes no limits until its first Check.
+func New(cfg Config) *Budget {
+	b := &Budget{cfg: cfg}
+	s := unlimited
+	b.status.Store(&s)
+	return b
+}
+
+// Status returns the result of the latest check. A nil Budget has no limits.
+func (b *Budget) Status() Status {
+	if b == nil {
+		return unlimited
+	}
+	return *b.status.Load()
+}
+
+// Limits returns Status().Cluster.
+func (b *Budget) Limits() api.MemoryLimits { return b.status.Load().Cluster }
+
+// SafeMaxMemory returns the largest maxmemory that is recommended under a memory limit.
+func SafeMaxMemory(limit int64) int64 {
+	const fixedOverhead = 128 << 20 // matters below 1 GiB
+	return max(0, min(limit/10*7, (limit-fixedOverhead)/5*4))
+}
+
+// Run calls Check periodically and after every garbage collection, until ctx is done. tick returns a
+// channel that is closed within the given time.
+func (b *Budget) Run(ctx context.Context, tick func(time.Duration) <-chan struct{}, collected <-chan struct{}) {
+	for {
+		b.Check(time.Now())
+		interval := farInterval
+		if b.Limits().Capacity-b.data < b.cfg.Usable/4 {
+			interval = nearInterval
+		}
+		select {
+		case <-tick(interval):
+		case <-collected:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Check measures the process, publishes a new Status and frees memory if it is short.
+func (b *Budget) Check(now time.Time) {
+	fresh := b.measure()
+	if !fresh && b.shouldCollect(now) {
+		start := time.Now()
+		b.cfg.Collect()
+		b.collectedAt, b.nextCollect = now, now.Add(max(minCollectPause, (1+collectPauseFactor)*time.Since(start)))
+		fresh = b.measure()
+	}
+	room, retained := b.room(), b.retained()
+	b.slow = b.snapshotting && (b.slow || retained > max(room, b.percent(marginPercent)))
+	s := &Status{
+		Limit: b.cfg.Limit, Used: b.used(), Own: api.Memory{Room: room}, Hurry: b.slow || b.snapshotting && 3*retained > room,
+		Requests: min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
+	}
+	if b.slow {
+		s.Own.WriteRate = max(room/drainSeconds, minWriteRate)
+	}
+	s.Cluster = api.MemoryLimits{Capacity: b.data + room, WriteRate: s.Own.WriteRate}.Combine(b.cfg.Peers())
+	b.status.Store(s)
+	b.cfg.OnStatus(*s)
+	b.logChange(s)
+	b.shed(now, fresh)
+}
+
+// measure samples the process and reports whether a collection has finished since the last sample.
+func (b *Budget) measure() (fresh bool) {
+	heap, snapshotting := b.cfg.Measure(), b.cfg.Snapshotting()
+	fresh = heap.Cycles != b.heap.Cycles
+	b.heap, b.data = heap, b.cfg.Data()
+	b.peakData = max(b.peakData, b.data)
+	if fresh {
+		b.dataAtCycle, b.released = b.data, false
+	}
+	if !b.snapshotting || b.overhead() < b.baseline {
+		b.baseline = b.overhead()
+	}
+	b.released = b.released || b.snapshotting && !snapshotting
+	b.snapshotting = snapshotting
+	return fresh
+}
+
+// shouldCollect reports whether the last collection is too old to rely on.
+func (b *Budget) shouldCollect(now time.Time) bool {
+	switch room := b.room(); {
+	case now.Before(b.nextCollect):
+		return false
+	case room > b.percent(marginPercent):
+		// What was allocated since may be garbage, or copies of pages that a snapshot retains.
+		return b.snapshotting && b.heap.Objects-b.heap.Live > room/2
+	}
+	// A node that rejects writes allocates little, so the runtime would not collect.
+	return b.released || b.snapshotting || b.data != b.dataAtCycle || now.Sub(b.collectedAt) >= gracePeriod/4
+}
+
+func (b *Budget) percent(n int64) int64 { return b.cfg.Usable / 100 * n }
+
+// used estimates the memory in use from the last collection and the keyspace's growth since.
+func (b *Budget) used() int64 {
+	return min(b.heap.Live+max(b.data-b.dataAtCycle, 0), b.heap.Objects) + b.heap.Runtime
+}
+
+// overhead returns the live bytes beyond the keyspace's size at the last collection.
+func (b *Budget) overhead() int64 { return b.heap.Live - b.dataAtCycle }
+
+// retained estimates the memory that the open snapshots keep alive.
+func (b *Budget) retained() int64 {
+	if !b.snapshotting {
+		return 0
+	}
+	return b.overhead() - b.baseline
+}
+
+// room returns the bytes by which the keyspace may still grow, or a negative number.
+func (b *Budget) room() int64 {
+	// A deleted key leaves space in its page that no measurement shows, but that a new key can use.
+	refill := min(b.peakData-b.data, b.percent(refillPercent))
+	return min(b.percent(fullPercent)+refill, b.cfg.Usable-b.heap.Holes) - b.used()
+}
+
+// shed frees the memory that snapshots and clients hold, once they have kept the node full for the
+// grace period or are about to get it killed.
+func (b *Budget) shed(now time.Time, fresh bool) {
+	if b.room() >= 0 {
+		b.fullSince = time.Time{}
+		return
+	}
+	if b.fullSince.IsZero() {
+		b.fullSince = now
+	}
+	critical := b.used() > b.percent(criticalPercent)
+	if !fresh || !critical && now.Sub(b.fullSince) < gracePeriod {
+		return
+	}
+	b.cfg.ShedClients(b.percent(clientsPercent))
+	if b.retained() > b.percent(marginPercent) { // a node that is full of data must still be able to save it
+		b.cfg.AbandonTransfers()
+		if critical {
+			b.cfg.AbandonSnapshots()
+		}
+	}
+}
+
+// logChange logs when writes begin to be rejected, and when there is clearly room again.
+func (b *Budget) logChange(s *Status) {
+	switch room := s.Cluster.Capacity - b.data; {
+	case room < 0 && !b.warned && s.Cluster.Member != "":
+		b.cfg.Log.Warn("a member is short of memory; writes that need memory are rejected with OOM", "member", s.Cluster.Member, "data", b.data)
+	case room < 0 && !b.warned:
+		b.cfg.Log.Warn("this node is short of memory; writes that need memory are rejected with OOM. Delete keys or add memory",
+			"used", s.Used, "limit", s.Limit, "data", b.data, "snapshots", b.retained())
+	case room > b.percent(marginPercent) && b.warned:
+		b.cfg.Log.Info("memory is no longer short", "used", s.Used, "limit", s.Limit, "data", b.data)
+	default:
+		return
+	}
+	b.warned = !b.warned
+}

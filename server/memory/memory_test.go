@@ -1,0 +1,224 @@
+package memory
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
+
+const mb = 1_000_000
+
+// process simulates a node with 1,000 MB of usable memory, so that 10 MB is one percent.
+type process struct {
+	*Budget
+	t   *testing.T
+	now time.Time
+	log strings.Builder
+
+	data, other, garbage, holes int64 // in MB; other is live, but not data
+	heap                        Heap
+	snapshotting                bool
+	peers                       api.MemoryLimits
+
+	forced int      // calls to Collect
+	sheds  []string // what had to give way
+}
+
+func newProcess(t *testing.T, data, other int64) *process {
+	p := &process{t: t, now: time.Unix(1e9, 0), data: data, other: other, peers: api.MemoryLimits{Capacity: math.MaxInt64}}
+	p.Budget = New(Config{
+		Limit: 1100 * mb, Usable: 1000 * mb, Log: slog.New(slog.NewTextHandler(&p.log, nil)),
+		Measure: func() Heap {
+			p.heap.Objects, p.heap.Holes = (p.data+p.other+p.garbage)*mb, p.holes*mb
+			return p.heap
+		},
+		Collect:          func() { p.forced++; p.collect() },
+		Data:             func() int64 { return p.data * mb },
+		Snapshotting:     func() bool { return p.snapshotting },
+		Peers:            func() api.MemoryLimits { return p.peers },
+		OnStatus:         func(Status) {},
+		AbandonTransfers: func() { p.sheds = append(p.sheds, "transfers") },
+		AbandonSnapshots: func() { p.sheds = append(p.sheds, "snapshots") },
+		ShedClients:      func(int64) { p.sheds = append(p.sheds, "clients") },
+	})
+	p.cycle()
+	return p
+}
+
+func (p *process) collect() {
+	p.heap.Cycles++
+	p.heap.Live, p.garbage = (p.data+p.other)*mb, 0
+}
+
+// check runs a check after d. The pause after a forced collection follows real time, so check ends it.
+func (p *process) check(d time.Duration) Status {
+	p.now, p.nextCollect = p.now.Add(d), time.Time{}
+	p.Check(p.now)
+	return p.Status()
+}
+
+// cycle simulates a collection by the runtime, and the check that follows it.
+func (p *process) cycle() Status {
+	p.collect()
+	return p.check(time.Millisecond)
+}
+
+func (p *process) wantRoom(when string, s Status, want int64) {
+	p.t.Helper()
+	if s.Own.Room != want*mb || s.Cluster.Capacity != (p.data+want)*mb {
+		p.t.Errorf("%s: room %d, capacity %d; want %d MB of room", when, s.Own.Room, s.Cluster.Capacity, want)
+	}
+}
+
+func TestRoom(t *testing.T) {
+	p := newProcess(t, 500, 100)
+	p.wantRoom("at first", p.Status(), 320)
+	p.garbage = 300
+	p.wantRoom("with garbage", p.check(time.Second), 320)
+	p.data += 50
+	p.wantRoom("with data that no collection has seen", p.check(time.Second), 270)
+	p.other += 20
+	p.wantRoom("with more buffers", p.cycle(), 250)
+	p.holes = 130
+	p.wantRoom("with a fragmented heap", p.cycle(), 200)
+	if p.forced != 0 || p.sheds != nil {
+		t.Errorf("%d forced collections, shed %v; want none", p.forced, p.sheds)
+	}
+}
+
+// A full node allocates little, so only forced collections show that memory is free again.
+func TestFullNodeRecovers(t *testing.T) {
+	p := newProcess(t, 800, 130)
+	p.wantRoom("full", p.Status(), -10)
+	p.other, p.garbage = 100, 30
+	p.wantRoom("after clients have left", p.check(gracePeriod), 20)
+	p.data += 25
+	p.wantRoom("full again", p.check(time.Second), -5)
+	p.data, p.other = p.data-15, p.other+15
+	p.wantRoom("after deletes that freed no page", p.check(time.Second), 10)
+	if log := p.log.String(); strings.Count(log, "this node is short of memory") != 2 || strings.Count(log, "no longer short") != 1 {
+		t.Errorf("the log is:\n%s", log)
+	}
+}
+
+func TestForcedCollectionsPause(t *testing.T) {
+	p := newProcess(t, 900, 50)
+	for i := range 100 {
+		p.data--
+		p.other++
+		p.Check(p.now.Add(time.Duration(i) * minCollectPause / 100))
+	}
+	if p.forced != 1 {
+		t.Errorf("%d forced collections, want 1", p.forced)
+	}
+}
+
+func TestSnapshotHurriesAndThenSlowsWrites(t *testing.T) {
+	p := newProcess(t, 700, 100)
+	p.snapshotting = true
+	for _, tt := range []struct {
+		retained int64
+		hurry    bool
+		rate     int64
+	}{{0, false, 0}, {20, false, 0}, {40, true, 0}, {75, true, 15 * mb}, {30, true, 30 * mb}, {119, true, minWriteRate}} {
+		p.other = 100 + tt.retained
+		if s := p.cycle(); s.Hurry != tt.hurry || s.Own.WriteRate != tt.rate || s.Cluster.WriteRate != tt.rate {
+			t.Errorf("%d MB retained: got %+v, want hurry %v and rate %d", tt.retained, s, tt.hurry, tt.rate)
+		}
+	}
+	p.snapshotting, p.other, p.garbage = false, 100, 119
+	s := p.check(time.Second)
+	if p.wantRoom("after the snapshot", s, 120); s.Hurry || s.Cluster.WriteRate != 0 {
+		t.Errorf("after the snapshot: %+v", s)
+	}
+}
+
+// The runtime's next cycle might find that a snapshot has already taken all the room.
+func TestSnapshotIsMeasuredEarly(t *testing.T) {
+	p := newProcess(t, 700, 100)
+	p.snapshotting = true
+	p.check(time.Second)
+	p.other += 50
+	p.wantRoom("with less than half the room allocated", p.check(time.Second), 120)
+	p.other += 20
+	p.wantRoom("with more than half", p.check(time.Second), 50)
+}
+
+func TestShedding(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		data, growth  int64
+		snapshotting  bool
+		early, waited []string // what gives way at once, and after the grace period
+	}{
+		{"enough room", 700, 100, true, nil, nil},
+		{"full of buffers", 700, 130, false, nil, []string{"clients"}},
+		{"critical with buffers", 700, 180, false, []string{"clients"}, []string{"clients"}},
+		{"full with a snapshot", 700, 130, true, nil, []string{"clients", "transfers"}},
+		{"critical with a snapshot", 700, 180, true, []string{"clients", "transfers", "snapshots"}, []string{"clients", "transfers", "snapshots"}},
+		{"too much data to be helped by abandoning a snapshot", 880, 5, true, []string{"clients"}, []string{"clients"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := newProcess(t, tt.data, 100)
+			p.snapshotting = tt.snapshotting
+			p.cycle()
+			p.other, p.sheds = p.other+tt.growth, nil
+			if p.cycle(); !slices.Equal(p.sheds, tt.early) {
+				t.Errorf("at once: got %v, want %v", p.sheds, tt.early)
+			}
+			p.sheds = nil
+			if p.check(gracePeriod); !slices.Equal(p.sheds, tt.waited) {
+				t.Errorf("after the grace period: got %v, want %v", p.sheds, tt.waited)
+			}
+		})
+	}
+}
+
+func TestPeersLimitTheCluster(t *testing.T) {
+	p := newProcess(t, 500, 100)
+	p.peers = api.MemoryLimits{Capacity: 900 * mb, Member: "n2", WriteRate: 7}
+	if got, want := p.cycle().Cluster, (api.MemoryLimits{Capacity: 820 * mb, WriteRate: 7}); got != want {
+		t.Errorf("with a larger peer: got %+v, want %+v", got, want)
+	}
+	p.peers.Capacity = 400 * mb
+	if s := p.cycle(); s.Cluster != p.peers || s.Own != (api.Memory{Room: 320 * mb}) {
+		t.Errorf("with a full peer: got %+v", s)
+	}
+	if log := p.log.String(); !strings.Contains(log, "member=n2") {
+		t.Errorf("the log is %q", log)
+	}
+}
+
+func TestRequests(t *testing.T) {
+	for data, want := range map[int64]int64{70: 200 * mb, 770: 25 * mb, 900: 10 * mb} {
+		if got := newProcess(t, data, 100).Status().Requests; got != want {
+			t.Errorf("with %d MB of data: got %d, want %d", data, got, want)
+		}
+	}
+}
+
+func TestRunChecksMoreOftenNearTheLimit(t *testing.T) {
+	for data, want := range map[int64]time.Duration{100: farInterval, 700: nearInterval} {
+		ctx, cancel := context.WithCancel(t.Context())
+		newProcess(t, data, 100).Run(ctx, func(got time.Duration) <-chan struct{} {
+			if cancel(); got != want {
+				t.Errorf("with %d MB of data: got %v, want %v", data, got, want)
+			}
+			return nil
+		}, nil)
+	}
+}
+
+func TestSafeMaxMemory(t *testing.T) {
+	for limit, want := range map[int64]int64{64: 0, 256: 102, 512: 307, 1024: 716, 10240: 7168} {
+		if got := SafeMaxMemory(limit<<20) >> 20; got != want {
+			t.Errorf("SafeMaxMemory(%d MiB) = %d MiB, want %d", limit, got, want)
+		}
+	}
+}
