@@ -74,6 +74,8 @@ scan: ## scan during writes, kill -9 and restores, and count missing keys; KEYS=
 	RAFTKV_SCAN_KEYS=$(or $(KEYS),1000000) $(LONG_TEST) -run '^TestScanDuringWrites$$' ./tests/cluster
 limits: ## try to exceed every limit with very large requests
 	RAFTKV_LIMITS=full $(LONG_TEST) ./tests/limits
+memory: ## run three nodes with data at 70% of a hard memory limit; DATA_MB=4096; needs root
+	RAFTKV_TEST_DATA_MB=$(or $(DATA_MB),4096) $(LONG_TEST) -run '^TestSeventyPercent$$' ./tests/memory
 security: ## try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
 model: ## visit every state of a large model of the commit rule; takes 1 GB

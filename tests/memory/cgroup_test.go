@@ -1,0 +1,98 @@
+//go:build integration
+
+package memory
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+const mib = 1 << 20
+
+func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+
+// sizeEnv sets the data per node in TestSeventyPercent, in MiB.
+const sizeEnv = "RAFTKV_TEST_DATA_MB"
+
+// limitedNode returns an unstarted node that runs in a new cgroup with the given memory limit and
+// no swap. Where that is impossible, the node gets GOMEMLIMIT instead, unless sizeEnv is set.
+func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.Node {
+	t.Helper()
+	group, err := newCgroup(t, limit)
+	n := proc.NewNode(t, id, flags...) // its cleanup must run before the cgroup's
+	if err != nil {
+		if os.Getenv(sizeEnv) != "" {
+			t.Fatalf("this run needs permission to create a memory cgroup: %v", err)
+		}
+		t.Logf("the kernel does not enforce the limit of %s: %v", id, err)
+		n.Env = append(n.Env, fmt.Sprint("GOMEMLIMIT=", limit))
+		return n
+	}
+	n.Binary = filepath.Join(t.TempDir(), "raftkv")
+	script := fmt.Sprintf("#!/bin/sh\necho $$ > '%s/cgroup.procs' && exec '%s' \"$@\"\n", group, proc.Build(t))
+	proc.Must(t, os.WriteFile(n.Binary, []byte(script), 0o700))
+	return n
+}
+
+// newCgroup creates a child of this process's cgroup for the duration of the test.
+func newCgroup(t *testing.T, limit int64) (dir string, err error) {
+	parent, v1 := ownCgroup(t)
+	if dir, err = os.MkdirTemp(parent, "raftkv-test-"); err != nil {
+		return "", err
+	}
+	t.Cleanup(func() {
+		proc.Eventually(t, proc.Timeout, "the cgroup is removed", func() error { return os.Remove(dir) })
+	})
+	limitFile, swapFile := "memory.max", "memory.swap.max"
+	if v1 {
+		limitFile, swapFile = "memory.limit_in_bytes", "memory.swappiness"
+	}
+	_ = os.WriteFile(filepath.Join(dir, swapFile), []byte("0"), 0) // a kernel without swap lacks the file
+	return dir, os.WriteFile(filepath.Join(dir, limitFile), strconv.AppendInt(nil, limit, 10), 0)
+}
+
+// ownCgroup returns the directory of this process's memory cgroup.
+func ownCgroup(t *testing.T) (dir string, v1 bool) {
+	text, err := os.ReadFile("/proc/self/cgroup")
+	proc.Must(t, err)
+	for line := range strings.Lines(string(text)) {
+		switch fields := strings.SplitN(strings.TrimSpace(line), ":", 3); fields[1] {
+		case "memory":
+			return filepath.Join("/sys/fs/cgroup/memory", fields[2]), true
+		case "":
+			dir = filepath.Join("/sys/fs/cgroup", fields[2])
+		}
+	}
+	return dir, false
+}
+
+// takePeak returns a node's peak resident size since the previous call.
+func takePeak(t *testing.T, n *proc.Node) (bytes int64) {
+	t.Helper()
+	if !n.Running() {
+		t.Fatalf("%s has exited: %v", n.ID, n.Wait(proc.Timeout))
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
+	proc.Must(t, err)
+	_, rest, _ := strings.Cut(string(text), "VmHWM:")
+	_, err = fmt.Sscan(rest, &bytes)
+	proc.Must(t, err)
+	proc.Must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte("5"), 0))
+	return bytes << 10
+}
+
+// memoryField returns a number from a node's INFO memory.
+func memoryField(t *testing.T, n *proc.Node, name string) (value int64) {
+	t.Helper()
+	_, rest, _ := strings.Cut(n.MustDo("INFO", "memory").(string), "\n"+name+":")
+	if _, err := fmt.Sscan(rest, &value); err != nil {
+		t.Fatalf("INFO memory has no %s: %v", name, err)
+	}
+	return value
+}

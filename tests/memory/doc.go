@@ -1,0 +1,6 @@
+// Package memory runs clusters under hard memory limits, with each node in a cgroup of its own.
+//
+// The tests require the integration build tag. Without permission to create memory cgroups below the
+// test's own, they use GOMEMLIMIT, which the kernel does not enforce. RAFTKV_TEST_DATA_MB sets the
+// size of the data in TestSeventyPercent and makes cgroups mandatory; see make memory.
+package memory

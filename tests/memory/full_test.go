@@ -1,0 +1,141 @@
+//go:build integration
+
+package memory
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// Without maxmemory, the voter with the smallest limit makes the whole cluster reject writes that
+// need memory, until keys are deleted.
+func TestFullWithoutMaxMemory(t *testing.T) {
+	const smallLimit = 200 * mib
+	node := func(id string, limit int64) *proc.Node {
+		return limitedNode(t, id, limit, "--network", "wan", "--follower-mode", "forward")
+	}
+	c := proc.StartClusterOf(t, node("node1", 2*smallLimit), node("node2", 2*smallLimit), node("small", smallLimit))
+	leader, forwarder, small := c.Leader(), c.Node("node2"), c.Node("small")
+	l := newLoad(t, forwarder)
+	// Fill until every kind of write is rejected, on the leader and through a follower.
+	proc.Eventually(t, 5*proc.Timeout, "a full cluster", func() error {
+		err := l.addKeys(t.Context())
+		for ; err == nil; err = l.addKeys(t.Context()) {
+			takePeak(t, small)
+		}
+		if !isOOM(err) {
+			t.Fatal(err)
+		}
+		return errors.Join(rejectsWrites(leader), rejectsWrites(forwarder), reportsShortage(t, leader))
+	})
+	if data := memoryField(t, leader, "used_memory_dataset"); data < smallLimit/4 {
+		t.Errorf("full at %d MiB of data, under a limit of %d MiB", data/mib, smallLimit/mib)
+	}
+	if got := fmt.Sprint(leader.MustDo("CONFIG", "GET", "maxmemory")); got != "map[maxmemory:0]" {
+		t.Errorf("CONFIG GET maxmemory = %s, want 0", got)
+	}
+	forwarder.MustDo("GET", "key:1")
+
+	del := []any{"DEL"}
+	for i := 0; i < l.keys; i += 10 {
+		del = append(del, fmt.Sprint("key:", i))
+	}
+	forwarder.MustDo(del...)
+	proc.Eventually(t, proc.Timeout, "writes after the deletes", func() error { return l.addKeys(t.Context()) })
+	for _, n := range c.Nodes {
+		takePeak(t, n)
+	}
+	if audit := fmt.Sprint(leader.MustDo("RAFT.AUDIT")); strings.Contains(audit, "diverged") {
+		t.Errorf("RAFT.AUDIT: %s", audit)
+	}
+}
+
+func rejectsWrites(n *proc.Node) error {
+	for _, args := range [][]any{{"SET", "probe", "v"}, {"EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "probe"}} {
+		if _, err := n.Do(args...); !isOOM(err) {
+			return fmt.Errorf("%s: %v: got %v, want OOM", n.ID, args, err)
+		}
+	}
+	return nil
+}
+
+func reportsShortage(t *testing.T, n *proc.Node) error {
+	if memoryField(t, n, "memory_short") != 1 {
+		return errors.New("INFO does not show memory_short")
+	}
+	if log, _ := os.ReadFile(n.LogPath); !strings.Contains(string(log), "a member is short of memory") {
+		return errors.New("the log has no warning")
+	}
+	res, err := http.Get(n.URL("/metrics"))
+	proc.Must(t, err)
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	proc.Must(t, err)
+	for _, want := range []string{"raftkv_memory_capacity_bytes", `code="maxmemory",member="small"`} {
+		if !strings.Contains(string(text), want) {
+			return fmt.Errorf("the metrics lack %s", want)
+		}
+	}
+	return nil
+}
+
+// Commands that would not fit are refused before they take the memory, and clients that do not read
+// their replies are disconnected.
+func TestGreedyClients(t *testing.T) {
+	const limit = 256 * mib
+	n := limitedNode(t, "node1", limit).Start().WaitReady(proc.Timeout)
+	if _, err := n.Do("SETRANGE", "huge", 2*limit-1, "x"); !isOOM(err) {
+		t.Errorf("SETRANGE beyond the limit: got %v, want OOM", err)
+	}
+	if _, err := n.Do("SET", "huge", make([]byte, limit)); err == nil || !strings.HasPrefix(err.Error(), "TRYAGAIN") {
+		t.Errorf("SET of a value as large as the limit: got %v, want TRYAGAIN", err)
+	}
+	const value = 4 * mib
+	n.MustDo("SET", "large", make([]byte, value))
+	for range 2 * limit / value {
+		conn, err := net.Dial("tcp", n.RESP)
+		proc.Must(t, err)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, "GET large\r\n") // the node may disconnect any of these clients
+		_, _ = io.ReadFull(conn, make([]byte, 8))
+		takePeak(t, n)
+	}
+	proc.Eventually(t, proc.Timeout, "a write", func() error {
+		_, err := n.Do("SET", "k", "v")
+		return err
+	})
+}
+
+// A snapshot keeps the old version of every page of a hash that changes, which could double the data.
+func TestSnapshotOfOneLargeHash(t *testing.T) {
+	const data, fieldsPerScript = 160 * mib, 10_000
+	n := limitedNode(t, "node1", recommendedLimit(data), "--network", "wan").Start().WaitReady(proc.Timeout)
+	l := newLoad(t, n)
+	const script = "for i = ARGV[1], ARGV[2] - 1 do redis.call('HSET', KEYS[1], i, ARGV[3]) end return 1"
+	fields := 0
+	for ; memoryField(t, n, "used_memory_dataset") < data; fields += fieldsPerScript {
+		proc.Eventually(t, proc.Timeout, "room for more fields", func() error {
+			return l.client.Eval(t.Context(), script, []string{"hash"}, fields, fields+fieldsPerScript, l.slice(fieldSize)).Err()
+		})
+	}
+	done := make(chan error, 1)
+	go func() { done <- l.client.Do(t.Context(), "RAFT.SNAPSHOT").Err() }()
+	for len(done) == 0 {
+		pipe := l.client.Pipeline()
+		for range writesPerPipeline {
+			pipe.HSet(t.Context(), "hash", rand.IntN(fields), l.slice(fieldSize))
+		}
+		proc.Must(t, l.exec(t.Context(), pipe))
+	}
+	proc.Must(t, <-done)
+	t.Logf("peak %d of %d MiB; %d overwrites, %d rejected", takePeak(t, n)/mib, recommendedLimit(data)/mib, l.written.Load(), l.rejected.Load())
+}
