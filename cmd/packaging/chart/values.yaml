@@ -39,7 +39,7 @@ storage:
   # The default is the cluster's. Each write waits for this disk.
   className: ""
 
-# A node uses up to 2.5 times its maxmemory.
+# Set limits.memory, and maxmemory to 70% of it. Below 1Gi, subtract 128Mi and take 80%.
 resources:
   requests:
     cpu: 100m

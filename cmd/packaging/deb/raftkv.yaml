@@ -24,7 +24,7 @@ data-dir: /var/lib/raftkv/data
 # With forward, every node acts as a standalone Redis. Otherwise followers answer MOVED.
 #follower-mode: forward
 
-# The limit for keys and values. A quarter of the machine's memory is safe.
+# The limit for keys and values. 65% of a dedicated machine's memory is safe, from 2 GiB up.
 #maxmemory: 1gb
 
 # Backups on a schedule. The service may write to this directory.

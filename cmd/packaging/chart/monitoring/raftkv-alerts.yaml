@@ -140,7 +140,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.raftkv_cluster }} is close to maxmemory and does not evict.'
+          summary: '{{ $labels.raftkv_cluster }} is close to maxmemory or its memory limit, and does not evict.'
           description: Run raftkv status, and see raftkv help maxmemory.
           runbook_url: https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#maxmemory
 
@@ -152,7 +152,7 @@ groups:
           )
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.raftkv_cluster }} rejects writes because it has reached maxmemory.'
+          summary: '{{ $labels.raftkv_cluster }} rejects writes because it has reached maxmemory or its memory limit.'
           description: Run raftkv status, and see raftkv help maxmemory.
           runbook_url: https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#maxmemory
 
