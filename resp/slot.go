@@ -1,5 +1,7 @@
 package resp
 
+import "bytes"
+
 // Slots is the number of hash slots in Redis Cluster.
 const Slots = 16384
 
@@ -7,19 +9,10 @@ const Slots = 16384
 // tag, the non-empty text between the first "{" and the next "}". Source: the Redis Cluster
 // specification, "Key distribution model".
 func Slot[T ~string | ~[]byte](key T) int {
-	for i := 0; i < len(key); i++ {
-		if key[i] != '{' {
-			continue
+	if open := bytes.IndexByte([]byte(key), '{'); open >= 0 {
+		if n := bytes.IndexByte([]byte(key[open+1:]), '}'); n > 0 {
+			key = key[open+1 : open+1+n]
 		}
-		for j := i + 1; j < len(key); j++ {
-			if key[j] == '}' {
-				if j > i+1 {
-					key = key[i+1 : j]
-				}
-				break
-			}
-		}
-		break
 	}
 	return int(crc16(key) % Slots)
 }

@@ -2,30 +2,38 @@ package spec
 
 import (
 	"fmt"
+	"math/bits"
 	"strings"
 )
 
 // Table is a case-insensitive index of commands that preserves declaration order. It is immutable
 // and safe for concurrent use.
 type Table[T any] struct {
-	items  []T
-	byName map[string]int // lower-case name -> index in items
+	items []T
+	// slots is an open-addressing hash table, at most a quarter full. Unlike a map, it needs no
+	// lower-case copy of the name, which would dominate the cost of a lookup.
+	slots []tableSlot[T]
+}
+
+type tableSlot[T any] struct {
+	name string // in lower case
+	item *T     // nil if the slot is free
 }
 
 // NewTable resolves and indexes the declaration that decl returns for each item. It panics on a
 // duplicate name or an invalid declaration, so that these bugs surface at startup.
 func NewTable[T any](items []T, decl func(*T) *Command) *Table[T] {
-	t := &Table[T]{items: items, byName: make(map[string]int, len(items))}
+	t := &Table[T]{items: items, slots: make([]tableSlot[T], 4<<bits.Len(uint(len(items))))}
 	for i := range items {
 		c := decl(&items[i])
 		if err := c.Resolve(); err != nil {
 			panic(fmt.Sprintf("spec: command %s: %v", c.Name, err))
 		}
-		name := strings.ToLower(c.Name)
-		if _, dup := t.byName[name]; dup {
+		slot := t.find([]byte(c.Name))
+		if slot.item != nil {
 			panic("spec: command " + c.Name + " is declared twice")
 		}
-		t.byName[name] = i
+		*slot = tableSlot[T]{strings.ToLower(c.Name), &items[i]}
 	}
 	return t
 }
@@ -38,15 +46,35 @@ func (t *Table[T]) Get(name []byte) (*T, bool) {
 	if len(name) > maxName {
 		return nil, false
 	}
-	var buf [maxName]byte
+	item := t.find(name).item
+	return item, item != nil
+}
+
+// find returns the slot that holds name, or the free slot where it belongs.
+func (t *Table[T]) find(name []byte) *tableSlot[T] {
+	const caseBit = 'a' - 'A'
+	hash := 0
+	for _, c := range name {
+		hash = hash*31 + int(c|caseBit)
+	}
+	for ; ; hash++ {
+		if slot := &t.slots[hash&(len(t.slots)-1)]; slot.item == nil || equalsLower(name, slot.name) {
+			return slot
+		}
+	}
+}
+
+// equalsLower reports whether name, in lower case, equals lower.
+func equalsLower(name []byte, lower string) bool {
+	if len(name) != len(lower) {
+		return false
+	}
 	for i, c := range name {
-		buf[i] = lowerByte(c)
+		if lowerByte(c) != lower[i] {
+			return false
+		}
 	}
-	i, ok := t.byName[string(buf[:len(name)])]
-	if !ok {
-		return nil, false
-	}
-	return &t.items[i], true
+	return true
 }
 
 // All returns the items in declaration order. The caller must not modify them.
