@@ -20,6 +20,7 @@ type command struct {
 	effect        commands.Effect      // how a write is recorded in the backlog
 	fast          bool                 // see isFast
 	keyFirst      bool                 // see keyIsFirstArg
+	use           keyspace.Use         // see useOf
 	fallback      *command             // the implementation for cluster versions below From, or nil
 	oppositeKind  *spec.Command        // the declaration with the opposite Kind, if the Kind depends on the call
 }
@@ -33,7 +34,7 @@ func newTable(list []commands.Command) *spec.Table[command] {
 	items := make([]command, len(list))
 	for i := range list {
 		items[i].Command, items[i].fast = list[i], isFast(&list[i].Command)
-		items[i].keyFirst = keyIsFirstArg(&list[i].Command)
+		items[i].keyFirst, items[i].use = keyIsFirstArg(&list[i].Command), useOf(&list[i].Command)
 		items[i].estimateSteps = items[i].Walk()
 		items[i].effect, _ = items[i].Effect()
 		if list[i].FlipsKind != nil {

@@ -15,7 +15,7 @@ type prefetcher struct {
 	slots   [keyspace.PrefetchSize]prefetchSlot // parallel to keys
 	next    int                                 // first slot whose command has not run
 	finder  finder
-	members bool // also prefetch collection members; allowed only under the write lock
+	members bool // commands will be told where their members are; allowed only under the write lock
 }
 
 type prefetchSlot struct {
@@ -29,6 +29,28 @@ const maxPrefetchKey = 256
 // keyIsFirstArg reports whether c declares its first argument as a key.
 func keyIsFirstArg(c *spec.Command) bool {
 	return len(c.Keys) > 0 && c.Keys[0].Index == 1 && !c.Keys[0].KeyCount
+}
+
+// useOf predicts what c does with its first key.
+func useOf(c *spec.Command) (use keyspace.Use) {
+	if c.Kind == spec.Write {
+		use = keyspace.Writes
+	}
+	switch c.Group {
+	case spec.Hash, spec.List, spec.SetGroup, spec.SortedSet, spec.Geo, spec.Stream:
+		use |= keyspace.InCollection
+	}
+	switch c.Name {
+	case "SET", "SETEX", "PSETEX", "GETEX", "GETDEL", "DEL", "UNLINK", "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT", "PERSIST":
+		use |= keyspace.MovesDeadline
+	case "ZADD":
+		use |= keyspace.FindsScore | keyspace.SetsScore
+	case "ZINCRBY":
+		use |= keyspace.FindsScore | keyspace.AddsScore
+	case "ZREM", "ZRANK", "ZREVRANK", "GEOADD":
+		use |= keyspace.FindsScore
+	}
+	return use
 }
 
 // candidate resolves command j of p if its key can be prefetched, and returns nil otherwise.
@@ -63,7 +85,7 @@ func (h *prefetcher) hint(s *keyspace.Space, p *entry.Proposal, j int, later []e
 		h.add(s, &later[i], 0)
 	}
 	if h.keys.Len() > 1 { // a single key gains nothing
-		h.warm(s)
+		h.keys.Warm(s, h.members)
 	}
 	h.next = 1
 	return 0
@@ -73,23 +95,9 @@ func (h *prefetcher) hint(s *keyspace.Space, p *entry.Proposal, j int, later []e
 func (h *prefetcher) add(s *keyspace.Space, p *entry.Proposal, j int) {
 	for ; j < len(p.Commands) && !h.keys.Full(); j++ {
 		if c := h.candidate(p, j); c != nil {
-			h.slots[h.keys.Add(s, p.DBOf(j), p.Commands[j].Args[1])] = prefetchSlot{&p.Commands[j], c}
+			h.slots[h.keys.Add(s, p.DBOf(j), p.Commands[j].Args, c.use)] = prefetchSlot{&p.Commands[j], c}
 		}
 	}
-}
-
-func (h *prefetcher) warm(s *keyspace.Space) {
-	h.keys.Warm()
-	if !h.members {
-		return
-	}
-	for i, slot := range h.slots[:h.keys.Len()] {
-		switch slot.cmd.Group {
-		case spec.Hash, spec.List, spec.SetGroup, spec.SortedSet, spec.Geo, spec.Stream:
-			h.keys.AddMember(i, slot.call.Args)
-		}
-	}
-	h.keys.WarmMembers(s)
 }
 
 // find is like f.find, but reuses the command already resolved in the hinted slot if the given

@@ -31,7 +31,7 @@ func TestPrefetchDoesNotChangeResults(t *testing.T) {
 		case 13, 14, 15, 16:
 			return fmt.Sprintf("ZADD z%d %d m%d", k, rnd.IntN(1000), m)
 		case 17:
-			return fmt.Sprintf("ZADD z%d XX %d m%d", k, rnd.IntN(1000), m)
+			return fmt.Sprintf("ZADD z%d %s m%d", k, []string{"XX 7", "0", "-0", "GT 2.5", "INCR -1", "inf", "nan", "1 m1 2"}[rnd.IntN(8)], m)
 		case 18:
 			return fmt.Sprintf("ZINCRBY z%d 3 m%d", k, m)
 		case 19, 20:
@@ -48,7 +48,7 @@ func TestPrefetchDoesNotChangeResults(t *testing.T) {
 			return fmt.Sprintf("XTRIM x%d MAXLEN %d", k, m)
 		}
 		if rnd.IntN(400) > 0 {
-			return fmt.Sprintf("SISMEMBER s%d m%d", k, m)
+			return fmt.Sprintf([]string{"SISMEMBER s%d m%d", "ZRANK z%d m%d"}[rnd.IntN(2)], k, m)
 		}
 		return []string{"DEL s%d", "DEL h%d", "RENAME z%d z0", "DEL l%d", "DEL x%d", "COPY l%d l0 REPLACE", "COPY s%d s0 REPLACE", "SET h%d string"}[rnd.IntN(8)]
 	}

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"bytes"
 	"math"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
@@ -11,141 +12,278 @@ import (
 // that the data is still cached when it is used.
 const PrefetchSize = 16
 
-// Prefetch is a sequence of keys that are about to be used. It hashes them and loads their records
-// into the CPU cache together, which is much faster than one at a time. It never affects results,
-// even if the keys change in the meantime. The zero value is empty.
-type Prefetch struct {
-	n      int
-	keys   [PrefetchSize][]byte
-	probes [PrefetchSize]dict.Probe[object]
-	sum    byte
+// Use predicts what a command does with its key, which is argument 1.
+type Use uint8
 
-	// args holds each command's arguments. If command i names a member of a large collection,
-	// members[i] is that member and probeOf[i] is the index of its probe in memberProbes.
-	args         [PrefetchSize][][]byte
-	members      [PrefetchSize][]byte
-	probeOf      [PrefetchSize]int8
-	memberProbes [PrefetchSize]dict.Probe[dict.None]
-	numProbes    int
+const (
+	// Writes means that the command may create or change the key or a member.
+	Writes Use = 1 << iota
+	// MovesDeadline means that it replaces or removes the key's deadline.
+	MovesDeadline
+	// InCollection means that it looks inside a collection. A member is assumed to be argument 2.
+	InCollection
+	// FindsScore means that it looks up the member of a sorted set by its current score.
+	FindsScore
+	// SetsScore and AddsScore mean that the last two arguments are a score, or an increment, and
+	// the member.
+	SetsScore
+	AddsScore
+)
+
+// Prefetch is a sequence of commands that are about to run. It hashes their keys and loads the data
+// that they will touch into the CPU cache together, which is much faster than one at a time. It
+// never affects results, even if the data changes in the meantime. The zero value is empty.
+type Prefetch struct {
+	n     int
+	calls [PrefetchSize]call
+	lines dict.Lines
+	sum   uint64 // keeps the compiler from eliminating loads
+
+	// Each list depends on the data that the list before it has loaded.
+	keys      probeList[object]
+	deadlines probeList[object]
+	members   probeList[dict.None]
+	scores    probeList[dict.None]
 }
 
-// Len returns the number of keys.
+// call is a command in a Prefetch.
+type call struct {
+	args [][]byte
+	use  Use
+	db   *database
+	key  *dict.Probe[object] // shared with the previous call if the keys are equal
+
+	obj    *object
+	member *dict.Probe[dict.None]  // set if the command names a member of a table
+	scores []dict.Probe[dict.None] // the member's old and new place in a sorted set
+}
+
+type probeList[P any] struct {
+	n      int
+	probes [2 * PrefetchSize]dict.Probe[P]
+}
+
+func (l *probeList[P]) add(t *dict.Table[P], pos uint64, key []byte, intent dict.Intent) *dict.Probe[P] {
+	p := &l.probes[l.n]
+	p.Table, p.Pos, p.Key, p.Intent = t, pos, key, intent
+	l.n++
+	return p
+}
+
+func (l *probeList[P]) warm(lines *dict.Lines) {
+	if l.n > 0 {
+		dict.Prefetch(lines, l.probes[:l.n])
+	}
+}
+
+func (l *probeList[P]) drop() {
+	clear(l.probes[:l.n])
+	l.n = 0
+}
+
+// Len returns the number of commands.
 func (a *Prefetch) Len() int { return a.n }
 
 // Full reports whether a is at capacity.
 func (a *Prefetch) Full() bool { return a.n == PrefetchSize }
 
-// Add adds a key and returns its slot. key must not be modified until Drop.
-func (a *Prefetch) Add(s *Space, db int, key []byte) int {
+// Add adds a command and returns its slot. args must not be modified until Drop.
+func (a *Prefetch) Add(s *Space, db int, args [][]byte, use Use) int {
 	i := a.n
 	a.n++
-	a.keys[i] = key
-	p := &a.probes[i]
-	p.Table = s.dbs[db].keys
-	if i > 0 && bytes.Equal(key, a.keys[i-1]) { // common: many commands on one collection
-		p.Pos = a.probes[i-1].Pos
+	c := &a.calls[i]
+	c.args, c.use, c.db = args, use, s.dbs[db]
+	if i > 0 && a.calls[i-1].db == c.db && bytes.Equal(args[1], a.calls[i-1].args[1]) { // common: many commands on one collection
+		c.key = a.calls[i-1].key
 	} else {
-		p.Pos = s.position(key)
+		c.key = a.keys.add(c.db.keys, s.position(args[1]), args[1], c.intent())
 	}
 	return i
 }
 
-// Warm loads the keys' records into the CPU cache.
-func (a *Prefetch) Warm() { a.sum += dict.Prefetch(a.probes[:a.n]) }
-
-// AddMember supplies the arguments of the collection command in slot i. They must not be modified
-// until Drop.
-func (a *Prefetch) AddMember(i int, args [][]byte) { a.args[i] = args }
-
-// WarmMembers, called after Warm, loads the collection data that the commands will touch: the
-// member's slot in a large collection, the first maxWarmBytes of a small one, both ends of a short
-// list, or the tail of a stream. It follows each level of pointers for all keys before the next
-// level.
-func (a *Prefetch) WarmMembers(s *Space) {
-	var objects [PrefetchSize]*object
-	for i := range a.n {
-		if len(a.args[i]) > 2 {
-			objects[i] = a.probes[i].Ref(a.keys[i])
-		}
+func (c *call) intent() dict.Intent {
+	if c.use&Writes != 0 {
+		return dict.ToPut
 	}
-	for _, obj := range objects[:a.n] {
-		if obj != nil {
-			a.sum += byte(obj.epoch)
-		}
-	}
-	var memory [PrefetchSize][2][]byte
-	for i, obj := range objects[:a.n] {
-		if obj != nil {
-			memory[i] = a.locate(s, i, obj)
-		}
-	}
-	const line = 64
-	for i := range memory[:a.n] {
-		for _, b := range memory[i] {
-			for at := 0; at < min(len(b), maxWarmBytes); at += line {
-				a.sum += b[at]
-			}
-		}
-	}
-	a.sum += dict.Prefetch(a.memberProbes[:a.numProbes])
+	return dict.ToGet
 }
 
-// maxWarmBytes caps how much of a small collection is prefetched, so that a full Prefetch fits in
-// the CPU cache.
-const maxWarmBytes = 4096
+const (
+	// minColdTable is the size from which a table is unlikely to be cached. It is then worth
+	// prefetching even if the command has to repeat the search.
+	minColdTable = 1 << 15
+	// maxWarmBytes caps how much of a small collection is prefetched, so that a full Prefetch fits
+	// in the CPU cache.
+	maxWarmBytes = 4096
+)
 
-// locate finds the collection data that the command in slot i will touch. For data stored in a
-// table, it adds a probe. Other data is returned as byte slices for the caller to load.
-func (a *Prefetch) locate(s *Space, i int, obj *object) (memory [2][]byte) {
-	args := a.args[i]
-	member := args[2]
+// Warm loads the keys' records and then what the commands will touch behind them: the key's entry
+// in a deadline index, the member's records in a large collection, the first maxWarmBytes of a small
+// one, both ends of a short list, or the tail of a stream. It follows each level of pointers for all
+// commands before the next level. Unless the caller is the writer, who can use ExpectMember, Warm
+// skips collections that are probably cached.
+func (a *Prefetch) Warm(s *Space, writer bool) {
+	a.keys.warm(&a.lines)
+	calls, collections := a.calls[:a.n], false
+	for i := range calls {
+		c := &calls[i]
+		if c.use&MovesDeadline != 0 && c.db.logDeadlines.Len()+c.db.wallDeadlines.Len() >= minColdTable {
+			a.addDeadline(c)
+		}
+		switch {
+		case c.use&InCollection == 0 || len(c.args) < 3:
+		case i > 0 && calls[i-1].key == c.key && calls[i-1].obj != nil:
+			c.obj = calls[i-1].obj
+		default:
+			r, _ := c.key.Record()
+			c.obj, collections = r.Ref, true
+		}
+	}
+	a.deadlines.warm(&a.lines)
+	if collections {
+		a.warmCollections(s, writer)
+	}
+}
+
+// addDeadline adds a probe for the key's entry in its deadline index, if it has one.
+func (a *Prefetch) addDeadline(c *call) {
+	r, _ := c.key.Record()
+	switch at := entryOf(r).ExpireAt(); {
+	case at > 0:
+		a.deadlines.add(c.db.logDeadlines.Table, uint64(at), c.args[1], dict.ToDelete)
+	case at < 0:
+		a.deadlines.add(c.db.wallDeadlines.Table, uint64(-at), c.args[1], dict.ToDelete)
+	}
+}
+
+func (a *Prefetch) warmCollections(s *Space, writer bool) {
+	calls, sum := a.calls[:a.n], 0
+	for i := range calls {
+		if obj := calls[i].obj; obj != nil {
+			sum += obj.size
+		}
+	}
+	for i := range calls {
+		if obj := calls[i].obj; obj != nil {
+			sum += obj.value.Size()
+		}
+	}
+	a.sum += uint64(sum)
+	for i := range calls {
+		if c := &calls[i]; c.obj != nil {
+			a.addMember(s, c, writer)
+		}
+	}
+	a.lines.Load()
+	a.members.warm(&a.lines)
+	for i := range calls {
+		if c := &calls[i]; c.member != nil && c.use&FindsScore != 0 {
+			a.addScores(c)
+		}
+	}
+	a.scores.warm(&a.lines)
+}
+
+// addMember adds the data that c will touch in its collection.
+func (a *Prefetch) addMember(s *Space, c *call, writer bool) {
+	member := c.args[2]
 	var large *dict.Table[dict.None]
-	switch v := obj.value.(type) {
+	var small []byte
+	switch v := c.obj.value.(type) {
 	case SetValue:
-		large, memory[0] = v.Storage()
+		large, small = v.Storage()
 	case HashValue:
-		large, memory[0] = v.Storage()
+		large, small = v.Storage()
 	case ZSetValue:
-		large, memory[0] = v.Storage()
-		if n := len(args); n == 4 || n == 5 { // the member follows a score, or a longitude and latitude
-			member = args[n-1]
+		large, small = v.Storage()
+		if c.use&Writes != 0 { // the member follows a score, or a longitude and latitude
+			member = c.args[len(c.args)-1]
 		}
 	case ListValue:
-		memory[0], memory[1] = v.Ends()
+		if writer {
+			front, back := v.Ends()
+			a.lines.Add(front)
+			a.lines.Add(back)
+		}
 	case StreamValue:
-		a.addProbe(dict.Probe[dict.None]{Table: v.Entries(), Pos: math.MaxUint64})
+		if writer {
+			a.members.add(v.Entries(), math.MaxUint64, nil, c.intent())
+		}
 	}
-	if large != nil {
-		a.members[i], a.probeOf[i] = member, a.addProbe(dict.Probe[dict.None]{Table: large, Pos: s.workspace.Position(member)})
+	switch {
+	case large != nil && (writer || large.Len() >= minColdTable) && len(member) <= maxWarmBytes:
+		c.member = a.members.add(large, s.workspace.Position(member), member, c.intent())
+	case writer:
+		a.lines.Add(small[:min(len(small), maxWarmBytes)])
 	}
-	return memory
 }
 
-// addProbe adds a probe into a collection and returns its index.
-func (a *Prefetch) addProbe(p dict.Probe[dict.None]) int8 {
-	a.memberProbes[a.numProbes] = p
-	a.numProbes++
-	return int8(a.numProbes - 1)
+// addScores adds probes for the places where c's member is, and will be, in the order of a sorted
+// set.
+func (a *Prefetch) addScores(c *call) {
+	z, ok := c.obj.value.(ZSetValue)
+	if !ok {
+		return
+	}
+	first, member := a.scores.n, c.member.Key
+	old, found := z.ProbedScore(c.member)
+	if c.use&(SetsScore|AddsScore) != 0 {
+		score := guessScore(c.args[len(c.args)-2])
+		if c.use&AddsScore != 0 {
+			score += old
+		}
+		if found && score == old {
+			return
+		}
+		table, pos := z.ScorePosition(score)
+		a.scores.add(table, pos, member, dict.ToPut)
+	}
+	if found {
+		intent := dict.ToGet
+		if c.use&Writes != 0 {
+			intent = dict.ToDelete
+		}
+		table, pos := z.ScorePosition(old)
+		a.scores.add(table, pos, member, intent)
+	}
+	c.scores = a.scores.probes[first:a.scores.n]
 }
 
-// ExpectMember passes the prefetched member position of slot i to the collections. A negative i
-// clears the hint. Only the writer may call it.
+// guessScore returns the value of a score in its usual forms, and anything for other input.
+func guessScore(arg []byte) float64 {
+	const maxLen, maxDigits = 32, 18
+	if len(arg) > maxLen {
+		return 0
+	}
+	n := int64(0)
+	for i, c := range arg {
+		if c < '0' || c > '9' || i == maxDigits {
+			f, _ := strconv.ParseFloat(string(arg), 64)
+			return f
+		}
+		n = n*10 + int64(c-'0')
+	}
+	return float64(n)
+}
+
+// ExpectMember passes the probes of slot i to the collections. A negative i clears the hint. Only
+// the writer may call it.
 func (a *Prefetch) ExpectMember(s *Space, i int) {
-	if i < 0 || i >= a.n || a.members[i] == nil {
+	if i < 0 || i >= a.n {
 		s.workspace.Expect(nil, nil)
 		return
 	}
-	s.workspace.Expect(a.members[i], &a.memberProbes[a.probeOf[i]])
+	s.workspace.Expect(a.calls[i].member, a.calls[i].scores)
 }
 
 // Drop empties a.
 func (a *Prefetch) Drop() {
-	clear(a.keys[:a.n])
-	clear(a.probes[:a.n])
-	clear(a.args[:a.n])
-	clear(a.members[:a.n])
-	clear(a.memberProbes[:a.numProbes])
-	a.n, a.numProbes = 0, 0
+	clear(a.calls[:a.n])
+	a.n = 0
+	a.keys.drop()
+	a.deadlines.drop()
+	a.members.drop()
+	a.scores.drop()
 }
 
 // Expect tells v that the key in slot i of a will be used next. A negative i clears the hint.
@@ -154,7 +292,7 @@ func (v *View) Expect(a *Prefetch, i int) {
 		v.expectedKey = nil
 		return
 	}
-	v.expectedKey, v.expectedProbe = a.keys[i], &a.probes[i]
+	v.expectedKey, v.expectedProbe = a.calls[i].args[1], a.calls[i].key
 }
 
 func (v *View) place(key []byte) place {

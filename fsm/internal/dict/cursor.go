@@ -18,17 +18,13 @@ type Cursor[P any] struct {
 	posUnused bool
 
 	steps [maxDepth]step[P]
-	depth int // length of steps, or noPath
+	depth int // length of steps
 	leaf  *node[P]
 	i     int  // index of the record or insertion point in leaf
 	pages pool // free pages, shared across tables
 
 	copied int64 // see Copied
 }
-
-// noPath is the depth of a cursor that reached its leaf through a Probe and so has no path from the
-// root.
-const noPath = -1
 
 // step is an inner node on the path from the root, and the index of the child taken.
 type step[P any] struct {
@@ -39,17 +35,28 @@ type step[P any] struct {
 // Seek moves the cursor to (pos, key) and reports whether the record exists. It is free if the
 // cursor is already there. p is an optional prefetched probe for the same record.
 func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok bool) {
-	switch {
-	case c.t == t && c.writes == t.writes && c.pos == pos && c.covers(key):
-	case p.hits(t, pos, key):
-		c.t, c.pos, c.writes = t, pos, t.writes
-		c.leaf, c.i, c.found, c.posUnused, c.depth = p.node, p.i, true, false, noPath
-	default:
-		c.t = t
-		c.seek(pos, key)
+	if c.t == t && c.writes == t.writes && c.pos == pos && c.covers(key) {
+		return c.found
 	}
-	return c.found
+	c.t = t
+	i, found, valid := p.search(t, pos, key)
+	if !valid {
+		c.seek(pos, key)
+		return c.found
+	}
+	n := &t.root
+	for d, child := range p.path[:p.depth] {
+		c.steps[d] = step[P]{n, int(child)}
+		n = &n.in.children[child]
+	}
+	c.leaf, c.depth, c.pos, c.writes = n, int(p.depth), pos, t.writes
+	c.i, c.found = i, found
+	c.posUnused = !found && c.betweenPositions(p.span)
+	return found
 }
+
+// Pos returns the position passed to Seek.
+func (c *Cursor[P]) Pos() uint64 { return c.pos }
 
 // Record returns the record at the cursor, which must exist.
 func (c *Cursor[P]) Record() Record[P] { return c.leaf.record(c.i) }
@@ -85,9 +92,13 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 	c.leaf, c.depth = n, d
 	c.pos, c.writes = pos, c.t.writes
 	c.i, c.found = n.find(pos, key, s)
-	// A neighboring leaf can hold this position only if a separator equals it.
-	c.posUnused = !c.found && s.lo < pos && pos < s.hi &&
-		(c.i == 0 || n.pos(c.i-1) != pos) && (c.i == int(n.n) || n.pos(c.i) != pos)
+	c.posUnused = !c.found && c.betweenPositions(s)
+}
+
+// betweenPositions reports whether no record has the cursor's position. s is the span of its leaf.
+func (c *Cursor[P]) betweenPositions(s span) bool {
+	n := c.leaf
+	return s.surrounds(c.pos) && (c.i == 0 || n.pos(c.i-1) != c.pos) && (c.i == int(n.n) || n.pos(c.i) != c.pos)
 }
 
 // Put inserts or replaces the record at the cursor. Its data is head followed by data. key must be
@@ -112,7 +123,6 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	case n.n == 1 || n.used()-n.sizeOf(c.i)+size <= fullPage:
 		c.replace(key, head, data, ref)
 	default: // the page must split
-		c.findPath()
 		n.remove(c.i)
 		c.adjustCounts(-1)
 		c.found = false
@@ -169,7 +179,7 @@ func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 // not, the cursor must be repositioned before use. SeekEnd and Put are the fast path for loading
 // sorted records.
 func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
-	if c.t != t || c.writes != t.writes || c.depth == noPath || c.i != int(c.leaf.n)-1 || !c.rightmost() {
+	if c.t != t || c.writes != t.writes || c.i != int(c.leaf.n)-1 || !c.rightmost() {
 		c.t = t
 		c.seekLast()
 	}
@@ -221,7 +231,6 @@ func (c *Cursor[P]) own() {
 	if !t.epochs.Owns(c.leaf.epoch) {
 		c.copied += int64(len(c.leaf.page))
 	}
-	c.findPath()
 	t.moves++
 	n := &t.root
 	for d := range c.steps[:c.depth] {
@@ -232,13 +241,6 @@ func (c *Cursor[P]) own() {
 	}
 	n.own(&t.epochs)
 	c.leaf = n
-}
-
-// findPath computes the path to the cursor's leaf if it is unknown.
-func (c *Cursor[P]) findPath() {
-	if c.depth == noPath {
-		c.seek(c.pos, c.leaf.key(c.i))
-	}
 }
 
 // adjustCounts adds delta to the record counts along the cursor's path.

@@ -9,7 +9,6 @@ func (c *Cursor[P]) Delete() (ok bool) {
 		c.beforeWrite(c.leaf.key(c.i), true)
 	}
 	c.own()
-	c.findPath()
 	c.t.writes++ // invalidate the cursor
 	c.leaf.remove(c.i)
 	c.adjustCounts(-1)

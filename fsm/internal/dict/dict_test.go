@@ -267,7 +267,7 @@ func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos ui
 	var p *Probe[int]
 	if tab.writes%3 > 0 {
 		probes := []Probe[int]{{Table: tab, Pos: pos + 1}, {Table: tab, Pos: pos}, {Table: New[int](), Pos: pos}}
-		Prefetch(probes[:1+tab.writes%3])
+		Prefetch(new(Lines), probes[:1+tab.writes%3])
 		p = &probes[1]
 		if r, ok := tab.GetProbed(p, []byte(key)); ok != c.Seek(tab, pos, []byte(key), nil) || ok && asEntry(pos, r) != asEntry(pos, c.Record()) {
 			t.Fatalf("GetProbed(%d, %q) = %v, %v", pos, key, r, ok)
@@ -438,19 +438,28 @@ func TestCursorAfterOtherWrites(t *testing.T) {
 
 // Probes are prefetched together and then used in turn, so each write can invalidate later probes.
 func TestStaleProbes(t *testing.T) {
+	for _, p := range pickers {
+		t.Run(p.name, func(t *testing.T) { staleProbes(t, p.pick) })
+	}
+}
+
+func staleProbes(t *testing.T, pick picker) {
 	r := rand.New(rand.NewSource(7))
 	var tab Table[int]
 	var c Cursor[int]
 	var want model
-	pick := pickers[0].pick
-	for round := range tier.Size(600, 3000) {
+	for round := range tier.Size(250, 3000) {
 		var probes []Probe[int]
 		var keys []string
 		for range 16 {
 			pos, key := pick(r)
-			probes, keys = append(probes, Probe[int]{Table: &tab, Pos: pos}), append(keys, key)
+			p := Probe[int]{Table: &tab, Pos: pos, Intent: Intent(r.Intn(3))}
+			if r.Intn(2) == 0 {
+				p.Key = []byte(key)
+			}
+			probes, keys = append(probes, p), append(keys, key)
 		}
-		Prefetch(probes)
+		Prefetch(new(Lines), probes)
 		for i := range probes {
 			p, key := &probes[i], keys[i]
 			got, ok := tab.GetProbed(p, []byte(key))
@@ -461,7 +470,7 @@ func TestStaleProbes(t *testing.T) {
 			if c.Seek(&tab, p.Pos, []byte(key), p) != ok {
 				t.Fatalf("Seek(%d, %q) = %v", p.Pos, key, !ok)
 			}
-			if ok && r.Intn(4) == round/500%2 {
+			if ok && r.Intn(4) == round/200%2 {
 				c.Delete()
 				want.delete(p.Pos, key)
 			} else {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxInner is the maximum fanout of an inner node.
+	// maxInner is the maximum fanout of an inner node. A Probe stores a child's index in a byte.
 	maxInner = 256
 	// An inner node with fewer than minInner children is rebalanced with a sibling.
 	minInner = maxInner / 4
@@ -70,6 +70,10 @@ type span struct{ lo, hi uint64 }
 
 var fullSpan = span{0, ^uint64(0)}
 
+// surrounds reports whether only this node can hold x. A neighbor can hold it too if a separator
+// equals it.
+func (s span) surrounds(x uint64) bool { return s.lo < x && x < s.hi }
+
 // guess returns the start of the window among n slots that should contain x, assuming uniformly
 // distributed positions. n must be in [window, 2^20).
 func (s span) guess(x uint64, n int) int {
@@ -93,10 +97,8 @@ func (n *node[P]) firstSlot(x uint64, s span) int {
 	if hi > window {
 		at := s.guess(x, hi)
 		near := (*[window * slotSize]byte)(n.page[at*slotSize:])
-		count := 0
-		for i := range window {
-			count += below(binary.LittleEndian.Uint64(near[i*slotSize:i*slotSize+8]), x)
-		}
+		is := func(i int) int { return below(binary.LittleEndian.Uint64(near[i*slotSize:i*slotSize+8]), x) }
+		count := is(0) + is(1) + is(2) + is(3) + is(4) + is(5) + is(6) + is(7)
 		switch i := at + count; count {
 		case 0:
 			hi = i
@@ -130,9 +132,25 @@ func (n *inner[P]) firstAt(x uint64) int {
 	return base
 }
 
+// firstNear is like firstAt, but first tries a window around an interpolated guess, which takes two
+// cache lines instead of six. It does not guess at the right edge of the table, where the span says
+// nothing about the positions in use.
+func (n *inner[P]) firstNear(x uint64, s span) int {
+	if len(n.pos) > 2*window && s.hi != fullSpan.hi {
+		at := max(s.guess(x, len(n.pos)), 1)
+		p := (*[window]uint64)(n.pos[at:])
+		count := below(p[0], x) + below(p[1], x) + below(p[2], x) + below(p[3], x) +
+			below(p[4], x) + below(p[5], x) + below(p[6], x) + below(p[7], x)
+		if 0 < count && count < window {
+			return at + count
+		}
+	}
+	return n.firstAt(x)
+}
+
 // child returns the index of the child that covers (pos, key) and narrows s to its span.
 func (n *inner[P]) child(pos uint64, key []byte, s *span) int {
-	i := n.firstAt(pos)
+	i := n.firstNear(pos, *s)
 	if i < len(n.pos) && n.pos[i] == pos {
 		i = n.afterKey(i, key)
 	}
@@ -148,9 +166,9 @@ func (n *inner[P]) child(pos uint64, key []byte, s *span) int {
 // afterKey returns the index of the first separator above (pos[i], key). i must be the
 // first separator with its position.
 func (n *inner[P]) afterKey(i int, key []byte) int {
-	lo, hi := i, i+1
-	for hi < len(n.pos) && n.pos[hi] == n.pos[i] {
-		hi++
+	lo, hi := i, len(n.pos)
+	if n.pos[hi-1] != n.pos[i] {
+		hi = n.firstAt(n.pos[i] + 1)
 	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)

@@ -112,10 +112,7 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 	if bigcopy.Equal(n.key(lo), key) {
 		return lo, true
 	}
-	hi := lo + 1 // runs of equal positions are usually short
-	for hi < int(n.n) && n.pos(hi) == pos {
-		hi++
-	}
+	hi := n.endOfRun(lo)
 	end := hi
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
@@ -126,6 +123,17 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 		}
 	}
 	return lo, lo < end && bigcopy.Equal(n.key(lo), key)
+}
+
+// endOfRun returns the index of the first slot after i that has another position.
+func (n *node[P]) endOfRun(i int) int {
+	pos, last := n.pos(i), int(n.n)-1
+	if n.pos(last) == pos {
+		return last + 1
+	}
+	for i++; n.pos(i) == pos; i++ {
+	}
+	return i
 }
 
 // reserve repacks or grows the page until it has the needed number of contiguous free bytes. If the

@@ -12,31 +12,34 @@ type Workspace struct {
 	// Scratch is a reusable buffer for encoding a record.
 	Scratch []byte
 
-	// The member passed to Expect, with its position and probe. The caller owns the probe and may
-	// reuse it for another member.
-	member []byte
-	pos    uint64
-	probe  *Probe[None]
+	// The probes passed to Expect, which the caller owns.
+	member *Probe[None]
+	others []Probe[None]
 }
 
-// Expect supplies a prefetched probe for the member that will be used next. The member is matched
-// by slice identity, not by content; nil clears it. Only the writer may call Expect.
-func (k *Workspace) Expect(member []byte, at *Probe[None]) {
-	if k.member, k.probe = member, at; at != nil {
-		k.pos = at.Pos
-	}
-}
-
-func (k *Workspace) expects(member []byte) bool {
-	return len(member) == len(k.member) && len(member) > 0 && &member[0] == &k.member[0]
+// Expect supplies prefetched probes for the member that will be used next: one into its hash-ordered
+// table, and any into other tables. The member is matched with the first probe's Key by slice
+// identity, not by content; nil clears it. Only the writer may call Expect.
+func (k *Workspace) Expect(member *Probe[None], others []Probe[None]) {
+	k.member, k.others = member, others
 }
 
 // Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
 func (k *Workspace) Seek(t *Table[None], member []byte) bool {
-	if k.expects(member) {
-		return k.Cursor.Seek(t, k.pos, member, k.probe)
+	if p := k.member; p != nil && len(member) == len(p.Key) && len(member) > 0 && &member[0] == &p.Key[0] {
+		return k.Cursor.Seek(t, p.Pos, member, p)
 	}
 	return k.Cursor.Seek(t, k.Position(member), member, nil)
+}
+
+// SeekAt moves the writer's cursor to (pos, key) and reports whether the record exists.
+func (k *Workspace) SeekAt(t *Table[None], pos uint64, key []byte) bool {
+	for i := range k.others {
+		if p := &k.others[i]; p.Pos == pos {
+			return k.Cursor.Seek(t, pos, key, p)
+		}
+	}
+	return k.Cursor.Seek(t, pos, key, nil)
 }
 
 // memberBits is the width of a member's position. Positions serve as scan cursors, so they must fit

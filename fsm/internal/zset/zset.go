@@ -53,6 +53,20 @@ const emptySize = 128
 // Storage returns the member table of a large set or the bytes of a small set, for prefetching.
 func (s *Set) Storage() (large *dict.Table[dict.None], small []byte) { return s.byMember, s.small }
 
+// ProbedScore returns the score of the member that p has prefetched from the table of Storage.
+func (s *Set) ProbedScore(p *dict.Probe[dict.None]) (score float64, ok bool) {
+	r, ok := p.Record()
+	if !ok {
+		return 0, false
+	}
+	return decode(r.Data), true
+}
+
+// ScorePosition returns where a large set keeps the members with a score, for prefetching.
+func (s *Set) ScorePosition(score float64) (*dict.Table[dict.None], uint64) {
+	return s.byScore, sortableScore(score)
+}
+
 // Score returns the score of a member.
 func (s *Set) Score(member []byte) (score float64, ok bool) {
 	if s.byMember != nil {
@@ -95,8 +109,8 @@ func (s *Set) Find(member []byte) (p Location) {
 		}
 		return p
 	}
-	p.pos = s.ws.Position(member)
-	if p.Found = s.ws.Seek(s.byMember, member); p.Found {
+	p.Found = s.ws.Seek(s.byMember, member)
+	if p.pos = s.ws.Cursor.Pos(); p.Found {
 		data, _ := s.ws.Cursor.Data()
 		p.Score = decode(data)
 	}
@@ -180,17 +194,15 @@ func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
 
 // putScore adds a member to byScore, which must not contain it.
 func (s *Set) putScore(member []byte, score float64) {
-	c := &s.ws.Cursor
-	c.Seek(s.byScore, sortableScore(score), member, nil)
-	c.Put(member, nil, sign(score), nil)
+	s.ws.SeekAt(s.byScore, sortableScore(score), member)
+	s.ws.Cursor.Put(member, nil, sign(score), nil)
 	s.bytes += scoreCost(len(member), score)
 }
 
 // dropScore removes a member's record from byScore.
 func (s *Set) dropScore(member []byte, score float64) {
-	c := &s.ws.Cursor
-	c.Seek(s.byScore, sortableScore(score), member, nil)
-	c.Delete()
+	s.ws.SeekAt(s.byScore, sortableScore(score), member)
+	s.ws.Cursor.Delete()
 	s.bytes -= scoreCost(len(member), score)
 }
 
