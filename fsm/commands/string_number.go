@@ -2,7 +2,6 @@ package commands
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -130,8 +129,7 @@ func increment(t *keyspace.Txn, key []byte, delta int64, w *resp.Writer) error {
 	if delta > 0 && old > math.MaxInt64-delta || delta < 0 && old < math.MinInt64-delta {
 		return resp.ErrOverflow
 	}
-	var buf [20]byte
-	t.SetString(key, strconv.AppendInt(buf[:0], old+delta, 10), e.ExpireAt())
+	t.SetInt(key, old+delta, e.ExpireAt())
 	t.Notify(keyspace.Strings, "incrby", key)
 	w.Int(old + delta)
 	return nil

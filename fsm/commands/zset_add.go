@@ -60,6 +60,8 @@ func parseZAdd(args Args) (o zadd, err error) {
 // parseOption records arg and reports whether it is an option.
 func (o *zadd) parseOption(arg []byte) bool {
 	switch {
+	case len(arg) > 0 && arg[0] <= '9': // most scores
+		return false
 	case is(arg, "NX"):
 		o.nx = true
 	case is(arg, "XX"):

@@ -151,8 +151,8 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	s := backlog.Subject{DB: db, Keys: e.keys[:0], Affected: e.affected}
 	for i := range e.written {
 		w := &e.written[i]
-		first := s.Keys[:min(len(s.Keys), 2)] // MOVE and LMOVE write a key twice
-		if s.Type = w.Type.backlogType(); !slices.ContainsFunc(first, func(key []byte) bool { return bytes.Equal(key, w.Key) }) {
+		repeated := i > 0 && bytes.Equal(s.Keys[0], w.Key) || len(s.Keys) > 1 && bytes.Equal(s.Keys[1], w.Key) // by MOVE or LMOVE
+		if s.Type = w.Type.backlogType(); !repeated {
 			s.Keys = append(s.Keys, w.Key)
 		}
 	}

@@ -52,6 +52,9 @@ type meta struct {
 	first, last int64
 }
 
+// hasDeadline reports whether the key or any of its fields expires.
+func (m *meta) hasDeadline() bool { return int64(m.expireAt)|m.first|m.last != 0 }
+
 // deadlines returns the key's deadlines in log time and in wall-clock time, each 0 for none. The
 // earlier deadline applies. Only a hash whose fields all expire can have both.
 func (m *meta) deadlines() (byLog, byWall int64) {

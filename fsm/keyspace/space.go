@@ -436,8 +436,17 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 		before = metaOf(old)
 	}
 	d.cursor.Put(key, b, c.inline, c.obj)
-	d.reschedule(key, before, c.meta)
+	if before.hasDeadline() || c.hasDeadline() {
+		d.reschedule(key, before, c.meta)
+	}
 	return before, oldObj, replaced
+}
+
+// restamp changes only the version of e. The cursor must be at e.
+func (d *database) restamp(e Entry, version uint64) {
+	var stamp [stampSize]byte
+	binary.LittleEndian.PutUint64(stamp[:], version<<flagBits|uint64(e.data[0]))
+	d.cursor.Patch(stamp[:], 0, nil)
 }
 
 // extend appends to an inline string. The cursor must be at key, and m must carry the key's current

@@ -1,6 +1,8 @@
 package keyspace
 
 import (
+	"strconv"
+
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -61,6 +63,12 @@ func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 		obj, value = t.newObject(newRope(value)), nil
 	}
 	t.store(key, value, obj, expireAt)
+}
+
+// SetInt is like SetString for the decimal text of n.
+func (t *Txn) SetInt(key []byte, n int64, expireAt Deadline) {
+	t.space.scratch = strconv.AppendInt(t.space.scratch[:0], n, 10)
+	t.SetString(key, t.space.scratch, expireAt)
 }
 
 // SetLong stores s without a deadline, replacing any old value. s must not be appended to
@@ -193,12 +201,17 @@ func (t *Txn) changed(key []byte, e Entry) {
 	t.recount(key, e, t.space.nextVersion())
 }
 
-// recount updates the size and version of a key that was modified in place.
+// recount updates the size and version of a key that was modified in place. e must come from the
+// last call of Get.
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	size := e.obj.value.Size()
 	t.data().bytes += int64(size - e.obj.size)
 	t.space.written += max(0, size-e.obj.size)
 	e.obj.size = size
+	if h, is := e.obj.value.(HashValue); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
+		t.data().restamp(e, version)
+		return
+	}
 	m := meta{version: version, expireAt: e.ExpireAt()}
 	t.data().put(t.place(key), key, content{m, nil, e.obj})
 }

@@ -91,6 +91,9 @@ func (m *Map) Small() bool { return m.large == nil }
 // Timed reports whether a small hash has ever had a field with an expiry time.
 func (m *Map) Timed() bool { return m.timed }
 
+// MayExpire reports, in constant time, whether any field may have an expiry time.
+func (m *Map) MayExpire() bool { return m.timed || m.due != nil }
+
 // Size estimates the hash's memory in bytes. It is the same on every replica.
 func (m *Map) Size() int {
 	const headerSize = 128
