@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
@@ -113,14 +114,16 @@ func (c *converter) skip(db int, what string) {
 // either. Scripts are needed because, before Redis 7, the replication stream may call them with
 // EVALSHA.
 func loadCodeCommand(r *rdb.Record, replace bool) (_ importstep.Command, is bool) {
-	words := [][]byte{[]byte("FUNCTION"), []byte("LOAD")}
+	var words [][]byte
 	switch {
 	case r.What == rdb.Aux && string(r.Key) == "lua":
-		words[0] = []byte("SCRIPT")
+		words = client.Args("SCRIPT", "LOAD")
 	case r.What != rdb.Library:
 		return importstep.Command{}, false
 	case replace:
-		words = append(words, wordReplace)
+		words = client.Args("FUNCTION", "LOAD", "REPLACE")
+	default:
+		words = client.Args("FUNCTION", "LOAD")
 	}
 	return importstep.Command{Args: append(words, r.Value)}, true
 }

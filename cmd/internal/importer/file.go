@@ -85,7 +85,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 
 // begin initializes l and returns a cleanup function.
 func (l *Load) begin(size int64) (done func()) {
-	l.out, l.size = newReporter(l.Out), size
+	l.out, l.size, l.keys.window = newReporter(l.Out), size, sortWindow
 	l.out.listAll, l.conv.out = l.DryRun, l.out
 	return func() {
 		l.out.done()

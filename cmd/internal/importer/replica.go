@@ -213,7 +213,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	if err == nil && m.ownsSlotZero() {
 		r.w.add(flushFunctions)
 	}
-	var keys keyTally
+	keys := keyTally{window: sortWindow}
 	for err == nil {
 		var record *rdb.Record
 		if record, err = records.Next(); err == nil {

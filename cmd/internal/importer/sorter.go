@@ -1,0 +1,74 @@
+package importer
+
+import (
+	"github.com/raftkv/raftkv/fsm/importstep"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	// sortBuckets is the number of slot ranges. With a million small keys, a range's part of the
+	// keyspace fits in a core's L2 cache.
+	sortBuckets = 1024
+	// chunkSize is the capacity of a chunk, unless it holds a single larger command.
+	chunkSize = 4 << 10
+)
+
+// slotSorter buffers encoded commands and returns them grouped by slot range. A node stores keys in
+// slot order, so it inserts such a group into a few cached pages, whereas each key in file order
+// costs several cache misses.
+//
+// The sorter sweeps over the ranges repeatedly while commands keep arriving. Commands on the same
+// key stay in order. The zero value is empty.
+type slotSorter struct {
+	buckets [][][]byte // for each slot range, chunks of whole commands, oldest first
+	next    int        // the bucket that the sweep has reached
+	size    int        // total length of the chunks
+	spare   [][]byte   // empty chunks
+	encoded []byte     // scratch space
+}
+
+// add buffers c, whose first argument must be its only key.
+func (s *slotSorter) add(c importstep.Command) {
+	if s.buckets == nil {
+		s.buckets = make([][][]byte, sortBuckets)
+	}
+	s.encoded = importstep.Append(s.encoded[:0], c)
+	s.size += len(s.encoded)
+	bucket := &s.buckets[resp.Slot(c.Args[1])/(resp.Slots/sortBuckets)]
+	if n := len(*bucket); n == 0 || len((*bucket)[n-1])+len(s.encoded) > chunkSize {
+		*bucket = append(*bucket, s.newChunk(len(s.encoded)))
+	}
+	last := &(*bucket)[len(*bucket)-1]
+	*last = append(*last, s.encoded...)
+}
+
+// moveTo removes the sweep's next chunk and appends its commands to step. s must not be empty.
+func (s *slotSorter) moveTo(step []byte) []byte {
+	for len(s.buckets[s.next]) == 0 {
+		s.next = (s.next + 1) % sortBuckets
+	}
+	bucket := s.buckets[s.next]
+	chunk := bucket[0]
+	bucket[0], s.buckets[s.next] = nil, bucket[1:]
+	if len(bucket) == 1 { // move on now, or new arrivals could hold up the sweep
+		s.next = (s.next + 1) % sortBuckets
+	}
+	if s.size -= len(chunk); cap(chunk) == chunkSize {
+		s.spare = append(s.spare, chunk[:0])
+	}
+	return append(step, chunk...)
+}
+
+// newChunk returns an empty chunk for a command of the given size. A large command gets a chunk of
+// its own size, so that chunks are not left half empty.
+func (s *slotSorter) newChunk(size int) (chunk []byte) {
+	switch n := len(s.spare); {
+	case size > chunkSize/2:
+		return make([]byte, 0, size)
+	case n == 0:
+		return make([]byte, 0, chunkSize)
+	default:
+		chunk, s.spare = s.spare[n-1], s.spare[:n-1]
+		return chunk
+	}
+}
