@@ -38,6 +38,6 @@ func commands() (string, error) {
 	}
 	slices.Sort(refused)
 	b.WriteString("### Refused\n\nThese commands return an error that suggests an alternative:\n" + wrap(strings.Join(refused, ", ")+".", "") + "\n")
-	b.WriteString("### Missing\n\nThese Redis 7.2 commands are not implemented:\n\n" + missingList())
+	b.WriteString("### Missing\n\nRedis 8.8 and Valkey 9.1 commands missing for supported data types:\n\n" + missingList())
 	return b.String(), nil
 }

@@ -2,8 +2,9 @@ package main
 
 import "strings"
 
-// missing lists the Redis 7.2 commands that RaftKV lacks, with the reason. Listing a container
-// command covers all its subcommands. TestMissing keeps the list accurate.
+// missing lists the commands that RaftKV lacks, with the reason, except those of unsupported data
+// types. Listing a container command covers all its subcommands. TestMissing checks the list
+// against Redis 7.2; Redis 8.8 and Valkey 9.1 add nothing to it.
 var missing = []struct{ names, why string }{
 	{
 		"sentinel|config sentinel|debug sentinel|flushconfig sentinel|info-cache sentinel|is-master-down-by-addr sentinel|monitor " +
