@@ -11,10 +11,10 @@ const (
 	whyNoAOF          = "there is no append-only file"
 	whyAdvertise      = "--resp-advertise says at start what clients are told, and --outside-advertise what those in another network are told"
 	whyGoTLS          = "TLS 1.2 and 1.3 are used with Go's choice of ciphers"
-	whyRaftLog        = "the log brings writes to the other nodes, and a Redis that follows a node is served in one fixed way"
+	whyRaftLog        = "nodes replicate through the Raft log, and replication to a Redis replica is not configurable"
 	whyGC             = "memory is always freed in the background"
 	whyLearner        = "only a node that joined as a learner never leads"
-	whyPeerTLS        = "nodes know each other by TLS, not by a password"
+	whyPeerTLS        = "nodes authenticate each other with TLS, not with a password"
 	whyUnencryptedKey = "the file of a private key must be readable without a password"
 )
 
@@ -41,7 +41,7 @@ var Inerts = []Inert{
 	{Name: "auto-aof-rewrite-min-size", Default: "67108864", parse: size(0), Why: whyNoAOF},
 	{Name: "auto-aof-rewrite-percentage", Default: "100", parse: number(0, math.MaxInt32), Why: whyNoAOF},
 	{Name: "bind-source-addr", parse: text, rejects: allBut(""), Why: "the system chooses the address from which this node calls others"},
-	{Name: "busy-reply-threshold", Alias: "lua-time-limit", Default: "5000", parse: number(0, math.MaxInt64), Why: "a script ends at a number of steps, which is the same on every node"},
+	{Name: "busy-reply-threshold", Alias: "lua-time-limit", Default: "5000", parse: number(0, math.MaxInt64), Why: "scripts are limited by a step count, which is the same on every node"},
 	{Name: "cluster-allow-pubsubshard-when-down", Default: "yes", parse: yesNo, rejects: allBut("yes"), Why: "messages need no leader"},
 	{Name: "cluster-allow-reads-when-down", Default: "no", parse: yesNo, rejects: allBut("no"), Why: "a read needs a majority, so that it never misses an acknowledged write"},
 	{Name: "cluster-allow-replica-migration", Default: "yes", parse: yesNo},

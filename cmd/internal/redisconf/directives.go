@@ -63,7 +63,7 @@ type refusal struct {
 	harmless []string // values that ask for nothing, in lower case
 }
 
-const whyAnnounce = "use resp-advertise to set the address that clients are told"
+const whyAnnounce = "use resp-advertise to set the address advertised to clients"
 
 var refused = map[string]refusal{
 	"replicaof": {"a node cannot follow another server, and would accept writes of its own: " +
