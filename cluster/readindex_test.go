@@ -122,3 +122,24 @@ func testWantedTimeOutlastsARound(t *testing.T) {
 	}
 	eventually(t, "the time is still wanted", func() bool { return r.WantedLogClock.Load() == wanted })
 }
+
+// A sole voter confirms reads by itself. That must end as soon as there is a second voter.
+func TestSoleVoterReadsUntilAnotherJoins(t *testing.T) {
+	simulate(t, testSoleVoterReadsUntilAnotherJoins)
+}
+func testSoleVoterReadsUntilAnotherJoins(t *testing.T) {
+	a, b := newNode(t, "n1"), newNode(t, "n2")
+	a.run(t, "n1")
+	a.write(t, "SET k v")
+	for range 2 {
+		_, err := a.ReadBarrier(background(t))
+		must(t, err)
+	}
+	b.run(t, "n2")
+	addMember(t, a, api.JoinRequest{ID: "n2", Raft: b.addr})
+	eventually(t, "two vote", func() bool { return len(a.state.Voters()) == 2 })
+	b.trans.Close()
+	if _, err := a.ReadBarrier(background(t)); err == nil {
+		t.Error("one of two voters confirmed a read by itself")
+	}
+}

@@ -41,6 +41,7 @@ type Reader struct {
 	leaderRounds   roundQueue   // rounds on the leader, including those requested by followers
 	followerRounds roundQueue   // rounds for a follower's own reads
 	WantedLogClock atomic.Int64 // the log clock value that a reader on this follower is waiting for
+	wasAlone       atomic.Bool  // the last round found no other voter; only a hint
 
 	mu        sync.Mutex
 	confirmed *Round // guarded by mu; the successful round that started last
@@ -62,8 +63,29 @@ func (r *Reader) ServeFollowing() {
 // LeaderBarrier waits until every write acknowledged before the call is applied locally, and
 // returns the timestamp to use for the read. It fails on a follower.
 func (r *Reader) LeaderBarrier(ctx context.Context) (now int64, err error) {
-	_, err = r.barrier(ctx, &r.leaderRounds, r.Leadership.CheckLeader)
+	if !r.confirmAlone() {
+		_, err = r.barrier(ctx, &r.leaderRounds, r.Leadership.CheckLeader)
+	}
 	return r.Clock.Now(), err
+}
+
+// confirmAlone is a round for a leader that is the only voter. Such a round sends nothing, so the
+// reader runs it itself instead of waiting for a shared one. It returns false if it would have to
+// wait for anything.
+func (r *Reader) confirmAlone() bool {
+	if !r.wasAlone.Load() || r.State.Loading.Load() {
+		return false
+	}
+	term, ok := r.Leadership.Serving()
+	if !ok || r.Leadership.CheckLeader() != nil {
+		return false
+	}
+	index := r.State.Raft.Load().CommitIndex()
+	if others, isVoter := r.otherVoters(); !isVoter || len(others) > 0 {
+		return false
+	}
+	now, ok := r.Leadership.Serving()
+	return ok && now == term && r.State.Applied.Index.Load() >= index
 }
 
 // FollowerBarrier is like LeaderBarrier but works on any node.
@@ -118,12 +140,14 @@ func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 			return 0, err
 		}
 		rd := rs.join()
-		select {
-		case <-rd.done:
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-r.Tasks.Ctx.Done():
-			return 0, api.ErrShutdown
+		if !rd.awaitBriefly() {
+			select {
+			case <-rd.done:
+			case <-ctx.Done():
+				return 0, ctx.Err()
+			case <-r.Tasks.Ctx.Done():
+				return 0, api.ErrShutdown
+			}
 		}
 		if rd.err == nil {
 			return rd.now, nil
@@ -162,16 +186,18 @@ func (r *Reader) leaderRound(rd *Round) error {
 		if rn.Do(rn.VerifyLeader) != nil {
 			return errRoundFailed
 		}
-	} else if !r.quorumInTerm(term, r.State.Servers()) {
+	} else if !r.quorumInTerm(term) {
 		return errRoundFailed
 	}
 	if now, ok := r.Leadership.Serving(); !ok || now != term {
 		return errRoundFailed
 	}
-	ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
-	defer cancel()
-	if r.State.AwaitApplied(ctx, rd.index) != nil {
-		return errRoundFailed
+	if r.State.Applied.Index.Load() < rd.index {
+		ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
+		defer cancel()
+		if r.State.AwaitApplied(ctx, rd.index) != nil {
+			return errRoundFailed
+		}
 	}
 	// Followers wait for this index, so it must belong to an entry that reaches their state
 	// machines. Raft's own entries (no-ops and configurations) do not.
@@ -181,26 +207,32 @@ func (r *Reader) leaderRound(rd *Round) error {
 
 // quorumInTerm reports whether a majority of the voters, counting this node, is still in the given
 // term. It returns false if any voter reports a later term.
-func (r *Reader) quorumInTerm(term uint64, servers []raft.Server) bool {
-	var others []string
-	voters, votes := 0, 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if string(s.ID) == r.State.ID {
-			votes++
-		} else {
-			others = append(others, string(s.ID))
-		}
+func (r *Reader) quorumInTerm(term uint64) bool {
+	others, isVoter := r.otherVoters()
+	r.wasAlone.Store(isVoter && len(others) == 0)
+	if len(others) == 0 {
+		return isVoter
 	}
-	need := voters/2 + 1 - votes
-	if voters == 0 || need <= 0 {
-		return voters > 0
+	need := len(others)/2 + 1
+	if isVoter {
+		need = (len(others) + 1) / 2
 	}
 	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others))}
 	return p.run(r.leaderRounds.responsiveFirst(others), need)
+}
+
+// otherVoters returns the other voters of the latest configuration, and whether this node is one.
+func (r *Reader) otherVoters() (others []string, isVoter bool) {
+	for _, s := range r.State.Servers() {
+		switch {
+		case s.Suffrage != raft.Voter:
+		case string(s.ID) == r.State.ID:
+			isVoter = true
+		default:
+			others = append(others, string(s.ID))
+		}
+	}
+	return others, isVoter
 }
 
 // ConfirmedCommit runs a ReadIndex round and returns the commit index, or 0 if leadership could not

@@ -35,6 +35,8 @@ const (
 	minOverlapRTT = 500 * time.Microsecond
 	// maxRounds caps concurrent rounds on slow links. Their starts are evenly spaced.
 	maxRounds = 4
+	// briefWait is how long a reader waits for its round before it also watches its context.
+	briefWait = 10 * time.Millisecond
 )
 
 // Round is one ReadIndex round. Success proves that every write acknowledged before it started is
@@ -46,6 +48,35 @@ type Round struct {
 	term  uint64
 	now   int64         // timestamp to use for the read
 	began time.Duration // measured by clock.Elapsed
+
+	doneOrLate chan struct{} // closed after done, or by the late timer
+	late       *time.Timer
+}
+
+func newRound() *Round {
+	r := &Round{done: make(chan struct{}), doneOrLate: make(chan struct{})}
+	r.late = time.AfterFunc(briefWait, func() { close(r.doneOrLate) })
+	return r
+}
+
+// finish releases the round's readers.
+func (r *Round) finish() {
+	close(r.done)
+	if r.late.Stop() {
+		close(r.doneOrLate)
+	}
+}
+
+// awaitBriefly waits up to briefWait and reports whether the round has finished. It exists because
+// a receive costs each reader a fraction of a select.
+func (r *Round) awaitBriefly() bool {
+	<-r.doneOrLate
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // errRoundFailed indicates that a round failed for lack of a leader or a quorum.
@@ -70,7 +101,7 @@ func (rs *roundQueue) begin() {
 
 func (rs *roundQueue) beginLocked() {
 	if rs.next == nil {
-		rs.next = &Round{done: make(chan struct{})}
+		rs.next = newRound()
 	}
 	rs.kickLocked()
 }
@@ -136,7 +167,7 @@ func (rs *roundQueue) complete(r *Round, run func(*Round) error) {
 	}
 	rs.kickLocked()
 	rs.mu.Unlock()
-	close(r.done)
+	r.finish()
 }
 
 // failPending fails the round that has not started.
@@ -145,7 +176,7 @@ func (rs *roundQueue) failPending() {
 	defer rs.mu.Unlock()
 	if r := rs.next; r != nil {
 		r.err, rs.next = errRoundFailed, nil
-		close(r.done)
+		r.finish()
 	}
 }
 

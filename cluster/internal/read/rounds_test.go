@@ -71,3 +71,20 @@ func TestRoundsOverlapOnSlowLinks(t *testing.T) {
 		})
 	}
 }
+
+// A reader of a slow round gets control back, so that it can watch its context.
+func TestAwaitBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quick, slow, start := newRound(), newRound(), time.Now()
+		time.AfterFunc(briefWait/2, quick.finish)
+		if done := quick.awaitBriefly(); !done || time.Since(start) != briefWait/2 {
+			t.Errorf("quick round: done is %v after %s", done, time.Since(start))
+		}
+		if done := slow.awaitBriefly(); done || time.Since(start) != briefWait {
+			t.Errorf("slow round: done is %v after %s", done, time.Since(start))
+		}
+		if slow.finish(); !slow.awaitBriefly() {
+			t.Error("the slow round is not done after finish")
+		}
+	})
+}
