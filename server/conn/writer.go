@@ -153,18 +153,18 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 	if err := w.Err(); err != nil {
 		return err
 	}
-	now := time.Now()
 	if d, limited := limit.SoftTimeout(len(b)); limited && d < writeTimeout {
 		excess := len(b) - int(limit.Soft) + 1 // the remainder is below the soft limit
 		w.renewAt = time.Time{}
-		_ = w.nc.SetWriteDeadline(now.Add(d))
+		_ = w.nc.SetWriteDeadline(time.Now().Add(d))
 		if err := w.send(b[:excess], reasonOverLimit); err != nil {
 			return err
 		}
-		b, now = b[excess:], time.Now()
+		b = b[excess:]
 	}
 	for len(b) > 0 { // in chunks, so that a slow client can receive a large reply
-		if now.After(w.renewAt) { // setting a deadline costs as much as a command
+		if time.Until(w.renewAt) <= 0 { // setting a deadline costs as much as a command
+			now := time.Now()
 			_ = w.nc.SetWriteDeadline(now.Add(writeTimeout))
 			w.renewAt = now.Add(writeTimeout / 4)
 		}
@@ -172,9 +172,7 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 		if err := w.send(b[:n], reasonStalled); err != nil {
 			return err
 		}
-		if b = b[n:]; len(b) > 0 {
-			now = time.Now()
-		}
+		b = b[n:]
 	}
 	return nil
 }

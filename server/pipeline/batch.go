@@ -54,7 +54,7 @@ type Batch struct {
 	mark      int // offset of that item's reply in the output
 	results   results
 	barrier   sharedBarrier
-	single    singleRead
+	scratch   scratch
 	forwarded bool   // the proposals are forwarded to the leader
 	revision  uint64 // ACL revision that authorized the forwarded proposals
 	blocking  blockingState
@@ -168,7 +168,7 @@ func (b *Batch) run() {
 		b.read()
 		return
 	}
-	ps := b.buildProposals(nil, nil, 0)
+	ps := b.buildInScratch()
 	switch {
 	case len(ps) == 0:
 		b.writeReplies(b.replyUnproposed)
@@ -254,7 +254,7 @@ func (b *Batch) finish() {
 	}
 	b.memory.Release()
 	clear(b.items)
-	b.single = singleRead{}
+	b.scratch.reset()
 	b.items, b.dataCount, b.reads, b.writes, b.scriptReads = b.items[:0], 0, 0, false, false
 	if cap(b.items) > maxRetainedItems {
 		b.items = nil

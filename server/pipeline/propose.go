@@ -24,12 +24,35 @@ const (
 	maxAttempts = 16
 )
 
-// buildProposals appends the proposals for b.items[from:] to ps. Consecutive commands on one
-// database share a proposal, and each EXEC has its own. commands is optional scratch space.
-func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
-	if n := countCommands(b.items); n > cap(commands) {
-		commands = make([]api.Command, 0, n)
+// scratch is the memory of a batch's proposals, which the next batch reuses.
+type scratch struct {
+	proposals []api.Proposal
+	commands  []api.Command
+}
+
+// reset drops the references to the batch's arguments, and frees large slices.
+func (s *scratch) reset() {
+	clear(s.proposals)
+	clear(s.commands)
+	if max(cap(s.proposals), cap(s.commands)) > maxRetainedItems {
+		*s = scratch{}
 	}
+	s.proposals, s.commands = s.proposals[:0], s.commands[:0]
+}
+
+// buildInScratch returns the proposals for the whole batch, usually without allocating.
+func (b *Batch) buildInScratch() []api.Proposal {
+	s := &b.scratch
+	n := countCommands(b.items)
+	s.commands = slices.Grow(s.commands[:0], n)[:n]
+	s.proposals = b.buildProposals(s.proposals[:0], s.commands[:0], 0)
+	return s.proposals
+}
+
+// buildProposals appends the proposals for b.items[from:] to ps. Consecutive commands on one
+// database share a proposal, and each EXEC has its own. commands must be empty, with capacity for
+// the batch's commands.
+func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
 	open := -1 // first item of the proposal that the next command may join
 	size := 0
 	for i := from; i < len(b.items); i++ {
@@ -152,7 +175,8 @@ func (b *Batch) retryStaleView(ps []api.Proposal) {
 		from := slices.IndexFunc(b.items, func(it item) bool { return it.proposal == first })
 		b.forwarded, b.revision = !isLeader, math.MaxUint64 // any further ACL change happened after these commands arrived
 		b.reauthorizeFrom(from)
-		ps = b.submit(b.buildProposals(ps[:first], nil, from), first)
+		commands := make([]api.Command, 0, countCommands(b.items))
+		ps = b.submit(b.buildProposals(ps[:first], commands, from), first)
 	}
 }
 

@@ -13,16 +13,9 @@ import (
 // that it can report how stale its state is.
 const freshnessInterval = 100 * time.Millisecond
 
-// singleRead lets a batch with one read run without allocating. Proposals that only read never
-// leave the session, so the memory can be reused.
-type singleRead struct {
-	proposal [1]api.Proposal
-	command  [1]api.Command
-}
-
 // read answers a batch without writes from the local state machine, after one shared barrier.
 func (b *Batch) read() {
-	ps := b.buildProposals(b.single.proposal[:0], b.single.command[:0], 0)
+	ps := b.buildInScratch()
 	if len(ps) == 0 {
 		b.writeReplies(b.replyUnproposed)
 		return

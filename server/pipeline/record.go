@@ -116,7 +116,8 @@ func (e *env) recordError(decl *spec.Command, o *scriptObserver, b []byte) (rest
 // mayContainError reports whether reply might contain an error. It is fast, but also returns true
 // for values that merely look like errors.
 func mayContainError(reply []byte) bool {
-	return len(reply) > 0 && reply[0] == '-' || bytes.Contains(reply, []byte("\r\n-"))
+	i := bytes.IndexByte(reply, '-') // much rarer than the line breaks that Contains would stop at
+	return i == 0 || i > 0 && bytes.Contains(reply[max(i-2, 0):], []byte("\r\n-"))
 }
 
 // isNull reports whether reply is a RESP3 null or a RESP2 null array.

@@ -18,7 +18,7 @@ func (b *Batch) replyWithResults() {
 		if errors.Is(err, api.ErrUnknownOutcome) && b.In != nil {
 			b.In.Abandon()
 		}
-		b.Refusal = err
+		b.Refusal, b.scratch = err, scratch{} // a proposal with an unknown outcome may be applied later
 	}
 	b.writeReplies(func(it *item) {
 		if it.proposal < 0 {
