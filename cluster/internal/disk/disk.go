@@ -81,7 +81,8 @@ func New(cfg Config) *Disk {
 // Guard wraps the stores for use by hashicorp/raft.
 func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore, raft.StableStore) {
 	logs = faults.Log(logs)
-	return &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d}, &guardedVote{StableStore: votes, d: d}
+	g := &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d, idleWriter: make(chan *pendingAppend)}
+	return g, &guardedVote{StableStore: votes, d: d}
 }
 
 // SetRaftRunning records whether Raft is running. While it is, errors that Raft cannot handle make
@@ -135,6 +136,8 @@ type guardedLog struct {
 	raft.LogStore
 	early logstore.EarlyStore // the same store, or nil if appends cannot be overlapped
 	d     *Disk
+	// idleWriter hands an overlapped append to a goroutine that waits in writeAppends.
+	idleWriter chan *pendingAppend
 }
 
 func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {

@@ -18,6 +18,7 @@ import (
 // pendingAppend is an append in flight that Raft considers complete.
 type pendingAppend struct {
 	entries []*raft.Log
+	started chan error    // receives the result for Raft
 	done    chan struct{} // closed when the write finishes
 	err     error         // valid once done is closed
 }
@@ -68,30 +69,48 @@ func (g *guardedLog) canOverlap(es []*raft.Log) bool {
 // appendOverlapped starts an append and returns as soon as only an I/O error could make it fail. If
 // the store cannot guarantee that early, it returns when the entries are durable.
 func (g *guardedLog) appendOverlapped(es []*raft.Log) error {
-	d, p := g.d, &pendingAppend{entries: es, done: make(chan struct{})}
-	result := make(chan error, 1)
-	go func() {
-		early := false
-		p.err = d.timed(func() error {
-			return g.early.StoreLogsEarly(es, func() {
-				early = true
-				d.pending.Store(p)
-				result <- nil
-				faults.AwaitDisk()
-				faults.SlowDisk()
-			})
-		})
-		switch {
-		case !early:
-			result <- p.err
-		case p.err != nil: // the append stays pending forever
-			d.cfg.Fail(fmt.Errorf("cannot write the Raft log: %w", p.err))
-		default:
-			d.pending.Store(nil)
+	p := &pendingAppend{entries: es, started: make(chan error, 1), done: make(chan struct{})}
+	select {
+	case g.idleWriter <- p:
+	default:
+		go g.writeAppends(p)
+	}
+	return <-p.started
+}
+
+// writeAppends writes p and then further appends, until the node stops. Growing the stack of a new
+// goroutine would add 3% to the CPU time of each append.
+func (g *guardedLog) writeAppends(p *pendingAppend) {
+	for {
+		g.writeAppend(p)
+		select {
+		case p = <-g.idleWriter:
+		case <-g.d.cfg.Stopped:
+			return
 		}
-		close(p.done)
-	}()
-	return <-result
+	}
+}
+
+func (g *guardedLog) writeAppend(p *pendingAppend) {
+	d, early := g.d, false
+	p.err = d.timed(func() error {
+		return g.early.StoreLogsEarly(p.entries, func() {
+			early = true
+			d.pending.Store(p)
+			p.started <- nil
+			faults.AwaitDisk()
+			faults.SlowDisk()
+		})
+	})
+	switch {
+	case !early:
+		p.started <- p.err
+	case p.err != nil: // the append stays pending forever
+		d.cfg.Fail(fmt.Errorf("cannot write the Raft log: %w", p.err))
+	default:
+		d.pending.Store(nil)
+	}
+	close(p.done)
 }
 
 // asEarlyStore returns logs as an EarlyStore, or nil if it does not support StoreLogsEarly.

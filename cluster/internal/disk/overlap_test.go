@@ -37,6 +37,7 @@ type heldDisk struct {
 
 func newHeldDisk(t *testing.T) *heldDisk {
 	d := &heldDisk{testDisk: newTestDisk(t), results: make(chan error)}
+	t.Cleanup(func() { close(d.ended) })
 	d.leads = true
 	d.SetRaftRunning(true)
 	d.logs, d.votes = d.Guard(&heldLog{raft.NewInmemStore(), d.results}, raft.NewInmemStore())
@@ -164,6 +165,5 @@ func TestLateFailureIsFatal(t *testing.T) {
 		if start(t, func() error { return d.votes.SetUint64([]byte("CurrentTerm"), 2) })() {
 			t.Error("a term was written after the failure")
 		}
-		close(d.ended)
 	})
 }
