@@ -25,6 +25,9 @@ const (
 	// rivalGrace is how long a conflict with another process must last before this process exits.
 	// The other process may be about to exit itself.
 	rivalGrace = time.Second
+	// minListenTime exceeds the interval at which members try to reach an absent peer, which is four
+	// times a second.
+	minListenTime = 300 * time.Millisecond
 )
 
 // unknownIndex is the catch-up index of a node that is behind and has not heard from a leader.
@@ -128,7 +131,8 @@ func claimQuorum(voters int) int { return voters - voters/2 }
 // since the cluster could not otherwise elect a leader. A leader's confirmation also suffices.
 func (c *claimant) seekAdmission(r *raft.Raft) {
 	voters := c.otherVoters()
-	if len(voters) == 0 && c.Node.HadLog() {
+	mustListen := len(voters) == 0 && c.Node.HadLog()
+	if mustListen {
 		c.awaitCallers()
 	}
 	enough, minimum := min(claimQuorum(len(voters)+1), len(voters)), (len(voters)+1)/2
@@ -139,7 +143,7 @@ func (c *claimant) seekAdmission(r *raft.Raft) {
 		}
 		return enough > 0 && len(agreeing(verdicts, voters)) >= enough
 	})
-	if !c.handleVerdicts(r, me.Process, verdicts) {
+	if !c.handleVerdicts(r, me.Process, verdicts) || mustListen && !c.hasListened(verdicts) {
 		return
 	}
 	c.updateCandidate(verdicts)
@@ -169,13 +173,27 @@ func (c *claimant) seekAdmission(r *raft.Raft) {
 // awaitCallers gives other members time to connect. A node that believes it is the only voter may
 // be running on a copy made before others joined, and would otherwise lead a second cluster.
 func (c *claimant) awaitCallers() {
-	t := time.NewTimer(time.Until(c.reachableSince.Add(c.Heartbeat / 4)))
+	t := time.NewTimer(time.Until(c.reachableSince.Add(c.listenTime())))
 	defer t.Stop()
 	select {
 	case <-t.C:
 	case <-c.connected:
 	case <-c.Ctx.Done():
 	}
+}
+
+func (c *claimant) listenTime() time.Duration { return max(c.Heartbeat/4, minListenTime) }
+
+// hasListened reports whether a sole voter may stop waiting for objections: every member has had
+// time to connect, and those that did have responded to the claim. A first claim can fail because
+// the caller's address is not known yet. A caller that never responds must not block admission.
+func (c *claimant) hasListened(verdicts map[string]verdict) bool {
+	silent := slices.ContainsFunc(c.withCallers(nil), func(id string) bool {
+		_, ok := verdicts[id]
+		return !ok
+	})
+	waited := time.Since(c.reachableSince)
+	return waited >= c.listenTime() && (!silent || waited >= claimTimeout)
 }
 
 // report sends this node's log position to the other members. It also lets members that missed the
