@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
@@ -44,6 +45,7 @@ func (s *Segments) GetLog(index uint64, log *raft.Log) error {
 	if !ok {
 		return raft.ErrLogNotFound
 	}
+	maxprocs.WillBlock() // Raft reads up to 64 entries in a row for a follower that lags
 	got, err := p.read(index)
 	if err != nil {
 		if _, ok := s.find(index); !ok {
