@@ -319,6 +319,22 @@ func TestCopiedPagesCountAsPinned(t *testing.T) {
 	}
 }
 
+func TestClonedValuesCountAsPinned(t *testing.T) {
+	r := newRig(t)
+	r.do(numbered("MSET", "k# v", 50000), numbered("HSET h", "f# "+strings.Repeat("v", 60), 120), "SETBIT b 999999 1")
+	r.do(numbered("RPUSH l", strings.Repeat("v", 60), 120))
+	finish := r.pausedRead("PING")
+	defer finish()
+	r.do("EXPIRE h 100", "EXPIRE b 100", "EXPIRE l 100") // copies the pages that hold the keys
+	for _, line := range []string{"HSET h f1 w", "SETBIT b 1 1", "LSET l 1 w"} {
+		before := r.m.mu.pinned[0].keys.Pinned()
+		r.do(line)
+		if got := r.m.mu.pinned[0].keys.Pinned() - before; got < 120*60 {
+			t.Errorf("%s pinned %d bytes, want the size of the value", line, got)
+		}
+	}
+}
+
 func TestIsLongRead(t *testing.T) {
 	const n = 25_000
 	r := newRig(t)

@@ -76,7 +76,7 @@ func (m *Mirror) Pinned() int64 { return min(m.sourceAllocated()-m.allocated, m.
 
 func (m *Mirror) sourceAllocated() int64 {
 	s := m.source
-	n := s.savepoint.written + int64(s.written) + s.workspace.Cursor.Copied()
+	n := s.savepoint.written + int64(s.written) + s.cloned + s.workspace.Cursor.Copied()
 	for _, d := range m.sources {
 		if d != nil {
 			n += d.cursor.Copied()
@@ -86,6 +86,21 @@ func (m *Mirror) sourceAllocated() int64 {
 		}
 	}
 	return n
+}
+
+// cloneCost estimates the bytes that cloning obj and writing to the clone will copy, apart from table
+// pages, which the cursors count.
+func cloneCost(obj *object) int {
+	const listPage = 8 << 10
+	switch v := obj.value.(type) {
+	case ListValue, StreamValue: // usually changed only at their ends
+		return min(obj.size, 2*listPage)
+	case interface{ Small() bool }:
+		if !v.Small() {
+			return 0
+		}
+	}
+	return obj.size
 }
 
 // Clear drops all references to the source and undoes Pin. m must have no readers, and only the

@@ -47,6 +47,7 @@ type Space struct {
 	// log and savepoint hold the state for Undo; see undo.go.
 	log       dict.UndoLog
 	savepoint savepoint
+	cloned    int64 // sum of cloneCost; differs between replicas
 	// written and shared are the byte counts returned by Written and Shared.
 	written int
 	shared  int

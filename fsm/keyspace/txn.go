@@ -163,6 +163,7 @@ func (t *Txn) edit(e Entry) Entry {
 		}
 		return e
 	}
+	s.cloned += int64(cloneCost(e.obj))
 	key := s.copyToScratch(e.key)
 	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
 	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
