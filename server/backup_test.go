@@ -50,7 +50,7 @@ func TestLastsaveWaitsForTheFile(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, commands.DumpFile)); err != nil {
 		t.Error(err)
 	}
-	if s.fake.snapshotLimited.Load() {
+	if s.fake.snapshotTimeout.Load() > 0 {
 		t.Error("BGSAVE would give up on a large snapshot")
 	}
 }

@@ -36,8 +36,8 @@ type fake struct {
 	waiters    waiters
 	local      atomic.Pointer[api.Local]
 	snapshotAt atomic.Int64
-	// snapshotLimited records whether the last Snapshot had a deadline.
-	snapshotLimited atomic.Bool
+	// snapshotTimeout is the time that the last Snapshot was allowed, or 0 if it had no deadline.
+	snapshotTimeout atomic.Int64
 
 	mu         sync.Mutex
 	index      uint64                                  // guarded by mu
@@ -269,8 +269,8 @@ func (f *fake) Leave(_ context.Context, id string) error      { return f.ask("le
 func (f *fake) ForceLeave(_ context.Context, id string) error { return f.ask("leave", id, "force") }
 func (f *fake) Transfer(_ context.Context, id string) error   { return f.ask("transfer", id) }
 func (f *fake) Snapshot(ctx context.Context) error {
-	_, limited := ctx.Deadline()
-	f.snapshotLimited.Store(limited)
+	deadline, _ := ctx.Deadline()
+	f.snapshotTimeout.Store(int64(max(0, time.Until(deadline))))
 	return f.ask("snapshot")
 }
 func (f *fake) Rebuild(_ context.Context, id string) error { return f.ask("rebuild", id) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 )
 
 func TestSave(t *testing.T) {
@@ -42,6 +43,21 @@ func TestSave(t *testing.T) {
 	}
 	if got := info("rdb_last_save_time"); got != fmt.Sprint(s.shared.Started.Unix()) {
 		t.Errorf("last save: %s", got)
+	}
+}
+
+func TestSnapshotTimeoutGrowsWithTheData(t *testing.T) {
+	s := newTestServer(t)
+	s.fake.set(func(f *fake) { f.admin = func(string, ...string) error { return nil } })
+	c := s.dial()
+	timeout := func() time.Duration {
+		c.roundTrip("RAFT.SNAPSHOT\r\n", "+OK\r\n")
+		return time.Duration(s.fake.snapshotTimeout.Load())
+	}
+	empty := timeout()
+	c.roundTrip("SETRANGE large 31999999 x\r\n", ":32000000\r\n")
+	if got := timeout(); got < empty+20*time.Second {
+		t.Errorf("the timeout is %s without data and %s with 32 MB", empty, got)
 	}
 }
 

@@ -61,6 +61,12 @@ type LastResponse struct {
 	Index uint64        // the member's last log index
 }
 
+// BulkTimeout bounds a snapshot, audit or rebuild of the given amount of data. It allows for work
+// that is throttled to 20% on a busy machine.
+func BulkTimeout(bytes int64) time.Duration {
+	return 10*time.Minute + time.Duration(bytes>>20)*time.Second
+}
+
 // ResponseTimeout is how long a member has to respond to a poll before MemberStatus.Missed is set.
 const ResponseTimeout = 500 * time.Millisecond
 

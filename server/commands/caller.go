@@ -22,9 +22,16 @@ const raftTimeout = 2 * time.Minute
 
 // await runs a slow operation while watching for the client to disconnect. A disconnect does not
 // cancel the operation.
-func (s caller) await(do func(ctx context.Context) error) (err error) {
+func (s caller) await(do func(ctx context.Context) error) error { return s.awaitFor(raftTimeout, do) }
+
+// awaitBulk is like await for an operation whose duration grows with the data.
+func (s caller) awaitBulk(do func(ctx context.Context) error) error {
+	return s.awaitFor(api.BulkTimeout(s.Machine.Bytes()), do)
+}
+
+func (s caller) awaitFor(timeout time.Duration, do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(s.Aborted, raftTimeout)
+		ctx, cancel := context.WithTimeout(s.Aborted, timeout)
 		defer cancel()
 		err = do(ctx)
 	})

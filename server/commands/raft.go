@@ -122,7 +122,7 @@ var declRaftSnapshot = command{
 }
 
 func cmdRaftSnapshot(s caller, _ [][]byte, w *resp.Writer) error {
-	return s.awaitOK(w, s.srv.maintenance.Snapshot)
+	return replyOKOnSuccess(w, s.awaitBulk(s.srv.maintenance.Snapshot))
 }
 
 var declRaftTransfer = command{

@@ -17,16 +17,11 @@ var declRaftAudit = command{
 	run: cmdRaftAudit,
 }
 
-// auditTimeout allows for digests that are throttled to 20% under write load.
-const auditTimeout = 5 * raftTimeout
-
 func cmdRaftAudit(s caller, _ [][]byte, w *resp.Writer) error {
 	var report api.AuditReport
-	var err error
-	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(s.Aborted, auditTimeout)
-		defer cancel()
+	err := s.awaitBulk(func(ctx context.Context) (err error) {
 		report, err = s.srv.maintenance.Audit(ctx)
+		return err
 	})
 	if err != nil {
 		return err
@@ -70,5 +65,5 @@ func cmdRaftRebuild(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.maintenance.Rebuild(ctx, id) })
+	return replyOKOnSuccess(w, s.awaitBulk(func(ctx context.Context) error { return s.srv.maintenance.Rebuild(ctx, id) }))
 }

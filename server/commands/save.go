@@ -233,7 +233,7 @@ func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 		if !s.beginSave() {
 			return errSaving
 		}
-		err := s.await(s.srv.save)
+		err := s.awaitBulk(s.srv.save)
 		if err != nil {
 			s.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
 			if !force {

@@ -244,7 +244,7 @@ func (a *Auditor) Run() {
 		if _, ok := a.Leadership.Serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, 5*time.Minute))
+		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, api.BulkTimeout(a.State.Machine.Bytes())))
 		report, err := a.HandleAudit(ctx)
 		cancel()
 		if err != nil {

@@ -26,7 +26,6 @@ import (
 )
 
 const (
-	rebuildTimeout = 10 * time.Minute
 	// Each chunk is requested up to chunkAttempts times, with chunkTimeout per attempt.
 	chunkTimeout  = 10 * time.Second
 	chunkAttempts = 5
@@ -120,7 +119,7 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 	case rn.State() == raft.Leader:
 		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.State.ID)
 	}
-	limited, cancel := context.WithTimeout(r.Tasks.Ctx, rebuildTimeout)
+	limited, cancel := context.WithTimeout(r.Tasks.Ctx, api.BulkTimeout(r.Machine.Bytes()))
 	rb := &RebuildJob{Nonce: crand.Text(), Ctx: limited, Ended: make(chan error, 1)}
 	if !r.Job.CompareAndSwap(nil, rb) {
 		cancel()
