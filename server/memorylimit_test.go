@@ -41,6 +41,17 @@ func TestShortOfMemory(t *testing.T) {
 	}
 }
 
+func TestCopyThatDoesNotFit(t *testing.T) {
+	s, setCapacity := limitedServer(t)
+	c := s.dial()
+	c.roundTrip("SETRANGE large 69999999 x\r\n", ":70000000\r\n")
+	setCapacity(100_000_000)
+	c.roundTrip("BITOP NOT copy large\r\nSET small v\r\nCOPY small copy\r\n", oom+"+OK\r\n:1\r\n")
+	c.roundTrip("MULTI\r\nBITOP NOT copy large\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: "+oom[1:])
+	setCapacity(200_000_000)
+	c.roundTrip("BITOP NOT copy large\r\n", ":70000000\r\n")
+}
+
 func TestLimitRequests(t *testing.T) {
 	const size = 4 << 20
 	s := newTestServer(t)

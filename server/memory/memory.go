@@ -263,7 +263,7 @@ func (b *Budget) logChange(s *Status) {
 		b.cfg.Log.Warn("a member is short of memory; writes that need memory are rejected with OOM", "member", s.Cluster.Member, "data", b.data)
 	case room < 0 && !b.warned:
 		b.cfg.Log.Warn("this node is short of memory; writes that need memory are rejected with OOM. Delete keys or add memory",
-			"used", s.Used, "limit", s.Limit, "data", b.data, "snapshots", b.retained())
+			"used", s.Used, "limit", s.Limit, "data", b.data, "snapshots", b.retained(), "fragmentation", b.heap.Holes)
 	case room > b.percent(marginPercent) && b.warned:
 		b.cfg.Log.Info("memory is no longer short", "used", s.Used, "limit", s.Limit, "data", b.data)
 	default:

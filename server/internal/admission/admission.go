@@ -80,19 +80,17 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 	if g.short() {
 		return 0, resp.ErrOOM
 	}
-	if g.c.limit() == 0 {
+	copies := copiesKey(decl)
+	if g.c.limit() == 0 && !copies {
 		return 0, nil
 	}
 	if g.oversized(Size(args)) {
 		return 0, resp.ErrGrowth
 	}
-	if !g.enforced() {
-		return 0, nil
-	}
-	if copiesKey(decl) { // an earlier write in the batch may change the source
+	if copies && g.enforced() { // an earlier write in the batch may change the source
 		g.batch.Flush()
 	}
-	return g.reserve(int64(g.c.Machine.Growth(db, args)))
+	return g.admit(g.c.Machine.Growth(db, args))
 }
 
 // AdmitTransaction is like Admit, for a transaction that contains a DenyOOM command. size is the
@@ -101,14 +99,24 @@ func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, 
 	switch {
 	case g.short():
 		return 0, resp.ErrOOM
-	case g.c.limit() == 0:
-		return 0, nil
 	case g.oversized(size):
 		return 0, resp.ErrGrowth
-	case !g.enforced():
+	}
+	return g.admit(growth())
+}
+
+// admit checks a write that adds up to growth bytes. Apply cannot stop a copy halfway, so one that
+// exceeds a member's memory must not reach the log.
+func (g *Gate) admit(growth int64) (reserved int64, err error) {
+	if growth > fsm.MaxGrowth(1) && g.route.ProposesWrites() {
+		if g.batch.Flush(); growth > g.c.Evictor.Room() {
+			return 0, resp.ErrOOM
+		}
+	}
+	if !g.enforced() {
 		return 0, nil
 	}
-	return g.reserve(growth())
+	return g.reserve(growth)
 }
 
 // OutOfMemory reports whether a member is short of memory, or the keyspace is above maxmemory and
@@ -148,7 +156,8 @@ func (g *Gate) enforced() bool {
 // oversized reports whether a write's arguments alone exceed the growth allowed under maxmemory.
 // Such a write must not enter the Raft log, because every node would hold it in memory.
 func (g *Gate) oversized(size int) bool {
-	return int64(size) > fsm.MaxGrowth(g.c.limit()) && g.route.ProposesWrites()
+	limit := g.c.limit()
+	return limit != 0 && int64(size) > fsm.MaxGrowth(limit) && g.route.ProposesWrites()
 }
 
 func (g *Gate) reserve(n int64) (int64, error) {
