@@ -130,8 +130,9 @@ func testFileThatDoesNotFit(t *testing.T, source origin) {
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
 	file := saved(t, source)
 	start(t, n, file).wantExit(1, "OOM", "only some of the keys")
+	run := start(t, n, "--replace", file).awaitOutput("Waiting for the cluster: OOM")
 	do(t, client(t, n.RESP, 0), "CONFIG SET maxmemory 0")
-	start(t, n, "--replace", file).wantExit(0, "Loaded 20,000 keys")
+	run.wantExit(0, "Loaded 20,000 keys")
 }
 
 // An append-only file may begin with an RDB file, and a directory has a manifest that lists such files.

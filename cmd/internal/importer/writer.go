@@ -24,6 +24,9 @@ const (
 	maxInFlightBytes = 8 << 20
 	// retryTimeout is how long to keep retrying a cluster that is unreachable or has no quorum.
 	retryTimeout = 5 * time.Minute
+	// oomTimeout is how long to keep retrying after OOM. A node that is short of memory because of a
+	// snapshot or a slow client frees it within ten seconds.
+	oomTimeout = 12 * time.Second
 	// A call times out after callTimeout plus timeoutPerMiB for each MiB in flight.
 	callTimeout, timeoutPerMiB = 10 * time.Second, time.Second
 	retryInterval              = 100 * time.Millisecond
@@ -235,7 +238,7 @@ func (w *writer) await(limit int) error {
 		switch waited := time.Since(since); {
 		case w.ctx.Err() != nil:
 			return context.Cause(w.ctx)
-		case !isTransient(err) || waited > retryTimeout:
+		case waited >= retryTime(err):
 			w.calls, w.size = nil, 0
 			return clusterError(err)
 		case waited > time.Second && !logged:
@@ -270,9 +273,20 @@ func (w *writer) receive() (err error) {
 // clusterError wraps an error from the cluster, adding advice for the operator where possible.
 func clusterError(err error) error {
 	if client.Code(err) == "OOM" {
-		return fmt.Errorf("destination cluster: %w Raise maxmemory with CONFIG SET. Eviction is suspended during a live or AOF import", err)
+		return fmt.Errorf("destination cluster: %w Raise maxmemory with CONFIG SET, or add memory if INFO shows memory_short:1. Eviction is suspended during a live or AOF import", err)
 	}
 	return fmt.Errorf("destination cluster: %w", err)
+}
+
+// retryTime returns how long to keep retrying while the cluster fails with err.
+func retryTime(err error) time.Duration {
+	switch {
+	case isTransient(err):
+		return retryTimeout
+	case client.Code(err) == "OOM":
+		return oomTimeout
+	}
+	return 0
 }
 
 // isTransient reports whether a retry may succeed after err.
