@@ -41,11 +41,20 @@ func (c *client) markedFile() string {
 }
 
 // stall returns a client with a download in progress. Its connection is unbuffered, so the server
-// blocks on it.
-func (s *testServer) stall() *client {
-	c := s.dialPipe()
-	c.send(askForRDB)
-	c.expect("+OK\r\n$EOF:")
+// blocks on it. It waits for a slot, which a killed client may hold for a moment longer.
+func (s *testServer) stall() (c *client) {
+	until(s.t, "a download starts", func() bool {
+		c = s.dialPipe()
+		c.send(askForRDB)
+		c.expect("+OK\r\n")
+		first := make([]byte, 1)
+		if _, err := io.ReadFull(c.conn, first); err != nil || first[0] != '$' {
+			c.conn.Close()
+			return false
+		}
+		return true
+	})
+	c.expect("EOF:")
 	return c
 }
 
