@@ -257,17 +257,14 @@ func (r *Raft) SendSnapshot(ctx context.Context, follower int) error {
 		return err
 	}
 	r.Signal(follower, syscall.SIGCONT)
-	var own *proc.Status
-	err = r.await(ctx, commandTimeout, func() (err error) {
-		if own, err = r.status(ctx, follower); err == nil && own.AppliedIndex < sent.CommitIndex {
-			err = fmt.Errorf("the follower has applied %d of %d", own.AppliedIndex, sent.CommitIndex)
+	return r.await(ctx, commandTimeout, func() error {
+		own, err := r.status(ctx, follower)
+		if err == nil && (own.AppliedIndex < sent.CommitIndex || own.SnapshotIndex < sent.SnapshotIndex) {
+			err = fmt.Errorf("the follower has applied %d of %d, and has snapshot %d of %d",
+				own.AppliedIndex, sent.CommitIndex, own.SnapshotIndex, sent.SnapshotIndex)
 		}
 		return err
 	})
-	if err == nil && own.SnapshotIndex < sent.SnapshotIndex {
-		err = errors.New("the follower caught up without a snapshot")
-	}
-	return err
 }
 
 // AwaitKey waits until a node answers a linearizable read of a key with a value.
