@@ -15,7 +15,7 @@ type prefetcher struct {
 	slots   [keyspace.PrefetchSize]prefetchSlot // parallel to keys
 	next    int                                 // first slot whose command has not run
 	finder  finder
-	members bool // commands will be told where their members are; allowed only under the write lock
+	members bool // pass member locations to the commands; allowed only under the write lock
 }
 
 type prefetchSlot struct {
