@@ -20,6 +20,9 @@ const (
 	// maxAttachedBytes is the total input that redcon handles per connection. It is the size of
 	// redcon's read buffer, which therefore never grows or holds a partial command.
 	maxAttachedBytes = 4096
+	// maxAttachedPipelines is how many pipelines redcon handles per connection, enough for a client's
+	// handshake and a few commands. Each costs an extra system call and a timer.
+	maxAttachedPipelines = 8
 	// maxAttachedIdle is how long an attached connection may wait for its next command.
 	maxAttachedIdle = 50 * time.Millisecond
 )
@@ -47,9 +50,10 @@ func (ln guardedListener) Accept() (net.Conn, error) {
 // and closes the socket only after they are delivered, even during shutdown.
 type guardedConn struct {
 	net.Conn
-	s        *Session
-	consumed int                 // bytes passed to redcon
-	next     func(*Session) bool // the first step after detaching; nil ends the session
+	s         *Session
+	consumed  int                 // bytes passed to redcon
+	pipelines int                 // pipelines passed to redcon
+	next      func(*Session) bool // the first step after detaching; nil ends the session
 }
 
 // Socket returns the connection that a Guard listener accepted for c.
@@ -71,7 +75,7 @@ func (g *guardedConn) Read(b []byte) (n int, err error) {
 	if g.consumed == 0 {
 		s.start()
 	}
-	if !s.in.Poll(maxAttachedIdle) {
+	if g.pipelines == maxAttachedPipelines || !s.in.Poll(maxAttachedIdle) {
 		g.next = func(*Session) bool { return true }
 		return 0, errDetach
 	}
@@ -87,6 +91,7 @@ func (g *guardedConn) Read(b []byte) (n int, err error) {
 		n += copy(b[n:], f.Raw)
 	}
 	g.consumed += n
+	g.pipelines++
 	return n, nil
 }
 

@@ -67,6 +67,27 @@ func TestDetach(t *testing.T) {
 	}
 }
 
+// A client that is never idle detaches long before it has sent maxAttachedBytes.
+func TestBusyClientDetaches(t *testing.T) {
+	const get, null = "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "$-1\r\n"
+	sh := newShared(t)
+	sh.Users.MarkCaughtUp()
+	client, released := dialRedcon(t, sh)
+	_ = client.SetDeadline(time.Now().Add(time.Minute))
+	for range maxAttachedPipelines + 1 {
+		_, _ = io.WriteString(client, get)
+		got := make([]byte, len(null))
+		if _, err := io.ReadFull(client, got); err != nil || string(got) != null {
+			t.Fatalf("got %q, %v; want %q", got, err, null)
+		}
+	}
+	select {
+	case <-released:
+	default:
+		t.Error("the connection is still attached")
+	}
+}
+
 // repeatReader returns the same bytes on every read.
 type repeatReader []byte
 

@@ -156,6 +156,9 @@ func (s *Session) endPipeline() bool {
 	s.published.reset()
 	s.syncSubscriptions()
 	s.in.EndPipeline()
+	// Yield so that the sessions that share an entry or a read barrier write their replies back to
+	// back. That keeps the kernel's TCP code in the CPU's caches and wakes clients less often.
+	runtime.Gosched()
 	// Decide before writing the replies, which would prompt the client to send another pipeline.
 	s.closing = s.closing || s.in.ShouldStop()
 	if !s.stillLoadingPipeline() {
