@@ -31,10 +31,14 @@ type Linger struct {
 }
 
 const (
-	maxLinger        = time.Millisecond // upper bound on one wait
-	maxLatencyFactor = 8                // a wait is also at most this multiple of the last batch's latency
-	maxExtensions    = 3                // how often a wait may be extended; each extension requires that a quarter of the missing clients arrived
-	maxMisses        = 8                // after this many consecutive unsuccessful waits, only every 256th batch waits
+	// One wait lasts lingerPerClient for each expected client, within these bounds. The clients cannot
+	// return before this node has written their replies and read their next requests.
+	minLinger, maxLinger = time.Millisecond, 4 * time.Millisecond
+	lingerPerClient      = 60 * time.Microsecond
+
+	maxLatencyFactor = 8 // a wait is also at most this multiple of the last batch's latency
+	maxExtensions    = 3 // how often a wait may be extended; each extension requires that a quarter of the missing clients arrived
+	maxMisses        = 8 // after this many consecutive unsuccessful waits, only every 256th batch waits
 )
 
 // NewLinger returns a new Linger.
@@ -80,7 +84,7 @@ func (l *Linger) Await(ctx context.Context, took time.Duration) {
 		l.skip--
 	case !waits:
 		l.misses = 0
-	case l.wait(ctx, min(maxLatencyFactor*took, maxLinger), missing):
+	case l.wait(ctx, lingerLimit(answered, took), missing):
 		l.filled = true
 	default:
 		l.miss()
@@ -88,6 +92,11 @@ func (l *Linger) Await(ctx context.Context, took time.Duration) {
 	l.mu.Lock()
 	l.arrived = 0
 	l.mu.Unlock()
+}
+
+// lingerLimit returns how long to wait for clients whose last batch had the given latency.
+func lingerLimit(clients int, took time.Duration) time.Duration {
+	return min(max(time.Duration(clients)*lingerPerClient, minLinger), maxLinger, maxLatencyFactor*took)
 }
 
 // miss backs off after a wait that did not pay off.

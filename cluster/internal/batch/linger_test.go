@@ -69,7 +69,12 @@ func TestAwait(t *testing.T) {
 			}
 			c.await(128, time.Second, (1+maxExtensions)*maxLinger)
 		},
-		"never longer than the most": func(c *lingerTest) { c.await(5, time.Minute, maxLinger) },
+		"briefly for few clients":     func(c *lingerTest) { c.await(5, time.Minute, minLinger) },
+		"never longer than the limit": func(c *lingerTest) { c.await(5000, time.Minute, maxLinger) },
+		"long enough to write many replies": func(c *lingerTest) {
+			c.after(2*minLinger, 50)
+			c.await(50, time.Millisecond, 2*minLinger)
+		},
 		"seldom where they do not come back": func(c *lingerTest) {
 			const rounds = 1000
 			waits := 0
