@@ -46,8 +46,11 @@ func (f *osFile) writeDurably(dst *os.File, b []byte, at int64) error {
 			return f.pathError(err)
 		}
 	}
+	if dst != f.File {
+		return maxprocs.WriteAt(dst, b, at)
+	}
 	maxprocs.WillBlock()
-	if _, err := dst.WriteAt(b, at); err != nil || dst != f.File {
+	if _, err := dst.WriteAt(b, at); err != nil {
 		return err
 	}
 	return datasync(dst)

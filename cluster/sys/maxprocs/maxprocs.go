@@ -20,8 +20,6 @@ const (
 	// maxLateness is how late a sample may be before we assume that a goroutine was hogging the
 	// only P.
 	maxLateness = 8 * time.Millisecond
-	// linger is how long all Ps stay enabled after they were last needed.
-	linger = 150 * time.Millisecond
 )
 
 // governor is the state shared by Govern and WillBlock. It is global because GOMAXPROCS is
@@ -94,32 +92,4 @@ func Govern(ctx context.Context) {
 		}
 		timer.Reset(interval)
 	}
-}
-
-// sample describes one sampling interval.
-type sample struct {
-	took, used time.Duration // wall time and CPU time
-	needed     bool          // a goroutine blocked or was delayed
-}
-
-func (s sample) load() float64 { return float64(s.used) / float64(s.took) }
-
-// policy decides whether a single P is enough.
-type policy struct {
-	busyLoad  float64       // load, in cores, above which all Ps are needed
-	sinceBusy time.Duration // time since all Ps were last needed
-}
-
-func newPolicy(cores int) *policy {
-	if cores == 2 { // leave the second core to the kernel's network and disk work
-		return &policy{busyLoad: 0.9}
-	}
-	return &policy{busyLoad: 0.6}
-}
-
-func (p *policy) next(s sample) (single bool) {
-	if p.sinceBusy += s.took; s.needed || s.load() > p.busyLoad {
-		p.sinceBusy = 0
-	}
-	return p.sinceBusy >= linger
 }

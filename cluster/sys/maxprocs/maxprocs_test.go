@@ -36,6 +36,33 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
+// A saturated process keeps the second P only if it gets CPU time for it.
+func TestPolicyTrial(t *testing.T) {
+	const samples = 1000
+	for _, tt := range []struct {
+		name     string
+		loadAll  float64 // the load with all Ps
+		needed   bool
+		min, max int // samples with all Ps
+	}{
+		{"the other core is free", 1.8, false, samples, samples},
+		{"the other core is taken", 1.05, false, samples / 50, samples / 10},
+		{"a goroutine blocks", 1.05, true, samples, samples},
+	} {
+		p, load, got := newPolicy(2), 0.98, 0
+		for range samples {
+			if p.next(sample{sampleInterval, time.Duration(load * float64(sampleInterval)), tt.needed}) {
+				load = 0.98
+			} else {
+				load, got = tt.loadAll, got+1
+			}
+		}
+		if got < tt.min || got > tt.max {
+			t.Errorf("%s: %d samples with all Ps, want %d to %d", tt.name, got, tt.min, tt.max)
+		}
+	}
+}
+
 // The process uses one P when idle, and all Ps after WillBlock and after Govern returns.
 func TestGovern(t *testing.T) { testGovern(t, WillBlock) }
 
