@@ -27,6 +27,7 @@ var (
 	bulkDisk      = Comparison{What: "data directory afterwards, relative to the data"}
 	keysStall     = Comparison{What: "longest stall of a writer during KEYS nothing*, ms", Goal: 50, Absolute: true}
 	auditStall    = Comparison{What: "longest stall of a writer during RAFT.AUDIT, ms", Goal: 50, Absolute: true}
+	idleStall     = Comparison{What: "longest stall of a writer in as long a time without an audit, ms", Absolute: true}
 	installMemory = Comparison{What: "peak memory of a follower that receives a snapshot, relative to before", Goal: 1.15, Absolute: true}
 	restartTime   = Comparison{What: "restart of a follower until it answers reads, s", Goal: 1}
 	restartStall  = Comparison{What: "longest stall of a writer during that restart, ms", Goal: 50, Absolute: true}
@@ -232,17 +233,24 @@ func (t *bulkTurn) keys(ctx context.Context) error {
 	})
 }
 
+// audit also measures a control, because the machine and its disk cause stalls of their own.
 func (t *bulkTurn) audit(ctx context.Context) error {
 	if t.raft == nil {
 		return nil
 	}
-	return t.stall(ctx, auditStall, func() error {
+	start := time.Now()
+	err := t.stall(ctx, auditStall, func() error {
 		verdict, err := t.raft.Audit(ctx)
 		if err == nil && verdict != "ok" {
 			err = fmt.Errorf("the verdict is %q", verdict)
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	took := time.Since(start)
+	return t.stall(ctx, idleStall, func() error { return pause(ctx, took) })
 }
 
 // restart kills a follower, or Redis, with the disk as the load left it.
