@@ -31,7 +31,7 @@ var declGeoRadius = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundPoint})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return searchGrowth(v, args, geoSearch{form: aroundPoint}) },
 	Effects: asValues,
 }
 
@@ -59,7 +59,7 @@ var declGeoRadiusByMember = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args, w, geoSearch{form: aroundMember})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[1:2]) },
+	Grows:   func(v *keyspace.View, args Args) int64 { return searchGrowth(v, args, geoSearch{form: aroundMember}) },
 	Effects: asValues,
 }
 
@@ -99,7 +99,9 @@ var declGeoSearchStore = Command{
 	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return writeSearch(t, args[1:], w, geoSearch{form: byOptions, name: args[0], storeKey: args[1]})
 	},
-	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[2:3]) },
+	Grows: func(v *keyspace.View, args Args) int64 {
+		return searchGrowth(v, args[1:], geoSearch{form: byOptions, name: args[0], storeKey: args[1]})
+	},
 	Effects: asValues,
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -38,7 +37,7 @@ var declZDiffStore = Command{
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zdiff) },
 	Repeats:     repeatedKeys,
-	Grows:       combineGrowth,
+	Grows:       zDiffGrowth,
 	Effects:     asVerbatim,
 	LegacySteps: legacyDiff,
 }
@@ -88,7 +87,7 @@ var declZInterStore = Command{
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zinter) },
 	Repeats:     repeatedKeys,
-	Grows:       combineGrowth,
+	Grows:       zInterGrowth,
 	Effects:     asValues,
 	LegacySteps: legacyInter,
 }
@@ -113,7 +112,7 @@ var declZUnionStore = Command{
 	},
 	Write:       func(t *keyspace.Txn, args Args, w *resp.Writer) error { return storeCombined(t, args, w, zunion) },
 	Repeats:     repeatedKeys,
-	Grows:       combineGrowth,
+	Grows:       zUnionGrowth,
 	Effects:     asValues,
 	LegacySteps: legacyTotal,
 }
@@ -415,26 +414,4 @@ func (c *combination) diff(b *zset.Builder) {
 			return b.Len() > 0 && chargeVisit(c.view)
 		})
 	}
-}
-
-// combineGrowth estimates the memory of a stored union, intersection or difference. It assumes
-// that the result holds every member of every input.
-func combineGrowth(v *keyspace.View, args Args) int64 {
-	n, ok := decimal.ParseInt(args[2])
-	if !ok || n < 1 || n > int64(len(args)-3) {
-		return 0
-	}
-	return sourceGrowth(v, args[3:3+n])
-}
-
-// sourceGrowth bounds the memory of a sorted set that holds all members at keys.
-func sourceGrowth(v *keyspace.View, keys Args) (n int64) {
-	for _, key := range keys {
-		if e, ok := v.Peek(key); ok {
-			if s, is := sourceOf(e.Value()); is {
-				n += int64(s.MaxCost())
-			}
-		}
-	}
-	return n
 }

@@ -99,7 +99,7 @@ var declZRangeStore = Command{
 		Summary: "Stores a range of a sorted set's members under another key.",
 	},
 	Write:   cmdZRangeStore,
-	Grows:   func(v *keyspace.View, args Args) int64 { return sourceGrowth(v, args[2:3]) },
+	Grows:   zRangeGrowth,
 	Effects: asValues,
 }
 
