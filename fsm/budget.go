@@ -1,30 +1,19 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-const (
-	// bytesPerStep is how many bytes of keyspace growth count as one step of work.
-	bytesPerStep = 16
-	// minGrowthLimit is the lower bound of MaxGrowth. It keeps a small maxmemory from rejecting
-	// commands that any host has the memory for.
-	minGrowthLimit = 64 << 20
-)
-
-// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
-// given a non-zero maxmemory.
-func MaxGrowth(maxMemory int64) int64 { return max(maxMemory, minGrowthLimit) }
+// bytesPerStep is how many bytes of keyspace growth count as one step of work.
+const bytesPerStep = 16
 
 // budget tracks how much of its entry.Budget an entry has spent. Every replica must stop at the
 // same command, so only logged commands count, and nothing may depend on whether this node writes
@@ -41,8 +30,8 @@ type budget struct {
 	hadCandidates bool
 
 	// The remaining fields describe the running command or transaction.
-	full    bool  // the keyspace exceeds maxmemory, and nothing can be evicted
-	ceiling int64 // maximum keyspace size; 0 means no limit
+	full    bool // the keyspace exceeds maxmemory, and nothing can be evicted
+	ceiling ceiling
 	spent   transactionSteps
 }
 
@@ -117,7 +106,7 @@ func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) 
 			return false, nil
 		}
 	}
-	b.full, b.ceiling = b.bytes > b.Threshold, b.bytes+MaxGrowth(b.MaxMemory)
+	b.full, b.ceiling = b.bytes > b.Threshold, newCeiling(b, a.batch.Version)
 	if b.full && need == needsMemory {
 		return true, resp.ErrOOM
 	}
@@ -187,12 +176,10 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 			err = resp.ErrTransactionSteps
 		}
 	}
-	if err == nil && b.ceiling != 0 && isDB(db) {
+	if err == nil && b.ceiling.growth != 0 && isDB(db) {
 		if c, args := a.resolve(cmd); c != nil {
 			v := &a.txnFor(db).View
-			if a.exceedsCeiling(c, v, args, b.bytes) {
-				err = resp.ErrGrowth
-			}
+			err = a.checkCeiling(c, v, args, b.bytes)
 			b.steps += int64(v.Steps)
 		}
 	}
@@ -200,22 +187,6 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 		return nil
 	}
 	return err
-}
-
-// checkScriptGrowth returns a lua.LimitError if a script's command would grow the keyspace past the
-// ceiling. Estimating the growth is charged to the script, and stops if the script runs out of
-// steps.
-func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
-	if a.budget.ceiling == 0 || a.activeImport != nil || c.Flags&spec.DenyOOM == 0 {
-		return nil
-	}
-	v.Scripted, v.StepsLeft = true, m.StepsLeft()
-	exceeds := a.exceedsCeiling(c, v, args, a.m.keys.Bytes())
-	v.Scripted = false
-	if err := m.Step(v.Steps); err != nil || !exceeds {
-		return err
-	}
-	return lua.LimitError(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }
 
 // scriptLimits returns the limits of a logged script. A small maxmemory lowers the default memory
@@ -233,13 +204,4 @@ func (a *applier) scriptLimits() script.Limits {
 		l.Written = min(l.Written, limit)
 	}
 	return l
-}
-
-// exceedsCeiling reports whether a command would grow a keyspace of the given size past the
-// ceiling. It leaves the cost of the estimate in v.Steps.
-func (a *applier) exceedsCeiling(c *command, v *keyspace.View, args [][]byte, size int64) bool {
-	if v.Steps = 0; c.Expands != nil {
-		size += c.Expands(v, args)
-	}
-	return c.Flags&spec.DenyOOM != 0 && size > a.budget.ceiling
 }

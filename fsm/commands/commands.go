@@ -33,7 +33,8 @@ type Command struct {
 	Effects Effect
 	// Grows predicts how many bytes a call may add to the keyspace beyond its arguments, by copying
 	// or zero-filling. nil means none. The leader uses it to enforce maxmemory (see
-	// Machine.Growth).
+	// Machine.Growth). For a command with a source key, Apply also compares it with the entry's
+	// capacity, so it must be identical on every replica and may change only with the cluster version.
 	Grows func(*keyspace.View, Args) int64
 	// Expands is set for commands whose result can be far larger than both the arguments and the
 	// keyspace. It estimates the bytes that a call adds. A call whose estimate exceeds

@@ -13,6 +13,9 @@ type Budget struct {
 	// Threshold is the keyspace size above which commands that need memory are not started. It
 	// equals MaxMemory, except while the keyspace is shrinking to a lowered limit.
 	Threshold int64
+	// Capacity is the keyspace size that every voter has memory for, or 0 if that is far off. It has no
+	// effect without MaxMemory, and is not encoded below feature.Capacity.
+	Capacity int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool
 }

@@ -13,12 +13,13 @@ import (
 // A batch is encoded as follows. Numbers are varints unless a size is given.
 //
 //	version          cluster version
-//	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9)
+//	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
 //	steps            signed, if flagged
 //	maxmemory        signed, if flagged; then threshold minus maxmemory
+//	capacity         signed, if flagged
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
 //	                 waits, parked, callers (v5); ticket (v6)
@@ -42,6 +43,7 @@ const (
 	flagMaxMemory
 	flagEvicts
 	flagSubscribers
+	flagCapacity
 )
 
 // Caller flags.
@@ -94,6 +96,9 @@ func Append(dst []byte, b *Batch) []byte {
 		dst = binary.AppendVarint(dst, b.Budget.MaxMemory)
 		dst = binary.AppendVarint(dst, b.Budget.Threshold-b.Budget.MaxMemory)
 	}
+	if flags&flagCapacity != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.Capacity)
+	}
 	count := 0
 	for i := range b.Proposals {
 		if b.Proposals[i].inLog(b.Version) {
@@ -115,6 +120,7 @@ func (b *Batch) flags() (flags uint64) {
 		flags |= flagIf(b.Budget.Steps != 0, flagSteps) | flagIf(b.Budget.MaxMemory != 0, flagMaxMemory) |
 			flagIf(b.Budget.Evicts, flagEvicts)
 	}
+	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
 
@@ -126,7 +132,7 @@ func flagIf(cond bool, flag uint64) uint64 {
 }
 
 // HeadSize is an upper bound on the encoded size of a batch without its proposals.
-const HeadSize = 8*binary.MaxVarintLen64 + 8
+const HeadSize = 9*binary.MaxVarintLen64 + 8
 
 // Size returns an upper bound on the encoded size of p.
 func (p *Proposal) Size() int {
@@ -318,7 +324,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
-		flagIf(version >= feature.ScriptPublish, flagSubscribers)
+		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
@@ -354,6 +360,9 @@ func (d *decoder) budget(flags uint64) Budget {
 		if above := d.varint(); b.MaxMemory != 0 {
 			b.Threshold = b.MaxMemory + above
 		}
+	}
+	if flags&flagCapacity != 0 {
+		b.Capacity = d.varint()
 	}
 	return b
 }

@@ -256,7 +256,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
-		{"unknown batch flag", change(1, flagSubscribers<<1), ErrVersion},
+		{"unknown batch flag", change(1, flagCapacity<<1), ErrVersion},
 		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
@@ -388,6 +388,19 @@ func TestBudgetHasItsVersion(t *testing.T) {
 		}
 		const form = "\x08\x0e\x01\x00\x00\x00\x00\x00\x00\x00\x04\xd8\x04\x80\x01\x02\x00"
 		if version == feature.Budgets && string(data) != form {
+			t.Errorf("got %q, want %q", data, form)
+		}
+	}
+}
+
+func TestCapacityHasItsVersion(t *testing.T) {
+	for version, want := range map[uint16]int64{feature.Capacity - 1: 0, feature.Capacity: 300} {
+		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Budget{MaxMemory: 1, Threshold: 1, Capacity: 300}})
+		if got, err := Decode(data); err != nil || got.Budget.Capacity != want {
+			t.Errorf("version %d: got %+v, %v; want capacity %d", version, got, err, want)
+		}
+		const form = "\x0b\x24\x01\x00\x00\x00\x00\x00\x00\x00\x04\x02\x00\xd8\x04\x00"
+		if version == feature.Capacity && string(data) != form {
 			t.Errorf("got %q, want %q", data, form)
 		}
 	}

@@ -74,3 +74,7 @@ const (
 	SnapshotBlocks  = 10 // snapshots consist of blocks that can be decoded in parallel
 	RepeatedStreams = 10 // XREADGROUP and other writes limit the work that repeating a key can cause
 )
+
+// Capacity is the version from which an entry records how much data the members have memory for, and
+// copies of keys are checked against that.
+const Capacity = 11

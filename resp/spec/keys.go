@@ -46,6 +46,17 @@ func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	return dst, len(dst) > start || !c.HasKeys() || c.Flags&NoMandatoryKeys != 0
 }
 
+// ReadsSourceKey reports whether the command has a key that it only reads. The size of what such a
+// write stores depends on that key's value.
+func (c *Command) ReadsSourceKey() bool {
+	for i := range c.Keys {
+		if c.Keys[i].Flags&RO != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // HasKeys reports whether the command can take keys.
 func (c *Command) HasKeys() bool {
 	for i := range c.Keys {

@@ -26,8 +26,11 @@ func (e *Evictor) WriteRate() int64 { return e.limits().WriteRate }
 // restrict lowers an entry's budget to the members' capacity. It never causes an eviction.
 func restrict(b api.Budget, size, capacity int64, hasVictims bool) api.Budget {
 	room := max(capacity-size, 1)
+	if room-size <= maxCommandGrowth { // otherwise spare Apply the checks
+		b.Capacity = max(capacity, 1)
+	}
 	if b.MaxMemory == 0 {
-		if room-size > maxCommandGrowth { // spare Apply the checks
+		if b.Capacity == 0 {
 			return b
 		}
 		b.MaxMemory, b.Threshold = room, capacity

@@ -93,6 +93,8 @@ var (
 		"FCALL triple 0 14", "XLEN jobs", "XPENDING jobs workers", "CONFIG GET maxmemory", "GET cas", "GET receivers",
 	}, 10: {
 		"GETRANGE block1 249999 -1", "GETRANGE block2 249999 -1", "GETRANGE block3 249999 -1", "BITCOUNT block3",
+	}, 11: {
+		"EXISTS copy",
 	}}
 )
 
@@ -149,7 +151,7 @@ var asToday = strings.NewReplacer("1) \"on\"\n 3)", "1) \"on\"\n    2) \"sanitiz
 // recordStored records a data directory and its node's replies.
 func recordStored(t *testing.T, kind string) {
 	n := proc.NewNode(t, "node1", "--log-store", kind)
-	n.Binary = *by
+	n.Binary, n.Env = *by, append(n.Env, "GOMEMLIMIT=140MiB")
 	n.Start().WaitReady(proc.Timeout)
 	session := "" // most recently opened
 	do := func(line string) {
@@ -188,6 +190,13 @@ func recordStored(t *testing.T, kind string) {
 		pipe.Incr(ctx, "deferred")
 		_, err := pipe.Exec(ctx)
 		proc.Must(t, err)
+	}
+	if version >= 11 { // the copy exceeds its entry's capacity, also when a larger machine replays it
+		do("SETRANGE source 68000000 x")
+		if _, err := n.Do("EVAL", "redis.call('COPY', 'source', 'copy')", 0); !strings.Contains(fmt.Sprint(err), "memory_capacity") {
+			t.Fatalf("the copy: got error %v", err)
+		}
+		do("DEL source")
 	}
 	answers := transcript(t, n, version)
 	n.Term()

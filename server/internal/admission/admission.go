@@ -80,7 +80,7 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 	if g.short() {
 		return 0, resp.ErrOOM
 	}
-	copies := copiesKey(decl)
+	copies := decl.ReadsSourceKey()
 	if g.c.limit() == 0 && !copies {
 		return 0, nil
 	}
@@ -105,8 +105,8 @@ func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, 
 	return g.admit(growth())
 }
 
-// admit checks a write that adds up to growth bytes. Apply cannot stop a copy halfway, so one that
-// exceeds a member's memory must not reach the log.
+// admit checks a write that adds up to growth bytes. One that exceeds a member's memory must not reach
+// the log: Apply would reject only part of a transaction, and nothing below feature.Capacity.
 func (g *Gate) admit(growth int64) (reserved int64, err error) {
 	if growth > fsm.MaxGrowth(1) && g.route.ProposesWrites() {
 		if g.batch.Flush(); growth > g.c.Evictor.Room() {
@@ -171,16 +171,6 @@ func (g *Gate) reserve(n int64) (int64, error) {
 		g.batch.Flush()
 	}
 	return 0, resp.ErrOOM
-}
-
-// copiesKey reports whether a write's growth depends on the value of another key.
-func copiesKey(decl *spec.Command) bool {
-	for i := range decl.Keys {
-		if decl.Keys[i].Flags&spec.RO != 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // Size estimates the bytes that a command's arguments take up, including overhead.
