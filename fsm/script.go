@@ -80,6 +80,7 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 		brk = &a.breakers.local
 	}
 	if brk.rejects(c) {
+		a.progress.noteRollback(w)
 		return errSkippedAfterLimit
 	}
 	s, t := &a.m.scripts, a.txnFor(db)
@@ -98,7 +99,9 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 	if c.Container == "FUNCTION" && !c.canRead() {
 		a.m.changes.addLibraryChanges(db, libraries, s.cache.Libraries)
 	}
-	brk.observe(err)
+	if brk.observe(err); isLimitError(err) {
+		a.progress.noteRollback(w)
+	}
 	if !cmd.Read {
 		a.finishScript(err)
 		a.budget.steps += int64(s.runner.Steps)
@@ -127,6 +130,13 @@ func (a *applier) finishScript(err error) {
 		}
 	}
 	h.messages = nil
+}
+
+// noteRollback marks the running command, which may be a prefix of the script. w receives its reply.
+func (p *progress) noteRollback(w *resp.Writer) {
+	if w != nil && p.command != nil {
+		p.command.RolledBack = true
+	}
 }
 
 func isLimitError(err error) bool {
@@ -159,6 +169,9 @@ const (
 
 // Call implements script.Host.
 func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer) error {
+	if h.cmd.Caller != nil && h.cmd.Caller.Abort {
+		return lua.LimitError("script reached a limit when it first ran")
+	}
 	c, err := h.find(args)
 	if err == nil {
 		err = h.checkAllowed(c, args, f)

@@ -107,11 +107,10 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 		b.Budget = entry.Budget{Steps: b.Budget.Steps} // keep the step limit, which most likely stops scripts at the same point
 	}
 	for _, c := range out.outOfMemory {
-		cmd := &b.Proposals[c.proposal].Commands[c.command]
-		if cmd.Caller == nil {
-			cmd.Caller = &entry.Caller{}
-		}
-		cmd.Caller.Full = true // the decoder gives each command its own Caller
+		c.caller(b).Full = true
+	}
+	for _, c := range out.rolledBack {
+		c.caller(b).Abort = true
 	}
 	for _, c := range slices.Backward(out.notRun) {
 		p := &b.Proposals[c.proposal]

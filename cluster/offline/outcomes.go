@@ -26,6 +26,8 @@ type outcome struct {
 	// outOfMemory lists the scripts that failed with an OOM error. They must run again, because a
 	// later EVALSHA may need them in the script cache.
 	outOfMemory []commandPosition
+	// rolledBack lists the scripts that reached a limit. They too must run again.
+	rolledBack []commandPosition
 	// evicted lists the eviction candidates that no longer existed once the entry had been applied.
 	evicted []fsm.Victim
 	// failed counts the commands that ran and returned an error.
@@ -34,6 +36,16 @@ type outcome struct {
 
 // commandPosition locates a command in a batch.
 type commandPosition struct{ proposal, command int }
+
+// caller returns the command's Caller, adding one if necessary. The decoder gives each command its
+// own.
+func (c commandPosition) caller(b *entry.Batch) *entry.Caller {
+	cmd := &b.Proposals[c.proposal].Commands[c.command]
+	if cmd.Caller == nil {
+		cmd.Caller = &entry.Caller{}
+	}
+	return cmd.Caller
+}
 
 // apply applies an entry unchanged and records its outcome.
 func (o *outcomes) apply(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
@@ -63,6 +75,9 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 			switch {
 			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]):
 				out.notRun = append(out.notRun, commandPosition{i, j})
+			case p.Commands[j].RolledBack:
+				out.failed++
+				out.rolledBack = append(out.rolledBack, commandPosition{i, j})
 			case j < len(replies) && replies[j].Kind == resp.KindError:
 				out.failed++
 				if bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {

@@ -91,7 +91,10 @@ type Command struct {
 	// Overtaken is set by the Machine if later entries were applied while the command ran as a read.
 	// It is set only for commands that have a Caller, and is not encoded.
 	Overtaken bool
-	OwnDB     int32
+	// RolledBack is set by a Machine that writes the reply if a limit left the script without effect.
+	// It is not encoded.
+	RolledBack bool
+	OwnDB      int32
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32
@@ -109,6 +112,9 @@ type Caller struct {
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
 	// that case the script must not run commands that need memory.
 	Full bool
+	// Abort rolls the script back at its first command. Recovery sets it to reproduce
+	// Command.RolledBack. It is not encoded.
+	Abort bool
 	// Observer, if set, receives the script's activity. It is not encoded.
 	Observer Observer
 	// Cost is the script's expected run time in microseconds. It is not encoded.
