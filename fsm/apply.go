@@ -231,13 +231,13 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	if cmd.Proto != 0 {
 		w.SetProto(int(cmd.Proto))
 	}
+	a.progress.proposal, a.progress.index, a.progress.command = i, j, cmd
 	if a.budget.enabled() && !cmd.Read {
 		if err := a.checkLimits(db, cmd); err != nil {
 			writeError(w, w.Mark(), err)
 			return
 		}
 	}
-	a.progress.proposal, a.progress.index, a.progress.command = i, j, cmd
 	a.runCommand(db, cmd, w, a.prefetchHint(i, p, j))
 }
 

@@ -86,7 +86,7 @@ func (a *applier) checkCeiling(c *command, v *keyspace.View, args [][]byte, size
 	case limit.capacity == 0:
 		return nil
 	case added == 0 && c.Grows != nil && c.ReadsSourceKey() && !v.Exhausted():
-		// A separate view keeps the estimate out of the statistics, the notifications and a script's steps.
+		// A separate view keeps the estimate out of the hit counts, the notifications and a script's steps.
 		estimate := a.m.keys.View(v.DB(), keyspace.Instant{Logged: a.now, Now: a.now})
 		estimate.ClusterVersion = v.ClusterVersion
 		added = copiedBytes(c, estimate, args)

@@ -66,6 +66,8 @@ func TestGrowthOfSmallResults(t *testing.T) {
 		"ZRANGESTORE out large +inf -inf BYSCORE REV LIMIT 5 200",
 		"ZINTERSTORE out 2 large small",
 		"ZDIFFSTORE out 2 small large",
+		"SORT large BY nosort STORE out",
+		"COPY large small",
 	} {
 		predicted, before := r.m.Growth(0, writes(line)[0].Args), r.m.Bytes()
 		got, _ := r.within(r.withRoom(1), pipelineOf(line))
@@ -73,5 +75,17 @@ func TestGrowthOfSmallResults(t *testing.T) {
 			t.Errorf("%s: replied %q and added %d bytes, but %d were predicted", line, got, added, predicted)
 		}
 		r.do("DEL out")
+	}
+}
+
+// Predicting the result must not do the work that the limit on repeated arguments forbids.
+func TestGrowthOfRejectedSort(t *testing.T) {
+	r := newRig(t)
+	r.do(numbered("RPUSH l", "#", 1000))
+	budget := r.withRoom(1e6)
+	budget.Steps = 100_000
+	got, cut := r.within(budget, pipelineOf("SORT l"+strings.Repeat(" GET absent*", 1000)+" STORE out", "INCR n"))
+	if cut.Set || !strings.HasPrefix(got[0], "-ERR repeated arguments") {
+		t.Errorf("got %q, cut %+v; want a rejection within the entry's steps", got, cut)
 	}
 }

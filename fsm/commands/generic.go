@@ -42,7 +42,7 @@ var declCopy = Command{
 
 func copyGrowth(v *keyspace.View, args Args) int64 {
 	e, ok := v.Peek(args[1])
-	if !ok {
+	if _, taken := v.Peek(args[2]); !ok || taken && len(args) == 3 {
 		return 0
 	}
 	return int64(e.Size())

@@ -99,11 +99,18 @@ func sortGrowth(v *keyspace.View, args Args) (n int64) {
 	if err != nil || o.storeAt == 0 {
 		return 0
 	}
+	cost := list.Cost
+	if v.ClusterVersion >= feature.Capacity {
+		if !v.Scripted && repeatedGets(nil, v, args) > maxRepeated { // the call will be rejected
+			return 0
+		}
+		cost = list.TightCost
+	}
 	s, err := o.sort(v, args[1])
 	if err != nil {
 		return 0
 	}
-	_ = s.each(func(value []byte, _ bool) { n += int64(list.Cost(len(value))) })
+	_ = s.each(func(value []byte, _ bool) { n += int64(cost(len(value))) })
 	return n
 }
 

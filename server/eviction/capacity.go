@@ -26,7 +26,9 @@ func (e *Evictor) WriteRate() int64 { return e.limits().WriteRate }
 // restrict lowers an entry's budget to the members' capacity. It never causes an eviction.
 func restrict(b api.Budget, size, capacity int64, hasVictims bool) api.Budget {
 	room := max(capacity-size, 1)
-	if room-size <= maxCommandGrowth { // otherwise spare Apply the checks
+	// Spare Apply the checks while nothing can reach the capacity. A transaction's step limit lets two
+	// commands through whatever they cost, and each may double the keyspace.
+	if capacity/4 <= size+maxCommandGrowth {
 		b.Capacity = max(capacity, 1)
 	}
 	if b.MaxMemory == 0 {

@@ -17,10 +17,11 @@ func TestRestrict(t *testing.T) {
 		want           api.Budget
 	}{
 		{"no limits", api.Budget{}, 50, math.MaxInt64, false, api.Budget{}},
-		{"far from the capacity", api.Budget{}, 1 << 30, 8 << 30, false, api.Budget{}},
+		{"far from the capacity", api.Budget{}, 1 << 30, 16 << 30, false, api.Budget{}},
+		{"several copies might not fit", api.Budget{}, 1 << 30, 5 << 30, false, api.Budget{MaxMemory: 4 << 30, Threshold: 5 << 30, Capacity: 5 << 30}},
 		{"a copy might not fit", api.Budget{}, 3 << 30, 8 << 30, false, api.Budget{MaxMemory: 5 << 30, Threshold: 8 << 30, Capacity: 8 << 30}},
 		{"full", api.Budget{}, 50, 40, false, api.Budget{MaxMemory: 1, Threshold: 40, Capacity: 40}},
-		{"maxmemory far below the capacity", cache, 50, 8 << 30, false, cache},
+		{"maxmemory far below the capacity", cache, 50, 16 << 30, false, cache},
 		{"maxmemory just below the capacity", cache, 90, 120, false, api.Budget{MaxMemory: 30, Threshold: 100, Capacity: 120, Evicts: true}},
 		{"evicting", cache, 101, 120, true, api.Budget{MaxMemory: 100, Threshold: 100, Capacity: 120, Evicts: true}},
 		{"maxmemory above the capacity", cache, 50, 80, false, api.Budget{MaxMemory: 30, Threshold: 80, Capacity: 80}},

@@ -30,6 +30,14 @@ func (l *List) Size() int {
 // Cost returns an upper bound on how much Size grows when an n-byte element is added.
 func Cost(n int) int { return n + n/8 + 74 }
 
+// TightCost is like Cost, but exceeds the growth by at most a few bytes.
+func TightCost(n int) int {
+	if n > maxPacked {
+		return Cost(n)
+	}
+	return itemSize(n) + (itemSize(n)+7)/8
+}
+
 // Ends returns the bytes at both ends of a single-page list, for prefetching.
 func (l *List) Ends() (front, back []byte) {
 	p := &l.root.page

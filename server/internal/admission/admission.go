@@ -81,7 +81,7 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 		return 0, resp.ErrOOM
 	}
 	copies := decl.ReadsSourceKey()
-	if g.c.limit() == 0 && !copies {
+	if g.c.limit() == 0 && !copies || copies && !g.route.ProposesWrites() {
 		return 0, nil
 	}
 	if g.oversized(Size(args)) {
