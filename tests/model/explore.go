@@ -2,84 +2,24 @@ package model
 
 import (
 	"fmt"
-	"hash/maphash"
-	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/tests/model/search"
 )
 
-// Result is the outcome of an exploration.
-type Result struct {
-	States int      // distinct states visited
-	Broken string   // the violated invariant, if any
-	Trace  []string // a shortest counterexample, as steps and resulting states
-}
-
-// explorer stores only a hash of each state. With 64 bits and 100 million states, the probability
-// of any collision is 1 in 3,700. Each run uses a new seed.
-type explorer struct {
-	*Model
-	seed   maphash.Seed
-	parent map[uint64]uint64
-}
-
 // Explore visits all states breadth first, stopping at the first invariant violation.
-func (m Model) Explore() Result {
-	e := explorer{&m, maphash.MakeSeed(), map[uint64]uint64{}}
-	level := []state{m.first()}
-	e.parent[e.hash(&level[0])] = 0
-	var broken string
-	var at uint64
-	for len(level) > 0 {
-		var following []state
-		for i := range level {
-			from := e.hash(&level[i])
-			m.next(&level[i], func(_ step, t state) {
-				found := m.settle(&t)
-				if t == level[i] {
-					return
-				}
-				h := e.hash(&t)
-				if _, seen := e.parent[h]; seen {
-					return
-				}
-				e.parent[h] = from
-				following = append(following, t)
-				if found == "" {
-					found = m.check(&t)
-				}
-				if found != "" {
-					broken, at = found, h
-				}
+func (m Model) Explore() search.Result {
+	return search.Space[state, step]{
+		First: m.first(),
+		Next: func(s *state, visit func(step, state, string)) {
+			m.next(s, func(st step, t state) {
+				broken := m.settle(&t)
+				visit(st, t, broken)
 			})
-			if broken != "" {
-				return Result{len(e.parent), broken, e.trace(at)}
-			}
-		}
-		level = following
-	}
-	return Result{States: len(e.parent)}
-}
-
-func (e *explorer) hash(s *state) uint64 { return maphash.Comparable(e.seed, *s) }
-
-// trace follows the hashes back to the initial state and replays the steps.
-func (e *explorer) trace(to uint64) []string {
-	var way []uint64
-	for h := to; e.parent[h] != 0; h = e.parent[h] {
-		way = append(way, h)
-	}
-	var lines []string
-	s := e.first()
-	for _, h := range slices.Backward(way) {
-		from, line := s, ""
-		e.next(&from, func(st step, t state) {
-			if e.settle(&t); line == "" && e.hash(&t) == h {
-				s, line = t, fmt.Sprintf("%-66s%s", st, &t)
-			}
-		})
-		lines = append(lines, line)
-	}
-	return lines
+		},
+		Check:  m.check,
+		Format: func(st step, s *state) string { return fmt.Sprintf("%-66s%s", st, s) },
+	}.Explore()
 }
 
 func (st step) String() string {
