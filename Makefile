@@ -78,8 +78,8 @@ memory: ## run three nodes with data at 70% of a hard memory limit; DATA_MB=4096
 	RAFTKV_TEST_DATA_MB=$(or $(DATA_MB),4096) $(LONG_TEST) -run '^TestSeventyPercent$$' ./tests/memory
 security: ## try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
-model: ## visit every state of a large model of the commit rule; takes 1 GB
-	RAFTKV_MODEL=large $(LONG_TEST) ./tests/model
+model: ## visit every state of large models of the commit rule and of slot moves; takes 2 GB
+	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
 chaos: ## inject faults and check what clients saw; NODES=3 DURATION=4m SEED=n ONLY=flap,swap
