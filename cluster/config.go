@@ -46,6 +46,10 @@ type Config struct {
 	Join []string
 	// JoinToken is the token that a new node presents when it requests admission.
 	JoinToken string
+	// Group, if set, makes a new cluster wait to be added to another cluster under this name. Home lists
+	// Raft addresses of that cluster, at which the group requests admission.
+	Group string
+	Home  []string
 	// Network selects the timeouts; empty means "lan".
 	Network Network
 	// LeaderPriority makes a leader yield to this node if its own priority is lower.

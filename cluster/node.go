@@ -39,6 +39,8 @@ import (
 type Node struct {
 	// Queries reaches the other members directly. It is set by Open.
 	Queries api.Queries
+	// Groups reaches the other groups of a sharded cluster. It is set by Open.
+	Groups api.Groups
 
 	cfg      Config
 	state    *replica.State

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -38,6 +39,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	a.setWallOffset(before.now)
 	m.keys.EmitExpired(before.now, before.wallOffset, a.now)
 	a.removeExpired(expireBeforeCommands)
+	shardApplier{&a}.set(a.system.Shards().InTerm(at.Term))
 	a.initBudget()
 	for i := range b.Proposals {
 		a.applyProposal(i)
@@ -334,9 +336,21 @@ func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
 		a.evict(args, w)
 		return
 	}
+	if len(args) > 0 && string(args[0]) == shard.CommandName && a.version() >= feature.Sharding {
+		if err := (shardApplier{a}).run(args); err != nil {
+			writeError(w, w.Mark(), err)
+		} else {
+			w.OK()
+		}
+		return
+	}
 	next, err := a.system.Apply(args)
 	if err == nil && next.ClusterID() != a.system.ClusterID() {
-		err = a.bootstrap(next)
+		if a.m.keys.Counter() == 0 {
+			a.resetKeyspace(next)
+		} else {
+			err = errors.New("a cluster cannot be founded on existing keys")
+		}
 	}
 	if errors.Is(err, entry.ErrVersion) { // continuing would diverge from nodes that support the version
 		panic("fsm: " + err.Error())
@@ -356,18 +370,13 @@ func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-// bootstrap creates the keyspace of a new cluster. The cluster UUID determines where keys are
-// stored, so no key may exist yet.
-func (a *applier) bootstrap(next *system.State) error {
-	if a.m.keys.Counter() != 0 {
-		return fmt.Errorf("a cluster cannot be founded on existing keys")
-	}
+// resetKeyspace installs an empty keyspace with the hash key of next.
+func (a *applier) resetKeyspace(next *system.State) {
 	a.m.replace(keyspace.New(next.HashKey()), next)
 	a.m.prefetch.drop() // the probes point into the old keyspace
 	a.m.keys.SetSignals(&a.m.observers.signals)
 	a.m.keys.SetEffects(a.m.changes.effects)
 	a.txn = nil
-	return nil
 }
 
 // seed hashes two numbers so that adjacent inputs give unrelated results. It applies the

@@ -68,6 +68,7 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	if err != nil {
 		return err
 	}
+	state = state.WithShards(before.system.Shards().AfterRecovery())
 	keys, old := keyspace.New(state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/internal/memo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -30,7 +31,7 @@ type Machine struct {
 	scripts scripting
 
 	// Node-local state.
-	cache     *cache // belongs to keys; has its own lock
+	cache     *memo.Cache // belongs to keys; has its own lock
 	observers observers
 	changes   changeWriter
 	access    AccessTracker // may be nil
@@ -49,7 +50,7 @@ type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
 func New() *Machine {
-	m := &Machine{keys: keyspace.New([16]byte{}), dedup: new(dedup.Store), cache: new(cache)}
+	m := &Machine{keys: keyspace.New([16]byte{}), dedup: new(dedup.Store), cache: new(memo.Cache)}
 	m.mu.readerLeft.L = &m.mu.views
 	m.status.current = new(published)
 	m.nextSeed, m.prefetch.members = m.status.nextSeed, true
@@ -65,7 +66,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))
 	m.keys.SetAccessLog(m.access)
-	m.cache = new(cache)
+	m.cache = new(memo.Cache)
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)
 	if hadKeys || keys.Counter() > 0 {

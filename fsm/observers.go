@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -16,6 +17,7 @@ type observers struct {
 	onUsers    []func(*system.Users)
 	onSettings []func(*system.State)
 	onNotice   []func(*Notice)
+	onShards   []func(before, after *shard.State)
 	listeners  []*listener
 	waiters    Waiters // may be nil
 
@@ -47,11 +49,16 @@ func (m *Machine) OnSettings(fn func(*system.State)) {
 	fn(m.status.load().system)
 }
 
-// systemChanged runs the OnUsers and OnSettings callbacks that the change from old to next affects.
+// systemChanged runs the callbacks that the change from old to next affects.
 func (o *observers) systemChanged(old, next *system.State) {
 	if next.Users() != old.Users() {
 		for _, fn := range o.onUsers {
 			fn(next.Users())
+		}
+	}
+	if next.Shards() != old.Shards() {
+		for _, fn := range o.onShards {
+			fn(old.Shards(), next.Shards())
 		}
 	}
 	if settingsDiffer(next, old) || next.Version() != old.Version() || next.Importing() != old.Importing() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm/internal/memo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -42,7 +43,7 @@ type stateLock struct {
 type readView struct {
 	*published
 	keys     keyspace.Mirror
-	cache    *cache
+	cache    *memo.Cache
 	access   AccessTracker
 	onNotify func(Class, []Notification)
 	classes  Class

@@ -42,6 +42,7 @@ type Options struct {
 	commands.Process
 	NodeID   string
 	Queries  api.Queries        // nil means that there are no other members
+	Groups   api.Groups         // nil means that the cluster cannot be sharded
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
@@ -121,7 +122,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
 		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
-	s.shared.Events = o.Events
+	s.shared.Events, s.shared.Groups = o.Events, o.Groups
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{

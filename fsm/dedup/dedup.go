@@ -64,6 +64,9 @@ func (m *Store) Fence(index uint64) uint64 {
 	return m.fence
 }
 
+// LastFence returns the last fencing token, or 0.
+func (m *Store) LastFence() uint64 { return m.fence }
+
 // Due returns the earliest deadline of a session or idempotency key.
 func (m *Store) Due() (at int64, ok bool) {
 	pos, _, ok := m.due.Min()

@@ -78,3 +78,6 @@ const (
 // Capacity is the version from which an entry records how much data the members have memory for, and
 // copies of keys are checked against that.
 const Capacity = 11
+
+// Sharding is the version that adds groups, slot moves and the cross-slot setting.
+const Sharding = 12

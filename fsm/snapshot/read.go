@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/parallel"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -32,7 +33,12 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 		l.corrupt("missing header")
 	}
 	l.header()
-	for l.err == nil && l.section(l.next()) {
+	for first := true; l.err == nil; first = false {
+		if tag := l.next(); first && tag == secShards {
+			l.readShards()
+		} else if !l.section(tag) {
+			break
+		}
 	}
 	if l.err == nil && (!l.atEnd() || l.flags&flagLast == 0) {
 		l.corrupt("end marker is not empty")
@@ -66,6 +72,7 @@ type loader struct {
 	counter       uint64
 	members       []system.Member
 	departed      []system.Departure
+	shards        *shard.State
 	users         *system.Users
 	settings      []system.Value
 	tokens        []system.Token              // nil before its section
@@ -109,6 +116,8 @@ func (l *loader) section(tag byte) bool {
 		l.readDedup()
 	case tag == secImports:
 		l.readImports()
+	case tag == secShards:
+		l.corrupt("the sharding state does not follow the header")
 	case tag == secTokens:
 		l.readTokens()
 	case tag == secWall:
@@ -140,6 +149,10 @@ func (l *loader) header() {
 		l.fail(fmt.Errorf("%w: %w", ErrVersion, err))
 		return
 	}
+	l.createSpace(state)
+}
+
+func (l *loader) createSpace(state *system.State) {
 	l.Space = keyspace.New(state.HashKey())
 	l.Space.SetCounter(l.counter)
 	l.keys = l.newKeyDecoder(l.chunkReader)
@@ -243,5 +256,5 @@ func (l *loader) finish() {
 		l.corrupt(err.Error())
 		return
 	}
-	l.System = state
+	l.System = state.WithShards(l.shards)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -199,4 +200,25 @@ func (l *loader) readImports() {
 			Seen: l.varint(), Kept: l.uvarint(), Failed: l.uvarint(), Failure: l.string(),
 		})
 	}
+}
+
+// shards writes the sharding state, if any.
+func (c *chunkWriter) shards(s *Frozen) {
+	if state := s.System.Shards(); state != nil {
+		c.begin(secShards)
+		put(c, state.Encode())
+		c.end()
+	}
+}
+
+func (l *loader) readShards() {
+	state, err := system.NewState(l.clusterID, l.version, nil, nil)
+	if err == nil {
+		l.shards, err = shard.Decode(l.bytes(&l.text))
+	}
+	if err != nil {
+		l.corrupt(err.Error())
+		return
+	}
+	l.createSpace(state.WithShards(l.shards))
 }

@@ -45,6 +45,7 @@ const (
 	secDedup     = 13 // sessions, idempotency keys and the last fencing token (see sections.go)
 	secImports   = 14 // open imports (see sections.go)
 	secAPIs      = 15 // the script API of each function library; follows secLibraries, and is omitted if all are 0
+	secShards    = 16 // the sharding state, as JSON; directly follows the header, because it determines the hash key
 )
 
 // Chunk flags.

@@ -20,6 +20,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	}
 	c.writeMagic()
 	c.header(s)
+	c.shards(s)
 	c.members(s)
 	c.departed(s)
 	c.tokens(s)

@@ -58,6 +58,7 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 // binaries reject it.
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
+	{Name: CrossSlot, Max: CrossSlotRefuse, From: feature.Sharding},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 	{Name: "hll-sparse-max-bytes", Default: 3000, Max: math.MaxInt64, Bytes: true},
@@ -67,6 +68,7 @@ var settings = [...]Setting{
 	{Name: MaxMemory, Max: math.MaxInt64, Bytes: true, From: feature.ClusterMemory},
 	{Name: MaxMemoryPolicy, Default: 7, Max: 7, From: feature.Eviction},
 	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
+	{Name: MoveRate, Default: 32 << 20, Max: math.MaxInt64, Bytes: true, From: feature.Sharding},
 	{Name: NotifyKeyspaceEvents, Max: 1<<15 - 1, From: feature.Notifications},
 	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
@@ -224,6 +226,9 @@ func (s *State) setSettings(words []string) (*State, error) {
 		}
 		if settingMinVersion(v.Name) > s.Effective() { // same error as older binaries
 			return s, fmt.Errorf("unknown setting %q", v.Name)
+		}
+		if v.Name == CrossSlot && v.N != CrossSlotRefuse && s.Shards().Sharded() {
+			return s, fmt.Errorf("%s must be refuse while the cluster has several groups", CrossSlot)
 		}
 		values = append(values, v)
 	}

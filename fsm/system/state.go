@@ -12,20 +12,22 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // State is the cluster metadata. It is immutable, so it can be read without a lock; Apply returns a
 // new State. A nil *State is valid and represents a node without a cluster.
 type State struct {
 	clusterID  string
-	version    uint64      // 0 before bootstrap
-	members    []Member    // ordered by ID
-	departed   []Departure // ordered by ID
-	users      *Users      // nil until a user is changed
-	joinTokens *tokens     // nil if joining needs no token
-	settings   []Value     // explicitly set, ordered by name
-	imports    []Import    // ordered by name
-	importing  ImportMode  // strictest mode in imports
+	version    uint64       // 0 before bootstrap
+	members    []Member     // ordered by ID
+	departed   []Departure  // ordered by ID
+	users      *Users       // nil until a user is changed
+	joinTokens *tokens      // nil if joining needs no token
+	settings   []Value      // explicitly set, ordered by name
+	imports    []Import     // ordered by name
+	importing  ImportMode   // strictest mode in imports
+	shards     *shard.State // nil if the cluster was never sharded
 }
 
 // maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
@@ -110,7 +112,11 @@ func (s *State) HashKey() [16]byte {
 	if s.ClusterID() == "" {
 		return [16]byte{}
 	}
-	sum := sha256.Sum256([]byte("raftkv hash key " + s.clusterID))
+	id := s.clusterID
+	if s.shards != nil && s.shards.Cluster != "" { // all groups use the same key
+		id = s.shards.Cluster
+	}
+	sum := sha256.Sum256([]byte("raftkv hash key " + id))
 	return [16]byte(sum[:16])
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // minVersion returns the cluster version that introduced a system command. CheckSupported keeps the
@@ -19,6 +20,8 @@ func minVersion(name string) uint64 {
 		return feature.Access
 	case cmdSettingsSet:
 		return feature.Settings
+	case shard.CommandName:
+		return feature.Sharding
 	case CmdEvict:
 		return feature.Eviction
 	}

@@ -65,6 +65,7 @@ type Replicator interface {
 type Shared struct {
 	NodeID   string
 	Queries  api.Queries
+	Groups   api.Groups // may be nil if the cluster is not sharded
 	Machine  *fsm.Machine
 	Settings *settings.Settings
 	Users    *users.Users

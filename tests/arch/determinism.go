@@ -15,7 +15,8 @@ var nondeterministic = []string{
 
 // exempt lists the allowed exceptions to nondeterministic.
 var exempt = []struct{ dir, name string }{
-	{"fsm", "sync"}, // for the Machine's lock
+	{"fsm", "sync"},               // for the Machine's lock
+	{"fsm/internal/memo", "sync"}, // its contents are not replicated
 }
 
 // concurrent is the one package in fsm/** that may use goroutines. It returns results in order.

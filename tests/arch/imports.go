@@ -28,7 +28,7 @@ type rule struct {
 }
 
 // shared lists the packages that any package may import.
-var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature"}
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -42,6 +42,8 @@ var rules = []rule{
 	{"fsm/entry", nil},
 	{"fsm/feature", nil},
 	{"fsm/system", []string{"fsm/entry"}},
+	{"fsm/shard", []string{"fsm/entry", "resp"}},
+	{"fsm/internal/memo", nil},
 	{"fsm/chunk", []string{"fsm/entry"}},
 	{"fsm/importstep", []string{"fsm/entry"}},
 	{"fsm/dedup", []string{"fsm/internal/dict"}},
@@ -70,6 +72,7 @@ var rules = []rule{
 	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp/spec"}},
 	{"cluster/internal/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
 	{"cluster/faults", nil},
+	{"cluster/groups", []string{"cluster/api", "cluster/faults", "cluster/internal/task", "fsm", "fsm/entry", "fsm/system", "resp"}},
 	{"cluster/internal/logadapter", nil},
 	{"cluster/logstore", []string{"cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.

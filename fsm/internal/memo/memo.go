@@ -1,11 +1,12 @@
-package fsm
+// Package memo caches the results of expensive reads. It knows nothing of keys or values.
+package memo
 
 import "sync"
 
-// cache memoizes the numeric results of expensive reads (PFCOUNT), keyed by the version of the
+// Cache memoizes the numeric results of expensive reads (PFCOUNT), keyed by the version of the
 // value. Versions are unique only within one keyspace, so each keyspace gets a new cache. It is not
 // replicated: a hit or miss affects only speed.
-type cache struct {
+type Cache struct {
 	mu    sync.Mutex
 	slots []cacheSlot // guarded by mu; allocated by the first Put
 }
@@ -16,7 +17,7 @@ type cacheSlot struct{ version, n uint64 }
 const cacheSlots = 1 << 14
 
 // Get implements keyspace.Cache.
-func (c *cache) Get(version uint64) (n uint64, ok bool) {
+func (c *Cache) Get(version uint64) (n uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots == nil {
@@ -27,7 +28,7 @@ func (c *cache) Get(version uint64) (n uint64, ok bool) {
 }
 
 // Put implements keyspace.Cache.
-func (c *cache) Put(version, n uint64) {
+func (c *Cache) Put(version, n uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots == nil {

@@ -1,0 +1,153 @@
+// Package shard holds what one Raft group knows about a sharded cluster: the groups, the owner of
+// each slot, and the move in progress. It implements the steps that change this state, but knows
+// nothing of keys or networks. cluster/groups/DESIGN.md describes the protocol.
+package shard
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// State is a group's replicated sharding state. It is immutable. A nil *State represents a cluster
+// that was never sharded, and serves all slots.
+//
+// The state and its steps are stored as JSON, so field names are part of the format.
+type State struct {
+	Self   string // this group's name
+	Status Status
+	Map
+	// Common is the revision of the users, settings and functions that all groups share.
+	Common uint64 `json:",omitempty"`
+	// A group takes part in one move at a time, so at most one of Out and In is set.
+	Out *Outgoing `json:",omitempty"`
+	In  *Incoming `json:",omitempty"`
+}
+
+// Status is a group's standing in the cluster. Only an active group serves keys.
+type Status string
+
+// The statuses.
+const (
+	Waiting   Status = "waiting" // not added yet; its Map is empty
+	Active    Status = "active"
+	Recovered Status = "recovered" // may have lost log entries, and must learn which slots it owns
+	Retired   Status = "retired"   // removed or replaced
+)
+
+// Access describes what a group may do with a slot.
+type Access uint8
+
+// The kinds of access. Frozen and InTransit last milliseconds unless a group is down.
+const (
+	Served      Access = iota // reads and writes run
+	Frozen                    // reads run, and writes wait
+	InTransit                 // commands wait, because the slot is changing owners
+	Foreign                   // Owners names the group to redirect to
+	Unavailable               // this group is not active and knows no other owner
+)
+
+// Sharded reports whether this group is anything but the only group of its cluster.
+func (s *State) Sharded() bool { return s != nil && (s.Self != Home || len(s.Groups) > 1) }
+
+// IsHome reports whether this group holds the original of the common state.
+func (s *State) IsHome() bool { return s == nil || s.Self == Home }
+
+// Access returns what this group may do with a slot.
+func (s *State) Access(slot int) Access {
+	if s == nil {
+		return Served
+	}
+	switch owner := s.Owners.At(slot).Group; {
+	case s.Status != Active && (owner == s.Self || s.Status != Retired):
+		return Unavailable
+	case s.In != nil && s.In.Sealed && s.In.Slots.Contains(slot):
+		return InTransit
+	case owner != s.Self:
+		return Foreign
+	case s.Out == nil || s.Out.Phase == Copying || !s.Out.Slots.Contains(slot):
+		return Served
+	case s.Out.Phase == Freezing:
+		return Frozen
+	}
+	return InTransit
+}
+
+// Epoch returns the highest known epoch of a slot, which is 0 until its first move.
+func (s *State) Epoch(slot int) uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.Owners.At(slot).Epoch
+}
+
+// Held returns the slots whose keys are this group's data. Stored keys of other slots are hidden:
+// they are either arriving (see In), or garbage.
+func (s *State) Held() Table {
+	switch {
+	case s == nil:
+		return Table{{All(), Assignment{Group: Home}}}
+	case s.Out != nil && s.Out.Phase == Given:
+		return s.Owners.Set(s.Out.Result()).Of(s.Self)
+	}
+	return s.Owners.Of(s.Self)
+}
+
+// WithCommon returns a copy of s with another revision of the common state.
+func (s *State) WithCommon(revision uint64) *State {
+	next := *s
+	next.Common = revision
+	return &next
+}
+
+// AfterRecovery returns the state of a group that was rebuilt from one of its replicas.
+func (s *State) AfterRecovery() *State {
+	if !s.Sharded() {
+		return nil
+	}
+	next := *s.AbortMove()
+	if next.Status == Active {
+		next.Status = Recovered
+	}
+	return &next
+}
+
+// Encode returns the stored form of s.
+func (s *State) Encode() []byte { return encode(s) }
+
+// Decode parses and validates the result of Encode.
+func Decode(data []byte) (*State, error) {
+	s := new(State)
+	err := json.Unmarshal(data, s)
+	if err == nil {
+		err = s.validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("sharding state: %w", err)
+	}
+	return s, nil
+}
+
+// validate runs after every step too, so each reachable state can be decoded.
+func (s *State) validate() error {
+	switch {
+	case !slices.Contains([]Status{Waiting, Active, Recovered, Retired}, s.Status):
+		return fmt.Errorf("unknown group status %q", s.Status)
+	case s.Out != nil && (s.In != nil || !s.Out.Slots.Valid()), s.In != nil && !s.In.Slots.Valid():
+		return errors.New("invalid slot move")
+	case s.Status != Waiting:
+		if err := s.Map.Validate(); err != nil {
+			return err
+		}
+	}
+	return CheckName(s.Self)
+}
+
+func encode(v any) []byte {
+	data, err := json.Marshal(v)
+	if err != nil {
+		panic("shard: " + err.Error()) // the types hold only strings, integers and booleans
+	}
+	return data
+}

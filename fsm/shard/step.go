@@ -1,0 +1,145 @@
+package shard
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+)
+
+// CommandName is the name of the system command that carries a Step.
+const CommandName = "SHARD"
+
+// Op is the kind of a Step.
+type Op string
+
+// The steps that change the groups.
+const (
+	Await     Op = "AWAIT"     // makes an empty cluster a waiting group
+	Configure Op = "CONFIGURE" // sets the next Directory, in the home group
+	Enroll    Op = "ENROLL"    // gives a waiting group its first Map
+	Learn     Op = "LEARN"     // merges a Map, which may be partial
+	Reinstate Op = "REINSTATE" // activates a recovered group, given the owners that all groups know
+)
+
+// The steps of a move, in order. Each may be repeated.
+const (
+	Open   Op = "OPEN"   // source
+	Expect Op = "EXPECT" // target
+	Copy   Op = "COPY"   // target
+	Freeze Op = "FREEZE" // source
+	Seal   Op = "SEAL"   // target; also the last Copy
+	Give   Op = "GIVE"   // source; the commit point
+	Take   Op = "TAKE"   // target
+	Done   Op = "DONE"   // source
+	Cancel Op = "CANCEL" // source, before Give
+	Drop   Op = "DROP"   // target, once the source has canceled
+)
+
+// Step is a logged change to the State.
+type Step struct {
+	Op    Op     `json:"-"`
+	Name  string `json:",omitempty"` // Await
+	Map   Map    `json:",omitzero"`  // Configure, Enroll, Learn and Reinstate
+	Move  Move   `json:",omitzero"`  // the steps of a move
+	Seq   uint64 `json:",omitempty"` // Copy and Seal, counting from 1
+	Stamp Stamp  `json:",omitzero"`  // the source's, in Expect and Take; the minimum fencing token in Reinstate
+	// Keys and Replies are the payloads of Copy and Seal. Each comes from a Stream, and may be empty.
+	Keys, Replies []byte `json:"-"`
+}
+
+// Env is the rest of the replicated state, as far as steps depend on it.
+type Env struct {
+	ID        string // this group's UUID
+	Version   uint64 // its cluster version
+	Term      uint64
+	Stamp     Stamp
+	Used      bool // it has ever held a key
+	OneSlot   bool // it rejects cross-slot commands
+	Importing bool
+	// Stores reports whether any data of these slots is stored, even if hidden.
+	Stores func(Range) bool
+}
+
+// A Stream reads one kind of data from the slots of an outgoing move: first all of it, then whatever
+// changes. Applying its payloads in order makes the target's copy equal to the source's.
+type Stream interface {
+	// Next returns a payload of at most limit bytes, or nothing if the stream has caught up with the
+	// applied entries. After an error the move must be canceled.
+	Next(limit int) ([]byte, error)
+	// Pending estimates the bytes that Next has yet to return.
+	Pending() int64
+	Close()
+}
+
+// Command returns the system command for st.
+func (st *Step) Command() entry.Command {
+	return entry.Command{Args: [][]byte{[]byte(CommandName), []byte(st.Op), encode(st), st.Keys, st.Replies}}
+}
+
+// ParseStep is the inverse of Command. The payloads alias args.
+func ParseStep(args [][]byte) (*Step, error) {
+	st := new(Step)
+	if len(args) != 5 || string(args[0]) != CommandName || json.Unmarshal(args[2], st) != nil || !st.Map.Owners.Valid() {
+		return nil, errors.New("malformed sharding step")
+	}
+	st.Op, st.Keys, st.Replies = Op(args[1]), args[3], args[4]
+	return st, nil
+}
+
+// Apply returns the state after a step, or s and the reason for rejecting the step.
+func (s *State) Apply(st *Step, env *Env) (*State, error) {
+	var next State
+	switch {
+	case s != nil:
+		next = *s
+	case st.Op == Configure:
+		next = *Initial(env.ID)
+	case st.Op == Await && (env.Used || st.Name == Home):
+		return s, errors.New("only a new, empty cluster can become a group")
+	case st.Op == Await:
+		next = State{Self: st.Name, Status: Waiting}
+	default:
+		return s, errors.New("this cluster has no groups")
+	}
+	err := next.run(st, env)
+	if err == nil {
+		err = next.validate()
+	}
+	if err != nil {
+		return s, err
+	}
+	return &next, nil
+}
+
+// run changes s in place. It replaces, but never modifies, what s points to.
+func (s *State) run(st *Step, env *Env) error {
+	switch st.Op {
+	case Await:
+		if s.Self != st.Name {
+			return fmt.Errorf("this is already group %s", s.Self)
+		}
+		return nil
+	case Configure:
+		return s.configure(&st.Map, env)
+	case Enroll:
+		return s.enroll(&st.Map, env)
+	case Learn:
+		return s.learn(&st.Map, env)
+	case Reinstate:
+		return s.reinstate(&st.Map, env)
+	case Open:
+		return s.open(st.Move, env)
+	case Freeze, Give, Done, Cancel:
+		return s.advanceSource(st, env)
+	case Expect, Copy, Seal, Take:
+		return s.advanceTarget(st, env)
+	case Drop:
+		if s.In != nil && s.In.ID == st.Move.ID {
+			s.In = nil
+		}
+		return nil
+	}
+	return fmt.Errorf("unknown sharding step %.32q", st.Op)
+}

@@ -1,0 +1,173 @@
+package shard
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Range is a non-empty range of hash slots, including both ends.
+type Range struct{ First, Last int }
+
+// All returns the range of all slots.
+func All() Range { return Range{0, resp.Slots - 1} }
+
+// Valid reports whether r is non-empty and within bounds.
+func (r Range) Valid() bool { return 0 <= r.First && r.First <= r.Last && r.Last < resp.Slots }
+
+// Len returns the number of slots in r.
+func (r Range) Len() int { return r.Last - r.First + 1 }
+
+// Contains reports whether slot is in r.
+func (r Range) Contains(slot int) bool { return r.First <= slot && slot <= r.Last }
+
+// String formats r as CLUSTER NODES does.
+func (r Range) String() string {
+	if r.First == r.Last {
+		return strconv.Itoa(r.First)
+	}
+	return fmt.Sprintf("%d-%d", r.First, r.Last)
+}
+
+// Assignment is what a Table records for a slot.
+type Assignment struct {
+	Group string
+	// Epoch rises with each move of the slot. It is 0 in a plan.
+	Epoch uint64 `json:",omitempty"`
+	// Pinned and Force appear only in a plan. Rebalancing leaves a pinned slot alone, and a forced
+	// move may pause writes for as long as it needs.
+	Pinned bool `json:",omitempty"`
+	Force  bool `json:",omitempty"`
+}
+
+// Span is a range of slots with the same assignment.
+type Span struct {
+	Slots Range
+	Assignment
+}
+
+// Table assigns slots to groups. Its spans are sorted and do not overlap. A Table is immutable.
+type Table []Span
+
+// At returns the assignment of a slot, or the zero value.
+func (t Table) At(slot int) Assignment {
+	if i := t.search(slot); i < len(t) && t[i].Slots.Contains(slot) {
+		return t[i].Assignment
+	}
+	return Assignment{}
+}
+
+// search returns the index of the first span that ends at or after slot.
+func (t Table) search(slot int) int {
+	i, _ := slices.BinarySearchFunc(t, slot, func(s Span, slot int) int { return s.Slots.Last - slot })
+	return i
+}
+
+// Within yields the spans that overlap r, clipped to r.
+func (t Table) Within(r Range) iter.Seq[Span] {
+	return func(yield func(Span) bool) {
+		for _, s := range t[t.search(r.First):] {
+			s.Slots = Range{max(s.Slots.First, r.First), min(s.Slots.Last, r.Last)}
+			if !s.Slots.Valid() || !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// Of returns the spans of one group.
+func (t Table) Of(group string) (own Table) {
+	for _, s := range t {
+		if s.Group == group {
+			own = append(own, s)
+		}
+	}
+	return own
+}
+
+// Ranges returns the slots that t covers, with adjacent spans joined.
+func (t Table) Ranges() (ranges []Range) {
+	for _, s := range t {
+		if last := len(ranges) - 1; last >= 0 && ranges[last].Last+1 == s.Slots.First {
+			ranges[last].Last = s.Slots.Last
+		} else {
+			ranges = append(ranges, s.Slots)
+		}
+	}
+	return ranges
+}
+
+// Count returns the number of slots that t covers.
+func (t Table) Count() (n int) {
+	for _, s := range t {
+		n += s.Slots.Len()
+	}
+	return n
+}
+
+// Set returns t with the slots of s reassigned.
+func (t Table) Set(s Span) Table {
+	return t.overlay(Table{s}, func(_, _ Assignment) bool { return true })
+}
+
+// Merge returns t with every assignment of other that has a higher epoch.
+func (t Table) Merge(other Table) Table {
+	return t.overlay(other, func(old, next Assignment) bool { return next.Epoch > old.Epoch })
+}
+
+// overlay returns t with the assignments of other for which replaces returns true. The result covers
+// the same slots as t.
+func (t Table) overlay(other Table, replaces func(old, next Assignment) bool) Table {
+	result := make(Table, 0, len(t)+2)
+	for _, old := range t {
+		rest := old.Slots
+		for next := range other.Within(old.Slots) {
+			if replaces(old.Assignment, next.Assignment) {
+				result = result.Append(Span{Range{rest.First, next.Slots.First - 1}, old.Assignment}).Append(next)
+				rest.First = next.Slots.Last + 1
+			}
+		}
+		result = result.Append(Span{rest, old.Assignment})
+	}
+	return result
+}
+
+// Append adds s to the end of a table that is being built. It ignores an empty span, and extends the
+// last span if possible.
+func (t Table) Append(s Span) Table {
+	switch last := len(t) - 1; {
+	case !s.Slots.Valid():
+	case last >= 0 && t[last].Assignment == s.Assignment && t[last].Slots.Last+1 == s.Slots.First:
+		t[last].Slots.Last = s.Slots.Last
+	default:
+		t = append(t, s)
+	}
+	return t
+}
+
+func (t Table) maxEpoch(r Range) (epoch uint64) {
+	for s := range t.Within(r) {
+		epoch = max(epoch, s.Epoch)
+	}
+	return epoch
+}
+
+// countIn returns how many slots of r belong to a group.
+func (t Table) countIn(r Range, group string) int {
+	return Table(slices.Collect(t.Within(r))).Of(group).Count()
+}
+
+// Valid reports whether the spans are within bounds, sorted and disjoint.
+func (t Table) Valid() bool {
+	for i, s := range t {
+		if !s.Slots.Valid() || i > 0 && t[i-1].Slots.Last >= s.Slots.First {
+			return false
+		}
+	}
+	return true
+}
+
+func (t Table) complete() bool { return t.Valid() && t.Count() == resp.Slots }

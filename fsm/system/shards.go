@@ -1,0 +1,39 @@
+package system
+
+import "github.com/raftkv/raftkv/fsm/shard"
+
+// CrossSlot names the setting that decides whether a command, transaction or script may use keys of
+// several slots. Its value is an index into CrossSlotModes.
+const CrossSlot = "cross-slot"
+
+// The values of CrossSlot. A sharded cluster requires CrossSlotRefuse.
+const (
+	CrossSlotAllow = iota
+	CrossSlotCount
+	CrossSlotRefuse
+)
+
+// CrossSlotModes holds the name of each value of CrossSlot.
+var CrossSlotModes = []string{"allow", "count", "refuse"}
+
+// MoveRate names the setting that limits the bytes per second that a group sends to other groups. 0
+// pauses all moves.
+const MoveRate = "move-rate"
+
+// Shards returns the sharding state, or nil if the cluster was never sharded.
+func (s *State) Shards() *shard.State {
+	if s == nil {
+		return nil
+	}
+	return s.shards
+}
+
+// WithShards returns s with another sharding state.
+func (s *State) WithShards(shards *shard.State) *State {
+	if shards == s.Shards() {
+		return s
+	}
+	next := s.clone()
+	next.shards = shards
+	return next
+}
