@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/groups"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
@@ -93,6 +94,7 @@ type Node struct {
 	eventLog         *peer.EventLog
 	reconnectMonitor *peer.ReconnectMonitor
 	status           *statusReporter
+	coordinator      *groups.Coordinator
 
 	// Snapshots and repair.
 	snapshotter       *snapshot.Snapshotter
@@ -144,6 +146,8 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	n.candidacy.Abstain(replica.HasDiverged, n.divergence.IsDiverged())
 	n.state.Loading.Store(dir.Identity().State != datadir.Uninitialized)
 	n.registerHandlers()
+	n.coordinator = newCoordinator(n)
+	n.Groups = n.coordinator
 	n.cloneGuard.Attach(n.trans)
 	return n, nil
 }
@@ -169,6 +173,7 @@ func (n *Node) Start() error {
 		n.tasks.Go(loop)
 	}
 	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.Ctx) })
+	n.tasks.Go(func() { n.coordinator.Run(n.tasks.Ctx) })
 	n.lifecycle.AwaitDiscovery()
 	return nil
 }

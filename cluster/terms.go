@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -26,6 +27,7 @@ type termOpener struct {
 	machine *fsm.Machine
 	trans   *transport.Transport
 	timing  replica.Timing
+	group   string // see Config.Group
 
 	clock        *clock.Clock
 	clockMonitor *failover.ClockMonitor
@@ -122,6 +124,9 @@ func (t *termOpener) openingCommands() []entry.Command {
 		// an older version and have other members.
 		if t.state.Applied.Boot.Load() == 0 {
 			cmds = append(cmds, system.ClusterVersion(t.state.MaxVersion))
+			if t.group != "" { // before any client can write
+				cmds = append(cmds, (&shard.Step{Op: shard.Await, Name: t.group}).Command())
+			}
 		}
 	}
 	if known, _ := t.machine.Member(me.ID); known != me {

@@ -252,7 +252,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	}
 	terms := &termOpener{
 		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,
-		clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector,
+		clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector, group: n.cfg.Group,
 	}
 	applier := &applier{
 		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,

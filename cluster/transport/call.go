@@ -16,12 +16,16 @@ import (
 // An error that matches ErrNotSent means no handler ran, and a *RemoteError comes from the handler.
 // After any other error the outcome is unknown.
 func (t *Transport) Call(ctx context.Context, id string, k Kind, req []byte) ([]byte, error) {
+	return t.calls.call(ctx, id, k, req)
+}
+
+func (cp *callPool) call(ctx context.Context, id string, k Kind, req []byte) ([]byte, error) {
 	if len(req) > MaxMessage {
 		return nil, notSent{ErrTooLarge}
 	}
 	const tries = 3
 	for try := 1; ; try++ {
-		c, err := t.calls.callerTo(ctx, id)
+		c, err := cp.callerTo(ctx, id)
 		if err != nil {
 			return nil, err
 		}

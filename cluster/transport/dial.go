@@ -134,7 +134,7 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 		refused.Reason = RefusedName
 	}
 	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir}
-	if l.wrongDir = !t.cfg.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s != streamIntro {
+	if l.wrongDir = !t.cfg.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s.forMembers() {
 		refused.Reason = RefusedDir
 	}
 	if refused.Reason == 0 {
@@ -157,7 +157,7 @@ func checkReply(a helloReply, h hello) Refusal {
 		return RefusedVersion
 	case h.receiver != "" && a.peer.ID != h.receiver:
 		return RefusedReceiver
-	case h.stream != streamIntro && (h.peer.Cluster == "" || a.peer.Cluster != h.peer.Cluster):
+	case h.stream.forMembers() && (h.peer.Cluster == "" || a.peer.Cluster != h.peer.Cluster):
 		return RefusedCluster
 	}
 	return 0

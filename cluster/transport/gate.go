@@ -77,7 +77,7 @@ func (t *Transport) Admitted() bool { return t.gate.open.Load() }
 // InstanceChanged must be called when Config.IsCurrent starts accepting a different instance of
 // node id. It closes connections to the old instance and unblocks waiting traffic.
 func (t *Transport) InstanceChanged(id string) {
-	t.links.closeIf(func(l *link) bool { return l.peer.ID == id && l.stream != streamIntro && !l.isCurrent() })
+	t.links.closeIf(func(l *link) bool { return l.peer.ID == id && l.stream.forMembers() && !l.isCurrent() })
 	t.gate.update(false)
 	t.calls.ifKnown(id, (*peer).markReachable)
 }

@@ -27,7 +27,11 @@ const (
 	streamIntro                     // calls between nodes that do not share a cluster yet
 	streamFeed                      // pub/sub Feed; older versions refuse it
 	streamForward                   // Feed of forwarded proposals
+	streamGroup                     // calls between the groups of a sharded cluster
 )
+
+// forMembers reports whether both ends of s must be in the same Raft cluster.
+func (s stream) forMembers() bool { return s != streamIntro && s != streamGroup }
 
 // hello is the client's handshake message.
 type hello struct {

@@ -38,7 +38,7 @@ func (l *link) Close() error {
 
 // fromMember reports whether l is an inbound connection from a cluster member.
 func (l *link) fromMember() bool {
-	return l.dialed == "" && l.stream != streamIntro && !l.wrongDir && l.isCurrent()
+	return l.dialed == "" && l.stream.forMembers() && !l.wrongDir && l.isCurrent()
 }
 
 // isCurrent reports whether the peer is the legitimate process of its node; see gate.go.
@@ -60,7 +60,7 @@ func (r *linkRegistry) add(l *link) Refusal {
 	r.node.mu.Lock()
 	defer r.node.mu.Unlock()
 	switch {
-	case l.stream != streamIntro && r.node.self != l.self:
+	case l.stream.forMembers() && r.node.self != l.self:
 		return RefusedCluster
 	case l.stream == streamRaft && !l.isCurrent():
 		return RefusedInstance
@@ -79,17 +79,19 @@ func (r *linkRegistry) add(l *link) Refusal {
 
 // fullLocked reports whether another inbound stream of type s would exceed the limits.
 func (r *linkRegistry) fullLocked(s stream) bool {
-	accepted, intros := 0, 0
+	var inbound [streamGroup + 1]int
+	accepted := 0
 	for l := range r.open {
 		if l.dialed == "" {
 			accepted++
-			if l.stream == streamIntro {
-				intros++
-			}
+			inbound[l.stream]++
 		}
 	}
-	// Non-members have a separate limit so that they cannot crowd out members.
-	return accepted >= r.limits.maxInbound || s == streamIntro && intros >= r.limits.maxIntros
+	// Non-members have separate limits so that they cannot crowd out members.
+	if s == streamGroup {
+		return inbound[s] >= r.limits.maxGroupStreams
+	}
+	return accepted-inbound[streamGroup] >= r.limits.maxInbound || s == streamIntro && inbound[s] >= r.limits.maxIntros
 }
 
 // remove unregisters l and reports whether it was the last inbound connection from a member.
@@ -137,7 +139,7 @@ func (t *Transport) noteHandshake(l *link) {
 		return
 	}
 	t.links.closeIf(func(o *link) bool {
-		return o.dialed != "" && o.peer.ID == l.peer.ID && o.stream != streamIntro && o.instance != l.instance
+		return o.dialed != "" && o.peer.ID == l.peer.ID && o.stream.forMembers() && o.instance != l.instance
 	})
 	if t.cfg.OnAddress != nil && l.peer.Addr != "" {
 		t.cfg.OnAddress(l.peer.ID, l.peer.Addr)

@@ -141,11 +141,11 @@ func (t *Transport) serveConn(accepted net.Conn) {
 
 // checkHello validates a client's hello against this node's identity.
 func checkHello(h hello, self Identity) Refusal {
-	member := h.stream == streamRaft || h.stream == streamCall || h.stream == streamFeed || h.stream == streamForward
+	member := h.stream.forMembers()
 	switch {
 	case h.version != protocolVersion:
 		return RefusedVersion
-	case !member && h.stream != streamIntro:
+	case h.stream < streamRaft || h.stream > streamGroup:
 		return RefusedStream
 	case checkID(h.peer.ID) != nil:
 		return RefusedSender

@@ -12,6 +12,7 @@ import (
 // registration is the handler registered for a Kind.
 type registration struct {
 	intro  bool
+	group  bool
 	fn     Handler
 	inline func(req []byte) []byte // if set, used instead of fn
 }
@@ -105,7 +106,7 @@ func (s *session) request(h header, r *bufio.Reader) error {
 	reg := s.t.handlers[h.code].Load()
 	status := uint8(statusOK)
 	switch {
-	case s.link.stream == streamIntro && (reg == nil || !reg.intro):
+	case s.link.stream == streamIntro && (reg == nil || !reg.intro), reg != nil && reg.group != (s.link.stream == streamGroup):
 		status = statusMembersOnly
 	case reg == nil:
 		status = statusUnknownKind

@@ -133,6 +133,7 @@ type Transport struct {
 	tls          tlsLayer
 	links        linkRegistry
 	calls        callPool
+	groupCalls   callPool
 	handlers     [256]atomic.Pointer[registration]
 	feeds        [streamForward + 1]atomic.Pointer[func(*Feed)]
 	gate         *gate       // see Admit
@@ -173,7 +174,8 @@ type limits struct {
 	admission           time.Duration // how long a Raft stream waits for admission (gate.go)
 	maxHandshakes       int           // limit on concurrent inbound handshakes
 	maxIntros           int           // limit on inbound introduction streams
-	maxInbound          int           // limit on established inbound connections
+	maxGroupStreams     int           // limit on inbound streams from other groups
+	maxInbound          int           // limit on all other established inbound connections
 }
 
 func defaultLimits() limits {
@@ -181,7 +183,7 @@ func defaultLimits() limits {
 		dial: 2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
 		ping: time.Second, stallTimeout: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
 		userTimeout: 3 * time.Second, snapshotUserTimeout: 30 * time.Second, admission: time.Second,
-		maxHandshakes: 128, maxIntros: 64, maxInbound: 1024,
+		maxHandshakes: 128, maxIntros: 64, maxGroupStreams: 2048, maxInbound: 1024,
 	}
 }
 
@@ -226,6 +228,7 @@ func New(cfg Config) (*Transport, error) {
 	t.tls = tlsLayer{ctx: t.ctx, cfg: cfg.TLS, log: t.log}
 	t.links = linkRegistry{node: node, limits: &t.limits, raftOpen: raftOpen, open: map[*link]struct{}{}}
 	t.calls = callPool{node: node, limits: &t.limits, resolve: cfg.Resolve, dial: t.dial, peers: map[string]*peer{}}
+	t.groupCalls = newGroupPool(t)
 	return t, nil
 }
 
@@ -263,7 +266,7 @@ func (t *Transport) SetIdentity(self Identity) {
 		p.resetBackoff()
 	}
 	t.mu.Unlock()
-	t.links.closeIf(func(l *link) bool { return l.stream != streamIntro && l.self != self })
+	t.links.closeIf(func(l *link) bool { return l.stream.forMembers() && l.self != self })
 }
 
 // HasInbound reports whether member id has a connection open to this node. A leader keeps one open
@@ -307,7 +310,7 @@ func (t *Transport) Refuses(ctx context.Context, id string) bool {
 // needed when Resolve returns a new address.
 func (t *Transport) Drop(id string) {
 	t.calls.ifKnown(id, (*peer).resetBackoff)
-	t.links.closeIf(func(l *link) bool { return l.dialed != "" && l.peer.ID == id && l.stream != streamIntro })
+	t.links.closeIf(func(l *link) bool { return l.dialed != "" && l.peer.ID == id && l.stream.forMembers() })
 }
 
 // Close closes the listener, all connections and the Raft transport, and waits for all goroutines

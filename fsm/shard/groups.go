@@ -19,7 +19,7 @@ func (s *State) configure(m *Map, env *Env) error {
 	switch {
 	case s.Self != Home || !m.Has(Home, env.ID):
 		return errors.New("only the home group can change the groups")
-	case m.Revision != s.Revision+1:
+	case m.Revision <= s.Revision: // the leader increments the revision that it has read
 		return errors.New("the groups were changed concurrently; try again")
 	case len(m.Groups) > 1 && !env.OneSlot:
 		return ErrCrossSlotAllowed

@@ -15,10 +15,11 @@ var (
 	ErrEarly    = errors.New("the target's clock is behind the source's")
 )
 
-// Move describes the transfer of a range of slots. An Open step needs only ID, Slots and Target.
+// Move describes the transfer of a range of slots. An Open step needs only ID, Slots, Bytes and Target.
 type Move struct {
 	ID             uint64 // random; a log index could repeat after a recovery
 	Slots          Range
+	Bytes          int64 // estimated size of the slots
 	Source, Target string
 	SourceID       string // the UUID of the group that sends the step
 	Epoch          uint64 // of the slots, after the move

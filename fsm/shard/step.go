@@ -66,7 +66,7 @@ type Env struct {
 // changes. Applying its payloads in order makes the target's copy equal to the source's.
 type Stream interface {
 	// Next returns a payload of at most limit bytes, or nothing if the stream has caught up with the
-	// applied entries. After an error the move must be canceled.
+	// applied entries. The caller owns the payload. After an error the move must be canceled.
 	Next(limit int) ([]byte, error)
 	// Pending estimates the bytes that Next has yet to return.
 	Pending() int64

@@ -20,6 +20,14 @@ func unlimited() api.MemoryLimits { return api.MemoryLimits{Capacity: math.MaxIn
 // negative number if a member is short now.
 func (e *Evictor) Room() int64 { return e.limits().Capacity - e.machine.Bytes() }
 
+// Headroom is like Room, but also respects maxmemory unless the policy can evict any key.
+func (e *Evictor) Headroom() int64 {
+	if limit := e.settings.MaxMemory.Load(); limit > 0 && !e.EvictsAny() {
+		return min(e.Room(), limit-e.machine.Bytes())
+	}
+	return e.Room()
+}
+
 // WriteRate returns the bytes per second to which a member needs writes limited, or 0.
 func (e *Evictor) WriteRate() int64 { return e.limits().WriteRate }
 

@@ -43,6 +43,7 @@ const (
 	KindRestart        // open: announces a restart, on a connection that cannot be mistaken for the old leader's
 	KindPrepareVersion // the leader is about to raise the cluster version
 	KindQuery          // a request on a topic that the server defines; see api.Queries
+	KindGroup          // a request to the leader of a group; see api.GroupCalls
 
 	KindClock transport.Kind = 100 // requests a node's wall clock
 )

@@ -28,6 +28,8 @@ type Evictor interface {
 	Used(db int, key []byte)
 	// Overfull reports whether there are keys to evict. It is cheap.
 	Overfull() bool
+	// Headroom returns the bytes that can be added before writes are rejected.
+	Headroom() int64
 	// WriteRate returns the bytes per second to which a member needs writes limited, or 0. It is cheap.
 	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.

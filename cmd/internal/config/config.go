@@ -28,6 +28,8 @@ type Config struct {
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Log format for a new data directory: segments (the default; one disk sync per write) or bolt (a single bbolt file). An existing log keeps its format; raftkv migrate converts it."`
 	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Retry a log entry that has repeatedly crashed the node, for example after adding memory. See raftkv help poison."`
 	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of existing members, or of all nodes of a new cluster. Each item is HOST:PORT (every address that the name resolves to) or srv=NAME. A new cluster discovered through a shared name or SRV also needs expect=N, its number of nodes. Pass this on every start, so that a node that has lost its data rejoins instead of bootstrapping a new cluster."`
+	Group         string        `group:"node" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
+	Home          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`

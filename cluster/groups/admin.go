@@ -1,0 +1,166 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// admin changes the directory. This file has the operator's requests, which run on the home group's leader.
+type admin struct {
+	*gossip
+	mu task.Mutex // serializes changes
+}
+
+// Change implements api.Groups.
+func (c *Coordinator) Change(ctx context.Context, change api.GroupChange) error {
+	s := c.state()
+	if s.Status != shard.Active && !s.IsHome() {
+		return api.Refusef("group %s is %s: run this command on a node of the home group", s.Self, s.Status)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*callTimeout+c.LeaderWait)
+	defer cancel()
+	request, err := json.Marshal(change)
+	if err != nil {
+		return err
+	}
+	response, err := c.Call(ctx, shard.Home, topicChange, request)
+	if revision := uint64(0); err == nil && json.Unmarshal(response, &revision) == nil {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		c.await(ctx, func() bool { return c.state().Revision >= revision }) // so that List shows the change
+	}
+	return err
+}
+
+// handleJoin admits a group at its own request.
+func (a *admin) handleJoin(ctx context.Context, h header, addr string) (revision uint64, err error) {
+	if s := a.state(); s.Has(h.From, h.FromID) { // a repeated request must not undo a removal
+		return s.Revision, nil
+	}
+	if _, required := a.Machine.Tokens(); required {
+		return 0, fmt.Errorf("the cluster requires join tokens, so an operator must run RAFT.GROUP ADD %s %s", h.From, addr)
+	}
+	return a.handleChange(ctx, h, api.GroupChange{Op: api.AddGroup, Name: h.From, Raft: addr})
+}
+
+func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (revision uint64, err error) {
+	if err := a.mu.Lock(ctx); err != nil {
+		return 0, err
+	}
+	defer a.mu.Unlock()
+	if err := a.Replica.Barrier(ctx); err != nil {
+		return 0, err
+	}
+	s := a.state()
+	next := shard.Map{Directory: s.Directory}
+	switch {
+	case !s.IsHome():
+		err = fmt.Errorf("this is group %s, not the home group", s.Self)
+	case !s.Has(shard.Home, a.Machine.ClusterID()):
+		err = a.readmitHome(ctx, c, &next)
+	case c.Op == api.AddGroup:
+		err = a.add(ctx, c, &next)
+	case !s.Sharded():
+		err = errors.New("the cluster has only one group")
+	default:
+		err = reassign(s, c, &next.Directory)
+	}
+	if err != nil {
+		return 0, errors.New(err.Error()) // another group's lack of a leader must not look like this group's
+	}
+	if err := a.configure(ctx, next); err != nil {
+		return 0, err
+	}
+	a.Log.Info("changed the groups", "change", c.Op, "group", c.Name)
+	return next.Revision + 1, nil
+}
+
+// configure rebalances an edited directory, and commits it unless the revision has changed.
+func (a *admin) configure(ctx context.Context, next shard.Map) error {
+	next.Revision++
+	next.Plan = rebalance(&next.Directory)
+	return a.commit(ctx, shard.Step{Op: shard.Configure, Map: next})
+}
+
+// add admits a new group, cancels a removal, or replaces a group.
+func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) error {
+	if err := cmp.Or(shard.CheckName(c.Name), checkForwarding(a.forwardingNode())); err != nil {
+		return err
+	}
+	if a.Machine.Setting(system.CrossSlot) != system.CrossSlotRefuse {
+		return shard.ErrCrossSlotAllowed
+	}
+	old, exists := next.Group(c.Name)
+	if c.Name == shard.Home {
+		if !old.Draining && !old.Replacement {
+			return errors.New("the first group is named home: choose another name")
+		}
+		old.Draining = false
+		next.Put(old)
+		return nil
+	}
+	r, err := ask[report](ctx, a.at(c.Raft), jsonCall{c.Name, topicReport, reportRequest{}})
+	g := shard.Group{Name: c.Name, ID: r.ID, Replacement: exists && (old.ID != r.ID || old.Replacement)}
+	switch {
+	case err != nil:
+	case r.Name != c.Name:
+		err = fmt.Errorf("%s is not a node of group %s: start the group's nodes with --group %[2]s and empty data directories", c.Raft, c.Name)
+	case r.Forwarding != "":
+		err = checkForwarding(r.Forwarding)
+	case r.Status != shard.Waiting && r.Cluster != a.state().Cluster:
+		err = fmt.Errorf("group %s belongs to another cluster", c.Name)
+	case exists && old.ID == r.ID:
+	case exists && (r.Status == shard.Waiting || r.Status == shard.Recovered):
+		err = a.checkReplacement(ctx, c, &r)
+	case r.Status != shard.Waiting:
+		err = fmt.Errorf("group %s was removed: start its nodes again with empty data directories", c.Name)
+	}
+	next.Put(g)
+	next.Peers = []shard.Peer{r.Peer}
+	return err
+}
+
+func checkForwarding(node string) error {
+	if node == "" {
+		return nil
+	}
+	return fmt.Errorf("node %s forwards commands or acts as a Sentinel, but several groups need cluster clients: restart it with only its cluster port", node)
+}
+
+// reassign applies a change other than AddGroup to d.
+func reassign(s *shard.State, c api.GroupChange, d *shard.Directory) error {
+	g, exists := d.Group(c.Name)
+	switch {
+	case c.Op != api.RemoveGroup && !c.Slots.Valid():
+		return errors.New("invalid or out of range slot")
+	case c.Op == api.UnpinSlots:
+		d.Plan = amend(d.Plan, c.Slots, func(a *shard.Assignment) { a.Pinned = false })
+	case !exists:
+		return fmt.Errorf("no such group %.64q", c.Name)
+	case c.Op == api.PinSlots && g.Draining:
+		return fmt.Errorf("group %s is being removed", g.Name)
+	case c.Op == api.PinSlots:
+		d.Plan = d.Plan.Set(shard.Span{Slots: c.Slots, Assignment: shard.Assignment{Group: g.Name, Pinned: true, Force: c.Force}})
+	case c.Op != api.RemoveGroup:
+		return fmt.Errorf("unknown change %.32q", c.Op)
+	case !slices.ContainsFunc(d.Groups, func(other shard.Group) bool { return other != g && !other.Draining }):
+		return fmt.Errorf("no other group could take the slots of group %s", g.Name)
+	default:
+		g.Draining = true
+		d.Put(g)
+		d.Plan = rebalance(d)
+		for _, r := range s.Owners.Of(g.Name).Ranges() {
+			d.Plan = amend(d.Plan, r, func(a *shard.Assignment) { a.Force = c.Force })
+		}
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+const (
+	// gossipInterval is the mean time between the exchanges that an idle leader starts, however many groups
+	// there are.
+	gossipInterval = time.Second
+	// announceInterval is the minimum time between two announcements to the same group.
+	announceInterval = 50 * time.Millisecond
+)
+
+// gossip spreads the directory, and hints about owners and leaders.
+type gossip struct {
+	*router
+
+	mu   sync.Mutex
+	self shard.Peer // the last result of announcement; guarded by mu
+}
+
+// mapMessage is both the request and the response of topicMap.
+type mapMessage struct {
+	Revision uint64 // of the sender's directory
+	// Map is complete if the receiver's directory is known to be older. Otherwise it describes only the
+	// sender's group.
+	Map shard.Map
+}
+
+// run keeps a goroutine for each other group, so that a hung group delays no other, and wakes them all when
+// this group has news.
+func (g *gossip) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wake := make(map[string]chan struct{})
+	last, lastSeq := new(shard.State), uint64(0)
+	g.await(ctx, func() bool {
+		s, seq := g.state(), g.announcement().Seq
+		news := seq != lastSeq || s.IsHome() && s.Revision != last.Revision || gained(last, s)
+		last, lastSeq = s, seq
+		for name, c := range wake {
+			if _, ok := s.Group(name); !ok {
+				close(c)
+				delete(wake, name)
+			} else if news && len(c) == 0 {
+				c <- struct{}{}
+			}
+		}
+		for _, group := range s.Groups {
+			if group.Name != s.Self && wake[group.Name] == nil {
+				c := make(chan struct{}, 1)
+				wake[group.Name] = c
+				wg.Go(func() { g.keepInformed(ctx, group.Name, c) })
+			}
+		}
+		return false
+	})
+}
+
+// gained reports whether the group has taken slots. Its losses are announced by the new owners.
+func gained(before, after *shard.State) bool {
+	return before != after && slices.ContainsFunc(after.Owners, func(s shard.Span) bool {
+		return s.Group == after.Self && (before.Owners.At(s.Slots.First) != s.Assignment || before.Owners.At(s.Slots.Last) != s.Assignment)
+	})
+}
+
+// keepInformed exchanges maps with one group until wake is closed.
+func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan struct{}) {
+	backoff := announceInterval
+	for open := true; open && ctx.Err() == nil; {
+		period := gossipInterval * time.Duration(max(len(g.state().Groups)-1, 1))
+		if err := g.exchange(ctx, group); err == nil {
+			backoff = announceInterval
+		} else {
+			g.Log.Debug("cannot exchange slot maps", "group", group, "error", err)
+			backoff = min(2*backoff, period)
+			period = backoff
+		}
+		task.Sleep(ctx, announceInterval)
+		select {
+		case _, open = <-wake:
+		case <-time.After(jitter(period)):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// jitter returns a random duration whose mean is d.
+func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
+
+// exchange leaves this group and another with the newer of their directories, and with each other's slots
+// and members.
+func (g *gossip) exchange(ctx context.Context, group string) error {
+	s := g.state()
+	other, _ := s.Group(group)
+	answer, err := ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(s.Revision)})
+	if err == nil && answer.Revision < s.Revision {
+		answer, err = ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(answer.Revision)})
+	}
+	if err != nil {
+		return err
+	}
+	return g.learn(ctx, other, &answer)
+}
+
+func (g *gossip) handleMap(ctx context.Context, h header, m mapMessage) (mapMessage, error) {
+	err := g.learn(ctx, shard.Group{Name: h.From, ID: h.FromID}, &m)
+	return g.message(m.Revision), err
+}
+
+// learn logs what is new in a message.
+func (g *gossip) learn(ctx context.Context, from shard.Group, m *mapMessage) error {
+	s := g.state()
+	switch hasDirectory := m.Map.Revision > s.Revision; {
+	case !m.Map.Owners.Valid(), s.Status != shard.Waiting && m.Map.Cluster != s.Cluster:
+		return fmt.Errorf("group %s belongs to another cluster", s.Self)
+	case !hasDirectory && (m.Revision > s.Revision || !s.Has(from.Name, from.ID)):
+		return nil // the sender follows up with its directory, or finds out that it is not a member
+	case s.Status == shard.Waiting:
+		return g.commit(ctx, shard.Step{Op: shard.Enroll, Map: m.Map})
+	case s.IsNews(&m.Map):
+		return g.commit(ctx, shard.Step{Op: shard.Learn, Map: m.Map})
+	}
+	return nil
+}
+
+// message returns the message for a group whose directory has the given revision.
+func (g *gossip) message(revision uint64) mapMessage {
+	s := g.state()
+	m := shard.Map{Cluster: s.Cluster, Owners: s.Owners.Of(s.Self)}
+	if revision < s.Revision {
+		m = s.Map
+	}
+	m.Peers = append(slices.Clip(m.Peers), g.announcement())
+	return mapMessage{s.Revision, m}
+}
+
+// announcement describes this group's members. Its Seq rises whenever the description changes. A deposed
+// leader repeats its last announcement, which its successor's outranks.
+func (g *gossip) announcement() shard.Peer {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	term, serving := g.Replica.Serving()
+	leader, self, _ := g.Replica.Leader()
+	name, nodes := g.state().Self, g.nodes()
+	if serving && self && (term != g.self.Term || name != g.self.Name || !slices.Equal(nodes, g.self.Nodes)) {
+		g.self = shard.Peer{Name: name, ID: g.Machine.ClusterID(), Term: term, Seq: g.self.Seq + 1, Leader: leader.ID, Nodes: nodes}
+	}
+	return g.self
+}
+
+func (l *local) nodes() (nodes []shard.Node) {
+	for _, m := range l.Replica.Members() {
+		nodes = append(nodes, shard.Node{ID: m.ID, Raft: m.Raft, RESP: m.RESP, HTTP: m.HTTP, Outside: m.Ports.Outside, Down: !m.Alive})
+	}
+	return nodes
+}

@@ -1,0 +1,157 @@
+// Package groups joins Raft groups into one sharded cluster. Each group's leader exchanges slot maps with
+// the others and moves the slots that the plan assigns elsewhere; the home group's leader also maintains
+// the plan. The package knows nothing of hashicorp/raft, sockets or clients. See DESIGN.md.
+package groups
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+const (
+	// callTimeout bounds a request that commits an entry in another group.
+	callTimeout = 3 * time.Second
+	// pollInterval is how often a leader retries, or checks on, work that waits for another group.
+	pollInterval = 250 * time.Millisecond
+)
+
+// Replica is this node as a member of its own group.
+type Replica interface {
+	// Serving reports whether this node leads and has applied an entry of its term.
+	Serving() (term uint64, ok bool)
+	Leader() (m system.Member, self, ok bool)
+	Members() []api.MemberStatus
+	// Changed returns a channel that is closed when the results above may have changed.
+	Changed() <-chan struct{}
+	// Propose commits a system command on the leader, and waits until it is applied.
+	Propose(context.Context, api.Command) error
+	// Barrier confirms leadership, and waits until all committed entries are applied.
+	Barrier(context.Context) error
+	// Clocks returns the log time and wall-clock time that an entry would get now, in milliseconds.
+	Clocks() (now, wall int64)
+	// Headroom returns the bytes by which the keyspace may grow.
+	Headroom() int64
+}
+
+// Config configures a Coordinator.
+type Config struct {
+	Replica Replica
+	Machine *fsm.Machine
+	// Send passes a message to Serve on the node with the given Raft address. The error wraps
+	// api.ErrNotSent if Serve was not called.
+	Send func(ctx context.Context, addr string, message []byte) ([]byte, error)
+	Log  *slog.Logger
+	// LeaderWait is how long a call looks for a group's leader.
+	LeaderWait time.Duration
+	// Name, if set, makes an empty cluster wait to be added as a group. It requests admission at the Raft
+	// addresses in Home.
+	Name string
+	Home []string
+}
+
+// Coordinator implements api.Groups.
+type Coordinator struct {
+	*router
+	gossip *gossip
+	mover  *mover
+	target *target
+	admin  *admin
+}
+
+// New returns a Coordinator that answers requests, but starts no work until Run.
+func New(cfg Config) *Coordinator {
+	l := &local{Config: cfg}
+	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) { l.changed.Broadcast() })
+	r := &router{local: l}
+	g := &gossip{router: r}
+	c := &Coordinator{router: r, gossip: g, mover: &mover{router: r}, target: &target{r}, admin: &admin{gossip: g, mu: task.NewMutex()}}
+	handleJSON(r, topicMap, anyGroup, g.handleMap)
+	handleJSON(r, topicReport, anyGroup, c.handleReport)
+	handleJSON(r, topicJoin, anyGroup, c.admin.handleJoin)
+	handleJSON(r, topicChange, membersOnly, c.admin.handleChange)
+	handleJSON(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
+	r.Handle(topicStep, c.target.handleStep)
+	return c
+}
+
+// Run does a leader's work whenever this node leads a group, until ctx is done. In an unsharded cluster it
+// only waits.
+func (c *Coordinator) Run(ctx context.Context) {
+	if len(c.Home) > 0 { // a single node bootstraps at its first proposal
+		c.await(ctx, func() bool { _, _, known := c.Replica.Leader(); return known })
+		if _, self, _ := c.Replica.Leader(); self {
+			_ = c.becomeGroup(ctx) // admin.run tries again and logs the error
+		}
+	}
+	for ctx.Err() == nil {
+		var term uint64
+		c.await(ctx, func() bool { term = c.activeTerm(); return term != 0 })
+		termCtx, endTerm := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		for _, run := range []func(context.Context){c.gossip.run, c.mover.run, c.target.run, c.admin.run} {
+			wg.Go(func() { run(termCtx) })
+		}
+		c.await(ctx, func() bool { return c.activeTerm() != term })
+		endTerm()
+		wg.Wait()
+	}
+}
+
+// activeTerm returns the term in which this node leads a group, or 0.
+func (c *Coordinator) activeTerm() uint64 {
+	if term, ok := c.Replica.Serving(); ok && (c.Name != "" || fsm.Shards(c.Machine) != nil) {
+		return term
+	}
+	return 0
+}
+
+// local is the access to this node's own group that all parts share.
+type local struct {
+	Config
+	changed task.Signal // the sharding state has changed
+}
+
+// state returns the applied sharding state, which is never nil.
+func (l *local) state() *shard.State {
+	if s := fsm.Shards(l.Machine); s != nil {
+		return s
+	}
+	return shard.Initial(l.Machine.ClusterID())
+}
+
+func (l *local) commit(ctx context.Context, step shard.Step) error {
+	return l.Replica.Propose(ctx, step.Command())
+}
+
+// becomeGroup logs Config.Name, unless the cluster's first entry has done so.
+func (l *local) becomeGroup(ctx context.Context) error {
+	if l.Name == "" || l.state().Self == l.Name {
+		return nil
+	}
+	return l.commit(ctx, shard.Step{Op: shard.Await, Name: l.Name})
+}
+
+// await checks cond after each change to the replica or the sharding state, and reports whether it became
+// true before ctx was done.
+func (l *local) await(ctx context.Context, cond func() bool) bool {
+	for ctx.Err() == nil {
+		replica, state := l.Replica.Changed(), l.changed.C()
+		if cond() {
+			return true
+		}
+		select {
+		case <-replica:
+		case <-state:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}

@@ -1,0 +1,171 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// recoveryGap is added to the directory's revision when a recovered home group returns, so that the new
+// revision outranks any that the group has lost.
+const recoveryGap = 1 << 20
+
+// run completes admissions, recoveries and removals.
+func (a *admin) run(ctx context.Context) {
+	if err := a.becomeGroup(ctx); err != nil && ctx.Err() == nil {
+		a.Log.Error("--group does not match this node's data", "group", a.Name, "error", err)
+	}
+	started, warn := time.Now(), rate.Sometimes{Interval: time.Minute}
+	var work func(context.Context) error
+	for a.await(ctx, func() bool { work = a.pendingWork(); return work != nil }) {
+		err := work(ctx)
+		if starting := errors.Is(err, api.ErrNoLeader) && time.Since(started) < callTimeout; err != nil && ctx.Err() == nil && !starting {
+			warn.Do(func() { a.Log.Warn("a change to the groups is waiting", "reason", err) })
+		}
+		task.Sleep(ctx, pollInterval)
+	}
+}
+
+func (a *admin) pendingWork() func(context.Context) error {
+	switch s := a.state(); {
+	case s.Status == shard.Waiting && len(a.Home) > 0:
+		return a.requestAdmission
+	case s.Status == shard.Recovered:
+		return a.reinstate
+	case s.IsHome() && slices.ContainsFunc(s.Groups, isLeaving):
+		return a.removeDrained
+	}
+	return nil
+}
+
+// isLeaving is false for the home group, which stays even without slots.
+func isLeaving(g shard.Group) bool { return g.Draining && g.Name != shard.Home }
+
+func (a *admin) requestAdmission(ctx context.Context) error {
+	self, _, _ := a.Replica.Leader()
+	_, err := ask[uint64](ctx, a.at(a.Home...), jsonCall{shard.Home, topicJoin, self.Raft})
+	return err
+}
+
+// removeDrained deletes the groups that have given away all their slots. A group that knows of its removal
+// accepts no new move, so its report stays true.
+func (a *admin) removeDrained(ctx context.Context) (failure error) {
+	s := a.state()
+	for _, g := range s.Groups {
+		if !isLeaving(g) || len(s.Owners.Of(g.Name)) > 0 {
+			continue
+		}
+		r, err := ask[report](ctx, a.callOnce, jsonCall{g.Name, topicReport, reportRequest{Owners: true}})
+		if err != nil || r.Status != shard.Active || r.Revision != s.Revision || r.Moving || len(r.Slots) > 0 {
+			failure = errors.Join(failure, err)
+			continue
+		}
+		if err := a.mu.Lock(ctx); err != nil {
+			return err
+		}
+		defer a.mu.Unlock()
+		if a.state().Revision != s.Revision {
+			return nil
+		}
+		next := shard.Map{Directory: s.Directory, Owners: r.Owners}
+		next.Delete(g.Name)
+		if err = a.configure(ctx, next); err == nil {
+			a.Log.Info("removed a group; its nodes can be stopped", "group", g.Name)
+		}
+		return err
+	}
+	return failure
+}
+
+// checkReplacement returns an error unless the group that sent r may replace the group of the same name.
+func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *report) error {
+	if _, err := ask[report](ctx, a.callOnce, jsonCall{c.Name, topicReport, reportRequest{}}); err == nil {
+		return fmt.Errorf("the cluster already has a running group named %s", c.Name)
+	}
+	if r.Status == shard.Waiting && !c.Force {
+		return fmt.Errorf("group %s is down; to give up its keys and replace it with this empty group, run RAFT.GROUP ADD %[1]s %s FORCE", c.Name, c.Raft)
+	}
+	return nil
+}
+
+// readmitHome lists a recovered home group under its new UUID, in the newest directory that any group has.
+func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.Map) error {
+	if c.Op != api.AddGroup || c.Name != shard.Home {
+		return a.errNotReadmitted()
+	}
+	for next.Revision = 0; next.Revision != a.state().Revision; {
+		next.Directory = a.state().Directory
+		var failure error
+		for _, g := range next.Groups {
+			if g.Name == shard.Home {
+				continue
+			}
+			if err := a.exchange(ctx, g.Name); err != nil {
+				failure = fmt.Errorf("%w; it may know of groups that the home group has lost, so start it, or add FORCE", err)
+			}
+		}
+		if failure != nil && !c.Force && next.Revision == a.state().Revision {
+			return failure
+		}
+	}
+	home, _ := next.Group(shard.Home)
+	home.ID, home.Replacement = a.Machine.ClusterID(), true
+	next.Put(home)
+	next.Revision += recoveryGap
+	return nil
+}
+
+func (a *admin) errNotReadmitted() error {
+	self, _, _ := a.Replica.Leader()
+	return fmt.Errorf("group %s was recovered, and serves no keys until you run RAFT.GROUP ADD %[1]s %s in the home group", a.state().Self, self.Raft)
+}
+
+// reinstate asks every group which slots this recovered group owns.
+func (a *admin) reinstate(ctx context.Context) error {
+	s := a.state()
+	if !s.Has(s.Self, a.Machine.ClusterID()) {
+		return a.errNotReadmitted()
+	}
+	step := shard.Step{Op: shard.Reinstate}
+	step.Map.Revision, step.Map.Owners = s.Revision, s.Owners
+	for _, g := range s.Groups {
+		if g.Name == s.Self {
+			continue
+		}
+		// After the exchange, the group rejects steps from this group's old UUID.
+		if err := a.exchange(ctx, g.Name); err != nil {
+			return err
+		}
+		r, err := ask[report](ctx, a.callOnce, jsonCall{g.Name, topicReport, reportRequest{Owners: true}})
+		if err != nil || r.Revision != s.Revision || !r.Owners.Valid() {
+			return err
+		}
+		step.Map.Owners = step.Map.Owners.Merge(r.Owners)
+	}
+	_, wall := a.Replica.Clocks()
+	step.Stamp.Fence = uint64(wall) * 1000 // exceeds the lost tokens; see fsm.Machine.Inherit
+	if err := a.commit(ctx, step); err != nil {
+		return err
+	}
+	var regained shard.Table
+	for _, span := range a.state().Owners.Of(s.Self) {
+		for old := range s.Owners.Within(span.Slots) {
+			if old.Epoch != span.Epoch {
+				regained = append(regained, old)
+			}
+		}
+	}
+	if len(regained) > 0 {
+		a.Log.Warn("these slots arrived in log entries that were lost, so their keys may be missing", "slots", regained.Ranges())
+	}
+	a.Log.Info("the recovered group serves its slots again", "group", s.Self)
+	return nil
+}

@@ -1,0 +1,279 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+const (
+	// One move takes up to maxMoveSlots, and up to maxMoveBytes unless a single slot is larger.
+	maxMoveSlots = 256
+	maxMoveBytes = 64 << 20
+	// A target that refuses a move is retried with exponential backoff.
+	minBackoff = 10 * time.Millisecond
+	maxBackoff = 2 * time.Second
+	// hotSlotBackoff is how long a slot that failed with errHot stays, unless its move is forced.
+	hotSlotBackoff = 30 * time.Second
+	// warnAfter is how long moves must fail before that is logged.
+	warnAfter = 10 * time.Second
+)
+
+var (
+	errPaused = errors.New(system.MoveRate + " is 0")
+	errHot    = errors.New("the keys change faster than they are copied: raise " + system.MoveRate + ", or accept a longer pause with FORCE")
+)
+
+// mover is the sending side of moves.
+type mover struct {
+	*router
+
+	mu     sync.Mutex
+	status progress // guarded by mu
+
+	// The remaining fields belong to run.
+	targets  map[string]retry  // by group
+	hot      map[int]time.Time // when each hot slot may be tried again
+	maxSlots int               // shrinks to isolate a hot slot
+	throttle throttle
+	frozenAt time.Time // when the current move began to pause writes, or zero
+}
+
+type progress struct {
+	stats   api.MoveStats
+	sent    int64  // by the current move
+	blocked string // why the last attempt failed
+}
+
+type retry struct {
+	at      time.Time
+	backoff time.Duration
+}
+
+func (m *mover) progress() progress {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.status
+}
+
+func (m *mover) update(fn func(*progress)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	fn(&m.status)
+}
+
+// run moves slots until the group has none that the plan assigns elsewhere. Its decisions follow from the
+// replicated state, so a new leader continues where the last one stopped.
+func (m *mover) run(ctx context.Context) {
+	m.targets, m.hot, m.maxSlots, m.frozenAt = make(map[string]retry), make(map[int]time.Time), maxMoveSlots, time.Time{}
+	var failingSince time.Time
+	warn := rate.Sometimes{Interval: time.Minute}
+	for m.await(ctx, m.hasWork) {
+		tried, err := m.advance(ctx)
+		switch {
+		case !tried:
+		case err == nil:
+			failingSince = time.Time{}
+			m.update(func(p *progress) { p.blocked = "" })
+			continue
+		case err.Error() == shard.ErrBusy.Error(): // sources take turns at a target
+			m.update(func(p *progress) { p.blocked = "" })
+		default:
+			m.update(func(p *progress) { p.blocked = err.Error() })
+			if failingSince.IsZero() {
+				failingSince = time.Now()
+			} else if time.Since(failingSince) > warnAfter && ctx.Err() == nil && !errors.Is(err, errPaused) {
+				warn.Do(func() { m.Log.Warn("cannot move slots", "reason", err) })
+			}
+		}
+		task.Sleep(ctx, m.retryDelay())
+	}
+}
+
+func (m *mover) hasWork() bool {
+	s := m.state()
+	return s.Status == shard.Active && s.In == nil && (s.Out != nil || len(leaving(&s.Map, s.Self)) > 0)
+}
+
+// retryDelay returns how long to wait after a failure.
+func (m *mover) retryDelay() time.Duration {
+	s, delay := m.state(), pollInterval
+	if _, ok := m.pick(s); s.Out != nil || ok && m.rate() > 0 {
+		return minBackoff
+	}
+	for _, r := range m.targets {
+		if wait := time.Until(r.at); wait > 0 {
+			delay = min(delay, wait)
+		}
+	}
+	return delay
+}
+
+func (m *mover) rate() int64 { return m.Machine.Setting(system.MoveRate) }
+
+// advance ends the open move, or else runs a new one. tried is false if all candidates are backing off.
+func (m *mover) advance(ctx context.Context) (tried bool, err error) {
+	s := m.state()
+	if s.Out != nil {
+		return true, m.finish(ctx)
+	}
+	if m.rate() == 0 {
+		return true, errPaused
+	}
+	span, ok := m.pick(s)
+	if !ok {
+		return false, nil
+	}
+	move := shard.Move{ID: rand.Uint64(), Target: span.Group}
+	move.Slots, move.Bytes = fsm.MeasureSlots(m.Machine, span.Slots, maxMoveBytes)
+	err = m.give(ctx, move, span.Force)
+	finishErr := m.finish(ctx)
+	switch {
+	case err == nil:
+		delete(m.targets, move.Target)
+		m.maxSlots = min(2*m.maxSlots, maxMoveSlots)
+		return true, finishErr
+	case errors.Is(err, errHot):
+		if m.maxSlots = max(move.Slots.Len()/4, 1); move.Slots.Len() == 1 {
+			m.hot[move.Slots.First] = time.Now().Add(hotSlotBackoff)
+		}
+		return true, fmt.Errorf("slots %s: %w", move.Slots, err)
+	}
+	backoff := min(max(2*m.targets[move.Target].backoff, minBackoff), maxBackoff)
+	m.targets[move.Target] = retry{time.Now().Add(jitter(backoff)), backoff}
+	return true, err
+}
+
+// pick returns the next slots to move.
+func (m *mover) pick(s *shard.State) (shard.Span, bool) {
+	now := time.Now()
+	for _, span := range leaving(&s.Map, s.Self) {
+		isHot := func(slot int) bool { return !span.Force && now.Before(m.hot[slot]) }
+		first := span.Slots.First
+		for first <= span.Slots.Last && isHot(first) {
+			first++
+		}
+		if first > span.Slots.Last || now.Before(m.targets[span.Group].at) {
+			continue
+		}
+		last := first
+		for last < min(span.Slots.Last, first+m.maxSlots-1) && !isHot(last+1) {
+			last++
+		}
+		span.Slots = shard.Range{First: first, Last: last}
+		return span, true
+	}
+	return shard.Span{}, false
+}
+
+// give runs a move up to its commit point.
+func (m *mover) give(ctx context.Context, move shard.Move, force bool) error {
+	m.update(func(p *progress) { p.sent = 0 })
+	if err := m.commit(ctx, shard.Step{Op: shard.Open, Move: move}); err != nil {
+		return err
+	}
+	out := m.state().Out
+	if out == nil || out.ID != move.ID {
+		return shard.ErrCanceled
+	}
+	expect := shard.Step{Op: shard.Expect, Move: out.Move}
+	expect.Stamp.Now, expect.Stamp.Wall = m.Replica.Clocks()
+	if err := m.sendStep(ctx, expect); err != nil {
+		return err
+	}
+	c := newCopier(m, out.Move, force)
+	defer c.close()
+	if err := c.catchUp(ctx); err != nil {
+		return err
+	}
+	m.frozenAt = time.Now()
+	if err := m.commit(ctx, shard.Step{Op: shard.Freeze, Move: move}); err != nil {
+		return err
+	}
+	if err := c.seal(ctx); err != nil {
+		return err
+	}
+	return m.commit(ctx, shard.Step{Op: shard.Give, Move: move})
+}
+
+// finish completes the open move if it has passed its commit point, and cancels it otherwise.
+func (m *mover) finish(ctx context.Context) error {
+	s := m.state()
+	if s.Out == nil {
+		m.endPause()
+		return nil
+	}
+	move := s.Out.Move
+	move.SourceID = m.Machine.ClusterID() // a recovery changes it
+	if s.Out.Phase != shard.Given {
+		return m.cancel(ctx, move)
+	}
+	if _, exists := s.Group(move.Target); exists { // a target that was removed has taken the slots and passed them on
+		if err := m.sendStep(ctx, shard.Step{Op: shard.Take, Move: move, Stamp: s.Out.Stamp}); err != nil {
+			return err
+		}
+	}
+	if err := m.commit(ctx, shard.Step{Op: shard.Done, Move: move}); err != nil {
+		return err
+	}
+	pause := m.endPause()
+	m.update(func(p *progress) {
+		p.stats.Completed++
+		p.stats.Slots += int64(move.Slots.Len())
+	})
+	m.Log.Debug("moved slots", "slots", move.Slots.String(), "target", move.Target, "pause", pause)
+	return nil
+}
+
+func (m *mover) cancel(ctx context.Context, move shard.Move) error {
+	if err := m.commit(ctx, shard.Step{Op: shard.Cancel, Move: move}); err != nil {
+		return err
+	}
+	if paused := m.endPause() > 0; paused || m.progress().sent > 0 {
+		m.update(func(p *progress) { p.stats.Canceled++ })
+		ctx, cancel := context.WithTimeout(ctx, pollInterval)
+		defer cancel()
+		_ = m.sendStep(ctx, shard.Step{Op: shard.Drop, Move: move}) // otherwise the target finds out by polling
+	}
+	return nil
+}
+
+// endPause records and returns how long the current move has paused writes.
+func (m *mover) endPause() (pause time.Duration) {
+	if m.frozenAt.IsZero() {
+		return 0
+	}
+	pause, m.frozenAt = time.Since(m.frozenAt), time.Time{}
+	m.update(func(p *progress) {
+		p.stats.PauseMicros += pause.Microseconds()
+		p.stats.MaxPauseMicros = max(p.stats.MaxPauseMicros, pause.Microseconds())
+	})
+	return pause
+}
+
+// sendStep commits a step in the target's log.
+func (m *mover) sendStep(ctx context.Context, step shard.Step) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, err := m.callOnce(ctx, step.Move.Target, topicStep, encodeStep(&step))
+	return err
+}
+
+// handleIsOpen reports whether a move may still complete. A deposed leader may not know the move yet, so the
+// answer needs a barrier.
+func (m *mover) handleIsOpen(ctx context.Context, _ header, id uint64) (bool, error) {
+	err := m.Replica.Barrier(ctx)
+	out := m.state().Out
+	return out != nil && out.ID == id, err
+}

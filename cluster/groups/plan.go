@@ -1,0 +1,80 @@
+package groups
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// rebalance returns a plan that divides the unpinned slots evenly among the groups that are not draining,
+// and reassigns as few slots as possible. At least one group must not be draining.
+func rebalance(d *shard.Directory) shard.Table {
+	var names []string
+	for _, g := range d.Groups {
+		if !g.Draining {
+			names = append(names, g.Name)
+		}
+	}
+	staysPinned := func(s shard.Span) bool { return s.Pinned && slices.Contains(names, s.Group) }
+	have, total := make(map[string]int), 0
+	for _, s := range d.Plan {
+		if !staysPinned(s) {
+			have[s.Group] += s.Slots.Len()
+			total += s.Slots.Len()
+		}
+	}
+
+	// The groups with the most slots get the remainder of the division.
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(have[b], have[a]) })
+	keep, receive := make(map[string]int), make(map[string]int)
+	for i, name := range names {
+		share := total / len(names)
+		if i < total%len(names) {
+			share++
+		}
+		keep[name] = min(have[name], share)
+		receive[name] = share - keep[name]
+	}
+
+	var plan shard.Table
+	for _, s := range d.Plan {
+		if staysPinned(s) {
+			plan = plan.Append(s)
+			continue
+		}
+		rest := s.Slots
+		assign := func(to shard.Assignment, quota map[string]int) {
+			n := min(quota[to.Group], rest.Len())
+			plan = plan.Append(shard.Span{Slots: shard.Range{First: rest.First, Last: rest.First + n - 1}, Assignment: to})
+			quota[to.Group] -= n
+			rest.First += n
+		}
+		assign(s.Assignment, keep)
+		for i := 0; rest.Len() > 0; i++ {
+			assign(shard.Assignment{Group: names[i]}, receive)
+		}
+	}
+	return plan
+}
+
+// amend returns the plan with the assignments in r edited.
+func amend(plan shard.Table, r shard.Range, edit func(*shard.Assignment)) shard.Table {
+	for s := range plan.Within(r) {
+		edit(&s.Assignment)
+		plan = plan.Set(s)
+	}
+	return plan
+}
+
+// leaving returns the plan for those slots of a group that should be elsewhere.
+func leaving(m *shard.Map, group string) (spans shard.Table) {
+	for _, owned := range m.Owners.Of(group).Ranges() {
+		for s := range m.Plan.Within(owned) {
+			if s.Group != group {
+				spans = append(spans, s)
+			}
+		}
+	}
+	return spans
+}

@@ -1,0 +1,123 @@
+package groups
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// listTimeout is how long List waits for a group.
+const listTimeout = time.Second
+
+type reportRequest struct {
+	Owners bool // include report.Owners
+}
+
+// report is a group's state after a read barrier.
+type report struct {
+	api.GroupStatus
+	Cluster    string
+	Revision   uint64
+	Peer       shard.Peer
+	Moving     bool   // the group is the source or the target of a move
+	Forwarding string // see forwardingNode
+	// Owners also lists slots that were given to the caller, even if the caller has not confirmed that.
+	Owners shard.Table `json:",omitempty"`
+}
+
+// List implements api.Groups.
+func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
+	s := c.state()
+	if s.Status == shard.Waiting || !s.Sharded() {
+		return []api.GroupStatus{c.ownStatus(s)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	list := make([]api.GroupStatus, len(s.Groups))
+	var wg sync.WaitGroup
+	for i, g := range s.Groups {
+		wg.Go(func() {
+			r, err := ask[report](ctx, c.callOnce, jsonCall{g.Name, topicReport, reportRequest{}})
+			known := c.knownStatus(s, g.Name)
+			switch list[i] = r.GroupStatus; {
+			case err != nil:
+				known.Unreachable = err.Error()
+				list[i] = known
+			case r.Revision < s.Revision:
+				list[i].Draining, list[i].Planned, list[i].Leaving = known.Draining, known.Planned, known.Leaving
+			}
+		})
+	}
+	wg.Wait()
+	return list
+}
+
+// Stats implements api.Groups.
+func (c *Coordinator) Stats() api.MoveStats { return c.mover.progress().stats }
+
+func (c *Coordinator) handleReport(ctx context.Context, h header, q reportRequest) (report, error) {
+	if c.Machine.ClusterID() == "" {
+		if err := c.becomeGroup(ctx); err != nil {
+			return report{}, err
+		}
+	}
+	if err := c.Replica.Barrier(ctx); err != nil {
+		return report{}, err
+	}
+	s := c.state()
+	r := report{
+		GroupStatus: c.ownStatus(s), Cluster: s.Cluster, Revision: s.Revision, Peer: c.gossip.announcement(),
+		Moving: s.Out != nil || s.In != nil, Forwarding: c.forwardingNode(),
+	}
+	if q.Owners {
+		if r.Owners = s.Owners; s.Out != nil && s.Out.Phase == shard.Given && s.Out.Target == h.From {
+			r.Owners = r.Owners.Set(s.Out.Result())
+		}
+	}
+	return r, nil
+}
+
+// knownStatus describes a group without contacting it.
+func (c *Coordinator) knownStatus(s *shard.State, name string) api.GroupStatus {
+	g, _ := s.Group(name)
+	peer, _ := s.Peer(name)
+	if name == s.Self {
+		leader, _, _ := c.Replica.Leader()
+		g.ID, peer.Leader, peer.Nodes = c.Machine.ClusterID(), leader.ID, c.nodes()
+	}
+	return api.GroupStatus{
+		Name: name, ID: g.ID, Draining: g.Draining, Leader: peer.Leader, Nodes: peer.Nodes,
+		Slots: s.Owners.Of(name).Ranges(), Planned: s.Plan.Of(name).Count(), Leaving: leaving(&s.Map, name).Count(),
+	}
+}
+
+func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
+	status, stats, progress := c.knownStatus(s, s.Self), c.Machine.Stats(), c.mover.progress()
+	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), stats.Bytes, progress.stats
+	for _, db := range stats.Databases {
+		status.Keys += int64(db.Keys)
+	}
+	if out := s.Out; out != nil {
+		status.Move = &api.MoveStatus{Slots: out.Slots, Target: out.Target, Phase: out.Phase, Sent: progress.sent, Bytes: out.Bytes}
+	}
+	if status.Leaving > 0 || s.Out != nil {
+		status.Blocked = progress.blocked
+	}
+	return status
+}
+
+// forwardingNode returns the ID of a member with a port for clients that do not follow MOVED, or "".
+func (l *local) forwardingNode() string {
+	members := l.Replica.Members()
+	i := slices.IndexFunc(members, func(m api.MemberStatus) bool {
+		return m.Ports.Standalone || m.Ports.Forward != "" || m.Ports.Sentinel != ""
+	})
+	if i < 0 {
+		return ""
+	}
+	return members[i].ID
+}

@@ -1,0 +1,244 @@
+package groups
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+)
+
+// The topics of this package.
+const (
+	topicMap    = "map"
+	topicReport = "report"
+	topicJoin   = "join"
+	topicChange = "change"
+	topicStep   = "step"
+	topicIsOpen = "is-open"
+)
+
+// A message is a header in JSON, a newline and the request.
+type header struct {
+	Topic        string
+	From, FromID string // the caller's group and its UUID
+	ToID         string // the UUID of the receiving group, or "" for any
+}
+
+// A response is one of these bytes and a body.
+const (
+	statusOK        byte = iota
+	statusRefused        // the body is the reason
+	statusNotLeader      // the body is the leader's Raft address, if known
+	statusUnknown        // the request may have taken effect
+)
+
+// audience says who may use a topic.
+type audience bool
+
+const (
+	membersOnly audience = false
+	anyGroup    audience = true
+)
+
+type handler struct {
+	audience audience
+	serve    func(context.Context, header, []byte) ([]byte, error)
+}
+
+// router finds the leaders of groups and dispatches their requests.
+type router struct {
+	*local
+	handlers sync.Map // topic to handler
+	hints    sync.Map // group name to leaderHint
+}
+
+// leaderHint is the address to try first, until the group announces another term.
+type leaderHint struct {
+	id   string
+	term uint64
+	addr string
+}
+
+// destination is a group to call.
+type destination struct {
+	name, id string
+	addrs    []string // Raft addresses of its nodes
+	next     string   // the address to try next
+}
+
+// Handle implements api.GroupCalls.
+func (r *router) Handle(topic string, h api.GroupHandler) {
+	r.handlers.Store(topic, handler{membersOnly, func(ctx context.Context, from header, request []byte) ([]byte, error) {
+		return h(ctx, from.From, request)
+	}})
+}
+
+// Call implements api.GroupCalls.
+func (r *router) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	const retryInterval = 50 * time.Millisecond
+	for deadline := time.Now().Add(r.LeaderWait); ; task.Sleep(ctx, retryInterval) {
+		response, err := r.callOnce(ctx, group, topic, request)
+		if !errors.Is(err, api.ErrNoLeader) || ctx.Err() != nil || time.Now().After(deadline) {
+			return response, err
+		}
+	}
+}
+
+// callOnce is like Call, but does not wait for an election.
+func (r *router) callOnce(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	s := r.state()
+	if group == s.Self {
+		d := &destination{name: group, id: r.Machine.ClusterID(), addrs: []string{""}}
+		return r.callNodes(ctx, d, topic, request)
+	}
+	peer, ok := s.Peer(group)
+	if !ok || len(peer.Nodes) == 0 {
+		return nil, fmt.Errorf("group %s has %w that this node knows of", group, api.ErrNoLeader)
+	}
+	d := &destination{name: group, id: peer.ID, next: peer.Nodes[0].Raft}
+	for _, n := range peer.Nodes {
+		if d.addrs = append(d.addrs, n.Raft); n.ID == peer.Leader {
+			d.next = n.Raft
+		}
+	}
+	stored, _ := r.hints.Load(group)
+	if hint, _ := stored.(leaderHint); hint.id == peer.ID && hint.term == peer.Term {
+		d.next = hint.addr
+	}
+	defer func() { r.hints.Store(group, leaderHint{peer.ID, peer.Term, d.next}) }()
+	return r.callNodes(ctx, d, topic, request)
+}
+
+// at returns a function that calls the leader of whichever group has a node at one of addrs.
+func (r *router) at(addrs ...string) callFunc {
+	return func(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+		return r.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, topic, request)
+	}
+}
+
+// callNodes tries each node of d once, and follows redirects. The empty address is this node.
+func (r *router) callNodes(ctx context.Context, d *destination, topic string, request []byte) ([]byte, error) {
+	head, err := json.Marshal(header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id})
+	if err != nil {
+		return nil, err
+	}
+	message := slices.Concat(head, []byte("\n"), request)
+	var tried []string
+	failure := fmt.Errorf("group %s has %w", d.name, api.ErrNoLeader)
+	for len(tried) < 2*len(d.addrs) && !slices.Contains(tried, d.next) && ctx.Err() == nil {
+		addr := d.next
+		tried = append(tried, addr)
+		if i := slices.IndexFunc(d.addrs, func(a string) bool { return !slices.Contains(tried, a) }); i >= 0 {
+			d.next = d.addrs[i]
+		}
+		if following := d.addrs[(slices.Index(d.addrs, addr)+1)%len(d.addrs)]; !slices.Contains(tried, following) {
+			d.next = following // rotate, so that two hung nodes cannot hide a third
+		}
+		switch response, err := r.send(ctx, addr, message); {
+		case errors.Is(err, api.ErrNotSent):
+			failure = fmt.Errorf("group %s has %w in reach: %w", d.name, api.ErrNoLeader, err)
+		case err != nil || len(response) == 0 || response[0] >= statusUnknown:
+			return nil, fmt.Errorf("group %s did not answer: %w", d.name, api.ErrUnknownOutcome)
+		case response[0] == statusOK:
+			d.next = addr
+			return response[1:], nil
+		case response[0] == statusRefused:
+			d.next = addr
+			return nil, &api.RefusedError{Reason: string(response[1:])}
+		case len(response) > 1 && !slices.Contains(tried, string(response[1:])):
+			d.next = string(response[1:])
+		}
+	}
+	return nil, failure
+}
+
+func (r *router) send(ctx context.Context, addr string, message []byte) ([]byte, error) {
+	if addr == "" {
+		return r.Serve(ctx, message), nil
+	}
+	return r.Send(ctx, addr, message)
+}
+
+// Serve answers a message from Config.Send.
+func (r *router) Serve(ctx context.Context, message []byte) []byte {
+	response, err := r.dispatch(ctx, message)
+	switch moved, isMoved := errors.AsType[*api.NotLeaderError](err); {
+	case err == nil:
+		return append([]byte{statusOK}, response...)
+	case isMoved:
+		return append([]byte{statusNotLeader}, moved.Leader.Raft...)
+	case errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
+		return []byte{statusNotLeader}
+	case errors.Is(err, api.ErrUnknownOutcome), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return []byte{statusUnknown}
+	}
+	return append([]byte{statusRefused}, err.Error()...)
+}
+
+func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
+	var h header
+	head, request, _ := bytes.Cut(message, []byte("\n"))
+	if err := json.Unmarshal(head, &h); err != nil {
+		return nil, fmt.Errorf("malformed message: %w", err)
+	}
+	leader, self, _ := r.Replica.Leader()
+	_, serving := r.Replica.Serving()
+	s, id := r.state(), r.Machine.ClusterID()
+	stored, _ := r.handlers.Load(h.Topic)
+	switch topic, known := stored.(handler); {
+	case h.ToID != "" && h.ToID != id, self && !serving && id != "":
+		return nil, api.ErrNoLeader
+	case !self:
+		return nil, &api.NotLeaderError{Leader: leader}
+	case !known:
+		return nil, fmt.Errorf("the leader of group %s runs an older binary", s.Self)
+	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
+		return nil, fmt.Errorf("group %s does not know this group %.32s", s.Self, h.From)
+	default:
+		return topic.serve(ctx, h, request)
+	}
+}
+
+// callFunc has the signature of Call.
+type callFunc func(ctx context.Context, group, topic string, request []byte) ([]byte, error)
+
+// jsonCall is a request whose body and response are JSON.
+type jsonCall struct {
+	group, topic string
+	body         any
+}
+
+// ask sends a request and waits up to callTimeout for the response.
+func ask[A any](ctx context.Context, call callFunc, c jsonCall) (answer A, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	text, err := json.Marshal(c.body)
+	if err == nil {
+		text, err = call(ctx, c.group, c.topic, text)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &answer)
+	}
+	return answer, err
+}
+
+func handleJSON[Q, A any](r *router, topic string, who audience, serve func(context.Context, header, Q) (A, error)) {
+	r.handlers.Store(topic, handler{who, func(ctx context.Context, h header, text []byte) ([]byte, error) {
+		var request Q
+		if err := json.Unmarshal(text, &request); err != nil {
+			return nil, fmt.Errorf("malformed request: %w", err)
+		}
+		answer, err := serve(ctx, h, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(answer)
+	}})
+}

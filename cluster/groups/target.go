@@ -1,0 +1,97 @@
+package groups
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// target is the receiving side of moves.
+type target struct{ *router }
+
+// run drops an incoming move that the source has canceled. Only the source knows, so an unreachable source
+// keeps the move open.
+func (t *target) run(ctx context.Context) {
+	var in *shard.Incoming
+	for t.await(ctx, func() bool { in = t.state().In; return in != nil }) {
+		task.Sleep(ctx, pollInterval)
+		s := t.state()
+		if s.In != in { // the move is making progress
+			continue
+		}
+		var open bool
+		var err error
+		if _, exists := s.Group(in.Source); exists {
+			open, err = ask[bool](ctx, t.callOnce, jsonCall{in.Source, topicIsOpen, in.ID})
+		}
+		// A recovered group may have lost the TAKE; Reinstate decides whether it keeps the copy.
+		if err == nil && !open && s.Status != shard.Recovered {
+			_ = t.commit(ctx, shard.Step{Op: shard.Drop, Move: in.Move}) // retried in the next round
+		}
+	}
+}
+
+// handleStep commits a step at the source's request.
+func (t *target) handleStep(ctx context.Context, from string, request []byte) ([]byte, error) {
+	step, err := decodeStep(request)
+	switch {
+	case err != nil:
+	case step.Move.Source != from:
+		err = errors.New("only the source of a move may send its steps")
+	case step.Op == shard.Expect:
+		err = t.checkMemory(step.Move.Bytes)
+	case step.Op == shard.Copy, step.Op == shard.Seal:
+		err = t.checkMemory(int64(len(step.Keys)))
+	case step.Op == shard.Take:
+		t.awaitClocks(ctx, step)
+	case step.Op != shard.Drop:
+		err = fmt.Errorf("%.32q is not a step of a target", step.Op)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, t.commit(ctx, *step)
+}
+
+func (t *target) checkMemory(bytes int64) error {
+	if bytes > 0 && bytes > t.Replica.Headroom() {
+		return fmt.Errorf("group %s does not have the memory for more slots", t.state().Self)
+	}
+	return nil
+}
+
+// awaitClocks waits until a Take step would not fail with shard.ErrEarly.
+func (t *target) awaitClocks(ctx context.Context, step *shard.Step) {
+	if in := t.state().In; in != nil && in.ID == step.Move.ID {
+		now, wall := t.Replica.Clocks()
+		if behind := max(step.Stamp.Now+in.Offset-now, step.Stamp.Wall-wall); behind > 0 {
+			task.Sleep(ctx, time.Duration(min(behind, shard.MaxSkew))*time.Millisecond)
+		}
+	}
+}
+
+// encodeStep joins the arguments of a step's command, each after its length.
+func encodeStep(step *shard.Step) (b []byte) {
+	for _, arg := range step.Command().Args {
+		b = append(binary.AppendUvarint(b, uint64(len(arg))), arg...)
+	}
+	return b
+}
+
+func decodeStep(b []byte) (*shard.Step, error) {
+	const maxArgs = 8
+	var args [][]byte
+	for len(b) > 0 {
+		size, n := binary.Uvarint(b)
+		if n <= 0 || size > uint64(len(b)-n) || len(args) == maxArgs {
+			return nil, errors.New("malformed step")
+		}
+		args, b = append(args, b[n:][:size]), b[n:][size:]
+	}
+	return shard.ParseStep(args)
+}
