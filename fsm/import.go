@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/importstep"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -33,7 +34,7 @@ func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error
 	case "LIST":
 		w.Array(len(a.system.Imports()))
 		for _, imp := range a.system.Imports() {
-			writeImport(w, imp)
+			writeImport(w, imp, nil)
 		}
 		return nil
 	}
@@ -63,24 +64,28 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 	if !exists && len(a.system.Imports()) == system.MaxImports {
 		return errTooManyImports
 	}
+	if err := (shardApplier{a}).yieldToImport(); err != nil {
+		return err
+	}
 	if !exists || mode != imp.Mode || mode == system.SharedImport && owner != imp.Owner {
 		imp = system.Import{Name: name, Mode: mode} // start over, because the old position no longer matches the keys
 	}
 	if owner != imp.Owner {
 		imp.Owner, imp.Step = owner, 0
 	}
-	a.saveImport(imp, w)
+	a.saveImport(imp)
+	writeImport(w, imp, a.system.Shards())
 	return nil
 }
 
-// isEmpty reports whether there are no keys and no functions.
+// isEmpty reports whether there are no keys and, in the home group, no functions.
 func (a *applier) isEmpty() bool {
 	for db := range Databases {
 		if a.txnFor(db).Len() > 0 {
 			return false
 		}
 	}
-	return len(a.m.scripts.cache.Libraries.List()) == 0
+	return len(a.m.scripts.cache.Libraries.List()) == 0 || !a.system.Shards().IsHome()
 }
 
 func (a *applier) closeImport(args [][]byte, w *resp.Writer) error {
@@ -113,12 +118,15 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	case string(args[3]) != imp.Owner:
 		return resp.ErrImportTaken
 	case uint64(step) <= imp.Step:
-		writeImport(w, imp)
+		writeImport(w, imp, nil)
 		return nil
 	case uint64(step) > imp.Step+1:
 		return resp.Error("TRYAGAIN step " + strconv.FormatUint(imp.Step+1, 10) + " of this import is missing")
 	case imp.Mode == system.SharedImport && a.system.Importing() != system.SharedImport:
 		return resp.ErrImporting
+	}
+	if err := (shardApplier{a}).yieldToImport(); err != nil { // a shared import may have been idle
+		return err
 	}
 	a.activeImport, a.txn = &imp, nil
 	if sub == "RUN" {
@@ -129,20 +137,25 @@ func (a *applier) importStep(sub string, args [][]byte, w *resp.Writer) (err err
 	a.activeImport, a.txn = nil, nil
 	if err == nil {
 		imp.Step, imp.Position = uint64(step), string(args[5])
-		a.saveImport(imp, w)
+		a.saveImport(imp)
+		writeImport(w, imp, nil)
 	}
 	return err
 }
 
-// saveImport stores imp and writes it as the reply.
-func (a *applier) saveImport(imp system.Import, w *resp.Writer) {
+func (a *applier) saveImport(imp system.Import) {
 	imp.Seen = a.now
 	a.system = a.system.WithImport(imp)
-	writeImport(w, imp)
 }
 
-func writeImport(w *resp.Writer, imp system.Import) {
-	w.Map(7)
+// writeImport describes imp, and the group's slots if shards is that of a sharded cluster.
+func writeImport(w *resp.Writer, imp system.Import, shards *shard.State) {
+	if shards.Sharded() {
+		w.Map(9)
+		writeImportSlots(w, shards)
+	} else {
+		w.Map(7)
+	}
 	for _, pair := range [...][2]string{
 		{"name", imp.Name}, {"mode", system.ImportModes[imp.Mode]}, {"position", imp.Position}, {"failure", imp.Failure},
 	} {
@@ -172,6 +185,9 @@ func (a *applier) clearKeys(args [][]byte) error {
 	last, ok3 := decimal.ParseInt(args[2])
 	if !ok1 || !ok2 || !ok3 || databases>>Databases != 0 || first < 0 || first > last || last >= resp.Slots {
 		return resp.ErrNotInteger
+	}
+	if err := checkImportClear(a.system.Shards(), shard.Range{First: int(first), Last: int(last)}); err != nil {
+		return err
 	}
 	a.activeImport.Kept, a.activeImport.Failed, a.activeImport.Failure = 0, 0, ""
 	for db := range Databases {
@@ -205,6 +221,9 @@ const (
 func (a *applier) runImportStep(b []byte) error {
 	if !importstep.Valid(b) {
 		return errMalformedStep
+	}
+	if err := checkImportStep(a.system.Shards(), b, a.version()); err != nil {
+		return err
 	}
 	saved := a.breakers
 	a.breakers.logged = breaker{armed: true}

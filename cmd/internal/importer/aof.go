@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
+	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -61,7 +62,7 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	}
 	if l.changesCluster() {
 		l.out.progress(func(line *progress.Line) { line.Set("Checking the files.") })
-		if err := verifyAOF(ctx, path); err != nil {
+		if err := verifyAOF(ctx, path, l.w.sharded()); err != nil {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
@@ -79,21 +80,31 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	return l.finish(start)
 }
 
-func verifyAOF(ctx context.Context, path string) error {
+// verifyAOF reads all files. For a sharded cluster, it also checks that each command can be routed.
+func verifyAOF(ctx context.Context, path string, sharded bool) error {
 	files, err := aof.Open(path)
 	if err != nil {
 		return err
 	}
 	defer files.Close()
-	for err == nil {
-		if _, err = files.Next(); err == nil {
-			err = ctx.Err()
+	conv := converter{out: newReporter(io.Discard)}
+	for ctx.Err() == nil {
+		item, err := files.Next()
+		if err == io.EOF {
+			return nil
+		}
+		var translated [][][]byte
+		if err == nil && sharded && item.Record == nil {
+			translated, err = conv.command(item.Args)
+		}
+		for i := 0; i < len(translated) && err == nil; i++ {
+			_, err = translate.Split(nil, translated[i])
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
+	return ctx.Err()
 }
 
 // openExclusive starts an exclusive import and empties the cluster.
@@ -101,7 +112,7 @@ func (l *Load) openExclusive() error {
 	if l.DryRun {
 		return l.open(system.SharedImport)
 	}
-	earlier, err := exclusiveImports(l.w)
+	earlier, err := l.w.exclusiveImports()
 	others := slices.DeleteFunc(earlier, func(name string) bool { return name == l.w.name })
 	if err == nil && len(others) > 0 && !l.Flush {
 		err = unfinishedImportError(others[0])
@@ -142,7 +153,7 @@ func (l *Load) replay(files *aof.Reader) error {
 }
 
 func (l *Load) command(args [][]byte) error {
-	if err := l.keys.flush(l.w); err != nil {
+	if err := l.w.flushKeys(); err != nil {
 		return err
 	}
 	translated, err := l.conv.command(args)
@@ -150,7 +161,9 @@ func (l *Load) command(args [][]byte) error {
 		return err
 	}
 	for _, args := range translated {
-		l.w.add(l.conv.inSelectedDB(args))
+		if err := l.w.add(l.conv.inSelectedDB(args)); err != nil {
+			return err
+		}
 	}
 	if l.w.full() && !l.conv.inMulti {
 		return l.w.commit("")

@@ -20,7 +20,7 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 		return err
 	}
 	var fences []*fence
-	for _, s := range g.shards {
+	for _, s := range g.followers {
 		f, err := newFence(s.control)
 		if err != nil {
 			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B, and run raftkv import --abort", err)
@@ -30,7 +30,7 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	if err := g.checkScripts(fences); err != nil {
 		return err
 	}
-	closer, err := newWriter(context.WithoutCancel(ctx), g.To, g.out, "")
+	closer, err := newRouter(context.WithoutCancel(ctx), g.To, g.out, "")
 	if err != nil {
 		return err
 	}
@@ -39,13 +39,13 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	if err := g.drain(ctx, fences); err != nil {
 		return g.abortCutOver(fences, cmp.Or(context.Cause(ctx), err))
 	}
-	var writers []*writer
-	for _, s := range g.shards {
+	var routers []*router
+	for _, s := range g.followers {
 		s.closing.Store(true)
-		writers = append(writers, s.w)
+		routers = append(routers, s.w)
 	}
 	g.lost = describeLosses(g.losses())
-	return g.finish(closer, writers, fences, start)
+	return g.finish(closer, routers, fences, start)
 }
 
 // drain stops writes on the source and waits until the cluster has stored the last write. It waits
@@ -64,7 +64,7 @@ func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 			return fmt.Errorf("timed out after %s waiting for the source's final writes", drainTimeout)
 		}
 	}
-	for i, s := range g.shards {
+	for i, s := range g.followers {
 		if s.control != fences[i].c {
 			return errors.New("the source has failed over")
 		}
@@ -130,8 +130,8 @@ func describeLosses(skipped, failed int64, failure string) (text string) {
 
 // finish opens the cluster for writes. From here on the fences stay in place even after an error,
 // because a RAFT.IMPORT CLOSE that got no reply may still have been applied.
-func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, start time.Time) (err error) {
-	for _, w := range writers {
+func (l *Live) finish(closer *router, routers []*router, fences []*fence, start time.Time) (err error) {
+	for _, w := range routers {
 		if err == nil {
 			err = closer.closeImport(w)
 		}
@@ -142,7 +142,7 @@ func (l *Live) finish(closer *writer, writers []*writer, fences []*fence, start 
 	}
 	var others []string
 	if err == nil {
-		others, err = exclusiveImports(closer)
+		others, err = closer.exclusiveImports()
 	}
 	if len(others) > 0 {
 		err = fmt.Errorf("another process has since started the import %q", others[0])

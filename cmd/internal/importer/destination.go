@@ -35,6 +35,8 @@ type link interface {
 // seed node, and so survives the failure of that node.
 type Cluster struct {
 	seed client.Address
+	// discovered is set if the seed comes from another group rather than from the user.
+	discovered bool
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
@@ -52,7 +54,7 @@ func (c *Cluster) ID() string {
 }
 
 func (c *Cluster) connect(ctx context.Context) (link, error) {
-	conn, err := c.dialLeader(ctx)
+	conn, err := c.DialLeader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -72,9 +74,9 @@ func (m memberLink) Receive() (resp.Value, error) {
 	return v, err
 }
 
-// dialLeader connects to the leader, or failing that to any member. Followers forward small calls
+// DialLeader connects to the leader, or failing that to any member. Followers forward small calls
 // to the leader.
-func (c *Cluster) dialLeader(ctx context.Context) (*client.Conn, error) {
+func (c *Cluster) DialLeader(ctx context.Context) (*client.Conn, error) {
 	conn, leader, err := c.dial(ctx, c.seed)
 	c.mu.Lock()
 	members := c.members
@@ -131,7 +133,7 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := stringField(status, "cluster-id")
-	if from != c.seed && (id != c.id || id == "") {
+	if (from != c.seed || c.discovered) && (id != c.id || id == "") {
 		return fmt.Errorf("%s belongs to another cluster", from)
 	}
 	if slices.Contains([]string{"removed", "diverged"}, stringField(status, "role")) {
@@ -140,11 +142,7 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {
 		return fmt.Errorf("import requires cluster version %d, but this cluster is at version %d: upgrade all its nodes first", feature.Import, version)
 	}
-	c.id, c.members = id, nil
-	nodes, _ := status.Lookup("nodes")
-	for _, n := range nodes.Elems {
-		c.members = append(c.members, stringField(n, "resp"))
-	}
+	c.id, c.members = id, memberAddresses(status)
 	return nil
 }
 

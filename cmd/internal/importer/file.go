@@ -36,10 +36,9 @@ type Load struct {
 	OnAux func(name, value string)
 
 	out      *reporter
-	w        *writer
+	w        *router
 	conv     converter
 	size     int64 // total size of the input, or 0 if unknown
-	keys     keyTally
 	expired  int64
 	commands int64
 	memory   int64 // memory that the keys would use; dry run only
@@ -85,7 +84,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 
 // begin initializes l and returns a cleanup function.
 func (l *Load) begin(size int64) (done func()) {
-	l.out, l.size, l.keys.window = newReporter(l.Out), size, sortWindow
+	l.out, l.size = newReporter(l.Out), size
 	l.out.listAll, l.conv.out = l.DryRun, l.out
 	return func() {
 		l.out.done()
@@ -100,7 +99,8 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	if l.DryRun {
 		to = dryRunDestination(&l.memory)
 	}
-	l.w, err = newWriter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
+	l.w, err = newRouter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
+	l.w.beginKeys(sortWindow)
 	return err
 }
 
@@ -167,7 +167,7 @@ func (l *Load) flush() error {
 	if err := l.w.clear(s); err != nil || !l.unfiltered() {
 		return err
 	}
-	return l.w.put(flushFunctions)
+	return l.w.home().put(flushFunctions)
 }
 
 // sendRecords sends all records of an RDB file.
@@ -179,6 +179,9 @@ func (l *Load) sendRecords(records *rdb.Reader) error {
 		}
 		if err == nil {
 			err = l.sendRecord(r, now)
+		}
+		if err == nil {
+			err = l.w.keepAlive()
 		}
 		if err != nil {
 			return err
@@ -194,7 +197,8 @@ func (l *Load) show(bytes int64) {
 	if l.size > 0 {
 		part = float64(bytes) / float64(l.size)
 	}
-	l.out.progress(func(line *progress.Line) { line.Show(l.keys.sent, bytes, part) })
+	sent, _ := l.w.keyCounts()
+	l.out.progress(func(line *progress.Line) { line.Show(sent, bytes, part) })
 }
 
 // sendRecord sends r, unless it is a key that is filtered out or has expired by now.
@@ -203,10 +207,10 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
 	if c, is := loadCodeCommand(r, l.Replace || l.Flush); is && l.unfiltered() {
-		if err := l.keys.flush(l.w); err != nil {
+		if err := l.w.flushKeys(); err != nil {
 			return err
 		}
-		return l.w.put(c)
+		return l.w.home().put(c)
 	}
 	switch {
 	case r.What != rdb.Value && r.What != rdb.Foreign:
@@ -222,7 +226,7 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 		return nil
 	}
 	c.IfAbsent = !l.Replace && !l.Flush
-	return l.keys.put(l.w, c)
+	return l.w.putKey(c)
 }
 
 // partialError wraps err with the state in which a failed load has left the cluster.
@@ -235,18 +239,19 @@ func (l *Load) partialError(name string, err error) error {
 
 // finish waits for the last step, closes the import and prints a summary.
 func (l *Load) finish(start time.Time) error {
-	err := l.keys.flush(l.w)
+	err := l.w.flushKeys()
 	if err == nil {
-		_, err = l.w.flush()
+		err = l.w.flush()
 	}
-	kept, failed, failure := intField(l.w.reply, "kept"), intField(l.w.reply, "failed"), stringField(l.w.reply, "failure")
+	kept, failed, failure := l.w.total("kept"), l.w.total("failed"), l.w.failure()
 	if err == nil {
 		err = l.w.closeImport(l.w)
 	}
 	if err != nil {
 		return l.partialError("the last step", err)
 	}
-	what := plural(l.keys.accepted()-kept, "key")
+	_, accepted := l.w.keyCounts()
+	what := plural(accepted-kept, "key")
 	if l.commands > 0 {
 		what += " and " + plural(l.commands, "command")
 	}

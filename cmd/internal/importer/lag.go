@@ -16,15 +16,15 @@ import (
 // replicaGroup monitors the replicas of all of a source's masters.
 type replicaGroup struct {
 	*Live
-	source *source
-	shards []*shard
+	source    *source
+	followers []*follower
 
 	failures  int64          // failed commands at the last check
 	statusLog rate.Sometimes // limits status lines if the output is not a terminal
 }
 
-// shard is a replica plus a control connection to the same master.
-type shard struct {
+// follower is a replica plus a control connection to the same master.
+type follower struct {
 	*replica
 	control *client.Conn // nil while disconnected
 	target  position     // end of the master's stream at the last poll
@@ -44,7 +44,7 @@ const (
 // monitor reports replication progress until ctx is canceled or the cut-over is complete.
 func (g *replicaGroup) monitor(ctx context.Context) error {
 	defer func() {
-		for _, s := range g.shards {
+		for _, s := range g.followers {
 			s.disconnect()
 		}
 	}()
@@ -86,7 +86,7 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 func (g *replicaGroup) showLoading() (loading bool) {
 	var keys, bytes, size int64
 	sized := true
-	for _, s := range g.shards {
+	for _, s := range g.followers {
 		loading = loading || !s.streaming.Load()
 		keys, bytes, size = keys+s.keys.Load(), bytes+s.bytes.Load(), size+s.size.Load()
 		sized = sized && s.size.Load() > 0
@@ -119,7 +119,7 @@ func (g *replicaGroup) reportFirstFailure() {
 
 // losses returns the numbers of skipped items and failed commands, and one of the errors.
 func (g *replicaGroup) losses() (skipped, failed int64, failure string) {
-	for _, s := range g.shards {
+	for _, s := range g.followers {
 		now := s.status.Load()
 		if skipped, failed = skipped+now.skipped, failed+now.failed; now.failed > 0 {
 			failure = now.failure
@@ -132,7 +132,7 @@ func (g *replicaGroup) losses() (skipped, failed int64, failure string) {
 // it. It returns how many bytes the cluster was behind and how long it waited; lag >= limit means
 // that the wait timed out.
 func (g *replicaGroup) measureLag(ctx context.Context, limit time.Duration) (behind int64, lag time.Duration, err error) {
-	for _, s := range g.shards {
+	for _, s := range g.followers {
 		if err := s.updateTarget(ctx); err != nil {
 			s.disconnect()
 			return 0, 0, err
@@ -140,7 +140,7 @@ func (g *replicaGroup) measureLag(ctx context.Context, limit time.Duration) (beh
 		behind += max(0, s.target.offset-s.status.Load().offset)
 	}
 	start := time.Now()
-	for _, s := range g.shards {
+	for _, s := range g.followers {
 		for !s.reachedTarget() && time.Since(start) < limit {
 			if sleep(ctx, max(time.Millisecond, time.Since(start)/20)); ctx.Err() != nil {
 				return 0, 0, context.Cause(ctx)
@@ -152,13 +152,13 @@ func (g *replicaGroup) measureLag(ctx context.Context, limit time.Duration) (beh
 
 // reachedTarget reports whether the cluster has stored the stream up to s.target. Before Redis 4,
 // INFO has no replication ID.
-func (s *shard) reachedTarget() bool {
+func (s *follower) reachedTarget() bool {
 	now := s.status.Load()
 	return now.id != "" && (s.target.id == "" || s.target.id == now.id) && now.offset >= s.target.offset
 }
 
 // updateTarget sets s.target to the master's current position.
-func (s *shard) updateTarget(ctx context.Context) (err error) {
+func (s *follower) updateTarget(ctx context.Context) (err error) {
 	m := *s.master.Load()
 	if s.control != nil && s.control.Address != m.address {
 		s.disconnect()
@@ -184,7 +184,7 @@ func (s *shard) updateTarget(ctx context.Context) (err error) {
 	return err
 }
 
-func (s *shard) disconnect() {
+func (s *follower) disconnect() {
 	if s.control != nil {
 		s.control.Close()
 		s.control = nil

@@ -33,9 +33,9 @@ type Live struct {
 	out    *reporter
 	opened bool   // this import is blocking writes to the cluster
 	lost   string // description of the loss accepted under AllowLoss
-	// unused holds the writers of an import that this process started but that has not modified the
+	// unused holds the routers of an import that this process started but that has not modified the
 	// cluster yet; see releaseUnused.
-	unused []*writer
+	unused []*router
 }
 
 // reshardPollInterval is how often a resharding source is checked for completion.
@@ -89,14 +89,14 @@ const releaseTimeout = 10 * time.Second
 // releaseUnused closes the import if it has not modified the cluster. It reports whether the import
 // was closed.
 func (l *Live) releaseUnused(ctx context.Context) bool {
-	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
+	if len(l.unused) == 0 || slices.ContainsFunc(l.unused, (*router).hasSentStep) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	closer, err := newWriter(ctx, l.To, l.out, "")
+	closer, err := newRouter(ctx, l.To, l.out, "")
 	defer closer.disconnect()
-	for _, w := range slices.Backward(l.unused) { // a later writer may have replaced an earlier writer of the same name
+	for _, w := range slices.Backward(l.unused) { // a later router may have replaced an earlier router of the same name
 		if err == nil {
 			err = closer.closeImport(w)
 		}
@@ -123,44 +123,44 @@ func (l *Live) copy(ctx context.Context, s *source) error {
 }
 
 // open starts or takes over the named imports, and closes all other exclusive imports.
-func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (writers []*writer, err error) {
+func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, names []string) (routers []*router, err error) {
 	defer func() {
 		if err != nil {
-			disconnectAll(writers)
+			disconnectAll(routers)
 		}
 	}()
 	for _, name := range names {
-		w, err := newWriter(ctx, l.To, l.out, name)
+		w, err := newRouter(ctx, l.To, l.out, name)
 		if err != nil {
-			return writers, err
+			return routers, err
 		}
-		writers = append(writers, w)
+		routers = append(routers, w)
 	}
-	earlier, err := exclusiveImports(writers[0])
+	earlier, err := routers[0].exclusiveImports()
 	if err == nil {
 		err = l.checkSafeToStart(ctx, s, earlier)
 	}
-	if slices.ContainsFunc(l.unused, (*writer).hasSentStep) {
+	if slices.ContainsFunc(l.unused, (*router).hasSentStep) {
 		l.unused = nil
 	} else if err == nil && (len(earlier) == 0 || len(l.unused) > 0) {
-		l.unused = append(l.unused, writers...)
+		l.unused = append(l.unused, routers...)
 	}
-	for _, w := range writers {
+	for _, w := range routers {
 		if err == nil {
 			err = w.open(mode, l.Flush)
 			l.opened = l.opened || err == nil
 		}
 	}
 	if err != nil {
-		return writers, err
+		return routers, err
 	}
 	// Close abandoned imports, since a later run could not trust their positions.
-	closer, err := newWriter(ctx, l.To, l.out, "")
+	closer, err := newRouter(ctx, l.To, l.out, "")
 	defer closer.disconnect()
 	if err == nil {
 		err = closer.forceClose(slices.DeleteFunc(earlier, func(name string) bool { return slices.Contains(names, name) }))
 	}
-	return writers, err
+	return routers, err
 }
 
 // checkSafeToStart rejects an import that would destroy data by accident. earlier lists the imports
@@ -188,19 +188,8 @@ func unfinishedImportError(name string) error {
 	return fmt.Errorf("the cluster has an unfinished import from %q: --flush replaces it and its keys", name)
 }
 
-// exclusiveImports returns the names of the open imports that block writes to the cluster.
-func exclusiveImports(w *writer) (names []string, err error) {
-	list, err := w.do("LIST")
-	for _, entry := range list.Elems {
-		if err == nil && stringField(entry, "mode") != system.ImportModes[system.SharedImport] {
-			names = append(names, stringField(entry, "name"))
-		}
-	}
-	return names, err
-}
-
-func disconnectAll(writers []*writer) {
-	for _, w := range writers {
+func disconnectAll(routers []*router) {
+	for _, w := range routers {
 		w.disconnect()
 	}
 }
@@ -213,15 +202,15 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	}
 	following, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	writers, err := l.open(following, s, system.ReplicaImport, names)
+	routers, err := l.open(following, s, system.ReplicaImport, names)
 	if err != nil {
 		return err
 	}
 	g := &replicaGroup{Live: l, source: s, statusLog: rate.Sometimes{Interval: logInterval}}
 	var running sync.WaitGroup
-	for i, w := range writers {
-		r := newReplica(s, s.masters[i], w)
-		g.shards = append(g.shards, &shard{replica: r})
+	for i, w := range routers {
+		r := newReplica(s, s.masters[i], w, l.out)
+		g.followers = append(g.followers, &follower{replica: r})
 		running.Go(func() {
 			if err := r.run(following); !r.closing.Load() {
 				stop(err)
@@ -234,28 +223,29 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	}
 	stop(nil)
 	running.Wait()
-	disconnectAll(writers)
+	disconnectAll(routers)
 	return err
 }
 
 // Abort closes all imports that block writes to the cluster. The keys imported so far are kept.
 func Abort(ctx context.Context, to Destination, out io.Writer) error {
-	w, err := newWriter(ctx, to, newReporter(out), "")
+	report := newReporter(out)
+	w, err := newRouter(ctx, to, report, "")
 	if err != nil {
 		return err
 	}
 	defer w.disconnect()
-	names, err := exclusiveImports(w)
-	if err != nil {
+	names, err := w.exclusiveImports()
+	if err != nil && !errors.Is(err, errHalfClosed) {
 		return err
 	}
 	if err := w.forceClose(names); err != nil {
 		return err
 	}
 	if len(names) == 0 {
-		w.out.printf("No import is blocking writes to the cluster.")
+		report.printf("No import is blocking writes to the cluster.")
 	} else {
-		w.out.printf("Aborted %q. The cluster accepts writes again. It keeps the keys imported so far, which may be incomplete.", names)
+		report.printf("Aborted %q. The cluster accepts writes again. It keeps the keys imported so far, which may be incomplete.", names)
 	}
 	return nil
 }

@@ -38,6 +38,15 @@ func parsePosition(text string) (p position) {
 	return p
 }
 
+// earliest returns the position that all groups have reached. Offsets of different replication IDs
+// cannot be compared, so the result is then the zero value.
+func earliest(all []position) position {
+	if slices.ContainsFunc(all, func(p position) bool { return p.id != all[0].id }) {
+		return position{}
+	}
+	return slices.MinFunc(all, func(a, b position) int { return cmp.Compare(a.offset, b.offset) })
+}
+
 // replicaStatus is an immutable snapshot of a replica's progress.
 type replicaStatus struct {
 	position        // as stored by the cluster
@@ -48,7 +57,7 @@ type replicaStatus struct {
 // replica replicates from one master. Source: valkey/src/replication.c:syncWithPrimary.
 type replica struct {
 	source *source
-	w      *writer
+	w      *router
 	out    *reporter
 	acks   *acker
 
@@ -61,18 +70,23 @@ type replica struct {
 
 	closing atomic.Bool // the import is being closed, so steps may be rejected
 
-	accepted bool // the master has accepted PSYNC at least once
+	accepted  bool       // the master has accepted PSYNC at least once
+	positions []position // as stored by each of w.routes
 }
 
-func newReplica(s *source, m master, w *writer) *replica {
-	r := &replica{source: s, w: w, out: w.out, acks: newAcker()}
+func newReplica(s *source, m master, w *router, out *reporter) *replica {
+	w.restrict(m)
+	r := &replica{source: s, w: w, out: out, acks: newAcker(), positions: make([]position, len(w.routes))}
 	r.acks.exact.Store(s.raftID != "")
 	r.master.Store(&m)
-	w.onStep = func() {
-		r.status.Store(&replicaStatus{parsePosition(w.position()), intField(w.reply, "failed"), stringField(w.reply, "failure")})
-		r.acks.onStepStored()
+	for i, g := range w.routes {
+		g.onStep = func() {
+			r.positions[i] = parsePosition(g.position())
+			r.status.Store(&replicaStatus{earliest(r.positions), w.total("failed"), w.failure()})
+			r.acks.onStepStored()
+		}
+		g.onStep()
 	}
-	w.onStep()
 	return r
 }
 
@@ -86,6 +100,10 @@ type psyncRefusedError struct{ error }
 // only that master's slots.
 var errFlushed = errors.New("the master was flushed")
 
+// errForked forces a full resync, because a group that is ahead may have applied commands that the new
+// master never received.
+var errForked = errors.New("the source failed over while the groups were at different positions")
+
 // run replicates, reconnecting as needed, until ctx is canceled or a permanent error occurs.
 func (r *replica) run(ctx context.Context) error {
 	for logged := ""; ; {
@@ -94,14 +112,14 @@ func (r *replica) run(ctx context.Context) error {
 			logged = ""
 		}
 		r.keys.Store(0)
-		r.w.nextCommands, r.w.clearFirst = nil, nil // the master resends everything after the last step
+		r.w.discard() // the master resends everything after the last step
 		if ctx.Err() != nil {
 			return nil
 		}
-		if errors.Is(err, errResharding) || errors.Is(err, errFlushed) {
+		if errors.Is(err, errResharding) || needsFullResync(err) {
 			err = cmp.Or(r.w.commit(""), err)
 		}
-		if _, again := err.(retryableError); !again && !errors.Is(err, errFlushed) {
+		if _, again := err.(retryableError); !again && !needsFullResync(err) {
 			return cmp.Or(r.w.sync(), err)
 		}
 		if err := r.w.sync(); err != nil {
@@ -120,6 +138,8 @@ func (r *replica) run(ctx context.Context) error {
 	}
 }
 
+func needsFullResync(err error) bool { return errors.Is(err, errFlushed) || errors.Is(err, errForked) }
+
 // follow replicates over a single connection until it fails.
 func (r *replica) follow(ctx context.Context) error {
 	m := *r.master.Load()
@@ -136,6 +156,12 @@ func (r *replica) follow(ctx context.Context) error {
 	at, full, err := r.handshake(c, at)
 	if err != nil {
 		return err
+	}
+	if !full && slices.ContainsFunc(r.positions, func(p position) bool { return p.offset > at.offset && p.id != at.id }) {
+		return errForked
+	}
+	for i, g := range r.w.routes {
+		g.ahead = !full && r.positions[i].offset > at.offset
 	}
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
@@ -208,16 +234,19 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	records, err := rdb.NewReader(in)
 	if err == nil {
 		r.size.Store(size)
-		r.w.clearFirst = &scope{databases: allDatabases, slots: m.slots}
+		for _, g := range r.w.routes {
+			g.clearFirst = g.share(scope{databases: allDatabases, slots: m.slots})
+		}
 	}
 	if err == nil && m.ownsSlotZero() {
-		r.w.add(flushFunctions)
+		r.w.home().add(flushFunctions)
 	}
-	keys := keyTally{window: sortWindow}
+	r.w.beginKeys(sortWindow)
+	defer r.w.beginKeys(0) // frees the buffers
 	for err == nil {
 		var record *rdb.Record
 		if record, err = records.Next(); err == nil {
-			err = r.sendRecord(record, m, conv, &keys)
+			err = r.sendRecord(record, m, conv)
 			r.bytes.Store(records.Offset())
 		}
 	}
@@ -228,20 +257,21 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		return retryableError{in.err}
 	}
 	if err == nil {
-		err = keys.flush(r.w)
+		err = r.w.flushKeys()
 	}
 	if err == nil {
-		r.out.printf("Copied %s from %s, %s, in %s.", plural(keys.accepted(), "key"), m.address, progress.Size(r.bytes.Load()), elapsedSince(start))
+		_, copied := r.w.keyCounts()
+		r.out.printf("Copied %s from %s, %s, in %s.", plural(copied, "key"), m.address, progress.Size(r.bytes.Load()), elapsedSince(start))
 	}
 	return err
 }
 
-func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter, keys *keyTally) error {
+func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) error {
 	if c, is := loadCodeCommand(record, true); is && m.ownsSlotZero() {
-		if err := keys.flush(r.w); err != nil {
+		if err := r.w.flushKeys(); err != nil {
 			return err
 		}
-		return r.w.put(c)
+		return r.w.home().put(c)
 	}
 	if record.What == rdb.Aux && string(record.Key) == "repl-stream-db" { // set if the master is itself a replica
 		db, _ := strconv.Atoi(string(record.Value))
@@ -258,7 +288,7 @@ func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter, keys
 		return errResharding
 	}
 	r.keys.Add(1)
-	return keys.put(r.w, c)
+	return r.w.putKey(c)
 }
 
 // stream applies the master's command stream. A step is sent when it is full or the input is idle,
@@ -267,6 +297,9 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 	commands := aof.NewCommandReader(c.In)
 	var keys [][]byte
 	for idle := true; ; idle = c.In.Buffered() == 0 {
+		for i, g := range r.w.routes {
+			g.ahead = g.ahead && r.positions[i].offset > at.offset
+		}
 		if !conv.inMulti && (idle || r.w.full()) {
 			at.db, at.skipped = conv.db, conv.skipped
 			err := r.w.commit(at.String())
@@ -302,7 +335,9 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 			return err
 		}
 		for _, args := range translated {
-			r.w.add(conv.inSelectedDB(args))
+			if err := r.w.add(conv.inSelectedDB(args)); err != nil {
+				return fmt.Errorf("%w. The import cannot resume past this command: run raftkv import --abort, and start again with --flush", err)
+			}
 		}
 	}
 }

@@ -20,14 +20,14 @@ const scanWarning = "Copying repeatedly with SCAN, DUMP and RESTORE. While the s
 // scan repeatedly copies a source that does not support PSYNC.
 func (l *Live) scan(ctx context.Context, s *source) error {
 	l.out.printf("%s", scanWarning)
-	writers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.seed.Host})
+	routers, err := l.open(ctx, s, system.ExclusiveImport, []string{s.seed.Host})
 	if err != nil {
 		return err
 	}
-	defer disconnectAll(writers)
+	defer disconnectAll(routers)
 	for n := 1; ctx.Err() == nil; n++ {
 		start := time.Now()
-		p := &scanPass{Live: l, w: writers[0], conv: converter{out: l.out}}
+		p := &scanPass{Live: l, w: routers[0], conv: converter{out: l.out}}
 		if s, err = p.connect(ctx, s); err == nil && l.CutOver {
 			err = p.cutOver(ctx)
 		} else if err == nil {
@@ -40,7 +40,8 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 		case err != nil || l.CutOver:
 			return err
 		default:
-			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(p.keys.accepted(), "key"), progress.Count(p.removed), elapsedSince(start), p.losses())
+			_, copied := p.w.keyCounts()
+			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(copied, "key"), progress.Count(p.removed), elapsedSince(start), p.losses())
 		}
 		sleep(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
 	}
@@ -94,13 +95,15 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	default:
 		return errors.New("the source was modified during the pass: stop all its writers and rerun this command")
 	}
-	if err := p.checkLosses(p.conv.skipped, p.failed, stringField(p.w.reply, "failure")); err != nil {
+	if err := p.checkLosses(p.conv.skipped, p.failed, p.w.failure()); err != nil {
 		return err
 	}
 	raised := fences
 	fences = nil
-	p.w.ctx = context.WithoutCancel(ctx)
-	return p.finish(p.w, []*writer{p.w}, raised, start)
+	for _, g := range p.w.routes {
+		g.ctx = context.WithoutCancel(ctx)
+	}
+	return p.finish(p.w, []*router{p.w}, raised, start)
 }
 
 // changeToken returns a string that changes with every write to the source.

@@ -18,12 +18,11 @@ import (
 // scanPass copies every key of a source once, then deletes the keys that the source no longer has.
 type scanPass struct {
 	*Live
-	w       *writer
+	w       *router
 	conv    converter
 	masters []master
 	conns   []*client.Conn // parallel to masters
 
-	keys                   keyTally
 	removed, bytes, failed int64
 	version                int // RDB version of the source's payloads; 0 until the first is read
 }
@@ -36,7 +35,8 @@ const (
 )
 
 func (p *scanPass) run(ctx context.Context) error {
-	failedBefore := intField(p.w.reply, "failed")
+	p.w.beginKeys(0)
+	failedBefore := p.w.total("failed")
 	for i, c := range p.conns {
 		databases, err := p.databases(c)
 		if err == nil && p.masters[i].ownsSlotZero() {
@@ -51,13 +51,13 @@ func (p *scanPass) run(ctx context.Context) error {
 			}
 		}
 		if err == nil {
-			err = p.keys.flush(p.w)
+			err = p.w.flushKeys()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := p.sweep(ctx); err != nil {
+	if err := p.w.each(func(g *route) error { return p.sweep(ctx, g.to.(*Cluster)) }); err != nil {
 		return err
 	}
 	return p.flush(failedBefore)
@@ -66,13 +66,13 @@ func (p *scanPass) run(ctx context.Context) error {
 // flush waits until all commands are applied, and sets p.failed to the number of failures beyond
 // failedBefore.
 func (p *scanPass) flush(failedBefore int64) error {
-	failed, err := p.w.flush()
-	p.failed = failed - failedBefore
+	err := p.w.flush()
+	p.failed = p.w.total("failed") - failedBefore
 	return err
 }
 
 func (p *scanPass) losses() string {
-	return describeLosses(p.conv.skipped, p.failed, stringField(p.w.reply, "failure"))
+	return describeLosses(p.conv.skipped, p.failed, p.w.failure())
 }
 
 // sourceError adds the server's address to err and marks it as retryable, unless the server refused
@@ -135,7 +135,7 @@ func (p *scanPass) copyFunctions(c *client.Conn) error {
 	switch {
 	case err == nil:
 		p.version, _ = rdb.PayloadVersion(dump.Str)
-		return p.w.put(importstep.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
+		return p.w.home().put(importstep.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
 	case client.Code(err) != "ERR": // ERR means a server before Redis 7, which has no functions
 		return sourceError(c, err)
 	}
@@ -172,7 +172,8 @@ func (p *scanPass) copyDatabase(ctx context.Context, c *client.Conn, db int) err
 				return err
 			}
 		}
-		p.out.progress(func(l *progress.Line) { l.Show(p.keys.sent, p.bytes, 0) })
+		sent, _ := p.w.keyCounts()
+		p.out.progress(func(l *progress.Line) { l.Show(sent, p.bytes, 0) })
 		return nil
 	})
 }
@@ -215,12 +216,12 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 		return nil
 	}
 	p.bytes += int64(len(key) + len(payload))
-	return p.keys.put(p.w, importstep.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
+	return p.w.putKey(importstep.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
 }
 
-// sweep deletes the keys in the cluster that no longer exist in the source.
-func (p *scanPass) sweep(ctx context.Context) error {
-	node, err := p.To.dialLeader(ctx)
+// sweep deletes the keys in one group that no longer exist in the source.
+func (p *scanPass) sweep(ctx context.Context, group *Cluster) error {
+	node, err := group.DialLeader(ctx)
 	if err != nil {
 		return retryableError{err}
 	}
@@ -266,7 +267,7 @@ func (p *scanPass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (firs
 		}
 		if first == nil && exists.Int == 0 {
 			p.removed++
-			first = p.w.put(importstep.Command{DB: db, Args: [][]byte{[]byte("DEL"), key.Str}})
+			first = p.w.ownerOf(key.Str).put(importstep.Command{DB: db, Args: [][]byte{[]byte("DEL"), key.Str}})
 		}
 	}
 	return first

@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"strconv"
@@ -36,14 +35,15 @@ const (
 // length. It is a variable for testing.
 var maxStepSize = 512 << 20
 
-// writer sends the steps of one import. It retains each step until the reply arrives and resends it
-// after reconnecting, which is safe because the cluster deduplicates steps. A writer is not safe
-// for concurrent use.
+// writer sends the steps of one import to one group. It retains each step until the reply arrives and
+// resends it after reconnecting, which is safe because the cluster deduplicates steps. A writer is not
+// safe for concurrent use.
 type writer struct {
-	ctx  context.Context
-	to   Destination
-	out  *reporter
-	name string
+	ctx   context.Context
+	to    Destination
+	out   *reporter
+	name  string
+	group string // empty unless the cluster is sharded
 
 	owner        string
 	link         link // nil while disconnected
@@ -59,10 +59,10 @@ type writer struct {
 	clearFirst *scope
 }
 
-// newWriter connects to the destination, without retrying.
+// newWriter connects to the destination, without retrying. The caller sets the owner.
 func newWriter(ctx context.Context, to Destination, out *reporter, name string) (*writer, error) {
 	l, err := to.connect(ctx)
-	return &writer{ctx: ctx, to: to, out: out, name: name, owner: rand.Text(), link: l}, err
+	return &writer{ctx: ctx, to: to, out: out, name: name, link: l}, err
 }
 
 // disconnect closes the connection but leaves the import open.
@@ -93,9 +93,20 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	return err
 }
 
-// closeImport closes the import owned by the given writer, which may be w itself.
-func (w *writer) closeImport(other *writer) error {
-	_, err := w.do("CLOSE", other.name, other.owner)
+// exclusiveImports returns the names of the open imports that block writes to the group.
+func (w *writer) exclusiveImports() (names []string, err error) {
+	list, err := w.do("LIST")
+	for _, entry := range list.Elems {
+		if err == nil && stringField(entry, "mode") != system.ImportModes[system.SharedImport] {
+			names = append(names, stringField(entry, "name"))
+		}
+	}
+	return names, err
+}
+
+// closeImport closes an import unless it has another owner.
+func (w *writer) closeImport(name, owner string) error {
+	_, err := w.do("CLOSE", name, owner)
 	return err
 }
 
@@ -226,7 +237,7 @@ func (w *writer) send(calls ...[][]byte) {
 func (w *writer) await(limit int) error {
 	var since time.Time // start of the current run of failures
 	for logged := false; len(w.calls) > limit || len(w.calls) > 0 && w.size > maxInFlightBytes; {
-		err := w.receive()
+		err := w.inGroup(w.receive())
 		if err == nil {
 			since = time.Time{}
 			continue
@@ -268,6 +279,14 @@ func (w *writer) receive() (err error) {
 		w.onStep()
 	}
 	return nil
+}
+
+// inGroup adds the name of w's group, if it has one, to a non-nil error.
+func (w *writer) inGroup(err error) error {
+	if err == nil || w.group == "" {
+		return err
+	}
+	return fmt.Errorf("group %s: %w", w.group, err)
 }
 
 // clusterError wraps an error from the cluster, adding advice for the operator where possible.

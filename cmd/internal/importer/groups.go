@@ -1,0 +1,72 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Group is one group of a sharded cluster.
+type Group struct {
+	*Cluster
+	Name  string
+	Slots int // how many it owned when it was listed
+}
+
+// Groups returns the groups of the cluster, starting with the home group, or nil if it has only one.
+// It omits groups that are out of service and own no slots.
+func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
+	conn, err := c.DialLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	list, err := listGroups(conn)
+	for _, entry := range list {
+		g := Group{Cluster: c, Name: stringField(entry, "name"), Slots: int(intField(entry, "slots"))}
+		if g.Slots == 0 && g.Name != shard.Home && stringField(entry, "status") != string(shard.Active) {
+			continue
+		}
+		if id := stringField(entry, "id"); id != c.ID() {
+			members := memberAddresses(entry)
+			if len(members) == 0 {
+				return nil, fmt.Errorf("%s knows no node of group %s: see RAFT.GROUP LIST", conn.Address, g.Name)
+			}
+			g.Cluster = &Cluster{seed: c.seed.At(members[0]), discovered: true, id: id, members: members}
+		}
+		if g.Name == shard.Home {
+			groups = slices.Insert(groups, 0, g)
+		} else {
+			groups = append(groups, g)
+		}
+	}
+	return groups, err
+}
+
+// listGroups returns the entries of RAFT.GROUP LIST if there are several. An older server and a user
+// without the permission get none; router.open detects the slots that are then missing.
+func listGroups(c *client.Conn) ([]resp.Value, error) {
+	list, err := c.Do("RAFT.GROUP", "LIST")
+	switch {
+	case err != nil && client.Code(err) == "":
+		return nil, err
+	case len(list.Elems) < 2:
+		return nil, nil
+	}
+	return list.Elems, nil
+}
+
+// memberAddresses returns the RESP addresses in a RAFT.STATUS reply or an entry of RAFT.GROUP LIST.
+func memberAddresses(status resp.Value) (addresses []string) {
+	nodes, _ := status.Lookup("nodes")
+	for _, n := range nodes.Elems {
+		if address := stringField(n, "resp"); address != "" {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}
