@@ -77,6 +77,13 @@ func (c *Policy) urgent(b backlog) bool { return b.weight >= c.limit(b)*3/2 }
 // writing. Clients under steady load write more often than this.
 const quietPeriod = 50 * time.Millisecond
 
+// A bulk load has ended once the data has grown by bulkBytes since the previous snapshot and there
+// have been no writes for bulkQuietPeriod. Replaying bulkBytes of small values takes seconds.
+const (
+	bulkBytes       = 128 << 20
+	bulkQuietPeriod = time.Second
+)
+
 // quietDetector detects that clients have stopped writing, which makes throttling pointless. The
 // zero value is ready for use by one goroutine.
 type quietDetector struct {
@@ -84,10 +91,10 @@ type quietDetector struct {
 	since   time.Time // when applied last changed
 }
 
-// quiet reports whether the count of applied writes has been unchanged for quietPeriod.
-func (l *quietDetector) quiet(applied int64, now time.Time) bool {
+// quiet reports whether the count of applied writes has been unchanged for period.
+func (l *quietDetector) quiet(applied int64, now time.Time, period time.Duration) bool {
 	if l.since.IsZero() || applied != l.applied {
 		l.applied, l.since = applied, now
 	}
-	return now.Sub(l.since) >= quietPeriod
+	return now.Sub(l.since) >= period
 }

@@ -80,7 +80,7 @@ func TestQuietDetector(t *testing.T) {
 		{quietPeriod / 2, 7, true},
 	} {
 		now = now.Add(step.later)
-		if got := l.quiet(step.applied, now); got != step.want {
+		if got := l.quiet(step.applied, now, quietPeriod); got != step.want {
 			t.Errorf("step %d: %v, want %v", i, got, step.want)
 		}
 	}

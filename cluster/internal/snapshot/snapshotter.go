@@ -253,13 +253,17 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Urgency returns a value that controls throttling; 1 or more means full speed. It grows with the
 // log and reaches 1 halfway to the next snapshot. It is also 1 during a rebuild, since the node
-// then serves no clients, and when a client is waiting for the snapshot while no writes arrive.
+// then serves no clients, when a client is waiting for the snapshot while no writes arrive, and
+// after a bulk load, which a restart would otherwise have to replay.
 func (s *FSMSnapshot) Urgency() float64 {
 	if s.s.Rebuilding() {
 		return 1
 	}
 	r := s.s.Stats
-	if s.s.waitingClients.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now()) {
+	if s.s.waitingClients.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now(), quietPeriod) {
+		return 1
+	}
+	if r.backlog().live >= bulkBytes && s.writes.quiet(r.Applied.writes.Load(), time.Now(), bulkQuietPeriod) {
 		return 1
 	}
 	next := r.Applied.load().since(s.covers)

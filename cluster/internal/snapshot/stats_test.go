@@ -37,3 +37,31 @@ func testAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
 		t.Errorf("after a write: urgency %v, want next to none", got)
 	}
 }
+
+func TestSnapshotAfterBulkLoadIsNotThrottled(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		growth, writes int64
+		pause          time.Duration
+		want           float64
+	}{
+		{"load has ended", bulkBytes, 0, bulkQuietPeriod, 1},
+		{"short pause", bulkBytes, 0, quietPeriod, 0},
+		{"writes continue", bulkBytes, 1, bulkQuietPeriod, 0},
+		{"little growth", bulkBytes - 1, 0, bulkQuietPeriod, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			sn := &Snapshotter{Stats: new(Stats), Rebuilding: func() bool { return false }}
+			sn.Init()
+			sn.Stats.Applied.logged.Store(bulkBytes)
+			sn.Stats.Applied.data.Store(tt.growth)
+			s := sn.Capture(nil)
+			s.Urgency() // starts the quiet period
+			time.Sleep(tt.pause)
+			sn.Stats.Applied.writes.Add(tt.writes)
+			if got := s.Urgency(); got != tt.want {
+				t.Errorf("%s: urgency %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
+}
