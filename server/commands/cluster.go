@@ -3,11 +3,13 @@ package commands
 import (
 	"crypto/sha1"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/route"
@@ -15,7 +17,7 @@ import (
 )
 
 // clusterCommands returns the CLUSTER command, which presents the nodes as a Redis Cluster with a
-// single shard that owns all slots. The leader is the master and the other nodes are its replicas.
+// shard for each group. Its leader is the master and its other nodes are the replicas.
 func clusterCommands() []command {
 	return []command{declCluster()}
 }
@@ -64,27 +66,39 @@ var declClusterInfo = command{
 	run: cmdClusterInfo,
 }
 
-// cmdClusterInfo ends lines with CRLF because ioredis splits on it.
+// cmdClusterInfo ends lines with CRLF because ioredis splits on it. The state is "ok" while any slot
+// may be served, because ioredis does not connect otherwise.
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.topology()
-	state, failed := "ok", 0
-	if !t.leaderKnown {
-		state, failed = "fail", resp.Slots
+	v := currentLayout(s)
+	var assigned, failed, nodes, size, term int64
+	for _, sh := range v.shards {
+		for _, r := range sh.slots {
+			assigned += int64(r.Len())
+			if sh.leaderless {
+				failed += int64(r.Len())
+			}
+		}
+		nodes += int64(len(sh.nodes))
+		size += int64(boolToInt(len(sh.slots) > 0))
+		term = max(term, int64(sh.term))
 	}
-	term := int64(s.Machine.Applied().Term)
+	state := "ok"
+	if failed == assigned {
+		state = "fail"
+	}
 	var b strings.Builder
 	field := func(name string, value int64) {
 		b.WriteString(name + ":" + strconv.FormatInt(value, 10) + "\r\n")
 	}
 	b.WriteString("cluster_state:" + state + "\r\n")
-	field("cluster_slots_assigned", resp.Slots)
-	field("cluster_slots_ok", int64(resp.Slots-failed))
-	field("cluster_slots_pfail", int64(failed))
+	field("cluster_slots_assigned", assigned)
+	field("cluster_slots_ok", assigned-failed)
+	field("cluster_slots_pfail", failed)
 	field("cluster_slots_fail", 0)
-	field("cluster_known_nodes", int64(len(s.nodes(&t))))
-	field("cluster_size", 1)
+	field("cluster_known_nodes", nodes)
+	field("cluster_size", size)
 	field("cluster_current_epoch", term)
-	field("cluster_my_epoch", term)
+	field("cluster_my_epoch", int64(v.own.term))
 	field("cluster_stats_messages_sent", 0)
 	field("cluster_stats_messages_received", 0)
 	field("total_cluster_links_buffer_limit_exceeded", 0)
@@ -114,7 +128,7 @@ var declClusterMyID = command{
 }
 
 func cmdClusterMyID(s caller, _ [][]byte, w *resp.Writer) error {
-	w.BulkString(nodeName(s.NodeID))
+	w.BulkString(groupNodeName(groupName(fsm.Shards(s.Machine)), s.NodeID))
 	return nil
 }
 
@@ -127,41 +141,56 @@ var declClusterSlots = command{
 	run: cmdClusterSlots,
 }
 
-// cmdClusterSlots fails if no leader is known. After an error, cluster clients keep their slot map
-// and ask another node, whereas a reply without a master would overwrite the map.
+const errNoSlotMap resp.Error = "CLUSTERDOWN This node's group is not part of a cluster; see RAFT.GROUP ADD"
+
+// cmdClusterSlots fails if the only group has no leader, or if there is nothing to list. After an
+// error, cluster clients keep their slot map and ask another node, whereas a reply without a master
+// would overwrite the map.
 //
 // Unresponsive replicas are omitted. Replicas in standalone mode are omitted too, because clients
 // may send their next CLUSTER SLOTS to any listed node.
 func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.awaitTopology()
-	switch {
-	case t.leaderKnown && !t.reachable && s.Port().Outside:
-		return route.ErrNoOutside
-	case !t.hasReachableLeader():
-		return api.ErrNoLeader
+	type row struct {
+		shard.Range
+		nodes []nodeView
 	}
-	replicas := t.others[:0]
-	for _, m := range t.others {
-		if !isDown(&m) && !m.Ports.Standalone {
-			replicas = append(replicas, m)
+	var rows []row
+	v := awaitLayout(s)
+	for _, sh := range v.shards {
+		if !sh.reachable {
+			continue
+		}
+		nodes := slices.DeleteFunc(sh.nodes, func(n nodeView) bool {
+			return n.name != sh.master && (n.placeholder || isDown(&n.MemberStatus) || n.Ports.Standalone)
+		})
+		for _, r := range sh.slots {
+			rows = append(rows, row{r, nodes})
 		}
 	}
-	w.Array(1)
-	w.Array(3 + len(replicas))
-	w.Int(0)
-	w.Int(resp.Slots - 1)
-	s.writeSlotsNode(w, t.master.Member)
-	for i := range replicas {
-		s.writeSlotsNode(w, replicas[i].Member)
+	switch {
+	case !v.sharded && v.own.leaderless:
+		return api.ErrNoLeader
+	case len(rows) > 0:
+	case v.waiting:
+		return errNoSlotMap
+	case s.Port().Outside:
+		return route.ErrNoOutside
+	default:
+		return api.ErrNoLeader
+	}
+	slices.SortFunc(rows, func(a, b row) int { return a.First - b.First })
+	w.Array(len(rows))
+	for _, r := range rows {
+		w.Array(2 + len(r.nodes))
+		w.Int(int64(r.First))
+		w.Int(int64(r.Last))
+		for _, n := range r.nodes {
+			w.Array(4)
+			w.BulkString(n.host)
+			w.Int(int64(n.port))
+			w.BulkString(n.name)
+			w.Map(0) // metadata
+		}
 	}
 	return nil
-}
-
-func (s caller) writeSlotsNode(w *resp.Writer, m system.Member) {
-	host, port := s.Endpoint(m)
-	w.Array(4)
-	w.BulkString(host)
-	w.Int(int64(port))
-	w.BulkString(nodeName(m.ID))
-	w.Map(0) // metadata
 }

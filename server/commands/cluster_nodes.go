@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"encoding/hex"
@@ -47,16 +48,16 @@ func clusterNodeCommands() []command {
 	return []command{
 		reports, count, keys,
 		nondeterministic(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
-		sub("MYSHARDID", "", "7.2.0", "Returns the ID of the only shard.", cmdClusterMyshardid),
+		sub("MYSHARDID", "", "7.2.0", "Returns the ID of this node's shard.", cmdClusterMyshardid),
 		nondeterministic(sub("NODES", "", "3.0.0", "Describes the nodes, one per line.", cmdClusterNodes)),
 		replicas("REPLICAS", "5.0.0"),
-		nondeterministic(sub("SHARDS", "", "7.0.0", "Describes the only shard, with its slots and nodes.", cmdClusterShards)),
+		nondeterministic(sub("SHARDS", "", "7.0.0", "Describes each shard, with its slots and nodes.", cmdClusterShards)),
 		slaves,
 	}
 }
 
-// clusterName returns the cluster ID as 40 hex digits. It is the same on every node and serves as
-// both shard ID and replication ID.
+// clusterName returns the cluster ID as 40 hex digits. It is the same on every node of a group, and
+// serves as both shard ID and replication ID.
 func (s caller) clusterName() string {
 	sum := sha1.Sum([]byte("raftkv cluster " + s.Machine.ClusterID()))
 	return hex.EncodeToString(sum[:])
@@ -65,116 +66,118 @@ func (s caller) clusterName() string {
 // nodeLine formats a line of CLUSTER NODES, without the newline: eight fields, plus the slots for
 // the master. An unresponsive node is flagged "fail" if there is a leader (and hence a quorum), and
 // "fail?" otherwise. See redis/src/cluster.c:clusterGenNodeDescription.
-func (s caller) nodeLine(m *api.MemberStatus, t *topology) string {
-	host, port := s.Endpoint(m.Member)
-	_, bus := route.HostPort(m.Raft)
+func (v *shardView) nodeLine(n *nodeView) string {
+	_, bus := route.HostPort(n.Raft)
 	var flags []string
-	me := m.ID == s.NodeID
-	if me {
+	if n.myself {
 		flags = append(flags, "myself")
 	}
-	master, slots, link := "-", "", "connected"
-	if m.ID == t.master.ID {
+	var slots strings.Builder
+	master, link := "-", "connected"
+	if n.name == v.master {
 		flags = append(flags, "master")
-		slots = fmt.Sprintf(" 0-%d", resp.Slots-1)
+		for _, r := range v.slots {
+			slots.WriteString(" " + r.String())
+		}
 	} else {
 		flags = append(flags, "slave")
-		if t.master.ID != "" {
-			master = nodeName(t.master.ID)
-		}
+		master = cmp.Or(v.master, master)
 	}
-	if !me && !m.Alive {
+	if !n.myself && !n.Alive {
 		link = "disconnected"
-		flags = append(flags, map[bool]string{true: "fail", false: "fail?"}[t.leaderKnown])
+		flags = append(flags, map[bool]string{false: "fail", true: "fail?"}[v.leaderless])
 	}
 	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 %d %s%s",
-		nodeName(m.ID), host, port, bus, strings.Join(flags, ","), master, s.Machine.Applied().Term, link, slots)
+		n.name, n.host, n.port, bus, strings.Join(flags, ","), master, v.term, link, slots.String())
 }
 
 func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.topology()
-	nodes := s.nodes(&t)
 	var b strings.Builder
-	for i := range nodes {
-		b.WriteString(s.nodeLine(&nodes[i], &t) + "\n")
+	for _, sh := range currentLayout(s).shards {
+		for i := range sh.nodes {
+			b.WriteString(sh.nodeLine(&sh.nodes[i]) + "\n")
+		}
 	}
 	w.Verbatim("txt", b.String())
 	return nil
 }
 
 func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
-	t := s.topology()
-	nodeID := string(args[2])
-	if t.master.ID == "" || nodeName(t.master.ID) != nodeID {
-		for _, m := range s.nodes(&t) {
-			if nodeName(m.ID) == nodeID {
-				return resp.Error("ERR The specified node is not a master")
-			}
+	name := string(args[2])
+	sh, err := currentLayout(s).shardOf(name)
+	switch {
+	case err != nil:
+		return err
+	case sh.master != name:
+		return resp.Error("ERR The specified node is not a master")
+	}
+	var lines []string
+	for _, n := range sh.nodes {
+		if n.name != name && !n.placeholder {
+			lines = append(lines, sh.nodeLine(&n))
 		}
-		return resp.Error("ERR Unknown node " + nodeID)
 	}
-	w.Array(len(t.others))
-	for i := range t.others {
-		w.BulkString(s.nodeLine(&t.others[i], &t))
-	}
+	writeStrings(w, lines)
 	return nil
 }
 
-// cmdClusterShards queries the other nodes for their log indexes. The shard has no slots while no
-// master is known. See redis/src/cluster.c:addNodeDetailsToShardReply.
+// cmdClusterShards queries the nodes of this group for their log indexes, and reports 0 for those of
+// other groups. A shard has no slots while no master is known. See
+// redis/src/cluster.c:addNodeDetailsToShardReply.
 func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.awaitTopology()
+	v := awaitLayout(s)
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
 	applied := s.Machine.Applied().Index
-	offsets := map[string]uint64{s.NodeID: applied}
+	offsets := map[string]uint64{groupNodeName(v.own.group, s.NodeID): applied}
 	for _, m := range s.srv.inspector.Status(ctx).Nodes {
 		if m.Reachable && m.ID != s.NodeID {
-			offsets[m.ID] = min(m.MatchIndex, applied)
+			offsets[groupNodeName(v.own.group, m.ID)] = min(m.MatchIndex, applied)
 		}
 	}
-	w.Array(1)
-	w.Map(2)
-	w.BulkString("slots")
-	if !t.reachable {
-		w.Array(0)
-	} else {
-		w.Array(2)
-		w.Int(0)
-		w.Int(resp.Slots - 1)
-	}
-	w.BulkString("nodes")
-	nodes := s.nodes(&t)
-	w.Array(len(nodes))
-	for i := range nodes {
-		role := "replica"
-		if nodes[i].ID == t.master.ID {
-			role = "master"
+	w.Array(len(v.shards))
+	for _, sh := range v.shards {
+		if !sh.reachable {
+			sh.slots = nil
 		}
-		s.writeShardNode(w, &nodes[i], role, offsets[nodes[i].ID])
+		w.Map(2)
+		w.BulkString("slots")
+		w.Array(2 * len(sh.slots))
+		for _, r := range sh.slots {
+			w.Int(int64(r.First))
+			w.Int(int64(r.Last))
+		}
+		w.BulkString("nodes")
+		w.Array(len(sh.nodes))
+		for _, n := range sh.nodes {
+			role := "replica"
+			if n.name == sh.master {
+				role = "master"
+			}
+			s.writeShardNode(w, &n, role, offsets[n.name])
+		}
 	}
 	return nil
 }
 
-func (s caller) writeShardNode(w *resp.Writer, m *api.MemberStatus, role string, offset uint64) {
-	host, port := s.Endpoint(m.Member)
+func (s caller) writeShardNode(w *resp.Writer, n *nodeView, role string, offset uint64) {
 	health := "fail"
-	if !isDown(m) || m.ID == s.NodeID {
+	if !isDown(&n.MemberStatus) || n.myself {
 		health = "online"
 	}
 	w.Map(7)
 	w.BulkString("id")
-	w.BulkString(nodeName(m.ID))
+	w.BulkString(n.name)
 	if s.srv.TLS != nil {
 		w.BulkString("tls-port")
 	} else {
 		w.BulkString("port")
 	}
-	w.Int(int64(port))
+	w.Int(int64(n.port))
 	w.BulkString("ip")
-	w.BulkString(host)
+	w.BulkString(n.host)
 	w.BulkString("endpoint")
-	w.BulkString(host)
+	w.BulkString(n.host)
 	w.BulkString("role")
 	w.BulkString(role)
 	w.BulkString("replication-offset")
@@ -184,15 +187,11 @@ func (s caller) writeShardNode(w *resp.Writer, m *api.MemberStatus, role string,
 }
 
 func cmdClusterReports(s caller, args [][]byte, w *resp.Writer) error {
-	t := s.topology()
-	nodeID := string(args[2])
-	for _, m := range s.nodes(&t) {
-		if nodeName(m.ID) == nodeID {
-			w.Int(0)
-			return nil
-		}
+	if _, err := currentLayout(s).shardOf(string(args[2])); err != nil {
+		return err
 	}
-	return resp.Error("ERR Unknown node " + nodeID)
+	w.Int(0)
+	return nil
 }
 
 func cmdClusterMyshardid(s caller, _ [][]byte, w *resp.Writer) error {

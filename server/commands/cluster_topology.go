@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// topology is the cluster layout reported to a client. It is built from local state only.
+// topology is the layout of this node's group, as reported to a client. It is built from local state.
 type topology struct {
 	// master is the leader, or the last known leader during an election; zero if there is none. A
 	// node reports itself as master only while it is the leader, so that a partitioned node does
@@ -73,13 +73,15 @@ const electionWait = 1500 * time.Millisecond
 
 // awaitTopology waits up to electionWait for a leader and returns the topology. Reporting a dead
 // leader is costly: go-redis caches the slot map for 60s.
-func (s caller) awaitTopology() topology {
+func (s caller) awaitTopology() topology { return awaitLeader(s, electionWait) }
+
+func awaitLeader(s caller, timeout time.Duration) topology {
 	t := s.topology()
 	if t.hasReachableLeader() || s.InExec() {
 		return t
 	}
 	s.Block(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, electionWait)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		ticker := time.NewTicker(leaderlessPollInterval)
 		defer ticker.Stop()

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -19,12 +20,16 @@ func unsupported(c spec.Command, instead string) command {
 	return unavailable(command{
 		Command:  c,
 		Ordering: early,
-		run: func(_ caller, args [][]byte, _ *resp.Writer) error {
+		run: func(s caller, args [][]byte, _ *resp.Writer) error {
 			name := spec.Upper(args[0])
 			if c.Container != "" {
 				name += " " + spec.Upper(args[1])
 			}
-			return resp.Error("ERR " + name + " is not available: " + instead)
+			hint, differs := shardedHints[instead]
+			if !differs || !fsm.Shards(s.Machine).Sharded() {
+				hint = instead
+			}
+			return resp.Error("ERR " + name + " is not available: " + hint)
 		},
 	})
 }
@@ -38,7 +43,15 @@ const (
 	hintReset      = "a node's identity never changes; use RAFT.LEAVE"
 	hintSlotStats  = "one group of nodes serves all slots; use INFO and CLUSTER COUNTKEYSINSLOT"
 	hintFlushSlots = "keys are not indexed by slot; use SCAN and UNLINK, or FLUSHALL"
+	hintScan       = "one group of nodes serves all slots; use SCAN"
 )
+
+// shardedHints replaces the hints that are true only of a single group.
+var shardedHints = map[string]string{
+	hintSlots:     "the cluster moves slots by itself; use RAFT.GROUP ADD, REMOVE, MOVE and LIST",
+	hintSlotStats: "use RAFT.GROUP LIST and CLUSTER COUNTKEYSINSLOT",
+	hintScan:      "use SCAN on each master",
+}
 
 // Errors for Valkey's options of commands that are otherwise available.
 const (
@@ -69,7 +82,7 @@ func unsupportedCommands() []command {
 	}
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
-		unsupported(server("CLUSTERSCAN", "cursor [option ...]", "9.1.0", 0), "one group of nodes serves all slots; use SCAN"),
+		unsupported(server("CLUSTERSCAN", "cursor [option ...]", "9.1.0", 0), hintScan),
 		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
 		unsupported(failover, hintFailover),
 		unsupported(server("HOTKEYS", "subcommand [argument ...]", "8.6.0", spec.Admin|spec.NoScript), "use RAFT.INSPECT HOTKEYS"),
