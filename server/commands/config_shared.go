@@ -77,13 +77,8 @@ type sharedCodec struct {
 
 // sharedCodecs maps each non-numeric setting to its codec.
 var sharedCodecs = map[string]sharedCodec{
-	system.MaxMemoryPolicy: {
-		parse: func(value string) (int64, error) {
-			word, err := settings.OneOf(value, system.Policies)
-			return int64(slices.Index(system.Policies, word)), err
-		},
-		format: func(n int64) string { return system.Policies[n] },
-	},
+	system.CrossSlot:       enumCodec(system.CrossSlotModes),
+	system.MaxMemoryPolicy: enumCodec(system.Policies),
 	system.NotifyKeyspaceEvents: {
 		parse: func(value string) (int64, error) {
 			classes, ok := fsm.ParseClasses(value)
@@ -94,6 +89,16 @@ var sharedCodecs = map[string]sharedCodec{
 		},
 		format: func(n int64) string { return fsm.Class(n).String() },
 	},
+}
+
+func enumCodec(names []string) sharedCodec {
+	return sharedCodec{
+		parse: func(value string) (int64, error) {
+			word, err := settings.OneOf(value, names)
+			return int64(slices.Index(names, word)), err
+		},
+		format: func(n int64) string { return names[n] },
+	}
 }
 
 func numberCodec(setting system.Setting) sharedCodec {

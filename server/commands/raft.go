@@ -16,7 +16,7 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
-	return []command{declRaftAudit, declRaftBackup, declRaftDoctor, declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftWaitExport}
+	return []command{declRaftAudit, declRaftBackup, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftWaitExport}
 }
 
 // raftFlags are the flags of commands that change the cluster.

@@ -76,7 +76,7 @@ func (c *Cluster) Leader() *Node {
 	var leader *Node
 	Eventually(c.tb, Timeout, "a leader", func() error {
 		leader = nil
-		var term int64
+		term := int64(-1) // a single node leads in term 0 until its first write
 		for _, n := range c.Nodes {
 			if !n.Running() {
 				continue

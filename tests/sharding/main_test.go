@@ -1,0 +1,15 @@
+// Package sharding tests clusters of several groups end to end, with real processes. Its tests run in
+// parallel and must pass on a busy machine.
+package sharding
+
+import (
+	"context"
+	"os"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+var ctx = context.Background()
+
+func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
