@@ -53,7 +53,13 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 		return err
 	}
 	if cfg.Check {
-		blocking, err := precheck.Run(ctx, source, env.stdout)
+		var groups []importer.Group
+		if cfg.Node != "" || cfg.ConfigFile != "" {
+			if groups, err = to.Groups(ctx); err != nil { // the check needs no cluster
+				fmt.Fprintf(env.stdout, "Checking without the destination: %s.\n", client.Printable(err.Error()))
+			}
+		}
+		blocking, err := precheck.Run(ctx, source, groups, env.stdout)
 		if err == nil && blocking > 0 {
 			err = fmt.Errorf("migration blockers found: %d", blocking)
 		}

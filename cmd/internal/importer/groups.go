@@ -47,17 +47,22 @@ func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
 	return groups, err
 }
 
-// listGroups returns the entries of RAFT.GROUP LIST if there are several. An older server and a user
-// without the permission get none; router.open detects the slots that are then missing.
+// listGroups returns the entries of RAFT.GROUP LIST if there are several. A cluster of one group need
+// not know or permit that command.
 func listGroups(c *client.Conn) ([]resp.Value, error) {
 	list, err := c.Do("RAFT.GROUP", "LIST")
 	switch {
-	case err != nil && client.Code(err) == "":
-		return nil, err
+	case err != nil && (client.Code(err) == "" || hasSeveralShards(c)):
+		return nil, fmt.Errorf("cannot list the groups of %s: %w", c.Address, err)
 	case len(list.Elems) < 2:
 		return nil, nil
 	}
 	return list.Elems, nil
+}
+
+func hasSeveralShards(c *client.Conn) bool {
+	shards, _ := c.Do("CLUSTER", "SHARDS")
+	return len(shards.Elems) > 1
 }
 
 // memberAddresses returns the RESP addresses in a RAFT.STATUS reply or an entry of RAFT.GROUP LIST.

@@ -86,7 +86,7 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 	case info["raftkv_version"] != "":
 		info, _ = c.Info("raft")
 		s.raftID = info["raft_cluster_id"]
-		if cluster, _ := c.Do("CLUSTER", "SHARDS"); len(cluster.Elems) > 1 {
+		if hasSeveralShards(c) {
 			return nil, fmt.Errorf("%s is part of a sharded RaftKV cluster, which cannot be the source of a live import: use raftkv backup and raftkv restore", a)
 		}
 	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && supportsCommand(c, "CLUSTER", "NODES"):

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -105,6 +106,7 @@ func (s *checker) measure(n *node, db int, keys []resp.Value) {
 		name := fmt.Sprintf("%.80q in database %d", key.Str, db)
 		kind, typed := receive("The types of some keys: TYPE is refused.")
 		size, _ := receive("The sizes of some keys: MEMORY USAGE is refused.")
+		s.tagged = s.tagged || translate.HasTag(key.Str)
 		if typed {
 			s.sampled++
 		}

@@ -20,9 +20,9 @@ import (
 )
 
 // Run writes a human-readable report to out and returns the number of findings that block the
-// migration.
-func Run(ctx context.Context, source client.Address, out io.Writer) (blocking int, err error) {
-	s := &checker{used: map[string]int64{}, accessesKeys: map[string]bool{}, unknownTypes: map[string]string{}}
+// migration. groups is nil unless the destination is known to be sharded.
+func Run(ctx context.Context, source client.Address, groups []importer.Group, out io.Writer) (blocking int, err error) {
+	s := &checker{groups: groups, used: map[string]int64{}, accessesKeys: map[string]bool{}, unknownTypes: map[string]string{}}
 	first, err := s.open(ctx, source)
 	if err != nil {
 		return 0, err
@@ -46,6 +46,12 @@ func Run(ctx context.Context, source client.Address, out io.Writer) (blocking in
 	}
 	s.reportCommands()
 	s.reportSample()
+	if groups != nil {
+		s.checkGroups(ctx)
+		if first.info["cluster_enabled"] != "1" || first.info["raftkv_version"] != "" { // Redis Cluster has the same rule
+			s.reportCrossSlot()
+		}
+	}
 	return len(s.findings[blocker]), s.write(out, s.summary(first))
 }
 
@@ -56,6 +62,8 @@ type checker struct {
 	masters      int             // number of masters inspected
 	keys, memory int64
 	sampled      int
+	tagged       bool              // a sampled key has a hash tag
+	groups       []importer.Group  // of the destination
 	used         map[string]int64  // call count by command
 	accessesKeys map[string]bool   // for unsupported commands: whether they read or write keys
 	unknownTypes map[string]string // an example key for each unsupported type
@@ -148,11 +156,12 @@ func (s *checker) summary(n *node) string {
 	if n.info["cluster_enabled"] == "1" {
 		what += fmt.Sprintf(", a cluster of %d masters", s.masters)
 	}
+	holder, memory := s.largestNode()
 	// These factors match the sizing advice in the manual.
 	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys sampled: %s. "+
-		"Every RaftKV node holds all the data and needs roughly %s for it. Plan machines with %s of memory and %s of disk.",
+		"%s and needs roughly %s for it. Plan machines with %s of memory and %s of disk.",
 		n.Address, escape(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
-		progress.Size(s.memory*5/2), progress.Size(max(4*s.memory, 1<<30)), progress.Size(3*s.memory+2<<30))
+		holder, progress.Size(memory*5/2), progress.Size(max(4*memory, 1<<30)), progress.Size(3*memory+2<<30))
 }
 
 // number parses an integer, returning 0 if text is empty or invalid.
