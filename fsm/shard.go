@@ -71,6 +71,7 @@ func (a shardApplier) abortMove() { a.set(a.system.Shards().AbortMove()) }
 func (a shardApplier) set(after *shard.State) {
 	if before := a.system.Shards(); after != before {
 		a.system = a.system.WithShards(after)
+		a.m.changes.addHandover(before, after)
 		a.reconcileKeys(before, after)
 		a.reconcileReplies(before, after)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
@@ -86,5 +87,19 @@ func writeImportSlots(w *resp.Writer, s *shard.State) {
 	}
 	for _, text := range [...]string{"group", s.Self, "ranges", strings.Join(ranges, " ")} {
 		w.BulkString(text)
+	}
+}
+
+// addHandover records the GIVE or TAKE, if any, that led from one sharding state to the next.
+func (c *changeWriter) addHandover(before, after *shard.State) {
+	add := func(cause backlog.Cause, m *shard.Move, other string) {
+		c.log.AddHandover(backlog.Handover{Cause: cause, Move: m.ID, First: m.Slots.First, Last: m.Slots.Last, Group: other})
+	}
+	switch {
+	case c.log == nil || before.Committing() == after.Committing():
+	case after.Out != nil:
+		add(backlog.Gave, &after.Out.Move, after.Out.Target)
+	case before.In != nil && after.Owners.At(before.In.Slots.First) == before.In.Result().Assignment:
+		add(backlog.Took, &before.In.Move, before.In.Source)
 	}
 }

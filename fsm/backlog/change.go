@@ -73,10 +73,14 @@ const (
 	Command Cause = iota
 	Expired       // the effect is DEL, or HDEL for fields
 	Evicted       // the effect is DEL
+	Gave          // no effect; see Handover
+	Took          // likewise
 )
 
-// String returns "command", "expired" or "evicted".
-func (c Cause) String() string { return [...]string{"command", "expired", "evicted"}[c] }
+// String returns "command", "expired", "evicted", "gave" or "took".
+func (c Cause) String() string {
+	return [...]string{"command", "expired", "evicted", "gave", "took"}[c]
+}
 
 // Subject describes what a change affects.
 type Subject struct {

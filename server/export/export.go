@@ -40,6 +40,7 @@ type Exports struct {
 	settings  *settings.Settings
 	fileSlots chan struct{} // semaphore for RDB transfers
 	maxLag    int64         // see LimitLag
+	slots     slotWatcher
 
 	mu        sync.Mutex // guards the fields below, and the marked fields of Replica and stream
 	replicas  []*Replica
@@ -62,10 +63,12 @@ type Counts struct {
 // New returns an Exports and enables m's backlog. It must be called before log replay.
 func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.EnableBacklog(s.Backlog.Load())
-	return &Exports{
+	x := &Exports{
 		machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{}),
 		maxLag: math.MaxInt64, transfers: make(map[*Client]bool),
 	}
+	fsm.OnShards(m, x.slots.onShards)
+	return x
 }
 
 // LimitLag caps the bytes of changes that are kept for a slow replica or reader, whatever its output

@@ -42,9 +42,14 @@ type Change struct {
 	Command     [][]byte // nil if it names a key that the user may not read
 }
 
+// Handover is the feed event for slots that leave or enter the group.
+type Handover = backlog.Handover
+
 // Sink receives a feed's events.
 type Sink interface {
 	Change(c *Change) error
+	// Handover is called regardless of filters and permissions.
+	Handover(c Cursor, h Handover) error
 	// Progress reports that all matching changes up to c have been sent. It is never called in the
 	// middle of an atomic step. idle means that c has not advanced since the previous event.
 	Progress(c Cursor, idle bool) error
@@ -205,7 +210,7 @@ func (f *Feed) emit(c *backlog.Change, to Sink) (sent bool, err error) {
 		f.stepOpen = f.inStep
 		return false, nil
 	}
-	sent = f.filter(c)
+	sent = c.IsHandover() || f.filter(c)
 	if !sent && (!f.stepOpen || f.inStep) {
 		return false, nil
 	}
@@ -213,6 +218,9 @@ func (f *Feed) emit(c *backlog.Change, to Sink) (sent bool, err error) {
 	f.last.place, f.last.form = c.Cursor.Place, backlog.Form
 	if f.stepOpen = f.inStep; !sent {
 		return false, to.Progress(f.last, false) // marks the end of the step
+	}
+	if c.IsHandover() {
+		return false, to.Handover(f.last, c.Handover())
 	}
 	f.change.Cursor = f.last
 	return true, to.Change(&f.change)

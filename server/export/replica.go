@@ -169,6 +169,9 @@ func (r *Replica) partialSync(d dialect) syncFunc {
 
 // fullSync starts a new stream with an RDB file.
 func (r *Replica) fullSync(d dialect) (syncFunc, error) {
+	if !r.RDBOnly && !r.x.slots.settled(fsm.Shards(r.x.machine), time.Now()) {
+		return nil, ErrSlotsMoving
+	}
 	if err := r.x.cachedRejection(d); err != nil {
 		return nil, err
 	}

@@ -117,6 +117,9 @@ func (s *sender) appendRaw(text string) {
 // add buffers a change. If s.chunks is non-empty afterwards, it may alias c, and the caller must
 // flush before reading the next change.
 func (s *sender) add(c *backlog.Change, words [][]byte) error {
+	if c.IsHandover() {
+		return ErrSlotsMoving
+	}
 	command, lost, err := s.stream.dialect.translate(c, words)
 	if err != nil {
 		return err

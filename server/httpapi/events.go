@@ -71,6 +71,13 @@ func (e *eventWriter) Change(c *export.Change) error {
 	return e.finish("}\n")
 }
 
+// Handover writes the move's ID as a string, because JavaScript would round it.
+func (e *eventWriter) Handover(at export.Cursor, h export.Handover) error {
+	e.begin(h.Cause.String(), at)
+	fmt.Fprintf(e.out, `,"move":"%d","slots":[%d,%d],"group":%q`, h.Move, h.First, h.Last, h.Group)
+	return e.finish("}\n")
+}
+
 // writeList writes a JSON array of strings. If any element is not UTF-8, all are base64-encoded.
 func (e *eventWriter) writeList(name, encoding string, list [][]byte) {
 	binary := slices.ContainsFunc(list, func(word []byte) bool { return !utf8.Valid(word) })
