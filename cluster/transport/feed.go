@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
-// Feed is a bidirectional message stream between two members. Messages arrive whole and in order,
+// Feed is a bidirectional message stream between two nodes. Messages arrive whole and in order,
 // or not at all. Each feed has a dedicated connection, so large messages do not delay calls.
 type Feed struct {
 	link *link
@@ -27,6 +27,8 @@ const (
 	Messages = Topic(streamFeed)
 	// Proposals carries writes forwarded to the leader. Clients are waiting, so it favors latency.
 	Proposals = Topic(streamForward)
+	// GroupMessages is like Messages, but for OpenGroupFeed. Its handler must check Feed.Cluster.
+	GroupMessages = Topic(streamGroupFeed)
 )
 
 // maxFeedMessage limits the size of a feed message, in bytes.
@@ -42,8 +44,12 @@ func (t *Transport) OpenFeed(ctx context.Context, id string, topic Topic) (*Feed
 	if err != nil {
 		return nil, err
 	}
+	return startFeed(l)
+}
+
+func startFeed(l *link) (*Feed, error) {
 	f := newFeed(l)
-	if !t.spawn(f.write) {
+	if !l.t.spawn(f.write) {
 		f.Close()
 		return nil, notSent{ErrClosed}
 	}
@@ -65,7 +71,7 @@ func (t *Transport) serveFeed(l *link) {
 
 func newFeed(l *link) *Feed {
 	out := newOutbox(l.Conn)
-	if Topic(l.stream) == Messages {
+	if Topic(l.stream) != Proposals {
 		out.direct, out.coalesce = nil, true
 	}
 	return &Feed{link: l, out: out, in: bufio.NewReaderSize(l, 32<<10), head: make([]byte, headerSize)}
@@ -75,6 +81,9 @@ func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stallTimeout, func() 
 
 // ID returns the peer's node ID.
 func (f *Feed) ID() string { return f.link.peer.ID }
+
+// Cluster returns the peer's cluster UUID.
+func (f *Feed) Cluster() string { return f.link.peer.Cluster }
 
 // Send queues a copy of the message and never blocks. It fails with ErrBusy if the peer reads too
 // slowly and with ErrConnLost if the feed is closed; in both cases the message is not sent.

@@ -1,11 +1,16 @@
 package transport
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // CallGroup calls whichever node listens at addr (host:port), in any cluster. Unlike CallAddr, it keeps the
 // connection and allows large messages. The handler must be registered with HandleGroups. Errors are as for
 // Call.
 func (t *Transport) CallGroup(ctx context.Context, addr string, k Kind, req []byte) ([]byte, error) {
+	use := t.groupCalls.acquire(addr)
+	defer t.groupCalls.release(use)
 	return t.groupCalls.call(ctx, addr, k, req)
 }
 
@@ -15,14 +20,73 @@ func (t *Transport) HandleGroups(k Kind, fn Handler) {
 	t.handlers[k].Store(&registration{group: true, fn: fn})
 }
 
-// newGroupPool returns a pool whose peers are named by their addresses, because node IDs are unique only
-// within a group.
-func newGroupPool(t *Transport) callPool {
-	return callPool{
+// OpenGroupFeed opens a feed of GroupMessages to the node with the given identity at addr (host:port). All
+// errors match ErrNotSent.
+func (t *Transport) OpenGroupFeed(ctx context.Context, addr string, to Identity) (*Feed, error) {
+	l, err := t.dial(ctx, dialRequest{addr: addr, stream: streamGroupFeed, receiver: to.ID})
+	if err != nil {
+		return nil, err
+	}
+	if l.peer.Cluster != to.Cluster {
+		l.Close()
+		return nil, notSent{&HandshakeError{Addr: addr, WantID: to.ID, Self: l.self, Peer: l.peer, Reason: RefusedCluster}}
+	}
+	return startFeed(l)
+}
+
+// groupPool is a callPool whose peers are named by their addresses, because node IDs are unique only within
+// a group. Nothing reports that an address has left the cluster, so the pool forgets the idle ones.
+type groupPool struct {
+	callPool
+	uses map[string]*addressUse // guarded by node.mu
+}
+
+// addressUse is guarded by localNode.mu.
+type addressUse struct {
+	calls int         // in flight
+	idle  *time.Timer // restarted when a call ends
+}
+
+func newGroupPool(t *Transport) groupPool {
+	return groupPool{uses: map[string]*addressUse{}, callPool: callPool{
 		node: &t.localNode, limits: &t.limits, peers: map[string]*peer{},
 		resolve: func(addr string) (string, bool) { return addr, true },
 		dial: func(ctx context.Context, r dialRequest) (*link, error) {
 			return t.dial(ctx, dialRequest{addr: r.addr, stream: streamGroup})
 		},
+	}}
+}
+
+// acquire keeps the connection to addr in the pool until release.
+func (gp *groupPool) acquire(addr string) *addressUse {
+	gp.node.mu.Lock()
+	defer gp.node.mu.Unlock()
+	use := gp.uses[addr]
+	if use == nil {
+		use = &addressUse{idle: time.AfterFunc(gp.limits.groupIdle, func() { gp.forgetIfIdle(addr) })}
+		gp.uses[addr] = use
+	}
+	use.calls++
+	return use
+}
+
+func (gp *groupPool) release(use *addressUse) {
+	gp.node.mu.Lock()
+	defer gp.node.mu.Unlock()
+	use.calls--
+	use.idle.Reset(gp.limits.groupIdle)
+}
+
+func (gp *groupPool) forgetIfIdle(addr string) {
+	var p *peer
+	gp.node.mu.Lock()
+	if use := gp.uses[addr]; use != nil && use.calls == 0 {
+		p = gp.peers[addr]
+		delete(gp.peers, addr)
+		delete(gp.uses, addr)
+	}
+	gp.node.mu.Unlock()
+	if p != nil {
+		p.disconnect()
 	}
 }

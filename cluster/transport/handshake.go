@@ -22,16 +22,20 @@ const (
 type stream uint8
 
 const (
-	streamRaft    stream = iota + 1 // hashicorp/raft RPCs
-	streamCall                      // calls between members
-	streamIntro                     // calls between nodes that do not share a cluster yet
-	streamFeed                      // pub/sub Feed; older versions refuse it
-	streamForward                   // Feed of forwarded proposals
-	streamGroup                     // calls between the groups of a sharded cluster
+	streamRaft      stream = iota + 1 // hashicorp/raft RPCs
+	streamCall                        // calls between members
+	streamIntro                       // calls between nodes that do not share a cluster yet
+	streamFeed                        // pub/sub Feed; older versions refuse it
+	streamForward                     // Feed of forwarded proposals
+	streamGroup                       // calls between the groups of a sharded cluster
+	streamGroupFeed                   // pub/sub Feed between groups
 )
 
 // forMembers reports whether both ends of s must be in the same Raft cluster.
-func (s stream) forMembers() bool { return s != streamIntro && s != streamGroup }
+func (s stream) forMembers() bool { return s != streamIntro && !s.forGroups() }
+
+// forGroups reports whether s connects the groups of a sharded cluster.
+func (s stream) forGroups() bool { return s == streamGroup || s == streamGroupFeed }
 
 // hello is the client's handshake message.
 type hello struct {

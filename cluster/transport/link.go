@@ -79,7 +79,7 @@ func (r *linkRegistry) add(l *link) Refusal {
 
 // fullLocked reports whether another inbound stream of type s would exceed the limits.
 func (r *linkRegistry) fullLocked(s stream) bool {
-	var inbound [streamGroup + 1]int
+	var inbound [streamGroupFeed + 1]int
 	accepted := 0
 	for l := range r.open {
 		if l.dialed == "" {
@@ -88,10 +88,10 @@ func (r *linkRegistry) fullLocked(s stream) bool {
 		}
 	}
 	// Non-members have separate limits so that they cannot crowd out members.
-	if s == streamGroup {
+	if s.forGroups() {
 		return inbound[s] >= r.limits.maxGroupStreams
 	}
-	return accepted-inbound[streamGroup] >= r.limits.maxInbound || s == streamIntro && inbound[s] >= r.limits.maxIntros
+	return accepted-inbound[streamGroup]-inbound[streamGroupFeed] >= r.limits.maxInbound || s == streamIntro && inbound[s] >= r.limits.maxIntros
 }
 
 // remove unregisters l and reports whether it was the last inbound connection from a member.

@@ -132,7 +132,7 @@ func (t *Transport) serveConn(accepted net.Conn) {
 	switch l.stream {
 	case streamRaft:
 		t.currentRaft().serve(l)
-	case streamFeed, streamForward:
+	case streamFeed, streamForward, streamGroupFeed:
 		t.serveFeed(l)
 	default:
 		t.serveCalls(l)
@@ -145,7 +145,7 @@ func checkHello(h hello, self Identity) Refusal {
 	switch {
 	case h.version != protocolVersion:
 		return RefusedVersion
-	case h.stream < streamRaft || h.stream > streamGroup:
+	case h.stream < streamRaft || h.stream > streamGroupFeed:
 		return RefusedStream
 	case checkID(h.peer.ID) != nil:
 		return RefusedSender

@@ -56,6 +56,17 @@ func (p *peer) markReachable() {
 	}
 }
 
+// disconnect closes the connection, and discards the result of a dial in flight.
+func (p *peer) disconnect() {
+	p.mu.Lock()
+	c := p.conn
+	p.conn, p.dialing = nil, nil
+	p.mu.Unlock()
+	if c != nil {
+		c.close()
+	}
+}
+
 // callerTo returns an open call connection to the member's current address, dialing if needed.
 func (cp *callPool) callerTo(ctx context.Context, id string) (*caller, error) {
 	p, err := cp.peer(id)

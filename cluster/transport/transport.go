@@ -1,7 +1,7 @@
 // Package transport carries all node-to-node traffic over one TCP port: Raft RPCs, calls and feeds
-// between members, and introductions, which are calls between nodes that do not share a cluster
-// yet. It knows about node IDs, cluster UUIDs and addresses, but not about commands, the log or
-// membership.
+// between members or between groups, and introductions, which are calls between nodes that do not
+// share a cluster yet. It knows about node IDs, cluster UUIDs and addresses, but not about commands,
+// the log or membership.
 //
 // Other packages name a node by its ID; only this package maps an ID to host:port, through
 // Config.Resolve. Every connection starts with a handshake that rejects other clusters and traffic
@@ -133,9 +133,9 @@ type Transport struct {
 	tls          tlsLayer
 	links        linkRegistry
 	calls        callPool
-	groupCalls   callPool
+	groupCalls   groupPool
 	handlers     [256]atomic.Pointer[registration]
-	feeds        [streamForward + 1]atomic.Pointer[func(*Feed)]
+	feeds        [streamGroupFeed + 1]atomic.Pointer[func(*Feed)]
 	gate         *gate       // see Admit
 	muted        atomic.Bool // see Mute
 	abstains     atomic.Bool // see Abstain
@@ -168,13 +168,14 @@ type limits struct {
 	stallTimeout        time.Duration // how long a connection may be unresponsive before it is closed
 	dialBackoff         time.Duration // backoff after a failed dial
 	idle                time.Duration // idle timeout of an introduction stream
+	groupIdle           time.Duration // idle timeout of an outbound call stream to another group
 	appendRetry         time.Duration // retry interval for appends to an unreachable peer
 	userTimeout         time.Duration // TCP user timeout
 	snapshotUserTimeout time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
 	admission           time.Duration // how long a Raft stream waits for admission (gate.go)
 	maxHandshakes       int           // limit on concurrent inbound handshakes
 	maxIntros           int           // limit on inbound introduction streams
-	maxGroupStreams     int           // limit on inbound streams from other groups
+	maxGroupStreams     int           // limit on inbound streams of each type from other groups
 	maxInbound          int           // limit on all other established inbound connections
 }
 
@@ -182,7 +183,7 @@ func defaultLimits() limits {
 	return limits{
 		dial: 2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
 		ping: time.Second, stallTimeout: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
-		userTimeout: 3 * time.Second, snapshotUserTimeout: 30 * time.Second, admission: time.Second,
+		userTimeout: 3 * time.Second, snapshotUserTimeout: 30 * time.Second, admission: time.Second, groupIdle: time.Minute,
 		maxHandshakes: 128, maxIntros: 64, maxGroupStreams: 2048, maxInbound: 1024,
 	}
 }
