@@ -12,6 +12,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // publisher connects the pub/sub hub to the current leader.
@@ -25,16 +27,34 @@ type publisher struct {
 	lifecycle  *membership.Lifecycle
 	peers      *peer.Monitor
 	hub        *broadcast.Hub
+	router     *broadcast.Router
+}
+
+// initRouter creates the router for p.hub. group is Config.Group.
+func (p *publisher) initRouter(m *fsm.Machine, group string) {
+	p.router = broadcast.NewRouter(p.hub, func() *shard.State {
+		if group != "" && m.ClusterID() == "" { // the first entry, which names the group, is not applied yet
+			return &shard.State{Self: group, Status: shard.Waiting}
+		}
+		return fsm.Shards(m)
+	})
+	fsm.OnShards(m, func(_, _ *shard.State) { p.router.ShardsChanged() })
+	p.trans.HandleFeeds(transport.GroupMessages, func(f *transport.Feed) { p.router.AcceptForeign(f, f.Cluster()) })
+}
+
+func (p *publisher) dialHome(ctx context.Context, l broadcast.HomeLeader) (broadcast.Feed, error) {
+	return p.trans.OpenGroupFeed(ctx, l.Addr, transport.Identity{ID: l.ID, Cluster: l.Cluster})
 }
 
 // run switches the hub between leading and following as this node's role changes.
 func (p *publisher) run() {
+	p.tasks.Go(func() { p.router.FollowHome(p.tasks.Ctx, p.dialHome) })
 	defer p.hub.Leave()
 	for p.tasks.Ctx.Err() == nil {
 		changed := p.state.Changed.C()
 		switch now, stillLeads := p.role(); {
 		case stillLeads != nil:
-			p.hub.Lead(now.Term, stillLeads, p.followers())
+			p.router.Lead(now.Term, stillLeads, p.followers())
 			_ = p.state.Changed.Until(p.tasks.Ctx, func() bool { return !stillLeads() })
 			p.hub.StepDown()
 		case now.Leader != "":
@@ -103,11 +123,6 @@ func (p *publisher) backoff(why error) {
 	}
 }
 
-// feedDrainTimeout is how long this node keeps reading from a former leader, to receive the
-// messages that it had already sequenced. The new leader waits slightly longer than this for the
-// node to connect.
-const feedDrainTimeout = 200 * time.Millisecond
-
 // follow subscribes to a leader's feed until the leader changes.
 func (p *publisher) follow(leader replica.LeaderTerm) {
 	ctx, cancel := context.WithTimeout(p.tasks.Ctx, p.timing.Heartbeat)
@@ -136,7 +151,7 @@ func (p *publisher) follow(leader replica.LeaderTerm) {
 		}
 		break
 	}
-	late := time.AfterFunc(feedDrainTimeout, f.Close)
+	late := time.AfterFunc(broadcast.DrainTimeout, f.Close)
 	<-ended
 	late.Stop()
 }

@@ -169,7 +169,8 @@ func (n *Node) wireRequests() {
 	n.publisher.hub = broadcast.New(broadcast.Options{
 		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Timeout: n.cfg.LeaderWait, Log: n.log,
 	})
-	n.proposer.Audience = n.publisher.hub
+	n.publisher.initRouter(n.machine, n.cfg.Group)
+	n.proposer.Audience = n.publisher.router
 }
 
 // wireMembership creates the parts that add, remove and upgrade members.

@@ -85,7 +85,7 @@ func (f *fake) Publish(_ context.Context, ms []api.Message) error {
 	return nil
 }
 
-func (f *fake) Listen(context.Context) {}
+func (f *fake) Listen(context.Context, api.SubscriptionKind) {}
 
 func (f *fake) Post(m api.Message) { f.own.Deliver([]api.Message{m}) }
 

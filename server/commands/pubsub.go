@@ -65,7 +65,7 @@ func subscribe(k pubsub.Kind) handler {
 			s.Subscribe(k, name)
 			s.confirmSubscription(w, k, args[0], name)
 		}
-		s.AwaitSubscribed()
+		s.AwaitSubscribed(k)
 		return nil
 	}
 }

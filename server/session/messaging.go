@@ -49,13 +49,13 @@ func (m *messaging) Subscribe(k pubsub.Kind, name []byte) {
 
 // AwaitSubscribed waits until the client's new subscriptions will receive everything published
 // after the reply. Inside EXEC it does not wait, so early messages may be missed.
-func (m *messaging) AwaitSubscribed() {
+func (m *messaging) AwaitSubscribed(k pubsub.Kind) {
 	ctx, cancel := context.WithCancel(m.s.ctx)
 	defer cancel()
 	if m.s.executing {
 		cancel()
 	}
-	m.s.Replicator.Listen(ctx)
+	m.s.Replicator.Listen(ctx, k)
 }
 
 // syncSubscriptions waits until the leader knows of the pipeline's changes to the client's

@@ -45,9 +45,9 @@ type Broadcaster interface {
 	// returns once local subscribers have the messages, and sets Receivers and Remote. After an error,
 	// no message was sent.
 	Publish(ctx context.Context, ms []api.Message) error
-	// Listen waits until this node will receive all future messages. Without a leader it gives up
-	// after a short time. Call it after a client subscribes.
-	Listen(ctx context.Context)
+	// Listen waits until this node will receive all future messages for k. Without a leader it gives
+	// up after a short time. Call it after a client subscribes.
+	Listen(ctx context.Context, k api.SubscriptionKind)
 }
 
 // Replicator is the union of the interfaces through which a session's components use the cluster.

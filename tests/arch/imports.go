@@ -65,7 +65,7 @@ var rules = []rule{
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
 	{"cluster/internal/audit", []string{"fsm", "cluster/api", "cluster/sys/throttle"}},
 	{"cluster/internal/batch", []string{"fsm/entry", "fsm/chunk", "cluster/api"}},
-	{"cluster/internal/broadcast", []string{"cluster/api", "fsm/glob"}},
+	{"cluster/internal/broadcast", []string{"cluster/api", "cluster/internal/task", "fsm/glob"}},
 	{"cluster/internal/cloneguard", []string{"cluster/sys/ticker", "cluster/datadir", "cluster/internal/logadapter", "cluster/transport", "fsm", "fsm/system"}},
 	{"cluster/internal/clock", []string{"cluster/sys/ticker", "fsm", "fsm/entry"}},
 	{"cluster/datadir", []string{"cluster/sys/atomicfile", "cluster/logstore", "fsm/system"}},

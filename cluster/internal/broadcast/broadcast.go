@@ -1,6 +1,7 @@
 // Package broadcast delivers pub/sub messages to all nodes in a total order. The leader sequences
 // the messages and sends them to each follower over a feed, and every node delivers them to its
-// subscribers. Delivery is at most once, and nothing is stored.
+// subscribers. Delivery is at most once, and nothing is stored. Router extends this to the groups
+// of a sharded cluster.
 //
 // The package does not depend on Raft: the caller reports who the leader is. See "Published
 // messages" in cluster/DESIGN.md.
@@ -175,7 +176,7 @@ func (h *Hub) expire(p *publication) error {
 	err := h.abandon(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.uplink != nil && slices.Contains(h.uplink.sent, p) {
+	if p.abandoned && h.uplink != nil && slices.Contains(h.uplink.sent, p) {
 		h.uplink.broken = true
 		h.uplink.feed.Abort()
 	}
@@ -193,7 +194,10 @@ func (h *Hub) abandon(p *publication) error {
 	untouched := p.next == 0
 	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
 	if i := slices.Index(h.held, p); i >= 0 {
-		h.held = append(h.held[:i:i], h.held[i+1:]...)
+		// Messages expire oldest first, so shifting the front is cheap. That matters because a group
+		// keeps applying scripts that call Post while the home group is down.
+		copy(h.held[1:], h.held[:i])
+		h.held[0], h.held = nil, h.held[1:]
 		h.heldBytes -= p.size
 		if untouched {
 			return api.ErrNoLeader

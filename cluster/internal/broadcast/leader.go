@@ -82,7 +82,7 @@ func (h *Hub) stepDownLocked() {
 	h.notifyLocked()
 }
 
-// Drop disconnects the followers for which gone returns true. They get codeEnd, as on a step-down,
+// Drop disconnects the members for which gone returns true. They get codeEnd, as on a step-down,
 // so a follower that resumes rejoins and resends its outstanding messages. gone must not call the
 // Hub.
 func (h *Hub) Drop(gone func(id string) bool) {
@@ -92,7 +92,7 @@ func (h *Hub) Drop(gone func(id string) bool) {
 		return
 	}
 	for f := range h.lead.feeds {
-		if !gone(f.ID()) {
+		if isForeign(f) || !gone(f.ID()) {
 			continue
 		}
 		delete(h.lead.feeds, f)
@@ -176,7 +176,7 @@ func (h *Hub) sendLocked(m *api.Message, from Feed) {
 		start = len(body)
 	}
 	for feed, f := range h.lead.feeds {
-		if feed != from && !f.listens {
+		if feed != from && (!f.listens || m.Shard && isForeign(feed)) {
 			continue
 		}
 		if len(body) == start {
@@ -239,7 +239,8 @@ func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
 	l.feeds[f] = &follower{listens: listens}
 	h.followers++
 	h.refreshAudienceLocked()
-	if !listens { // otherwise wait for its subscriptions, or the first counts would be too low
+	// Wait for a member to report its subscriptions, or the first counts would be too low.
+	if !listens || isForeign(f) {
 		h.arrivedLocked(l, f.ID())
 	}
 	return l

@@ -1,0 +1,208 @@
+package broadcast
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// DrainTimeout is how long a node keeps reading from a former leader, to receive the messages that it
+// had already sequenced. The new leader waits slightly longer than this for the node to connect.
+const DrainTimeout = 200 * time.Millisecond
+
+// The delay between attempts to join the same leader of the home group doubles within these bounds.
+const (
+	minRejoinDelay = 10 * time.Millisecond
+	maxRejoinDelay = 500 * time.Millisecond
+)
+
+// HomeLeader identifies the leader of the home group in one term.
+type HomeLeader struct {
+	Cluster, ID string // the group's UUID and the node's ID
+	Addr        string // Raft address
+	Term        uint64
+}
+
+// A Router selects the sequencer for each message. The leader of this node's group sequences shard
+// channels, and the leader of the home group sequences all other channels. A node outside the home
+// group therefore has a second Hub, which only ever follows.
+type Router struct {
+	// Local connects the members of this node's group. The caller makes it lead or follow.
+	Local *Hub
+
+	home    *Hub
+	shards  func() *shard.State
+	changed task.Signal
+}
+
+// NewRouter returns a Router whose second Hub shares the callbacks of local. shards returns the
+// current sharding state, which may be nil, without blocking.
+func NewRouter(local *Hub, shards func() *shard.State) *Router {
+	return &Router{Local: local, shards: shards, home: New(Options{
+		Deliver:   func(ms []api.Message) { local.Deliver(ms) },
+		Listening: func() bool { return local.Listening() },
+		Timeout:   local.Timeout, Log: local.Log,
+	})}
+}
+
+// ShardsChanged must be called after each change to the sharding state. It never blocks.
+func (r *Router) ShardsChanged() { r.changed.Broadcast() }
+
+// Publish is like Hub.Publish. Either all messages or none must be for shard channels.
+func (r *Router) Publish(ctx context.Context, ms []api.Message) error {
+	s := r.shards()
+	if s != nil && s.Status == shard.Retired {
+		return api.ErrRemoved
+	}
+	return r.hub(s, len(ms) == 0 || ms[0].Shard).Publish(ctx, ms)
+}
+
+// Post is like Hub.Post.
+func (r *Router) Post(m api.Message) { r.hub(r.shards(), m.Shard).Post(m) }
+
+// Listen is like Hub.Listen, for a new subscription of kind k.
+func (r *Router) Listen(ctx context.Context, k api.SubscriptionKind) {
+	r.hub(r.shards(), k == api.ShardSubscription).Listen(ctx)
+}
+
+func (r *Router) hub(s *shard.State, shardChannel bool) *Hub {
+	if shardChannel || s.IsHome() {
+		return r.Local
+	}
+	return r.home
+}
+
+// BeginEntry is like Hub.BeginEntry. No leader knows the subscribers of other groups, so a sharded
+// cluster may always have some.
+func (r *Router) BeginEntry() (subscribers bool) { return r.shards().Sharded() || r.Local.BeginEntry() }
+
+// EndEntry is like Hub.EndEntry.
+func (r *Router) EndEntry() { r.Local.EndEntry() }
+
+// Lead is like Hub.Lead. The leader of the home group also expects the live nodes of the other groups.
+func (r *Router) Lead(term uint64, isLeader func() bool, members []string) {
+	expected := slices.Clone(members)
+	if s := r.shards(); s.Sharded() && s.IsHome() {
+		for _, p := range s.Peers {
+			for _, n := range p.Nodes {
+				if !n.Down {
+					expected = append(expected, foreignID(p.Name, n.ID))
+				}
+			}
+		}
+	}
+	r.Local.Lead(term, isLeader, expected)
+}
+
+// foreignFeed is the feed of a follower in another group.
+type foreignFeed struct {
+	Feed
+	group string
+}
+
+func (f *foreignFeed) ID() string { return foreignID(f.group, f.Feed.ID()) }
+
+func foreignID(group, node string) string { return group + "/" + node }
+
+func isForeign(f Feed) bool {
+	_, foreign := f.(*foreignFeed)
+	return foreign
+}
+
+// AcceptForeign serves the feed of a node in the group with the given UUID, for as long as the
+// directory lists that group. Only the home group accepts such feeds.
+func (r *Router) AcceptForeign(f Feed, cluster string) {
+	group := r.groupName(cluster)
+	if group == "" {
+		f.Close()
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer cancel()
+		r.Local.Accept(&foreignFeed{f, group})
+	}()
+	_ = r.changed.Until(ctx, func() bool { return r.groupName(cluster) != group })
+	f.Close()
+	<-ctx.Done()
+}
+
+// groupName returns the name of the group with the given UUID, or "" if it may not follow this node.
+func (r *Router) groupName(cluster string) string {
+	if s := r.shards(); s.Sharded() && s.IsHome() {
+		for _, g := range s.Groups {
+			if g.ID == cluster && g.Name != shard.Home {
+				return g.Name
+			}
+		}
+	}
+	return ""
+}
+
+// A Dialer opens a feed that the leader passes to AcceptForeign.
+type Dialer func(context.Context, HomeLeader) (Feed, error)
+
+// FollowHome keeps a node outside the home group connected to that group's leader until ctx is done.
+// The replicated state names the leader, and its term never falls, so a deposed leader's messages never
+// follow its successor's.
+func (r *Router) FollowHome(ctx context.Context, dial Dialer) {
+	for ctx.Err() == nil {
+		leader := r.homeLeader()
+		termCtx, endTerm := context.WithCancel(ctx)
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			if leader.Addr != "" {
+				r.follow(termCtx, leader, dial)
+			}
+		}()
+		_ = r.changed.Until(ctx, func() bool { return r.homeLeader() != leader })
+		endTerm()
+		<-ended
+	}
+}
+
+// homeLeader returns the leader that the second Hub should follow, or the zero value.
+func (r *Router) homeLeader() HomeLeader {
+	s := r.shards()
+	if s.IsHome() || s.Status == shard.Retired {
+		return HomeLeader{}
+	}
+	p, _ := s.Peer(shard.Home)
+	n, _ := s.LeaderOf(shard.Home)
+	return HomeLeader{Cluster: p.ID, ID: n.ID, Addr: n.Raft, Term: p.Term}
+}
+
+// follow joins leader, and rejoins after every failure, until ctx is done.
+func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer) {
+	for delay := minRejoinDelay; ctx.Err() == nil; delay = min(2*delay, maxRejoinDelay) {
+		f, err := dial(ctx, leader)
+		if err == nil {
+			stop := context.AfterFunc(ctx, func() { r.home.closeWhenDrained(f) })
+			err = r.home.Follow(f, leader.Term)
+			stop()
+		}
+		if err == nil {
+			delay = minRejoinDelay
+		} else {
+			r.home.Log.Debug("cannot join the pub/sub feed of the home group", "leader", leader.ID, "error", err)
+		}
+		task.Sleep(ctx, delay)
+	}
+}
+
+// closeWhenDrained closes a feed to a former leader. A feed that has not joined has nothing to drain,
+// and waiting could make this node miss the new leader's first messages.
+func (h *Hub) closeWhenDrained(f Feed) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.uplink == nil {
+		f.Close()
+	} else {
+		time.AfterFunc(DrainTimeout, f.Close)
+	}
+}
