@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -93,6 +94,7 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 		}
 	}
 	m.replace(keys, state)
+	keyspace.SlotsOf(keys).Purge(math.MaxInt) // REINSTATE must not reveal the remains of an old or partial copy
 	m.chunks.Clear()
 	m.publish(before.at, before.now, state)
 	return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -52,13 +53,16 @@ func (a *applier) evict(args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-// evictTo evicts the entry's candidates in order until the keyspace is no larger than size.
+// evictTo evicts the entry's candidates in order until the keyspace is no larger than size. While there
+// is garbage, it purges some in place of each candidate.
 func (a *applier) evictTo(size int64) {
 	b := &a.budget
 	client := a.m.observers.events.Client
 	a.m.observers.events.Client = 0 // eviction is not the client's own write, so NOLOOP must not suppress its invalidation
 	for b.bytes > size && len(b.candidates) > 1 {
-		a.evictKey(b.candidates[0], b.candidates[1])
+		if !keyspace.SlotsOf(a.m.keys).Purge(purgePerVictim) {
+			a.evictKey(b.candidates[0], b.candidates[1])
+		}
 		b.candidates = b.candidates[2:]
 		before := b.bytes
 		b.bytes = a.m.keys.Bytes()
@@ -69,9 +73,14 @@ func (a *applier) evictTo(size int64) {
 
 func (a *applier) evictKey(key, encodedStamp []byte) {
 	stamp, _ := binary.Uvarint(encodedStamp)
-	if a.txnFor(int(stamp%keyspace.Databases)).Evict(key, stamp/keyspace.Databases) {
+	if evictable(a.system.Shards(), key) && a.txnFor(int(stamp%keyspace.Databases)).Evict(key, stamp/keyspace.Databases) {
 		a.m.evicted++
 	}
+}
+
+// evictable reports whether the slot of key accepts writes.
+func evictable(s *shard.State, key []byte) bool {
+	return s == nil || s.Access(resp.Slot(key)) == shard.Served
 }
 
 // BytesBeforeEviction returns Bytes plus the bytes evicted to meet memory budgets since this
@@ -83,9 +92,10 @@ func (m *Machine) BytesBeforeEviction() int64 {
 
 // Candidates gives access to the keys that could be evicted.
 type Candidates struct {
-	Draw func() uint64 // source of random numbers for Sample
-	keys *keyspace.Space
-	now  int64
+	Draw   func() uint64 // source of random numbers for Sample
+	keys   *keyspace.Space
+	now    int64
+	shards *shard.State
 }
 
 // Candidate is a key that could be evicted. It is valid until WithCandidates returns.
@@ -102,7 +112,7 @@ type Candidate struct {
 func (m *Machine) WithCandidates(fn func(*Candidates)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	fn(&Candidates{keys: m.keys, now: m.status.current.now})
+	fn(&Candidates{keys: m.keys, now: m.status.current.now, shards: m.status.current.system.Shards()})
 }
 
 func (c *Candidates) candidate(db int, e keyspace.Entry) Candidate {
@@ -123,11 +133,15 @@ func (c *Candidates) Len(db int, volatile bool) int {
 // deadline.
 func (c *Candidates) Sample(db, n int, volatile bool, fn func(Candidate)) {
 	if !volatile {
-		c.keys.Sample(db, c.Draw(), n, func(e keyspace.Entry) { fn(c.candidate(db, e)) })
+		c.keys.Sample(db, c.Draw(), n, func(e keyspace.Entry) {
+			if evictable(c.shards, e.Key()) {
+				fn(c.candidate(db, e))
+			}
+		})
 		return
 	}
 	for range n {
-		if e, ok := c.keys.RandomVolatile(db, c.Draw()); ok && e.ExpireAt() != 0 {
+		if e, ok := c.keys.RandomVolatile(db, c.Draw()); ok && e.ExpireAt() != 0 && evictable(c.shards, e.Key()) {
 			fn(c.candidate(db, e))
 		}
 	}
@@ -137,7 +151,7 @@ func (c *Candidates) Sample(db, n int, volatile bool, fn func(Candidate)) {
 // and n with a wall-clock deadline. It includes expired keys.
 func (c *Candidates) Soonest(db, n int, fn func(Candidate)) {
 	c.keys.Soonest(db, n, func(e keyspace.Entry) {
-		if candidate := c.candidate(db, e); candidate.Expired || e.ExpireAt() != 0 {
+		if candidate := c.candidate(db, e); (candidate.Expired || e.ExpireAt() != 0) && evictable(c.shards, e.Key()) {
 			fn(candidate)
 		}
 	})

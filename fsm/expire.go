@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/raftkv/raftkv/fsm/feature"
+import (
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
 
 // Expired keys and hash fields become invisible at once, but are freed incrementally, a bounded
 // number per entry. This keeps up with any load and avoids a pause when a million keys expire
@@ -27,6 +30,9 @@ func (a *applier) removeExpired(limit int) {
 // can set a deadline on any number of hash fields, so each such field raises the limit by one.
 func (a *applier) expireAfterCommands() {
 	a.m.dedup.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged))
+	if purgeDue(a.m.keys, a.system.Shards()) {
+		keyspace.SlotsOf(a.m.keys).Purge(purgePerEntry)
+	}
 	fieldExpiries := a.m.keys.TakeFieldExpiries()
 	switch {
 	case a.version() < feature.ScaledExpiry:

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/internal/memo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -25,10 +26,11 @@ type Machine struct {
 	mu stateLock // guards the fields below
 
 	// Replicated state, together with status.current.
-	keys    *keyspace.Space
-	chunks  chunk.Buffer // incomplete chunked proposals
-	dedup   *dedup.Store
-	scripts scripting
+	keys     *keyspace.Space
+	chunks   chunk.Buffer // incomplete chunked proposals
+	dedup    *dedup.Store
+	scripts  scripting
+	receiver *move.Receiver // of the incoming move; may be nil
 
 	// Node-local state.
 	cache     *memo.Cache // belongs to keys; has its own lock
@@ -62,7 +64,8 @@ func New() *Machine {
 // keyspace, which may be large. The caller must hold mu.
 func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	hadKeys := m.keys.Counter() > 0
-	m.keys = keys
+	m.keys, m.receiver = keys, nil
+	keyspace.SlotsOf(keys).Assign(state.Shards())
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))
 	m.keys.SetAccessLog(m.access)
@@ -85,6 +88,10 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	if end, hasDue := m.dedup.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
 	}
+	if purgeDue(m.keys, state.Shards()) && (!ok || now < due) {
+		due, ok = now, true
+	}
+	keyspace.SlotsOf(m.keys).Settle()
 	if m.access != nil {
 		m.access.Applied(m.keys.Counter())
 	}
@@ -108,7 +115,7 @@ func (m *Machine) Applied() Position { return m.status.load().at }
 func (m *Machine) Now() int64 { return m.status.load().now }
 
 // NextDue returns the earliest log time at which a key, session or incomplete proposal expires.
-// Keys are excluded while active expiry is disabled.
+// Keys are excluded while active expiry is disabled. Garbage from slot moves is due at once.
 func (m *Machine) NextDue() (ms int64, ok bool) {
 	s := m.status.load()
 	return s.due, s.hasDue

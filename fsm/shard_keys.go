@@ -1,40 +1,59 @@
 package fsm
 
 import (
-	"errors"
-
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// How many bytes of garbage are purged. Every replica must use the same numbers.
+const (
+	// purgePerEntry is twice what a move copies per entry, and at most 4,096 keys.
+	purgePerEntry = 512 << 10
+	// purgePerVictim takes the place of evicting one key.
+	purgePerVictim = 1 << 10
 )
 
 // MeasureSlots returns the longest prefix of r whose keys take about limit bytes or less, but at least one
 // slot, and its estimated size. It never delays Apply for long.
 func MeasureSlots(m *Machine, r shard.Range, limit int64) (prefix shard.Range, bytes int64) {
-	return r, 0
+	return move.Measure(func(fn func(*keyspace.Space)) {
+		m.mu.RLock()
+		defer m.mu.RUnlock()
+		fn(m.keys)
+	}, r, limit)
 }
 
-// ExportKeys returns a stream of the keys in r, from all databases.
-func ExportKeys(m *Machine, r shard.Range) shard.Stream { return emptySlots{m, r} }
-
-// emptySlots is a stream that fails unless there is nothing to copy.
-type emptySlots struct {
-	m *Machine
-	r shard.Range
+// ExportKeys returns a stream of the keys in r, from all databases. The stream fails after a flush, a restored
+// snapshot, or another call of ExportKeys.
+func ExportKeys(m *Machine, r shard.Range) shard.Stream {
+	return move.NewSender(func(fn func(*keyspace.Space)) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		fn(m.keys)
+	}, r)
 }
-
-func (e emptySlots) Next(int) ([]byte, error) {
-	if e.m.Bytes() > 0 {
-		return nil, errors.New("keys cannot move yet")
-	}
-	return nil, nil
-}
-func (emptySlots) Pending() int64 { return 0 }
-func (emptySlots) Close()         {}
 
 // storeKeys applies a payload of ExportKeys, which may be empty. If in is sealed, it is the last.
-func (a shardApplier) storeKeys(in *shard.Incoming, payload []byte) error { return nil }
+func (a shardApplier) storeKeys(in *shard.Incoming, payload []byte) error {
+	if a.m.receiver == nil {
+		a.m.receiver = move.NewReceiver(a.m.keys, in.Offset)
+	}
+	return a.m.receiver.Add(payload, in.Sealed)
+}
 
 // storesKeys reports whether any key of r is stored.
-func (a shardApplier) storesKeys(r shard.Range) bool { return false }
+func (a shardApplier) storesKeys(r shard.Range) bool { return keyspace.SlotsOf(a.m.keys).Stores(r) }
 
 // reconcileKeys hides and reveals keys after a change to the sharding state.
-func (a shardApplier) reconcileKeys(before, after *shard.State) {}
+func (a shardApplier) reconcileKeys(_, after *shard.State) {
+	if after == nil || after.In == nil {
+		a.m.receiver = nil
+	}
+	keyspace.SlotsOf(a.m.keys).Assign(after)
+}
+
+// purgeDue reports whether entries should purge garbage. They do not while clients wait for outgoing slots.
+func purgeDue(keys *keyspace.Space, s *shard.State) bool {
+	return s != nil && keyspace.SlotsOf(keys).HasGarbage() && (s.Out == nil || s.Out.Phase == shard.Copying)
+}

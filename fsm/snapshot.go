@@ -49,6 +49,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
+		Arriving:  m.receiver.Unfinished(),
 		Pending:   m.chunks.Parts(),
 		Scripts:   m.scripts.freeze(),
 		Libraries: m.scripts.cache.Libraries.Codes(),
@@ -143,7 +144,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
-	m.chunks = chunk.Load(loaded.Pending)
+	m.chunks, m.receiver = chunk.Load(loaded.Pending), loaded.Receiver
 	m.scripts.cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
 	m.changes.reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
@@ -171,7 +172,7 @@ func Reload(m *Machine, load func() (*Machine, error)) error {
 	m.mu.lockDrained()
 	empty := keyspace.New([16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
-	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
+	m.keys, m.chunks, m.dedup, m.receiver = empty, chunk.Buffer{}, new(dedup.Store), nil
 	fresh, err := load()
 	if err != nil {
 		return err
@@ -234,6 +235,7 @@ func (m *Machine) replaceLocked(other *Machine) {
 	s := other.status.load()
 	m.replace(other.keys, s.system)
 	m.chunks, m.scripts.cache, m.dedup = other.chunks, other.scripts.cache, other.dedup
+	m.receiver = other.receiver
 	m.changes.reset(s.at.Index)
 	m.publish(s.at, s.now, s.system)
 }

@@ -127,6 +127,9 @@ func (s *Space) EmitReplaced() {
 // emit records an event for key and adds the key's length to Space.Written.
 func (t *Txn) emit(kind Kind, key []byte) {
 	t.space.written += len(key)
+	if x := t.space.export; x != nil && kind != Expired { // the fields of a copy expire by themselves
+		x.touch(t.index, key)
+	}
 	if t.space.events != nil {
 		t.space.events.add(kind, t.index, key)
 	}
@@ -151,6 +154,9 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 			index.Ascend(uint64(max(0, after+1)), func(at uint64, r dict.Record[object]) bool {
 				if int64(at) > until || left < 0 {
 					return false
+				}
+				if s.mask.hides(r.Key) {
+					return true
 				}
 				if left--; left >= 0 {
 					s.events.add(Expired, db, r.Key)

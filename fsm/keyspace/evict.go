@@ -27,18 +27,19 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	}
 }
 
-// Volatile returns the number of keys in db that have their own deadline.
+// Volatile returns the number of keys in db that have their own deadline. It may count hidden keys.
 func (s *Space) Volatile(db int) int {
 	d := s.dbs[db]
-	return d.expiring() - d.fieldsOnly
+	return min(d.expiring()-d.fieldsOnly, d.visibleLen())
 }
 
 // Sample calls fn for up to n consecutive keys in db, starting at a position derived from the
 // random argument. The table is in hash order, so consecutive keys are unrelated, although they may
 // share a hash slot.
 func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
-	keys := s.dbs[db].keys
-	if n = min(n, keys.Len()); n == 0 {
+	d := s.dbs[db]
+	stored := d.visibleLen()
+	if n = min(n, stored); n == 0 {
 		return
 	}
 	take := func(_ uint64, r dict.Record[object]) bool {
@@ -46,12 +47,14 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 		n--
 		return n > 0
 	}
-	if keys.AscendAt(int(random%uint64(keys.Len())), take); n > 0 { // wrap around
-		keys.AscendAt(0, take)
+	pos, _, _ := d.keys.At(d.storedRank(int(random % uint64(stored))))
+	if d.ascendVisible(pos, take); n > 0 { // wrap around
+		d.ascendVisible(0, take)
 	}
 }
 
 // RandomVolatile returns a key in db that has a deadline. The random argument selects the key.
+// If that key is hidden, it tries a random visible key instead.
 func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 	d := s.dbs[db]
 	logs, all := uint64(d.logDeadlines.Len()), uint64(d.logDeadlines.Len()+d.wallDeadlines.Len())
@@ -63,16 +66,27 @@ func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 		index, rank = &d.wallDeadlines, rank-logs
 	}
 	_, r, _ := index.At(int(rank))
-	return s.Find(db, r.Key)
+	e, ok := s.Find(db, r.Key)
+	if !ok {
+		s.Sample(db, random, 1, func(other Entry) { e, ok = other, s.Expiry(other) != 0 })
+	}
+	return e, ok
 }
+
+// maxSkipped caps the hidden keys that Soonest skips in each index.
+const maxSkipped = 16 << 10
 
 // Soonest calls fn for the keys in db that expire soonest: up to n with a log-time deadline and up
 // to n with a wall-clock deadline.
 func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	d := s.dbs[db]
 	for _, index := range []*deadlineIndex{&d.logDeadlines, &d.wallDeadlines} {
-		left := n
+		left, skipped := n, 0
 		index.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
+			if s.mask.hides(r.Key) {
+				skipped++
+				return skipped < maxSkipped
+			}
 			if e, ok := s.Find(db, r.Key); ok {
 				fn(e)
 			}
@@ -82,10 +96,10 @@ func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	}
 }
 
-// Find returns the entry of a stored key, even if it has expired.
+// Find returns the entry of a visible key, even if it has expired.
 func (s *Space) Find(db int, key []byte) (Entry, bool) {
 	r, ok := s.dbs[db].keys.Get(s.position(key), key)
-	return entryOf(r), ok
+	return entryOf(r), ok && !s.mask.hides(key)
 }
 
 // Expiry returns e's effective deadline in log time, or 0 for none.
@@ -94,7 +108,7 @@ func (s *Space) Expiry(e Entry) int64 { return e.expiry(s.wallOffset) }
 // Scan is like View.Scan, but includes expired keys and charges no steps.
 func (s *Space) Scan(db int, cursor uint64, count int, fn func(Entry)) (next uint64) {
 	seen, last := 0, uint64(0)
-	s.dbs[db].keys.Ascend(cursor, func(pos uint64, r dict.Record[object]) bool {
+	s.dbs[db].ascendVisible(cursor, func(pos uint64, r dict.Record[object]) bool {
 		if seen >= count && pos != last {
 			next = pos
 			return false

@@ -221,6 +221,9 @@ func (h *HashEdit) Done() (removed bool) {
 // removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the
 // version is unchanged.
 func (t *Txn) removeFields(key []byte, limit int) (removed int) {
+	if t.space.mask.hides(key) {
+		return t.removeHiddenFields(key, limit)
+	}
 	e, ok := t.Get(key)
 	if !ok {
 		panic("keyspace: field deadline index refers to a missing hash")

@@ -15,6 +15,7 @@ type Snapshot struct {
 	wallOffset int64
 	space      *Space // nil after Release
 	last       uint64 // newest object epoch in the snapshot
+	mask       *slotMask
 	singlePass bool
 }
 
@@ -42,7 +43,7 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // cost the writer far less time and memory. Snapshot.Each acquires the lock periodically, so its
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
-	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, space: s, last: s.epochs.Copy()}
+	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, space: s, last: s.epochs.Copy()}
 	for i, d := range s.dbs {
 		snap.dbs[i] = frozenDatabase{
 			keys:        d.keys.Checkpoint(lock),
@@ -106,22 +107,25 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 		walk = s.dbs[db].keys.Drain
 	}
 	walk(func(_ uint64, r dict.Record[object]) bool {
-		e := entryOf(r)
-		m := e.meta()
-		it := Item{Key: r.Key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}
-		text, isText := e.Text()
-		switch {
-		case text.long != nil: // up to 512 MiB, so leave it in chunks
-			it.Long = text
-		case isText:
-			it.Value = text.short
-		default:
-			it.Members = e.obj.value.(Collection)
-		}
-		err = fn(it)
+		err = fn(entryOf(r).item())
 		return err == nil
 	})
 	return err
+}
+
+func (e Entry) item() Item {
+	m := e.meta()
+	it := Item{Key: e.key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}
+	text, isText := e.Text()
+	switch {
+	case text.long != nil: // up to 512 MiB, so leave it in chunks
+		it.Long = text
+	case isText:
+		it.Value = text.short
+	default:
+		it.Members = e.obj.value.(Collection)
+	}
+	return it
 }
 
 // Special bucket numbers, which EachCreation uses to report a database's minimum key versions.
@@ -162,8 +166,8 @@ func (s *Snapshot) WallOffset() int64 { return s.wallOffset }
 // SetCounter restores what Snapshot.Counter returned.
 func (s *Space) SetCounter(n uint64) { s.counter = n }
 
-// Stored returns the number of keys stored in db, including expired keys.
-func (s *Space) Stored(db int) int { return s.dbs[db].keys.Len() }
+// Stored returns the number of visible keys in db, including expired keys.
+func (s *Space) Stored(db int) int { return s.dbs[db].visibleLen() }
 
 // Counter returns the last version assigned.
 func (s *Space) Counter() uint64 { return s.counter }
@@ -237,10 +241,10 @@ func (it *Item) check() error {
 	return nil
 }
 
-// Exists reports whether an item from Each is live at log time now. Snapshots include expired keys
-// that were not yet removed.
+// Exists reports whether an item from Each is live at log time now. Snapshots include hidden keys,
+// and expired keys that were not yet removed.
 func (s *Snapshot) Exists(it Item, now int64) bool {
-	if it.ExpireAt != 0 && it.ExpireAt.byLog(s.wallOffset) <= now {
+	if s.mask.hides(it.Key) || it.ExpireAt != 0 && it.ExpireAt.byLog(s.wallOffset) <= now {
 		return false
 	}
 	h, isHash := it.Members.(HashValue)

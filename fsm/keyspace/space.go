@@ -49,8 +49,9 @@ type Space struct {
 	savepoint savepoint
 	cloned    int64 // sum of cloneCost; differs between replicas
 	// written and shared are the byte counts returned by Written and Shared.
-	written int
-	shared  int
+	written   int
+	shared    int
+	slotState // zero unless the cluster is sharded; see slots.go
 	// The remaining fields collect output for observers, and are zero if there are none.
 	events    *Events
 	signals   *Signals
@@ -145,13 +146,13 @@ type Stats struct {
 // Stats returns the statistics of db at log time now.
 func (s *Space) Stats(db int, now int64) Stats {
 	d := s.dbs[db]
-	due := d.dueBy(now)
-	live := d.expiring() - due
-	st := Stats{Keys: d.keys.Len() - due, Expires: max(0, live-d.fieldsOnly), Due: due, TimedHashes: d.fieldDeadlines.Len()}
+	due, counts := d.visibleDue(now), d.visibleDeadlines()
+	st := Stats{Keys: d.visibleLen() - due, Expires: max(0, counts.expiring-due-counts.fieldsOnly), Due: due, TimedHashes: counts.timedHashes}
+	live := d.expiring() - d.dueBy(now)
 	const samples = 32 // spread evenly over the index
 	var left []int64
 	for i, n := 0, min(samples, live); i < n; i++ {
-		if e := d.liveExpiring(now, (2*i+1)*live/(2*n)); e.ExpireAt() != 0 {
+		if e := d.liveExpiring(now, (2*i+1)*live/(2*n)); e.ExpireAt() != 0 && !s.mask.hides(e.key) {
 			left = append(left, e.expiry(s.wallOffset)-now)
 		}
 	}
@@ -234,15 +235,15 @@ func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 	if d.wallDeadlines.Len() == 0 {
 		return 0, nil, false
 	}
-	pos, r, _ := d.wallDeadlines.Min()
-	return ByWall(int64(pos)).byLog(d.space.wallOffset), r.Key, true
+	pos, r, ok := d.firstToExpire(&d.wallDeadlines)
+	return ByWall(int64(pos)).byLog(d.space.wallOffset), r.Key, ok
 }
 
 // NextDue returns the earliest deadline of any key or hash field, in log time.
 func (s *Space) NextDue() (ms int64, ok bool) {
 	for _, d := range s.dbs {
 		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.fieldDeadlines} {
-			if at, _, found := index.Min(); found && (!ok || int64(at) < ms) {
+			if at, _, found := d.firstToExpire(index); found && (!ok || int64(at) < ms) {
 				ms, ok = int64(at), true
 			}
 		}
@@ -261,17 +262,20 @@ func (s *Space) TakeFieldExpiries() int {
 }
 
 // RemoveDue removes up to limit keys and hash fields that have expired at now, and returns the
-// number of keys removed. It removes keys first, ordered by deadline, database and name, and then
+// number of visible keys removed. It removes keys first, ordered by deadline, database and name, and then
 // fields, starting with the hash that has the earliest field deadline.
 func (s *Space) RemoveDue(now int64, limit int) (keys int) {
-	for ; keys < limit; keys++ {
+	left := limit
+	for ; left > 0; left-- {
 		db, key := s.nextExpiredKey(now)
 		if key == nil {
 			break
 		}
-		s.removeExpired(db, key, now)
+		if s.removeExpired(db, key, now) {
+			keys++
+		}
 	}
-	for left := limit - keys; left > 0; {
+	for left > 0 {
 		key, db := s.nextExpiredField(now)
 		if key == nil {
 			break
@@ -282,12 +286,19 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 	return keys
 }
 
-// removeExpired removes an expired key. key may alias an index.
-func (s *Space) removeExpired(db int, key []byte, now int64) {
+// removeExpired removes an expired key, and reports whether it was visible. key may alias an index.
+func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
 	key = s.copyToScratch(key) // the index is about to change
 	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
+	if s.mask.hides(key) {
+		return false
+	}
+	if s.export != nil {
+		s.export.touchExpired(db, key)
+	}
 	s.effects.recordRemoval(Written{db, key, was}, backlog.Expired)
 	s.notifyExpired(db, key, &before, now)
+	return true
 }
 
 // nextExpiredKey returns the earliest expired key and its database. key is nil if there is none.
@@ -299,7 +310,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 		}
 	}
 	for i, d := range s.dbs {
-		if at, r, ok := d.logDeadlines.Min(); ok {
+		if at, r, ok := d.firstToExpire(&d.logDeadlines); ok {
 			take(i, int64(at), r.Key)
 		}
 		if at, k, ok := d.firstByWall(); ok {
@@ -313,7 +324,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 	var first uint64
 	for i, d := range s.dbs {
-		if at, r, ok := d.fieldDeadlines.Min(); ok && int64(at) <= now && (key == nil || at < first) {
+		if at, r, ok := d.firstToExpire(&d.fieldDeadlines); ok && int64(at) <= now && (key == nil || at < first) {
 			first, key, db = at, r.Key, i
 		}
 	}
@@ -323,37 +334,45 @@ func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 // CountInSlot returns the number of live keys in a hash slot. It scans either the expired keys or
 // the slot, whichever is smaller.
 func (s *Space) CountInSlot(db, slot int, now int64) int {
+	if s.mask.hidesSlot(slot) {
+		return 0
+	}
 	d := s.dbs[db]
 	stored, due := d.keys.CountRange(slotStart(slot), slotStart(slot+1)), d.dueBy(now)
 	if due >= stored {
 		return len(s.ListSlot(db, slot, stored, now))
 	}
-	except := func(index *deadlineIndex, until int64) {
+	return stored - d.countDue(now, func(key []byte) bool { return resp.Slot(key) == slot })
+}
+
+// countDue returns the number of stored keys that have expired at now and satisfy match.
+func (d *database) countDue(now int64, match func(key []byte) bool) (n int) {
+	count := func(index *deadlineIndex, until int64) {
 		index.Ascend(0, func(at uint64, r dict.Record[object]) bool {
 			if int64(at) > until {
 				return false
 			}
-			if resp.Slot(r.Key) == slot {
-				stored--
+			if match(r.Key) {
+				n++
 			}
 			return true
 		})
 	}
-	except(&d.logDeadlines, now)
-	except(&d.wallDeadlines, now+s.wallOffset)
+	count(&d.logDeadlines, now)
+	count(&d.wallDeadlines, now+d.space.wallOffset)
 	d.eachDueTwice(now, func(key []byte) {
-		if resp.Slot(key) == slot {
-			stored++
+		if match(key) {
+			n--
 		}
 	})
-	return stored
+	return n
 }
 
 // ListSlot returns up to n live keys in a hash slot.
 func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	var keys [][]byte
 	end := slotStart(slot + 1)
-	s.dbs[db].keys.Ascend(slotStart(slot), func(pos uint64, r dict.Record[object]) bool {
+	s.dbs[db].ascendVisible(slotStart(slot), func(pos uint64, r dict.Record[object]) bool {
 		if pos >= end || len(keys) >= n {
 			return false
 		}
@@ -522,7 +541,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	old := entryOf(d.cursor.Record())
 	d.bytes -= int64(old.Size())
 	before, was = old.meta(), old.Type()
-	if s := d.space; s.signals != nil && was == Stream { // unblock XREADGROUP clients
+	if s := d.space; s.signals != nil && was == Stream && !s.mask.hides(key) { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
 	d.cursor.Delete()

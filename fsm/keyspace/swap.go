@@ -12,6 +12,7 @@ func (t *Txn) SwapDB(a, b int) {
 	if a == b {
 		return
 	}
+	s.export.fail(errExportReplaced)
 	s.saveDatabases()
 	s.written += databasesCost
 	da, db := s.dbs[a], s.dbs[b]

@@ -121,6 +121,9 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 		t.effects.recordType(oldObj.kind())
 	}
 	if !replaced || removed {
+		if t.space.layout.hidesSlot(int(at.pos >> hashBits)) { // a restored replica would find this garbage
+			t.space.setGarbage(true)
+		}
 		t.data().recordCreation(at.pos%buckets, m.version)
 		t.Notify(Creations, "new", key)
 	}
@@ -157,6 +160,9 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 // edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
+	if s.export != nil && e.Type() == Stream { // a consumer's times may change without an event
+		s.export.touch(t.index, e.key)
+	}
 	if s.epochs.Owns(e.obj.epoch) {
 		if s.log.Active() && e.obj.epoch != s.epochs.Now() {
 			s.track(e.obj)
@@ -400,6 +406,7 @@ func (t *Txn) FlushAll() {
 }
 
 func (s *Space) flush(db int) {
+	s.export.fail(errExportReplaced)
 	s.saveDatabases()
 	s.written += databasesCost
 	fresh, old := s.newDatabase(), s.dbs[db]

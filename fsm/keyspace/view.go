@@ -86,7 +86,7 @@ func (v *View) Within(db int, fn func(v *View)) {
 // fields all expire.
 func (v *View) Counts() (keys, expire int) {
 	d := v.data()
-	return v.Len(), d.expiring() - d.dueBy(v.at.Logged)
+	return v.Len(), max(0, d.visibleDeadlines().expiring-d.visibleDue(v.at.Logged))
 }
 
 // Now returns the time from which remaining TTLs are computed, in Unix milliseconds on the log-time
@@ -192,13 +192,13 @@ func (e Entry) text() (t Text, ok bool, err error) {
 func (v *View) Len() int {
 	d := v.data()
 	v.checkPendingExpiry()
-	return d.keys.Len() - d.dueBy(v.at.Logged)
+	return d.visibleLen() - d.visibleDue(v.at.Logged)
 }
 
 // checkPendingExpiry makes TickNeeded report true if any key's deadline has passed on the reader's
 // clock (Now) but not yet in log time (Logged).
 func (v *View) checkPendingExpiry() {
-	if d := v.data(); v.at.Now > v.at.Logged && d.dueBy(v.at.Now) > d.dueBy(v.at.Logged) {
+	if d := v.data(); v.at.Now > v.at.Logged && d.visibleDue(v.at.Now) > d.visibleDue(v.at.Logged) {
 		v.tickNeeded = true
 	}
 }
@@ -206,8 +206,8 @@ func (v *View) checkPendingExpiry() {
 // Each calls fn for every live key, in position order, until fn returns false.
 func (v *View) Each(fn func(Entry) bool) {
 	v.checkPendingExpiry()
-	v.Spend(keySteps * v.data().keys.Len())
-	v.data().keys.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
+	v.Spend(keySteps * v.data().visibleLen())
+	v.data().ascendVisible(0, func(_ uint64, r dict.Record[object]) bool {
 		e := entryOf(r)
 		return !v.exists(e) || fn(e)
 	})
@@ -238,27 +238,27 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	}
 	const tries = 100 // if every try fails, it is almost certain that at least 95% of the keys have expired
 	rnd, d := v.Rand(), v.data()
-	stored := uint64(d.keys.Len())
+	stored := uint64(d.visibleLen())
 	var pos uint64
 	for range tries {
 		var r dict.Record[object]
-		pos, r, _ = d.keys.At(int(rnd.Below(stored)))
+		pos, r, _ = d.keys.At(d.storedRank(int(rnd.Below(stored))))
 		if v.exists(entryOf(r)) {
 			return r.Key, true
 		}
 	}
-	due := d.dueBy(v.at.Logged)
-	if n := int(rnd.Below(stored - uint64(due))); n < d.expiring()-due {
+	due, indexed := d.visibleDue(v.at.Logged), d.hiddenLen() == 0 // the deadline index includes hidden keys
+	if n := int(rnd.Below(stored - uint64(due))); indexed && n < d.expiring()-due {
 		return d.liveExpiring(v.at.Logged, n).Key(), true
 	}
 	take := func(_ uint64, r dict.Record[object]) bool {
-		if entryOf(r).expiry(v.space.wallOffset) == 0 {
+		if at := entryOf(r).expiry(v.space.wallOffset); at == 0 || !indexed && at > v.at.Logged {
 			key, ok = r.Key, true
 		}
 		return !ok
 	}
-	if d.keys.Ascend(pos, take); !ok {
-		d.keys.Ascend(0, take)
+	if d.ascendVisible(pos, take); !ok {
+		d.ascendVisible(0, take)
 	}
 	return key, ok
 }

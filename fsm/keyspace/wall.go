@@ -17,11 +17,12 @@ func (s *Space) SetWallOffset(offset, last int64, limit int) (removed int, done 
 	}
 	for db, d := range s.dbs {
 		for key := d.nextRevived(last, offset); key != nil; key = d.nextRevived(last, offset) {
-			if removed == limit {
+			if limit == 0 {
 				return removed, false
 			}
-			s.removeExpired(db, key, last)
-			removed++
+			if limit--; s.removeExpired(db, key, last) {
+				removed++
+			}
 		}
 	}
 	s.wallOffset = offset

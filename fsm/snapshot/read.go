@@ -14,8 +14,8 @@ import (
 // The error is a single line, and wraps ErrVersion, ErrCorrupt or the error from r.
 func Read(r io.Reader) (*Loaded, error) { return new(loader).read(r) }
 
-// Validate runs the same checks as Read on the output of Write, but discards the keys, Pending and
-// Dedup. Its memory use depends on the longest key and member, not on the data size.
+// Validate runs the same checks as Read on the output of Write, but discards the keys, Pending,
+// Receiver and Dedup. Its memory use depends on the longest key and member, not on the data size.
 func Validate(r io.Reader) (*Loaded, error) { return (&loader{discard: true}).read(r) }
 
 // ValidateSerially is like Validate, but uses only the calling goroutine and buffers a single chunk.
@@ -66,7 +66,7 @@ type loader struct {
 	jobs    parallel.Queue
 	idle    []*blockJob
 
-	sections      [secAPIs + 1]bool // tags already read
+	sections      [secArriving + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -116,6 +116,8 @@ func (l *loader) section(tag byte) bool {
 		l.readDedup()
 	case tag == secImports:
 		l.readImports()
+	case tag == secArriving:
+		l.readArriving()
 	case tag == secShards:
 		l.corrupt("the sharding state does not follow the header")
 	case tag == secTokens:

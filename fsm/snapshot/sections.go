@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -221,4 +222,34 @@ func (l *loader) readShards() {
 		return
 	}
 	l.createSpace(state.WithShards(l.shards))
+}
+
+func (c *chunkWriter) arriving(s *Frozen) {
+	if len(s.Arriving) == 0 {
+		return
+	}
+	c.begin(secArriving)
+	for _, data := range s.Arriving {
+		put(c, data)
+	}
+	c.end()
+}
+
+// readArriving rebuilds a partial value. Validation does not parse it, because that would take its full memory,
+// and the same parser has accepted these bytes in Apply.
+func (l *loader) readArriving() {
+	if l.shards == nil || l.shards.In == nil || l.shards.In.Sealed {
+		l.corrupt("a key is arriving outside a slot move")
+		return
+	}
+	if l.discard {
+		l.skipSection()
+		return
+	}
+	l.Receiver = move.NewReceiver(l.Space, l.shards.In.Offset)
+	for l.err == nil && !l.atEnd() {
+		if err := l.Receiver.Resume(l.bytes(&l.text)); err != nil && l.err == nil {
+			l.corrupt("arriving key: " + err.Error())
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -46,6 +47,7 @@ const (
 	secImports   = 14 // open imports (see sections.go)
 	secAPIs      = 15 // the script API of each function library; follows secLibraries, and is omitted if all are 0
 	secShards    = 16 // the sharding state, as JSON; directly follows the header, because it determines the hash key
+	secArriving  = 17 // the chunks of a key that a slot move has delivered in part
 )
 
 // Chunk flags.
@@ -99,6 +101,7 @@ type Frozen struct {
 	Meta
 	System    *system.State
 	Keys      *keyspace.Snapshot
+	Arriving  [][]byte // see move.Receiver.Unfinished
 	Pending   []chunk.Part
 	Scripts   Scripts
 	Libraries [][]byte      // source of each function library
@@ -115,6 +118,7 @@ type Loaded struct {
 	Meta
 	System    *system.State
 	Space     *keyspace.Space
+	Receiver  *move.Receiver // nil unless a key has arrived in part
 	Pending   []chunk.Part
 	Scripts   Scripts
 	Libraries [][]byte     // source of each function library

@@ -31,6 +31,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.libraries(s)
 	c.dedup(s)
 	c.imports(s)
+	c.arriving(s)
 	c.wall(s)
 	for _, db := range s.Keys.Databases() {
 		c.database(s.Keys, db)

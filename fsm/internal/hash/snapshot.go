@@ -137,6 +137,49 @@ func (l *Loader) buildTables() error {
 	return nil
 }
 
+// IncrementalLoader is like Loader for a single hash, but converts its expiry times and leaves no work for
+// Done. It writes to its workspace.
+type IncrementalLoader struct {
+	parser
+	m       *Map
+	convert func(expires int64) int64
+}
+
+// NewIncrementalLoader returns an IncrementalLoader. convert must preserve 0, and keep other times positive.
+func NewIncrementalLoader(ws *dict.Workspace, convert func(expires int64) int64) *IncrementalLoader {
+	return &IncrementalLoader{parser{hasher: ws.Hasher}, New(ws), convert}
+}
+
+// Add consumes the next part without retaining it.
+func (l *IncrementalLoader) Add(part []byte) error {
+	m, first := l.m, l.kind == 0
+	f, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		m.timed, m.lastExpiry = l.kind == kindTimed, l.convert(l.expired)
+		if l.kind == kindLarge {
+			m.large = dict.New[dict.None]()
+		}
+	case l.kind == kindLarge:
+		if f.Expires = l.convert(f.Expires); !m.put(f, 0) {
+			return errDuplicate
+		}
+	default:
+		m.small, m.n = bytes.Clone(part), l.fields
+		for at := 0; m.timed && at < len(m.small); {
+			if f, at = m.next(at); f.Expires != 0 {
+				binary.LittleEndian.PutUint64(m.small[at-timeSize:], uint64(l.convert(f.Expires)))
+			}
+		}
+	}
+	return nil
+}
+
+// Done returns the hash.
+func (l *IncrementalLoader) Done() (*Map, error) { return l.m, l.finish() }
+
 // Validator applies a Loader's checks to a series of hashes without building them.
 type Validator struct {
 	parser

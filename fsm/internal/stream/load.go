@@ -14,6 +14,9 @@ import (
 
 // Loader rebuilds a stream from the output of Parts. It validates its input.
 type Loader struct {
+	// Offset is added to the times of consumers and pending entries.
+	Offset int64
+
 	parser
 	s     *Stream
 	group Editor    // current group
@@ -44,11 +47,14 @@ func (l *Loader) Add(part []byte) error {
 		l.group.CreateQueue()
 		l.group.queue.lastTicket, l.owner = l.lastTicket, nil
 	case partConsumer:
-		l.owner = l.group.Create(l.consumerName, l.seen)
-		l.owner.Active = l.active
+		l.owner = l.group.Create(l.consumerName, l.shift(l.seen))
+		l.owner.Active = l.shift(l.active)
 	case partPending, partReleased:
 		if _, exists := l.group.Find(l.pending.ID); exists {
 			return errDuplicate
+		}
+		if part[0] == partPending {
+			l.pending.Time = l.shift(l.pending.Time)
 		}
 		l.group.transfer(l.pending, l.owner)
 	case partIdempotency:
@@ -64,6 +70,13 @@ func (l *Loader) Add(part []byte) error {
 		}
 	}
 	return nil
+}
+
+func (l *Loader) shift(ms int64) int64 {
+	if ms == Never {
+		return Never
+	}
+	return ms + l.Offset
 }
 
 // Done returns the stream.

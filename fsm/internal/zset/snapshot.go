@@ -100,6 +100,40 @@ func (l *Loader) buildTables() (ok bool) {
 	return ok
 }
 
+// IncrementalLoader is like Loader for a single sorted set, but leaves no work for Done. It writes to its
+// workspace.
+type IncrementalLoader struct {
+	parser
+	s *Set
+}
+
+// NewIncrementalLoader returns an IncrementalLoader.
+func NewIncrementalLoader(ws *dict.Workspace) *IncrementalLoader {
+	return &IncrementalLoader{parser{hasher: ws.Hasher}, New(ws)}
+}
+
+// Add consumes the next part without retaining it.
+func (l *IncrementalLoader) Add(part []byte) error {
+	s, first := l.s, l.kind == 0
+	member, score, err := l.parse(part)
+	switch {
+	case err != nil:
+		return err
+	case first:
+		if l.kind == kindLarge {
+			s.convertToLarge()
+		}
+	case l.kind == kindSmall:
+		s.small, s.n = bytes.Clone(part), l.members
+	case !s.put(s.ws.Position(member), member, score):
+		return errDuplicate
+	}
+	return nil
+}
+
+// Done returns the sorted set.
+func (l *IncrementalLoader) Done() (*Set, error) { return l.s, l.finish() }
+
 // Validator applies a Loader's checks to a series of sorted sets without building them.
 type Validator struct {
 	parser

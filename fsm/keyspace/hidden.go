@@ -1,0 +1,234 @@
+package keyspace
+
+import (
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// A key is hidden if its slot is not held by this group. Hidden keys stay in the tables and indexes, so
+// every count and walk must skip them. Lookups by name do not: the caller checks the slot first.
+
+// slotMask divides the slots into visible and hidden ones. It is immutable, and nil hides nothing.
+type slotMask struct {
+	held            [resp.Slots / 64]uint64
+	visible, hidden []span // sorted
+	// Each hidden slot is either arriving or garbage.
+	arriving span
+	garbage  []span
+}
+
+// span is the range of positions [from, to).
+type span struct{ from, to uint64 }
+
+func spanOf(r shard.Range) span { return span{slotStart(r.First), slotStart(r.Last + 1)} }
+
+func (s span) empty() bool { return s.to <= s.from }
+
+func (s span) contains(pos uint64) bool { return s.from <= pos && pos < s.to }
+
+func (s span) containsKey(key []byte) bool { return s.contains(slotStart(resp.Slot(key))) }
+
+func newSlotMask(state *shard.State) *slotMask {
+	held := state.Held()
+	if held.Count() == resp.Slots {
+		return nil
+	}
+	m := new(slotMask)
+	if state.In != nil {
+		m.arriving = spanOf(state.In.Slots)
+	}
+	gap := spanOf(shard.All())
+	for _, r := range held.Ranges() {
+		for slot := r.First; slot <= r.Last; slot++ {
+			m.held[slot/64] |= 1 << (slot % 64)
+		}
+		s := spanOf(r)
+		m.visible = append(m.visible, s)
+		m.hidden = appendSpan(m.hidden, span{gap.from, s.from})
+		gap.from = s.to
+	}
+	m.hidden = appendSpan(m.hidden, gap)
+	for _, s := range m.hidden {
+		m.garbage = appendSpan(m.garbage, span{s.from, min(s.to, m.arriving.from)})
+		m.garbage = appendSpan(m.garbage, span{max(s.from, m.arriving.to), s.to})
+	}
+	return m
+}
+
+func appendSpan(spans []span, s span) []span {
+	if s.empty() {
+		return spans
+	}
+	return append(spans, s)
+}
+
+func (m *slotMask) hidesSlot(slot int) bool { return m != nil && m.held[slot/64]>>(slot%64)&1 == 0 }
+
+func (m *slotMask) hides(key []byte) bool { return m != nil && m.hidesSlot(resp.Slot(key)) }
+
+// visitor receives the records of a table, until it returns false.
+type visitor = func(pos uint64, r dict.Record[object]) bool
+
+// ascendSpan visits the stored keys in s, and reports whether it reached the end.
+func (d *database) ascendSpan(s span, fn visitor) (finished bool) {
+	finished = true
+	if !s.empty() {
+		d.keys.Ascend(s.from, func(pos uint64, r dict.Record[object]) bool {
+			if pos >= s.to {
+				return false
+			}
+			finished = fn(pos, r)
+			return finished
+		})
+	}
+	return finished
+}
+
+// ascendVisible visits the visible keys, starting at a position.
+func (d *database) ascendVisible(from uint64, fn visitor) {
+	if d.space.mask == nil {
+		d.keys.Ascend(from, fn)
+		return
+	}
+	for _, s := range d.space.mask.visible {
+		if !d.ascendSpan(span{max(from, s.from), s.to}, fn) {
+			return
+		}
+	}
+}
+
+func (d *database) countIn(spans ...span) (n int) {
+	for _, s := range spans {
+		n += d.keys.CountRange(s.from, s.to)
+	}
+	return n
+}
+
+func (d *database) hiddenLen() int {
+	if d.space.mask == nil || d.keys.Len() == 0 {
+		return 0
+	}
+	return d.countIn(d.space.mask.hidden...)
+}
+
+func (d *database) visibleLen() int { return d.keys.Len() - d.hiddenLen() }
+
+// storedRank converts a rank among the visible keys to a rank in the table.
+func (d *database) storedRank(rank int) int {
+	if m := d.space.mask; m != nil {
+		for _, s := range m.visible {
+			n := d.countIn(s)
+			if rank < n {
+				return d.keys.CountRange(0, s.from) + rank
+			}
+			rank -= n
+		}
+	}
+	return rank
+}
+
+// visibleDue is like dueBy, but skips hidden keys. It scans either the expired keys or the hidden keys,
+// whichever are fewer.
+func (d *database) visibleDue(now int64) int {
+	due, m := d.dueBy(now), d.space.mask
+	if due == 0 || m == nil {
+		return due
+	}
+	if due < d.hiddenLen() {
+		return due - d.countDue(now, m.hides)
+	}
+	for _, s := range m.hidden {
+		d.ascendSpan(s, func(_ uint64, r dict.Record[object]) bool {
+			if at := entryOf(r).expiry(d.space.wallOffset); at != 0 && at <= now {
+				due--
+			}
+			return true
+		})
+	}
+	return due
+}
+
+// deadlineCounts counts stored keys by the kind of their deadlines.
+type deadlineCounts struct{ expiring, fieldsOnly, timedHashes int }
+
+// maxCensus caps the keys that visibleDeadlines examines.
+const maxCensus = 2048
+
+// visibleDeadlines counts the visible keys that have deadlines. The result is an estimate while both the
+// hidden and the visible keys exceed maxCensus. Exact counts would need bookkeeping in every write.
+func (d *database) visibleDeadlines() deadlineCounts {
+	all, hidden := deadlineCounts{d.expiring(), d.fieldsOnly, d.fieldDeadlines.Len()}, d.hiddenLen()
+	if hidden == 0 || all == (deadlineCounts{}) {
+		return all
+	}
+	visible := d.keys.Len() - hidden
+	if visible <= hidden {
+		return d.census(d.space.mask.visible, visible)
+	}
+	c := d.census(d.space.mask.hidden, hidden)
+	clamp := func(n int) int { return min(max(n, 0), visible) }
+	return deadlineCounts{clamp(all.expiring - c.expiring), clamp(all.fieldsOnly - c.fieldsOnly), clamp(all.timedHashes - c.timedHashes)}
+}
+
+// census extrapolates the deadlines of the n keys in spans from the first maxCensus.
+func (d *database) census(spans []span, n int) (c deadlineCounts) {
+	seen := 0
+	count := func(_ uint64, r dict.Record[object]) bool {
+		m := metaOf(r.Data)
+		if m.expireAt != 0 || m.last != 0 {
+			c.expiring++
+		}
+		if m.expireAt == 0 && m.last != 0 {
+			c.fieldsOnly++
+		}
+		if m.first != 0 {
+			c.timedHashes++
+		}
+		seen++
+		return seen < maxCensus
+	}
+	for _, s := range spans {
+		if !d.ascendSpan(s, count) {
+			return deadlineCounts{c.expiring * n / seen, c.fieldsOnly * n / seen, c.timedHashes * n / seen}
+		}
+	}
+	return c
+}
+
+// maxSpared is how many arriving keys in each index are exempt from active expiry. Every replica must use
+// the same number.
+const maxSpared = 256
+
+// firstToExpire returns the record of an index that active expiry removes next. It skips arriving keys, so
+// that a key that expires while it changes owners is removed, and reported, once it is visible.
+func (d *database) firstToExpire(index *deadlineIndex) (at uint64, first dict.Record[object], ok bool) {
+	if index.Len() == 0 {
+		return 0, first, false
+	}
+	m := d.space.mask
+	if m == nil || m.arriving.empty() {
+		return index.Min()
+	}
+	spared := 0
+	index.Ascend(0, func(pos uint64, r dict.Record[object]) bool {
+		if spared++; spared > maxSpared || !m.arriving.containsKey(r.Key) {
+			at, first, ok = pos, r, true
+		}
+		return !ok
+	})
+	return at, first, ok
+}
+
+// removeHiddenFields is like removeFields, but informs no observer.
+func (t *Txn) removeHiddenFields(key []byte, limit int) (removed int) {
+	e, ok := t.Get(key)
+	if !ok { // the whole key has expired, but was spared
+		t.data().remove(t.place(key), key)
+		return 1
+	}
+	e = t.edit(e)
+	removed = e.obj.value.(HashValue).RemoveDue(t.at.Logged, limit, nil)
+	t.recount(key, e, e.Version())
+	return removed
+}

@@ -1,0 +1,205 @@
+package keyspace
+
+import (
+	"errors"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/hash"
+	"github.com/raftkv/raftkv/fsm/internal/stream"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// Slots hides, fills and empties the slots of a Space. None of its changes reaches an observer, and none may
+// be made between Begin and Commit.
+type Slots struct{ space *Space }
+
+// SlotsOf returns the Slots of s.
+func SlotsOf(s *Space) Slots { return Slots{s} }
+
+// slotState is what a Space derives from the sharding state.
+type slotState struct {
+	layout *slotMask
+	// mask is layout, or nil if no key can be hidden. That only saves time: results must not depend on it.
+	mask       *slotMask
+	hasGarbage bool // may remain set until the next Purge
+	frozen     bool // the outgoing slots accept no writes
+	export     *Export
+}
+
+func (s *slotState) setGarbage(exists bool) {
+	s.hasGarbage, s.mask = exists, nil
+	if exists || s.layout != nil && !s.layout.arriving.empty() {
+		s.mask = s.layout
+	}
+}
+
+// Assign hides the keys outside state.Held and reveals all others, without visiting them.
+func (sl Slots) Assign(state *shard.State) {
+	s := sl.space
+	s.layout = newSlotMask(state)
+	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
+	s.setGarbage(s.layout != nil && sl.stores(s.layout.garbage...))
+}
+
+// Stores reports whether any key of r is stored, even if it is hidden or expired.
+func (sl Slots) Stores(r shard.Range) bool { return sl.stores(spanOf(r)) }
+
+func (sl Slots) stores(spans ...span) bool {
+	for _, d := range sl.space.dbs {
+		if d.keys.Len() > 0 && d.countIn(spans...) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// HasGarbage reports whether Purge has work to do.
+func (sl Slots) HasGarbage() bool { return sl.space.hasGarbage }
+
+// Purge counts each key at its size, within these bounds, because dropping a large value takes no longer.
+const (
+	minPurgeCost = 128
+	maxPurgeCost = 1024
+)
+
+// Purge removes about the given number of bytes of garbage: hidden keys that are not arriving. It reports
+// whether it removed any.
+func (sl Slots) Purge(bytes int) (removed bool) {
+	s := sl.space
+	if !s.hasGarbage {
+		return false
+	}
+	var at place
+	var key []byte
+	takeFirst := func(pos uint64, r dict.Record[object]) bool {
+		at.pos, key = pos, s.copyToScratch(r.Key)
+		bytes -= min(max(entryOf(r).Size(), minPurgeCost), maxPurgeCost)
+		return false
+	}
+	for _, d := range s.dbs {
+		for _, garbage := range s.layout.garbage {
+			for !d.ascendSpan(garbage, takeFirst) {
+				d.remove(at, key)
+				if removed = true; bytes <= 0 {
+					return true
+				}
+			}
+		}
+	}
+	s.setGarbage(false)
+	return removed
+}
+
+var errNotArriving = errors.New("the key is not in an arriving slot")
+
+// Put stores an arriving key under a new version, even if it has expired. It adds offset to a deadline in log
+// time, and takes ownership of it.Long and it.Members.
+func (sl Slots) Put(db int, it Item, offset int64) error {
+	s := sl.space
+	at, err := sl.arrivingPlace(it.Key)
+	if err != nil {
+		return err
+	}
+	c, err := s.contentOf(&it)
+	if err != nil {
+		return err
+	}
+	if c.expireAt > 0 {
+		c.expireAt = Deadline(shiftDeadline(int64(c.expireAt), offset))
+	}
+	c.version = s.nextVersion()
+	s.dbs[db].put(at, it.Key, c)
+	return nil
+}
+
+// Delete removes an arriving key, if it is stored.
+func (sl Slots) Delete(db int, key []byte) error {
+	at, err := sl.arrivingPlace(key)
+	if err == nil {
+		sl.space.dbs[db].remove(at, key)
+	}
+	return err
+}
+
+func (sl Slots) arrivingPlace(key []byte) (place, error) {
+	pos := sl.space.position(key)
+	if m := sl.space.layout; m == nil || !m.arriving.contains(pos) {
+		return place{}, errNotArriving
+	}
+	return place{pos: pos}, nil
+}
+
+// NewLoader returns a Loader for an arriving collection, which adds offset to all log times. It does its work
+// in Add, so Done is fast. Only the writer may use it.
+func (sl Slots) NewLoader(t Type, offset int64) (Loader, error) {
+	switch ws := &sl.space.workspace; t {
+	case Hash:
+		shift := func(ms int64) int64 { return shiftDeadline(ms, offset) }
+		return wrapLoader(hash.NewIncrementalLoader(ws, shift), func(v *hash.Map) Collection { return HashValue{v} }), nil
+	case ZSet:
+		return wrapLoader(zset.NewIncrementalLoader(ws), func(v *zset.Set) Collection { return ZSetValue{v} }), nil
+	case Stream:
+		l := stream.NewLoader(ws)
+		l.Offset = offset
+		return wrapLoader(l, func(v *stream.Stream) Collection { return StreamValue{v} }), nil
+	}
+	return sl.space.NewLoader(t)
+}
+
+// shiftDeadline adds offset to a deadline in log time, where 0 means none.
+func shiftDeadline(ms, offset int64) int64 {
+	if ms == 0 {
+		return 0
+	}
+	return max(1, addClamped(ms, offset))
+}
+
+// A Walk is a position in the stored keys of a range of slots, across all databases. It stays valid while the
+// Space changes.
+type Walk struct {
+	slots span
+	db    int
+	pos   uint64 // of the next key in db
+}
+
+// NewWalk returns a Walk at the first key of r.
+func NewWalk(r shard.Range) Walk { return Walk{slots: spanOf(r), pos: slotStart(r.First)} }
+
+// Done reports whether w has passed the last key.
+func (w *Walk) Done() bool { return w.db == Databases }
+
+// Measure advances w by about n keys, and returns their size.
+func (w *Walk) Measure(s *Space, n int) (bytes int64) {
+	w.advance(s, func(e Entry) bool {
+		bytes += int64(e.Size())
+		n--
+		return n > 0
+	})
+	return bytes
+}
+
+// advance visits keys until fn returns false. Keys that share a position are visited together.
+func (w *Walk) advance(s *Space, fn func(Entry) bool) {
+	more := true
+	visit := func(pos uint64, r dict.Record[object]) bool {
+		if !more && pos >= w.pos {
+			return false
+		}
+		more, w.pos = fn(entryOf(r)) && more, pos+1
+		return true
+	}
+	for !w.Done() && s.dbs[w.db].ascendSpan(span{w.pos, w.slots.to}, visit) {
+		w.db, w.pos = w.db+1, w.slots.from
+	}
+}
+
+func (w *Walk) passed(db int, pos uint64) bool { return db < w.db || db == w.db && pos < w.pos }
+
+// remaining returns the number of keys that w has not passed.
+func (w *Walk) remaining(s *Space) (n int) {
+	for db, from := w.db, w.pos; db < Databases; db, from = db+1, w.slots.from {
+		n += s.dbs[db].keys.CountRange(from, w.slots.to)
+	}
+	return n
+}
