@@ -58,7 +58,8 @@ var rules = []rule{
 	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // Lua's standard libraries
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
-	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
+	{"fsm/move", []string{"fsm/keyspace"}},
+	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/move", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
 	{"fsm/internal/parallel", nil},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
