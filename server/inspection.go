@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/diagnosis"
@@ -26,7 +27,14 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 	}
 	return inspect.New(inspect.Config{
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
-		Slowlog: o.Slowlog, Events: o.Events,
+		Slowlog: o.Slowlog, Events: o.Events, Groups: o.Groups,
+		Sharding: func() diagnosis.Sharding {
+			state := fsm.Shards(s.shared.Machine)
+			if !state.Sharded() || o.Groups == nil {
+				return diagnosis.Sharding{}
+			}
+			return diagnosis.Sharding{Group: state.Self, GroupStatus: state.Status, MovesPaused: s.shared.Machine.Setting(system.MoveRate) == 0}
+		},
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()

@@ -69,7 +69,7 @@ func (s *Server) CollectMetrics(out metrics.Scrape, stuck func() bool) {
 }
 
 func (s *Server) collectDiagnosis(out metrics.Scrape) {
-	r := s.Inspector().Diagnose()
+	r := s.Inspector().DiagnoseGroup()
 	for _, v := range []diagnosis.Verdict{diagnosis.Healthy, diagnosis.Degraded, diagnosis.Unavailable} {
 		out.Bool(descVerdict, v == r.Verdict, string(v))
 	}

@@ -25,6 +25,7 @@ func Diagnose(c Cluster) Report {
 	r.checkMemory()
 	r.checkBackups()
 	r.checkCluster()
+	r.checkGroups()
 
 	rank := map[Severity]int{Critical: 0, Warning: 1, Notice: 2}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
@@ -97,15 +98,16 @@ func (r *Report) add(f Finding) { r.Findings = append(r.Findings, f) }
 
 // Summary returns the verdict and the fault tolerance as one line.
 func (r *Report) Summary() string {
+	start := string(r.Verdict) + ": " + r.subject()
 	switch {
 	case r.Verdict == Unavailable:
-		return "unavailable: the cluster cannot commit writes"
+		return start + " cannot commit writes"
 	case r.Tolerates == 0:
-		return string(r.Verdict) + ": the cluster tolerates no further failure"
+		return start + " tolerates no further failure"
 	case r.Tolerates == 1:
-		return string(r.Verdict) + ": the cluster tolerates 1 more failure"
+		return start + " tolerates 1 more failure"
 	}
-	return fmt.Sprintf("%s: the cluster tolerates %d more failures", r.Verdict, r.Tolerates)
+	return fmt.Sprintf("%s tolerates %d more failures", start, r.Tolerates)
 }
 
 // String returns the summary and the findings as plain text.

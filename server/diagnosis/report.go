@@ -49,6 +49,8 @@ type Cluster struct {
 	Members []Member `json:"members"` // sorted by ID
 	// HotKey is the most accessed key, if any key was accessed recently.
 	HotKey *HotKey `json:"-"`
+	// In a sharded cluster, the fields above describe the reporter's group.
+	Sharding
 }
 
 // A Finding is one problem.
@@ -56,6 +58,7 @@ type Finding struct {
 	Code     Code     `json:"code"`
 	Severity Severity `json:"severity"`
 	Nodes    []string `json:"nodes,omitempty"` // empty if it concerns the whole cluster
+	Group    string   `json:"group,omitempty"` // set if it concerns a group's part in a sharded cluster
 	Cause    string   `json:"cause"`
 	Next     string   `json:"next_step"`
 	// Key is the quoted name of the key concerned. It is separate from Cause so that it can be kept
@@ -210,10 +213,15 @@ const (
 	ImportOpen   Code = "import-open"
 	MixedVersion Code = "mixed-versions"
 	FewVoters    Code = "few-voters"
+
+	GroupUnreachable Code = "group-unreachable"
+	GroupInactive    Code = "group-inactive"
+	MovesBlocked     Code = "moves-blocked"
 )
 
 // Codes lists every code.
 var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ImportOpen, MixedVersion, FewVoters,
+	GroupUnreachable, GroupInactive, MovesBlocked,
 }

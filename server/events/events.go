@@ -1,5 +1,5 @@
 // Package events keeps a node's timeline: a bounded, in-memory list of elections, backups,
-// destructive commands, and changes to the members and users.
+// destructive commands, and changes to the members, groups and users.
 //
 // Every node records a replicated change when it applies the log entry, without knowing who sent it.
 // The node that served the client then adds the user and address with Timeline.Attribute. Events
@@ -42,6 +42,7 @@ const (
 	ACL         Kind = "acl"
 	Destructive Kind = "destructive" // FLUSHALL, FLUSHDB or SWAPDB
 	Backup      Kind = "backup"      // includes the archive
+	Sharding    Kind = "sharding"
 )
 
 // Event is one item of the timeline. Text and User may contain any characters that a client chose.
@@ -222,6 +223,8 @@ func (t *Timeline) write(log *slog.Logger, e Event) {
 		msg, name = "destructive command", "command"
 	case ACL:
 		msg = "ACL change"
+	case Sharding:
+		msg = "sharding change"
 	}
 	attrs := []any{name, e.Text[:min(len(e.Text), maxText)], "index", e.Index}
 	if e.User != "" {

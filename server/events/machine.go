@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// notice records an entry's destructive commands, and its changes to members and users. Entries
+// notice records an entry's destructive commands, and its changes to members, groups and users. Entries
 // that are replayed after a restart appear in the timeline but are not logged again.
 func (t *Timeline) notice(n *fsm.Notice) {
 	record := func(kind Kind, subject, text string) {
@@ -29,6 +29,7 @@ func (t *Timeline) notice(n *fsm.Notice) {
 		t.lastFlush.Store(n.Index)
 	}
 	diffMembers(n.Before, n.After, func(id, text string) { record(Membership, id, text) })
+	diffGroups(n.Before.Shards(), n.After.Shards(), func(text string) { record(Sharding, "", text) })
 	diffUsers(n.Before.Users(), n.After.Users(), func(name, text string) { record(ACL, name, text) })
 }
 

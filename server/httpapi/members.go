@@ -215,9 +215,11 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		Nodes         []memberJSON        `json:"nodes"`
 		SlowIndex     uint64              `json:"slow_entry_index"`
 		SlowMS        int64               `json:"slow_entry_ms"`
+		diagnosis.Sharding
 	}{
 		report.Verdict, report.Tolerates, report.Redacted(),
 		st.NodeID, st.ClusterID, st.ClusterVersion, string(st.Role), st.Term, st.Leader.ID, st.Leader.RESP, st.Leader.HTTP,
 		st.CommitIndex, st.AppliedIndex, st.LastLogIndex, st.SnapshotIndex, nodes, st.Slow.Index, st.Slow.Running.Milliseconds(),
+		report.Sharding,
 	})
 }

@@ -78,7 +78,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 // gather collects the reports of all members. If this node cannot reach a member but another member
 // can, that member relays the query, so a partition is not mistaken for a dead node.
 func (in *Inspector) gather() diagnosis.Cluster {
-	c := diagnosis.Cluster{Time: time.Now(), Reporter: in.cfg.NodeID}
+	c := diagnosis.Cluster{Time: time.Now(), Reporter: in.cfg.NodeID, Sharding: in.cfg.Sharding()}
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
 	var st api.Status
@@ -124,6 +124,17 @@ func (in *Inspector) gather() diagnosis.Cluster {
 		if k.DB != 0 {
 			c.HotKey.Key = fmt.Sprintf("%s in database %d", k.Name, k.DB)
 		}
+	}
+	return c
+}
+
+// gatherGroups is like gather, and also asks the leader of each group.
+func (in *Inspector) gatherGroups() diagnosis.Cluster {
+	listed := make(chan []api.GroupStatus, 1)
+	go func() { listed <- in.cfg.Groups.List(context.Background()) }()
+	c := in.gather()
+	for _, g := range <-listed {
+		c.Groups = append(c.Groups, diagnosis.NewGroup(&g))
 	}
 	return c
 }

@@ -54,6 +54,9 @@ type Config struct {
 	Hot     *topkeys.Hot
 	Slowlog *slowlog.Log
 	Events  *events.Timeline // may be nil
+	// Sharding describes this node's own group. Groups is used only if the result names a group.
+	Sharding func() diagnosis.Sharding
+	Groups   api.Groups
 	// Counters returns the node's cumulative counters and its gauges.
 	Counters func() Counters
 	// Describe fills in the parts of the node's report that come from neither Cluster nor Counters.
@@ -68,8 +71,23 @@ type Inspector struct {
 	cfg     Config
 	history history
 
+	group, cluster reportCache // for DiagnoseGroup and Diagnose
+}
+
+// reportCache lets concurrent requests share a diagnosis.
+type reportCache struct {
 	mu     sync.Mutex       // held during a diagnosis
 	latest diagnosis.Report // guarded by mu
+}
+
+func (c *reportCache) get(gather func() diagnosis.Cluster) diagnosis.Report {
+	oldest := time.Now().Add(-maxReportAge)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest.Time.Before(oldest) {
+		c.latest = diagnosis.Diagnose(gather())
+	}
+	return c.latest
 }
 
 // New returns an Inspector and registers its query handlers.
@@ -96,14 +114,14 @@ func (in *Inspector) Run(ctx context.Context) {
 // Diagnose gathers the members' reports and judges the cluster. It takes about a second if a member
 // does not respond, and two during a partition. The caller must not modify the result.
 func (in *Inspector) Diagnose() diagnosis.Report {
-	oldest := time.Now().Add(-maxReportAge)
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.latest.Time.Before(oldest) {
-		in.latest = diagnosis.Diagnose(in.gather())
+	if in.cfg.Sharding().Group == "" {
+		return in.DiagnoseGroup()
 	}
-	return in.latest
+	return in.cluster.get(in.gatherGroups)
 }
+
+// DiagnoseGroup is like Diagnose, but neither contacts nor judges the other groups of a sharded cluster.
+func (in *Inspector) DiagnoseGroup() diagnosis.Report { return in.group.get(in.gather) }
 
 // History returns each responsive member's samples after the given Unix time in milliseconds.
 func (in *Inspector) History(ctx context.Context, since int64) map[string][]Sample {

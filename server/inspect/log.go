@@ -1,11 +1,13 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
@@ -21,7 +23,11 @@ func (in *Inspector) logFindings(ctx context.Context) {
 			l.seen = nil
 			continue
 		}
-		if r := in.Diagnose(); ctx.Err() == nil {
+		diagnose := in.DiagnoseGroup
+		if in.cfg.Sharding().Group == shard.Home { // if every group asked all others, idle traffic would be quadratic
+			diagnose = in.Diagnose
+		}
+		if r := diagnose(); ctx.Err() == nil {
 			l.update(&r)
 		}
 	}
@@ -36,7 +42,7 @@ type findingLog struct {
 
 type findingID struct {
 	code  diagnosis.Code
-	nodes string
+	nodes string // or the name of a group
 }
 
 func (l *findingLog) hasOpen() bool {
@@ -54,7 +60,7 @@ func (l *findingLog) update(r *diagnosis.Report) {
 		if f.Severity == diagnosis.Notice {
 			continue
 		}
-		id := findingID{f.Code, strings.Join(f.Nodes, " ")}
+		id := findingID{f.Code, cmp.Or(f.Group, strings.Join(f.Nodes, " "))}
 		logged, seen := l.seen[id]
 		if current[id] = seen; seen && !logged {
 			l.log.Warn("cluster is "+string(r.Verdict), "finding", f.Code, "cause", f.Cause, "next", f.Next)

@@ -46,6 +46,7 @@ type Registry struct {
 	registry *prometheus.Registry
 	writes   prometheus.Histogram
 	batches  prometheus.Histogram
+	groups   *Groups // nil until WatchGroups
 }
 
 // scrapeTimeout bounds how long a scrape waits for other nodes.
@@ -64,14 +65,27 @@ func New() *Registry {
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
 		}),
 	}
-	r.registry.MustRegister(r.writes, r.batches,
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.register(r.writes, r.batches, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
 
 // Register adds a function that reports metrics on every scrape. It may be called concurrently, and
 // must not report a series that another function reports.
-func (r *Registry) Register(collect func(Scrape)) { r.registry.MustRegister(collector(collect)) }
+func (r *Registry) Register(collect func(Scrape)) { r.register(collector(collect)) }
+
+// register adds collectors. A cluster can become sharded at any time, so each scrape decides whether their
+// series get groupLabel.
+func (r *Registry) register(list ...prometheus.Collector) {
+	for _, c := range list {
+		r.registry.MustRegister(collector(func(s Scrape) {
+			if name := r.groups.name(); name != "" {
+				prometheus.WrapCollectorWith(prometheus.Labels{groupLabel: name}, c).Collect(s.out)
+			} else {
+				c.Collect(s.out)
+			}
+		}))
+	}
+}
 
 // Watch registers the metrics read from src. It must be called at most once.
 func (r *Registry) Watch(src Source) { r.Register(src.collect) }

@@ -5,6 +5,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/certs"
 	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/metrics"
@@ -24,6 +27,11 @@ func (p *process) registerMetrics() {
 	})
 	p.metrics.Register(func(out metrics.Scrape) {
 		p.server.CollectMetrics(out, func() bool { return p.node.SlowEntry().Index != 0 || p.node.Loading() })
+	})
+	p.metrics.WatchGroups(metrics.Groups{
+		Name: p.cfg.Group, Stats: p.node.Groups.Stats,
+		State:    func() *shard.State { return fsm.Shards(p.machine) },
+		MoveRate: func() int64 { return p.machine.Setting(system.MoveRate) },
 	})
 	p.metrics.Register(p.certs.collectMetrics)
 }

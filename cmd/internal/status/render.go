@@ -27,21 +27,30 @@ func render(r *admin.Report, failure error, columns int) []terminal.Line {
 	lines := slices.Concat(
 		terminal.Wrap(nil, Headline(r, failure), textWidth),
 		terminal.Wrap(nil, terminal.Dim.Text(Source(r)), textWidth),
-		[]terminal.Line{nil},
-		nodeTable(r).Lines(columns))
-	paragraph := func(prefix, text terminal.Line) { lines = append(lines, terminal.Wrap(prefix, text, textWidth)...) }
-	for _, f := range r.Findings {
+		[]terminal.Line{nil})
+	if len(r.Groups) > 0 {
+		lines = append(append(lines, Groups(r.Groups, columns)...), nil, terminal.Dim.Text("Nodes of group "+r.Group+":"))
+	}
+	lines = slices.Concat(lines, nodeTable(r).Lines(columns), Findings(r.Findings, columns))
+	if r.Limited {
+		note := r.Reporter + " runs an older release, which reports only roles and lag. To check disks, memory and certificates too, ask an upgraded node."
+		lines = append(append(lines, nil), terminal.Wrap(nil, terminal.Yellow.Text(note), textWidth)...)
+	}
+	return lines
+}
+
+// Findings returns a paragraph for each finding, each after an empty line.
+func Findings(findings []diagnosis.Finding, columns int) (lines []terminal.Line) {
+	paragraph := func(prefix, text terminal.Line) {
+		lines = append(lines, terminal.Wrap(prefix, text, min(columns, maxTextWidth))...)
+	}
+	for _, f := range findings {
 		lines = append(lines, nil, Label(f))
 		paragraph(terminal.Space(2), terminal.Plain.Text(f.Cause))
 		if f.Key != "" {
 			paragraph(terminal.Dim.Text("  Key:  "), terminal.Bold.Text(f.Key))
 		}
 		paragraph(terminal.Dim.Text("  Next: "), terminal.Plain.Text(f.Next))
-	}
-	if r.Limited {
-		lines = append(lines, nil)
-		paragraph(nil, terminal.Yellow.Text(r.Reporter+" runs an older release, which reports only roles and lag. "+
-			"To check disks, memory and certificates too, ask an upgraded node."))
 	}
 	return lines
 }
@@ -62,6 +71,9 @@ func Source(r *admin.Report) string {
 	leader := "No leader"
 	if r.Leader != "" {
 		leader = "Leader " + r.Leader
+	}
+	if r.Group != "" {
+		leader += " in group " + r.Group
 	}
 	return fmt.Sprintf("%s, term %d. Reported by %s at %s.", leader, r.Term, r.Reporter, r.Time.Local().Format(time.TimeOnly))
 }

@@ -1,0 +1,208 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// Unreachable is the status of a group whose leader does not answer.
+const Unreachable shard.Status = "unreachable"
+
+// Sharding describes a cluster of several groups. It is zero in a cluster of one group.
+type Sharding struct {
+	// Group and GroupStatus describe the reporter's own group.
+	Group       string       `json:"group,omitempty"`
+	GroupStatus shard.Status `json:"group_status,omitempty"`
+	// Groups is sorted by name. It is empty if the other groups were not asked.
+	Groups      []Group `json:"groups,omitempty"`
+	MovesPaused bool    `json:"moves_paused,omitempty"`
+}
+
+// A Group is one Raft group. If it is unreachable, its nodes and slots are the last known values, and its
+// size is unknown.
+type Group struct {
+	Name     string       `json:"name"`
+	Status   shard.Status `json:"status"`
+	Draining bool         `json:"draining"`
+	// Problem is why the group is unreachable, or why its slots do not move.
+	Problem string      `json:"problem,omitempty"`
+	Leader  string      `json:"leader"`
+	Nodes   []GroupNode `json:"nodes"`
+	Ranges  [][2]int    `json:"ranges"` // the first and last slot of each
+	Slots   int         `json:"slots"`
+	Planned int         `json:"planned_slots"`
+	Leaving int         `json:"leaving_slots"`
+	Keys    int64       `json:"keys"`
+	Bytes   int64       `json:"bytes"`
+	Move    *Move       `json:"move,omitempty"`
+}
+
+// A GroupNode is a member of a group, as the group's leader sees it.
+type GroupNode struct {
+	ID   string `json:"id"`
+	RESP string `json:"resp"`
+	HTTP string `json:"http"`
+	Raft string `json:"raft"`
+	Up   bool   `json:"up"`
+}
+
+// A Move is a range of slots on its way to another group.
+type Move struct {
+	Range  [2]int      `json:"range"`
+	Target string      `json:"target"`
+	Phase  shard.Phase `json:"phase"`
+	Sent   int64       `json:"sent_bytes"`
+	Bytes  int64       `json:"bytes"` // an estimate, which Sent may exceed
+}
+
+// NewGroup converts a group's status.
+func NewGroup(s *api.GroupStatus) Group {
+	g := Group{
+		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Leader: s.Leader, Nodes: []GroupNode{},
+		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes,
+	}
+	if s.Unreachable != "" {
+		g.Status, g.Problem = Unreachable, s.Unreachable
+	}
+	for _, n := range s.Nodes {
+		g.Nodes = append(g.Nodes, GroupNode{ID: n.ID, RESP: n.RESP, HTTP: n.HTTP, Raft: n.Raft, Up: !n.Down})
+	}
+	for _, r := range s.Slots {
+		g.Ranges, g.Slots = append(g.Ranges, [2]int{r.First, r.Last}), g.Slots+r.Len()
+	}
+	if m := s.Move; m != nil {
+		g.Move = &Move{Range: [2]int{m.Slots.First, m.Slots.Last}, Target: m.Target, Phase: m.Phase, Sent: m.Sent, Bytes: m.Bytes}
+	}
+	return g
+}
+
+// Down returns the IDs of the group's nodes that are down.
+func (g *Group) Down() (ids []string) {
+	for _, n := range g.Nodes {
+		if !n.Up {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// FindGroup returns the group with the given name, or nil.
+func (s *Sharding) FindGroup(name string) *Group {
+	if i := slices.IndexFunc(s.Groups, func(g Group) bool { return g.Name == name }); i >= 0 {
+		return &s.Groups[i]
+	}
+	return nil
+}
+
+// SlotsToMove returns the number of slots that are not where the plan assigns them.
+func (s *Sharding) SlotsToMove() (n int) {
+	for _, g := range s.Groups {
+		n += g.Leaving
+	}
+	return n
+}
+
+// Balanced reports whether every group owns exactly the slots that the plan assigns to it.
+func (s *Sharding) Balanced() bool {
+	return !slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Leaving > 0 || g.Slots != g.Planned || g.Move != nil })
+}
+
+// checkGroups reports the problems of a sharded cluster.
+func (r *Report) checkGroups() {
+	own := Group{Name: r.Group, Status: r.GroupStatus}
+	for _, m := range r.Members {
+		own.Nodes = append(own.Nodes, GroupNode{Raft: m.Raft, Up: m.Up})
+	}
+	r.checkGroupStatus(&own)
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		if g.Name != r.Group { // the members' own reports say more
+			r.checkGroupStatus(g)
+			r.checkGroupNodes(g)
+		}
+		if g.Status == shard.Active && g.Problem != "" && !r.MovesPaused {
+			r.add(Finding{
+				Code: MovesBlocked, Severity: Warning, Group: g.Name,
+				Cause: fmt.Sprintf("Group %s cannot move its slots: %s.", g.Name, g.Problem),
+				Next:  "Remove the cause. The move is retried automatically, and raftkv group list shows its progress.",
+			})
+		}
+	}
+	if r.MovesPaused && r.SlotsToMove() > 0 {
+		r.add(Finding{
+			Code: MovesBlocked, Severity: Notice,
+			Cause: "Slots are waiting to move, because move-rate is 0.", Next: "To resume, run CONFIG SET move-rate 32mb.",
+		})
+	}
+}
+
+// checkGroupStatus reports a group that is running, but serves no keys.
+func (r *Report) checkGroupStatus(g *Group) {
+	addr := "RAFT-ADDR"
+	if i := slices.IndexFunc(g.Nodes, func(n GroupNode) bool { return n.Up }); i >= 0 {
+		addr = g.Nodes[i].Raft
+	}
+	admit := fmt.Sprintf("Run raftkv group add %s %s against a node of the home group.", g.Name, addr)
+	add := func(severity Severity, cause, next string) {
+		r.add(Finding{Code: GroupInactive, Severity: severity, Group: g.Name, Cause: "Group " + g.Name + cause, Next: next})
+	}
+	switch g.Status {
+	case shard.Waiting:
+		add(Warning, " is waiting to be added, and serves no keys.", admit+" If the group is refused, the reply gives the reason.")
+	case shard.Recovered:
+		add(Critical, " was recovered or replaced, and serves no keys until it has learned which slots it owns.", admit+" All other groups must be running.")
+	case shard.Retired:
+		add(Warning, " was removed or replaced, and serves no keys.", "Stop its nodes. To add it again, empty their data directories first.")
+	}
+}
+
+// checkGroupNodes reports the failed nodes of another group. The findings list no Nodes, because an ID is
+// unique only within its group.
+func (r *Report) checkGroupNodes(g *Group) {
+	f := Finding{Severity: Warning, Group: g.Name}
+	var addrs []string
+	for _, n := range g.Nodes {
+		addrs = append(addrs, n.RESP)
+	}
+	f.Next = "Run raftkv status against one of its nodes"
+	if len(addrs) > 0 {
+		f.Next += ", which are " + list(addrs)
+	}
+	switch down := g.Down(); {
+	case g.Status == Unreachable:
+		if g.Slots > 0 {
+			f.Severity = Critical
+		}
+		f.Code, f.Cause = GroupUnreachable, fmt.Sprintf("Group %s, with %d of the slots, does not answer %s (%s).", g.Name, g.Slots, r.Reporter, g.Problem)
+		f.Next += ". If they are down, start them. If they are healthy, check the network between the groups' Raft ports."
+	case len(down) > 0:
+		f.Code, f.Cause, f.Next = NodeDown, fmt.Sprintf("The leader of group %s cannot reach %s.", g.Name, list(down)), f.Next+"."
+	default:
+		return
+	}
+	r.add(f)
+}
+
+// subject names what the summary is about. Fault tolerance is known only for the reporter's group.
+func (r *Report) subject() string {
+	if r.Group == "" {
+		return "the cluster"
+	}
+	var failed []string
+	for _, f := range r.Findings {
+		if name := cmp.Or(f.Group, r.Group); f.Severity == Critical && !slices.Contains(failed, name) {
+			failed = append(failed, name)
+		}
+	}
+	switch len(failed) {
+	case 0:
+		return "group " + r.Group
+	case 1:
+		return "group " + failed[0]
+	}
+	return "groups " + list(failed)
+}
