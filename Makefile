@@ -9,6 +9,8 @@ TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestEveryBitFlipIsFound|TestDamagedPages
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
+# bash keeps the user's group IDs in GROUPS, so only a value on make's command line counts.
+RUN_GROUPS := $(if $(filter command,$(origin GROUPS)),$(GROUPS:%=--groups %))
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
@@ -21,8 +23,8 @@ help: ## print this list
 build: ## build ./raftkv
 	@echo "Building ./raftkv. The first time, this takes a minute or two."
 	@$(GO) build -ldflags "$(LDFLAGS)" -o raftkv ./cmd/raftkv
-run: build ## run three nodes until Ctrl-C; PORT=6379 HTTP_PORT=8080 RAFT_PORT=8000
-	@./raftkv run-local --port $(or $(PORT),6379) --http-port $(or $(HTTP_PORT),8080) --raft-port $(or $(RAFT_PORT),8000)
+run: build ## run three nodes until Ctrl-C; PORT=6379 HTTP_PORT=8080 RAFT_PORT=8000 GROUPS=1
+	@./raftkv run-local --port $(or $(PORT),6379) --http-port $(or $(HTTP_PORT),8080) --raft-port $(or $(RAFT_PORT),8000) $(RUN_GROUPS)
 release: ## build binaries, Debian packages, images and the chart into .build/release; VERSION=1.2.3
 	rm -rf .build/release
 	$(GO) run -C cmd/packaging . -out "$(CURDIR)/.build/release" -version "$(VERSION)"

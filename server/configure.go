@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -73,15 +74,27 @@ func (s *Server) renameCommands(list []Directive) error {
 // default values. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
 	for _, v := range s.commands.InitialSettings() {
+		s.proposeInitialSetting(v)
+	}
+}
+
+// proposeInitialSetting retries through elections, and until an upgrade has enabled the setting.
+func (s *Server) proposeInitialSetting(v system.Value) {
+	const maxBackoff = 30 * time.Second
+	for backoff := catchUpInterval; ; backoff = min(2*backoff, maxBackoff) {
+		var err error
 		switch current := s.shared.Machine.Setting(v.Name); {
 		case current == v.N:
 		case current != new(system.State).Setting(v.Name):
 			s.shared.Log.Warn("configured value is ignored because the cluster already has one; change it with CONFIG SET",
 				"setting", v.Name, "configured", v.N, "cluster", current)
 		default:
-			if err := s.proposeSetting(v); err != nil {
-				s.shared.Log.Warn("cannot apply a configured setting; use CONFIG SET", "setting", v.Name, "error", err)
+			if err = s.proposeSetting(v); err != nil && backoff == catchUpInterval {
+				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}
+		}
+		if err == nil || !s.sleep(backoff) {
+			return
 		}
 	}
 }

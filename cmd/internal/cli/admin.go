@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/group"
 	"github.com/raftkv/raftkv/cmd/internal/members"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
@@ -51,6 +52,14 @@ func runTop(args []string, env environment) error {
 
 func runMembers(args []string, env environment) error {
 	var flags members.Flags
+	if done, err := config.ParseFlags(&flags, args, env.stdout); err != nil || done {
+		return err
+	}
+	return withSession(flags.Remote, env, flags.Run)
+}
+
+func runGroup(args []string, env environment) error {
+	var flags group.Flags
 	if done, err := config.ParseFlags(&flags, args, env.stdout); err != nil || done {
 		return err
 	}

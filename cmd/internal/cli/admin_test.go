@@ -22,6 +22,13 @@ func TestAdminUsage(t *testing.T) {
 		"members replace n1 n2":             "ID, or ID NEW-ID RAFT-ADDR",
 		"members remove":                    "remove takes one ID",
 		"members transfer --force":          "--force applies only to remove",
+		"group add g2":                      "add takes NAME RAFT-ADDR",
+		"group add g2 host":                 "not an address",
+		"group remove G2":                   "invalid group name",
+		"group move 5 4 g2":                 "not a range of slots",
+		"group move 0 16384 g2":             "not a range of slots",
+		"group move 0 1 * --force":          "--force applies only",
+		"group remove g2 --json":            "--json applies only to list",
 		"completion csh":                    "must be one of",
 		"health --node a:1 --http-addr a:2": "cannot be combined",
 	} {

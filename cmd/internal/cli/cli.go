@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/group"
 	"github.com/raftkv/raftkv/cmd/internal/members"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/top"
@@ -30,7 +31,7 @@ const (
 
 	exitDegraded    = 5 // the verdicts of raftkv status
 	exitUnavailable = 6
-	exitNoAnswer    = 7 // status, top or members reached no node
+	exitNoAnswer    = 7 // status, top, members or group reached no node
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
@@ -91,6 +92,7 @@ func subcommands() []subcommand {
 		{"status", runStatus, new(status.Flags)},
 		{"top", runTop, new(top.Flags)},
 		{"members", runMembers, new(members.Flags)},
+		{"group", runGroup, new(group.Flags)},
 		{"completion", runCompletion, new(completion.Flags)},
 	}
 }

@@ -21,6 +21,7 @@ func TestBashCompletion(t *testing.T) {
 		"status --w":               "--watch",
 		"status --config no":       "node.yaml",
 		"status --node ":           "",
+		"group m":                  "move",
 		"members re":               "remove replace",
 		"members --wait 1m tr":     "transfer",
 		"members remove re":        "",

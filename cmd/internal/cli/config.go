@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
 	"github.com/raftkv/raftkv/cmd/internal/service"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/settings"
@@ -103,6 +104,11 @@ func startupOf(cfg *config.Config) server.Startup {
 	}
 	for _, d := range cfg.Redis.Tunables {
 		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})
+	}
+	for name, value := range map[string]string{system.CrossSlot: cfg.CrossSlot, system.MoveRate: cfg.MoveRate} {
+		if value != "" && cfg.Group == "" { // the other groups copy the home group's settings
+			st.Settings = append(st.Settings, server.Directive{Name: name, Args: []string{value}, Source: "--" + name})
+		}
 	}
 	return st
 }

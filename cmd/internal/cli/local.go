@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 	stopTimeout = 12 * time.Second
 )
 
-// localCluster supervises the three node processes of raftkv run-local.
+// localCluster supervises the node processes of raftkv run-local.
 type localCluster struct {
 	cfg      *config.Local
 	binary   string
@@ -54,7 +55,7 @@ type localNode struct {
 	err  error  // result of cmd.Wait; valid once done is set
 }
 
-// runLocal starts a three-node cluster, prints usage hints, and runs until it is interrupted.
+// runLocal starts a local cluster, prints usage hints, and runs until it is interrupted.
 func runLocal(args []string, env environment) error {
 	cfg, done, err := config.ParseLocal(args, env.stdout)
 	if err != nil || done {
@@ -67,14 +68,15 @@ func runLocal(args []string, env environment) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	r := &localCluster{cfg: cfg, args: append([]string{"run-local"}, args...), exits: make(chan *localNode, config.LocalNodes), out: env.stdout}
+	r := &localCluster{cfg: cfg, args: append([]string{"run-local"}, args...), exits: make(chan *localNode, cfg.Groups*config.LocalNodes), out: env.stdout}
 	if r.binary, err = os.Executable(); err != nil {
 		return err
 	}
-	for n := 1; n <= config.LocalNodes; n++ {
-		r.nodes = append(r.nodes, &localNode{Config: cfg.Node(n), log: filepath.Join(cfg.DataDir, fmt.Sprintf("node%d.log", n))})
+	for n := 1; n <= cfg.Groups*config.LocalNodes; n++ {
+		node := cfg.Node(n)
+		r.nodes = append(r.nodes, &localNode{Config: node, log: filepath.Join(cfg.DataDir, node.NodeID+".log")})
 	}
-	if err := r.checkPorts(); err != nil {
+	if err := cmp.Or(r.checkPorts(), r.checkGroups()); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
@@ -96,10 +98,17 @@ func (r *localCluster) supervise(signals <-chan os.Signal) error {
 		}
 	}
 	st, stopped, err := r.waitForCluster(signals)
+	if err == nil && !stopped && r.cfg.Groups > 1 {
+		st, stopped, err = r.waitForGroups(signals, st)
+	}
 	if err != nil || stopped {
 		return err
 	}
-	r.printUsage(st)
+	if r.cfg.Groups > 1 {
+		r.printGroups(st)
+	} else {
+		r.printUsage(st)
+	}
 	for {
 		select {
 		case <-signals:
@@ -108,10 +117,18 @@ func (r *localCluster) supervise(signals <-chan os.Signal) error {
 			n.done = true
 			r.reportExit(n)
 			if r.alive() == 0 {
-				return errors.New("all three nodes have exited")
+				return fmt.Errorf("all %s have exited", r.size())
 			}
 		}
 	}
+}
+
+// size describes the number of nodes.
+func (r *localCluster) size() string {
+	if r.cfg.Groups > 1 {
+		return fmt.Sprint(r.cfg.Groups, " groups of three nodes")
+	}
+	return "three nodes"
 }
 
 // canListen reports whether addr is free.
@@ -170,6 +187,12 @@ func (n *localNode) arguments() []string {
 	if n.SentinelAddr != "" {
 		args = append(args, "--sentinel-addr", n.SentinelAddr)
 	}
+	if n.CrossSlot != "" {
+		args = append(args, "--cross-slot", n.CrossSlot)
+	}
+	if n.Group != "" {
+		args = append(args, "--group", n.Group, "--home", strings.Join(n.Home, ","))
+	}
 	if len(n.Join) > 0 {
 		args = append(args, "--join", strings.Join(n.Join, ","))
 	}
@@ -186,7 +209,7 @@ func (r *localCluster) startNode(n *localNode) error {
 	n.cmd = exec.Command(r.binary, n.arguments()...)
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	n.cmd.SysProcAttr = sysProcAttr()
-	// Drop RAFTKV_* variables: they are meant for some other node and would apply to all three.
+	// Drop RAFTKV_* variables: they are meant for some other node and would apply to all nodes.
 	for _, e := range os.Environ() {
 		if !strings.HasPrefix(e, "RAFTKV_") {
 			n.cmd.Env = append(n.cmd.Env, e)
@@ -213,6 +236,8 @@ type localStatus struct {
 		HTTP       string  `json:"http"`
 		MatchIndex *uint64 `json:"match_index"`
 	} `json:"nodes"`
+	Findings []diagnosis.Finding `json:"findings"`
+	diagnosis.Sharding
 }
 
 // formed reports whether the cluster has a leader and all nodes are responsive voters.
@@ -246,11 +271,12 @@ func (s *localStatus) hasAddresses(nodes []*localNode) bool {
 	return named == len(nodes)
 }
 
-// converged reports whether every node knows the current addresses of its peers, which it needs to
-// redirect clients.
+// converged reports whether every node of the first group knows the current addresses of its peers,
+// which it needs to redirect clients.
 func (r *localCluster) converged() bool {
-	for _, n := range r.nodes {
-		if st, err := fetchStatus(n); err != nil || !st.formed() || !st.hasAddresses(r.nodes) {
+	group := r.nodes[:config.LocalNodes]
+	for _, n := range group {
+		if st, err := fetchStatus(n); err != nil || !st.formed() || !st.hasAddresses(group) {
 			return false
 		}
 	}
@@ -260,7 +286,7 @@ func (r *localCluster) converged() bool {
 // waitForCluster waits until the nodes have formed a cluster. stopped is true if a signal
 // interrupted the wait.
 func (r *localCluster) waitForCluster(signals <-chan os.Signal) (st *localStatus, stopped bool, err error) {
-	fmt.Fprintf(r.out, "Starting three nodes, data and logs in %s ...\n", r.cfg.DataDir)
+	fmt.Fprintf(r.out, "Starting %s, data and logs in %s ...\n", r.size(), r.cfg.DataDir)
 	timeout := time.NewTimer(formTimeout)
 	defer timeout.Stop()
 	poll := time.NewTicker(pollInterval)
@@ -411,9 +437,12 @@ func (r *localCluster) stop(signals <-chan os.Signal) {
 // because another cluster may be using the directory.
 func (r *localCluster) printDataHint() {
 	// The suggested rm matches only the nodes' files; the directory may contain others.
-	own := filepath.Join(r.cfg.DataDir, "node")
-	fmt.Fprintf(r.out, "The data is kept in %s. Use the first command to resume, or the second to delete it:\n\n  %s\n  rm -rf %s[123] %s[123].log\n",
-		r.cfg.DataDir, commandLine(r.binary, r.args), shellQuote(own), shellQuote(own))
+	files := fmt.Sprintf("%s[123] %[1]s[123].log", shellQuote(filepath.Join(r.cfg.DataDir, "node")))
+	if r.cfg.Groups > 1 {
+		files += fmt.Sprintf(" %s[1-9]*-node[123] %[1]s[1-9]*-node[123].log", shellQuote(filepath.Join(r.cfg.DataDir, "g")))
+	}
+	fmt.Fprintf(r.out, "The data is kept in %s. Use the first command to resume, or the second to delete it:\n\n  %s\n  rm -rf %s\n",
+		r.cfg.DataDir, commandLine(r.binary, r.args), files)
 }
 
 func (r *localCluster) signal(s syscall.Signal) {

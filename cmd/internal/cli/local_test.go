@@ -147,3 +147,27 @@ func TestCommandLine(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// The data of a plain run grows to two groups, which then restart.
+func TestRunLocalGroups(t *testing.T) {
+	t.Parallel()
+	dir, base := t.TempDir(), ports.Row(t, 24)
+	args := strings.Fields(fmt.Sprint("run-local --port ", base, " --http-port ", base+18, " --raft-port ", ports.Row(t, 6), " --groups"))
+	key := fmt.Sprintf("http://127.0.0.1:%d/key/a", base+18) // slot 15495, which moves
+	for _, groups := range []string{"1", "2", "2"} {
+		run := start(t, dir, append(args, groups)...)
+		run.waitFor("Ctrl-C stops all")
+		if printed, _ := run.output(); groups == "1" {
+			request(t, "PUT", key, `{"value": "kept"}`)
+		} else if got := request(t, "GET", key, ""); strings.Count(printed, " 8192 ") < 6 || !strings.Contains(got, "kept") {
+			t.Errorf("got %s after:\n%s", got, printed)
+		}
+		_ = run.cmd.Process.Signal(syscall.SIGINT)
+		if code, text := run.wait(waitTimeout); code != exitOK {
+			t.Fatalf("exit code %d\n%s", code, text)
+		}
+	}
+	if code, text := start(t, dir, append(args, "1")...).wait(waitTimeout); code != exitError || !strings.Contains(text, "make run GROUPS=2") {
+		t.Errorf("with too few groups: exit code %d\n%s", code, text)
+	}
+}

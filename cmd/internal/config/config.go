@@ -28,8 +28,6 @@ type Config struct {
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Log format for a new data directory: segments (the default; one disk sync per write) or bolt (a single bbolt file). An existing log keeps its format; raftkv migrate converts it."`
 	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Retry a log entry that has repeatedly crashed the node, for example after adding memory. See raftkv help poison."`
 	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of existing members, or of all nodes of a new cluster. Each item is HOST:PORT (every address that the name resolves to) or srv=NAME. A new cluster discovered through a shared name or SRV also needs expect=N, its number of nodes. Pass this on every start, so that a node that has lost its data rejoins instead of bootstrapping a new cluster."`
-	Group         string        `group:"node" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
-	Home          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`
@@ -72,6 +70,10 @@ type Config struct {
 	Backlog           Bytes         `group:"export" name:"repl-backlog-size" default:"16mb" help:"Size of the replication backlog, from which Redis replicas and GET /changes readers resume after a disconnect; 0 disables both."`
 	ExportTarget      string        `group:"export" default:"auto" help:"Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9. A replica that announces its version overrides it. With auto, replicas are assumed to be redis-7.0, and redis-cli --rdb gets the oldest format that can hold the data."`
 	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"With yes, exports to servers without hash field TTLs drop those TTLs instead of failing."`
+	Group             string        `group:"sharding" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
+	Home              []string      `group:"sharding" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
+	CrossSlot         string        `group:"sharding" placeholder:"MODE" help:"Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if that is still the default; a --group takes the home group's value."`
+	MoveRate          string        `group:"sharding" placeholder:"BYTES" help:"Bytes per second that a group sends when slots move; 0 pauses moves (default: 32mb). Applied like --cross-slot."`
 	TLS
 	Backups
 	Service
@@ -112,6 +114,7 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv status      diagnose a running cluster\n" +
 	"    raftkv top         show live rates, latency, and the hottest and largest keys\n" +
 	"    raftkv members     list, add, remove or replace nodes, or transfer leadership\n" +
+	"    raftkv group       list, add or remove the groups of a sharded cluster, or move slots\n" +
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
 	"    raftkv restore     restore a backup into a new or running cluster\n" +
@@ -232,6 +235,7 @@ func parserOptions(name, description string, out io.Writer) []kong.Option {
 			{Key: "addresses", Title: "Addresses:"},
 			{Key: "clients", Title: "Clients:"},
 			{Key: "export", Title: "Export and change feed:"},
+			{Key: "sharding", Title: "Sharding:"},
 			{Key: "tls", Title: "TLS and join authorization:"},
 			{Key: "backups", Title: "Backups:"},
 			{Key: "log", Title: "Logging:"},
@@ -314,7 +318,7 @@ func (c *Config) check() error {
 	if err := c.checkTLS(); err != nil {
 		return err
 	}
-	return c.checkJoin()
+	return cmp.Or(c.checkJoin(), c.checkShardSettings(), c.checkGroup(), c.checkHome())
 }
 
 func defaultDataDir(nodeID string) string { return filepath.Join("data", nodeID) }

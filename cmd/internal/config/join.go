@@ -2,9 +2,12 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // checkJoin validates --join and removes this node's own address, so that all nodes can share one
@@ -50,5 +53,61 @@ func checkService(item string) error {
 	if strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":") || !validHost(name) {
 		return fmt.Errorf("%q: expected an SRV record name without a port, for example srv=_raft._tcp.kv.example", item)
 	}
+	return nil
+}
+
+// checkShardSettings validates --cross-slot and --move-rate, and rewrites them as CONFIG SET expects.
+func (c *Config) checkShardSettings() error {
+	if c.CrossSlot = strings.ToLower(c.CrossSlot); c.CrossSlot != "" && !slices.Contains(system.CrossSlotModes, c.CrossSlot) {
+		return Usagef("--cross-slot must be allow, count or refuse, not %q", c.CrossSlot)
+	}
+	if err := new(Bytes).UnmarshalText([]byte(c.MoveRate)); c.MoveRate != "" && err != nil {
+		return Usagef("--move-rate: %v", err)
+	}
+	c.MoveRate = plainSize(c.MoveRate)
+	return nil
+}
+
+// checkGroup validates --group, and rejects the settings that a sharded cluster cannot have.
+func (c *Config) checkGroup() error {
+	const conflict = "--group cannot be combined with %s, because a sharded cluster serves only cluster clients: %s"
+	switch err := shard.CheckName(c.Group); {
+	case c.Group == "":
+	case err != nil:
+		return Usagef("--group: %v", err)
+	case c.Group == shard.Home:
+		return Usagef("--group: home is the name of the first group, whose nodes run without --group: omit it, or choose another name")
+	case c.FollowerMode == "forward":
+		return Usagef(conflict, "forwarding", "set --follower-mode redirect")
+	case c.ForwardAddr != "":
+		return Usagef(conflict, "--forward-addr", "remove that listener")
+	case c.SentinelAddr != "":
+		return Usagef(conflict, "--sentinel-addr", "remove that listener")
+	case c.Redis.NoRaft:
+		return Usagef("--group requires --raft-addr, at which the other groups reach this node")
+	case c.CrossSlot != "" && c.CrossSlot != "refuse":
+		return Usagef("--cross-slot must be refuse in a sharded cluster, not %s", c.CrossSlot)
+	}
+	return nil
+}
+
+// checkHome validates and trims the addresses in --home.
+func (c *Config) checkHome() error {
+	var addrs []string
+	for _, addr := range c.Home {
+		addr = strings.TrimSpace(addr)
+		switch err := CheckDialable(addr); {
+		case addr == "" && len(c.Home) > 1:
+			continue // as in --join
+		case c.Group == "":
+			return Usagef("--home requires --group NAME; to add this node to the home group itself, use --join")
+		case err != nil:
+			return Usagef("--home: %v", err)
+		case c.isOwnRaft(addr) || slices.Contains(c.Join, addr):
+			return Usagef("--home: %s is a node of this group: list the home group's nodes in --home, and this group's in --join", addr)
+		}
+		addrs = append(addrs, addr)
+	}
+	c.Home = addrs
 	return nil
 }

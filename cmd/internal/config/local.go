@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -15,12 +16,16 @@ type Local struct {
 	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a Redis Sentinel; node2 and node3 use the next two."`
 	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands on --port that need the leader: redirect replies with MOVED; forward proxies them."`
 	FollowerRole string `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone ports. Use replica for clients that are given all nodes and expect one master."`
+	Groups       int    `group:"node" default:"1" help:"Number of groups of three nodes, up to 16. Several groups share the slots, use the ports that follow, and need cluster clients."`
 	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
 	Help         bool   `group:"other" short:"h" help:"Print this help."`
 }
 
-// LocalNodes is the number of nodes that raftkv run-local starts.
+// LocalNodes is the number of nodes that raftkv run-local starts for each group.
 const LocalNodes = 3
+
+// MaxLocalGroups limits --groups.
+const MaxLocalGroups = 16
 
 const localDescription = "Runs a cluster of three nodes on this machine, each in its own process, until Ctrl-C. " +
 	"The next run continues with the same data."
@@ -32,10 +37,20 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	if err != nil || done {
 		return nil, done, err
 	}
-	if err := l.checkPorts(); err != nil {
+	if err := cmp.Or(l.checkGroups(), l.checkPorts()); err != nil {
 		return nil, false, err
 	}
 	return l, false, nil
+}
+
+func (l *Local) checkGroups() error {
+	switch {
+	case l.Groups < 1 || l.Groups > MaxLocalGroups:
+		return Usagef("--groups must be between 1 and %d, not %d", MaxLocalGroups, l.Groups)
+	case l.Groups > 1 && (l.FollowerMode == "forward" || l.forwardPort() != 0 || l.SentinelPort != 0):
+		return Usagef("--groups cannot be combined with --follower-mode forward, --forward-port or --sentinel-port, because a sharded cluster serves only cluster clients")
+	}
+	return nil
 }
 
 // checkPorts verifies that the port ranges are valid and do not overlap.
@@ -50,13 +65,14 @@ func (l *Local) checkPorts() error {
 			bases = append(bases, b)
 		}
 	}
+	count := l.Groups * LocalNodes
 	for i, b := range bases {
-		if b.port < 1 || b.port > 65535-LocalNodes+1 {
-			return Usagef("%s must be between 1 and %d, not %d", b.flag, 65535-LocalNodes+1, b.port)
+		if b.port < 1 || b.port > 65535-count+1 {
+			return Usagef("%s must be between 1 and %d, not %d", b.flag, 65535-count+1, b.port)
 		}
 		for _, other := range bases[:i] {
-			if b.port < other.port+LocalNodes && other.port < b.port+LocalNodes {
-				return Usagef("%s %d and %s %d overlap: each needs %d ports", other.flag, other.port, b.flag, b.port, LocalNodes)
+			if b.port < other.port+count && other.port < b.port+count {
+				return Usagef("%s %d and %s %d overlap: each needs %d ports", other.flag, other.port, b.flag, b.port, count)
 			}
 		}
 	}
@@ -72,10 +88,10 @@ func (l *Local) forwardPort() int {
 }
 
 // ChooseForwardPort sets ForwardPort, unless it was given, to the first range above Port whose
-// addresses are all free. If it finds none, the cluster runs without forwarding ports.
+// addresses are all free. If it finds none, or with several groups, there are no forwarding ports.
 func (l *Local) ChooseForwardPort(free func(addr string) bool) {
 	const step, maxTries = 10, 10
-	for try := 1; try <= maxTries && l.ForwardPort == nil; try++ {
+	for try := 1; try <= maxTries && l.ForwardPort == nil && l.Groups == 1; try++ {
 		l.ForwardPort = new(l.Port + try*step)
 		usable := l.checkPorts() == nil
 		for n := 1; n <= LocalNodes; n++ {
@@ -87,7 +103,7 @@ func (l *Local) ChooseForwardPort(free func(addr string) bool) {
 	}
 }
 
-// Node returns the configuration of node n, from 1 to LocalNodes. Every node lists all nodes in
+// Node returns the configuration of node n, counted from 1 across all groups. It lists its whole group in
 // --join, so that a node whose data was deleted rejoins instead of bootstrapping a new cluster.
 func (l *Local) Node(n int) *Config {
 	at := func(base int) string { return fmt.Sprintf("127.0.0.1:%d", base+n-1) }
@@ -102,9 +118,21 @@ func (l *Local) Node(n int) *Config {
 	if l.SentinelPort != 0 {
 		c.SentinelAddr = at(l.SentinelPort)
 	}
-	c.DataDir = filepath.Join(l.DataDir, c.NodeID)
-	for other := range LocalNodes {
-		c.Join = append(c.Join, fmt.Sprintf("127.0.0.1:%d", l.RaftPort+other))
+	group := (n - 1) / LocalNodes
+	if group > 0 {
+		c.Group, c.Home = fmt.Sprint("g", group+1), l.raftAddrs(0)
+		c.NodeID = fmt.Sprint(c.Group, "-node", n-group*LocalNodes)
+	} else if l.Groups > 1 {
+		c.CrossSlot = "refuse"
 	}
+	c.DataDir, c.Join = filepath.Join(l.DataDir, c.NodeID), l.raftAddrs(group)
 	return c
+}
+
+// raftAddrs returns the Raft addresses of a group, where 0 is the home group.
+func (l *Local) raftAddrs(group int) (addrs []string) {
+	for i := range LocalNodes {
+		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", l.RaftPort+group*LocalNodes+i))
+	}
+	return addrs
 }

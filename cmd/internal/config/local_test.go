@@ -35,6 +35,9 @@ func TestLocalUsageErrors(t *testing.T) {
 		{"--http-port 6381", "--port 6379 and --http-port 6381 overlap"},
 		{"--sentinel-port 6380", "--port 6379 and --sentinel-port 6380 overlap"},
 		{"--forward-port -1", "--forward-port must be between"},
+		{"--groups 0", "--groups must be between 1 and 16"},
+		{"--groups 3 --http-port 6387", "each needs 9 ports"},
+		{"--groups 2 --forward-port 7000", "only cluster clients"},
 		{"--prot 7000", "--port"},
 		{"now", "unexpected argument now"},
 	} {
@@ -54,6 +57,7 @@ func TestChooseForwardPort(t *testing.T) {
 		{"--port 65530", "", ""},
 		{"--forward-port 7379", "127.0.0.1:7379", "127.0.0.1:7379"},
 		{"--forward-port 0", "", ""},
+		{"--groups 2", "", ""},
 	} {
 		l, _, err := ParseLocal(strings.Fields(tt.args), nil)
 		if err != nil {

@@ -78,7 +78,8 @@ func normalizeArgs(args []string, flags []*kong.Flag) ([]string, error) {
 			return append(normalized, args[i:]...), nil
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
-		if slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == name }) {
+		isValue := i > 0 && longFlag.MatchString(args[i-1]) && !strings.HasPrefix(arg, "-") // as in --node-id home
+		if !isValue && slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == name }) {
 			return nil, Usagef("-%s: flags begin with two dashes: write --%s (see raftkv --help)", name, name)
 		}
 		if last := len(normalized) - 1; last >= 0 && negativePattern.MatchString(arg) && longFlag.MatchString(normalized[last]) {

@@ -63,6 +63,15 @@ func (o *Output) Print(lines ...Line) error {
 	return err
 }
 
+// SetStatus replaces the cursor's line, if the output is Interactive. Set an empty line before other output.
+func (o *Output) SetStatus(l Line) error {
+	if !o.Interactive() {
+		return nil
+	}
+	_, err := io.WriteString(o.w, "\r\x1b[K"+l.Truncate(o.Width()-1).render(o.color))
+	return err
+}
+
 // PrintJSON writes a JSON text, indented or on one line. JSON allows some control characters in
 // strings, so it escapes those.
 func (o *Output) PrintJSON(text []byte, indent bool) error {

@@ -1,0 +1,133 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/raftkv/raftkv/cmd/internal/admin"
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/terminal"
+)
+
+const (
+	// pollInterval exceeds the time for which a node reuses a diagnosis, so the first poll sees the change.
+	pollInterval = 300 * time.Millisecond
+	// sendTimeout limits how long a change is retried while the home group has no leader.
+	sendTimeout = 30 * time.Second
+	barWidth    = 30
+)
+
+// A change is a change to the groups in progress.
+type change struct {
+	session *admin.Session
+	out     *terminal.Output
+	// printErr is the first output error. It does not end the wait.
+	printErr error
+}
+
+// send runs a RAFT.GROUP command, and retries it during an election. Repeating a change is harmless.
+func (c *change) send(ctx context.Context, request []string) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	var transient error
+	for {
+		_, err := c.session.Do(ctx, sendTimeout, request...)
+		switch code := client.Code(err); {
+		case code == "ERR":
+			return errors.New(strings.Replace(err.Error(), "ERR ", "", 1))
+		case code == "CLUSTERDOWN", code == "TRYAGAIN", code == "LOADING", code == "UNKNOWN":
+			if transient == nil {
+				c.print("Waiting for the leader of the home group.")
+			}
+			transient = err
+		case err == nil || ctx.Err() == nil:
+			return err
+		}
+		if !terminal.Await(ctx, time.After(pollInterval)) {
+			return fmt.Errorf("the home group did not confirm the change (%v); raftkv group list shows whether it was made", cmp.Or(transient, context.Cause(ctx)))
+		}
+	}
+}
+
+// watch shows the progress until a report is complete, and returns that report. It prints an obstacle when
+// two reports in a row contain it, which hides most elections.
+func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (*admin.Report, error) {
+	defer c.setStatus("")
+	p := progress{started: time.Now()}
+	var seen map[string]int // the number of consecutive reports with each obstacle
+	for terminal.Await(ctx, time.After(pollInterval)) {
+		r, err := c.session.Report(ctx)
+		current := map[string]int{}
+		note := func(id, text string) {
+			if current[id] = seen[id] + 1; current[id] == 2 {
+				c.print(text)
+			}
+		}
+		switch {
+		case ctx.Err() != nil:
+		case errors.Is(err, admin.ErrNoAnswer):
+			note("", "Waiting for a node to answer.")
+		case err != nil:
+			return nil, err
+		case complete(r):
+			return r, nil
+		default:
+			for _, f := range obstacles(r) {
+				note(f.Group+" "+string(f.Code), f.Cause+" "+f.Next)
+			}
+			c.show(&p, r.SlotsToMove(), len(current) > 0)
+		}
+		seen = current
+	}
+	return nil, fmt.Errorf("%v; the change continues in the background, and raftkv group list shows its progress", context.Cause(ctx))
+}
+
+// show redraws the progress bar. Without a terminal, it prints a line for each tenth of the slots.
+func (c *change) show(p *progress, left int, blocked bool) {
+	before := *p
+	p.left, p.total = left, max(p.total, left)
+	switch {
+	case p.total == 0:
+	case c.out.Interactive():
+		c.setStatus(p.bar(blocked))
+	case before.total == 0 || before.scaled(10) != p.scaled(10):
+		c.print(p.bar(blocked))
+	}
+}
+
+func (c *change) setStatus(text string) {
+	c.printErr = cmp.Or(c.printErr, c.out.SetStatus(terminal.Plain.Text(text)))
+}
+
+func (c *change) print(text string) {
+	c.setStatus("")
+	c.printErr = cmp.Or(c.printErr, c.out.Print(terminal.Wrap(nil, terminal.Plain.Text(text), c.out.Width())...))
+}
+
+// progress counts the slots of a rebalance. Its methods need a positive total.
+type progress struct {
+	started     time.Time
+	left, total int
+}
+
+// scaled returns the completed share, from 0 to n.
+func (p *progress) scaled(n int) int { return n * (p.total - p.left) / p.total }
+
+func (p *progress) bar(blocked bool) string {
+	text := fmt.Sprintf("[%s%s] %d%%, slots to move: %s", strings.Repeat("#", p.scaled(barWidth)), strings.Repeat("-", barWidth-p.scaled(barWidth)),
+		p.scaled(100), humanize.Comma(int64(p.left)))
+	switch moved := p.total - p.left; {
+	case blocked:
+		return text + ", waiting"
+	case moved > 0 && p.left > 0:
+		remaining := time.Since(p.started) / time.Duration(moved) * time.Duration(p.left)
+		return fmt.Sprintf("%s, %s left", text, max(remaining.Round(time.Second), time.Second))
+	}
+	return text
+}
