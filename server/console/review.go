@@ -91,6 +91,12 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "lets nodes join without a token", false
 	case "RAFT.JOIN":
 		return "changes the members of the cluster", false
+	case "RAFT.GROUP ADD":
+		return "adds a group and moves slots to it; with FORCE, it gives up the keys of a lost group", false
+	case "RAFT.GROUP REMOVE":
+		return "moves all slots away from a group, and removes it", true
+	case "RAFT.GROUP MOVE":
+		return "moves slots between groups", false
 	case "RAFT.TRANSFER", "CLUSTER FAILOVER", "SENTINEL FAILOVER":
 		return "changes the leader", false
 	case "RAFT.REBUILD":

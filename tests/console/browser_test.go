@@ -5,6 +5,7 @@ package console
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -84,4 +85,19 @@ func TestFailover(t *testing.T) {
 	}))
 	defer control.Close()
 	browse(t, "failover.js", map[string]any{"nodes": nodes, "leader": c.Leader().ID, "follower": c.Follower().ID, "control": control.URL})
+}
+
+// The script sees a slow move, and then kills its target.
+func TestGroups(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	home, other := s.Home.Leader(), s.Groups["g2"].Leader()
+	for i := range 64 {
+		home.MustDo("SET", fmt.Sprint("{b}", i), strings.Repeat("x", 64<<10)) // slot 3300
+	}
+	s.Admin("CONFIG", "SET", "move-rate", "16kb")
+	s.Admin("RAFT.GROUP", "MOVE", 3300, 3499, "g2")
+	control := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { other.Kill() }))
+	defer control.Close()
+	browse(t, "groups.js", map[string]any{"url": home.URL("/"), "other": other.URL("/"), "kill": control.URL})
 }

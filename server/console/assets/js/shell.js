@@ -10,6 +10,7 @@ import { iconButton } from './ui.js';
 import { backups } from './views/backups.js';
 import { clients } from './views/clients.js';
 import { commands } from './views/commands.js';
+import { groupScope } from './views/groups.js';
 import { keys } from './views/keys.js';
 import { overview } from './views/overview.js';
 import { slow } from './views/slow.js';
@@ -60,7 +61,8 @@ function route({ main, nav, signal, context }) {
       [current, view, onQuery] = [next, new AbortController(), null];
       document.title = `${next.title} · ${context.identity.node} · RaftKV`;
       routes.forEach((r, i) => { nav.children[i].ariaCurrent = r === next ? 'page' : null; });
-      fill(main, next.view({ ...context, signal: view.signal, state: states.get(next), onQuery: (fn) => { onQuery = fn; } }));
+      const scope = next.view !== overview && groupScope({ ...context, signal: view.signal }); // the overview places its own
+      fill(main, scope, next.view({ ...context, signal: view.signal, state: states.get(next), onQuery: (fn) => { onQuery = fn; } }));
       if (event) (main.querySelector('[autofocus]') ?? main).focus({ preventScroll: true });
       scrollTo(0, 0);
       requestAnimationFrame(() => nav.scrollTo({ left: nav.children[routes.indexOf(next)].offsetLeft - nav.clientWidth / 3 }));

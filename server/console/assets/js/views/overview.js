@@ -4,6 +4,7 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { badge, card, failure, loading, meter, page, stat, table } from '../ui.js';
 import { charts } from './charts.js';
+import { groups, groupScope } from './groups.js';
 import { timeline } from './timeline.js';
 import { topology } from './topology.js';
 
@@ -13,6 +14,7 @@ export function overview(context) {
   const nodes = h('div');
   const history = charts(context);
   const details = h('.stack',
+    groupScope(context),
     h('.split', topology(context), timeline(context, history.mark)),
     history.el,
     card({ title: 'Nodes' }, nodes));
@@ -20,7 +22,7 @@ export function overview(context) {
     const { report, error } = cluster;
     details.hidden = !report;
     if (report) {
-      patch(summary, headline(report, Boolean(error)), findings(report));
+      patch(summary, headline(report, Boolean(error)), findings(report), groups(report));
       patch(nodes, table('Nodes', nodeColumns(report), report.members));
     } else {
       patch(summary, page({ title: 'Overview' }, h('.card', error ? failure(error) : loading())));
@@ -34,20 +36,21 @@ function headline(report, stale) {
   const nodes = report.members.map((m) => m.node).filter(Boolean);
   const memory = (report.members.find((m) => m.id === report.leader)?.node ?? nodes[0])?.memory;
   const p99 = format.max(nodes, (n) => n.load.latency_p99_ms);
+  const scoped = (label) => (report.group ? `${label} in ${report.group}` : label);
   return h('header.headline',
     h('.verdict', h('.verdict-icon', { class: verdict.tone }, icon(verdict.icon)), h('div',
       h('h1', h('span.sr-only', 'Overview: '), verdict.label),
       h('p.muted', stale ? `Last seen ${report.verdict} at ${format.clock(report.time)}` : describe(report)))),
     h('dl.stats',
-      stat('Commands', format.compact(Math.round(format.sum(nodes, (n) => n.load.commands_per_second))), '/s'),
-      stat('Latency p99', p99 ? format.millis(p99) : '–'),
-      stat('Keys', memory ? format.compact(memory.keys) : '–'),
-      stat('Data', memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
+      stat(scoped('Commands'), format.compact(Math.round(format.sum(nodes, (n) => n.load.commands_per_second))), '/s'),
+      stat(scoped('Latency p99'), p99 ? format.millis(p99) : '–'),
+      stat(scoped('Keys'), memory ? format.compact(memory.keys) : '–'),
+      stat(scoped('Data'), memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
 }
 
-function describe({ members, verdict, tolerated_failures: tolerated }) {
-  const up = `${members.filter((m) => m.up).length} of ${format.plural(members.length, 'node')} up`;
-  if (verdict === 'unavailable') return `${up} · cannot commit writes`;
+function describe({ members, group, verdict, tolerated_failures: tolerated }) {
+  const up = `${members.filter((m) => m.up).length} of ${format.plural(members.length, 'node')} up${group ? ` in ${group}` : ''}`;
+  if (verdict === 'unavailable') return `${up} · ${group ? 'some slots are not served' : 'cannot commit writes'}`;
   return `${up} · tolerates ${tolerated > 0 ? format.plural(tolerated, 'failure') : 'no further failure'}`;
 }
 

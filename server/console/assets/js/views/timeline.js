@@ -7,6 +7,7 @@ import { card, empty, loading, showFailure } from '../ui.js';
 const kinds = {
   election: { label: 'Election', icon: 'crown' },
   membership: { label: 'Membership', icon: 'database' },
+  sharding: { label: 'Sharding', icon: 'overview' },
   acl: { label: 'Access', icon: 'user' },
   destructive: { label: 'Destructive command', icon: 'trash', tone: 'bad' },
   backup: { label: 'Backup', icon: 'archive' },
