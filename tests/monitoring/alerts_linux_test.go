@@ -24,7 +24,7 @@ type scenario struct {
 }
 
 // A step is a fault or a repair, and all alerts that must be active afterwards. An alert is given
-// as its name, followed by the member if it has one.
+// as its name, followed by the group and the member if it has them.
 type step struct {
 	do   func(*cluster) // nil if the cluster starts with the fault
 	want []string
@@ -75,7 +75,7 @@ func (c *cluster) awaitAlerts(want ...string) {
 			if c.victim != nil && member == c.victim.ID {
 				member = "victim"
 			}
-			id := strings.TrimSpace(name + " " + member)
+			id := strings.Join(strings.Fields(name+" "+a.Labels["raftkv_group"]+" "+member), " ")
 			if slices.Contains(c.ignored, name) && !slices.Contains(want, id) {
 				continue
 			}

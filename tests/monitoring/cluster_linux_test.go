@@ -25,6 +25,7 @@ const (
 // cluster is a set of nodes that Prometheus scrapes.
 type cluster struct {
 	*proc.Cluster
+	sharded *proc.Sharded // nil if there is one group
 	targets []string
 	job     job
 	// victim, if set, is called "victim" in the expected alerts.

@@ -15,6 +15,7 @@ type panel struct {
 	Datasource  struct{ UID string }
 	Targets     []struct{ Expr, LegendFormat string }
 	FieldConfig struct{ Defaults struct{ Unit string } }
+	Panels      []panel // of a collapsed row
 }
 
 func readPanels(t *testing.T) []panel {
@@ -34,6 +35,9 @@ func (p *panel) bounds() image.Rectangle {
 func TestDashboardPanels(t *testing.T) {
 	const gridColumns = 24
 	panels := readPanels(t)
+	for _, row := range panels {
+		panels = append(panels, row.Panels...)
+	}
 	for i, p := range panels {
 		if p.bounds().Empty() || p.bounds().Max.X > gridColumns {
 			t.Errorf("%s is not on the grid: %v", p.Title, p.bounds())

@@ -72,13 +72,13 @@ func (c *cluster) checkQuery(expr, legend string) error {
 		return fmt.Errorf("%d samples, error %v", len(samples), err)
 	}
 	for _, m := range regexp.MustCompile(`{{(\w+)}}`).FindAllStringSubmatch(legend, -1) {
-		if samples[0].Metric[m[1]] == "" {
+		if samples[0].Metric[m[1]] == "" && c.exports(m[1]) {
 			return fmt.Errorf("%v lacks the label %s", samples[0].Metric, m[1])
 		}
 	}
 	names, _ := selectors(expr)
 	for _, name := range names {
-		if err := c.prometheus.hasData("count(" + name + ")"); err != nil {
+		if err := c.prometheus.hasData("count(" + name + ")"); err != nil && c.exports(name) {
 			return err
 		}
 	}

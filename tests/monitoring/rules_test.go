@@ -56,13 +56,13 @@ func readAlerts(t *testing.T) []rule {
 	return slices.DeleteFunc(readRules(t), func(r rule) bool { return r.Alert == "" })
 }
 
-// selector matches a metric's name and its matchers, if any. It also matches the label raftkv_cluster.
+// selector matches a metric's name and its matchers, if any. It also matches the labels raftkv_*.
 var selector = regexp.MustCompile(`\b(up|(?:raftkv|process|go)_[\w:]+)\b(\{[^}]*\})?`)
 
 // selectors returns the metric names in a PromQL expression, each with its matchers.
 func selectors(expr string) (names, matchers []string) {
 	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
-		if m[1] != "raftkv_cluster" {
+		if m[1] != "raftkv_cluster" && m[1] != "raftkv_group" {
 			names, matchers = append(names, m[1]), append(matchers, m[2])
 		}
 	}

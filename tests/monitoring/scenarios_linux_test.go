@@ -45,6 +45,15 @@ var scenarios = []scenario{
 		{(*cluster).restartWithoutMetrics, []string{"RaftKVNodeNotScraped"}},
 		{func(c *cluster) { c.prometheus.scrape(c.t, c.name, c.job, nil) }, []string{"RaftKVClusterNotScraped"}},
 	}},
+	{name: "groups", nightly: true, start: startSharded, steps: []step{
+		{(*cluster).checkGroupPanels, []string{"RaftKVGroupInactive g3"}},
+		{do: (*cluster).addWaitingGroup},
+		{do: (*cluster).lintScrape},
+		{killInGroup(1), []string{"RaftKVUnavailable g2", "RaftKVNodeDown g2 node2"}},
+		{killInGroup(0), []string{"RaftKVGroupDown g2"}},
+		{showsVerdict("2", "few-voters", "few-voters"), []string{"RaftKVGroupDown g2"}},
+		{(*cluster).moveToDeadGroup, []string{"RaftKVGroupDown g2", "RaftKVMovesBlocked home"}},
+	}},
 	{name: "gap", nightly: true, start: startPlain, steps: []step{
 		{(*cluster).deleteSegments, []string{"RaftKVArchiveGap"}},
 	}},
