@@ -87,7 +87,7 @@ func (m manifests) statefulSet(t *testing.T) (set object) {
 func (e *engine) addPods(set object) []*container {
 	spec, service := set.Spec.Template.Spec.Containers[0], set.Spec.ServiceName+".db.svc.cluster.local"
 	for i := range set.Spec.Replicas {
-		pod := fmt.Sprintf("kv-%d", i)
+		pod := fmt.Sprintf("%s-%d", set.Metadata.Name, i)
 		var env, known []string
 		for _, v := range spec.Env {
 			value := strings.NewReplacer(known...).Replace(v.Value)
@@ -100,7 +100,7 @@ func (e *engine) addPods(set object) []*container {
 		}
 		e.add(spec.Image, env, pod+"."+service, service)
 	}
-	return e.containers
+	return e.containers[len(e.containers)-set.Spec.Replicas:]
 }
 
 func TestChart(t *testing.T) {

@@ -42,7 +42,7 @@ chart() {
 	helm template kv "$release"/raftkv-*.tgz -n db >"$work/chart.yaml"
 	helm template more "$release"/raftkv-*.tgz -n db \
 		--set replicas=5,tls.secretName=kv,antiAffinity=preferred,storage.className=ssd,nodeSelector.disk=ssd \
-		--set metrics.dashboard.enabled=true >>"$work/chart.yaml"
+		--set metrics.dashboard.enabled=true,groups=2,settings.cross-slot=refuse >>"$work/chart.yaml"
 	unshare -npf --kill-child sh -eus "$work" <<'END'
 cd "$1"
 ip link set lo up

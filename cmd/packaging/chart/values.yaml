@@ -2,6 +2,13 @@
 # each pod that will go.
 replicas: 3
 
+# Several groups, named home, g2, g3 and so on, share the slots; each has that many replicas. See
+# raftkv help sharding. They need cluster clients, because follower-mode becomes redirect, and
+# settings.cross-slot: refuse. A TLS certificate must also cover RELEASE-g2-nodes and so on.
+# Before you lower this, let raftkv group remove finish for each group that will go. Delete its
+# volumes afterwards.
+groups: 1
+
 image:
   # Push the image to your registry, and name it here.
   repository: raftkv

@@ -1,9 +1,13 @@
+{{ include "raftkv.eachGroup" (list . "raftkv.disruptionBudget") }}
+
+{{- define "raftkv.disruptionBudget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "raftkv.name" . }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+{{- end }}

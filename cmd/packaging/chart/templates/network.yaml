@@ -5,13 +5,11 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+  podSelector: {{- include "raftkv.allGroups" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 6379}, {port: 8080}, {port: 9121}]
     - ports: [{port: 8000}]
       from:
-        - podSelector:
-            matchLabels: {{- include "raftkv.selector" . | nindent 14 }}
+        - podSelector: {{- include "raftkv.allGroups" . | nindent 12 }}
 {{- end }}

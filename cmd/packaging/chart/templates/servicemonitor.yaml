@@ -6,8 +6,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "raftkv.labels" . | fromYaml | merge (dict) $monitor.labels | toYaml | nindent 4 }}
 spec:
-  selector:
-    matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
+  selector: {{- include "raftkv.allGroups" . | nindent 4 }}
   endpoints:
     # Only the headless service has this port. It lists unready pods, which matter most.
     - port: metrics

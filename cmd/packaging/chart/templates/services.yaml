@@ -10,11 +10,14 @@ spec:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: http, port: 8080, targetPort: http}
 ---
+{{ include "raftkv.eachGroup" (list . "raftkv.headlessService") }}
+
+{{- define "raftkv.headlessService" -}}
 # For the nodes and Prometheus. No pod is ready before it has found the others, so this lists all of them.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ include "raftkv.name" . }}-nodes
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
   clusterIP: None
@@ -23,3 +26,4 @@ spec:
   ports:
     - {name: raft, port: 8000, targetPort: raft}
     - {name: metrics, port: 9121, targetPort: metrics}
+{{- end }}

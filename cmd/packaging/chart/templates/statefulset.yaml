@@ -1,13 +1,29 @@
+{{ include "raftkv.eachGroup" (list . "raftkv.statefulSet") }}
+
+{{- define "raftkv.statefulSet" -}}
 {{- $nodes := include "raftkv.nodes" . }}
 {{- $replicas := int .Values.replicas }}
+{{- $settings := deepCopy (.Values.settings | default dict) }}
+{{- if gt (int .Values.groups) 1 }}
+  {{- /* Also on install, because helm template cannot tell an install from an upgrade. */}}
+  {{- if ne (get $settings "cross-slot" | toString) "refuse" }}
+    {{- fail "groups: with several groups, clients need cluster support and a command cannot use keys of several slots. Check your application first (raftkv help sharding), then set settings.cross-slot=refuse" }}
+  {{- end }}
+  {{- range list "forward-addr" "sentinel-addr" "group" "home" }}
+    {{- if get $settings . }}
+      {{- fail (printf "settings.%s cannot be combined with several groups" .) }}
+    {{- end }}
+  {{- end }}
+  {{- $_ := set $settings "follower-mode" "redirect" }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "raftkv.name" . }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
   replicas: {{ $replicas }}
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ include "raftkv.name" . }}-nodes
   # One pod alone has no majority, and would never let the second one start.
   podManagementPolicy: Parallel
   # Pods are replaced one at a time, each after the previous pod is ready.
@@ -75,6 +91,10 @@ spec:
             {{- if gt $replicas 1 }}
             - {name: RAFTKV_JOIN, value: "{{ $nodes }}:8000,expect={{ $replicas }}"}
             {{- end }}
+            {{- if .group }}
+            - {name: RAFTKV_GROUP, value: {{ .group }}}
+            - {name: RAFTKV_HOME, value: "{{ include "raftkv.nodes" (omit . "group") }}:8000"}
+            {{- end }}
             - name: RAFTKV_REQUIREPASS
               valueFrom:
                 secretKeyRef: {name: {{ quote .Values.password.secretName }}, key: {{ quote .Values.password.key }}}
@@ -85,7 +105,7 @@ spec:
             {{- else }}
             - {name: RAFTKV_INSECURE_RAFT, value: "yes"}
             {{- end }}
-            {{- range $name, $value := .Values.settings }}
+            {{- range $name, $value := $settings }}
             - name: RAFTKV_{{ $name | upper | replace "-" "_" }}
               {{- /* Helm would print a large number as 1e+09. */}}
               value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
@@ -150,3 +170,4 @@ spec:
         resources:
           requests:
             storage: {{ quote .Values.storage.size }}
+{{- end }}
