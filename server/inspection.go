@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/diagnosis"
@@ -28,13 +29,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 	return inspect.New(inspect.Config{
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
 		Slowlog: o.Slowlog, Events: o.Events, Groups: o.Groups,
-		Sharding: func() diagnosis.Sharding {
-			state := fsm.Shards(s.shared.Machine)
-			if !state.Sharded() || o.Groups == nil {
-				return diagnosis.Sharding{}
-			}
-			return diagnosis.Sharding{Group: state.Self, GroupStatus: state.Status, MovesPaused: s.shared.Machine.Setting(system.MoveRate) == 0}
-		},
+		Sharding: func() diagnosis.Sharding { return s.sharding(o) },
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()
@@ -54,6 +49,21 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 			}
 		},
 	})
+}
+
+// sharding describes this node's own group.
+func (s *Server) sharding(o *Options) diagnosis.Sharding {
+	m := s.shared.Machine
+	switch state := fsm.Shards(m); {
+	case o.Groups == nil:
+	case state.Sharded():
+		return diagnosis.Sharding{Group: state.Self, GroupStatus: state.Status, MovesPaused: m.Setting(system.MoveRate) == 0}
+	case o.Group != "" && m.ClusterID() == "":
+		if _, self, _ := s.shared.Replicator.Leader(); self { // a single node bootstraps at its first proposal
+			return diagnosis.Sharding{Group: o.Group, GroupStatus: shard.Waiting}
+		}
+	}
+	return diagnosis.Sharding{}
 }
 
 func (s *Server) counters(rep Replicator) inspect.Counters {

@@ -40,9 +40,11 @@ type Replicator interface {
 type Options struct {
 	// Process describes and controls the enclosing process.
 	commands.Process
-	NodeID   string
-	Queries  api.Queries        // nil means that there are no other members
-	Groups   api.Groups         // nil means that the cluster cannot be sharded
+	NodeID  string
+	Queries api.Queries // nil means that there are no other members
+	Groups  api.Groups  // nil means that the cluster cannot be sharded
+	// Group is the name that the node is configured to bootstrap its group with, if any.
+	Group    string
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies

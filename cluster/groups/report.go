@@ -32,6 +32,9 @@ type report struct {
 // List implements api.Groups.
 func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
 	s := c.state()
+	if c.Name != "" && c.Machine.ClusterID() == "" { // a single node bootstraps at its first proposal
+		s = &shard.State{Self: c.Name, Status: shard.Waiting}
+	}
 	if s.Status == shard.Waiting || !s.Sharded() {
 		return []api.GroupStatus{c.ownStatus(s)}
 	}
