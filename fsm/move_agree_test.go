@@ -10,13 +10,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/tier"
 )
 
 // FuzzMovesAgree passes slots among three groups with different log times, while random commands run. The groups
 // must answer as a single Machine does. Followers are restored from snapshots and promoted at random, and must
 // stay identical to their leaders.
 func FuzzMovesAgree(f *testing.F) {
-	for seed := range uint64(8) {
+	for seed := range uint64(tier.Size(4, 24)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

@@ -262,8 +262,8 @@ func (s *Space) TakeFieldExpiries() int {
 }
 
 // RemoveDue removes up to limit keys and hash fields that have expired at now, and returns the
-// number of visible keys removed. It removes keys first, ordered by deadline, database and name, and then
-// fields, starting with the hash that has the earliest field deadline.
+// number of visible keys removed. It removes keys first, ordered by deadline, database and name,
+// and then fields, starting with the hash that has the earliest field deadline.
 func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 	left := limit
 	for ; left > 0; left-- {
