@@ -40,6 +40,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	m.keys.EmitExpired(before.now, before.wallOffset, a.now)
 	a.removeExpired(expireBeforeCommands)
 	shardApplier{&a}.set(a.system.Shards().InTerm(at.Term))
+	a.guard.update(a.system)
 	a.initBudget()
 	for i := range b.Proposals {
 		a.applyProposal(i)
@@ -115,6 +116,7 @@ type applier struct {
 	system   *system.State
 	txn      *keyspace.Txn // for the last database used; nil at first
 	finder   finder
+	guard    slotGuard
 	progress progress
 	budget   budget
 	// logged and local count the replicated commands and the node-local reads run so far. They are
@@ -145,6 +147,7 @@ func (a *applier) applyProposal(i int) {
 	case p.System:
 		for j := range p.Commands {
 			a.runSystemCommand(p.Commands[j].Args, w)
+			a.guard.update(a.system)
 		}
 	default:
 		a.runProposal(i, p, w)
@@ -173,6 +176,9 @@ func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 // runPipeline runs p's commands in order until the entry's budget runs out.
 func (a *applier) runPipeline(i int, p *entry.Proposal, w *resp.Writer) {
 	for j := range p.Commands {
+		if a.guard.enabled && a.guard.refuses(&a.finder, p.Commands[j:j+1], nil, w) {
+			continue
+		}
 		if a.budget.enabled() && !p.Commands[j].Read {
 			fits, err := a.admit(p, j, j+1)
 			if !fits {
@@ -190,6 +196,9 @@ func (a *applier) runPipeline(i int, p *entry.Proposal, w *resp.Writer) {
 }
 
 func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
+	if a.guard.enabled && a.guard.refuses(&a.finder, p.Commands, p.Watches, w) {
+		return
+	}
 	if a.budget.enabled() && slices.ContainsFunc(p.Commands, isLogged) {
 		fits, err := a.admit(p, 0, len(p.Commands))
 		if !fits {
@@ -201,7 +210,7 @@ func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
 			return
 		}
 	}
-	if !watchesUnchanged(a.m.keys, p.Watches, a.now) {
+	if !watchesUnchanged(a.m.keys, a.system.Shards(), p.Watches, a.now) {
 		w.NullArray()
 		return
 	}
@@ -214,7 +223,9 @@ func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
 		if p.Between != nil {
 			p.Between(j)
 		}
-		a.runAdmitted(i, p, j, w)
+		if !a.guard.enabled || !a.guard.refusesRead(&a.finder, p.Commands[j:j+1], w) {
+			a.runAdmitted(i, p, j, w)
+		}
 	}
 	if p.Between != nil {
 		p.Between(len(p.Commands))
@@ -249,10 +260,13 @@ func (a *applier) prefetchHint(i int, p *entry.Proposal, j int) int {
 }
 
 // watchesUnchanged reports whether every watched key still has the version it had at WATCH.
-func watchesUnchanged(keys *keyspace.Space, watches []entry.Watch, now int64) bool {
+func watchesUnchanged(keys *keyspace.Space, shards *shard.State, watches []entry.Watch, now int64) bool {
 	for i := range watches {
 		w := &watches[i]
-		if !isDB(w.DB) || keys.Version(w.DB, w.Key, now) != w.Version {
+		if shards != nil && w.Version == AnyVersion {
+			continue
+		}
+		if !isDB(w.DB) || watchVersion(keys, shards, w, now) != w.Version {
 			return false
 		}
 	}

@@ -52,7 +52,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 		return
 	}
 	v := m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: max(now, s.now)})
-	run := w.Ready(v)
+	run := hasLeft(s.system.Shards(), w.Keys[0]) || w.Ready(v)
 	if !run && p.Commands[0].Read {
 		p.Commands[0].Args = w.ResolveIDs(v, p.Commands[0].Args)
 	}
@@ -74,7 +74,12 @@ func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	at := keyspace.Instant{Logged: m.status.current.now, Now: max(now, m.status.current.now)}
-	fn(func(db int, w *Wait, i int) int { return w.Serves(m.keys.View(db, at), i) })
+	fn(func(db int, w *Wait, i int) int {
+		if hasLeft(m.status.current.system.Shards(), w.Keys[i]) { // every client gets a reply
+			return math.MaxInt
+		}
+		return w.Serves(m.keys.View(db, at), i)
+	})
 }
 
 // Fill identifies a key to which a command may add data, possibly unblocking clients.
@@ -214,6 +219,9 @@ func (s *waitQueues) markReady(signals []keyspace.Signal) {
 // command that was already blocked is queued without running, so that a key that has since changed
 // type does not unblock it.
 func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
+	if !p.Parked && a.guard.enabled && a.guard.refuses(&a.finder, p.Commands, nil, w) {
+		return
+	}
 	cmd := &p.Commands[0]
 	mark := w.Mark()
 	if !p.Parked && !a.runCommand(p.DBOf(0), cmd, w, hint) {
@@ -259,7 +267,7 @@ func (a *applier) serveQueue(q *waitQueue) {
 		if have == keyspace.String && !q.groups {
 			break
 		}
-		if w.served || w.want.Group == nil && have != w.want.For {
+		if w.served || w.want.Group == nil && have != w.want.For || a.guard.holds(&a.finder, w.p) {
 			continue
 		}
 		if a.replies != nil {

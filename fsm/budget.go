@@ -76,6 +76,9 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 	a.budget.steps += int64(t.Steps)
 	if err == nil {
 		noteWrite(a, c, t, args)
+		if a.guard.enabled && c.IsFlush() {
+			shardApplier{a}.abortMove()
+		}
 	}
 	return err
 }

@@ -27,7 +27,8 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 		w.Error(resp.Error("ERR " + err.Error()))
 		return
 	}
-	if original := a.batch.Proposals[i].Whole; original != nil {
+	original := a.batch.Proposals[i].Whole
+	if original != nil {
 		q = restoreReads(original, q)
 	}
 	mark := w.Mark()
@@ -36,6 +37,10 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	a.ownedBytes = 0
 	if a.budget.cut.Set { // the proposal was deferred, so treat the chunk as rejected
 		w.Truncate(mark)
+	} else if original != nil && q.Unserved() {
+		for j := range q.Commands {
+			original.Commands[j].Unserved = q.Commands[j].Unserved
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/memo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/move"
@@ -178,7 +179,7 @@ func (m *Machine) Versions(db int, keys [][]byte) []uint64 {
 	versions := make([]uint64, len(keys))
 	for i, key := range keys {
 		if isDB(db) {
-			versions[i] = m.keys.Version(db, key, now)
+			versions[i] = watchVersion(m.keys, m.status.current.system.Shards(), &entry.Watch{DB: db, Key: key}, now)
 		}
 	}
 	return versions

@@ -57,6 +57,9 @@ func (o *observers) systemChanged(old, next *system.State) {
 		}
 	}
 	if next.Shards() != old.Shards() {
+		if WakesBlocked(old.Shards(), next.Shards()) {
+			o.signalAll()
+		}
 		for _, fn := range o.onShards {
 			fn(old.Shards(), next.Shards())
 		}

@@ -21,7 +21,7 @@ var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not 
 // read also runs concurrently with Apply, whose changes it does not see. now is this node's estimate
 // of the leader's clock, and is used for remaining TTLs; it is clamped to at least the log time.
 //
-// The only error is ErrTickNeeded, in which case w is unchanged.
+// The only errors are ErrTickNeeded and ErrUnserved, and both leave w unchanged.
 func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	r, scheduler := newReader(m, w), m.mu.scheduler
 	defer r.release()
@@ -44,6 +44,7 @@ type reader struct {
 	state      *readView // nil unless run is in progress
 	at         keyspace.Instant
 	w          *resp.Writer
+	guard      slotGuard
 	tickNeeded bool
 	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
 	mustBeShort bool
@@ -84,8 +85,16 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 	defer r.leave(p)
 	w := r.w
 	mark, proto := w.Mark(), w.Proto()
-	var err error
+	var err, refusal error
+	r.guard = slotGuard{}
+	if r.guard.update(r.state.system); r.guard.enabled && p.Atomic {
+		refusal = r.guard.check(&r.finder, p.Commands, p.Watches, false)
+	}
 	switch {
+	case errors.Is(refusal, ErrUnserved):
+		return refusal
+	case refusal != nil:
+		writeError(w, mark, refusal)
 	case !isDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case !unchanged:
@@ -136,7 +145,7 @@ func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
 			r.tickNeeded = r.tickNeeded || v.TickNeeded()
 		}
 	}
-	return watchesUnchanged(m.keys, p.Watches, r.at.Logged)
+	return watchesUnchanged(m.keys, r.state.system.Shards(), p.Watches, r.at.Logged)
 }
 
 // leave undoes enter.
@@ -151,7 +160,7 @@ func (r *reader) leave(p *entry.Proposal) {
 	r.state, r.tickNeeded, r.hits, r.misses, r.missed = nil, false, 0, 0, nil
 }
 
-// runCommands runs the commands of p. The only error is errLongRead.
+// runCommands runs the commands of p. The only errors are errLongRead and ErrUnserved.
 func (r *reader) runCommands(p *entry.Proposal) error {
 	v, keys := &r.view, r.state.keys.Space()
 	r.openView(p.DB)
@@ -176,6 +185,11 @@ func (r *reader) runCommands(p *entry.Proposal) error {
 		}
 		mark := r.w.Mark()
 		c, err := r.prefetch.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
+		if err == nil && r.guard.enabled && !p.Atomic {
+			if err = r.guard.check(&r.finder, p.Commands[i:i+1], nil, false); errors.Is(err, ErrUnserved) {
+				return err
+			}
+		}
 		if err == nil {
 			// The commands so far were all fast. They have no side effects, so they may run again.
 			if check && (!c.fast || len(p.Commands)+len(p.Commands[i].Args) > commands.LongRead) {
@@ -268,7 +282,7 @@ func (r *reader) runScript(c *command, cmd *entry.Command) error {
 		r.runner = new(script.Runner)
 	}
 	db := r.view.DB()
-	r.host.r = r
+	r.host.r, r.host.scope = r, r.guard.scriptScope(c, cmd.Args)
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
 	r.scripts.Catalog = r.state.scripts
 	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: &r.scripts, Limits: scriptLimits(r.state.system), ReadOnly: true, ClusterVersion: r.version()}

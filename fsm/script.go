@@ -37,6 +37,7 @@ type host struct {
 	calls  uint64 // commands run so far; gives each a distinct seed
 	wrote  bool
 	finder finder
+	scope  scriptScope
 
 	written   int       // bytes of writes and messages charged so far
 	published int       // bytes of published messages
@@ -84,7 +85,7 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 		return errSkippedAfterLimit
 	}
 	s, t := &a.m.scripts, a.txnFor(db)
-	s.host.a = a
+	s.host.a, s.host.scope = a, a.guard.scriptScope(c, cmd.Args)
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
 	ctx := script.Context{Host: &s.host, Runner: &s.runner, Cache: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
 	ctx.Limits = a.scriptLimits()
@@ -287,6 +288,9 @@ func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
 	}
 	if c.Group == spec.Stream && c.WouldBlock(args, h.version()) {
 		return resp.Error("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
+	}
+	if h.scope.enabled {
+		return h.scope.CheckScriptCall(&c.Command.Command, args)
 	}
 	return nil
 }

@@ -52,6 +52,8 @@ type Options struct {
 	Describe func(*diagnosis.Node)
 	// Events is the node's timeline, or nil.
 	Events *events.Timeline
+	// LeaderWait is how long a command waits for a slot that is moving; 0 means the default.
+	LeaderWait time.Duration
 	// Notify is the value of notify-keyspace-events until a cluster-wide value is set.
 	Notify fsm.Class
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
@@ -125,6 +127,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Events, s.shared.Groups = o.Events, o.Groups
+	s.shared.LeaderWait = o.LeaderWait
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{

@@ -94,7 +94,10 @@ type Command struct {
 	// RolledBack is set by a Machine that writes the reply if a limit left the script without effect.
 	// It is not encoded.
 	RolledBack bool
-	OwnDB      int32
+	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
+	// to another group. A transaction has it on its first command. It is not encoded.
+	Unserved bool
+	OwnDB    int32
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32
@@ -138,6 +141,16 @@ type Observer interface {
 
 // In makes the command run in db instead of the proposal's database.
 func (c *Command) In(db int) { c.HasOwnDB, c.OwnDB = true, int32(db) }
+
+// Unserved reports whether any command has Unserved set.
+func (p *Proposal) Unserved() bool {
+	for i := range p.Commands {
+		if p.Commands[i].Unserved {
+			return true
+		}
+	}
+	return false
+}
 
 // DBOf returns the database of command i.
 func (p *Proposal) DBOf(i int) int {

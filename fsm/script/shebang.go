@@ -16,7 +16,7 @@ const (
 	NoWrites       Flags = 1 << iota // no-writes
 	AllowOOM                         // allow-oom: may write while over maxmemory
 	AllowStale                       // allow-stale: ignored, because stale reads are opt-in
-	NoCluster                        // no-cluster: ignored, because every node has all keys
+	NoCluster                        // no-cluster: ignored; the cross-slot setting decides what a script may use
 	AllowCrossSlot                   // allow-cross-slot-keys: likewise ignored
 	// Declared is set if the script has a shebang line. A script without one is not checked up
 	// front; each of its commands is checked as it runs.

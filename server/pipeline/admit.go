@@ -9,9 +9,12 @@ import (
 // Add returns an error, and writes no reply, if the command does not fit under maxmemory.
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
+	if b.Route.ShardState() != nil {
+		slotRouter{b}.separate(item{args: args, decl: decl})
+	}
 	b.orderUsage(decl, args)
 	reserved, err := b.memory.Admit(db, decl, args)
-	if err != nil && !b.isDuplicate(db, args, b.Credentials) {
+	if err != nil && !b.isDuplicate(db, args, b.Credentials) && b.CheckQueued(decl, args) == nil { // a redirect needs no memory
 		return err
 	}
 	write, script := decl.Kind == spec.Write, isScriptRead(decl)
@@ -35,6 +38,10 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
+	if b.Route.ShardState() != nil {
+		slotRouter{b}.separate(item{txn: t})
+		slotRouter{b}.anchor(t)
+	}
 	b.adoptNoTouch()
 	var reserved int64
 	if t.denyOOM {

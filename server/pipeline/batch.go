@@ -42,6 +42,7 @@ type Batch struct {
 	reads       int          // read commands outside transactions
 	writes      bool
 	scriptReads bool         // some item runs a read-only script
+	spansGroup  bool         // see slotRouter.separate
 	userTable   *users.Table // the user table that authorized the first data command
 	lastWrite   uint64
 	flushBefore uint64 // Events.LastFlush before the batch ran
@@ -58,6 +59,8 @@ type Batch struct {
 	forwarded bool   // the proposals are forwarded to the leader
 	revision  uint64 // ACL revision that authorized the forwarded proposals
 	blocking  blockingState
+	// rereadDeadline ends the wait of reads whose slots moved after the barrier. It is zero until needed.
+	rereadDeadline time.Time
 }
 
 // An item is a data command, a transaction or a buffered reply.
@@ -71,13 +74,15 @@ type item struct {
 	proposal int           // index of the proposal that carries the item, or -1
 	proposed []api.Command // the commands as proposed; the state machine fills in their run times
 	denied   error         // set if the user lost the permission after the item was added
+	outcome  *outcome      // set by slotRouter
 
-	last      bool // last item of its proposal
-	silent    bool // drop the reply
-	tracked   bool // the client may cache the result
-	monitored bool // already sent to the monitors
-	aborted   bool // an EXEC that failed because a watched key changed
-	refused   bool // not applied, or the outcome is unknown
+	rereads   uint8 // calls of slotRouter.reread
+	last      bool  // last item of its proposal
+	silent    bool  // drop the reply
+	tracked   bool  // the client may cache the result
+	monitored bool  // already sent to the monitors
+	aborted   bool  // an EXEC that failed because a watched key changed
+	refused   bool  // not applied, or the outcome is unknown
 }
 
 // isReply reports whether the item is a buffered reply.
@@ -136,6 +141,10 @@ func (b *Batch) run() {
 	b.Tracker.beginReads(b.items)
 	b.touchKeys(b.items)
 	b.next, b.mark = 0, b.Out.Replies.Mark()
+	if b.Route.ChecksSlots() {
+		b.rereadDeadline = time.Time{}
+		slotRouter{b}.route(b.items)
+	}
 	if b.Refusal != nil {
 		b.writeReplies(func(it *item) { b.refuse(it, b.Refusal) })
 		return
@@ -215,7 +224,7 @@ func (b *Batch) reauthorizeFrom(from int) {
 		return
 	}
 	for i := from; i < len(b.items); i++ {
-		if it := &b.items[i]; it.denied == nil && (it.decl != nil || it.txn != nil && !it.txn.empty()) {
+		if it := &b.items[i]; it.denied == nil && it.outcome == nil && (it.decl != nil || it.txn != nil && !it.txn.empty()) {
 			it.denied = b.reauthorize(it)
 		}
 	}

@@ -73,7 +73,11 @@ func (b *Batch) FinishWait() time.Duration {
 		if reason == block.Served && isStaleView(b.results.list[0].err) && b.In.Disconnected() {
 			reason = block.Aborted // do not retry for a client that has left
 		}
-		waiting = b.retryWait(wait, &reason)
+		if slots := (slotRouter{b}); slots.waitUnserved() {
+			waiting = slots.retryWait(wait, &reason)
+		} else {
+			waiting = b.retryWait(wait, &reason)
+		}
 	}
 	waited := b.Waiter.Waited
 	if b.Parked() {

@@ -10,7 +10,8 @@
 //	record.go   update statistics and feed MONITOR
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
-// that a follower cannot propose, and blocking.go handles commands such as BLPOP.
+// that a follower cannot propose, and blocking.go handles commands such as BLPOP. In a sharded
+// cluster, slots.go first takes out the commands that belong to other groups.
 //
 // The package does not parse or dispatch commands, and knows nothing about Raft.
 package pipeline
@@ -42,7 +43,8 @@ type Log interface {
 	// Submit queues proposals to be appended to the log in order, and returns immediately. Each
 	// proposal's Done is called exactly once. If a proposal is refused, so are all later proposals
 	// in ps. Without a known leader, proposals wait up to the leader timeout and then fail with
-	// api.ErrNoLeader. Proposals with Forward set are sent to the leader.
+	// api.ErrNoLeader. Proposals with Forward set are sent to the leader. After an entry with an
+	// Unserved command, the proposals that remain fail with api.ErrOutdated.
 	Submit(ps []api.Proposal)
 	// Wait submits a blocking command outside MULTI. Done is called exactly once, with:
 	//   - a reply, if the command was served or refused;
@@ -141,4 +143,6 @@ type env struct {
 	// usagePending is set if a batched command reports or sets a key's access statistics.
 	usagePending bool
 	noTouch      bool // CLIENT NO-TOUCH, as of the batched commands
+	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
+	refusedSlots map[int]error
 }

@@ -58,6 +58,8 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 	for i := from; i < len(b.items); i++ {
 		it := &b.items[i]
 		switch {
+		case it.outcome != nil:
+			open = -1
 		case it.denied != nil:
 			open, it.proposal, it.proposed = -1, -1, nil
 		case it.txn != nil:
@@ -123,6 +125,7 @@ func (it *item) compatible(next *item) bool {
 // propose submits the proposals, waits for their results and writes the replies.
 func (b *Batch) propose(ps []api.Proposal) {
 	b.retryStaleView(b.submit(ps, 0))
+	slotRouter{b}.resubmit()
 	b.replyWithResults()
 }
 
@@ -164,7 +167,7 @@ func (b *Batch) split(n int, partial *api.PartialError) {
 func (b *Batch) retryStaleView(ps []api.Proposal) {
 	for range maxAttempts {
 		first, err := b.results.firstError()
-		if !isStaleView(err) || !b.Route.ForwardsWrites() {
+		if !isStaleView(err) || !b.Route.ForwardsWrites() || (slotRouter{b}).anyUnserved() {
 			return
 		}
 		isLeader, err := b.catchUp()

@@ -77,6 +77,11 @@ func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
 // SyncKeys prepares the local state for WATCH to read the versions of keys. It is linearizable at
 // every read level, works wherever a GET would, and removes keys that have expired.
 func (b *Batch) SyncKeys(keys [][]byte) error {
+	if b.Route.ChecksSlots() {
+		if err := (slotRouter{b}).routeWatch(keys); err != nil {
+			return err
+		}
+	}
 	local := b.Route.ReadsLocally()
 	if b.Refusal == nil || local && isNotLeader(b.Refusal) {
 		now, err := b.readBarrier(local)
@@ -89,6 +94,9 @@ func (b *Batch) SyncKeys(keys [][]byte) error {
 		}
 		if err == nil {
 			return nil
+		}
+		if errors.Is(err, fsm.ErrUnserved) { // the slot has just left
+			return b.SyncKeys(keys)
 		}
 		b.Refusal = err
 	}

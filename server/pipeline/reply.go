@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
 )
@@ -52,7 +53,11 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		}
 		proto := w.Proto()
 		w.SetProto(it.proto)
-		reply(it)
+		if it.outcome != nil {
+			slotRouter{b}.reply(it)
+		} else {
+			reply(it)
+		}
 		if it.txn == nil || !it.txn.HasLocal() { // keep the version set by a HELLO inside the transaction
 			w.SetProto(proto)
 		}
@@ -96,6 +101,10 @@ func (b *Batch) refuse(it *item, err error) {
 // fail is like reject, but if the node is unavailable or the outcome is unknown, it also fails the
 // data commands in the rest of the pipeline.
 func (b *Batch) fail(it *item, err error) {
+	if errors.Is(err, fsm.ErrUnserved) {
+		slotRouter{b}.reread(it)
+		return
+	}
 	b.Failure = err
 	if _, isReply := errors.AsType[resp.Error](err); b.Refusal == nil && !isReply && !errors.Is(err, api.ErrTooLarge) {
 		b.Refusal = err

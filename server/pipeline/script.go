@@ -58,6 +58,11 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 	if e.Identity.Trusted() {
 		o.caller.Permissions = credentials
 	}
+	if e.Route.CountsCrossSlot() {
+		if c := (&crossSlotCheck{script: decl}); c.scope.Add(decl, args) == nil { // otherwise it is already counted
+			o.crossSlot = c
+		}
+	}
 	if e.Tracker.scripts {
 		o.tracker = e.Tracker.client
 	}
@@ -80,6 +85,7 @@ type scriptObserver struct {
 	leader     Notifier         // set if the leader must be notified of key accesses
 	noTouch    bool             // CLIENT NO-TOUCH
 	positions  [2]spec.KeyPos   // scratch space
+	crossSlot  *crossSlotCheck  // nil unless cross-slot commands are counted
 
 	monitored    bool
 	monitorLines [][]byte
@@ -87,6 +93,13 @@ type scriptObserver struct {
 	denials      []acl.Entry
 	logLines     []logLine
 	lastError    string // the last error that a command returned to the script
+}
+
+// A crossSlotCheck finds the first call of a script that "cross-slot refuse" would reject.
+type crossSlotCheck struct {
+	script *spec.Command
+	scope  spec.Scope
+	err    error
 }
 
 // A logLine is one call of redis.log.
@@ -112,6 +125,9 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 		return
 	}
 	o.touchKeys(db, decl, args)
+	if c := o.crossSlot; c != nil && c.err == nil {
+		c.err = c.scope.CheckScriptCall(decl, args)
+	}
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
 		for _, p := range positions {
@@ -166,6 +182,9 @@ func (o *scriptObserver) alreadyCounted(line string) bool {
 
 // flushLogs writes the buffered entries to ACL LOG and the server log.
 func (o *scriptObserver) flushLogs() {
+	if c := o.crossSlot; c != nil && c.err != nil {
+		_ = o.env.Route.CrossSlot(c.script, c.err) // the script has already run
+	}
 	for _, e := range o.denials {
 		o.env.Identity.LogDenial(e)
 	}

@@ -71,6 +71,7 @@ func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) 
 func capture(ctx context.Context, s *Session, run func()) (reply []byte, err error) {
 	s.ctx = ctx
 	s.batch.Failure, s.batch.Refusal = nil, nil
+	s.batch.NewPipeline()
 	s.out.Replies.Reset(s.Proto())
 	defer func() {
 		s.ctx = s.Aborted

@@ -168,6 +168,9 @@ func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) 
 	if cmd != nil {
 		return nil
 	}
+	if err := m.s.batch.CheckQueued(decl, args); err != nil {
+		return err
+	}
 	if leader, ok := m.s.RedirectTarget(decl, args); ok {
 		key, _ := spec.FirstKey(decl, args)
 		return m.s.Redirect(leader, key)

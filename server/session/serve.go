@@ -161,6 +161,7 @@ func (s *Session) endPipeline() bool {
 	runtime.Gosched()
 	// Decide before writing the replies, which would prompt the client to send another pipeline.
 	s.closing = s.closing || s.in.ShouldStop()
+	s.batch.NewPipeline()
 	if !s.stillLoadingPipeline() {
 		s.batch.Refusal = nil
 	}

@@ -82,6 +82,8 @@ type Shared struct {
 
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode Mode
+	// LeaderWait is how long a command waits for a slot that is moving; 0 means the default.
+	LeaderWait time.Duration
 	// Debug is the enable-debug-command setting: "yes" or "local". Any other value disables DEBUG.
 	Debug string
 	// SentinelGuest, if set, replaces the default user on the Sentinel port.
@@ -137,7 +139,9 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
-	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log}
+	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
+	sh.routeConfig.Init()
+	fsm.OnShards(sh.Machine, sh.keyWatcher.OnShards)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,

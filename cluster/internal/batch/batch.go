@@ -396,6 +396,13 @@ func (q *Queue) Refuse(items []*Item, err error) {
 	}
 }
 
+// RefuseLater fails the proposals of an item's group that have not been taken yet, or are put back.
+func (q *Queue) RefuseLater(it *Item, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	it.group.refused = err
+}
+
 // TakeAll dequeues all items.
 func (q *Queue) TakeAll() []*Item {
 	q.mu.Lock()

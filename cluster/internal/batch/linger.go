@@ -28,6 +28,7 @@ type Linger struct {
 	arrived  int        // arrivals since Await returned
 	stray    int        // arrivals between Await and Expect
 	waiting  bool       // Await is waiting on full
+	hurried  bool       // the next Await must not wait
 }
 
 const (
@@ -63,9 +64,22 @@ func (l *Linger) Arrive(n int) {
 	}
 }
 
+// Hurry ends the wait in progress, or else skips the next.
+func (l *Linger) Hurry() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.hurried = !l.waiting; l.waiting {
+		l.waiting = false
+		l.full <- struct{}{}
+	}
+}
+
 // Await waits for the expected clients. took is the latency of their last batch.
 func (l *Linger) Await(ctx context.Context, took time.Duration) {
 	l.mu.Lock()
+	if l.hurried {
+		l.answered, l.hurried = 0, false
+	}
 	answered, missing := l.answered, l.missing
 	openLoop := l.filled && 4*l.stray > answered
 	l.answered = 0

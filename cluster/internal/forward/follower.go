@@ -67,6 +67,7 @@ type group struct {
 	blocking bool // the group is a single blocking command
 	canceled bool // the blocking command was canceled after it was sent
 	applying bool // the group is in the entry being applied
+	unserved bool // a command was refused because of its slot, so the rest must not be sent again
 }
 
 func (g *group) large() bool { return g.size > batch.MaxUnchunked }
@@ -99,6 +100,9 @@ func (f *Follower) Submit(ps []api.Proposal) {
 			done(reply, err)
 			if partial, is := errors.AsType[*api.PartialError](err); is {
 				err = partial.Err
+			}
+			if err == nil && g.unserved { // Complete has set it on this goroutine
+				err = api.ErrOutdated
 			}
 			if err == nil {
 				f.Submit(rest)
@@ -276,6 +280,7 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 		if g.applying = false; i > 0 || w.Mark() == 0 && err == nil {
 			continue
 		}
+		g.unserved = g.unserved || g.ps[0].Unserved()
 		if applied, deferred := cut.Defers(b, k); deferred && err == nil {
 			g.ps[0].Advance(applied, w.Bytes())
 			continue
@@ -311,6 +316,8 @@ func (f *Follower) Requeue() {
 		f.forgetLocked(g.ps)
 		if g.sent, g.since = false, time.Now(); g.canceled {
 			failed = f.failLocked(failed, g, 0, nil)
+		} else if g.unserved {
+			failed = f.failLocked(failed, g, 0, api.ErrOutdated)
 		} else {
 			f.queue = append(f.queue, g)
 		}

@@ -77,6 +77,11 @@ func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 		served += min(w.Mark(), 1)
 	}
 	o.blockedLinger.Expect(served)
+	for _, it := range f.items {
+		if it.Unserved() { // the slot may be served again by the next entry, and the connection's order must hold
+			o.Queue.RefuseLater(it, api.ErrOutdated)
+		}
+	}
 	answered := o.deferRest(f, cut)
 	o.linger.Expect(answered)
 	o.Waiters.Finish(f.waiters, func(i int) []byte { return f.Writers[i].Bytes() })

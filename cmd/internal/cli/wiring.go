@@ -54,7 +54,7 @@ func (p *process) newServers() {
 	p.memory = p.newMemoryBudget()
 	p.latency.Threshold.Store(p.cfg.LatencyMonitor)
 	p.server = server.New(server.Options{
-		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
 		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,

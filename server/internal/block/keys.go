@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // leaderCheckInterval is how often a KeyWatcher verifies that the node still receives changes.
@@ -102,6 +103,15 @@ func (kw *KeyWatcher) onEvents(events []fsm.Event) {
 		case fsm.Replaced:
 			kw.endAllLocked(Served)
 		}
+	}
+}
+
+// OnShards wakes all clients if their slots may have left. It is a callback for fsm.OnShards.
+func (kw *KeyWatcher) OnShards(before, after *shard.State) {
+	kw.mu.Lock()
+	defer kw.mu.Unlock()
+	if len(kw.waiting) > 0 && fsm.WakesBlocked(before, after) {
+		kw.endAllLocked(Served)
 	}
 }
 

@@ -39,10 +39,16 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 		wire      resp.Error
 		notLeader *api.NotLeaderError
 		refused   *api.RefusedError
+		moved     *api.MovedError
+		down      *api.SlotDownError
 	)
 	switch {
 	case errors.As(err, &wire):
 		return wire
+	case errors.As(err, &moved):
+		return r.moved(moved)
+	case errors.As(err, &down):
+		return resp.Error("CLUSTERDOWN " + down.Reason)
 	case errors.As(err, &notLeader) && r.ForwardsWrites():
 		r.misrouted = true // a load balancer may pick another node next time
 		return errCannotForward

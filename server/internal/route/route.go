@@ -5,6 +5,7 @@ package route
 import (
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
@@ -58,6 +59,11 @@ type Config struct {
 	Machine  *fsm.Machine
 	Settings *settings.Settings
 	Log      *slog.Logger
+	// LeaderWait is how long a command waits for a slot that is moving.
+	LeaderWait time.Duration
+
+	slots     slotState
+	crossSlot crossSlotStats
 }
 
 // A Route is the routing state of one session. Only the session's goroutine may use it, unless a

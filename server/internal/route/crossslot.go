@@ -1,0 +1,70 @@
+package route
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// crossSlotLogInterval is the minimum time between log lines about the same command.
+const crossSlotLogInterval = time.Minute
+
+// crossSlotStats counts the calls that "cross-slot refuse" would reject. The maps have at most one entry per
+// declared command.
+type crossSlotStats struct {
+	mu     sync.Mutex
+	calls  map[string]int64
+	logged map[string]time.Time
+}
+
+// RefusesCrossSlot reports whether commands must stay within one slot.
+func (r *Route) RefusesCrossSlot() bool {
+	return r.cfg.slots.crossSlot.Load() == system.CrossSlotRefuse || r.ShardState().Sharded()
+}
+
+// CountsCrossSlot reports whether commands that use several slots run and are counted.
+func (r *Route) CountsCrossSlot() bool { return r.cfg.slots.crossSlot.Load() == system.CrossSlotCount }
+
+// CrossSlot applies the cross-slot setting to a call of decl that could not run with several groups, for
+// the given reason. It returns the reason if the call must be rejected.
+func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
+	if r.RefusesCrossSlot() {
+		return reason
+	}
+	if r.CountsCrossSlot() {
+		if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
+			r.cfg.Log.Warn("command would be rejected with cross-slot refuse", "command", decl.FullName(), "calls", calls, "error", reason)
+		}
+	}
+	return nil
+}
+
+// CrossSlotCalls returns this node's counts by command name, since the setting last changed.
+func (r *Route) CrossSlotCalls() map[string]int64 {
+	s := &r.cfg.crossSlot
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.calls)
+}
+
+func (s *crossSlotStats) add(name string) (calls int64, log bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.calls == nil {
+		s.calls, s.logged = map[string]int64{}, map[string]time.Time{}
+	}
+	s.calls[name]++
+	if log = time.Since(s.logged[name]) >= crossSlotLogInterval; log {
+		s.logged[name] = time.Now()
+	}
+	return s.calls[name], log
+}
+
+func (s *crossSlotStats) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls, s.logged = nil, nil
+}

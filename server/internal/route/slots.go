@@ -1,0 +1,145 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// defaultLeaderWait is used if Config.LeaderWait is 0.
+const defaultLeaderWait = 3 * time.Second
+
+// slotState mirrors the replicated state that routing by slot needs, so that commands take no lock.
+type slotState struct {
+	view      atomic.Pointer[shardView]
+	crossSlot atomic.Int64 // the setting
+}
+
+type shardView struct {
+	state   *shard.State
+	changed chan struct{} // closed when the view is replaced
+}
+
+// Init subscribes to the state machine. Call it once, before the first Route is used.
+func (c *Config) Init() {
+	fsm.OnShards(c.Machine, func(_, after *shard.State) { c.slots.set(after) })
+	c.Machine.OnSettings(func(s *system.State) {
+		if mode := s.Setting(system.CrossSlot); c.slots.crossSlot.Swap(mode) != mode {
+			c.crossSlot.reset()
+		}
+		c.slots.set(s.Shards())
+	})
+}
+
+func (s *slotState) set(state *shard.State) {
+	if old := s.view.Swap(&shardView{state, make(chan struct{})}); old != nil {
+		close(old.changed)
+	}
+}
+
+// ShardState returns the sharding state, or nil if the cluster was never sharded.
+func (r *Route) ShardState() *shard.State { return r.cfg.slots.view.Load().state }
+
+// ChecksSlots reports whether the slots of a command matter.
+func (r *Route) ChecksSlots() bool {
+	return r.ShardState() != nil || r.cfg.slots.crossSlot.Load() != system.CrossSlotAllow
+}
+
+// CheckSlot returns an *api.MovedError or an *api.SlotDownError unless this group owns a slot, or the slot
+// is in transit. It does not wait.
+func (r *Route) CheckSlot(slot int) error { return checkSlot(r.ShardState(), slot) }
+
+// AwaitSlot is like CheckSlot, but first waits while the slot is in transit.
+func (r *Route) AwaitSlot(ctx context.Context, slot int) error {
+	return r.AwaitScope(ctx, spec.Scope{Slot: slot, Keyed: true}, false, r.MoveDeadline(time.Now()))
+}
+
+// MoveDeadline returns when a command that began at start stops waiting for a move.
+func (r *Route) MoveDeadline(start time.Time) time.Time {
+	return start.Add(cmp.Or(r.cfg.LeaderWait, defaultLeaderWait))
+}
+
+// AwaitScope waits while a move holds up a read or write. It returns nil if this group serves the scope,
+// and otherwise an *api.MovedError or an *api.SlotDownError.
+func (r *Route) AwaitScope(ctx context.Context, scope spec.Scope, write bool, deadline time.Time) error {
+	for expired := false; ; {
+		v := r.cfg.slots.view.Load()
+		if fsm.Serves(v.state, scope, write) {
+			return nil
+		}
+		if scope.Keyed {
+			if err := checkSlot(v.state, scope.Slot); err != nil {
+				return err
+			}
+		}
+		if expired {
+			return stalledMove(v.state)
+		}
+		select {
+		case <-v.changed:
+		case <-time.After(time.Until(deadline)):
+			expired = true
+		case <-ctx.Done():
+			expired = true
+		}
+	}
+}
+
+func checkSlot(s *shard.State, slot int) error {
+	switch access := s.Access(slot); {
+	case access == shard.Foreign:
+		owner := s.Owners.At(slot).Group
+		if leader, ok := s.LeaderOf(owner); ok {
+			return &api.MovedError{Slot: slot, Group: owner, Leader: leader}
+		}
+		return slotDown("Slot %d belongs to group %s, whose leader is not known yet", slot, owner)
+	case access != shard.Unavailable:
+		return nil
+	case s.Status == shard.Waiting:
+		return slotDown("Group %s has not been added to the cluster yet; see RAFT.GROUP ADD", s.Self)
+	case s.Status == shard.Recovered:
+		return slotDown("Group %s was recovered, and serves no slots until it is added again; see RAFT.GROUP ADD", s.Self)
+	}
+	return slotDown("Group %s was removed from the cluster; connect to another group", s.Self)
+}
+
+// stalledMove describes the move that s is in.
+func stalledMove(s *shard.State) error {
+	var m shard.Move
+	if s.Out != nil {
+		m = s.Out.Move
+	} else {
+		m = s.In.Move
+	}
+	return slotDown("The move of slots %s from group %s to group %s has stalled; see RAFT.GROUP LIST", m.Slots, m.Source, m.Target)
+}
+
+func slotDown(format string, args ...any) error {
+	return &api.SlotDownError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// PeerEndpoint is like Endpoint, for a node of another group.
+func (r *Route) PeerEndpoint(n shard.Node) (host string, port int) {
+	return r.port.Endpoint(system.Member{Raft: n.Raft, RESP: n.RESP}, api.Ports{Outside: n.Outside})
+}
+
+// moved returns the reply that sends the client to another group. It is never REDIRECT, which names no slot.
+func (r *Route) moved(e *api.MovedError) resp.Error {
+	switch host, port := r.PeerEndpoint(e.Leader); {
+	case port != 0:
+		return resp.Error("MOVED " + strconv.Itoa(e.Slot) + " " + host + ":" + strconv.Itoa(port))
+	case r.port.Outside:
+		return ErrNoOutside
+	}
+	return resp.ErrClusterDown
+}

@@ -1,0 +1,304 @@
+package pipeline
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/block"
+)
+
+// slotRouter routes a batch's items by slot. Before the batch runs, it waits for moves and redirects the
+// items of other groups. That check can be out of date, so the state machine has the last word, and the
+// items that it did not serve are routed again.
+//
+// A command never overtakes an unserved command of the same connection and slot: the state machine keeps
+// refusing the slot until the end of the entry, and the Log refuses the proposals of later entries.
+type slotRouter struct{ *Batch }
+
+// An outcome is the answer to an item that takes no further part in its batch.
+type outcome struct {
+	reply []byte
+	err   error
+}
+
+// NewPipeline forgets which slots the previous pipeline was refused.
+func (e *env) NewPipeline() { e.refusedSlots = nil }
+
+// CheckQueued returns the error with which Redis Cluster would refuse to queue a data command.
+func (e *env) CheckQueued(decl *spec.Command, args [][]byte) error {
+	if !e.Route.RefusesCrossSlot() {
+		return nil
+	}
+	var scope spec.Scope
+	if err := scope.Add(decl, args); err != nil || !scope.Keyed {
+		return err
+	}
+	if moved, ok := errors.AsType[*api.MovedError](e.Route.CheckSlot(scope.Slot)); ok {
+		e.refuseSlot(scope.Slot, moved)
+		return moved
+	}
+	return nil
+}
+
+// refuseSlot fails a slot's commands in the rest of the pipeline, even if the slot arrives meanwhile.
+func (e *env) refuseSlot(slot int, err error) {
+	if e.refusedSlots == nil {
+		e.refusedSlots = make(map[int]error)
+	}
+	e.refusedSlots[slot] = err
+}
+
+// scope returns what the item uses. After an error, it has the slot of the first key.
+func (it *item) scope() (s spec.Scope, err error) {
+	if it.txn == nil {
+		err = s.Add(it.decl, it.args)
+		return s, err
+	}
+	for _, q := range it.txn.dataCommands {
+		if err := s.Add(q.Decl, q.Args); err != nil {
+			return s, err
+		}
+	}
+	for i := 0; i < len(it.txn.watches) && err == nil; i++ {
+		err = s.AddKey(it.txn.watches[i].Key)
+	}
+	return s, err
+}
+
+// logged reports whether the item is replicated.
+func (it *item) logged() bool {
+	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write
+}
+
+// spansGroup reports whether an item may concern any of the group's slots, as FLUSHALL and DBSIZE do.
+func (it *item) spansGroup() bool {
+	if it.txn == nil {
+		_, keyed := it.firstKey()
+		return !keyed
+	}
+	for _, q := range it.txn.dataCommands {
+		if _, keyed := spec.FirstKey(q.Decl, q.Args); !keyed {
+			return true
+		}
+	}
+	return it.txn.dataCount == 0
+}
+
+// separate flushes the batch before and after an item that spans the group, because retries keep the order
+// only within a slot.
+func (b slotRouter) separate(next item) {
+	spans := next.spansGroup()
+	if spans || b.spansGroup {
+		b.Flush()
+	}
+	b.spansGroup = spans
+}
+
+// anchor makes the slot of a transaction known to all replicas, even if only its reads have keys.
+func (b slotRouter) anchor(t *Transaction) {
+	if b.spansGroup && t.Writes && t.Keyed && len(t.watches) == 0 {
+		t.watches = []api.Watch{{Key: t.firstKey, Version: fsm.AnyVersion}}
+	}
+}
+
+// route gives an outcome to each item that this group will not run.
+func (b slotRouter) route(items []item) {
+	var deadline time.Time
+	for i := range items {
+		it := &items[i]
+		if it.isReply() || it.outcome != nil {
+			continue
+		}
+		scope, err := it.scope()
+		if err != nil {
+			decl := it.decl
+			if decl == nil {
+				decl = b.declOf("EXEC")
+			}
+			err = b.Route.CrossSlot(decl, err)
+		}
+		if err == nil {
+			err = b.await(scope, it.logged(), &deadline)
+		}
+		if err != nil {
+			it.outcome, it.proposal, it.proposed = &outcome{err: err}, -1, nil
+		}
+	}
+}
+
+func (b slotRouter) declOf(name string) *spec.Command {
+	return b.cfg.Recorder.Catalog.Find([][]byte{[]byte(name)})
+}
+
+// await returns nil once this group serves a scope. It sets a zero deadline when it first needs one.
+func (b slotRouter) await(scope spec.Scope, write bool, deadline *time.Time) error {
+	if err := b.refusedSlots[scope.Slot]; err != nil && scope.Keyed {
+		return err
+	}
+	state := b.Route.ShardState()
+	if fsm.Serves(state, scope, write) {
+		return nil
+	}
+	if deadline.IsZero() {
+		*deadline = b.Route.MoveDeadline(time.Now())
+		if state.Status == shard.Waiting || state.Status == shard.Recovered {
+			_, _ = b.awaitLevel(true) // the group may be active, and this node behind
+		}
+	}
+	err := b.Route.AwaitScope(b.Session.Context(), scope, write, *deadline)
+	if err != nil && scope.Keyed {
+		b.refuseSlot(scope.Slot, err)
+	}
+	return err
+}
+
+// routeWatch returns nil once this group serves the keys of a WATCH.
+func (b slotRouter) routeWatch(keys [][]byte) error {
+	var scope spec.Scope
+	if slices.ContainsFunc(keys, func(key []byte) bool { return scope.AddKey(key) != nil }) {
+		if err := b.Route.CrossSlot(b.declOf("WATCH"), resp.ErrCrossSlot); err != nil {
+			return err
+		}
+	}
+	return b.await(scope, false, new(time.Time))
+}
+
+// reply answers an item that has an outcome.
+func (b slotRouter) reply(it *item) {
+	switch o := it.outcome; {
+	case o.err != nil:
+		if _, isReply := errors.AsType[resp.Error](o.err); !isReply {
+			b.Failure = o.err
+		}
+		b.reject(it, o.err)
+	case it.txn != nil:
+		it.txn.writeReply(b.Out.Replies, o.reply)
+	default:
+		b.Out.Replies.Raw(o.reply)
+	}
+}
+
+// reread answers a read whose proposal failed with fsm.ErrUnserved, possibly because of another item.
+func (b slotRouter) reread(it *item) {
+	scope, _ := it.scope()
+	var err error
+	b.waitBetweenReplies(func() { err = b.await(scope, false, &b.rereadDeadline) })
+	if it.rereads++; err == nil && it.rereads > maxAttempts {
+		err = resp.ErrSlotNotServed
+	}
+	if err == nil {
+		b.readOne(it)
+		return
+	}
+	it.outcome = &outcome{err: err}
+	b.reply(it)
+}
+
+// unserved reports whether the state machine has refused a proposed item because of its slot.
+func (b slotRouter) unserved(it *item) bool {
+	return it.proposal >= 0 && b.results.list[it.proposal].err == nil && len(it.proposed) > 0 && it.proposed[0].Unserved
+}
+
+func (b slotRouter) anyUnserved() bool {
+	if b.Route.ShardState() == nil {
+		return false
+	}
+	for i := range b.items {
+		if b.unserved(&b.items[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// resubmit routes and proposes the unserved items again, until none is left.
+func (b slotRouter) resubmit() {
+	for attempt := 1; b.anyUnserved(); attempt++ {
+		pending, failed := b.settle()
+		if failed || attempt == maxAttempts {
+			for _, it := range pending {
+				it.outcome = &outcome{err: api.ErrNoLeader}
+			}
+			if !failed {
+				b.Refusal = api.ErrNoLeader
+			}
+			return
+		}
+		b.results.reset()
+		b.route(b.items)
+		b.reauthorizeFrom(0)
+		b.retryStaleView(b.submit(b.buildProposals(nil, make([]api.Command, 0, countCommands(b.items)), 0), 0))
+	}
+}
+
+// settle turns the replies of the applied items into outcomes, and returns the items to run again. failed
+// reports that other items remain, with errors that a retry must not hide.
+func (b slotRouter) settle() (pending []*item, failed bool) {
+	held := make(map[int]bool) // the slots of the pending items
+	for i := range b.items {
+		it := &b.items[i]
+		if it.proposal < 0 {
+			continue
+		}
+		r := &b.results.list[it.proposal]
+		if r.err != nil && !isStaleView(r.err) {
+			failed = true
+			continue
+		}
+		var reply []byte
+		if r.err == nil {
+			n := resp.Len(r.reply)
+			reply, r.reply = r.reply[:n], r.reply[n:]
+		}
+		scope, _ := it.scope()
+		if r.err != nil || b.unserved(it) || !it.logged() && held[scope.Slot] { // a frozen slot still serves reads
+			held[scope.Slot], pending = true, append(pending, it)
+		} else {
+			it.outcome = &outcome{reply: bytes.Clone(reply)}
+			b.recordErrors(b.items[i:i+1], it, reply)
+		}
+		it.proposal = -1
+	}
+	for i := range b.results.list {
+		if r := &b.results.list[i]; isStaleView(r.err) {
+			r.err = nil
+		}
+	}
+	return pending, failed
+}
+
+// waitUnserved reports whether the parked command's wait has ended because of its slot.
+func (b slotRouter) waitUnserved() bool {
+	return errors.Is(b.results.list[0].err, fsm.ErrUnserved) || b.unserved(&b.items[0])
+}
+
+// retryWait is like Batch.retryWait, for a command that was not served.
+func (b slotRouter) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
+	state := &b.blocking
+	b.results.list[0] = result{} // nothing was consumed
+	state.parked[0].Commands[0].Unserved = false
+	if *reason != block.Served {
+		return false
+	}
+	if b.route(b.items); b.items[0].outcome != nil {
+		state.parked = nil
+		b.writeReplies(b.reply)
+		return false
+	}
+	if b.In.Disconnected() {
+		*reason = block.Aborted
+		return false
+	}
+	if !wait.Deadline.IsZero() {
+		state.timeout = max(time.Until(wait.Deadline), 1)
+	}
+	b.BeginWait()
+	return true
+}
