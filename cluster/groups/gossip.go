@@ -82,7 +82,9 @@ func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan str
 			backoff = announceInterval
 		} else {
 			g.Log.Debug("cannot exchange slot maps", "group", group, "error", err)
-			backoff = min(2*backoff, period)
+			if backoff = min(2*backoff, period); backoff == period && group != shard.Home {
+				g.fetchHomeMap(ctx) // the group may have new addresses
+			}
 			period = backoff
 		}
 		task.Sleep(ctx, announceInterval)
@@ -110,6 +112,16 @@ func (g *gossip) exchange(ctx context.Context, group string) error {
 		return err
 	}
 	return g.learn(ctx, other, &answer)
+}
+
+// fetchHomeMap asks the home group for all its hints.
+func (g *gossip) fetchHomeMap(ctx context.Context) {
+	s := g.state()
+	home, _ := s.Group(shard.Home)
+	answer, err := ask[mapMessage](ctx, g.callOnce, jsonCall{shard.Home, topicMap, mapMessage{Map: shard.Map{Cluster: s.Cluster}}})
+	if err == nil {
+		_ = g.learn(ctx, home, &answer) // the caller keeps retrying
+	}
 }
 
 func (g *gossip) handleMap(ctx context.Context, h header, m mapMessage) (mapMessage, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // The topics of this package.
@@ -73,6 +74,17 @@ type destination struct {
 	next     string   // the address to try next
 }
 
+// advance selects the next untried address, if any. It rotates, so that two hung nodes cannot hide a third.
+func (d *destination) advance(tried []string) {
+	start := slices.Index(d.addrs, d.next) + 1
+	for i := range d.addrs {
+		if addr := d.addrs[(start+i)%len(d.addrs)]; !slices.Contains(tried, addr) {
+			d.next = addr
+			return
+		}
+	}
+}
+
 // Handle implements api.GroupCalls.
 func (r *router) Handle(topic string, h api.GroupHandler) {
 	r.handlers.Store(topic, handler{membersOnly, func(ctx context.Context, from header, request []byte) ([]byte, error) {
@@ -108,6 +120,9 @@ func (r *router) callOnce(ctx context.Context, group, topic string, request []by
 			d.next = n.Raft
 		}
 	}
+	if group == shard.Home { // in case all its nodes have new addresses
+		d.addrs = append(d.addrs, r.Home...)
+	}
 	stored, _ := r.hints.Load(group)
 	if hint, _ := stored.(leaderHint); hint.id == peer.ID && hint.term == peer.Term {
 		d.next = hint.addr
@@ -135,12 +150,7 @@ func (r *router) callNodes(ctx context.Context, d *destination, topic string, re
 	for len(tried) < 2*len(d.addrs) && !slices.Contains(tried, d.next) && ctx.Err() == nil {
 		addr := d.next
 		tried = append(tried, addr)
-		if i := slices.IndexFunc(d.addrs, func(a string) bool { return !slices.Contains(tried, a) }); i >= 0 {
-			d.next = d.addrs[i]
-		}
-		if following := d.addrs[(slices.Index(d.addrs, addr)+1)%len(d.addrs)]; !slices.Contains(tried, following) {
-			d.next = following // rotate, so that two hung nodes cannot hide a third
-		}
+		d.advance(tried)
 		switch response, err := r.send(ctx, addr, message); {
 		case errors.Is(err, api.ErrNotSent):
 			failure = fmt.Errorf("group %s has %w in reach: %w", d.name, api.ErrNoLeader, err)

@@ -1,0 +1,72 @@
+package sharding
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
+)
+
+// A rebalance continues by itself after the leaders on both sides are killed, and no key is lost.
+func TestRebalanceSurvivesFailovers(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 3)
+	keys := proc.Fill(t, s.Client(), "key", 5000)
+	s.Admin("CONFIG", "SET", "move-rate", 5000)
+	g2 := s.Add("g2", 3)
+	arrived := int64(0)
+	for _, group := range []*proc.Cluster{s.Home, g2} {
+		proc.Eventually(t, proc.Timeout, "more slots to arrive", func() error {
+			groups, err := s.Home.Leader().Groups()
+			if len(groups) != 2 || groups[0].Slots <= arrived && proc.Balanced(groups) != nil {
+				return fmt.Errorf("got %+v, %v", groups, err)
+			}
+			arrived = groups[0].Slots
+			return nil
+		})
+		group.Leader().Kill()
+	}
+	s.Admin("CONFIG", "SET", "move-rate", "32mb")
+	if groups := s.WaitBalanced(); groups[0].Keys == 0 || groups[0].Keys+groups[1].Keys != int64(len(keys)) {
+		t.Fatalf("got %+v, want %d keys in two groups", groups, len(keys))
+	}
+	proc.Eventually(t, proc.Timeout, "all keys to be readable", func() error {
+		pipe := s.Client().Pipeline()
+		for _, key := range keys {
+			pipe.Get(ctx, key)
+		}
+		_, err := pipe.Exec(ctx)
+		return err
+	})
+}
+
+func TestGroupFailsOverWhileHomeIsDown(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 1)
+	g2 := s.Add("g2", 3)
+	s.WaitBalanced()
+	const key = "foo" // in slot 12182
+	proc.Eventually(t, proc.Timeout, "a write", func() error { return s.Client().Set(ctx, key, "before", 0).Err() })
+	s.Home.Nodes[0].Kill()
+	g2.Leader().Kill()
+	proc.Eventually(t, proc.Timeout, "a new client to write", func() error {
+		return g2.Client().Rename(ctx, key, key).Err() // fails if the key is missing
+	})
+}
+
+func TestGroupsReconnectAtNewAddresses(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 3, 1)
+	for _, g := range s.Groups {
+		g.Nodes[0].Kill()
+		g.Nodes[0].Raft = ports.Free(t)
+	}
+	home := s.Home.Nodes[0].Start()
+	s.Groups["g2"].Nodes[0].Start("--home", home.Raft)
+	s.Groups["g3"].Nodes[0].Start("--home", home.Raft)
+	s.Admin("RAFT.GROUP", "REMOVE", "g3")
+	if groups := s.WaitBalanced(); len(groups) != 2 {
+		t.Errorf("got %+v, want two groups", groups)
+	}
+}
