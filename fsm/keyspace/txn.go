@@ -160,9 +160,6 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 // edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
-	if s.export != nil && e.Type() == Stream { // a consumer's times may change without an event
-		s.export.touch(t.index, e.key)
-	}
 	if s.epochs.Owns(e.obj.epoch) {
 		if s.log.Active() && e.obj.epoch != s.epochs.Now() {
 			s.track(e.obj)
