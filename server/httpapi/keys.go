@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"mime"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -137,12 +140,16 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request, key string, args ...
 			tooLarge(w, s.MaxValue(len(key)))
 			return resp.Value{}, false
 		}
+		if moved, ok := errors.AsType[*api.MovedError](err); ok {
+			s.redirect(w, system.Member{ID: moved.Leader.ID, HTTP: moved.Leader.HTTP}, key, moved.Error())
+			return resp.Value{}, false
+		}
 		if !isMoved(err) {
 			s.fail(w, err)
 			return resp.Value{}, false
 		}
 		if m, self, known := s.Cluster.Leader(); known && !self {
-			s.redirect(w, m, key)
+			s.redirect(w, m, key, "this node is not the leader")
 			return resp.Value{}, false
 		}
 	}

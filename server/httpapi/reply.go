@@ -25,9 +25,9 @@ func isCommandTooLarge(err error) bool {
 		errors.As(err, &e) && (e == resp.ErrStringTooLong || strings.Contains(string(e), api.ErrTooLarge.Error()))
 }
 
-// redirect sends the client to the same key on the leader. Status 307 preserves the method and
+// redirect sends the client to the same key on a leader. Status 307 preserves the method and
 // body, so curl -L works.
-func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key string) {
+func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key, reason string) {
 	if leader.HTTP == "" {
 		unavailable(w, "the leader is "+leader.ID+", but its HTTP address is not known yet; try again")
 		return
@@ -42,7 +42,7 @@ func (s *Server) redirect(w http.ResponseWriter, leader system.Member, key strin
 		Error  string `json:"error"`
 		Leader string `json:"leader"`
 		URL    string `json:"url"`
-	}{"this node is not the leader; follow the redirect to " + leader.ID, leader.ID, to})
+	}{reason + "; follow the redirect to " + leader.ID, leader.ID, to})
 }
 
 // unavailable responds with 503: the request had no effect and can be retried.
@@ -54,6 +54,7 @@ func unavailable(w http.ResponseWriter, text string) {
 // fail responds to any error other than a redirect.
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	var refused *api.RefusedError
+	var down *api.SlotDownError
 	var e resp.Error
 	switch {
 	case errors.As(err, &refused):
@@ -62,6 +63,8 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 		s.failRedis(w, e)
 	case errors.Is(err, errNoIdempotency):
 		writeError(w, http.StatusNotImplemented, err.Error())
+	case errors.As(err, &down):
+		unavailable(w, down.Reason)
 	case errors.Is(err, api.ErrNoLeader):
 		unavailable(w, noLeaderKnown+"; nothing was done")
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
