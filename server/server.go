@@ -126,7 +126,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
 		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
-	s.shared.Events, s.shared.Groups = o.Events, o.Groups
+	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
 	s.shared.LeaderWait = o.LeaderWait
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())

@@ -29,6 +29,9 @@ func (s *Scope) AddKey(key []byte) error {
 func (s *Scope) Add(c *Command, args [][]byte) error {
 	c, skip := c.Bare()
 	args = args[skip:]
+	if c.Name == "SPUBLISH" {
+		return s.AddKey(args[1])
+	}
 	if len(c.Keys) == 0 {
 		if s.Flushes = s.Flushes || c.IsFlush(); c.Name == "SWAPDB" {
 			return resp.ErrClusterSwapDB
@@ -60,9 +63,6 @@ func (s *Scope) Add(c *Command, args [][]byte) error {
 func (s *Scope) CheckScriptCall(c *Command, args [][]byte) error {
 	used := *s
 	err := used.Add(c, args)
-	if c.Name == "SPUBLISH" {
-		err = used.AddKey(args[1])
-	}
 	switch {
 	case used.Flushes:
 		return resp.ErrScriptFlush

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -128,7 +127,7 @@ var declClusterMyID = command{
 }
 
 func cmdClusterMyID(s caller, _ [][]byte, w *resp.Writer) error {
-	w.BulkString(groupNodeName(groupName(fsm.Shards(s.Machine)), s.NodeID))
+	w.BulkString(groupNodeName(groupName(reportedShards(s)), s.NodeID))
 	return nil
 }
 

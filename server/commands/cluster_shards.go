@@ -53,7 +53,7 @@ func currentLayout(s caller) *layout { return newLayout(s, s.topology()) }
 // awaitLayout is like currentLayout, but waits briefly for an election in this node's group.
 func awaitLayout(s caller) *layout {
 	switch {
-	case !fsm.Shards(s.Machine).Sharded():
+	case !reportedShards(s).Sharded():
 		return newLayout(s, s.awaitTopology())
 	case hasLiveQuorum(s.Replicator.Members()):
 		return newLayout(s, awaitLeader(s, shardedElectionWait))
@@ -71,7 +71,7 @@ func hasLiveQuorum(members []api.MemberStatus) bool {
 }
 
 func newLayout(s caller, t topology) *layout {
-	state := fsm.Shards(s.Machine)
+	state := reportedShards(s)
 	v := &layout{own: ownShard(s, &t, groupName(state)), sharded: state.Sharded()}
 	v.shards = []*shardView{v.own}
 	if !v.sharded {
@@ -139,6 +139,14 @@ func (v *layout) shardOf(name string) (*shardView, error) {
 		}
 	}
 	return nil, resp.Error("ERR Unknown node " + name)
+}
+
+// reportedShards is like fsm.Shards, but also covers a new group whose first entry is not applied yet.
+func reportedShards(s caller) *shard.State {
+	if s.Group != "" && s.Machine.ClusterID() == "" {
+		return &shard.State{Self: s.Group, Status: shard.Waiting}
+	}
+	return fsm.Shards(s.Machine)
 }
 
 func groupName(s *shard.State) string {

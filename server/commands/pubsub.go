@@ -61,6 +61,9 @@ func subscribe(k pubsub.Kind) handler {
 		if s.Subscriptions(k)+len(args)-1 > maxSubscriptions {
 			return errSubscriptions
 		}
+		if err := s.CheckSubscribe(k, args); err != nil {
+			return err
+		}
 		for _, name := range args[1:] {
 			s.Subscribe(k, name)
 			s.confirmSubscription(w, k, args[0], name)

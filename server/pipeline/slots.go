@@ -61,7 +61,11 @@ func (it *item) scope() (s spec.Scope, err error) {
 		err = s.Add(it.decl, it.args)
 		return s, err
 	}
-	for _, q := range it.txn.dataCommands {
+	for i := range it.txn.Queue {
+		q := &it.txn.Queue[i]
+		if q.Local != nil && q.Decl.Name != "SPUBLISH" { // a shard channel counts as a key
+			continue
+		}
 		if err := s.Add(q.Decl, q.Args); err != nil {
 			return s, err
 		}

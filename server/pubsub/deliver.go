@@ -34,6 +34,29 @@ func (t *Table) DeliverShard(channel, message []byte, by int64) (receivers int) 
 	return t.sendLocked(t.topics[Shard][string(channel)], by, "smessage", channel, message)
 }
 
+// DropShardChannels ends the subscriptions to the shard channels of the slots for which gone returns
+// true, and sends each subscriber "sunsubscribe". It never blocks on a client.
+func (t *Table) DropShardChannels(gone func(slot int) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, tp := range t.topics[Shard] {
+		if !gone(resp.Slot([]byte(name))) {
+			continue
+		}
+		for len(tp.clients) > 0 {
+			c := tp.clients[0]
+			w := resp.NewWriter(max(2, int(c.Proto.Load())), nil)
+			w.Push(3)
+			w.BulkString("sunsubscribe")
+			w.BulkString(name)
+			w.Int(int64(c.Count(Shard) - 1))
+			// Remove first: the client may leave pub/sub mode as soon as it reads the message.
+			t.removeLocked(c, Shard, name)
+			c.conn.Push(w.Bytes())
+		}
+	}
+}
+
 // Receivers returns the count that Deliver or DeliverShard would return.
 func (t *Table) Receivers(shard bool, channel []byte) (n int) {
 	if t.Clients() == 0 {

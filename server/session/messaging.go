@@ -42,6 +42,7 @@ func (m *messaging) Subscribe(k pubsub.Kind, name []byte) {
 	}
 	s.out.FollowReply()
 	s.PubSub.Subscribe(&m.subscriber, k, name)
+	m.recheckSubscription(k, name)
 	if !s.Users.IsCurrent(s.UserTable()) && !m.SubscriptionsAllowed(s.Users.Table()) { // the ACL changed after authorization
 		s.Quit()
 	}
@@ -184,12 +185,18 @@ func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error
 	s := m.s
 	msg := m.NewMessage(args, shard)
 	if s.nc == nil || s.executing || m.Subscribed() { // a subscriber gets each message right after its reply
+		if err := m.awaitChannel(&msg); err != nil {
+			return 0, err
+		}
 		ms := [1]api.Message{msg}
 		err := m.broadcast(ms[:])
 		return ms[0].Receivers + ms[0].Remote, err
 	}
 	p := &m.published
 	if len(p.messages) == 0 || s.index-p.first >= len(p.messages) {
+		if err := m.awaitChannel(&msg); err != nil {
+			return 0, err
+		}
 		p.first, p.messages = s.index, append(p.messages[:0], msg)
 		m.batchFollowing(args, shard)
 		p.err = m.broadcast(p.messages)
@@ -199,13 +206,13 @@ func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error
 }
 
 // batchFollowing adds the messages of the next commands in the pipeline to the batch. It stops at
-// the first command that has a different name or is not authorized.
+// the first command that has a different name, is not authorized or may belong to another group.
 func (m *messaging) batchFollowing(args [][]byte, shard bool) {
 	s, p := m.s, &m.published
 	decl, a := s.Catalog.Find(args), s.Account()
 	for _, f := range s.frames[s.index+1:] {
 		next := f.Args
-		if len(next) != 3 || len(p.messages) == maxPublishBatch {
+		if len(next) != 3 || len(p.messages) == maxPublishBatch || shard && !m.servesShardChannel(next[1]) {
 			return
 		}
 		if !bytes.Equal(next[0], args[0]) || !a.All() && a.Check(decl, next).Reason != acl.Allowed {

@@ -165,6 +165,9 @@ func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) 
 		}
 		m.large = true
 	}
+	if decl.Name == "SPUBLISH" {
+		return m.s.batch.CheckQueued(decl, args)
+	}
 	if cmd != nil {
 		return nil
 	}

@@ -165,10 +165,11 @@ func (s *Session) endPipeline() bool {
 	if !s.stillLoadingPipeline() {
 		s.batch.Refusal = nil
 	}
+	subscribed := s.Subscribed() // a slot move can end the subscriptions at any time
 	if s.out.Flush() != nil {
 		return false
 	}
-	if s.Subscribed() {
+	if subscribed {
 		s.out.EndPipeline()
 	}
 	// Yield so that the client's next command has usually arrived by the time of the next read.

@@ -64,6 +64,7 @@ type Replicator interface {
 // Init. The fields must not be replaced once a session exists.
 type Shared struct {
 	NodeID   string
+	Group    string // the value of --group
 	Queries  api.Queries
 	Groups   api.Groups // may be nil if the cluster is not sharded
 	Machine  *fsm.Machine
@@ -142,6 +143,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
 	fsm.OnShards(sh.Machine, sh.keyWatcher.OnShards)
+	fsm.OnShards(sh.Machine, sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,

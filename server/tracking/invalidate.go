@@ -164,6 +164,14 @@ func (t *Table) invalidateAll(by int64) {
 	t.items, t.cached = 0, false
 }
 
+// FlushAll invalidates the caches of all clients, in order with the Machine's events. It never blocks,
+// and may be called with the Machine's lock held.
+func (t *Table) FlushAll() {
+	if t.running.Load() {
+		t.inbox.add([]fsm.Event{{Kind: fsm.Replaced}})
+	}
+}
+
 // Flush invalidates the client's entire cache.
 func (t *Table) Flush(c *Client) {
 	t.mu.Lock()

@@ -80,7 +80,8 @@ func (c *Client) Mode() (m Mode, on bool) {
 // Table holds a node's tracking state. It costs nothing while no client is tracking.
 type Table struct {
 	Options
-	inbox inbox
+	inbox   inbox
+	running atomic.Bool // a client has tracking on
 
 	drainMu     sync.Mutex // serializes event handling; acquired before mu
 	spareEvents []event    // guarded by drainMu; recycled inbox buffer
@@ -173,7 +174,9 @@ func (t *Table) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	stop := t.Listen(t.inbox.add)
 	t.keys = make(map[string][]*Client)
+	t.running.Store(true)
 	t.stop = func() {
+		t.running.Store(false)
 		cancel()
 		stop()
 	}

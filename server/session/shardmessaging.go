@@ -1,0 +1,108 @@
+package session
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/pubsub"
+)
+
+// CheckSubscribe returns an error if this node's group would not receive the messages that a subscribe
+// command asks for.
+func (m *messaging) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
+	s := m.s
+	switch {
+	case !s.ChecksSlots():
+		return nil
+	case k != pubsub.Shard && isRetired(s.ShardState()):
+		return api.ErrRemoved
+	case k != pubsub.Shard:
+		return nil
+	}
+	slot := resp.Slot(args[1])
+	for _, channel := range args[2:] {
+		if resp.Slot(channel) != slot {
+			return s.CrossSlot(s.Catalog.Find(args), resp.ErrCrossSlot)
+		}
+	}
+	return s.AwaitSlot(s.ctx, slot)
+}
+
+// recheckSubscription ends a new subscription that notifyOfMoves may have missed, because the sharding
+// state changed after CheckSubscribe.
+func (m *messaging) recheckSubscription(k pubsub.Kind, name []byte) {
+	switch state := fsm.Shards(m.s.Machine); {
+	case isRetired(state):
+		m.s.Quit()
+	case k == pubsub.Shard && isElsewhere(state, resp.Slot(name)):
+		slot := resp.Slot(name)
+		m.s.PubSub.DropShardChannels(func(other int) bool { return other == slot })
+	}
+}
+
+// awaitChannel returns nil once this group serves the channel of msg.
+func (m *messaging) awaitChannel(msg *api.Message) error {
+	if !msg.Shard || m.servesShardChannel(msg.Channel) {
+		return nil
+	}
+	return m.s.AwaitSlot(m.s.ctx, resp.Slot(msg.Channel))
+}
+
+func (m *messaging) servesShardChannel(channel []byte) bool {
+	state := m.s.ShardState()
+	return state == nil || state.Access(resp.Slot(channel)) == shard.Served
+}
+
+// notifyOfMoves notifies the clients that wait for messages about slots that have left this group. It runs
+// with the Machine's lock held.
+func (sh *Shared) notifyOfMoves(before, after *shard.State) {
+	if after == nil {
+		return
+	}
+	stopped := after.Status != shard.Active && (before == nil || before.Status != after.Status)
+	// Caches are flushed at GIVE, which commits before the new owner's first write. A node that does
+	// not apply it in time fails its staleness check, and flushes them too.
+	if stopped || hasLost(before.Held(), after.Held()) {
+		sh.Tracking.FlushAll()
+	}
+	// Subscriptions end at DONE, so that a client that reloads the slot map finds the new owner.
+	if stopped || before == nil || hasLost(before.Owners.Of(before.Self), after.Owners) {
+		sh.PubSub.DropShardChannels(func(slot int) bool { return isElsewhere(after, slot) })
+	}
+	if stopped && isRetired(after) {
+		go sh.killSubscribers()
+	}
+}
+
+// killSubscribers makes the subscribers of a removed group reconnect, since no message reaches it.
+func (sh *Shared) killSubscribers() {
+	for _, s := range sh.Clients.All() {
+		if s.Subscribed() {
+			s.Kill()
+		}
+	}
+}
+
+// hasLost reports whether any slot of before is missing from after, or has moved in between.
+func hasLost(before, after shard.Table) bool {
+	for _, old := range before {
+		kept := 0
+		for now := range after.Within(old.Slots) {
+			if now.Assignment == old.Assignment {
+				kept += now.Slots.Len()
+			}
+		}
+		if kept < old.Slots.Len() {
+			return true
+		}
+	}
+	return false
+}
+
+func isElsewhere(s *shard.State, slot int) bool {
+	access := s.Access(slot)
+	return access == shard.Foreign || access == shard.Unavailable
+}
+
+func isRetired(s *shard.State) bool { return s != nil && s.Status == shard.Retired }
