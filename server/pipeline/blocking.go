@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -196,13 +197,16 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 		var reason block.Reason
 		b.waitBetweenReplies(func() {
 			wait := it.newWait()
+			var stop func()
 			reason = b.Waiter.Block(wait, timeout, func(served func()) (cancel func()) {
-				cancel = b.cfg.KeyWatcher.Watch(wait, keys)
+				stop = sync.OnceFunc(b.cfg.KeyWatcher.Watch(wait, keys))
 				if b.canServe(p) { // the data arrived before Watch
 					served()
 				}
-				return cancel
+				return stop
 			})
+			stop() // Block does not cancel a wait that was served
+
 			if reason == block.TimedOut { // writes acknowledged before the timeout still count
 				if _, err := b.readBarrier(true); err != nil {
 					reason = block.Aborted
