@@ -40,8 +40,8 @@ func (g *slotGuard) update(s *system.State) {
 	g.enabled = mode == system.CrossSlotRefuse || g.shards != nil && (g.shards.Sharded() || g.shards.Status != shard.Active)
 }
 
-// check returns ErrUnserved or an error reply unless the commands may run as a unit. If any of them is
-// logged it ignores the reads, which other replicas do not see.
+// check returns ErrUnserved or an error reply unless the commands may run as a unit. If logged is set,
+// it ignores the reads, which other replicas do not see.
 func (g *slotGuard) check(f *finder, cmds []entry.Command, watches []entry.Watch, logged bool) error {
 	var scope spec.Scope
 	for i := range cmds {

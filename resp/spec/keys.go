@@ -20,6 +20,11 @@ func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	if c.Inner != nil {
 		return prefixedKeys(dst, c, args)
 	}
+	return bareKeys(dst, c, args)
+}
+
+// bareKeys implements Keys for a command without prefixes. Recursion would make dst escape to the heap.
+func bareKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	start := len(dst)
 	for i := range c.Keys {
 		k := &c.Keys[i]

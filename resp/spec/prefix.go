@@ -39,7 +39,7 @@ func (c *Command) Bare() (bare *Command, skip int) {
 func prefixedKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	bare, skip := c.Bare()
 	start := len(dst)
-	dst, ok := Keys(dst, bare, args[skip:])
+	dst, ok := bareKeys(dst, bare, args[skip:])
 	for i := start; i < len(dst); i++ {
 		dst[i].Pos += skip
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -190,7 +191,9 @@ func (p *populator) create(ctx context.Context) error {
 		}
 		var lines [][][]byte
 		for i := from; i < min(from+step, p.count); i++ {
-			lines = append(lines, [][]byte{[]byte("SETNX"), p.key(i), p.value(i)})
+			if key := p.key(i); p.s.ShardState().Access(resp.Slot(key)) != shard.Foreign { // each group creates its own keys
+				lines = append(lines, [][]byte{[]byte("SETNX"), key, p.value(i)})
+			}
 		}
 		reply, err := p.s.RunAll(ctx, lines)
 		if err != nil {

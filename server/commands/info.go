@@ -404,6 +404,15 @@ func (r *infoReport) errorstats() {
 
 func (r *infoReport) cluster() {
 	r.field("cluster_enabled", boolToInt(r.Port().Mode == session.Cluster))
+	if !r.CountsCrossSlot() {
+		return
+	}
+	calls, total := r.CrossSlotCalls(), int64(0)
+	for _, name := range slices.Sorted(maps.Keys(calls)) {
+		r.field("crossslotstat_"+name, fmt.Sprint("calls=", calls[name]))
+		total += calls[name]
+	}
+	r.field("cross_slot_calls", total)
 }
 
 func (r *infoReport) keyspace() {

@@ -37,6 +37,15 @@ func (c *lingerTest) takes(took, want time.Duration) {
 func TestAwait(t *testing.T) {
 	for name, run := range map[string]func(c *lingerTest){
 		"one alone is not delayed": func(c *lingerTest) { c.await(1, time.Second, 0) },
+		"hurried during the wait": func(c *lingerTest) {
+			time.AfterFunc(100*time.Microsecond, c.g.Hurry)
+			c.await(5, time.Second, 100*time.Microsecond)
+		},
+		"hurried before the wait": func(c *lingerTest) {
+			c.g.Hurry()
+			c.await(5, time.Second, 0)
+			c.await(5, time.Second, minLinger)
+		},
 		"until all are back": func(c *lingerTest) {
 			c.after(100*time.Microsecond, 2)
 			c.after(200*time.Microsecond, 3)

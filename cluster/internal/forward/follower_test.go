@@ -177,3 +177,29 @@ func TestNoOutcomeWhileApplying(t *testing.T) {
 		wantEmpty(t, f)
 	})
 }
+
+// A new leader cancels a freeze, so the proposals after an unserved command must not reach it.
+func TestNothingFollowsAnUnservedCommand(t *testing.T) {
+	for _, size := range []int{1, batch.MaxUnchunked} { // sent with the first proposal, or after it
+		f := newFollower(nil)
+		first, _ := proposal(1)
+		second, outcome := proposal(size)
+		f.Submit([]api.Proposal{first, second})
+		first.Ticket = entry.Ticket{Term: 1, Number: f.queue[0].ps[0].Ticket.Number}
+		leader, failed := connect(t, f)
+		leader.expect(t, codeGroups)
+		leader.Close()
+		<-failed
+
+		b := &entry.Batch{Proposals: []entry.Proposal{first.Proposal}}
+		writers := f.Claim(b, 1)
+		b.Proposals[0].Commands[0].Unserved = true
+		writers[0].Error("CLUSTERDOWN")
+		f.Complete(b, entry.Cut{}, writers, nil)
+		f.Requeue()
+		if len(outcome) == 0 || !errors.Is(<-outcome, api.ErrOutdated) {
+			t.Errorf("size %d: the second proposal was not refused", size)
+		}
+		wantEmpty(t, f)
+	}
+}
