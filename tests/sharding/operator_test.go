@@ -68,10 +68,10 @@ func TestOperatorAddsAndRemovesAGroup(t *testing.T) {
 	wantOneGroup()
 	g2.run("status", 5, "Group g2 is waiting", "raftkv group add g2 "+g2.node.Raft)
 	home.run("group add g3 "+g2.node.Raft, 1, "not a node of group g3")
-	home.run("group add g2 --wait 1s "+g2.node.Raft, 1, "0%, slots to move: 8,192", "move-rate is 0", "continues in the background")
+	home.run("group --wait 1s add g2 "+g2.node.Raft, 1, "0%, slots to move: 8,192", "move-rate is 0", "continues in the background")
 	home.get("/metrics", `raftkv_group_leaving_slots{raftkv_group="home"} 8192`, `raftkv_raft_role{raftkv_group="home",role="leader"} 1`)
 	s.Admin("CONFIG", "SET", "move-rate", "32mb")
-	home.run("group add g2 --wait 1m "+g2.node.Raft, 0, "g2 active node1 1/1 8,192 0", "8192-16383")
+	home.run("group --wait 1m add g2 "+g2.node.Raft, 0, "g2 active node1 1/1 8,192 0", "8192-16383")
 	home.get("/status", `"group":"home"`, `"ranges":[[8192,16383]]`)
 	events := fmt.Sprint(home.node.MustDo("RAFT.INSPECT", "EVENTS"))
 	if strings.Count(events, `"sharding"`) != 3 || !strings.Contains(events, "group g2 added") || !strings.Contains(events, "rebalancing finished") {
