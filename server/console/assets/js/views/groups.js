@@ -2,7 +2,7 @@
 
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
-import { badge, card, meter, table } from '../ui.js';
+import { badge, card, meter, stat, table } from '../ui.js';
 
 const slotCount = 16384;
 const colours = 5;
@@ -17,6 +17,16 @@ export function groups(report) {
   const left = format.sum(list, (g) => g.leaving_slots);
   const note = left > 0 && `${format.plural(left, 'slot')} to move${report.moves_paused ? ' · paused' : ''}`;
   return card({ title: 'Groups', note }, slotMap(list), table('Groups', columns(report), list));
+}
+
+/** groupTotals sums up all groups. The size is unknown while a group is unreachable. */
+export function groupTotals(list) {
+  const known = list.every((g) => g.status !== 'unreachable');
+  return h('dl.stats',
+    stat('Groups', format.count(list.length)),
+    stat('Nodes', format.count(format.sum(list, (g) => g.nodes.length))),
+    stat('Keys', known ? format.compact(format.sum(list, (g) => g.keys)) : '–'),
+    stat('Data', known ? format.size(format.sum(list, (g) => g.bytes)) : '–'));
 }
 
 /** groupScope says that what follows it covers only this node's group, and links to the other groups. */

@@ -4,7 +4,7 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { badge, card, failure, loading, meter, page, stat, table } from '../ui.js';
 import { charts } from './charts.js';
-import { groups, groupScope } from './groups.js';
+import { groups, groupScope, groupTotals } from './groups.js';
 import { timeline } from './timeline.js';
 import { topology } from './topology.js';
 
@@ -36,16 +36,15 @@ function headline(report, stale) {
   const nodes = report.members.map((m) => m.node).filter(Boolean);
   const memory = (report.members.find((m) => m.id === report.leader)?.node ?? nodes[0])?.memory;
   const p99 = format.max(nodes, (n) => n.load.latency_p99_ms);
-  const scoped = (label) => (report.group ? `${label} in ${report.group}` : label);
   return h('header.headline',
     h('.verdict', h('.verdict-icon', { class: verdict.tone }, icon(verdict.icon)), h('div',
       h('h1', h('span.sr-only', 'Overview: '), verdict.label),
       h('p.muted', stale ? `Last seen ${report.verdict} at ${format.clock(report.time)}` : describe(report)))),
-    h('dl.stats',
-      stat(scoped('Commands'), format.compact(Math.round(format.sum(nodes, (n) => n.load.commands_per_second))), '/s'),
-      stat(scoped('Latency p99'), p99 ? format.millis(p99) : '–'),
-      stat(scoped('Keys'), memory ? format.compact(memory.keys) : '–'),
-      stat(scoped('Data'), memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
+    report.groups ? groupTotals(report.groups) : h('dl.stats',
+      stat('Commands', format.compact(Math.round(format.sum(nodes, (n) => n.load.commands_per_second))), '/s'),
+      stat('Latency p99', p99 ? format.millis(p99) : '–'),
+      stat('Keys', memory ? format.compact(memory.keys) : '–'),
+      stat('Data', memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
 }
 
 function describe({ members, group, verdict, tolerated_failures: tolerated }) {
