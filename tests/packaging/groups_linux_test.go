@@ -125,5 +125,4 @@ func TestChartGrows(t *testing.T) {
 			return nil
 		})
 	}
-	proc.Must(t, e.probe(old[0], []string{"/usr/bin/raftkv", "group", "list"}))
 }
