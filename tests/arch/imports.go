@@ -36,7 +36,7 @@ var rules = []rule{
 	{"resp", nil},
 	{"resp/bigcopy", nil},
 	{"resp/decimal", nil},
-	{"resp/spec", nil},
+	{"resp/spec", []string{"resp"}},
 	{"resp/request", []string{"resp"}},
 	{"fsm/internal/dict", nil},
 	{"fsm/entry", nil},
