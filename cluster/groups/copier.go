@@ -15,6 +15,8 @@ const (
 	maxPayload = 256 << 10
 	// maxFrozenBytes is how much may be left to copy when writes are paused.
 	maxFrozenBytes = 128 << 10
+	// maxHotBytes replaces maxFrozenBytes for a single slot that never gets that far, such as a busy queue.
+	maxHotBytes = 8 << 20
 	// maxFreeze is how long writes wait for the last payloads before the move is canceled.
 	maxFreeze = time.Second
 	// A move fails with errHot after sending hotFactor times its initial size, plus hotSlack.
@@ -55,7 +57,7 @@ func (c *copier) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.force {
+	if c.force || c.move.Slots.Len() == 1 && c.pending() <= maxHotBytes {
 		return nil
 	}
 	return errHot
@@ -67,7 +69,7 @@ func (c *copier) seal(ctx context.Context) error {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, maxFreeze)
 		defer cancel()
-		if c.pending() > hotSlack { // a large key was changed just before the freeze
+		if c.pending() > maxHotBytes { // a large key was changed just before the freeze
 			return errHot
 		}
 	}

@@ -120,12 +120,13 @@ func TestMovesRespectRateAndMemory(t *testing.T) {
 	})
 }
 
-func TestHotSlotNeedsForce(t *testing.T) {
+func TestLargeHotSlotNeedsForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSim(t, 1)
 		home, slot := s.groups[0], resp.Slot([]byte("foo"))
-		s.do("SET", "foo", strings.Repeat("v", 1<<20))
-		s.every(time.Millisecond, func() { s.do("APPEND", "foo", "v") })
+		s.do("SET", "foo", strings.Repeat("v", maxHotBytes+1))
+		s.do("SET", "a", strings.Repeat("v", 1<<20)) // in slot 15495; hot too, but small enough
+		s.every(time.Millisecond, func() { s.do("APPEND", "foo", "v"); s.do("APPEND", "a", "v") })
 		g2 := s.add("g2")
 		s.eventually(func() error { return want(home.ownStatus(home.state()).Leaving, 1) })
 		s.awaitBlocked(home, fmt.Sprint(slot, ": the keys change faster"))

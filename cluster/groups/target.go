@@ -44,7 +44,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	case step.Move.Source != from:
 		err = errors.New("only the source of a move may send its steps")
 	case step.Op == shard.Expect:
-		err = t.checkMemory(step.Move.Bytes)
+		err = t.checkMemory(2 * step.Move.Bytes) // a value is held twice until its last part arrives
 	case step.Op == shard.Copy, step.Op == shard.Seal:
 		err = t.checkMemory(int64(len(step.Keys)))
 	case step.Op == shard.Take:
