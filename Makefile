@@ -84,19 +84,19 @@ model: ## visit every state of large models of the commit rule and of slot moves
 	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
-chaos: ## inject faults and check what clients saw; NODES=3 DURATION=4m SEED=n ONLY=flap,swap
-	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
+chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap
+	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
 soak: build ## run mixed traffic with regular failovers, and check for lost writes and leaks; DURATION=1h EVERY=1m DATA=DIR
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) -data "$(DATA)"
-clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill
+clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill|grow
 	@$(call HARNESS,clients/run) -only "$(ONLY)"
 
 ##@ Benchmarks, for a quiet machine
 bench: build ## compare with Redis, Valkey and etcd; ONLY=requests,bulk ROUNDS=7 KEYS=3000000 BASELINE=FILE FLAGS="--io-uring no" DELAY=0,1ms LONG=1s QUICK=1 WITHOUT=etcd DATA=DIR
-	$(if $(DELAY),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
+	$(if $(DELAY)$(findstring groups,$(or $(ONLY),groups)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
 	export PATH="$(CURDIR)/.build/etcd/usr/bin:$$PATH:$(CURDIR)/.build/valkey/usr/bin" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
-		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) $(if $(DELAY),-delay "$(DELAY)" -slow .build/raftkv-slowdisk)
+		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -delay "$(DELAY)" -slow .build/raftkv-slowdisk
 bench-limits: ## check the limits on wall time, such as that of a failover, one test at a time
 	@for module in . tests/harness; do (cd $$module && tests=$$($(TAGGED) timing) && $(TEST) -count=1 -p 1 -parallel 1 -timeout 1h $$tests) || exit; done
 moving: ## time backup, restore and import, compared with Redis; KEYS=1000000 SIZE=100 NODES=3 ROUNDS=3 DATA=DIR

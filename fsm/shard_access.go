@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/faults"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -127,7 +128,7 @@ func Serves(s *shard.State, scope spec.Scope, write bool) bool {
 	if scope.Flushes && s.Committing() {
 		return false
 	}
-	if !scope.Keyed {
+	if !scope.Keyed || faults.UncheckedReads && !write {
 		return true
 	}
 	access := s.Access(scope.Slot)

@@ -7,7 +7,11 @@
 //	RAFTKV_FAULT        a comma-separated list of Switch values
 //	RAFTKV_FAULT_CLOCK  a file containing a signed wall clock offset in milliseconds
 //	RAFTKV_FAULT_DISK   a file; log and vote writes block while it exists
-//	RAFTKV_SLOW_DISK    a delay for log and vote writes, on Linux; the "slowdisk" tag enables only this
+//	RAFTKV_FAULT_BREAK  a directory of breakpoints; see Breakpoint
+//	RAFTKV_SLOW_DISK    a delay for log and vote writes, on Linux
+//	RAFTKV_DISK_RATE    a limit for log writes in bytes per second, on Linux
+//
+// The "slowdisk" tag enables only the last two.
 package faults
 
 // Switch names an injectable bug.
@@ -40,4 +44,20 @@ const (
 	// Poison makes writes to certain keys crash or stall every process that applies them. See
 	// Detonate.
 	Poison Switch = "poison"
+)
+
+// Bugs in the move of slots between groups.
+const (
+	// UncheckedReads skips the ownership check for reads.
+	UncheckedReads Switch = "unchecked-reads"
+	// TakeEarly makes the target serve the slots as soon as the copy is complete, before GIVE.
+	TakeEarly Switch = "take-before-give"
+	// LeaveChanges drops the keys that changed just before the freeze.
+	LeaveChanges Switch = "leave-changes"
+	// LeaveReplies drops the stored exactly-once replies.
+	LeaveReplies Switch = "leave-replies"
+	// LeaveToken does not raise the target's fencing token.
+	LeaveToken Switch = "leave-token"
+	// NoClockOffset does not convert deadlines to the target's log time.
+	NoClockOffset Switch = "no-clock-offset"
 )

@@ -4,6 +4,9 @@ package faults
 
 import "time"
 
+// Enabled reports whether the binary was built with the faults tag.
+const Enabled = false
+
 // On reports whether a fault is enabled.
 func On(Switch) bool { return false }
 
@@ -12,3 +15,6 @@ func Now() time.Time { return time.Now() }
 
 // AwaitDisk returns immediately.
 func AwaitDisk() {}
+
+// Breakpoint returns immediately.
+func Breakpoint(name, detail string) {}

@@ -5,19 +5,28 @@ package faults
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	fsmfaults "github.com/raftkv/raftkv/fsm/faults"
 )
+
+// Enabled reports whether the binary was built with the faults tag.
+const Enabled = true
 
 var (
 	switches  = parse(os.Getenv("RAFTKV_FAULT"))
 	stallFile = os.Getenv("RAFTKV_FAULT_DISK")
+	breakDir  = os.Getenv("RAFTKV_FAULT_BREAK")
 	offset    atomic.Int64 // wall clock offset in nanoseconds
 )
+
+func init() { fsmfaults.UncheckedReads = On(UncheckedReads) }
 
 // watchClockFile starts polling the clock offset file.
 var watchClockFile = sync.OnceFunc(func() {
@@ -32,7 +41,10 @@ var watchClockFile = sync.OnceFunc(func() {
 })
 
 func parse(list string) []Switch {
-	known := []Switch{VerifyLeader, AckEarly, ApplyEarly, LocalClock, DropTail, LoseElement, DoubleElement, NoFence, IgnoreBound, StaleBackup, Poison}
+	known := []Switch{
+		VerifyLeader, AckEarly, ApplyEarly, LocalClock, DropTail, LoseElement, DoubleElement, NoFence, IgnoreBound, StaleBackup, Poison,
+		UncheckedReads, TakeEarly, LeaveChanges, LeaveReplies, LeaveToken, NoClockOffset,
+	}
 	var on []Switch
 	for _, name := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {
 		if !slices.Contains(known, Switch(name)) {
@@ -66,9 +78,20 @@ func Now() time.Time {
 }
 
 // AwaitDisk blocks while the RAFTKV_FAULT_DISK file exists.
-func AwaitDisk() {
-	for stallFile != "" {
-		if _, err := os.Stat(stallFile); err != nil {
+func AwaitDisk() { awaitRemoval(stallFile) }
+
+// Breakpoint does nothing unless RAFTKV_FAULT_BREAK contains a file with the given name. It renames
+// that file to "NAME DETAIL", which only one process can do, and blocks until the file is removed.
+func Breakpoint(name, detail string) {
+	file := filepath.Join(breakDir, name)
+	if hit := file + " " + detail; breakDir != "" && os.Rename(file, hit) == nil {
+		awaitRemoval(hit)
+	}
+}
+
+func awaitRemoval(file string) {
+	for file != "" {
+		if _, err := os.Stat(file); err != nil {
 			return
 		}
 		time.Sleep(5 * time.Millisecond)

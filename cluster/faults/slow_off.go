@@ -2,5 +2,10 @@
 
 package faults
 
+import "github.com/hashicorp/raft"
+
 // SlowDisk is a no-op without the slowdisk build tag.
 func SlowDisk() {}
+
+// LimitRate is a no-op without the slowdisk build tag.
+func LimitRate([]*raft.Log) {}

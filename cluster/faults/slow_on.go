@@ -6,11 +6,13 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
 	"unsafe"
 
+	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 )
 
@@ -63,4 +65,28 @@ func SlowDisk() {
 		_, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&count)), 8)
 		return errno != unix.EAGAIN
 	})
+}
+
+var diskRate = parseRate(os.Getenv("RAFTKV_DISK_RATE"))
+
+func parseRate(text string) uint64 {
+	os.Unsetenv("RAFTKV_DISK_RATE")
+	rate, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "RAFTKV_DISK_RATE:", err)
+		os.Exit(2)
+	}
+	return rate
+}
+
+// LimitRate waits as long as writing entries takes at RAFTKV_DISK_RATE. Log writes never overlap.
+func LimitRate(entries []*raft.Log) {
+	if diskRate == 0 {
+		return
+	}
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.Data)
+	}
+	time.Sleep(time.Duration(float64(bytes) / float64(diskRate) * float64(time.Second)))
 }

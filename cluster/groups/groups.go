@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -128,6 +129,9 @@ func (l *local) state() *shard.State {
 }
 
 func (l *local) commit(ctx context.Context, step shard.Step) error {
+	if faults.Enabled {
+		return l.commitWithFaults(ctx, step)
+	}
 	return l.Replica.Propose(ctx, step.Command())
 }
 

@@ -184,7 +184,10 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 
 func (g *guardedLog) append(es []*raft.Log) error {
 	if !g.canOverlap(es) {
-		return g.d.write(func() error { return g.LogStore.StoreLogs(es) })
+		return g.d.write(func() error {
+			faults.LimitRate(es)
+			return g.LogStore.StoreLogs(es)
+		})
 	}
 	if err := g.d.awaitPending(); err != nil {
 		return err

@@ -100,6 +100,7 @@ func (g *guardedLog) writeAppend(p *pendingAppend) {
 			p.started <- nil
 			faults.AwaitDisk()
 			faults.SlowDisk()
+			faults.LimitRate(p.entries)
 		})
 	})
 	switch {
