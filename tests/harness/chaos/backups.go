@@ -42,8 +42,11 @@ func (r *run) startBackups() (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	written := make(chan backup, maxPendingBackups)
-	var both sync.WaitGroup
-	both.Go(func() {
+	var running sync.WaitGroup
+	if r.sharded() {
+		running.Go(func() { workload.WriteChain(ctx, r.rec, r.places[0]) })
+	}
+	running.Go(func() {
 		defer close(written)
 		rnd := rand.New(rand.NewPCG(r.opts.Seed, 0xbac))
 		for i := 0; ; i++ {
@@ -57,7 +60,7 @@ func (r *run) startBackups() (stop func()) {
 			}
 		}
 	})
-	both.Go(func() {
+	running.Go(func() {
 		reader := workload.NewBackupReader(r.rec)
 		for b := range written {
 			if err := r.restore(b, reader); err != nil {
@@ -67,7 +70,7 @@ func (r *run) startBackups() (stop func()) {
 	})
 	return func() {
 		cancel()
-		both.Wait()
+		running.Wait()
 	}
 }
 
@@ -77,6 +80,9 @@ func (r *run) backUp(n *fleet.Node, number int) (b backup, ok bool) {
 	b.Node, b.Call = n.Name, r.rec.History.Now()
 	err := n.Run(backupTimeout, "backup", b.file, "--node", n.RESPAddr())
 	b.Return = r.rec.History.Now()
+	if err != nil {
+		r.logf("%s: %v", n.Name, err)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.backups.tried++; err == nil {
@@ -93,14 +99,20 @@ func (r *run) restore(b backup, reader *workload.BackupReader) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), r.settle)
 	defer cancel()
-	reads, err := reader.Read(b.Backup, func(args ...any) (any, error) { return n.Do(ctx, args...) })
+	ask := func(args ...any) (any, error) { return n.Do(ctx, args...) }
+	var cutErr error
+	if r.sharded() {
+		_, err := ask("CONFIG", "SET", "cross-slot", "allow") // for the reader's MGET
+		cutErr = errors.Join(err, workload.CheckChain(ask))
+	}
+	reads, err := reader.Read(b.Backup, ask)
 	r.mu.Lock()
 	r.backups.reads += reads
 	r.mu.Unlock()
-	if err := errors.Join(err, n.Stop(), n.Wipe()); err != nil {
+	if err := errors.Join(err, cutErr, n.Stop(), n.Wipe()); err != nil {
 		return err
 	}
-	return os.Remove(b.file)
+	return os.RemoveAll(b.file)
 }
 
 // checkBackups checks that backups succeeded and returns a line for the summary.

@@ -30,6 +30,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/harness/hashtag"
 )
 
 // RecoveryTimeout is the time allowed for service to recover after a fault is healed.
@@ -42,7 +43,8 @@ const settleTimeout = time.Minute
 type Options struct {
 	Binary    string
 	Dir       string // output directory
-	Nodes     int
+	Nodes     int    // in each group
+	Groups    int    // with more than one, slots move throughout the run
 	Seed      uint64
 	Duration  time.Duration // of the fault phase, excluding cluster startup and checking
 	Workloads []check.Workload
@@ -69,13 +71,16 @@ type Result struct {
 
 // run is a run in progress.
 type run struct {
-	opts   Options
-	settle time.Duration // settleTimeout, unless a test overrides it
-	net    *network.Network
-	fleet  *fleet.Fleet
-	rec    *workload.Recorder
-	env    *nemesis.Env
-	began  time.Time
+	opts       Options
+	settle     time.Duration // settleTimeout, unless a test overrides it
+	net        *network.Network
+	fleet      *fleet.Fleet   // all nodes
+	groups     []*fleet.Fleet // the home group first; only fleet, unless the cluster is sharded
+	rec        *workload.Recorder
+	places     []workload.Place // by node
+	envs       []*nemesis.Env   // by group
+	began      time.Time
+	setupMoves int // the moves that distributed the slots before the clients started
 
 	mu         sync.Mutex
 	violations []string         // guarded by mu
@@ -113,10 +118,10 @@ func Run(ctx context.Context, opts Options) (*Result, error) {
 func newRun(opts Options) (r *run, err error) {
 	logging.Disable() // go-redis logs each node that is cut off or killed
 	r = &run{opts: opts, settle: settleTimeout, faults: map[string]int{}, began: time.Now()}
-	if r.net, err = network.New(opts.Nodes); err != nil {
+	if r.net, err = network.New(opts.Nodes * max(opts.Groups, 1)); err != nil {
 		return nil, err
 	}
-	env := opts.env
+	env := append(slices.Clone(opts.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if opts.Planted != "" {
 		env = append(env, "RAFTKV_FAULT="+opts.Planted)
 	}
@@ -124,13 +129,7 @@ func newRun(opts Options) (r *run, err error) {
 		r.close()
 		return nil, err
 	}
-	if !opts.RightClocks {
-		if err := r.skewClocks(); err != nil {
-			r.close()
-			return nil, err
-		}
-	}
-	if err := r.fleet.Start(settleTimeout); err != nil {
+	if err := r.start(); err != nil {
 		r.close()
 		return nil, fmt.Errorf("the cluster did not form: %w", err)
 	}
@@ -139,17 +138,39 @@ func newRun(opts Options) (r *run, err error) {
 		meta.Nodes = append(meta.Nodes, n.Name)
 	}
 	r.rec = workload.NewRecorder(check.NewHistory(meta))
-	r.env = &nemesis.Env{Fleet: r.fleet, Recorder: r.rec, Places: places(r.fleet)}
+	r.places = r.newPlaces()
+	for i, g := range r.groups {
+		e := &nemesis.Env{Fleet: g, Recorder: r.rec, Places: r.places}
+		if r.sharded() {
+			e.Groups, e.Tag, e.Breakpoints = r.groups, hashtag.For(fixedSlot(i)), r.file(breakpoints)
+		}
+		r.envs = append(r.envs, e)
+	}
 	r.began = time.Now()
 	return r, nil
 }
 
+// start starts the cluster.
+func (r *run) start() error {
+	if r.sharded() {
+		return r.startGroups()
+	}
+	r.groups = []*fleet.Fleet{r.fleet}
+	if err := r.skewClocks(r.fleet); err != nil {
+		return err
+	}
+	return r.fleet.Start(settleTimeout)
+}
+
 // skewClocks moves the clocks of a minority of nodes, chosen by the seed, a day forward or back for
 // the whole run.
-func (r *run) skewClocks() error {
+func (r *run) skewClocks(group *fleet.Fleet) error {
+	if r.opts.RightClocks {
+		return nil
+	}
 	const day = 24 * time.Hour
-	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0xc10c))
-	nodes := slices.Clone(r.fleet.Nodes)
+	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0xc10c+uint64(group.Nodes[0].Index)))
+	nodes := slices.Clone(group.Nodes)
 	rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	for _, n := range nodes[:(len(nodes)-1)/2] {
 		by := day
@@ -172,14 +193,14 @@ func (r *run) close() {
 	r.net.Close()
 }
 
-// places returns the clients' location on each side.
-func places(f *fleet.Fleet) (all []workload.Place) {
-	names := map[string]string{}
+// newPlaces returns the clients' location on each side.
+func (r *run) newPlaces() (all []workload.Place) {
+	f, names := r.fleet, map[string]string{}
 	for _, n := range f.Nodes {
 		names[n.RESPAddr()], names[n.ForwardAddr()] = n.Name, n.Name
 	}
 	for _, n := range f.Nodes {
-		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs()})
+		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs(), Sharded: r.sharded()})
 	}
 	return all
 }
@@ -198,26 +219,37 @@ func (r *run) work(ctx context.Context) error {
 	defer cancel()
 	watching, unwatch := context.WithCancel(context.Background())
 	var watchers sync.WaitGroup
-	watchers.Go(func() { r.watch(watching) })
+	for _, g := range r.groups {
+		watchers.Go(func() { r.watch(watching, g) })
+	}
+	if r.sharded() {
+		watchers.Go(func() { r.moveSlots(watching) })
+	}
 	defer watchers.Wait()
 	defer unwatch()
 	pool := workload.Start(r.rec, workload.Options{
-		Seed: r.opts.Seed, Places: r.env.Places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(r.opts.Nodes) * 14 * time.Millisecond,
+		Seed: r.opts.Seed, Places: r.places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(len(r.places)) * 14 * time.Millisecond,
 	})
 	defer pool.Stop()
 	defer r.startBackups()()
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
+	defer r.setNow("")
+	if r.sharded() && len(r.opts.Faults) == 0 {
+		return r.stepWithKills(ctx, schedule)
+	}
 	for ctx.Err() == nil {
 		if !r.step(ctx, schedule.Next()) {
 			break
 		}
 	}
-	r.setNow("")
 	return nil
 }
 
 // defaultFaults returns all kinds of faults that this binary supports.
 func (r *run) defaultFaults() []string {
+	if r.sharded() {
+		return nemesis.ShardedNames()
+	}
 	if nemesis.ClocksWork(r.opts.Binary) {
 		return nemesis.Names()
 	}
@@ -261,7 +293,23 @@ func (r *run) quiesce() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return r.fleet.AwaitCaughtUp(r.settle)
+	if r.sharded() {
+		if err := r.groups[0].AwaitBalanced(r.settle); err != nil {
+			return err
+		}
+	}
+	return r.eachGroup(func(g *fleet.Fleet) error { return g.AwaitCaughtUp(r.settle) })
+}
+
+// eachGroup calls fn for all groups concurrently.
+func (r *run) eachGroup(fn func(*fleet.Fleet) error) error {
+	errs := make([]error, len(r.groups))
+	var calls sync.WaitGroup
+	for i, g := range r.groups {
+		calls.Go(func() { errs[i] = fn(g) })
+	}
+	calls.Wait()
+	return errors.Join(errs...)
 }
 
 // file returns the path of an output file.

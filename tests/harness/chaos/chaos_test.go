@@ -100,7 +100,7 @@ func started(t *testing.T) *run {
 // is only in the history.
 func TestLostWriteIsNoticed(t *testing.T) {
 	r := started(t)
-	s := workload.NewSession(r.rec, r.env.Places[0], workload.Plain)
+	s := workload.NewSession(r.rec, r.places[0], workload.Plain)
 	defer s.Close()
 	op := s.Do(context.Background(), check.Op{Workload: check.Register, Kind: check.Set, Key: "k", Arg: "made"})
 	if op.Outcome != check.OK {

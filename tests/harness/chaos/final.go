@@ -33,42 +33,57 @@ func (r *run) readAll() error {
 	for i := 1; err == nil && i < maxFinalReads && check.Differ(h, h.Finals()); i++ {
 		err = r.readNodes(keys)
 	}
-	return errors.Join(err, proc.Poll(r.settle, r.compareKeys), r.compareDigests())
+	return errors.Join(err, r.eachGroup(func(g *fleet.Fleet) error {
+		return errors.Join(proc.Poll(r.settle, func() error { return r.compareKeys(g) }), r.compareDigests(g))
+	}))
 }
 
 // readNodes reads keys from all nodes at once.
 func (r *run) readNodes(keys map[string]check.Workload) error {
-	errs := make([]error, len(r.fleet.Nodes))
+	errs := make([]error, r.opts.Nodes)
 	var reading sync.WaitGroup
-	for i, n := range r.fleet.Nodes {
-		reading.Go(func() {
-			final := check.Final{}
-			s := workload.NewSession(r.rec, r.env.Places[i], workload.Follower)
-			defer s.Close()
-			for _, key := range slices.Sorted(maps.Keys(keys)) {
-				op := s.Do(context.Background(), check.Op{Workload: keys[key], Kind: workload.Reading(keys[key]), Key: key})
-				if op.Outcome != check.OK {
-					errs[i] = fmt.Errorf("%s %s on %s: %s", op.Kind, key, n.Name, op.Error)
-					return
-				}
-				if op.Node != n.Name {
-					errs[i] = fmt.Errorf("%s %s: %s answered for %s", op.Kind, key, op.Node, n.Name)
-					return
-				}
-				final[key] = op.Result
-			}
-			r.rec.History.SetFinal(n.Name, final)
-		})
+	for i := range errs {
+		reading.Go(func() { errs[i] = r.readReplica(i, keys) })
 	}
 	reading.Wait()
 	return errors.Join(errs...)
 }
 
+// readReplica reads one copy of the keyspace, from the ith node of each group. Exactly one of these nodes
+// must serve each key.
+func (r *run) readReplica(i int, keys map[string]check.Workload) error {
+	final := check.Final{}
+	var names []string
+	for _, g := range r.groups {
+		n := g.Nodes[i]
+		names = append(names, n.Name)
+		s := workload.NewSession(r.rec, r.places[n.Index], workload.Follower)
+		defer s.Close()
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
+			op := s.Do(context.Background(), check.Op{Workload: keys[key], Kind: workload.Reading(keys[key]), Key: key})
+			switch _, served := final[key]; {
+			case op.Outcome != check.OK:
+				return fmt.Errorf("%s %s on %s: %s", op.Kind, key, n.Name, op.Error)
+			case op.Node != n.Name: // redirected
+			case served:
+				return fmt.Errorf("two of %v serve %s", names, key)
+			default:
+				final[key] = op.Result
+			}
+		}
+	}
+	if len(final) < len(keys) {
+		return fmt.Errorf("%v served only %d of %d keys", names, len(final), len(keys))
+	}
+	r.rec.History.SetFinal(strings.Join(names, "+"), final)
+	return nil
+}
+
 // compareDigests makes the nodes compare their whole states at one log index, including times
 // to live and versions, which no client sees.
-func (r *run) compareDigests() error {
+func (r *run) compareDigests(group *fleet.Fleet) error {
 	return proc.Poll(r.settle, func() error {
-		leader, _ := r.fleet.Leader()
+		leader, _ := group.Leader()
 		if leader == nil {
 			return errors.New("no leader")
 		}
@@ -80,7 +95,7 @@ func (r *run) compareDigests() error {
 		}
 		top := pairs(reply)
 		nodes, _ := top["nodes"].([]any)
-		if len(nodes) != len(r.fleet.Nodes) {
+		if len(nodes) != len(group.Nodes) {
 			return fmt.Errorf("RAFT.AUDIT: %d nodes: %v", len(nodes), reply)
 		}
 		for _, n := range nodes {
@@ -106,9 +121,9 @@ func pairs(reply any) map[string]any {
 
 // compareKeys compares the nodes' lists of keys, because a node may have a key that no client
 // ever named. Keys that expire may disappear from one node a little earlier.
-func (r *run) compareKeys() error {
+func (r *run) compareKeys(group *fleet.Fleet) error {
 	var first []string
-	for i, n := range r.fleet.Nodes {
+	for i, n := range group.Nodes {
 		keys, err := allKeys(n, r.settle)
 		if err != nil {
 			return fmt.Errorf("KEYS on %s: %w", n.Name, err)
@@ -117,7 +132,7 @@ func (r *run) compareKeys() error {
 			first = keys
 		} else if !slices.Equal(first, keys) {
 			return fmt.Errorf("%s and %s hold different keys: %d and %d, for example %s",
-				r.fleet.Nodes[0].Name, n.Name, len(first), len(keys), difference(first, keys))
+				group.Nodes[0].Name, n.Name, len(first), len(keys), difference(first, keys))
 		}
 	}
 	return nil
@@ -186,9 +201,9 @@ func (r *run) evaluate() (*Result, error) {
 	for text, times := range r.rec.Unexplained() {
 		r.violate("%d unexplained error replies: %s", times, text)
 	}
-	backups := r.checkBackups()
+	backups, moves := r.checkBackups(), r.checkMoves()
 	res := &Result{Violations: r.violations}
-	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + backups
+	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + backups + moves
 	var errs []error
 	keep := func(file string, err error) {
 		res.Files = append(res.Files, file)

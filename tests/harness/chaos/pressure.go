@@ -187,5 +187,5 @@ func (p *pressure) restart() error {
 	if err := p.quiesce(); err != nil {
 		return err
 	}
-	return p.compareDigests()
+	return p.compareDigests(p.fleet)
 }

@@ -19,7 +19,7 @@ func TestUnreachableLeaderIsReplaced(t *testing.T) {
 	if _, err := old.Do(context.Background(), "SET", "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	f, err := r.env.Inject("refuse-leader-all", rand.New(rand.NewPCG(1, 0)))
+	f, err := r.envs[0].Inject("refuse-leader-all", rand.New(rand.NewPCG(1, 0)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestUnreachableLeaderIsReplaced(t *testing.T) {
 	if got, err := now.Do(context.Background(), "GET", "k"); err != nil || got != "v" {
 		t.Errorf("GET k = %v, %v", got, err)
 	}
-	if err := r.env.Heal(f); err != nil {
+	if err := r.envs[0].Heal(f); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.fleet.AwaitCaughtUp(settleTimeout); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 )
@@ -28,7 +29,7 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 		if i > 0 {
 			wait(ctx, s.Gap)
 		}
-		f, err := r.env.Inject(kind, rnd)
+		f, err := r.pickEnv(rnd).Inject(kind, rnd)
 		if err != nil {
 			r.logf("cannot inject %s: %v", kind, err)
 			r.locked(func() { r.skipped++ })
@@ -43,7 +44,7 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 	// Heal faults that need a working cluster, such as a member replacement, last.
 	slices.SortStableFunc(active, func(a, b *nemesis.Fault) int { return boolToInt(a.Waits) - boolToInt(b.Waits) })
 	for _, f := range active {
-		if err := r.env.Heal(f); err != nil {
+		if err := r.envs[0].Heal(f); err != nil {
 			r.violate("%v", err)
 		}
 		r.logf("healed %s", f)
@@ -86,9 +87,9 @@ const (
 // a linearizable read, and messages reach all nodes. It reports whether service recovered.
 func (r *run) awaitService(s nemesis.Step) bool {
 	start := time.Now()
-	errs := make([]error, len(r.env.Places)+1) // the last is for pub/sub
+	errs := make([]error, len(r.places)+1) // the last is for pub/sub
 	var asking sync.WaitGroup
-	for i, place := range r.env.Places {
+	for i, place := range r.places {
 		asking.Go(func() {
 			session := workload.NewSession(r.rec, place, workload.Plain)
 			defer session.Close()
@@ -99,10 +100,10 @@ func (r *run) awaitService(s nemesis.Step) bool {
 				defer func() { last = cmp.Or(err, last) }()
 				ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 				defer cancel()
-				if err := session.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
+				if err := session.Works(ctx, "probe:"+workload.Tag(i)); err != nil {
 					return fmt.Errorf("clients next to %s: %w", r.fleet.Nodes[i].Name, err)
 				}
-				if err := staying.Works(ctx, fmt.Sprintf("probe:%d", i)); err != nil {
+				if err := staying.Works(ctx, "probe:"+workload.Tag(i)); err != nil {
 					return fmt.Errorf("forwarded clients at %s: %w", r.fleet.Nodes[i].Name, err)
 				}
 				if err := r.fleet.Nodes[i].Ready(); err != nil {
@@ -116,7 +117,7 @@ func (r *run) awaitService(s nemesis.Step) bool {
 		})
 	}
 	if slices.Contains(r.opts.Workloads, check.Messages) {
-		asking.Go(func() { errs[len(r.env.Places)] = proc.Poll(r.settle, r.messagesArrive) })
+		asking.Go(func() { errs[len(r.places)] = proc.Poll(r.settle, r.messagesArrive) })
 	}
 	asking.Wait()
 	took := time.Since(start)
@@ -136,7 +137,7 @@ func (r *run) awaitService(s nemesis.Step) bool {
 func (r *run) messagesArrive() error {
 	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
-	return workload.MessagesArrive(ctx, r.env.Places)
+	return workload.MessagesArrive(ctx, r.places)
 }
 
 // Intervals for polling the cluster and printing progress.
@@ -145,8 +146,9 @@ const (
 	tellPause  = 4 * time.Second
 )
 
-// watch records leadership in the history and prints progress every few seconds.
-func (r *run) watch(ctx context.Context) {
+// watch records a group's leadership in the history. For the home group it also prints progress every
+// few seconds.
+func (r *run) watch(ctx context.Context, group *fleet.Fleet) {
 	var (
 		leading   check.Fault
 		term      int64
@@ -161,7 +163,7 @@ func (r *run) watch(ctx context.Context) {
 		}
 	}
 	for wait(ctx, watchPause) {
-		switch leader, s := r.fleet.Leader(); {
+		switch leader, s := group.Leader(); {
 		case leader == nil:
 			end()
 		case leader.Name != leading.Node || s.Term != term:
@@ -169,7 +171,7 @@ func (r *run) watch(ctx context.Context) {
 			term = s.Term
 			leading = check.Fault{Node: leader.Name, Kind: check.Leading, Note: fmt.Sprint("term ", term), From: r.rec.History.Now()}
 		}
-		if time.Since(told) >= tellPause {
+		if time.Since(told) >= tellPause && group == r.groups[0] {
 			count := r.rec.History.Len()
 			r.printProgress(float64(count-toldCount)/time.Since(told).Seconds(), leading.Node, term)
 			told, toldCount = time.Now(), count

@@ -37,7 +37,7 @@ func (r *run) leaderAndTerm(t *testing.T) string {
 func TestRefusedFollowerKeepsLeader(t *testing.T) {
 	r := started(t)
 	before := r.leaderAndTerm(t)
-	f, err := r.env.Inject("refuse-leader", rand.New(rand.NewPCG(1, 0)))
+	f, err := r.envs[0].Inject("refuse-leader", rand.New(rand.NewPCG(1, 0)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestRefusedFollowerKeepsLeader(t *testing.T) {
 	if after := r.leaderAndTerm(t); after != before {
 		t.Errorf("%s leads, want %s", after, before)
 	}
-	if err := r.env.Heal(f); err != nil {
+	if err := r.envs[0].Heal(f); err != nil {
 		t.Fatal(err)
 	}
 	if err := proc.Poll(10*time.Second, refused.Ready); err != nil {

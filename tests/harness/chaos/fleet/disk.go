@@ -73,7 +73,7 @@ func (n *Node) Rejoin(seeds []string) error {
 func (n *Node) Clone(copied string) *Node {
 	return &Node{
 		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.opts, id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
-		log: filepath.Join(n.opts.Dir, n.Name+"-twin.log"), clock: n.clock,
+		log: filepath.Join(n.opts.Dir, n.Name+"-twin.log"), clock: n.clock, group: n.group,
 	}
 }
 

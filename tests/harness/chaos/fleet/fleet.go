@@ -30,6 +30,7 @@ type Options struct {
 type Fleet struct {
 	Nodes []*Node
 	Net   *network.Network
+	Group string // the group's name, if the fleet is a result of Split
 }
 
 // New returns a fleet of unstarted nodes.

@@ -33,6 +33,7 @@ type Node struct {
 	Side  *network.Side
 
 	opts       Options
+	group      string        // "" unless the cluster is sharded
 	log, clock string        // files
 	portOffset int           // offset from the default ports
 	baseSkew   time.Duration // wall clock offset for the whole run
@@ -115,8 +116,8 @@ func (n *Node) start(extra []string) error {
 	args := []string{
 		"--node-id", n.id, "--data-dir", n.dataDir(), "--protected-mode", "no", "--insecure-raft", "yes",
 		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
-		"--forward-addr", n.ForwardAddr(),
 	}
+	args = append(args, n.groupFlags()...)
 	args = append(args, proc.StoreFlags()...)
 	cmd := exec.Command(n.opts.Binary, append(append(args, n.opts.Flags...), extra...)...)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -284,6 +285,9 @@ func (n *Node) Ready() error {
 	defer conn.Close()
 	if err := conn.ReadOnly(ctx).Err(); err != nil {
 		return err
+	}
+	if n.group != "" { // any key may belong to another group
+		return conn.DBSize(ctx).Err()
 	}
 	return conn.Exists(ctx, "ready").Err()
 }

@@ -23,11 +23,16 @@ const leaderTimeout = 4 * time.Second
 
 var errNoLeader = errors.New("no leader")
 
-// Env is the cluster that faults are injected into.
+// Env is the cluster, or the group of a sharded cluster, that faults are injected into.
 type Env struct {
 	Fleet    *fleet.Fleet
 	Recorder *workload.Recorder
 	Places   []workload.Place // by node index
+
+	// These are set only in a sharded cluster.
+	Groups      []*fleet.Fleet // including Fleet
+	Tag         string         // the hash tag of a slot that stays in Fleet
+	Breakpoints string         // the nodes' RAFTKV_FAULT_BREAK
 
 	mu    sync.Mutex
 	probe int // guarded by mu; numbers the keys of stale-read probes

@@ -4,6 +4,7 @@ package nemesis
 
 import (
 	"math/rand/v2"
+	"slices"
 )
 
 // group is a set of kinds that exclude each other.
@@ -25,7 +26,7 @@ type kind struct {
 	inject func(e *Env, r *rand.Rand) (*Fault, error)
 }
 
-// kinds lists all faults. To add a fault, add a row.
+// kinds lists the faults within one group. To add a fault, add a row.
 var kinds = []*kind{
 	{"isolate-leader", networks, isolateLeader},
 	{"isolate-follower", networks, isolateFollower},
@@ -72,7 +73,7 @@ func WithoutClocks() (names []string) {
 }
 
 func find(name string) *kind {
-	for _, k := range kinds {
+	for _, k := range slices.Concat(kinds, groupKinds, moveKills) {
 		if k.name == name {
 			return k
 		}

@@ -32,8 +32,10 @@ func (s Step) String() string {
 	return fmt.Sprintf("%s for %s", strings.Join(s.Kinds, " + "), s.Hold.Round(100*time.Millisecond))
 }
 
-// Names returns all kinds of faults.
-func Names() (names []string) {
+// Names returns all kinds of faults for a cluster of one group.
+func Names() []string { return kindNames(kinds) }
+
+func kindNames(kinds []*kind) (names []string) {
 	for _, k := range kinds {
 		names = append(names, k.name)
 	}

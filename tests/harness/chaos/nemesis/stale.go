@@ -57,7 +57,7 @@ func (e *Env) staleRound(r *rand.Rand) error {
 	}
 	e.mu.Lock()
 	e.probe++
-	key := fmt.Sprintf("stale:%d", e.probe)
+	key := fmt.Sprintf("stale:%s%d", e.Tag, e.probe)
 	e.mu.Unlock()
 	ctx := context.Background()
 	beside := e.Places[others[0].Index]

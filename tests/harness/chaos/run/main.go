@@ -55,7 +55,8 @@ func main() {
 func parse() (*settings, error) {
 	s := &settings{Options: chaos.Options{Out: os.Stdout}}
 	var workloads, faults string
-	flag.IntVar(&s.Nodes, "nodes", 3, "number of nodes: 3, 5, 7 or 9")
+	flag.IntVar(&s.Nodes, "nodes", 3, "number of nodes in each group: 3, 5, 7 or 9")
+	flag.IntVar(&s.Groups, "groups", 1, "number of groups; with several, slots move throughout the run")
 	flag.Uint64Var(&s.Seed, "seed", 0, "seed for the fault schedule and the clients; 0 for a random seed")
 	flag.DurationVar(&s.Duration, "duration", time.Minute, "duration of the fault phase")
 	flag.StringVar(&workloads, "workloads", "", fmt.Sprintf("comma-separated, some of %v; all if empty", workload.All))
@@ -73,12 +74,12 @@ func parse() (*settings, error) {
 		return nil, fmt.Errorf("-nodes must be 3, 5, 7 or 9, not %d", s.Nodes)
 	}
 	s.Faults = list(faults)
-	s.withPressure = faults == "" || slices.Contains(s.Faults, pressure)
+	if err := s.checkGroupsAndFaults(); err != nil {
+		return nil, err
+	}
+	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
 	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure })
 	s.withFaults = faults == "" || len(s.Faults) > 0
-	if _, err := nemesis.NewSchedule(0, s.Faults, false); err != nil {
-		return nil, fmt.Errorf("-faults: %w", err)
-	}
 	s.Workloads = workload.All
 	if workloads != "" {
 		s.Workloads = nil
@@ -87,6 +88,23 @@ func parse() (*settings, error) {
 		}
 	}
 	return s, workload.Known(s.Workloads)
+}
+
+func (s *settings) checkGroupsAndFaults() error {
+	const maxGroups = 9
+	if s.Groups < 1 || s.Groups > maxGroups {
+		return fmt.Errorf("-groups must be from 1 to %d, not %d", maxGroups, s.Groups)
+	}
+	known := append(nemesis.Names(), pressure)
+	if s.Groups > 1 {
+		known = append(nemesis.ShardedNames(), nemesis.MoveKills()...)
+	}
+	for _, name := range s.Faults {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("-faults: unknown fault %q; choose from %s", name, strings.Join(known, ", "))
+		}
+	}
+	return nil
 }
 
 // list splits at commas.
@@ -133,7 +151,11 @@ func (s *settings) inside() (code int, err error) {
 	if s.Seed == 0 {
 		s.Seed = rand.Uint64N(1 << 32)
 	}
-	fmt.Printf("chaos: %d nodes, seed %d, %s\n", s.Nodes, s.Seed, s.Duration)
+	size := fmt.Sprint(s.Nodes, " nodes")
+	if s.Groups > 1 {
+		size = fmt.Sprint(s.Groups, " groups of ", size)
+	}
+	fmt.Printf("chaos: %s, seed %d, %s\n", size, s.Seed, s.Duration)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if s.withFaults {

@@ -97,7 +97,7 @@ func (w *worker) push(ctx context.Context, lists []string) {
 // pair returns two related keys, whose names encode the direction in which elements move.
 func (k *keys) pair() (first, second string) {
 	at := k.given.Add(1) / (2 * k.each)
-	name := fmt.Sprintf("{%s:%d%c}", k.workload, at, "<>"[at%2])
+	name := k.name(at) + string("<>"[at%2])
 	return name + "x", name + "y"
 }
 
@@ -171,9 +171,9 @@ func (w *worker) ready(ctx context.Context, key string) bool {
 }
 
 // Channels for messages. Those of the second kind belong to a slot (SPUBLISH, SSUBSCRIBE).
-const (
+var (
 	newsPrefix  = "news:"
-	shardPrefix = "{shard}:"
+	shardPrefix = "shard:" + Tag(0)
 )
 
 func (w *worker) publish(ctx context.Context) {
@@ -198,4 +198,4 @@ func (w *worker) replace(ctx context.Context) {
 // cachedKeys is the number of keys in the Cached workload.
 const cachedKeys = 4
 
-func cachedKey(i int) string { return fmt.Sprintf("%s:%d", check.Cached, i) }
+func cachedKey(i int) string { return fmt.Sprintf("%s:%s%d", check.Cached, Tag(i), i) }

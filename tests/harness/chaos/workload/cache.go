@@ -36,13 +36,14 @@ type pendingRequest struct {
 
 // cachingClient caches the values it reads until its node invalidates them.
 type cachingClient struct {
-	rec    *Recorder
-	id     int
-	node   string
-	mode   Mode
-	wire   *wire
-	values map[string]cacheEntry
-	asked  []pendingRequest // in reply order
+	rec     *Recorder
+	id      int
+	node    string
+	mode    Mode
+	sharded bool
+	wire    *wire
+	values  map[string]cacheEntry
+	asked   []pendingRequest // in reply order
 
 	// The length and end of the node's last silence.
 	silence time.Duration
@@ -53,7 +54,7 @@ type cachingClient struct {
 func runCachingClients(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
 	id := int(rec.clients.Add(1))
 	for turn := id; ctx.Err() == nil; turn++ {
-		m := &cachingClient{rec: rec, id: id, node: p.Names[p.Own], mode: localModes[turn%len(localModes)], values: map[string]cacheEntry{}}
+		m := &cachingClient{rec: rec, id: id, node: p.Names[p.Own], mode: p.supported(localModes[turn%len(localModes)]), sharded: p.Sharded, values: map[string]cacheEntry{}}
 		var err error
 		if m.wire, err = openWire(ctx, p, m.mode); err == nil {
 			err = m.work(ctx, pace)
@@ -148,6 +149,9 @@ func (m *cachingClient) handle(f frame) error {
 		m.silence, m.spoke = took, time.Now()
 	}
 	if err, refused := f.reply.(error); refused {
+		if _, moved := movedTo(err); moved && m.sharded {
+			return nil // keep the other keys; this one will come back
+		}
 		return err
 	}
 	if q.key != "" {

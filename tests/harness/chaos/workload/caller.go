@@ -48,11 +48,20 @@ type Place struct {
 	Forward string            // that node's forwarding address
 	Names   map[string]string // of the nodes, by either address
 	Addrs   []string          // all RESP addresses
+	Sharded bool              // the cluster has several groups, and no forwarding ports
+}
+
+// supported returns mode, or Follower if the place does not have that mode.
+func (p Place) supported(mode Mode) Mode {
+	if p.Sharded && mode == Forwarded {
+		return Follower
+	}
+	return mode
 }
 
 // home returns the address of the side's node for a client in a mode.
 func (p Place) home(mode Mode) string {
-	if mode == Forwarded {
+	if p.supported(mode) == Forwarded {
 		return p.Forward
 	}
 	return p.Own
@@ -71,7 +80,7 @@ type caller struct {
 }
 
 func newCaller(p Place, mode Mode) *caller {
-	c := &caller{place: p, mode: mode, clients: map[string]*redis.Client{}}
+	c := &caller{place: p, mode: p.supported(mode), clients: map[string]*redis.Client{}}
 	if mode == Cluster {
 		c.cluster = redis.NewClusterClient(&redis.ClusterOptions{
 			Addrs: p.Addrs, MaxRedirects: -1, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true,

@@ -38,7 +38,8 @@ var profiles = []profile{
 // connection, so each connection is a separate client in the history.
 type reader struct {
 	*Session
-	wire *wire
+	wire   *wire
+	writer *Session // repeats the writes that the node redirects; nil unless the cluster is sharded
 	profile
 	keys  *keys
 	rnd   *rand.Rand
@@ -58,6 +59,10 @@ func (c *Pool) startReaders(ctx context.Context) {
 
 // work keeps reconnecting and reading until ctx is done.
 func (r *reader) work(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
+	if p.Sharded {
+		r.writer = NewSession(rec, p, Plain)
+		defer r.writer.Close()
+	}
 	for ; ctx.Err() == nil; pause(ctx, pingInterval) {
 		mode := Forwarded
 		if !slices.Contains(r.kinds, check.Append) && r.rnd.IntN(2) == 0 {
@@ -95,6 +100,10 @@ func (r *reader) step(ctx context.Context) bool {
 		}
 	}
 	r.finish(op, &a, func() check.Value { return value(a.replies[reply]) })
+	if _, moved := movedTo(a.err); moved && op.Kind == check.Append && r.writer != nil {
+		op.Arg = r.writer.Token()
+		r.writer.Do(ctx, op)
+	}
 	return inStep
 }
 

@@ -29,7 +29,7 @@ func listen(ctx context.Context, rec *Recorder, p Place, turn int) {
 	id := int(rec.clients.Add(1))
 	for ; ctx.Err() == nil; turn++ {
 		s := subscriptions[turn%len(subscriptions)]
-		mode := localModes[turn%len(localModes)]
+		mode := p.supported(localModes[turn%len(localModes)])
 		op := check.Op{Workload: check.Messages, Kind: check.Listen, Client: id, Node: p.Names[p.Own], Keys: s.keys, Arg: s.command}
 		op.Forwarded = mode == Forwarded
 		limited, cancel := context.WithTimeout(ctx, maxSubscriptionTime/2+rand.N(maxSubscriptionTime/2))
@@ -72,11 +72,11 @@ func receive(ctx context.Context, rec *Recorder, w *wire, op *check.Op) error {
 			op.Result.List = append(op.Result.List, unread(w)...)
 			return unconfirmed(op)
 		case f, open := <-w.frames:
-			if !open {
+			parts := texts(f.reply)
+			if !open || parts[0] == "sunsubscribe" { // the latter if the slot has moved
 				op.Return = rec.History.Now()
 				return unconfirmed(op)
 			}
-			parts := texts(f.reply)
 			if err, refused := f.reply.(error); refused {
 				return err
 			}

@@ -16,6 +16,8 @@ const (
 	drainTimeout = 10 * time.Second
 	// hastyTimeout is a hasty client's maximum wait for its first reply.
 	hastyTimeout = 3 * time.Millisecond
+	// moveDelay precedes a repetition in a sharded cluster, so that the slot has often moved by then.
+	moveDelay = 200 * time.Millisecond
 )
 
 // countOnce reads a counter, or increments it and retries until it gets a reply. No increment ends
@@ -50,7 +52,9 @@ func (w *worker) repeat(ctx context.Context, op *check.Op, hasty bool) answer {
 			attemptTimeout, hasty = time.Duration(w.rnd.Int64N(int64(hastyTimeout))), false
 		}
 		if maybeDone {
-			op.Repeats++
+			if op.Repeats++; op.Repeats == 1 && w.caller.place.Sharded {
+				time.Sleep(moveDelay)
+			}
 		}
 		try, cancel := context.WithTimeout(ctx, attemptTimeout)
 		a := w.caller.call(try, false, []any{"RAFT.ONCE", w.session, w.seq, "INCR", op.Key})

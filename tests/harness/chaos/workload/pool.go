@@ -110,13 +110,16 @@ func newKeys(w check.Workload, clients int) *keys {
 // next returns the key for one operation.
 func (k *keys) next(r *rand.Rand) string {
 	at := k.given.Add(1) / (2 * k.each)
-	return fmt.Sprintf("%s:%d%c", k.workload, at, 'a'+r.IntN(2))
+	return k.name(2*at + int64(r.IntN(2)))
 }
+
+// name returns the workload's nth key.
+func (k *keys) name(n int64) string { return fmt.Sprintf("%s:%s%d", k.workload, Tag(int(n)), n) }
 
 // group returns three related keys in one slot.
 func (k *keys) group() []string {
 	at := k.given.Add(1) / (2 * k.each)
-	name := fmt.Sprintf("{%s:%d}", k.workload, at)
+	name := k.name(at)
 	return []string{name + "x", name + "y", name + "z"}
 }
 

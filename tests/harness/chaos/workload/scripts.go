@@ -71,6 +71,10 @@ return redis.call('DEL', KEYS[1])`,
 	},
 }
 
+// fenced locks with RAFT.FENCE, whose counter belongs to the group instead of a key. Its tokens are not
+// comparable with those of the recipes.
+var fenced = recipe{extend: recipes[1].extend, release: recipes[1].release}
+
 // limiter admits ARGV[1] requests in each window of ARGV[2] ms.
 const limiter = `
 local number = redis.call('INCR', KEYS[1])
@@ -128,7 +132,11 @@ func (s *Session) Script(ctx context.Context, workload check.Workload, steps []c
 // useLock takes a lock, works, and releases it. Some clients work too long or disappear.
 func (w *worker) useLock(ctx context.Context, dice int) {
 	r := &recipes[w.id%len(recipes)]
-	key := fmt.Sprintf("%s:{%d}", w.workload, w.keys.given.Add(1)/500)
+	number := w.keys.given.Add(1) / 500
+	if w.caller.place.Sharded && number%2 == 0 {
+		r = &fenced
+	}
+	key := w.keys.name(number)
 	op := check.Op{Workload: w.workload, Kind: check.Lock, Key: key, Arg: w.Token(), TTL: 200*time.Millisecond + w.blockTimeout()/3}
 	if got := w.take(ctx, r, op); got.Outcome != check.OK || got.Result.Nil {
 		time.Sleep(w.blockTimeout() / 8)
@@ -157,6 +165,15 @@ func (w *worker) useLock(ctx context.Context, dice int) {
 // take tries to acquire a lock.
 func (w *worker) take(ctx context.Context, r *recipe, op check.Op) check.Op {
 	op.Call = w.rec.History.Now()
+	if r == &fenced {
+		a := w.caller.call(ctx, false, []any{"RAFT.FENCE", "SET", op.Key, op.Arg, "NX", "PX", op.TTL.Milliseconds()})
+		return w.finish(op, &a, func() check.Value {
+			if pair := a.last().([]any); pair[0] != nil {
+				return value(pair[1])
+			}
+			return check.NilValue()
+		})
+	}
 	if r == &recipes[0] {
 		a := w.caller.call(ctx, false, []any{"SET", op.Key, op.Arg, "NX", "PX", op.TTL.Milliseconds()})
 		if a.outcome != check.OK || a.last() == nil {
@@ -176,7 +193,7 @@ var errNoFencingToken = errors.New("lost the lock before getting a fencing token
 func (w *worker) admission(ctx context.Context) {
 	const limit = 20
 	op := check.Op{
-		Workload: w.workload, Kind: check.Admit, Key: fmt.Sprintf("%s:%d", w.workload, w.keys.given.Add(1)/1000),
+		Workload: w.workload, Kind: check.Admit, Key: w.keys.name(w.keys.given.Add(1) / 1000),
 		Arg: fmt.Sprint(limit), TTL: time.Second, Call: w.rec.History.Now(),
 	}
 	a := w.run(ctx, limiter, []string{op.Key}, op.Arg, op.TTL.Milliseconds())
