@@ -215,7 +215,7 @@ func (r *run) work(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.opts.Duration)
+	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
 	watching, unwatch := context.WithCancel(context.Background())
 	var watchers sync.WaitGroup
@@ -235,10 +235,10 @@ func (r *run) work(ctx context.Context) error {
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
 	defer r.setNow("")
 	if r.sharded() && len(r.opts.Faults) == 0 {
-		return r.stepWithKills(ctx, schedule)
+		return r.stepWithKills(ctx, timed, schedule)
 	}
-	for ctx.Err() == nil {
-		if !r.step(ctx, schedule.Next()) {
+	for timed.Err() == nil {
+		if !r.step(timed, schedule.Next()) {
 			break
 		}
 	}

@@ -91,29 +91,26 @@ func (r *run) pickEnv(rnd *rand.Rand) *nemesis.Env {
 }
 
 // stepWithKills alternates between the schedule and brief kills at the steps of a move. The kills that
-// have not occurred by ctx's deadline follow after it.
-func (r *run) stepWithKills(ctx context.Context, schedule *nemesis.Schedule) error {
+// have not occurred when timed is done follow afterwards, unless ctx is done too.
+func (r *run) stepWithKills(ctx, timed context.Context, schedule *nemesis.Schedule) error {
 	kills, err := nemesis.NewSchedule(r.opts.Seed, nemesis.MoveKills(), true)
 	if err != nil {
 		return err
 	}
-	for i := 1; ctx.Err() == nil; i++ {
+	for i := 1; timed.Err() == nil; i++ {
 		kill := kills.Next()
 		kill.Hold, kill.Quiet = kill.Hold/4, kill.Quiet/4
-		if !r.step(ctx, kill) {
+		if !r.step(timed, kill) {
 			return nil
 		}
 		due := i%killsPerStep == 0 || len(r.missingKills()) == 0
-		if due && ctx.Err() == nil && !r.step(ctx, schedule.Next()) {
+		if due && timed.Err() == nil && !r.step(timed, schedule.Next()) {
 			return nil
 		}
 	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return nil
-	}
 	for range maxKillRounds {
 		for _, kind := range r.missingKills() {
-			if !r.step(ctx, nemesis.Step{Kinds: []string{kind}}) {
+			if ctx.Err() != nil || !r.step(ctx, nemesis.Step{Kinds: []string{kind}}) {
 				return nil
 			}
 		}

@@ -62,6 +62,40 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	}
 }
 
+// TestPlantedMoveBugsAreFound is like TestPlantedBugsAreFound for the bugs in a move between groups.
+func TestPlantedMoveBugsAreFound(t *testing.T) {
+	if _, err := proc.NoteSources(); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		bug, fault string
+		only       check.Workload
+		finding    string // text expected in the summary
+	}{
+		{"unchecked-reads", "snapshot", check.Counter, "nothing explains"},
+		{"take-before-give", "kill-source-at-seal", check.Counter, "nothing explains"},
+		{"leave-changes", "snapshot", check.Appends, "LOST: append"},
+		{"leave-replies", "snapshot", check.Once, "PHANTOM: once"},
+		{"leave-token", "snapshot", check.Locks, "number went back"},
+		{"no-clock-offset", "snapshot", check.TTL, "nothing explains"},
+	} {
+		t.Run(tt.bug, func(t *testing.T) {
+			const tries = 3
+			for seed := uint64(1); seed <= tries; seed++ {
+				found, summary := plantedRun(t, Options{
+					Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Groups: 3, Seed: seed, Duration: 12 * time.Second,
+					Workloads: []check.Workload{tt.only}, Faults: []string{tt.fault}, Short: true, RightClocks: true, Planted: tt.bug, Out: output{t},
+				})
+				if found != "" && strings.Contains(summary, tt.finding) {
+					t.Logf("found with seed %d: %s", seed, found)
+					return
+				}
+			}
+			t.Errorf("not found in %d runs", tries)
+		})
+	}
+}
+
 // plantedRun returns, as one line, the violations that the history, the audit or the
 // comparison of the nodes found; and the run's summary.
 func plantedRun(t *testing.T, opts Options) (violations, summary string) {

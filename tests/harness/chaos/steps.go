@@ -137,7 +137,11 @@ func (r *run) awaitService(s nemesis.Step) bool {
 func (r *run) messagesArrive() error {
 	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
-	return workload.MessagesArrive(ctx, r.places)
+	err := workload.MessagesArrive(ctx, r.places)
+	if ctx.Err() != nil {
+		r.logf("messages do not arrive yet: %v", err)
+	}
+	return err
 }
 
 // Intervals for polling the cluster and printing progress.

@@ -65,6 +65,7 @@ func parse() (*settings, error) {
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
+	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
 	flag.Parse()
 	if flag.NArg() > 0 {

@@ -281,6 +281,9 @@ func (c *caller) send(ctx context.Context, conn *redis.Conn, commands [][]any) a
 	if a.outcome == check.Failed && cause != nil {
 		a.err = cause // the earlier MOVED is more informative than EXECABORT
 	}
+	if a.outcome != check.OK && commands[0][0] == "WATCH" && len(replies) > 0 && replies[0] == "OK" {
+		conn.Do(ctx, "UNWATCH") // no EXEC follows, and the connection returns to its pool
+	}
 	return a
 }
 

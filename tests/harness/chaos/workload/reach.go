@@ -4,36 +4,23 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
+	"sync"
 )
 
 // MessagesArrive returns nil if a message published at any side's node reaches a subscriber at
 // every side's node before ctx is done. The history does not contain it.
 func MessagesArrive(ctx context.Context, places []Place) error {
-	subscribers, publishers := make([]*wire, len(places)), make([]*wire, len(places))
-	for i, p := range places {
-		for _, w := range []**wire{&subscribers[i], &publishers[i]} {
-			var err error
-			if *w, err = openWire(ctx, p, Follower); err != nil {
-				return err
-			}
-			defer (*w).close()
-		}
-		if err := subscribers[i].send("SUBSCRIBE", "probe"); err != nil {
-			return err
-		}
-		if _, err := subscribers[i].next(ctx); err != nil {
-			return err
-		}
+	subscribers, err := sendEverywhere(ctx, places, "SUBSCRIBE", "probe")
+	defer closeAll(subscribers)
+	if err != nil {
+		return err
 	}
-	for i, w := range publishers {
-		if err := w.send("PUBLISH", "probe", strconv.Itoa(i)); err != nil {
-			return err
-		}
-		if _, err := w.next(ctx); err != nil {
-			return err
-		}
+	publishers, err := sendEverywhere(ctx, places, "PUBLISH", "probe", "")
+	defer closeAll(publishers)
+	if err != nil {
+		return err
 	}
 	for i, w := range subscribers {
 		for missing := len(places); missing > 0; missing-- {
@@ -43,6 +30,30 @@ func MessagesArrive(ctx context.Context, places []Place) error {
 		}
 	}
 	return nil
+}
+
+// sendEverywhere runs a command at every side's node concurrently, and returns the open connections.
+func sendEverywhere(ctx context.Context, places []Place, command ...string) ([]*wire, error) {
+	wires, errs := make([]*wire, len(places)), make([]error, len(places))
+	var sending sync.WaitGroup
+	for i, p := range places {
+		sending.Go(func() {
+			if wires[i], errs[i] = openWire(ctx, p, Follower); errs[i] == nil {
+				a, _ := wires[i].exchange(ctx, [][]string{command})
+				errs[i] = a.err
+			}
+		})
+	}
+	sending.Wait()
+	return wires, errors.Join(errs...)
+}
+
+func closeAll(wires []*wire) {
+	for _, w := range wires {
+		if w != nil {
+			w.close()
+		}
+	}
 }
 
 // next returns the next reply or message. An error reply is returned as an error.
