@@ -19,8 +19,11 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// pace is the mean delay between a driver's writes.
-const pace = 20 * time.Millisecond
+// The drivers of a Trial share one slot, which the first master of a Redis Cluster owns.
+const (
+	trialTag  = "{b}"
+	trialPace = 20 * time.Millisecond
+)
 
 // features lists the checks that every driver runs first, with their expected results.
 var features = []struct{ name, want string }{
@@ -31,6 +34,8 @@ var features = []struct{ name, want string }{
 // driver is the process of one client in one mode.
 type driver struct {
 	Pair
+	tag     string        // the hash tag of its keys
+	pace    time.Duration // the mean delay between its writes
 	version string
 	broken  error // why it never started writing
 
@@ -44,9 +49,8 @@ type driver struct {
 	stopped bool    // guarded by mu
 }
 
-// prefix returns the driver's key prefix. All drivers use one slot, owned by the first master of a
-// Redis Cluster.
-func (d *driver) prefix() string { return fmt.Sprintf("{b}%s:%s:", d.Client.Name, d.Mode) }
+// prefix returns the driver's key prefix.
+func (d *driver) prefix() string { return fmt.Sprintf("%s%s:%s:", d.tag, d.Client.Name, d.Mode) }
 
 // start starts the process and verifies its feature checks.
 func (d *driver) start(side *network.Side) (err error) {
@@ -113,7 +117,7 @@ func (d *driver) write() {
 		if !alive {
 			return
 		}
-		time.Sleep(pace/2 + rand.N(pace)) // jitter keeps the server's batching from synchronizing the drivers
+		time.Sleep(d.pace/2 + rand.N(d.pace)) // jitter keeps the server's batching from synchronizing the drivers
 	}
 }
 

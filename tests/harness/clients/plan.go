@@ -8,12 +8,16 @@ import (
 	"strings"
 )
 
+// grow selects Grow in the list of faults.
+const grow Fault = "grow"
+
 // Plan is what to measure.
 type Plan struct {
 	Clients []*Client
 	Modes   []Mode
 	Faults  []Fault
 	Systems []*System
+	Growing []*Client // the clients for Grow, if any
 }
 
 // NewPlan parses a comma-separated list of clients, modes and faults. A category that the list does
@@ -24,8 +28,16 @@ func NewPlan(only string) (*Plan, error) {
 	p := &Plan{
 		Clients: pick(All, func(c *Client) string { return c.Name }, words, &known),
 		Modes:   pick(RaftKV.Modes, func(m Mode) string { return string(m) }, words, &known),
-		Faults:  pick(Faults, func(f Fault) string { return string(f) }, words, &known),
+		Faults:  pick(append(slices.Clone(Faults), grow), func(f Fault) string { return string(f) }, words, &known),
 		Systems: []*System{RaftKV, RedisSentinel, RedisCluster},
+	}
+	if i := slices.Index(p.Faults, grow); i >= 0 {
+		p.Faults = slices.Delete(p.Faults, i, i+1)
+		for _, pair := range p.Pairs(RaftKV) {
+			if pair.Mode == Cluster {
+				p.Growing = append(p.Growing, pair.Client)
+			}
+		}
 	}
 	if known = append(known, "raftkv"); slices.Contains(words, "raftkv") {
 		p.Systems = p.Systems[:1]
@@ -35,7 +47,7 @@ func NewPlan(only string) (*Plan, error) {
 			return nil, fmt.Errorf("%q is none of %s", word, strings.Join(known, ", "))
 		}
 	}
-	if len(p.Pairs(RaftKV)) == 0 {
+	if len(p.Pairs(RaftKV)) == 0 || len(p.Faults)+len(p.Growing) == 0 {
 		return nil, fmt.Errorf("%s: none of these clients has one of these modes", only)
 	}
 	return p, nil

@@ -182,7 +182,7 @@ func (s *deployment) startDrivers(pairs []Pair) (drivers []*driver) {
 	var started sync.WaitGroup
 	turns := make(chan struct{}, 4)
 	for _, pair := range pairs {
-		d := &driver{Pair: pair, log: filepath.Join(s.paths.Dir, fmt.Sprintf("%s-%s.log", pair.Client.Name, pair.Mode))}
+		d := &driver{Pair: pair, tag: trialTag, pace: trialPace, log: filepath.Join(s.paths.Dir, fmt.Sprintf("%s-%s.log", pair.Client.Name, pair.Mode))}
 		args := []string{string(d.Mode), strconv.Itoa(d.Mode.database()), d.prefix()}
 		d.cmd = d.Client.driver(s.paths, append(args, s.addrs(d.Mode, s.host)...))
 		drivers = append(drivers, d)
@@ -247,12 +247,14 @@ func (s *deployment) stored(d *driver) (numbers []string, err error) {
 	return numbers, err
 }
 
-// connect returns a client for the harness itself, dialing from the drivers' side.
+// connect returns a client for the harness itself, dialing from the drivers' side, which is the last.
 func connect(nw *network.Network, addr string, db int) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: addr, DB: db, MaxRetries: -1, DialerRetries: 1, DialTimeout: time.Second, Protocol: 2, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return nw.Side(hosts).Dial(ctx, addr) },
+		Dialer: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return nw.Side(nw.Len()-1).Dial(ctx, addr)
+		},
 	})
 }
 

@@ -24,8 +24,9 @@ import (
 const dirEnv = "RAFTKV_CLIENTS_DIR"
 
 var (
-	only  = flag.String("only", "", "comma-separated clients, modes and faults, and raftkv to leave Redis out; all if empty")
+	only  = flag.String("only", "", "comma-separated clients, modes, faults and grow, and raftkv to leave Redis out; all if empty")
 	watch = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
+	keys  = flag.Int("keys", 1_000_000, "number of 100-byte values in the cluster that grows")
 	keep  = flag.Bool("keep", false, "keep the logs, even on success")
 )
 
@@ -52,7 +53,14 @@ func run() (code int, err error) {
 		return 0, err
 	}
 	if network.Inside() {
-		return report(plan, paths)
+		if len(plan.Faults) > 0 {
+			code, err = report(plan, paths)
+		}
+		if err != nil || len(plan.Growing) == 0 {
+			return code, err
+		}
+		growCode, err := reportGrowth(plan, paths)
+		return max(code, growCode), err
 	}
 	for _, c := range plan.Clients {
 		err = errors.Join(err, c.Missing(paths))
@@ -98,6 +106,21 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 	}
 	fmt.Println("\nSummary:")
 	table.Summary(os.Stdout)
+	for _, failure := range failures {
+		fmt.Println("\nFAILED", failure)
+	}
+	return min(len(failures), 1), nil
+}
+
+// reportGrowth runs clients.Grow, and prints its tables and any failures.
+func reportGrowth(plan *clients.Plan, paths clients.Paths) (code int, err error) {
+	fmt.Fprintf(os.Stderr, "RaftKV, from one group to three and back: %d clients, %d keys\n", len(plan.Growing), *keys)
+	growth, err := clients.Grow(paths, plan.Growing, *keys)
+	if err != nil {
+		return 0, err
+	}
+	growth.Print(os.Stdout)
+	failures := growth.Failures()
 	for _, failure := range failures {
 		fmt.Println("\nFAILED", failure)
 	}
