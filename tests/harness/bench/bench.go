@@ -28,7 +28,7 @@ type Options struct {
 	RaftKV string    // the binary under test
 	// Baseline is another RaftKV binary that the parts "requests" and "bulk" measure too, or empty.
 	Baseline string
-	Slow     string   // RaftKV built with the slowdisk tag; required for nonzero Delays
+	Slow     string   // RaftKV built with the slowdisk tag; required for nonzero Delays and the part "groups"
 	Self     string   // a binary that runs package echo when peers.EchoEnv is set
 	Work     string   // an empty directory for data, on a real disk
 	Flags    []string // extra flags for all RaftKV nodes
@@ -86,6 +86,7 @@ var parts = []part{
 	{"growth", "ten times the keys, connections and members, and five nodes", ownServers, (*runner).growth},
 	{"followers", "SET and GET at a follower, and reads on all nodes", ownServers, (*runner).followers},
 	{"tls", "throughput with and without TLS and ACLs", ownServers, (*runner).tls},
+	{"groups", "CPU per request, writes to slow disks and memory with 1, 2 and 4 groups", ownServers, (*runner).groups},
 }
 
 // PartNames returns the name and description of each part.
@@ -116,7 +117,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "bulk" and "disks"
+	defaultTurns  = 7 // for the parts "requests", "bulk", "disks" and "groups"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -131,7 +132,7 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	if r.turns = r.Rounds; r.Rounds == 0 {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
 	}
-	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks"}, p.name) }) {
+	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks", "groups"}, p.name) }) {
 		r.Rounds = r.turns // for the report
 	}
 	if err := r.recordConditions(); err != nil {
@@ -263,6 +264,7 @@ type startOptions struct {
 	trace, tls     bool
 	delay          time.Duration
 	nodes, clients int
+	diskRate       int
 	flags          []string
 }
 
@@ -275,14 +277,14 @@ func (r *runner) startWith(ctx context.Context, name string, more startOptions) 
 	if err != nil {
 		return nil, err
 	}
-	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, Nodes: more.nodes, Clients: more.clients}
+	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients}
 	if more.tls {
 		opts.Certs = r.certs
 	}
 	switch name {
 	case peers.RaftKV, Baseline:
 		opts.Flags = slices.Concat(r.Flags, more.flags)
-		if opts.Binary = r.binary(name); more.delay > 0 {
+		if opts.Binary = r.binary(name); more.delay > 0 || more.diskRate > 0 {
 			opts.Binary = r.Slow
 		}
 		return asServer(peers.StartRaftKV(ctx, opts))

@@ -24,6 +24,7 @@ type Results struct {
 	Failovers   []Failover       `json:"failovers,omitempty"`
 	Around      []Point          `json:"around,omitempty"` // writes around a kill -9 of the leader
 	Growth      []Growth         `json:"growth,omitempty"`
+	Scaling     []Scaling        `json:"scaling,omitempty"`
 	Encrypted   []Encrypted      `json:"encrypted,omitempty"`
 	Elsewhere   []FollowerResult `json:"elsewhere,omitempty"`
 	Waiting     []Waiting        `json:"waiting,omitempty"`

@@ -33,6 +33,8 @@ type Closed struct {
 	// Each __rand_int__ in it becomes a random number below Over.Keys, as in redis-benchmark.
 	Command []string
 	Over    Keyspace
+	// Numbers, if set, replaces each random number n with Numbers[n].
+	Numbers []int32
 }
 
 // Run loads the server for the given duration. It stops at the first error reply, because errors
@@ -277,7 +279,11 @@ func (p *Loop) begin(number int, now time.Time) error {
 			pipeline = append(pipeline, command.text...)
 		}
 		for _, offset := range command.numbers {
-			putDigits(pipeline[at+offset:][:len(randomMark)], p.random.IntN(p.Over.Keys))
+			n := p.random.IntN(p.Over.Keys)
+			if p.Numbers != nil {
+				n = int(p.Numbers[n])
+			}
+			putDigits(pipeline[at+offset:][:len(randomMark)], n)
 		}
 	}
 	c.due = p.Pipeline

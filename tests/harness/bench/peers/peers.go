@@ -63,6 +63,8 @@ type Options struct {
 	Flags []string
 	// Delay is added to each disk sync. For RaftKV, Binary must be built with the slowdisk tag.
 	Delay time.Duration
+	// DiskRate limits each RaftKV node's log writes, in bytes per second. It needs the slowdisk tag too.
+	DiskRate int
 	// Nodes is the size of a RaftKV cluster. The default is three.
 	Nodes int
 	// Clients overrides maxclients for Redis and RaftKV.

@@ -107,6 +107,9 @@ func (r *Raft) prepare(name string) (err error) {
 	if r.opts.Delay > 0 {
 		n.env = append(n.env, slowDiskEnv+"="+r.opts.Delay.String())
 	}
+	if r.opts.DiskRate > 0 {
+		n.env = append(n.env, "RAFTKV_DISK_RATE="+strconv.Itoa(r.opts.DiskRate))
+	}
 	r.addrs = append(r.addrs, a)
 	return nil
 }

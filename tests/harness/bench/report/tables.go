@@ -17,7 +17,7 @@ func tables(res *bench.Results) (all []*table) {
 		all = append(all, diskTables(&res.Disks[i])...)
 	}
 	for _, make := range []func(*bench.Results) *table{
-		throughput, types, scripts, costs, syncs, idleUsage, memory, memoryVersusRedis, cold, snapshots, failovers, growth, followers, encrypted, waiting, goals,
+		throughput, types, scripts, costs, syncs, idleUsage, memory, memoryVersusRedis, cold, snapshots, failovers, growth, scaling, followers, encrypted, waiting, goals,
 	} {
 		if t := make(res); len(t.rows) > 0 {
 			all = append(all, t)
