@@ -65,6 +65,8 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 	switch {
 	case !s.IsHome():
 		err = fmt.Errorf("this is group %s, not the home group", s.Self)
+	case s.Status == shard.Retired:
+		err = errors.New("this home group was replaced by a recovered one")
 	case !s.Has(shard.Home, a.Machine.ClusterID()):
 		err = a.readmitHome(ctx, c, &next)
 	case c.Op == api.AddGroup:

@@ -73,6 +73,7 @@ func (c *copier) seal(ctx context.Context) error {
 			return errHot
 		}
 	}
+	sent := c.sent
 	step, err := c.next()
 	for err == nil {
 		var following shard.Step
@@ -81,9 +82,13 @@ func (c *copier) seal(ctx context.Context) error {
 		}
 		if payloadSize(&following) == 0 {
 			step.Op = shard.Seal
-			return c.send(ctx, step)
+			err = c.send(ctx, step)
+			break
 		}
 		err, step = c.send(ctx, step), following
+	}
+	if err != nil && ctx.Err() != nil && c.sent-sent > maxFrozenBytes {
+		return errSlowSeal
 	}
 	return err
 }
@@ -99,7 +104,7 @@ func (c *copier) next() (step shard.Step, err error) {
 		step.Replies, err = c.replies.Next(maxPayload)
 	}
 	if err != nil {
-		return step, fmt.Errorf("cannot read slots %s: %w", c.move.Slots, err)
+		return step, fmt.Errorf("%w: %w", errRead, err)
 	}
 	return step, nil
 }

@@ -191,3 +191,27 @@ func TestManyGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestTargetAbortsWhenSourceIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		s.onStep = func(_ *simGroup, op shard.Op) {
+			if op == shard.Expect {
+				s.groups[0].down.Store(true)
+			}
+		}
+		g2 := s.add("g2")
+		s.eventually(func() error { return want(g2.state().In != nil, true) })
+		s.eventually(func() error { return want(g2.state().In, nil) })
+	})
+}
+
+func TestLargeSlotDoesNotBlockOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		s.do("SET", "foo", strings.Repeat("v", 10_000))
+		s.start("g2").headroom.Store(1000)
+		s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2"})
+		s.eventually(func() error { return want(s.groups[1].state().Held().Count(), resp.Slots/2-1) })
+	})
+}

@@ -40,7 +40,7 @@ func (a *admin) pendingWork() func(context.Context) error {
 		return a.requestAdmission
 	case s.Status == shard.Recovered:
 		return a.reinstate
-	case s.IsHome() && slices.ContainsFunc(s.Groups, isLeaving):
+	case s.IsHome() && s.Status == shard.Active && slices.ContainsFunc(s.Groups, isLeaving):
 		return a.removeDrained
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,15 +25,19 @@ const (
 	// A target that refuses a move is retried with exponential backoff.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 2 * time.Second
-	// hotSlotBackoff is how long a slot that failed with errHot stays, unless its move is forced.
-	hotSlotBackoff = 30 * time.Second
+	// maxTakeBackoff is lower, because clients wait for the slots meanwhile.
+	maxTakeBackoff = 200 * time.Millisecond
+	// slotBackoff is how long a slot that cannot move is skipped, unless its move is forced.
+	slotBackoff = 30 * time.Second
 	// warnAfter is how long moves must fail before that is logged.
 	warnAfter = 10 * time.Second
 )
 
 var (
-	errPaused = errors.New(system.MoveRate + " is 0")
-	errHot    = errors.New("the keys change faster than they are copied: raise " + system.MoveRate + ", or accept a longer pause with FORCE")
+	errPaused   = errors.New(system.MoveRate + " is 0")
+	errRead     = errors.New("cannot read the data")
+	errSlowSeal = errors.New("the last changes took too long to copy")
+	errHot      = errors.New("the keys change faster than they are copied: raise " + system.MoveRate + ", or accept a longer pause with FORCE")
 )
 
 // mover is the sending side of moves.
@@ -44,8 +49,8 @@ type mover struct {
 
 	// The remaining fields belong to run.
 	targets  map[string]retry  // by group
-	hot      map[int]time.Time // when each hot slot may be tried again
-	maxSlots int               // shrinks to isolate a hot slot
+	skipped  map[int]time.Time // when each slot may be tried again
+	maxSlots int               // shrinks to isolate a slot that cannot move
 	throttle throttle
 	frozenAt time.Time // when the current move began to pause writes, or zero
 }
@@ -76,7 +81,7 @@ func (m *mover) update(fn func(*progress)) {
 // run moves slots until the group has none that the plan assigns elsewhere. Its decisions follow from the
 // replicated state, so a new leader continues where the last one stopped.
 func (m *mover) run(ctx context.Context) {
-	m.targets, m.hot, m.maxSlots, m.frozenAt = make(map[string]retry), make(map[int]time.Time), maxMoveSlots, time.Time{}
+	m.targets, m.skipped, m.maxSlots, m.frozenAt = make(map[string]retry), make(map[int]time.Time), maxMoveSlots, time.Time{}
 	var failingSince time.Time
 	warn := rate.Sometimes{Interval: time.Minute}
 	for m.await(ctx, m.hasWork) {
@@ -109,7 +114,10 @@ func (m *mover) hasWork() bool {
 // retryDelay returns how long to wait after a failure.
 func (m *mover) retryDelay() time.Duration {
 	s, delay := m.state(), pollInterval
-	if _, ok := m.pick(s); s.Out != nil || ok && m.rate() > 0 {
+	if s.Out != nil {
+		return min(max(m.targets[s.Out.Target].backoff, minBackoff), maxTakeBackoff)
+	}
+	if _, ok := m.pick(s); ok && m.rate() > 0 {
 		return minBackoff
 	}
 	for _, r := range m.targets {
@@ -126,7 +134,10 @@ func (m *mover) rate() int64 { return m.Machine.Setting(system.MoveRate) }
 func (m *mover) advance(ctx context.Context) (tried bool, err error) {
 	s := m.state()
 	if s.Out != nil {
-		return true, m.finish(ctx)
+		if err = m.finish(ctx); err != nil {
+			m.backOff(s.Out.Target, maxTakeBackoff)
+		}
+		return true, err
 	}
 	if m.rate() == 0 {
 		return true, errPaused
@@ -139,36 +150,45 @@ func (m *mover) advance(ctx context.Context) (tried bool, err error) {
 	move.Slots, move.Bytes = fsm.MeasureSlots(m.Machine, span.Slots, maxMoveBytes)
 	err = m.give(ctx, move, span.Force)
 	finishErr := m.finish(ctx)
-	switch {
-	case err == nil:
+	if err == nil {
 		delete(m.targets, move.Target)
 		m.maxSlots = min(2*m.maxSlots, maxMoveSlots)
 		return true, finishErr
-	case errors.Is(err, errHot):
-		if m.maxSlots = max(move.Slots.Len()/4, 1); move.Slots.Len() == 1 {
-			m.hot[move.Slots.First] = time.Now().Add(hotSlotBackoff)
-		}
-		return true, fmt.Errorf("slots %s: %w", move.Slots, err)
 	}
-	backoff := min(max(2*m.targets[move.Target].backoff, minBackoff), maxBackoff)
-	m.targets[move.Target] = retry{time.Now().Add(jitter(backoff)), backoff}
-	return true, err
+	m.backOff(move.Target, maxBackoff)
+	if !dependsOnSlots(err) {
+		return true, err
+	}
+	if m.maxSlots = max(move.Slots.Len()/4, 1); move.Slots.Len() == 1 {
+		m.skipped[move.Slots.First] = time.Now().Add(slotBackoff)
+	}
+	return true, fmt.Errorf("slots %s: %w", move.Slots, err)
+}
+
+// dependsOnSlots reports whether a move of other or fewer slots could succeed.
+func dependsOnSlots(err error) bool {
+	return errors.Is(err, errHot) || errors.Is(err, errRead) || errors.Is(err, errSlowSeal) || strings.HasSuffix(err.Error(), noMemory)
+}
+
+func (m *mover) backOff(target string, limit time.Duration) {
+	backoff := min(max(2*m.targets[target].backoff, minBackoff), limit)
+	m.targets[target] = retry{time.Now().Add(jitter(backoff)), backoff}
 }
 
 // pick returns the next slots to move.
 func (m *mover) pick(s *shard.State) (shard.Span, bool) {
 	now := time.Now()
 	for _, span := range leaving(&s.Map, s.Self) {
-		isHot := func(slot int) bool { return !span.Force && now.Before(m.hot[slot]) }
+		skip := func(slot int) bool { return !span.Force && now.Before(m.skipped[slot]) }
 		first := span.Slots.First
-		for first <= span.Slots.Last && isHot(first) {
+		for first <= span.Slots.Last && skip(first) {
 			first++
 		}
 		if first > span.Slots.Last || now.Before(m.targets[span.Group].at) {
 			continue
 		}
 		last := first
-		for last < min(span.Slots.Last, first+m.maxSlots-1) && !isHot(last+1) {
+		for last < min(span.Slots.Last, first+m.maxSlots-1) && !skip(last+1) {
 			last++
 		}
 		span.Slots = shard.Range{First: first, Last: last}

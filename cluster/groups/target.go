@@ -11,23 +11,36 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
+// maxFailedPolls is how often a source may be unreachable before its target turns to other moves.
+const maxFailedPolls = 8
+
+// noMemory ends the text of a refusal that smaller slots may avoid.
+const noMemory = "does not have the memory for these slots"
+
 // target is the receiving side of moves.
 type target struct{ *router }
 
-// run drops an incoming move that the source has canceled. Only the source knows, so an unreachable source
-// keeps the move open.
+// run drops an incoming move that the source has canceled. If the source is unreachable, it can abort the
+// move only before the copy is sealed.
 func (t *target) run(ctx context.Context) {
 	var in *shard.Incoming
+	failures := 0
 	for t.await(ctx, func() bool { in = t.state().In; return in != nil }) {
 		task.Sleep(ctx, pollInterval)
 		s := t.state()
 		if s.In != in { // the move is making progress
+			failures = 0
 			continue
 		}
 		var open bool
 		var err error
 		if _, exists := s.Group(in.Source); exists {
 			open, err = ask[bool](ctx, t.callOnce, jsonCall{in.Source, topicIsOpen, in.ID})
+		}
+		if failures++; err == nil {
+			failures = 0
+		} else if failures >= maxFailedPolls && !in.Sealed {
+			_ = t.commit(ctx, shard.Step{Op: shard.Abort, Move: in.Move}) // retried in the next round
 		}
 		// A recovered group may have lost the TAKE; Reinstate decides whether it keeps the copy.
 		if err == nil && !open && s.Status != shard.Recovered {
@@ -60,7 +73,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 
 func (t *target) checkMemory(bytes int64) error {
 	if bytes > 0 && bytes > t.Replica.Headroom() {
-		return fmt.Errorf("group %s does not have the memory for more slots", t.state().Self)
+		return fmt.Errorf("group %s %s", t.state().Self, noMemory)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func Initial(id string) *State {
 
 func (s *State) configure(m *Map, env *Env) error {
 	switch {
-	case s.Self != Home || !m.Has(Home, env.ID):
+	case s.Self != Home || s.Status == Retired || !m.Has(Home, env.ID):
 		return errors.New("only the home group can change the groups")
 	case m.Revision <= s.Revision: // the leader increments the revision that it has read
 		return errors.New("the groups were changed concurrently; try again")

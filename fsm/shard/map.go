@@ -154,9 +154,10 @@ func (s *State) IsNews(m *Map) bool {
 	return false
 }
 
-// acceptsDirectory is false for the home group, unless it may have lost its own latest revision.
+// acceptsDirectory is false for the home group, unless it was recovered or has been replaced.
 func (s *State) acceptsDirectory(d *Directory) bool {
-	return d.Revision > s.Revision && (s.Self != Home || s.Status == Recovered)
+	home, _ := s.Group(Home)
+	return d.Revision > s.Revision && (s.Self != Home || s.Status != Active || !d.Has(Home, home.ID))
 }
 
 // acceptsOwner ensures that a hint neither gives this group a slot nor takes one away.

@@ -57,7 +57,7 @@ func (p *pair) run(ops string) (err error) {
 	for op := range strings.FieldsSeq(ops) {
 		p.must(err)
 		side, seq := source, uint64(1)
-		if strings.Contains("EXPECT COPY SEAL TAKE DROP", op) {
+		if strings.Contains("EXPECT COPY SEAL TAKE DROP ABORT", op) {
 			side = target
 		}
 		if Op(op) == Seal {
@@ -79,7 +79,7 @@ func TestAccess(t *testing.T) {
 		want, newTerm [2]Access
 	}{
 		{"OPEN EXPECT EXPECT COPY COPY", [2]Access{Served, Foreign}, [2]Access{Served, Foreign}},
-		{sealed, [2]Access{Frozen, InTransit}, [2]Access{Served, InTransit}},
+		{sealed + "ABORT", [2]Access{Frozen, InTransit}, [2]Access{Served, InTransit}},
 		{sealed + "CANCEL DROP", [2]Access{Served, Foreign}, [2]Access{Served, Foreign}},
 		{sealed + "COPY SEAL GIVE GIVE", [2]Access{InTransit, InTransit}, [2]Access{InTransit, InTransit}},
 		{sealed + "GIVE TAKE TAKE DROP", [2]Access{InTransit, Served}, [2]Access{InTransit, Served}},
@@ -174,4 +174,16 @@ func FuzzStep(f *testing.F) {
 			_, _ = p.apply(source, *st), p.apply(target, *st)
 		}
 	})
+}
+
+func TestReplacedGroupRetires(t *testing.T) {
+	for side, name := range []string{Home, "g2"} {
+		p := newPair(t)
+		m := p.states[source].Map
+		m.Revision++
+		m.Put(Group{Name: name, ID: "recovered"})
+		if p.must(p.apply(side, Step{Op: Learn, Map: m})); p.states[side].Status != Retired || p.states[side].Access(0) == Served {
+			t.Errorf("got %s, want a retired group", p.states[side].Encode())
+		}
+	}
 }

@@ -49,7 +49,9 @@ const (
 )
 
 // Sharded reports whether this group is anything but the only group of its cluster.
-func (s *State) Sharded() bool { return s != nil && (s.Self != Home || len(s.Groups) > 1) }
+func (s *State) Sharded() bool {
+	return s != nil && (s.Self != Home || s.Status != Active || len(s.Groups) > 1)
+}
 
 // IsHome reports whether this group holds the original of the common state.
 func (s *State) IsHome() bool { return s == nil || s.Self == Home }

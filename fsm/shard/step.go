@@ -35,6 +35,7 @@ const (
 	Done   Op = "DONE"   // source
 	Cancel Op = "CANCEL" // source, before Give
 	Drop   Op = "DROP"   // target, once the source has canceled
+	Abort  Op = "ABORT"  // target, if the source is silent; no effect after Seal
 )
 
 // Step is a logged change to the State.
@@ -135,8 +136,8 @@ func (s *State) run(st *Step, env *Env) error {
 		return s.advanceSource(st, env)
 	case Expect, Copy, Seal, Take:
 		return s.advanceTarget(st, env)
-	case Drop:
-		if s.In != nil && s.In.ID == st.Move.ID {
+	case Drop, Abort:
+		if s.In != nil && s.In.ID == st.Move.ID && (st.Op == Drop || !s.In.Sealed) {
 			s.In = nil
 		}
 		return nil
