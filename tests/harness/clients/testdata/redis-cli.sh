@@ -14,7 +14,8 @@ echo list $(ask "RPUSH ${prefix}list a b" "LRANGE ${prefix}list 0 -1" | tail -n 
 echo set $(ask "SADD ${prefix}set a" "SMEMBERS ${prefix}set" | tail -n 1)
 echo zset $(ask "ZADD ${prefix}zset 1.5 a" "ZRANGE ${prefix}zset 0 -1 WITHSCORES" | tail -n 2)
 echo stream $(ask "XADD ${prefix}stream 1-1 f v" "XRANGE ${prefix}stream - +" | sed -n '2p;4p')
-echo transaction $(ask MULTI "INCR ${prefix}transaction" "INCR ${prefix}transaction" EXEC | tail -n 2)
+# A redirect within MULTI would lose the transaction, so DEL finds the owner first.
+echo transaction $(ask "DEL ${prefix}transaction" MULTI "INCR ${prefix}transaction" "INCR ${prefix}transaction" EXEC | tail -n 2)
 echo script $(ask "EVAL \"return redis.call('INCRBY', KEYS[1], ARGV[1])\" 1 ${prefix}script 7")
 
 # The confirmation has three lines, and so has the message.
