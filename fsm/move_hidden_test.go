@@ -91,6 +91,9 @@ func TestHiddenKeysAreInvisible(t *testing.T) {
 				if got, want := g.overview(), twin.overview(); got != want {
 					t.Fatalf("group %s %s:\n got %.400s\nwant %.400s", g.name, when, got, want)
 				}
+				if line := "DEBUG DIGEST-VALUE {a}plain0 {a}plain1"; g.read(0, line) != twin.read(0, line) {
+					t.Fatalf("group %s %s: DEBUG sees a hidden key", g.name, when)
+				}
 				picked := g.read(0, "RANDOMKEY", "RANDOMKEY", "RANDOMKEY")
 				for _, victim := range g.candidates() {
 					picked += string(victim.Key)

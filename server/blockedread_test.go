@@ -3,6 +3,7 @@ package server
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -57,4 +58,24 @@ func TestManyReadersWait(t *testing.T) {
 			t.Fatalf("got %q", got)
 		}
 	}
+}
+
+// A watch that outlived its command would keep polling the leader.
+func TestServedXReadStopsWatching(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := newTestServer(t)
+		s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+		c := s.dial()
+		c.roundTrip("READONLY\r\n", "+OK\r\n")
+		s.blocks(c, "XREAD BLOCK 0 STREAMS k $\r\n")
+		s.fake.applyAsFollower("XADD k 1-1 f v")
+		c.expect("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
+		s.fake.set(func(f *fake) { f.followers = 0 })
+		time.Sleep(time.Minute)
+		s.fake.set(func(f *fake) {
+			if f.followers != 0 {
+				t.Errorf("got %d read barriers after the reply, want none", f.followers)
+			}
+		})
+	})
 }

@@ -51,7 +51,7 @@ func cmdDebug(v *keyspace.View, args Args, w *resp.Writer) error {
 // debugObject implements DEBUG OBJECT. Addresses and access times are not stored, so it reports
 // address 0, an idle time of 0 and the current 24-bit LRU clock.
 func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
-	e, ok := v.Peek(args[2])
+	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
 	}
@@ -77,7 +77,7 @@ func serializedLength(v *keyspace.View, key []byte, e keyspace.Entry) int {
 
 // debugString implements DEBUG SDSLEN. The key and value sizes add up to the reply of MEMORY USAGE.
 func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
-	e, ok := v.Peek(args[2])
+	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
 	}
@@ -117,7 +117,7 @@ func tableStats(n int) string {
 
 // debugTableOfKey implements DEBUG HTSTATS-KEY.
 func debugTableOfKey(v *keyspace.View, args Args, w *resp.Writer) error {
-	e, ok := v.Peek(args[2])
+	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
 	}

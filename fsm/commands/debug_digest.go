@@ -86,7 +86,7 @@ func debugDigestValue(v *keyspace.View, args Args, w *resp.Writer) error {
 	w.Array(len(args) - 2)
 	for _, key := range args[2:] {
 		var part digest
-		if e, ok := v.Peek(key); ok {
+		if e, ok := v.PeekUndeclared(key); ok {
 			part.value(v, e)
 		}
 		w.Simple(part.String())

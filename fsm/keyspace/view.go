@@ -115,6 +115,14 @@ func (v *View) Get(key []byte) (Entry, bool) {
 	return e, ok
 }
 
+// PeekUndeclared is Peek for a key that the command does not declare, so that no caller has checked its slot.
+func (v *View) PeekUndeclared(key []byte) (Entry, bool) {
+	if v.space.mask.hides(key) {
+		return Entry{}, false
+	}
+	return v.Peek(key)
+}
+
 // Peek is Get, but does not count as a hit or miss.
 func (v *View) Peek(key []byte) (Entry, bool) {
 	r, ok := v.lookup(key)
