@@ -132,7 +132,7 @@ func TestDifferentKeysAreNoticed(t *testing.T) {
 		_, err := odd.Do(context.Background(), "SET", "odd", "1")
 		return err
 	})
-	if err := r.compareKeys(); err == nil || !strings.Contains(err.Error(), "odd") {
+	if err := r.compareKeys(r.fleet); err == nil || !strings.Contains(err.Error(), "odd") {
 		t.Errorf("%v, want an error that names the key", err)
 	}
 }
