@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/broadcast"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
@@ -34,6 +35,7 @@ func (n *Node) wire() error {
 	n.book = datadir.OpenAddressBook(n.dir, n.log)
 	n.watchdog = poison.NewWatchdog(poison.Config{Log: n.log, Ticker: n.cfg.Ticker, Client: n.cfg.DescribeClient})
 	poison.InjectFault(n.machine)
+	faults.Install()
 	guarded := &guardedNode{state: n.state}
 	n.cloneGuard = cloneguard.New(cloneguard.Config{
 		Node: guarded, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,

@@ -27,7 +27,7 @@ func TestSettingsAreLimits(t *testing.T) {
 		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // not limits
 			continue
 		}
-		if s.From == feature.ClusterMemory { // only the leader reads these
+		if s.From == feature.ClusterMemory || s.From == feature.Sharding { // these do not affect encodings
 			continue
 		}
 		if strings.HasPrefix(s.Name, "script-") { // see TestScriptLimitsAreSettings

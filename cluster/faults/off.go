@@ -18,3 +18,6 @@ func AwaitDisk() {}
 
 // Breakpoint returns immediately.
 func Breakpoint(name, detail string) {}
+
+// Install does nothing.
+func Install() {}

@@ -26,7 +26,8 @@ var (
 	offset    atomic.Int64 // wall clock offset in nanoseconds
 )
 
-func init() { fsmfaults.UncheckedReads = On(UncheckedReads) }
+// Install passes the switches to the state machine. Call it before the first read.
+func Install() { fsmfaults.UncheckedReads = On(UncheckedReads) }
 
 // watchClockFile starts polling the clock offset file.
 var watchClockFile = sync.OnceFunc(func() {

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // TestEveryCommandIsListed reports declarations missing from a list, and lists missing from all.
@@ -119,7 +121,7 @@ func TestNotAvailable(t *testing.T) {
 		for _, word := range words {
 			args = append(args, []byte(word))
 		}
-		if err := c.run(caller{srv: &Server{}}, args, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
+		if err := c.run(caller{Session: &session.Session{Shared: &session.Shared{Machine: fsm.New()}}, srv: &Server{}}, args, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
 			t.Errorf("%v: %v", words, err)
 		}
 	}
