@@ -19,11 +19,11 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
 
-// The drivers of a Trial share one slot, which the first master of a Redis Cluster owns.
-const (
-	trialTag  = "{b}"
-	trialPace = 20 * time.Millisecond
-)
+// pace is the mean delay between a driver's writes.
+const pace = 20 * time.Millisecond
+
+// trialTag puts all drivers of a Trial into one slot, which the first master of a Redis Cluster owns.
+const trialTag = "{b}"
 
 // features lists the checks that every driver runs first, with their expected results.
 var features = []struct{ name, want string }{
@@ -34,8 +34,7 @@ var features = []struct{ name, want string }{
 // driver is the process of one client in one mode.
 type driver struct {
 	Pair
-	tag     string        // the hash tag of its keys
-	pace    time.Duration // the mean delay between its writes
+	tag     string // the hash tag of its keys
 	version string
 	broken  error // why it never started writing
 
@@ -117,7 +116,7 @@ func (d *driver) write() {
 		if !alive {
 			return
 		}
-		time.Sleep(d.pace/2 + rand.N(d.pace)) // jitter keeps the server's batching from synchronizing the drivers
+		time.Sleep(pace/2 + rand.N(pace)) // jitter keeps the server's batching from synchronizing the drivers
 	}
 }
 

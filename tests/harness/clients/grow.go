@@ -24,8 +24,6 @@ import (
 
 const (
 	growGroups = 3
-	// growPace is about as long as the pause of a move, so that many drivers run into one.
-	growPace = 10 * time.Millisecond
 	// growWatch bounds each wait for the drivers to be steady.
 	growWatch = 10 * time.Second
 	// growTimeout bounds each rebalance.
@@ -185,7 +183,7 @@ func (r *growRun) rebalance(name string, change func() error) error {
 func (r *growRun) startDrivers() error {
 	for i, c := range r.clients {
 		slot := resp.Slots/2 + i*resp.Slots/2/len(r.clients) + len(r.drivers)
-		d := &driver{Pair: Pair{c, Cluster}, tag: hashtag.For(slot), pace: growPace}
+		d := &driver{Pair: Pair{c, Cluster}, tag: hashtag.For(slot)}
 		d.log = filepath.Join(r.paths.Dir, fmt.Sprintf("%s-%d.log", c.Name, slot))
 		d.cmd = c.driver(r.paths, append([]string{string(Cluster), "0", d.prefix()}, r.home.RESPAddrs()...))
 		r.drivers = append(r.drivers, d)

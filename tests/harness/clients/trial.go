@@ -182,7 +182,7 @@ func (s *deployment) startDrivers(pairs []Pair) (drivers []*driver) {
 	var started sync.WaitGroup
 	turns := make(chan struct{}, 4)
 	for _, pair := range pairs {
-		d := &driver{Pair: pair, tag: trialTag, pace: trialPace, log: filepath.Join(s.paths.Dir, fmt.Sprintf("%s-%s.log", pair.Client.Name, pair.Mode))}
+		d := &driver{Pair: pair, tag: trialTag, log: filepath.Join(s.paths.Dir, fmt.Sprintf("%s-%s.log", pair.Client.Name, pair.Mode))}
 		args := []string{string(d.Mode), strconv.Itoa(d.Mode.database()), d.prefix()}
 		d.cmd = d.Client.driver(s.paths, append(args, s.addrs(d.Mode, s.host)...))
 		drivers = append(drivers, d)
