@@ -358,7 +358,7 @@ func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
 		}
 		return
 	}
-	next, err := a.system.Apply(args)
+	next, err := shardApplier{a}.nextSystem(args)
 	if err == nil && next.ClusterID() != a.system.ClusterID() {
 		if a.m.keys.Counter() == 0 {
 			a.resetKeyspace(next)

@@ -39,6 +39,9 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	if !a.system.Shards().IsHome() {
+		return errNotHome
+	}
 	if req.Lifetime == 0 {
 		s, ok := a.dedupView(cmd).session(req.Close)
 		if !ok {
@@ -59,13 +62,14 @@ func (a *applier) session(db int, cmd *entry.Command, w *resp.Writer) error {
 
 // dedupView is a view of the deduplication store for one owner at a fixed log time.
 type dedupView struct {
-	store *dedup.Store
-	owner []byte
-	now   int64
+	store  *dedup.Store
+	owner  []byte
+	now    int64
+	system *system.State
 }
 
 func (a *applier) dedupView(cmd *entry.Command) dedupView {
-	return dedupView{a.m.dedup, a.owner(cmd), a.now}
+	return dedupView{a.m.dedup, a.owner(cmd), a.now, a.system}
 }
 
 func (k dedupView) session(name []byte) (dedup.Session, bool) {
@@ -89,19 +93,22 @@ func (k dedupView) attempt(db int, args [][]byte) (t attempt, err error) {
 		return t, err
 	}
 	s, ok := k.session(args[1])
-	switch {
-	case !ok:
-		return t, resp.ErrNoSession
-	case s.Dropped(t.seq):
-		return t, resp.ErrSeqTooOld
+	if !ok {
+		return t, k.missingSession(args[1])
 	}
 	sum := checksum(db, args[3:])
 	t.session = s.ID
-	if t.reply, t.done = k.store.Reply(s.ID, t.seq); t.done && t.reply.Checksum != sum {
-		return t, resp.ErrSeqReused
+	switch t.reply, t.done = k.store.Reply(s.ID, t.seq); {
+	case t.done && t.reply.Checksum != sum:
+		err = resp.ErrSeqReused
+	case t.done:
+	case s.Dropped(t.seq):
+		err = resp.ErrSeqTooOld
+	default:
+		t.reply.Checksum = sum
+		t.reply.Tag, err = k.tag(args[3:])
 	}
-	t.reply.Checksum = sum
-	return t, nil
+	return t, err
 }
 
 // once implements RAFT.ONCE.
@@ -181,11 +188,15 @@ func (a *applier) trimSessions() {
 
 // idempotent runs a request that has an idempotency key.
 func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) error {
-	name, sum := dedup.NameOf(a.owner(cmd), cmd.Args[1]), checksum(in.db, in.cmd.Args)
+	view := a.dedupView(cmd)
+	tag, err := view.tag(in.cmd.Args)
+	name, sum := dedup.NameOf(view.owner, cmd.Args[1]), checksum(in.db, in.cmd.Args)
 	stored, done := a.m.dedup.Request(name, a.now)
 	switch {
 	case done && stored.Checksum != sum:
 		return resp.ErrKeyReused
+	case !done && err != nil:
+		return err
 	case !done && !a.m.dedup.HasCapacity():
 		return resp.ErrTooManyIdempotencyKeys
 	}
@@ -196,7 +207,7 @@ func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) e
 		return nil
 	}
 	w.Int(0)
-	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Text: a.runAndRecord(in, w)}, a.now)
+	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Tag: tag, Text: a.runAndRecord(in, w)}, a.now)
 	return nil
 }
 
@@ -257,7 +268,8 @@ func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return dedupView{m.dedup, ownerOf([]byte(user), m.status.current.system), m.status.current.now}.isDuplicate(db, args)
+	s := m.status.current
+	return dedupView{m.dedup, ownerOf([]byte(user), s.system), s.now, s.system}.isDuplicate(db, args)
 }
 
 // isDeduplicated reports whether a command is wrapped in RAFT.ONCE or RAFT.IDEMPOTENT, which keep

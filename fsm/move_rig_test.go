@@ -144,6 +144,7 @@ type slotMove struct {
 func (g *moveGroup) open(to *moveGroup, slots shard.Range) *slotMove {
 	g.t.Helper()
 	g.moves++
+	to.pull()
 	g.mustStep(shard.Step{Op: shard.Open, Move: shard.Move{ID: g.moves, Slots: slots, Target: to.name}})
 	out := Shards(g.m).Out
 	to.idle()

@@ -3,9 +3,11 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/permission"
@@ -75,6 +77,10 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 	if cmd.Read && !c.canRead() {
 		return errNotARead
 	}
+	atHome := a.system.Shards().Sharded() && RunsAtHome(&c.Command.Command)
+	if atHome && !a.system.Shards().IsHome() {
+		return errNotHome
+	}
 	// A local read must not trip the breaker for logged commands.
 	brk := &a.breakers.logged
 	if cmd.Read {
@@ -88,15 +94,18 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 	s.host.a, s.host.scope = a, a.guard.scriptScope(c, cmd.Args)
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
 	ctx := script.Context{Host: &s.host, Runner: &s.runner, Cache: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
-	ctx.Limits = a.scriptLimits()
+	ctx.Limits, ctx.Repeatable = a.scriptLimits(), atHome
 	if !cmd.Read {
 		s.host.now = s.cache.NextTime(s.host.now)
 		a.m.keys.Begin()
 		a.m.changes.beginScript()
 		s.runner.Steps, s.runner.Bytes = 0, 0 // some scripting commands run no script
 	}
-	libraries := s.cache.Libraries
+	libraries, pinned := s.cache.Libraries, s.cache.PinnedBytes()
 	err := c.Script(&ctx, cmd.Args, w)
+	if atHome && (pinned != s.cache.PinnedBytes() || !slices.Equal(libraries.List(), s.cache.Libraries.List())) {
+		a.system = global.Revise(a.system)
+	}
 	if c.Container == "FUNCTION" && !c.canRead() {
 		a.m.changes.addLibraryChanges(db, libraries, s.cache.Libraries)
 	}

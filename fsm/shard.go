@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -50,7 +51,7 @@ func (a shardApplier) run(args [][]byte) error {
 	case shard.Copy, shard.Seal:
 		if after.In.Seq != before.In.Seq {
 			if err = a.storeKeys(after.In, step.Keys); err == nil {
-				err = a.storeReplies(after.In, step.Replies)
+				err = a.m.dedup.Receive(step.Replies, after.In, a.now)
 			}
 		}
 		if err != nil { // part of the payload may be stored
@@ -60,7 +61,9 @@ func (a shardApplier) run(args [][]byte) error {
 		a.m.dedup.Fence(step.Stamp.Fence)
 		a.m.scripts.cache.SetLastTime(max(a.m.scripts.cache.LastTime(), step.Stamp.ScriptTime))
 	}
-	a.set(after)
+	if a.set(after); step.Op == shard.Configure {
+		a.system = global.AfterConfigure(a.system, before, a.now+a.m.keys.WallOffset())
+	}
 	return err
 }
 
@@ -73,7 +76,6 @@ func (a shardApplier) set(after *shard.State) {
 		a.system = a.system.WithShards(after)
 		a.m.changes.addHandover(before, after)
 		a.reconcileKeys(before, after)
-		a.reconcileReplies(before, after)
 	}
 }
 
@@ -86,6 +88,6 @@ func (a shardApplier) env() *shard.Env {
 		Importing: slices.ContainsFunc(a.system.Imports(), func(imp system.Import) bool {
 			return imp.Mode != system.SharedImport || a.now < imp.Seen+importIdleTime
 		}),
-		Stores: func(r shard.Range) bool { return a.storesKeys(r) || a.storesReplies(r) },
+		Stores: a.storesKeys,
 	}
 }

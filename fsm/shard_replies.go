@@ -1,21 +1,64 @@
 package fsm
 
-import "github.com/raftkv/raftkv/fsm/shard"
+import (
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+const (
+	errUnconfirmed resp.Error = "TRYAGAIN The home group has yet to confirm the session; the command was not run now"
+	errOnceNoKey   resp.Error = "ERR with several groups, only a command with a key can run exactly once"
+)
 
 // ExportReplies returns a stream of the stored exactly-once replies that belong to the slots in r.
-func ExportReplies(m *Machine, r shard.Range) shard.Stream { return noReplies{} }
+func ExportReplies(m *Machine, r shard.Range) shard.Stream {
+	sel := dedup.Selection{Slots: r, Untagged: true}
+	if s := Shards(m); s != nil && s.Out != nil {
+		// Replies from before sharding may belong to any slot. A group gets them with its first slots.
+		target, _ := s.Group(s.Out.Target)
+		sel.Untagged = target.Replacement || len(s.Owners.Of(target.Name)) == 0
+	}
+	return dedup.NewSender(func(fn func(*dedup.Store, int64)) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		fn(m.dedup, m.status.current.now)
+	}, sel)
+}
 
-type noReplies struct{}
+// ReadSessions calls fn with the sessions of m and the log time. fn must be brief, and change nothing.
+func ReadSessions(m *Machine, fn func(s *dedup.Store, now int64)) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	fn(m.dedup, m.status.current.now)
+}
 
-func (noReplies) Next(int) ([]byte, error) { return nil, nil }
-func (noReplies) Pending() int64           { return 0 }
-func (noReplies) Close()                   {}
+// missingSession returns the error for a session that cannot be used.
+func (k dedupView) missingSession(name []byte) error {
+	if id, ok := commands.SessionID(name); ok && !k.system.Shards().IsHome() && k.store.Unconfirmed(id) {
+		return errUnconfirmed
+	}
+	return resp.ErrNoSession
+}
 
-// storeReplies applies a payload of ExportReplies, which may be empty. If in is sealed, it is the last.
-func (a shardApplier) storeReplies(in *shard.Incoming, payload []byte) error { return nil }
-
-// storesReplies reports whether replies of r are stored that must be removed before r can arrive.
-func (a shardApplier) storesReplies(r shard.Range) bool { return false }
-
-// reconcileReplies updates the stored replies after a change to the sharding state.
-func (a shardApplier) reconcileReplies(before, after *shard.State) {}
+// tag returns the Tag for a command's reply. It rejects a command without keys, whose retry could go to any group.
+func (k dedupView) tag(args [][]byte) (dedup.Tag, error) {
+	if !k.system.Shards().Sharded() {
+		return 0, nil
+	}
+	version := k.system.Effective()
+	c, err := find(args, version)
+	for err == nil && c.Words > 0 {
+		c, args, err = c.unwrap(args, version)
+	}
+	var scope spec.Scope
+	if err == nil {
+		err = scope.Add(&c.Command.Command, args)
+	}
+	if err == nil && !scope.Keyed {
+		err = errOnceNoKey
+	}
+	return dedup.TagOf(scope.Slot), err
+}

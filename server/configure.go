@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/catalog"
@@ -81,7 +80,7 @@ func (s *Server) proposeInitialSettings() {
 // proposeInitialSetting retries through elections, and until an upgrade has enabled the setting.
 func (s *Server) proposeInitialSetting(v system.Value) {
 	const maxBackoff = 30 * time.Second
-	for backoff := catchUpInterval; ; backoff = min(2*backoff, maxBackoff) {
+	for backoff := catchUpInterval; s.shared.Home.AwaitCopy(s.shared.Stopping); backoff = min(2*backoff, maxBackoff) {
 		var err error
 		switch current := s.shared.Machine.Setting(v.Name); {
 		case current == v.N:
@@ -100,7 +99,7 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 }
 
 func (s *Server) proposeSetting(v system.Value) error {
-	reply, err := s.shared.Replicator.Forward(s.shared.Stopping, api.Caller{Proto: 2}, system.SettingsSet(v).Args)
+	reply, err := s.shared.CommitCommon(s.shared.Stopping, system.SettingsSet(v))
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -10,8 +12,9 @@ import (
 const catchUpInterval = 200 * time.Millisecond
 
 // watchUsers waits for the state machine to catch up with the Raft log. Then, until shutdown, it
-// enforces ACL changes on open connections and keeps the users file up to date.
-func (s *Server) watchUsers() {
+// enforces ACL changes on open connections and keeps the users file up to date. previous holds the
+// users that the first clients log in with.
+func (s *Server) watchUsers(previous *users.Table) {
 	for settled := false; ; {
 		if !settled {
 			if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Stopping); err == nil {
@@ -30,11 +33,25 @@ func (s *Server) watchUsers() {
 			}
 		}
 		t := s.shared.Users.Table()
+		if previous.Revision() == 0 && t.Revision() > 0 && !fsm.Shards(s.shared.Machine).IsHome() {
+			s.killEarlyClients(previous, t)
+		}
+		previous = t
 		s.killDeletedUsers(t)
 		s.killDeniedSubscribers(t)
 		s.shared.RecheckBlocked()
 		if settled {
 			s.shared.Users.Persist(t)
+		}
+	}
+}
+
+// killEarlyClients disconnects the clients that may have logged in to a new group without the cluster's password.
+func (s *Server) killEarlyClients(configured, copied *users.Table) {
+	for _, client := range s.shared.Clients.All() {
+		name := client.Account().Name
+		if old, now := configured.Get(name), copied.Get(name); old != nil && now != nil && !slices.Equal(old.Rules(), now.Rules()) {
+			client.Kill()
 		}
 	}
 }

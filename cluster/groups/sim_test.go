@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -229,6 +230,10 @@ func (g *simGroup) Propose(ctx context.Context, cmd api.Command) error {
 	}
 	g.sim.mu.Lock()
 	defer g.sim.mu.Unlock()
+	if string(cmd.Args[1]) == string(shard.Expect) && g.state().Common < g.sim.groups[0].state().Common { // as the server does
+		patch := fsm.Common(g.sim.groups[0].Machine).Diff(fsm.Common(g.Machine).Manifest())
+		g.apply(entry.Proposal{System: true, Commands: []entry.Command{{Args: global.Step{Patch: patch}.Args()}}})
+	}
 	if why, refused := strings.CutPrefix(g.apply(entry.Proposal{System: true, Commands: []entry.Command{cmd}}), "-ERR "); refused {
 		return api.Refusef("%s", why)
 	}

@@ -86,7 +86,7 @@ var declFunctionDelete = Command{
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
 		rest, ok := c.Cache.Libraries.Without(string(args[2]))
-		if !ok {
+		if !ok && !c.Repeatable {
 			return resp.Error("ERR Library not found")
 		}
 		c.Cache.Libraries = rest
@@ -241,7 +241,7 @@ var declFunctionLoad = Command{
 		Summary: "Keeps a library of functions.",
 	},
 	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		replace := false
+		replace := c.Repeatable && c.Cache.Libraries.Has(args[len(args)-1])
 		for _, option := range args[2 : len(args)-1] {
 			if !is(option, "REPLACE") {
 				return resp.UnknownLoadOption(option)
@@ -298,7 +298,8 @@ var declFunctionRestore = Command{
 			}
 		}
 		if policy != restoreFlush {
-			if restored, err = c.Cache.Libraries.Join(restored, policy == restoreReplace); err != nil {
+			replace := policy == restoreReplace || c.Repeatable && c.Cache.Libraries.Has(codes...)
+			if restored, err = c.Cache.Libraries.Join(restored, replace); err != nil {
 				return err
 			}
 		}

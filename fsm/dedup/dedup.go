@@ -5,6 +5,7 @@ package dedup
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
@@ -36,6 +37,9 @@ type Store struct {
 	replies  table // by session id, then sequence number
 	requests table // by the two halves of a Name
 	fence    uint64
+	horizon  int64 // see loan.go; 0 if the cluster was never sharded
+
+	sender *Sender // of the outgoing move, or nil; not replicated
 
 	// The remaining fields are derived from those above.
 	due    table // by deadline; the key is a session id or a Name
@@ -51,11 +55,21 @@ type table = dict.Table[dict.None]
 type Reply struct {
 	// Checksum identifies the command.
 	Checksum uint64
+	Tag      Tag
 	// Text is empty if the reply was too long. It is valid until the Store changes.
 	Text []byte
 }
 
-func decodeReply(data []byte) Reply { return Reply{binary.BigEndian.Uint64(data), data[8:]} }
+const tagSize = 2
+
+func decodeReply(data []byte) Reply {
+	return Reply{binary.BigEndian.Uint64(data), Tag(binary.BigEndian.Uint16(data[8:])), data[8+tagSize:]}
+}
+
+func (r Reply) appendTo(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(slices.Grow(b, 8+tagSize+len(r.Text)), r.Checksum)
+	return append(binary.BigEndian.AppendUint16(b, uint16(r.Tag)), r.Text...)
+}
 
 // Fence returns a fencing token for a write at the given log index: the index itself, or the
 // previous token plus one if that is higher.
@@ -74,8 +88,9 @@ func (m *Store) Due() (at int64, ok bool) {
 }
 
 // Expire removes up to limit expired sessions, replies and idempotency keys. Expired items that it
-// leaves behind are already invisible to lookups.
-func (m *Store) Expire(now int64, limit int) {
+// leaves behind are already invisible to lookups. If sharded is set, other groups may have copies
+// of the sessions.
+func (m *Store) Expire(now int64, limit int, sharded bool) {
 	for ; limit > 0; limit-- {
 		at, r, ok := m.due.Min()
 		if !ok || int64(at) > now {
@@ -83,8 +98,10 @@ func (m *Store) Expire(now int64, limit int) {
 		}
 		if len(r.Key) == len(Name{}) {
 			m.removeRequest(Name(r.Key), int64(at))
+		} else if s, _ := m.session(binary.BigEndian.Uint64(r.Key)); sharded && s.state == original {
+			m.end(s.ID, now, now)
 		} else {
-			m.reclaimExpired(binary.BigEndian.Uint64(r.Key))
+			m.reclaimExpired(s)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestCountsAreLimited(t *testing.T) {
 	if m.requests.Len() != MaxRequests {
 		t.Errorf("%d requests", m.requests.Len())
 	}
-	if m.Expire(RequestLifetime, 1); !m.HasCapacity() {
+	if m.Expire(RequestLifetime, 1, false); !m.HasCapacity() {
 		t.Error("no room after one has expired")
 	}
 }

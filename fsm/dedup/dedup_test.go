@@ -28,7 +28,7 @@ func TestWindow(t *testing.T) {
 	}
 	steps := 0
 	for _, some := m.Due(); some; _, some = m.Due() {
-		m.Expire(10, 1024)
+		m.Expire(10, 1024, false)
 		steps++
 	}
 	if steps != Window/1024+1 || m.bytes != 0 || m.replies.Len()+m.sessions.Len()+m.sizes.Len() != 0 {
@@ -85,7 +85,7 @@ func TestOwnerShare(t *testing.T) {
 	if ann, bob := take(restored, "ann"), take(restored, "bob"); ann != 0 || bob != 9_000 {
 		t.Errorf("then the first got %d, the second %d", ann, bob)
 	}
-	if m.Expire(10, MaxSessions); m.owners.Len() != 0 {
+	if m.Expire(10, MaxSessions, false); m.owners.Len() != 0 {
 		t.Error("an owner without sessions is still counted")
 	}
 }
@@ -102,7 +102,7 @@ func TestFrozenIsImmutable(t *testing.T) {
 	before := form()
 	m.Renew(1, 5)
 	keep(m, 1, 2, []byte("s"))
-	m.Expire(100, 100)
+	m.Expire(100, 100, false)
 	if form() != before {
 		t.Error("the snapshot changed with the Store")
 	}

@@ -39,11 +39,15 @@ func (m *Store) PutRequest(n Name, r Reply, now int64) {
 		m.removeRequest(n, deadlineOf(old.Data))
 	}
 	m.putRequest(n, r, now+RequestLifetime)
+	if m.sender != nil && m.sender.has(r.Tag) {
+		pos, key := n.tableKey()
+		m.sender.add(r.appendTo(appendPart(nil, partRequest|extended, pos, binary.BigEndian.Uint64(key), uint64(now+RequestLifetime))))
+	}
 }
 
 func (m *Store) putRequest(n Name, r Reply, end int64) {
 	pos, key := n.tableKey()
-	m.put(&m.requests, pos, key, append(binary.BigEndian.AppendUint64(encodeUint64(uint64(end)), r.Checksum), r.Text...))
+	m.put(&m.requests, pos, key, r.appendTo(encodeUint64(uint64(end))))
 	m.put(&m.due, uint64(end), n[:], nil)
 }
 

@@ -16,6 +16,8 @@ type Session struct {
 	floor    uint64 // highest sequence number whose reply was dropped
 	count    int    // number of replies
 	bytes    int    // size of the replies
+	state    sessionState
+	stamp    int64 // see loan.go; 0 for an original
 }
 
 // replyOverhead is the accounted overhead of a reply.
@@ -61,7 +63,7 @@ func (m *Store) addSessionCount(owner []byte, delta int) {
 // Session returns a live session. Sessions are visible only to their owner.
 func (m *Store) Session(id uint64, owner []byte, now int64) (Session, bool) {
 	s, ok := m.session(id)
-	return s, ok && s.deadline > now && bytes.Equal(s.owner, owner)
+	return s, ok && s.alive(now) && !m.stale(s) && bytes.Equal(s.owner, owner)
 }
 
 // Close expires a session immediately.
@@ -71,10 +73,11 @@ func (m *Store) Close(id uint64, now int64) {
 
 // Renew restarts a session's lifetime.
 func (m *Store) Renew(id uint64, now int64) {
-	m.updateSession(id, func(s *Session) { s.deadline = now + s.lifetime })
+	m.updateSession(id, func(s *Session) { s.deadline = max(s.deadline, now+s.lifetime) })
 }
 
-// Dropped reports whether seq is too old for the session to know if it was used.
+// Dropped reports whether seq is too old for the session to know if it was used. After a move,
+// its reply may be stored nevertheless.
 func (s Session) Dropped(seq uint64) bool { return seq <= s.floor }
 
 // Reply returns the reply stored for a session and sequence number.
@@ -88,7 +91,11 @@ func (m *Store) Reply(id, seq uint64) (Reply, bool) {
 
 // Put stores the reply for a new sequence number. The caller must call Trim afterwards.
 func (m *Store) Put(id, seq uint64, r Reply) {
-	m.put(&m.replies, id, encodeUint64(seq), append(encodeUint64(r.Checksum), r.Text...))
+	m.put(&m.replies, id, encodeUint64(seq), r.appendTo(nil))
+	if m.sender != nil && m.sender.has(r.Tag) {
+		s, _ := m.session(id)
+		m.sender.add(m.sender.sessionPart(s), r.appendTo(appendPart(nil, partReply|extended, id, seq)))
+	}
 	m.updateSession(id, func(s *Session) { s.count, s.bytes = s.count+1, s.bytes+replyOverhead+len(r.Text) })
 }
 
@@ -98,7 +105,7 @@ func (m *Store) Trim(id uint64) {
 	for s, _ := m.session(id); s.count > Window || s.bytes > MaxSessionBytes; s, _ = m.session(id) {
 		m.dropOldest(id)
 	}
-	for m.bytes > MaxBytes { // sessions under 1 KiB cannot add up to MaxBytes, so sizes is not empty
+	for m.bytes > MaxBytes && m.sizes.Len() > 0 {
 		_, largest, _ := m.sizes.At(m.sizes.Len() - 1)
 		m.dropOldest(binary.BigEndian.Uint64(largest.Key))
 	}
@@ -112,15 +119,18 @@ func (m *Store) dropOldest(id uint64) {
 		return false
 	})
 	m.remove(&m.replies, id, encodeUint64(seq))
-	m.updateSession(id, func(s *Session) { s.floor, s.count, s.bytes = seq, s.count-1, s.bytes-size })
+	m.updateSession(id, func(s *Session) { s.floor, s.count, s.bytes = max(s.floor, seq), s.count-1, s.bytes-size })
 }
 
 // reclaimExpired removes one reply of an expired session, or the session itself if none is left.
-func (m *Store) reclaimExpired(id uint64) {
-	s, _ := m.session(id)
+func (m *Store) reclaimExpired(s Session) {
+	id := s.ID
 	if s.count > 0 {
 		m.dropOldest(id)
 		return
+	}
+	if s.state == ended {
+		m.horizon = max(m.horizon, s.stamp+1)
 	}
 	m.addSessionCount(s.owner, -1)
 	m.remove(&m.sessions, id, nil)
@@ -135,10 +145,13 @@ func (m *Store) session(id uint64) (Session, bool) {
 	return decodeSession(id, r.Data), true
 }
 
-// decodeSession decodes a session record: five 8-byte numbers, then the owner.
+// decodeSession decodes a session record: seven 8-byte numbers, then the owner.
 func decodeSession(id uint64, data []byte) Session {
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(data[8*i:]) }
-	return Session{ID: id, lifetime: int64(n(0)), deadline: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)), owner: data[8*5:]}
+	return Session{
+		ID: id, lifetime: int64(n(0)), deadline: int64(n(1)), floor: n(2), count: int(n(3)), bytes: int(n(4)),
+		state: sessionState(n(5)), stamp: int64(n(6)), owner: data[8*7:],
+	}
 }
 
 func (m *Store) updateSession(id uint64, fn func(*Session)) {
@@ -150,13 +163,13 @@ func (m *Store) updateSession(id uint64, fn func(*Session)) {
 
 // save stores s and updates the indexes. old is the previous value, or zero.
 func (m *Store) save(old, s Session) {
-	data := make([]byte, 0, 8*5+len(s.owner))
-	for _, n := range [...]uint64{uint64(s.lifetime), uint64(s.deadline), s.floor, uint64(s.count), uint64(s.bytes)} {
+	data := make([]byte, 0, 8*7+len(s.owner))
+	for _, n := range [...]uint64{uint64(s.lifetime), uint64(s.deadline), s.floor, uint64(s.count), uint64(s.bytes), uint64(s.state), uint64(s.stamp)} {
 		data = binary.BigEndian.AppendUint64(data, n)
 	}
 	m.put(&m.sessions, s.ID, nil, append(data, s.owner...))
 	m.bytes += s.bytes - old.bytes
-	if old.lifetime == 0 || old.deadline != s.deadline {
+	if s.state != borrowed && (old.lifetime == 0 || old.deadline != s.deadline || old.state != s.state) {
 		m.remove(&m.due, uint64(old.deadline), encodeUint64(s.ID))
 		m.put(&m.due, uint64(s.deadline), encodeUint64(s.ID), nil)
 	}

@@ -220,11 +220,23 @@ func (k *Cache) add(s *Script) {
 	k.evictableBytes += s.cost()
 }
 
-// drop removes a script that is not Loaded.
+// Remove removes the scripts for which match returns true.
+func (k *Cache) Remove(match func(*Script) bool) {
+	k.Each(func(s *Script) {
+		if match(s) {
+			k.drop(s)
+		}
+	})
+}
+
 func (k *Cache) drop(s *Script) {
 	key, _ := nameKey([]byte(s.Name))
 	k.byName, k.byText = k.byName.without(key, s), k.byText.without(textKey(s.Text), s)
 	k.count--
+	if s.Loaded {
+		k.pinnedBytes -= s.cost()
+		return
+	}
 	k.evictable = slices.DeleteFunc(k.evictable, func(other *Script) bool { return other == s })
 	k.evictableBytes -= s.cost()
 }
@@ -253,6 +265,9 @@ func (k Catalog) Len() int { return k.count }
 
 // Bytes returns the accounted size of the cached scripts.
 func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }
+
+// PinnedBytes returns the accounted size of the Loaded scripts.
+func (k *Cache) PinnedBytes() int { return k.pinnedBytes }
 
 // Evicted returns the number of scripts evicted since the process started.
 func (k *Cache) Evicted() int64 { return k.evicted }

@@ -15,6 +15,9 @@ type Context struct {
 	ReadOnly bool
 	// Full is set if the keyspace exceeds maxmemory and nothing can be evicted.
 	Full bool
+	// Repeatable makes a change to the libraries succeed if it is already in force. Cluster clients send such a
+	// change to every group.
+	Repeatable bool
 	// ClusterVersion is the cluster version in effect.
 	ClusterVersion uint64
 }

@@ -97,6 +97,15 @@ func (l Libraries) APIs() []byte {
 	return apis
 }
 
+// Has reports whether l has a library with each of the given sources.
+func (l Libraries) Has(codes ...[]byte) bool {
+	return !slices.ContainsFunc(codes, func(code []byte) bool {
+		name, _, _ := parseLibraryHeader(code)
+		at, ok := l.find(name)
+		return !ok || string(l.list[at].Code) != string(code)
+	})
+}
+
 // Count returns the number of functions.
 func (l Libraries) Count() int { return len(l.functions) }
 

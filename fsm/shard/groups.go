@@ -83,7 +83,7 @@ func (s *State) setDirectory(d *Directory, env *Env) {
 // reinstate adopts the owners with the highest epochs, even for this group's own slots. Every group of
 // revision m.Revision has contributed to m.Owners, after it stopped accepting this group's old UUID.
 func (s *State) reinstate(m *Map, env *Env) error {
-	if s.Status != Recovered || !s.Has(s.Self, env.ID) || m.Revision != s.Revision {
+	if s.Status != Recovered || !s.Has(s.Self, env.ID) || m.Revision != s.Revision || s.Common == 0 && !s.IsHome() {
 		return fmt.Errorf("group %s is not ready to be reinstated", s.Self)
 	}
 	s.Status, s.Owners, s.In = Active, s.Owners.Merge(m.Owners), nil

@@ -37,3 +37,17 @@ func (s *State) WithShards(shards *shard.State) *State {
 	next.shards = shards
 	return next
 }
+
+// CmdCommon is the system command that carries a common.Step. The Machine applies it, not State.
+const CmdCommon = "COMMON"
+
+// ReplaceSettings returns a copy of s in which exactly the given settings are set.
+func (s *State) ReplaceSettings(values []Value) (*State, error) {
+	next := s.clone()
+	next.settings = nil
+	var words []string
+	for _, arg := range SettingsSet(values...).Args[1:] {
+		words = append(words, string(arg))
+	}
+	return next.setSettings(words)
+}

@@ -20,7 +20,7 @@ func minVersion(name string) uint64 {
 		return feature.Access
 	case cmdSettingsSet:
 		return feature.Settings
-	case shard.CommandName:
+	case CmdCommon, shard.CommandName:
 		return feature.Sharding
 	case CmdEvict:
 		return feature.Eviction

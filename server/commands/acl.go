@@ -357,6 +357,9 @@ func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, erro
 
 func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange, error)) error {
 	for range maxUserAttempts {
+		if err := s.Home.Sync(s.Context()); err != nil {
+			return err
+		}
 		// A follower may lag, but a client must see its own earlier changes.
 		if _, self, _ := s.Replicator.Leader(); !self {
 			if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {

@@ -56,7 +56,7 @@ func clusterWide(run handler) handler {
 
 // replicate commits a change of users or settings through the leader.
 func (s caller) replicate(change api.Command) error {
-	reply, err := s.Replicator.Forward(s.Context(), api.Caller{Proto: 2}, change.Args)
+	reply, err := s.CommitCommon(s.Context(), change)
 	if err != nil {
 		return err
 	}

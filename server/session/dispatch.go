@@ -81,6 +81,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		s.dispatchDeclared(args) // start over: the users may have changed
 		return
 	}
+	if err == nil && cmd == nil && s.ShardState() != nil {
+		cmd, err = involveHome(s, decl)
+	}
 	switch {
 	case err != nil:
 		s.reject(decl, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/internal/cmdstats"
+	"github.com/raftkv/raftkv/server/internal/home"
 	"github.com/raftkv/raftkv/server/internal/monitor"
 	"github.com/raftkv/raftkv/server/internal/pause"
 	"github.com/raftkv/raftkv/server/internal/route"
@@ -97,6 +98,7 @@ type Shared struct {
 
 	Catalog    *catalog.Catalog // set by Declare
 	Replicator Replicator       // set by SetReplicator
+	Home       *home.Link       // set by Init
 	Auth       auth.Authority
 	Admission  admission.Controller
 	Clients    clients.Registry[*Session]
@@ -153,6 +155,7 @@ func (sh *Shared) Init(rep Replicator) {
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
+	sh.Home = newHomeLink(sh)
 }
 
 // SetReplicator gives each component its view of the cluster. No command may be running.

@@ -3,7 +3,9 @@ package users
 import (
 	"errors"
 	"slices"
+	"strings"
 
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/acl"
 )
 
@@ -28,6 +30,36 @@ func (u *Users) Define(name string, rules []string) error {
 	}
 	u.defined[name], u.table = &Account{User: user, defined: true}, nil
 	return nil
+}
+
+// Unlogged returns the users that --requirepass or Define has configured, and that the state machine lacks.
+func (u *Users) Unlogged() (list []system.User) {
+	u.mu.Lock()
+	logged := u.machineUsers
+	u.mu.Unlock()
+	add := func(user *acl.User) {
+		if _, ok := logged.Get(user.Name); !ok {
+			list = append(list, system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")})
+		}
+	}
+	u.buildMu.Lock()
+	defer u.buildMu.Unlock()
+	if u.requirePass != nil && u.defined[Default] == nil {
+		add(u.defaultUser())
+	}
+	for _, a := range u.defined {
+		add(a.User)
+	}
+	return list
+}
+
+// defaultUser returns the default user that applies unless the log or Define has one.
+func (u *Users) defaultUser() *acl.User {
+	user := u.Commands.DefaultUser()
+	if u.requirePass != nil {
+		user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
+	}
+	return user
 }
 
 // Defined reports whether the node's configuration defines the user. Such a user cannot be deleted,

@@ -173,11 +173,7 @@ func (u *Users) buildLocked(raw *system.Users) *Table {
 		u.addDefinedLocked(t)
 	}
 	if t.byName[Default] == nil {
-		user := u.Commands.DefaultUser()
-		if u.requirePass != nil {
-			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
-		}
-		t.byName[Default] = &Account{User: user}
+		t.byName[Default] = &Account{User: u.defaultUser()}
 	} else if u.requirePass != nil && raw != denyAll && t.Logged(Default) && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
 		u.warned[Default] = true
 		u.logger.Warn("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default")

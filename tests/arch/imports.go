@@ -59,6 +59,7 @@ var rules = []rule{
 	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // Lua's standard libraries
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "resp"}},
+	{"fsm/global", []string{"fsm/dedup", "fsm/script", "fsm/system"}},
 	{"fsm/move", []string{"fsm/keyspace"}},
 	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/move", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
 	{"fsm/internal/parallel", nil},
@@ -103,6 +104,7 @@ var rules = []rule{
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/conn", []string{"resp", "resp/rawconn", "resp/request", "server/settings", "server/stats"}},
 	{"server/pipeline", with(requestPath, "server/internal/*", "server/slowlog", "server/topkeys", "server/tracking", "server/events")},
+	{"server/internal/home", with(requestPath, "fsm/commands", "fsm/global", "fsm/dedup")},
 	{"server/internal/*", with(requestPath, "server/internal/*", "server/latency", "server/slowlog", "server/stats")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*", "server/internal/catalog"}},
 	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/acl", "server/backup", "server/pubsub", "server/latency", "server/session", "server/settings", "server/slowlog", "server/stats", "server/tracking", "server/users", "server/export", "server/inspect", "server/topkeys", "server/backup/archiver", "server/clusterwide", "server/events", "server/memory"}},

@@ -1,0 +1,108 @@
+package home
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// maxChange caps a command for the home group, so that its JSON fits into api.MaxQuery.
+const maxChange = 16 << 20
+
+const errHomeDown resp.Error = "CLUSTERDOWN This command needs the home group, which cannot be reached"
+
+// Change is an authorized command for the home group: a change to the users or settings, or a data command for
+// which fsm.RunsAtHome is true.
+type Change struct {
+	Args [][]byte
+	// Prefix precedes Args in the call of Config.Execute.
+	Prefix [][]byte `json:",omitempty"`
+}
+
+// Change runs c in the home group, and returns its RESP2 reply once all groups and this node have the result. An
+// error reply is returned as an error.
+func (l *Link) Change(ctx context.Context, c Change) ([]byte, error) {
+	if err := l.checkEnrolled(); err != nil {
+		return nil, err
+	}
+	const overhead = 8
+	size := 0
+	for _, arg := range c.Args {
+		size += len(arg) + overhead
+	}
+	if size > maxChange {
+		return nil, api.Refusef("with several groups, this command may have at most %d bytes", maxChange)
+	}
+	ctx, cancel := context.WithTimeout(ctx, workTimeout)
+	defer cancel()
+	reply, err := topicRun.call(ctx, l, shard.Home, c)
+	if errors.Is(err, api.ErrNoLeader) {
+		return nil, errHomeDown
+	}
+	if err == nil {
+		err = replyError(reply)
+	}
+	if err == nil && !l.Leads() {
+		if _, err := l.Replica.FollowerBarrier(ctx); err != nil {
+			return nil, api.ErrUnknownOutcome
+		}
+	}
+	return reply, err
+}
+
+func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
+	if len(c.Args) == 0 {
+		return nil, errors.New("no command")
+	}
+	for i := 2; system.IsUsersSet(c.Args) && i < len(c.Args); i += 2 {
+		if len(c.Args[i+1]) == 0 && l.Users.Table().Get(string(c.Args[i])).Defined() {
+			return nil, api.Refusef("The user %q is defined in the home group's configuration: remove it there first, or disable it with ACL SETUSER", c.Args[i])
+		}
+	}
+	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Prefix, c.Args))
+	if err != nil || replyError(reply) != nil {
+		return reply, err
+	}
+	name := spec.Upper(c.Args[0])
+	if name == commands.NameSession {
+		l.announceClose(ctx, c.Args)
+		return reply, nil
+	}
+	request := syncRequest{Revision: l.state().Common, FlushEval: name == "SCRIPT" && spec.Upper(c.Args[1]) == "FLUSH"}
+	failed := l.eachGroup(func(group string) error {
+		_, err := topicSync.retry(ctx, l, group, request)
+		return err
+	})
+	if len(failed) > 0 {
+		reply = []byte("-UNKNOWN the home group has applied the change, but these groups have not confirmed it and will catch up later: " + strings.Join(failed, ", ") + "\r\n")
+	}
+	return reply, nil
+}
+
+// eachGroup calls fn concurrently for all groups but the home group, and returns those for which it failed.
+func (l *Link) eachGroup(fn func(group string) error) (failed []string) {
+	groups := l.state().Groups
+	errs := make([]error, len(groups))
+	var wg sync.WaitGroup
+	for i, g := range groups {
+		if g.Name != shard.Home {
+			wg.Go(func() { errs[i] = fn(g.Name) })
+		}
+	}
+	wg.Wait()
+	for i, g := range groups {
+		if _, listed := l.state().Group(g.Name); listed && errs[i] != nil {
+			failed = append(failed, g.Name)
+		}
+	}
+	return failed
+}

@@ -1,0 +1,65 @@
+package session
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/home"
+	"github.com/raftkv/raftkv/server/pipeline"
+)
+
+const errHomeInMulti resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
+
+func newHomeLink(sh *Shared) *home.Link {
+	return home.New(home.Config{
+		Group: sh.Group, Groups: sh.Groups, Replica: sh.Replicator, Machine: sh.Machine, Users: sh.Users, Log: sh.Log,
+		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
+		Execute: sh.RunForwarded,
+		Submit: func(args [][]byte) ([]byte, error) {
+			before := sh.Users.Table()
+			reply, err := pipeline.SubmitSystem(sh.Replicator, args)
+			if !sh.Users.IsCurrent(before) {
+				sh.RecheckBlocked()
+			}
+			return reply, err
+		},
+	})
+}
+
+// CommitCommon commits a change of users or settings in all groups, and returns the reply.
+func (sh *Shared) CommitCommon(ctx context.Context, change api.Command) ([]byte, error) {
+	if sh.Home.Sharded() {
+		return sh.Home.Change(ctx, home.Change{Args: change.Args})
+	}
+	return sh.Replicator.Forward(ctx, api.Caller{Proto: 2}, change.Args)
+}
+
+// involveHome does what an authorized data command needs from the home group of a sharded cluster. It returns the
+// session command that must run in its place, if any.
+func involveHome(s *Session, decl *spec.Command) (*Command, error) {
+	if id, needed := s.Home.NeedsLoan(decl, s.args); needed {
+		return nil, s.batch.Prepare(decl, s.args, func() error { return s.Home.Borrow(s.ctx, id) })
+	}
+	switch {
+	case !fsm.RunsAtHome(decl) || !s.Home.Sharded():
+		return nil, nil
+	case s.txn != nil:
+		return nil, errHomeInMulti
+	}
+	return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
+		err := s.AuthorizeLatest(args)
+		if err != nil {
+			return err
+		}
+		change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
+		var reply []byte
+		s.Block(func(context.Context) { reply, err = s.Home.Change(s.Aborted, change) })
+		if err == nil {
+			w.Raw(reply)
+		}
+		return err
+	}}, nil
+}
