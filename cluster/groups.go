@@ -68,3 +68,7 @@ func (r groupReplica) Headroom() int64 {
 	}
 	return r.proposer.Evictor.Headroom()
 }
+
+// HoldWrites returns a function that keeps n from proposing entries until its context is done. The function
+// returns once no entry is in flight.
+func HoldWrites(n *Node) func(context.Context) error { return n.proposer.Hold }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -146,23 +147,79 @@ func (r *RDB) SinglePass() { r.s.SinglePass() }
 // WriteTo streams the file in constant memory. The bytes are the same on every call and every
 // replica.
 func (r *RDB) WriteTo(w io.Writer) (int64, error) {
+	f := rdb.NewFile(revocableWriter{r.s, w}, r.options.For, r.TimedHashes() > 0)
+	if s := r.s.Shards(); s.Sharded() {
+		f.Aux(AuxGroup, s.Self)
+	}
+	r.writePreamble(f, r.Keys())
+	r.keys.Write(f)
+	return f.Close()
+}
+
+// writePreamble writes the auxiliary fields and the libraries.
+func (r *RDB) writePreamble(f *rdb.File, keys int) {
 	state := &r.s.state
 	wall := state.Now + state.Keys.WallOffset()
-	f := rdb.NewFile(revocableWriter{r.s, w}, r.options.For, r.TimedHashes() > 0)
 	f.Aux("ctime", strconv.FormatInt(wall/1000, 10))
 	f.Aux("raftkv-cluster-id", state.System.ClusterID())
 	f.Aux("raftkv-index", strconv.FormatUint(state.Index, 10))
 	f.Aux("raftkv-term", strconv.FormatUint(state.Term, 10))
 	f.Aux("raftkv-time-ms", strconv.FormatInt(wall, 10))
-	f.Aux("raftkv-keys", strconv.Itoa(r.Keys()))
+	f.Aux("raftkv-keys", strconv.Itoa(keys))
 	for _, field := range r.options.Aux {
 		f.Aux(field.Name, field.Value)
 	}
 	for _, code := range r.libraries {
 		f.Library(code)
 	}
-	r.keys.Write(f)
-	return f.Close()
+}
+
+// AuxGroup is the auxiliary field that names the group if a file holds only one of several.
+const AuxGroup = "raftkv-group"
+
+// SelectSlots makes later RDB files hold exactly the stored keys of the given slots, even if they are hidden.
+// The snapshot must be of a sharded cluster, and the spans must name its group.
+func (s *Snapshot) SelectSlots(slots shard.Table) {
+	s.state.Keys.SelectSlots(&shard.State{Self: s.Shards().Self, Status: shard.Active, Map: shard.Map{Owners: slots}})
+}
+
+// RDBTotals holds the results of the RDB methods of the same names, summed over the parts of a file.
+type RDBTotals struct{ Keys, TimedHashes, RefStreams, EdgeStreams int }
+
+// Totals returns the counts of r.
+func (r *RDB) Totals() RDBTotals {
+	return RDBTotals{r.Keys(), r.TimedHashes(), r.RefStreams(), r.EdgeStreams()}
+}
+
+// Add adds the counts of a part.
+func (t *RDBTotals) Add(p RDBTotals) {
+	*t = RDBTotals{t.Keys + p.Keys, t.TimedHashes + p.TimedHashes, t.RefStreams + p.RefStreams, t.EdgeStreams + p.EdgeStreams}
+}
+
+// Target returns the target that the file uses in place of the requested target.
+func (t *RDBTotals) Target(requested RDBTarget) RDBTarget {
+	if t.RefStreams > 0 {
+		return requested.WithStreamRefs()
+	}
+	return requested
+}
+
+// WritePart writes r as a part for JoinRDB. Only a part with RDBLibraries has auxiliary fields, and it must
+// come first.
+func (r *RDB) WritePart(w io.Writer, all RDBTotals) error {
+	target, keys := all.Target(r.options.For), r.keys
+	keys.Guard = keys.Guard && target.HasOldListpacks()
+	return rdb.WritePart(revocableWriter{r.s, w}, target, func(f *rdb.File) {
+		if r.options.Content&RDBLibraries != 0 {
+			r.writePreamble(f, all.Keys)
+		}
+		keys.Write(f)
+	})
+}
+
+// JoinRDB writes one file from the parts that copyParts writes, which must have the same target and totals.
+func JoinRDB(w io.Writer, t RDBTarget, all RDBTotals, copyParts func(io.Writer) error) (int64, error) {
+	return rdb.Join(w, all.Target(t), all.TimedHashes > 0, copyParts)
 }
 
 // Re-exports from package rdb, which the server layer does not import.

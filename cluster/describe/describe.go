@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -52,6 +53,9 @@ func Command(p *entry.Proposal, i int, detail Detail) string {
 	name, decl := lookup(p, args)
 	if len(args) == 0 {
 		return name
+	}
+	if p.System && name == shard.CommandName {
+		return shardStep(args)
 	}
 	if detail == Secrets || detail == Values && (!p.System || slices.Contains(publicSystemCommands, name)) {
 		return allArguments(args)

@@ -21,6 +21,8 @@ type Recovery struct {
 	// Unfinished is the old cluster's UUID if an earlier recovery was interrupted after switching
 	// the directory to the new cluster. Apply then only finishes that recovery.
 	Unfinished string
+	// Group is the name under which the node must be added to its sharded cluster again, or "".
+	Group string
 
 	dir           string
 	plan          Plan

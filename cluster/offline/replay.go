@@ -46,8 +46,11 @@ func (r *Recovery) replay() error {
 		}
 	}
 	r.machine, err = r.replayWith(replayPass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
+	if err != nil {
+		return err
+	}
 	r.warnAboutOutcomes(e)
-	return err
+	return r.checkShards(&s.shards)
 }
 
 // learnOutcomes replays the unedited log up to index last, and records the outcomes of the entries

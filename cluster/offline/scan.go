@@ -20,6 +20,7 @@ type logScan struct {
 	lastWrite, lastKeptWrite uint64
 	skipped                  []skippedEntry
 	droppedCommands          int // client commands after Plan.Until
+	shards                   shardScan
 }
 
 type skippedEntry struct {
@@ -71,6 +72,7 @@ func (r *Recovery) scanEntry(s *logScan, l *raft.Log) error {
 		s.skipped = append(s.skipped, skippedEntry{index: l.Index, summary: "it cannot be decoded"})
 		return nil
 	}
+	s.shards.add(p, l.Index, b)
 	all, writes, clients := countCommands(b)
 	if clients > 0 {
 		s.lastWrite = l.Index

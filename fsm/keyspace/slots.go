@@ -203,3 +203,6 @@ func (w *Walk) remaining(s *Space) (n int) {
 	}
 	return n
 }
+
+// SelectSlots makes Exists hide exactly the keys that a group in the given state does not hold.
+func (s *Snapshot) SelectSlots(state *shard.State) { s.mask = newSlotMask(state) }

@@ -13,8 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/backup/cut"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -48,7 +50,8 @@ type Source struct {
 	// Reserve is the number of bytes that a backup leaves free on disk.
 	Reserve int64
 
-	slots chan struct{} // semaphore of MaxConcurrent slots
+	groups api.GroupCalls // set by ServeGroups
+	slots  chan struct{}  // semaphore of MaxConcurrent slots
 	// background serializes scheduled backups and the archive's bases, which leaves a slot for clients.
 	background chan struct{}
 }
@@ -68,6 +71,7 @@ type Options struct {
 	wait bool // wait for a slot instead of returning ErrBusy
 	// allowStale falls back to the local state if the read barrier fails.
 	allowStale bool
+	ownGroup   bool // omit the other groups of a sharded cluster
 }
 
 // Summary describes a backup. Its JSON encoding is the first line of the RAFT.BACKUP reply.
@@ -77,6 +81,8 @@ type Summary struct {
 	// Time is a point in time at which the cluster held exactly the data in the backup.
 	Time time.Time `json:"time"`
 	Keys int       `json:"keys"`
+	// Groups is the number of groups if the cluster is sharded. Cluster and Index are then the home group's.
+	Groups int `json:"groups,omitempty"`
 	// UsersWithheld is set if the cluster has users that the file omits.
 	UsersWithheld bool `json:"users_withheld,omitempty"`
 	// TimedHashes counts the hashes that have expiring fields.
@@ -95,8 +101,7 @@ type Summary struct {
 type Backup struct {
 	Summary
 
-	source   *Source
-	file     *fsm.RDB
+	write    func(context.Context, io.Writer) (int64, error)
 	staleErr error // why the backup may lack acknowledged writes, or nil
 	release  func()
 }
@@ -159,7 +164,7 @@ func (s *Source) TakeSnapshot(ctx context.Context) (snap *fsm.Snapshot, now int6
 }
 
 // Take returns a backup that includes every write acknowledged before the call. It fails with
-// ErrBusy, a *fsm.FieldExpiryError, or the read barrier's error.
+// ErrBusy, a *fsm.FieldExpiryError, a *GroupsError, or the read barrier's error.
 func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if err := s.acquireSlot(ctx, o.wait); err != nil {
 		return nil, err
@@ -170,30 +175,42 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		return nil, staleErr
 	}
 	snap, clocks := s.Snapshot(), s.Machine.Clocks()
-	b = &Backup{source: s, staleErr: staleErr, release: sync.OnceFunc(func() { snap.Release(); <-s.slots })}
+	if snap.Shards().Sharded() && !o.ownGroup {
+		snap.Release()
+		return s.takeGroups(ctx, o)
+	}
+	b = &Backup{staleErr: staleErr, release: sync.OnceFunc(func() { snap.Release(); <-s.slots })}
 	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
 	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.WallOffset).UTC()
 	if b.Index == 0 { // an empty log has no timestamp
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
 	extras := snap.Extras(o.Users)
-	aux := append([]fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(b.Time.UnixMilli(), 10)}}, extras.Aux()...)
-	if b.file, err = snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: aux}); err != nil {
+	file, err := snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: append(b.timeField(), extras.Aux()...)})
+	if err != nil {
 		b.Release()
 		return nil, err
 	}
-	b.file.SinglePass()
-	b.Keys, b.UsersWithheld = b.file.Keys(), extras.UsersWithheld
-	b.RefStreams = b.file.RefStreams()
-	if b.file.HasOldListpacks() {
-		b.EdgeStreams = b.file.EdgeStreams()
-	}
-	if lost := b.file.Dropped(); lost != nil {
-		b.Dropped = lost.Error()
-	} else {
-		b.TimedHashes = b.file.TimedHashes()
-	}
+	file.SinglePass()
+	b.write = func(ctx context.Context, w io.Writer) (int64, error) { return file.WriteTo(s.Paced(ctx, w)) }
+	b.describe(cut.Content{RDBTotals: file.Totals(), UsersWithheld: extras.UsersWithheld, Dropped: file.Dropped()}, o.For)
 	return b, nil
+}
+
+func (s *Summary) timeField() []fsm.AuxField {
+	return []fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(s.Time.UnixMilli(), 10)}}
+}
+
+func (s *Summary) describe(c cut.Content, target fsm.RDBTarget) {
+	s.Keys, s.UsersWithheld, s.RefStreams = c.Keys, c.UsersWithheld, c.RefStreams
+	if c.Target(target).HasOldListpacks() {
+		s.EdgeStreams = c.EdgeStreams
+	}
+	if c.Dropped != nil {
+		s.Dropped = c.Dropped.Error()
+	} else {
+		s.TimedHashes = c.TimedHashes
+	}
 }
 
 // awaitCurrent waits until this node has applied all acknowledged writes and has removed the keys
@@ -212,7 +229,7 @@ func (b *Backup) Release() { b.release() }
 // Write writes the RDB file to w and logs the outcome. It may be called only once.
 func (b *Backup) Write(ctx context.Context, w io.Writer, log *slog.Logger) error {
 	start := time.Now()
-	size, err := b.file.WriteTo(b.source.Paced(ctx, w))
+	size, err := b.write(ctx, w)
 	if err != nil {
 		log.Warn("backup transfer failed", "error", err)
 		return err
@@ -232,7 +249,8 @@ func (b *Backup) logResult(log *slog.Logger, msg string, size int64, start time.
 }
 
 // Save replaces a file in dir with a backup that includes users, waiting for a slot if necessary.
-// Like a Redis replica, a node that cannot reach a leader saves its local state.
+// Like a Redis replica, a node that cannot reach a leader saves its local state. As in Redis Cluster, it
+// saves only its own group's keys.
 func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) error {
 	to := store.Dir{Path: dir, Reserve: s.Reserve}
 	out, err := to.Create(ctx, name, 0)
@@ -240,7 +258,7 @@ func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) e
 		return err
 	}
 	defer out.Abort()
-	return s.save(ctx, out, Options{allowStale: true}, log.With("file", to.Location(name)))
+	return s.save(ctx, out, Options{allowStale: true, ownGroup: true}, log.With("file", to.Location(name)))
 }
 
 // save writes a backup that includes the ACL users to out, and commits the file.
@@ -252,7 +270,7 @@ func (s *Source) save(ctx context.Context, out store.File, o Options, log *slog.
 	}
 	defer b.Release()
 	start := time.Now()
-	size, err := b.file.WriteTo(s.Paced(ctx, out))
+	size, err := b.write(ctx, out)
 	if b.Release(); err == nil {
 		err = out.Commit()
 	}

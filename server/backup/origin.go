@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/raftkv/raftkv/fsm"
 )
 
 // Origin identifies the source of an RDB file. It is zero for a file written by Redis.
@@ -11,6 +13,7 @@ type Origin struct {
 	Cluster string
 	Index   uint64
 	Time    time.Time
+	Group   string // set if the file holds only one of several groups
 }
 
 // clusterID matches a well-formed cluster ID. The contents of an RDB file are untrusted.
@@ -21,6 +24,8 @@ func (o *Origin) AddField(name, value string) {
 	switch name {
 	case "raftkv-cluster-id":
 		o.Cluster = clusterID.FindString(value)
+	case fsm.AuxGroup:
+		o.Group = value
 	case "raftkv-index":
 		o.Index, _ = strconv.ParseUint(value, 10, 64)
 	case "raftkv-time-ms", auxBackupTime: // auxBackupTime comes later in the file, so it takes precedence

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/events"
 )
@@ -80,6 +82,11 @@ func (s *Schedule) Run(ctx context.Context) {
 		if now.Truncate(s.Every).Equal(done) || s.Source.Machine.ClusterID() == "" {
 			continue
 		}
+		if !fsm.Shards(s.Source.Machine).IsHome() { // the home group's backups include this group
+			_, _ = s.list(ctx) // only to update Status.Last
+			backoff = min(s.Every/10, maxBackoff)
+			continue
+		}
 		exists, err := s.backUpIfDue(ctx, now)
 		if ctx.Err() != nil {
 			return
@@ -133,7 +140,7 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 		return exists, nil
 	}
 	name := fmt.Sprintf("%s%s-%s.rdb", s.prefix(), now.UTC().Format(nameTimeLayout), s.NodeID)
-	out, err := s.Store.Create(ctx, name, s.Source.Machine.Bytes())
+	out, err := s.Store.Create(ctx, name, s.sizeHint())
 	if err != nil {
 		return false, err
 	}
@@ -159,6 +166,16 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 	return true, s.prune(ctx, name)
 }
 
+// sizeHint estimates the size of a backup. The sizes of other groups are unknown, so it errs on the high side.
+func (s *Schedule) sizeHint() int64 {
+	const minGroupSize = 32 << 30
+	size := s.Source.Machine.Bytes()
+	if state := fsm.Shards(s.Source.Machine); state.Sharded() {
+		return max(size, minGroupSize) * int64(len(state.Groups))
+	}
+	return size
+}
+
 // file is a parsed backup file name.
 type file struct {
 	name, node string
@@ -166,7 +183,14 @@ type file struct {
 	finished   bool
 }
 
-func (s *Schedule) prefix() string { return "raftkv-" + s.Source.Machine.ClusterID() + "-" }
+func (s *Schedule) prefix() string {
+	id := s.Source.Machine.ClusterID()
+	if state := fsm.Shards(s.Source.Machine); !state.IsHome() {
+		home, _ := state.Group(shard.Home)
+		id = home.ID
+	}
+	return "raftkv-" + id + "-"
+}
 
 // nameSuffix matches the timestamp and node ID that follow the prefix.
 var nameSuffix = regexp.MustCompile(`^(\d{8}T\d{6}Z)-([A-Za-z0-9._-]+)\.rdb(` + regexp.QuoteMeta(store.Unfinished) + `)?$`)

@@ -41,6 +41,9 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 	o.Users = s.Auth.Check(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
 	return s.Download(func(ctx context.Context, w io.Writer) error {
 		b, err := s.srv.Backups.Take(ctx, o)
+		if partial, is := errors.AsType[*backup.GroupsError](err); is {
+			return partial.Reply()
+		}
 		if errors.Is(err, fsm.ErrFieldExpiry) {
 			return resp.Error("FIELDEXPIRY " + err.Error())
 		}

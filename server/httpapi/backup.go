@@ -69,7 +69,7 @@ func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, fsm.ErrFieldExpiry):
 		writeError(w, http.StatusConflict, err.Error()+"; with drop-field-expiry=true these fields stay for ever")
-	case errors.Is(err, backup.ErrBusy):
+	case errors.Is(err, backup.ErrBusy), errors.As(err, new(*backup.GroupsError)):
 		unavailable(w, err.Error())
 	case isMoved(err):
 		unavailable(w, "this node answers no reads now; ask another one")

@@ -53,6 +53,7 @@ type Proposer struct {
 
 	wantedLogClock atomic.Int64 // the log clock value that a reader is waiting for
 	tickC          chan struct{}
+	hold           atomic.Pointer[hold]
 
 	// Owned by the Run goroutine.
 	replies []*resp.Writer // free list of reply buffers
@@ -98,6 +99,7 @@ func (p *Proposer) checkWritable() error {
 func (p *Proposer) Run() {
 	for p.Tasks.Ctx.Err() == nil {
 		runtime.Gosched() // let runnable clients submit first and share the entry
+		p.awaitHold()
 		changed := p.State.Changed.C()
 		wanted := p.hasWork()
 		if (wanted || p.Outbox.Waiters.Any()) && p.mayPropose() && wanted {

@@ -222,7 +222,11 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 	if sum.Keys == 1 {
 		keys = "1 key"
 	}
-	fmt.Fprintf(out, "%s has %s in %s, as of index %d, %s.\n", name, keys, progress.Size(size), sum.Index, sum.Time.Format(time.RFC3339))
+	origin := fmt.Sprintf("as of index %d,", sum.Index)
+	if sum.Groups > 1 {
+		origin = fmt.Sprintf("from %d groups, as of", sum.Groups)
+	}
+	fmt.Fprintf(out, "%s has %s in %s, %s %s.\n", name, keys, progress.Size(size), origin, sum.Time.Format(time.RFC3339))
 	if sum.UsersWithheld {
 		fmt.Fprintln(env.stderr, "Warning: the backup does not include users, because this user is not allowed to run ACL LIST.")
 	}

@@ -51,6 +51,10 @@ func runRecover(args []string, env environment) error {
 	}
 	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
 		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
+	if r.Group != "" {
+		fmt.Fprintf(env.stdout, "Group %s serves no keys until you add it again. With all groups running, send this to a node of the home group:\n"+
+			"  RAFT.GROUP ADD %[1]s <Raft address of %s>\n", r.Group, r.Report.NodeID)
+	}
 	return nil
 }
 

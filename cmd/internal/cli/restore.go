@@ -51,7 +51,7 @@ func runRestore(args []string, env environment) error {
 	}
 	r := &restorer{cfg: cfg, env: env}
 	r.load = importer.Load{
-		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, OnAux: r.aux,
+		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, NoKeys: cfg.NoKeys, OnAux: r.aux,
 	}
 	if cfg.DB != nil {
 		r.load.DB = *cfg.DB
@@ -105,6 +105,9 @@ func (r *restorer) printf(format string, args ...any) {
 }
 
 func (r *restorer) printOrigin() {
+	if r.origin.Group != "" {
+		fmt.Fprintf(r.env.stderr, "Warning: these are only the keys of group %.32q, which is one of several in its cluster.\n", r.origin.Group)
+	}
 	if r.origin.Cluster != "" && !r.fromArchive {
 		r.printf("The backup is from cluster %s, as of index %d, %s.", r.origin.Cluster, r.origin.Index, r.origin.Time.Format(time.RFC3339))
 	}
@@ -155,6 +158,9 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	if r.cfg.NoKeys {
+		r.printf("It has no keys yet. Add the other groups, and then restore again with --node HOST:PORT --replace.")
+	}
 	if r.extras.UsersWithheld {
 		fmt.Fprintf(r.env.stderr, "Warning: %s. The new cluster has no users: set a password.\n", usersWithheldReason)
 	}

@@ -87,6 +87,7 @@ func (p *process) initBackups() {
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
 		return throttle.NewOptionalWriter(ctx, w, urgency)
 	}
+	b.source.ServeGroups(p.node.Groups, cluster.HoldWrites(p.node))
 	if faults.On(faults.StaleBackup) {
 		b.source.Snapshot = staleSnapshots(p.machine)
 	}

@@ -123,6 +123,7 @@ type Restore struct {
 	Replace   bool    `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
 	DB        *int    `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
 	Prefix    string  `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
+	NoKeys    bool    `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
 	DryRun    bool    `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. Needs no cluster."`
 	AllowLoss bool    `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup."`
 	S3
@@ -155,6 +156,8 @@ func (r *Restore) check() error {
 		return Usagef("--node (for a running cluster) cannot be combined with --node-id, --data-dir or --log-store (for a new cluster)")
 	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
 		return Usagef("--db must be between 0 and 15, not %d", *r.DB)
+	case r.NoKeys && (r.NodeID == "" || r.DB != nil || r.Prefix != ""):
+		return Usagef("--no-keys needs --node-id, and cannot be combined with --db or --prefix")
 	case r.AllowLoss && r.NodeID == "":
 		return Usagef("--allow-loss needs --node-id: a restore into a running cluster always skips unsupported data")
 	case r.Node != "":

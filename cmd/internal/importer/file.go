@@ -32,6 +32,8 @@ type Load struct {
 	// to keys with that prefix. With either filter, functions are not imported.
 	DB     int
 	Prefix string
+	// NoKeys skips all keys of an RDB file.
+	NoKeys bool
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
@@ -213,7 +215,7 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 		return l.w.home().put(c)
 	}
 	switch {
-	case r.What != rdb.Value && r.What != rdb.Foreign:
+	case r.What != rdb.Value && r.What != rdb.Foreign, l.NoKeys:
 		return nil
 	case !l.unfiltered() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
 		return nil

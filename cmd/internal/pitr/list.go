@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
@@ -16,17 +17,25 @@ import (
 // It finds gaps from the names of the files, and does not verify their content.
 func List(ctx context.Context, cfg *config.Restore, out io.Writer) error {
 	catalogs, err := find(ctx, cfg)
+	hint := "--until INDEX restores the state just before the command."
+	if slices.ContainsFunc(catalogs, func(c *archive.Catalog) bool { return c.Group(ctx) != "" }) {
+		hint = "--until TIME restores the state before the command. If several groups ran it, use the earliest time."
+	}
 	for i, c := range catalogs {
 		if i > 0 {
 			fmt.Fprintln(out)
 		}
-		err = cmp.Or(err, listCluster(ctx, c, out))
+		err = cmp.Or(err, listCluster(ctx, c, out, hint))
 	}
 	return err
 }
 
-func listCluster(ctx context.Context, c *archive.Catalog, out io.Writer) error {
-	fmt.Fprintf(out, "Cluster %s\n", c.Cluster)
+func listCluster(ctx context.Context, c *archive.Catalog, out io.Writer, hint string) error {
+	if name := c.Group(ctx); name != "" {
+		fmt.Fprintf(out, "Group %s, ID %s\n", client.Printable(name), c.Cluster)
+	} else {
+		fmt.Fprintf(out, "Cluster %s\n", c.Cluster)
+	}
 	var last archive.Point
 	for i, r := range c.Ranges() {
 		if i > 0 {
@@ -50,6 +59,6 @@ func listCluster(ctx context.Context, c *archive.Catalog, out io.Writer) error {
 	for _, m := range marks {
 		fmt.Fprintf(table, "%d\t%s\t%s\n", m.Index, archive.FormatTime(m.Time), client.Printable(m.Text))
 	}
-	fmt.Fprintln(table, "\n--until INDEX restores the state just before the command.")
+	fmt.Fprintln(table, "\n"+hint)
 	return cmp.Or(err, table.Flush())
 }

@@ -62,7 +62,7 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (io
 	if err != nil {
 		return nil, err
 	}
-	if len(catalogs) > 1 {
+	if catalogs = withoutGroups(ctx, catalogs); len(catalogs) > 1 {
 		var ids []string
 		for _, c := range catalogs {
 			ids = append(ids, c.Cluster)
@@ -72,31 +72,77 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (io
 	if target.Time != 0 {
 		fmt.Fprintf(out, "Restoring the state just before %s.\n", archive.FormatTime(target.Time))
 	}
-	line := progress.New(warnings)
-	r, err := catalogs[0].Replay(ctx, target, func(p archive.Point) { line.Set("Replaying the archive: " + p.String()) })
-	if line.Clear(); ctx.Err() != nil {
+	in, err := restore(ctx, cfg, catalogs[0], &job{target, out, warnings})
+	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was restored", err)
 	}
-	describe(out, warnings, r, target)
+	return in, nil
+}
+
+// withoutGroups omits the archives of groups other than the home group, unless there are no others.
+func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catalog {
+	if homes := slices.DeleteFunc(slices.Clone(all), func(c *archive.Catalog) bool { return c.Group(ctx) != "" }); len(homes) > 0 {
+		return homes
+	}
+	return all
+}
+
+// restore replays c and, if it turns out to be a home group, the other groups.
+func restore(ctx context.Context, cfg *config.Restore, c *archive.Catalog, j *job) (io.ReadCloser, error) {
+	r, err := j.replay(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	switch s := fsm.Shards(r.Machine); {
+	case !s.Sharded():
+	case s.IsHome():
+		return openGroups(ctx, &sharded{job: j}, c, r)
+	case cfg.Cluster == "":
+		return nil, fmt.Errorf("%s holds only the archive of group %s: copy the archive files of all groups there, or restore this group alone with --cluster %s", cfg.File, s.Self, c.Cluster)
+	case cfg.Flush:
+		return nil, fmt.Errorf("--flush would empty all groups, but --cluster selects only group %s: use --replace", s.Self)
+	}
+	j.describe(r, false)
 	return rdbOf(r.Machine)
 }
 
-func describe(out, warnings io.Writer, r *archive.Result, target archive.Target) {
+// job holds the target of a restore, and where to report on it.
+type job struct {
+	target        archive.Target
+	out, warnings io.Writer
+}
+
+func (j *job) replay(ctx context.Context, c *archive.Catalog) (*archive.Result, error) {
+	line := progress.New(j.warnings)
+	defer line.Clear()
+	return c.Replay(ctx, j.target, func(p archive.Point) { line.Set("Replaying the archive: " + p.String()) })
+}
+
+// describe reports a replay. ofSeveral is set if other groups are restored too.
+func (j *job) describe(r *archive.Result, ofSeveral bool) {
+	out, warnings, kind, name := j.out, j.warnings, "cluster", r.Machine.ClusterID()
+	if ofSeveral {
+		kind, name = "group", fsm.Shards(r.Machine).Self
+	}
 	for _, err := range r.Skipped {
 		fmt.Fprintf(warnings, "Warning: %s. Other files made up for it.\n", client.Printable(err.Error()))
 	}
-	fmt.Fprintf(out, "Replayed the archive of cluster %s from index %d to %s.\n", r.Machine.ClusterID(), r.Base.Index, r.At)
+	fmt.Fprintf(out, "Replayed the archive of %s %s from index %d to %s.\n", kind, name, r.Base.Index, r.At)
 	if m := r.Excluded; m != nil {
 		fmt.Fprintf(out, "Stopped just before %s at index %d.\n", client.Printable(m.Text), m.Index)
 	}
 	if m := r.Included; m != nil {
-		fmt.Fprintf(out, "This state is after %s at %s. To undo that, use --until %d.\n", client.Printable(m.Text), m.Point, m.Index)
+		until := fmt.Sprint(m.Index)
+		if ofSeveral {
+			until = archive.FormatTime(m.Time)
+		}
+		fmt.Fprintf(out, "This state is after %s at %s. To undo that, use --until %s.\n", client.Printable(m.Text), m.Point, until)
 	}
-	if r.AtEnd && target.Time != 0 {
-		fmt.Fprintf(warnings, "Warning: the archive has nothing after %s. Either the cluster was idle until the requested time, or later changes were not archived.\n", archive.FormatTime(r.At.Time))
+	if r.AtEnd && j.target.Time != 0 {
+		fmt.Fprintf(warnings, "Warning: the archive has nothing after %s. Either the %s was idle until the requested time, or later changes were not archived.\n", archive.FormatTime(r.At.Time), kind)
 	}
 }
 

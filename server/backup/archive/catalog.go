@@ -117,6 +117,20 @@ func List(ctx context.Context, s store.Store, prefix string) ([]*Catalog, error)
 	return slices.SortedFunc(maps.Values(byID), func(a, b *Catalog) int { return cmp.Compare(a.Cluster, b.Cluster) }), nil
 }
 
+// Group returns BaseHeader.Group of the newest readable base, or "".
+func (c *Catalog) Group(ctx context.Context) string {
+	for _, f := range slices.Backward(c.Bases) {
+		if in, _, err := c.Store.Open(ctx, f.Name()); err == nil {
+			var b BaseHeader
+			err = readHeader(in, &b)
+			if in.Close(); err == nil {
+				return b.Group
+			}
+		}
+	}
+	return ""
+}
+
 // Range is a part of the cluster's history in which every state can be restored, if the files are
 // intact.
 type Range struct {

@@ -133,6 +133,8 @@ func decodeSegment(b []byte) (*Segment, error) {
 type BaseHeader struct {
 	Cluster string `json:"cluster"`
 	At      Point  `json:"at"`
+	// Group names a group of a sharded cluster. It is empty for the home group, which stands for the cluster.
+	Group string `json:"group,omitempty"`
 }
 
 // File returns the base's place in the archive.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -29,6 +30,14 @@ type Result struct {
 	AtEnd bool
 	// Skipped holds the errors of the unreadable files that other files made up for.
 	Skipped []error
+	// Gives holds the moves to other groups that were committed after Base.
+	Gives []Give
+}
+
+// Give locates the commit point of a move. The state before Index has the final data of its slots.
+type Give struct {
+	shard.Move
+	Index uint64
 }
 
 // Replay returns the state at t. It verifies every file that it uses, and never returns a state
@@ -214,7 +223,11 @@ func (r *replay) apply(e *Entry) (err error) {
 		truncate(b, r.Excluded.Position)
 	}
 	r.flushes = nil
+	before := fsm.Shards(r.Machine)
 	r.Machine.Apply(fsm.Position{Index: e.Index, Term: e.Term}, b, nil)
+	if s := fsm.Shards(r.Machine); s.Committing() && s.Out != nil && !before.Committing() {
+		r.Gives = append(r.Gives, Give{s.Out.Move, e.Index})
+	}
 	if r.At = e.Point; len(r.flushes) == 0 {
 		return nil
 	}

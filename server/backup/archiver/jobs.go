@@ -61,6 +61,9 @@ func (a *Archiver) writeBase(ctx context.Context, cluster string) (at archive.Po
 	defer release()
 	index := snap.Position().Index
 	b := archive.BaseHeader{Cluster: cluster, At: archive.Point{Index: index, ID: a.Tail.id(index), Time: now}}
+	if s := snap.Shards(); !s.IsHome() {
+		b.Group = s.Self
+	}
 	out, err := a.Store.Create(ctx, b.File().Name(), a.Source.Machine.Bytes())
 	if err != nil {
 		return at, 0, err

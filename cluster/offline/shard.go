@@ -1,0 +1,61 @@
+package offline
+
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// shardScan is what a logScan learns from the sharding steps.
+type shardScan struct {
+	// joined is the entry since which the unedited log has had other groups, or 0 if it does not show that.
+	joined  uint64
+	omitted []uint64 // entries with steps that the plan omits, other than hints
+}
+
+func (s *shardScan) add(p *Plan, index uint64, b *entry.Batch) {
+	n := 0
+	for i := range b.Proposals {
+		for _, cmd := range b.Proposals[i].Commands {
+			if n++; !b.Proposals[i].System {
+				continue
+			}
+			st, err := shard.ParseStep(cmd.Args)
+			switch {
+			case err != nil || st.Op == shard.Learn:
+				continue
+			case st.Op == shard.Configure && len(st.Map.Groups) == 1:
+				s.joined = 0
+			case s.joined == 0 && (st.Op == shard.Configure || st.Op == shard.Await):
+				s.joined = index
+			}
+			if !p.keeps(index) || p.skipsCommand(index, n) {
+				s.omitted = append(s.omitted, index)
+			}
+		}
+	}
+}
+
+// checkShards sets r.Group from the replayed state. A recovered group asks the others which slots it owns,
+// so any step may be omitted, as long as the group still knows that there are others.
+func (r *Recovery) checkShards(s *shardScan) error {
+	state := fsm.Shards(r.machine)
+	if !state.Sharded() {
+		if s.joined != 0 && len(s.omitted) > 0 {
+			return fmt.Errorf("entry %d made this cluster one of several groups; without it, this node would also serve the other groups' slots; "+
+				"keep that entry, or restore a backup; nothing was changed", s.joined)
+		}
+		return nil
+	}
+	if state.Status != shard.Retired {
+		r.Group = state.Self
+	}
+	r.notef("This is group %s of a sharded cluster. The other groups are not rolled back: slots that left in lost entries stay with their new owners, "+
+		"and slots that arrived in lost entries lose their keys.", state.Self)
+	if len(s.omitted) > 0 {
+		r.notef("WARNING: SHARD steps are omitted, so slots that arrived from then on may have missing or outdated keys. Affected entries: %s.", listIndexes(s.omitted))
+	}
+	return nil
+}

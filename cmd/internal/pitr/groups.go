@@ -1,0 +1,219 @@
+package pitr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"runtime"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/backup/archive"
+	"github.com/raftkv/raftkv/server/backup/store"
+)
+
+// sharded restores all groups of a cluster. Only one group's data is in memory at a time, so it replays
+// each archive twice: first to verify it and to learn its slots, and then to write its keys.
+type sharded struct {
+	*job
+	store  store.Store
+	groups map[string]*group
+	fence  uint64 // the highest of all groups
+}
+
+// group is what the first replay has learned about a group.
+type group struct {
+	id       string
+	err      error // why it cannot be replayed; the fields below are then unset
+	catalog  *archive.Catalog
+	state    *shard.State
+	base, at uint64 // where the replay started and ended
+	gives    []archive.Give
+}
+
+// openGroups is Open for a sharded cluster, given the replayed home group.
+func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archive.Result) (io.ReadCloser, error) {
+	if s.target.Index != 0 {
+		return nil, fmt.Errorf("each group has its own log, so --until needs a time instead of an index; the home group's entry %d is from %s",
+			home.At.Index, archive.FormatTime(home.At.Time))
+	}
+	s.store, s.groups = c.Store, map[string]*group{shard.Home: s.summarize(c, home)}
+	if err := s.survey(ctx); err != nil {
+		return nil, err
+	}
+	parts, err := divide(s.groups)
+	if errors.Is(err, errInTransit) {
+		s.findEarlierGives(ctx)
+		parts, err = divide(s.groups)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Only raftkv restore reads the file, so it can have the newest format whatever its content.
+	totals := fsm.RDBTotals{TimedHashes: 1, RefStreams: 1}
+	in, out := io.Pipe()
+	go func() {
+		_, err := fsm.JoinRDB(out, 0, totals, func(w io.Writer) (err error) {
+			for i := 0; i < len(parts) && err == nil; i++ {
+				err = s.write(ctx, w, parts[i], totals)
+			}
+			return err
+		})
+		out.CloseWithError(err)
+	}()
+	return in, nil
+}
+
+// summarize describes r, and drops its data.
+func (s *sharded) summarize(c *archive.Catalog, r *archive.Result) *group {
+	s.describe(r, true)
+	snap := r.Machine.Snapshot()
+	defer snap.Release()
+	s.fence, r.Machine = max(s.fence, snap.Extras(false).Fence), nil
+	return &group{id: c.Cluster, catalog: c, state: snap.Shards(), base: r.Base.Index, at: r.At.Index, gives: r.Gives}
+}
+
+// survey replays the groups of the newest directory that any of them has.
+func (s *sharded) survey(ctx context.Context) error {
+	home := s.groups[shard.Home]
+	for directory := home.state.Directory; ctx.Err() == nil; {
+		i := slices.IndexFunc(directory.Groups, func(g shard.Group) bool {
+			return g.Name != shard.Home && (s.groups[g.Name] == nil || s.groups[g.Name].id != g.ID)
+		})
+		if i < 0 {
+			return nil
+		}
+		listed := directory.Groups[i]
+		g, err := s.replayGroup(ctx, listed.ID)
+		if err != nil { // harmless if it has no slots yet
+			g = &group{id: listed.ID, err: err}
+		}
+		if s.groups[listed.Name] = g; err != nil || g.state.Revision <= directory.Revision {
+			continue
+		}
+		before, _ := directory.Group(shard.Home)
+		directory = g.state.Directory
+		if now, _ := directory.Group(shard.Home); now.ID != before.ID && now.ID != home.id {
+			return fmt.Errorf("the home group had been recovered by then: use --cluster %q", now.ID)
+		}
+	}
+	return ctx.Err()
+}
+
+func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
+	catalogs, err := archive.List(ctx, s.store, id)
+	if err != nil || len(catalogs) != 1 {
+		return nil, cmp.Or(err, fmt.Errorf("%s has no archive with ID %q; copy the archive files of all groups there", s.store.Location(""), id))
+	}
+	runtime.GC() // free the previous group
+	r, err := s.replay(ctx, catalogs[0])
+	if err != nil || fsm.Shards(r.Machine) == nil {
+		return nil, cmp.Or(err, errors.New("its archive ends before it became a group"))
+	}
+	return s.summarize(catalogs[0], r), nil
+}
+
+// findEarlierGives replays each group from its previous base, in case a base was taken during a move.
+func (s *sharded) findEarlierGives(ctx context.Context) {
+	for _, g := range s.groups {
+		if g.err != nil {
+			continue
+		}
+		earlier := *g.catalog
+		earlier.Bases = slices.DeleteFunc(slices.Clone(earlier.Bases), func(f archive.File) bool { return f.Last.Index >= g.base })
+		runtime.GC()
+		if r, err := s.replay(ctx, &earlier); err == nil { // divide reports what is still missing
+			g.gives = r.Gives
+		}
+	}
+}
+
+func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals fsm.RDBTotals) error {
+	g, target := s.groups[p.group], s.target
+	if p.before != 0 {
+		target = archive.Target{Index: p.before - 1}
+	}
+	runtime.GC() // free the previous part
+	r, err := g.catalog.Replay(ctx, target, func(archive.Point) {})
+	if err != nil || p.before == 0 && r.At.Index != g.at {
+		return fmt.Errorf("group %s: %w", p.group, cmp.Or(err, errors.New("its archive changed during the restore")))
+	}
+	snap, o := r.Machine.Snapshot(), fsm.RDBOptions{Content: fsm.RDBKeys}
+	if snap.SelectSlots(p.slots); p.group == shard.Home && p.before == 0 {
+		extras := snap.Extras(true)
+		extras.Fence = s.fence
+		o.Content, o.Aux = fsm.RDBAll, extras.Aux()
+	}
+	file, err := snap.RDB(o)
+	if err != nil {
+		return err
+	}
+	return file.WritePart(w, totals)
+}
+
+// part is a state of a group, and the slots to take from it.
+type part struct {
+	group  string
+	before uint64 // the index of a GIVE, or 0 for the state at the target
+	slots  shard.Table
+}
+
+var errInTransit = errors.New("was moving between groups, and the archive lacks the move; choose a slightly earlier or later time with --until")
+
+// divide assigns each slot to the one candidate that has it with the highest epoch. The home group comes
+// first, even without slots.
+func divide(groups map[string]*group) ([]part, error) {
+	offered, owners := candidates(groups)
+	for _, span := range owners {
+		if g := groups[span.Group]; g != nil && g.err != nil {
+			return nil, fmt.Errorf("group %s: %w", span.Group, g.err)
+		}
+	}
+	chosen := make([]shard.Table, len(offered))
+	for slot := range shard.All().Len() {
+		winner, best := -1, shard.Assignment{}
+		for i, p := range offered {
+			if a := p.slots.At(slot); a.Group != "" && (winner < 0 || a.Epoch > best.Epoch) {
+				winner, best = i, a
+			}
+		}
+		if winner < 0 {
+			return nil, fmt.Errorf("slot %d %w", slot, errInTransit)
+		}
+		chosen[winner] = chosen[winner].Append(shard.Span{Slots: shard.Range{First: slot, Last: slot}, Assignment: best})
+	}
+	var parts []part
+	for i, p := range offered {
+		if p.slots = chosen[i]; p.group == shard.Home && p.before == 0 {
+			parts = slices.Insert(parts, 0, p)
+		} else if len(p.slots) > 0 {
+			parts = append(parts, p)
+		}
+	}
+	return parts, nil
+}
+
+// candidates returns the slots that each group holds, and those that it has given to a group that has yet to
+// take them. owners has the highest epochs that any group knows.
+func candidates(groups map[string]*group) (parts []part, owners shard.Table) {
+	owners = groups[shard.Home].state.Owners
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[name]
+		if g.err != nil {
+			continue
+		}
+		parts, owners = append(parts, part{group: name, slots: g.state.Held()}), owners.Merge(g.state.Owners)
+		for _, give := range g.gives {
+			owners = owners.Merge(shard.Table{give.Result()})
+			if to := groups[give.Target]; to != nil && to.err == nil && to.state.Epoch(give.Slots.First) < give.Epoch {
+				span := shard.Span{Slots: give.Slots, Assignment: shard.Assignment{Group: name, Epoch: give.Epoch - 1}}
+				parts = append(parts, part{name, give.Index, shard.Table{span}})
+			}
+		}
+	}
+	return parts, owners
+}

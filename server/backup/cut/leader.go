@@ -1,0 +1,216 @@
+package cut
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+var (
+	errLost    = errors.New("its leader changed during the backup, or lost contact with this node")
+	errChanged = fmt.Errorf("the groups did not all take their snapshots within %s", maxHold)
+	errOrder   = errors.New("unexpected backup request")
+)
+
+// Leader supplies its group's part of each cut. The exported fields must not change after Serve.
+type Leader struct {
+	Machine *fsm.Machine
+	// Barrier waits until all committed entries are applied, and returns the log time. CatchUp also removes
+	// expired keys, which may need an entry.
+	Barrier, CatchUp func(context.Context) (now int64, err error)
+	// Hold stops new entries until its context is done. It only helps an attempt succeed: a cut is
+	// verified without relying on it.
+	Hold func(context.Context) error
+	// Pace throttles a writer.
+	Pace func(context.Context, io.Writer) io.Writer
+	// MaxParts limits the cuts that are open at once.
+	MaxParts int
+
+	mu    sync.Mutex
+	parts map[uint64]*part // guarded by mu
+}
+
+// Serve makes l answer requests whenever this node leads.
+func (l *Leader) Serve(calls api.GroupCalls) {
+	l.parts = make(map[uint64]*part)
+	calls.Handle(topic, l.handle)
+}
+
+func (l *Leader) handle(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	var r request
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, fmt.Errorf("malformed request: %w", err)
+	}
+	switch r.Op {
+	case opOpen:
+		return l.open(ctx, r.ID)
+	case opClose:
+		l.close(r.ID)
+		return nil, nil
+	}
+	l.mu.Lock()
+	p := l.parts[r.ID]
+	l.mu.Unlock()
+	if p == nil {
+		return nil, errLost
+	}
+	if p.expiry.Reset(lease); r.Op == opRenew {
+		return nil, nil
+	}
+	return p.handle(ctx, &r)
+}
+
+func (l *Leader) open(ctx context.Context, id uint64) ([]byte, error) {
+	if _, err := l.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	s := fsm.Shards(l.Machine)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case s == nil || l.parts[id] != nil:
+		return nil, errOrder
+	case len(l.parts) >= l.MaxParts:
+		return nil, fmt.Errorf("%d backups are already running; try again later", len(l.parts))
+	}
+	p := &part{leader: l, expiry: time.AfterFunc(lease, func() { l.close(id) })}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	context.AfterFunc(p.ctx, p.release)
+	l.parts[id] = p
+	return json.Marshal(s.Status)
+}
+
+func (l *Leader) close(id uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p := l.parts[id]; p != nil {
+		delete(l.parts, id)
+		p.expiry.Stop()
+		p.cancel()
+	}
+}
+
+// part is one group's share of a cut.
+type part struct {
+	leader *Leader
+	expiry *time.Timer
+	ctx    context.Context // done once the part is closed
+	cancel context.CancelFunc
+
+	mu     sync.Mutex // held during a request; guards the fields below
+	resume context.CancelFunc
+	snap   *fsm.Snapshot // nil before opMark, and once the writing goroutine owns it
+	file   *fsm.RDB
+	stream *io.PipeReader
+	offset int64
+}
+
+func (p *part) handle(ctx context.Context, r *request) ([]byte, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.ctx.Err() != nil:
+		return nil, errLost
+	case r.Op == opMark && p.resume == nil:
+		return nil, p.mark()
+	case r.Op == opVerify && p.snap != nil:
+		return p.verify(ctx)
+	case r.Op == opCount && p.snap != nil && r.Slots.Valid():
+		return p.count(r)
+	case r.Op == opRead && p.file != nil && r.Offset == p.offset:
+		return p.read(r.Totals)
+	}
+	return nil, errOrder
+}
+
+func (p *part) mark() error {
+	var held context.Context
+	held, p.resume = context.WithTimeout(p.ctx, maxHold)
+	if p.leader.Hold(held) != nil {
+		return errChanged
+	}
+	p.snap = p.leader.Machine.Snapshot()
+	return nil
+}
+
+// verify confirms that the snapshot was still the group's state when the request arrived.
+func (p *part) verify(ctx context.Context) ([]byte, error) {
+	machine, s := p.leader.Machine, p.snap.Shards()
+	now, err := p.leader.Barrier(ctx)
+	at, clocks := machine.Applied(), machine.Clocks()
+	switch p.resume(); {
+	case err != nil:
+		return nil, err
+	case at != p.snap.Position():
+		return nil, errChanged
+	}
+	m := mark{
+		Cluster: machine.ClusterID(), Index: at.Index, Fence: p.snap.Extras(false).Fence,
+		Wall: max(now, clocks.Now) + clocks.WallOffset,
+	}
+	if s.Status == shard.Active {
+		m.Held = s.Held()
+	}
+	if s.Committing() && s.Out != nil {
+		m.Given = &s.Out.Move
+	} else if s.Committing() {
+		m.Sealed = &s.In.Move
+	}
+	return json.Marshal(m)
+}
+
+func (p *part) count(r *request) (_ []byte, err error) {
+	var c Content
+	o := fsm.RDBOptions{Content: fsm.RDBKeys, DropFieldExpiry: true}
+	if o.For, err = fsm.ParseRDBTarget(r.For); err != nil {
+		return nil, err
+	}
+	if p.snap.Shards().IsHome() {
+		extras := p.snap.Extras(r.Users)
+		extras.Fence, c.UsersWithheld = r.Fence, extras.UsersWithheld
+		o.Content, o.Aux = fsm.RDBAll, append(r.Aux, extras.Aux()...)
+	}
+	p.snap.SelectSlots(r.Slots)
+	if p.file, err = p.snap.RDB(o); err != nil {
+		return nil, err
+	}
+	c.RDBTotals, c.Dropped = p.file.Totals(), p.file.Dropped()
+	return json.Marshal(c)
+}
+
+func (p *part) read(totals fsm.RDBTotals) ([]byte, error) {
+	if p.stream == nil {
+		in, out := io.Pipe()
+		snap, file := p.snap, p.file
+		p.stream, p.snap = in, nil
+		context.AfterFunc(p.ctx, func() { out.CloseWithError(errLost) })
+		go func() {
+			defer snap.Release()
+			file.SinglePass()
+			out.CloseWithError(file.WritePart(p.leader.Pace(p.ctx, out), totals))
+		}()
+	}
+	chunk := make([]byte, chunkSize)
+	n, err := io.ReadFull(p.stream, chunk)
+	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+		return nil, err
+	}
+	p.offset += int64(n)
+	return chunk[:n], nil
+}
+
+func (p *part) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.snap != nil {
+		p.snap.Release()
+	}
+}

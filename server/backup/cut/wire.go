@@ -1,0 +1,63 @@
+package cut
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+const (
+	topic = "backup"
+	// maxHold is how long a leader holds writes for one attempt.
+	maxHold = 200 * time.Millisecond
+	// lease is how long a part outlives the coordinator's last request.
+	lease = 10 * time.Second
+	// chunkSize is the size of each response to opRead but the last, which is smaller.
+	chunkSize = 1 << 20
+)
+
+// The operations, in order.
+const (
+	opOpen   = "open"   // returns the group's shard.Status
+	opMark   = "mark"   // holds writes and takes the snapshot
+	opVerify = "verify" // resumes writes and returns a mark
+	opCount  = "count"  // returns Content
+	opRead   = "read"   // returns raw bytes
+	opRenew  = "renew"
+	opClose  = "close"
+)
+
+// request is sent as JSON, so field names are part of the wire format, as are those of the responses.
+type request struct {
+	Op string
+	ID uint64
+
+	// For opCount.
+	Slots shard.Table    `json:",omitempty"`
+	For   string         `json:",omitempty"`
+	Users bool           `json:",omitempty"`
+	Aux   []fsm.AuxField `json:",omitempty"`
+	Fence uint64         `json:",omitempty"`
+
+	// For opRead.
+	Totals fsm.RDBTotals `json:",omitzero"`
+	Offset int64         `json:",omitempty"`
+}
+
+// mark describes a group's snapshot.
+type mark struct {
+	Cluster       string
+	Index, Fence  uint64
+	Wall          int64
+	Held          shard.Table
+	Given, Sealed *shard.Move // the move that it is committing as source or as target, if any
+}
+
+// Content describes a file, or one group's part of it.
+type Content struct {
+	fsm.RDBTotals
+	UsersWithheld bool
+	// Dropped lists the hashes whose field deadlines the target cannot hold, or is nil.
+	Dropped *fsm.FieldExpiryError
+}
