@@ -32,9 +32,8 @@ func (l *Link) Sync(ctx context.Context) error {
 // another group. It returns false if ctx is done first.
 func (l *Link) AwaitCopy(ctx context.Context) bool {
 	for {
-		switch s := l.state(); {
-		case s == nil && l.Group != "" && l.Group != shard.Home: // about to become a group
-		case s.IsHome():
+		switch {
+		case l.state().IsHome():
 			return true
 		case l.Sync(ctx) == nil:
 			if _, err := l.Replica.FollowerBarrier(ctx); err == nil {
