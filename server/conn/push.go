@@ -60,11 +60,12 @@ func (w *Writer) EndPipeline() {
 	w.scheduleLocked()
 }
 
-// MovePushes moves the queued messages into the reply buffer dst.
+// MovePushes moves the queued messages into the reply buffer dst. Later messages are then held until
+// the next Flush, so that they cannot overtake.
 func (w *Writer) MovePushes(dst *resp.Writer) {
 	w.mu.Lock()
 	b := w.pushes
-	w.pushes = nil
+	w.pushes, w.held = nil, w.held || len(b) > 0
 	w.mu.Unlock()
 	dst.Raw(b)
 }

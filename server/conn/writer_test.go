@@ -37,6 +37,34 @@ func TestWriterPush(t *testing.T) {
 	}
 }
 
+// A new message must not overtake those that wait in the reply buffer.
+func TestMovePushesKeepsOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		local, remote := net.Pipe()
+		defer remote.Close()
+		got := make(chan []byte)
+		go func() {
+			b, _ := io.ReadAll(remote)
+			got <- b
+		}()
+		o := NewWriter(local, nil, &stats.Stats{}, pushLimit(100))
+		o.wmu.Lock() // keeps the first message queued
+		o.Push([]byte("+1\r\n"))
+		o.MovePushes(o.Replies)
+		o.wmu.Unlock()
+		o.Push([]byte("+2\r\n"))
+		synctest.Wait()
+		if err := o.Flush(); err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+		local.Close()
+		if g, want := string(<-got), "+1\r\n+2\r\n"; g != want {
+			t.Errorf("got %q, want %q", g, want)
+		}
+	})
+}
+
 // pushLimit returns a hard limit for messages only.
 func pushLimit(hard int64) func() *settings.OutputLimits {
 	return func() *settings.OutputLimits { return &settings.OutputLimits{PubSub: settings.OutputLimit{Hard: hard}} }
