@@ -100,6 +100,8 @@ type Summary struct {
 // Backup is a point-in-time snapshot of the data. The caller must call Release.
 type Backup struct {
 	Summary
+	// Indexes holds the log index of each group of a sharded cluster, by name.
+	Indexes map[string]uint64
 
 	write    func(context.Context, io.Writer) (int64, error)
 	staleErr error // why the backup may lack acknowledged writes, or nil

@@ -31,7 +31,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="raftkv-%d.rdb"`, b.Index))
 	h.Set("Cache-Control", "no-store")
-	h.Set("Backup-Index", strconv.FormatUint(b.Index, 10))
+	if b.Indexes == nil {
+		h.Set("Backup-Index", strconv.FormatUint(b.Index, 10))
+	}
+	for group, index := range b.Indexes { // no single index is valid in every group's feed
+		h.Set("Backup-Index-"+group, strconv.FormatUint(index, 10))
+	}
 	h.Set("Backup-Time", b.Time.Format(time.RFC3339Nano))
 	h.Set("Backup-Keys", strconv.Itoa(b.Keys))
 	if b.UsersWithheld {

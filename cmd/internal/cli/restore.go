@@ -177,7 +177,7 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 	})
 	r.load.Replace = true // m is empty, so skip the existence checks
 	r.load.To = importer.Local(func(args [][]byte) []byte {
-		if string(args[1]) != "OPEN" { // all auxiliary fields have been read by the first call after OPEN
+		if sub := string(args[1]); sub != "LIST" && sub != "OPEN" { // all auxiliary fields have been read by the first call after OPEN
 			inherit()
 		}
 		return apply(args)

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,9 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 		}
 	}
 	buffered := bufio.NewReaderSize(in, fileBuffer)
+	if l.Flush && l.w.sharded() && holdsOneGroup(buffered) {
+		return fmt.Errorf("%s holds only one group's keys, but --flush would empty all groups: use --replace; nothing was changed", name)
+	}
 	records, err := rdb.NewReader(buffered)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -82,6 +86,24 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 		return l.partialError(name, err)
 	}
 	return l.finish(start)
+}
+
+// holdsOneGroup reports whether an RDB file has the field fsm.AuxGroup, without consuming any input.
+func holdsOneGroup(in *bufio.Reader) bool {
+	head, _ := in.Peek(512) // the field is among the first
+	records, err := rdb.NewReader(bytes.NewReader(head))
+	if err != nil {
+		return false
+	}
+	for {
+		r, err := records.Next()
+		if err != nil || r.What != rdb.Aux {
+			return false
+		}
+		if string(r.Key) == fsm.AuxGroup {
+			return true
+		}
+	}
 }
 
 // begin initializes l and returns a cleanup function.

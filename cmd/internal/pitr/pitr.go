@@ -141,6 +141,9 @@ func (j *job) describe(r *archive.Result, ofSeveral bool) {
 		}
 		fmt.Fprintf(out, "This state is after %s at %s. To undo that, use --until %s.\n", client.Printable(m.Text), m.Point, until)
 	}
+	if ofSeveral && j.target.Time == 0 {
+		fmt.Fprintf(warnings, "Warning: without --until, group %s is restored as of %s, and other groups may be ahead of it.\n", name, archive.FormatTime(r.At.Time))
+	}
 	if r.AtEnd && j.target.Time != 0 {
 		fmt.Fprintf(warnings, "Warning: the archive has nothing after %s. Either the %s was idle until the requested time, or later changes were not archived.\n", archive.FormatTime(r.At.Time), kind)
 	}

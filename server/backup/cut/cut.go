@@ -34,6 +34,8 @@ type Cut struct {
 	Cluster string
 	Index   uint64
 	Time    time.Time
+	// Indexes holds the log index of each group, by name.
+	Indexes map[string]uint64
 
 	calls  api.GroupCalls
 	id     uint64
@@ -101,8 +103,9 @@ func (c *Cut) attempt(ctx context.Context) (retry bool, err error) {
 		return true, err
 	}
 	c.Cluster, c.Index, c.Time = marks[0].Cluster, marks[0].Index, time.UnixMilli(marks[0].Wall).UTC()
-	for _, m := range marks {
-		c.fence = max(c.fence, m.Fence)
+	c.Indexes = make(map[string]uint64)
+	for i, m := range marks {
+		c.fence, c.Indexes[c.groups[i]] = max(c.fence, m.Fence), m.Index
 	}
 	c.slots, err = divide(marks)
 	return true, err

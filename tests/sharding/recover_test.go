@@ -1,0 +1,70 @@
+package sharding
+
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+func awaitReply(t *testing.T, n *proc.Node, want string, args ...any) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, want, func() error { return replyLacks(n, want, args...) })
+}
+
+// A group is recovered from a replica that missed a move. It must not serve the slot that it gave away.
+func TestRecoveredGroupForgetsAMove(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, other      string
+		homeSize, g2Size int
+		kept, moved      string
+	}{
+		{"g2", "home", 1, 3, "a", "foo"},
+		{"home", "g2", 3, 1, "b", "bar"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s := proc.StartSharded(t, 1, tt.homeSize)
+			s.Add("g2", tt.g2Size)
+			s.WaitBalanced()
+			group, other := s.Groups[tt.name], s.Groups[tt.other].Nodes[0]
+			for _, key := range []string{tt.kept, tt.moved} {
+				proc.Eventually(t, proc.Timeout, "a write", func() error { return replyLacks(group.Leader(), "OK", "SET", key, "old") })
+			}
+			stale := group.Follower()
+			group.WaitCaughtUp(stale)
+			stale.Term()
+			s.Move(resp.Slot(tt.moved), resp.Slot(tt.moved), tt.other)
+			awaitReply(t, other, "OK", "SET", tt.moved, "new")
+			for _, n := range group.Nodes {
+				n.Kill()
+			}
+
+			proc.Must(t, runTool(t, "RAFT.GROUP ADD "+tt.name, "recover", "--yes", "--data-dir", stale.Dir))
+			stale.Start().WaitReady(proc.Timeout)
+			replyHas(t, stale, "CLUSTERDOWN", "GET", tt.moved)
+			s.Admin("RAFT.GROUP", "ADD", tt.name, stale.Raft)
+			s.WaitBalanced()
+			awaitReply(t, stale, "old", "GET", tt.kept)
+			awaitReply(t, stale, "MOVED", "GET", tt.moved)
+
+			s.Admin("RAFT.GROUP", "REMOVE", "g2")
+			s.WaitBalanced()
+			awaitReply(t, s.Home.Leader(), "new", "GET", tt.moved)
+		})
+	}
+}
+
+func TestEmptyGroupReplacesLostOne(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	home, lost := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
+	empty := s.StartGroup("g2", 1).Nodes[0]
+	awaitReply(t, home, "already has a running group", "RAFT.GROUP", "ADD", "g2", empty.Raft)
+	lost.Kill()
+	awaitReply(t, home, "FORCE", "RAFT.GROUP", "ADD", "g2", empty.Raft)
+	s.Admin("RAFT.GROUP", "ADD", "g2", empty.Raft, "FORCE")
+	awaitReply(t, empty, "OK", "SET", "foo", "new")
+	awaitReply(t, lost.Start(), "was removed", "GET", "foo")
+}
