@@ -20,6 +20,7 @@ import (
 const (
 	maxPatchBytes = 2 << 20
 	maxPatchItems = 1024
+	maxPatchSteps = 10_000_000 // for loading its libraries; about 100 ms
 )
 
 // Step is a logged change, of which one field is set. It is stored as JSON, so field names are part of the format.
@@ -62,6 +63,7 @@ type Item struct {
 	Kind       Kind
 	Name, Text []byte
 	N          uint64 `json:",omitempty"` // a user's Born, or a library's API
+	steps      int    // the cost of loading a library
 }
 
 const digestSize = 16
@@ -97,7 +99,7 @@ type State struct {
 
 // items yields the default user first, so that the first Patch brings its password.
 func (s *State) items(yield func(Item)) {
-	user := func(u system.User) { yield(Item{User, []byte(u.Name), []byte(u.Rules), u.Born}) }
+	user := func(u system.User) { yield(Item{User, []byte(u.Name), []byte(u.Rules), u.Born, 0}) }
 	first, logged := s.System.Users().Get("default")
 	if logged {
 		user(first)
@@ -108,10 +110,10 @@ func (s *State) items(yield func(Item)) {
 		}
 	}
 	for _, l := range s.Libraries.List() {
-		yield(Item{Library, []byte(l.Name), l.Code, uint64(l.API)})
+		yield(Item{Library, []byte(l.Name), l.Code, uint64(l.API), l.LoadSteps()})
 	}
 	for _, sc := range s.Scripts {
-		yield(Item{Script, []byte(sc.Name), sc.Text, 0})
+		yield(Item{Script, []byte(sc.Name), sc.Text, 0, 0})
 	}
 }
 
@@ -132,14 +134,14 @@ func (s *State) Manifest() Manifest {
 // Diff returns the next Patch for the group that sent m. s is the state of the home group.
 func (s *State) Diff(m Manifest) *Patch {
 	p := &Patch{Term: m.Term, Revision: s.System.Shards().Common, Users: s.System.Users().Rev(), Settings: s.System.Overrides()}
-	keep, size := make([]bool, len(m.Entries)), 0
+	keep, size, steps := make([]bool, len(m.Entries)), 0, 0
 	s.items(func(it Item) {
 		e := it.entry()
 		switch i, known := slices.BinarySearchFunc(m.Entries, e, compareKeys); {
 		case known && bytes.Equal(m.Entries[i].Sum, e.Sum):
 			keep[i] = true
-		case size < maxPatchBytes && len(p.Add) < maxPatchItems:
-			p.Add, size = append(p.Add, it), size+len(it.Name)+len(it.Text)
+		case size < maxPatchBytes && len(p.Add) < maxPatchItems && steps < maxPatchSteps:
+			p.Add, size, steps = append(p.Add, it), size+len(it.Name)+len(it.Text), steps+it.steps
 		default:
 			p.Partial = true
 			// Removing a user would disconnect its clients. An outdated library must go, because its

@@ -136,15 +136,15 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
 	lib, err := l.Load(code, APIOf(c.ClusterVersion), replace)
 	if lib != nil {
-		c.Runner.Steps += lib.loadSteps() + l.Count()
+		c.Runner.Steps += lib.LoadSteps() + l.Count()
 	} else {
 		c.Runner.Steps += loadLimits.Steps // assume that the failed load used all its steps
 	}
 	return lib, err
 }
 
-// loadSteps returns the cost of compiling and running the library in a new interpreter.
-func (lib *Library) loadSteps() int {
+// LoadSteps returns the cost of compiling and running the library in a new interpreter.
+func (lib *Library) LoadSteps() int {
 	const newState, perByte = 5000, 4
 	return newState + perByte*len(lib.Code) + lib.steps
 }

@@ -47,7 +47,7 @@ func (r *Runner) runFunction(h Host, f *Function, c Call, w *resp.Writer) error 
 	err = r.end(c, results, err, w)
 	r.state = scripts
 	if l.state.Changed() { // the call modified the library's state, so reload it next time
-		r.Steps += f.library.loadSteps()
+		r.Steps += f.library.LoadSteps()
 		r.loaded = slices.DeleteFunc(r.loaded, func(other *libraryInstance) bool { return other == l })
 	}
 	return err

@@ -187,3 +187,14 @@ func TestReplacedGroupRetires(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveredGroupNeedsCommonStateAgain(t *testing.T) {
+	p := newPair(t)
+	p.states[target] = p.states[target].WithCommon(5).AfterRecovery()
+	step := Step{Op: Reinstate, Map: p.states[source].Map}
+	if p.apply(target, step) == nil {
+		t.Fatal("the group was reinstated with its old users")
+	}
+	p.states[target] = p.states[target].WithCommon(6)
+	p.must(p.apply(target, step))
+}

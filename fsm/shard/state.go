@@ -112,6 +112,9 @@ func (s *State) AfterRecovery() *State {
 	if next.Status == Active {
 		next.Status = Recovered
 	}
+	if !s.IsHome() { // its copy may be outdated, or lack a skipped entry
+		next.Common = 0
+	}
 	return &next
 }
 

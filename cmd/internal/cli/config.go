@@ -106,7 +106,7 @@ func startupOf(cfg *config.Config) server.Startup {
 		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})
 	}
 	for name, value := range map[string]string{system.CrossSlot: cfg.CrossSlot, system.MoveRate: cfg.MoveRate} {
-		if value != "" && cfg.Group == "" { // the other groups copy the home group's settings
+		if value != "" {
 			st.Settings = append(st.Settings, server.Directive{Name: name, Args: []string{value}, Source: "--" + name})
 		}
 	}

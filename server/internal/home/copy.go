@@ -112,18 +112,3 @@ func (l *Link) adoptOwnUsers(ctx context.Context) error {
 		}
 	}
 }
-
-// offerUsers sends the home group the users that only this node's configuration has.
-func (l *Link) offerUsers(ctx context.Context) (err error) {
-	if unlogged := l.Users.Unlogged(); len(unlogged) > 0 {
-		_, err = topicAdopt.call(ctx, l, shard.Home, global.NewAdoption(unlogged))
-	}
-	return err
-}
-
-func (l *Link) handleAdopt(ctx context.Context, a *global.Adoption) (none, error) {
-	if err := l.adoptOwnUsers(ctx); err != nil { // these take precedence
-		return none{}, err
-	}
-	return none{}, l.commit(global.Step{Adopt: a})
-}

@@ -39,7 +39,6 @@ const (
 	topicRun      topic[Change, []byte]                 = "common.run"
 	topicRevision topic[none, uint64]                   = "common.revision"
 	topicDiff     topic[global.Manifest, *global.Patch] = "common.diff"
-	topicAdopt    topic[*global.Adoption, none]         = "common.adopt"
 	topicLend     topic[[]dedup.Use, []dedup.Loan]      = "session.lend"
 )
 
@@ -92,7 +91,6 @@ func New(cfg Config) *Link {
 	topicRun.handle(l, l.handleRun)
 	topicRevision.handle(l, func(context.Context, none) (uint64, error) { return l.state().Common, nil })
 	topicDiff.handle(l, l.handleDiff)
-	topicAdopt.handle(l, l.handleAdopt)
 	topicLend.handle(l, l.handleLend)
 	topicSync.handle(l, l.handleSync)
 	topicBorrow.handle(l, l.handleBorrow)
@@ -113,7 +111,6 @@ func (l *Link) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { l.repeat(ctx, dedup.ReportInterval*time.Millisecond, l.reportSessions) })
-	wg.Go(func() { l.repeat(ctx, pollInterval, l.offerUsers) })
 	l.repeat(ctx, pollInterval, l.poll)
 	wg.Wait()
 }
