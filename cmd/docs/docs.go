@@ -24,7 +24,7 @@ type Book struct{ fs.FS }
 var readingOrder = []string{
 	"install", "import", "clients", "modes", "failover", "commands", "scripts", "streams", "reads", "retries",
 	"configuration", "security", "http", "operating", "console", "metrics", "troubleshooting", "poison", "backup", "changes",
-	"guarantees", "performance", "contributing",
+	"sharding", "guarantees", "performance", "contributing",
 }
 
 // renamed maps former topic names to current ones.
