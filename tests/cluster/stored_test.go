@@ -198,6 +198,16 @@ func recordStored(t *testing.T, kind string) {
 		}
 		do("DEL source")
 	}
+	if version >= 12 { // the snapshot has two groups, and the log has moves in both directions
+		do("RAFT.IMPORT CLOSE file")
+		s := proc.ShardedOf(t, proc.ClusterOf(t, n))
+		s.Add("g2", 1)
+		s.WaitBalanced()
+		do("RAFT.SNAPSHOT")
+		s.Move(0, resp.Slots-1, "g2")
+		do("RAFT.GROUP REMOVE g2")
+		s.WaitBalanced()
+	}
 	answers := transcript(t, n, version)
 	n.Term()
 	base := filepath.Join("testdata", "stored", *record+"-"+kind)
