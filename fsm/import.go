@@ -34,7 +34,7 @@ func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error
 	case "LIST":
 		w.Array(len(a.system.Imports()))
 		for _, imp := range a.system.Imports() {
-			writeImport(w, imp, nil)
+			writeImport(w, imp, a.system.Shards())
 		}
 		return nil
 	}
@@ -148,11 +148,11 @@ func (a *applier) saveImport(imp system.Import) {
 	a.system = a.system.WithImport(imp)
 }
 
-// writeImport describes imp, and the group's slots if shards is that of a sharded cluster.
+// writeImport describes imp, and the group if shards is that of a sharded cluster.
 func writeImport(w *resp.Writer, imp system.Import, shards *shard.State) {
 	if shards.Sharded() {
-		w.Map(9)
-		writeImportSlots(w, shards)
+		w.Map(10)
+		writeImportGroup(w, shards)
 	} else {
 		w.Map(7)
 	}

@@ -79,15 +79,16 @@ func checkImportSlot(s *shard.State, slot int) error {
 	return nil
 }
 
-// writeImportSlots writes the two fields by which the importer routes keys.
-func writeImportSlots(w *resp.Writer, s *shard.State) {
+// writeImportGroup writes three fields: the group's name, its slots, and the revision of its common state.
+func writeImportGroup(w *resp.Writer, s *shard.State) {
 	var ranges []string
 	for _, r := range s.Held().Ranges() {
 		ranges = append(ranges, r.String())
 	}
-	for _, text := range [...]string{"group", s.Self, "ranges", strings.Join(ranges, " ")} {
+	for _, text := range [...]string{"group", s.Self, "ranges", strings.Join(ranges, " "), "common"} {
 		w.BulkString(text)
 	}
+	w.Int(int64(s.Common))
 }
 
 // addHandover records the GIVE or TAKE, if any, that led from one sharding state to the next.

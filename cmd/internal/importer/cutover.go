@@ -35,6 +35,9 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 		return err
 	}
 	defer closer.disconnect()
+	if err := closer.awaitFunctions(); err != nil {
+		return err
+	}
 	start := time.Now()
 	if err := g.drain(ctx, fences); err != nil {
 		return g.abortCutOver(fences, cmp.Or(context.Cause(ctx), err))

@@ -269,6 +269,9 @@ func (l *Load) finish(start time.Time) error {
 	}
 	kept, failed, failure := l.w.total("kept"), l.w.total("failed"), l.w.failure()
 	if err == nil {
+		err = l.w.awaitFunctions()
+	}
+	if err == nil {
 		err = l.w.closeImport(l.w)
 	}
 	if err != nil {

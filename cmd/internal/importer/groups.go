@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -74,4 +75,33 @@ func memberAddresses(status resp.Value) (addresses []string) {
 		}
 	}
 	return addresses
+}
+
+// spreadTimeout limits the wait for the home group's functions to reach the other groups.
+const spreadTimeout = time.Minute
+
+// awaitFunctions waits until each group with an open import has the functions of the home group.
+func (r *router) awaitFunctions() error {
+	if !r.sharded() {
+		return nil
+	}
+	var revision int64 // of the home group's common state
+	deadline := time.Now().Add(spreadTimeout)
+	return r.each(func(g *route) error {
+		for ; ; sleep(g.ctx, retryInterval) {
+			list, err := g.do("LIST")
+			if err != nil || len(list.Elems) == 0 {
+				return err
+			}
+			switch has := intField(list.Elems[0], "common"); {
+			case g == r.home():
+				revision = has
+				return nil
+			case has >= revision:
+				return nil
+			case time.Now().After(deadline):
+				return fmt.Errorf("group %s has not received the functions of the home group: see RAFT.GROUP LIST", g.group)
+			}
+		}
+	})
 }

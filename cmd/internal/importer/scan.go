@@ -98,6 +98,9 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	if err := p.checkLosses(p.conv.skipped, p.failed, p.w.failure()); err != nil {
 		return err
 	}
+	if err := p.w.awaitFunctions(); err != nil {
+		return err
+	}
 	raised := fences
 	fences = nil
 	for _, g := range p.w.routes {
