@@ -73,7 +73,11 @@ func (s *Server) renameCommands(list []Directive) error {
 // default values. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
 	for _, v := range s.commands.InitialSettings() {
-		s.proposeInitialSetting(v)
+		if s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil { // must not hold up the others
+			s.background(func() { s.proposeInitialSetting(v) })
+		} else {
+			s.proposeInitialSetting(v)
+		}
 	}
 }
 

@@ -168,10 +168,10 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 
 // sizeHint estimates the size of a backup. The sizes of other groups are unknown, so it errs on the high side.
 func (s *Schedule) sizeHint() int64 {
-	const minGroupSize = 32 << 30
+	const minTotal = 128 << 30
 	size := s.Source.Machine.Bytes()
 	if state := fsm.Shards(s.Source.Machine); state.Sharded() {
-		return max(size, minGroupSize) * int64(len(state.Groups))
+		return max(size*int64(len(state.Groups)), minTotal)
 	}
 	return size
 }

@@ -87,7 +87,11 @@ func (r *router) each(fn func(*route) error) error {
 func (r *router) open(mode system.ImportMode, force bool) error {
 	var started []*route // the groups in which the import was not open before
 	err := r.each(func(g *route) error {
-		earlier, err := g.exclusiveImports()
+		var earlier []string
+		var err error
+		if mode != system.SharedImport { // a file import must work without permission to list
+			earlier, err = g.exclusiveImports()
+		}
 		if err == nil {
 			err = g.open(mode, force)
 		}

@@ -96,7 +96,7 @@ func (h *history) write(files string) *Catalog {
 		var data []byte
 		var from, to uint64
 		if _, err := fmt.Sscanf(word, "b%d", &to); err == nil {
-			b := BaseHeader{cluster, h.entries[to-1].Point}
+			b := BaseHeader{Cluster: cluster, At: h.entries[to-1].Point}
 			name, data = b.File().Name(), append(b.Encode(), h.bases[to]...)
 		} else if _, err := fmt.Sscanf(word, "h%d", &to); err == nil {
 			name, data = cluster+headSuffix, appendHeader(nil, Head{Cluster: cluster, Last: h.entries[to-1].Point})

@@ -67,7 +67,7 @@ func (s *Sharded) Move(first, last int, name string) {
 // Admin repeats an idempotent command at the home group's leader until it succeeds.
 func (s *Sharded) Admin(args ...any) {
 	s.tb.Helper()
-	Eventually(s.tb, Timeout, fmt.Sprint(args), func() error {
+	Eventually(s.tb, Timeout, fmt.Sprintf("command %v", args), func() error {
 		_, err := s.Home.Leader().Do(args...)
 		return err
 	})
