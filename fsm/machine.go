@@ -221,3 +221,15 @@ func (m *Machine) Clocks() Clocks {
 	s := m.status.load()
 	return Clocks{s.now, s.wallOffset, s.system.Version()}
 }
+
+// RelocatePages starts a keyspace.Relocation. Each call of step holds the lock briefly, and reports whether
+// pages remain.
+func RelocatePages(m *Machine, move func(page []byte) []byte) (step func() bool) {
+	const pagesPerLock = 128
+	r := keyspace.Relocation{Move: move}
+	return func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return r.Step(m.keys, pagesPerLock)
+	}
+}

@@ -128,7 +128,9 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	}
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
-	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes)
+	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes, func(move func([]byte) []byte) func() bool {
+		return fsm.RelocatePages(p.machine, move)
+	})
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)
 }

@@ -1,7 +1,7 @@
 // Package gctune tunes Go's garbage collector for a heap that consists mostly of pointer-free
 // pages. It bounds heap growth between cycles, sets a soft memory limit, and returns memory to the
 // OS after large deletions and when the process is idle. It knows nothing about the data but its
-// size. The settings are process-wide.
+// size and its pages. The settings are process-wide.
 package gctune
 
 import (

@@ -27,18 +27,22 @@ const (
 	removedDivisor  = 4 // a GC is forced only after at least a quarter of the data is deleted
 )
 
-// CollectAfterDeletes polls the data callback, which returns the size of the data set, and forces a
-// GC after large deletions. It runs until ctx is canceled, or returns at once if environ sets GOGC
-// or GOMEMLIMIT.
-func CollectAfterDeletes(ctx context.Context, environ []string, data func() int64) {
+// CollectAfterDeletes polls the data callback, which returns the size of the data set, and collects and
+// defragments the heap after large deletions. It runs until ctx is canceled, or returns at once if
+// environ sets GOGC or GOMEMLIMIT.
+func CollectAfterDeletes(ctx context.Context, environ []string, data func() int64, relocate Relocator) {
 	if overridden(environ) {
 		return
 	}
 	r := &reclaimer{data: data, used: heapObjectBytes, run: forceGC}
+	var shrink shrinkDetector
 	for {
 		select {
 		case <-ticker.Next(reclaimInterval):
 			r.check(time.Now())
+			if shrink.finished(data()) {
+				defragment(ctx, relocate)
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -51,7 +55,7 @@ func (r *reclaimer) check(now time.Time) {
 	data := r.data()
 	r.peak = max(r.peak, data)
 	removed := r.peak - data
-	if removed < minRemoved || removed < r.peak/removedDivisor {
+	if !isLargeDeletion(r.peak, data) {
 		return
 	}
 	if int64(r.used())-data < removed/2 { // already collected
@@ -65,6 +69,8 @@ func (r *reclaimer) check(now time.Time) {
 	r.backoff = max(2*r.backoff, time.Second)
 	r.next = now.Add(r.backoff)
 }
+
+func isLargeDeletion(peak, data int64) bool { return peak-data >= max(minRemoved, peak/removedDivisor) }
 
 // forceGC runs two GC cycles. The first frees the garbage; the second lowers the heap goal, so that
 // the scavenger returns the memory to the OS in the background.
