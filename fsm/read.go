@@ -185,7 +185,7 @@ func (r *reader) runCommands(p *entry.Proposal) error {
 		}
 		mark := r.w.Mark()
 		c, err := r.prefetch.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
-		if err == nil && r.guard.enabled && !p.Atomic {
+		if err == nil && r.guard.enabled && !p.Atomic && !r.guard.allows(c, p.Commands[i].Args) {
 			if err = r.guard.check(&r.finder, p.Commands[i:i+1], nil, false); errors.Is(err, ErrUnserved) {
 				return err
 			}

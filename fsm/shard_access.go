@@ -73,6 +73,11 @@ func (g *slotGuard) check(f *finder, cmds []entry.Command, watches []entry.Watch
 	return nil
 }
 
+// allows is a shortcut for check, for a read that has been looked up. If it returns false, check decides.
+func (g *slotGuard) allows(c *command, args [][]byte) bool {
+	return c.Words == 0 && c.HasOneKey() && g.shards.Settled(resp.Slot(args[1]))
+}
+
 // refuses reports whether a command or transaction of an entry may not run, and if so answers it.
 func (g *slotGuard) refuses(f *finder, cmds []entry.Command, watches []entry.Watch, w *resp.Writer) bool {
 	err := g.check(f, cmds, watches, slices.ContainsFunc(cmds, isLogged))
@@ -128,7 +133,7 @@ func Serves(s *shard.State, scope spec.Scope, write bool) bool {
 	if scope.Flushes && s.Committing() {
 		return false
 	}
-	if !scope.Keyed || faults.UncheckedReads && !write {
+	if !scope.Keyed || s.Settled(scope.Slot) || faults.UncheckedReads && !write {
 		return true
 	}
 	access := s.Access(scope.Slot)

@@ -87,7 +87,7 @@ func (s *State) reinstate(m *Map, env *Env) error {
 		return fmt.Errorf("group %s is not ready to be reinstated", s.Self)
 	}
 	s.Status, s.Owners, s.In = Active, s.Owners.Merge(m.Owners), nil
-	if out := s.Out; out != nil && s.Owners.maxEpoch(out.Slots) >= out.Epoch { // the target has taken the slots
+	if out := s.Out; out != nil && s.Owners.MaxEpoch(out.Slots) >= out.Epoch { // the target has taken the slots
 		s.Owners, s.Out = s.Owners.Merge(Table{out.Result()}), nil
 	}
 	return nil

@@ -10,9 +10,10 @@ const MaxSkew = 1000
 
 // Rejections that the mover recognizes by their text.
 var (
-	ErrBusy     = errors.New("waiting for another move to finish")
-	ErrCanceled = errors.New("the move was canceled")
-	ErrEarly    = errors.New("the target's clock is behind the source's")
+	ErrBusy       = errors.New("waiting for another move to finish")
+	ErrCanceled   = errors.New("the move was canceled")
+	ErrIncomplete = errors.New("the copy is not complete")
+	ErrEarly      = errors.New("the target's clock is behind the source's")
 )
 
 // Move describes the transfer of a range of slots. An Open step needs only ID, Slots, Bytes and Target.
@@ -110,7 +111,7 @@ func (s *State) open(m Move, env *Env) error {
 	if _, ok := s.Group(m.Target); !ok || m.Target == s.Self || s.Owners.countIn(m.Slots, s.Self) != m.Slots.Len() {
 		return fmt.Errorf("group %s cannot move slots %s to %s", s.Self, m.Slots, m.Target)
 	}
-	m.Source, m.SourceID, m.Epoch = s.Self, env.ID, s.Owners.maxEpoch(m.Slots)+1
+	m.Source, m.SourceID, m.Epoch = s.Self, env.ID, s.Owners.MaxEpoch(m.Slots)+1
 	m.Revision, m.Common, m.Version = s.Revision, s.Common, env.Version
 	s.Out = &Outgoing{Move: m, Term: env.Term, Phase: Copying, Stamp: env.Stamp}
 	return nil
@@ -152,7 +153,7 @@ func (s *State) advanceTarget(st *Step, env *Env) error {
 		return fmt.Errorf("group %s does not know this group %s", s.Self, m.Source)
 	case !current && st.Op == Expect:
 		return s.expect(st, env)
-	case !current && st.Op == Take && s.Owners.maxEpoch(m.Slots) >= m.Epoch: // the first confirmation was lost
+	case !current && st.Op == Take && s.Owners.MaxEpoch(m.Slots) >= m.Epoch: // the first confirmation was lost
 		return nil
 	case !current:
 		return ErrCanceled
@@ -175,7 +176,7 @@ func (s *State) expect(st *Step, env *Env) error {
 		return err
 	}
 	switch self, _ := s.Group(s.Self); {
-	case !st.Move.Slots.Valid(), st.Move.Epoch <= s.Owners.maxEpoch(st.Move.Slots), s.Owners.countIn(st.Move.Slots, s.Self) > 0:
+	case !st.Move.Slots.Valid(), st.Move.Epoch <= s.Owners.MaxEpoch(st.Move.Slots), s.Owners.countIn(st.Move.Slots, s.Self) > 0:
 		return ErrCanceled
 	case self.Draining:
 		return fmt.Errorf("group %s is being removed", s.Self)
@@ -197,7 +198,7 @@ func (s *State) expect(st *Step, env *Env) error {
 func (s *State) take(given Stamp, env *Env) error {
 	switch since := env.Stamp.Now - (given.Now + s.In.Offset); {
 	case !s.In.Sealed:
-		return errors.New("the copy is not complete")
+		return ErrIncomplete
 	case since < 0, env.Stamp.Wall < given.Wall && since < 2*MaxSkew:
 		return ErrEarly
 	}

@@ -49,6 +49,12 @@ func (p *pair) apply(side int, st Step) error {
 	}
 	p.states[side], err = Decode(next.Encode())
 	p.must(err)
+	for _, slot := range []int{0, 9, 10, 19, 20, 63, 64, 16383} {
+		want := next == nil || next.Access(slot) == Served && next.Out == nil
+		if next.Settled(slot) != want || p.states[side].Settled(slot) != want {
+			p.t.Fatalf("after %s, want Settled(%d) = %v", st.Op, slot, want)
+		}
+	}
 	return rejected
 }
 

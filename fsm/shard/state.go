@@ -23,6 +23,9 @@ type State struct {
 	// A group takes part in one move at a time, so at most one of Out and In is set.
 	Out *Outgoing `json:",omitempty"`
 	In  *Incoming `json:",omitempty"`
+
+	// owned has a bit for each of this group's slots in Owners. It only saves time, and may be nil.
+	owned *slotSet
 }
 
 // Status is a group's standing in the cluster. Only an active group serves keys.
@@ -74,6 +77,12 @@ func (s *State) Access(slot int) Access {
 		return Frozen
 	}
 	return InTransit
+}
+
+// Settled reports whether this group serves a slot and is not giving any away. It is faster than Access,
+// which the caller must use if the result is false.
+func (s *State) Settled(slot int) bool {
+	return s == nil || s.owned != nil && s.owned.has(slot) && s.Out == nil && s.Status == Active
 }
 
 // Epoch returns the highest known epoch of a slot, which is 0 until its first move.
@@ -131,6 +140,7 @@ func Decode(data []byte) (*State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sharding state: %w", err)
 	}
+	s.owned = s.Owners.setOf(s.Self)
 	return s, nil
 }
 
@@ -141,6 +151,8 @@ func (s *State) validate() error {
 		return fmt.Errorf("unknown group status %q", s.Status)
 	case s.Out != nil && (s.In != nil || !s.Out.Slots.Valid()), s.In != nil && !s.In.Slots.Valid():
 		return errors.New("invalid slot move")
+	case !s.Owners.Valid():
+		return errors.New("invalid slot range")
 	case s.Status != Waiting:
 		if err := s.Map.Validate(); err != nil {
 			return err

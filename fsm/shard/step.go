@@ -45,7 +45,7 @@ type Step struct {
 	Map   Map    `json:",omitzero"`  // Configure, Enroll, Learn and Reinstate
 	Move  Move   `json:",omitzero"`  // the steps of a move
 	Seq   uint64 `json:",omitempty"` // Copy and Seal, counting from 1
-	Stamp Stamp  `json:",omitzero"`  // the source's, in Expect and Take; the minimum fencing token in Reinstate
+	Stamp Stamp  `json:",omitzero"`  // the source's, from Expect to Take; the minimum fencing token in Reinstate
 	// Keys and Replies are the payloads of Copy and Seal. Each comes from a Stream, and may be empty.
 	Keys, Replies []byte `json:"-"`
 }
@@ -111,6 +111,7 @@ func (s *State) Apply(st *Step, env *Env) (*State, error) {
 	if err != nil {
 		return s, err
 	}
+	next.owned = next.Owners.setOf(next.Self)
 	return &next, nil
 }
 

@@ -148,7 +148,8 @@ func (t Table) Append(s Span) Table {
 	return t
 }
 
-func (t Table) maxEpoch(r Range) (epoch uint64) {
+// MaxEpoch returns the highest epoch in r.
+func (t Table) MaxEpoch(r Range) (epoch uint64) {
 	for s := range t.Within(r) {
 		epoch = max(epoch, s.Epoch)
 	}
@@ -171,3 +172,20 @@ func (t Table) Valid() bool {
 }
 
 func (t Table) complete() bool { return t.Valid() && t.Count() == resp.Slots }
+
+// slotSet is a bitmap of slots.
+type slotSet [resp.Slots / 64]uint64
+
+func (s *slotSet) has(slot int) bool { return s[uint(slot)/64]>>(uint(slot)%64)&1 != 0 }
+
+func (t Table) setOf(group string) *slotSet {
+	set := new(slotSet)
+	for _, s := range t.Of(group) {
+		for slot := s.Slots.First; slot <= s.Slots.Last; {
+			n := min(s.Slots.Last+1-slot, 64-slot%64)
+			set[slot/64] |= (1<<n - 1) << (slot % 64)
+			slot += n
+		}
+	}
+	return set
+}

@@ -27,6 +27,9 @@ func (s *Scope) AddKey(key []byte) error {
 
 // Add extends s by a call of c whose arity is valid.
 func (s *Scope) Add(c *Command, args [][]byte) error {
+	if c.HasOneKey() && len(args) > 1 {
+		return s.AddKey(args[1])
+	}
 	c, skip := c.Bare()
 	args = args[skip:]
 	if c.Name == "SPUBLISH" {
@@ -72,6 +75,15 @@ func (s *Scope) CheckScriptCall(c *Command, args [][]byte) error {
 		return resp.ErrScriptCrossSlot
 	}
 	return err
+}
+
+// HasOneKey reports whether the first argument of c is always its only key.
+func (c *Command) HasOneKey() bool {
+	if len(c.Keys) != 1 || c.Inner != nil || c.CallPattern != nil {
+		return false
+	}
+	k := &c.Keys[0]
+	return k.Index == 1 && k.Last == 0 && k.Flags&(NotKey|Incomplete) == 0 && !k.KeyCount && !k.Unknown && k.Keyword == ""
 }
 
 // IsFlush reports whether c is FLUSHALL or FLUSHDB.

@@ -10,7 +10,7 @@ import (
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
 	if b.Route.ShardState() != nil {
-		slotRouter{b}.separate(item{args: args, decl: decl})
+		slotRouter{b}.separate(spansGroup(decl, args))
 	}
 	b.orderUsage(decl, args)
 	reserved, err := b.memory.Admit(db, decl, args)
@@ -39,7 +39,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if b.Route.ShardState() != nil {
-		slotRouter{b}.separate(item{txn: t})
+		slotRouter{b}.separate(t.spansGroup())
 		slotRouter{b}.anchor(t)
 	}
 	b.adoptNoTouch()

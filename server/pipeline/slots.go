@@ -81,24 +81,27 @@ func (it *item) logged() bool {
 	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write
 }
 
-// spansGroup reports whether an item may concern any of the group's slots, as FLUSHALL and DBSIZE do.
-func (it *item) spansGroup() bool {
-	if it.txn == nil {
-		_, keyed := it.firstKey()
-		return !keyed
+// spansGroup reports whether a command may concern any of the group's slots, as FLUSHALL and DBSIZE do.
+func spansGroup(decl *spec.Command, args [][]byte) bool {
+	if decl.HasOneKey() {
+		return false
 	}
-	for _, q := range it.txn.dataCommands {
-		if _, keyed := spec.FirstKey(q.Decl, q.Args); !keyed {
+	_, keyed := spec.FirstKey(decl, args)
+	return !keyed
+}
+
+func (t *Transaction) spansGroup() bool {
+	for _, q := range t.dataCommands {
+		if spansGroup(q.Decl, q.Args) {
 			return true
 		}
 	}
-	return it.txn.dataCount == 0
+	return t.dataCount == 0
 }
 
 // separate flushes the batch before and after an item that spans the group, because retries keep the order
 // only within a slot.
-func (b slotRouter) separate(next item) {
-	spans := next.spansGroup()
+func (b slotRouter) separate(spans bool) {
 	if spans || b.spansGroup {
 		b.Flush()
 	}
@@ -143,8 +146,8 @@ func (b slotRouter) declOf(name string) *spec.Command {
 
 // await returns nil once this group serves a scope. It sets a zero deadline when it first needs one.
 func (b slotRouter) await(scope spec.Scope, write bool, deadline *time.Time) error {
-	if err := b.refusedSlots[scope.Slot]; err != nil && scope.Keyed {
-		return err
+	if b.refusedSlots != nil && scope.Keyed && b.refusedSlots[scope.Slot] != nil { // even a nil map costs a call
+		return b.refusedSlots[scope.Slot]
 	}
 	state := b.Route.ShardState()
 	if fsm.Serves(state, scope, write) {
