@@ -125,10 +125,32 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 		err = a.checkReplacement(ctx, c, &r)
 	case r.Status != shard.Waiting:
 		err = fmt.Errorf("group %s was removed: start its nodes again with empty data directories", c.Name)
+	case !a.state().Sharded():
+		err = a.awaitMembers(ctx)
 	}
 	next.Put(g)
 	next.Peers = []shard.Peer{r.Peer}
 	return err
+}
+
+// awaitMembers waits until all members of this group have stored the applied entries. A member that missed
+// the first ADD would serve all slots if the group were recovered from it.
+func (a *admin) awaitMembers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	self, _, _ := a.Replica.Leader()
+	for applied := a.Machine.Applied().Index; ; task.Sleep(ctx, announceInterval) {
+		members := a.Replica.Members()
+		i := slices.IndexFunc(members, func(m api.MemberStatus) bool {
+			return m.ID != self.ID && (!m.Alive || m.Missed || m.Heard.Index < applied)
+		})
+		if i < 0 {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("node %s is down or behind, and would not learn that the cluster is sharded: let it catch up, or remove it", members[i].ID)
+		}
+	}
 }
 
 func checkForwarding(node string) error {

@@ -29,13 +29,21 @@ type copier struct {
 	m             *mover
 	move          shard.Move
 	force         bool
+	started       shard.Stamp // of EXPECT; see target.copyStamp
 	keys, replies shard.Stream
 	seq           uint64
 	sent          int64
 }
 
-func newCopier(m *mover, move shard.Move, force bool) *copier {
-	return &copier{m: m, move: move, force: force, keys: fsm.ExportKeys(m.Machine, move.Slots), replies: fsm.ExportReplies(m.Machine, move.Slots)}
+// startCopy makes the target expect a move.
+func startCopy(ctx context.Context, m *mover, move shard.Move, force bool) (*copier, error) {
+	c := &copier{m: m, move: move, force: force}
+	c.started.Now, c.started.Wall = m.Replica.Clocks()
+	if err := m.sendStep(ctx, shard.Step{Op: shard.Expect, Move: move, Stamp: c.started}); err != nil {
+		return nil, err
+	}
+	c.keys, c.replies = fsm.ExportKeys(m.Machine, move.Slots), fsm.ExportReplies(m.Machine, move.Slots)
+	return c, nil
 }
 
 func (c *copier) close() {
@@ -111,7 +119,7 @@ func (c *copier) next() (step shard.Step, err error) {
 
 func (c *copier) send(ctx context.Context, step shard.Step) error {
 	c.seq++
-	step.Seq = c.seq
+	step.Seq, step.Stamp = c.seq, c.started
 	size := payloadSize(&step)
 	c.sent += size
 	c.m.throttle.add(size)

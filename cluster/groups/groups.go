@@ -73,7 +73,12 @@ func New(cfg Config) *Coordinator {
 	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) { l.changed.Broadcast() })
 	r := &router{local: l}
 	g := &gossip{router: r}
-	c := &Coordinator{router: r, gossip: g, mover: &mover{router: r}, target: &target{r}, admin: &admin{gossip: g, mu: task.NewMutex()}}
+	c := &Coordinator{
+		router: r, gossip: g,
+		mover:  &mover{router: r, completing: task.NewMutex()},
+		target: &target{router: r, mu: task.NewMutex()},
+		admin:  &admin{gossip: g, mu: task.NewMutex()},
+	}
 	handleJSON(r, topicMap, anyGroup, g.handleMap)
 	handleJSON(r, topicReport, anyGroup, c.handleReport)
 	handleJSON(r, topicJoin, anyGroup, c.admin.handleJoin)

@@ -139,12 +139,8 @@ func TestLargeHotSlotNeedsForce(t *testing.T) {
 func TestManyGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, n := newSim(t, 1), *groupCount
-		s.groups[0].set(system.MoveRate, 0)
-		for i := 2; i < n; i++ {
-			s.add(fmt.Sprint("g", i))
-		}
-		s.groups[0].set(system.MoveRate, 32<<20)
-		s.eventually(s.balanced)
+		s.preset(n - 1)
+		time.Sleep(gossipInterval)
 		const keyCount = 20_000
 		for i := range keyCount {
 			s.do("SET", fmt.Sprint("key", i), strings.Repeat("v", 100))
@@ -214,4 +210,40 @@ func TestLargeSlotDoesNotBlockOthers(t *testing.T) {
 		s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2"})
 		s.eventually(func() error { return want(s.groups[1].state().Held().Count(), resp.Slots/2-1) })
 	})
+}
+
+// The target is lost after the commit point, and its replacement gets the keys that the source still has.
+func TestLostCopyIsSentAgain(t *testing.T) {
+	for seed := range uint64(tier.Size(4, 40)) {
+		synctest.Test(t, func(t *testing.T) {
+			s, lostAt := newSim(t, seed), []shard.Op{shard.Give, shard.Take}[seed%2]
+			const keys, key = 200, "{12}%d" // in the first move
+			value := strings.Repeat("v", 10_000)
+			for i := range keys {
+				s.do("SET", fmt.Sprintf(key, i), value)
+			}
+			home, lost := s.groups[0], s.start("g2")
+			s.onStep = func(g *simGroup, op shard.Op) {
+				if op == lostAt && !lost.down.Swap(true) {
+					lost.elect() // the source gets no confirmation
+				} else if op == shard.Copy && g != lost && s.rand.IntN(8) == 0 {
+					home.elect()
+				}
+			}
+			s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2"})
+			s.eventually(func() error { return want(lost.down.Load(), true) })
+			if slot := resp.Slot(key); !home.state().Out.Slots.Contains(slot) {
+				t.Fatalf("slot %d is not moving", slot)
+			}
+			s.start("g2")
+			s.lossy.Store(true)
+			s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2", Force: true})
+			s.eventually(s.balanced)
+			for i := range keys {
+				if got, _ := s.do("GET", fmt.Sprintf(key, i)); !strings.HasSuffix(got, value) {
+					t.Fatalf("seed %d: key %d is %.20q, want its value", seed, i, got)
+				}
+			}
+		})
+	}
 }

@@ -134,8 +134,7 @@ func (a *admin) reinstate(ctx context.Context) error {
 	if !s.Has(s.Self, a.Machine.ClusterID()) {
 		return a.errNotReadmitted()
 	}
-	step := shard.Step{Op: shard.Reinstate}
-	step.Map.Revision, step.Map.Owners = s.Revision, s.Owners
+	var reports []report
 	for _, g := range s.Groups {
 		if g.Name == s.Self {
 			continue
@@ -148,8 +147,10 @@ func (a *admin) reinstate(ctx context.Context) error {
 		if err != nil || r.Revision != s.Revision || !r.Owners.Valid() {
 			return err
 		}
-		step.Map.Owners = step.Map.Owners.Merge(r.Owners)
+		reports = append(reports, r)
 	}
+	step := shard.Step{Op: shard.Reinstate}
+	step.Map.Revision, step.Map.Owners = s.Revision, recoveredOwners(s, reports)
 	_, wall := a.Replica.Clocks()
 	step.Stamp.Fence = uint64(wall) * 1000 // exceeds the lost tokens; see fsm.Machine.Inherit
 	if err := a.commit(ctx, step); err != nil {
@@ -168,4 +169,25 @@ func (a *admin) reinstate(ctx context.Context) error {
 	}
 	a.Log.Info("the recovered group serves its slots again", "group", s.Self)
 	return nil
+}
+
+// recoveredOwners returns the owners with the highest epochs. A move to this group that waits for TAKE counts
+// as complete, unless the group has lost its copy and has passed no slot on. The source then copies it again.
+func recoveredOwners(s *shard.State, reports []report) shard.Table {
+	owners := s.Owners
+	for _, r := range reports {
+		owners = owners.Merge(r.Owners)
+	}
+	for _, r := range reports {
+		switch m := r.Given; {
+		case m == nil:
+		case s.In != nil && s.In.ID == m.ID, s.Owners.MaxEpoch(m.Slots) >= m.Epoch, owners.MaxEpoch(m.Slots) > m.Epoch:
+			owners = owners.Merge(shard.Table{m.Result()})
+		default:
+			for span := range r.Owners.Within(m.Slots) {
+				owners = owners.Set(span)
+			}
+		}
+	}
+	return owners
 }

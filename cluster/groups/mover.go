@@ -47,6 +47,9 @@ type mover struct {
 	mu     sync.Mutex
 	status progress // guarded by mu
 
+	// completing is held from TAKE to DONE, so that a move that is reported as given is not about to end.
+	completing task.Mutex
+
 	// The remaining fields belong to run.
 	targets  map[string]retry  // by group
 	skipped  map[int]time.Time // when each slot may be tried again
@@ -92,7 +95,7 @@ func (m *mover) run(ctx context.Context) {
 			failingSince = time.Time{}
 			m.update(func(p *progress) { p.blocked = "" })
 			continue
-		case err.Error() == shard.ErrBusy.Error(): // sources take turns at a target
+		case isRefusal(err, shard.ErrBusy): // sources take turns at a target
 			m.update(func(p *progress) { p.blocked = "" })
 		default:
 			m.update(func(p *progress) { p.blocked = err.Error() })
@@ -207,12 +210,10 @@ func (m *mover) give(ctx context.Context, move shard.Move, force bool) error {
 	if out == nil || out.ID != move.ID {
 		return shard.ErrCanceled
 	}
-	expect := shard.Step{Op: shard.Expect, Move: out.Move}
-	expect.Stamp.Now, expect.Stamp.Wall = m.Replica.Clocks()
-	if err := m.sendStep(ctx, expect); err != nil {
+	c, err := startCopy(ctx, m, out.Move, force)
+	if err != nil {
 		return err
 	}
-	c := newCopier(m, out.Move, force)
 	defer c.close()
 	if err := c.catchUp(ctx); err != nil {
 		return err
@@ -239,12 +240,13 @@ func (m *mover) finish(ctx context.Context) error {
 	if s.Out.Phase != shard.Given {
 		return m.cancel(ctx, move)
 	}
-	if _, exists := s.Group(move.Target); exists { // a target that was removed has taken the slots and passed them on
-		if err := m.sendStep(ctx, shard.Step{Op: shard.Take, Move: move, Stamp: s.Out.Stamp}); err != nil {
-			return err
+	err := m.complete(ctx, move, s.Out.Stamp)
+	if isRefusal(err, shard.ErrCanceled) || isRefusal(err, shard.ErrIncomplete) {
+		if err = m.copyAgain(ctx, move); err == nil {
+			err = m.complete(ctx, move, s.Out.Stamp)
 		}
 	}
-	if err := m.commit(ctx, shard.Step{Op: shard.Done, Move: move}); err != nil {
+	if err != nil {
 		return err
 	}
 	pause := m.endPause()
@@ -255,6 +257,39 @@ func (m *mover) finish(ctx context.Context) error {
 	m.Log.Debug("moved slots", "slots", move.Slots.String(), "target", move.Target, "pause", pause)
 	return nil
 }
+
+// complete runs the steps after the commit point.
+func (m *mover) complete(ctx context.Context, move shard.Move, given shard.Stamp) error {
+	if err := m.completing.Lock(ctx); err != nil {
+		return err
+	}
+	defer m.completing.Unlock()
+	if _, exists := m.state().Group(move.Target); exists { // a target that was removed has taken the slots and passed them on
+		if err := m.sendStep(ctx, shard.Step{Op: shard.Take, Move: move, Stamp: given}); err != nil {
+			return err
+		}
+	}
+	return m.commit(ctx, shard.Step{Op: shard.Done, Move: move})
+}
+
+// copyAgain replaces the sealed copy that a recovered target has lost. The source keeps the keys until DONE.
+func (m *mover) copyAgain(ctx context.Context, move shard.Move) error {
+	if err := m.sendStep(ctx, shard.Step{Op: shard.Drop, Move: move}); err != nil {
+		return err
+	}
+	c, err := startCopy(ctx, m, move, true)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err = c.seal(ctx); err == nil {
+		m.Log.Warn("copied slots again for a recovered group; any writes that it had made to them are lost", "slots", move.Slots.String(), "target", move.Target)
+	}
+	return err
+}
+
+// isRefusal compares texts, because the error may have come from another group.
+func isRefusal(err, reason error) bool { return err != nil && err.Error() == reason.Error() }
 
 func (m *mover) cancel(ctx context.Context, move shard.Move) error {
 	if err := m.commit(ctx, shard.Step{Op: shard.Cancel, Move: move}); err != nil {

@@ -14,7 +14,7 @@ import (
 const listTimeout = time.Second
 
 type reportRequest struct {
-	Owners bool // include report.Owners
+	Owners bool // include report.Owners and report.Given
 }
 
 // report is a group's state after a read barrier.
@@ -23,10 +23,10 @@ type report struct {
 	Cluster    string
 	Revision   uint64
 	Peer       shard.Peer
-	Moving     bool   // the group is the source or the target of a move
-	Forwarding string // see forwardingNode
-	// Owners also lists slots that were given to the caller, even if the caller has not confirmed that.
-	Owners shard.Table `json:",omitempty"`
+	Moving     bool        // the group is the source or the target of a move
+	Forwarding string      // see forwardingNode
+	Owners     shard.Table `json:",omitempty"`
+	Given      *shard.Move `json:",omitempty"` // a move to the caller that waits for TAKE
 }
 
 // List implements api.Groups.
@@ -68,6 +68,12 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 			return report{}, err
 		}
 	}
+	if q.Owners {
+		if err := c.mover.completing.Lock(ctx); err != nil {
+			return report{}, err
+		}
+		defer c.mover.completing.Unlock()
+	}
 	if err := c.Replica.Barrier(ctx); err != nil {
 		return report{}, err
 	}
@@ -78,7 +84,7 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 	}
 	if q.Owners {
 		if r.Owners = s.Owners; s.Out != nil && s.Out.Phase == shard.Given && s.Out.Target == h.From {
-			r.Owners = r.Owners.Set(s.Out.Result())
+			r.Given = &s.Out.Move
 		}
 	}
 	return r, nil

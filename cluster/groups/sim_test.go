@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,12 +69,13 @@ func (s *sim) intN(n int) int {
 	return s.rand.IntN(n)
 }
 
+// start runs a new group, which takes over the address of any group with the same name.
 func (s *sim) start(name string) *simGroup {
 	g := &simGroup{sim: s, name: name, skew: int64(s.intN(1e6))}
 	g.term.Store(1)
 	g.headroom.Store(math.MaxInt64)
 	g.Coordinator = New(Config{Replica: g, Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
-	cmds := []entry.Command{system.ClusterInit("id-" + name), system.ClusterVersion(feature.Newest)}
+	cmds := []entry.Command{system.ClusterInit(fmt.Sprint("id-", len(s.groups))), system.ClusterVersion(feature.Newest)}
 	if name != shard.Home {
 		cmds = append(cmds, (&shard.Step{Op: shard.Await, Name: name}).Command())
 	}
@@ -91,10 +93,47 @@ func (s *sim) add(name string) *simGroup {
 	return g
 }
 
+// preset gives an empty cluster the slot map that adding groups one by one would leave, up to a total of n.
+// Simulating those moves would take the work of n machines.
+func (s *sim) preset(n int) {
+	home := s.groups[0]
+	home.setDown(true)
+	defer home.setDown(false)
+	m := home.state().Map
+	for i := 2; i <= n; i++ {
+		g := s.start(fmt.Sprint("g", i))
+		g.setDown(true)
+		defer g.setDown(false)
+		m.Put(shard.Group{Name: g.name, ID: g.Machine.ClusterID(), Replacement: true}) // only then may a map give it slots
+		m.Plan = rebalance(&m.Directory)
+	}
+	for _, g := range s.groups {
+		m.Peers = append(m.Peers, shard.Peer{Name: g.name, ID: g.Machine.ClusterID(), Nodes: g.nodes()})
+	}
+	m.Revision, m.Owners = 1, slices.Clone(m.Plan)
+	for i := range m.Owners[1:] {
+		m.Owners[i+1].Epoch = 2
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rest := shard.Move{Target: "g2", Slots: shard.Range{First: m.Plan[1].Slots.First, Last: resp.Slots - 1}}
+	for _, g := range s.groups {
+		ops := []shard.Op{shard.Enroll, shard.Reinstate}
+		if g == home {
+			ops = []shard.Op{shard.Configure, shard.Open, shard.Freeze, shard.Give, shard.Done, shard.Learn}
+		}
+		for _, op := range ops {
+			if err := g.applySystem((&shard.Step{Op: op, Map: m, Move: rest}).Command()); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+	}
+}
+
 func (s *sim) group(name string) *simGroup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, g := range s.groups {
+	for _, g := range slices.Backward(s.groups) {
 		if g.name == name {
 			return g
 		}
@@ -174,7 +213,7 @@ func (s *sim) do(words ...string) (reply string, ok bool) {
 		cmd.Args = append(cmd.Args, []byte(w))
 	}
 	for _, g := range s.groups {
-		if g.state().Access(resp.Slot(cmd.Args[1])) == shard.Served {
+		if !g.down.Load() && g.state().Access(resp.Slot(cmd.Args[1])) == shard.Served {
 			if ok {
 				s.t.Errorf("two groups serve key %s", words[1])
 			}
@@ -204,6 +243,19 @@ func (g *simGroup) apply(p entry.Proposal) string {
 	return strings.TrimSpace(string(w.Bytes()))
 }
 
+// applySystem applies a system command. The caller holds sim.mu.
+func (g *simGroup) applySystem(cmd api.Command) error {
+	home, op := g.sim.groups[0], shard.Op(cmd.Args[1])
+	if (op == shard.Expect || op == shard.Reinstate) && g.state().Common < home.state().Common { // as the server does
+		patch := fsm.Common(home.Machine).Diff(fsm.Common(g.Machine).Manifest())
+		g.apply(entry.Proposal{System: true, Commands: []entry.Command{{Args: global.Step{Patch: patch}.Args()}}})
+	}
+	if why, refused := strings.CutPrefix(g.apply(entry.Proposal{System: true, Commands: []entry.Command{cmd}}), "-ERR "); refused {
+		return api.Refusef("%s", why)
+	}
+	return nil
+}
+
 // elect begins a new term. The caller holds sim.mu.
 func (g *simGroup) elect() {
 	g.term.Add(1)
@@ -230,12 +282,8 @@ func (g *simGroup) Propose(ctx context.Context, cmd api.Command) error {
 	}
 	g.sim.mu.Lock()
 	defer g.sim.mu.Unlock()
-	if string(cmd.Args[1]) == string(shard.Expect) && g.state().Common < g.sim.groups[0].state().Common { // as the server does
-		patch := fsm.Common(g.sim.groups[0].Machine).Diff(fsm.Common(g.Machine).Manifest())
-		g.apply(entry.Proposal{System: true, Commands: []entry.Command{{Args: global.Step{Patch: patch}.Args()}}})
-	}
-	if why, refused := strings.CutPrefix(g.apply(entry.Proposal{System: true, Commands: []entry.Command{cmd}}), "-ERR "); refused {
-		return api.Refusef("%s", why)
+	if err := g.applySystem(cmd); err != nil {
+		return err
 	}
 	term := g.term.Load()
 	if g.sim.onStep != nil {

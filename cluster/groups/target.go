@@ -18,7 +18,13 @@ const maxFailedPolls = 8
 const noMemory = "does not have the memory for these slots"
 
 // target is the receiving side of moves.
-type target struct{ *router }
+type target struct {
+	*router
+	mu task.Mutex // serializes the source's steps
+	// copyStamp is the stamp of the EXPECT that began the current copy, which its payloads repeat. It keeps late
+	// payloads out when a move is copied again. A new leader drops an unsealed copy. Guarded by mu.
+	copyStamp shard.Stamp
+}
 
 // run drops an incoming move that the source has canceled. If the source is unreachable, it can abort the
 // move only before the copy is sealed.
@@ -51,14 +57,25 @@ func (t *target) run(ctx context.Context) {
 
 // handleStep commits a step at the source's request.
 func (t *target) handleStep(ctx context.Context, from string, request []byte) ([]byte, error) {
+	if err := t.mu.Lock(ctx); err != nil {
+		return nil, err
+	}
+	defer t.mu.Unlock()
 	step, err := decodeStep(request)
+	receiving := t.state().In != nil
 	switch {
 	case err != nil:
 	case step.Move.Source != from:
 		err = errors.New("only the source of a move may send its steps")
 	case step.Op == shard.Expect:
 		err = t.checkMemory(2 * step.Move.Bytes) // a value is held twice until its last part arrives
+		if !receiving {
+			t.copyStamp = step.Stamp
+		}
 	case step.Op == shard.Copy, step.Op == shard.Seal:
+		if stamped := step.Stamp != (shard.Stamp{}); !receiving || stamped && step.Stamp != t.copyStamp { // older binaries send none
+			return nil, shard.ErrCanceled
+		}
 		err = t.checkMemory(int64(len(step.Keys)))
 	case step.Op == shard.Take:
 		t.awaitClocks(ctx, step)

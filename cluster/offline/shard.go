@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // shardScan is what a logScan learns from the sharding steps.
@@ -46,6 +47,10 @@ func (r *Recovery) checkShards(s *shardScan) error {
 		if s.joined != 0 && len(s.omitted) > 0 {
 			return fmt.Errorf("entry %d made this cluster one of several groups; without it, this node would also serve the other groups' slots; "+
 				"keep that entry, or restore a backup; nothing was changed", s.joined)
+		}
+		if r.machine.Setting(system.CrossSlot) == system.CrossSlotRefuse {
+			r.notef("WARNING: this node knows of no other groups, but cross-slot is refuse. If groups were added after its last entry, " +
+				"it would serve their slots too: stop them first, or recover from a newer node.")
 		}
 		return nil
 	}

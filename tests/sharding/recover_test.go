@@ -68,3 +68,21 @@ func TestEmptyGroupReplacesLostOne(t *testing.T) {
 	awaitReply(t, empty, "OK", "SET", "foo", "new")
 	awaitReply(t, lost.Start(), "was removed", "GET", "foo")
 }
+
+// A member that missed the first ADD could not recover the home group safely.
+func TestFirstGroupNeedsAllMembers(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 3)
+	stale := s.Home.Follower()
+	s.Home.WaitCaughtUp(stale)
+	stale.Term()
+	s.Admin("SET", "missed", 1)
+	g2 := s.StartGroup("g2", 1).Nodes[0]
+	awaitReply(t, s.Home.Leader(), stale.ID+" is down or behind", "RAFT.GROUP", "ADD", "g2", g2.Raft)
+	s.Admin("RAFT.LEAVE", stale.ID)
+	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Raft)
+	for _, n := range s.Home.Nodes {
+		n.Kill()
+	}
+	proc.Must(t, runTool(t, "knows of no other groups", "recover", "--yes", "--data-dir", stale.Dir))
+}
