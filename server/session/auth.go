@@ -33,11 +33,7 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 	if s.Trusted() || s.Auth.UsersCurrent() {
 		return nil
 	}
-	var err error
-	s.Block(func(ctx context.Context) { _, err = s.Auth.Cluster.FollowerBarrier(ctx) })
-	// A node whose state has diverged cannot run the barrier, so it uses the ACL that it has
-	// applied.
-	if _, diverged := errors.AsType[*api.NotLeaderError](err); err != nil && !diverged {
+	if err := awaitLatest(s); err != nil {
 		return err
 	}
 	decl, ok := s.Catalog.Lookup(args)
@@ -45,4 +41,16 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 		return resp.UnknownCommand(args)
 	}
 	return s.Reauthorize(decl, args)
+}
+
+// awaitLatest waits until this node has applied every acknowledged change.
+func awaitLatest(s *Session) error {
+	var err error
+	s.Block(func(ctx context.Context) { _, err = s.Auth.Cluster.FollowerBarrier(ctx) })
+	// A node whose state has diverged cannot run the barrier, so it uses the state that it has
+	// applied.
+	if _, diverged := errors.AsType[*api.NotLeaderError](err); err != nil && !diverged {
+		return err
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
@@ -81,7 +82,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		s.dispatchDeclared(args) // start over: the users may have changed
 		return
 	}
-	if err == nil && cmd == nil && s.ShardState() != nil {
+	if err == nil && cmd == nil && (s.ShardState() != nil || fsm.RunsAtHome(decl)) {
 		cmd, err = involveHome(s, decl)
 	}
 	switch {

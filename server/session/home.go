@@ -43,8 +43,18 @@ func involveHome(s *Session, decl *spec.Command) (*Command, error) {
 	if id, needed := s.Home.NeedsLoan(decl, s.args); needed {
 		return nil, s.batch.Prepare(decl, s.args, func() error { return s.Home.Borrow(s.ctx, id) })
 	}
+	if !fsm.RunsAtHome(decl) {
+		return nil, nil
+	}
+	mayHaveGroups := s.ShardState() == nil && (s.Group != "" || !s.Users.CaughtUp()) // in entries that are not applied yet
+	if mayHaveGroups && s.batch.Refusal == nil && !s.Auth.UsersCurrent() {
+		if err := awaitLatest(s); err != nil {
+			s.batch.Refusal = err
+			return nil, nil
+		}
+	}
 	switch {
-	case !fsm.RunsAtHome(decl) || !s.Home.Sharded():
+	case !s.Home.Sharded():
 		return nil, nil
 	case s.txn != nil:
 		return nil, errHomeInMulti
