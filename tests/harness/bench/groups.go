@@ -275,6 +275,9 @@ func (c *sharded) memory(ctx context.Context, wantKeys int) (data, resident int6
 	if err := c.r.settle(ctx, c.groups[0]); err != nil {
 		return 0, 0, err
 	}
+	if err := pause(ctx, min(c.r.Scale.Idle/2, 15*time.Second)); err != nil { // sources defragment, and then release memory
+		return 0, 0, err
+	}
 	for _, g := range c.groups {
 		if err := errors.Join(g.Settled(ctx), c.r.awaitIdle(ctx, g)); err != nil {
 			return 0, 0, err
