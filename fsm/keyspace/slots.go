@@ -74,13 +74,13 @@ func (sl Slots) Purge(bytes int) (removed bool) {
 	var key []byte
 	takeFirst := func(pos uint64, r dict.Record[object]) bool {
 		at.pos, key = pos, s.copyToScratch(r.Key)
-		bytes -= min(max(entryOf(r).Size(), minPurgeCost), maxPurgeCost)
 		return false
 	}
 	for _, d := range s.dbs {
 		for _, garbage := range s.layout.garbage {
 			for !d.ascendSpan(garbage, takeFirst) {
-				d.remove(at, key)
+				d.seek(at, key)
+				bytes = d.purgePage(garbage, bytes)
 				if removed = true; bytes <= 0 {
 					return true
 				}
@@ -89,6 +89,22 @@ func (sl Slots) Purge(bytes int) (removed bool) {
 	}
 	s.setGarbage(false)
 	return removed
+}
+
+// purgePage removes keys of garbage from the cursor on, and returns what is left of a positive budget.
+func (d *database) purgePage(garbage span, budget int) int {
+	d.cursor.DeleteWhile(func(pos uint64, r dict.Record[object]) bool {
+		if budget <= 0 || !garbage.contains(pos) {
+			return false
+		}
+		e := entryOf(r)
+		size := e.Size()
+		budget -= min(max(size, minPurgeCost), maxPurgeCost)
+		d.bytes -= int64(size)
+		d.reschedule(r.Key, e.meta(), meta{})
+		return true
+	})
+	return budget
 }
 
 var errNotArriving = errors.New("the key is not in an arriving slot")

@@ -16,6 +16,24 @@ func (c *Cursor[P]) Delete() (ok bool) {
 	return true
 }
 
+// DeleteWhile removes consecutive records, starting with the one at the cursor, as long as fn returns true
+// for them. It may stop after any record, and does at the end of the page. fn must not use the table.
+func (c *Cursor[P]) DeleteWhile(fn func(pos uint64, r Record[P]) bool) {
+	if !c.found || c.writes != c.t.writes || !fn(c.pos, c.Record()) {
+		return
+	}
+	if !c.t.needsOldRecords() {
+		c.own()
+		n, end := c.leaf, c.i+1
+		for end < int(n.n) && fn(n.pos(end), n.record(end)) {
+			end++
+		}
+		n.removeRange(c.i+1, end)
+		c.adjustCounts(c.i + 1 - end)
+	}
+	c.Delete()
+}
+
 // shrink rebalances underfull nodes from the leaf up.
 func (c *Cursor[P]) shrink() {
 	n := c.leaf

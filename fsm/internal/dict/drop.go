@@ -1,5 +1,7 @@
 package dict
 
+import "slices"
+
 // DropFirst removes the first n records of t in O(log n) by dropping whole subtrees. It invalidates
 // the cursor.
 func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
@@ -29,7 +31,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 	n.own(epochs)
 	if n.in == nil {
-		n.removeFirst(k)
+		n.removeRange(0, k)
 		return
 	}
 	i := 0
@@ -45,15 +47,15 @@ func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 	}
 }
 
-// removeFirst removes the first k records of a leaf.
-func (n *node[P]) removeFirst(k int) {
-	for i := range k {
+// removeRange removes the records [from, to) of a leaf.
+func (n *node[P]) removeRange(from, to int) {
+	for i := from; i < to; i++ {
 		n.dead += uint32(n.sizeOf(i))
 	}
-	copy(n.page, n.page[k*slotSize:int(n.n)*slotSize])
-	n.n -= uint32(k)
+	copy(n.page[from*slotSize:], n.page[to*slotSize:int(n.n)*slotSize])
+	n.n -= uint32(to - from)
 	if n.refs != nil {
-		n.refs = &refs[P]{ptrs: append([]*P(nil), n.refs.ptrs[k:]...)}
+		n.refs = &refs[P]{ptrs: slices.Concat(n.refs.ptrs[:from], n.refs.ptrs[to:])}
 	}
 }
 

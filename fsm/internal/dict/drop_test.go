@@ -60,3 +60,34 @@ func TestDropFirst(t *testing.T) {
 		})
 	}
 }
+
+func TestDeleteWhile(t *testing.T) {
+	for _, p := range pickers {
+		r, tab := rand.New(rand.NewSource(4)), New[int]()
+		var c Cursor[int]
+		var want model
+		for i := range tier.Size(400, 4000) {
+			pos, key := p.pick(r)
+			e := entry{pos, key, randomData(r), nil}
+			if i%50 == 0 {
+				e.ref = new(int)
+			}
+			c.Seek(tab, pos, []byte(key), nil)
+			c.Put([]byte(key), nil, []byte(e.data), e.ref)
+			want.put(e)
+		}
+		snapshot, all := tab.Snapshot(), slices.Clone(want)
+		for len(want) > 0 {
+			at, left := r.Intn(len(want)), r.Intn(50)
+			c.Seek(tab, want[at].pos, []byte(want[at].key), nil)
+			c.DeleteWhile(func(pos uint64, record Record[int]) bool {
+				if left--; left >= 0 {
+					want.delete(pos, string(record.Key))
+				}
+				return left >= 0
+			})
+			equal(t, p.name, tab, want)
+		}
+		equal(t, "the snapshot", snapshot, all)
+	}
+}
