@@ -24,7 +24,7 @@ const handshakeFlags = spec.NoScript | spec.Loading | spec.Stale | spec.Fast | s
 var declAsking = command{
 	Command: spec.Command{
 		Name: "ASKING", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Fast, Since: "3.0.0", Cost: "O(1)",
-		Summary: "Signals that the next command follows an ASK redirect. It has no effect, because slots never migrate.",
+		Summary: "Signals that the next command follows an ASK redirect. It has no effect, because nodes never send ASK.",
 	},
 	run: replyOK, Ordering: early,
 }
@@ -201,8 +201,8 @@ func (s caller) writeHello(w *resp.Writer) {
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
-	mode := s.Port().Mode
-	w.Map(6 + boolToInt(mode != session.Sentinel))
+	mode, shards := s.Port().Mode, reportedShards(s)
+	w.Map(6 + boolToInt(mode != session.Sentinel) + boolToInt(shards.Sharded()))
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -219,6 +219,10 @@ func (s caller) writeHello(w *resp.Writer) {
 	}
 	w.BulkString("modules")
 	w.Array(0)
+	if shards.Sharded() { // lets a user without any permission learn that this node lacks some keys
+		w.BulkString("raft_group")
+		w.BulkString(shards.Self)
+	}
 }
 
 // validName reports whether name consists of printable ASCII characters other than space.
