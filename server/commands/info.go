@@ -445,6 +445,9 @@ func (r *infoReport) raft() {
 	status := r.status()
 	r.field("raft_node_id", status.NodeID)
 	r.field("raft_cluster_id", status.ClusterID)
+	if shards := reportedShards(r.caller); shards.Sharded() {
+		r.field("raft_group", shards.Self)
+	}
 	r.field("raft_cluster_version", status.ClusterVersion)
 	r.field("raft_known_versions", knownVersions(status.Nodes))
 	r.field("raft_role", status.Role)

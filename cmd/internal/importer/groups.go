@@ -48,12 +48,15 @@ func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
 	return groups, err
 }
 
-// listGroups returns the entries of RAFT.GROUP LIST if there are several. A cluster of one group need
-// not know or permit that command.
+// listGroups returns the entries of RAFT.GROUP LIST if there are several. It does not send that command
+// to a cluster of one group, which need not know or permit it.
 func listGroups(c *client.Conn) ([]resp.Value, error) {
+	if sharded, err := isSharded(c); !sharded {
+		return nil, err
+	}
 	list, err := c.Do("RAFT.GROUP", "LIST")
 	switch {
-	case err != nil && (client.Code(err) == "" || hasSeveralShards(c)):
+	case err != nil:
 		return nil, fmt.Errorf("cannot list the groups of %s: %w", c.Address, err)
 	case len(list.Elems) < 2:
 		return nil, nil
@@ -61,9 +64,18 @@ func listGroups(c *client.Conn) ([]resp.Value, error) {
 	return list.Elems, nil
 }
 
-func hasSeveralShards(c *client.Conn) bool {
-	shards, _ := c.Do("CLUSTER", "SHARDS")
-	return len(shards.Elems) > 1
+// isSharded reports whether c leads to a node of a sharded RaftKV cluster. It uses HELLO, which no ACL
+// can deny, or INFO if HELLO is disabled. It returns only connection errors.
+func isSharded(c *client.Conn) (bool, error) {
+	hello, err := c.Do("HELLO")
+	if client.Code(err) == "" {
+		return stringField(hello, "raft_group") != "", err
+	}
+	info, err := c.Info("raft")
+	if client.Code(err) == "" {
+		return info["raft_group"] != "", err
+	}
+	return false, nil
 }
 
 // memberAddresses returns the RESP addresses in a RAFT.STATUS reply or an entry of RAFT.GROUP LIST.

@@ -181,6 +181,9 @@ func (r *replica) follow(ctx context.Context) error {
 // handshake requests the stream following at. It returns the position where the stream starts, and
 // whether a full RDB transfer precedes it.
 func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool, err error) {
+	if err := r.source.checkNotSharded(c); err != nil {
+		return at, false, err
+	}
 	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && client.Code(err) == "" {
 		return at, false, retryableError{err}
 	}

@@ -139,6 +139,9 @@ func (p *scanPass) connect(ctx context.Context, s *source) (*source, error) {
 			return now, retryableError{err}
 		}
 		p.conns = append(p.conns, c)
+		if err := now.checkNotSharded(c); err != nil {
+			return now, err
+		}
 	}
 	return now, nil
 }

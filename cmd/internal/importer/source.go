@@ -44,6 +44,7 @@ func (m master) ownsKey(key []byte) bool {
 type source struct {
 	seed    client.Address
 	cluster bool
+	foreign bool             // INFO shows that the source is not RaftKV
 	raftID  string           // cluster ID, if the source is RaftKV
 	masters []master         // sorted by first slot
 	nodes   []client.Address // all nodes of a Redis Cluster, including replicas
@@ -80,15 +81,16 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 		return nil, err
 	}
 	s := &source{seed: a, masters: []master{{a, allSlots}}}
+	s.foreign = info["redis_version"] != "" && info["raftkv_version"] == ""
+	if err := s.checkNotSharded(c); err != nil {
+		return nil, err
+	}
 	switch {
 	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
 		return nil, fmt.Errorf("%s is %w", a, ErrSentinel)
 	case info["raftkv_version"] != "":
 		info, _ = c.Info("raft")
 		s.raftID = info["raft_cluster_id"]
-		if hasSeveralShards(c) {
-			return nil, fmt.Errorf("%s is part of a sharded RaftKV cluster, which cannot be the source of a live import: use raftkv backup and raftkv restore", a)
-		}
 	case info["cluster_enabled"] == "1", info["cluster_enabled"] == "" && supportsCommand(c, "CLUSTER", "NODES"):
 		s.cluster = true
 		if err := s.readNodes(c); err != nil {
@@ -96,6 +98,21 @@ func discover(ctx context.Context, a client.Address) (*source, error) {
 		}
 	}
 	return s, nil
+}
+
+// checkNotSharded rejects a node of a sharded RaftKV cluster, which has only its own group's keys. It must
+// precede every copy, because a cluster can gain a group during an import.
+func (s *source) checkNotSharded(c *client.Conn) error {
+	if s.foreign {
+		return nil
+	}
+	switch sharded, err := isSharded(c); {
+	case err != nil:
+		return retryableError{err}
+	case sharded:
+		return fmt.Errorf("%s is part of a sharded RaftKV cluster, which cannot be the source of a live import: use raftkv backup and raftkv restore", c.Address)
+	}
+	return nil
 }
 
 func supportsCommand(c *client.Conn, command ...string) bool {
@@ -141,7 +158,7 @@ func (s *source) refresh(ctx context.Context) (now *source, err error) {
 		if c, err = client.Dial(ctx, node); err != nil {
 			continue
 		}
-		now = &source{seed: s.seed, cluster: true}
+		now = &source{seed: s.seed, cluster: true, foreign: s.foreign}
 		err = now.readNodes(c)
 		c.Close()
 		if err == nil || errors.Is(err, errResharding) {
