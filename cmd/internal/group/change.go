@@ -11,13 +11,10 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/raftkv/raftkv/cmd/internal/admin"
-	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 )
 
 const (
-	// pollInterval exceeds the time for which a node reuses a diagnosis, so the first poll sees the change.
-	pollInterval = 300 * time.Millisecond
 	// sendTimeout limits how long a change is retried while the home group has no leader.
 	sendTimeout = 30 * time.Second
 	barWidth    = 30
@@ -26,9 +23,7 @@ const (
 // A change is a change to the groups in progress.
 type change struct {
 	session *admin.Session
-	out     *terminal.Output
-	// printErr is the first output error. It does not end the wait.
-	printErr error
+	log     terminal.Log
 }
 
 // send runs a RAFT.GROUP command, and retries it during an election. Repeating a change is harmless.
@@ -37,19 +32,16 @@ func (c *change) send(ctx context.Context, request []string) error {
 	defer cancel()
 	var transient error
 	for {
-		_, err := c.session.Do(ctx, sendTimeout, request...)
-		switch code := client.Code(err); {
-		case code == "ERR":
-			return errors.New(strings.Replace(err.Error(), "ERR ", "", 1))
-		case code == "CLUSTERDOWN", code == "TRYAGAIN", code == "LOADING", code == "UNKNOWN":
+		switch err := c.session.Change(ctx, sendTimeout, request...); {
+		case admin.IsTransient(err):
 			if transient == nil {
-				c.print("Waiting for the leader of the home group.")
+				c.log.Printf("Waiting for the leader of the home group.")
 			}
 			transient = err
 		case err == nil || ctx.Err() == nil:
 			return err
 		}
-		if !terminal.Await(ctx, time.After(pollInterval)) {
+		if !terminal.Await(ctx, time.After(admin.PollInterval)) {
 			return fmt.Errorf("the home group did not confirm the change (%v); raftkv group list shows whether it was made", cmp.Or(transient, context.Cause(ctx)))
 		}
 	}
@@ -58,15 +50,15 @@ func (c *change) send(ctx context.Context, request []string) error {
 // watch shows the progress until a report is complete, and returns that report. It prints an obstacle when
 // two reports in a row contain it, which hides most elections.
 func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (*admin.Report, error) {
-	defer c.setStatus("")
+	defer c.log.SetStatus("")
 	p := progress{started: time.Now()}
 	var seen map[string]int // the number of consecutive reports with each obstacle
-	for terminal.Await(ctx, time.After(pollInterval)) {
+	for terminal.Await(ctx, time.After(admin.PollInterval)) {
 		r, err := c.session.Report(ctx)
 		current := map[string]int{}
 		note := func(id, text string) {
 			if current[id] = seen[id] + 1; current[id] == 2 {
-				c.print(text)
+				c.log.Printf("%s", text)
 			}
 		}
 		switch {
@@ -94,20 +86,11 @@ func (c *change) show(p *progress, left int, blocked bool) {
 	p.left, p.total = left, max(p.total, left)
 	switch {
 	case p.total == 0:
-	case c.out.Interactive():
-		c.setStatus(p.bar(blocked))
+	case c.log.Out.Interactive():
+		c.log.SetStatus(p.bar(blocked))
 	case before.total == 0 || before.scaled(10) != p.scaled(10):
-		c.print(p.bar(blocked))
+		c.log.Printf("%s", p.bar(blocked))
 	}
-}
-
-func (c *change) setStatus(text string) {
-	c.printErr = cmp.Or(c.printErr, c.out.SetStatus(terminal.Plain.Text(text)))
-}
-
-func (c *change) print(text string) {
-	c.setStatus("")
-	c.printErr = cmp.Or(c.printErr, c.out.Print(terminal.Wrap(nil, terminal.Plain.Text(text), c.out.Width())...))
 }
 
 // progress counts the slots of a rebalance. Its methods need a positive total.

@@ -5,7 +5,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,7 +30,7 @@ type Flags struct {
 	config.Remote
 	Force bool          `group:"other" help:"With remove or move: accept a long pause for slots that change faster than they are copied. With add: replace a lost group with an empty one, and give up its keys."`
 	Wait  time.Duration `group:"other" default:"24h" help:"How long to wait for the slots to move."`
-	JSON  bool          `group:"other" name:"json" help:"With list: print JSON."`
+	JSON  bool          `group:"other" name:"json" help:"With list: print JSON, with all slot ranges."`
 	Help  bool          `group:"other" short:"h" help:"Print this help."`
 
 	// Check parses Args into these fields.
@@ -56,6 +55,8 @@ func (*Flags) Describe() (name, description string) {
 func (f *Flags) Check() error {
 	want := map[string]string{"add": "NAME RAFT-ADDR", "remove": "NAME", "move": "FIRST LAST NAME"}[f.Action]
 	switch {
+	case f.Action == "move" && len(f.Args) > 3:
+		return config.Usagef("move takes %s; to unpin slots, write '*' with the quotes", want)
 	case len(f.Args) != len(strings.Fields(want)):
 		return config.Usagef("%s takes %s (see raftkv group --help)", f.Action, cmp.Or(want, "no arguments"))
 	case f.Force && (f.Action == "list" || slices.Contains(f.Args, anyGroup)):
@@ -98,34 +99,30 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 	case err != nil:
 		return err
 	case f.JSON:
-		text, err := json.Marshal(append([]diagnosis.Group{}, r.Groups...))
-		if err != nil {
-			return err
-		}
-		return out.PrintJSON(text, true)
+		return out.PrintValue(append([]diagnosis.Group{}, r.Groups...))
 	case f.Action == "list":
 		return out.Print(list(r, out.Width())...)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, f.Wait, fmt.Errorf("timed out after %s", f.Wait))
+	ctx, cancel := admin.WithWait(ctx, f.Wait)
 	defer cancel()
 	request := append([]string{"RAFT.GROUP", f.Action}, f.Args...)
 	if f.Force {
 		request = append(request, "FORCE")
 	}
-	c := &change{session: s, out: out}
+	c := &change{session: s, log: terminal.Log{Out: out}}
 	if err := c.send(ctx, request); err != nil {
 		return err
 	}
-	c.print("The change is committed. Slots move in the background, even if you interrupt this command.")
+	c.log.Printf("The change is committed. Slots move in the background, even if you interrupt this command.")
 	if r, err = c.watch(ctx, f.complete); err != nil {
 		return err
 	}
 	if f.Action == "remove" && f.name == shard.Home {
-		c.print("The home group has no slots now. Keep it running: it holds the users, settings and list of groups.")
+		c.log.Printf("The home group has no slots now. Keep it running: it holds the users, settings and list of groups.")
 	} else if f.Action == "remove" {
-		c.print("Removed group " + f.name + ". You can stop its nodes now.")
+		c.log.Printf("Removed group %s. You can stop its nodes now.", f.name)
 	}
-	return errors.Join(c.printErr, out.Print(nil), out.Print(list(r, out.Width())...))
+	return errors.Join(c.log.Err, out.Print(nil), out.Print(list(r, out.Width())...))
 }
 
 // complete reports whether r shows the result of the change. Balance alone is not enough, because the

@@ -11,27 +11,19 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cmd/internal/admin"
-	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
-const (
-	// pollInterval exceeds the time for which a node reuses a diagnosis, so each poll sees the effect
-	// of the previous request.
-	pollInterval = 300 * time.Millisecond
-	// requestTimeout exceeds the 30 s for which RAFT.JOIN waits for a learner to catch up.
-	requestTimeout = time.Minute
-)
+// requestTimeout exceeds the 30 s for which RAFT.JOIN waits for a learner to catch up.
+const requestTimeout = time.Minute
 
 // A change is a membership change in progress.
 type change struct {
 	session *admin.Session
-	out     *terminal.Output
+	log     terminal.Log
 	report  *admin.Report // the latest
-	// printErr is the first output error. It does not stop a change halfway.
-	printErr error
 }
 
 // newNode describes a node to add.
@@ -67,7 +59,7 @@ func (c *change) replace(ctx context.Context, id string, next newNode) error {
 		}
 	}
 	if old.Up {
-		c.printf("%s is running, so %s is added first.", id, next.id)
+		c.log.Printf("%s is running, so %s is added first.", id, next.id)
 		if err := c.add(ctx, next); err != nil {
 			return fmt.Errorf("%w; %s is still a member", err, id)
 		}
@@ -76,7 +68,7 @@ func (c *change) replace(ctx context.Context, id string, next newNode) error {
 		}
 		return nil
 	}
-	c.printf("%s is down, so it is removed first.", id)
+	c.log.Printf("%s is down, so it is removed first.", id)
 	if err := c.remove(ctx, id, false); err != nil {
 		return err
 	}
@@ -96,7 +88,7 @@ func (c *change) add(ctx context.Context, n newNode) error {
 		request, role = append(request, "LEARNER"), "learner"
 	}
 	start := waitingFor(fmt.Sprintf("%s to start with an empty data directory, --node-id %[1]s, the Raft address %s and --join %s", n.id, n.raft, c.joinList(n.id)))
-	c.printf("Adding %s as a %s. It receives a copy of the data first.", n.id, role)
+	c.log.Printf("Adding %s as a %s. It receives a copy of the data first.", n.id, role)
 	accepted := false
 	err := c.repeat(ctx, func() error {
 		m := c.report.Member(n.id)
@@ -127,7 +119,7 @@ func (c *change) add(ctx context.Context, n newNode) error {
 		return err
 	})
 	if err == nil {
-		c.printf("%s is a %s.", n.id, role)
+		c.log.Printf("%s is a %s.", n.id, role)
 	}
 	return err
 }
@@ -161,9 +153,9 @@ func (c *change) remove(ctx context.Context, id string, force bool) error {
 		return err
 	})
 	if err == nil && running {
-		c.printf("Removed %s. You can stop it now.", id)
+		c.log.Printf("Removed %s. You can stop it now.", id)
 	} else if err == nil {
-		c.printf("Removed %s.", id)
+		c.log.Printf("Removed %s.", id)
 	}
 	return err
 }
@@ -216,7 +208,7 @@ func (c *change) transfer(ctx context.Context, id string) error {
 		return err
 	})
 	if err == nil {
-		c.printf("%s is the leader.", c.report.Leader)
+		c.log.Printf("%s is the leader.", c.report.Leader)
 	}
 	return err
 }
@@ -241,10 +233,10 @@ func (c *change) repeat(ctx context.Context, step func() error) error {
 		case err == nil, ctx.Err() == nil && !waiting && !errors.Is(err, errRepeat):
 			return err
 		case waiting && reason != last && ctx.Err() == nil:
-			c.printf("Waiting for %s.", string(reason))
+			c.log.Printf("Waiting for %s.", string(reason))
 			last = reason
 		}
-		if !terminal.Await(ctx, time.After(pollInterval)) {
+		if !terminal.Await(ctx, time.After(admin.PollInterval)) {
 			return fmt.Errorf("%v while waiting for %s", context.Cause(ctx), string(cmp.Or(last, "the leader's reply")))
 		}
 		if r, failure := c.session.Report(ctx); failure != nil {
@@ -258,7 +250,7 @@ func (c *change) repeat(ctx context.Context, step func() error) error {
 
 // send runs a command that changes the membership. It returns errRepeat on success, and never nil.
 func (c *change) send(ctx context.Context, words ...string) error {
-	if _, err := c.session.Do(ctx, requestTimeout, words...); err != nil {
+	if err := c.session.Change(ctx, requestTimeout, words...); err != nil {
 		return retryable(err)
 	}
 	return errRepeat
@@ -267,21 +259,13 @@ func (c *change) send(ctx context.Context, words ...string) error {
 // retryable converts the errors of an election or a dead node into waitingFor. The next report shows
 // whether the request took effect.
 func retryable(err error) error {
-	switch client.Code(err) {
-	case "CLUSTERDOWN", "TRYAGAIN", "LOADING", "UNKNOWN":
+	switch {
+	case admin.IsTransient(err):
 		return waitingFor("a leader")
-	case "ERR":
-		return errors.New(strings.Replace(err.Error(), "ERR ", "", 1))
-	}
-	if errors.Is(err, admin.ErrNoAnswer) {
+	case errors.Is(err, admin.ErrNoAnswer):
 		return waitingFor("a member to answer")
 	}
 	return err
-}
-
-func (c *change) printf(format string, args ...any) {
-	text := terminal.Plain.Text(fmt.Sprintf(format, args...))
-	c.printErr = cmp.Or(c.printErr, c.out.Print(terminal.Wrap(nil, text, c.out.Width())...))
 }
 
 func (c *change) memberIDs() string {

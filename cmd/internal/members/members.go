@@ -4,7 +4,6 @@ package members
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -91,21 +90,17 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 	case err != nil:
 		return err
 	case f.JSON:
-		text, err := json.Marshal(r.Members)
-		if err != nil {
-			return err
-		}
-		return out.PrintJSON(text, true)
+		return out.PrintValue(r.Members)
 	case f.Action == "list":
 		return out.Print(table(r, out.Width())...)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, f.Wait, fmt.Errorf("timed out after %s", f.Wait))
+	ctx, cancel := admin.WithWait(ctx, f.Wait)
 	defer cancel()
-	c := &change{session: s, out: out, report: r}
+	c := &change{session: s, log: terminal.Log{Out: out}, report: r}
 	if err := f.apply(ctx, c); err != nil {
 		return err
 	}
-	return errors.Join(c.printErr, out.Print(nil, status.Headline(c.report, nil), nil), out.Print(table(c.report, out.Width())...))
+	return errors.Join(c.log.Err, out.Print(nil, status.Headline(c.report, nil), nil), out.Print(table(c.report, out.Width())...))
 }
 
 func (f *Flags) apply(ctx context.Context, c *change) error {
@@ -119,6 +114,8 @@ func (f *Flags) apply(ctx context.Context, c *change) error {
 	switch {
 	case f.Action == "add":
 		return c.add(ctx, newNode{id, f.Args[1], f.Learner})
+	case id != "" && c.report.Member(id) == nil && len(c.report.Groups) > 0:
+		return fmt.Errorf("no member of this group has the ID %s; its members are %s. For another group, give one of its nodes with --node", id, c.memberIDs())
 	case id != "" && c.report.Member(id) == nil:
 		return fmt.Errorf("no member has the ID %s; the members are %s", id, c.memberIDs())
 	case f.Action == "remove":

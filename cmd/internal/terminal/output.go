@@ -72,6 +72,15 @@ func (o *Output) SetStatus(l Line) error {
 	return err
 }
 
+// PrintValue writes v as indented JSON.
+func (o *Output) PrintValue(v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return o.PrintJSON(text, true)
+}
+
 // PrintJSON writes a JSON text, indented or on one line. JSON allows some control characters in
 // strings, so it escapes those.
 func (o *Output) PrintJSON(text []byte, indent bool) error {
