@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -77,6 +78,8 @@ func TestOperatorAddsAndRemovesAGroup(t *testing.T) {
 	if strings.Count(events, `"sharding"`) != 3 || !strings.Contains(events, "group g2 added") || !strings.Contains(events, "rebalancing finished") {
 		t.Errorf("want events for the new group, and for the start and end of the rebalance: %s", events)
 	}
+	home.run("members remove node9", 1, "For another group")
+	home.run("group move 0 9 LICENSE Makefile", 2, "with the quotes")
 	g2.run("group move 0 9 g2 --wait 1m", 0, " 0-9 ")
 
 	g2.node.Kill()
@@ -86,4 +89,28 @@ func TestOperatorAddsAndRemovesAGroup(t *testing.T) {
 	g2.run("group remove g2 --wait 1m", 0, "Removed group g2")
 	g2.run("status", 5, "Group g2 was removed")
 	wantOneGroup()
+}
+
+// As in a pod of the Helm chart, the certificate covers neither loopback nor the advertised host.
+func TestCommandsAcceptTheNodesOwnCertificate(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := func(name string) string { return filepath.Join(dir, name) }
+	proc.Must(t, exec.Command(proc.Build(t), "certs", "--dir", dir, "--node-id", "node1,other", "--host", "nodes.invalid").Run())
+	n := proc.NewNode(t, "node1", "--tls-cert-file", file("node1.crt"), "--tls-key-file", file("node1.key"), "--tls-ca-cert-file", file("ca.crt")).Start()
+	for _, tt := range []struct{ command, id, want string }{
+		{"group", "node1", "one group"},
+		{"members", "node1", "leader"},
+		{"group", "other", "failed to verify certificate"},
+	} {
+		proc.Eventually(t, proc.Timeout, "raftkv "+tt.command, func() error {
+			cmd := exec.Command(proc.Build(t), tt.command, "list")
+			cmd.Env = append(proc.Environ(), "RAFTKV_RESP_ADDR="+n.RESP, "RAFTKV_TLS_CA_CERT_FILE="+file("ca.crt"),
+				"RAFTKV_TLS_CERT_FILE="+file(tt.id+".crt"), "RAFTKV_TLS_KEY_FILE="+file(tt.id+".key"))
+			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), tt.want) {
+				return fmt.Errorf("got %q, want %q", out, tt.want)
+			}
+			return nil
+		})
+	}
 }

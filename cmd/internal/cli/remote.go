@@ -44,7 +44,7 @@ func resolveAddress(r config.Remote, env environment, useSettings bool) (client.
 			return a, err
 		}
 		if r.Node == "" {
-			a.Network, a.Host, a.Aliases.Announced = own.Network, own.Addr, own.Advertised
+			a.Network, a.Host, a.Aliases = own.Network, own.Addr, client.Aliases{Announced: own.Advertised, CertFile: own.ServerCert}
 		}
 		a.Password = cmp.Or(a.Password, string(own.Password))
 		if own.UseTLS && a.Network == "tcp" {

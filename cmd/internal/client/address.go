@@ -23,11 +23,11 @@ type Address struct {
 	Aliases Aliases
 }
 
-// Aliases holds the host names of a node that its cluster lists only by IP address. Either field
-// may be empty.
+// Aliases identifies a node whose certificate may not cover the dialed host. Any field may be empty.
 type Aliases struct {
 	Announced string // the hostname in CLUSTER NODES
 	Seed      string // the host used to discover the cluster; managed services share one certificate among all nodes
+	CertFile  string // the local node's own certificate, which needs no matching name
 }
 
 // AllDatabases is the value of Address.DB for a URL without a database.

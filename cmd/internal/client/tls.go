@@ -1,9 +1,12 @@
 package client
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"net"
+	"os"
 )
 
 // tlsConfig returns a TLS configuration that accepts a certificate for the host of a or any of its
@@ -22,13 +25,13 @@ func (a Address) tlsConfig() *tls.Config {
 	}
 	config.InsecureSkipVerify = true // crypto/tls checks only one name, so verify in VerifyConnection instead
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		return verify(state.PeerCertificates, config.RootCAs, names)
+		return verify(state.PeerCertificates, config.RootCAs, names, a.Aliases.CertFile)
 	}
 	return config
 }
 
-// verify checks that chain leads to one of roots and is valid for at least one of names.
-func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) (err error) {
+// verify checks that chain leads to one of roots and that its leaf is in certFile or valid for one of names.
+func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string, certFile string) (err error) {
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, certificate := range chain[1:] { // crypto/tls rejects an empty chain
 		options.Intermediates.AddCert(certificate)
@@ -36,10 +39,24 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, names []string) (er
 	if _, err := chain[0].Verify(options); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
+	if containsCertificate(certFile, chain[0]) {
+		return nil
+	}
 	for _, name := range names {
 		if err = chain[0].VerifyHostname(name); err == nil {
 			return nil
 		}
 	}
 	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+}
+
+// containsCertificate reports whether the PEM file at path is readable and contains c.
+func containsCertificate(path string, c *x509.Certificate) bool {
+	text, _ := os.ReadFile(path)
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if bytes.Equal(block.Bytes, c.Raw) {
+			return true
+		}
+	}
+	return false
 }

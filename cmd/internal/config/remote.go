@@ -29,6 +29,7 @@ type Access struct {
 	Network, Addr string // tcp and HOST:PORT, or unix and a path
 	// Advertised is the host under which clients know the node, which its certificate should cover.
 	Advertised string
+	ServerCert string // the file with the node's certificate
 	Password   Secret
 	UseTLS     bool
 	ClientTLS
@@ -63,7 +64,7 @@ func ReadAccess(path string, environ []string, needPassword bool) (Access, error
 		a.UseTLS = c.TLSCertFile != ""
 	}
 	if a.UseTLS {
-		a.CACert = c.TLSCACertFile
+		a.CACert, a.ServerCert = c.TLSCACertFile, c.TLSCertFile
 	}
 	if a.UseTLS && c.TLSAuthClients == "yes" {
 		a.Cert, a.Key = c.TLSCertFile, c.TLSKeyFile

@@ -25,7 +25,7 @@ password:
 # With a secret, all ports speak TLS. The keys are those of cert-manager. The certificate must be
 # valid for servers and clients, and for RELEASE-nodes.NAMESPACE.svc.DOMAIN, the same with "*." in
 # front, and the names that clients use. For the files of raftkv certs, set certKey to
-# $(POD_NAME).crt and keyKey to $(POD_NAME).key.
+# $(POD_NAME).crt and keyKey to $(POD_NAME).key; its --host takes each pod's name instead of "*".
 tls:
   secretName: ""
   caKey: ca.crt
