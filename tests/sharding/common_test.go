@@ -3,8 +3,11 @@ package sharding
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -92,6 +95,22 @@ func TestCommonStartupConfiguration(t *testing.T) {
 	proc.Eventually(t, proc.Timeout, "a password in g2", func() error { return replyLacks(g2, "NOAUTH", "DBSIZE") })
 	replyHas(t, g2, "OK", "AUTH", "secret")
 	proc.Eventually(t, proc.Timeout, "the setting of g2", func() error { return replyLacks(home, "12345678", "CONFIG", "GET", "move-rate") })
+}
+
+func TestDeletedUserDoesNotReturnFromAFile(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users.acl")
+	proc.Must(t, os.WriteFile(file, []byte("user app on nopass +ping\n"), 0o600))
+	s := proc.ShardedOf(t, proc.StartCluster(t, 1), "--aclfile", file) // only g2 has the file
+	home := s.Home.Leader()
+	s.Admin("ACL", "SETUSER", "app", "on")
+	s.Add("g2", 1)
+	s.WaitBalanced()
+	s.Admin("ACL", "DELUSER", "app")
+	const twoPolls = 2 * time.Second // of the home group by g2
+	if proc.Poll(twoPolls, func() error { return replyLacks(home, "app", "ACL", "USERS") }) == nil {
+		t.Error("the deleted user has returned to the home group")
+	}
 }
 
 func TestExactlyOnceAcrossGroups(t *testing.T) {
