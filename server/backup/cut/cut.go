@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -44,6 +45,7 @@ type Cut struct {
 	fence  uint64        // the highest of all groups
 	target fsm.RDBTarget
 	totals fsm.RDBTotals
+	copied atomic.Int64 // how many groups have sent their whole part
 
 	alive context.Context // canceled by Close, or when a group stops answering
 	end   context.CancelCauseFunc
@@ -66,7 +68,7 @@ func Take(ctx context.Context, calls api.GroupCalls, m *fsm.Machine) (*Cut, erro
 		}
 		retry, err := c.attempt(ctx)
 		if err == nil {
-			go c.renew()
+			c.keepAlive()
 			return c, nil
 		}
 		if c.Close(); !retry && fsm.Shards(m).Revision == s.Revision || time.Now().After(deadline) {
@@ -130,8 +132,16 @@ func divide(marks []mark) ([]shard.Table, error) {
 	return slots, nil
 }
 
-// renew keeps the parts from expiring, and ends the cut if a leader hangs or changes.
-func (c *Cut) renew() {
+// keepAlive renews each part separately, so that a leader that hangs does not make the other parts expire.
+func (c *Cut) keepAlive() {
+	for i := range c.groups {
+		go c.renew(i)
+	}
+}
+
+// renew keeps group i's part from expiring until it is copied, and ends the cut if the group's leader hangs
+// or changes before that.
+func (c *Cut) renew(i int) {
 	for {
 		select {
 		case <-time.After(lease / 5):
@@ -139,8 +149,11 @@ func (c *Cut) renew() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(c.alive, lease)
-		_, err := askAll[struct{}](ctx, c, request{Op: opRenew})
-		if cancel(); err != nil {
+		_, err := c.call(ctx, i, request{Op: opRenew})
+		if cancel(); int64(i) < c.copied.Load() {
+			return
+		}
+		if err != nil {
 			c.end(err)
 		}
 	}
@@ -188,16 +201,16 @@ func (c *Cut) Write(ctx context.Context, w io.Writer) (int64, error) {
 
 func (c *Cut) copyParts(ctx context.Context, w io.Writer) error {
 	for i := range c.groups {
-		for r := (request{Op: opRead, Totals: c.totals}); ; r.Offset += chunkSize {
+		for r := (request{Op: opRead, Totals: c.totals}); c.copied.Load() == int64(i); r.Offset += chunkSize {
 			chunk, err := c.call(ctx, i, r)
-			if err == nil {
-				_, err = w.Write(chunk)
-			}
 			if err != nil {
 				return err
 			}
 			if len(chunk) < chunkSize {
-				break
+				c.copied.Add(1)
+			}
+			if _, err := w.Write(chunk); err != nil {
+				return err
 			}
 		}
 	}
