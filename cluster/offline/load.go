@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // loadSnapshot restores the newest snapshot, as a starting node does. Checksums alone do not show
@@ -23,6 +24,19 @@ func (r *Report) loadSnapshot() {
 	default:
 		r.addFinding(fmt.Errorf("%s has valid checksums but cannot be loaded: %w; restore this node from its peers, or restore the cluster from a backup", s.File, err))
 	}
+}
+
+// recoveredGroup returns the group's name if the newest snapshot is of a group that waits to be added
+// again. The name is only a hint for the operator, so a snapshot that does not load yields "".
+func (r *Report) recoveredGroup() string {
+	m := fsm.New()
+	if len(r.Snapshots) == 0 || restoreFile(m, r.Snapshots[0].File) != nil {
+		return ""
+	}
+	if s := fsm.Shards(m); s.Sharded() && s.Status == shard.Recovered {
+		return s.Self
+	}
+	return ""
 }
 
 // restoreFile loads the snapshot at path into m.

@@ -61,8 +61,12 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	case r.Report.State == datadir.Uninitialized || r.Report.Last().Index == 0:
 		return nil, fmt.Errorf("%s has nothing to recover: the node was never a member of a cluster", dir)
 	}
-	if err := r.detectUnfinished(); err != nil || r.Unfinished != "" {
-		return r, err
+	if err := r.detectUnfinished(); err != nil {
+		return nil, err
+	}
+	if r.Unfinished != "" {
+		r.Group = r.Report.recoveredGroup()
+		return r, nil
 	}
 	if err := r.compare(peers.Compare); err != nil {
 		return nil, err

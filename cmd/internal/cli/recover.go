@@ -51,11 +51,16 @@ func runRecover(args []string, env environment) error {
 	}
 	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
 		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
+	printGroupHint(env, r)
+	return nil
+}
+
+// printGroupHint explains how a recovered group rejoins its sharded cluster.
+func printGroupHint(env environment, r *offline.Recovery) {
 	if r.Group != "" {
 		fmt.Fprintf(env.stdout, "Group %s serves no keys until you add it again. With all groups running, send this to a node of the home group:\n"+
 			"  RAFT.GROUP ADD %[1]s <Raft address of %s>\n", r.Group, r.Report.NodeID)
 	}
-	return nil
 }
 
 // finishRecovery completes an interrupted recovery. It needs no confirmation, because no data can
@@ -68,6 +73,7 @@ func finishRecovery(env environment, r *offline.Recovery) error {
 	fmt.Fprintf(env.stdout, "The previous recovery of cluster %s was interrupted after %s had become the only voter of the new cluster %s. It is now complete, and nothing else was changed.\n"+
 		"The old files are kept in %s/before-recover-%s. Start the node. Run recover again only if the new cluster loses its majority too.\n",
 		r.Unfinished, r.Report.NodeID, id, r.Report.DataDir, r.Unfinished)
+	printGroupHint(env, r)
 	return nil
 }
 
