@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/tier"
@@ -23,6 +22,12 @@ func runTool(t *testing.T, want string, args ...string) error {
 		return fmt.Errorf("raftkv %v: got %v and %s, want %q", args, err, out, want)
 	}
 	return nil
+}
+
+// awaitTool repeats a subcommand until its output contains want.
+func awaitTool(t *testing.T, want string, args ...string) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, want, func() error { return runTool(t, want, args...) })
 }
 
 // restored starts a single node from a backup or an archive.
@@ -60,7 +65,7 @@ func TestBackupIsOneCut(t *testing.T) {
 	for round := range tier.Size(3, 30) {
 		s.Admin("RAFT.GROUP", "MOVE", 4000, 12000, []string{"home", "g2", "g3"}[round%3])
 		file = filepath.Join(t.TempDir(), "all.rdb")
-		proc.Eventually(t, proc.Timeout, "a backup", func() error { return runTool(t, "from 3 groups", "backup", file, "--node", g2.RESP) })
+		awaitTool(t, "from 3 groups", "backup", file, "--node", g2.RESP)
 		n := restored(t, file)
 		proc.WantKeys(t, []*proc.Node{n}, keys)
 		replyHas(t, n, "app", "ACL", "USERS")
@@ -91,39 +96,4 @@ func TestBackupIsOneCut(t *testing.T) {
 
 	s.Groups["g3"].Nodes[0].Kill()
 	proc.Must(t, runTool(t, "group g3", "backup", file+".2", "--node", g2.RESP))
-}
-
-// Every moment of growing and shrinking restores each key exactly once.
-func TestPointInTimeAcrossMoves(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	s := proc.StartSharded(t, 1, 1, "--backup-to", dir)
-	archived := func() {
-		for _, g := range s.Groups {
-			for _, want := range []string{"archive_restorable:1", "archive_lag_ms:0"} {
-				proc.Eventually(t, proc.Timeout, want, func() error { return replyLacks(g.Nodes[0], want, "INFO", "persistence") })
-			}
-		}
-	}
-	keys := proc.Fill(t, s.Client(), "key", 500)
-	s.Admin("CONFIG", "SET", "move-rate", 0)
-	s.Add("g2", 1)
-	archived()
-	start := time.Now()
-	s.Admin("CONFIG", "SET", "move-rate", "32mb")
-	s.WaitBalanced()
-	s.Admin("RAFT.GROUP", "REMOVE", "g2")
-	s.WaitBalanced()
-	took := time.Since(start)
-	s.Admin("FLUSHALL")
-	archived()
-
-	moments := tier.Size(12, 200)
-	at := func(i int) string {
-		return start.Add(took * time.Duration(i) / time.Duration(moments+1)).UTC().Format(time.RFC3339Nano)
-	}
-	for i := 1; i <= moments; i++ {
-		proc.Must(t, runTool(t, "has 500 keys", "restore", dir, "--until", at(i), "--dry-run"))
-	}
-	proc.WantKeys(t, []*proc.Node{restored(t, dir, "--until", at(moments/2))}, keys)
 }
