@@ -14,3 +14,6 @@ const (
 
 // ErrSlotNotServed is the state machine's reply to a command whose slot it may not use now.
 const ErrSlotNotServed Error = "CLUSTERDOWN Hash slot not served"
+
+// ErrHomeDown rejects a command that needs the home group of a sharded cluster.
+const ErrHomeDown Error = "CLUSTERDOWN This command needs the home group, which cannot be reached"

@@ -55,6 +55,20 @@ func (e *env) refuseSlot(slot int, err error) {
 	e.refusedSlots[slot] = err
 }
 
+// AtHome runs a command for the home group, unless an earlier one of the pipeline was refused. These commands
+// keep their order as those of one slot do.
+func (e *env) AtHome(run func() error) error {
+	const homeSlot = -1
+	if err := e.refusedSlots[homeSlot]; err != nil {
+		return err
+	}
+	err := run()
+	if errors.Is(err, api.ErrNoLeader) || errors.Is(err, resp.ErrHomeDown) {
+		e.refuseSlot(homeSlot, err)
+	}
+	return err
+}
+
 // scope returns what the item uses. After an error, it has the slot of the first key.
 func (it *item) scope() (s spec.Scope, err error) {
 	if it.txn == nil {

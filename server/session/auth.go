@@ -30,7 +30,7 @@ func (s *Session) Login(user, password []byte) (a *users.Account, ok bool) {
 // AuthorizeLatest checks a cluster-wide command against the latest users, so that a user whose
 // permission was revoked elsewhere cannot change the cluster through a lagging node.
 func (s *Session) AuthorizeLatest(args [][]byte) error {
-	if s.Trusted() || s.Auth.UsersCurrent() {
+	if s.Trusted() || s.Auth.UsersCurrent() && s.Users.CaughtUp() {
 		return nil
 	}
 	if err := awaitLatest(s); err != nil {

@@ -47,10 +47,10 @@ func involveHome(s *Session, decl *spec.Command) (*Command, error) {
 		return nil, nil
 	}
 	mayHaveGroups := s.ShardState() == nil && (s.Group != "" || !s.Users.CaughtUp()) // in entries that are not applied yet
-	if mayHaveGroups && s.batch.Refusal == nil && !s.Auth.UsersCurrent() {
-		if err := awaitLatest(s); err != nil {
+	if mayHaveGroups {
+		if err := s.batch.AtHome(func() error { return awaitLatest(s) }); err != nil {
 			s.batch.Refusal = err
-			return nil, nil
+			return nil, s.WireError(err, nil)
 		}
 	}
 	switch {
@@ -60,16 +60,20 @@ func involveHome(s *Session, decl *spec.Command) (*Command, error) {
 		return nil, errHomeInMulti
 	}
 	return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
-		err := s.AuthorizeLatest(args)
-		if err != nil {
-			return err
-		}
-		change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
-		var reply []byte
-		s.Block(func(context.Context) { reply, err = s.Home.Change(s.Aborted, change) })
-		if err == nil {
-			w.Raw(reply)
-		}
-		return err
+		return s.batch.AtHome(func() error { return runAtHome(s, decl, args, w) })
 	}}, nil
+}
+
+func runAtHome(s *Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
+	err := s.AuthorizeLatest(args)
+	if err != nil {
+		return err
+	}
+	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
+	var reply []byte
+	s.Block(func(context.Context) { reply, err = s.Home.Change(s.Aborted, change) })
+	if err == nil {
+		w.Raw(reply)
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
@@ -92,5 +93,28 @@ func TestRestartedNodeFindsTheHomeGroup(t *testing.T) {
 	g2.Nodes[1].Start()
 	if got, err := bufio.NewReader(conn).ReadString('\n'); got != "$40\r\n" {
 		t.Errorf("SCRIPT LOAD = %q, %v; want a digest", got, err)
+	}
+}
+
+// Once a command for the home group is refused, those behind it in the pipeline must not overtake its retry.
+func TestHomeCommandsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	home, g2 := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
+	home.Kill()
+	awaitReply(t, g2, "CLUSTERDOWN", "SCRIPT", "FLUSH")
+	conn, err := net.Dial("tcp", g2.RESP)
+	proc.Must(t, err)
+	defer conn.Close()
+	_, err = fmt.Fprint(conn, "SCRIPT FLUSH\r\nSCRIPT LOAD 'return 1'\r\nSET foo 1\r\n")
+	proc.Must(t, err)
+	replies := bufio.NewReader(conn)
+	for i, want := range []string{"-CLUSTERDOWN", "-CLUSTERDOWN", "+OK"} {
+		if got, err := replies.ReadString('\n'); !strings.HasPrefix(got, want) {
+			t.Fatalf("reply %d = %q, %v; want %s", i, got, err, want)
+		}
+		if i == 0 {
+			home.Start()
+		}
 	}
 }

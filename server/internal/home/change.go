@@ -18,8 +18,6 @@ import (
 // maxChange caps a command for the home group, so that its JSON fits into api.MaxQuery.
 const maxChange = 16 << 20
 
-const errHomeDown resp.Error = "CLUSTERDOWN This command needs the home group, which cannot be reached"
-
 // Change is an authorized command for the home group: a change to the users or settings, or a data command for
 // which fsm.RunsAtHome is true.
 type Change struct {
@@ -46,7 +44,7 @@ func (l *Link) Change(ctx context.Context, c Change) ([]byte, error) {
 	defer cancel()
 	reply, err := topicRun.call(ctx, l, shard.Home, c)
 	if errors.Is(err, api.ErrNoLeader) {
-		return nil, errHomeDown
+		return nil, resp.ErrHomeDown
 	}
 	if err == nil {
 		err = replyError(reply)

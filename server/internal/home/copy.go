@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // syncRequest asks a group's leader to copy the common state.
@@ -23,7 +24,7 @@ func (l *Link) Sync(ctx context.Context) error {
 		return err
 	}
 	if _, err := topicSync.retry(ctx, l, l.state().Self, syncRequest{}); err != nil {
-		return errHomeDown
+		return resp.ErrHomeDown
 	}
 	return nil
 }

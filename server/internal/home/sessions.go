@@ -34,14 +34,14 @@ func (l *Link) NeedsLoan(decl *spec.Command, args [][]byte) (id uint64, needed b
 // Borrow makes a session usable in this group. Its error is a reply.
 func (l *Link) Borrow(ctx context.Context, id uint64) error {
 	if at := l.borrowFailed.Load(); at != nil && time.Since(*at) < retryInterval { // a pipeline waits only once
-		return errHomeDown
+		return resp.ErrHomeDown
 	}
 	switch alive, err := topicBorrow.retry(ctx, l, l.state().Self, dedup.Use{ID: id, Left: math.MaxInt64}); {
 	case err != nil:
 		if now := time.Now(); ctx.Err() == nil {
 			l.borrowFailed.Store(&now)
 		}
-		return errHomeDown
+		return resp.ErrHomeDown
 	case !alive:
 		return resp.ErrNoSession
 	}
