@@ -74,7 +74,9 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 	case !s.Sharded():
 		err = errors.New("the cluster has only one group")
 	default:
-		err = reassign(s, c, &next.Directory)
+		if err = reassign(s, c, &next.Directory); err == nil && c.Op == api.RemoveGroup {
+			err = a.checkRemoval(ctx, c.Name)
+		}
 	}
 	if err != nil {
 		return 0, errors.New(err.Error()) // another group's lack of a leader must not look like this group's

@@ -138,6 +138,11 @@ func (g *gossip) learn(ctx context.Context, from shard.Group, m *mapMessage) err
 	case !hasDirectory && (m.Revision > s.Revision || !s.Has(from.Name, from.ID)):
 		return nil // the sender follows up with its directory, or finds out that it is not a member
 	case s.Status == shard.Waiting:
+		if self, _ := m.Map.Group(s.Self); self.Replacement { // it has none of its predecessor's keys; see recoveredOwners
+			for _, r := range m.Map.Owners.Of(s.Self).Ranges() {
+				m.Map.Owners = m.Map.Owners.Set(shard.Span{Slots: r, Assignment: shard.Assignment{Group: shard.Home}})
+			}
+		}
 		return g.commit(ctx, shard.Step{Op: shard.Enroll, Map: m.Map})
 	case s.IsNews(&m.Map):
 		return g.commit(ctx, shard.Step{Op: shard.Learn, Map: m.Map})

@@ -217,27 +217,34 @@ func TestLostCopyIsSentAgain(t *testing.T) {
 	for seed := range uint64(tier.Size(4, 40)) {
 		synctest.Test(t, func(t *testing.T) {
 			s, lostAt := newSim(t, seed), []shard.Op{shard.Give, shard.Take}[seed%2]
-			const keys, key = 200, "{12}%d" // in the first move
+			const keys, key = 200, "{tag}%d"
 			value := strings.Repeat("v", 10_000)
 			for i := range keys {
 				s.do("SET", fmt.Sprintf(key, i), value)
 			}
-			home, lost := s.groups[0], s.start("g2")
+			slot := shard.Range{First: resp.Slot(key), Last: resp.Slot(key)}
+			source, lost := s.add("g3"), s.add("g2")
+			s.change(api.GroupChange{Op: api.PinSlots, Name: "g3", Slots: slot})
+			s.eventually(s.balanced)
+			s.mu.Lock()
 			s.onStep = func(g *simGroup, op shard.Op) {
-				if op == lostAt && !lost.down.Swap(true) {
+				if op == lostAt && !lost.down.Load() && source.state().Access(slot.First) == shard.InTransit {
+					_ = s.groups[0].applySystem((&shard.Step{Op: shard.Learn, Map: lost.state().Map}).Command()) // its last announcement
+					lost.down.Store(true)
 					lost.elect() // the source gets no confirmation
 				} else if op == shard.Copy && g != lost && s.rand.IntN(8) == 0 {
-					home.elect()
+					source.elect()
 				}
 			}
-			s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2"})
+			s.mu.Unlock()
+			s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: slot})
 			s.eventually(func() error { return want(lost.down.Load(), true) })
-			if slot := resp.Slot(key); !home.state().Out.Slots.Contains(slot) {
-				t.Fatalf("slot %d is not moving", slot)
-			}
 			s.start("g2")
 			s.lossy.Store(true)
 			s.change(api.GroupChange{Op: api.AddGroup, Name: "g2", Raft: "g2", Force: true})
+			if seed%4 >= 2 {
+				s.change(api.GroupChange{Op: api.RemoveGroup, Name: "g2"})
+			}
 			s.eventually(s.balanced)
 			for i := range keys {
 				if got, _ := s.do("GET", fmt.Sprintf(key, i)); !strings.HasSuffix(got, value) {

@@ -96,6 +96,25 @@ func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *repo
 	return nil
 }
 
+// checkRemoval returns an error while a recovered group may need to receive a copy again, which a draining
+// group would refuse.
+func (a *admin) checkRemoval(ctx context.Context, name string) error {
+	s := a.state()
+	if g, _ := s.Group(name); !g.Replacement || g.Draining {
+		return nil
+	}
+	for _, source := range s.Groups {
+		r, err := ask[report](ctx, a.callOnce, jsonCall{source.Name, topicReport, reportRequest{}})
+		if err != nil {
+			return err
+		}
+		if r.Move != nil && r.Move.Target == name && r.Move.Phase == shard.Given {
+			return fmt.Errorf("group %s has yet to take slots %s from group %s; try again", name, r.Move.Slots, source.Name)
+		}
+	}
+	return nil
+}
+
 // readmitHome lists a recovered home group under its new UUID, in the newest directory that any group has.
 func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.Map) error {
 	if c.Op != api.AddGroup || c.Name != shard.Home {
@@ -116,9 +135,7 @@ func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.
 			return failure
 		}
 	}
-	home, _ := next.Group(shard.Home)
-	home.ID, home.Replacement = a.Machine.ClusterID(), true
-	next.Put(home)
+	next.Put(shard.Group{Name: shard.Home, ID: a.Machine.ClusterID(), Replacement: true})
 	next.Revision += recoveryGap
 	return nil
 }
