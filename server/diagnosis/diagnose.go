@@ -98,7 +98,13 @@ func (r *Report) add(f Finding) { r.Findings = append(r.Findings, f) }
 
 // Summary returns the verdict and the fault tolerance as one line.
 func (r *Report) Summary() string {
-	start := string(r.Verdict) + ": " + r.subject()
+	start := string(r.Verdict) + ": "
+	if r.Verdict == Degraded && slices.ContainsFunc(r.Findings, func(f Finding) bool {
+		return f.Severity == Warning && f.Group != "" && f.Group != r.Group
+	}) {
+		start += "another group needs attention; "
+	}
+	start += r.subject()
 	switch {
 	case r.Verdict == Unavailable:
 		return start + " cannot commit writes"

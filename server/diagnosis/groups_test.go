@@ -51,3 +51,15 @@ func TestOneGroupIsNotMentioned(t *testing.T) {
 		t.Errorf("got %s, %v", text, err)
 	}
 }
+
+func TestSummaryPointsToAnotherGroup(t *testing.T) {
+	for group, want := range map[string]string{
+		"home": "degraded: group home tolerates 1 more failure",
+		"g2":   "degraded: another group needs attention; group home tolerates 1 more failure",
+	} {
+		r := Report{Verdict: Degraded, Tolerates: 1, Findings: []Finding{{Severity: Warning, Group: group}}}
+		if r.Group = "home"; r.Summary() != want {
+			t.Errorf("got %q, want %q", r.Summary(), want)
+		}
+	}
+}
