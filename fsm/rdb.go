@@ -124,9 +124,6 @@ func (r *RDB) TimedHashes() int { return r.keys.TimedHashes }
 // zero, a file written for the default target needs Redis 8.8, and older targets lose that state.
 func (r *RDB) RefStreams() int { return r.keys.RefStreams }
 
-// HasOldListpacks reports whether the file encodes EdgeStreams as servers before Redis 8.8 do.
-func (r *RDB) HasOldListpacks() bool { return r.options.For.HasOldListpacks() }
-
 // EdgeStreams returns the number of streams with a field or value whose encoding changed
 // incompatibly in Redis 8.8. A file with such streams loads either before 8.8 or from 8.8 on,
 // depending on the target, but not both.
