@@ -12,6 +12,15 @@ import (
 // Apply.
 func Shards(m *Machine) *shard.State { return m.status.load().system.Shards() }
 
+// ShardsOrWaiting is like Shards, for a node that may be configured to bootstrap the named group. The group
+// counts as waiting even before its first entry is applied.
+func ShardsOrWaiting(m *Machine, group string) *shard.State {
+	if group != "" && m.ClusterID() == "" {
+		return &shard.State{Self: group, Status: shard.Waiting}
+	}
+	return Shards(m)
+}
+
 // OnShards registers fn to be called after each change to the sharding state, before the entry's replies
 // are sent. Either state may be nil, and a restored snapshot may skip states. fn must not block or call
 // the Machine.

@@ -1,12 +1,14 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -31,10 +33,7 @@ type report struct {
 
 // List implements api.Groups.
 func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
-	s := c.state()
-	if c.Name != "" && c.Machine.ClusterID() == "" { // a single node bootstraps at its first proposal
-		s = &shard.State{Self: c.Name, Status: shard.Waiting}
-	}
+	s := cmp.Or(fsm.ShardsOrWaiting(c.Machine, c.Name), c.state())
 	if s.Status == shard.Waiting || !s.Sharded() {
 		return []api.GroupStatus{c.ownStatus(s)}
 	}

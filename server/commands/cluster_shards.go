@@ -141,13 +141,7 @@ func (v *layout) shardOf(name string) (*shardView, error) {
 	return nil, resp.Error("ERR Unknown node " + name)
 }
 
-// reportedShards is like fsm.Shards, but also covers a new group whose first entry is not applied yet.
-func reportedShards(s caller) *shard.State {
-	if s.Group != "" && s.Machine.ClusterID() == "" {
-		return &shard.State{Self: s.Group, Status: shard.Waiting}
-	}
-	return fsm.Shards(s.Machine)
-}
+func reportedShards(s caller) *shard.State { return fsm.ShardsOrWaiting(s.Machine, s.Group) }
 
 func groupName(s *shard.State) string {
 	if s.IsHome() {

@@ -135,13 +135,7 @@ func (l *Link) repeat(ctx context.Context, interval time.Duration, work func(con
 	}
 }
 
-func (l *Link) state() *shard.State {
-	s := fsm.Shards(l.Machine)
-	if s == nil && l.Group != "" && l.Machine.ClusterID() == "" { // its first entry will make it a group
-		return &shard.State{Self: l.Group, Status: shard.Waiting}
-	}
-	return s
-}
+func (l *Link) state() *shard.State { return fsm.ShardsOrWaiting(l.Machine, l.Group) }
 
 func (l *Link) enrolled() bool {
 	s := l.state()
