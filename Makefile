@@ -88,8 +88,8 @@ chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
 soak: build ## run mixed traffic with regular failovers, and check for lost writes and leaks; DURATION=1h EVERY=1m DATA=DIR
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) -data "$(DATA)"
-clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill|grow
-	@$(call HARNESS,clients/run) -only "$(ONLY)"
+clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill|grow RATE=32mb
+	@$(call HARNESS,clients/run) -only "$(ONLY)" $(RATE:%=-move-rate %)
 
 ##@ Benchmarks, for a quiet machine
 bench: build ## compare with Redis, Valkey and etcd; ONLY=requests,bulk ROUNDS=7 KEYS=3000000 BASELINE=FILE FLAGS="--io-uring no" DELAY=0,1ms LONG=1s QUICK=1 WITHOUT=etcd DATA=DIR

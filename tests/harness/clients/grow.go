@@ -46,8 +46,8 @@ type growRun struct {
 }
 
 // Grow loads one group with keys, adds two groups and removes them again, while cluster clients write to
-// slots that move. network.Isolate must have started the process.
-func Grow(p Paths, clients []*Client, keys int) (_ *Growth, err error) {
+// slots that move. moveRate is the value of that setting. network.Isolate must have started the process.
+func Grow(p Paths, clients []*Client, keys int, moveRate string) (_ *Growth, err error) {
 	if p.Dir, err = os.MkdirTemp(p.Dir, "grow-"); err != nil {
 		return nil, err
 	}
@@ -69,6 +69,9 @@ func Grow(p Paths, clients []*Client, keys int) (_ *Growth, err error) {
 		}
 	}
 	r := &growRun{paths: p, clients: clients, keys: keys, all: all, home: groups[0], others: groups[1:], stats: map[string]proc.Group{}}
+	if err := r.home.Admin("CONFIG", "SET", "move-rate", moveRate); err != nil {
+		return nil, err
+	}
 	defer r.stopDrivers()
 	for _, phase := range []func() error{r.fill, r.grow, r.shrink, r.evaluate} {
 		if err := phase(); err != nil {

@@ -45,7 +45,7 @@ func (g *Growth) Print(w io.Writer) {
 		}
 		fmt.Fprintf(w, "| %s | %s | %d | %s | %s |\n", r.name(), groups, r.Writes, cells(r.Ours), quoted(r.Ours.FirstError))
 	}
-	fmt.Fprintln(w, "\n| groups | MB moved | seconds | MB/s, at the default move-rate |\n|---|--:|--:|--:|")
+	fmt.Fprintln(w, "\n| groups | MB moved | seconds | MB/s |\n|---|--:|--:|--:|")
 	for _, r := range g.Rebalances {
 		mb := float64(r.Bytes) / 1e6
 		fmt.Fprintf(w, "| %s | %.0f | %.1f | %.1f |\n", r.Name, mb, r.Took.Seconds(), mb/r.Took.Seconds())

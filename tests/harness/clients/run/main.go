@@ -27,6 +27,7 @@ var (
 	only  = flag.String("only", "", "comma-separated clients, modes, faults and grow, and raftkv to leave Redis out; all if empty")
 	watch = flag.Duration("watch", 20*time.Second, "how long to wait after a fault for the clients to recover")
 	keys  = flag.Int("keys", 1_000_000, "number of 100-byte values in the cluster that grows")
+	rate  = flag.String("move-rate", "32mb", "bytes per second that a group of that cluster may send")
 	keep  = flag.Bool("keep", false, "keep the logs, even on success")
 )
 
@@ -114,8 +115,8 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 
 // reportGrowth runs clients.Grow, and prints its tables and any failures.
 func reportGrowth(plan *clients.Plan, paths clients.Paths) (code int, err error) {
-	fmt.Fprintf(os.Stderr, "RaftKV, from one group to three and back: %d clients, %d keys\n", len(plan.Growing), *keys)
-	growth, err := clients.Grow(paths, plan.Growing, *keys)
+	fmt.Fprintf(os.Stderr, "RaftKV, from one group to three and back: %d clients, %d keys, move-rate %s\n", len(plan.Growing), *keys, *rate)
+	growth, err := clients.Grow(paths, plan.Growing, *keys, *rate)
 	if err != nil {
 		return 0, err
 	}
