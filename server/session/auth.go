@@ -30,7 +30,8 @@ func (s *Session) Login(user, password []byte) (a *users.Account, ok bool) {
 // AuthorizeLatest checks a cluster-wide command against the latest users, so that a user whose
 // permission was revoked elsewhere cannot change the cluster through a lagging node.
 func (s *Session) AuthorizeLatest(args [][]byte) error {
-	if s.Trusted() || s.Auth.UsersCurrent() && s.Users.CaughtUp() {
+	replayingGroup := s.Group != "" && !s.Users.CaughtUp() // even its only member may not know the home group yet
+	if s.Trusted() || s.Auth.UsersCurrent() && !replayingGroup {
 		return nil
 	}
 	if err := awaitLatest(s); err != nil {
