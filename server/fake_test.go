@@ -21,7 +21,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -340,7 +339,7 @@ func newConfiguredServer(t *testing.T, st *Startup, change ...func(*Options)) *t
 	for _, c := range change {
 		c(&o)
 	}
-	s := New(o, f, f.machine)
+	s := New(o, &overridable{fake: f}, f.machine)
 	f.own = s
 	if st != nil {
 		if err := s.Configure(*st); err != nil {
@@ -456,12 +455,4 @@ func until(t *testing.T, what string, ok func() bool) {
 			t.Fatal("timed out waiting for " + what)
 		}
 	}
-}
-
-// setReplicator replaces the cluster of a running server. The lock orders the change before the
-// next accepted connection.
-func (s *testServer) setReplicator(rep session.Replicator) {
-	s.Server.mu.Lock()
-	defer s.Server.mu.Unlock()
-	s.shared.SetReplicator(rep)
 }
