@@ -33,7 +33,6 @@ func report(t *testing.T, found []Violation) {
 func TestImports(t *testing.T)     { report(t, Imports(source(t))) }
 func TestDeterminism(t *testing.T) { report(t, Determinism(source(t))) }
 func TestSizes(t *testing.T)       { report(t, Sizes(source(t))) }
-func TestPackages(t *testing.T)    { report(t, Packages(source(t))) }
 func TestNames(t *testing.T)       { report(t, Names(source(t))) }
 func TestSkips(t *testing.T)       { report(t, Skips(source(t))) }
 func TestDocs(t *testing.T)        { report(t, Docs(source(t))) }

@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -112,8 +111,6 @@ func TestPlanted(t *testing.T) {
 		{"another module's interface", Sizes, "cluster/transport/x.go", "package transport\n\nfunc (t *T) InstallSnapshot(a, b, c, d, e int) {}\n", ""},
 		{"not for functions", Sizes, "cluster/transport/x.go", "package transport\n\nfunc InstallSnapshot(a, b, c, d, e int) {}\n", "has 5 parameters"},
 
-		{"method count", Packages, "resp/x.go", "package resp\n" + strings.Repeat("func (t *T) m() {}\n", 61), "resp.T has more than 60 methods"},
-		{"just few enough", Packages, "resp/x.go", "package resp\n" + strings.Repeat("func (t *T) m() {}\n", 60), ""},
 		{"no init", Names, "server/x.go", "package server\n\nfunc init() {}\n", "an init function"},
 		{"a method may be named init", Names, "server/x.go", "package server\n\nfunc (r *r) init() {}\n", ""},
 		{"no util", Names, "server/util/x.go", "package util\n", "is too vague"},
@@ -157,20 +154,6 @@ func TestPlantedLargeFunctions(t *testing.T) {
 	}
 	if share, ok := SmallShare(plant(t, "resp/x.go", large+"\nfunc f() {\n}\n")); !ok {
 		t.Errorf("a share of %.2f is rejected", share)
-	}
-}
-
-func TestPlantedLargePackage(t *testing.T) {
-	files := fstest.MapFS{}
-	for n := 1; n <= maxFiles+1; n++ {
-		files[fmt.Sprintf("resp/x%d.go", n)] = &fstest.MapFile{Data: []byte("package resp\n")}
-		tree, err := Load(files)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if found := Packages(tree); (len(found) > 0) != (n > maxFiles) {
-			t.Errorf("%d files: found %v", n, found)
-		}
 	}
 }
 

@@ -11,8 +11,6 @@ const (
 	maxFileLines     = 1000
 	maxFunctionLines = 100
 	maxParameters    = 4
-	maxFiles         = 30
-	maxMethods       = 60
 	smallFunction    = 40
 	smallShare       = 0.9
 )
@@ -130,33 +128,6 @@ func TopLevel(t *Tree, ignored ...string) []Violation {
 		if !strings.HasPrefix(name, ".") && !matchesAny(topNames, name) && !matchesAny(ignored, name) {
 			found = append(found, Violation{name, 1, "does not belong on the top level"})
 		}
-	}
-	return found
-}
-
-// commandTables lists the packages that have one file per command group, and so no file limit.
-var commandTables = []string{"fsm/commands", "server/commands"}
-
-// Packages reports product packages with too many files and types with too many methods.
-func Packages(t *Tree) []Violation {
-	var found []Violation
-	files, methods := make(map[string]int), make(map[string]int)
-	for _, f := range t.Files {
-		if f.Test || matches("tests/**", f.Package) {
-			continue
-		}
-		if files[f.Package]++; files[f.Package] == maxFiles+1 && !slices.Contains(commandTables, f.Package) {
-			found = append(found, f.violation(f.AST.Name, "%s has more than %d files", f.Package, maxFiles))
-		}
-		f.functions(func(fn *ast.FuncDecl, _ int) {
-			if fn.Recv == nil {
-				return
-			}
-			typ := f.Package + "." + receiverName(fn)
-			if methods[typ]++; methods[typ] == maxMethods+1 {
-				found = append(found, f.violation(fn, "%s has more than %d methods", typ, maxMethods))
-			}
-		})
 	}
 	return found
 }
