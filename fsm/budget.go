@@ -1,14 +1,11 @@
 package fsm
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -210,124 +207,4 @@ func (a *applier) scriptLimits() script.Limits {
 		l.Written = min(l.Written, limit)
 	}
 	return l
-}
-
-// These constants give an upper bound on the memory overhead of one argument of a write. In the
-// worst case the argument becomes a new key (such a write has at least two arguments), or converts
-// a short string to the long representation.
-const (
-	argumentOverhead = 96
-	argumentSlack    = 8 // add 1/8 of the length for unused table capacity
-)
-
-// Growth returns an upper bound on how much a write would add to Bytes in the current state,
-// ignoring what it frees. A command that copies a value may exceed the bound if other writes
-// enlarge its source first.
-func (m *Machine) Growth(db int, args [][]byte) int64 {
-	n := int64(0)
-	for _, a := range args {
-		n += argumentOverhead + int64(len(a)) + int64(len(a))/argumentSlack
-	}
-	c, err := m.status.find(args)
-	if err == nil && isImportRun(c) {
-		return importGrowth(m, args[6])
-	}
-	c, args, err = stripPrefixes(c, args, err)
-	if err != nil || c.Grows == nil || !isDB(db) {
-		return n
-	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	now := m.status.current.now
-	v := m.keys.View(db, keyspace.Instant{Logged: now, Now: now})
-	v.ClusterVersion = m.status.current.system.Effective()
-	return n + c.Grows(v, args)
-}
-
-const (
-	// minGrowthLimit is the lower bound of MaxGrowth. It keeps a small maxmemory from rejecting
-	// commands that any host has the memory for.
-	minGrowthLimit = 64 << 20
-	// minCheckedCopy is the total size of a command's source keys from which its result is estimated.
-	minCheckedCopy = 1 << 20
-)
-
-// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
-// given a non-zero maxmemory.
-func MaxGrowth(maxMemory int64) int64 { return max(maxMemory, minGrowthLimit) }
-
-// ceiling holds the keyspace sizes that the running command, script or transaction must not exceed.
-// A zero field means no limit.
-type ceiling struct {
-	growth   int64 // follows from maxmemory
-	capacity int64 // follows from the members' memory; set only together with growth
-}
-
-// newCeiling returns the ceiling for work that starts at the budget's current keyspace size.
-func newCeiling(b *budget, version uint16) ceiling {
-	c := ceiling{growth: b.bytes + MaxGrowth(b.MaxMemory)}
-	if b.Capacity != 0 && version >= feature.Capacity {
-		c.capacity = max(b.Capacity, b.bytes+minGrowthLimit)
-	}
-	return c
-}
-
-// checkCeiling returns an error if a command would grow a keyspace of the given size past the
-// ceiling. It leaves the cost of c.Expands in v.Steps.
-func (a *applier) checkCeiling(c *command, v *keyspace.View, args [][]byte, size int64) error {
-	limit, added := a.budget.ceiling, int64(0)
-	if v.Steps = 0; c.Expands != nil {
-		added = c.Expands(v, args)
-	}
-	switch {
-	case c.Flags&spec.DenyOOM == 0:
-		return nil
-	case size+added > limit.growth:
-		return resp.ErrGrowth
-	case limit.capacity == 0:
-		return nil
-	case added == 0 && c.Grows != nil && c.ReadsSourceKey() && !v.Exhausted():
-		// A separate view keeps the estimate out of the hit counts, the notifications and a script's steps.
-		estimate := a.m.keys.View(v.DB(), keyspace.Instant{Logged: a.now, Now: a.now})
-		estimate.ClusterVersion = v.ClusterVersion
-		added = copiedBytes(c, estimate, args)
-		a.budget.steps += int64(estimate.Steps)
-	}
-	if size+added > limit.capacity {
-		return resp.ErrOOM
-	}
-	return nil
-}
-
-// copiedBytes bounds what a command stores from its source keys. It returns 0 for small sources.
-func copiedBytes(c *command, v *keyspace.View, args [][]byte) int64 {
-	keys, _ := spec.Keys(nil, &c.Command.Command, args)
-	size := 0
-	for _, key := range keys {
-		if e, ok := v.Peek(args[key.Pos]); ok && key.Flags&spec.RO != 0 {
-			size += e.Size()
-		}
-	}
-	if size < minCheckedCopy {
-		return 0
-	}
-	return c.Grows(v, args)
-}
-
-// checkScriptGrowth returns a lua.LimitError if a script's command would grow the keyspace past the
-// ceiling. The cost of c.Expands is charged to the script, and ends when the script is out of steps.
-func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
-	if a.budget.ceiling.growth == 0 || a.activeImport != nil || c.Flags&spec.DenyOOM == 0 {
-		return nil
-	}
-	v.Scripted, v.StepsLeft = true, m.StepsLeft()
-	exceeded := a.checkCeiling(c, v, args, a.m.keys.Bytes())
-	v.Scripted = false
-	if err := m.Step(v.Steps); err != nil || exceeded == nil {
-		return err
-	}
-	if errors.Is(exceeded, resp.ErrOOM) {
-		return lua.LimitError("script adds more data than a node has memory for (see memory_capacity in INFO)")
-	}
-	return lua.LimitError(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }

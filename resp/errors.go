@@ -11,6 +11,15 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
+// LimitError is the error reply of a command that Redis would run, but that exceeds one of our own
+// limits. Unlike other errors, it aborts and rolls back the transaction or script around the command.
+type LimitError string
+
+func (e LimitError) Error() string { return string(e) }
+
+// Unwrap returns the reply as an Error.
+func (e LimitError) Unwrap() error { return Error(e) }
+
 // General errors, with the texts of Redis 7.0 and 7.2.
 const (
 	ErrSyntax           Error = "ERR syntax error"

@@ -81,3 +81,10 @@ const Capacity = 11
 
 // Sharding is the version that adds groups, slot moves and the cross-slot setting.
 const Sharding = 12
+
+// Version 13.
+const (
+	AtomicLimits  = 13 // a transaction or script that exceeds a limit is rolled back as a whole
+	ExactLimits   = 13 // limits follow the work that a command really does
+	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
+)
