@@ -50,6 +50,8 @@ type Config struct {
 	// Raft addresses of that cluster, at which the group requests admission.
 	Group string
 	Home  []string
+	// AutoUpgrade makes this node, as leader, finalize an upgrade as soon as all members support it.
+	AutoUpgrade bool
 	// Network selects the timeouts; empty means "lan".
 	Network Network
 	// LeaderPriority makes a leader yield to this node if its own priority is lower.

@@ -43,6 +43,7 @@ type testNode struct {
 	network        replica.Network
 	known          bool                 // peers may know the address, so an uninitialized node listens first
 	maxVersion     uint64               // newest supported cluster version; 0 for the default
+	manualUpgrade  bool                 // wait for Upgrade, as the binary does by default
 	snapshotPolicy *snapshot.Policy     // snapshot policy; nil for the default
 	logs           io.Writer            // nil to print the end of the log if the test fails
 	evictor        func() write.Evictor // creates the evictor; nil for none
@@ -112,7 +113,8 @@ func (tn *testNode) config(id string, join []string) Config {
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
-		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
+		AutoUpgrade: !tn.manualUpgrade,
+		Logger:      slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {
 		cfg.Listen, cfg.Dial, cfg.Ticker = network.Listen, network.Dial, ticker.NewTicker()

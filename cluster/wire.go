@@ -201,7 +201,7 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 	}
 	n.upgrader = &membership.Upgrader{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Leadership: n.leadership,
-		Lifecycle: n.lifecycle, Peers: n.peers, Proposer: n.proposer, ChangeMu: changeMu,
+		Lifecycle: n.lifecycle, Peers: n.peers, Proposer: n.proposer, ChangeMu: changeMu, Auto: n.cfg.AutoUpgrade,
 	}
 }
 

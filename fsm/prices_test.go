@@ -55,7 +55,7 @@ var recordPrices = flag.Bool("record-prices", false, "write the prices of the ne
 // ends, so it must not change within a released cluster version. Those of version 7 were recorded
 // with the release that has this version.
 func TestPricesAreFrozen(t *testing.T) {
-	for _, version := range []uint64{7, 8, 9, 10, 11, 12} {
+	for _, version := range []uint64{7, 8, 9, 10, 11, 12, 13} {
 		small := newPriceRig(t, priceData{name: "small", members: 20}, version)
 		wide := newPriceRig(t, priceData{name: "wide", members: 6, width: 500}, version)
 		prices := func(line string) string {

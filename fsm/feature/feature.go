@@ -2,7 +2,7 @@
 // the effect of a logged command. Code gates on it with version >= feature.X.
 //
 // The cluster version is replicated state, so every replica sees the same version at each log
-// index, and replicas stay identical while they run different binaries. It rises once all members
+// index, and replicas stay identical while they run different binaries. It can rise once all members
 // support the next version, and never falls. A released number must not change.
 package feature
 
@@ -81,6 +81,10 @@ const Capacity = 11
 
 // Sharding is the version that adds groups, slot moves and the cross-slot setting.
 const Sharding = 12
+
+// LastAutomatic is the highest version that a cluster rises to by itself. Later versions wait until the
+// operator finalizes the upgrade, so nodes can return to the previous binary until then.
+const LastAutomatic = 12
 
 // Version 13.
 const (

@@ -37,6 +37,8 @@ type Upgrader struct {
 	Peers      Peers
 	Proposer   Proposer
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
+
+	Auto bool // finalize upgrades without waiting for the operator
 }
 
 // Run raises the cluster version, on the leader, once every member's binary supports a newer
@@ -51,7 +53,7 @@ func (u *Upgrader) Run() {
 				u.Log.Warn("cannot save the cluster version in the data directory", "error", err)
 			})
 		}
-		if _, ok := u.Leadership.Serving(); !ok || u.Machine.Version() >= u.State.MaxVersion {
+		if _, ok := u.Leadership.Serving(); !ok || u.Machine.Version() >= u.target() {
 			c = logadapter.Dedup{}
 			continue
 		}
@@ -103,6 +105,14 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, e
 	return to, "", nil
 }
 
+// target returns the highest version that this node raises the cluster to by itself.
+func (u *Upgrader) target() uint64 {
+	if u.Auto {
+		return u.State.MaxVersion
+	}
+	return min(u.State.MaxVersion, feature.LastAutomatic)
+}
+
 // prepare asks every member to record the new version in its data directory before the upgrade is
 // committed. An older binary then refuses to open that directory, even if the upgrade entry was
 // never applied. prepare returns the first member that failed, or "".
@@ -133,7 +143,7 @@ func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, blockers strin
 	ids := u.allMembers()
 	all, errs := u.Peers.FetchAll(ctx, ids)
 	have := u.Machine.Version()
-	to = u.State.MaxVersion
+	to = u.target()
 	var names []string
 	for i, id := range ids {
 		to = min(to, all[i].Knows)
