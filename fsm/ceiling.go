@@ -34,9 +34,19 @@ type ceiling struct {
 func newCeiling(b *budget, version uint16) ceiling {
 	c := ceiling{growth: b.bytes + MaxGrowth(b.MaxMemory)}
 	if b.Capacity != 0 && version >= feature.Capacity {
-		c.capacity = max(b.Capacity, b.bytes+minGrowthLimit)
+		c.capacity = max(b.Capacity, b.bytes+allowance(max(b.Capacity, b.bytes), version))
 	}
 	return c
+}
+
+// allowance returns the bytes that work may take however little of the capacity is left. They come
+// out of the memory that a full node keeps free, which is proportional to its size.
+func allowance(capacity int64, version uint16) int64 {
+	const divisor, minAllowance = 16, 1 << 20
+	if version < feature.WorkingMemory {
+		return minGrowthLimit
+	}
+	return min(max(capacity/divisor, minAllowance), minGrowthLimit)
 }
 
 // checkCeiling returns an error if a command would grow a keyspace of the given size past the
