@@ -35,6 +35,14 @@ func encodingLimits(s *system.State) keyspace.Limits {
 	return l
 }
 
+// Below feature.FullStepCosts, a script had legacyScriptSteps, but much of the work inside its commands
+// was free. commandSteps pays for about ten seconds of that work, so that such scripts keep working unless
+// the operator has chosen a lower limit. An endless loop of cheap commands gains little from it.
+const (
+	legacyScriptSteps = 200_000_000
+	commandSteps      = 4 * legacyScriptSteps
+)
+
 // scriptLimits returns the script limits from the cluster settings. RAFT.ONCE stores error texts in
 // the replicated state, so a limit error mentions its setting only in cluster versions that have
 // that setting.
@@ -47,6 +55,10 @@ func scriptLimits(s *system.State) script.Limits {
 		l.WrittenHint, l.ReplyHint = see+system.ScriptMaxWritten+")", see+system.ScriptMaxReply+")"
 	}
 	l.CheapArguments = s.Effective() >= feature.FullStepCosts
+	l.FatalArguments = s.Effective() >= feature.AtomicLimits
+	if s.Effective() >= feature.ExactLimits && set.Steps >= legacyScriptSteps {
+		l.HostSteps = commandSteps
+	}
 	return l
 }
 

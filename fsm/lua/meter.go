@@ -13,10 +13,11 @@ type Meter struct {
 	// unique to the run and identical on all replicas.
 	Random uint64
 
-	steps int64 // remaining
-	bytes int64 // bytes that may be allocated before live memory is measured again
-	err   error // first limit exceeded
-	state *State
+	steps     int64 // remaining
+	hostSteps int64 // spent of Limits.HostSteps
+	bytes     int64 // bytes that may be allocated before live memory is measured again
+	err       error // first limit exceeded
+	state     *State
 
 	objects uint32 // last object ID assigned; IDs stand in for C addresses
 	changed bool   // the run modified a shared object (see State.SetBaseline)
@@ -42,6 +43,17 @@ func (m *Meter) Step(n int) error {
 
 // StepsLeft returns the remaining step budget.
 func (m *Meter) StepsLeft() int { return int(m.steps) }
+
+// InHost runs fn, and charges its steps to Limits.HostSteps until those are spent.
+func (m *Meter) InHost(fn func() error) error {
+	own := m.steps
+	extra := int64(m.limits().HostSteps) - m.hostSteps
+	m.steps += extra
+	err := fn()
+	unused := max(m.steps-own, 0)
+	m.steps, m.hostSteps = m.steps-unused, m.hostSteps+extra-unused
+	return err
+}
 
 // Fixed costs in steps. If one of them exceeds the budget, the next call to Step reports it.
 const (

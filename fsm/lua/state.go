@@ -6,6 +6,8 @@ type Limits struct {
 	Memory int // live bytes
 	// StepsHint and MemoryHint are appended to the limit errors to explain how to raise the limit.
 	StepsHint, MemoryHint string
+	// HostSteps are available in addition to Steps, but only within Meter.InHost.
+	HostSteps int
 }
 
 // State runs scripts one at a time. It retains its stack and the objects created before
@@ -132,5 +134,5 @@ func (s *State) newCall() *Call {
 
 // Used returns the steps and bytes consumed by the run, which are the same on all replicas.
 func (s *State) Used() (steps, bytes int) {
-	return s.limits.Steps - int(s.Meter.steps), int(s.Meter.granted - s.Meter.bytes)
+	return s.limits.Steps - int(s.Meter.steps-s.Meter.hostSteps), int(s.Meter.granted - s.Meter.bytes)
 }

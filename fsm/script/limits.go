@@ -15,6 +15,9 @@ type Limits struct {
 	// CheapArguments lowers the step cost of arguments that fit in the Runner's buffer. It is false
 	// in older cluster versions.
 	CheapArguments bool
+	// FatalArguments makes a command with overlong arguments abort the script. In older cluster
+	// versions it raises an ordinary error.
+	FatalArguments bool
 	// WrittenHint and ReplyHint are appended to the errors for those limits.
 	WrittenHint, ReplyHint string
 }
@@ -24,6 +27,7 @@ func (r *Runner) useLimits(l *Limits) {
 	r.limits = *l
 	if r.Limits.Steps > 0 {
 		r.limits.Steps, r.limits.Memory, r.limits.Written = r.Limits.Steps, r.Limits.Memory, 4*r.Limits.Memory
+		r.limits.HostSteps = r.Limits.HostSteps
 	}
 }
 

@@ -3,6 +3,7 @@ package script
 import (
 	"crypto/sha1"
 	"encoding/hex"
+	"errors"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/lua"
@@ -55,17 +56,23 @@ const (
 	maxNumberLen = 32
 	// maxLogLine is the length at which redis.log truncates, as in Redis.
 	maxLogLine = 1024
+
+	longArguments    = "the arguments of a command are longer than 512 MB together"
+	errLongArguments = resp.Error("ERR " + longArguments)
 )
 
 // command implements redis.call, which raises errors, and redis.pcall, which returns them.
 func (r *Runner) command(c *lua.Call, raise bool) error {
 	defer r.dropBuffers()
 	if err := r.arguments(c); err != nil {
+		if r.limits.FatalArguments && errors.Is(err, errLongArguments) {
+			return lua.LimitError(longArguments)
+		}
 		return rejectCommand(c, r.plainError(err.Error()), raise)
 	}
 	r.reply.Truncate(0)
 	r.reply.Limit(r.limits.Memory / 2) // half the limit, because the script also gets a copy
-	if err := r.host.Call(c.Meter, r.args, r.flags, &r.reply); err != nil {
+	if err := c.Meter.InHost(func() error { return r.host.Call(c.Meter, r.args, r.flags, &r.reply) }); err != nil {
 		if limit, is := err.(lua.LimitError); is {
 			return limit
 		}
@@ -156,7 +163,7 @@ func (r *Runner) arguments(c *lua.Call) error {
 		return err
 	}
 	if size > resp.MaxBulk { // reachable only with a raised memory limit
-		return resp.Error("ERR the arguments of a command are longer than 512 MB together")
+		return errLongArguments
 	}
 	args, text := r.args[:0], r.text[:0]
 	if size > cap(text) {
