@@ -278,18 +278,3 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 		a.activeImport.Failure += fmt.Sprintf(" in database %d: %.256s", db, err)
 	}
 }
-
-// importGrowth sums Growth over the commands of an import step.
-func importGrowth(m *Machine, b []byte) (n int64) {
-	if !importstep.Valid(b) {
-		return 0
-	}
-	for r := importstep.NewReader(b); r.Next(importBatchSize); {
-		for _, cmd := range r.Commands {
-			if c, err := m.status.find(cmd.Args); err == nil && !c.InMachine {
-				n += m.Growth(int(cmd.OwnDB), cmd.Args)
-			}
-		}
-	}
-	return n
-}

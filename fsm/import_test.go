@@ -160,7 +160,7 @@ func TestImportsHaveLimits(t *testing.T) {
 
 func TestGrowthOfAStepIsThatOfItsCommands(t *testing.T) {
 	m, line := newRig(t).m, "SETRANGE k 1000000 x"
-	if got, want := m.Growth(0, append(words("RAFT.IMPORT RUN i me 1 p"), workOf(line, line))), 2*m.Growth(0, words(line)); got != want {
+	if got, want := m.Growth(0, append(words("RAFT.IMPORT RUN i me 1 p"), workOf(line, "SETRANGE l 1000000 x"))), 2*m.Growth(0, words(line)); got != want {
 		t.Errorf("%d, want %d", got, want)
 	}
 }

@@ -60,7 +60,12 @@ var declHIncrByFloat = Command{
 	},
 	Write: cmdHIncrByFloat,
 	Grows: func(v *keyspace.View, args Args) int64 {
-		return hashConversionGrowth(v, args) + maxLongDoubleLen + maxLongDoubleLen/8
+		h, err := keyspace.FindHash(v, args[1])
+		if err != nil {
+			return 0
+		}
+		old, _ := h.Get(args[2])
+		return hashConversionGrowth(v, args) + sumGrowth(old.Value, args[3])
 	},
 	Effects: asFields,
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -78,8 +79,11 @@ var declIncrByFloat = Command{
 		Since: "2.6.0", Cost: "O(1)",
 		Summary: "Increments the value of a key by a floating-point number. A missing key counts as 0.",
 	},
-	Write:   cmdIncrByFloat,
-	Grows:   func(*keyspace.View, Args) int64 { return maxLongDoubleLen },
+	Write: cmdIncrByFloat,
+	Grows: func(v *keyspace.View, args Args) int64 {
+		old, _, _ := v.String(args[1])
+		return sumGrowth(old.Chunk(0), args[2])
+	},
 	Effects: asFloatSum,
 }
 
@@ -141,4 +145,14 @@ func expiryOf(t *keyspace.Txn, key []byte) keyspace.Deadline {
 		return e.ExpireAt()
 	}
 	return 0
+}
+
+// sumGrowth bounds how much longer the sum of two long doubles is than their texts. Only an exponent
+// or hexadecimal digits make a short text stand for a long number.
+func sumGrowth(a, b []byte) int64 {
+	const compact, decimals = "eExX", 24
+	if len(b) > maxLongDoubleLen || len(a) > maxLongDoubleLen || bytes.ContainsAny(a, compact) || bytes.ContainsAny(b, compact) {
+		return maxLongDoubleLen + maxLongDoubleLen/8
+	}
+	return decimals
 }
