@@ -84,7 +84,7 @@ func TestGrowthOfRejectedSort(t *testing.T) {
 	r.do(numbered("RPUSH l", "#", 1000))
 	budget := r.withRoom(1e6)
 	budget.Steps = 100_000
-	got, cut := r.within(budget, pipelineOf("SORT l"+strings.Repeat(" GET absent*", 1000)+" STORE out", "INCR n"))
+	got, cut := r.within(budget, pipelineOf("SORT l"+strings.Repeat(" GET absent*", 30_000)+" STORE out", "INCR n"))
 	if cut.Set || !strings.HasPrefix(got[0], "-ERR repeated arguments") {
 		t.Errorf("got %q, cut %+v; want a rejection within the entry's steps", got, cut)
 	}

@@ -60,7 +60,7 @@ const (
 	// to disk.
 	ErrDiskFull Error = "MISCONF No space is left on the disks of the cluster: writes are refused until there is, reads go on"
 	// ErrReplyTooLong replaces a reply that Redis would keep building until it ran out of memory.
-	ErrReplyTooLong Error = "ERR the reply would be longer than 512 MB"
+	ErrReplyTooLong LimitError = "ERR the reply would be longer than 512 MB"
 	// ErrUnknown means the command may or may not take effect. Clients do not retry it
 	// automatically.
 	ErrUnknown Error = "UNKNOWN the outcome of this command is not known: it may or may not have been applied"

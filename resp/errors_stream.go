@@ -23,7 +23,6 @@ const (
 	ErrIdmpProducer      Error = "ERR syntax error, IDMP requires a non-empty producer ID"
 	ErrIdmpIID           Error = "ERR syntax error, IDMP requires a non-empty idempotent ID"
 	ErrIdmpExplicitID    Error = "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"
-	ErrIdmpTooLong       Error = "ERR producer ID and idempotent ID must not exceed 65536 bytes" // Redis has no limit
 	ErrRecordProducer    Error = "ERR producer ID must be non-empty"
 	ErrRecordIID         Error = "ERR idempotent ID must be non-empty"
 	ErrRecordNoEntry     Error = "ERR No such message in stream"
@@ -39,3 +38,6 @@ const (
 func UnknownNackOption(word []byte) Error {
 	return Error("ERR Unrecognized XNACK option '" + untilNUL(word) + "'")
 }
+
+// ErrIdmpTooLong rejects an overlong name in an idempotent XADD. Redis has no such limit.
+const ErrIdmpTooLong LimitError = "ERR producer ID and idempotent ID must not exceed 65536 bytes"

@@ -17,7 +17,7 @@ var declBitOp = Command{
 		Summary: "Stores the result of a bitwise operation on strings.",
 	},
 	Write:   cmdBitOp,
-	Repeats: repeatedKeys,
+	Repeats: redundantKeys,
 	Grows: func(v *keyspace.View, args Args) int64 {
 		longest := 0
 		for _, key := range args[3:] {

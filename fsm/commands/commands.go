@@ -20,7 +20,8 @@ type Args [][]byte
 // InMachine and Sub is set.
 //
 // Handlers return errors of type resp.Error; on error the caller must discard any partial reply.
-// The Writer may be nil.
+// The Writer may be nil. A resp.LimitError must be returned before the first write, and must not
+// depend on the Writer.
 type Command struct {
 	spec.Command
 	// From is the cluster version that introduced the command, or 0 if it has always existed.
@@ -41,10 +42,9 @@ type Command struct {
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
 	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
-	// Repeats is set for Write commands whose work is multiplied by repeating an argument. It returns
-	// the size of the values that a call reads again, which must be identical on every replica. All
-	// makes the handler reject a call for which that exceeds maxRepeated.
-	Repeats func(*spec.Command, *keyspace.View, Args) int
+	// Repeats is set for Write commands whose work is multiplied by repeating an argument. All makes
+	// the handler skip or limit that work; see WithoutRepeats.
+	Repeats *repeats
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -158,9 +159,12 @@ func cmdRestore(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if !validPayload(t.ClusterVersion, args[3]) {
 		return resp.ErrPayload
 	}
-	text, value, ok := restoreValue(t, args[3])
-	if !ok {
+	text, value, err := restoreValue(t, args[3])
+	if err != nil {
 		t.Spend(copySteps(rdb.MaxUnpacked(args[3]))) // charge for decompressing the invalid part
+		if errors.Is(err, rdb.ErrTooLarge) {
+			return resp.LimitError(resp.ErrBadFormat)
+		}
 		return resp.ErrBadFormat
 	}
 	if expired || value != nil && value.Len() == 0 && value.Type() != keyspace.Stream {
@@ -222,17 +226,25 @@ func expandsByRestore(v *keyspace.View, args Args) (n int64) {
 
 // eachPart calls fn for each part of the value in payload and reports whether all parts were valid.
 func eachPart(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) bool {
+	return decodeParts(v, payload, fn) == nil
+}
+
+// decodeParts is rdb.DecodeParts with the rules of the cluster version.
+func decodeParts(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) error {
 	if v.ClusterVersion < feature.Import {
 		o, err := rdb.Decode74(payload, keyspace.MaxString)
-		return err == nil && fn(o)
+		if err == nil && !fn(o) {
+			return rdb.ErrFormat
+		}
+		return err
 	}
 	if v.ClusterVersion < feature.ReloadableValues {
-		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) }) == nil
+		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) })
 	}
 	if v.Offline() {
-		return rdb.DecodeUnlimited(payload, fn) == nil
+		return rdb.DecodeUnlimited(payload, fn)
 	}
-	return rdb.DecodeParts(payload, fn) == nil
+	return rdb.DecodeParts(payload, fn)
 }
 
 // restoreDeadline converts the ttl argument to a deadline (0 for none) and reports whether it has
@@ -252,9 +264,9 @@ func restoreDeadline(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadl
 }
 
 // restoreValue decodes the string or collection in payload.
-func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, ok bool) {
+func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, err error) {
 	var m restorer
-	ok = eachPart(&t.View, payload, func(o *rdb.Object) bool {
+	err = decodeParts(&t.View, payload, func(o *rdb.Object) bool {
 		if prepay(&t.View, restoreSteps(o)) != nil {
 			return false
 		}
@@ -269,11 +281,13 @@ func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.
 		}
 		return m.add()
 	})
-	if !ok || m.done == nil {
-		return text, nil, ok
+	if err != nil || m.done == nil {
+		return text, nil, err
 	}
-	value = m.done()
-	return nil, value, value != nil
+	if value = m.done(); value == nil {
+		return nil, nil, rdb.ErrFormat
+	}
+	return nil, value, nil
 }
 
 // restoreSteps returns the cost of decoding and inserting one part of a value.

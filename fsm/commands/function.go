@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -288,6 +289,9 @@ var declFunctionRestore = Command{
 			return resp.ErrPayload
 		}
 		codes, err := rdb.DecodeFunctions(args[2], script.MaxLibraryBytes)
+		if errors.Is(err, rdb.ErrTooLarge) {
+			return resp.LimitError("ERR " + rdb.ErrNoFunctionIn.Error())
+		}
 		if err != nil {
 			return resp.Error("ERR " + err.Error())
 		}

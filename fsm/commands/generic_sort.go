@@ -30,7 +30,7 @@ var declSort = Command{
 		Summary: "Sorts the members of a list, set or sorted set, by their own values or by values in other keys.",
 	},
 	Write:       cmdSort,
-	Repeats:     repeatedGets,
+	Repeats:     &repeats{size: repeatedGets, steps: repeatedGetSteps},
 	Grows:       sortGrowth,
 	Expands:     expandsBySort,
 	Effects:     asValues,
@@ -101,7 +101,7 @@ func sortGrowth(v *keyspace.View, args Args) (n int64) {
 	}
 	cost := list.Cost
 	if v.ClusterVersion >= feature.Capacity {
-		if !v.Scripted && repeatedGets(nil, v, args) > maxRepeated { // the call will be rejected
+		if !v.Scripted && sortRepeatsTooMuch(v, args) { // the call will be rejected
 			return 0
 		}
 		cost = list.TightCost
@@ -316,7 +316,7 @@ func (s *sortResult) load(src sortSource, skip, n int, desc bool) {
 	})
 }
 
-const errLongWeights resp.Error = "ERR the values to sort by are longer than 512 MB together"
+const errLongWeights resp.LimitError = "ERR the values to sort by are longer than 512 MB together"
 
 // loadSortKeys sets the text or score of each item. A missing score is 0.
 func (o *sortOptions) loadSortKeys(s *sortResult) error {

@@ -19,8 +19,8 @@ const (
 	vertexSteps = 30 // parse a vertex and add it to the center
 	edgeTests   = 10 // per step
 
-	errVertices  resp.Error = "ERR BYPOLYGON accepts at most 100000 vertices"
-	errEdgeTests resp.Error = "ERR BYPOLYGON is limited to 500000000 vertices times nearby members: simplify or split the polygon"
+	errVertices  resp.LimitError = "ERR BYPOLYGON accepts at most 100000 vertices"
+	errEdgeTests resp.LimitError = "ERR BYPOLYGON is limited to 500000000 vertices times nearby members: simplify or split the polygon"
 )
 
 // parsePolygon parses a count and that many vertices. It returns the number of arguments consumed,

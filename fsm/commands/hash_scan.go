@@ -84,11 +84,21 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		for range -count {
 			w.write(fields.At(int(rnd.Below(uint64(fields.Len())))))
 			if w.Over() || w.Mark()-mark > w.maxBytes {
-				return resp.ErrReplyTooLong
+				return replyOverflow(v, w.Writer)
 			}
 		}
 	}
 	return nil
+}
+
+// replyOverflow returns the error for a reply that turned out too long while it was written to w. That
+// is a resp.LimitError only in a script, because elsewhere not every replica writes the reply. If w's own
+// limit was reached, its owner reports that.
+func replyOverflow(v *keyspace.View, w *resp.Writer) error {
+	if v.Scripted && !w.Over() {
+		return resp.ErrReplyTooLong
+	}
+	return resp.Error(resp.ErrReplyTooLong)
 }
 
 // maxReply limits the size in bytes of replies that can be huge even for small values, such as

@@ -281,7 +281,7 @@ var declPFMerge = Command{
 		Summary: "Merges HyperLogLogs into the destination key.",
 	},
 	Write:       cmdPFMerge,
-	Repeats:     repeatedKeys,
+	Repeats:     redundantKeys,
 	Grows:       func(*keyspace.View, Args) int64 { return stringCost(hll.DenseSize) },
 	Effects:     asValues,
 	LegacySteps: legacyTotal,

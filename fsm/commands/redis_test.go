@@ -68,7 +68,7 @@ func (o *ours) do(args ...string) []byte {
 	o.w.Reset(o.w.Proto())
 	if err := o.run(argv); err != nil {
 		o.w.Truncate(0)
-		o.w.Error(err.(resp.Error))
+		o.w.Error(resp.Error(err.Error()))
 	}
 	return bytes.Clone(o.w.Bytes())
 }

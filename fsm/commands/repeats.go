@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -11,49 +12,115 @@ import (
 )
 
 // Some write commands read a whole value again for each mention of its key, so a short call could
-// occupy every replica for hours. From feature.RepeatedStreams on, such calls are rejected before
-// they run. Changing these numbers requires a new cluster version.
+// occupy every replica for hours. Changing these numbers requires a new cluster version.
 const (
-	// maxRepeated limits the total size of the values that a call reads again; see repeatSize.
+	// maxRepeated is the total size of the values that any call may read again; see repeatSize.
 	maxRepeated = 100_000
+	// maxRepeatedSteps limits the repeated work of a call beyond that to 5 or 10 seconds.
+	maxRepeatedSteps = 500_000_000
 	// freeMentions is how often a call may name a key without it counting as repeated.
 	freeMentions = 2
 	// freeSortGets is the same for the GET options of SORT.
 	freeSortGets = 64
 )
 
-const errRepeats resp.Error = "ERR repeated arguments would make this command read more than 100,000 elements again"
+const errRepeats resp.LimitError = "ERR repeated arguments would make this command read more than 100,000 elements again"
 
-// limitRepeats returns c.Write preceded by the check of c.Repeats. Scripts have their own limit, and
-// an import must accept whatever its source has run.
+// repeats describes how repeated arguments multiply a command's work. Its results must be identical
+// on every replica.
+type repeats struct {
+	// size returns the size of the values that a call names again. It is cheap, but ignores how little
+	// of them the call may read.
+	size func(*spec.Command, *keyspace.View, Args) int
+	// steps returns the cost of the repeated work. It is nil if that work can be skipped.
+	steps func(*spec.Command, *keyspace.View, Args) int64
+}
+
+// redundantKeys is Command.Repeats for a command whose result dropRepeats does not change.
+var redundantKeys = &repeats{size: repeatedKeys}
+
+// limitRepeats returns c.Write preceded by c.WithoutRepeats.
 func (c *Command) limitRepeats() func(*keyspace.Txn, Args, *resp.Writer) error {
-	decl, repeats, write := c.Command, c.Repeats, c.Write
+	inner := *c
 	return func(t *keyspace.Txn, args Args, w *resp.Writer) error {
-		limited := t.ClusterVersion >= feature.RepeatedStreams && !t.Scripted && !t.Imported && !t.Offline()
-		if limited && repeats(&decl, &t.View, args) > maxRepeated {
-			return errRepeats
+		args, err := inner.WithoutRepeats(&t.View, args)
+		if err != nil {
+			return err
 		}
-		return write(t, args, w)
+		return inner.Write(t, args, w)
 	}
 }
 
-// repeatedKeys is Command.Repeats for a command that reads each of its source keys.
-func repeatedKeys(c *spec.Command, v *keyspace.View, args Args) (size int) {
+// WithoutRepeats returns a call that has the same result as args and repeats a bounded amount of work,
+// or an error if there is none. Scripts have their own limit, and an import must accept whatever its
+// source has run, so neither gets the error.
+func (c *Command) WithoutRepeats(v *keyspace.View, args Args) (Args, error) {
+	if c.Repeats == nil {
+		return args, nil
+	}
+	exact := v.ClusterVersion >= feature.ExactLimits
+	skips := exact && c.Repeats.steps == nil
+	limited := v.ClusterVersion >= feature.RepeatedStreams && !v.Scripted && !v.Imported && !v.Offline()
+	switch {
+	case !skips && !limited, c.Repeats.size(&c.Command, v, args) <= maxRepeated:
+		return args, nil
+	case skips:
+		return dropRepeats(&c.Command, args), nil
+	case exact && c.Repeats.steps(&c.Command, v, args) <= maxRepeatedSteps:
+		return args, nil
+	}
+	return nil, errRepeats
+}
+
+// eachSource calls fn for each distinct source key of a call, with its mentions in order.
+func eachSource(c *spec.Command, args Args, fn func(key []byte, mentions []spec.KeyPos)) {
 	positions, _ := spec.Keys(nil, c, args)
 	positions = slices.DeleteFunc(positions, func(k spec.KeyPos) bool { return k.Flags&spec.RO == 0 })
-	if len(positions) <= freeMentions {
-		return 0
-	}
 	slices.SortStableFunc(positions, func(a, b spec.KeyPos) int { return bytes.Compare(args[a.Pos], args[b.Pos]) })
-	for i := freeMentions; i < len(positions) && size <= maxRepeated; i++ {
-		if key := args[positions[i].Pos]; bytes.Equal(key, args[positions[i-freeMentions].Pos]) {
-			size += repeatSize(v, key)
+	for len(positions) > 0 {
+		key, n := args[positions[0].Pos], 1
+		for n < len(positions) && bytes.Equal(key, args[positions[n].Pos]) {
+			n++
 		}
+		fn(key, positions[:n])
+		positions = positions[n:]
 	}
-	return size
 }
 
-// repeatedGets is Command.Repeats for SORT, which visits every element once per GET.
+// dropRepeats returns a copy of a call that keeps only the first two or three mentions of each source
+// key. A second mention matters to a difference and to BITOP ONE, and the parity to BITOP XOR.
+func dropRepeats(c *spec.Command, args Args) (kept Args) {
+	dropped, sources := make([]bool, len(args)), 0
+	eachSource(c, args, func(_ []byte, mentions []spec.KeyPos) {
+		n := min(len(mentions), 2+len(mentions)%2)
+		sources += n
+		for _, k := range mentions[n:] {
+			dropped[k.Pos] = true
+		}
+	})
+	for i, arg := range args {
+		if !dropped[i] {
+			kept = append(kept, arg)
+		}
+	}
+	if keys := c.Keys[len(c.Keys)-1]; keys.KeyCount {
+		kept[keys.Index] = strconv.AppendInt(nil, int64(sources), 10)
+	}
+	return kept
+}
+
+// repeatedKeys is repeats.size for a command that reads each of its source keys.
+func repeatedKeys(c *spec.Command, v *keyspace.View, args Args) int {
+	size := int64(0)
+	eachSource(c, args, func(key []byte, mentions []spec.KeyPos) {
+		if len(mentions) > freeMentions && size <= maxRepeated {
+			size += int64(len(mentions)-freeMentions) * int64(repeatSize(v, key))
+		}
+	})
+	return int(min(size, maxRepeated+1))
+}
+
+// repeatedGets is repeats.size for SORT, which visits every element once per GET.
 func repeatedGets(_ *spec.Command, v *keyspace.View, args Args) int {
 	gets := 0
 	for _, arg := range args[2:] {

@@ -20,7 +20,7 @@ var declSDiff = Command{
 var declSDiffStore = Command{
 	Command:     setStoreSpec("SDIFFSTORE", setUnionCost, spec.OW, "Stores the members of the first set that are in none of the others."),
 	Write:       storeResult(diffSets, "sdiffstore"),
-	Repeats:     repeatedKeys,
+	Repeats:     redundantKeys,
 	Grows:       func(v *keyspace.View, args Args) int64 { return setCopySize(v, args[2]) },
 	Effects:     asVerbatim,
 	LegacySteps: legacyDiff,
@@ -88,7 +88,7 @@ func cmdSInterCard(v *keyspace.View, args Args, w *resp.Writer) error {
 var declSInterStore = Command{
 	Command: setStoreSpec("SINTERSTORE", setInterCost, spec.RW, "Stores the members that several sets have in common."),
 	Write:   storeResult(interSets, "sinterstore"),
-	Repeats: repeatedKeys,
+	Repeats: redundantKeys,
 	Grows: func(v *keyspace.View, args Args) int64 {
 		smallest := setCopySize(v, args[2])
 		for _, key := range args[3:] {
@@ -111,7 +111,7 @@ var declSUnion = Command{
 var declSUnionStore = Command{
 	Command: setStoreSpec("SUNIONSTORE", setUnionCost, spec.OW, "Stores the union of several sets."),
 	Write:   storeResult(unionSets, "sunionstore"),
-	Repeats: repeatedKeys,
+	Repeats: redundantKeys,
 	Grows: func(v *keyspace.View, args Args) (n int64) {
 		for _, key := range args[2:] {
 			n += setCopySize(v, key)

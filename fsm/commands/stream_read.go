@@ -195,7 +195,7 @@ var declXReadGroup = Command{
 		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group. CLAIM first takes over idle entries.",
 	},
 	Write:   cmdXReadGroup,
-	Repeats: repeatedKeys,
+	Repeats: &repeats{size: repeatedKeys, steps: repeatedReadSteps},
 	Grows:   readGroupGrowth,
 	Waits:   waitsForEntries(true),
 	Effects: byHandler,

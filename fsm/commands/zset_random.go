@@ -66,7 +66,7 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		}
 		writeMembersHeader(w, int(-count), withScores)
 		rnd := v.Rand()
-		return writeSamples(w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
+		return writeSamples(v, w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
 	}
 	picks := v.Rand().Distinct(int(min(count, int64(z.Len()))), z.Len())
 	v.Spend(len(picks) * (zsetLookupSteps(z) + rankSteps))
@@ -78,11 +78,11 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 }
 
 // writeSamples calls pick count times, failing if the reply exceeds maxReply.
-func writeSamples(w *resp.Writer, count int64, pick func()) error {
+func writeSamples(v *keyspace.View, w *resp.Writer, count int64, pick func()) error {
 	start := w.Mark()
 	for range count {
 		if pick(); w.Over() || w.Mark()-start > maxReply {
-			return resp.ErrReplyTooLong
+			return replyOverflow(v, w)
 		}
 	}
 	return nil

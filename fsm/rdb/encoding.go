@@ -131,6 +131,7 @@ type reader struct {
 	bad    bool
 	text   []byte // backing store for formatted integers
 
+	tooLarge    bool   // bad was set because the budget ran out
 	only74      bool   // see Decode74
 	nonPortable bool   // saw an edge item (see appendBackLen) or an empty stream node
 	parts       *parts // nil when decoding the whole value at once
@@ -228,7 +229,7 @@ func (r *reader) stringUpTo(limit uint64) []byte {
 		}
 	case codeLZF:
 		packed, size := r.length(), r.length()
-		if b = r.take(packed); b != nil && size <= limit && r.allocate(size) {
+		if b = r.take(packed); b != nil && size <= limit && r.allocateUnpacked(size, packed) {
 			if b = decompress(b, int(size)); b != nil {
 				return b
 			}
@@ -260,6 +261,12 @@ func (r *reader) allocate(n uint64) bool {
 	}
 	r.budget -= int(n)
 	return true
+}
+
+// allocateUnpacked is allocate for a compressed string, whose declared size may be impossible.
+func (r *reader) allocateUnpacked(size, packed uint64) bool {
+	r.tooLarge = size > uint64(r.budget) && size <= packed*lzfMaxRatio
+	return r.allocate(size)
 }
 
 // strings reads a count of elements, each made of perElement strings, and appends the strings to

@@ -38,6 +38,9 @@ func DecodeFunctions(payload []byte, limit int) (codes [][]byte, err error) {
 			return nil, ErrNoFunction
 		}
 		codes = append(codes, r.string())
+		if r.tooLarge {
+			return nil, ErrTooLarge
+		}
 		if r.bad {
 			return nil, ErrNoFunctionIn
 		}

@@ -45,7 +45,7 @@ func TestDecodeFunctionsRejectsInvalid(t *testing.T) {
 		want   error
 	}{
 		{"\xf6abc", 99, ErrOldFunction}, {"\x00\x01a", 99, ErrNoFunction}, {"\xf5", 99, ErrNoFunctionIn}, {"\xf5\x05ab", 99, ErrNoFunctionIn},
-		{"\xf5\xc3\x04\x40\x64\x00a\xe0\x5a", 10, ErrNoFunctionIn}, // exceeds the limit
+		{"\xf5\xc3\x04\x40\x64\x00a\xe0\x5a", 10, ErrTooLarge}, // exceeds the limit
 	} {
 		if _, err := DecodeFunctions(Seal([]byte(tt.inside), functionsVersion), tt.most); !errors.Is(err, tt.want) {
 			t.Errorf("%q: got %v, want %v", tt.inside, err, tt.want)

@@ -18,6 +18,9 @@ var ErrPayload = errors.New("payload has an unsupported version or a bad checksu
 // ErrFormat is returned for a payload whose content is malformed.
 var ErrFormat = errors.New("malformed payload")
 
+// ErrTooLarge is returned for a payload that may be valid, but exceeds the limit on its decoded size.
+var ErrTooLarge = errors.New("decoded payload is too large")
+
 // Kind is a Redis data type.
 type Kind byte
 
@@ -106,7 +109,7 @@ const (
 // DecodeParts is like Decode but streams the value in parts to bound memory. It calls fn repeatedly
 // with the same Object, holding the next Items, Scores, Expires or Stream.Nodes; the last call also
 // carries the rest of the Stream. It returns ErrFormat if the payload is invalid, possibly after
-// some calls, or if fn returns false.
+// some calls, or if fn returns false. It returns ErrTooLarge beyond MaxDecoded.
 func DecodeParts(payload []byte, fn func(*Object) bool) error {
 	return newPartsReader(fn).decodeAll(payload)
 }
@@ -142,7 +145,8 @@ func (r *reader) more(o *Object, n uint64) bool {
 	if p := r.parts; p != nil && p.perPart-r.budget >= partSize && !r.bad {
 		p.budget -= int64(p.perPart - r.budget)
 		p.items = p.items || len(o.Items) > 0
-		r.failIf(p.budget < 0 || !p.fn(o))
+		r.tooLarge = p.budget < 0
+		r.failIf(r.tooLarge || !p.fn(o))
 		r.budget = p.perPart
 		o.Items, o.Scores, o.Expires = o.Items[:0], o.Scores[:0], o.Expires[:0]
 		if o.Stream != nil {
@@ -170,6 +174,9 @@ func (r *reader) payload(payload []byte) (*Object, error) {
 	}
 	o := &Object{}
 	r.object(formIn(code, version), o)
+	if r.tooLarge && r.parts != nil {
+		return nil, ErrTooLarge
+	}
 	empty := len(o.Items) == 0 && o.Kind != Stream && (r.parts == nil || !r.parts.items)
 	if r.bad || len(r.rest) > 0 || empty {
 		return nil, ErrFormat

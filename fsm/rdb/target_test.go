@@ -31,7 +31,7 @@ func TestDecodePartsBudget(t *testing.T) {
 	var zeros compressor
 	megabyte := (&writer{}).withString(zeros.compress(make([]byte, 1<<20)), 1<<20)
 	payload := Seal(append([]byte{formList, 9}, bytes.Repeat(megabyte, 9)...), Version)
-	for limit, want := range map[int64]error{10 << 20: nil, 5 << 20: ErrFormat} {
+	for limit, want := range map[int64]error{10 << 20: nil, 5 << 20: ErrTooLarge} {
 		r := &reader{budget: partBudget, parts: &parts{budget: limit, perPart: partBudget, fn: func(o *Object) bool { return len(o.Items) == 1 }}}
 		if _, err := r.payload(payload); err != want {
 			t.Errorf("with a budget of %d: %v", limit, err)

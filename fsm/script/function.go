@@ -175,11 +175,11 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 	l, _ = l.Without(lib.Name)
 	switch {
 	case l.bytes+len(lib.Code) > MaxLibraryBytes:
-		return l, resp.Error("ERR the libraries of functions would take more than 64 MB")
+		return l, resp.LimitError("ERR the libraries of functions would take more than 64 MB")
 	case len(l.functions)+len(lib.Functions) > maxFunctions:
-		return l, resp.Error("ERR there would be more than 10,000 functions")
+		return l, resp.LimitError("ERR there would be more than 10,000 functions")
 	case l.steps+lib.steps > maxLoadSteps:
-		return l, resp.Error("ERR the libraries of functions would take more than 200,000,000 steps to load")
+		return l, resp.LimitError("ERR the libraries of functions would take more than 200,000,000 steps to load")
 	}
 	functions := slices.Clone(l.functions)
 	for _, f := range lib.Functions {

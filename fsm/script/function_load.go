@@ -17,7 +17,7 @@ var loadLimits = lua.Limits{Steps: 2_000_000, Memory: 16 << 20}
 // line.
 func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	if len(code) > MaxSource {
-		return nil, resp.Error("ERR a library may have at most 1 MB of source")
+		return nil, resp.LimitError("ERR a library may have at most 1 MB of source")
 	}
 	lib = &Library{Name: name, Code: bytes.Clone(code), API: api}
 	if lib.proto, err = lua.Compile("@user_function", rest); err != nil {
@@ -25,7 +25,11 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	}
 	l, err := new(Runner).load(lib)
 	if err != nil {
-		return nil, resp.Error("ERR Error registering functions: " + raisedText(err))
+		text := "ERR Error registering functions: " + raisedText(err)
+		if _, limited := errors.AsType[lua.LimitError](err); limited {
+			return nil, resp.LimitError(text)
+		}
+		return nil, resp.Error(text)
 	}
 	if lib.Functions, lib.steps = l.functions, l.steps; len(lib.Functions) == 0 {
 		return nil, resp.Error("ERR No functions registered")
