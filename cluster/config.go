@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/logstore"
@@ -29,9 +30,9 @@ type Network = replica.Network
 // Evictor enforces maxmemory on the leader.
 type Evictor = write.Evictor
 
-// DefaultDiskReserve is the default for Config.DiskReserve. It leaves space for some pending
-// entries and for the writes that an election requires.
-const DefaultDiskReserve = 64 << 20
+// DefaultDiskReserve returns the space that a volume of total bytes reserves by default for pending
+// entries, elections and deletes.
+func DefaultDiskReserve(total int64) int64 { return disk.DefaultReserve(total) }
 
 // Config configures a Node.
 type Config struct {
@@ -69,7 +70,7 @@ type Config struct {
 	OnDiskWrite func(took time.Duration)
 	// DiskReserve is the minimum free space in bytes on the data directory's disk. Below it, the
 	// node yields leadership to a voter with space, or rejects client writes if there is none. 0
-	// means DefaultDiskReserve.
+	// means DefaultDiskReserve, plus the space for the next snapshot.
 	DiskReserve int64
 	// AuditInterval is how often the leader compares the states of all members; 0 means
 	// never.

@@ -115,9 +115,6 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if cfg.elapsed == nil {
 		cfg.elapsed = clock.SinceBoot()
 	}
-	if cfg.DiskReserve == 0 {
-		cfg.DiskReserve = DefaultDiskReserve
-	}
 	if cfg.maxVersion == 0 {
 		cfg.maxVersion = feature.Newest
 	}

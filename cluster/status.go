@@ -193,7 +193,8 @@ func connectProblem(id string, members []api.MemberStatus, answers []peer.Progre
 // local returns this node's local statistics.
 func (s *statusReporter) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now()), Timings: s.state.MemberTimings()}
-	l.Disk.Free, l.Disk.Total, l.Disk.Reserve = s.disk.Space()
+	space := s.disk.Space()
+	l.Disk = api.DiskSpace{Free: space.Free, Total: space.Total, Reserve: space.Reserve}
 	l.DiskHung = s.disk.Hung()
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()

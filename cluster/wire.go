@@ -42,12 +42,13 @@ func (n *Node) wire() error {
 		Heartbeat: n.timing.Heartbeat, Leaderless: n.timing.Leaderless, Ctx: n.tasks.Ctx, Changed: &n.state.Changed, Fail: n.tasks.Fail,
 		Behind: func(on bool) { n.candidacy.Abstain(replica.IsBehind, on) },
 	})
+	n.snapshotter = new(snapshot.Snapshotter) // see wireRepair
 	n.disk = replica.NewDiskHealth(n.state, disk.Config{
 		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
-		OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
+		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
 	})
 	spools, err := rebuild.Open(rebuild.Config{
-		Node: n.cfg.NodeID, Dir: n.dir, Reserve: n.cfg.DiskReserve, Free: n.disk.Free, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
+		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
 	})
 	if err != nil {
 		return err
@@ -207,9 +208,9 @@ func (n *Node) wireMembership(changeMu task.Mutex) {
 
 // wireRepair creates the parts that persist, verify and repair the state.
 func (n *Node) wireRepair(spools *rebuild.Spools) {
-	n.snapshotter = &snapshot.Snapshotter{
+	*n.snapshotter = snapshot.Snapshotter{
 		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers, Stats: n.stats,
-		Liveness: &n.peers.Liveness, Rebuilding: func() bool { return n.rebuilder.Running() },
+		Disk: n.disk.Disk, Liveness: &n.peers.Liveness, Rebuilding: func() bool { return n.rebuilder.Running() },
 	}
 	n.snapshotter.Init()
 	n.auditor = &repair.Auditor{

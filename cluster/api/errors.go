@@ -18,7 +18,7 @@ var (
 	ErrTooLarge = errors.New("command exceeds the maximum entry size")
 	// ErrOverloaded means that too many proposals are waiting for a leader or for the disk.
 	ErrOverloaded = errors.New("too many commands waiting")
-	// ErrDiskFull means that no voter has disk space for more entries.
+	// ErrDiskFull means that no quorum has disk space for more entries.
 	ErrDiskFull = errors.New("no space left on disk")
 	// ErrOutdated means that a forwarded proposal was not applied, because this node has become the
 	// leader, this node has not yet applied an ACL change, or the leader canceled the blocking

@@ -81,6 +81,15 @@ func (l *BoltLog) Bytes() (int64, error) {
 	return info.Size(), nil
 }
 
+// Unused implements Store by counting bbolt's free pages.
+func (l *BoltLog) Unused() int64 {
+	stats := l.file.db.Stats()
+	return int64(stats.FreePageN+stats.PendingPageN) * int64(os.Getpagesize())
+}
+
+// FinishDeletes implements Store. The file keeps its free pages, so there is nothing to wait for.
+func (l *BoltLog) FinishDeletes() {}
+
 // FirstIndex returns the first index, or 0 if the log is empty.
 func (l *BoltLog) FirstIndex() (uint64, error) {
 	first, _, err := l.file.bounds()

@@ -75,7 +75,7 @@ func (p *preallocator) recreateIfMissing() error {
 	p.ready, p.newest = nil, seg.id-1
 	err := errors.Join(seg.file.Close(), p.marker.setNewest(p.newest)) // update the marker, or the next startup would report the segment as missing
 	if err == nil {
-		err = p.createSized(p.size)
+		err = p.createSized(nextSegmentSize(p.size, p.dir))
 	}
 	if err == nil || errors.Is(err, ErrNoSpace) { // the next append that needs a segment retries
 		return nil

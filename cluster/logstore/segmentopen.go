@@ -14,7 +14,7 @@ import (
 
 type segmentOptions struct {
 	disk     fileSystem
-	size     int64 // segment size
+	size     int64 // segment size; 0 fits each segment to the volume
 	ticker   *ticker.Ticker
 	readOnly bool
 	inline   bool  // for tests: no goroutines; segments are created on demand and deleted inline
@@ -29,8 +29,8 @@ func WithTicker(t *ticker.Ticker) Option {
 	return func(o *segmentOptions) { o.ticker = t }
 }
 
-// WithSegmentSize sets the size of new segments, rounded up to a multiple of 64 KiB; 0 keeps the
-// default.
+// WithSegmentSize sets the size of new segments, rounded up to a multiple of 64 KiB; 0 fits
+// them to the volume.
 func WithSegmentSize(bytes int64) Option {
 	return func(o *segmentOptions) {
 		if bytes > 0 {
@@ -40,7 +40,7 @@ func WithSegmentSize(bytes int64) Option {
 }
 
 func newSegmentOptions(opts ...Option) segmentOptions {
-	o := segmentOptions{disk: osFS{}, size: segmentSize, step: deleteStep}
+	o := segmentOptions{disk: osFS{}, step: deleteStep}
 	for _, set := range opts {
 		set(&o)
 	}
@@ -96,7 +96,7 @@ func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
 // initSegments creates the first segment and the tail marker of an empty log.
 func initSegments(o segmentOptions, dir, uuid string) error {
 	owner := newIdentity(uuid)
-	seg, err := createSegment(o.disk, dir, segmentHeader{id: 1, size: o.size, owner: owner}, false)
+	seg, err := createSegment(o.disk, dir, segmentHeader{id: 1, size: nextSegmentSize(o.size, dir), owner: owner}, false)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/sys/statfs"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
@@ -15,7 +16,7 @@ import (
 type preallocator struct {
 	disk   fileSystem
 	dir    string
-	size   int64 // segment size
+	size   int64 // see segmentOptions
 	marker *tailMarker
 	ticker *ticker.Ticker
 	// deleter is flushed to free space when the disk is full.
@@ -78,7 +79,7 @@ func (p *preallocator) prepare() error {
 	if len(p.ready) > 0 {
 		return nil
 	}
-	return p.createSized(p.size)
+	return p.createSized(nextSegmentSize(p.size, p.dir))
 }
 
 // take removes and returns a spare segment of at least minSize bytes.
@@ -109,7 +110,7 @@ func (p *preallocator) take(minSize int64) (*segment, error) {
 // create creates a segment of at least minSize bytes. If the disk is full, it flushes pending
 // deletions and then tries the smallest sufficient size.
 func (p *preallocator) create(minSize int64) error {
-	size := p.size
+	size := nextSegmentSize(p.size, p.dir)
 	if minSize > size {
 		size = roundUp(minSize)
 	}
@@ -154,6 +155,19 @@ func (p *preallocator) bytes() (size int64) {
 		size += seg.size
 	}
 	return size
+}
+
+// nextSegmentSize returns fixed unless it is 0, and otherwise the size that suits the volume of dir.
+// Segments shrink as the volume fills, so that a spare never takes the space that a snapshot needs.
+func nextSegmentSize(fixed int64, dir string) int64 {
+	if fixed > 0 {
+		return fixed
+	}
+	free, total, err := statfs.Space(dir)
+	if err != nil || total == 0 {
+		return segmentSize
+	}
+	return roundUp(max(min(statfs.Scale(segmentSize, total), free/8), segmentAlign))
 }
 
 func roundUp(size int64) int64 { return (size + segmentAlign - 1) / segmentAlign * segmentAlign }

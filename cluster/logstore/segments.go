@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// segmentSize is the default segment size. A larger append gets a larger segment.
+	// segmentSize is the segment size on a large volume. A larger append gets a larger segment.
 	segmentSize = 16 << 20
 	// boundsReserve is the number of bytes kept free for bounds records at the end of each segment,
 	// so that entries can be deleted even when the disk has no space for a new segment.
@@ -80,6 +80,20 @@ func (s *Segments) Bytes() (size int64, err error) {
 	}
 	return size + markerSize + s.spare.bytes(), nil
 }
+
+// Unused implements Store. It omits the spare, whose lock is held during disk writes.
+func (s *Segments) Unused() int64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if len(s.segs) == 0 {
+		return 0
+	}
+	active := s.segs[len(s.segs)-1]
+	return max(0, active.size-active.end-boundsReserve)
+}
+
+// FinishDeletes implements Store.
+func (s *Segments) FinishDeletes() { s.deleter.flush() }
 
 // FirstIndex returns the first index, or 0 if the log is empty.
 func (s *Segments) FirstIndex() (uint64, error) { return s.extent().first, nil }

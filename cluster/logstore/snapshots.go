@@ -304,6 +304,9 @@ func (s *Snapshots) Bytes() (total int64, err error) {
 	return total, err
 }
 
+// FinishDeletes removes the files of deleted snapshots now, instead of gradually.
+func (s *Snapshots) FinishDeletes() { s.deleter.flush() }
+
 // Prune deletes the snapshots below the given index, except the newest.
 func (s *Snapshots) Prune(below uint64) {
 	s.mu.Lock()

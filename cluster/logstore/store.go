@@ -42,6 +42,10 @@ type Store interface {
 	CheckFiles() error
 	// Bytes returns the log's size on disk.
 	Bytes() (int64, error)
+	// Unused returns how much of that size is ready for new entries. It does not access the disk.
+	Unused() int64
+	// FinishDeletes removes the files of deleted entries now, instead of gradually.
+	FinishDeletes()
 	Close() error
 }
 

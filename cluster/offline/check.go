@@ -54,7 +54,7 @@ func check(dir string, plan *Plan) (*Report, error) {
 	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
 		r.addFinding(fmt.Errorf("%s: this node's state has diverged from its peers; start it and run RAFT.REBUILD, or delete this file if no other replica is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
-	if free, err := statfs.Free(dir); err == nil {
+	if free, _, err := statfs.Space(dir); err == nil {
 		r.FreeBytes = uint64(free)
 	}
 	if id.StoresCreated {

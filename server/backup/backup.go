@@ -47,8 +47,8 @@ type Source struct {
 	// Pace, if set, wraps w in a throttled writer. urgency returns a value from 0 (fully throttled)
 	// to 1 (unthrottled).
 	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
-	// Reserve is the number of bytes that a backup leaves free on disk.
-	Reserve int64
+	// Reserve returns the number of bytes that a backup leaves free on disk; see store.Dir.
+	Reserve func(total int64) int64
 
 	groups api.GroupCalls // set by ServeGroups
 	slots  chan struct{}  // semaphore of MaxConcurrent slots

@@ -396,6 +396,21 @@ func (q *Queue) Refuse(items []*Item, err error) {
 	}
 }
 
+// RefuseIf is like Refuse for the items for which refuse returns true. It returns the items that remain.
+func (q *Queue) RefuseIf(items []*Item, err error, refuse func(*Item) bool) (rest []*Item) {
+	var refused []*Item
+	groups := map[*group]bool{}
+	for _, it := range items {
+		if groups[it.group] || refuse(it) {
+			refused, groups[it.group] = append(refused, it), true
+		} else {
+			rest = append(rest, it)
+		}
+	}
+	q.Refuse(refused, err)
+	return rest
+}
+
 // RefuseLater fails the proposals of an item's group that have not been taken yet, or are put back.
 func (q *Queue) RefuseLater(it *Item, err error) {
 	q.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,9 +26,12 @@ import (
 
 // Config configures a Disk.
 type Config struct {
-	Dir     *datadir.Dir
-	Reserve int64 // bytes that should stay free
-	Log     *slog.Logger
+	Dir *datadir.Dir
+	// Reserve is the number of bytes that should stay free. 0 means DefaultReserve, plus the space for
+	// the next snapshot.
+	Reserve   int64
+	Compactor Compactor
+	Log       *slog.Logger
 	// Now is a monotonic clock that does not advance while the process is paused.
 	Now func() time.Duration
 	// LeaderOrStarting reports whether this node is the leader or Raft has not started yet. It is
@@ -36,7 +40,7 @@ type Config struct {
 	// IsLeader reports whether this node is the leader. It returns false before Raft has started.
 	IsLeader func() bool
 	// Ballast is the size in bytes of the file that reserves space for emergencies (see
-	// ballastFile); 0 means 4 MiB.
+	// ballastFile); 0 means 4 MiB, or less on a small volume.
 	Ballast int64
 	// OnTruncate is called after the log's tail is deleted, with the index of the first deleted
 	// entry.
@@ -58,7 +62,9 @@ type Disk struct {
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
-	freeBytes, totalBytes, reserveBytes atomic.Int64 // at the last Measure
+	measured   atomic.Pointer[Space] // at the last Measure, or nil
+	appended   atomic.Int64          // bytes that this process has added to the log
+	hasBallast atomic.Bool
 
 	lowSpace    atomic.Bool  // free space is below the reserve
 	deniedBytes atomic.Int64 // bytes needed by the last write that found the disk full; 0 once there is space
@@ -66,7 +72,7 @@ type Disk struct {
 
 	statfs func(path string, s *unix.Statfs_t) error // replaced in tests
 
-	// The fields below are used only by Measure.
+	measuring       sync.Mutex    // serializes Measure, and guards the fields below
 	lastProbe       time.Duration // when probeFile was last written to test for deniedBytes of space
 	inodesUncounted bool          // the file system reports no free inodes but can create files
 }
@@ -162,6 +168,7 @@ func (g *guardedLog) StoreLog(e *raft.Log) error { return g.StoreLogs([]*raft.Lo
 func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	g.d.appendStart.Store(max(1, int64(g.d.cfg.Now())))
 	defer g.d.appendStart.Store(0)
+	g.d.paceFollower(totalSize(es))
 	err := logstore.ErrNoSpace
 	if g.d.hasSpace(totalSize(es)) {
 		err = g.append(es)
@@ -175,6 +182,7 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	switch {
 	case err == nil:
 		g.d.truncated.Store(false)
+		g.d.appended.Add(int64(totalSize(es) + len(es)*entryOverhead))
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):
 		return err
@@ -212,6 +220,9 @@ func (g *guardedLog) DeleteRange(min, max uint64) error {
 	g.d.ensureSpace()
 	last, err := g.LastIndex()
 	if err = errors.Join(err, g.d.awaitPending()); err == nil {
+		err = g.LogStore.DeleteRange(min, max)
+	}
+	if errors.Is(err, logstore.ErrNoSpace) && g.d.dropBallast() { // bbolt needs new pages to free old ones
 		err = g.LogStore.DeleteRange(min, max)
 	}
 	switch {

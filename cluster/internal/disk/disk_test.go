@@ -18,11 +18,12 @@ import (
 // testDisk is a Disk on a follower, with hooks that tests can override.
 type testDisk struct {
 	*Disk
-	leads  bool
-	now    time.Duration
-	cut    []uint64
-	failed chan error
-	ended  chan struct{}
+	compactor fakeCompactor
+	leads     bool
+	now       time.Duration
+	cut       []uint64
+	failed    chan error
+	ended     chan struct{}
 }
 
 func newTestDisk(t *testing.T) *testDisk {
@@ -32,7 +33,7 @@ func newTestDisk(t *testing.T) *testDisk {
 	t.Cleanup(dir.Close)
 	d := &testDisk{now: time.Second, failed: make(chan error, 1), ended: make(chan struct{})}
 	d.Disk = New(Config{
-		Dir: dir, Reserve: 64 << 20, Log: slog.New(slog.DiscardHandler), Now: func() time.Duration { return d.now },
+		Dir: dir, Reserve: 64 << 20, Compactor: &d.compactor, Log: slog.New(slog.DiscardHandler), Now: func() time.Duration { return d.now },
 		LeaderOrStarting: func() bool { return d.leads }, IsLeader: func() bool { return d.leads },
 		OnTruncate: func(from uint64) { d.cut = append(d.cut, from) },
 		Fail:       func(err error) { d.failed <- err }, Stopped: d.ended,

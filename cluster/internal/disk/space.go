@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// ballastFile reserves disk space. It is deleted when the disk is full, so that the small
-	// entries that elections and clock updates need can still be written.
+	// ballastFile reserves disk space. It is deleted when the disk is full, so that elections,
+	// clock updates, deletes and a small snapshot can still be written.
 	ballastFile    = "ballast"
 	defaultBallast = 4 << 20
 	maxSmallAppend = 64 << 10 // only appends up to this size may release the ballast
@@ -50,19 +50,17 @@ func (d *Disk) detectCopyOnWrite() {
 // reserve returns the number of bytes that must stay free. On a copy-on-write file system it is at
 // least enough for the writes between two calls to Measure.
 func (d *Disk) reserve(s *unix.Statfs_t) int64 {
+	reserve := cmp.Or(d.cfg.Reserve, DefaultReserve(statfs.Total(s)))
 	if _, cow := cowFileSystems[uint32(s.Type)]; cow {
-		return max(d.cfg.Reserve, 2*cowMinFree)
+		return max(reserve, 2*cowMinFree)
 	}
-	return d.cfg.Reserve
+	return reserve
 }
 
 // Start removes a leftover probe file, measures free space and creates the ballast.
 func (d *Disk) Start() {
 	_ = d.cfg.Dir.Root().Remove(probeFile)
 	d.Measure()
-	if !d.Low() {
-		_ = d.createBallast() // best effort; retried later
-	}
 }
 
 // Low reports whether free space was below the reserve at the last Measure, or a write has failed
@@ -70,41 +68,46 @@ func (d *Disk) Start() {
 func (d *Disk) Low() bool { return d.lowSpace.Load() }
 
 // Measure compares free space with the reserve and updates the result of Low. Once space is low, it
-// must rise to 25% above the reserve to count as sufficient again, so that leadership does not flap
-// at the threshold.
+// must rise above the reserve by a quarter of Space.Base to count as sufficient again, so that
+// leadership does not flap at the threshold.
 func (d *Disk) Measure() {
+	d.measuring.Lock()
+	defer d.measuring.Unlock()
+	// A compaction that ends during the measurement may not show in it yet.
+	compacting := d.cfg.Compactor.Compacting()
+	space := Space{appended: d.appended.Load(), Snapshot: d.cfg.Compactor.SnapshotNeeds()}
 	var s unix.Statfs_t
 	if d.statfs(d.cfg.Dir.Path(), &s) != nil {
 		return // the next write will report the problem
 	}
-	wasLow := d.Low()
-	limit, inodes := d.reserve(&s), uint64(inodeReserve)
-	if wasLow {
-		limit, inodes = limit+limit/4, inodes+inodes/4
+	space.Free, space.Total, space.Base = statfs.Available(&s), statfs.Total(&s), d.reserve(&s)
+	if space.Reserve = space.Base; d.cfg.Reserve == 0 {
+		space.Reserve += space.Snapshot
 	}
-	free := statfs.Available(&s)
-	d.freeBytes.Store(free)
-	d.totalBytes.Store(statfs.Total(&s))
-	d.reserveBytes.Store(d.reserve(&s))
-	low := free < limit || d.lacksInodes(&s, inodes) || d.stillDenied()
-	if low == wasLow {
+	d.measured.Store(&space)
+	ballast, err := d.cfg.Dir.Root().Stat(ballastFile)
+	d.hasBallast.Store(err == nil && ballast.Size() >= d.ballastSize()/2) // the size of some volumes varies
+
+	wasLow := d.Low()
+	limit, inodes := space.Reserve, uint64(inodeReserve)
+	if wasLow {
+		limit, inodes = limit+space.Base/4, inodes+inodes/4
+	} else if compacting || d.cfg.Compactor.Compacting() { // writes wait instead of failing
+		limit = space.Base / 2
+	}
+	low := d.stillDenied() || space.Free < limit || d.lacksInodes(&s, inodes)
+	if !low && !d.hasBallast.Load() && space.Free >= space.Reserve+d.ballastSize() && d.createBallast() != nil {
 		return
 	}
-	if !low && d.createBallast() != nil {
+	if low == wasLow {
 		return
 	}
 	d.lowSpace.Store(low)
 	if low {
-		d.cfg.Log.Error("disk is nearly full", "free", free, "reserve", d.reserve(&s), "free-inodes", s.Ffree, "data-dir", d.cfg.Dir.Path())
+		d.cfg.Log.Error("disk is nearly full", "free", space.Free, "reserve", space.Reserve, "free-inodes", s.Ffree, "data-dir", d.cfg.Dir.Path())
 	} else {
-		d.cfg.Log.Info("disk space has recovered", "free", free)
+		d.cfg.Log.Info("disk space has recovered", "free", space.Free)
 	}
-}
-
-// Space returns the free, total and reserved bytes at the last Measure. Unlike Free, it cannot block
-// on a hung file system.
-func (d *Disk) Space() (free, total, reserve int64) {
-	return d.freeBytes.Load(), d.totalBytes.Load(), d.reserveBytes.Load()
 }
 
 // Free returns the number of free bytes.
@@ -112,6 +115,12 @@ func (d *Disk) Free() (int64, error) {
 	var s unix.Statfs_t
 	err := d.statfs(d.cfg.Dir.Path(), &s)
 	return statfs.Available(&s), err
+}
+
+// Unreserved is like Free, but excludes the base reserve. The result may be negative.
+func (d *Disk) Unreserved() (int64, error) {
+	free, err := d.Free()
+	return free - d.Space().Base, err
 }
 
 // hasSpace reports whether an append of size bytes can safely start. On a copy-on-write file system
@@ -122,7 +131,7 @@ func (d *Disk) hasSpace(size int) bool {
 	}
 	minFree := int64(cowMinFreeSmall)
 	if size > maxSmallAppend {
-		minFree = max(cowMinFree, d.cfg.Reserve/2) + int64(size)
+		minFree = max(cowMinFree, d.Space().Base/2) + int64(size)
 	}
 	free, err := d.Free()
 	return err != nil || free >= minFree
@@ -192,14 +201,18 @@ func (d *Disk) allocate(name string, size int64) error {
 	return err
 }
 
-// createBallast creates the ballast file unless it exists.
+func (d *Disk) ballastSize() int64 {
+	return cmp.Or(d.cfg.Ballast, min(defaultBallast, DefaultReserve(d.Space().Total)/2))
+}
+
 func (d *Disk) createBallast() error {
-	size := cmp.Or(d.cfg.Ballast, defaultBallast)
-	if info, err := d.cfg.Dir.Root().Stat(ballastFile); err == nil && info.Size() == size {
-		return nil
-	}
-	return d.allocate(ballastFile, size)
+	err := d.allocate(ballastFile, d.ballastSize())
+	d.hasBallast.Store(err == nil)
+	return err
 }
 
 // dropBallast deletes the ballast file and reports whether it existed.
-func (d *Disk) dropBallast() bool { return d.cfg.Dir.Root().Remove(ballastFile) == nil }
+func (d *Disk) dropBallast() bool {
+	defer d.hasBallast.Store(false)
+	return d.cfg.Dir.Root().Remove(ballastFile) == nil
+}

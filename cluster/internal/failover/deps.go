@@ -16,6 +16,7 @@ type Outbox interface {
 type Peers interface {
 	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
 	PollVoters(ctx context.Context) map[string]peer.Progress
+	QuorumLacksSpace() bool
 }
 
 // Leadership reports who leads and whether this node may serve.

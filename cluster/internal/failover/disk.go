@@ -81,8 +81,8 @@ func (mon *DiskMonitor) findSuccessor(term uint64) {
 }
 
 // WatchSpace keeps a node with a nearly full disk from leading while another voter has free space.
-// If no voter has space, writes are rejected before they reach the log, so nothing is partially
-// applied and the remaining space is left for elections.
+// If no quorum has space, writes are rejected before they reach the log, so nothing is partially
+// applied and the remaining space is left for elections and deletes.
 func (mon *DiskMonitor) WatchSpace() {
 	lastLeaderAt := mon.Disk.Now()
 	mon.Disk.Start()
@@ -97,7 +97,7 @@ func (mon *DiskMonitor) WatchSpace() {
 		}
 		if !mon.Disk.Low() || mon.State.Raft.Load() == nil {
 			mon.Candidacy.Abstain(replica.LacksSpace, false)
-			mon.Disk.Rejecting.Store(mon.Disk.Low())
+			mon.Disk.Rejecting.Store(mon.Disk.Low() || mon.Peers.QuorumLacksSpace())
 			continue
 		}
 		// Let nodes with more space win the election, but not forever: they may lack entries that

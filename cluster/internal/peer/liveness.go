@@ -39,8 +39,9 @@ type peerInfo struct {
 
 // contact is a successful poll of a member.
 type contact struct {
-	at     time.Time
-	serves bool // false for a diverged member
+	at       time.Time
+	serves   bool // false for a diverged member
+	diskFull bool
 }
 
 const (
@@ -61,7 +62,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	}
 	delete(l.errs, id)
 	delete(l.timeouts, id)
-	l.contacts[id] = contact{time.Now(), !p.Diverged}
+	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
 	if p.Ports != nil {

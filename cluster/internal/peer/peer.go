@@ -59,6 +59,7 @@ type Progress struct {
 	Commit      uint64          // highest stored index known to be committed
 	LastContact int64           // milliseconds since the leader's last contact; 0 on the leader
 	Short       bool            // the disk is nearly full or hung
+	DiskFull    bool            `json:",omitempty"` // the disk is nearly full
 	Diverged    bool            // the state differs from the rest of the cluster
 	Ending      bool            // the node is shutting down
 	Network     replica.Network // empty from older binaries
@@ -87,6 +88,7 @@ func (p *Monitor) Progress() Progress {
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	own.DiskFull = p.Disk.Low()
 	own.Memory = p.memory.Load()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {

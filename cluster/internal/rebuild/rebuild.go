@@ -42,11 +42,10 @@ var (
 
 // Config holds the arguments of Open.
 type Config struct {
-	Node    string // this node's ID
-	Dir     *datadir.Dir
-	Reserve int64                 // bytes that must stay free on the disk
-	Free    func() (int64, error) // returns the free bytes on the disk
-	Log     *slog.Logger
+	Node string // this node's ID
+	Dir  *datadir.Dir
+	Free func() (int64, error) // free bytes on the disk, beyond its reserve
+	Log  *slog.Logger
 	// Ctx is canceled when the node stops. Spawn starts a goroutine that the node waits for before
 	// calling Close.
 	Ctx   context.Context
@@ -90,7 +89,7 @@ func Open(cfg Config) (*Spools, error) {
 // CheckSpace returns an error unless size bytes fit on the disk without using the reserve.
 func (sp *Spools) CheckSpace(size int64) error {
 	free, err := sp.cfg.Free()
-	if err == nil && free < size+sp.cfg.Reserve {
+	if err == nil && free < size {
 		err = ErrNoSpace
 	}
 	return err

@@ -30,7 +30,7 @@ func open(t *testing.T, free func() int64) (sp *Spools, files func() []string) {
 	leftover := dir.File(strings.Replace(Pattern, "*", "crash", 1))
 	must(t, os.WriteFile(leftover, nil, 0o600))
 	sp, err = Open(Config{
-		Node: "n1", Dir: dir, Reserve: 1000, Free: func() (int64, error) { return 1000 + free(), nil },
+		Node: "n1", Dir: dir, Free: func() (int64, error) { return free(), nil },
 		Log: slog.New(slog.DiscardHandler), Ctx: t.Context(), Spawn: func(run func()) { go run() },
 	})
 	must(t, err)

@@ -32,7 +32,7 @@ type DiskHealth struct {
 
 	Hanging   atomic.Bool
 	Next      atomic.Pointer[system.Member] // the leader while the disk is hung, if known
-	Rejecting atomic.Bool                   // the disk is nearly full and no other voter can lead
+	Rejecting atomic.Bool                   // no quorum has disk space
 }
 
 // NewDiskHealth returns a DiskHealth for cfg, filling in the fields of cfg that depend on Raft's

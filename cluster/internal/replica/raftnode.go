@@ -77,6 +77,11 @@ func (r *RaftNode) Close() error {
 // Compact deletes the log entries before keep, which a snapshot must cover. It returns the first
 // index that remains, or 0 if the log is empty.
 func (r *RaftNode) Compact(keep uint64) (first uint64, err error) {
+	last, err := r.Logs.LastIndex()
+	if err != nil {
+		return 0, err
+	}
+	keep = min(keep, last) // the log may end before a snapshot from the leader does
 	first, err = r.Logs.FirstIndex()
 	if err != nil || first == 0 || first >= keep {
 		return first, err

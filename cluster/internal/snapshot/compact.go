@@ -30,12 +30,16 @@ const (
 // new leader forever.
 func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
 	size, last := s.Stats.Size.Load(), r.LastIndex()
-	keep := max(last-min(last, trailing)+1, s.sizes.within(max(s.TrailingBytes, size/trailingDivisor)))
+	allowance, scarce := s.trailingAllowance(), s.scarce()
+	keep := max(last-min(last, trailing)+1, s.sizes.within(min(max(s.TrailingBytes, size/trailingDivisor), allowance)))
+	if scarce { // also drops the entries from before a restart, whose sizes are unknown
+		keep = last
+	}
 	keep = min(keep, r.SnapshotIndex())
 	needed := keep
 	if trailing > 0 && r.State() == raft.Leader {
 		// Beyond the size of the state, sending a snapshot is cheaper than sending the log.
-		needed = min(keep, max(s.slowestMember(), s.sizes.within(max(s.TrailingBytes, size))))
+		needed = min(keep, max(s.slowestMember(), s.sizes.within(min(max(s.TrailingBytes, size), allowance))))
 	}
 	s.holding.Store(needed < keep)
 	first, err := r.Compact(needed)
@@ -43,21 +47,28 @@ func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
 		return err
 	}
 	s.sizes.forget(first)
-	if size > s.TrailingBytes {
+	if scarce || size > min(s.TrailingBytes, allowance) {
 		r.Snaps.Prune(math.MaxUint64)
 	} else if first > 0 {
 		r.Snaps.Prune(first - 1)
+	}
+	if s.Disk.Headroom() < ampleHeadroom {
+		r.Logs.FinishDeletes()
+		r.Snaps.FinishDeletes()
+		s.Disk.Measure()
 	}
 	return nil
 }
 
 // releaseHeld deletes entries that were kept only for a lagging member, once it no longer needs them.
+// If disk space is scarce, it deletes all that the newest snapshot has replaced.
 func (s *Snapshotter) releaseHeld() {
-	if !s.holding.Load() || s.writeMu.Lock(s.Tasks.Ctx) != nil {
+	r := s.State.Raft.Load()
+	if r == nil || !s.holding.Load() && !s.scarce() || s.writeMu.Lock(s.Tasks.Ctx) != nil {
 		return
 	}
 	defer s.writeMu.Unlock()
-	if err := s.compact(s.State.Raft.Load(), replica.TrailingLogs); err != nil {
+	if err := s.compact(r, replica.TrailingLogs); err != nil {
 		s.Log.Debug("cannot compact the log", "error", err)
 	}
 }
@@ -92,15 +103,16 @@ type mark struct {
 	offset int64
 }
 
-// add records an applied entry.
-func (l *logSizes) add(index uint64, size int) {
+// add records an applied entry, and reports whether it set a mark.
+func (l *logSizes) add(index uint64, size int) bool {
 	if l.total += int64(size); l.total-l.marked < markInterval {
-		return
+		return false
 	}
 	l.marked = l.total
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.marks = append(l.marks, mark{index, l.total})
+	return true
 }
 
 // within returns the index at which the newest bytes of the log start, or 0 if the log is not known

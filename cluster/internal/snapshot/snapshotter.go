@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -31,6 +32,7 @@ type Snapshotter struct {
 	Tasks *task.Group
 	Log   *slog.Logger
 
+	Disk       *disk.Disk
 	Divergence Divergence
 	Liveness   Liveness
 	Peers      Peers
@@ -42,50 +44,78 @@ type Snapshotter struct {
 	Rebuilding     func() bool  // reports whether a rebuild is running; only the rebuild may snapshot then
 	waitingClients atomic.Int32 // number of clients waiting for a snapshot
 	sizes          logSizes
-	holding        atomic.Bool // the log has entries that are kept only for a lagging member
-	revoked        atomic.Bool // the snapshot in progress was abandoned for a newer state from the leader
+	holding        atomic.Bool   // the log has entries that are kept only for a lagging member
+	revoked        atomic.Bool   // the snapshot in progress was abandoned for a newer state from the leader
+	compacting     atomic.Bool   // Write is running
+	wake           chan struct{} // makes Run check before the next tick
+
+	// Owned by Run.
+	failedAt time.Time
+	failures logadapter.Dedup
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (s *Snapshotter) Init() {
 	s.Policy, s.TrailingBytes, s.writeMu = defaultPolicy, minTrailingBytes, task.NewMutex()
+	s.wake = make(chan struct{}, 1)
 }
 
 // Run writes a snapshot whenever one is due and no other member is writing its own.
 func (s *Snapshotter) Run() {
 	idle, before := 0, int64(0)
-	var c logadapter.Dedup
 	for s.Tasks.Ctx.Err() == nil {
-		s.Tasks.Ticker.Await(s.Tasks.Ctx, s.Policy.Tick)
-		s.releaseHeld()
-		pending := s.Stats.backlog()
-		if idle++; pending.weight-before > idleBytes(pending.size+pending.live) || pending.weight < before {
-			idle = 0
-		}
-		before = pending.weight
-		if !s.Policy.due(pending, idle) || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() || s.Rebuilding() {
-			continue
-		}
-		if s.BackingOff() {
-			continue
-		}
-		var err error
-		s.Stats.Wants.Store(true)
-		if s.Policy.urgent(pending) || s.MyTurn() {
-			err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
-		}
-		s.Stats.Wants.Store(false) // before the backoff, so peers do not wait for this node
-		switch {
-		case err == nil:
-			c = logadapter.Dedup{}
-		case s.BackingOff(): // already logged by Persist
-		case s.Tasks.Ctx.Err() == nil:
-			if c.Due(err.Error(), time.Now()) { // warn only if it persists; a configuration change may be in progress
-				s.Log.Warn("cannot write a snapshot, so the log keeps growing; retrying", "error", err)
+		select {
+		case <-s.Tasks.Ticker.Next(s.Policy.Tick):
+			pending := s.Stats.backlog()
+			if idle++; pending.weight-before > idleBytes(pending.size+pending.live) || pending.weight < before {
+				idle = 0
 			}
-			task.Sleep(s.Tasks.Ctx, replica.AdminTimeout)
+			before = pending.weight
+		case <-s.wake:
+			task.Sleep(s.Tasks.Ctx, time.Millisecond) // a check that changes nothing wakes Run again
+		case <-s.Tasks.Ctx.Done():
+			return
+		}
+		s.releaseHeld()
+		s.writeIfDue(idle)
+	}
+}
+
+// writeIfDue writes a snapshot if the policy or the free space calls for one.
+func (s *Snapshotter) writeIfDue(idleTicks int) {
+	pending, forSpace := s.Stats.backlog(), s.dueForSpace()
+	if !forSpace && !s.Policy.due(pending, idleTicks) || !s.allowed() {
+		return
+	}
+	// A snapshot that should not fit is still attempted, because it may compress well.
+	backoff := replica.AdminTimeout
+	if forSpace && s.Disk.ClaimForSnapshot() {
+		backoff = s.Policy.Tick
+	}
+	if s.Stats.failing.Load() && time.Since(s.failedAt) < backoff {
+		return
+	}
+	var err error
+	s.Stats.Wants.Store(true)
+	if forSpace || s.Policy.urgent(pending) || s.MyTurn() {
+		err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
+	}
+	s.Stats.Wants.Store(false)
+	switch {
+	case err == nil:
+		s.failures = logadapter.Dedup{}
+	case s.BackingOff(): // already logged by Persist
+	case s.Tasks.Ctx.Err() == nil:
+		s.failedAt = time.Now()
+		if s.failures.Due(err.Error(), s.failedAt) { // warn only if it persists; a configuration change may be in progress
+			s.Log.Warn("cannot write a snapshot, so the log keeps growing; retrying", "error", err)
 		}
 	}
+}
+
+// allowed reports whether the node may take automatic snapshots.
+func (s *Snapshotter) allowed() bool {
+	return !s.State.Applied.Broken.Load() && s.Divergence.CanSnapshot() && !s.Rebuilding() && !s.BackingOff()
 }
 
 // MyTurn reports whether this node may take a snapshot now, because no other member is writing one
@@ -140,6 +170,8 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	s.Tasks.Go(func() {
 		s.writeMu <- struct{}{}
 		defer s.writeMu.Unlock()
+		s.compacting.Store(true)
+		defer s.compacting.Store(false)
 		conf := r.ReloadableConfig()
 		conf.TrailingLogs = math.MaxUint64 // compact deletes the entries instead
 		err := r.ReloadConfig(conf)
@@ -170,6 +202,10 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 func (s *Snapshotter) WriteNow(ctx context.Context) error {
 	s.waitingClients.Add(1)
 	defer s.waitingClients.Add(-1)
+	if s.Disk.Low() {
+		s.Disk.Measure()
+		s.Disk.ClaimForSnapshot()
+	}
 	return s.Write(ctx, 0)
 }
 
@@ -180,7 +216,7 @@ func (s *Snapshotter) BackingOff() bool { return s.Stats.unloadable.backingOff(t
 // decodes to b.
 func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) {
 	size, applied := len(l.Data), &s.Stats.Applied
-	s.sizes.add(l.Index, size)
+	marked := s.sizes.add(l.Index, size)
 	writes := countWrites(b)
 	large := int64(size) >= max(writes, 1)*largeCommand
 	if large {
@@ -194,18 +230,15 @@ func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) 
 	applied.logged.Add(int64(size))
 	applied.data.Store(s.State.Machine.Bytes())
 	applied.Bytes.Add(s.Policy.weight(size, took))
+	if marked {
+		s.wakeIfDue()
+	}
 }
 
 // Restored records that the state was restored from a snapshot of the given size.
 func (s *Snapshotter) Restored(size int64) {
 	s.Stats.Applied.data.Store(s.State.Machine.Bytes())
-	s.record(s.Stats.Applied.load(), size)
-}
-
-// record records a snapshot of the given size. A compressed snapshot understates the cost of writing
-// and loading the state, so the size counts as at least that of the data.
-func (s *Snapshotter) record(covered totals, size int64) {
-	s.Stats.record(covered, max(size, covered.data))
+	s.Stats.record(s.Stats.Applied.load(), size)
 }
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
@@ -244,7 +277,7 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	s.s.record(s.covers, size)
+	s.s.Stats.record(s.covers, size)
 	s.s.Stats.written.Add(1)
 	s.s.Stats.lastFinishedAt.Store(time.Now().Unix())
 	s.s.Log.Log(s.s.Tasks.Ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
@@ -253,10 +286,10 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Urgency returns a value that controls throttling; 1 or more means full speed. It grows with the
 // log and reaches 1 halfway to the next snapshot. It is also 1 during a rebuild, since the node
-// then serves no clients, when a client is waiting for the snapshot while no writes arrive, and
-// after a bulk load, which a restart would otherwise have to replay.
+// then serves no clients, when disk space is tight, when a client is waiting for the snapshot while no
+// writes arrive, and after a bulk load, which a restart would otherwise have to replay.
 func (s *FSMSnapshot) Urgency() float64 {
-	if s.s.Rebuilding() {
+	if s.s.Rebuilding() || s.s.Disk.Tight() {
 		return 1
 	}
 	r := s.s.Stats
@@ -268,7 +301,7 @@ func (s *FSMSnapshot) Urgency() float64 {
 	}
 	next := r.Applied.load().since(s.covers)
 	next.size = max(r.Size.Load(), s.covers.data)
-	return 2 * float64(next.weight) / float64(s.s.Policy.limit(next))
+	return 2 * float64(next.weight) / float64(min(s.s.Policy.limit(next), s.s.logLimit()))
 }
 
 // Release frees the view. hashicorp/raft calls it whether or not Persist ran.

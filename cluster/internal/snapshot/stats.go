@@ -21,6 +21,7 @@ type Stats struct {
 	mu             sync.Mutex   // guards covered, and serializes updates of Size
 	covered        totals       // the part of applied that the snapshot covers
 	Size           atomic.Int64 // of the snapshot or the data in it, whichever is larger
+	file           int64        // size of the snapshot on disk; guarded by mu
 	chunks         atomic.Int64 // bytes buffered for incomplete chunked proposals
 	lastFinishedAt atomic.Int64 // when the last local snapshot finished, in Unix seconds
 	Wants          atomic.Bool
@@ -87,6 +88,14 @@ func (s *Stats) backlog() backlog {
 	return b
 }
 
+// usage describes the snapshot and the entries since.
+func (s *Stats) usage() usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.Applied.load()
+	return usage{file: s.file, fileData: s.covered.data, data: now.data + s.chunks.Load(), logged: now.logged - s.covered.logged}
+}
+
 // begin records the start of a snapshot and returns a function that records its end.
 func (s *Stats) begin() (end func()) {
 	start := time.Now()
@@ -125,14 +134,15 @@ func (s *Stats) Info(now time.Time) api.Snapshots {
 }
 
 // record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
-// meantime.
-func (s *Stats) record(covered totals, size int64) {
+// meantime. A compressed file understates the cost of writing and loading the state, so Size is at
+// least that of the data.
+func (s *Stats) record(covered totals, file int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if covered.bytes >= s.covered.bytes {
 		s.unloadable.clear()
-		s.Size.Store(size)
-		s.covered = covered
+		s.Size.Store(max(file, covered.data))
+		s.covered, s.file = covered, file
 	}
 }
 

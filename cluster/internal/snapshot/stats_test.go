@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/disk"
 )
 
 // A local snapshot that finishes after a newer one was installed does not change the statistics.
@@ -23,7 +25,7 @@ func TestAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
 }
 
 func testAwaitedSnapshotIsNotThrottledWhenQuiet(t *testing.T) {
-	sn := &Snapshotter{Stats: new(Stats), Rebuilding: func() bool { return false }}
+	sn := &Snapshotter{Disk: new(disk.Disk), Stats: new(Stats), Rebuilding: func() bool { return false }}
 	sn.Init()
 	s := sn.Capture(nil)
 	sn.waitingClients.Add(1)
@@ -51,7 +53,7 @@ func TestSnapshotAfterBulkLoadIsNotThrottled(t *testing.T) {
 		{"little growth", bulkBytes - 1, 0, bulkQuietPeriod, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			sn := &Snapshotter{Stats: new(Stats), Rebuilding: func() bool { return false }}
+			sn := &Snapshotter{Disk: new(disk.Disk), Stats: new(Stats), Rebuilding: func() bool { return false }}
 			sn.Init()
 			sn.Stats.Applied.logged.Store(bulkBytes)
 			sn.Stats.Applied.data.Store(tt.growth)

@@ -36,7 +36,7 @@ func (b *Blocker) Begin(p api.Proposal) (cancel func()) {
 		p.Done(nil, api.ErrTooLarge)
 	} else if p.Commands[0].Read {
 		b.read(w)
-	} else if err := b.Proposer.checkWritable(); err != nil {
+	} else if err := b.Proposer.checkWritable(nil); err != nil {
 		p.Done(nil, err)
 	} else if b.enlist(w) == neverBlocks {
 		b.Proposer.Submit([]api.Proposal{p})

@@ -117,9 +117,9 @@ func (pf *ProposalForwarder) follow(leader replica.LeaderTerm) {
 
 // Submit implements forward.Log.
 func (pf *ProposalForwarder) Submit(groups [][]api.Proposal) {
-	if err := pf.Proposer.checkWritable(); err != nil {
-		for _, ps := range groups {
-			failAll(ps, err)
+	if pf.Proposer.checkWritable(nil) != nil {
+		for _, ps := range groups { // a full disk refuses only some of them
+			pf.Proposer.Submit(ps)
 		}
 		return
 	}

@@ -67,7 +67,7 @@ func (p *Proposer) Init() {
 
 // Submit queues proposals to be committed in the given order.
 func (p *Proposer) Submit(ps []api.Proposal) {
-	if err := p.checkWritable(); err != nil {
+	if err := p.checkWritable(ps); err != nil {
 		failAll(ps, err)
 		return
 	}
@@ -80,15 +80,16 @@ func failAll(ps []api.Proposal, err error) {
 	}
 }
 
-// checkWritable returns an error if this node cannot accept proposals.
-func (p *Proposer) checkWritable() error {
+// checkWritable returns an error if this node cannot accept proposals. On a full disk, it accepts
+// those that begin with a delete.
+func (p *Proposer) checkWritable(ps []api.Proposal) error {
 	if p.Tasks.Ctx.Err() != nil {
 		return api.ErrShutdown
 	}
 	if err := p.Leadership.CheckLeader(); err != nil {
 		return err
 	}
-	if p.Disk.RejectsWrites() {
+	if p.Disk.RejectsWrites() && (len(ps) == 0 || p.effectOf(&ps[0].Proposal) == mayAdd || p.State.Raft.Load() == nil) {
 		return api.ErrDiskFull
 	}
 	return nil
@@ -99,6 +100,7 @@ func (p *Proposer) checkWritable() error {
 func (p *Proposer) Run() {
 	for p.Tasks.Ctx.Err() == nil {
 		runtime.Gosched() // let runnable clients submit first and share the entry
+		p.awaitSpace()
 		p.awaitHold()
 		changed := p.State.Changed.C()
 		wanted := p.hasWork()
@@ -151,7 +153,7 @@ func (p *Proposer) mayPropose() bool {
 func (p *Proposer) proposeOne() {
 	items := p.rejectUnsupported(p.Outbox.Queue.Take(maxEntryBytes))
 	if p.Disk.RejectsWrites() {
-		items = p.rejectClients(items)
+		items = p.keepDeletes(items)
 	}
 	if len(items) != 1 || !p.needsChunking(items[0]) {
 		p.proposeWhole(items)
@@ -294,20 +296,6 @@ func (p *Proposer) recycleWriters(f *Inflight) {
 			p.replies = append(p.replies, w)
 		}
 	}
-}
-
-// rejectClients fails client proposals with ErrDiskFull and returns the system proposals.
-func (p *Proposer) rejectClients(items []*batch.Item) (rest []*batch.Item) {
-	var refused []*batch.Item
-	for _, it := range items {
-		if it.System {
-			rest = append(rest, it)
-		} else {
-			refused = append(refused, it)
-		}
-	}
-	p.Outbox.Queue.Refuse(refused, api.ErrDiskFull)
-	return rest
 }
 
 // rejectUnsupported fails system commands that the cluster version does not support and returns the

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/sys/statfs"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/fsm"
@@ -26,6 +29,9 @@ type backups struct {
 	store    store.Store      // nil without --backup-to
 	schedule *backup.Schedule // nil without --backup-to
 
+	diskReserve int64 // --disk-reserve
+	dataDisk    func() api.DiskSpace
+
 	// These are nil unless changes are archived.
 	archive  store.Store
 	tail     *archiver.Tail
@@ -33,12 +39,18 @@ type backups struct {
 }
 
 // archiveHeadroom is the disk space that the archive leaves for the Raft log and snapshots, in
-// addition to minFreeSpace and twice the size of the data.
+// addition to minFreeSpace and twice the size of the data. It is less on a small volume.
 const archiveHeadroom = 128 << 20
 
-// minFreeSpace returns the disk space that a backup must leave free. It exceeds --disk-reserve, so
-// that the log can grow during the backup without the node refusing writes.
-func minFreeSpace(cfg *config.Config) int64 { return int64(cfg.DiskReserve + cfg.DiskReserve/2) }
+// minFreeSpace returns the space that a backup must leave free on a volume of total bytes. It exceeds
+// the node's reserve, so that the log can grow during the backup without the node refusing writes.
+func (b *backups) minFreeSpace(total int64) int64 {
+	base := cmp.Or(b.diskReserve, cluster.DefaultDiskReserve(total))
+	if data := b.dataDisk(); data.Total == total { // probably the same volume
+		return max(data.Reserve, base) + base/2
+	}
+	return base + base/2
+}
 
 // open validates the backup settings. It does not contact the store, because a node must start even
 // if the store is unreachable.
@@ -52,9 +64,12 @@ func (b *backups) open(cfg *config.Config, m *fsm.Machine) (err error) {
 			return config.Usagef("--backup-to: %v", err)
 		}
 	case cfg.BackupTo != "":
-		dir := store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: minFreeSpace(cfg)}
+		dir := store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: b.minFreeSpace}
 		b.store = dir
-		dir.Path, dir.Headroom = dir.Location(archive.Subdirectory), func() int64 { return archiveHeadroom + 2*m.Bytes() }
+		dir.Path = dir.Location(archive.Subdirectory)
+		dir.Reserve = func(total int64) int64 {
+			return b.minFreeSpace(total) + statfs.Scale(archiveHeadroom, total) + 2*m.Bytes()
+		}
 		b.archive = dir
 	}
 	if b.store != nil && cfg.BackupArchive != "no" {
@@ -83,7 +98,8 @@ func (p *process) startEvents(ctx context.Context) {
 func (p *process) initBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)
-	b.source.Reserve = minFreeSpace(p.cfg)
+	b.diskReserve, b.dataDisk = int64(p.cfg.DiskReserve), func() api.DiskSpace { return p.node.Local().Disk }
+	b.source.Reserve = b.minFreeSpace
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
 		return throttle.NewOptionalWriter(ctx, w, urgency)
 	}

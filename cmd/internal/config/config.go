@@ -22,7 +22,7 @@ import (
 type Config struct {
 	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required unless the node is started like redis-server."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
-	DiskReserve   Bytes         `group:"node" default:"64mb" help:"Minimum free space on the data disk. Below it, a leader transfers leadership to a node with more space, or refuses writes if there is none."`
+	DiskReserve   Bytes         `group:"node" default:"0" help:"Minimum free space on the data disk. Below it, a leader transfers leadership to a node with more space, or accepts only deletes if there is none. 0 means the size of the next snapshot plus 64mb, or plus a sixteenth of a volume below 1gb."`
 	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, with 10% jitter; 0 disables audits."`
 	IOUring       string        `group:"node" name:"io-uring" enum:"yes,no" default:"yes" help:"Write the log with io_uring where Linux allows it, which uses less CPU. Otherwise ordinary system calls are used."`
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Log format for a new data directory: segments (the default; one disk sync per write) or bolt (a single bbolt file). An existing log keeps its format; raftkv migrate converts it."`

@@ -34,7 +34,7 @@ func TestDefaults(t *testing.T) {
 		RaftAddr: "127.0.0.1:8000", RESPAddr: "127.0.0.1:6379", HTTPAddr: "127.0.0.1:8080",
 		RaftAdvertise: "127.0.0.1:8000", RESPAdvertise: "127.0.0.1:6379", HTTPAdvertise: "127.0.0.1:8080",
 		Network: "lan", FollowerMode: "redirect", FollowerRole: "master", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes", MaxClients: 10000, TCPKeepAlive: 300, MaxBulk: 512 << 20, Policy: "noeviction", QueryLimit: 1 << 30,
-		SlowlogSlower: 10000, SlowlogLen: 128, DiskReserve: 64 << 20, AuditInterval: time.Hour, IOUring: "yes",
+		SlowlogSlower: 10000, SlowlogLen: 128, AuditInterval: time.Hour, IOUring: "yes",
 		Backlog: 16 << 20, ExportTarget: "auto", DropFieldExpiry: "no",
 		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
 		Service: Service{Daemonize: "no", Supervised: "no"},

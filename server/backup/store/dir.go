@@ -26,11 +26,9 @@ type Dir struct {
 	Path string
 	// AutoCreate makes Create create a missing directory.
 	AutoCreate bool
-	// Reserve is the number of bytes that must stay free on the disk. Writes that would use them
-	// fail.
-	Reserve int64
-	// Headroom, if set, returns further bytes that must stay free.
-	Headroom func() int64
+	// Reserve, if set, returns the number of bytes that must stay free on a volume of total bytes.
+	// Writes that would use them fail.
+	Reserve func(total int64) int64
 }
 
 // Location implements Store.
@@ -189,14 +187,12 @@ func (f *dirFile) write(b []byte) (int, error) {
 
 // checkSpace returns an error if writing the given number of bytes would eat into the reserve.
 func (d Dir) checkSpace(bytes int64) error {
-	if d.Reserve == 0 {
+	if d.Reserve == nil {
 		return nil
 	}
-	if d.Headroom != nil {
-		d.Reserve += d.Headroom()
-	}
-	if free, err := statfs.Free(d.Path); err == nil && free-bytes < d.Reserve { // if statfs fails, let the write report the problem
-		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, d.Reserve)
+	free, total, err := statfs.Space(d.Path)
+	if reserve := d.Reserve(total); err == nil && free-bytes < reserve { // if statfs fails, let the write report the problem
+		return fmt.Errorf("%s has only %d bytes free, and %d must stay free for the log (--disk-reserve)", d.Path, free, reserve)
 	}
 	return nil
 }

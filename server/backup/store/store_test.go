@@ -56,7 +56,7 @@ func TestLaterWriterWins(t *testing.T) {
 }
 
 func TestReserveStaysFree(t *testing.T) {
-	f, err := Dir{Path: t.TempDir(), Reserve: math.MaxInt64}.Create(t.Context(), "a", 0)
+	f, err := Dir{Path: t.TempDir(), Reserve: func(int64) int64 { return math.MaxInt64 }}.Create(t.Context(), "a", 0)
 	must(t, err)
 	defer f.Abort()
 	if _, err := f.Write([]byte("x")); err == nil || !strings.Contains(err.Error(), "must stay free") {

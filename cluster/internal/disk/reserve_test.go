@@ -1,0 +1,78 @@
+package disk
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+const mib = 1 << 20
+
+type fakeCompactor struct {
+	needs      int64
+	compacting bool
+}
+
+func (c *fakeCompactor) SnapshotNeeds() int64 { return c.needs }
+func (c *fakeCompactor) Compacting() bool     { return c.compacting }
+func (c *fakeCompactor) Writing() bool        { return false }
+
+// measureAt measures a volume with the given sizes.
+func (d *testDisk) measureAt(free, total int64) {
+	d.statfs = func(_ string, s *unix.Statfs_t) error {
+		*s = unix.Statfs_t{Bsize: 4096, Bavail: uint64(free / 4096), Blocks: uint64(total / 4096)}
+		return nil
+	}
+	d.detectCopyOnWrite()
+	d.Measure()
+}
+
+func TestReserve(t *testing.T) {
+	tests := []struct {
+		name                        string
+		flag, total, free, snapshot int64
+		compacting                  bool
+		reserve                     int64
+		low                         bool
+	}{
+		{name: "large volume", total: 100_000, free: 63, reserve: 64, low: true},
+		{name: "unknown size", free: 64, reserve: 64},
+		{name: "small volume", total: 128, free: 8, reserve: 8},
+		{name: "next snapshot", total: 128, free: 37, snapshot: 30, reserve: 38, low: true},
+		{name: "compacting", total: 128, free: 37, snapshot: 30, compacting: true, reserve: 38},
+		{name: "compacting, but out of space", total: 128, free: 3, compacting: true, reserve: 8, low: true},
+		{name: "the flag is exact", flag: 20, total: 128, free: 21, snapshot: 30, reserve: 20},
+	}
+	for _, tt := range tests {
+		d := newTestDisk(t)
+		d.cfg.Reserve, d.compactor = tt.flag*mib, fakeCompactor{tt.snapshot * mib, tt.compacting}
+		d.measureAt(tt.free*mib, tt.total*mib)
+		if got := d.Space().Reserve / mib; got != tt.reserve || d.Low() != tt.low {
+			t.Errorf("%s: reserve %d MiB, low %v; want %d, %v", tt.name, got, d.Low(), tt.reserve, tt.low)
+		}
+	}
+}
+
+// Deletes use the log's own space first and then the ballast, and leave some for FLUSHALL and elections.
+func TestClaimForDeletes(t *testing.T) {
+	d := newTestDisk(t)
+	d.measureAt(500*mib, 1024*mib)
+	for i, step := range []struct {
+		free, size, unused int64
+		flush, ok, ballast bool
+	}{
+		{size: 100, unused: mib, ok: true, ballast: true},
+		{size: 3 * mib, ballast: true},
+		{size: 100, ok: true},
+		{free: 3 * mib, size: 100, ok: true},
+		{free: 2 * mib, size: 100},
+		{free: 2 * mib, size: 100, flush: true, ok: true},
+		{free: mib, size: 100, flush: true},
+		{free: 500 * mib, size: 100, ok: true, ballast: true},
+	} {
+		d.measureAt(step.free, 1024*mib)
+		if ok := d.ClaimForDeletes(step.size, step.unused, step.flush); ok != step.ok || d.hasBallast.Load() != step.ballast {
+			t.Errorf("step %d: accepted %v, ballast %v; want %+v", i, ok, d.hasBallast.Load(), step)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package write
+
+import (
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/batch"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// An effect is what a proposal does to the size of the data. Higher values are less welcome on a full
+// disk.
+type effect int
+
+const (
+	flushes effect = iota
+	deletes
+	mayAdd
+)
+
+// awaitSpace delays the next entry while a compaction frees disk space, or until the disk monitor has
+// decided between a leadership transfer and rejecting writes.
+func (p *Proposer) awaitSpace() {
+	waited := p.Disk.Delay(func() bool {
+		if p.Disk.RejectsWrites() || !p.Disk.AwaitsCompaction() && !p.Disk.NearReserve() {
+			return false
+		}
+		_, serving := p.Leadership.Serving()
+		return serving
+	})
+	if waited { // the delay is not time without a leader
+		p.Outbox.Queue.Idle(time.Now().Add(p.LeaderWait))
+	}
+}
+
+// keepDeletes returns the proposals that may use the reserve of a full disk, and fails the others with
+// ErrDiskFull.
+func (p *Proposer) keepDeletes(items []*batch.Item) []*batch.Item {
+	claimed, unused := 0, p.State.Raft.Load().Logs.Unused()
+	return p.Outbox.Queue.RefuseIf(items, api.ErrDiskFull, func(it *batch.Item) bool {
+		if it.System {
+			return false
+		}
+		e := p.effectOf(&it.Proposal.Proposal)
+		if e == mayAdd || !p.Disk.ClaimForDeletes(int64(claimed+it.Size), unused, e == flushes) {
+			return true
+		}
+		claimed += it.Size
+		return false
+	})
+}
+
+// effectOf returns the highest effect of a proposal's writes.
+func (p *Proposer) effectOf(proposal *entry.Proposal) effect {
+	if proposal.System {
+		return mayAdd
+	}
+	highest := flushes
+	for i := range proposal.Commands {
+		if c := &proposal.Commands[i]; !c.Read {
+			decl, err := p.Machine.Lookup(c.Args)
+			if err != nil {
+				return mayAdd
+			}
+			highest = max(highest, commandEffect(decl))
+		}
+	}
+	return highest
+}
+
+// commandEffect counts as deletes the writes that Redis allows above maxmemory. The flags of scripts
+// and of RAFT.* commands do not show what they store.
+func commandEffect(decl *spec.Command) effect {
+	decl, _ = decl.Bare()
+	switch name := decl.FullName(); {
+	case name == "flushall" || name == "flushdb":
+		return flushes
+	case name == "script|flush" || name == "function|flush" || name == "function|delete":
+		return deletes
+	case decl.Flags&spec.DenyOOM != 0 || decl.Group == spec.Scripting || strings.HasPrefix(name, "raft."):
+		return mayAdd
+	}
+	return deletes
+}

@@ -1,0 +1,236 @@
+//go:build integration
+
+package disk
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+const valueSize = 100_000
+
+// A volumeCase describes a cluster on small volumes.
+type volumeCase struct {
+	sizes   []int // one volume per node, in MiB
+	store   string
+	archive bool // archive to each node's own volume
+}
+
+func (v volumeCase) run(t *testing.T, test func(*testing.T, *volumeCluster)) {
+	t.Run(fmt.Sprintf("%v,%s,archive=%v", v.sizes, v.store, v.archive), func(t *testing.T) {
+		t.Parallel()
+		var nodes []*proc.Node
+		for i, size := range v.sizes {
+			n := proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--follower-mode=forward", "--log-store", v.store)
+			proc.SmallDisk(t, n, fmt.Sprintf("size=%dm", size))
+			if v.archive {
+				n.Flags = append(n.Flags, "--backup-to", filepath.Join(n.Dir, "backups"))
+			}
+			nodes = append(nodes, n)
+		}
+		c := &volumeCluster{Cluster: proc.StartClusterOf(t, nodes...), volumeCase: v, t: t, acked: map[string]string{}}
+		c.client = redis.NewClient(&redis.Options{Addr: nodes[len(nodes)-1].RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
+		defer c.client.Close()
+		test(t, c)
+	})
+}
+
+// volumeCluster writes through its last node, and remembers what was acknowledged.
+type volumeCluster struct {
+	*proc.Cluster
+	volumeCase
+	t      *testing.T
+	client *redis.Client
+	acked  map[string]string
+}
+
+// set stores a value that does not compress.
+func (c *volumeCluster) set(i int) error {
+	key, value := fmt.Sprint("k", i), make([]byte, valueSize)
+	rand.Read(value)
+	err := c.client.Set(ctx, key, value, 0).Err()
+	if err == nil {
+		c.acked[key] = string(value)
+	}
+	return err
+}
+
+// overwrite sets 5 MB of keys as fast as the cluster allows.
+func (c *volumeCluster) overwrite(writes int) {
+	c.t.Helper()
+	for i := range writes {
+		if err := c.set(i % 50); err != nil {
+			c.t.Fatalf("write %d of %d: %v", i, writes, err)
+		}
+	}
+}
+
+// fill adds a key after each pause until a write is refused, and returns the number of keys.
+func (c *volumeCluster) fill(pause time.Duration) (keys int) {
+	c.t.Helper()
+	for ; ; keys++ {
+		if err := c.set(keys); isDiskFull(err) {
+			return keys
+		} else if err != nil {
+			c.t.Fatalf("key %d: %v, want MISCONF", keys, err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func isDiskFull(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "MISCONF") }
+
+func (c *volumeCluster) flush() {
+	c.t.Helper()
+	proc.Must(c.t, c.client.FlushAll(ctx).Err())
+	clear(c.acked)
+}
+
+func (c *volumeCluster) awaitWritable() {
+	c.t.Helper()
+	proc.Eventually(c.t, proc.Timeout, "a write", func() error { return c.set(0) })
+}
+
+// crashAndVerify kills and restarts all nodes, and compares the data with what was acknowledged.
+func (c *volumeCluster) crashAndVerify() {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		if !n.Running() {
+			c.t.Fatalf("%s exited", n.ID)
+		}
+		n.Kill()
+	}
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	proc.Eventually(c.t, proc.Timeout, "a read", func() error { return c.client.DBSize(ctx).Err() })
+	if got, err := c.client.DBSize(ctx).Result(); got != int64(len(c.acked)) {
+		c.t.Errorf("%d keys (%v), want %d", got, err, len(c.acked))
+	}
+	for key, want := range c.acked {
+		if got, err := c.client.Get(ctx, key).Result(); got != want {
+			c.t.Fatalf("%s lost its value: %v", key, err)
+		}
+	}
+}
+
+func TestOverwritesOnSmallVolume(t *testing.T) {
+	t.Parallel()
+	cases := []volumeCase{
+		{[]int{256}, "segments", false}, {[]int{100}, "segments", true}, {[]int{100}, "bolt", false},
+		{[]int{256, 100, 100}, "segments", true},
+	}
+	if tier.Size(false, true) {
+		cases = nil
+		for _, sizes := range [][]int{{100}, {256}, {100, 100, 100}, {256, 256, 256}} {
+			for _, store := range []string{"segments", "bolt"} {
+				cases = append(cases, volumeCase{sizes, store, false}, volumeCase{sizes, store, true})
+			}
+		}
+	}
+	for _, v := range cases {
+		v.run(t, func(t *testing.T, c *volumeCluster) {
+			c.overwrite(50)
+			if c.archive {
+				proc.Eventually(t, proc.Timeout, "a restorable archive", func() error {
+					if info := c.client.Info(ctx, "persistence").Val(); !strings.Contains(info, "archive_restorable:1") {
+						return errors.New(info)
+					}
+					return nil
+				})
+			}
+			c.overwrite(tier.Size(12*c.sizes[len(c.sizes)-1], 5000)) // more than the volume holds
+			c.crashAndVerify()
+		})
+	}
+}
+
+func TestDeletingDataFreesFullVolume(t *testing.T) {
+	t.Parallel()
+	for _, v := range []volumeCase{
+		{sizes: []int{100}, store: "segments"}, {sizes: []int{100}, store: "bolt"}, {sizes: []int{100, 100, 100}, store: "segments"},
+	} {
+		v.run(t, func(t *testing.T, c *volumeCluster) {
+			keys := c.fill(0)
+			if t.Logf("full at %d MB", keys*valueSize/1e6); keys*valueSize < 25e6 {
+				t.Error("want at least 25 MB")
+			}
+			c.crashAndVerify()
+			for i := keys / 2; i < keys; i++ {
+				proc.Must(t, c.client.Del(ctx, fmt.Sprint("k", i)).Err())
+				delete(c.acked, fmt.Sprint("k", i))
+			}
+			c.awaitWritable()
+			c.overwrite(200)
+			c.fill(0)
+			c.flush()
+			c.awaitWritable()
+			c.crashAndVerify()
+		})
+	}
+}
+
+// The leader has space, but must stop before its followers have none left for deletes.
+func TestFullFollowers(t *testing.T) {
+	t.Parallel()
+	volumeCase{sizes: []int{1024, 64, 64}, store: "segments"}.run(t, func(t *testing.T, c *volumeCluster) {
+		c.fill(0)
+		c.flush()
+		c.awaitWritable()
+	})
+}
+
+func TestDeletesWithoutOneFreeByte(t *testing.T) {
+	t.Parallel()
+	for _, store := range []string{"segments", "bolt"} {
+		volumeCase{sizes: []int{100}, store: store}.run(t, func(t *testing.T, c *volumeCluster) {
+			for i := range 200 {
+				proc.Must(t, c.set(i))
+			}
+			c.Nodes[0].MustDo("RAFT.SNAPSHOT")
+			if err := os.WriteFile(filepath.Join(c.Nodes[0].Dir, "filler"), make([]byte, 100<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+				t.Fatalf("the volume is not full: %v", err)
+			}
+			c.fill(50 * time.Millisecond)
+			for line, refused := range map[string]bool{
+				"DEL k1": false, "UNLINK k2": false, "EXPIRE k3 0": false, "HDEL h f": false, "XTRIM s MAXLEN 0": false,
+				"INCR n": true, "COPY k4 copy": true, "EVAL return(redis.call('INCR','n')) 0": true,
+			} {
+				var args []any
+				for word := range strings.FieldsSeq(line) {
+					args = append(args, word)
+				}
+				if err := c.client.Do(ctx, args...).Err(); isDiskFull(err) != refused || err != nil && !refused {
+					t.Errorf("%s: %v; want refused %v", line, err, refused)
+				}
+			}
+			tx := c.client.TxPipeline()
+			tx.Del(ctx, "k5")
+			tx.Incr(ctx, "n")
+			if _, err := tx.Exec(ctx); !isDiskFull(err) || c.client.Exists(ctx, "k5").Val() != 1 {
+				t.Errorf("a transaction that deletes and adds: %v, want MISCONF and no effect", err)
+			}
+			// Deletes that free nothing must leave space for one that does.
+			for i, key := 0, strings.Repeat("k", 20_000); i < 2000; i++ {
+				if err := c.client.Del(ctx, key).Err(); err != nil && !isDiskFull(err) {
+					t.Fatal(err)
+				}
+			}
+			c.flush()
+			c.awaitWritable()
+			c.crashAndVerify()
+		})
+	}
+}
