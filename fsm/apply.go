@@ -3,7 +3,6 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -119,6 +118,7 @@ type applier struct {
 	guard    slotGuard
 	progress progress
 	budget   budget
+	unit     unit
 	// logged and local count the replicated commands and the node-local reads run so far. They are
 	// separate because a logged command's random seed must not depend on reads, which other nodes
 	// never see.
@@ -195,46 +195,6 @@ func (a *applier) runPipeline(i int, p *entry.Proposal, w *resp.Writer) {
 	}
 }
 
-func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
-	if a.guard.enabled && a.guard.refuses(&a.finder, p.Commands, p.Watches, w) {
-		return
-	}
-	if a.budget.enabled() && slices.ContainsFunc(p.Commands, isLogged) {
-		fits, err := a.admit(p, 0, len(p.Commands))
-		if !fits {
-			a.budget.cut = entry.Cut{Set: true, Proposal: i}
-			return
-		}
-		if err != nil {
-			w.Error(resp.ExecAbort(err))
-			return
-		}
-	}
-	if !watchesUnchanged(a.m.keys, a.system.Shards(), p.Watches, a.now) {
-		w.NullArray()
-		return
-	}
-	if !a.checkAttempts(p, w) {
-		return
-	}
-	w.Array(len(p.Commands))
-	a.m.changes.beginGroup()
-	for j := range p.Commands {
-		if p.Between != nil {
-			p.Between(j)
-		}
-		if !a.guard.enabled || !a.guard.refusesRead(&a.finder, p.Commands[j:j+1], w) {
-			a.runAdmitted(i, p, j, w)
-		}
-	}
-	if p.Between != nil {
-		p.Between(len(p.Commands))
-	}
-	a.m.changes.endGroup()
-	a.trimSessions()
-	a.serveWaiters()
-}
-
 // runAdmitted runs command j of proposal i, unless it exceeds a limit.
 func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	cmd, db := &p.Commands[j], p.DBOf(j)
@@ -244,9 +204,10 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 	if cmd.Proto != 0 {
 		w.SetProto(int(cmd.Proto))
 	}
-	a.progress.proposal, a.progress.index, a.progress.command = i, j, cmd
+	a.progress.proposal, a.progress.index = i, j
 	if a.budget.enabled() && !cmd.Read {
 		if err := a.checkLimits(db, cmd); err != nil {
+			a.unit.limit = err
 			writeError(w, w.Mark(), err)
 			return
 		}
@@ -259,23 +220,12 @@ func (a *applier) prefetchHint(i int, p *entry.Proposal, j int) int {
 	return a.m.prefetch.hint(a.m.keys, p, j, a.batch.Proposals[i+1:])
 }
 
-// watchesUnchanged reports whether every watched key still has the version it had at WATCH.
-func watchesUnchanged(keys *keyspace.Space, shards *shard.State, watches []entry.Watch, now int64) bool {
-	for i := range watches {
-		w := &watches[i]
-		if shards != nil && w.Version == AnyVersion {
-			continue
-		}
-		if !isDB(w.DB) || watchVersion(keys, shards, w, now) != w.Version {
-			return false
-		}
-	}
-	return true
-}
-
 // runCommand runs one command. hint is its prefetch slot, or -1. empty is true if the command is a
 // blocking command that found no data.
 func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint int) (empty bool) {
+	if a.activeImport == nil {
+		a.progress.command = cmd
+	}
 	if cmd.Read {
 		a.local++
 	} else {
@@ -321,6 +271,10 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	a.m.changes.endGroup()
 	a.m.timer.stop(cmd, began)
 	if a.lastErr = err; err != nil {
+		if a.isLimit(err) && (!cmd.Read || a.unit.readOnly) {
+			a.unit.limit = err
+			a.noteRollback(w)
+		}
 		writeError(w, mark, err)
 	}
 	if w != nil { // count only lookups by this node's clients

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -35,14 +36,6 @@ type budget struct {
 	spent   transactionSteps
 }
 
-// transactionSteps tracks the steps used by a transaction. Transactions need their own limit
-// because they cannot be split across entries.
-type transactionSteps struct {
-	start    int64 // budget.steps when the transaction began
-	previous int64 // budget.steps when its previous command began
-	largest  int64 // the steps of its most expensive command
-}
-
 func (a *applier) initBudget() {
 	if a.batch.Version < feature.Budgets || a.batch.Budget.Steps == 0 {
 		return
@@ -66,8 +59,13 @@ func (a *applier) chargeGrowth() {
 	b.bytes = now
 }
 
+const errAbortedBefore resp.LimitError = "ERR the command reached a limit when it first ran"
+
 // chargedWrite runs a write command and charges its work.
 func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if caller := a.progress.command.Caller; caller != nil && caller.Abort {
+		return errAbortedBefore
+	}
 	t.Steps = 0
 	err := c.write(t, args, w)
 	a.budget.steps += int64(t.Steps)
@@ -165,19 +163,12 @@ func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
 	return isDeduplicated(cmd.Args) && a.dedupView(cmd).isDuplicate(db, cmd.Args)
 }
 
-// checkLimits returns an error if an admitted command would exceed the transaction's step limit or
+// checkLimits returns an error if an admitted command would exceed a limit of its transaction or
 // the growth limit.
 func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	b := &a.budget
 	if a.atomic {
-		a.chargeGrowth()
-		// The most expensive command does not count, so that the commands after one long script or
-		// SUNIONSTORE still run.
-		b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
-		b.spent.previous = b.steps
-		if b.steps-b.spent.start-b.spent.largest > a.system.ScriptSteps() {
-			err = resp.ErrTransactionSteps
-		}
+		err = a.checkTransaction()
 	}
 	if err == nil && b.ceiling.growth != 0 && isDB(db) {
 		if c, args := a.resolve(cmd); c != nil {
@@ -192,11 +183,16 @@ func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
 	return err
 }
 
-// scriptLimits returns the limits of a logged script. A small maxmemory lowers the default memory
-// and write limits, because everything a script writes stays in the undo log until it ends.
+// scriptLimits returns the limits of a script in a log entry. Below feature.WorkingMemory, nothing counts the
+// memory of a script and its undo log, so a small maxmemory lowers the default memory and write limits.
 func (a *applier) scriptLimits() script.Limits {
 	l := scriptLimits(a.system)
-	if a.budget.MaxMemory == 0 {
+	if a.countsMemory() {
+		if limit := a.scriptMemory(); limit < l.Memory {
+			l.Memory, l.MemoryHint = limit, freeMemoryHint
+		}
+	}
+	if a.budget.MaxMemory == 0 || a.batch.Version >= feature.WorkingMemory {
 		return l
 	}
 	limit := int(MaxGrowth(a.budget.MaxMemory))
@@ -207,4 +203,13 @@ func (a *applier) scriptLimits() script.Limits {
 		l.Written = min(l.Written, limit)
 	}
 	return l
+}
+
+const freeMemoryHint = " (no more is free on a node; see memory_capacity in INFO)"
+
+// scriptMemory returns the limit for Lua's own memory that follows from the capacity. The interpreter
+// may exceed its limit by a quarter before it notices.
+func (a *applier) scriptMemory() int {
+	const minMemory = 1 << 20
+	return int(min(max(a.chargeUndoLog(a.m.keys.Bytes())/5*4, minMemory), math.MaxInt))
 }

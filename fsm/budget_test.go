@@ -22,7 +22,7 @@ const (
 // within applies one entry with a budget, and returns the replies and where the budget ran out.
 func (r *rig) within(budget entry.Budget, ps ...entry.Proposal) ([]string, entry.Cut) {
 	r.index++
-	b := &entry.Batch{Version: feature.Newest, ID: r.index * 7919, Now: r.now, Budget: budget, Proposals: ps}
+	b := &entry.Batch{Version: uint16(r.m.Version()), ID: r.index * 7919, Now: r.now, Budget: budget, Proposals: ps}
 	ws := make([]*resp.Writer, len(ps))
 	for i := range ws {
 		ws[i] = resp.NewWriter(2, nil)
@@ -85,8 +85,8 @@ func TestBudgetNeverSplitsATransaction(t *testing.T) {
 
 // A transaction cannot be deferred once it has begun, so it has a limit of its own. One expensive
 // command does not count.
-func TestTransactionStepLimit(t *testing.T) {
-	r := newRig(t)
+func TestTransactionStepLimitWithoutRollback(t *testing.T) {
+	r := rigAt(t, feature.AtomicLimits-1)
 	r.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 1_000_000}))
 	const grow, stopped = "SETRANGE %s 20000000 x", "-" + string(resp.ErrTransactionSteps)
 	budget := entry.Budget{Steps: unlimitedSteps}
@@ -135,7 +135,12 @@ func TestDeferredUntilLeaderPicksCandidates(t *testing.T) {
 }
 
 func TestGrowthLimit(t *testing.T) {
-	r := newRig(t)
+	testGrowthLimit(t, newRig(t), "$-1", "$-1", aborted(resp.ErrGrowth))
+	testGrowthLimit(t, rigAt(t, feature.AtomicLimits-1),
+		"-ERR script writes more than 64 MB", "-ERR script takes more than 64 MB of memory", "*4 :1 :1 "+tooMuchGrowth+" :2")
+}
+
+func testGrowthLimit(t *testing.T, r *rig, rewriting, longString, copies string) {
 	r.do("SETRANGE block 33554432 x", "RPUSH three k k k")
 	limit := r.m.Bytes() + 1000
 	const grown = "-ERR script adds more than 64 MB"
@@ -148,9 +153,9 @@ func TestGrowthLimit(t *testing.T) {
 		{pipelineOf("RAFT.FENCE SETRANGE k 100000000 x"), tooMuchGrowth},
 		{pipelineOf("SORT three BY nosort GET bloc* STORE k"), tooMuchGrowth},
 		{pipelineOf("EVAL redis.call('SET','k','v')redis.call('SETBIT','k',4294967295,1) 0"), grown},
-		{pipelineOf("EVAL redis.call('SETRANGE','k',33554432,'x')redis.call('DEL','k')redis.call('SETRANGE','k',33554432,'x') 0"), "-ERR script writes more than 64 MB"},
-		{pipelineOf("EVAL ('x'):rep(2^27) 0"), "-ERR script takes more than 64 MB of memory"},
-		{execOf("COPY block k", "COPY block l", "COPY block m", "DEL k l m"), "*4 :1 :1 " + tooMuchGrowth + " :2"},
+		{pipelineOf("EVAL redis.call('SETRANGE','k',33554432,'x')redis.call('DEL','k')redis.call('SETRANGE','k',33554432,'x') 0"), rewriting},
+		{pipelineOf("EVAL ('x'):rep(2^27) 0"), longString},
+		{execOf("COPY block k", "COPY block l", "COPY block m", "DEL k l m"), copies},
 	} {
 		before := r.m.Bytes()
 		got, _ := r.within(memoryBudget(limit, false), tt.p)

@@ -54,7 +54,6 @@ type changeWriter struct {
 	effects *keyspace.Effects
 	depth   int          // nesting of groups, such as a script inside a transaction
 	group   backlog.Mark // start of the outermost group
-	script  backlog.Mark // start of the running script
 }
 
 // beginChanges starts the entry in the backlog.
@@ -84,15 +83,16 @@ func (c *changeWriter) endGroup() {
 	}
 }
 
-func (c *changeWriter) beginScript() {
-	if c.log != nil {
-		c.script = c.log.Mark()
+func (c *changeWriter) mark() backlog.Mark {
+	if c.log == nil {
+		return backlog.Mark{}
 	}
+	return c.log.Mark()
 }
 
-func (c *changeWriter) undoScript() {
+func (c *changeWriter) undo(since backlog.Mark) {
 	if c.log != nil {
-		c.log.Undo(c.script)
+		c.log.Undo(since)
 	}
 }
 

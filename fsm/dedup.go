@@ -120,8 +120,12 @@ func (a *applier) once(cmd *entry.Command, in innerCall, w *resp.Writer) error {
 	if t.done {
 		replay(t.reply, w)
 	} else {
+		text, err := a.runAndRecord(in, w)
+		if err != nil {
+			return err
+		}
 		// Sessions are not trimmed until a transaction ends, so cap the reply bytes it stores.
-		if text := a.runAndRecord(in, w); !a.atomic || a.replyBytes <= dedup.MaxSessionBytes {
+		if !a.atomic || a.replyBytes <= dedup.MaxSessionBytes {
 			t.reply.Text, a.replyBytes = text, a.replyBytes+len(text)
 		}
 		a.m.dedup.Put(t.session, t.seq, t.reply)
@@ -207,25 +211,33 @@ func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) e
 		return nil
 	}
 	w.Int(0)
-	a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Tag: tag, Text: a.runAndRecord(in, w)}, a.now)
-	return nil
+	text, err := a.runAndRecord(in, w)
+	if err == nil {
+		a.m.dedup.PutRequest(name, dedup.Reply{Checksum: sum, Tag: tag, Text: text}, a.now)
+	}
+	return err
 }
 
 // runAndRecord runs a command, writes its reply to w, and returns the recording to store, or nil if it is
-// too long. The recording is identical on all replicas and valid until the next call.
-func (a *applier) runAndRecord(in innerCall, w *resp.Writer) []byte {
+// too long. The recording is identical on all replicas and valid until the next call. The error is a
+// limit that left the command without effect, so that a retry may run it.
+func (a *applier) runAndRecord(in innerCall, w *resp.Writer) ([]byte, error) {
 	r := &a.m.recorder
 	r.Record(dedup.MaxReply, w != nil)
 	err := a.runInner(in, r)
+	if a.isLimit(err) {
+		*r = resp.Writer{}
+		return nil, err
+	}
 	if err != nil {
 		writeError(r, 0, err)
 	}
 	w.Replay(r.Bytes())
 	if r.TooLong() {
 		*r = resp.Writer{} // release the oversized buffer
-		return nil
+		return nil, nil
 	}
-	return r.Bytes()
+	return r.Bytes(), nil
 }
 
 func replay(stored dedup.Reply, w *resp.Writer) {

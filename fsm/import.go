@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -34,7 +35,7 @@ func (a *applier) importCommand(sub string, args [][]byte, w *resp.Writer) error
 	case "LIST":
 		w.Array(len(a.system.Imports()))
 		for _, imp := range a.system.Imports() {
-			writeImport(w, imp, a.system.Shards())
+			writeImport(w, imp, a.system)
 		}
 		return nil
 	}
@@ -74,7 +75,7 @@ func (a *applier) openImport(args [][]byte, w *resp.Writer) error {
 		imp.Owner, imp.Step = owner, 0
 	}
 	a.saveImport(imp)
-	writeImport(w, imp, a.system.Shards())
+	writeImport(w, imp, a.system)
 	return nil
 }
 
@@ -148,13 +149,17 @@ func (a *applier) saveImport(imp system.Import) {
 	a.system = a.system.WithImport(imp)
 }
 
-// writeImport describes imp, and the group if shards is that of a sharded cluster.
-func writeImport(w *resp.Writer, imp system.Import, shards *shard.State) {
-	if shards.Sharded() {
-		w.Map(10)
-		writeImportGroup(w, shards)
+// writeImport describes imp and, unless s is nil, what an importer needs to know about the group.
+func writeImport(w *resp.Writer, imp system.Import, s *system.State) {
+	fields, atomic := 7, s != nil && s.Effective() >= feature.AtomicLimits
+	if atomic {
+		fields++
+	}
+	if s.Shards().Sharded() {
+		w.Map(fields + 3)
+		writeImportGroup(w, s.Shards())
 	} else {
-		w.Map(7)
+		w.Map(fields)
 	}
 	for _, pair := range [...][2]string{
 		{"name", imp.Name}, {"mode", system.ImportModes[imp.Mode]}, {"position", imp.Position}, {"failure", imp.Failure},
@@ -165,6 +170,10 @@ func writeImport(w *resp.Writer, imp system.Import, shards *shard.State) {
 	for i, n := range [...]uint64{imp.Step, imp.Kept, imp.Failed} {
 		w.BulkString([...]string{"step", "kept", "failed"}[i])
 		w.Int(int64(n))
+	}
+	if atomic {
+		w.BulkString("atomic") // steps may carry the mark of importstep.Atomic
+		w.Int(1)
 	}
 }
 
@@ -225,11 +234,27 @@ func (a *applier) runImportStep(b []byte) error {
 	if err := checkImportStep(a.system.Shards(), b, a.version()); err != nil {
 		return err
 	}
+	rest, atomic := importstep.CutAtomic(b)
+	if !atomic || a.version() < feature.AtomicLimits || a.unit.open {
+		a.runImportCommands(b)
+		return nil
+	}
+	// The whole step is the unit, because the source's position is known only between steps.
+	a.beginUnit()
+	a.runImportCommands(rest)
+	if err := a.endUnit(); err != nil {
+		a.logged-- // recovery omits the step as well; see endUnit
+		return resp.ExecAbort(err)
+	}
+	return nil
+}
+
+func (a *applier) runImportCommands(b []byte) {
 	saved := a.breakers
 	a.breakers.logged = breaker{armed: true}
-	for r := importstep.NewReader(b); r.Next(importBatchSize); {
+	for r := importstep.NewReader(b); !a.unit.aborted() && r.Next(importBatchSize); {
 		p := &entry.Proposal{Commands: r.Commands}
-		for j := range p.Commands {
+		for j := 0; j < len(p.Commands) && !a.unit.aborted(); j++ {
 			cmd, db := &p.Commands[j], p.DBOf(j)
 			hint := a.m.prefetch.hint(a.m.keys, p, j, nil)
 			if r.IfAbsent[j] && isDB(db) && a.exists(db, cmd.Args[1], hint) {
@@ -241,7 +266,6 @@ func (a *applier) runImportStep(b []byte) error {
 		a.m.prefetch.drop() // the reader reuses the commands' memory
 	}
 	a.breakers = saved
-	return nil
 }
 
 func (a *applier) exists(db int, key []byte, hint int) bool {

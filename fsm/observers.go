@@ -88,8 +88,6 @@ type Flush struct {
 	// Position counts the entry's logged commands that precede the client's command or, inside a
 	// transaction, the transaction. It is the same on every replica.
 	Position int
-
-	command *entry.Command
 }
 
 // maxFlushes limits the Flushes of one entry, because a script can run them in a loop.
@@ -121,7 +119,7 @@ func (p *progress) addFlush(b *entry.Batch, name string, t *keyspace.Txn, args [
 	if name != "FLUSHALL" && name != "FLUSHDB" && name != "SWAPDB" || len(p.flushes) == maxFlushes {
 		return
 	}
-	f := Flush{Text: name, Args: p.command.Args, command: p.command}
+	f := Flush{Text: name, Args: p.command.Args}
 	switch name {
 	case "FLUSHDB":
 		f.Text += " of database " + strconv.Itoa(t.DB())
@@ -143,11 +141,6 @@ func (p *progress) addFlush(b *entry.Batch, name string, t *keyspace.Txn, args [
 		}
 	}
 	p.flushes = append(p.flushes, f)
-}
-
-// undoFlushes forgets the flushes of a script that was rolled back.
-func (p *progress) undoFlushes() {
-	p.flushes = slices.DeleteFunc(p.flushes, func(f Flush) bool { return f.command == p.command })
 }
 
 // deliverNotice runs the OnNotice callbacks, if the entry warrants it.

@@ -61,6 +61,7 @@ func (a *applier) runBuiltin(c *command, db int, cmd *entry.Command, w *resp.Wri
 	if c.Container == commands.NameImport {
 		return a.importCommand(c.Name, cmd.Args, w)
 	}
+	a.m.dedup.Track(a.m.keys.UndoLog())
 	if c.Name == commands.NameSession {
 		return a.session(db, cmd, w)
 	}
@@ -104,12 +105,13 @@ func (a *applier) runInner(in innerCall, w *resp.Writer) error {
 	return a.chargedWrite(in.c, t, in.cmd.Args, w)
 }
 
-// fence implements RAFT.FENCE. A failed command still consumes its token, because replicas that
-// discard the reply cannot tell whether a read failed.
+// fence implements RAFT.FENCE. Unless it exceeds a limit, a failed command still consumes its token,
+// because replicas that discard the reply cannot tell whether a read failed.
 func (a *applier) fence(in innerCall, w *resp.Writer) error {
-	number := a.m.dedup.Fence(a.index)
 	w.Array(2)
 	err := a.runInner(in, w)
-	w.Int(int64(number))
+	if !a.isLimit(err) {
+		w.Int(int64(a.m.dedup.Fence(a.index)))
+	}
 	return err
 }

@@ -2,8 +2,11 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -18,9 +21,10 @@ import (
 
 // scripting is the Machine's state for logged scripts. It is guarded by Machine.mu.
 type scripting struct {
-	cache  *script.Cache
-	runner script.Runner
-	host   host
+	cache   *script.Cache
+	runner  script.Runner
+	host    host
+	logMark uint64 // see trackScripts
 	// usageHash is a running hash of the steps and bytes that entries and scripts have used. Tests
 	// compare it across replicas, because an accounting difference would otherwise show only when a
 	// limit is reached.
@@ -41,9 +45,8 @@ type host struct {
 	finder finder
 	scope  scriptScope
 
-	written   int       // bytes of writes and messages charged so far
-	published int       // bytes of published messages
-	messages  []message // collected only if there is an observer
+	written   int // bytes of writes and messages charged so far
+	published int // bytes of published messages
 }
 
 func (h *host) begin(cmd *entry.Command, db int, seed uint64, now int64) {
@@ -87,18 +90,23 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 		brk = &a.breakers.local
 	}
 	if brk.rejects(c) {
-		a.progress.noteRollback(w)
+		a.noteRollback(w)
 		return errSkippedAfterLimit
 	}
 	s, t := &a.m.scripts, a.txnFor(db)
 	s.host.a, s.host.scope = a, a.guard.scriptScope(c, cmd.Args)
 	s.host.begin(cmd, db, t.Seed, t.Wall()*1000)
 	ctx := script.Context{Host: &s.host, Runner: &s.runner, Cache: s.cache, Index: a.index, ReadOnly: cmd.Read, Full: s.host.full(), ClusterVersion: t.ClusterVersion}
+	isUnit := !cmd.Read && !a.unit.open
+	if isUnit {
+		a.beginUnit()
+	} else if !cmd.Read {
+		a.trackScripts()
+	}
 	ctx.Limits, ctx.Repeatable = a.scriptLimits(), atHome
 	if !cmd.Read {
 		s.host.now = s.cache.NextTime(s.host.now)
-		a.m.keys.Begin()
-		a.m.changes.beginScript()
+		a.m.keys.ResetWritten()
 		s.runner.Steps, s.runner.Bytes = 0, 0 // some scripting commands run no script
 	}
 	libraries, pinned := s.cache.Libraries, s.cache.PinnedBytes()
@@ -110,10 +118,12 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 		a.m.changes.addLibraryChanges(db, libraries, s.cache.Libraries)
 	}
 	if brk.observe(err); isLimitError(err) {
-		a.progress.noteRollback(w)
+		a.noteRollback(w)
+	}
+	if s.cache.Untrack(); isUnit {
+		a.finishScript(err)
 	}
 	if !cmd.Read {
-		a.finishScript(err)
 		a.budget.steps += int64(s.runner.Steps)
 		s.usageHash = seed(s.usageHash, uint64(s.runner.Steps)<<32^uint64(s.runner.Bytes))
 	}
@@ -127,35 +137,24 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 // finishScript rolls back a script that hit a limit. Otherwise it commits the writes and publishes
 // the messages.
 func (a *applier) finishScript(err error) {
-	h := &a.m.scripts.host
 	if isLimitError(err) {
-		a.m.keys.Undo()
-		a.m.changes.undoScript()
-		a.progress.undoFlushes()
-		a.txn = nil
-	} else {
-		a.m.keys.Commit()
-		for _, m := range h.messages {
-			h.observer().Published(m.shard, m.channel, m.payload)
-		}
+		a.unit.limit = err
 	}
-	h.messages = nil
-}
-
-// noteRollback marks the running command, which may be a prefix of the script. w receives its reply.
-func (p *progress) noteRollback(w *resp.Writer) {
-	if w != nil && p.command != nil {
-		p.command.RolledBack = true
+	if a.endUnit() == nil {
+		a.unit.publish(math.MaxInt)
 	}
 }
 
-func isLimitError(err error) bool {
-	_, is := errors.AsType[lua.LimitError](err)
-	return is
+// noteRollback marks the client's command, which may be a prefix of the one that hit a limit. w receives
+// its reply.
+func (a *applier) noteRollback(w *resp.Writer) {
+	if w != nil {
+		a.progress.command.RolledBack = true
+	}
 }
 
-// breaker rejects the remaining scripts of a transaction once one has hit a limit. Without it, a
-// transaction of a thousand infinite loops would stall every node for an hour.
+// breaker rejects the remaining scripts of an import step, or of a transaction that is not aborted, once
+// one has hit a limit. Without it, a thousand infinite loops would stall every node for an hour.
 type breaker struct{ armed, tripped bool }
 
 const errSkippedAfterLimit resp.Error = "ERR script was not run: an earlier one of this transaction has reached a limit"
@@ -196,6 +195,9 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		}
 	}
 	if h.a != nil {
+		if c.Kind == spec.Write && h.a.countsMemory() && h.a.chargeUndoLog(h.a.m.keys.Bytes()) < 0 {
+			return errScriptMemory
+		}
 		if err := h.a.checkScriptGrowth(m, c, v, args); err != nil {
 			return err
 		}
@@ -208,7 +210,10 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	if observer != nil {
 		began = h.machine().timer.start(c, &timed)
 	}
-	exhausted := h.run(c, v, args, w)
+	exhausted, err := h.run(c, v, args, w)
+	if h.a != nil && h.a.isLimit(err) {
+		return cmp.Or(m.Step(v.Steps), abortScript(err))
+	}
 	if observer != nil && !w.Over() && !exhausted {
 		h.machine().timer.stop(&timed, began)
 		h.report(observer, args, w, timed.Took)
@@ -221,8 +226,21 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 	return m.Step(v.Steps)
 }
 
+const errScriptMemory lua.LimitError = "script needs more memory than a node has free (see memory_capacity in INFO)"
+
+// abortScript converts a command's limit error to one that the script cannot catch.
+func abortScript(err error) error {
+	if errors.Is(err, resp.ErrOOM) {
+		return errScriptMemory
+	}
+	return lua.LimitError(strings.TrimPrefix(err.Error(), "ERR "))
+}
+
 // chargeWrites charges the script for what its last command wrote.
 func (h *host) chargeWrites(m *lua.Meter) error {
+	if h.a.countsMemory() {
+		m.LowerMemory(h.a.scriptMemory(), freeMemoryHint)
+	}
 	before := h.written
 	h.written = h.a.m.keys.Written() + h.published
 	if err := h.a.m.scripts.runner.CheckWritten(h.written); err != nil {
@@ -304,14 +322,14 @@ func (h *host) checkAllowed(c *command, args [][]byte, f script.Flags) error {
 	return nil
 }
 
-// run runs c against v, and reports whether it exhausted the script's steps.
-func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool) {
+// run runs c against v, and reports whether it exhausted the script's steps. It writes
+// c's error as well as returning it.
+func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) (exhausted bool, err error) {
 	if h.a != nil {
 		v.Seed, v.OwnedBytes, v.Access = seed(h.seed, h.calls), 0, nil
 		v.Expect(nil, -1)
 	}
 	v.Scripted, v.Steps = true, 0
-	var err error
 	switch {
 	case c.conn != nil:
 		err = c.conn(h, args, w)
@@ -327,7 +345,7 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 	if err != nil {
 		writeError(w, 0, err)
 	}
-	return exhausted
+	return exhausted, err
 }
 
 // report passes a finished command to the observer.

@@ -73,13 +73,6 @@ func (h *host) findConn(args [][]byte) (*command, error) {
 	return c, err
 }
 
-// message is a PUBLISH from a script. It is held until the script ends, because a limit may roll
-// the script back.
-type message struct {
-	shard            bool
-	channel, payload []byte
-}
-
 // messageOverhead is the accounted overhead of a message.
 const messageOverhead = 128
 
@@ -88,9 +81,11 @@ const messageOverhead = 128
 // it is 1 unless the entry records that the cluster had no subscriber at all.
 func publishCommand(name, syntax string, shard bool) command {
 	c := connCommand(name, syntax, func(h *host, args [][]byte, w *resp.Writer) error {
-		h.published += len(args[1]) + len(args[2]) + messageOverhead
-		if h.observer() != nil {
-			h.messages = append(h.messages, message{shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
+		size := len(args[1]) + len(args[2]) + messageOverhead
+		h.published += size
+		h.a.m.keys.UndoLog().Charge(size)
+		if o := h.observer(); o != nil {
+			h.a.unit.messages = append(h.a.unit.messages, message{o, h.a.progress.index, shard, bytes.Clone(args[1]), bigcopy.Append([]byte{}, args[2])})
 		}
 		if h.a.version() >= feature.ScriptPublish && h.a.batch.MayHaveSubscribers() {
 			w.Int(1)

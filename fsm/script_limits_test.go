@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -46,9 +47,9 @@ func TestScriptsEnd(t *testing.T) {
 	r.want("they are there", r.do("GET k"), "$3 new")
 }
 
-// A transaction hits a limit only once, however many scripts it has.
+// A transaction that cannot be aborted hits a limit only once, however many scripts it has.
 func TestLimitInTransaction(t *testing.T) {
-	r := newRig(t)
+	r := rigAt(t, feature.AtomicLimits-1)
 	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(errSkippedAfterLimit)
 	lines := []string{greedy, "EVAL return(1) 0", "PERSIST k"}
 	got := r.apply(entry.Proposal{Atomic: true, Commands: writes(lines...)}, entry.Proposal{Commands: writes(lines...)})

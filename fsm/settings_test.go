@@ -30,7 +30,7 @@ func TestSettingsAreLimits(t *testing.T) {
 		if s.From == feature.ClusterMemory || s.From == feature.Sharding { // these do not affect encodings
 			continue
 		}
-		if strings.HasPrefix(s.Name, "script-") { // see TestScriptLimitsAreSettings
+		if strings.HasPrefix(s.Name, "script-") || s.Name == system.TransactionMaxSteps { // see TestScriptLimitsAreSettings and TestTransactionMaxSteps
 			continue
 		}
 		next, err := base.Apply(system.SettingsSet(system.Value{Name: s.Name, N: 77}).Args)

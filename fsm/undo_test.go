@@ -88,7 +88,7 @@ func (p *undoPair) undo() bool {
 	p.events.Take(func([]keyspace.Event, []keyspace.Notification) {})
 	p.tried.Begin()
 	if p.IntN(10) == 0 {
-		p.fill()
+		p.tried.UndoLog().Charge(20 << 20) // make the log large
 	}
 	for range 1 + p.IntN(20) {
 		args, seed := p.command()
@@ -106,15 +106,6 @@ func (p *undoPair) undo() bool {
 		p.t.Errorf("%d signals for what was undone", n)
 	}
 	return changed
-}
-
-// fill makes enough changes that the undo log switches to copy-on-write.
-func (p *undoPair) fill() {
-	txn := p.tried.Txn(9, p.now, 0)
-	txn.SetString([]byte("k"), make([]byte, keyspace.InlineMax), 0)
-	for range 20 << 20 / keyspace.InlineMax {
-		txn.WriteString([]byte("k"), 0, []byte("x"))
-	}
 }
 
 // both runs commands on both Spaces. If script is set, one of them runs with the undo log on.

@@ -73,7 +73,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
 			switch {
-			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]):
+			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]) && !p.Commands[j].RolledBack:
 				out.notRun = append(out.notRun, commandPosition{i, j})
 			case p.Commands[j].RolledBack:
 				out.failed++

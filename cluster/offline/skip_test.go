@@ -212,11 +212,11 @@ func TestSkipKeepsRollbacks(t *testing.T) {
 	h := newHistory(t, true)
 	bad := h.log(commands("SET bad 1"))
 	const script = "EVAL redis.call('SET',KEYS[1],1);redis.call('SETRANGE','large',70000000,'x') 1 "
-	exec := commands(script+"queued", "EVAL redis.call('SET','skipped',1) 0", "SET kept 1")
+	exec := commands(script+"queued", "EVAL redis.call('SET','skipped',1) 0", "SET later 1")
 	exec.Atomic = true
 	budget := entry.Budget{Steps: 1 << 30, MaxMemory: 500_000, Threshold: 500_000}
-	h.logBatch(entry.Batch{Budget: budget, Proposals: []entry.Proposal{commands(script+"plain", "RAFT.FENCE "+script+"fenced"), exec}})
-	h.recovers(skip(bad), "bad= plain= fenced= queued= skipped= kept=1")
+	h.logBatch(entry.Batch{Budget: budget, Proposals: []entry.Proposal{commands(script+"plain", "RAFT.FENCE "+script+"fenced"), exec, commands("SET kept 1")}})
+	h.recovers(skip(bad), "bad= plain= fenced= queued= skipped= later= kept=1")
 }
 
 func TestUntil(t *testing.T) {

@@ -10,10 +10,7 @@ type Writer struct {
 	time  int64
 	at    Mark
 	free  []byte // unused tail of the current chunk
-	// discard is set if the entry exceeds the backlog and no reader needs it. Its changes are then
-	// only counted.
-	discard bool
-	line    [32]byte
+	line  [32]byte
 }
 
 // Mark is a position between two changes of the current entry.
@@ -22,6 +19,9 @@ type Mark struct {
 	last   int64 // position of the previous change
 	offset int64
 	place  uint32
+	// discard is set if the entry exceeds the backlog and no reader needs it. Its changes are then
+	// only counted.
+	discard bool
 }
 
 // Begin starts the entry at index, with the given wall-clock time.
@@ -114,7 +114,7 @@ func appendUpper(b, name []byte) []byte {
 // write appends b to the backlog. It copies one chunk at a time, so that the goroutine stays
 // preemptible.
 func (w *Writer) write(b []byte) {
-	for len(b) > 0 && !w.discard {
+	for len(b) > 0 && !w.at.discard {
 		if len(w.free) == 0 {
 			w.grow()
 		}
@@ -138,7 +138,7 @@ func (w *Writer) reserve(n int64) {
 	})
 	begin := j.end.pos - (j.end.pos-j.first)%chunkSize
 	if len(j.readers) == 0 && end-begin > j.size-j.size%chunkSize {
-		w.discard, w.free = true, nil
+		w.at.discard, w.free = true, nil
 	}
 }
 
@@ -165,7 +165,7 @@ func (w *Writer) Mark() Mark { return w.at }
 
 // Join makes the changes since a Mark an atomic group, if there are several; see Change.Begins.
 func (w *Writer) Join(since Mark) {
-	if w.at.place-since.place < 2 || w.discard {
+	if w.at.place-since.place < 2 || w.at.discard {
 		return
 	}
 	w.j.mu.Lock()
@@ -177,7 +177,7 @@ func (w *Writer) Join(since Mark) {
 // Undo discards the changes since a Mark.
 func (w *Writer) Undo(since Mark) {
 	j := w.j
-	if w.at = since; w.discard {
+	if w.at = since; w.at.discard {
 		return
 	}
 	j.mu.Lock()
@@ -192,7 +192,7 @@ func (w *Writer) Undo(since Mark) {
 
 // Commit makes the entries up to index visible to readers. An entry without changes needs no Begin.
 func (w *Writer) Commit(index uint64) {
-	if w.discard {
+	if w.at.discard {
 		w.Reset(index)
 		return
 	}
@@ -220,5 +220,5 @@ func (w *Writer) Reset(index uint64) {
 	defer j.mu.Unlock()
 	j.failReadersLocked(func(*Reader) error { return &GoneError{After(index)} })
 	j.chunks, j.first, j.end = nil, w.at.pos, boundary{w.at.pos, index + 1, w.at.offset}
-	j.begin, w.free, w.discard = j.end, nil, false
+	j.begin, w.free, w.at.discard = j.end, nil, false
 }

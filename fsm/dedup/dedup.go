@@ -71,6 +71,25 @@ func (r Reply) appendTo(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(r.Tag)), r.Text...)
 }
 
+// Track adds the changes that commands make from now on to log, if it is active.
+func (m *Store) Track(log *dict.UndoLog) {
+	if !m.sessions.Track(log) {
+		return
+	}
+	for _, t := range [...]*table{&m.replies, &m.requests, &m.due, &m.sizes, &m.owners} {
+		t.Track(log)
+	}
+	fence, bytes, queued := m.fence, m.bytes, 0
+	if m.sender != nil {
+		queued = len(m.sender.backlog)
+	}
+	log.OnUndo(func() {
+		if m.fence, m.bytes = fence, bytes; m.sender != nil {
+			m.sender.backlog = m.sender.backlog[:queued]
+		}
+	})
+}
+
 // Fence returns a fencing token for a write at the given log index: the index itself, or the
 // previous token plus one if that is higher.
 func (m *Store) Fence(index uint64) uint64 {

@@ -53,8 +53,8 @@ type Proposal struct {
 	// Whole is set on the last chunk of a large proposal, and points to the unsplit proposal. It is
 	// not encoded.
 	Whole *Proposal
-	// Between, if set, is called during an EXEC before each command, with its index, and after the
-	// last. It must not block or call the Machine. It is not encoded.
+	// Between, if set, is called with the index of each command of an EXEC that takes effect, and then with their
+	// number, in order with the messages of its scripts. It must not block or call the Machine. It is not encoded.
 	Between func(next int)
 	// Client is the ID of the submitting connection. It is not encoded.
 	Client int64
@@ -91,7 +91,7 @@ type Command struct {
 	// Overtaken is set by the Machine if later entries were applied while the command ran as a read.
 	// It is set only for commands that have a Caller, and is not encoded.
 	Overtaken bool
-	// RolledBack is set by a Machine that writes the reply if a limit left the script without effect.
+	// RolledBack is set by a Machine that writes the reply if a limit left the command without effect.
 	// It is not encoded.
 	RolledBack bool
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
@@ -115,7 +115,7 @@ type Caller struct {
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
 	// that case the script must not run commands that need memory.
 	Full bool
-	// Abort rolls the script back at its first command. Recovery sets it to reproduce
+	// Abort fails a write, or rolls a script back at its first command. Recovery sets it to reproduce
 	// Command.RolledBack. It is not encoded.
 	Abort bool
 	// Observer, if set, receives the script's activity. It is not encoded.

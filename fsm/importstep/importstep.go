@@ -6,6 +6,7 @@
 package importstep
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -104,3 +105,13 @@ func (r *Reader) arg() (b []byte) {
 	b, r.rest = r.rest[:n:n], r.rest[n:]
 	return b
 }
+
+// atomicMarker is the encoding of MULTI in database 0.
+const atomicMarker = "\x00\x01\x05MULTI"
+
+// Atomic marks a step as containing a transaction, so that a limit aborts all of it. Only a cluster at
+// feature.AtomicLimits understands the mark.
+func Atomic(b []byte) []byte { return append([]byte(atomicMarker), b...) }
+
+// CutAtomic is the inverse of Atomic.
+func CutAtomic(b []byte) (rest []byte, atomic bool) { return bytes.CutPrefix(b, []byte(atomicMarker)) }

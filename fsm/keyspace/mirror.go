@@ -77,7 +77,7 @@ func (m *Mirror) Pinned() int64 { return min(m.sourceAllocated()-m.allocated, m.
 
 func (m *Mirror) sourceAllocated() int64 {
 	s := m.source
-	n := s.savepoint.written + int64(s.written) + s.cloned + s.workspace.Cursor.Copied()
+	n := s.writtenBefore + int64(s.written) + s.cloned + s.workspace.Cursor.Copied()
 	for _, d := range m.sources {
 		if d != nil {
 			n += d.cursor.Copied()

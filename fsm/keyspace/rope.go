@@ -15,6 +15,7 @@ type rope struct {
 	chunks []chunk
 	size   int
 	log    *dict.UndoLog // undo log, or nil
+	logged int           // bytes added to log since Track
 }
 
 // chunk holds chunkSize bytes, except that a rope's last chunk may be shorter. It is never empty.
@@ -97,28 +98,31 @@ func (r *rope) write(offset int, data []byte) {
 }
 
 // Track implements Value.
-func (r *rope) Track(log *dict.UndoLog) { r.log = log }
+func (r *rope) Track(log *dict.UndoLog) { r.log, r.logged = log, 0 }
 
-// maxUndoBytes is the size of the largest write whose old bytes are copied into the undo log.
-// Larger writes clone the rope instead.
-const maxUndoBytes = 4096
-
-// saveUndo logs the rope's size and the n bytes at offset before they are overwritten.
+// saveUndo logs the rope's size and the n bytes at offset before they are overwritten. Once the logged
+// changes outweigh the rope, it switches to copy-on-write chunks, which can cost no more than that again.
 func (r *rope) saveUndo(offset, n int) {
-	old := *r
-	if n > maxUndoBytes || r.log.Full() { // fall back to copy-on-write chunks
+	if r.logged > r.size && r.log.Large() {
+		old := *r
 		*r = *r.Clone().(*rope)
+		old.log.Charge(old.Size())
 		old.log.OnUndo(func() { *r = old })
 		return
 	}
-	var part []byte
-	if offset < r.size {
-		part = r.log.Copy(r.appendTo(nil, offset, min(offset+n, r.size)))
-	}
-	r.log.OnUndo(func() {
-		r.write(offset, part)
-		r.truncate(old.size)
-	})
+	n = max(0, min(n, r.size-offset))
+	r.logged += dict.ChangeCost + n
+	c := r.log.Add((*ropeUndoer)(r))
+	c.Pos, c.N, c.Bytes = uint64(r.size), int32(offset), r.appendTo(r.log.Allocate(n), offset, offset+n)
+}
+
+// ropeUndoer restores Bytes at offset N, and the size Pos.
+type ropeUndoer rope
+
+func (u *ropeUndoer) Undo(c *dict.Change) {
+	r := (*rope)(u)
+	r.write(int(c.N), c.Bytes)
+	r.truncate(int(c.Pos))
 }
 
 func (r *rope) truncate(size int) {

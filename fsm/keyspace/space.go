@@ -49,9 +49,10 @@ type Space struct {
 	savepoint savepoint
 	cloned    int64 // sum of cloneCost; differs between replicas
 	// written and shared are the byte counts returned by Written and Shared.
-	written   int
-	shared    int
-	slotState // zero unless the cluster is sharded; see slots.go
+	written       int
+	shared        int
+	writtenBefore int64 // the sum that ResetWritten has taken away
+	slotState           // zero unless the cluster is sharded; see slots.go
 	// The remaining fields collect output for observers, and are zero if there are none.
 	events    *Events
 	signals   *Signals
@@ -77,9 +78,12 @@ type database struct {
 	// until the first creation.
 	created []uint64
 	totals
+	// savedTotals holds the totals at Begin, if logMark is current.
+	savedTotals totals
+	logMark     uint64
 }
 
-// totals holds the scalar state of a database, which Begin saves by value.
+// totals holds the scalar state of a database. Call saveTotals before changing it.
 type totals struct {
 	// fieldsOnly counts the keys in logDeadlines that have no deadline of their own.
 	fieldsOnly int
@@ -448,25 +452,47 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	c.setFieldDeadlines()
 	var h header
 	b := h.set(c.meta)
-	d.bytes += c.size(key, b)
+	added := c.size(key, b)
 	if replaced = d.seek(at, key); replaced {
 		var old []byte
 		old, oldObj = d.cursor.Data()
-		d.bytes -= int64(sizeOf(len(key), len(old), oldObj))
+		added -= int64(sizeOf(len(key), len(old), oldObj))
 		before = metaOf(old)
 	}
-	d.cursor.Put(key, b, c.inline, c.obj)
+	if s := d.space; s.log.Active() {
+		d.saveTotals()
+		paused := s.beforeReplace(oldObj, c.obj)
+		d.putLogged(key, b, &c, replaced)
+		s.log.Resume(paused)
+	} else {
+		d.cursor.Put(key, b, c.inline, c.obj)
+	}
+	d.bytes += added
 	if before.hasDeadline() || c.hasDeadline() {
 		d.reschedule(key, before, c.meta)
 	}
 	return before, oldObj, replaced
 }
 
+// putLogged stores a record at the cursor. A string that only gets a new deadline is not copied into the
+// undo log.
+func (d *database) putLogged(key, head []byte, c *content, exists bool) {
+	if exists && len(c.inline) > 0 {
+		if old := entryOf(d.cursor.Record()); old.obj == nil && bytes.Equal(old.inline(), c.inline) {
+			d.cursor.PutHead(key, head, c.inline, nil)
+			return
+		}
+	}
+	d.cursor.Put(key, head, c.inline, c.obj)
+}
+
 // restamp changes only the version of e. The cursor must be at e.
 func (d *database) restamp(e Entry, version uint64) {
 	var stamp [stampSize]byte
 	binary.LittleEndian.PutUint64(stamp[:], version<<flagBits|uint64(e.data[0]))
+	paused := d.space.isNew(e.obj) && d.space.log.Pause() // see beforeReplace
 	d.cursor.Patch(stamp[:], 0, nil)
+	d.space.log.Resume(paused)
 }
 
 // extend appends to an inline string. The cursor must be at key, and m must carry the key's current
@@ -474,6 +500,7 @@ func (d *database) restamp(e Entry, version uint64) {
 func (d *database) extend(key []byte, m meta, more []byte) {
 	var h header
 	old, _ := d.cursor.Data()
+	d.saveTotals()
 	d.bytes += int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil))
 	d.cursor.Append(key, h.set(m), more)
 }
@@ -539,12 +566,15 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 		return meta{}, 0, false
 	}
 	old := entryOf(d.cursor.Record())
+	d.saveTotals()
 	d.bytes -= int64(old.Size())
 	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && was == Stream && !s.mask.hides(key) { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
+	paused := d.space.log.Active() && d.space.beforeReplace(old.obj, nil)
 	d.cursor.Delete()
+	d.space.log.Resume(paused)
 	d.reschedule(key, before, meta{})
 	return before, was, true
 }

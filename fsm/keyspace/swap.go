@@ -16,6 +16,8 @@ func (t *Txn) SwapDB(a, b int) {
 	s.saveDatabases()
 	s.written += databasesCost
 	da, db := s.dbs[a], s.dbs[b]
+	da.saveTotals()
+	db.saveTotals()
 	s.dbs[a], s.dbs[b] = db, da
 	s.recordDBWrite(da)
 	s.recordDBWrite(db)

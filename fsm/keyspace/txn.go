@@ -161,7 +161,7 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
 	if s.epochs.Owns(e.obj.epoch) {
-		if s.log.Active() && e.obj.epoch != s.epochs.Now() {
+		if s.log.Active() && e.obj.epoch < s.attachedEpoch() {
 			s.track(e.obj)
 		}
 		return e
@@ -169,7 +169,11 @@ func (t *Txn) edit(e Entry) Entry {
 	s.cloned += int64(cloneCost(e.obj))
 	key := s.copyToScratch(e.key)
 	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
+	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
 	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
+	if s.log.Resume(paused); paused {
+		s.track(obj)
+	}
 	e, _ = t.Get(key)
 	return e
 }
@@ -209,6 +213,7 @@ func (t *Txn) changed(key []byte, e Entry) {
 // last call of Get.
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	size := e.obj.value.Size()
+	t.data().saveTotals()
 	t.data().bytes += int64(size - e.obj.size)
 	t.space.written += max(0, size-e.obj.size)
 	e.obj.size = size
@@ -349,9 +354,8 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	inline, obj, m := t.space.copyInline(e), e.obj, e.meta()
 	if obj != nil {
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
-		t.data().put(t.place(from), from, content{m, nil, t.newObject(obj.value.Clone())})
+		t.data().put(t.place(from), from, content{m, nil, t.space.cloneSource(obj)})
 		obj = t.newObject(obj.value.Clone())
-		t.space.written -= obj.size // only one clone is new data
 		t.space.shared += obj.size
 		t.Spend(2 * cloneSteps(obj.value))
 		t.spendOnIndex(obj)
@@ -409,6 +413,7 @@ func (s *Space) flush(db int) {
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions
 	s.dbs[db] = fresh
+	s.log.Charge(int(old.bytes))
 	s.recordDBWrite(old)
 	if s.events != nil {
 		s.events.addAll(Flushed, db)

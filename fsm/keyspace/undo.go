@@ -1,41 +1,79 @@
 package keyspace
 
-// A script that hits a limit must leave no writes behind. Between Begin and Undo or Commit, tables
-// and values therefore save their old contents in an undo log (dict.UndoLog). A database's tables are
-// always attached to the log. A collection or long string is attached on its first write, which is
-// detected by its epoch predating Begin.
+import "github.com/raftkv/raftkv/fsm/internal/dict"
+
+// A transaction or script that hits a limit must leave no writes behind. Between Begin and Undo or
+// Commit, tables and values therefore save their old contents in an undo log. A database's tables are
+// always attached to the log, and a collection or long string is attached on its first write.
+//
+// Begin starts two epochs, so that an object's epoch tells which of three kinds it is:
+//
+//	earlier     predates Begin, and is not attached
+//	the first   predates Begin, and is attached
+//	the second  was created since Begin; Undo discards it, so nothing about it is logged
 
 // savepoint is the state that Undo needs in addition to the undo log.
 type savepoint struct {
-	totals        [Databases]totals
 	counter       uint64
 	fieldExpiries int
-	signals       int // length of the signal list
-	notified      int
-	written       int64 // the sum of Written over all earlier savepoints; see Mirror.Pinned
+	// The lengths of the observers' lists.
+	signals, events, notified int
 }
 
 // Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
 func (s *Space) Begin() {
 	s.log.Begin()
 	s.epochs.Next()
-	s.savepoint.written += int64(s.written)
-	s.written, s.shared = 0, 0
+	s.epochs.Next()
 	b := &s.savepoint
 	b.fieldExpiries, b.counter = s.fieldExpiries, s.counter
-	for i, d := range s.dbs {
-		b.totals[i] = d.totals
-	}
 	if s.signals != nil {
 		b.signals = len(s.signals.list)
+	}
+	if s.events != nil {
+		b.events = len(s.events.list)
 	}
 	if s.notified != nil {
 		b.notified = len(s.notified.notified)
 	}
 }
 
-// Written approximates the memory allocated by writes since Begin. Freed memory is not subtracted,
-// because the undo log may retain it. The result is equal on every replica.
+// UndoLog returns the log, which other state may join to be rolled back with the keys.
+func (s *Space) UndoLog() *dict.UndoLog { return &s.log }
+
+// Commit keeps the changes made since Begin.
+func (s *Space) Commit() { s.log.Commit() }
+
+// Undo rolls back all changes since Begin, including signals, events and notifications. The version
+// counter is kept, because caches identify values by version.
+func (s *Space) Undo() {
+	s.log.Undo()
+	b := &s.savepoint
+	s.fieldExpiries = b.fieldExpiries
+	if s.signals != nil {
+		s.signals.list = truncate(s.signals.list, b.signals)
+	}
+	if s.events != nil {
+		s.events.list = truncate(s.events.list, b.events)
+	}
+	if s.notified != nil {
+		s.notified.notified = truncate(s.notified.notified, b.notified)
+	}
+}
+
+func truncate[T any](list []T, n int) []T {
+	clear(list[n:])
+	return list[:n]
+}
+
+// ResetWritten sets Written and Shared to 0.
+func (s *Space) ResetWritten() {
+	s.writtenBefore += int64(s.written)
+	s.written, s.shared = 0, 0
+}
+
+// Written approximates the memory allocated by writes, without subtracting what they freed. After
+// ResetWritten, the result is equal on every replica.
 func (s *Space) Written() int { return s.written }
 
 // Shared returns the number of bytes in Written that belong to copy-on-write copies. Those bytes
@@ -48,28 +86,17 @@ const (
 	creationCost  = 128
 )
 
-// Commit keeps the changes made since Begin.
-func (s *Space) Commit() { s.log.Commit() }
-
-// Undo rolls back all changes since Begin, including signals and notifications. Events are kept,
-// because they only mean that a key may have changed. The version counter is kept, because caches
-// identify values by version.
-func (s *Space) Undo() {
-	s.log.Undo()
-	b := &s.savepoint
-	s.fieldExpiries = b.fieldExpiries
-	for i, d := range s.dbs {
-		d.totals = b.totals[i]
-	}
-	if s.signals != nil {
-		clear(s.signals.list[b.signals:])
-		s.signals.list = s.signals.list[:b.signals]
-	}
-	if s.notified != nil {
-		clear(s.notified.notified[b.notified:])
-		s.notified.notified = s.notified.notified[:b.notified]
+// saveTotals must precede a change to d.totals.
+func (d *database) saveTotals() {
+	if log := &d.space.log; log.FirstChange(&d.logMark) {
+		d.savedTotals = d.totals
+		log.Add((*totalsUndoer)(d))
 	}
 }
+
+type totalsUndoer database
+
+func (d *totalsUndoer) Undo(*dict.Change) { d.totals = d.savedTotals }
 
 // saveDatabases adds the database pointers and their creation buckets to the undo log.
 func (s *Space) saveDatabases() {
@@ -81,6 +108,7 @@ func (s *Space) saveDatabases() {
 	for i, d := range dbs {
 		created[i] = d.created
 	}
+	s.log.Charge(databasesCost)
 	s.log.OnUndo(func() {
 		s.dbs = dbs
 		for i, d := range dbs {
@@ -89,9 +117,59 @@ func (s *Space) saveDatabases() {
 	})
 }
 
+// bucketUndoer restores creation bucket N to Pos. M is 1 if the database had no buckets.
+type bucketUndoer database
+
+func (d *bucketUndoer) Undo(c *dict.Change) {
+	if d.created[c.N] = c.Pos; c.M == 1 {
+		d.created = nil
+	}
+}
+
+// attachedEpoch returns the epoch of objects that are attached to the active log.
+func (s *Space) attachedEpoch() uint64 { return s.epochs.Now() - 1 }
+
+// isNew reports whether the log is active and o was created since Begin. o may be nil.
+func (s *Space) isNew(o *object) bool { return o != nil && s.log.Active() && o.epoch == s.epochs.Now() }
+
 // track attaches an object that predates Begin to the undo log.
 func (s *Space) track(o *object) {
-	s.log.OnUndo(func() { o.size = o.value.Size() })
+	s.log.Add((*sizeUndoer)(o)).Pos = uint64(o.size)
 	o.value.Track(&s.log)
-	o.epoch = s.epochs.Now()
+	o.epoch = s.attachedEpoch()
+}
+
+type sizeUndoer object
+
+func (o *sizeUndoer) Undo(c *dict.Change) { o.size = int(c.Pos) }
+
+// beforeReplace prepares the active log for a record whose object changes from old to next. Either may be
+// nil. The caller must pass the result to UndoLog.Resume once it has changed the record.
+func (s *Space) beforeReplace(old, next *object) (paused bool) {
+	if next != nil && !s.isNew(next) { // it was renamed, or stays in place
+		s.log.Charge(-next.size)
+	}
+	if s.isNew(old) { // the log has the record that preceded it, and must not keep it alive
+		return s.log.Pause()
+	}
+	if old != nil {
+		s.log.Charge(old.size)
+	}
+	return false
+}
+
+// cloneSource returns the object that replaces the source of a copy.
+func (s *Space) cloneSource(o *object) *object {
+	clone := &object{value: o.value.Clone(), epoch: s.epochs.Now(), size: o.size}
+	if !s.log.Active() || s.isNew(o) {
+		return clone
+	}
+	// The log keeps o alive, so what the clone overwrites counts as it would have for o.
+	clone.epoch = s.attachedEpoch() - 1
+	if c, ok := o.value.(interface{ Small() bool }); ok && c.Small() {
+		s.log.Charge(o.size)
+	} else { // a list of chunks, or one path of a tree
+		s.log.Charge(min(o.size, chunkSize+o.size/1024))
+	}
+	return clone
 }

@@ -59,13 +59,13 @@ func (d *database) lastCreation(pos uint64) uint64 {
 
 // recordCreation records a key creation. Versions must increase from call to call.
 func (d *database) recordCreation(bucket, version uint64) {
+	allocated := int32(0)
 	if d.created == nil {
-		d.space.saveDatabases()
-		d.created = make([]uint64, buckets)
+		d.created, allocated = make([]uint64, buckets), 1
 	}
 	if log := &d.space.log; log.Active() && d.created[bucket] <= d.space.savepoint.counter { // only the first change needs an undo record
-		at, old := &d.created[bucket], d.created[bucket]
-		log.OnUndo(func() { *at = old })
+		c := log.Add((*bucketUndoer)(d))
+		c.Pos, c.N, c.M = d.created[bucket], int32(bucket), allocated
 	}
 	d.space.written += creationCost
 	d.created[bucket] = version

@@ -70,6 +70,15 @@ func (m *Meter) Allocate(bytes int) error {
 	return m.err
 }
 
+// LowerMemory lowers the memory limit for the rest of the run, unless it is already lower. hint replaces
+// Limits.MemoryHint.
+func (m *Meter) LowerMemory(limit int, hint string) {
+	if l := &m.state.limits; limit < l.Memory {
+		less := int64(l.Memory - limit)
+		m.bytes, m.granted, l.Memory, l.MemoryHint = m.bytes-less, m.granted-less, limit, hint
+	}
+}
+
 func (m *Meter) limits() (l Limits) {
 	if m.state != nil {
 		l = m.state.limits

@@ -46,7 +46,7 @@ type Script struct {
 // New checks and compiles a script.
 func New(text []byte) (*Script, error) {
 	if len(text) > MaxSource {
-		return nil, resp.Error("ERR a script may have at most 1 MB of source")
+		return nil, resp.LimitError("ERR a script may have at most 1 MB of source")
 	}
 	s, source, err := parse(bytes.Clone(text))
 	if err != nil {
@@ -147,7 +147,21 @@ type Cache struct {
 	evictableBytes, pinnedBytes int
 	evicted                     int64 // evictions since the process started
 	lastTime                    int64
+	onUndo                      func(undo func()) // see Track
 }
+
+// Save returns a function that restores the cache and the libraries, apart from what Track covers.
+func (k *Cache) Save() (restore func()) {
+	before := *k
+	before.evictable, before.onUndo = slices.Clone(k.evictable), nil
+	return func() { *k = before }
+}
+
+// Track passes onUndo a function that reverts each later change to a Script.
+func (k *Cache) Track(onUndo func(undo func())) { k.onUndo = onUndo }
+
+// Untrack ends Track.
+func (k *Cache) Untrack() { k.onUndo = nil }
 
 // Load adds a script and pins it until SCRIPT FLUSH.
 func (k *Cache) Load(text []byte) (*Script, error) {
@@ -160,7 +174,7 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 		s, err = New(text)
 	}
 	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
-		err = resp.Error("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
+		err = resp.LimitError("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
 	}
 	if err != nil {
 		return nil, err
@@ -168,7 +182,7 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 	if cached {
 		k.drop(s)
 	}
-	s.Loaded, s.Used = true, 0
+	k.setUsage(s, true, 0)
 	k.add(s)
 	return s, nil
 }
@@ -177,7 +191,7 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 // log index.
 func (k *Cache) Add(text []byte, at uint64) (*Script, error) {
 	if s := k.FindText(text); s != nil {
-		s.use(at)
+		k.use(s, at)
 		return s, nil
 	}
 	s, err := New(text)
@@ -194,10 +208,18 @@ func (k *Cache) Add(text []byte, at uint64) (*Script, error) {
 }
 
 // use records that the entry at the given index ran s.
-func (s *Script) use(at uint64) {
-	if !s.Loaded {
-		s.Used = at
+func (k *Cache) use(s *Script, at uint64) {
+	if !s.Loaded && s.Used != at {
+		k.setUsage(s, false, at)
 	}
+}
+
+func (k *Cache) setUsage(s *Script, loaded bool, used uint64) {
+	if k.onUndo != nil {
+		loaded, used := s.Loaded, s.Used
+		k.onUndo(func() { s.Loaded, s.Used = loaded, used })
+	}
+	s.Loaded, s.Used = loaded, used
 }
 
 // oldest returns the next script to evict.

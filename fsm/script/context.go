@@ -49,7 +49,7 @@ func (c *Context) EvalSHA(call Call, w *resp.Writer) error {
 		return ErrNoScript
 	}
 	if !c.ReadOnly {
-		s.use(c.Index)
+		c.Cache.use(s, c.Index)
 	}
 	return c.script(s, call, w)
 }

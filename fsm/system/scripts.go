@@ -40,3 +40,17 @@ func (s *State) ScriptLimits() ScriptLimits {
 
 // ScriptSteps returns how many steps one script may take. A step is about 10 ns.
 func (s *State) ScriptSteps() int64 { return s.ScriptLimits().Steps }
+
+// TransactionMaxSteps names the setting that limits the work of one transaction.
+const TransactionMaxSteps = "transaction-max-steps"
+
+const defaultTransactionSteps = 1_000_000_000
+
+// ExceedsTransactionSteps reports whether a transaction has taken too many steps. Until TransactionMaxSteps is
+// set, a higher ScriptMaxSteps applies, because that is the limit in older cluster versions.
+func (s *State) ExceedsTransactionSteps(steps int64) bool {
+	if limit, set := s.Override(TransactionMaxSteps); set {
+		return steps > limit
+	}
+	return steps > defaultTransactionSteps && steps > s.ScriptSteps()
+}

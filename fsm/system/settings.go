@@ -81,6 +81,7 @@ var settings = [...]Setting{
 	{Name: "stream-idmp-maxsize", Default: 100, Min: 1, Max: 10000, From: feature.StreamRefs},
 	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
 	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
+	{Name: TransactionMaxSteps, Default: defaultTransactionSteps, Min: 1, Max: 100_000_000_000, From: feature.AtomicLimits},
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},
 	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 }

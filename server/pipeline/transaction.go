@@ -3,6 +3,7 @@ package pipeline
 import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/admission"
@@ -149,6 +150,10 @@ func (e *env) transactionProposal(it *item) api.Proposal {
 	needsCallers := t.scripts
 	for _, q := range t.dataCommands {
 		cmd := api.Command{Args: q.Args, Read: q.Decl.Kind != spec.Write, Proto: uint8(q.proto)}
+		// A script that exceeds a limit aborts the writes, so every replica must run it.
+		if t.scripts && t.Writes && isScriptRead(q.Decl) && e.cfg.Machine.Version() >= feature.AtomicLimits {
+			cmd.Read = false
+		}
 		if q.DB != t.db {
 			cmd.In(q.DB)
 		}
@@ -165,9 +170,8 @@ func (e *env) transactionProposal(it *item) api.Proposal {
 	return p
 }
 
-// inlineRunner returns the callback that runs the Inline commands, or nil if there are none. The
-// state machine calls it with the index of each data command before applying it, and once more
-// after the last.
+// inlineRunner returns the callback that runs the Inline commands, or nil if there are none. See
+// Between in api.Content.
 func (t *Transaction) inlineRunner() func(next int) {
 	type inline struct {
 		before int

@@ -161,7 +161,7 @@ func (l *Load) command(args [][]byte) error {
 		return err
 	}
 	for _, args := range translated {
-		if err := l.w.add(l.conv.inSelectedDB(args)); err != nil {
+		if err := l.w.add(l.conv.inSelectedDB(args), l.conv.inMulti); err != nil {
 			return err
 		}
 	}

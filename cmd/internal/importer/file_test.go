@@ -3,7 +3,10 @@ package importer
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,5 +51,27 @@ func TestOversizedStringIsSkipped(t *testing.T) {
 	c := converter{out: newReporter(&out), offline: true}
 	if c.accept(&rdb.Record{What: rdb.Value, Kind: rdb.String, Key: []byte("k"), Size: rdb.MaxValue + 1}) || !strings.Contains(out.String(), "512 MB") {
 		t.Errorf("output = %q", &out)
+	}
+}
+
+func TestAbortedTransactionStopsTheImport(t *testing.T) {
+	var file []byte
+	for _, line := range []string{"MULTI", "SET first 1", "EVAL return('x'):rep(2^29) 0", "EXEC", "SET later 1"} {
+		file = fmt.Appendf(file, "*%d\r\n", len(strings.Fields(line)))
+		for word := range strings.FieldsSeq(line) {
+			file = fmt.Appendf(file, "$%d\r\n%s\r\n", len(word), word)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "appendonly.aof")
+	if err := os.WriteFile(path, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := NewLocal(fsm.New())
+	load := Load{Out: new(strings.Builder), To: run, DB: client.AllDatabases}
+	if err := load.Path(t.Context(), path); errors.Is(err, ErrIncomplete) || !strings.Contains(fmt.Sprint(err), "script-max-memory") {
+		t.Errorf("got %v, want an error that names the limit", err)
+	}
+	if got := run(client.Args("DBSIZE")); string(got) != ":0\r\n" {
+		t.Errorf("DBSIZE is %q", got)
 	}
 }

@@ -338,7 +338,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 			return err
 		}
 		for _, args := range translated {
-			if err := r.w.add(conv.inSelectedDB(args)); err != nil {
+			if err := r.w.add(conv.inSelectedDB(args), conv.inMulti); err != nil {
 				return fmt.Errorf("%w. The import cannot resume past this command: run raftkv import --abort, and start again with --flush", err)
 			}
 		}

@@ -270,9 +270,9 @@ func (r *router) keyCounts() (sent, accepted int64) {
 
 // add appends a translated command to the next step of each group that it concerns. The error is a
 // *translate.Error.
-func (r *router) add(c importstep.Command) (err error) {
+func (r *router) add(c importstep.Command, inMulti bool) (err error) {
 	if r.owners == nil {
-		r.routes[0].add(c)
+		r.routes[0].addReplayed(c, inMulti)
 		return nil
 	}
 	r.parts, err = translate.Split(r.parts[:0], c.Args)
@@ -285,7 +285,7 @@ func (r *router) add(c importstep.Command) (err error) {
 		}
 		for _, g := range to {
 			if c.Args = part.Args; !g.ahead {
-				g.add(c)
+				g.addReplayed(c, inMulti)
 			}
 		}
 	}

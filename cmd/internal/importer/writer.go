@@ -54,6 +54,9 @@ type writer struct {
 	reply        resp.Value // the most recent reply
 	onStep       func()     // optional; called after each reply
 
+	// nextAtomic is set if the next step contains a transaction, and canAbort if the group can roll one back.
+	nextAtomic, canAbort bool
+
 	// clearFirst, if set, selects keys to delete just before the next step. Deferring the deletion
 	// leaves the cluster unchanged if the source fails early.
 	clearFirst *scope
@@ -86,7 +89,8 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	if force {
 		words = append(words, "FORCE")
 	}
-	_, err := w.do(words...)
+	reply, err := w.do(words...)
+	w.canAbort = intField(reply, "atomic") == 1
 	if client.Code(err) == "NOTEMPTY" {
 		return fmt.Errorf("the cluster has keys or functions, which this import would delete: use --flush to allow this")
 	}
@@ -133,6 +137,12 @@ func (w *writer) add(c importstep.Command) {
 	w.nextCommands = importstep.Append(w.nextCommands, c)
 }
 
+// addReplayed is add for a command from the source's log, which may be part of a transaction.
+func (w *writer) addReplayed(c importstep.Command, inMulti bool) {
+	w.add(c)
+	w.nextAtomic = w.nextAtomic || inMulti
+}
+
 func (w *writer) full() bool { return len(w.nextCommands) >= stepSize }
 
 // put adds a command and sends the step once it is full. It is for commands that need no
@@ -162,6 +172,10 @@ func (w *writer) commit(position string) error {
 	if w.nextCommands = nil; len(b) >= stepSize { // more full steps are likely
 		w.nextCommands = make([]byte, 0, stepSize+stepSize/8)
 	}
+	if w.nextAtomic && w.canAbort {
+		b = importstep.Atomic(b)
+	}
+	w.nextAtomic = false
 	if _, local := w.to.(Local); !local && len(b) > maxStepSize {
 		return fmt.Errorf("a transaction from the source exceeds %d MB", maxStepSize>>20)
 	}
@@ -293,6 +307,9 @@ func (w *writer) inGroup(err error) error {
 func clusterError(err error) error {
 	if client.Code(err) == "OOM" {
 		return fmt.Errorf("destination cluster: %w Raise maxmemory with CONFIG SET, or add memory if INFO shows memory_short:1. Eviction is suspended during a live or AOF import", err)
+	}
+	if client.Code(err) == "EXECABORT" {
+		return fmt.Errorf("destination cluster: %w. The import stopped before the source's transaction; raise the limit and run it again", err)
 	}
 	return fmt.Errorf("destination cluster: %w", err)
 }

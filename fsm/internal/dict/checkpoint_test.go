@@ -66,7 +66,7 @@ func (w *churn) some() {
 		w.log.Begin()
 		for i := range 20 {
 			if w.change(); n == 3 && i == 10 {
-				w.log.size = maxLogSize + 1
+				w.log.size = largeLog + 1
 			}
 		}
 		w.log.Undo()

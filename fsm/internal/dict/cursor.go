@@ -105,8 +105,21 @@ func (c *Cursor[P]) betweenPositions(s span) bool {
 // the key passed to Seek, and data must not alias the table.
 func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 	if c.t.needsOldRecords() {
-		c.beforeWrite(key, false)
+		c.beforeWrite(key, 0, false)
 	}
+	c.put(key, head, data, ref)
+}
+
+// PutHead is Put for an existing record whose data already ends with tail, which an undo log then need
+// not save.
+func (c *Cursor[P]) PutHead(key, head, tail []byte, ref *P) {
+	if c.t.needsOldRecords() {
+		c.beforeWrite(key, len(tail), false)
+	}
+	c.put(key, head, tail, ref)
+}
+
+func (c *Cursor[P]) put(key, head, data []byte, ref *P) {
 	c.own()
 	c.t.writes++
 	if !c.found {
@@ -145,14 +158,14 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 // long as head. No argument may alias the table.
 func (c *Cursor[P]) Append(key, head, tail []byte) {
 	if c.t.needsOldRecords() {
-		c.beforeWrite(key, false)
+		c.beforeWrite(key, 0, false)
 	}
 	c.own()
 	n := c.leaf
 	old, ref := c.Data()
 	delta := recordSize(len(key), len(old)+len(tail)) - recordSize(len(key), len(old))
 	if n.n > 1 && n.used()+delta > fullPage { // the page must split
-		c.Put(key, head, slices.Concat(old[len(head):], tail), ref)
+		c.put(key, head, slices.Concat(old[len(head):], tail), ref)
 		return
 	}
 	c.t.writes++
@@ -165,7 +178,7 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 // offset at. The record must exist and be long enough. No argument may alias the table.
 func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 	if c.t.needsOldRecords() {
-		c.beforeWrite(c.leaf.key(c.i), false)
+		c.beforeWrite(c.leaf.key(c.i), 0, false)
 	}
 	c.own()
 	c.t.writes++
@@ -211,10 +224,10 @@ func (c *Cursor[P]) seekLast() {
 // needsOldRecords reports whether a checkpoint or undo log needs old records.
 func (t *Table[P]) needsOldRecords() bool { return t.checkpoints != nil || t.log.Active() }
 
-// beforeWrite saves the record at the cursor in the undo log and the checkpoints.
-func (c *Cursor[P]) beforeWrite(key []byte, deleting bool) {
+// beforeWrite saves the record at the cursor in the undo log and the checkpoints. See logRecord for kept.
+func (c *Cursor[P]) beforeWrite(key []byte, kept int, deleting bool) {
 	if c.t.log.Active() {
-		c.logRecord(key)
+		c.logRecord(key, kept)
 	}
 	c.preserve(key, deleting)
 }

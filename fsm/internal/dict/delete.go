@@ -6,7 +6,7 @@ func (c *Cursor[P]) Delete() (ok bool) {
 		return false
 	}
 	if c.t.needsOldRecords() {
-		c.beforeWrite(c.leaf.key(c.i), true)
+		c.beforeWrite(c.leaf.key(c.i), 0, true)
 	}
 	c.own()
 	c.t.writes++ // invalidate the cursor

@@ -25,6 +25,11 @@ type Table[P any] struct {
 	log         *UndoLog       // may be nil
 	checkpoints *Checkpoint[P] // newest checkpoint that needs old records, or nil
 
+	// logged and oldAt describe the changes since the log began, if logMark is current.
+	logMark uint64
+	oldAt   uint32 // index of the table's oldRecords in the log, or 0
+	logged  uint8  // up to maxListedChanges
+
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.
 	frozen bool // set in snapshots; writes panic

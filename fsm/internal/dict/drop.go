@@ -12,7 +12,9 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 		return
 	}
 	if t.log.Active() {
-		t.logFirst(min(n, t.size))
+		if snapshot := t.logFirst(n); snapshot != nil {
+			defer snapshot.Release()
+		}
 	}
 	t.freeze(0) // checkpoints cannot track a bulk removal
 	t.writes++

@@ -6,162 +6,149 @@ import (
 
 // UndoLog records how to roll back changes to tables and other values. The zero value is inactive
 // and ready to use.
+//
+// Limits are enforced on its Size, which must therefore be equal on every replica. What is charged may
+// depend on the changes and on a value's contents, but not on the shape of a tree or on snapshots.
 type UndoLog struct {
 	on      bool
-	changes []change // oldest first
-	atEnd   []func() // run on both commit and rollback
-	buf     []byte   // backing store for Copy
+	id      uint64
+	changes []Change // oldest first
+	buf     []byte   // the chunk that Allocate is filling
 	size    int
 }
 
-// change is one undo entry: either an old record or an undo function. Records are the common case
-// and are stored inline to avoid allocating a closure for each.
-type change struct {
-	target undoer
-	pos    uint64
-	key    []byte // the record's key followed by its data
-	data   int    // offset of the data in key, or the constant absent if the record did not exist
-	ref    any
+// Change is one entry of an UndoLog. Its Target defines the other fields. Frequent changes are logged
+// like this because a closure would cost an allocation.
+type Change struct {
+	Target Undoer
+	Pos    uint64
+	N, M   int32
+	Bytes  []byte
+	Ref    any
 }
 
-type undoer interface{ undo(c *change) }
+// An Undoer reverts the changes that it has logged.
+type Undoer interface{ Undo(c *Change) }
 
 type undoFunc func()
 
-func (f undoFunc) undo(*change) { f() }
+func (f undoFunc) Undo(*Change) { f() }
 
+// Changing these numbers requires a new cluster version.
 const (
-	absent = -1
-	// changeCost approximates the memory of a change, excluding copied bytes.
-	changeCost = 128
-	// maxLogSize limits the memory for individual changes. Beyond it, values are snapshotted
-	// instead, which copies each changed page at most once.
-	maxLogSize = 16 << 20
-	// maxDropUndoRecords is the maximum number of records that DropFirst saves individually in the
-	// undo log. A larger removal snapshots the table instead.
-	maxDropUndoRecords = 1000
+	// ChangeCost approximates the memory of a Change, excluding its bytes.
+	ChangeCost = 128
+	// closureCost is the same for a function that has captured the header of a value.
+	closureCost = 256
+	// largeLog is the size from which a log saves memory rather than time.
+	largeLog = 1 << 20
 )
 
+const logChunkSize = 64 << 10
+
 // Begin activates the log, which must be inactive.
-func (l *UndoLog) Begin() { l.on = true }
+func (l *UndoLog) Begin() { l.on, l.id = true, l.id+1 }
 
 // Active reports whether changes must be logged. It accepts a nil log.
 func (l *UndoLog) Active() bool { return l != nil && l.on }
 
-// Full reports whether callers should snapshot values instead of logging individual changes.
-func (l *UndoLog) Full() bool { return l.size > maxLogSize }
-
-// OnUndo registers a function that reverts a change. Undo calls such functions in reverse order,
-// with the log inactive.
-func (l *UndoLog) OnUndo(undo func()) { l.add(change{target: undoFunc(undo)}) }
-
-func (l *UndoLog) add(c change) {
-	l.changes = append(l.changes, c)
-	l.size += changeCost
+// FirstChange reports whether the log is active and has not seen mark since Begin. A value keeps a mark,
+// initially zero, to save its header only once.
+func (l *UndoLog) FirstChange(mark *uint64) bool {
+	if !l.Active() || *mark == l.id {
+		return false
+	}
+	*mark = l.id
+	return true
 }
 
-// AtEnd registers a function to run after either Commit or Undo.
-func (l *UndoLog) AtEnd(fn func()) { l.atEnd = append(l.atEnd, fn) }
+// Pause makes the log inactive until Resume is called with the result. It accepts a nil log.
+func (l *UndoLog) Pause() (wasActive bool) {
+	if wasActive = l.Active(); wasActive {
+		l.on = false
+	}
+	return wasActive
+}
 
-// Copy returns a copy of b that is valid until Commit or Undo.
-func (l *UndoLog) Copy(b []byte) []byte { return l.copy(b, nil) }
+// Resume ends a Pause.
+func (l *UndoLog) Resume(wasActive bool) {
+	if wasActive {
+		l.on = true
+	}
+}
 
-func (l *UndoLog) copy(a, b []byte) []byte {
-	if len(a)+len(b) == 0 {
+// Size approximates the memory that only the log keeps alive.
+func (l *UndoLog) Size() int { return l.size }
+
+// Large reports whether a value that changes often should stop logging each change.
+func (l *UndoLog) Large() bool { return l.size > largeLog }
+
+// Charge adds to the Size of an active log. It accepts a nil log.
+func (l *UndoLog) Charge(bytes int) {
+	if l.Active() {
+		l.size += bytes
+	}
+}
+
+// Add logs a change for target and returns it, for the caller to fill in before the next call.
+func (l *UndoLog) Add(target Undoer) *Change {
+	l.changes = append(l.changes, Change{Target: target})
+	l.size += ChangeCost
+	return l.Last()
+}
+
+// Last returns the newest change, or nil.
+func (l *UndoLog) Last() *Change {
+	if len(l.changes) == 0 {
 		return nil
 	}
-	l.size += len(a) + len(b)
-	start := len(l.buf)
-	l.buf = bigcopy.Append(bigcopy.Append(l.buf, a), b) // earlier copies keep the old array alive
-	return l.buf[start:len(l.buf):len(l.buf)]
+	return &l.changes[len(l.changes)-1]
 }
 
-// Undo reverts all changes and deactivates the log.
+// OnUndo logs a function that reverts a change.
+func (l *UndoLog) OnUndo(undo func()) {
+	l.Add(undoFunc(undo))
+	l.size += closureCost - ChangeCost
+}
+
+// Allocate returns an empty slice of capacity n, which is valid until Commit or Undo.
+func (l *UndoLog) Allocate(n int) []byte {
+	l.size += n
+	if n > cap(l.buf)-len(l.buf) {
+		if n > logChunkSize/8 {
+			return bigcopy.Buffer(n)
+		}
+		l.buf = make([]byte, 0, logChunkSize)
+	}
+	start := len(l.buf)
+	l.buf = l.buf[:start+n]
+	return l.buf[start : start : start+n]
+}
+
+// Copy returns a copy of b that is valid until Commit or Undo.
+func (l *UndoLog) Copy(b []byte) []byte {
+	if len(b) == 0 {
+		return nil
+	}
+	return bigcopy.Append(l.Allocate(len(b)), b)
+}
+
+// Undo deactivates the log and reverts all changes, newest first.
 func (l *UndoLog) Undo() {
 	l.on = false
 	for i := len(l.changes) - 1; i >= 0; i-- {
-		l.changes[i].target.undo(&l.changes[i])
+		l.changes[i].Target.Undo(&l.changes[i])
+		l.changes[i] = Change{} // restored data must not be held twice
 	}
 	l.Commit()
 }
 
 // Commit keeps all changes and deactivates the log.
 func (l *UndoLog) Commit() {
-	l.on = false
-	for _, fn := range l.atEnd {
-		fn()
-	}
-	const maxRetained = 4096 // larger buffers are not reused
-	if cap(l.changes) > maxRetained || cap(l.buf) > maxRetained*64 {
-		*l = UndoLog{}
-		return
+	const maxRetained = 4096
+	if cap(l.changes) > maxRetained {
+		l.changes = nil
 	}
 	clear(l.changes)
-	clear(l.atEnd)
-	l.changes, l.atEnd, l.buf, l.size = l.changes[:0], l.atEnd[:0], l.buf[:0], 0
-}
-
-// Track logs the table's changes to l whenever l is active. It is a no-op on a nil table.
-func (t *Table[P]) Track(l *UndoLog) {
-	if t != nil {
-		t.log = l
-	}
-}
-
-// logRecord logs the record at the cursor, or its absence.
-func (c *Cursor[P]) logRecord(key []byte) {
-	switch l := c.t.log; {
-	case l.Full():
-		c.t.logAll()
-	case c.found:
-		c.t.logRecord(c.pos, c.Record())
-	default:
-		l.add(change{target: c.t, pos: c.pos, key: l.Copy(key), data: absent})
-	}
-}
-
-func (t *Table[P]) logRecord(pos uint64, r Record[P]) {
-	t.log.add(change{target: t, pos: pos, key: t.log.copy(r.Key, r.Data), data: len(r.Key), ref: r.Ref})
-}
-
-func (t *Table[P]) undo(was *change) {
-	var c Cursor[P]
-	if was.data == absent {
-		c.Seek(t, was.pos, was.key, nil)
-		c.Delete()
-		return
-	}
-	key, data := was.key[:was.data], was.key[was.data:]
-	ref, _ := was.ref.(*P)
-	c.Seek(t, was.pos, key, nil)
-	c.Put(key, nil, data, ref)
-}
-
-// logFirst logs the first n records before they are dropped.
-func (t *Table[P]) logFirst(n int) {
-	if n > maxDropUndoRecords || t.log.Full() {
-		t.logAll()
-		return
-	}
-	t.AscendAt(0, func(pos uint64, r Record[P]) bool {
-		t.logRecord(pos, r)
-		n--
-		return n > 0
-	})
-}
-
-// logAll snapshots the whole table and suspends logging until Commit or Undo.
-func (t *Table[P]) logAll() {
-	l, before := t.log, t.Snapshot()
-	t.log = nil
-	l.OnUndo(func() {
-		t.freeze(0)
-		t.root, t.size = before.root, before.size
-		t.writes++
-		t.moves++
-	})
-	l.AtEnd(func() {
-		before.Release()
-		t.log = l
-	})
+	l.on, l.changes, l.buf, l.size = false, l.changes[:0], l.buf[:0], 0
 }

@@ -1,6 +1,7 @@
 package dict
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -18,16 +19,19 @@ func TestUndo(t *testing.T) {
 		pos, key := uint64(rnd.IntN(200)), fmt.Append(nil, rnd.IntN(20))
 		stored := c.Seek(tb, pos, key, nil)
 		switch n := rnd.IntN(40); {
-		case n == 0:
-			c.DropFirst(tb, rnd.IntN(2*maxDropUndoRecords))
+		case n == 0 && rnd.IntN(20) == 0:
+			c.DropFirst(tb, rnd.IntN(1000))
 		case n < 10:
 			c.Delete()
 		case n < 20 && stored:
 			c.Append(key, nil, key)
 		case n < 25 && stored:
 			c.Patch([]byte("+"), 1, nil)
+		case n < 32 && stored:
+			data, _ := c.Data()
+			c.PutHead(key, key, bytes.Clone(data[rnd.IntN(len(data)):]), &n)
 		default:
-			c.Put(key, nil, make([]byte, 1+rnd.IntN(200)), &n)
+			c.Put(key, nil, bytes.Repeat([]byte{byte(n), byte(pos)}, 1+rnd.IntN(200)), &n)
 		}
 	}
 	for round := range tier.Size(40, 200) {
@@ -36,10 +40,10 @@ func TestUndo(t *testing.T) {
 		}
 		snap, before := tb.Snapshot(), contents(tb)
 		log.Begin()
-		if round%16 == 0 {
-			log.Copy(make([]byte, maxLogSize+1))
+		if round%2 == 0 {
+			log.Charge(largeLog + 1)
 		}
-		for range rnd.IntN(300) {
+		for range rnd.IntN(3000) {
 			change()
 		}
 		if log.Undo(); contents(tb) != before {
@@ -62,7 +66,7 @@ func TestUndo(t *testing.T) {
 func contents(t *Table[int]) string {
 	text := fmt.Appendln(nil, t.Len())
 	t.Ascend(0, func(pos uint64, r Record[int]) bool {
-		text = fmt.Appendln(text, pos, r.Key, r.Data, r.Ref)
+		text = fmt.Appendf(text, "%d %s %s %p\n", pos, r.Key, r.Data, r.Ref)
 		return true
 	})
 	return string(text)

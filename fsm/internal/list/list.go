@@ -9,12 +9,13 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // range; Insert also accepts Len. Elements are copied on insertion. Returned slices alias the list
 // and are valid until the next write.
 type List struct {
-	root  node
-	n     int
-	epoch uint64        // nodes of this epoch may be changed in place
-	bytes int           // encoded size of the elements
-	large int           // number of elements with a dedicated page
-	log   *dict.UndoLog // may be nil
+	root   node
+	n      int
+	epoch  uint64        // nodes of this epoch may be changed in place
+	bytes  int           // encoded size of the elements
+	large  int32         // number of elements with a dedicated page
+	logged int32         // bytes added to log since Track
+	log    *dict.UndoLog // may be nil
 }
 
 // Len returns the number of elements.
@@ -24,7 +25,7 @@ func (l *List) Len() int { return l.n }
 // every replica.
 func (l *List) Size() int {
 	const headerSize, perLargeElement = 112, 72
-	return headerSize + l.bytes + l.bytes/8 + l.large*perLargeElement
+	return headerSize + l.bytes + l.bytes/8 + int(l.large)*perLargeElement
 }
 
 // Cost returns an upper bound on how much Size grows when an n-byte element is added.
@@ -62,7 +63,7 @@ func (l *List) PushBack(v []byte) { l.Insert(l.n, v) }
 
 // Insert adds an element before index i.
 func (l *List) Insert(i int, v []byte) {
-	if l.log.Active() {
+	if l.logging() {
 		l.logInsert(i)
 	}
 	l.account(v)
@@ -93,14 +94,15 @@ func (l *List) account(v []byte) {
 func (l *List) Set(i int, v []byte) {
 	n, at := l.leaf(i, false)
 	old := n.at(at)
+	if l.logging() {
+		l.logReplace(i, old)
+		defer l.log.Resume(l.log.Pause())
+	}
 	more := itemSize(len(v)) - itemSize(len(old))
 	if n.large || len(v) > maxPacked || n.used()+more > maxPage {
 		l.Delete(i, i+1)
 		l.Insert(i, v)
 		return
-	}
-	if l.log.Active() {
-		l.logReplace(i, old)
 	}
 	n, at = l.edit(i, false, 0)
 	n.replace(at, v)
@@ -111,12 +113,16 @@ func (l *List) Set(i int, v []byte) {
 func (l *List) Delete(from, to int) {
 	switch {
 	case from >= to:
-		return
-	case l.log.Active():
-		l.logDelete(from, to)
+	case l.logging():
+		l.deleteLogged(from, to)
+	default:
+		l.deleteRange(from, to)
 	}
+}
+
+func (l *List) deleteRange(from, to int) {
 	if to-from == l.n {
-		*l = List{epoch: l.epoch, root: node{epoch: l.epoch}, log: l.log}
+		*l = List{epoch: l.epoch, root: node{epoch: l.epoch}, log: l.log, logged: l.logged}
 		return
 	}
 	l.own(&l.root)
@@ -130,6 +136,9 @@ func (l *List) Delete(from, to int) {
 func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 	if limit < 0 {
 		limit = l.n
+	}
+	if limit > 1 && l.logging() { // a single match is logged by Delete
+		return l.removeLogged(v, limit, last)
 	}
 	if last {
 		for i := l.n; i > 0 && removed < limit; {

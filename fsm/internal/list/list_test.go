@@ -84,7 +84,7 @@ func equal(t *testing.T, l *List, want model) {
 			packed += itemSize(len(v))
 		}
 	}
-	if l.bytes != packed || l.large != large {
+	if l.bytes != packed || int(l.large) != large {
 		t.Fatalf("%d bytes and %d long elements are counted, it has %d and %d", l.bytes, l.large, packed, large)
 	}
 	check(t, l, &l.root, true)

@@ -355,9 +355,6 @@ func (l *List) removeIn(i int, r removal) (removed int) {
 		at := start + n.find(r)
 		l.Delete(at, at+1)
 	default:
-		if l.log.Active() {
-			l.logAll()
-		}
 		n, _ = l.edit(i, false, -r.limit)
 		n.remove(r)
 		l.bytes -= r.limit * itemSize(len(r.v))

@@ -1,43 +1,44 @@
 package list
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// deleteBatch is how many bytes of elements a deletion moves to the undo log at a time.
+const deleteBatch = 64 << 10
 
 // Track records all further changes in log, which must be active.
-func (l *List) Track(log *dict.UndoLog) { l.log = log }
+func (l *List) Track(log *dict.UndoLog) { l.log, l.logged = log, 0 }
 
-func (l *List) logInsert(i int) {
-	if l.log.Full() {
-		l.logAll()
-		return
+// undoer reverts a change that replaced the elements in Bytes, a pack.Seq, with N elements at index Pos.
+type undoer List
+
+func (u *undoer) Undo(c *dict.Change) {
+	l, i := (*List)(u), int(c.Pos)
+	l.Delete(i, i+int(c.N))
+	for at := 0; at < len(c.Bytes); i++ {
+		var v []byte
+		v, at = pack.Seq(c.Bytes).Next(at)
+		l.Insert(i, v)
 	}
-	l.log.OnUndo(func() { l.Delete(i, i+1) })
 }
 
-// logReplace logs element i before it is replaced.
-func (l *List) logReplace(i int, old []byte) {
-	if l.log.Full() {
-		l.logAll()
-		return
-	}
-	old = l.log.Copy(old)
-	l.log.OnUndo(func() { l.Set(i, old) })
-}
+// logging reports whether the next change must be logged. Once the logged changes outweigh the list,
+// it switches to copy-on-write, which can cost no more than that again.
+func (l *List) logging() bool { return l.log.Active() && !l.outgrewLog() }
 
-// maxDeleteUndoRecords is the maximum number of elements that Delete saves individually in the undo
-// log. A larger deletion snapshots the list instead.
-const maxDeleteUndoRecords = 16
-
-func (l *List) logDelete(from, to int) {
-	if to-from > maxDeleteUndoRecords || l.log.Full() {
-		l.logAll()
-		return
+func (l *List) outgrewLog() bool {
+	if int(l.logged) <= l.Size() || !l.log.Large() {
+		return false
 	}
-	l.Ascend(from, func(v []byte) bool {
-		v = l.log.Copy(v)
-		l.log.OnUndo(func() { l.Insert(from, v) }) // undone in reverse order
-		to--
-		return to > from
-	})
+	l.log.Charge(l.Size())
+	l.logAll()
+	return true
 }
 
 // logAll snapshots the list by starting a new epoch, and stops logging individual changes.
@@ -46,4 +47,90 @@ func (l *List) logAll() {
 	l.log.OnUndo(func() { *l = before })
 	l.log = nil
 	l.epoch++
+}
+
+// logChange logs a change at index i, with capacity for size bytes of old elements.
+func (l *List) logChange(i, added, size int) *dict.Change {
+	l.countLogged(size)
+	c := l.log.Add((*undoer)(l))
+	c.Pos, c.N, c.Bytes = uint64(i), int32(added), l.log.Allocate(size)
+	return c
+}
+
+func (l *List) countLogged(size int) {
+	l.logged = int32(min(int64(l.logged)+dict.ChangeCost+int64(size), math.MaxInt32))
+}
+
+// logInsert logs an insertion. Adjacent insertions share a change.
+func (l *List) logInsert(i int) {
+	if c := l.log.Last(); c != nil && c.Target == (*undoer)(l) && uint64(i)-c.Pos <= uint64(c.N) && c.N < math.MaxInt32 {
+		c.N++
+		return
+	}
+	l.logChange(i, 1, 0)
+}
+
+// logReplace logs element i before it is replaced.
+func (l *List) logReplace(i int, old []byte) {
+	c := l.logChange(i, 1, pack.Size(len(old)))
+	c.Bytes = pack.Seq(c.Bytes).Append(old)
+}
+
+// deleteLogged moves the elements in [from, to) to the log.
+func (l *List) deleteLogged(from, to int) {
+	if to-from == l.n { // the keyspace charges for the list when it removes the key
+		l.logAll()
+		l.deleteRange(from, to)
+		return
+	}
+	for from < to {
+		n, size := 0, 0
+		l.Ascend(from, func(v []byte) bool {
+			n, size = n+1, size+pack.Size(len(v))
+			return from+n < to && size < deleteBatch
+		})
+		c := l.logChange(from, 0, size)
+		l.Ascend(from, func(v []byte) bool {
+			c.Bytes = pack.Seq(c.Bytes).Append(v)
+			return len(c.Bytes) < size
+		})
+		l.deleteRange(from, from+n)
+		to -= n
+	}
+}
+
+// removeLogged is Remove for a tracked list. It logs the distances between the matches.
+func (l *List) removeLogged(v []byte, limit int, last bool) (removed int) {
+	var gaps []byte
+	gap, n, walk, start := uint64(0), l.n, l.Ascend, 0
+	if last {
+		walk, start = l.Descend, n-1
+	}
+	walk(start, func(element []byte) bool {
+		if gap++; bigcopy.Equal(element, v) {
+			gaps, gap, removed = binary.AppendUvarint(gaps, gap-1), 0, removed+1
+		}
+		return removed < limit
+	})
+	if removed == 0 {
+		return 0
+	}
+	old := l.log.Copy(v)
+	l.log.OnUndo(func() { l.reinsert(old, gaps, last) })
+	l.log.Charge(len(gaps))
+	l.countLogged(len(v) + len(gaps))
+	defer l.log.Resume(l.log.Pause())
+	return l.Remove(v, removed, last)
+}
+
+// reinsert reverts removeLogged.
+func (l *List) reinsert(v, gaps []byte, last bool) {
+	for passed := 0; len(gaps) > 0; passed++ {
+		gap, size := binary.Uvarint(gaps)
+		if gaps, passed = gaps[size:], passed+int(gap); last {
+			l.Insert(l.n-passed, v)
+		} else {
+			l.Insert(passed, v)
+		}
+	}
 }

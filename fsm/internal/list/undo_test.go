@@ -43,8 +43,8 @@ func TestUndo(t *testing.T) {
 		}
 		before := contents()
 		log.Begin()
-		if l.Track(log); round%16 == 0 {
-			log.Copy(make([]byte, 17<<20)) // fill the log
+		if l.Track(log); round%2 == 0 {
+			log.Charge(17 << 20) // make the log large
 		}
 		for range rnd.IntN(100) {
 			change()

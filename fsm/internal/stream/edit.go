@@ -19,7 +19,6 @@ func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 	if !ok {
 		return e, false
 	}
-	s.beginUndoEpoch()
 	if g.epoch != s.epoch { // shared with a clone
 		own := *g
 		own.epoch = s.epoch
@@ -30,8 +29,11 @@ func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 			own.queue = &queue
 		}
 		g = &own
+		paused := s.log.Pause() // not every replica forks, and Undo reverts the fork's contents
 		put(s.groups, namePosition(name), name, g)
+		s.log.Resume(paused)
 	}
+	g.track(s.log)
 	return Editor{g, s}, true
 }
 
@@ -55,13 +57,16 @@ func (e Editor) Raise(id ID) bool {
 
 // Own returns a writable version of c.
 func (e Editor) Own(c *Consumer) *Consumer {
-	if c.epoch == e.s.epoch {
-		return c
+	if c.epoch != e.s.epoch {
+		own := *c
+		own.epoch, own.pending = e.s.epoch, c.pending.Fork()
+		c = &own
+		paused := e.s.log.Pause() // as in Edit
+		put(e.consumers, c.number, nil, c)
+		e.s.log.Resume(paused)
 	}
-	own := *c
-	own.epoch, own.pending = e.s.epoch, c.pending.Fork()
-	put(e.consumers, c.number, nil, &own)
-	return &own
+	c.track(e.s.log)
+	return c
 }
 
 // Create adds a consumer with seen time now. The name must be unused.
@@ -87,6 +92,7 @@ func consumerCost(name []byte) int {
 // Remove removes a consumer and its pending entries.
 func (e Editor) Remove(c *Consumer) {
 	e.dropPending(c)
+	e.s.log.Charge(consumerCost(c.name) + c.pending.Len()*entryCost(maxKeyLen, 0))
 	remove(e.consumers, c.number, nil)
 	remove(e.names, namePosition(c.name), c.name)
 	e.grow(-consumerCost(c.name) - c.pendingBytes)
@@ -114,6 +120,7 @@ func (e Editor) dropPending(c *Consumer) {
 			return true
 		})
 	}
+	e.s.log.Charge(e.pending.Len() * entryCost(maxKeyLen, pendingDataSize))
 	e.pending = left
 }
 

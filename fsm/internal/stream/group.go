@@ -227,6 +227,7 @@ func (s *Stream) Destroy(name []byte) bool {
 	g, ok := s.Group(name)
 	if ok {
 		s.bytes -= g.bytes
+		s.log.Charge(g.bytes)
 		remove(s.groups, namePosition(name), name)
 	}
 	return ok

@@ -154,7 +154,6 @@ type IdempotencyEditor struct {
 
 // EditIdempotency returns the stream's idempotency state for writing, creating it if necessary.
 func (s *Stream) EditIdempotency() IdempotencyEditor {
-	s.beginUndoEpoch()
 	switch m := s.idempotency; {
 	case m == nil:
 		s.idempotency = &Idempotency{Retention: DefaultRetention, epoch: s.epoch}
@@ -166,6 +165,7 @@ func (s *Stream) EditIdempotency() IdempotencyEditor {
 		own.producers, own.byNewest, own.byIID, own.byAge = m.producers.Fork(), m.byNewest.Fork(), m.byIID.Fork(), m.byAge.Fork()
 		s.idempotency = &own
 	}
+	s.idempotency.track(s.log)
 	return IdempotencyEditor{s.idempotency, s}
 }
 
@@ -178,6 +178,7 @@ func (e IdempotencyEditor) SetRetention(r Retention) {
 }
 
 func (e IdempotencyEditor) clear() {
+	e.s.log.Charge(e.bytes)
 	e.grow(-e.bytes)
 	e.producers, e.byNewest = dict.New[dict.None](), dict.New[dict.None]()
 	e.byIID, e.byAge = dict.New[dict.None](), dict.New[dict.None]()

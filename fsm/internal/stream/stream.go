@@ -36,8 +36,7 @@ type Stream struct {
 
 	idempotency *Idempotency // nil until it is first needed
 
-	log    *dict.UndoLog // may be nil
-	shared bool          // the epoch has advanced since Track
+	log *dict.UndoLog // may be nil
 }
 
 // New returns an empty stream.
@@ -182,24 +181,6 @@ func (s *Stream) Clone() *Stream {
 	c.epoch++
 	c.log = nil
 	return &c
-}
-
-// Track records all further changes in log, which must be active.
-func (s *Stream) Track(log *dict.UndoLog) {
-	before := *s
-	s.entries.Track(log)
-	s.nodes.Track(log)
-	s.groups.Track(log)
-	s.log, s.shared = log, false
-	log.OnUndo(func() { *s = before })
-}
-
-// beginUndoEpoch starts a new epoch if the undo log is active, so groups and consumers are copied on write.
-func (s *Stream) beginUndoEpoch() {
-	if !s.shared && s.log.Active() {
-		s.epoch++
-		s.shared = true
-	}
 }
 
 // equalNames reports whether the fields in pairs equal names.

@@ -1,0 +1,175 @@
+package dict
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// Changing these numbers requires a new cluster version.
+const (
+	// maxListedChanges is the number of changes after which a table switches to oldRecords, if the log
+	// is large.
+	maxListedChanges = 128
+	// maxCopiedDrop is the size of the records that DropFirst copies into the log. A larger removal
+	// retains the dropped pages instead, and about as much again in inner nodes.
+	maxCopiedDrop = 64 << 10
+)
+
+// absent is the kept length of a record that did not exist.
+const absent = -1
+
+// Track logs the table's changes to l whenever l is active. It reports whether l is active and has not
+// seen the table since Begin. It is a no-op on a nil table.
+func (t *Table[P]) Track(l *UndoLog) (first bool) {
+	if t == nil {
+		return false
+	}
+	if t.log, first = l, l.FirstChange(&t.logMark); first {
+		t.logged, t.oldAt = 0, 0
+	}
+	return first
+}
+
+// logRecord logs the record at the cursor, or its absence. The last kept bytes of its data are not about
+// to change, and are left out.
+func (c *Cursor[P]) logRecord(key []byte, kept int) {
+	var ref *P
+	r := oldRecord{c.pos, key, nil, absent}
+	if c.found {
+		r.data, ref = c.Data()
+		r.kept = kept
+	}
+	c.t.logRecord(&r, ref)
+}
+
+// oldRecord is a record before a change. It omits the pointer, which would make the key escape to the heap.
+type oldRecord struct {
+	pos       uint64
+	key, data []byte
+	kept      int
+}
+
+// head returns the part of the data that must be saved.
+func (r *oldRecord) head() []byte { return r.data[:len(r.data)-max(r.kept, 0)] }
+
+func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
+	l := t.log
+	if l.FirstChange(&t.logMark) {
+		t.logged, t.oldAt = 0, 0
+	}
+	switch {
+	case t.logged < maxListedChanges:
+		t.logged++
+	case t.oldAt == 0 && l.Large():
+		t.oldAt = uint32(len(l.changes))
+		l.Add(&oldRecords[P]{t: t})
+	}
+	if t.oldAt != 0 {
+		l.changes[t.oldAt].Target.(*oldRecords[P]).save(r, ref)
+		return
+	}
+	head := r.head()
+	c := l.Add((*tableUndoer[P])(t))
+	c.Pos, c.N, c.M, c.Ref = r.pos, int32(len(r.key)), int32(r.kept), ref
+	c.Bytes = bigcopy.Append(bigcopy.Append(l.Allocate(len(r.key)+len(head)), r.key), head)
+}
+
+// tableUndoer restores one record. Bytes holds N bytes of key and then the data, and M is the kept length.
+type tableUndoer[P any] Table[P]
+
+func (t *tableUndoer[P]) Undo(was *Change) {
+	var c Cursor[P]
+	c.restore((*Table[P])(t), was.Pos, Record[P]{was.Bytes[:was.N], was.Bytes[was.N:], was.Ref.(*P)}, int(was.M))
+}
+
+// restore puts a logged record back.
+func (c *Cursor[P]) restore(t *Table[P], pos uint64, r Record[P], kept int) {
+	switch c.Seek(t, pos, r.Key, nil); kept {
+	case absent:
+		c.Delete()
+	case 0:
+		c.Put(r.Key, nil, r.Data, r.Ref)
+	default:
+		now, _ := c.Data()
+		c.Put(r.Key, r.Data, slices.Clone(now[len(now)-kept:]), r.Ref)
+	}
+}
+
+// oldRecords holds each changed record of a table once, however often it changes. A deleted record takes
+// no more memory here than it did in the table.
+type oldRecords[P any] struct {
+	t      *Table[P]
+	saved  Table[P] // the data is the kept length as a varint, then the rest of the old data
+	cursor Cursor[P]
+}
+
+func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
+	data, kept := r.head(), r.kept
+	if o.cursor.Seek(&o.saved, r.pos, r.key, nil) {
+		first, firstKept := decodeOld(o.cursor.Record())
+		if firstKept <= max(kept, 0) {
+			return
+		}
+		// Bytes that the first change kept are about to change.
+		o.t.log.Charge(-recordMemory(len(r.key), len(first.Data)))
+		data, ref, kept = slices.Concat(first.Data, r.data[len(r.data)-firstKept:]), first.Ref, 0
+	}
+	var buf [binary.MaxVarintLen64]byte
+	o.cursor.Put(r.key, binary.AppendVarint(buf[:0], int64(kept)), data, ref)
+	o.t.log.Charge(recordMemory(len(r.key), len(data)))
+}
+
+// Undo frees the saved records as it restores them.
+func (o *oldRecords[P]) Undo(*Change) {
+	var c Cursor[P]
+	for o.saved.Len() > 0 {
+		n, size := 0, 0
+		o.saved.Ascend(0, func(pos uint64, r Record[P]) bool {
+			r, kept := decodeOld(r)
+			c.restore(o.t, pos, r, kept)
+			n, size = n+1, size+recordMemory(len(r.Key), len(r.Data))
+			return size < largeLog
+		})
+		o.cursor.DropFirst(&o.saved, n)
+	}
+}
+
+func decodeOld[P any](r Record[P]) (old Record[P], kept int) {
+	n, size := binary.Varint(r.Data)
+	r.Data = r.Data[size:]
+	return r, int(n)
+}
+
+func recordMemory(key, data int) int { return key + data + RecordCost(key, data) }
+
+// logFirst logs the first n records before they are dropped. If it returns a snapshot, the caller must
+// release that after the drop.
+func (t *Table[P]) logFirst(n int) (snapshot *Table[P]) {
+	size := 0
+	t.root.eachFirst(n, func(_ uint64, r Record[P]) { size += recordMemory(len(r.Key), len(r.Data)) })
+	if size <= maxCopiedDrop {
+		t.root.eachFirst(n, func(pos uint64, r Record[P]) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0}, r.Ref) })
+		return nil
+	}
+	// Because of the snapshot, the drop copies the path to the first remaining record. The old root then
+	// reaches the dropped records only through nodes that the table no longer has.
+	root := t.root
+	t.log.OnUndo(func() {
+		var c Cursor[P]
+		root.eachFirst(n, func(pos uint64, r Record[P]) { c.restore(t, pos, r, 0) })
+	})
+	t.log.Charge(size + maxCopiedDrop)
+	t.oldAt = 0 // later changes must be undone before this one
+	return t.Snapshot()
+}
+
+// eachFirst calls fn for the first count records of the subtree. count must be positive.
+func (n *node[P]) eachFirst(count int, fn func(pos uint64, r Record[P])) {
+	n.ascend(0, fullSpan, func(pos uint64, r Record[P]) bool {
+		fn(pos, r)
+		count--
+		return count > 0
+	})
+}

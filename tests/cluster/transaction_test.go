@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// transact runs the lines in one transaction, and returns its first error.
+func transact(t *testing.T, n *proc.Node, lines ...string) error {
+	_, err := n.Client().WithTimeout(10*proc.Timeout).TxPipelined(t.Context(), func(tx redis.Pipeliner) error {
+		for _, line := range lines {
+			var args []any
+			for word := range strings.FieldsSeq(line) {
+				args = append(args, word)
+			}
+			tx.Do(t.Context(), args...)
+		}
+		return nil
+	})
+	return err
+}
+
+func TestLongTransactionsComplete(t *testing.T) {
+	t.Parallel()
+	n := proc.StartCluster(t, 1).Leader()
+	n.MustDo("SETBIT", "day", 100_000_000, 1)
+	n.MustDo("MSET", "a", 100, "b", 0)
+	err := transact(t, n, slices.Concat([]string{"DECRBY a 10"}, slices.Repeat([]string{"BITOP OR year year day"}, 365), []string{"INCRBY b 10"})...)
+	if got := fmt.Sprint(n.MustDo("MGET", "a", "b")); err != nil || got != "[90 10]" {
+		t.Errorf("a transfer around 365 BITOPs: got %s, %v", got, err)
+	}
+
+	n.MustDo("EVAL", "for i = 1, 100000 do redis.call('RPUSH', 'q', 'job:' .. i) end return 1", 0)
+	var moves []string
+	for i := 97_501; i <= 100_000; i++ {
+		moves = append(moves, fmt.Sprint("LREM q 1 job:", i), fmt.Sprint("RPUSH done job:", i))
+	}
+	err = transact(t, n, moves...)
+	if got := fmt.Sprint(n.MustDo("LLEN", "q"), n.MustDo("LLEN", "done")); err != nil || got != "97500 2500" {
+		t.Errorf("moving 2,500 jobs: got lengths %s, %v", got, err)
+	}
+}
+
+func TestAbortedTransactionHasNoEffect(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, "--maxmemory", "64mb", "--follower-mode", "forward")
+	leader := c.Leader()
+	leader.MustDo("SETBIT", "day", 64_000_000, 1)
+	leader.MustDo("SET", "src", "v")
+	leader.MustDo("CONFIG", "SET", "notify-keyspace-events", "EA")
+	const greedy = "EVAL_RO return('x'):rep(2^29) 0"
+	leader.MustDo("SCRIPT", "LOAD", strings.Fields(greedy)[1]) // a cached script would run as a read
+	messages := leader.Client().PSubscribe(t.Context(), "*")
+	defer messages.Close()
+	_, err := messages.Receive(t.Context())
+	proc.Must(t, err)
+
+	var copies []string
+	for i := range 10 {
+		copies = append(copies, fmt.Sprint("BITOP NOT away:", i, " day"))
+	}
+	for setting, costly := range map[string][]string{"maxmemory": copies, "script-max-memory": {greedy}} {
+		for _, n := range []*proc.Node{leader, c.Follower()} {
+			err := transact(t, n, slices.Concat([]string{"PUBLISH c early", "INCR n"}, costly, []string{"COPY src dst", "DEL src"})...)
+			if text := fmt.Sprint(err); !strings.HasPrefix(text, "EXECABORT ") || !strings.Contains(text, setting) {
+				t.Errorf("at %s: got %v, want EXECABORT because of %s", n.ID, err, setting)
+			}
+			if got := fmt.Sprint(n.MustDo("MGET", "src", "dst"), n.MustDo("DBSIZE")); got != "[v <nil>] 2" {
+				t.Fatalf("at %s: src, dst and the number of keys are %s", n.ID, got)
+			}
+		}
+	}
+	leader.MustDo("PUBLISH", "c", "last")
+	if m, err := messages.ReceiveMessage(t.Context()); err != nil || m.Payload != "last" {
+		t.Errorf("the first message is %v, %v", m, err)
+	}
+	if audit := fmt.Sprint(leader.MustDo("RAFT.AUDIT")); strings.Contains(audit, "diverged") {
+		t.Errorf("RAFT.AUDIT: %s", audit)
+	}
+}

@@ -1,0 +1,33 @@
+//go:build integration
+
+package memory
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// A script that touches every key of a full store completes, unless the old values do not fit.
+func TestScriptOverAllKeys(t *testing.T) {
+	const limit, keys, batch = 512 * mib, 270_000, 5000
+	n := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--maxmemory", "300mb")).Leader()
+	for i := 0; i < keys; i += batch {
+		n.MustDo("EVAL", "for i = ARGV[1], ARGV[2] do redis.call('SET', 'sess:' .. i, ARGV[3]) end return 1", 0, i+1, i+batch, strings.Repeat("x", 1000))
+	}
+	for _, tt := range []struct{ call, want string }{
+		{"'EXPIRE', k, 86400", "<nil>"},
+		{"'SETRANGE', k, 0, 'y'", "memory_capacity"},
+		{"'DEL', k", "<nil>"},
+	} {
+		script := "for _, k in ipairs(redis.call('KEYS', 'sess:*')) do redis.call(" + tt.call + ") end return 1"
+		err := n.Client().WithTimeout(10*proc.Timeout).Eval(t.Context(), script, nil).Err()
+		peak := takePeak(t, n)
+		t.Logf("%s: peak %d MiB", tt.call, peak/mib)
+		if !strings.Contains(fmt.Sprint(err), tt.want) || peak > limit {
+			t.Errorf("%s: got error %v, want %s within the limit", tt.call, err, tt.want)
+		}
+	}
+}
