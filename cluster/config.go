@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // Size limits in bytes for a command or transaction.
@@ -110,4 +111,13 @@ type Config struct {
 	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file,
 	// which reserves disk space. A new node preallocates both. 0 means the default.
 	segmentSize, ballast int64
+}
+
+// initialVersion returns the cluster version to bootstrap with. A new group does not know its cluster's
+// version yet, so it starts at the lowest that has groups, and rises when it is added.
+func (c *Config) initialVersion() uint64 {
+	if c.Group != "" {
+		return min(c.maxVersion, feature.Sharding)
+	}
+	return c.maxVersion
 }

@@ -133,7 +133,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, tasks: task.NewGroup(cfg.Ticker), log: cfg.Logger, machine: m, dir: dir, timing: timing}
 	n.state = &replica.State{
-		ID: cfg.NodeID, MaxVersion: cfg.maxVersion, RESPAddr: cfg.RESPAdvertise, HTTPAddr: cfg.HTTPAdvertise,
+		ID: cfg.NodeID, MaxVersion: cfg.maxVersion, InitialVersion: cfg.initialVersion(), RESPAddr: cfg.RESPAdvertise, HTTPAddr: cfg.HTTPAdvertise,
 		Machine: m, Dir: dir,
 	}
 	if err := n.wire(); err != nil {

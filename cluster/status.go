@@ -127,8 +127,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 	id := s.state.Identity()
 	report := api.Status{NodeID: id.NodeID, ClusterID: id.Cluster, ClusterVersion: s.machine.Version(), Role: s.peers.Role(), Nodes: s.members(), Audit: s.auditor.Report()}
 	if id.State == datadir.Uninitialized {
-		report.ClusterID, report.ClusterVersion = id.UUID, s.state.MaxVersion
+		report.ClusterID, report.ClusterVersion = id.UUID, s.state.InitialVersion
 	}
+	report.RequiredVersion = id.ClusterVersion
 	report.Leader, _, _ = s.leadership.Leader()
 	report.Slow = s.watchdog.Slow()
 	if r := s.state.Raft.Load(); r != nil {

@@ -114,7 +114,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 }
 
 // openingCommands returns the system commands for a term's first entry. They initialize a new
-// cluster at the newest supported version, and announce this node's addresses if they have changed.
+// cluster at its initial version, and announce this node's addresses if they have changed.
 func (t *termOpener) openingCommands() []entry.Command {
 	var cmds []entry.Command
 	id, me := t.state.Identity(), t.state.Self()
@@ -123,7 +123,7 @@ func (t *termOpener) openingCommands() []entry.Command {
 		// The state machine is also empty after a restart. If there is a log, the cluster may be at
 		// an older version and have other members.
 		if t.state.Applied.Boot.Load() == 0 {
-			cmds = append(cmds, system.ClusterVersion(t.state.MaxVersion))
+			cmds = append(cmds, system.ClusterVersion(t.state.InitialVersion))
 			if t.group != "" { // before any client can write
 				cmds = append(cmds, (&shard.Step{Op: shard.Await, Name: t.group}).Command())
 			}

@@ -3,9 +3,11 @@ package fsm
 import (
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -168,10 +170,12 @@ func writeError(w *resp.Writer, mark int, err error) {
 func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	c, err := m.status.find(args)
 	if err != nil {
-		return nil, explainUnknown(args, err)
+		return nil, explainUnknown(args, explainTooNew(args, m.status.version(), err))
 	}
 	if c.Words > 0 {
-		return c.declare(args, m.status.version())
+		version := m.status.version()
+		decl, err := c.declare(args, version)
+		return decl, explainTooNew(args, version, err)
 	}
 	if c.FlipsKind != nil && c.FlipsKind(m.status.load().scripts, args) {
 		return c.oppositeKind, nil
@@ -186,6 +190,22 @@ func explainUnknown(args [][]byte, err error) error {
 		if family := spec.UnsupportedFamily(args[0]); family != "" {
 			return resp.UnsupportedFamily(args[0], family)
 		}
+	}
+	return err
+}
+
+// explainTooNew adds the remedy to the lookup error, if any, of a command that is unknown until an upgrade is
+// finalized.
+func explainTooNew(args [][]byte, version uint64, err error) error {
+	if err == nil {
+		return nil
+	}
+	c, newestErr := find(args, feature.Newest)
+	if c, _, newestErr = stripPrefixes(c, args, newestErr); newestErr != nil {
+		return err
+	}
+	if needs := max(c.From, c.Changed); needs > max(version, feature.LastAutomatic) {
+		return resp.Error(strings.TrimSpace(err.Error()) + " (" + feature.Unavailable(needs, version) + ")")
 	}
 	return err
 }

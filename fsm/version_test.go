@@ -53,8 +53,10 @@ func withNewCommands(t testing.TB) {
 	all := declare("ALL", "", 2)
 	old.Container = "ALL"
 	all.Sub = []commands.Command{old}
+	late := mark
+	late.Name, late.From = "LATE", feature.Newest
 	before := table
-	extended := newTable(append(commands.All(), mark, marked, which, marks, all))
+	extended := newTable(append(commands.All(), mark, marked, which, marks, all, late))
 	table = func() *spec.Table[command] { return extended }
 	t.Cleanup(func() { table = before })
 }
@@ -123,6 +125,20 @@ func TestCommandTooNew(t *testing.T) {
 	if v := r.copy().Version(); v != 2 {
 		t.Errorf("restored at version %d", v)
 	}
+}
+
+// Clients learn the remedy, but the replies of Apply stay those of older binaries.
+func TestCommandNeedsFinalizing(t *testing.T) {
+	withNewCommands(t)
+	r := oldRig(t)
+	r.system(system.ClusterVersion(feature.LastAutomatic))
+	for _, line := range []string{"LATE k", "RAFT.FENCE LATE k"} {
+		_, err := r.m.Lookup(words(line))
+		if got := fmt.Sprint(err); !strings.HasPrefix(got, "ERR unknown command") || !strings.Contains(got, "raftkv upgrade") {
+			t.Errorf("%s: got %s", line, got)
+		}
+	}
+	r.want("logged", r.do("LATE k"), strings.Replace(noMark, "MARK", "LATE", 1))
 }
 
 // A Machine without a cluster runs at the newest version.

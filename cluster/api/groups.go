@@ -17,6 +17,9 @@ type Groups interface {
 	// List asks each group's leader for its status, and returns the groups sorted by name. An unsharded
 	// cluster has the one group shard.Home.
 	List(ctx context.Context) []GroupStatus
+	// Upgrade raises all groups to the newest cluster version that their nodes support. It refuses, and
+	// changes nothing, if a node is down or has an older binary than another. A dry run stops after that check.
+	Upgrade(ctx context.Context, dryRun bool) (Upgrade, error)
 	// Stats returns this process's counters without blocking.
 	Stats() MoveStats
 }

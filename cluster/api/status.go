@@ -89,4 +89,7 @@ type Status struct {
 	// Unreachable holds the error for each member that is down or refuses this node's new connections.
 	Unreachable map[string]string
 	Audit       AuditReport // latest known audit report; zero if there is none
+	// RequiredVersion is the version that a binary must support to open this node's data directory. It
+	// exceeds ClusterVersion while an upgrade is being finalized.
+	RequiredVersion uint64
 }

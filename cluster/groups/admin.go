@@ -130,6 +130,9 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 	case !a.state().Sharded():
 		err = a.awaitMembers(ctx)
 	}
+	if err == nil {
+		err = a.raiseNewGroup(ctx, c, &r)
+	}
 	next.Put(g)
 	next.Peers = []shard.Peer{r.Peer}
 	return err

@@ -44,8 +44,9 @@ type Replica interface {
 
 // Config configures a Coordinator.
 type Config struct {
-	Replica Replica
-	Machine *fsm.Machine
+	Replica  Replica
+	Upgrader Upgrader
+	Machine  *fsm.Machine
 	// Send passes a message to Serve on the node with the given Raft address. The error wraps
 	// api.ErrNotSent if Serve was not called.
 	Send func(ctx context.Context, addr string, message []byte) ([]byte, error)
@@ -84,6 +85,9 @@ func New(cfg Config) *Coordinator {
 	handleJSON(r, topicJoin, anyGroup, c.admin.handleJoin)
 	handleJSON(r, topicChange, membersOnly, c.admin.handleChange)
 	handleJSON(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
+	handleJSON(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
+	handleJSON(r, topicSupport, membersOnly, c.admin.handleSupport)
+	handleJSON(r, topicRaise, anyGroup, c.admin.handleRaise)
 	r.Handle(topicStep, c.target.handleStep)
 	return c
 }

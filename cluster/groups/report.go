@@ -86,7 +86,7 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 			r.Given = &s.Out.Move
 		}
 	}
-	return r, nil
+	return r, c.checkNotAhead(h)
 }
 
 // knownStatus describes a group without contacting it.

@@ -23,6 +23,10 @@ const (
 	topicChange = "change"
 	topicStep   = "step"
 	topicIsOpen = "is-open"
+
+	topicUpgrade = "upgrade"
+	topicSupport = "version-support"
+	topicRaise   = "raise-version"
 )
 
 // A message is a header in JSON, a newline and the request.
@@ -30,6 +34,7 @@ type header struct {
 	Topic        string
 	From, FromID string // the caller's group and its UUID
 	ToID         string // the UUID of the receiving group, or "" for any
+	Version      uint64 // the caller's cluster version; 0 from binaries that support only feature.Sharding
 }
 
 // A response is one of these bytes and a body.
@@ -140,7 +145,7 @@ func (r *router) at(addrs ...string) callFunc {
 
 // callNodes tries each node of d once, and follows redirects. The empty address is this node.
 func (r *router) callNodes(ctx context.Context, d *destination, topic string, request []byte) ([]byte, error) {
-	head, err := json.Marshal(header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id})
+	head, err := json.Marshal(header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id, Version: r.Machine.Version()})
 	if err != nil {
 		return nil, err
 	}
@@ -210,10 +215,17 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	case !known:
 		return nil, fmt.Errorf("the leader of group %s runs an older binary", s.Self)
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
-		return nil, fmt.Errorf("group %s does not know this group %.32s", s.Self, h.From)
+		return nil, errUnknownGroup(s, h)
 	default:
+		if s.Has(h.From, h.FromID) { // once one group has risen, all follow
+			r.Upgrader.Allow(h.Version)
+		}
 		return topic.serve(ctx, h, request)
 	}
+}
+
+func errUnknownGroup(s *shard.State, h header) error {
+	return fmt.Errorf("group %s does not know this group %.32s", s.Self, h.From)
 }
 
 // callFunc has the signature of Call.

@@ -35,6 +35,7 @@ const (
 type sim struct {
 	t                        *testing.T
 	wg                       sync.WaitGroup
+	version                  uint64      // of new groups
 	lossy                    atomic.Bool // messages are lost, or delivered again later
 	messages, bytes, entries atomic.Int64
 
@@ -53,11 +54,14 @@ type simGroup struct {
 	term     atomic.Uint64
 	down     atomic.Bool
 	headroom atomic.Int64
+	knows    atomic.Uint64 // the newest version that its binary supports
 	elected  task.Signal
 }
 
-func newSim(t *testing.T, seed uint64) *sim {
-	s := &sim{t: t, rand: rand.New(rand.NewPCG(seed, 0))}
+func newSim(t *testing.T, seed uint64) *sim { return newSimAt(t, seed, feature.Newest) }
+
+func newSimAt(t *testing.T, seed, version uint64) *sim {
+	s := &sim{t: t, version: version, rand: rand.New(rand.NewPCG(seed, 0))}
 	t.Cleanup(s.wg.Wait)
 	s.start(shard.Home).set(system.CrossSlot, system.CrossSlotRefuse)
 	return s
@@ -73,9 +77,10 @@ func (s *sim) intN(n int) int {
 func (s *sim) start(name string) *simGroup {
 	g := &simGroup{sim: s, name: name, skew: int64(s.intN(1e6))}
 	g.term.Store(1)
+	g.knows.Store(feature.Newest)
 	g.headroom.Store(math.MaxInt64)
-	g.Coordinator = New(Config{Replica: g, Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
-	cmds := []entry.Command{system.ClusterInit(fmt.Sprint("id-", len(s.groups))), system.ClusterVersion(feature.Newest)}
+	g.Coordinator = New(Config{Replica: g, Upgrader: g, Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
+	cmds := []entry.Command{system.ClusterInit(fmt.Sprint("id-", len(s.groups))), system.ClusterVersion(s.version)}
 	if name != shard.Home {
 		cmds = append(cmds, (&shard.Step{Op: shard.Await, Name: name}).Command())
 	}

@@ -137,7 +137,7 @@ func (r *Restore) Apply(m *fsm.Machine) error {
 		}},
 		{"identity", func() error {
 			r.done = true // the rename may take effect despite an error
-			return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), r.id)
+			return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), r.id.WithVersion(m.Version()))
 		}},
 	}, r.crash)
 }

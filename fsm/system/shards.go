@@ -1,6 +1,10 @@
 package system
 
-import "github.com/raftkv/raftkv/fsm/shard"
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/shard"
+)
 
 // CrossSlot names the setting that decides whether a command, transaction or script may use keys of
 // several slots. Its value is an index into CrossSlotModes.
@@ -43,6 +47,11 @@ const CmdCommon = "COMMON"
 
 // ReplaceSettings returns a copy of s in which exactly the given settings are set.
 func (s *State) ReplaceSettings(values []Value) (*State, error) {
+	for _, v := range values {
+		if settingMinVersion(v.Name) > s.Effective() { // the home group has risen first; older binaries fail here too
+			return nil, fmt.Errorf("unknown setting %q", v.Name)
+		}
+	}
 	next := s.clone()
 	next.settings = nil
 	var words []string

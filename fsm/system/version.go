@@ -1,6 +1,7 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -84,7 +85,7 @@ func (s *State) CheckSupported(args [][]byte) error {
 		}
 	}
 	if needs > s.Effective() {
-		return fmt.Errorf("this needs all nodes to run a version of raftkv that knows cluster version %d, and the cluster is at %d: upgrade the nodes that know less in RAFT.STATUS", needs, s.Version())
+		return errors.New(feature.Unavailable(needs, s.Version()))
 	}
 	return nil
 }

@@ -121,3 +121,16 @@ func TestNewSystemCommandsNameTheirVersion(t *testing.T) {
 		t.Errorf("only %d of %d system commands were found in the source", found, len(old))
 	}
 }
+
+// A group must not copy a setting from the home group before it has the setting's version.
+func TestReplaceSettingsChecksTheVersion(t *testing.T) {
+	for _, setting := range Settings() {
+		from := settingMinVersion(setting.Name)
+		for _, version := range []uint64{from - 1, from} {
+			s := apply(t, nil, ClusterInit("u"), ClusterVersion(version))
+			if _, err := s.ReplaceSettings([]Value{{setting.Name, setting.Max}}); (err == nil) != (version == from) {
+				t.Errorf("%s at version %d: got error %v", setting.Name, version, err)
+			}
+		}
+	}
+}

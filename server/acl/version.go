@@ -3,6 +3,8 @@ package acl
 import (
 	"fmt"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
@@ -16,7 +18,7 @@ var minVersions = map[string]uint64{
 	"client|import-source": 9, "clusterscan": 9, "commandlog": 9, "hotkeys": 9, "trimslots": 9,
 	"cluster|cancelslotmigrations": 9, "cluster|flushslot": 9, "cluster|getslotmigrations": 9, "cluster|migrateslots": 9,
 	"cluster|migration": 9, "cluster|slot-stats": 9, "cluster|syncslots": 9,
-	"raft.group": 12,
+	"raft.group": 12, "raft.upgrade": 13,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
@@ -28,7 +30,11 @@ func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
 			command, _, _ := strings.Cut(rule[1:], "|")
-			if needed := max(minVersions[command], minVersions[rule[1:]]); needed > version {
+			switch needed := max(minVersions[command], minVersions[rule[1:]]); {
+			case needed <= version:
+			case needed > feature.LastAutomatic:
+				return &RuleError{rule, redisError(feature.Unavailable(needed, version))}
+			default:
 				return &RuleError{rule, redisError(fmt.Sprintf(needsVersionFormat, needed))}
 			}
 		}

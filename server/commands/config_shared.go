@@ -145,7 +145,7 @@ func (s caller) catchUp() {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		if _, err := s.Replicator.FollowerBarrier(ctx); err != nil {
-			s.Log.Debug("CONFIG GET cannot catch up; returning local values", "error", err)
+			s.Log.Debug("cannot catch up; using the local state", "error", err)
 		}
 	})
 }
@@ -158,7 +158,14 @@ func (s caller) changeSettings(values []system.Value) error {
 	if len(values) == 0 {
 		return nil
 	}
-	if err := s.replicate(system.SettingsSet(values...)); err != nil {
+	change := system.SettingsSet(values...)
+	if s.Machine.CheckSupported(change.Args) != nil { // a leader with an older binary could not name the remedy
+		s.catchUp()
+		if err := s.Machine.CheckSupported(change.Args); err != nil {
+			return api.Refusef("%v", err)
+		}
+	}
+	if err := s.replicate(change); err != nil {
 		return err
 	}
 	// If this node became leader in the meantime, it may not have applied the change yet.

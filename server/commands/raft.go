@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/events"
@@ -16,7 +17,7 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
-	return []command{declRaftAudit, declRaftBackup, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftWaitExport}
+	return []command{declRaftAudit, declRaftBackup, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftUpgrade, declRaftWaitExport}
 }
 
 // raftFlags are the flags of commands that change the cluster.
@@ -139,6 +140,48 @@ func cmdRaftTransfer(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.membership.Transfer(ctx, id) })
+}
+
+var declRaftUpgrade = command{
+	Command: spec.Command{
+		Name: "RAFT.UPGRADE", Syntax: "[DRYRUN]", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0",
+		Cost:    "O(N), where N is the number of nodes",
+		Summary: "Finalizes an upgrade in all groups, after which no node can return to the previous binary. DRYRUN only checks the nodes and lists the changes.",
+	},
+	run: clusterWide(cmdRaftUpgrade),
+}
+
+func cmdRaftUpgrade(s caller, args [][]byte, w *resp.Writer) error {
+	dryRun := len(args) == 2 && strings.EqualFold(string(args[1]), "DRYRUN")
+	switch {
+	case len(args) > 1 && !dryRun:
+		return resp.ErrSyntax
+	case s.Groups == nil:
+		return errNoGroups
+	}
+	var u api.Upgrade
+	switch err := s.await(func(ctx context.Context) (err error) { u, err = s.Groups.Upgrade(ctx, dryRun); return err }); {
+	case err != nil:
+		return err
+	case u.Unfinished != "":
+		return resp.Error("UNKNOWN finalizing has begun, and continues in the background: " + u.Unfinished)
+	case !dryRun:
+		s.catchUp() // the client's next command may need the new version
+		w.OK()
+		return nil
+	}
+	w.Map(3)
+	w.BulkString("cluster-version")
+	w.Int(int64(u.From))
+	w.BulkString("target-version")
+	w.Int(int64(u.To))
+	w.BulkString("changes")
+	changes := feature.Changes(u.From, u.To)
+	w.Array(len(changes))
+	for _, change := range changes {
+		w.BulkString(change)
+	}
+	return nil
 }
 
 var declRaftStatus = command{

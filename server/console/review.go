@@ -83,6 +83,8 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "stops this node, and the console with it", true
 	case "RAFT.LEAVE":
 		return "removes a node from the cluster", true
+	case "RAFT.UPGRADE":
+		return "finalizes the upgrade, unless DRYRUN is given; no node can then return to the previous binary", true
 	case "RAFT.IMPORT CLEAR":
 		return "deletes the keys with a prefix, on all nodes", true
 	case "RAFT.IMPORT OPEN", "RAFT.IMPORT RUN":

@@ -26,6 +26,7 @@ func Diagnose(c Cluster) Report {
 	r.checkBackups()
 	r.checkCluster()
 	r.checkGroups()
+	r.checkUpgrade()
 
 	rank := map[Severity]int{Critical: 0, Warning: 1, Notice: 2}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })

@@ -38,6 +38,7 @@ type Group struct {
 	Leaving int         `json:"leaving_slots"`
 	Keys    int64       `json:"keys"`
 	Bytes   int64       `json:"bytes"`
+	Version uint64      `json:"cluster_version,omitempty"`
 	Move    *Move       `json:"move,omitempty"`
 }
 
@@ -63,7 +64,7 @@ type Move struct {
 func NewGroup(s *api.GroupStatus) Group {
 	g := Group{
 		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Leader: s.Leader, Nodes: []GroupNode{},
-		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes,
+		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes, Version: s.Version,
 	}
 	if s.Unreachable != "" {
 		g.Status, g.Problem = Unreachable, s.Unreachable

@@ -90,6 +90,10 @@ type Node struct {
 	Started time.Time `json:"started"`
 	Role    string    `json:"role"`
 	Term    uint64    `json:"term"`
+	// KnownVersion is the newest cluster version that the binary supports, and RequiredVersion the one
+	// that the data directory requires. Older binaries report neither.
+	KnownVersion    uint64 `json:"known_version,omitempty"`
+	RequiredVersion uint64 `json:"required_version,omitempty"`
 	// LastIndex is the end of the node's log, and AppliedIndex that of its state.
 	LastIndex    uint64 `json:"last_index"`
 	AppliedIndex uint64 `json:"applied_index"`
@@ -217,11 +221,13 @@ const (
 	GroupUnreachable Code = "group-unreachable"
 	GroupInactive    Code = "group-inactive"
 	MovesBlocked     Code = "moves-blocked"
+
+	UpgradePending Code = "upgrade-pending"
 )
 
 // Codes lists every code.
 var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ImportOpen, MixedVersion, FewVoters,
-	GroupUnreachable, GroupInactive, MovesBlocked,
+	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,
 }

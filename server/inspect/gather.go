@@ -44,7 +44,7 @@ func (in *Inspector) status(ctx context.Context) api.Status {
 func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 	local, counters := in.cfg.Cluster.Local(), in.cfg.Counters()
 	n := &diagnosis.Node{
-		Role: string(st.Role), Term: st.Term, LastIndex: st.LastLogIndex, AppliedIndex: st.AppliedIndex,
+		Role: string(st.Role), Term: st.Term, LastIndex: st.LastLogIndex, AppliedIndex: st.AppliedIndex, RequiredVersion: st.RequiredVersion,
 		SlowEntry: st.Slow.Running.Seconds(), Links: map[string]diagnosis.Link{},
 		Memory: counters.Memory, Clients: counters.Clients, Load: in.history.recent(time.Now(), counters),
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
@@ -58,6 +58,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 	}
 	for _, m := range st.Nodes {
 		if m.ID == st.NodeID {
+			n.KnownVersion = m.Knows
 			continue
 		}
 		link := diagnosis.Link{Error: strings.ReplaceAll(st.Unreachable[m.ID], context.DeadlineExceeded.Error(), "timed out")}

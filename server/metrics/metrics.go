@@ -110,7 +110,7 @@ var (
 	descBuild       = NewGauge("build_info", "The binary that this node runs; always 1.", "version", "commit", "goversion")
 	descInfo        = NewGauge("info", "Identity of this node; always 1.", "node_id", "cluster_id", "version", "commit")
 	descRole        = NewGauge("raft_role", "1 for this node's current role, 0 for the other roles.", "role")
-	descVersion     = NewGauge("raft_cluster_version", "Cluster version, which decides how commands behave; it rises once all members support a newer one.")
+	descVersion     = NewGauge("raft_cluster_version", "Cluster version, which decides how commands behave; raftkv upgrade raises it.")
 	descTerm        = NewGauge("raft_term", "Current Raft term.")
 	descHasLeader   = NewGauge("raft_has_leader", "1 if this node knows a leader.")
 	descCommit      = NewGauge("raft_commit_index", "Last log index known to be committed.")

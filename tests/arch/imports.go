@@ -142,6 +142,7 @@ var rules = []rule{
 	{"cmd/internal/admin", []string{"cluster/api", "cmd/internal/client", "resp", "server/diagnosis"}},
 	{"cmd/internal/completion", []string{"cmd/internal/config"}},
 	{"cmd/internal/group", []string{"cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/diagnosis"}},
+	{"cmd/internal/upgrade", []string{"cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
 	{"cmd/internal/members", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/diagnosis"}},
 	{"cmd/internal/pitr", []string{"cmd/internal/client", "cmd/internal/config", "cmd/internal/progress", "fsm", "server/backup/archive", "server/backup/store"}},
 	{"cmd/internal/redisconf", []string{"fsm/system", "resp/request", "server/settings", "server/textfile"}},

@@ -90,7 +90,7 @@ func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
 }
 
 // A cluster is upgraded node by node, under writes, to a binary with one more cluster version. The
-// version does not advance until the last node is upgraded, and until then any node can be
+// version does not advance until the upgrade is finalized, and until then any node can be
 // downgraded. No write may be lost and no state may diverge. Afterwards the old binary refuses to
 // run and logs why.
 func TestRollingUpgrade(t *testing.T) {
@@ -123,6 +123,8 @@ func TestRollingUpgrade(t *testing.T) {
 	awaitVersions(t, c.Nodes[:2], []int64{old, old}, []int64{old + 1, old + 1, -1})
 	c.Nodes[2].Binary = next
 	c.Nodes[2].Start().WaitReady(proc.Timeout)
+	awaitVersions(t, c.Nodes, same(old), same(old+1))
+	proc.Eventually(t, proc.Timeout, "finalizing", func() error { _, err := c.Follower().Do("RAFT.UPGRADE"); return err })
 	awaitVersions(t, c.Nodes, same(old+1), same(old+1))
 	want := end()
 	for _, n := range c.Nodes {

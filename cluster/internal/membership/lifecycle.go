@@ -148,7 +148,7 @@ func (l *Lifecycle) Bootstrap() error {
 	}
 	id := l.Dir.Identity()
 	id.State, id.Cluster = datadir.Bootstrapper, id.UUID
-	if err := l.transition(id.WithVersion(l.State.MaxVersion)); err != nil {
+	if err := l.transition(id.WithVersion(l.State.InitialVersion)); err != nil {
 		return err
 	}
 	l.Log.Info("bootstrapping a single-node cluster", "cluster", id.Cluster)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -19,12 +19,13 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 const versionCheckInterval = 250 * time.Millisecond
 
-// Upgrader raises the cluster version.
+// Upgrader raises the cluster version of one group. Package groups coordinates it with the others.
 type Upgrader struct {
 	State   *replica.State
 	Tasks   *task.Group
@@ -39,10 +40,12 @@ type Upgrader struct {
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
 	Auto bool // finalize upgrades without waiting for the operator
+
+	allowed atomic.Uint64 // see Allow
 }
 
-// Run raises the cluster version, on the leader, once every member's binary supports a newer
-// version. On all nodes it records the current version in the data directory.
+// Run raises the cluster version, on the leader, as far as the target and every member's binary
+// allow. On all nodes it records the current version in the data directory.
 func (u *Upgrader) Run() {
 	var c logadapter.Dedup
 	unsaved := rate.Sometimes{Interval: time.Minute}
@@ -53,19 +56,18 @@ func (u *Upgrader) Run() {
 				u.Log.Warn("cannot save the cluster version in the data directory", "error", err)
 			})
 		}
+		u.remindLeader()
 		if _, ok := u.Leadership.Serving(); !ok || u.Machine.Version() >= u.target() {
 			c = logadapter.Dedup{}
 			continue
 		}
 		ctx, cancel := context.WithTimeout(u.Tasks.Ctx, replica.AdminTimeout)
-		to, blockers, err := u.RaiseOnce(ctx)
+		_, blockers, err := u.RaiseOnce(ctx)
 		cancel()
 		switch {
 		case err != nil:
 			u.Log.Warn("cannot raise the cluster version", "error", err)
 			task.Sleep(u.Tasks.Ctx, time.Second)
-		case to != 0:
-			u.Log.Info("cluster version raised", "version", to)
 		case blockers != "" && c.Due(blockers, time.Now()):
 			u.Log.Info("the cluster version will be raised once all members run a newer binary",
 				"version", u.Machine.Version(), "known-here", u.State.MaxVersion, "missing", blockers)
@@ -73,8 +75,49 @@ func (u *Upgrader) Run() {
 	}
 }
 
-// RaiseOnce raises the cluster version to the highest that all members support, and returns it. If
-// the version cannot be raised, it returns 0 and a list of the members that prevent the upgrade.
+// Support asks all members which versions they support.
+func (u *Upgrader) Support(ctx context.Context) api.VersionSupport {
+	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
+	defer cancel()
+	ids := u.allMembers()
+	all, errs := u.Peers.FetchAll(ctx, ids)
+	s := api.VersionSupport{Version: u.State.Version()}
+	for i, id := range ids {
+		s.Members = append(s.Members, api.MemberSupport{ID: id, Knows: all[i].Knows, Silent: errs[i] != nil && all[i].Knows == 0})
+	}
+	return s
+}
+
+// Begin records the decision to finalize in the data directory. The same write locks out older
+// binaries, so no crash can leave a node locked out of an upgrade that does not resume.
+func (u *Upgrader) Begin(version uint64) error { return u.Lifecycle.RequireVersion(version) }
+
+// Allow raises the target to a version that another group has decided on, until the process exits.
+func (u *Upgrader) Allow(version uint64) {
+	for old := u.allowed.Load(); old < version && !u.allowed.CompareAndSwap(old, version); {
+		old = u.allowed.Load()
+	}
+}
+
+// Raise is like Allow, but makes an attempt now. It returns nil if the cluster has the version.
+func (u *Upgrader) Raise(ctx context.Context, version uint64) error {
+	if err := u.State.CheckVersion(version); err != nil {
+		return err
+	}
+	u.Allow(version)
+	switch _, blockers, err := u.RaiseOnce(ctx); {
+	case u.Machine.Version() >= version:
+		return nil
+	case err != nil:
+		return err
+	case blockers != "":
+		return api.Refusef("waiting for %s", blockers)
+	}
+	return api.ErrNoLeader
+}
+
+// RaiseOnce raises the cluster version as far toward the target as all members support, and returns
+// it. If the version cannot be raised, it returns 0 and a list of the members that prevent the upgrade.
 func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, err error) {
 	// Check without the lock first, so an unreachable member does not repeatedly block membership
 	// changes.
@@ -102,15 +145,31 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, e
 	if err != nil {
 		return 0, "", err
 	}
+	u.Log.Info("cluster version raised", "version", to)
 	return to, "", nil
 }
 
-// target returns the highest version that this node raises the cluster to by itself.
+// target returns the highest version that this node may raise the cluster to.
 func (u *Upgrader) target() uint64 {
-	if u.Auto {
+	// A waiting group must not get ahead of the cluster that it will join.
+	if s := fsm.Shards(u.Machine); u.Auto && (s == nil || s.Status != shard.Waiting) {
 		return u.State.MaxVersion
 	}
-	return min(u.State.MaxVersion, feature.LastAutomatic)
+	return min(u.State.MaxVersion, max(feature.LastAutomatic, u.State.Identity().ClusterVersion, u.allowed.Load()))
+}
+
+// remindLeader passes on a decision to finalize that this node has recorded, because the leader that
+// made it may have failed before its successor recorded it too.
+func (u *Upgrader) remindLeader() {
+	decided := u.State.Identity().ClusterVersion
+	if decided <= max(u.State.Version(), feature.LastAutomatic) || !u.State.InConfig(u.State.ID) {
+		return
+	}
+	if leader, self, ok := u.Leadership.Leader(); ok && !self {
+		ctx, cancel := context.WithTimeout(u.Tasks.Ctx, replica.RoundTimeout)
+		defer cancel()
+		_ = rpc.Call(ctx, u.Trans, leader.ID, rpc.Request{Kind: rpc.KindPrepareVersion, Body: decided}) // Run retries
+	}
 }
 
 // prepare asks every member to record the new version in its data directory before the upgrade is
@@ -134,30 +193,13 @@ func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 	return ""
 }
 
-// commonVersion returns the newest version that all members support, including learners and joining
-// nodes. If the cluster is already at that version, it returns 0 and a list of the members that
-// prevent an upgrade.
+// commonVersion returns the newest version up to the target that all members support. If the cluster
+// is already at that version, it returns 0 and a list of the members that prevent an upgrade.
 func (u *Upgrader) commonVersion(ctx context.Context) (to uint64, blockers string) {
-	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
-	defer cancel()
-	ids := u.allMembers()
-	all, errs := u.Peers.FetchAll(ctx, ids)
-	have := u.Machine.Version()
-	to = u.target()
-	var names []string
-	for i, id := range ids {
-		to = min(to, all[i].Knows)
-		switch {
-		case errs[i] != nil:
-			names = append(names, id+" (no response)")
-		case all[i].Knows == 0:
-			names = append(names, id+" (version not reported)")
-		case all[i].Knows <= have:
-			names = append(names, fmt.Sprintf("%s (supports up to %d)", id, all[i].Knows))
-		}
-	}
-	if to <= have {
-		return 0, strings.Join(names, ", ")
+	s := u.Support(ctx)
+	common, _ := s.Range()
+	if to = min(common, u.target()); to <= s.Version {
+		return 0, s.Blockers(s.Version + 1)
 	}
 	return to, ""
 }

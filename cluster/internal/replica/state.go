@@ -28,6 +28,7 @@ type State struct {
 	// These fields are set before Start and are read-only afterward.
 	ID                           string
 	MaxVersion                   uint64 // newest cluster version that this binary supports
+	InitialVersion               uint64 // version of a cluster that this node bootstraps
 	RaftAddr, RESPAddr, HTTPAddr string // advertised addresses
 	Machine                      *fsm.Machine
 	Dir                          *datadir.Dir
@@ -185,7 +186,7 @@ func (s *State) Version() uint64 {
 	if v := s.Machine.Version(); v != 0 {
 		return v
 	}
-	return s.MaxVersion
+	return s.InitialVersion
 }
 
 // CheckVersion returns a final refusal if this binary does not support the given cluster version.

@@ -41,7 +41,7 @@ const (
 	KindAcks           // asks how many members have stored a log index
 	KindLeaderHint     // requests a leader hint; only the leader responds
 	KindRestart        // open: announces a restart, on a connection that cannot be mistaken for the old leader's
-	KindPrepareVersion // the leader is about to raise the cluster version
+	KindPrepareVersion // the cluster version is about to rise
 	KindQuery          // a request on a topic that the server defines; see api.Queries
 	KindGroup          // a request to the leader of a group; see api.GroupCalls
 

@@ -34,12 +34,12 @@ func (r *Report) Member(id string) *diagnosis.Member {
 
 func (s *Session) fetch(ctx context.Context) (*Report, error) {
 	v, err := s.Do(ctx, QueryTimeout, "RAFT.DOCTOR", "JSON")
-	r := &Report{JSON: v.Str, Limited: isUnknownCommand(err)}
+	r := &Report{JSON: v.Str, Limited: IsUnknownCommand(err)}
 	if r.Limited {
 		v, err = s.Do(ctx, QueryTimeout, "RAFT.STATUS")
 	}
 	switch {
-	case isUnknownCommand(err):
+	case IsUnknownCommand(err):
 		return nil, fmt.Errorf("%s does not support RAFT.STATUS: it is not the client port of a RaftKV node", s.nodes[0])
 	case client.Code(err) != "":
 		return nil, fmt.Errorf("%s: %w", s.nodes[0], err)
@@ -55,36 +55,39 @@ func (s *Session) fetch(ctx context.Context) (*Report, error) {
 	return r, nil
 }
 
-func isUnknownCommand(err error) bool {
+// IsUnknownCommand reports whether err is the reply of a server that lacks the command.
+func IsUnknownCommand(err error) bool {
 	return client.Code(err) == "ERR" && strings.Contains(err.Error(), "unknown command")
 }
 
 // parseStatus converts a reply to RAFT.STATUS from any release. Missing fields count as zero.
 func parseStatus(status resp.Value) diagnosis.Cluster {
-	field := func(v resp.Value, name string) resp.Value {
-		for i := 0; i+1 < len(v.Elems); i += 2 {
-			if v.Elems[i].Text() == name {
-				return v.Elems[i+1]
-			}
-		}
-		return resp.Value{}
-	}
 	c := diagnosis.Cluster{
-		Time: time.Now(), Reporter: field(status, "node-id").Text(), ID: field(status, "cluster-id").Text(),
-		Version: uint64(field(status, "cluster-version").Int), Term: uint64(field(status, "term").Int),
+		Time: time.Now(), Reporter: Field(status, "node-id").Text(), ID: Field(status, "cluster-id").Text(),
+		Version: uint64(Field(status, "cluster-version").Int), Term: uint64(Field(status, "term").Int),
 	}
-	if field(status, "role").Text() == string(api.Removed) { // it lists the members of its former cluster
+	if Field(status, "role").Text() == string(api.Removed) { // it lists the members of its former cluster
 		c.Members = []diagnosis.Member{{ID: c.Reporter, Role: string(api.Removed), Up: true}}
 		return c
 	}
-	for _, n := range field(status, "nodes").Elems {
-		role := field(n, "role").Text()
+	for _, n := range Field(status, "nodes").Elems {
+		role := Field(n, "role").Text()
 		c.Members = append(c.Members, diagnosis.Member{
-			ID: field(n, "id").Text(), Role: role, RESP: field(n, "resp").Text(), HTTP: field(n, "http").Text(), Raft: field(n, "raft").Text(),
-			Voter: field(n, "voter").Text() != "no" && role != string(api.Learner),
-			Up:    role != string(api.Down) && !field(n, "match-index").IsNull(),
-			Lag:   uint64(field(n, "lag").Int),
+			ID: Field(n, "id").Text(), Role: role, RESP: Field(n, "resp").Text(), HTTP: Field(n, "http").Text(), Raft: Field(n, "raft").Text(),
+			Voter: Field(n, "voter").Text() != "no" && role != string(api.Learner),
+			Up:    role != string(api.Down) && !Field(n, "match-index").IsNull(),
+			Lag:   uint64(Field(n, "lag").Int),
 		})
 	}
 	return c
+}
+
+// Field returns the value of a name in a map reply, or the zero Value.
+func Field(v resp.Value, name string) resp.Value {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Text() == name {
+			return v.Elems[i+1]
+		}
+	}
+	return resp.Value{}
 }

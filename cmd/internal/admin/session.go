@@ -1,4 +1,4 @@
-// Package admin is the connection that raftkv status, top, members and group use. It fetches a cluster's
+// Package admin is the connection that raftkv status, top, members, group and upgrade use. It fetches a cluster's
 // diagnosis, also from older releases, and moves to another member if its node stops answering. It
 // does not format anything.
 package admin

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/cmd/internal/top"
+	"github.com/raftkv/raftkv/cmd/internal/upgrade"
 	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
@@ -60,6 +61,14 @@ func runMembers(args []string, env environment) error {
 
 func runGroup(args []string, env environment) error {
 	var flags group.Flags
+	if done, err := config.ParseFlags(&flags, args, env.stdout); err != nil || done {
+		return err
+	}
+	return withSession(flags.Remote, env, flags.Run)
+}
+
+func runUpgrade(args []string, env environment) error {
+	var flags upgrade.Flags
 	if done, err := config.ParseFlags(&flags, args, env.stdout); err != nil || done {
 		return err
 	}

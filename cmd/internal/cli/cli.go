@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/members"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/top"
+	"github.com/raftkv/raftkv/cmd/internal/upgrade"
 	"github.com/raftkv/raftkv/server/commands"
 )
 
@@ -31,7 +32,7 @@ const (
 
 	exitDegraded    = 5 // the verdicts of raftkv status
 	exitUnavailable = 6
-	exitNoAnswer    = 7 // status, top, members or group reached no node
+	exitNoAnswer    = 7 // status, top, members, group or upgrade reached no node
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
@@ -93,6 +94,7 @@ func subcommands() []subcommand {
 		{"top", runTop, new(top.Flags)},
 		{"members", runMembers, new(members.Flags)},
 		{"group", runGroup, new(group.Flags)},
+		{"upgrade", runUpgrade, new(upgrade.Flags)},
 		{"completion", runCompletion, new(completion.Flags)},
 	}
 }

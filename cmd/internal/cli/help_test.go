@@ -23,7 +23,8 @@ func TestHelp(t *testing.T) {
 		{"help backup", "raftkv backup --help", exitOK},
 		{"help faces", "Sentinel", exitOK},
 		{"help moving", "raftkv import", exitOK},
-		{"help upgrade", "\nFrom: raftkv help ", exitOK},
+		{"help upgrade", "# Upgrade\n", exitOK},
+		{"help sizing", "\nFrom: raftkv help ", exitOK},
 		{"help guaranties", "did you mean raftkv help guarantees?", exitUsage},
 	} {
 		code, stdout, stderr := inProcess(nil, strings.Fields(tt.args)...)
@@ -43,7 +44,7 @@ func TestHelpLookup(t *testing.T) {
 	book := docs.Book{FS: fstest.MapFS{
 		"import.md":    page("# Import\n\nMoving in.\n"),
 		"modes.md":     page("# Modes\n\nThree of them.\n"),
-		"operating.md": page("# Operating\n\nDaily work.\n\n## Upgrade\n\nOne at a time.\n\n## Check\n\nSee the slow log.\n"),
+		"operating.md": page("# Operating\n\nDaily work.\n\n## Restart\n\nOne at a time.\n\n## Check\n\nSee the slow log.\n"),
 	}}
 	const importPage = "# Import\n\nMoving in.\n\nFor the flags, run raftkv import --help.\n"
 	for _, tt := range []struct{ query, want string }{
@@ -51,7 +52,7 @@ func TestHelpLookup(t *testing.T) {
 		{"Faces", "# Modes\n\nThree of them.\n"},
 		{"import", importPage},
 		{"moving", importPage},
-		{"upgrade", "## Upgrade\n\nOne at a time.\n\nFrom: raftkv help operating\n"},
+		{"restart", "## Restart\n\nOne at a time.\n\nFrom: raftkv help operating\n"},
 		{"slow log", "## Check\n\nSee the slow log.\n\nFrom: raftkv help operating\n"},
 		{"check", "Usage: raftkv check"}, // a subcommand takes precedence over a heading
 		{"operatnig", `no help for "operatnig": did you mean raftkv help operating?`},

@@ -28,6 +28,7 @@ type Config struct {
 	LogStore      string        `group:"node" placeholder:"KIND" help:"Log format for a new data directory: segments (the default; one disk sync per write) or bolt (a single bbolt file). An existing log keeps its format; raftkv migrate converts it."`
 	RetryEntry    uint64        `group:"node" placeholder:"INDEX" help:"Retry a log entry that has repeatedly crashed the node, for example after adding memory. See raftkv help poison."`
 	Join          []string      `group:"node" placeholder:"ADDR" help:"Raft addresses of existing members, or of all nodes of a new cluster. Each item is HOST:PORT (every address that the name resolves to) or srv=NAME. A new cluster discovered through a shared name or SRV also needs expect=N, its number of nodes. Pass this on every start, so that a node that has lost its data rejoins instead of bootstrapping a new cluster."`
+	AutoUpgrade   bool          `group:"node" help:"Finalize an upgrade as soon as all members run the new binary, without raftkv upgrade. No node can then return to the previous binary."`
 	RaftAddr      string        `group:"addresses" default:"127.0.0.1:8000" help:"Address to listen on for the other nodes."`
 	RESPAddr      string        `group:"addresses" name:"resp-addr" default:"127.0.0.1:6379" help:"Address to listen on for Redis clients."`
 	HTTPAddr      string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address to listen on for HTTP."`
@@ -115,6 +116,7 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv top         show live rates, latency, and the hottest and largest keys\n" +
 	"    raftkv members     list, add, remove or replace nodes, or transfer leadership\n" +
 	"    raftkv group       list, add or remove the groups of a sharded cluster, or move slots\n" +
+	"    raftkv upgrade     finalize an upgrade, once all nodes run the new binary\n" +
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
 	"    raftkv restore     restore a backup into a new or running cluster\n" +

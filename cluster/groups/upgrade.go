@@ -1,0 +1,173 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// raiseTimeout is how long Upgrade waits for the groups to rise before it reports the upgrade as unfinished.
+const raiseTimeout = 5 * callTimeout
+
+// Upgrader raises the cluster version of this node's own group. Its methods are called on the leader.
+type Upgrader interface {
+	// Support asks all members which versions they support.
+	Support(context.Context) api.VersionSupport
+	// Begin durably commits the group to reaching a version.
+	Begin(version uint64) error
+	// Allow lets the group rise to a version in the background. It does not block.
+	Allow(version uint64)
+	// Raise is like Allow, but makes an attempt now. It returns nil if the group has the version.
+	Raise(ctx context.Context, version uint64) error
+}
+
+// Upgrade implements api.Groups.
+func (c *Coordinator) Upgrade(ctx context.Context, dryRun bool) (u api.Upgrade, err error) {
+	if s := cmp.Or(fsm.ShardsOrWaiting(c.Machine, c.Name), c.state()); s.Status != shard.Active {
+		return u, api.Refusef("group %s is %s: it takes the cluster's version when it is added", s.Self, s.Status)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.LeaderWait+2*callTimeout+raiseTimeout)
+	defer cancel()
+	response, err := c.Call(ctx, shard.Home, topicUpgrade, fmt.Append(nil, dryRun))
+	if err == nil {
+		err = json.Unmarshal(response, &u)
+	}
+	return u, err
+}
+
+// handleUpgrade runs on the home group's leader. It holds mu, so no group is added between the check and the
+// rise.
+func (a *admin) handleUpgrade(ctx context.Context, _ header, dryRun bool) (u api.Upgrade, err error) {
+	if err := a.mu.Lock(ctx); err != nil {
+		return u, err
+	}
+	defer a.mu.Unlock()
+	if err := a.Replica.Barrier(ctx); err != nil {
+		return u, err
+	}
+	s := a.state()
+	if s.Status != shard.Active { // its directory may lack groups
+		return u, fmt.Errorf("group %s is %s", s.Self, s.Status)
+	}
+	if u, err = a.planUpgrade(ctx, s); err != nil || dryRun || u.From == u.To {
+		return u, err
+	}
+	if err := a.Upgrader.Begin(u.To); err != nil {
+		return u, err
+	}
+	a.Log.Info("finalizing the upgrade", "from", u.From, "to", u.To)
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	u.Unfinished = eachGroup(s, func(i int) error { return a.raiseGroup(ctx, s.Groups[i].Name, u.To) })
+	return u, nil
+}
+
+// planUpgrade finds the newest version that any node supports. It fails unless all nodes do.
+func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, error) {
+	support := make([]api.VersionSupport, len(s.Groups))
+	if failures := eachGroup(s, func(i int) (err error) {
+		support[i], err = ask[api.VersionSupport](ctx, a.Call, jsonCall{s.Groups[i].Name, topicSupport, struct{}{}})
+		return err
+	}); failures != "" {
+		return api.Upgrade{}, errors.New("cannot check all nodes: " + failures)
+	}
+	u := api.Upgrade{From: math.MaxUint64}
+	for _, g := range support {
+		_, newest := g.Range()
+		u.From, u.To = min(u.From, g.Version), max(u.To, g.Version, newest)
+	}
+	var blockers []string
+	for i, g := range support {
+		if names := g.Blockers(u.To); names != "" && s.Sharded() {
+			blockers = append(blockers, names+" in group "+s.Groups[i].Name)
+		} else if names != "" {
+			blockers = append(blockers, names)
+		}
+	}
+	if len(blockers) > 0 {
+		return u, fmt.Errorf("cluster version %d needs all nodes to run the new binary: upgrade, start or remove %s", u.To, strings.Join(blockers, "; "))
+	}
+	return u, nil
+}
+
+// raiseGroup retries until a group has the version or ctx is done.
+func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (failure error) {
+	for ; ctx.Err() == nil; task.Sleep(ctx, pollInterval) {
+		_, err := ask[struct{}](ctx, a.callOnce, jsonCall{name, topicRaise, version})
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			failure = err
+		}
+	}
+	return cmp.Or(failure, ctx.Err())
+}
+
+// eachGroup calls do concurrently with each index of s.Groups, and returns the errors as one line.
+func eachGroup(s *shard.State, do func(i int) error) string {
+	failures := make([]string, len(s.Groups))
+	var wg sync.WaitGroup
+	for i := range s.Groups {
+		wg.Go(func() {
+			if err := do(i); err != nil {
+				failures[i] = err.Error()
+			}
+		})
+	}
+	wg.Wait()
+	return strings.Join(slices.DeleteFunc(failures, func(f string) bool { return f == "" }), "; ")
+}
+
+func (a *admin) handleSupport(ctx context.Context, _ header, _ struct{}) (api.VersionSupport, error) {
+	if err := a.Replica.Barrier(ctx); err != nil {
+		return api.VersionSupport{}, err
+	}
+	return a.Upgrader.Support(ctx), nil
+}
+
+// handleRaise serves the cluster's groups. A waiting group knows none yet, so it serves any caller.
+func (a *admin) handleRaise(ctx context.Context, h header, version uint64) (none struct{}, err error) {
+	s := a.state()
+	if s.Status != shard.Waiting && !s.Has(h.From, h.FromID) {
+		return none, errUnknownGroup(s, h)
+	}
+	if err = a.Upgrader.Raise(ctx, version); err != nil && fsm.Shards(a.Machine) != nil {
+		err = fmt.Errorf("group %s: %w", s.Self, err)
+	}
+	return none, err
+}
+
+// raiseNewGroup gives a waiting group the cluster's version, before it receives any state.
+func (a *admin) raiseNewGroup(ctx context.Context, c api.GroupChange, r *report) error {
+	version := a.Machine.Version()
+	if r.Status != shard.Waiting || r.Version >= version {
+		return nil
+	}
+	if _, err := ask[struct{}](ctx, a.at(c.Raft), jsonCall{c.Name, topicRaise, version}); err != nil {
+		return fmt.Errorf("a new group needs cluster version %d: %w", version, err)
+	}
+	return nil
+}
+
+// checkNotAhead keeps a waiting group out of a cluster with a lower version, which would follow it and lose
+// its way back. The group does the check, because the home group's leader may run an older binary.
+func (l *local) checkNotAhead(h header) error {
+	s, own, cluster := l.state(), l.Machine.Version(), max(h.Version, feature.Sharding)
+	if s.Status != shard.Waiting || own <= cluster {
+		return nil
+	}
+	return fmt.Errorf("group %s is at cluster version %d, and the cluster is at %d: start the group's nodes with --group %[1]s and empty data directories, or run raftkv upgrade first", s.Self, own, cluster)
+}

@@ -1,0 +1,46 @@
+package feature
+
+import (
+	"fmt"
+	"strings"
+)
+
+// changes lists what each version after LastAutomatic fixes or enables, for operators. Each text
+// completes the sentence "Finalizing ...".
+var changes = []struct {
+	version uint64
+	text    string
+}{
+	{AtomicLimits, "makes a transaction that exceeds a limit fail as a whole instead of in part"},
+	{AtomicLimits, "enables the setting transaction-max-steps"},
+	{ExactLimits, "bases limits on the work that a command really does"},
+	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
+}
+
+// Changes lists what a cluster gains by rising from one version to another.
+func Changes(from, to uint64) (texts []string) {
+	for _, c := range changes {
+		if from < c.version && c.version <= to {
+			texts = append(texts, c.text)
+		}
+	}
+	return texts
+}
+
+// Summary returns Changes as one sentence, without the period.
+func Summary(from, to uint64) string {
+	texts := Changes(from, to)
+	if len(texts) == 0 { // this binary is older than the version
+		return fmt.Sprint("Finalizing enables cluster version ", to)
+	}
+	return "Finalizing " + strings.Join(texts, "; ")
+}
+
+// Unavailable explains to a client that its request needs a higher cluster version. The text differs
+// between binaries, so it must not reach the replicated state.
+func Unavailable(needs, have uint64) string {
+	if needs <= LastAutomatic {
+		return fmt.Sprintf("this needs all nodes to run a version of raftkv that knows cluster version %d, and the cluster is at %d: upgrade the nodes that know less in RAFT.STATUS", needs, have)
+	}
+	return fmt.Sprintf("this needs cluster version %d, and the cluster is at %d: once all nodes run the new binary, finalize with raftkv upgrade. %s", needs, have, Summary(have, needs))
+}

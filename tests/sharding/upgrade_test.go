@@ -1,0 +1,169 @@
+//go:build integration
+
+package sharding
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+// startWith starts a cluster whose nodes run the given binary.
+func startWith(t *testing.T, binary string, size int, flags ...string) *proc.Cluster {
+	t.Helper()
+	nodes := make([]*proc.Node, size)
+	for i := range nodes {
+		nodes[i] = proc.NewNode(t, fmt.Sprint("node", i+1), slices.Clone(flags)...)
+		nodes[i].Binary = binary
+	}
+	return proc.StartClusterOf(t, nodes...)
+}
+
+func restartWith(n *proc.Node, binary string, flags ...string) {
+	n.Term()
+	n.Binary = binary
+	n.Start(flags...).WaitReady(proc.Timeout)
+}
+
+func awaitVersion(t *testing.T, version int64, nodes ...*proc.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		awaitReply(t, n, fmt.Sprintf("cluster-version:%d ", version), "RAFT.STATUS")
+	}
+}
+
+// pendingNode returns a single node that runs this build on the previous release's data.
+func pendingNode(t *testing.T) *proc.Node {
+	t.Helper()
+	n := startWith(t, proc.BuildPrevious(t), 1).Nodes[0]
+	n.MustDo("SET", "k", "v")
+	proc.Must(t, runTool(t, "start all nodes with the new binary", "upgrade", "--node", n.RESP))
+	restartWith(n, "")
+	return n
+}
+
+func TestNewGroupsKeepTheVersion(t *testing.T) {
+	t.Parallel()
+	home := pendingNode(t)
+	s := proc.ShardedOf(t, proc.ClusterOf(t, home))
+	s.Admin("CONFIG", "SET", "move-rate", 0)
+	added := s.Add("added", 2)
+	joined := startWith(t, "", 1, "--group", "joined", "--home", home.Raft).Nodes[0]
+	waiting := startWith(t, "", 2, "--group", "waiting", "--auto-upgrade")
+	nodes := append([]*proc.Node{home, joined}, added.Nodes...)
+	for _, n := range nodes[1:] {
+		awaitReply(t, n, "target-version", "RAFT.UPGRADE", "DRYRUN")
+		restartWith(n, proc.BuildPrevious(t))
+		restartWith(n, "")
+	}
+	awaitReply(t, waiting.Nodes[0], "group waiting is waiting", "RAFT.UPGRADE")
+	awaitVersion(t, proc.PreviousVersion, slices.Concat(nodes, waiting.Nodes)...)
+
+	awaitReply(t, added.Follower(), "OK", "RAFT.UPGRADE")
+	awaitVersion(t, feature.Newest, nodes...)
+	awaitVersion(t, feature.Newest, s.Add("later", 1).Nodes...)
+	old := startWith(t, proc.BuildPrevious(t), 1, "--group", "old").Nodes[0]
+	awaitReply(t, home, "a new group needs cluster version", "RAFT.GROUP", "ADD", "old", old.Raft)
+}
+
+// A group that has missed the finalization follows without the operator.
+func TestGroupFollowsTheOthers(t *testing.T) {
+	t.Parallel()
+	home := pendingNode(t)
+	s := proc.ShardedOf(t, proc.ClusterOf(t, home))
+	g2 := s.Add("g2", 1).Nodes[0]
+	s.WaitBalanced()
+	restartWith(g2, proc.BuildPrevious(t))
+	restartWith(home, "", "--auto-upgrade")
+	awaitVersion(t, feature.Newest, home)
+	awaitReply(t, home, "partly finalized", "RAFT.DOCTOR")
+	restartWith(g2, "")
+	awaitVersion(t, feature.Newest, g2)
+}
+
+func TestJoinAndRecoverKeepTheVersion(t *testing.T) {
+	t.Parallel()
+	first := pendingNode(t)
+	n := proc.NewNode(t, "node2").Start("--join", first.Raft)
+	proc.ClusterOf(t, first, n).WaitVoters(2)
+	first.Kill()
+	n.Kill()
+	proc.Must(t, runTool(t, "only", "recover", "--data-dir", n.Dir, "--yes"))
+	n.Start().WaitReady(proc.Timeout).MustDo("APPEND", "k", "w")
+	restartWith(n, proc.BuildPrevious(t))
+	awaitReply(t, n, "vw", "GET", "k")
+}
+
+func TestAutoUpgradeFromFileOrEnvironment(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "raftkv.yaml")
+	proc.Must(t, os.WriteFile(file, []byte("auto-upgrade: true\n"), 0o600))
+	a, b := pendingNode(t), pendingNode(t)
+	restartWith(a, "", "--config", file)
+	b.Env = []string{"RAFTKV_AUTO_UPGRADE=true"}
+	restartWith(b, "")
+	awaitVersion(t, feature.Newest, a, b)
+}
+
+func TestRequestsThatNeedFinalizing(t *testing.T) {
+	t.Parallel()
+	n := pendingNode(t)
+	n.MustDo("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@admin")
+	proc.Must(t, runTool(t, "NOPERM", "upgrade", "--node", "redis://app:secret@"+n.RESP))
+	proc.Must(t, replyLacks(n, "syntax error", "RAFT.UPGRADE", "DRY"))
+	requests := [][]any{{"ACL", "SETUSER", "app", "+raft.upgrade"}}
+	for _, s := range system.Settings() {
+		if s.From > proc.PreviousVersion {
+			requests = append(requests, []any{"CONFIG", "SET", s.Name, s.Max})
+		}
+	}
+	for _, args := range requests {
+		proc.Must(t, replyLacks(n, "finalize with raftkv upgrade. Finalizing makes", args...))
+	}
+	n.MustDo("RAFT.UPGRADE")
+	for _, args := range requests {
+		n.MustDo(args...)
+	}
+	proc.Must(t, runTool(t, "already at version", "upgrade", "--node", n.RESP))
+}
+
+// Data of every type that exactly fills maxmemory under the previous release still fits afterwards.
+func TestFinalizingEvictsNothing(t *testing.T) {
+	t.Parallel()
+	n := startWith(t, proc.BuildPrevious(t), 1).Nodes[0]
+	for i := range int64(700) {
+		proc.Must(t, writeRecord(ctx, n.Client(), "{large}", i))
+		proc.Must(t, writeRecord(ctx, n.Client(), fmt.Sprint("{", i, "}"), i))
+	}
+	awaitReply(t, n, "expires=0,", "INFO", "keyspace")
+	dataset := func() string { return n.Client().InfoMap(ctx, "memory").Item("Memory", "used_memory_dataset") }
+	keys, size := n.MustDo("DBSIZE"), dataset()
+	n.MustDo("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", size)
+	check := func(when string) {
+		t.Helper()
+		n.MustDo("DEL", "absent") // an entry, in which the leader could evict
+		if gotKeys, gotSize := n.MustDo("DBSIZE"), dataset(); gotKeys != keys || gotSize != size {
+			t.Fatalf("%s: %d keys of %s bytes, want %d of %s", when, gotKeys, gotSize, keys, size)
+		}
+	}
+	restartWith(n, "")
+	check("with the new binary")
+	n.MustDo("RAFT.UPGRADE")
+	check("finalized")
+	n.MustDo("RAFT.SNAPSHOT")
+	restartWith(n, "")
+	check("reloaded")
+
+	n.MustDo("SET", "more", strings.Repeat("x", 1000))
+	n.MustDo("DEL", "absent")
+	if replyLacks(n, "evicted_keys:0", "INFO", "stats") == nil {
+		t.Error("the cache was not full")
+	}
+}
