@@ -82,6 +82,7 @@ func TestSessionCommands(t *testing.T) {
 		{"RAFT.REBUILD a b", wrong("raft.rebuild")},
 		{"RAFT.AUDIT now", wrong("raft.audit")},
 		{"RAFT.GROUP ADD g2 nowhere", "-ERR 'nowhere' is not a Raft address; use host:port\r\n"},
+		{"RAFT.UPGRADE NOW", "-ERR syntax error\r\n"},
 		{"RAFT.GROUP MOVE 2 1 g2", "-ERR Invalid or out of range slot\r\n"},
 		{"RAFT.GROUP MOVE 1 2 * FORCE", "-ERR syntax error\r\n"},
 		{"RAFT.GROUP REMOVE g2 FORCE FORCE", "-ERR syntax error\r\n"},

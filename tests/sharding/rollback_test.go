@@ -200,7 +200,7 @@ func startLedger(t *testing.T, addrs []string) *ledger {
 	t.Cleanup(func() { wg.Wait(); client.Close() })
 	for i, tag := range ledgerTags {
 		wg.Go(func() {
-			for ; t.Context().Err() == nil; time.Sleep(25 * time.Millisecond) {
+			for ; t.Context().Err() == nil; time.Sleep(40 * time.Millisecond) {
 				if writeRecord(t.Context(), client, tag, l.acked[i].Load()) == nil {
 					l.acked[i].Add(1)
 				} else {
@@ -212,23 +212,30 @@ func startLedger(t *testing.T, addrs []string) *ledger {
 	return l
 }
 
-// writeRecord records n in a sorted set, and changes a key of every other type for the audit to compare.
+// writeRecord records n in a sorted set. Some records also change a key of every type, for the audit to compare.
 func writeRecord(ctx context.Context, c redis.Cmdable, tag string, n int64) error {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.ZAdd(ctx, tag+"records", redis.Z{Score: float64(n), Member: n})
-		p.HSet(ctx, tag+"hash", n%200, n)
-		p.Copy(ctx, tag+"hash", tag+"copy", 0, true)
-		p.SAdd(ctx, tag+"set", n%600)
-		p.SInterStore(ctx, tag+"common", tag+"set", tag+"set")
-		p.RPush(ctx, tag+"list", n)
-		p.LRem(ctx, tag+"list", 1, n-200)
-		p.SetBit(ctx, tag+"bits", n, 1)
-		p.BitOpNot(ctx, tag+"inverse", tag+"bits")
-		p.XAdd(ctx, &redis.XAddArgs{Stream: tag + "stream", MaxLen: 200, Values: []any{"n", n}})
-		p.Eval(ctx, "return redis.call('SET', KEYS[1], math.random(1000), 'PX', 500)", []string{fmt.Sprint(tag, n)})
+		if n%5 == 0 {
+			writeAllTypes(p, tag, n/5)
+		}
 		return nil
 	})
 	return err
+}
+
+func writeAllTypes(p redis.Pipeliner, tag string, n int64) {
+	p.ZAdd(ctx, tag+"zset", redis.Z{Score: float64(n), Member: n % 200})
+	p.HSet(ctx, tag+"hash", n%200, n)
+	p.Copy(ctx, tag+"hash", tag+"copy", 0, true)
+	p.SAdd(ctx, tag+"set", fmt.Sprint("m", n%150))
+	p.SInterStore(ctx, tag+"common", tag+"set", tag+"set")
+	p.RPush(ctx, tag+"list", n)
+	p.LRem(ctx, tag+"list", 1, n-200)
+	p.SetBit(ctx, tag+"bits", n, 1)
+	p.BitOpNot(ctx, tag+"inverse", tag+"bits")
+	p.XAdd(ctx, &redis.XAddArgs{Stream: tag + "stream", MaxLen: 200, Values: []any{"n", n}})
+	p.Eval(ctx, "return redis.call('SET', KEYS[1], math.random(1000), 'PX', 500)", []string{fmt.Sprint(tag, n)})
 }
 
 // advance waits for more transactions, and returns how many were acknowledged for each tag.

@@ -138,10 +138,14 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 func TestFinalizingEvictsNothing(t *testing.T) {
 	t.Parallel()
 	n := startWith(t, proc.BuildPrevious(t), 1).Nodes[0]
-	for i := range int64(700) {
-		proc.Must(t, writeRecord(ctx, n.Client(), "{large}", i))
-		proc.Must(t, writeRecord(ctx, n.Client(), fmt.Sprint("{", i, "}"), i))
+	n.MustDo("CONFIG", "SET", "hash-max-listpack-entries", 100, "list-max-listpack-size", 50)
+	pipe := n.Client().Pipeline()
+	for i := range int64(300) {
+		writeAllTypes(pipe, "{large}", i)
+		writeAllTypes(pipe, fmt.Sprint("{", i, "}"), i)
 	}
+	_, err := pipe.Exec(ctx)
+	proc.Must(t, err)
 	awaitReply(t, n, "expires=0,", "INFO", "keyspace")
 	dataset := func() string { return n.Client().InfoMap(ctx, "memory").Item("Memory", "used_memory_dataset") }
 	keys, size := n.MustDo("DBSIZE"), dataset()
