@@ -215,6 +215,11 @@ func (r *run) work(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.testsLimits() {
+		if err := r.groups[0].Admin(workload.LowerLimits...); err != nil {
+			return err
+		}
+	}
 	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
 	watching, unwatch := context.WithCancel(context.Background())
@@ -229,6 +234,7 @@ func (r *run) work(ctx context.Context) error {
 	defer unwatch()
 	pool := workload.Start(r.rec, workload.Options{
 		Seed: r.opts.Seed, Places: r.places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(len(r.places)) * 14 * time.Millisecond,
+		LowLimits: r.testsLimits(),
 	})
 	defer pool.Stop()
 	defer r.startBackups()()
@@ -244,6 +250,9 @@ func (r *run) work(ctx context.Context) error {
 	}
 	return nil
 }
+
+// testsLimits reports whether the run has transactions that exceed the cluster's limits.
+func (r *run) testsLimits() bool { return slices.Contains(r.opts.Workloads, check.ListAppend) }
 
 // defaultFaults returns all kinds of faults that this binary supports.
 func (r *run) defaultFaults() []string {

@@ -201,9 +201,9 @@ func (r *run) evaluate() (*Result, error) {
 	for text, times := range r.rec.Unexplained() {
 		r.violate("%d unexplained error replies: %s", times, text)
 	}
-	backups, moves := r.checkBackups(), r.checkMoves()
+	aborts, backups, moves := r.checkAborts(), r.checkBackups(), r.checkMoves()
 	res := &Result{Violations: r.violations}
-	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + backups + moves
+	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + aborts + backups + moves
 	var errs []error
 	keep := func(file string, err error) {
 		res.Files = append(res.Files, file)
@@ -218,6 +218,18 @@ func (r *run) evaluate() (*Result, error) {
 	pictures, err := report.Save(r.file(r.base()))
 	res.Files = append(res.Files, pictures...)
 	return res, errors.Join(append(errs, err)...)
+}
+
+// checkAborts checks that each limit was hit, and returns a line for the summary.
+func (r *run) checkAborts() string {
+	if !r.testsLimits() {
+		return ""
+	}
+	summary, err := check.Aborts(r.rec.History.Ops(), workload.LimitNames())
+	if err != nil {
+		r.violate("%v", err)
+	}
+	return summary
 }
 
 // faultSummary describes the injected faults and the recovery times.

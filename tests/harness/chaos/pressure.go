@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -112,6 +113,10 @@ func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator)
 		peak, _ := n.PeakMemory()
 		p.note("%s: %s, %d commands, %s, peak %d MB", n.Name, kind, len(commands), time.Since(began).Round(time.Millisecond), peak>>20)
 		for _, result := range results {
+			if err := skippedCommand(result); err != nil {
+				p.violate("%s: only a part of %s ran: %v", n.Name, kind, err)
+				return
+			}
 			if err := result.Err(); !expected(err) {
 				p.violate("%s: %s in a pipeline of %s: %v", n.Name, result.Name(), kind, err)
 				return
@@ -130,6 +135,21 @@ func expected(err error) bool {
 	code, text, _ := strings.Cut(err.Error(), " ")
 	return code == "ERR" || code == "OOM" || code == "EXECABORT" || code == "WRONGTYPE" || text == "Too many large commands at once"
 }
+
+// skippedCommand returns the error of a command within an EXEC that exceeded a limit. The whole
+// transaction must be aborted instead.
+func skippedCommand(result redis.Cmder) error {
+	replies, _ := result.(*redis.Cmd).Val().([]any)
+	for _, reply := range replies {
+		if err, failed := reply.(error); failed && limitText.MatchString(err.Error()) {
+			return err
+		}
+	}
+	return nil
+}
+
+// limitText does not match a script's OOM on a full node, which Redis also reports within an EXEC.
+var limitText = regexp.MustCompile(`more than|-max-|^OOM .*'maxmemory'\.$`)
 
 // note writes a line to the run's output.
 func (p *pressure) note(format string, args ...any) {

@@ -156,6 +156,9 @@ type Op struct {
 	Forwarded bool `json:"forwarded,omitempty"`
 	// Repeats counts the retries after an unknown outcome. It is set only in the Once workload.
 	Repeats int `json:"repeats,omitempty"`
+	// Limit names the limit that a Txn may exceed between its steps. Exceeded is set if it did.
+	Limit    string `json:"limit,omitempty"`
+	Exceeded bool   `json:"exceeded,omitempty"`
 }
 
 // Broken is how a call ended without a reply.

@@ -37,6 +37,8 @@ type Options struct {
 	Each int
 	// Pace is the mean think time between operations. It keeps histories short enough to check.
 	Pace time.Duration
+	// LowLimits adds transactions that often exceed the limits of LowerLimits to check.ListAppend.
+	LowLimits bool
 }
 
 // contenders is the number of clients competing for a lock.
@@ -71,7 +73,7 @@ func Start(rec *Recorder, opts Options) *Pool {
 			number++
 			worker := &worker{
 				Session: NewSession(rec, opts.Places[side], mode), keys: keys, workload: w, first: row == 0,
-				groups: map[string]bool{}, read: map[string]string{}, working: ctx,
+				groups: map[string]bool{}, read: map[string]string{}, working: ctx, lowLimits: opts.LowLimits,
 				rnd: rand.New(rand.NewPCG(opts.Seed, uint64(number))),
 			}
 			c.working.Go(func() { worker.work(ctx, opts.Pace) })
@@ -126,15 +128,16 @@ func (k *keys) group() []string {
 // worker is one client of a Pool.
 type worker struct {
 	*Session
-	workload check.Workload
-	keys     *keys
-	rnd      *rand.Rand
-	first    bool              // first of its workload on its side
-	groups   map[string]bool   // streams whose group is known to exist
-	read     map[string]string // last ID read from each stream
-	working  context.Context   // canceled when the pool stops
-	session  string            // for RAFT.ONCE; "" until it is open
-	seq      int               // last sequence number used in the session
+	workload  check.Workload
+	keys      *keys
+	rnd       *rand.Rand
+	lowLimits bool
+	first     bool              // first of its workload on its side
+	groups    map[string]bool   // streams whose group is known to exist
+	read      map[string]string // last ID read from each stream
+	working   context.Context   // canceled when the pool stops
+	session   string            // for RAFT.ONCE; "" until it is open
+	seq       int               // last sequence number used in the session
 }
 
 func (w *worker) work(ctx context.Context, pace time.Duration) {
@@ -238,6 +241,8 @@ func (w *worker) transaction(ctx context.Context, dice int) {
 		w.do(ctx, check.Append, check.Op{Key: group[0], Arg: w.Token()})
 	case dice < 25:
 		w.do(ctx, check.Get, check.Op{Key: group[0]})
+	case dice < 50 && w.lowLimits:
+		w.nearLimit(ctx, group[0], group[1])
 	default:
 		var steps []check.Step
 		for _, key := range group[:2+w.rnd.IntN(2)] {
