@@ -46,7 +46,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	var reserved int64
 	if t.denyOOM {
 		var err error
-		reserved, err = b.memory.AdmitTransaction(t.Size, func() int64 { return t.growth(b.cfg.Machine) })
+		reserved, err = t.admit(&b.memory)
 		if err != nil && !b.allDuplicates(t) {
 			return resp.ExecAbort(err)
 		}

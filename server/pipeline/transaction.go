@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -25,6 +24,8 @@ type Transaction struct {
 
 	db        int // database at MULTI
 	dataCount int
+	largest   int  // bytes of the largest command
+	shares    bool // see admission.SharesMemory
 	denyOOM   bool // some data command may grow the keyspace
 	scripts   bool // some data command runs a script
 	firstKey  []byte
@@ -62,7 +63,8 @@ func (t *Transaction) DB() int { return t.db }
 
 // Append queues a command.
 func (t *Transaction) Append(q Queued) {
-	t.Size += admission.Size(q.Args)
+	size := admission.Size(q.Args)
+	t.Size, t.largest = t.Size+size, max(t.largest, size)
 	q.DB, q.proto = t.NextDB, t.NextProto
 	t.Queue = append(t.Queue, q)
 	t.summarize(&q)
@@ -83,6 +85,7 @@ func (t *Transaction) summarize(q *Queued) {
 	t.dataCount++
 	t.Writes = t.Writes || q.Decl.Kind == spec.Write
 	t.denyOOM = t.denyOOM || q.Decl.Flags&spec.DenyOOM != 0
+	t.shares = t.shares || admission.SharesMemory(q.Decl)
 	t.scripts = t.scripts || catalog.RunsScript(q.Decl)
 	if key, ok := spec.FirstKey(q.Decl, q.Args); ok && !t.Keyed {
 		t.Keyed, t.firstKey = true, key
@@ -131,14 +134,16 @@ func (t *Transaction) withAccounts(a *users.Account) func(yield func(*Queued, *u
 	}
 }
 
-// growth predicts the bytes that the transaction adds to the keyspace.
-func (t *Transaction) growth(m *fsm.Machine) (n int64) {
-	for _, q := range t.dataCommands {
-		if q.Decl.Flags&spec.DenyOOM != 0 {
-			n += int64(m.Growth(q.DB, q.Args))
+// admit checks the transaction's need for memory; see admission.Gate.AdmitTransaction.
+func (t *Transaction) admit(g *admission.Gate) (reserved int64, err error) {
+	return g.AdmitTransaction(admission.Transaction{Size: t.Size, Largest: t.largest, Shares: t.shares, Commands: func() *api.Content {
+		p := &api.Content{Commands: make([]api.Command, t.dataCount)}
+		for k, q := range t.dataCommands {
+			p.Commands[k].Args = q.Args
+			p.Commands[k].In(q.DB)
 		}
-	}
-	return n
+		return p
+	}})
 }
 
 // transactionProposal returns the proposal for an EXEC.

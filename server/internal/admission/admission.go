@@ -1,24 +1,34 @@
 // Package admission checks writes against maxmemory before they are proposed, so that a rejected
 // write costs no disk I/O.
 //
-// A command flagged DenyOOM is rejected while the keyspace size plus the predicted growth of
-// in-flight writes exceeds the limit, unless maxmemory-policy can evict keys. The check is an
-// estimate. The exact limit is enforced when the write is applied, by a memory budget stored in its
-// log entry.
+// A command flagged DenyOOM is rejected while the keyspace exceeds the limit and maxmemory-policy
+// cannot evict keys, while a member is short of memory (see package memory), or if its arguments alone
+// do not fit. What it really adds is checked when it is applied, by a budget stored in its log entry.
 //
-// Such a command is also rejected while a member is short of memory (see package memory).
+// Older cluster versions need predictions. Below feature.ExactLimits, Apply would run a part of a
+// transaction that does not fit, so a write whose predicted growth exceeds a member's memory must not
+// reach the log. Below feature.Budgets, Apply checks nothing, so writes in flight reserve their growth.
 package admission
 
 import (
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/settings"
+)
+
+const (
+	// minCheckedCopy is the size from which a shared copy is compared with the members' memory.
+	minCheckedCopy = 4 << 20
+	// Such a copy may exceed their capacity by 1/slackDivisor of it.
+	slackDivisor = 16
 )
 
 // A Controller tracks the memory reserved by in-flight writes. It is safe for concurrent use.
@@ -34,6 +44,9 @@ type Controller struct {
 func (c *Controller) Reserved() int64 { return c.reserved.Load() }
 
 func (c *Controller) limit() int64 { return c.Settings.MaxMemory.Load() }
+
+// measured reports whether Apply measures the growth of a write, and rolls back one that does not fit.
+func (c *Controller) measured() bool { return c.Machine.Version() >= feature.ExactLimits }
 
 func (c *Controller) full() bool {
 	limit := c.limit()
@@ -81,42 +94,74 @@ func (g *Gate) Admit(db int, decl *spec.Command, args [][]byte) (reserved int64,
 		return 0, resp.ErrOOM
 	}
 	copies := decl.ReadsSourceKey()
-	if g.c.limit() == 0 && !copies || copies && !g.route.ProposesWrites() {
+	if g.c.limit() == 0 && !copies || !g.route.ProposesWrites() {
 		return 0, nil
 	}
-	if g.oversized(Size(args)) {
+	size := Size(args)
+	if g.oversized(size) {
 		return 0, resp.ErrGrowth
+	}
+	if g.c.measured() && decl.Container != "RAFT.IMPORT" { // Apply does not limit an import
+		return g.admit(int64(size), false)
 	}
 	if copies && g.enforced() { // an earlier write in the batch may change the source
 		g.batch.Flush()
 	}
-	return g.admit(g.c.Machine.Growth(db, args))
+	return g.admit(g.c.Machine.Growth(db, args), SharesMemory(decl))
 }
 
-// AdmitTransaction is like Admit, for a transaction that contains a DenyOOM command. size is the
-// total size of its arguments, and growth predicts the bytes that it adds to the keyspace.
-func (g *Gate) AdmitTransaction(size int, growth func() int64) (reserved int64, err error) {
-	switch {
+// A Transaction describes a transaction that contains a DenyOOM command.
+type Transaction struct {
+	Size    int  // of all arguments
+	Largest int  // the size of the largest command's arguments
+	Shares  bool // see SharesMemory
+	// Commands returns the data commands.
+	Commands func() *api.Content
+}
+
+// AdmitTransaction is like Admit, for a transaction.
+func (g *Gate) AdmitTransaction(t Transaction) (reserved int64, err error) {
+	switch measured := g.c.measured(); {
+	case !g.route.ProposesWrites():
+		return 0, nil
 	case g.short():
 		return 0, resp.ErrOOM
-	case g.oversized(size):
+	case g.oversized(t.Largest), !measured && g.oversized(t.Size):
 		return 0, resp.ErrGrowth
+	case measured:
+		return g.admit(int64(t.Size), false)
 	}
-	return g.admit(growth())
+	return g.admit(g.c.Machine.TransactionGrowth(t.Commands(), g.c.limit()), t.Shares)
 }
 
-// admit checks a write that adds up to growth bytes. One that exceeds a member's memory must not reach
-// the log: Apply would reject only part of a transaction, and nothing below feature.Capacity.
-func (g *Gate) admit(growth int64) (reserved int64, err error) {
-	if growth > fsm.MaxGrowth(1) && g.route.ProposesWrites() {
-		if g.batch.Flush(); growth > g.c.Evictor.Room() {
+// SharesMemory reports whether a command's result takes no memory until a node loads it from a
+// snapshot, so that no member would notice a shortage.
+func SharesMemory(decl *spec.Command) bool {
+	for decl.Inner != nil {
+		decl = decl.Inner
+	}
+	return decl.Name == "COPY"
+}
+
+// admit checks a write that needs up to the given bytes on every member.
+func (g *Gate) admit(need int64, shares bool) (reserved int64, err error) {
+	if large := need > fsm.MaxGrowth(1); large || shares && need > minCheckedCopy {
+		g.batch.Flush()
+		room, slack := g.c.Evictor.Room(), int64(0)
+		if !large { // a full cache has no room, but must take ordinary writes
+			slack = g.c.Machine.Bytes()/slackDivisor + room/slackDivisor
+		}
+		if need-slack > room {
 			return 0, resp.ErrOOM
 		}
 	}
 	if !g.enforced() {
 		return 0, nil
 	}
-	return g.reserve(growth)
+	if g.c.Machine.Version() >= feature.Budgets {
+		need = 0 // Apply enforces maxmemory exactly, so a reservation could only reject writes that fit
+	}
+	return g.reserve(need)
 }
 
 // OutOfMemory reports whether a member is short of memory, or the keyspace is above maxmemory and
@@ -157,7 +202,7 @@ func (g *Gate) enforced() bool {
 // Such a write must not enter the Raft log, because every node would hold it in memory.
 func (g *Gate) oversized(size int) bool {
 	limit := g.c.limit()
-	return limit != 0 && int64(size) > fsm.MaxGrowth(limit) && g.route.ProposesWrites()
+	return limit != 0 && int64(size) > fsm.MaxGrowth(limit)
 }
 
 func (g *Gate) reserve(n int64) (int64, error) {
