@@ -40,6 +40,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	a.removeExpired(expireBeforeCommands)
 	shardApplier{&a}.set(a.system.Shards().InTerm(at.Term))
 	a.guard.update(a.system)
+	m.memory.Limit = &a
 	a.initBudget()
 	for i := range b.Proposals {
 		a.applyProposal(i)
@@ -53,6 +54,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 		m.scripts.usageHash = seed(m.scripts.usageHash, uint64(a.budget.steps))
 	}
 	m.observers.deliverNotice(&a, before.system)
+	m.memory.Limit = nil
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
 	return a.budget.cut
@@ -157,6 +159,7 @@ func (a *applier) applyProposal(i int) {
 // runProposal runs client proposal p, which is at index i in the batch.
 func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
+	a.m.memory.ResetReplies()
 	a.breakers.logged, a.breakers.local = breaker{armed: p.Atomic}, breaker{armed: p.Atomic}
 	switch {
 	case !isDB(p.DB):
@@ -246,6 +249,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	a.m.prefetch.keys.ExpectMember(a.m.keys, hint)
 	mark := w.Mark()
 	w.LongDoubles(a.version() < feature.Redis72)
+	a.beginMetering(cmd, w)
 	c, err := a.m.prefetch.find(&a.finder, hint, cmd.Args, a.version())
 	began := int64(0)
 	if w != nil && err == nil {
@@ -262,13 +266,14 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	case c.InMachine:
 		err = a.runBuiltin(c, db, cmd, w)
 	case c.Write == nil:
-		err = c.read(&t.View, cmd.Args, w)
+		err = a.runRead(c, t, cmd, w)
 	case cmd.Read:
 		err = errNotARead // only this node runs it, so it must not write
 	default:
 		err = a.chargedWrite(c, t, cmd.Args, w)
 	}
 	a.m.changes.endGroup()
+	err = a.endMetering(w, err)
 	a.m.timer.stop(cmd, began)
 	if a.lastErr = err; err != nil {
 		if a.isLimit(err) && (!cmd.Read || a.unit.readOnly) {
@@ -289,6 +294,7 @@ func (a *applier) txnFor(db int) *keyspace.Txn {
 		a.txn = a.m.keys.Txn(db, a.now, 0)
 		a.txn.ClusterVersion, a.txn.Access = a.version(), a.m.access
 		a.txn.Imported = a.activeImport != nil
+		a.txn.Memory = &a.m.memory
 		if a.txn.Imported && a.activeImport.Mode == system.ReplicaImport {
 			a.txn.ExpireNothing()
 		}

@@ -34,9 +34,14 @@ type ceiling struct {
 func newCeiling(b *budget, version uint16) ceiling {
 	c := ceiling{growth: b.bytes + MaxGrowth(b.MaxMemory)}
 	if b.Capacity != 0 && version >= feature.Capacity {
-		c.capacity = max(b.Capacity, b.bytes+allowance(max(b.Capacity, b.bytes), version))
+		c.capacity = capacityAt(b.bytes, b.Capacity, version)
 	}
 	return c
+}
+
+// capacityAt returns the size to which work may grow a keyspace of the given size.
+func capacityAt(size, capacity int64, version uint16) int64 {
+	return max(capacity, size+allowance(max(capacity, size), version))
 }
 
 // allowance returns the bytes that work may take however little of the capacity is left. They come
@@ -54,15 +59,18 @@ func allowance(capacity int64, version uint16) int64 {
 func (a *applier) checkCeiling(c *command, v *keyspace.View, args [][]byte, size int64) error {
 	limit, added := a.budget.ceiling, int64(0)
 	if v.Steps = 0; c.Expands != nil {
-		added = c.Expands(v, args)
+		if added = c.Expands(v, args); !v.Memory.Finish() {
+			return resp.ErrOOM
+		}
 	}
 	switch {
 	case c.Flags&spec.DenyOOM == 0:
 		return nil
-	case size+added > limit.growth:
+	case size+added > limit.growth && size+added-a.replacedBytes(c, v, args) > limit.growth:
 		return resp.ErrGrowth
 	case limit.capacity == 0:
 		return nil
+	case a.batch.Version >= feature.WorkingMemory: // a handler that copies keys meters its result
 	case added == 0 && c.Grows != nil && c.ReadsSourceKey() && !v.Exhausted():
 		// A separate view keeps the estimate out of the hit counts, the notifications and a script's steps.
 		estimate := a.m.keys.View(v.DB(), keyspace.Instant{Logged: a.now, Now: a.now})
@@ -74,6 +82,20 @@ func (a *applier) checkCeiling(c *command, v *keyspace.View, args [][]byte, size
 		return resp.ErrOOM
 	}
 	return nil
+}
+
+// replacedBytes returns the size of the values that a command with Expands overwrites.
+func (a *applier) replacedBytes(c *command, v *keyspace.View, args [][]byte) (size int64) {
+	if a.batch.Version < feature.ExactLimits || c.Expands == nil {
+		return 0
+	}
+	keys, _ := spec.Keys(nil, &c.Command.Command, args)
+	for _, key := range keys {
+		if e, ok := v.Peek(args[key.Pos]); ok && key.Flags&spec.OW != 0 {
+			size += int64(e.Size())
+		}
+	}
+	return size
 }
 
 // copiedBytes bounds what a command stores from its source keys. It returns 0 for small sources.

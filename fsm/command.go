@@ -131,7 +131,7 @@ func (f *finder) find(args [][]byte, version uint64) (*command, error) {
 func (c *command) read(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 	switch {
 	case c.Read != nil:
-		return c.Read(v, args, w)
+		return c.checkMemory(v, w, c.Read(v, args, w))
 	case c.Plain != nil:
 		return c.Plain(args, w)
 	}
@@ -141,10 +141,10 @@ func (c *command) read(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 // write runs a write command and records its effects.
 func (c *command) write(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	if t.Effects() == nil {
-		return c.Write(t, args, w)
+		return c.checkMemory(&t.View, w, c.Write(t, args, w))
 	}
 	c.effect.Begin(t)
-	err := c.Write(t, args, w)
+	err := c.checkMemory(&t.View, w, c.Write(t, args, w))
 	spent := t.Steps // recording effects is not charged, because not every replica does it
 	c.effect.End(t, args, err)
 	t.Steps = spent

@@ -224,6 +224,7 @@ func (a *applier) idempotent(cmd *entry.Command, in innerCall, w *resp.Writer) e
 func (a *applier) runAndRecord(in innerCall, w *resp.Writer) ([]byte, error) {
 	r := &a.m.recorder
 	r.Record(dedup.MaxReply, w != nil)
+	r.SetGuard(&a.m.memory)
 	err := a.runInner(in, r)
 	if a.isLimit(err) {
 		*r = resp.Writer{}

@@ -22,7 +22,7 @@ func TestDumpOfLongString(t *testing.T) {
 		r := rigAt(t, version)
 		r.run("SET", "k", value)
 		payload := r.read0("DUMP", "k")
-		if version == 7 && !bytes.Equal(payload, rdb.AppendString(nil, []byte(value))) || version == 8 && len(payload) < len(value) {
+		if version == 7 && !bytes.Equal(payload, rdb.StringPayload(nil, []byte(value))) || version == 8 && len(payload) < len(value) {
 			t.Errorf("version %d: a payload of %d bytes for %d", version, len(payload), len(value))
 		}
 		r.want("RESTORE", r.run("RESTORE", "copy", "0", string(payload)), "+OK")

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -23,6 +24,7 @@ type Machine struct {
 	status   status // has its own lock
 	timer    commandTimer
 	nextSeed func() uint64 // status.nextSeed, bound once to avoid an allocation per read
+	heap     workmem.Heap  // may be nil
 
 	mu stateLock // guards the fields below
 
@@ -40,6 +42,7 @@ type Machine struct {
 	access    AccessTracker // may be nil
 	prefetch  prefetcher    // empty between entries
 	recorder  resp.Writer   // records replies for deduplication
+	memory    workmem.Meter // for the commands of an entry
 
 	openSnapshots int    // snapshots not yet released
 	revocations   uint64 // calls to RevokeSnapshots
@@ -58,6 +61,7 @@ func New() *Machine {
 	m.status.current = new(published)
 	m.nextSeed, m.prefetch.members = m.status.nextSeed, true
 	m.scripts.cache = new(script.Cache)
+	m.memory.InApply = true
 	return m
 }
 

@@ -37,28 +37,28 @@ func (g *generator) payload() []byte {
 	var b []byte
 	switch g.IntN(8) {
 	case 0:
-		b = rdb.AppendString(nil, g.value())
+		b = rdb.StringPayload(nil, g.value())
 	case 1:
-		b = rdb.AppendHash(nil, g.IntN(2) == 0, n, pairs)
+		b = rdb.HashPayload(nil, g.IntN(2) == 0, n, pairs)
 	case 2:
-		b = rdb.AppendTimedHash(nil, n, func(fn func(field, value []byte, expires int64)) {
+		b = rdb.TimedHashPayload(nil, n, func(fn func(field, value []byte, expires int64)) {
 			pairs(func(field, value []byte) bool {
 				fn(field, value, max(0, g.now+g.Int64N(200_000)-50_000)*g.Int64N(2))
 				return true
 			})
 		})
 	case 3:
-		b = rdb.AppendList(nil, g.IntN(12)-5, each)
+		b = rdb.ListPayload(nil, g.IntN(12)-5, each)
 	case 4: // of numbers, so that it may be an intset
-		b = rdb.AppendSet(nil, g.IntN(2) == 0, n, func(fn func([]byte) bool) {
+		b = rdb.SetPayload(nil, g.IntN(2) == 0, n, func(fn func([]byte) bool) {
 			for i := range n {
 				fn(strconv.AppendInt(nil, int64(i)<<g.IntN(2), 10))
 			}
 		})
 	case 5:
-		b = rdb.AppendSet(nil, false, n, each)
+		b = rdb.SetPayload(nil, false, n, each)
 	case 6:
-		b = rdb.AppendZSet(nil, g.IntN(2) == 0, n, func(fn func([]byte, float64) bool) {
+		b = rdb.ZSetPayload(nil, g.IntN(2) == 0, n, func(fn func([]byte, float64) bool) {
 			for i, item := range items {
 				fn(item, float64(i)/4)
 			}

@@ -98,7 +98,7 @@ func (a *applier) runInner(in innerCall, w *resp.Writer) error {
 		return a.runScript(c, in.db, in.cmd, w)
 	case c.Write == nil:
 		t.Steps = 0 // every replica runs a read inside a prefix command, so it is charged like a write
-		err := c.read(&t.View, in.cmd.Args, w)
+		err := a.runRead(c, t, in.cmd, w)
 		a.budget.steps += int64(t.Steps)
 		return err
 	}

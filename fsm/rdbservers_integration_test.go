@@ -217,7 +217,7 @@ func TestRestoreInParts(t *testing.T) {
 		to.do("RESTORE", key, 0, from.do("DUMP", key)[0])
 	}
 	sameContent(t, "restored", to.content(true), from.content(true))
-	twice := rdb.AppendSet(nil, false, n+1, func(fn func([]byte) bool) {
+	twice := rdb.SetPayload(nil, false, n+1, func(fn func([]byte) bool) {
 		for i := range n + 1 {
 			fn(strconv.AppendInt(nil, int64(i%n), 10))
 		}

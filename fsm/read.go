@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -58,6 +59,7 @@ type reader struct {
 	estimate keyspace.View // for isLong, whose lookups must not count as hits or misses
 	finder   finder
 	prefetch prefetcher
+	memory   workmem.Meter
 
 	runner  *script.Runner // nil until the first script
 	scripts script.Cache
@@ -69,12 +71,15 @@ var readers = sync.Pool{New: func() any { return new(reader) }}
 
 func newReader(m *Machine, w *resp.Writer) *reader {
 	r := readers.Get().(*reader)
-	r.m, r.w = m, w
+	r.m, r.w, r.memory.Heap = m, w, m.heap
+	w.SetGuard(&r.memory)
 	return r
 }
 
 // release resets r and returns it to the pool.
 func (r *reader) release() {
+	r.w.SetGuard(nil)
+	r.memory.Finish()
 	r.m, r.w = nil, nil
 	readers.Put(r)
 }
@@ -104,7 +109,7 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 			w.Array(len(p.Commands))
 		}
 		r.client = p.Client
-		err = r.runCommands(p)
+		err = r.runCommands(p, mark)
 	}
 	if err == nil && r.tickNeeded {
 		err = ErrTickNeeded
@@ -160,12 +165,13 @@ func (r *reader) leave(p *entry.Proposal) {
 	r.state, r.tickNeeded, r.hits, r.misses, r.missed = nil, false, 0, 0, nil
 }
 
-// runCommands runs the commands of p. The only errors are errLongRead and ErrUnserved.
-func (r *reader) runCommands(p *entry.Proposal) error {
+// runCommands runs the commands of p, whose reply begins at start. The only errors are errLongRead and
+// ErrUnserved.
+func (r *reader) runCommands(p *entry.Proposal, start int) error {
 	v, keys := &r.view, r.state.keys.Space()
 	r.openView(p.DB)
 	r.breaker = breaker{armed: p.Atomic}
-	check := r.mustBeShort
+	check, proto := r.mustBeShort, r.w.Proto()
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
 			r.w.SetProto(int(p.Commands[i].Proto))
@@ -205,9 +211,19 @@ func (r *reader) runCommands(p *entry.Proposal) error {
 			}
 			r.m.timer.stop(&p.Commands[i], began)
 		}
-		if err != nil {
-			writeError(r.w, mark, err)
+		if r.w.Refused() {
+			err = resp.ErrWorkingMemory
 		}
+		if err == nil {
+			continue
+		}
+		if p.Atomic && r.version() >= feature.AtomicLimits && exceedsLimit(err) {
+			writeError(r.w, start, resp.ExecAbort(err))
+			r.w.SetProto(proto)
+			r.missed = nil
+			break
+		}
+		writeError(r.w, mark, err)
 	}
 	r.closeView()
 	return nil
@@ -251,7 +267,7 @@ func (r *reader) openView(db int) {
 	r.view.Reset(s.keys.Space(), db, r.at)
 	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
 	r.w.LongDoubles(r.version() < feature.Redis72)
-	r.view.Cache, r.view.Access = s.cache, s.access
+	r.view.Cache, r.view.Access, r.view.Memory = s.cache, s.access, &r.memory
 	if s.onNotify != nil && s.classes&keyspace.Misses != 0 {
 		r.view.Missed = func(db int, key []byte) {
 			r.missed = append(r.missed, Notification{Class: keyspace.Misses, Event: "keymiss", DB: db, Key: key, Client: r.client})
@@ -286,7 +302,8 @@ func (r *reader) runScript(c *command, cmd *entry.Command) error {
 	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
 	r.scripts.Catalog = r.state.scripts
 	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: &r.scripts, Limits: scriptLimits(r.state.system), ReadOnly: true, ClusterVersion: r.version()}
-	err := c.Script(&ctx, cmd.Args, r.w)
+	ctx.Limits.Meter = &r.memory
+	err := c.checkMemory(&r.view, r.w, c.Script(&ctx, cmd.Args, r.w))
 	r.breaker.observe(err)
 	r.host.r, r.host.cmd, r.scripts.Catalog = nil, nil, script.Catalog{}
 	if r.view.DB() != db {

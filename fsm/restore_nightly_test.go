@@ -18,7 +18,7 @@ func TestRestoreManyElements(t *testing.T) {
 	if err != nil {
 		n = 13_000_000
 	}
-	payload := rdb.AppendList(nil, -2, func(fn func([]byte) bool) {
+	payload := rdb.ListPayload(nil, -2, func(fn func([]byte) bool) {
 		var buf [8]byte
 		for i := range n {
 			fn(strconv.AppendInt(buf[:0], int64(100_000+i%900_000), 10))

@@ -104,6 +104,7 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 		a.trackScripts()
 	}
 	ctx.Limits, ctx.Repeatable = a.scriptLimits(), atHome
+	ctx.Limits.Meter = &a.m.memory
 	if !cmd.Read {
 		s.host.now = s.cache.NextTime(s.host.now)
 		a.m.keys.ResetWritten()
@@ -330,6 +331,7 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 		v.Expect(nil, -1)
 	}
 	v.Scripted, v.Steps = true, 0
+	w.SetGuard(v.Memory)
 	switch {
 	case c.conn != nil:
 		err = c.conn(h, args, w)

@@ -20,6 +20,9 @@ func (e LimitError) Error() string { return string(e) }
 // Unwrap returns the reply as an Error.
 func (e LimitError) Unwrap() error { return Error(e) }
 
+// ErrWorkingMemory refuses a command whose temporary data or reply would exceed a node's memory limit.
+const ErrWorkingMemory LimitError = "OOM command not allowed when it or its reply needs more memory than the node has free (see memory_limit in INFO)."
+
 // General errors, with the texts of Redis 7.0 and 7.2.
 const (
 	ErrSyntax           Error = "ERR syntax error"

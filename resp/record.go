@@ -32,6 +32,15 @@ func (w *Writer) OnlyInProto(proto int) *Writer {
 	return w
 }
 
+// AppendRecording is like Replay, but copies the recording unchanged if w is itself recording.
+func (w *Writer) AppendRecording(recording []byte) {
+	if w != nil && w.recording {
+		w.Raw(recording)
+	} else {
+		w.Replay(recording)
+	}
+}
+
 // Replay writes a recording in the Writer's protocol.
 func (w *Writer) Replay(recording []byte) {
 	for rest := recording; w != nil && len(rest) > 0; {

@@ -21,6 +21,9 @@ type Writer struct {
 	over        bool // the limit was exceeded
 	// See Record.
 	recording, keepAll bool
+	// See SetGuard.
+	refused bool
+	guard   Guard
 }
 
 // NewWriter returns a Writer for protocol 2 or 3 that appends to buf[:0].
@@ -39,7 +42,7 @@ func (w *Writer) Bytes() []byte {
 // Reset empties the Writer, keeps its buffer, and sets the protocol.
 func (w *Writer) Reset(proto int) {
 	if w != nil {
-		w.buf, w.proto, w.over = w.buf[:0], proto, false
+		w.buf, w.proto, w.over, w.refused = w.buf[:0], proto, false, false
 	}
 }
 
@@ -47,8 +50,8 @@ func (w *Writer) Reset(proto int) {
 // reports true, the contents are invalid, and large writes are dropped until Reset.
 func (w *Writer) Limit(n int) { w.limit = n }
 
-// Over reports whether the limit was exceeded.
-func (w *Writer) Over() bool { return w != nil && w.over && !w.recording }
+// Over reports whether the limit was exceeded, or the Guard has refused memory.
+func (w *Writer) Over() bool { return w != nil && (w.over || w.refused) && !w.recording }
 
 // admit checks n more bytes against the limit and reports whether to write them.
 func (w *Writer) admit(n int) bool {
@@ -73,13 +76,16 @@ func (w *Writer) Part() *Writer {
 	if w == nil {
 		return nil
 	}
-	return &Writer{proto: w.proto, longDoubles: w.longDoubles, limit: w.limit, recording: w.recording, keepAll: w.keepAll}
+	return &Writer{proto: w.proto, longDoubles: w.longDoubles, limit: w.limit, recording: w.recording, keepAll: w.keepAll, guard: w.guard}
 }
 
 // Join appends the contents of a Writer returned by Part.
 func (w *Writer) Join(part *Writer) {
 	if part != nil && part.over {
 		w.over = true
+	}
+	if part.Refused() {
+		w.refused = true
 	}
 	w.Raw(part.Bytes())
 }
@@ -111,27 +117,27 @@ func (w *Writer) Mark() int {
 // Truncate removes everything written since Mark returned mark.
 func (w *Writer) Truncate(mark int) {
 	if w != nil {
-		w.buf = w.buf[:mark]
+		w.buf, w.refused = w.buf[:mark], false
 	}
 }
 
 // Grow reserves capacity for n more bytes.
 func (w *Writer) Grow(n int) {
-	if w.admit(n) {
+	if w.admit(n) && w.fits(n) {
 		w.buf = bigcopy.Grow(w.buf, n)
 	}
 }
 
 // Raw appends bytes that are already RESP-encoded.
 func (w *Writer) Raw(b []byte) {
-	if w.admit(len(b)) {
+	if w.admit(len(b)) && w.fits(len(b)) {
 		w.buf = bigcopy.Append(w.buf, b)
 	}
 }
 
 // Simple writes a simple string. s must not contain CR or LF.
 func (w *Writer) Simple(s string) {
-	if !w.discarding() {
+	if !w.discarding() && w.fits(len(s)) {
 		w.buf = appendLine(append(w.buf, '+'), s)
 	}
 }
@@ -166,7 +172,7 @@ func (w *Writer) Int(n int64) { w.header(':', n) }
 // integers instead.
 func (w *Writer) Bool(b bool) {
 	switch {
-	case w.discarding():
+	case w.discarding(), !w.fits(0):
 	case w.proto != 3 && b:
 		w.Int(1)
 	case w.proto != 3:
@@ -180,7 +186,7 @@ func (w *Writer) Bool(b bool) {
 
 // Bulk writes a bulk string.
 func (w *Writer) Bulk(b []byte) {
-	if w.admit(len(b)) {
+	if w.admit(len(b)) && w.fits(len(b)) {
 		w.header('$', int64(len(b)))
 		w.buf = appendLine(w.buf, b)
 	}
@@ -192,7 +198,7 @@ func (w *Writer) BulkParts(parts [][]byte) {
 	for _, part := range parts {
 		n += len(part)
 	}
-	if !w.admit(n) {
+	if !w.admit(n) || !w.fits(n) {
 		return
 	}
 	w.header('$', int64(n))
@@ -205,7 +211,7 @@ func (w *Writer) BulkParts(parts [][]byte) {
 
 // BulkString writes a bulk string.
 func (w *Writer) BulkString(s string) {
-	if w.admit(len(s)) {
+	if w.admit(len(s)) && w.fits(len(s)) {
 		w.header('$', int64(len(s)))
 		w.buf = appendLine(w.buf, s)
 	}
@@ -222,7 +228,7 @@ func (w *Writer) BulkInt(n int64) {
 // Verbatim writes text with a three-letter format, such as "txt": a verbatim string in RESP3, a
 // bulk string in RESP2.
 func (w *Writer) Verbatim(format, s string) {
-	if w.discarding() {
+	if w.discarding() || !w.fits(len(s)) {
 		return
 	}
 	if w.proto != 3 {
@@ -235,7 +241,7 @@ func (w *Writer) Verbatim(format, s string) {
 
 // Double writes f, formatted as Redis does: a double in RESP3, a bulk string in RESP2.
 func (w *Writer) Double(f float64) {
-	if !w.admit(0) {
+	if !w.admit(0) || !w.fits(0) {
 		return
 	}
 	var tmp [32]byte
@@ -262,7 +268,7 @@ func (w *Writer) LongDoubles(on bool) {
 // BigNumber writes an integer of any size, given as its decimal text: a big number in
 // RESP3, a bulk string in RESP2.
 func (w *Writer) BigNumber(text string) {
-	if w.discarding() {
+	if w.discarding() || !w.fits(len(text)) {
 		return
 	}
 	if w.proto != 3 {
@@ -286,7 +292,7 @@ func (w *Writer) NullArray() {
 
 func (w *Writer) null(resp2 string) {
 	switch {
-	case w.discarding():
+	case w.discarding(), !w.fits(0):
 	case w.proto == 3:
 		w.buf = append(w.buf, "_\r\n"...)
 	default:
@@ -331,11 +337,8 @@ func appendLine[T bigcopy.Text](buf []byte, text T) []byte {
 }
 
 func (w *Writer) header(kind byte, n int64) {
-	if !w.admit(0) {
+	if !w.admit(0) || !w.fits(0) {
 		return
-	}
-	if len(w.buf) > bigcopy.Chunk {
-		w.buf = bigcopy.Grow(w.buf, 32)
 	}
 	w.buf = append(w.buf, kind)
 	w.buf = strconv.AppendInt(w.buf, n, 10)

@@ -28,13 +28,23 @@ type Mark struct {
 func (w *Writer) Begin(index uint64, time int64) { w.index, w.time, w.at.place = index, time, 0 }
 
 // Add appends a copy of a change, with the command name in upper case.
-func (w *Writer) Add(s *Subject, args [][]byte) {
+func (w *Writer) Add(s *Subject, args [][]byte) { w.AddChunked(s, args, nil) }
+
+// valueIndex is the position of the value in a SET.
+const valueIndex = 2
+
+// AddChunked is like Add. If there are chunks, their concatenation replaces args[2], which must be empty.
+func (w *Writer) AddChunked(s *Subject, args, chunks [][]byte) {
 	keys, command := 0, lineSize(len(args))
 	for _, key := range s.Keys {
 		keys += 4 + len(key)
 	}
 	for _, arg := range args {
 		command += lineSize(len(arg)) + len(arg) + 2
+	}
+	if chunks != nil {
+		n := totalLen(chunks)
+		command += lineSize(n) - lineSize(0) + n
 	}
 	var head [headerSize]byte
 	head[offDB], head[offKind], head[offAffected] = byte(s.DB), byte(s.Type)|byte(s.Cause)<<4, byte(s.Affected)
@@ -46,14 +56,21 @@ func (w *Writer) Add(s *Subject, args [][]byte) {
 	w.at.last, w.at.offset, w.at.place = w.at.pos, w.at.offset+int64(command), w.at.place+1
 
 	all := headerSize + keys + command
-	if all <= len(w.free) {
+	if all <= len(w.free) && chunks == nil {
 		encode(append(w.free[:0], head[:]...), s.Keys, args)
 		w.free, w.at.pos = w.free[all:], w.at.pos+int64(all)
 		return
 	}
 	w.reserve(int64(all))
 	w.write(head[:])
-	w.encodeSplit(s.Keys, args)
+	w.encodeSplit(s.Keys, args, chunks)
+}
+
+func totalLen(chunks [][]byte) (n int) {
+	for _, c := range chunks {
+		n += len(c)
+	}
+	return n
 }
 
 // encode appends the keys and the command to b, which must have enough capacity.
@@ -69,7 +86,7 @@ func encode(b []byte, keys, args [][]byte) {
 }
 
 // encodeSplit is encode for a change that spans chunks.
-func (w *Writer) encodeSplit(keys, args [][]byte) {
+func (w *Writer) encodeSplit(keys, args, value [][]byte) {
 	line := w.line[:0]
 	for _, key := range keys {
 		w.write(le.AppendUint32(line, uint32(len(key))))
@@ -77,7 +94,14 @@ func (w *Writer) encodeSplit(keys, args [][]byte) {
 	}
 	w.write(appendLine(line, '*', len(args)))
 	for i, arg := range args {
-		w.write(appendLine(line, '$', len(arg)))
+		if i == valueIndex && value != nil {
+			w.write(appendLine(line, '$', totalLen(value)))
+			for _, part := range value {
+				w.write(part)
+			}
+		} else {
+			w.write(appendLine(line, '$', len(arg)))
+		}
 		if i == 0 {
 			arg = appendUpper(line, arg)
 		}

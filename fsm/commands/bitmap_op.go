@@ -48,6 +48,9 @@ func cmdBitOp(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err := prepay(&t.View, copySteps(longest)*len(texts)*op.cost); err != nil {
 		return err
 	}
+	if !t.Memory.Reserve(longest) {
+		return resp.ErrWorkingMemory
+	}
 	if longest == 0 {
 		remove(t, args[2])
 	} else {

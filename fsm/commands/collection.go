@@ -85,8 +85,11 @@ func replyChanges(t *keyspace.Txn, ev event, n int, w *resp.Writer) {
 }
 
 // store saves result under ev.key, publishes ev and replies with the result's length. If result is
-// empty, it deletes the key instead.
+// empty, it deletes the key instead. It does nothing if result is incomplete for lack of memory.
 func store(t *keyspace.Txn, ev event, result keyspace.Collection, w *resp.Writer) {
+	if t.Memory.Exceeded() {
+		return
+	}
 	if result.Len() > 0 {
 		t.Set(ev.key, result, 0)
 		t.Notify(ev.class, ev.name, ev.key)

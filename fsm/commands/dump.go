@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/list"
+	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
@@ -14,8 +16,8 @@ import (
 // dumpCodec converts a collection type to and from DUMP payloads.
 type dumpCodec struct {
 	kind rdb.Kind
-	// append appends the payload of the value at key, which must have the codec's type.
-	append func(v *keyspace.View, key, dst []byte) []byte
+	// dump returns the payload of the value at key, which must have the codec's type.
+	dump func(v *keyspace.View, key []byte) []byte
 	// make starts restoring a value. The decoder refills o with each successive part of the
 	// payload.
 	make func(t *keyspace.Txn, o *rdb.Object) restorer
@@ -81,7 +83,7 @@ func dumpLongString(v *keyspace.View, text keyspace.Text, w *resp.Writer) {
 	var chunks [][]byte
 	text.Each(func(chunk []byte) { chunks = append(chunks, chunk) })
 	v.Spend(text.Len() / 16)
-	w.BulkParts(rdb.LongStringPayload(chunks))
+	w.BulkParts(rdb.LongStringPayload(v.Memory, chunks))
 }
 
 // dumpSteps returns the cost of producing payload. Incompressible data is the slowest.
@@ -97,9 +99,12 @@ func dumpSteps(e keyspace.Entry, payload []byte) int {
 // dumpPayload returns the DUMP payload of e.
 func dumpPayload(v *keyspace.View, key []byte, e keyspace.Entry) []byte {
 	if text, isText := e.Text(); isText {
-		return rdb.AppendString(nil, flatten(text))
+		if !v.Memory.Reserve(text.Len()) {
+			return nil
+		}
+		return rdb.StringPayload(v.Memory, flatten(text))
 	}
-	return dumpCodecs[e.Type()].append(v, key, nil)
+	return dumpCodecs[e.Type()].dump(v, key)
 }
 
 const restoreSyntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"
@@ -239,12 +244,12 @@ func decodeParts(v *keyspace.View, payload []byte, fn func(*rdb.Object) bool) er
 		return err
 	}
 	if v.ClusterVersion < feature.ReloadableValues {
-		return rdb.DecodeParts(payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) })
+		return rdb.DecodeParts(v.Memory, payload, func(o *rdb.Object) bool { return (o.Stream == nil || !o.Stream.WrongLength()) && fn(o) })
 	}
 	if v.Offline() {
 		return rdb.DecodeUnlimited(payload, fn)
 	}
-	return rdb.DecodeParts(payload, fn)
+	return rdb.DecodeParts(v.Memory, payload, fn)
 }
 
 // restoreDeadline converts the ttl argument to a deadline (0 for none) and reports whether it has
@@ -267,7 +272,7 @@ func restoreDeadline(t *keyspace.Txn, ms int64, absolute bool) (d keyspace.Deadl
 func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.Collection, err error) {
 	var m restorer
 	err = decodeParts(&t.View, payload, func(o *rdb.Object) bool {
-		if prepay(&t.View, restoreSteps(o)) != nil {
+		if prepay(&t.View, restoreSteps(o)) != nil || !t.Memory.Reserve(restoreBytes(o)) {
 			return false
 		}
 		if o.Kind == rdb.String {
@@ -288,6 +293,25 @@ func restoreValue(t *keyspace.Txn, payload []byte) (text []byte, value keyspace.
 		return nil, nil, rdb.ErrFormat
 	}
 	return nil, value, nil
+}
+
+// restoreBytes estimates the memory that one part of a value takes once it is inserted.
+func restoreBytes(o *rdb.Object) (n int) {
+	const recordOverhead = 16
+	for _, item := range o.Items {
+		switch o.Kind {
+		case rdb.List:
+			n += list.TightCost(len(item))
+		case rdb.ZSet:
+			n += zset.Cost(1, len(item))
+		default:
+			n += len(item) + recordOverhead
+		}
+	}
+	if o.Kind == rdb.Stream {
+		n += int(streamGrowth(o.Stream) / 2)
+	}
+	return n + 2*len(o.Expires)*recordOverhead
 }
 
 // restoreSteps returns the cost of decoding and inserting one part of a value.

@@ -8,20 +8,20 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var hashCodec = dumpCodec{kind: rdb.Hash, append: appendHash, make: restoreHash}
+var hashCodec = dumpCodec{kind: rdb.Hash, dump: dumpHash, make: restoreHash}
 
-// appendHash appends the live fields. Redis before 7.4 rejects payloads with field expiry.
-func appendHash(v *keyspace.View, key, dst []byte) []byte {
+// dumpHash encodes the live fields. Redis before 7.4 rejects payloads with field expiry.
+func dumpHash(v *keyspace.View, key []byte) []byte {
 	h, _ := keyspace.FindHash(v, key)
 	stored, _, _ := keyspace.Find[keyspace.HashValue](v, key)
 	timed := false
 	h.Each(func(f hash.Field) { timed = timed || f.Expires != 0 })
 	if timed {
-		return rdb.AppendTimedHash(dst, h.Len(), func(fn func(field, value []byte, expires int64)) {
+		return rdb.TimedHashPayload(v.Memory, h.Len(), func(fn func(field, value []byte, expires int64)) {
 			h.Each(func(f hash.Field) { fn(f.Name, f.Value, fieldWallExpiry(v, f)) })
 		})
 	}
-	return rdb.AppendHash(dst, stored.Small(), h.Len(), func(fn func(field, value []byte) bool) {
+	return rdb.HashPayload(v.Memory, stored.Small(), h.Len(), func(fn func(field, value []byte) bool) {
 		h.Each(func(f hash.Field) { fn(f.Name, f.Value) })
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var listCodec = dumpCodec{kind: rdb.List, append: appendList, make: restoreList}
+var listCodec = dumpCodec{kind: rdb.List, dump: dumpList, make: restoreList}
 
-func appendList(v *keyspace.View, key, dst []byte) []byte {
+func dumpList(v *keyspace.View, key []byte) []byte {
 	l, _, _ := keyspace.Find[keyspace.ListValue](v, key)
-	return rdb.AppendList(dst, v.Limits().ListNode, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
+	return rdb.ListPayload(v.Memory, v.Limits().ListNode, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
 }
 
 func restoreList(t *keyspace.Txn, o *rdb.Object) restorer {

@@ -35,7 +35,7 @@ func (k *FileKeys) Replay(t rdb.Target, emit func(db int, args [][]byte) error) 
 				return nil
 			}
 			s := it.Members.(keyspace.StreamValue)
-			payload := t.StreamPayload(s.FilledNodes(), func(w *rdb.StreamWriter) { writeStream(w, s, k.streamClock()) })
+			payload := t.StreamPayload(nil, s.FilledNodes(), func(w *rdb.StreamWriter) { writeStream(w, s, k.streamClock()) })
 			expires := strconv.AppendInt(nil, k.keys.ByWall(it.ExpireAt), 10)
 			_, err := rdb.Replay([][]byte{[]byte("RESTORE"), it.Key, expires, payload, []byte("ABSTTL")}, t, func(args [][]byte) {
 				if failed == nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var setCodec = dumpCodec{kind: rdb.Set, append: appendSet, make: restoreSet}
+var setCodec = dumpCodec{kind: rdb.Set, dump: dumpSet, make: restoreSet}
 
-func appendSet(v *keyspace.View, key, dst []byte) []byte {
+func dumpSet(v *keyspace.View, key []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.SetValue](v, key)
-	return rdb.AppendSet(dst, s.Ints(), s.Len(), s.Each)
+	return rdb.SetPayload(v.Memory, s.Ints(), s.Len(), s.Each)
 }
 
 func restoreSet(t *keyspace.Txn, o *rdb.Object) restorer {

@@ -7,17 +7,17 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var streamCodec = dumpCodec{kind: rdb.Stream, append: appendStream, make: restoreStream}
+var streamCodec = dumpCodec{kind: rdb.Stream, dump: dumpStream, make: restoreStream}
 
-func appendStream(v *keyspace.View, key, dst []byte) []byte {
+func dumpStream(v *keyspace.View, key []byte) []byte {
 	s, _, _ := keyspace.Find[keyspace.StreamValue](v, key)
 	clock := streamClock{offset: v.Wall() - v.Now(), now: v.Wall()}
 	if hasRefs(s) {
 		v.Spend(s.Size() / 32) // IIDs and pending entries can far outnumber the entries
 		write := func(w *rdb.StreamWriter) { writeStream(w, s, clock) }
-		return append(dst, rdb.Oldest.WithStreamRefs().StreamPayload(s.FilledNodes(), write)...)
+		return rdb.Oldest.WithStreamRefs().StreamPayload(v.Memory, s.FilledNodes(), write)
 	}
-	w := rdb.NewStreamWriter(dst, s.Nodes())
+	w := rdb.NewStreamWriter(v.Memory, s.Nodes())
 	writeStream(w, s, clock)
 	return w.End()
 }

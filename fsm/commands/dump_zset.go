@@ -7,14 +7,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
-var zsetCodec = dumpCodec{kind: rdb.ZSet, append: appendZSet, make: restoreZSet}
+var zsetCodec = dumpCodec{kind: rdb.ZSet, dump: dumpZSet, make: restoreZSet}
 
-func appendZSet(v *keyspace.View, key, dst []byte) []byte {
+func dumpZSet(v *keyspace.View, key []byte) []byte {
 	z, _, _ := keyspace.Find[keyspace.ZSetValue](v, key)
 	if z.Small() {
-		return rdb.AppendZSet(dst, true, z.Len(), z.Each)
+		return rdb.ZSetPayload(v.Memory, true, z.Len(), z.Each)
 	}
-	return rdb.AppendZSet(dst, false, z.Len(), func(fn func(member []byte, score float64) bool) { z.Descend(0, z.Len(), fn) })
+	return rdb.ZSetPayload(v.Memory, false, z.Len(), func(fn func(member []byte, score float64) bool) { z.Descend(0, z.Len(), fn) })
 }
 
 // restoreZSet picks the encoding only at the end, as Redis does, because the small encoding cannot

@@ -23,11 +23,12 @@ func emitValues(t *keyspace.Txn, _ Args) {
 
 func emitValue(t *keyspace.Txn, e keyspace.Entry) {
 	if text, isText := e.Text(); isText {
-		emitString(t, e, flatten(text))
+		addDeadline(t, e, t.Effect("SET", e.Key(), keyspace.String).Value(text))
 		return
 	}
 	if e.Type() == keyspace.Stream { // only RESTORE can rebuild a stream exactly
 		uncounted := t.View
+		uncounted.Memory = nil
 		emitRestore(t, e, dumpPayload(&uncounted, e.Key(), e))
 		return
 	}
@@ -40,7 +41,12 @@ func emitValue(t *keyspace.Txn, e keyspace.Entry) {
 
 // emitString emits a SET of value with e's key and deadline.
 func emitString(t *keyspace.Txn, e keyspace.Entry, value []byte) {
-	if set := t.Effect("SET", e.Key(), keyspace.String).Arg(value); e.ExpireAt() != 0 {
+	addDeadline(t, e, t.Effect("SET", e.Key(), keyspace.String).Arg(value))
+}
+
+// addDeadline appends e's deadline, if any, to a SET.
+func addDeadline(t *keyspace.Txn, e keyspace.Entry, set *keyspace.Effects) {
+	if e.ExpireAt() != 0 {
 		set.Word("PXAT").Int(t.ByWall(e.ExpireAt()))
 	}
 }

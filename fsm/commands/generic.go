@@ -68,8 +68,17 @@ func cmdCopy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if db == t.DB() && bytes.Equal(from, to) {
 		return resp.ErrSameObject
 	}
-	_, exists := t.In(db).Peek(to)
+	old, exists := t.In(db).Peek(to)
 	free := replace || !exists
+	if e, ok := t.Peek(from); ok && free {
+		added := e.Size() // the copy shares memory only until it is changed or loaded from a snapshot
+		if exists {
+			added -= old.Size()
+		}
+		if !t.Memory.Reserve(max(added, 0)) {
+			return resp.ErrWorkingMemory
+		}
+	}
 	done := t.View.Exists(from) && free && t.CopyTo(db, from, to)
 	if done {
 		t.NotifyIn(db, keyspace.Generic, "copy_to", to)

@@ -27,7 +27,7 @@ func cmdKeys(v *keyspace.View, args Args, w *resp.Writer) error {
 	var keys [][]byte
 	v.Each(func(e keyspace.Entry) bool {
 		if key := e.Key(); matches(v, pattern, key) {
-			keys = append(keys, key)
+			keys = appendReserved(v, keys, key, sliceBytes)
 		}
 		return true
 	})
@@ -81,7 +81,7 @@ func cmdScan(v *keyspace.View, args Args, w *resp.Writer) error {
 		if o.hasPattern && !matches(v, o.pattern, key) || o.typ != nil && !is(o.typ, upperName(e.Type())) {
 			return
 		}
-		keys = append(keys, key)
+		keys = appendReserved(v, keys, key, sliceBytes)
 	})
 	w.Array(2)
 	w.BulkString(strconv.FormatUint(next, 10))

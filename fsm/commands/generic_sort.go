@@ -76,7 +76,11 @@ func cmdSort(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return s.reply(w)
 	}
 	l := t.NewList()
-	err = s.each(func(value []byte, _ bool) { l.PushBack(value) })
+	err = s.each(func(value []byte, _ bool) {
+		if t.Memory.Reserve(list.TightCost(len(value))) {
+			l.PushBack(value)
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -209,7 +213,7 @@ type sortSource struct {
 	each func(skip int, desc bool, fn func(member []byte) bool)
 }
 
-// copySteps returns the cost of cloning a member. Only unordered sources clone their members.
+// copySteps returns the price of loading a member of an unordered source, which may have to clone it.
 func (s sortSource) copySteps(member []byte) int {
 	if s.ordered {
 		return 0
@@ -239,6 +243,10 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 		}}, true
 	case keyspace.SetValue:
 		return sortSource{c.Len(), false, func(_ int, _ bool, fn func([]byte) bool) {
+			if !c.Ints() {
+				c.Each(fn)
+				return
+			}
 			c.Each(func(member []byte) bool { return fn(bigcopy.Clone(member)) }) // an intset reuses one buffer
 		}}, true
 	}
@@ -259,6 +267,8 @@ type sortItem struct {
 	absent bool   // the BY lookup found nothing
 }
 
+const sortItemBytes = 2*sliceBytes + 2*wordBytes
+
 // sort loads and sorts the collection at key.
 func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
 	s := &sortResult{view: v, get: o.get}
@@ -278,10 +288,11 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
 		v.Spend(zsetLookupSteps(z.Set))
 	}
 	if o.noSort && src.ordered {
-		s.load(src, from, to-from, o.desc)
-		return s, nil
+		return s, s.load(src, from, to-from, o.desc)
 	}
-	s.load(src, 0, src.len, false)
+	if err := s.load(src, 0, src.len, false); err != nil {
+		return nil, err
+	}
 	if !o.noSort {
 		if err := o.loadSortKeys(s); err != nil {
 			return nil, err
@@ -304,9 +315,9 @@ func (o *sortOptions) limits(n int) (from, to int) {
 	return int(first), int(min(first+count, size))
 }
 
-func (s *sortResult) load(src sortSource, skip, n int, desc bool) {
-	if n == 0 {
-		return
+func (s *sortResult) load(src sortSource, skip, n int, desc bool) error {
+	if n == 0 || !s.view.Memory.Reserve(n*sortItemBytes) {
+		return memoryError(s.view)
 	}
 	s.items = make([]sortItem, 0, n)
 	src.each(skip, desc, func(member []byte) bool {
@@ -314,6 +325,7 @@ func (s *sortResult) load(src sortSource, skip, n int, desc bool) {
 		s.items = append(s.items, sortItem{member: member})
 		return len(s.items) < n
 	})
+	return nil
 }
 
 const errLongWeights resp.LimitError = "ERR the values to sort by are longer than 512 MB together"
@@ -338,6 +350,9 @@ func (o *sortOptions) loadSortKeys(s *sortResult) error {
 		switch {
 		case o.alpha:
 			it.text, it.absent = value, !ok
+			if o.by != nil && len(value) > keyspace.ChunkSize && !s.view.Memory.Reserve(len(value)) { // a copy
+				return resp.ErrWorkingMemory
+			}
 		case ok:
 			s.view.Spend(lookupSteps + parseDoubleSteps(value))
 			if it.score, ok = sortScore(value); !ok {
@@ -431,9 +446,11 @@ func (s *sortResult) each(fn func(value []byte, exists bool)) error {
 func (s *sortResult) reply(w *resp.Writer) error {
 	w.Array(len(s.items) * max(1, len(s.get)))
 	return s.each(func(value []byte, exists bool) {
-		if exists {
+		switch {
+		case !reserveReply(s.view, len(value)+bulkOverhead):
+		case exists:
 			w.Bulk(value)
-		} else {
+		default:
 			w.Null()
 		}
 	})
@@ -474,5 +491,10 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 		return nil, false
 	}
 	v.Spend(copySteps(t.Len()))
+	const copies = 2 // flatten and sortScore
+	if !v.Memory.Reserve(copies * t.Len()) {
+		return nil, false
+	}
+	v.Memory.Release(copies * t.Len())
 	return flatten(t), true
 }

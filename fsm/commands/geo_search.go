@@ -150,7 +150,9 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 	}
 	if s.storeKey == nil {
 		if w != nil || t.ClusterVersion >= feature.FullStepCosts { // search even without a reply, so that all replicas charge the same steps
-			s.write(w, s.run(&t.View))
+			if found := s.run(&t.View); s.reserveReply(&t.View, found) {
+				s.write(w, found)
+			}
 		}
 		return nil
 	}
@@ -164,7 +166,9 @@ func writeSearch(t *keyspace.Txn, args Args, w *resp.Writer, s geoSearch) error 
 			}
 			score = f.meters / s.area.Unit
 		}
-		collectScore(&t.View, b, f.member, score)
+		if collectScore(&t.View, b, f.member, score); t.Memory.Exceeded() {
+			return resp.ErrWorkingMemory
+		}
 	}
 	ev := event{keyspace.ZSets, "georadiusstore", s.storeKey}
 	if s.form == byOptions {
@@ -187,6 +191,8 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoResult) {
 	if s.z == nil {
 		return nil
 	}
+	const pruneAt = 1000 // a search with a small COUNT keeps no more candidates
+	matched := 0
 	for _, r := range s.area.Ranges() {
 		if s.any && int64(len(found)) >= s.count {
 			break
@@ -204,27 +210,55 @@ func (s *geoSearch) run(v *keyspace.View) (found []geoResult) {
 			}
 			at := geo.FromScore(score)
 			if meters, inside := s.area.Distance(at); inside {
-				found = append(found, geoResult{member, score, at, meters})
+				matched++
+				found = appendReserved(v, found, geoResult{member, score, at, meters}, sliceBytes+4*wordBytes)
+				if len(found) == pruneAt && 0 < s.count && s.count <= pruneAt/2 {
+					found = s.best(found)
+				}
 			}
 			return !s.any || int64(len(found)) < s.count
 		})
 	}
-	sort := s.sort
-	if s.count > 0 && sort == 0 && !s.any { // COUNT implies nearest first
-		sort = 1
+	if v.Memory.Exceeded() {
+		return nil
 	}
-	if sort != 0 {
-		v.Spend(2 * sortSteps(len(found)))
-		slices.SortStableFunc(found, func(a, b geoResult) int { return sort * cmp.Compare(a.meters, b.meters) })
+	if s.order() != 0 {
+		v.Spend(2 * sortSteps(matched))
 	}
-	if s.count > 0 && s.count < int64(len(found)) {
-		found = found[:s.count]
-	}
+	found = s.best(found)
 	for i := range found {
 		spendOnReply(v, len(found[i].member))
 		v.Spend(boolInt(s.withDist)*distanceSteps + boolInt(s.withCoord)*formatPointSteps)
 	}
 	return found
+}
+
+// order returns 1 for nearest first, -1 for farthest first, or 0.
+func (s *geoSearch) order() int {
+	if s.count > 0 && s.sort == 0 && !s.any { // COUNT implies nearest first
+		return 1
+	}
+	return s.sort
+}
+
+// best sorts found and applies COUNT.
+func (s *geoSearch) best(found []geoResult) []geoResult {
+	if order := s.order(); order != 0 {
+		slices.SortStableFunc(found, func(a, b geoResult) int { return order * cmp.Compare(a.meters, b.meters) })
+	}
+	if s.count > 0 && s.count < int64(len(found)) {
+		return found[:s.count]
+	}
+	return found
+}
+
+func (s *geoSearch) reserveReply(v *keyspace.View, found []geoResult) bool {
+	numbers := boolInt(s.withDist) + boolInt(s.withHash) + 2*boolInt(s.withCoord)
+	size := len(found) * (bulkOverhead + numbers*numberReply)
+	for i := range found {
+		size += len(found[i].member)
+	}
+	return reserveReply(v, size)
 }
 
 func (s *geoSearch) write(w *resp.Writer, found []geoResult) {

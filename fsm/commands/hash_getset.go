@@ -35,6 +35,9 @@ func cmdHGetDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	if err := reserveFields(&t.View, h.HashView, names); err != nil {
+		return err
+	}
 	w.Array(len(names))
 	removed := false
 	for _, name := range names {
@@ -78,6 +81,9 @@ func cmdHGetEx(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	o, err := parseFieldOptions(t, args, false)
 	if err != nil {
+		return err
+	}
+	if err := reserveFields(&t.View, h.HashView, o.fields); err != nil {
 		return err
 	}
 	w.Array(len(o.fields))

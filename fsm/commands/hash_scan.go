@@ -66,6 +66,9 @@ func randomFields(v *keyspace.View, h keyspace.HashView, count int64, w fieldWri
 		w.begin(int64(h.Len()))
 		h.Each(w.write)
 	case count > 0:
+		if !v.Memory.Reserve(int(count) * pickBytes) {
+			return resp.ErrWorkingMemory
+		}
 		v.Spend(int(count) * 2 * rankSteps)
 		w.begin(count)
 		fields := h.Pick()
@@ -164,7 +167,7 @@ func cmdHScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	next := h.Scan(cursor, int(o.count), func(f hash.Field) {
 		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, f.Name) {
-			found = append(found, f)
+			found = appendReserved(v, found, f, 2*sliceBytes+wordBytes)
 		}
 	})
 	w.Array(2)

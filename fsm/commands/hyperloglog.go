@@ -366,6 +366,9 @@ func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
 	}
 	if text.Len() > hll.DenseSize { // oversized values are probably corrupt, and flatten must copy them
 		v.Spend(copySteps(text.Len()))
+		if !v.Memory.Reserve(2 * text.Len()) { // a write stores another copy
+			return nil, resp.ErrWorkingMemory
+		}
 	}
 	return flatten(text), nil
 }

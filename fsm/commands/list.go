@@ -210,7 +210,7 @@ func (o *lposOptions) find(v *keyspace.View, l keyspace.ListValue, element []byt
 	visit := func(have []byte) bool {
 		if sameElement(v, have, element) {
 			if skip--; skip < 0 {
-				matches = append(matches, i)
+				matches = appendReserved(v, matches, i, wordBytes)
 			}
 		}
 		i += step

@@ -178,15 +178,18 @@ func (m move) run(t *keyspace.Txn, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if !exists {
-		dst = t.NewList()
-		t.Set(m.to, dst, 0)
-	}
 	i := 0
 	if m.fromLast {
 		i = src.Len() - 1
 	}
 	element, gone := src.At(i), false
+	if !reserveReply(&t.View, len(element)) {
+		return resp.ErrWorkingMemory
+	}
+	if !exists {
+		dst = t.NewList()
+		t.Set(m.to, dst, 0)
+	}
 	t.Spend(copySteps(len(element)))
 	spendOnReply(&t.View, 2*len(element))
 	w.Bulk(element)

@@ -52,7 +52,7 @@ type listPop struct {
 	last bool
 }
 
-// run writes the elements in pop order and removes them.
+// run writes the elements in pop order and removes them, unless the reply is refused memory.
 func (p listPop) run(t *keyspace.Txn, w *resp.Writer) {
 	if p.n == 0 {
 		return
@@ -61,18 +61,22 @@ func (p listPop) run(t *keyspace.Txn, w *resp.Writer) {
 	if p.last {
 		from = p.list.Len() - p.n
 	}
-	if w != nil {
-		left := p.n
-		write := func(element []byte) bool {
-			w.Bulk(element)
-			left--
-			return left > 0
+	left := p.n
+	write := func(element []byte) bool {
+		if !reserveReply(&t.View, len(element)+bulkOverhead) {
+			return false
 		}
-		if p.last {
-			p.list.Descend(p.list.Len()-1, write)
-		} else {
-			p.list.Ascend(0, write)
-		}
+		w.Bulk(element)
+		left--
+		return left > 0
+	}
+	if p.last {
+		p.list.Descend(p.list.Len()-1, write)
+	} else {
+		p.list.Ascend(0, write)
+	}
+	if left > 0 {
+		return
 	}
 	size := p.list.Size()
 	p.list.Delete(from, from+p.n)

@@ -238,7 +238,7 @@ func cmdSScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	if !ok {
 		return err
 	}
-	var found memberList
+	found := memberList{memory: v.Memory}
 	next := s.Scan(o.cursor, int(o.count), func(member []byte) {
 		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, member) {

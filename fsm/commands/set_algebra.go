@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -37,7 +38,7 @@ func cmdSInter(v *keyspace.View, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	var found memberList
+	found := memberList{memory: v.Memory}
 	intersect(v, sets, found.add)
 	w.Set(found.n)
 	found.write(w)
@@ -167,7 +168,9 @@ func writeResult(v *keyspace.View, args Args, w *resp.Writer, op setOp) error {
 	}
 	result := v.NewSet()
 	op(sets, result, v)
-	writeSet(w, result)
+	if !v.Memory.Exceeded() {
+		writeSet(w, result)
+	}
 	return nil
 }
 
@@ -236,7 +239,9 @@ func interSets(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspace.V
 // collect adds member to result and reports whether the command may continue.
 func collect(v *keyspace.View, result keyspace.SetValue, member []byte) bool {
 	v.Spend(hashSteps(member))
+	size := result.Size()
 	addMember(v, result, member)
+	v.Memory.Reserve(result.Size() - size)
 	return chargeVisit(v)
 }
 
@@ -302,24 +307,38 @@ func removeMembers(sets []keyspace.SetValue, result keyspace.SetValue, v *keyspa
 
 // memberList buffers members until the reply length is known.
 type memberList struct {
-	members pack.Seq
-	n       int
+	memory *workmem.Meter
+	full   []pack.Seq
+	last   pack.Seq
+	n      int
 }
 
-// add appends a member. It always returns true, so it can serve as an iteration callback.
+// add appends a member, and reports whether there was memory for it.
 func (l *memberList) add(member []byte) bool {
-	l.members = l.members.Append(member)
+	const chunkSize = 64 << 10
+	if !l.memory.Reserve(len(member) + 1) {
+		return false
+	}
+	if len(l.last) >= chunkSize {
+		l.full, l.last = append(l.full, l.last), nil
+	}
+	l.last = l.last.Append(member)
 	l.n++
 	return true
 }
 
-func (l *memberList) each(fn func(member []byte)) {
-	for at := 0; at < len(l.members); {
-		var member []byte
-		member, at = l.members.Next(at)
-		fn(member)
+// write writes the members as bulk strings. The caller writes the array header.
+func (l *memberList) write(w *resp.Writer) {
+	for _, chunk := range l.full {
+		writePacked(w, chunk)
 	}
+	writePacked(w, l.last)
 }
 
-// write writes the members as bulk strings. The caller writes the array header.
-func (l *memberList) write(w *resp.Writer) { l.each(w.Bulk) }
+func writePacked(w *resp.Writer, members pack.Seq) {
+	for at := 0; at < len(members); {
+		var member []byte
+		member, at = members.Next(at)
+		w.Bulk(member)
+	}
+}

@@ -40,6 +40,8 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return err
 	case len(args) == 3 && (!ok || count == 0):
 		w.Set(0)
+	case ok && !reservePicks(&t.View, s, count):
+		return resp.ErrWorkingMemory
 	case len(args) == 3:
 		n := int(min(count, int64(s.Len())))
 		w.Set(n)
@@ -59,6 +61,11 @@ func cmdSPop(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		markChanged(t, event{keyspace.Sets, "spop", args[1]})
 	}
 	return nil
+}
+
+// reservePicks reserves a reply of up to count members of average size.
+func reservePicks(v *keyspace.View, s keyspace.SetValue, count int64) bool {
+	return reserveReply(v, int(min(count, int64(s.Len())))*(s.Size()/s.Len()))
 }
 
 // spopSink sends the members that SPOP removes to both the reply and the replication effect.
@@ -156,6 +163,9 @@ func cmdSRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 	default:
 		n := int(min(count, int64(s.Len())))
 		v.Spend(min(n*(setRankSteps(s)+rankSteps), s.Len()*lookupSteps))
+		if !v.Memory.Reserve(min(n, s.Len()-n) * pickBytes) {
+			return resp.ErrWorkingMemory
+		}
 		w.Array(n)
 		s.Sample(n, v.Rand().Below, w.Bulk)
 	}

@@ -119,7 +119,11 @@ func cmdXAutoClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		return resp.ErrAutoClaimTooLarge
 	}
 	op := consumerOp{t, args[1], args[2], args[3]}
-	c := claimer{consumerOp: op, s: s, g: g, to: op.touch(g), idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
+	c := claimer{consumerOp: op, s: s, g: g, idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
+	if err := c.reserveAuto(o); err != nil {
+		return err
+	}
+	c.to = op.touch(g)
 	next := c.autoClaim(o)
 	markMetaChanged(t, args[1], "")
 	w.Array(3)
@@ -147,11 +151,14 @@ type claimer struct {
 	claimed, deleted []stream.ID
 }
 
+// attemptsPerClaim times COUNT is the number of pending entries that XAUTOCLAIM examines.
+const attemptsPerClaim = 10
+
 // autoClaim claims entries starting at o.start and returns the cursor for the next call, or the
 // zero ID when done. Source: redis/src/t_stream.c:xautoclaimCommand (7.0).
 func (c *claimer) autoClaim(o autoClaimOptions) (next stream.ID) {
 	const chunk = 64 // IDs collected before modifying the table
-	attempts, next := o.count*10, o.start
+	attempts, next := o.count*attemptsPerClaim, o.start
 	for {
 		var found []stream.ID
 		c.g.Ascend(next, func(p stream.Pending) bool {
@@ -192,7 +199,7 @@ func (c *claimer) claim(id stream.ID) {
 		return
 	case !exists:
 		p = stream.Pending{ID: id, Count: 1}
-	case c.idle > 0 && !p.Released() && c.t.Now()-p.Time < c.idle:
+	case c.tooRecent(p):
 		return
 	}
 	p.Time = c.at
@@ -206,6 +213,11 @@ func (c *claimer) claim(id stream.ID) {
 	c.emitClaim(p)
 	c.to.Active = c.t.Now()
 	c.claimed = append(c.claimed, id)
+}
+
+// tooRecent reports whether p has not been idle for long enough.
+func (c *claimer) tooRecent(p stream.Pending) bool {
+	return c.idle > 0 && !p.Released() && c.t.Now()-p.Time < c.idle
 }
 
 // nextDelivery increments a delivery count. The maximum, which XNACK FATAL sets, is permanent.
@@ -287,6 +299,12 @@ func cmdXClaim(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	}
 	last, err := c.parseOptions(rest)
 	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		c.reserve(id)
+	}
+	if err := memoryError(&t.View); err != nil {
 		return err
 	}
 	if g.Raise(last) {
@@ -457,7 +475,7 @@ func writePendingRange(v *keyspace.View, w *resp.Writer, g *stream.Group, r pend
 		}
 		v.Steps += memberSteps
 		if r.idle == 0 || p.Released() || now-p.Time >= r.idle {
-			found = append(found, p)
+			found = appendReserved(v, found, p, claimedBytes)
 		}
 		return true
 	}

@@ -83,6 +83,9 @@ func cmdXNack(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	if !t.Memory.Reserve(int(queueGrowth(g.Group))) {
+		return resp.ErrWorkingMemory
+	}
 	op, n := consumerOp{t: t, key: args[1], group: args[2]}, 0
 	for _, id := range o.ids {
 		t.Spend(lookupSteps)

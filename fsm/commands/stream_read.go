@@ -226,8 +226,9 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if err != nil {
 			return err
 		}
+		var g *stream.Group
 		if ok {
-			_, ok = s.Group(o.group)
+			g, ok = s.Group(o.group)
 		}
 		switch {
 		case !ok:
@@ -238,17 +239,26 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return resp.ErrReadPlus
 		case is(o.ids[i], ">"):
 			after[i] = stream.MaxID // Redis also treats MaxID as ">"
-			continue
+		default:
+			if after[i], err = parseStrictID(o.ids[i], 0); err != nil {
+				return err
+			}
 		}
-		if after[i], err = parseStrictID(o.ids[i], 0); err != nil {
-			return err
+		if !t.Scripted { // see reserveInScript
+			o.reserve(&t.View, s, g, after[i])
 		}
+	}
+	if err := memoryError(&t.View); err != nil {
+		return err
 	}
 	served := 0
 	body := w.Part() // buffered, because the stream count is not known yet
 	for i, key := range o.keys {
 		if body.Over() || t.Exhausted() {
 			break // the script will be rolled back
+		}
+		if t.Scripted && !o.reserveInScript(t, key, after[i]) {
+			break
 		}
 		if o.read(t, key, after[i], body) {
 			served++

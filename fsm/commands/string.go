@@ -349,6 +349,9 @@ func getInWrite(t *keyspace.Txn, key []byte, w *resp.Writer) (found bool, err er
 	if e, ok := t.Peek(key); ok {
 		text, _ := e.Text()
 		spendOnReply(&t.View, text.Len())
+		if !reserveReply(&t.View, text.Len()) {
+			return false, resp.ErrWorkingMemory
+		}
 	}
 	return get(&t.View, key, w)
 }

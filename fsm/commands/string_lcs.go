@@ -33,7 +33,13 @@ func cmdLCS(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	v.Steps += a.Len() * b.Len() / 10
 	v.Spend((a.Len() + b.Len()) / 16)
-	l := newLCS(a.String(), b.String(), !o.length || o.idx)
+	if a.Len() == 0 || b.Len() == 0 { // spare the copy of the other string
+		a, b = keyspace.Text{}, keyspace.Text{}
+	}
+	if !v.Memory.Reserve(a.Len() + b.Len() + 4*b.Len() + boolInt(!o.length)*a.Len()*b.Len()/8) { // the copies, a row and the path
+		return resp.ErrWorkingMemory
+	}
+	l := newLCS(a.String(), b.String(), !o.length)
 	switch {
 	case o.idx:
 		l.writeMatches(w, o)

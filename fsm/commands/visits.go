@@ -57,6 +57,39 @@ func (c *Command) Visits(v *keyspace.View, args Args) int {
 	return int(int64(min(c.selected(v, e, args), members)) * int64(weight) / int64(members))
 }
 
+// ReplySize roughly estimates the bytes of a read's reply, including the memory for computing it. For a
+// write, it estimates those of reading all its keys. Like Visits, it is not replicated behavior.
+func (c *Command) ReplySize(v *keyspace.View, args Args) int64 {
+	const perMember = 64
+	var buf [4]spec.KeyPos
+	keys, _ := spec.Keys(buf[:0], &c.Command, args)
+	var size, members int64
+	for _, key := range keys {
+		if e, ok := v.Peek(args[key.Pos]); ok {
+			n := 1
+			if value, is := e.Value().(keyspace.Collection); is {
+				n = value.Len()
+			}
+			size, members = size+int64(e.Size()), members+int64(n)
+		}
+	}
+	selected := members
+	switch {
+	case c.Read == nil:
+		if c.Expands != nil && !c.ReadsSourceKey() && c.Group != spec.Generic && c.Group != spec.Server {
+			size += c.Expands(v, args) // zero fill
+		}
+	case c.CallPattern != nil && c.CallPattern(args) != 0: // may name any values, any number of times
+		return math.MaxInt32
+	case c.Group == spec.String || c.Group == spec.Bitmap:
+	case c.Flags&spec.Fast != 0:
+		selected = int64(len(args) - 2)
+	default:
+		selected = int64(c.Visits(v, args))
+	}
+	return selected * (size/max(members, 1) + perMember)
+}
+
 // sourceVisits is Visits for a command that combines several keys.
 func (c *Command) sourceVisits(v *keyspace.View, args Args) int {
 	s := measureSources(c, v, args)

@@ -333,13 +333,18 @@ func (c *combination) build(b *zset.Builder, limits zset.Limits) *zset.Set {
 // collectScore adds member to the result and reports whether the command may continue.
 func collectScore(v *keyspace.View, b *zset.Builder, member []byte, score float64) bool {
 	v.Spend(changeSteps + hashSteps(member))
+	size := b.Size()
 	b.Set(member, score)
+	v.Memory.Reserve(b.Size() - size)
 	return !v.Exhausted()
 }
 
-// finishZSet sorts the result by score and charges for it.
+// finishZSet sorts the result by score and charges for it. If memory is refused, the result is empty.
 func finishZSet(v *keyspace.View, b *zset.Builder, limits zset.Limits) *zset.Set {
 	v.Spend(b.Len() * changeSteps)
+	if !v.Memory.Reserve(b.Size()) {
+		b = v.BuildZSet()
+	}
 	return b.Done(limits)
 }
 

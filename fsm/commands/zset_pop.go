@@ -67,11 +67,10 @@ func bzpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	}
 	w.Array(3)
 	w.Bulk(key)
-	zsetPop{z, 1, highest}.run(t, func(member []byte, score float64) {
+	zsetPop{key, z, 1, highest}.run(t, func(member []byte, score float64) {
 		w.Bulk(member)
 		w.Double(score)
 	})
-	markChanged(t, zpopEvent(key, highest))
 	return nil
 }
 
@@ -112,12 +111,11 @@ func zmpop(t *keyspace.Txn, o popOptions, w *resp.Writer) error {
 	w.Array(2)
 	w.Bulk(key)
 	w.Array(n)
-	zsetPop{z, n, o.last}.run(t, func(member []byte, score float64) {
+	zsetPop{key, z, n, o.last}.run(t, func(member []byte, score float64) {
 		w.Array(2)
 		w.Bulk(member)
 		w.Double(score)
 	})
-	markChanged(t, zpopEvent(key, o.last))
 	return nil
 }
 
@@ -169,7 +167,7 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 	} else {
 		w.Array(2)
 	}
-	zsetPop{z, n, highest}.run(t, func(member []byte, score float64) {
+	zsetPop{args[1], z, n, highest}.run(t, func(member []byte, score float64) {
 		if counted {
 			writePair(w, member, score)
 			return
@@ -177,30 +175,37 @@ func zpop(t *keyspace.Txn, args Args, w *resp.Writer, highest bool) error {
 		w.Bulk(member)
 		w.Double(score)
 	})
-	markChanged(t, zpopEvent(args[1], highest))
 	return nil
 }
 
 // zsetPop pops n members from one end of a sorted set. n must not exceed its length.
 type zsetPop struct {
+	key     []byte
 	set     keyspace.ZSetValue
 	n       int
 	highest bool
 }
 
-// run calls fn for the members and then removes them.
+// run calls fn for the members and then removes them, unless the reply is refused memory.
 func (p zsetPop) run(t *keyspace.Txn, fn func(member []byte, score float64)) {
 	z, n := p.set, p.n
 	each := func(member []byte, score float64) bool {
 		t.Spend(rankSteps + copySteps(len(member)))
+		if !reserveReply(&t.View, len(member)+numberReply) {
+			return false
+		}
 		fn(member, score)
 		return true
 	}
+	from := 0
 	if p.highest {
-		z.Descend(z.Len()-n, z.Len(), each)
-		deleteRanks(t, z.Set, z.Len()-n, z.Len())
-		return
+		from = z.Len() - n
+		z.Descend(from, from+n, each)
+	} else {
+		z.Ascend(0, n, each)
 	}
-	z.Ascend(0, n, each)
-	deleteRanks(t, z.Set, 0, n)
+	if !t.Memory.Exceeded() {
+		deleteRanks(t, z.Set, from, from+n)
+		markChanged(t, zpopEvent(p.key, p.highest))
+	}
 }

@@ -68,7 +68,11 @@ func cmdZRandMember(v *keyspace.View, args Args, w *resp.Writer) error {
 		rnd := v.Rand()
 		return writeSamples(v, w, -count, func() { write(int(rnd.Below(uint64(z.Len())))) })
 	}
-	picks := v.Rand().Distinct(int(min(count, int64(z.Len()))), z.Len())
+	n := int(min(count, int64(z.Len())))
+	if !v.Memory.Reserve(n * pickBytes) {
+		return resp.ErrWorkingMemory
+	}
+	picks := v.Rand().Distinct(n, z.Len())
 	v.Spend(len(picks) * (zsetLookupSteps(z) + rankSteps))
 	writeMembersHeader(w, len(picks), withScores)
 	for _, rank := range picks {

@@ -33,9 +33,12 @@ func cmdZScan(v *keyspace.View, args Args, w *resp.Writer) error {
 	next := z.Scan(o.cursor, int(o.count), func(member []byte, score float64) {
 		v.Spend(scanSteps)
 		if !o.hasPattern || matches(v, o.pattern, member) {
-			members, scores = append(members, member), append(scores, score)
+			members, scores = appendReserved(v, members, member, sliceBytes), appendReserved(v, scores, score, wordBytes)
 		}
 	})
+	if err := memoryError(v); err != nil {
+		return err
+	}
 	w.BulkString(strconv.FormatUint(next, 10))
 	w.Array(o.width() * len(members))
 	var text [32]byte

@@ -48,6 +48,7 @@ type ChangedField struct {
 type pendingEffect struct {
 	subject Written
 	from    int
+	chunks  [][]byte // see Value
 }
 
 // NewEffects returns an Effects that writes to log.
@@ -91,7 +92,7 @@ func (t *Txn) Effect(name string, key []byte, of Type) *Effects {
 // Start starts an effect on a key, with no arguments yet.
 func (e *Effects) Start(about Written) *Effects {
 	if e != nil {
-		e.pending = append(e.pending, pendingEffect{about, len(e.words)})
+		e.pending = append(e.pending, pendingEffect{subject: about, from: len(e.words)})
 	}
 	return e
 }
@@ -102,6 +103,16 @@ func (e *Effects) Arg(words ...[]byte) *Effects {
 		e.words = append(e.words, words...)
 	}
 	return e
+}
+
+// Value appends a stored string, without joining its chunks. It must directly follow the key.
+func (e *Effects) Value(text Text) *Effects {
+	if e == nil || text.Len() <= ChunkSize {
+		return e.Arg(text.Chunk(0))
+	}
+	p := &e.pending[len(e.pending)-1]
+	text.Each(func(chunk []byte) { p.chunks = append(p.chunks, chunk) })
+	return e.Arg(nil)
 }
 
 // Copy appends a copy of word.
@@ -174,7 +185,7 @@ func (e *Effects) flush(cause backlog.Cause) {
 		if i+1 < len(e.pending) {
 			end = e.pending[i+1].from
 		}
-		e.add(s.subject, cause, e.words[s.from:end])
+		e.add(s.subject, cause, e.words[s.from:end], s.chunks...)
 	}
 	e.Retract()
 }
@@ -197,12 +208,12 @@ func (e *Effects) End() {
 	*e = Effects{log: e.log, wantFields: e.wantFields}
 }
 
-func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte) {
+func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte, chunks ...[]byte) {
 	s := backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.backlogType(), Cause: cause}
 	if cause == backlog.Command {
 		s.Affected = e.affected
 	}
-	e.log.Add(&s, args)
+	e.log.AddChunked(&s, args, chunks)
 }
 
 func (t Type) backlogType() backlog.Type { return backlog.String + backlog.Type(t) }

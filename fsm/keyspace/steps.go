@@ -14,10 +14,10 @@ func (v *View) Spend(steps int) {
 	}
 }
 
-// Exhausted reports whether the running command has spent more steps than its script has left. The
-// script will be undone, so the command may stop with any result.
+// Exhausted reports whether the running command has spent more steps than its script has left, or
+// has been refused memory. It will fail, so it may stop with any result.
 func (v *View) Exhausted() bool {
-	return v.Scripted && v.Steps > v.StepsLeft && v.ClusterVersion >= feature.FullStepCosts
+	return v.Scripted && v.Steps > v.StepsLeft && v.ClusterVersion >= feature.FullStepCosts || v.Memory.Exceeded()
 }
 
 const (

@@ -79,6 +79,9 @@ func (t Text) Each(fn func(chunk []byte)) {
 	}
 }
 
+// ChunkSize is the length up to which a Text consists of one chunk.
+const ChunkSize = chunkSize
+
 // Chunk returns the contiguous bytes that start at index at, or nil at the end.
 func (t Text) Chunk(at int) []byte {
 	switch {

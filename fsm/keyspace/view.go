@@ -3,6 +3,7 @@ package keyspace
 import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -33,6 +34,8 @@ type View struct {
 	Steps int
 	// StepsLeft is the script's remaining budget at the start of the command, if Scripted is set.
 	StepsLeft int
+	// Memory meters the working memory of the command. It may be nil.
+	Memory *workmem.Meter
 	// Empty is set by a blocking command that found nothing and replied with a null.
 	Empty bool
 	// Cache, if set, holds results of earlier reads.

@@ -19,6 +19,8 @@ type Meter struct {
 	err       error // first limit exceeded
 	state     *State
 
+	sinceHeap int // bytes allocated since Limits.Heap was last asked
+
 	objects uint32 // last object ID assigned; IDs stand in for C addresses
 	changed bool   // the run modified a shared object (see State.SetBaseline)
 
@@ -67,6 +69,9 @@ func (m *Meter) Allocate(bytes int) error {
 	if m.bytes -= int64(bytes); m.bytes < 0 && m.err == nil {
 		m.recount(int64(bytes))
 	}
+	if m.sinceHeap += bytes; m.sinceHeap > heapInterval {
+		m.askHeap()
+	}
 	return m.err
 }
 
@@ -77,6 +82,18 @@ func (m *Meter) LowerMemory(limit int, hint string) {
 		less := int64(l.Memory - limit)
 		m.bytes, m.granted, l.Memory, l.MemoryHint = m.bytes-less, m.granted-less, limit, hint
 	}
+}
+
+const heapInterval = 1 << 20
+
+// ErrHeap is the error of a script for which the node has no memory.
+const ErrHeap LimitError = "script needs more memory than a node has free (see memory_limit in INFO)"
+
+func (m *Meter) askHeap() {
+	if heap := m.limits().Heap; m.err == nil && heap != nil && !heap.Allocate(m.sinceHeap) {
+		m.err = ErrHeap
+	}
+	m.sinceHeap = 0
 }
 
 func (m *Meter) limits() (l Limits) {

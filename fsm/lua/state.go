@@ -8,6 +8,14 @@ type Limits struct {
 	StepsHint, MemoryHint string
 	// HostSteps are available in addition to Steps, but only within Meter.InHost.
 	HostSteps int
+	// Heap, if set, is asked before the run allocates another megabyte or more.
+	Heap Heap
+}
+
+// A Heap is the memory of the process.
+type Heap interface {
+	// Allocate reports whether n more bytes fit.
+	Allocate(n int) bool
 }
 
 // State runs scripts one at a time. It retains its stack and the objects created before

@@ -142,7 +142,7 @@ func samples() map[string][]byte {
 		"hash in a ziplist": formOf(formHashZiplist, zipped), "quicklist": append([]byte{formQuicklist, 1}, formOf(0, ziplist)[1:]...),
 		"hash in a listpack": formOf(formHashListpack, packOf("f", "v", "1", "-70000")), "zset in a listpack": formOf(formZSetListpack, packOf("f", "1.5", "g", "7")),
 		"second quicklist":  append([]byte{formQuicklist2, 2, nodePlain, 1, 'a', nodePacked}, formOf(0, packOf("b", "300"))[1:]...),
-		"set in a listpack": formOf(formSetListpack, packOf("f", "1")), "timed hash": inside(AppendTimedHash(nil, 2, func(fn func(field, value []byte, at int64)) {
+		"set in a listpack": formOf(formSetListpack, packOf("f", "1")), "timed hash": inside(TimedHashPayload(nil, 2, func(fn func(field, value []byte, at int64)) {
 			fn([]byte("a"), []byte("b"), 0)
 			fn([]byte("c"), []byte("d"), 1_700_000_000_000)
 		})),
@@ -199,21 +199,21 @@ func reencode(t *testing.T, o *Object) {
 	}
 	switch o.Kind {
 	case String:
-		payload = AppendString(nil, o.Items[0])
+		payload = StringPayload(nil, o.Items[0])
 	case List:
 		if slices.ContainsFunc(o.Items, func(b []byte) bool { return len(b) > 1<<20 }) {
 			return
 		}
-		payload = AppendList(nil, -2, each)
+		payload = ListPayload(nil, -2, each)
 	case Set:
-		payload = AppendSet(nil, false, len(o.Items), each)
+		payload = SetPayload(nil, false, len(o.Items), each)
 	case Hash:
-		payload = AppendHash(nil, len(o.Items)%4 == 0, len(o.Items)/2, pairs)
+		payload = HashPayload(nil, len(o.Items)%4 == 0, len(o.Items)/2, pairs)
 		if o.Expires != nil {
-			payload = AppendTimedHash(nil, len(o.Items)/2, timedBy(o))
+			payload = TimedHashPayload(nil, len(o.Items)/2, timedBy(o))
 		}
 	case ZSet:
-		payload = AppendZSet(nil, false, len(o.Items), func(fn func([]byte, float64) bool) {
+		payload = ZSetPayload(nil, false, len(o.Items), func(fn func([]byte, float64) bool) {
 			for i, item := range o.Items {
 				fn(item, o.Scores[i])
 			}

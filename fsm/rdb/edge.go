@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // Redis versions disagree on how to encode listpack items of three particular sizes, called edge
@@ -44,8 +46,8 @@ func (r *Record) isGuard() bool {
 }
 
 // StreamPayload returns a stream payload for t. nodes is the number of non-empty nodes.
-func (t Target) StreamPayload(nodes int, write func(*StreamWriter)) []byte {
-	w := newWriter(nil, t.streamForm())
+func (t Target) StreamPayload(m *workmem.Meter, nodes int, write func(*StreamWriter)) []byte {
+	w := newWriter(m, t.streamForm())
 	w.length(uint64(nodes))
 	write(t.streamWriter(w))
 	return w.end(uint16(t.version(false)))

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
@@ -44,16 +45,19 @@ type writer struct {
 	start int
 	lzf   compressor
 	file  *File // drains b; nil for a payload
+
+	memory   *workmem.Meter // may be nil
+	reserved int            // the capacity of b, once it is large
 }
 
-// newWriter starts a payload of the given form.
-func newWriter(dst []byte, form byte) *writer {
-	return &writer{b: append(dst, form), start: len(dst)}
+// newWriter starts a payload of the given form. The payload is invalid if m refuses memory.
+func newWriter(m *workmem.Meter, form byte) *writer {
+	return &writer{b: []byte{form}, memory: m}
 }
 
 // end appends the version and checksum and returns the payload.
 func (w *writer) end(version uint16) []byte {
-	w.b = binary.LittleEndian.AppendUint16(reserve(w.b, footerSize), version)
+	w.b = binary.LittleEndian.AppendUint16(w.b, version)
 	return binary.LittleEndian.AppendUint64(w.b, checksum(w.b[w.start:]))
 }
 
@@ -61,18 +65,33 @@ func (w *writer) end(version uint16) []byte {
 // a score or time.
 const maxHeaderSize = 64
 
-// reserve ensures that a large buffer has space for n more bytes. Unlike append, it copies the
-// buffer in chunks, so the goroutine can be preempted.
-func reserve(b []byte, n int) []byte {
-	if len(b) <= bigcopy.Chunk {
-		return b
+// reserve ensures that a large buffer has space for n more bytes and the headers after them. Unlike
+// append, it copies the buffer in chunks, so the goroutine can be preempted. If the memory is refused, it
+// discards the contents.
+func (w *writer) reserve(n int) bool {
+	need := len(w.b) + n + 2*maxHeaderSize
+	if need <= max(bigcopy.Chunk, w.reserved) {
+		return true
 	}
-	return bigcopy.Grow(b, n)
+	size := max(need+bigcopy.Chunk/16, w.reserved+w.reserved/4)
+	if !w.memory.Reserve(size) {
+		w.b = w.b[:0]
+		return false
+	}
+	w.memory.Release(w.reserved)
+	w.b, w.reserved = bigcopy.Append(make([]byte, 0, size), w.b), size
+	return true
+}
+
+func (w *writer) append(s []byte) {
+	if w.reserve(len(s)) {
+		w.b = bigcopy.Append(w.b, s)
+	}
 }
 
 // more must be called between the items of a value, so that a file can flush. It reports whether
 // writing should continue.
-func (w *writer) more() bool { return w.file == nil || w.file.flushIfFull() }
+func (w *writer) more() bool { return !w.memory.Exceeded() && (w.file == nil || w.file.flushIfFull()) }
 
 func (w *writer) length(n uint64) { w.b = appendLength(w.b, n) }
 
@@ -84,7 +103,10 @@ func (w *writer) string(s []byte) {
 		w.file.raw(s)
 		return
 	}
-	w.b = reserve(w.b, maxHeaderSize)
+	if !w.reserve(0) || !w.memory.Reserve(len(s)) { // for the compressor
+		return
+	}
+	defer w.memory.Release(len(s))
 	if len(s) <= 11 {
 		if n, ok := decimal.ParseInt(s); ok && n == int64(int32(n)) {
 			w.b = appendInteger(w.b, n)
@@ -96,12 +118,12 @@ func (w *writer) string(s []byte) {
 			w.b = append(w.b, lenEncoded<<6|codeLZF)
 			w.length(uint64(len(packed)))
 			w.length(uint64(len(s)))
-			w.b = bigcopy.Append(w.b, packed)
+			w.append(packed)
 			return
 		}
 	}
 	w.length(uint64(len(s)))
-	w.b = bigcopy.Append(w.b, s)
+	w.append(s)
 }
 
 // strings writes the count n and then the strings.
@@ -127,7 +149,8 @@ func appendInteger(dst []byte, n int64) []byte {
 // meaningless.
 type reader struct {
 	rest   []byte
-	budget int // remaining allocation budget in bytes
+	budget int            // remaining allocation budget in bytes
+	memory *workmem.Meter // holds the current part; may be nil
 	bad    bool
 	text   []byte // backing store for formatted integers
 
@@ -255,7 +278,7 @@ func (r *reader) number(n int64) []byte {
 
 // allocate charges n bytes to the budget and reports whether they fit.
 func (r *reader) allocate(n uint64) bool {
-	if r.bad || n > uint64(r.budget) {
+	if r.bad || n > uint64(r.budget) || !r.memory.Reserve(int(n)) {
 		r.bad = true
 		return false
 	}

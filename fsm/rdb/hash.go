@@ -3,14 +3,15 @@ package rdb
 import (
 	"encoding/binary"
 
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
 // Pairs iterates over the fields and values of a hash until fn returns false.
 type Pairs func(fn func(field, value []byte) bool)
 
-// AppendHash appends the payload of a hash of n fields.
-func AppendHash(dst []byte, small bool, n int, each Pairs) []byte {
+// HashPayload returns the payload of a hash of n fields.
+func HashPayload(m *workmem.Meter, small bool, n int, each Pairs) []byte {
 	if small {
 		var l listpack
 		each(func(field, value []byte) bool {
@@ -18,11 +19,11 @@ func AppendHash(dst []byte, small bool, n int, each Pairs) []byte {
 			l.add(value)
 			return true
 		})
-		w := newWriter(dst, formHashListpack)
+		w := newWriter(m, formHashListpack)
 		w.string(l.bytes())
 		return w.end(Version)
 	}
-	w := newWriter(dst, formHash)
+	w := newWriter(m, formHash)
 	w.pairs(n, each)
 	return w.end(Version)
 }
@@ -41,10 +42,10 @@ func (w *writer) pairs(n int, each Pairs) {
 // or 0 for none.
 type Timed func(fn func(field, value []byte, expires int64))
 
-// AppendTimedHash appends the payload of a hash of n fields, some with expiry. It requires Redis
+// TimedHashPayload returns the payload of a hash of n fields, some with expiry. It requires Redis
 // 7.4 or later.
-func AppendTimedHash(dst []byte, n int, each Timed) []byte {
-	w := newWriter(dst, formHashMetadata)
+func TimedHashPayload(m *workmem.Meter, n int, each Timed) []byte {
+	w := newWriter(m, formHashMetadata)
 	w.timed(n, each)
 	return w.end(versionRedis74)
 }

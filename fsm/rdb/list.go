@@ -1,7 +1,7 @@
 package rdb
 
 import (
-	"github.com/raftkv/raftkv/resp/bigcopy"
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // Quicklist node types.
@@ -17,23 +17,23 @@ var nodeSizes = [...]int{4096, 8192, 16384, 32768, 65536}
 
 const safeSize = 8192
 
-// AppendList appends the payload of a list. each must yield the elements in order. node is the
+// ListPayload returns the payload of a list. each must yield the elements in order. node is the
 // value of list-max-listpack-size.
-func AppendList(dst []byte, node int, each func(fn func(element []byte) bool)) []byte {
-	body := &writer{}
+func ListPayload(m *workmem.Meter, node int, each func(fn func(element []byte) bool)) []byte {
+	body := &writer{memory: m}
 	nodes := 0
 	eachNode(node, each, func(node []byte) {
 		body.length(nodePacked)
 		body.string(node)
 		nodes++
 	})
-	w := newWriter(dst, formQuicklist2)
+	w := newWriter(m, formQuicklist2)
 	w.length(uint64(nodes))
-	w.b = bigcopy.Append(w.b, body.b)
+	w.append(body.b)
 	return w.end(Version)
 }
 
-// ListNodes returns the number of nodes that AppendList would write and their total uncompressed
+// ListNodes returns the number of nodes that ListPayload would write and their total uncompressed
 // size.
 func ListNodes(node int, each func(fn func(element []byte) bool)) (nodes, size int) {
 	eachNode(node, each, func(node []byte) {

@@ -150,7 +150,7 @@ func (r *reader) unpack(b []byte, items [][]byte) [][]byte {
 	}
 	declared, before := int(binary.LittleEndian.Uint16(b[4:])), len(items)
 	items = r.grow(items, declared, len(b))
-	inner := &reader{rest: b[packHeaderSize : len(b)-1], budget: r.budget, text: r.text, only74: r.only74}
+	inner := &reader{rest: b[packHeaderSize : len(b)-1], budget: r.budget, memory: r.memory, text: r.text, only74: r.only74}
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		items = append(items, inner.listpackEntry())
 	}

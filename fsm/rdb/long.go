@@ -3,20 +3,22 @@ package rdb
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // LongStringPayload returns the payload of a chunked string as parts to concatenate. The parts may
 // alias the chunks.
 //
-// It is much faster than AppendString but may not match Redis byte for byte. It compresses each
+// It is much faster than StringPayload but may not match Redis byte for byte. It compresses each
 // chunk separately, and only if samples shrink to a quarter, because LZF is slow on less
 // compressible data.
-func LongStringPayload(chunks [][]byte) (parts [][]byte) {
+func LongStringPayload(m *workmem.Meter, chunks [][]byte) (parts [][]byte) {
 	size := totalLen(chunks)
 	head, body := appendLength([]byte{formString}, uint64(size)), chunks
 	const maxOverhead = 1 + 9 + footerSize
 	if size+maxOverhead > MaxValue || shrinksWell(chunks) { // a payload above MaxValue must be compressed, or RESTORE would reject it
-		if packed := compressChunks(chunks); totalLen(packed) < size {
+		if packed := compressChunks(m, chunks); totalLen(packed) < size {
 			head = appendLength([]byte{formString, lenEncoded<<6 | codeLZF}, uint64(totalLen(packed)))
 			head, body = appendLength(head, uint64(size)), packed
 		}
@@ -45,12 +47,12 @@ func shrinksWell(chunks [][]byte) bool {
 		chunk := chunks[i*len(chunks)/samples]
 		picked = append(picked, chunk[:min(len(chunk), sampleSize)])
 	}
-	return totalLen(compressChunks(picked)) <= totalLen(picked)/4
+	return totalLen(compressChunks(nil, picked)) <= totalLen(picked)/4
 }
 
 // compressChunks compresses each chunk separately. No back-reference crosses a chunk, so the
 // concatenated results are valid LZF for the whole string.
-func compressChunks(chunks [][]byte) (packed [][]byte) {
+func compressChunks(m *workmem.Meter, chunks [][]byte) (packed [][]byte) {
 	var c compressor
 	for _, chunk := range chunks {
 		out := slices.Clone(c.compress(chunk))
@@ -58,6 +60,9 @@ func compressChunks(chunks [][]byte) (packed [][]byte) {
 			for run := range slices.Chunk(chunk, lzfLiteral) {
 				out = append(append(out, byte(len(run)-1)), run...)
 			}
+		}
+		if !m.Reserve(len(out)) {
+			return nil
 		}
 		packed = append(packed, out)
 	}

@@ -21,7 +21,7 @@ func TestLongStringPayload(t *testing.T) {
 		{"zeros with noise between", slices.Concat(make([]byte, 20*chunk), noise[:2*chunk], make([]byte, 3)), true},
 		{"half noise", slices.Concat(make([]byte, 20*chunk), noise), false},
 	} {
-		payload := slices.Concat(LongStringPayload(slices.Collect(slices.Chunk(tt.value, chunk)))...)
+		payload := slices.Concat(LongStringPayload(nil, slices.Collect(slices.Chunk(tt.value, chunk)))...)
 		if got := len(payload) < len(tt.value); got != tt.compressed {
 			t.Errorf("%s: compressed is %v, want %v", tt.name, got, tt.compressed)
 		}

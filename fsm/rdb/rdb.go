@@ -10,6 +10,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // ErrPayload is returned for a payload with an unknown version or a bad checksum.
@@ -109,9 +111,12 @@ const (
 // DecodeParts is like Decode but streams the value in parts to bound memory. It calls fn repeatedly
 // with the same Object, holding the next Items, Scores, Expires or Stream.Nodes; the last call also
 // carries the rest of the Stream. It returns ErrFormat if the payload is invalid, possibly after
-// some calls, or if fn returns false. It returns ErrTooLarge beyond MaxDecoded.
-func DecodeParts(payload []byte, fn func(*Object) bool) error {
-	return newPartsReader(fn).decodeAll(payload)
+// some calls, if fn returns false, or if m refuses the memory for a part.
+// It returns ErrTooLarge beyond MaxDecoded.
+func DecodeParts(m *workmem.Meter, payload []byte, fn func(*Object) bool) error {
+	r := newPartsReader(fn)
+	r.memory = m
+	return r.decodeAll(payload)
 }
 
 // DecodeUnlimited is like DecodeParts without the MaxDecoded limit. It is for offline use.
@@ -147,6 +152,7 @@ func (r *reader) more(o *Object, n uint64) bool {
 		p.items = p.items || len(o.Items) > 0
 		r.tooLarge = p.budget < 0
 		r.failIf(r.tooLarge || !p.fn(o))
+		r.memory.Release(p.perPart - r.budget)
 		r.budget = p.perPart
 		o.Items, o.Scores, o.Expires = o.Items[:0], o.Scores[:0], o.Expires[:0]
 		if o.Stream != nil {
@@ -236,9 +242,9 @@ func StringLen(payload []byte) (n int, ok bool) {
 	return int(size), !r.bad && size <= uint64(limit)
 }
 
-// AppendString appends the payload of a string.
-func AppendString(dst, s []byte) []byte {
-	w := newWriter(dst, formString)
+// StringPayload returns the payload of a string.
+func StringPayload(m *workmem.Meter, s []byte) []byte {
+	w := newWriter(m, formString)
 	w.string(s)
 	return w.end(Version)
 }

@@ -53,7 +53,7 @@ func texts() [][]byte {
 
 func TestStrings(t *testing.T) {
 	for _, s := range texts() {
-		o := roundTrip(t, AppendString([]byte("before"), s)[len("before"):])
+		o := roundTrip(t, StringPayload(nil, s))
 		if o.Kind != String || len(o.Items) != 1 || !bytes.Equal(o.Items[0], s) {
 			t.Errorf("%.60q came back as %d, %.60q", s, o.Kind, o.Items)
 		}
@@ -75,7 +75,7 @@ func TestHashes(t *testing.T) {
 		return true
 	})
 	for _, small := range []bool{true, false} {
-		o := roundTrip(t, AppendHash(nil, small, len(items), each))
+		o := roundTrip(t, HashPayload(nil, small, len(items), each))
 		if o.Kind != Hash || !slices.EqualFunc(o.Items, want, bytes.Equal) || o.Expires != nil {
 			t.Errorf("small %v: came back as kind %d with %d items", small, o.Kind, len(o.Items))
 		}
@@ -86,7 +86,7 @@ func TestHashes(t *testing.T) {
 		}
 		return 1_700_000_000_000 + int64(len(field))*1000
 	}
-	o := roundTrip(t, AppendTimedHash(nil, len(items), timed(each, expiry)))
+	o := roundTrip(t, TimedHashPayload(nil, len(items), timed(each, expiry)))
 	if !slices.EqualFunc(o.Items, want, bytes.Equal) || len(o.Expires) != len(items) {
 		t.Fatalf("with times: %d items, %d times", len(o.Items), len(o.Expires))
 	}
@@ -109,7 +109,7 @@ func timed(each Pairs, expiry func(field []byte) int64) Timed {
 
 func TestListsAndSets(t *testing.T) {
 	items := texts()
-	o := roundTrip(t, AppendList(nil, -2, func(fn func([]byte) bool) {
+	o := roundTrip(t, ListPayload(nil, -2, func(fn func([]byte) bool) {
 		for _, item := range items {
 			fn(item)
 		}
@@ -124,7 +124,7 @@ func TestListsAndSets(t *testing.T) {
 			}
 		}
 		for _, integers := range []bool{true, false} {
-			o := roundTrip(t, AppendSet(nil, integers, len(numbers), each))
+			o := roundTrip(t, SetPayload(nil, integers, len(numbers), each))
 			if got, want := fmt.Sprintf("%s", o.Items), fmt.Sprint(numbers); o.Kind != Set || got != want {
 				t.Errorf("a set came back as kind %d, %s, want %s", o.Kind, got, want)
 			}
@@ -135,7 +135,7 @@ func TestListsAndSets(t *testing.T) {
 func TestSortedSets(t *testing.T) {
 	scores := []float64{0, 1, -1, 1.5, 0.1, math.Inf(1), math.Inf(-1), 1e300, -1e-300, 1 << 53, 1e17, 1 << 62, 1 << 63, math.MaxFloat64, math.SmallestNonzeroFloat64}
 	for _, small := range []bool{true, false} {
-		o := roundTrip(t, AppendZSet(nil, small, len(scores), func(fn func([]byte, float64) bool) {
+		o := roundTrip(t, ZSetPayload(nil, small, len(scores), func(fn func([]byte, float64) bool) {
 			for i, score := range scores {
 				fn(strconv.AppendInt(nil, int64(i), 10), score)
 			}
@@ -173,13 +173,13 @@ func TestOldForms(t *testing.T) {
 // TestKnownPayload compares with DUMP after SET k 10 on Redis 7.0.15.
 func TestKnownPayload(t *testing.T) {
 	want := []byte("\x00\xc0\n\n\x00n\x9fWE\x0e\xaec\xbb")
-	if got := AppendString(nil, []byte("10")); !bytes.Equal(got, want) {
+	if got := StringPayload(nil, []byte("10")); !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestRejectsInvalid(t *testing.T) {
-	good := AppendString(nil, []byte("hello"))
+	good := StringPayload(nil, []byte("hello"))
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 4
@@ -261,7 +261,7 @@ func TestLZFTable(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range runs {
-		AppendString(nil, in)
+		StringPayload(nil, in)
 	}
 	runtime.ReadMemStats(&after)
 	if got := int(after.TotalAlloc-before.TotalAlloc) / runs; got > 30*len(in) {
@@ -276,7 +276,7 @@ func BenchmarkShortStrings(b *testing.B) {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				AppendSet(nil, false, n, func(fn func([]byte) bool) {
+				SetPayload(nil, false, n, func(fn func([]byte) bool) {
 					for range n {
 						fn(s)
 					}
@@ -290,7 +290,7 @@ func BenchmarkStrings(b *testing.B) {
 	s := bytes.Repeat([]byte("some text that repeats "), 50_000)
 	b.SetBytes(int64(len(s)))
 	for b.Loop() {
-		if _, err := Decode(AppendString(nil, s), testBudget); err != nil {
+		if _, err := Decode(StringPayload(nil, s), testBudget); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -187,7 +187,7 @@ func TestKeyMetaInPayload(t *testing.T) {
 	if err != nil || !slices.Equal(rec.Lost, []Loss{LostKeyMeta}) {
 		t.Errorf("got %+v, %v", rec, err)
 	}
-	if got, err := Convert(payload, Redis70, false); err != nil || !bytes.Equal(got, AppendString(nil, []byte("v"))) {
+	if got, err := Convert(payload, Redis70, false); err != nil || !bytes.Equal(got, StringPayload(nil, []byte("v"))) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -3,18 +3,19 @@ package rdb
 import (
 	"encoding/binary"
 
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
-// AppendSet appends the payload of a set of n members. If integers is set, each must yield them in
+// SetPayload returns the payload of a set of n members. If integers is set, each must yield them in
 // ascending order.
-func AppendSet(dst []byte, integers bool, n int, each func(fn func(member []byte) bool)) []byte {
+func SetPayload(m *workmem.Meter, integers bool, n int, each func(fn func(member []byte) bool)) []byte {
 	if integers {
-		w := newWriter(dst, formIntset)
+		w := newWriter(m, formIntset)
 		w.string(intset(n, each))
 		return w.end(Version)
 	}
-	w := newWriter(dst, formSet)
+	w := newWriter(m, formSet)
 	w.strings(n, each)
 	return w.end(Version)
 }

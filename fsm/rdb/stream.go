@@ -3,6 +3,8 @@ package rdb
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // ID is a stream entry ID.
@@ -101,8 +103,8 @@ type StreamWriter struct {
 }
 
 // NewStreamWriter starts the payload of a stream with the given number of nodes.
-func NewStreamWriter(dst []byte, nodes int) *StreamWriter {
-	s := &StreamWriter{w: newWriter(dst, formStream2), form: formStream2}
+func NewStreamWriter(m *workmem.Meter, nodes int) *StreamWriter {
+	s := &StreamWriter{w: newWriter(m, formStream2), form: formStream2}
 	s.w.length(uint64(nodes))
 	return s
 }
@@ -151,6 +153,7 @@ func (s *StreamWriter) Consumer(c StreamConsumer, pending int) {
 // Owned writes the ID of one of the consumer's pending entries.
 func (s *StreamWriter) Owned(id ID) {
 	s.w.more()
+	s.w.reserve(0)
 	s.w.b = appendRawID(s.w.b, id)
 }
 

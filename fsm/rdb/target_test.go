@@ -59,7 +59,7 @@ func FuzzConvert(f *testing.F) {
 			t.Fatalf("a %s is framed as %+v, %v", o.Kind, rec, unframed)
 		}
 		var items [][]byte
-		err = DecodeParts(payload, func(part *Object) bool { items = append(items, part.Items...); return true })
+		err = DecodeParts(nil, payload, func(part *Object) bool { items = append(items, part.Items...); return true })
 		if err != nil || !slices.EqualFunc(items, o.Items, bytes.Equal) {
 			t.Fatalf("in parts: %q, %v", items, err)
 		}

@@ -16,7 +16,7 @@ func (r *reader) ziplist(items [][]byte) [][]byte {
 	}
 	tail, declared, before := int(binary.LittleEndian.Uint32(b[4:])), int(binary.LittleEndian.Uint16(b[8:])), len(items)
 	items = r.grow(items, declared, len(b))
-	inner := &reader{rest: b[head : len(b)-1], budget: r.budget, text: r.text}
+	inner := &reader{rest: b[head : len(b)-1], budget: r.budget, memory: r.memory, text: r.text}
 	size, last := 0, tail
 	for len(inner.rest) > 0 && inner.allocate(itemSize) {
 		last = len(b) - 1 - len(inner.rest)
@@ -89,7 +89,7 @@ func (r *reader) zipmap() (items [][]byte) {
 		r.bad = true
 		return nil
 	}
-	inner := &reader{rest: b[1 : len(b)-1], budget: r.budget}
+	inner := &reader{rest: b[1 : len(b)-1], budget: r.budget, memory: r.memory}
 	size := func() uint64 {
 		n := inner.byte()
 		if n == packEnd {

@@ -6,15 +6,16 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
 // Scored iterates over the members and scores of a sorted set until fn returns false.
 type Scored func(fn func(member []byte, score float64) bool)
 
-// AppendZSet appends the payload of a sorted set of n members. As in Redis, each must yield a small
+// ZSetPayload returns the payload of a sorted set of n members. As in Redis, each must yield a small
 // set in ascending order and a large set in descending order, which loads faster.
-func AppendZSet(dst []byte, small bool, n int, each Scored) []byte {
+func ZSetPayload(m *workmem.Meter, small bool, n int, each Scored) []byte {
 	if small {
 		var l listpack
 		each(func(member []byte, score float64) bool {
@@ -26,11 +27,11 @@ func AppendZSet(dst []byte, small bool, n int, each Scored) []byte {
 			}
 			return true
 		})
-		w := newWriter(dst, formZSetListpack)
+		w := newWriter(m, formZSetListpack)
 		w.string(l.bytes())
 		return w.end(Version)
 	}
-	w := newWriter(dst, formZSet2)
+	w := newWriter(m, formZSet2)
 	w.scored(n, each)
 	return w.end(Version)
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // Limits bounds one call of a script or function.
@@ -20,11 +21,14 @@ type Limits struct {
 	FatalArguments bool
 	// WrittenHint and ReplyHint are appended to the errors for those limits.
 	WrittenHint, ReplyHint string
+	// Meter, if set, accounts for the heap and the reply as working memory.
+	Meter *workmem.Meter
 }
 
 // useLimits sets the limits of the following runs.
 func (r *Runner) useLimits(l *Limits) {
 	r.limits = *l
+	r.limits.Heap = l.Meter
 	if r.Limits.Steps > 0 {
 		r.limits.Steps, r.limits.Memory, r.limits.Written = r.Limits.Steps, r.Limits.Memory, 4*r.Limits.Memory
 		r.limits.HostSteps = r.Limits.HostSteps

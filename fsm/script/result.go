@@ -55,6 +55,9 @@ func (o *resultWriter) grow(n int) error {
 	if o.size += n + elementOverhead; o.size > o.r.limits.Reply {
 		return o.r.replyLimitError()
 	}
+	if !o.r.limits.Meter.ReserveReply(n+elementOverhead) || o.w.Refused() {
+		return lua.ErrHeap
+	}
 	return nil
 }
 

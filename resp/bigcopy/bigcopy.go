@@ -84,11 +84,13 @@ func Grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
 	}
-	size := max(len(b)+n+Chunk/16, cap(b)+cap(b)/4)
-	grown := make([]byte, len(b), size) // unlike append and slices.Grow, make zeroes memory in preemptible chunks
+	grown := make([]byte, len(b), GrownSize(b, n)) // unlike append and slices.Grow, make zeroes memory in preemptible chunks
 	copyLong(grown, b)
 	return grown
 }
+
+// GrownSize returns the capacity that Grow allocates if b has none for n more bytes.
+func GrownSize(b []byte, n int) int { return max(len(b)+n+Chunk/16, cap(b)+cap(b)/4) }
 
 // Equal is like bytes.Equal.
 func Equal(a, b []byte) bool {

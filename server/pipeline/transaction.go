@@ -165,6 +165,7 @@ func (e *env) transactionProposal(it *item) api.Proposal {
 		p.Commands = append(p.Commands, cmd)
 		needsCallers = needsCallers || needsUserName(q.Decl)
 	}
+	e.logLargeReads(t, p.Commands)
 	if needsCallers {
 		k := 0
 		for q, account := range t.withAccounts(e.Identity.Account()) {

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/memory/headroom"
 )
 
 // replicaLagDivisor caps the changes kept for a slow Redis replica at a fraction of the limit.
@@ -55,4 +56,15 @@ func (p *process) watchMemory(ctx context.Context) {
 			"maxmemory", humanize.IBytes(uint64(p.cfg.MaxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
 	}
 	go p.memory.Run(ctx, ticker.Next, gctune.Cycles(ctx))
+}
+
+// limitWorkingMemory makes large reads and replies respect the memory limit, if it is known.
+func (p *process) limitWorkingMemory() {
+	size := func() int64 {
+		heap := gctune.Measure()
+		return heap.Objects + heap.Holes + heap.Runtime
+	}
+	if _, usable, err := gctune.Limits(); err == nil {
+		p.machine.SetHeap(headroom.New(usable, size, gctune.Collect))
+	}
 }

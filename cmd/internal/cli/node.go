@@ -119,6 +119,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	}
 	p.version, p.commit = config.Release()
 	fsm.SetReadScheduler(p.machine, maxprocs.NewReadScheduler())
+	p.limitWorkingMemory()
 	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

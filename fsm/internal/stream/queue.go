@@ -95,6 +95,18 @@ func (g *Group) NextClaimable() Pending {
 	return g.queued(r)
 }
 
+// AscendClaimable calls fn for the entries that Claimable counts, until fn returns false. A group
+// without a queue yields them in the order of their IDs.
+func (g *Group) AscendClaimable(deadline int64, fn func(Pending) bool) {
+	if g.queue == nil {
+		g.Ascend(ID{}, func(p Pending) bool { return !p.Released() && p.Time > deadline || fn(p) })
+		return
+	}
+	g.queue.order.Ascend(releasedPosition, func(pos uint64, r dict.Record[dict.None]) bool {
+		return pos <= timePosition(deadline) && fn(g.queued(r))
+	})
+}
+
 func (g *Group) queued(r dict.Record[dict.None]) Pending {
 	p, _ := g.Find(readRawID(r.Key[8:]))
 	return p

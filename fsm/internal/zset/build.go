@@ -21,6 +21,9 @@ func NewBuilder(ws *dict.Workspace) *Builder { return &Builder{ws: ws, scores: d
 // Len returns the number of members.
 func (b *Builder) Len() int { return b.scores.Len() }
 
+// Size returns the memory of the members so far. Done takes about as much again.
+func (b *Builder) Size() int { return b.bytes }
+
 // Score returns a member's current score.
 func (b *Builder) Score(member []byte) (score float64, ok bool) {
 	c := &b.ws.Cursor

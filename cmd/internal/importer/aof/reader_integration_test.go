@@ -72,7 +72,7 @@ func TestRealServers(t *testing.T) {
 func restoring(r *rdb.Record) [][]byte {
 	payload := r.Value
 	if r.Kind == rdb.String { // use an RDB version that Redis 6.2 accepts
-		payload = rdb.AppendString(nil, r.Value)
+		payload = rdb.StringPayload(nil, r.Value)
 		payload = rdb.Seal(slices.Clip(payload[:len(payload)-10]), 9)
 	}
 	return [][]byte{[]byte("RESTORE"), r.Key, fmt.Append(nil, r.Expires), payload, []byte("ABSTTL")}

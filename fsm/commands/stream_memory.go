@@ -1,0 +1,85 @@
+package commands
+
+import (
+	"github.com/raftkv/raftkv/fsm/internal/stream"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// The commands of consumer groups change a group while they reply, so they reserve their memory in a
+// pass of its own.
+
+const (
+	claimedBytes = 40  // an element of a growing list of claimed entries
+	ackBytes     = 400 // the buffered effect of dropping a deleted entry
+)
+
+// reserveEntry reserves the reply for one entry.
+func reserveEntry(v *keyspace.View, e stream.Entry) bool {
+	return reserveReply(v, numberReply+e.Size()+2*e.Len()*bulkOverhead)
+}
+
+// reserve reserves the memory that read needs for one stream.
+func (o *readOptions) reserve(v *keyspace.View, s keyspace.StreamValue, g *stream.Group, after stream.ID) {
+	taken := 0
+	take := func(e stream.Entry, bytes int) bool {
+		taken++
+		return v.Memory.Reserve(bytes) && reserveEntry(v, e) && o.limit(1, taken) > 0
+	}
+	if after != stream.MaxID {
+		if c, ok := g.Consumer(o.consumer); ok {
+			from, _ := after.Next()
+			g.AscendOf(c, from, func(p stream.Pending) bool {
+				e, _ := s.Get(p.ID)
+				return take(e, 0)
+			})
+		}
+		return
+	}
+	if o.claims && v.Memory.Reserve(int(queueGrowth(g))) && o.minIdle <= v.Wall() {
+		g.AscendClaimable(v.Now()-o.minIdle, func(p stream.Pending) bool {
+			e, ok := s.Get(p.ID)
+			return !ok || take(e, 2*claimedBytes)
+		})
+	}
+	if from, _ := g.Last().Next(); g.Last().Less(s.Top()) && o.limit(1, taken) > 0 {
+		pending := boolInt(!o.noAck) * (stream.PendingSize + boolInt(o.claims || g.HasQueue())*stream.QueuedSize)
+		s.Ascend(from, func(e stream.Entry) bool { return take(e, pending) })
+	}
+}
+
+// reserveInScript reserves for a stream just before it is read, so that a script's steps also bound
+// this pass. A refusal rolls the script back, together with the streams read so far.
+func (o *readOptions) reserveInScript(t *keyspace.Txn, key []byte, after stream.ID) bool {
+	e, _ := t.Peek(key)
+	s := e.Value().(keyspace.StreamValue)
+	g, _ := s.Group(o.group)
+	o.reserve(&t.View, s, g, after)
+	return !t.Memory.Exceeded()
+}
+
+// reserve reserves the memory for claiming an entry, and reports whether the reply would name it.
+func (c *claimer) reserve(id stream.ID) (named bool) {
+	v := &c.t.View
+	p, pending := c.g.Find(id)
+	e, exists := c.s.Get(id)
+	switch {
+	case !exists:
+		return pending && v.Memory.Reserve(ackBytes)
+	case !pending && !c.force, pending && c.tooRecent(p):
+		return false
+	case c.justID:
+		e = stream.Entry{}
+	}
+	return v.Memory.Reserve(claimedBytes) && reserveEntry(v, e)
+}
+
+// reserveAuto reserves the memory for autoClaim.
+func (c *claimer) reserveAuto(o autoClaimOptions) error {
+	attempts, left := o.count*attemptsPerClaim, o.count
+	c.g.Ascend(o.start, func(p stream.Pending) bool {
+		attempts--
+		left -= int64(boolInt(c.reserve(p.ID)))
+		return attempts > 0 && left > 0 && !c.t.Memory.Exceeded()
+	})
+	return memoryError(&c.t.View)
+}

@@ -1,0 +1,153 @@
+// Package workmem meters the working memory of a command: its temporary data, the result that it is
+// building, and its reply. It knows nothing about keys or the Go heap.
+//
+// A logged command is measured against a Limit that follows from its log entry, so all replicas decide
+// alike. A local command, which only one node runs, is measured against that node's Heap.
+package workmem
+
+// Ordinary is the working memory that a command gets without any check, even on a full node.
+const Ordinary = 1 << 20
+
+// ReplyCopies is how many copies of a reply that is written in Apply exist on its way to the client.
+const ReplyCopies = 3
+
+// A Heap is the memory of this node. It must be safe for concurrent use.
+type Heap interface {
+	// Claim reports whether n more bytes fit, and if so sets them aside. It may collect garbage first.
+	Claim(n int64) bool
+	// Unclaim ends a claim whose bytes have been allocated or are not needed.
+	Unclaim(n int64)
+}
+
+// A Limit bounds logged commands.
+type Limit interface {
+	// WorkingMemory returns the bytes that the running command may use. The result must be identical
+	// on all replicas.
+	WorkingMemory() int64
+}
+
+// A Meter follows one command at a time. A nil Meter grants everything.
+type Meter struct {
+	// Heap may be nil. It refuses only local commands; for logged ones it merely makes room.
+	Heap Heap
+	// Limit is nil while the command is local.
+	Limit Limit
+	// InApply is set if the reply is subject to ReplyCopies.
+	InApply bool
+	// Required keeps the Heap from refusing a local command.
+	Required bool
+
+	used     int64 // reserved by the running command
+	replies  int64 // reserved for replies since ResetReplies
+	limit    int64 // cached result of Limit, or 0
+	claimed  int64 // the open claim on Heap
+	credit   int64 // the part of that claim that is not reserved yet
+	exceeded bool
+}
+
+// Reserve accounts for n bytes that the command is about to allocate, and reports whether they fit.
+// If they do not, the command must stop without writing; it fails whatever it returns. A command may
+// therefore call Reserve only before its first write. n must not depend on memory layout.
+func (m *Meter) Reserve(n int) bool {
+	if m == nil {
+		return true
+	}
+	m.used += int64(n)
+	return m.used+m.replies <= Ordinary || m.check(int64(n))
+}
+
+// Release undoes a Reserve, for memory that the command no longer references.
+func (m *Meter) Release(n int) {
+	if m != nil && !m.exceeded {
+		m.used -= int64(n)
+	}
+}
+
+// ReserveReply is like Reserve, for n bytes of a logged command's reply. Replicas that discard the
+// reply must call it too. The bytes stay reserved until ResetReplies.
+func (m *Meter) ReserveReply(n int) bool {
+	if m == nil || m.Limit == nil {
+		return true
+	}
+	m.replies += ReplyCopies * int64(n)
+	return m.used+m.replies <= Ordinary || m.check(0)
+}
+
+// ResetReplies begins a transaction, or a command outside one.
+func (m *Meter) ResetReplies() { m.replies = 0 }
+
+// Exceeded reports whether the running command has been refused memory.
+func (m *Meter) Exceeded() bool { return m != nil && m.exceeded }
+
+// Allocate reports whether the node has n bytes for memory that has a limit of its own, such as a
+// script's heap. It never refuses a logged command.
+func (m *Meter) Allocate(n int) bool { return m == nil || m.claim(int64(n)) || m.mustRun() }
+
+// GrowReply implements resp.Guard.
+func (m *Meter) GrowReply(size int) bool {
+	n := int64(size)
+	if m == nil || n <= Ordinary {
+		return true
+	}
+	if m.InApply {
+		n *= ReplyCopies
+	}
+	return m.claim(n) || m.mustRun()
+}
+
+// Finish ends a command, and reports whether all its reservations were granted.
+func (m *Meter) Finish() (ok bool) {
+	return m == nil || m.used|m.limit|m.claimed == 0 || m.reset()
+}
+
+func (m *Meter) reset() (ok bool) {
+	ok = !m.exceeded
+	m.used, m.limit, m.exceeded = 0, 0, false
+	m.unclaim()
+	return ok
+}
+
+// mustRun reports whether the command ignores a refusal by the Heap.
+func (m *Meter) mustRun() bool { return m.Limit != nil || m.Required }
+
+// check decides on a reservation of n bytes that is already counted.
+func (m *Meter) check(n int64) bool {
+	if m.Limit != nil {
+		if m.limit == 0 {
+			m.limit = max(m.Limit.WorkingMemory(), Ordinary)
+		}
+		m.exceeded = m.exceeded || m.used+m.replies > m.limit
+	}
+	if m.exceeded || m.used <= Ordinary {
+		return !m.exceeded
+	}
+	if m.credit < n {
+		size := max(n, Ordinary)
+		granted := m.claim(size)
+		if !granted {
+			size = max(size, m.used) // do not collect in vain for every megabyte
+		}
+		m.exceeded, m.credit = !granted && !m.mustRun(), size
+	}
+	m.credit -= n
+	return !m.exceeded
+}
+
+// claim replaces the open claim, whose bytes are part of the heap by now.
+func (m *Meter) claim(n int64) bool {
+	if m.unclaim(); m.Heap == nil {
+		return true
+	}
+	if !m.Heap.Claim(n) {
+		return false
+	}
+	m.claimed = n
+	return true
+}
+
+func (m *Meter) unclaim() {
+	if m.claimed != 0 {
+		m.Heap.Unclaim(m.claimed)
+	}
+	m.claimed, m.credit = 0, 0
+}
