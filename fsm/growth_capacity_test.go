@@ -70,7 +70,7 @@ func TestGrowthOfSmallResults(t *testing.T) {
 		"COPY large small",
 	} {
 		predicted, before := r.m.Growth(0, writes(line)[0].Args), r.m.Bytes()
-		got, _ := r.within(r.withRoom(1), pipelineOf(line))
+		got, _ := r.within(r.withRoom(2e6), pipelineOf(line)) // SORT needs 64 bytes per member
 		if added := r.m.Bytes() - before; got[0][0] == '-' || predicted < added || predicted > 2*added+2000 {
 			t.Errorf("%s: replied %q and added %d bytes, but %d were predicted", line, got, added, predicted)
 		}

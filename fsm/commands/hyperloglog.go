@@ -62,6 +62,9 @@ func cmdPFAdd(t *keyspace.Txn, args Args, w *resp.Writer) error {
 			return addToDense(t, args, w)
 		}
 		t.Spend(copySteps(text.Len()))
+		if !t.Memory.Reserve(2 * text.Len()) {
+			return resp.ErrWorkingMemory
+		}
 		b = t.Hold(text)
 	}
 	changed := !ok

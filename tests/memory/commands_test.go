@@ -1,0 +1,171 @@
+//go:build integration
+
+package memory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+func TestEveryCommandHasACall(t *testing.T) {
+	called := map[string]bool{}
+	for _, s := range readSections(t) {
+		for _, c := range s.calls {
+			for _, words := range c.commands {
+				called[words[0]], called[strings.Join(words[:min(2, len(words))], " ")] = true, true
+			}
+		}
+	}
+	for _, c := range fsm.New().Specs() {
+		if !called[c.Name] {
+			t.Errorf("%s has no call in %s", c.Name, callsFile)
+		}
+		for _, sub := range c.Subcommands {
+			if name := c.Name + " " + sub.Name; !called[name] && sub.Name != "HELP" {
+				t.Errorf("%s has no call in %s", name, callsFile)
+			}
+		}
+	}
+}
+
+// TestEveryCommand runs each data command on as much data as a node accepts, and with the largest count
+// that it accepts. The nightly tier also fills the node partly, which leaves room for the largest results.
+func TestEveryCommand(t *testing.T) {
+	limit := tier.Size[int64](160*mib, 512*mib)
+	for _, s := range readSections(t) {
+		percents := tier.Size([]int64{100}, []int64{30, 100})
+		if s.fill == "" {
+			percents = []int64{0}
+		}
+		for _, percent := range percents {
+			t.Run(fmt.Sprintf("%s/%d%%", s.name, percent), func(t *testing.T) {
+				node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--enable-debug-command", "yes")).Leader()
+				node.MustDo("FUNCTION", "LOAD", keysLibrary)
+				r := &commandRun{t: t, node: node, section: s, limit: limit, target: limit * percent / 100}
+				r.session = fmt.Sprint(node.MustDo("RAFT.SESSION", "EX", 3600))
+				r.run()
+			})
+		}
+	}
+}
+
+// A commandRun runs the calls of one section on one node.
+type commandRun struct {
+	section
+	t             *testing.T
+	node          *proc.Node
+	limit, target int64 // of the process and of the data
+	session       string
+
+	elements int   // added so far
+	filled   int64 // size of the data after the first fill
+}
+
+type peak struct {
+	bytes int64
+	text  string
+}
+
+func (r *commandRun) run() {
+	var peaks []peak
+	for _, c := range r.calls {
+		r.refill()
+		takePeak(r.t, r.node)
+		start, outcome := time.Now(), r.runLargest(c)
+		p := peak{takePeak(r.t, r.node), fmt.Sprintf("%s (%s, %.1f s)", c.text, outcome, time.Since(start).Seconds())}
+		if peaks = append(peaks, p); p.bytes > r.limit+r.unlimitedBytes() {
+			r.t.Errorf("%s took %d MiB of %d", p.text, p.bytes/mib, r.limit/mib)
+		}
+	}
+	slices.SortStableFunc(peaks, func(a, b peak) int { return cmp.Compare(b.bytes, a.bytes) })
+	r.t.Logf("%d MiB of data; peak resident size by call:", r.filled/mib)
+	for _, p := range peaks {
+		r.t.Logf("%4d MiB  %s", p.bytes/mib, p.text)
+	}
+}
+
+// unlimitedBytes returns the part of the resident size that the limit does not cover: GOMEMLIMIT excludes
+// what a node in a cgroup sets aside for its binary and for the collector's lag.
+func (r *commandRun) unlimitedBytes() int64 {
+	if slices.Contains(r.node.Env, fmt.Sprint("GOMEMLIMIT=", r.limit)) {
+		return 16*mib + r.limit/25
+	}
+	return 0
+}
+
+// refill adds elements until the data has reached its target, or the node is full.
+func (r *commandRun) refill() {
+	if r.fill == "" || r.filled > 0 && r.dataSize() > r.filled*9/10 {
+		return
+	}
+	const batch, maxRefusals = 500, 20
+	script := fmt.Sprintf(`local call = redis.call
+for i = ARGV[1] + 0, ARGV[1] + %d - 1 do local m = i .. ARGV[2]; %s end
+return 1`, batch, r.fill)
+	for refusals := 0; refusals < maxRefusals && r.dataSize() < r.target; {
+		switch _, err := r.node.Do("EVAL", script, 0, r.elements, padding); {
+		case err == nil:
+			r.elements += batch
+		case isRefusal(err.Error()):
+			refusals++
+			time.Sleep(10 * time.Millisecond) // the capacity is an estimate until the next collection
+		default:
+			r.t.Fatal(err)
+		}
+	}
+	r.filled = cmp.Or(r.filled, r.dataSize())
+}
+
+func (r *commandRun) dataSize() int64 { return memoryField(r.t, r.node, "used_memory_dataset") }
+
+// runLargest runs c with decreasing counts until the node accepts it, and describes the result.
+func (r *commandRun) runLargest(c call) string {
+	const minCount = 500
+	n := r.elements
+	if r.fill == "" {
+		n = int(r.limit / 128)
+	}
+	if r.name == "more arguments" {
+		n = tier.Size(10_000, n)
+	}
+	for ; r.refused(c, n); n /= 2 {
+		if n < minCount || !strings.Contains(c.text, "$n") && !strings.Contains(c.text, "$text") && !strings.Contains(c.text, "$zeros") {
+			return "refused"
+		}
+	}
+	return fmt.Sprint("n = ", n)
+}
+
+// refused runs c and reports whether every client was refused memory.
+func (r *commandRun) refused(c call, n int) bool {
+	request, failures := c.encode(n, r.elements, r.session), make([]string, c.clients)
+	var clients sync.WaitGroup
+	for i := range failures {
+		clients.Go(func() { failures[i] = firstError(r.node.RESP, request, len(c.commands)) })
+	}
+	clients.Wait()
+	if _, err := r.node.Do("DEL", "out"); err != nil {
+		r.t.Fatalf("DEL after %s with n = %d: %v", c.text, n, err)
+	}
+	all := true
+	for _, text := range failures {
+		if all = all && isRefusal(text); text != "" && !isRefusal(text) && !c.mayFail {
+			r.t.Errorf("%s with n = %d: %s", c.text, n, text)
+		}
+	}
+	return all
+}
+
+// isRefusal reports whether an error reply names a limit on memory.
+func isRefusal(text string) bool {
+	return slices.ContainsFunc([]string{"OOM ", "memory", "would be longer than"}, func(s string) bool { return strings.Contains(text, s) })
+}
