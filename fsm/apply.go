@@ -159,7 +159,6 @@ func (a *applier) applyProposal(i int) {
 // runProposal runs client proposal p, which is at index i in the batch.
 func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
-	a.m.memory.ResetReplies()
 	a.breakers.logged, a.breakers.local = breaker{armed: p.Atomic}, breaker{armed: p.Atomic}
 	switch {
 	case !isDB(p.DB):

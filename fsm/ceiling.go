@@ -113,6 +113,8 @@ func copiedBytes(c *command, v *keyspace.View, args [][]byte) int64 {
 	return c.Grows(v, args)
 }
 
+const errScriptCapacity lua.LimitError = "script adds more data than a node has memory for (see memory_capacity in INFO)"
+
 // checkScriptGrowth returns a lua.LimitError if a script's command would grow the keyspace past the
 // ceiling. The cost of c.Expands is charged to the script, and ends when the script is out of steps.
 func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, args [][]byte) error {
@@ -126,7 +128,7 @@ func (a *applier) checkScriptGrowth(m *lua.Meter, c *command, v *keyspace.View, 
 		return err
 	}
 	if errors.Is(exceeded, resp.ErrOOM) {
-		return lua.LimitError("script adds more data than a node has memory for (see memory_capacity in INFO)")
+		return errScriptCapacity
 	}
 	return lua.LimitError(fmt.Sprintf("script adds more than %d MB (see the setting maxmemory)", MaxGrowth(a.budget.MaxMemory)>>20))
 }

@@ -212,7 +212,7 @@ func (h *host) Call(m *lua.Meter, args [][]byte, f script.Flags, w *resp.Writer)
 		began = h.machine().timer.start(c, &timed)
 	}
 	exhausted, err := h.run(c, v, args, w)
-	if h.a != nil && h.a.isLimit(err) {
+	if err != nil && h.version() >= feature.AtomicLimits && exceedsLimit(err) {
 		return cmp.Or(m.Step(v.Steps), abortScript(err))
 	}
 	if observer != nil && !w.Over() && !exhausted {
@@ -232,7 +232,7 @@ const errScriptMemory lua.LimitError = "script needs more memory than a node has
 // abortScript converts a command's limit error to one that the script cannot catch.
 func abortScript(err error) error {
 	if errors.Is(err, resp.ErrOOM) {
-		return errScriptMemory
+		return errScriptCapacity
 	}
 	return lua.LimitError(strings.TrimPrefix(err.Error(), "ERR "))
 }

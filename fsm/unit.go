@@ -46,6 +46,7 @@ func (a *applier) beginUnit() {
 func (a *applier) endUnit() error {
 	u := &a.unit
 	u.open, a.budget.ceiling.capacity = false, u.capacity
+	a.m.memory.ResetReplies()
 	if a.version() >= feature.WorkingMemory && !u.readOnly {
 		a.m.scripts.usageHash += uint64(a.m.keys.UndoLog().Size())
 	}
@@ -74,9 +75,11 @@ func (u *unit) publish(before int) {
 // isLimit reports whether err is one of our own limits, at a cluster version in which any such error leaves
 // no trace.
 func (a *applier) isLimit(err error) bool {
-	if err == nil || a.version() < feature.AtomicLimits {
-		return false
-	}
+	return err != nil && a.version() >= feature.AtomicLimits && exceedsLimit(err)
+}
+
+// exceedsLimit reports whether a command or script has failed because of one of our own limits.
+func exceedsLimit(err error) bool {
 	_, is := errors.AsType[resp.LimitError](err)
 	return is || isLimitError(err)
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -49,14 +48,14 @@ func (a *applier) beginMetering(cmd *entry.Command, w *resp.Writer) {
 	if w.SetGuard(m); cmd.Read {
 		// Other replicas could not follow if this node aborted the transaction. The server logs the
 		// reads of a transaction that may be too large.
-		m.Limit, m.Required = nil, a.atomic
+		m.Limit, m.Required = nil, a.unit.open && !a.unit.readOnly
 	}
 }
 
 // endMetering undoes beginMetering. err is the command's result, which it may replace.
 func (a *applier) endMetering(w *resp.Writer, err error) error {
 	m := &a.m.memory
-	if m.Finish(); !a.atomic {
+	if m.Finish(); !a.unit.open {
 		m.ResetReplies()
 	}
 	m.Limit = a
@@ -78,7 +77,7 @@ func (a *applier) WorkingMemory() int64 {
 		return math.MaxInt64
 	}
 	b, size := &a.budget, a.m.keys.Bytes()
-	if a.atomic || a.m.scripts.host.a != nil {
+	if a.unit.open {
 		return b.ceiling.capacity - size
 	}
 	return capacityAt(size, b.Capacity, a.batch.Version) - size // a blocking command has no ceiling
@@ -108,10 +107,4 @@ func (a *applier) runRead(c *command, t *keyspace.Txn, cmd *entry.Command, w *re
 		w.AppendRecording(reply.Bytes())
 	}
 	return c.checkMemory(&t.View, w, err)
-}
-
-// exceedsLimit reports whether a command failed because of one of our own limits.
-func exceedsLimit(err error) bool {
-	_, is := errors.AsType[resp.LimitError](err)
-	return is || isLimitError(err)
 }

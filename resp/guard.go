@@ -15,6 +15,9 @@ func (w *Writer) SetGuard(g Guard) {
 	}
 }
 
+// SetCopies makes w ask its Guard for n times its size, for replies that are converted before they are sent.
+func (w *Writer) SetCopies(n int) { w.copies = n }
+
 // Refused reports whether the Guard has refused memory. The current reply is then incomplete, and the
 // caller must remove it with Truncate.
 func (w *Writer) Refused() bool { return w != nil && w.refused }
@@ -28,7 +31,7 @@ func (w *Writer) fits(n int) bool { return len(w.buf)+n <= bigcopy.Chunk || w.gr
 // grow ensures capacity for n more bytes, unless the Guard refuses.
 func (w *Writer) grow(n int) bool {
 	if n += spareBytes; !w.refused && cap(w.buf)-len(w.buf) < n {
-		if w.refused = w.guard != nil && !w.guard.GrowReply(bigcopy.GrownSize(w.buf, n)); !w.refused {
+		if w.refused = w.guard != nil && !w.guard.GrowReply(max(w.copies, 1)*bigcopy.GrownSize(w.buf, n)); !w.refused {
 			w.buf = bigcopy.Grow(w.buf, n)
 		}
 	}

@@ -24,6 +24,7 @@ type Writer struct {
 	// See SetGuard.
 	refused bool
 	guard   Guard
+	copies  int // see SetCopies
 }
 
 // NewWriter returns a Writer for protocol 2 or 3 that appends to buf[:0].

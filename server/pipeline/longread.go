@@ -29,9 +29,6 @@ func (b *Batch) isLongRead(it item) bool {
 	if it.decl != nil {
 		add(it.db, it.decl, it.args)
 	} else if it.txn != nil {
-		if b.hasLargeReads(it.txn) { // inside an entry, it could not be refused memory
-			return true
-		}
 		for _, q := range it.txn.dataCommands {
 			add(q.DB, q.Decl, q.Args)
 		}

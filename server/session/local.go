@@ -52,6 +52,7 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 		l.idle.Put(s)
 		return v, reading, auth.ErrUserDeleted
 	}
+	s.out.Replies.SetCopies(4) // the caller gets a copy, and encodes it
 	s.SetLevel(level)
 	reply, err := capture(ctx, s, func() { s.dispatch(args) })
 	reading = s.LastReading()

@@ -5,6 +5,7 @@ package memory
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -81,20 +82,30 @@ func (r *commandRun) run() {
 		r.refill()
 		takePeak(r.t, r.node)
 		start, outcome := time.Now(), r.runLargest(c)
-		p := peak{takePeak(r.t, r.node), fmt.Sprintf("%s (%s, %.1f s)", c.text, outcome, time.Since(start).Seconds())}
+		p := peak{takePeak(r.t, r.node) - r.mappedFiles(), fmt.Sprintf("%s (%s, %.1f s)", c.text, outcome, time.Since(start).Seconds())}
 		if peaks = append(peaks, p); p.bytes > r.limit+r.unlimitedBytes() {
 			r.t.Errorf("%s took %d MiB of %d", p.text, p.bytes/mib, r.limit/mib)
 		}
 	}
 	slices.SortStableFunc(peaks, func(a, b peak) int { return cmp.Compare(b.bytes, a.bytes) })
-	r.t.Logf("%d MiB of data; peak resident size by call:", r.filled/mib)
+	r.t.Logf("%d MiB of data; peak resident size without the binary, by call:", r.filled/mib)
 	for _, p := range peaks {
 		r.t.Logf("%4d MiB  %s", p.bytes/mib, p.text)
 	}
 }
 
+// mappedFiles returns the resident part of the binary, which the kernel can drop and other processes share.
+func (r *commandRun) mappedFiles() (bytes int64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.node.PID()))
+	proc.Must(r.t, err)
+	_, rest, _ := strings.Cut(string(text), "RssFile:")
+	_, err = fmt.Sscan(rest, &bytes)
+	proc.Must(r.t, err)
+	return bytes << 10
+}
+
 // unlimitedBytes returns the part of the resident size that the limit does not cover: GOMEMLIMIT excludes
-// what a node in a cgroup sets aside for its binary and for the collector's lag.
+// what a node in a cgroup sets aside for the collector's lag.
 func (r *commandRun) unlimitedBytes() int64 {
 	if slices.Contains(r.node.Env, fmt.Sprint("GOMEMLIMIT=", r.limit)) {
 		return 16*mib + r.limit/25
@@ -137,7 +148,7 @@ func (r *commandRun) runLargest(c call) string {
 	if r.name == "more arguments" {
 		n = tier.Size(10_000, n)
 	}
-	for ; r.refused(c, n); n /= 2 {
+	for ; r.refused(c, n); n /= tier.Size(8, 2) {
 		if n < minCount || !strings.Contains(c.text, "$n") && !strings.Contains(c.text, "$text") && !strings.Contains(c.text, "$zeros") {
 			return "refused"
 		}

@@ -60,11 +60,13 @@ func (p *process) watchMemory(ctx context.Context) {
 
 // limitWorkingMemory makes large reads and replies respect the memory limit, if it is known.
 func (p *process) limitWorkingMemory() {
-	size := func() int64 {
+	used := func() int64 {
 		heap := gctune.Measure()
-		return heap.Objects + heap.Holes + heap.Runtime
+		return heap.Objects + heap.Runtime
 	}
 	if _, usable, err := gctune.Limits(); err == nil {
-		p.machine.SetHeap(headroom.New(usable, size, gctune.Collect))
+		p.machine.SetHeap(headroom.New(headroom.Process{
+			Usable: usable, Used: used, Resident: gctune.Resident, Collect: gctune.Collect, Release: gctune.Release,
+		}))
 	}
 }

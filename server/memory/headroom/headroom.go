@@ -8,30 +8,41 @@ import (
 	"sync/atomic"
 )
 
-// maxPercent is the share of the usable memory that claims may fill. It lies between the levels at
-// which package memory rejects writes and disconnects clients.
-const maxPercent = 96
+// The levels that claims may reach, in percent of Process.Usable.
+const (
+	// usedPercent lies between the levels at which package memory rejects writes and disconnects clients.
+	usedPercent = 96
+	// residentPercent exceeds the level that the runtime maintains, so that small claims need no Release.
+	residentPercent = 103
+)
+
+// Process connects a Heap to the runtime. Sizes are in bytes.
+type Process struct {
+	Usable   int64        // the part of the memory limit that Go may use
+	Used     func() int64 // including garbage
+	Resident func() int64 // also including free memory that the OS has not got back
+	Collect  func()       // frees the garbage
+	Release  func()       // also returns free memory to the OS
+}
 
 // A Heap grants claims on the free memory. It is safe for concurrent use.
 type Heap struct {
-	limit   int64
-	size    func() int64
-	collect func()
+	p                    Process
+	maxUsed, maxResident int64
 
 	claimed    atomic.Int64 // granted, but perhaps not allocated yet
 	collecting sync.Mutex
 }
 
-// New returns a Heap for a process that may use the given bytes. size returns the memory in use,
-// including garbage. collect runs a garbage collection and waits for it.
-func New(usable int64, size func() int64, collect func()) *Heap {
-	return &Heap{limit: usable / 100 * maxPercent, size: size, collect: collect}
+// New returns a Heap without claims.
+func New(p Process) *Heap {
+	return &Heap{p: p, maxUsed: p.Usable / 100 * usedPercent, maxResident: p.Usable / 100 * residentPercent}
 }
 
 // Claim reports whether n more bytes fit, if necessary after a garbage collection. If so, they count
 // as in use until Unclaim.
 func (h *Heap) Claim(n int64) bool {
-	if n > h.limit {
+	if n > h.maxUsed {
 		return false
 	}
 	if h.try(n) {
@@ -39,10 +50,16 @@ func (h *Heap) Claim(n int64) bool {
 	}
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
-	if h.try(n) { // another caller has collected
+	full := func() bool { return h.p.Used()+h.claimed.Load()+n > h.maxUsed }
+	if full() {
+		if h.p.Collect(); full() {
+			return false
+		}
+	}
+	if h.try(n) {
 		return true
 	}
-	h.collect()
+	h.p.Release()
 	return h.try(n)
 }
 
@@ -52,7 +69,7 @@ func (h *Heap) Unclaim(n int64) { h.claimed.Add(-n) }
 func (h *Heap) try(n int64) bool {
 	for {
 		claimed := h.claimed.Load()
-		if h.size()+claimed+n > h.limit {
+		if h.p.Used()+claimed+n > h.maxUsed || h.p.Resident()+claimed+n > h.maxResident {
 			return false
 		}
 		if h.claimed.CompareAndSwap(claimed, claimed+n) {

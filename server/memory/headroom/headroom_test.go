@@ -1,0 +1,34 @@
+package headroom
+
+import "testing"
+
+func TestClaim(t *testing.T) {
+	for _, tt := range []struct {
+		name                    string
+		garbage, free, other, n int64
+		want                    bool
+		wantCalls               string
+	}{
+		{"fits", 0, 0, 0, 460, true, ""},
+		{"too large", 0, 0, 0, 461, false, "c"},
+		{"can never fit", 0, 0, 0, 961, false, ""},
+		{"claimed by another read", 0, 0, 300, 200, false, "c"},
+		{"garbage", 450, 0, 0, 20, true, "c"},
+		{"garbage whose pages stay resident", 450, 0, 0, 300, true, "cr"},
+		{"free pages", 0, 450, 0, 300, true, "r"},
+	} {
+		const live = 500
+		calls := ""
+		h := New(Process{
+			Usable:   1000,
+			Used:     func() int64 { return live + tt.garbage },
+			Resident: func() int64 { return live + tt.garbage + tt.free },
+			Collect:  func() { tt.garbage, tt.free, calls = 0, tt.free+tt.garbage, calls+"c" },
+			Release:  func() { tt.garbage, tt.free, calls = 0, 0, calls+"r" },
+		})
+		h.Claim(tt.other)
+		if got := h.Claim(tt.n); got != tt.want || calls != tt.wantCalls {
+			t.Errorf("%s: got %v after %q, want %v after %q", tt.name, got, calls, tt.want, tt.wantCalls)
+		}
+	}
+}
