@@ -79,7 +79,7 @@ limits: ## try to exceed every limit with very large requests
 memory: ## run three nodes with data at 70% of a hard memory limit; DATA_MB=4096; needs root
 	RAFTKV_TEST_DATA_MB=$(or $(DATA_MB),4096) $(LONG_TEST) -run '^TestSeventyPercent$$' ./tests/memory
 memory-commands: ## run every command on the largest input that a node of 512 MiB accepts, and print the peaks
-	$(LONG_TEST) -tags integration,nightly -run '^TestEveryCommand' ./tests/memory
+	$(LONG_TEST) -run '^TestEveryCommand' ./tests/memory
 security: ## try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
 model: ## visit every state of large models of the commit rule and of slot moves; takes 2 GB

@@ -113,6 +113,7 @@ var rules = []rule{
 	{"server/session", with(requestPath, "resp/request", "server/internal/*", "server/latency", "server/notify", "server/pipeline", "server/pubsub", "server/slowlog", "server/stats", "server/topkeys", "server/tracking", "fsm/script", "server/events")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
+	{"server/memory/headroom", nil},
 	{"server/pubsub", []string{"fsm/glob", "resp", "cluster/api"}},
 	{"server/tracking", []string{"fsm", "resp"}},
 	{"server/notify", []string{"fsm"}},

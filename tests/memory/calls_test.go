@@ -87,8 +87,15 @@ func (c call) encode(n, all int, session string) []byte {
 		for _, word := range words {
 			switch repeated, repeats := strings.CutPrefix(word, "$n*"); {
 			case repeats:
+				parts := strings.Split(repeated, ",")
+				args = slices.Grow(args, n*len(parts))
 				for i := range n {
-					args = slices.AppendSeq(args, strings.SplitSeq(strings.ReplaceAll(repeated, "#", strconv.Itoa(i)), ","))
+					for _, part := range parts {
+						if suffix, counts := strings.CutPrefix(part, "#"); counts {
+							part = strconv.Itoa(i) + suffix
+						}
+						args = append(args, part)
+					}
 				}
 			case word == "$text":
 				args = append(args, strings.Repeat(padding[:64], n))

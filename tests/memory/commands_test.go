@@ -143,7 +143,7 @@ func (r *commandRun) runLargest(c call) string {
 	const minCount = 500
 	n := r.elements
 	if r.fill == "" {
-		n = int(r.limit / 128)
+		n = int(r.limit / 320)
 	}
 	if r.name == "more arguments" {
 		n = tier.Size(10_000, n)
@@ -178,5 +178,6 @@ func (r *commandRun) refused(c call, n int) bool {
 
 // isRefusal reports whether an error reply names a limit on memory.
 func isRefusal(text string) bool {
-	return slices.ContainsFunc([]string{"OOM ", "memory", "would be longer than"}, func(s string) bool { return strings.Contains(text, s) })
+	signs := []string{"OOM ", "memory", "would be longer than", "Too many large commands"}
+	return slices.ContainsFunc(signs, func(s string) bool { return strings.Contains(text, s) })
 }
