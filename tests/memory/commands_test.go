@@ -144,6 +144,9 @@ func (r *commandRun) runLargest(c call) string {
 	n := r.elements
 	if r.fill == "" {
 		n = int(r.limit / 320)
+		if strings.Contains(c.text, "$n*") {
+			n = tier.Size(250_000, 1_048_000) // a command has at most 2^20 arguments
+		}
 	}
 	if r.name == "more arguments" {
 		n = tier.Size(10_000, n)
@@ -176,8 +179,9 @@ func (r *commandRun) refused(c call, n int) bool {
 	return all
 }
 
-// isRefusal reports whether an error reply names a limit on memory.
+// isRefusal reports whether an error comes from a limit on memory. A full node also disconnects the clients
+// with the largest replies.
 func isRefusal(text string) bool {
-	signs := []string{"OOM ", "memory", "would be longer than", "Too many large commands"}
+	signs := []string{"OOM ", "memory", "would be longer than", "Too many large commands", "invalid multibulk length", "EOF"}
 	return slices.ContainsFunc(signs, func(s string) bool { return strings.Contains(text, s) })
 }
