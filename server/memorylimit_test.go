@@ -71,8 +71,8 @@ func TestShedClients(t *testing.T) {
 		c.expect("+OK\r\n+QUEUED\r\n")
 		return c
 	}
-	small, medium, large := queue(10), queue(2*minShedBuffers), queue(32*minShedBuffers)
-	s.ShedClients(16 * minShedBuffers)
+	small, medium, large := queue(10), queue(512<<10), queue(8<<20)
+	s.ShedClients(4 << 20)
 	large.expectEOF()
 	medium.send("PING\r\n")
 	medium.expect("+QUEUED\r\n")

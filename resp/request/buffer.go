@@ -106,6 +106,7 @@ func (r *Reader) grow(keep bool) bool {
 	}
 	r.pos -= r.start
 	r.start = 0
+	r.publishSize()
 	return true
 }
 

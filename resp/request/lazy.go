@@ -40,6 +40,7 @@ func (l *lazyBuffer) Get() []byte {
 func (l *lazyBuffer) Put() {
 	putBuffer(l.buf)
 	l.buf = nil
+	(*Reader)(l).publishSize()
 }
 
 // bufferPools holds free buffers by size class: minBufferSize, twice that, and so on up to
@@ -90,6 +91,5 @@ func (r *Reader) Release() {
 	r.shrink()
 	if len(r.buf) == 0 && cap(r.buf) <= maxRetainedBuffer {
 		(*lazyBuffer)(r).Put()
-		r.publishSize()
 	}
 }

@@ -82,16 +82,16 @@ type Frame struct {
 // A Reader splits one stream into commands.
 type Reader struct {
 	src         io.Reader
-	lazy        LazyReader // src, if it supports lazy reads
-	buf         []byte     // received bytes; buf[start:] has not been returned yet
-	start       int        // offset of the current command
-	frames      []Frame
-	arena       *arena       // backs the frames' Args; nil after Recycle
-	filled      bool         // the last read filled the buffer, so it should grow
-	lastUsed    int          // bytes in the buffer when it was last emptied
-	abandoned   bool         // buf must not be overwritten; see Abandon
-	reservation *Reservation // accounts for buffer space above maxRetainedBuffer; nil means unlimited
-	large       bool         // the reservation is not empty
+	lazy        LazyReader      // src, if it supports lazy reads
+	buf         []byte          // received bytes; buf[start:] has not been returned yet
+	start       int             // offset of the current command
+	arena       *arena          // backs the frames; nil after Recycle
+	filled      bool            // the last read filled the buffer, so it should grow
+	lastUsed    int             // bytes in the buffer when it was last emptied
+	abandoned   bool            // buf must not be overwritten; see Abandon
+	reservation *Reservation    // accounts for buffer space above maxRetainedBuffer; nil means unlimited
+	large       bool            // the reservation is not empty
+	onResize    func(bytes int) // may be nil
 	parser
 
 	used, free atomic.Int64 // the results of Held
@@ -117,6 +117,9 @@ func NewReader(src io.Reader) *Reader {
 // SetReservation charges the memory of large commands to res. Call it before the first Next.
 func (r *Reader) SetReservation(res *Reservation) { r.reservation = res }
 
+// OnResize sets a callback that receives the buffer's capacity whenever that may have changed.
+func (r *Reader) OnResize(f func(bytes int)) { r.onResize = f }
+
 // Next returns the complete commands that are buffered, reading from the source until there is at
 // least one. It invalidates the frames of earlier calls. An error ends the stream.
 func (r *Reader) Next(lim Limits) ([]Frame, error) {
@@ -131,6 +134,7 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 		if len(frames) > 0 || err != nil {
 			return frames, err
 		}
+		r.Recycle()
 		if ok, err := r.readLazy(); err != nil {
 			return nil, err
 		} else if ok {
@@ -173,6 +177,9 @@ func (r *Reader) Held() (used, free int) { return int(r.used.Load()), int(r.free
 func (r *Reader) publishSize() {
 	r.used.Store(int64(len(r.buf)))
 	r.free.Store(int64(cap(r.buf) - len(r.buf)))
+	if r.onResize != nil {
+		r.onResize(cap(r.buf))
+	}
 }
 
 // Abandon gives up ownership of the memory behind the frames of the last Next, so the caller may
@@ -182,13 +189,16 @@ func (r *Reader) Abandon() { r.abandoned, r.arena = true, nil }
 // parseFrames splits the buffered input into commands. It reports an error only after the preceding
 // commands have been returned.
 func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
-	r.frames = r.frames[:0]
-	size := 0
-	for len(r.frames) < maxPipelineCommands && size < maxPipelineBytes {
+	if r.Buffered() == 0 {
+		return nil, nil
+	}
+	a, size := arenas.Get().(*arena), 0
+	r.arena = a
+	for len(a.frames) < maxPipelineCommands && size < maxPipelineBytes {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)
-			if err != nil && len(r.frames) == 0 {
+			if err != nil && len(a.frames) == 0 {
 				return nil, err
 			}
 			if err != nil || !ok {
@@ -197,9 +207,9 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 			f = next
 		}
 		size += len(f.Raw)
-		r.frames = append(r.frames, f)
+		a.frames = append(a.frames, f)
 	}
-	return r.frames, nil
+	return a.frames, nil
 }
 
 // parseFrame is the incremental parser. It returns the next command; ok is false if it is

@@ -5,19 +5,22 @@ import "sync"
 // maxPooledArgs is the capacity above which an arena is freed instead of recycled.
 const maxPooledArgs = 16 * 1024
 
-// An arena backs the argument slices of one pipeline. Arenas are pooled, so an idle client holds
-// none.
-type arena struct{ args [][]byte }
+// An arena backs the frames and argument slices of one pipeline. Arenas are pooled, so an idle client
+// holds none.
+type arena struct {
+	args   [][]byte
+	frames []Frame
+}
 
-var arenas = sync.Pool{New: func() any { return &arena{make([][]byte, 0, 64)} }}
+var arenas = sync.Pool{New: func() any { return &arena{args: make([][]byte, 0, 64)} }}
 
-// Recycle frees the argument slices of the frames of the last Next. The caller must not use the
+// Recycle frees the frames of the last Next and their argument slices. The caller must not use the
 // frames afterwards.
 func (r *Reader) Recycle() {
-	clear(r.frames) // the frames would keep the buffer and the arena reachable
 	if a := r.arena; a != nil && cap(a.args) <= maxPooledArgs {
 		clear(a.args)
-		a.args = a.args[:0]
+		clear(a.frames)
+		a.args, a.frames = a.args[:0], a.frames[:0]
 		arenas.Put(a)
 	}
 	r.arena = nil
@@ -25,9 +28,6 @@ func (r *Reader) Recycle() {
 
 // allocArgs returns space for n arguments.
 func (r *Reader) allocArgs(n int) [][]byte {
-	if r.arena == nil {
-		r.arena = arenas.Get().(*arena)
-	}
 	all := r.arena.args
 	if cap(all)-len(all) < n {
 		all = make([][]byte, 0, max(2*cap(all), n))

@@ -134,6 +134,7 @@ func (a *Activity) addCounters(other *Activity) {
 	n.BytesOut += o.BytesOut
 	n.QueryDisconnects += o.QueryDisconnects
 	n.OutputDisconnects += o.OutputDisconnects
+	n.EvictedClients += o.EvictedClients
 	n.Hits += o.Hits
 	n.Misses += o.Misses
 	for reason, count := range other.Denied {

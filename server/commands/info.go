@@ -264,7 +264,7 @@ func (r *infoReport) stats() {
 	r.dataField("expired_keys", n.Expired)
 	r.dataField("expired_keys_stored", due)
 	r.dataField("evicted_keys", n.Evicted)
-	r.field("evicted_clients", 0)
+	r.field("evicted_clients", n.EvictedClients)
 	r.dataField("evicted_scripts", machine.scripts.Evicted)
 	r.dataField("keyspace_hits", n.Hits)
 	r.dataField("keyspace_misses", n.Misses)

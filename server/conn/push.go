@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// maxRetainedPushBytes is the capacity above which a message buffer is freed after use.
-const maxRetainedPushBytes = 16 << 10
+// maxPooledPushBytes is the capacity above which a message buffer is freed after use.
+const maxPooledPushBytes = 16 << 10
 
 // Push queues one complete RESP message, or disconnects the client if its queue would exceed the
 // limit. Push never blocks and is safe for concurrent use.
@@ -24,7 +24,11 @@ func (w *Writer) Push(message []byte) {
 		w.muted = true
 		w.background.Go(func() { _ = w.disconnect(reasonOverLimit) }) // logging may block
 	default:
+		if w.pushes == nil {
+			w.pushes = w.pushPool.get()
+		}
 		w.pushes = resp.AppendInSteps(w.pushes, message)
+		w.measurePushesLocked()
 		w.scheduleLocked()
 	}
 	w.mu.Unlock()
@@ -66,9 +70,12 @@ func (w *Writer) MovePushes(dst *resp.Writer) {
 	w.mu.Lock()
 	b := w.pushes
 	w.pushes, w.held = nil, w.held || len(b) > 0
+	w.measurePushesLocked()
 	w.mu.Unlock()
 	dst.Raw(b)
 }
+
+func (w *Writer) measurePushesLocked() { w.pushMemory.Set(cap(w.pushes) + cap(w.spare) + w.sending) }
 
 func (w *Writer) isHeld() bool {
 	w.mu.Lock()
@@ -177,6 +184,7 @@ func (w *Writer) drain() {
 func (w *Writer) takePushes() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	defer w.measurePushesLocked()
 	w.sending = 0
 	if w.held || len(w.pushes) == 0 || w.err != nil {
 		w.writing = false
@@ -192,9 +200,10 @@ func (w *Writer) recycle(b []byte) (more bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sending = 0
-	if cap(b) <= maxRetainedPushBytes {
-		w.spare = b[:0]
+	if cap(b) <= maxPooledPushBytes {
+		w.spare = w.pushPool.put(b)
 	}
+	w.measurePushesLocked()
 	w.writing = len(w.pushes) > 0 && !w.held && w.err == nil
 	return w.writing
 }

@@ -29,6 +29,7 @@ var ErrStopping = errors.New("server is shutting down")
 type ReaderConfig struct {
 	Settings *settings.Settings
 	Budget   *request.Budget // memory for large commands
+	Buffers  *Budget         // may be nil
 	Stopping context.Context // canceled when shutdown begins
 }
 
@@ -45,6 +46,10 @@ type Reader struct {
 	drainDeadline time.Time    // set once shutdown is noticed
 	hasDeadline   bool         // a read deadline may be set
 	inNext        bool
+	encrypted     bool
+	first         [1]byte // see readFirstByte
+	memory        Gauge
+	tlsMemory     Gauge
 }
 
 // NewReader returns a Reader for nc. The idle timeout is suspended while idleExempt returns true.
@@ -54,6 +59,10 @@ func NewReader(nc net.Conn, cfg *ReaderConfig, idleExempt func() bool, evict fun
 	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), idleExempt: idleExempt}
 	r.guard = request.NewReader((*source)(r))
 	r.guard.SetReservation(r.reservation)
+	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers
+	r.guard.OnResize(r.memory.Set)
+	_, hasSocket := socketOf(nc)
+	r.encrypted = hasSocket && r.socket == nil
 	r.Touch()
 	return r
 }
@@ -102,6 +111,10 @@ func (r *Reader) Abandon() { r.guard.Abandon() }
 
 // BufferSize returns the used and free bytes of the input buffer. It is safe for concurrent use.
 func (r *Reader) BufferSize() (used, free int) { return r.guard.Held() }
+
+// TLSMemory estimates crypto/tls's input buffer, which grows to about twice the largest record and
+// cannot be freed. It is safe for concurrent use.
+func (r *Reader) TLSMemory() int { return r.tlsMemory.Bytes() }
 
 // Touch restarts the idle timeout.
 func (r *Reader) Touch() { r.lastActive.Store(time.Now().UnixMilli()) }
@@ -158,7 +171,11 @@ func (r *Reader) Linger() {
 }
 
 // Close returns the Reader's memory to the budget. It does not close the connection.
-func (r *Reader) Close() { r.reservation.Resize(0) }
+func (r *Reader) Close() {
+	r.reservation.Resize(0)
+	r.memory.Set(0)
+	r.tlsMemory.Set(0)
+}
 
 // idleTimeout returns the client's idle timeout in seconds, or 0 for none.
 func (r *Reader) idleTimeout() int64 {
@@ -199,15 +216,32 @@ type source Reader
 
 func (s *source) Read(b []byte) (int, error) {
 	n, err := s.nc.Read(b)
+	if s.encrypted && 2*n > s.tlsMemory.Bytes() { // a read returns at most one record
+		s.tlsMemory.Set(2 * n)
+	}
 	(*Reader)(s).received(n)
 	return n, err
 }
 
 func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err error) {
+	if s.encrypted {
+		n, err = s.readFirstByte(buffers)
+		return n, true, err
+	}
 	if s.socket == nil {
 		return 0, false, nil
 	}
 	n, err = s.socket.read(buffers)
 	(*Reader)(s).received(n)
 	return n, true, err
+}
+
+// readFirstByte waits for TLS input without a buffer. crypto/tls keeps the rest of the record, so the
+// next read needs no system call.
+func (s *source) readFirstByte(buffers request.BufferSource) (int, error) {
+	buffers.Put()
+	if n, err := s.Read(s.first[:]); n == 0 {
+		return 0, err
+	}
+	return copy(buffers.Get(), s.first[:]), nil
 }

@@ -16,8 +16,6 @@ import (
 const (
 	// FlushSize is the amount of buffered replies that triggers a write within a pipeline.
 	FlushSize = 64 * 1024
-	// MaxRetainedReply is the capacity above which a reply buffer is freed after use.
-	MaxRetainedReply = 256 * 1024
 
 	// A client that does not accept writeChunk bytes within writeTimeout is disconnected.
 	writeChunk   = 256 * 1024
@@ -46,11 +44,13 @@ type Writer struct {
 	// OnSlowClient, if set, is called with a log message before a slow client is disconnected.
 	OnSlowClient func(reason string)
 
-	nc           net.Conn // nil if replies are only buffered
-	stats        *stats.Stats
-	limits       func() *settings.OutputLimits
-	disconnected atomic.Bool
-	replyBytes   atomic.Int64 // size of the reply write in progress
+	nc                      net.Conn // nil if replies are only buffered
+	stats                   *stats.Stats
+	limits                  func() *settings.OutputLimits
+	disconnected            atomic.Bool
+	replyBytes              atomic.Int64 // size of the reply write in progress
+	replyPool               Recycler
+	replyMemory, pushMemory Gauge
 
 	wmu     sync.Mutex // serializes writes to nc
 	renewAt time.Time  // guarded by wmu; when to extend the write deadline
@@ -60,13 +60,14 @@ type Writer struct {
 	socket     *socketWriter // created for the first push message; used under wmu
 	pushes     []byte        // queued messages
 	spare      []byte        // recycled buffer for pushes
-	sending    int           // size of the message write in progress
-	softSince  time.Time     // when messages exceeded the soft limit; zero if they are below it
-	muted      bool          // new messages are dropped
-	held       bool          // messages wait for the next Flush
-	inPipeline bool          // see BeginPipeline
-	writing    bool          // the PushWriter or a goroutine is scheduled to write the queued messages
-	err        error         // the first failure; nothing is written after it
+	pushPool   Recycler
+	sending    int       // size of the message write in progress
+	softSince  time.Time // when messages exceeded the soft limit; zero if they are below it
+	muted      bool      // new messages are dropped
+	held       bool      // messages wait for the next Flush
+	inPipeline bool      // see BeginPipeline
+	writing    bool      // the PushWriter or a goroutine is scheduled to write the queued messages
+	err        error     // the first failure; nothing is written after it
 
 	background sync.WaitGroup
 }
@@ -77,11 +78,14 @@ func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *sett
 	return &Writer{Replies: resp.NewWriter(2, nil), nc: nc, pushWriter: pw, stats: st, limits: limits}
 }
 
+// SetBudget charges the buffers to b. Call it before any other method.
+func (w *Writer) SetBudget(b *Budget) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
+
 // Flush writes the buffered replies and releases the messages held behind them. It blocks until
 // the client accepts the replies.
 func (w *Writer) Flush() error {
 	if w.nc == nil || w.Replies.Mark() == 0 && !w.isHeld() {
-		return nil
+		return w.WriteReplies()
 	}
 	return errors.Join(w.WriteReplies(), w.releasePushes())
 }
@@ -98,9 +102,14 @@ func (w *Writer) FlushIfLarge() error {
 // replies that are not written yet.
 func (w *Writer) WriteReplies() error {
 	b := w.Replies.Bytes()
-	if w.nc == nil || len(b) == 0 {
+	if w.nc == nil {
 		return nil
 	}
+	if len(b) == 0 { // suppressed replies may have grown the buffer
+		w.endReplies()
+		return nil
+	}
+	w.replyMemory.Set(cap(b))
 	limit := &w.limits().Normal
 	var err error
 	if limit.Reached(len(b)) {
@@ -112,18 +121,21 @@ func (w *Writer) WriteReplies() error {
 		w.wmu.Unlock()
 		w.replyBytes.Store(0)
 	}
-	ResetReplies(w.Replies)
+	w.endReplies()
 	return err
 }
 
-// ResetReplies empties a reply buffer in place and frees its memory if it is large.
-func ResetReplies(w *resp.Writer) {
-	if cap(w.Bytes()) > MaxRetainedReply {
-		*w = *resp.NewWriter(w.Proto(), nil)
-	} else {
-		w.Reset(w.Proto())
-	}
+// BeginReplies borrows a buffer for Replies, which the next Flush or WriteReplies returns. Calling it
+// only saves allocations.
+func (w *Writer) BeginReplies() { w.replyPool.Borrow(w.Replies) }
+
+func (w *Writer) endReplies() {
+	w.replyPool.Return(w.Replies)
+	w.replyMemory.Set(cap(w.Replies.Bytes()))
 }
+
+// Memory returns the capacity of the reply and message buffers. It is safe for concurrent use.
+func (w *Writer) Memory() int { return w.replyMemory.Bytes() + w.pushMemory.Bytes() }
 
 // Pending returns the bytes of replies and messages that the client has not accepted yet. It is
 // safe for concurrent use.
@@ -145,6 +157,8 @@ func (w *Writer) Err() error {
 func (w *Writer) Close() {
 	w.fail(net.ErrClosed)
 	w.background.Wait()
+	w.replyMemory.Set(0)
+	w.pushMemory.Set(0)
 }
 
 // writeLocked writes complete replies or messages. It disconnects a client that stalls, or that
@@ -210,5 +224,6 @@ func (w *Writer) fail(err error) {
 	defer w.mu.Unlock()
 	if w.err == nil {
 		w.err, w.pushes = err, nil
+		w.measurePushesLocked()
 	}
 }

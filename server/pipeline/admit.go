@@ -74,6 +74,12 @@ func (b *Batch) push(it item, commands int, reserved int64) {
 	}
 	b.dataCount += commands
 	it.proto, it.tracked, it.proposal = b.Out.Replies.Proto(), b.Tracker.tracksNext(), -1
+	if b.workspace == nil {
+		b.borrow(it.decl)
+	}
+	if it.txn != nil {
+		b.Held.Set(b.Held.Bytes() + it.txn.Memory())
+	}
 	b.items = append(b.items, it)
 	b.memory.Hold(reserved)
 }
@@ -117,8 +123,10 @@ func (e *env) db() int { return int(e.Info.DB.Load()) }
 // earlier commands are still in the batch. Call AddReply after writing to it.
 func (b *Batch) ReplyWriter() *resp.Writer {
 	if len(b.items) == 0 {
+		b.Out.BeginReplies()
 		return b.Out.Replies
 	}
+	b.bufferedPool.Borrow(b.buffered)
 	return b.buffered
 }
 
@@ -126,6 +134,9 @@ func (b *Batch) ReplyWriter() *resp.Writer {
 // in the batch.
 func (b *Batch) AddReply(w *resp.Writer, mark int) {
 	if w == b.buffered && w.Mark() > mark {
+		if b.workspace == nil { // the command flushed the batch
+			b.borrow(nil)
+		}
 		b.items = append(b.items, item{from: mark, to: w.Mark(), proposal: -1})
 	}
 }

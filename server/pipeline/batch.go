@@ -34,18 +34,23 @@ type Batch struct {
 	Failure error
 	// Credentials describes the caller of a forwarded command; see DecodeCommand.
 	Credentials []byte
+	// Held is the memory of the transactions in the batch, and of the replies from the log.
+	Held conn.Gauge
 
 	env
-	items       []item
-	buffered    *resp.Writer // replies to session commands that wait behind items
-	dataCount   int          // data commands, including those in transactions
-	reads       int          // read commands outside transactions
-	writes      bool
-	scriptReads bool         // some item runs a read-only script
-	spansGroup  bool         // see slotRouter.separate
-	userTable   *users.Table // the user table that authorized the first data command
-	lastWrite   uint64
-	flushBefore uint64 // Events.LastFlush before the batch ran
+	workspace    *workspace // backs items, results and scratch; nil while the batch is empty
+	wasLarge     bool       // the previous batch needed a large workspace
+	bufferedPool conn.Recycler
+	items        []item
+	buffered     *resp.Writer // replies to session commands that wait behind items
+	dataCount    int          // data commands, including those in transactions
+	reads        int          // read commands outside transactions
+	writes       bool
+	scriptReads  bool         // some item runs a read-only script
+	spansGroup   bool         // see slotRouter.separate
+	userTable    *users.Table // the user table that authorized the first data command
+	lastWrite    uint64
+	flushBefore  uint64 // Events.LastFlush before the batch ran
 
 	// The state of the Flush in progress.
 	flushing  bool // prevents reentry from a session command inside EXEC
@@ -53,9 +58,9 @@ type Batch struct {
 	stamps    stamps
 	next      int // index of the first unanswered item
 	mark      int // offset of that item's reply in the output
-	results   results
+	results   *results
 	barrier   sharedBarrier
-	scratch   scratch
+	scratch   *scratch
 	forwarded bool   // the proposals are forwarded to the leader
 	revision  uint64 // ACL revision that authorized the forwarded proposals
 	blocking  blockingState
@@ -108,7 +113,6 @@ func (it *item) firstKey() ([]byte, bool) {
 func (b *Batch) Init(cfg *Config, c Client) {
 	b.env = env{Client: c, cfg: cfg, memory: cfg.Admission.NewGate(c.Route, b)}
 	b.buffered = resp.NewWriter(2, nil)
-	b.results.ready = make(chan struct{}, 1)
 }
 
 // SetProto sets the RESP version for the replies to subsequent commands.
@@ -138,7 +142,7 @@ func (b *Batch) Flush() {
 // run proposes, reads, forwards or redirects the batch, depending on this node's role.
 func (b *Batch) run() {
 	b.barrier, b.forwarded, b.blocking.attempts = sharedBarrier{}, false, 0
-	b.Tracker.beginReads(b.items)
+	b.Tracker.beginReads(b.items, &b.positions)
 	b.touchKeys(b.items)
 	b.next, b.mark = 0, b.Out.Replies.Mark()
 	if b.Route.ChecksSlots() {
@@ -262,13 +266,8 @@ func (b *Batch) finish() {
 		b.feedMonitors(b.items)
 	}
 	b.memory.Release()
-	clear(b.items)
-	b.scratch.reset()
-	b.items, b.dataCount, b.reads, b.writes, b.scriptReads = b.items[:0], 0, 0, false, false
-	if cap(b.items) > maxRetainedItems {
-		b.items = nil
-	}
-	conn.ResetReplies(b.buffered)
+	b.release()
+	b.dataCount, b.reads, b.writes, b.scriptReads = 0, 0, false, false
 	b.Tracker.endReads()
 }
 

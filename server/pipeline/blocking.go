@@ -43,7 +43,7 @@ func (b *Batch) park(ps []api.Proposal) {
 		b.FeedMonitors(it.db, it.decl, it.args)
 		it.monitored = true
 	}
-	b.blocking.parked, b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
+	b.blocking.parked, *b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
 	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.HasWrongType(&ps[0].Proposal)
 }
 

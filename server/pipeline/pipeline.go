@@ -102,6 +102,7 @@ type Config struct {
 	Monitors   *monitor.Hub
 	HotKeys    *topkeys.Hot
 	Events     *events.Timeline // may be nil
+	Buffers    *conn.Budget
 	Logger     *slog.Logger
 	Now        func() time.Time
 	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin
@@ -109,6 +110,7 @@ type Config struct {
 	ScriptReads chan struct{}
 
 	scriptCosts scriptCosts
+	workspaces  workspacePools
 }
 
 // Session is the session that a Batch belongs to.

@@ -9,7 +9,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/admission"
 )
 
@@ -42,7 +41,7 @@ func (s *scratch) reset() {
 
 // buildInScratch returns the proposals for the whole batch, usually without allocating.
 func (b *Batch) buildInScratch() []api.Proposal {
-	s := &b.scratch
+	s := b.scratch
 	n := countCommands(b.items)
 	s.commands = slices.Grow(s.commands[:0], n)[:n]
 	s.proposals = b.buildProposals(s.proposals[:0], s.commands[:0], 0)
@@ -205,6 +204,7 @@ func (e *env) catchUp() (isLeader bool, err error) {
 type results struct {
 	list    []result
 	done    []func(reply []byte, err error) // callbacks, reused across batches
+	used    int                             // size at the last reset
 	pending atomic.Int32
 	ready   chan struct{} // receives a value when pending drops to zero
 }
@@ -248,16 +248,25 @@ func (rs *results) failFrom(from int, err error) {
 	}
 }
 
+// size returns the total length of the replies.
+func (rs *results) size() (n int) {
+	for i := range rs.list {
+		n += len(rs.list[i].reply)
+	}
+	return n
+}
+
 // reset clears the errors and frees large buffers.
 func (rs *results) reset() {
-	if cap(rs.list) > maxRetainedItems {
+	if rs.used = rs.size(); cap(rs.list) > maxRetainedItems {
 		rs.list, rs.done = nil, nil
 		return
 	}
+	kept := 0
 	for i := range rs.list {
 		r := &rs.list[i]
 		r.err = nil
-		if cap(r.reply) > conn.FlushSize {
+		if kept += cap(r.reply); kept > maxPooledReplies {
 			r.reply = nil
 		}
 	}

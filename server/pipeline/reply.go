@@ -19,7 +19,10 @@ func (b *Batch) replyWithResults() {
 		if errors.Is(err, api.ErrUnknownOutcome) && b.In != nil {
 			b.In.Abandon()
 		}
-		b.Refusal, b.scratch = err, scratch{} // a proposal with an unknown outcome may be applied later
+		b.Refusal, *b.scratch = err, scratch{} // a proposal with an unknown outcome may be applied later
+	}
+	if n := b.results.size(); n >= conn.LargeBuffer {
+		b.Held.Set(b.Held.Bytes() + n)
 	}
 	b.writeReplies(func(it *item) {
 		if it.proposal < 0 {
@@ -46,6 +49,10 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	b.Tracker.settleReads()
 	for i := range b.items {
 		it := &b.items[i]
+		if !b.writes && b.In != nil && b.cfg.Buffers.Exceeded() {
+			b.waitBetweenReplies(func() { b.cfg.Buffers.Await(b.Session.Context()) })
+		}
+		b.Out.BeginReplies()
 		b.next, b.mark = i, w.Mark()
 		if it.isReply() {
 			w.Raw(b.buffered.Bytes()[it.from:it.to])

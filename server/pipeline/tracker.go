@@ -10,13 +10,12 @@ import (
 // A Tracker is a session's CLIENT TRACKING state. It registers the keys that a batch reads and
 // orders invalidation messages after the replies they invalidate.
 type Tracker struct {
-	table     *tracking.Table
-	out       *conn.Writer
-	client    *tracking.Client // nil until tracking is first enabled
-	caching   bool             // CLIENT CACHING applies to the next command
-	keys      [][]byte         // keys read by the current batch
-	positions []spec.KeyPos    // scratch space
-	scripts   bool             // the batch runs a tracked script, whose observer reports its keys
+	table   *tracking.Table
+	out     *conn.Writer
+	client  *tracking.Client // nil until tracking is first enabled
+	caching bool             // CLIENT CACHING applies to the next command
+	keys    [][]byte         // keys read by the current batch
+	scripts bool             // the batch runs a tracked script, whose observer reports its keys
 }
 
 // Init binds t to a session's output.
@@ -71,8 +70,8 @@ func (t *Tracker) tracksNext() bool {
 }
 
 // beginReads registers the keys that the tracked items read. It must be called before the batch
-// waits for anything.
-func (t *Tracker) beginReads(items []item) {
+// waits for anything. positions is scratch space.
+func (t *Tracker) beginReads(items []item, positions *[]spec.KeyPos) {
 	t.scripts = false
 	if !t.enabled() {
 		return
@@ -85,18 +84,18 @@ func (t *Tracker) beginReads(items []item) {
 			for j := range it.txn.Queue {
 				q := &it.txn.Queue[j]
 				if q.Local == nil && tracked {
-					t.addKeys(q.Decl, q.Args)
+					t.addKeys(q.Decl, q.Args, positions)
 				}
 				tracked = tracked || q.Local != nil && q.Decl.Name == "CACHING" // tracking extra keys is harmless
 			}
 		case it.decl != nil && it.tracked:
-			t.addKeys(it.decl, it.args)
+			t.addKeys(it.decl, it.args, positions)
 		}
 	}
 	t.table.Begin(t.client, t.keys)
 }
 
-func (t *Tracker) addKeys(decl *spec.Command, args [][]byte) {
+func (t *Tracker) addKeys(decl *spec.Command, args [][]byte, positions *[]spec.KeyPos) {
 	if catalog.RunsScript(decl) {
 		t.scripts = true
 		return
@@ -104,8 +103,8 @@ func (t *Tracker) addKeys(decl *spec.Command, args [][]byte) {
 	if bare, _ := decl.Bare(); bare.Kind == spec.Write {
 		return
 	}
-	t.positions, _ = spec.Keys(t.positions[:0], decl, args)
-	for _, p := range t.positions {
+	*positions, _ = spec.Keys((*positions)[:0], decl, args)
+	for _, p := range *positions {
 		t.keys = append(t.keys, args[p.Pos])
 	}
 }

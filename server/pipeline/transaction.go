@@ -26,6 +26,7 @@ type Transaction struct {
 	dataCount int
 	largest   int  // bytes of the largest command
 	shares    bool // see admission.SharesMemory
+	argCount  int
 	denyOOM   bool // some data command may grow the keyspace
 	scripts   bool // some data command runs a script
 	firstKey  []byte
@@ -65,9 +66,16 @@ func (t *Transaction) DB() int { return t.db }
 func (t *Transaction) Append(q Queued) {
 	size := admission.Size(q.Args)
 	t.Size, t.largest = t.Size+size, max(t.largest, size)
+	t.argCount += len(q.Args)
 	q.DB, q.proto = t.NextDB, t.NextProto
 	t.Queue = append(t.Queue, q)
 	t.summarize(&q)
+}
+
+// Memory estimates the bytes that the queued commands take.
+func (t *Transaction) Memory() int {
+	const perCommand, perArgument = 128, 8 // a Queued, and the part of a slice header that Size omits
+	return t.Size + perCommand*cap(t.Queue) + perArgument*t.argCount
 }
 
 // Resummarize recomputes the summary fields after the caller has changed Queue.

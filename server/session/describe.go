@@ -11,28 +11,6 @@ import (
 	"github.com/raftkv/raftkv/server/pubsub"
 )
 
-// Buffers is the memory that a client uses on the server, in bytes.
-type Buffers struct {
-	Query     int // used part of the input buffer
-	QueryFree int // free part of the input buffer
-	Multi     int // commands queued in a transaction
-	Replies   int // replies not yet accepted by the client
-	Messages  int // push messages not yet accepted by the client
-}
-
-// Total returns the sum of all buffers.
-func (b Buffers) Total() int { return b.Query + b.QueryFree + b.Multi + b.Replies + b.Messages }
-
-// Buffers returns the sizes of the client's buffers. It is safe for concurrent use.
-func (s *Session) Buffers() (b Buffers) {
-	if s.in != nil {
-		b.Query, b.QueryFree = s.in.BufferSize()
-	}
-	b.Multi = int(s.QueuedBytes.Load())
-	b.Replies, b.Messages = s.out.Pending()
-	return b
-}
-
 // Describe returns the session's CLIENT LIST line. It is safe for concurrent use. The obl field is
 // the size of pending replies, and omem that of pending push messages. The rbs and rbp fields are
 // omitted because there is no fixed reply buffer.
@@ -50,12 +28,12 @@ func (s *Session) Describe() string {
 	b := s.Buffers()
 	libName, libVer := s.Library()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
-		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
+		" qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
 		int64(s.Idle(now)/time.Second), flagsOf(s), s.db(),
 		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
-		b.Query, b.QueryFree, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
+		b.Query, b.QueryFree, b.Commands, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
 		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
 }
 

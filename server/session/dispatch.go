@@ -158,6 +158,9 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	s.batch.Flush()
 	s.args = cloneArgs(args) // so that the input buffer can be freed during the wait
 	if s.index == len(s.frames)-1 && !s.wrapped {
+		s.pipelineMemory.Set(commandOverhead + argumentOverhead*len(args) + len(s.frames[s.index].Raw))
+		s.frames = nil
+		s.published.reset()
 		s.in.ReleaseBuffer()
 	}
 	if s.add(s.args, decl) {

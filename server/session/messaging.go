@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"runtime"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
@@ -15,6 +16,9 @@ import (
 
 // maxPublishBatch is the number of pipelined messages that are published at once.
 const maxPublishBatch = 1024
+
+// maxKeptMessages is the capacity above which a publishBatch is freed after its pipeline.
+const maxKeptMessages = 4
 
 // messaging implements the features of a session that push messages to the client: pub/sub, MONITOR
 // and invalidation.
@@ -168,7 +172,7 @@ type publishBatch struct {
 
 func (p *publishBatch) reset() {
 	clear(p.messages)
-	if p.messages = p.messages[:0]; cap(p.messages) > maxPublishBatch/8 {
+	if p.messages = p.messages[:0]; cap(p.messages) > maxKeptMessages {
 		p.messages = nil
 	}
 }
@@ -197,7 +201,7 @@ func (m *messaging) Publish(args [][]byte, shard bool) (receivers int, err error
 		if err := m.awaitChannel(&msg); err != nil {
 			return 0, err
 		}
-		p.first, p.messages = s.index, append(p.messages[:0], msg)
+		p.first, p.messages = s.index, append(slices.Grow(p.messages[:0], min(len(s.frames)-s.index, maxPublishBatch)), msg)
 		m.batchFollowing(args, shard)
 		p.err = m.broadcast(p.messages)
 	}

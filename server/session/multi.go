@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/pipeline"
@@ -27,6 +28,8 @@ type multi struct {
 	reservation *request.Reservation
 	large       bool // txn is charged to reservation
 	executing   bool
+
+	queueMemory, watchMemory conn.Gauge
 }
 
 // InExec reports whether a queued command is running inside EXEC, where it must not block.
@@ -97,6 +100,7 @@ func (m *multi) Watch(args [][]byte) error {
 	}
 	for i, version := range m.s.Machine.Versions(db, added) {
 		m.watches = append(m.watches, api.Watch{DB: db, Key: added[i], Version: version})
+		m.watchMemory.Set(m.watchMemory.Bytes() + watchOverhead + len(added[i]))
 	}
 	m.s.WatchedKeys.Store(int32(len(m.watches)))
 	return nil
@@ -105,6 +109,7 @@ func (m *multi) Watch(args [][]byte) error {
 // Unwatch forgets the watched keys.
 func (m *multi) Unwatch() {
 	m.watches = nil
+	m.watchMemory.Set(0)
 	m.s.WatchedKeys.Store(0)
 }
 
@@ -114,7 +119,7 @@ func (m *multi) endTransaction() {
 	}
 	m.txn, m.large = nil, false
 	m.s.Queued.Store(-1)
-	m.s.QueuedBytes.Store(0)
+	m.queueMemory.Set(0)
 	m.Unwatch()
 }
 
@@ -145,7 +150,7 @@ func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 	}
 	t.Append(q)
 	s.Queued.Store(int32(len(t.Queue)))
-	s.QueuedBytes.Store(int64(t.Size))
+	m.queueMemory.Set(t.Memory())
 	s.reply(func(w *resp.Writer) error {
 		w.Simple("QUEUED")
 		return nil

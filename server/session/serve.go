@@ -105,10 +105,12 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 	}
 	s.LastActive.Store(s.Now().UnixMilli())
 	s.in.Touch()
-	size := 0
+	size, argc, last := 0, 0, len(s.frames)-1
 	for i := range s.frames {
 		size += len(s.frames[i].Raw)
+		argc += len(s.frames[i].Args)
 	}
+	s.pipelineMemory.Set((commandOverhead*len(s.frames) + argumentOverhead*argc) &^ 1023) // whole KiB, so a short pipeline stores nothing
 	s.Stats.BytesIn.Add(int64(size)) // once per pipeline, because all connections share the counters
 	s.Stats.Commands.Add(int64(len(s.frames)))
 	for i := range s.frames {
@@ -137,7 +139,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 		}
 		if s.batch.Parked() {
 			s.batch.BeginWait()
-			if i == len(s.frames)-1 && !s.lastWaitShort {
+			if i == last && !s.lastWaitShort {
 				return
 			}
 			s.lastWaitShort = s.batch.FinishWait() < shortWaitThreshold
@@ -153,6 +155,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 func (s *Session) endPipeline() bool {
 	s.batch.Flush()
 	s.frames, s.args = nil, nil // their memory is about to be reused
+	s.pipelineMemory.Set(0)
 	s.published.reset()
 	s.syncSubscriptions()
 	s.in.EndPipeline()
@@ -229,6 +232,9 @@ func (s *Session) end() {
 	s.out.Close()
 	s.in.Close()
 	s.multi.reservation.Resize(0)
+	for _, g := range s.gauges() {
+		g.Set(0)
+	}
 	s.Clients.SocketClosed()
 	s.onEnd()
 }

@@ -70,13 +70,14 @@ type Session struct {
 	loadingErrorAt time.Time   // when a command last failed with LOADING
 
 	// The pipeline and command in progress.
-	frames     []request.Frame
-	index      int      // index of the current command in frames
-	args       [][]byte // the current command
-	forceReply bool     // send the reply whatever the reply mode
-	wrapped    bool     // RAFT.READ is running a command, and still needs its own arguments
-	nodeOnly   bool     // RAFT.NODE is running a command
-	flushed    bool     // the output was flushed while the command ran
+	frames         []request.Frame
+	pipelineMemory conn.Gauge
+	index          int      // index of the current command in frames
+	args           [][]byte // the current command
+	forceReply     bool     // send the reply whatever the reply mode
+	wrapped        bool     // RAFT.READ is running a command, and still needs its own arguments
+	nodeOnly       bool     // RAFT.NODE is running a command
+	flushed        bool     // the output was flushed while the command ran
 }
 
 // newSession returns a session for nc, which may be nil.
@@ -91,6 +92,10 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 		s.in = conn.NewReader(nc, &sh.readerConfig, s.awaitsMessages, s.evict)
 		s.multi.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
+		s.out.SetBudget(&sh.buffers)
+		for _, g := range s.gauges() {
+			g.Budget = &sh.buffers
+		}
 		s.subscriber.Init(id, s.out)
 		s.subscriber.Outside, s.subscriber.OnlyEvents = p.Outside, p.Mode == Sentinel
 	}

@@ -113,6 +113,7 @@ type Shared struct {
 	recorder     cmdstats.Recorder
 	keyWatcher   block.KeyWatcher
 	pushWriter   conn.PushWriter
+	buffers      conn.Budget
 	readerConfig conn.ReaderConfig
 	routeConfig  route.Config
 	blockConfig  block.Config
@@ -142,6 +143,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
+	sh.readerConfig.Buffers, sh.buffers.Largest, sh.buffers.Shed = &sh.buffers, sh.largestClient, sh.ShedClients
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
 	fsm.OnShards(sh.Machine, sh.keyWatcher.OnShards)
@@ -151,7 +153,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
-		Events: sh.Events,
+		Events: sh.Events, Buffers: &sh.buffers,
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)

@@ -21,6 +21,7 @@ type Stats struct {
 	BytesOut          atomic.Int64
 	QueryDisconnects  atomic.Int64 // disconnects for client-query-buffer-limit
 	OutputDisconnects atomic.Int64 // disconnects for client-output-buffer-limit or a stalled reader
+	EvictedClients    atomic.Int64 // disconnects for lack of memory
 	errors            atomic.Int64 // error replies
 
 	commands commands
@@ -47,7 +48,7 @@ type Keyspace struct {
 // Counts is a snapshot of the counters.
 type Counts struct {
 	Connections, Rejected, Commands, Errors, BytesIn, BytesOut int64
-	QueryDisconnects, OutputDisconnects                        int64
+	QueryDisconnects, OutputDisconnects, EvictedClients        int64
 	Keyspace
 }
 
@@ -56,7 +57,8 @@ func (s *Stats) snapshot(k Keyspace) Counts {
 		Connections: s.Connections.Load(), Rejected: s.Rejected.Load(), Commands: s.Commands.Load(),
 		Errors: s.errors.Load(), BytesIn: s.BytesIn.Load(), BytesOut: s.BytesOut.Load(),
 		QueryDisconnects: s.QueryDisconnects.Load(), OutputDisconnects: s.OutputDisconnects.Load(),
-		Keyspace: k,
+		EvictedClients: s.EvictedClients.Load(),
+		Keyspace:       k,
 	}
 }
 
@@ -70,7 +72,8 @@ func (s *Stats) SinceReset(k Keyspace) Counts {
 		Connections: n.Connections - b.Connections, Rejected: n.Rejected - b.Rejected, Commands: n.Commands - b.Commands,
 		Errors: n.Errors - b.Errors, BytesIn: n.BytesIn - b.BytesIn, BytesOut: n.BytesOut - b.BytesOut,
 		QueryDisconnects: n.QueryDisconnects - b.QueryDisconnects, OutputDisconnects: n.OutputDisconnects - b.OutputDisconnects,
-		Keyspace: Keyspace{Expired: n.Expired - b.Expired, Evicted: n.Evicted - b.Evicted, Hits: n.Hits - b.Hits, Misses: n.Misses - b.Misses},
+		EvictedClients: n.EvictedClients - b.EvictedClients,
+		Keyspace:       Keyspace{Expired: n.Expired - b.Expired, Evicted: n.Evicted - b.Evicted, Hits: n.Hits - b.Hits, Misses: n.Misses - b.Misses},
 	}
 }
 

@@ -76,6 +76,10 @@ func (t *Table) End(c *Client) {
 	clear(c.reading)
 	c.scriptHasRead.Store(false)
 	c.busy, c.reading, c.resend, c.resendBytes = false, c.reading[:0], nil, 0
+	const maxKeptKeys = 32 // so that an idle client holds little
+	if cap(c.reading) > maxKeptKeys {
+		c.reading = nil
+	}
 }
 
 // mustResend reports whether p may invalidate a read that the client has in flight.

@@ -23,7 +23,6 @@ type Client struct {
 	LastCommand  atomic.Pointer[spec.Command] // nil before the first command
 	DB           atomic.Int32
 	Queued       atomic.Int32 // commands queued by MULTI; -1 outside a transaction
-	QueuedBytes  atomic.Int64
 	WatchedKeys  atomic.Int32
 
 	id        int64

@@ -1,0 +1,112 @@
+package conn
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// LargeBuffer is the size from which a buffer counts toward a Budget. Smaller buffers are bounded by
+	// maxclients, and never touch the counter that all connections share.
+	LargeBuffer = 16 << 10
+	// shedAfter is how long a Budget may be exceeded without interruption before clients are shed.
+	shedAfter    = 500 * time.Millisecond
+	budgetPeriod = 5 * time.Millisecond
+)
+
+// A Budget bounds the total size of all clients' large buffers. While it is exceeded, reads wait, which
+// lets clients accept their replies. If that does not help, clients are shed.
+//
+// The client with the most memory is not counted, because a single huge reply is already allocated
+// and harms no other client. A Budget is safe for concurrent use, and has no limit before SetLimit.
+type Budget struct {
+	// Largest returns the memory of the client that has the most.
+	Largest func() int64
+	// Shed disconnects the largest clients, until the others hold at most keep bytes.
+	Shed func(keep int64)
+
+	used, limit atomic.Int64
+	exempt      atomic.Int64 // the last result of Largest
+	relieved    atomic.Bool  // used has been within the limit since enforce last checked
+	enforcing   atomic.Bool
+}
+
+// SetLimit sets the limit in bytes; 0 means none.
+func (b *Budget) SetLimit(limit int64) {
+	if b.exempt.Load() > 0 {
+		b.exempt.Store(min(b.exempt.Load(), b.Largest()))
+	}
+	b.limit.Store(limit)
+	b.add(0)
+}
+
+// Used returns the total size of the large buffers.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// Exceeded reports whether the buffers are over the limit.
+func (b *Budget) Exceeded() bool {
+	limit := b.limit.Load()
+	return limit != 0 && b.used.Load()-b.exempt.Load() > limit
+}
+
+// Await waits until the buffers are within the limit or ctx is done.
+func (b *Budget) Await(ctx context.Context) {
+	for pause := budgetPeriod; b.Exceeded() && ctx.Err() == nil; pause = min(2*pause, shedAfter/8) {
+		time.Sleep(pause)
+	}
+}
+
+// add does not block, and may be called with any lock held.
+func (b *Budget) add(bytes int64) {
+	b.used.Add(bytes)
+	switch exceeded := b.Exceeded(); {
+	case exceeded && !b.enforcing.Swap(true):
+		go b.enforce()
+	case !exceeded && b.enforcing.Load():
+		b.relieved.Store(true)
+	}
+}
+
+// enforce runs while the limit is exceeded. Messages and input cannot wait, so it sheds at once if the
+// excess reaches a quarter.
+func (b *Budget) enforce() {
+	for since := time.Now(); b.Exceeded(); time.Sleep(budgetPeriod) {
+		largest, limit := b.Largest(), b.limit.Load()
+		if b.exempt.Store(largest); b.relieved.Swap(false) {
+			since = time.Now()
+		}
+		if b.Exceeded() && (time.Since(since) > shedAfter || b.Used()-largest > limit+limit/4) {
+			b.Shed(limit / 2)
+		}
+	}
+	b.enforcing.Store(false)
+	b.add(0)
+}
+
+// A Gauge is the size of one of a client's buffers. It is safe for concurrent use, and must be set to 0
+// when the client leaves.
+type Gauge struct {
+	Budget *Budget // may be nil
+	bytes  atomic.Int64
+}
+
+// Bytes returns the size.
+func (g *Gauge) Bytes() int { return int(g.bytes.Load()) }
+
+// Set records the size. It never blocks.
+func (g *Gauge) Set(bytes int) {
+	if g.Bytes() == bytes {
+		return
+	}
+	if delta := charge(int64(bytes)) - charge(g.bytes.Swap(int64(bytes))); delta != 0 && g.Budget != nil {
+		g.Budget.add(delta)
+	}
+}
+
+func charge(bytes int64) int64 {
+	if bytes < LargeBuffer {
+		return 0
+	}
+	return bytes
+}

@@ -1,0 +1,88 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/raftkv/raftkv/server/conn"
+)
+
+// Estimates of the bytes that a session needs besides the keys and arguments themselves.
+const (
+	commandOverhead  = 320 // a frame, a batch item and a proposed command
+	argumentOverhead = 24
+	watchOverhead    = 48
+)
+
+// Buffers is the memory that a client uses on the server, in bytes.
+type Buffers struct {
+	Query     int // used part of the input buffer
+	QueryFree int // free part of the input buffer
+	TLS       int // crypto/tls's input buffer
+	Commands  int // the pipeline in progress, beyond the input buffer
+	Multi     int // commands queued in a transaction, and watched keys
+	Output    int // capacity of the buffers for replies and push messages
+	Replies   int // the part of Output with replies not yet accepted by the client
+	Messages  int // the same for push messages
+}
+
+// Total returns the sum of all buffers.
+func (b Buffers) Total() int { return b.Query + b.QueryFree + b.TLS + b.Commands + b.Multi + b.Output }
+
+// Buffers returns the sizes of the client's buffers. It is safe for concurrent use.
+func (s *Session) Buffers() (b Buffers) {
+	if s.in != nil {
+		b.Query, b.QueryFree = s.in.BufferSize()
+		b.TLS = s.in.TLSMemory()
+	}
+	b.Commands = s.pipelineMemory.Bytes() + s.batch.Held.Bytes()
+	b.Multi = s.queueMemory.Bytes() + s.watchMemory.Bytes()
+	b.Output = s.out.Memory()
+	b.Replies, b.Messages = s.out.Pending()
+	return b
+}
+
+// gauges returns the session's gauges, except those of its Reader and Writer.
+func (s *Session) gauges() [4]*conn.Gauge {
+	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.queueMemory, &s.watchMemory}
+}
+
+// BufferBudget returns the budget that all clients' buffers share.
+func (sh *Shared) BufferBudget() *conn.Budget { return &sh.buffers }
+
+// ShedClients disconnects the clients with the largest buffers, until the other large buffers total
+// at most keep bytes.
+func (sh *Shared) ShedClients(keep int64) {
+	for _, h := range sh.largeHolders() {
+		if keep -= h.bytes; keep < 0 {
+			sh.Log.Warn("Closing client whose buffers take memory that this node is short of", "client", h.client.Addr(), "bytes", h.bytes)
+			sh.Stats.EvictedClients.Add(1)
+			h.client.cancel()
+			go h.client.Kill() // closing a TLS connection may block
+		}
+	}
+}
+
+func (sh *Shared) largestClient() int64 {
+	holders := sh.largeHolders()
+	if len(holders) == 0 {
+		return 0
+	}
+	return holders[len(holders)-1].bytes
+}
+
+type holder struct {
+	client *Session
+	bytes  int64
+}
+
+// largeHolders returns the clients with large buffers that have not been killed, smallest first.
+func (sh *Shared) largeHolders() (holders []holder) {
+	for _, c := range sh.Clients.All() {
+		if n := c.Buffers().Total(); n >= conn.LargeBuffer && c.ctx.Err() == nil {
+			holders = append(holders, holder{c, int64(n)})
+		}
+	}
+	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
+	return holders
+}
