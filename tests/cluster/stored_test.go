@@ -95,6 +95,8 @@ var (
 		"GETRANGE block1 249999 -1", "GETRANGE block2 249999 -1", "GETRANGE block3 249999 -1", "BITCOUNT block3",
 	}, 11: {
 		"EXISTS copy",
+	}, 13: {
+		"CONFIG GET transaction-max-steps", "EXISTS {bits}undone",
 	}}
 )
 
@@ -207,6 +209,18 @@ func recordStored(t *testing.T, kind string) {
 		s.Move(0, resp.Slots-1, "g2")
 		do("RAFT.GROUP REMOVE g2")
 		s.WaitBalanced()
+	}
+	if version >= 13 { // the log has a transaction that is rolled back
+		do("CONFIG SET transaction-max-steps 1000")
+		do("SETBIT {bits}large 10000000 1")
+		pipe := n.Client().TxPipeline()
+		for range 3 {
+			pipe.BitOpNot(ctx, "{bits}undone", "{bits}large")
+		}
+		if _, err := pipe.Exec(ctx); !strings.Contains(fmt.Sprint(err), "transaction-max-steps") {
+			t.Fatalf("the transaction: got error %v", err)
+		}
+		do("DEL {bits}large")
 	}
 	answers := transcript(t, n, version)
 	n.Term()
