@@ -103,6 +103,7 @@ type Config struct {
 	HotKeys    *topkeys.Hot
 	Events     *events.Timeline // may be nil
 	Buffers    *conn.Budget
+	ReadGate   *conn.ReadGate
 	Logger     *slog.Logger
 	Now        func() time.Time
 	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin

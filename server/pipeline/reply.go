@@ -49,10 +49,14 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	b.Tracker.settleReads()
 	for i := range b.items {
 		it := &b.items[i]
-		if !b.writes && b.In != nil && b.cfg.Buffers.Exceeded() {
-			b.waitBetweenReplies(func() { b.cfg.Buffers.Await(b.Session.Context()) })
+		var slot chan struct{}
+		reads := it.last && !b.writes && b.In != nil && !b.blocking.enabled
+		if reads && (b.cfg.ReadGate.Engaged() || b.cfg.Buffers.Exceeded()) {
+			b.waitBetweenReplies(func() { slot = b.awaitReplyMemory() })
 		}
-		b.Out.BeginReplies()
+		if it.last || it.isReply() { // earlier items of a proposal write nothing
+			b.Out.BeginReplies()
+		}
 		b.next, b.mark = i, w.Mark()
 		if it.isReply() {
 			w.Raw(b.buffered.Bytes()[it.from:it.to])
@@ -68,6 +72,9 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		if it.txn == nil || !it.txn.HasLocal() { // keep the version set by a HELLO inside the transaction
 			w.SetProto(proto)
 		}
+		if reads {
+			b.cfg.ReadGate.Leave(slot, b.Out)
+		}
 		if it.silent {
 			w.Truncate(b.mark)
 		}
@@ -76,6 +83,16 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 				return // the client is gone and nothing was proposed
 			}
 			b.mark = 0
+		}
+	}
+}
+
+// awaitReplyMemory waits until the node has memory for another reply, and returns a slot of the ReadGate.
+func (b *Batch) awaitReplyMemory() (slot chan struct{}) {
+	for ctx := b.Session.Context(); ; b.cfg.ReadGate.Leave(slot, b.Out) {
+		b.cfg.Buffers.Await(ctx)
+		if slot = b.cfg.ReadGate.Enter(); !b.cfg.Buffers.Exceeded() || ctx.Err() != nil {
+			return slot
 		}
 	}
 }

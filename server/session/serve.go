@@ -111,7 +111,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 		argc += len(s.frames[i].Args)
 	}
 	s.pipelineMemory.Set((commandOverhead*len(s.frames) + argumentOverhead*argc) &^ 1023) // whole KiB, so a short pipeline stores nothing
-	s.Stats.BytesIn.Add(int64(size)) // once per pipeline, because all connections share the counters
+	s.Stats.BytesIn.Add(int64(size))                                                      // once per pipeline, because all connections share the counters
 	s.Stats.Commands.Add(int64(len(s.frames)))
 	for i := range s.frames {
 		s.index = i

@@ -153,7 +153,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
-		Events: sh.Events, Buffers: &sh.buffers,
+		Events: sh.Events, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
