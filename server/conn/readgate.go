@@ -10,8 +10,10 @@ const (
 	// A reply of largeReply bytes engages a ReadGate, until quietReads smaller ones have followed.
 	largeReply = 128 << 10
 	quietReads = 4096
-	// slotTimeout is how long reads may keep all slots before they forfeit them.
-	slotTimeout = 100 * time.Millisecond
+	// slotTimeout is how long reads may keep all slots before they forfeit them. It doubles for each
+	// set of forfeited slots whose reads still run, since an overloaded node must not admit ever more.
+	slotTimeout  = 100 * time.Millisecond
+	maxDoublings = 5
 )
 
 // A ReadGate limits how many replies are built at once while replies are large. A reply counts toward a
@@ -19,6 +21,7 @@ const (
 // safe for concurrent use.
 type ReadGate struct {
 	engaged atomic.Int64  // reads left until the gate disengages
+	running atomic.Int64  // reads between Enter and Leave
 	turn    chan struct{} // held by the next read to enter
 	slots   chan struct{} // guarded by turn
 }
@@ -35,12 +38,14 @@ func (g *ReadGate) Engaged() bool { return g.engaged.Load() > 0 }
 func (g *ReadGate) Enter() (slot chan struct{}) {
 	g.turn <- struct{}{}
 	defer func() { <-g.turn }()
+	defer g.running.Add(1)
 	g.engaged.Add(-1)
 	if len(g.slots) == cap(g.slots) {
+		forfeited := max(int(g.running.Load())/cap(g.slots)-1, 0)
 		select {
 		case g.slots <- struct{}{}:
 			return g.slots
-		case <-time.After(slotTimeout): // long reads must not hold up the others
+		case <-time.After(slotTimeout << min(forfeited, maxDoublings)): // long reads must not hold up the others
 			g.slots = make(chan struct{}, cap(g.slots))
 		}
 	}
@@ -55,6 +60,7 @@ func (g *ReadGate) Leave(slot chan struct{}, w *Writer) {
 		g.engaged.Store(quietReads)
 	}
 	if slot != nil {
+		g.running.Add(-1)
 		<-slot
 	}
 }

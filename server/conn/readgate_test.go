@@ -18,14 +18,14 @@ func TestReadGate(t *testing.T) {
 			t.Errorf("after a large reply: engaged %v, %d bytes counted", g.Engaged(), large.Memory())
 		}
 		start := time.Now()
-		for range runtime.NumCPU() {
+		for range 2 * runtime.NumCPU() {
 			g.Enter() // a read that never ends
 		}
 		for range quietReads {
 			g.Leave(g.Enter(), small)
 		}
-		if waited := time.Since(start); waited != slotTimeout || g.Engaged() {
-			t.Errorf("small reads waited %v, engaged %v; want %v, false", waited, g.Engaged(), slotTimeout)
+		if waited := time.Since(start); waited != 3*slotTimeout || g.Engaged() {
+			t.Errorf("small reads waited %v, engaged %v; want %v, false", waited, g.Engaged(), 3*slotTimeout)
 		}
 	})
 }

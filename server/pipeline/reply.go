@@ -89,6 +89,10 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 
 // awaitReplyMemory waits until the node has memory for another reply, and returns a slot of the ReadGate.
 func (b *Batch) awaitReplyMemory() (slot chan struct{}) {
+	if b.scriptReads { // Config.ScriptReads limits them, and they may run for seconds
+		b.cfg.Buffers.Await(b.Session.Context())
+		return nil
+	}
 	for ctx := b.Session.Context(); ; b.cfg.ReadGate.Leave(slot, b.Out) {
 		b.cfg.Buffers.Await(ctx)
 		if slot = b.cfg.ReadGate.Enter(); !b.cfg.Buffers.Exceeded() || ctx.Err() != nil {
