@@ -1,6 +1,7 @@
 package dict
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand"
 	"slices"
@@ -95,7 +96,8 @@ func TestIndexer(t *testing.T) {
 	for _, p := range pickers {
 		picks = append(picks, p.pick)
 	}
-	for _, pick := range picks {
+	for i, pick := range append(picks, picks...) {
+		passes := []int{1, maxPasses}[i/len(picks)]
 		r := rand.New(rand.NewSource(1))
 		want := randomModel(r, pick, 2000)
 		source := New[int]()
@@ -104,21 +106,34 @@ func TestIndexer(t *testing.T) {
 			put(source, uint64(2*i+1), "omitted", "")
 			want[at].data, want[at].ref = fmt.Sprint(2*i), nil
 		}
-		got, ok := x.Build(source, Index[int]{
+		got, ok := x.build(source, Index[int]{
 			Position: func(r Record[int]) (uint64, bool) {
 				var at int
 				_, err := fmt.Sscan(string(r.Data), &at)
 				return want[at].pos, err == nil
 			},
 			Data: func(pos uint64, _ Record[int]) []byte { return fmt.Append(nil, pos) },
-		})
+		}, passes)
 		if !ok {
 			t.Fatal("Build found a duplicate")
 		}
 		check(t, got)
 		equal(t, "index", got, want)
-		if _, ok := x.Build(source, Index[int]{Position: func(Record[int]) (uint64, bool) { return 1, true }}); ok {
+		if _, ok := x.build(source, Index[int]{Position: func(Record[int]) (uint64, bool) { return 1, true }}, passes); ok {
 			t.Error("Build accepted a key twice at one position")
 		}
+	}
+}
+
+func TestLargeIndexIsSortedInPasses(t *testing.T) {
+	var b Builder[None]
+	for i := range uint64(passRecords) {
+		b.Add(i, nil, Record[None]{Key: binary.LittleEndian.AppendUint64(nil, i)})
+	}
+	var x Indexer[None]
+	position := func(r Record[None]) (uint64, bool) { return binary.LittleEndian.Uint64(r.Key) / 2, true }
+	index, ok := x.Build(b.Table(), Index[None]{Len: passRecords, Position: position})
+	if !ok || index.Len() != passRecords || cap(x.entries) > passRecords*6/10 {
+		t.Errorf("ok %v, with temporary memory for %d of %d records", ok, cap(x.entries), passRecords)
 	}
 }

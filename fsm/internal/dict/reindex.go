@@ -21,8 +21,8 @@ type Index[P any] struct {
 }
 
 // Indexer builds indexes by sorting, which is several times faster than inserting in random order.
-// It needs 16 bytes of temporary memory per record, and keeps them for the next index. The zero
-// value is ready to use.
+// It needs 16 bytes of temporary memory per record in a pass, and keeps them for the next index. The
+// zero value is ready to use.
 type Indexer[P any] struct {
 	leaves  []*node[P]
 	entries []indexEntry
@@ -36,11 +36,77 @@ type indexEntry struct {
 	leaf, slot uint32
 }
 
+// A large index is built in passes, each of which scans the source and sorts one range of the index.
+// A single pass could take a quarter of the data's memory, which a full node lacks when it loads.
+const (
+	passRecords    = 1 << 20
+	maxPasses      = 4
+	samplesPerPass = 4096
+)
+
 // Build returns an index of source. ok is false if a key would appear twice at one position.
 func (x *Indexer[P]) Build(source *Table[P], index Index[P]) (t *Table[P], ok bool) {
-	x.collect(source, index)
-	defer func() { clear(x.leaves) }()
+	return x.build(source, index, min(1+index.Len/passRecords, maxPasses))
+}
+
+func (x *Indexer[P]) build(source *Table[P], index Index[P], passes int) (t *Table[P], ok bool) {
+	x.leaves = x.leaves[:0]
+	source.root.eachLeaf(sortKey{}, func(n *node[P]) bool {
+		x.leaves = append(x.leaves, n)
+		return true
+	})
+	defer clear(x.leaves)
+	if n := min(index.Len, index.Len/passes*17/16); cap(x.entries) < n {
+		x.entries = make([]indexEntry, 0, n)
+	}
+	bounds := x.split(index, passes)
+	for i := range len(bounds) + 1 {
+		x.collect(index, func(e indexEntry) bool {
+			return (i == 0 || x.compare(e, bounds[i-1]) >= 0) && (i == len(bounds) || x.compare(e, bounds[i]) < 0)
+		})
+		if !x.addEntries(index) {
+			x.builder = Builder[P]{}
+			return nil, false
+		}
+	}
+	return x.builder.Table(), true
+}
+
+// split returns the entries that divide the index into n ranges of similar size.
+func (x *Indexer[P]) split(index Index[P], n int) (bounds []indexEntry) {
+	if n == 1 {
+		return nil
+	}
+	skip := 0
+	x.collect(index, func(indexEntry) bool {
+		if skip--; skip >= 0 {
+			return false
+		}
+		skip = index.Len / (n * samplesPerPass)
+		return true
+	})
+	for i := 1; i < n && len(x.entries) > 0; i++ {
+		bounds = append(bounds, x.entries[i*len(x.entries)/n])
+	}
+	return bounds
+}
+
+// collect sets x.entries to the entries that keep accepts, in index order.
+func (x *Indexer[P]) collect(index Index[P], keep func(indexEntry) bool) {
+	x.entries = x.entries[:0]
+	for leaf, n := range x.leaves {
+		for i := range n.n {
+			pos, ok := index.Position(n.record(int(i)))
+			if e := (indexEntry{pos, uint32(leaf), i}); ok && keep(e) {
+				x.entries = append(x.entries, e)
+			}
+		}
+	}
 	x.sort(x.entries, 0)
+}
+
+// addEntries passes x.entries to the builder. It returns false at a duplicate.
+func (x *Indexer[P]) addEntries(index Index[P]) bool {
 	const batch = 32
 	for entries := range slices.Chunk(x.entries, batch) {
 		x.touch(entries)
@@ -52,28 +118,11 @@ func (x *Indexer[P]) Build(source *Table[P], index Index[P]) (t *Table[P], ok bo
 				data = index.Data(n.pos(int(e.slot)), r)
 			}
 			if !x.builder.Add(e.pos, nil, Record[P]{Key: r.Key, Data: data}) {
-				x.builder = Builder[P]{}
-				return nil, false
+				return false
 			}
 		}
 	}
-	return x.builder.Table(), true
-}
-
-func (x *Indexer[P]) collect(source *Table[P], index Index[P]) {
-	x.leaves, x.entries = x.leaves[:0], x.entries[:0]
-	if cap(x.entries) < index.Len {
-		x.entries = make([]indexEntry, 0, index.Len)
-	}
-	source.root.eachLeaf(sortKey{}, func(n *node[P]) bool {
-		for i := range n.n {
-			if pos, ok := index.Position(n.record(int(i))); ok {
-				x.entries = append(x.entries, indexEntry{pos, uint32(len(x.leaves)), i})
-			}
-		}
-		x.leaves = append(x.leaves, n)
-		return true
-	})
+	return true
 }
 
 // touch loads the entries' records in a tight loop, so that their cache misses overlap.

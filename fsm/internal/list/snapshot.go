@@ -120,6 +120,11 @@ func (l *List) appendPage(items pack.Seq) (rest pack.Seq) {
 		return items[to:]
 	}
 	n, _ = l.edit(l.n-1, false, count)
+	if used := n.used(); used+size > len(n.buf) { // without slack, or the list could outgrow its original
+		buf := newBuf(used+size, 0)
+		copy(buf, n.buf[n.lo:n.hi])
+		n.buf, n.lo, n.hi = buf, 0, int32(used)
+	}
 	at := n.open(int(n.hi), size)
 	for from < to {
 		v, from = items.Next(from)
@@ -131,14 +136,18 @@ func (l *List) appendPage(items pack.Seq) (rest pack.Seq) {
 	return items[to:]
 }
 
-// initialLongCap is the initial buffer size for a long element.
+// initialLongCap bounds the initial buffer size for a long element.
 const initialLongCap = 1 << 20
 
 // appendLong adds the next bytes of a long element.
 func (l *Loader) appendLong(b []byte) {
 	if have := len(l.long); have+len(b) > cap(l.long) {
-		// Grow geometrically rather than trusting the declared length.
-		size := min(have+len(b)+l.left, max(initialLongCap, 8*have))
+		// Grow geometrically rather than trusting the declared length. The sizes count down from that
+		// length, so that the last step copies at most an eighth of it.
+		size := have + len(b) + l.left
+		for size > initialLongCap && size/8 >= have+len(b) {
+			size /= 8
+		}
 		l.long = bigcopy.Append(make([]byte, 0, size), l.long)
 	}
 	if l.long = append(l.long, b...); l.left == 0 {
