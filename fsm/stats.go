@@ -39,6 +39,14 @@ func (m *Machine) Stats() Stats {
 	return s
 }
 
+// Footprint returns m.Bytes and an estimate of the memory that the keyspace really takes, counting
+// copies as if they shared nothing. It reads a sample of bounded size under the read lock.
+func Footprint(m *Machine) (bytes int64, f keyspace.Footprint) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.keys.Bytes(), m.keys.Footprint()
+}
+
 // ScriptStats describes the cached scripts and functions. All fields but Evicted are equal on every
 // replica.
 type ScriptStats struct {

@@ -39,6 +39,9 @@ type Value interface {
 	Encoding() string
 	// Size estimates the value's memory in bytes. It must be fast and equal on every replica.
 	Size() int
+	// Overhead estimates the value's real memory beyond Size, from about the given number of pages.
+	// It may be negative, and differs between replicas.
+	Overhead(samples int) int
 	// Clone returns a copy that may be modified independently. The receiver is never modified
 	// again, and may be read concurrently with writes to the copy. Clone must be much faster than a
 	// deep copy.

@@ -1,0 +1,9 @@
+package hash
+
+import "github.com/raftkv/raftkv/fsm/internal/dict"
+
+// Overhead estimates the hash's memory beyond Size; see dict.Table.Overhead.
+func (m *Map) Overhead(samples int) int {
+	const overcounted = 32 // by Size, for the Map itself
+	return dict.Slack(m.small) + m.large.Overhead(samples) + m.expiring.Overhead(samples) + m.due.Overhead(samples) - overcounted
+}
