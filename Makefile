@@ -76,7 +76,8 @@ scan: ## scan during writes, kill -9 and restores, and count missing keys; KEYS=
 	RAFTKV_SCAN_KEYS=$(or $(KEYS),1000000) $(LONG_TEST) -run '^TestScanDuringWrites$$' ./tests/cluster
 limits: ## try to exceed every limit with very large requests
 	RAFTKV_LIMITS=full $(LONG_TEST) ./tests/limits
-memory: ## run three nodes with data at 70% of a hard memory limit; DATA_MB=4096; needs root
+memory: ## fill three nodes under a hard memory limit: each type under LIMIT_MB=512, then DATA_MB=4096 at 70%; needs root
+	RAFTKV_TEST_LIMIT_MB=$(or $(LIMIT_MB),512) $(LONG_TEST) -run '^TestShapes$$' ./tests/memory
 	RAFTKV_TEST_DATA_MB=$(or $(DATA_MB),4096) $(LONG_TEST) -run '^TestSeventyPercent$$' ./tests/memory
 memory-commands: ## run every command on the largest input that a node of 512 MiB accepts, and print the peaks
 	$(LONG_TEST) -run '^TestEveryCommand' ./tests/memory

@@ -70,7 +70,7 @@ func (s *Server) addListener(ln net.Listener) bool {
 		return false
 	}
 	if s.listeners = append(s.listeners, ln); len(s.listeners) == 1 {
-		s.work.Go(func() { s.commands.Watch(s.shared.Stopping) })
+		s.work.Go(func() { s.commands.Watch(s.shared.Stopping, s.shared.Machine.Bytes) })
 		s.work.Go(func() { s.commands.PublishSentinelEvents(s.shared) })
 		initial := s.shared.Users.Table()
 		s.work.Go(func() { s.watchUsers(initial) })

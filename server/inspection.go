@@ -75,6 +75,7 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 	}
 	if m := s.commands.Memory.Status(); m.Limit != 0 {
 		c.Memory.Limit, c.Memory.Room, c.Memory.SafeMax = m.Limit, m.Own.Room, memory.SafeMaxMemory(m.Limit)
+		c.Memory.CacheSize, c.Memory.Critical, c.Memory.Usage = m.Own.CacheSize, m.Own.Critical, m.Usage
 	}
 	for code, n := range sh.Stats.ErrorTotals() {
 		if c.Errors += n; code == "OOM" {
@@ -89,6 +90,14 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 		c.Memory.Keys += int64(db.Keys)
 	}
 	return c
+}
+
+// ClientMemory returns the total size of the clients' buffers.
+func (s *Server) ClientMemory() (n int64) {
+	for _, client := range s.shared.Clients.All() {
+		n += int64(client.Buffers().Total())
+	}
+	return n
 }
 
 func (s *Server) blockedClients() (n int64) {

@@ -29,7 +29,7 @@ func TestInfoMemory(t *testing.T) {
 		t.Errorf("the dataset grew by %.0f bytes with a value of %d", got, size)
 	}
 	for _, above := range [][2]string{
-		{"used_memory", "used_memory_dataset"}, {"used_memory", "used_memory_startup"}, {"used_memory_peak", "used_memory_dataset"},
+		{"allocator_allocated", "used_memory"}, {"used_memory_peak", "used_memory_dataset"},
 		{"used_memory_rss", "used_memory_dataset"}, {"allocator_active", "allocator_allocated"}, {"allocator_resident", "allocator_active"},
 	} {
 		if m[above[1]] <= 0 || m[above[0]] < m[above[1]] {
@@ -39,12 +39,10 @@ func TestInfoMemory(t *testing.T) {
 	if sum := m["used_memory_dataset"] + m["used_memory_overhead"]; sum != m["used_memory"] {
 		t.Errorf("dataset and overhead are %.0f, used_memory %.0f", sum, m["used_memory"])
 	}
-	// The GC may have freed more garbage from earlier tests than this test stored.
-	loaded := m["used_memory"] > m["used_memory_startup"]
-	if p := m["used_memory_dataset_perc"]; p > 100 || loaded && p <= 0 {
-		t.Errorf("the dataset is %.2f %% of what is used", p)
+	if want := float64(s.shared.Machine.Bytes()); m["used_memory"] != want || m["mem_not_counted_for_evict"] != 0 || m["used_memory_dataset_perc"] != 100 {
+		t.Errorf("used_memory is not the %.0f bytes that maxmemory limits: %v", want, m)
 	}
-	if got := m["used_memory_rss"] - m["used_memory"]; got != m["mem_fragmentation_bytes"] {
+	if got := m["used_memory_rss"] - m["allocator_allocated"]; got != m["mem_fragmentation_bytes"] {
 		t.Errorf("mem_fragmentation_bytes:%.0f, want %.0f", m["mem_fragmentation_bytes"], got)
 	}
 }

@@ -17,6 +17,7 @@ func limitedServer(t *testing.T) (s *testServer, setCapacity func(int64)) {
 	budget := memory.New(memory.Config{
 		Limit: 1 << 40, Usable: 1 << 40, Log: slog.New(slog.DiscardHandler),
 		Measure: func() memory.Heap { return memory.Heap{} }, Data: func() int64 { return 0 }, Snapshotting: func() bool { return false },
+		Holders: func() memory.Holders { return memory.Holders{} }, Evicts: func() bool { return false },
 		Peers: func() api.MemoryLimits { return peer }, OnStatus: func(memory.Status) {},
 	})
 	return newTestServer(t, func(o *Options) { o.Memory = budget }), func(capacity int64) {

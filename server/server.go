@@ -147,7 +147,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.shared.Evictor.Join(rep, o.Queries)
 	if o.Memory != nil {
-		s.shared.Evictor.WatchMemory(o.Memory.Limits)
+		s.shared.Evictor.WatchMemory(o.Memory)
 	}
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)

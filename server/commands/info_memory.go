@@ -13,35 +13,33 @@ import (
 
 // memory writes INFO memory. Every value is measured by the Go runtime, the OS or the keyspace.
 //
-//	used_memory           Go heap objects, including uncollected garbage
-//	used_memory_dataset   keys and values; identical on every node
-//	used_memory_overhead  the rest of used_memory: connections, recent log entries, garbage
-//	maxmemory             the limit on used_memory_dataset
+//	used_memory           keys and values, which maxmemory limits; identical on every node
+//	used_memory_dataset   the same, so the other parts of used_memory that Redis reports are 0
 //	memory_limit          the memory of the cgroup or machine
 //	memory_limit_used     the part of it that is in use, without garbage
-//	memory_capacity       the used_memory_dataset at which the first voter is short of memory
-//	memory_short          1 if writes are rejected for that reason
-//	used_memory_startup   used_memory before any data was loaded
+//	memory_capacity       the used_memory at which the first voter is short of memory
+//	memory_short          1 if it is exceeded, unless the policy can evict any key
+//	memory_cache_size     the used_memory at which a policy evicts, if maxmemory is not lower
+//	memory_held_*         what holds the memory; see api.MemoryUsage
 //	used_memory_rss       resident set size, including the binary, stacks and mapped files
-//	allocator_allocated   same as used_memory
+//	allocator_allocated   Go heap objects, including uncollected garbage
 //	allocator_active      allocator_allocated plus heap fragmentation
 //	allocator_resident    allocator_active plus free heap not yet returned to the OS
 //
-// Ratios and differences are derived as in Redis. Without /proc, used_memory_rss comes from the
+// Fragmentation is relative to allocator_allocated. Without /proc, used_memory_rss comes from the
 // runtime and total_system_memory is omitted.
 func (r *infoReport) memory() {
 	m := measureMemory()
-	peak := r.srv.memory.observe(m.used)
-	data := uint64(max(r.Machine.Bytes(), 0))
-	overhead, startup := m.used-min(data, m.used), min(r.srv.memory.startup, m.used)
-	r.size("used_memory", m.used)
+	data := uint64(r.Machine.Bytes())
+	peak := r.srv.dataPeak.observe(data)
+	r.size("used_memory", data)
 	r.size("used_memory_rss", m.rss)
 	r.size("used_memory_peak", peak)
-	r.field("used_memory_peak_perc", percentOf(m.used, peak))
-	r.field("used_memory_overhead", overhead)
-	r.field("used_memory_startup", startup)
+	r.field("used_memory_peak_perc", percentOf(data, peak))
+	r.field("used_memory_overhead", 0)
+	r.field("used_memory_startup", 0)
 	r.field("used_memory_dataset", data)
-	r.field("used_memory_dataset_perc", percentOf(min(data, m.used-startup), m.used-startup))
+	r.field("used_memory_dataset_perc", percentOf(data, data))
 	r.field("allocator_allocated", m.used)
 	r.field("allocator_active", m.active)
 	r.field("allocator_resident", m.heap)
@@ -56,7 +54,7 @@ func (r *infoReport) memory() {
 	r.ratio("allocator_rss", m.heap, m.active)
 	r.ratio("rss_overhead", m.rss, m.heap)
 	r.ratio("mem_fragmentation", m.rss, m.used)
-	r.field("mem_not_counted_for_evict", overhead)
+	r.field("mem_not_counted_for_evict", 0)
 	r.field("mem_clients_slaves", 0)
 	r.field("mem_clients_normal", r.clientBytes())
 	r.field("mem_cluster_links", 0) // there is no Redis cluster bus
@@ -76,10 +74,14 @@ func (r *infoReport) memoryBudget() {
 	r.size("memory_limit_used", uint64(s.Used))
 	r.size("memory_capacity", uint64(max(s.Cluster.Capacity, 0)))
 	short := 0
-	if r.Evictor.Room() < 0 {
+	if s.Cluster.Capacity < r.Machine.Bytes() && !r.Evictor.EvictsAny() { // Evictor.Room may wait for a slow entry
 		short = 1
 	}
 	r.field("memory_short", short)
+	r.size("memory_cache_size", uint64(s.Cluster.CacheSize))
+	for _, h := range s.Usage.Holders() {
+		r.field("memory_held_"+h.Name, h.Bytes)
+	}
 }
 
 // scripts reports the cached scripts and functions, which are identical on every node. The
@@ -119,14 +121,15 @@ const memorySampleInterval = 250 * time.Millisecond
 
 // memoryPeak tracks the high-water mark of used memory.
 type memoryPeak struct {
-	startup uint64 // used memory before any data was loaded
-	max     atomic.Uint64
+	max atomic.Uint64
 }
 
-// Watch samples memory use until ctx is done, so that INFO can report the peak.
-func (srv *Server) Watch(ctx context.Context) {
+// Watch samples memory use until ctx is done, so that INFO can report the peak. data returns the size
+// of the keyspace.
+func (srv *Server) Watch(ctx context.Context, data func() int64) {
 	for srv.sleep(ctx, memorySampleInterval); ctx.Err() == nil; srv.sleep(ctx, memorySampleInterval) {
-		srv.memory.observe(usedMemory())
+		srv.heapPeak.observe(usedMemory())
+		srv.dataPeak.observe(uint64(data()))
 	}
 }
 

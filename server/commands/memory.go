@@ -71,15 +71,15 @@ func (f *memoryStats) ratioAndDiff(ratio, bytes string, n, of uint64) {
 // Per-database overhead is not measured and is omitted.
 func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	m, stats := measureMemory(), s.Machine.Stats()
-	peak, startup := s.srv.memory.observe(m.used), min(s.srv.memory.startup, m.used)
 	data, keys := uint64(max(stats.Bytes, 0)), 0
 	for _, db := range stats.Databases {
 		keys += db.Keys
 	}
+	peak := s.srv.dataPeak.observe(data)
 	var f memoryStats
 	f.count("peak.allocated", int64(peak))
-	f.count("total.allocated", int64(m.used))
-	f.count("startup.allocated", int64(startup))
+	f.count("total.allocated", int64(data))
+	f.count("startup.allocated", 0)
 	f.count("replication.backlog", 0)
 	f.count("clients.slaves", 0)
 	f.count("clients.normal", int64(s.clientBytes()))
@@ -88,12 +88,12 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	scripts := s.Machine.Scripts()
 	f.count("lua.caches", scripts.Bytes)
 	f.count("functions.caches", scripts.LibraryBytes)
-	f.count("overhead.total", int64(m.used-min(data, m.used)))
+	f.count("overhead.total", 0)
 	f.count("keys.count", int64(keys))
 	f.count("keys.bytes-per-key", int64(data)/int64(max(keys, 1)))
 	f.count("dataset.bytes", int64(data))
-	f.ratio("dataset.percentage", 100*float64(min(data, m.used-startup)), float64(m.used-startup))
-	f.ratio("peak.percentage", 100*float64(m.used), float64(peak))
+	f.ratio("dataset.percentage", 100*float64(data), float64(data))
+	f.ratio("peak.percentage", 100*float64(data), float64(peak))
 	f.count("allocator.allocated", int64(m.used))
 	f.count("allocator.active", int64(m.active))
 	f.count("allocator.resident", int64(m.heap))
@@ -121,7 +121,7 @@ const (
 // cmdMemoryDoctor checks the peak, off-heap memory, heap fragmentation and client buffers.
 func cmdMemoryDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	m := measureMemory()
-	w.Verbatim("txt", diagnose(m, s.srv.memory.observe(m.used), s.clientBytes()/max(s.Clients.Len(), 1)))
+	w.Verbatim("txt", diagnose(m, s.srv.heapPeak.observe(m.used), s.clientBytes()/max(s.Clients.Len(), 1)))
 	return nil
 }
 

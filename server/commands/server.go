@@ -45,13 +45,13 @@ type Server struct {
 	maintenance Maintenance
 	durability  Durability
 
-	runID           string // 40 random hex digits per process
-	replies         commandReplies
-	leader          lastLeader
-	leaderChangedAt atomic.Pointer[time.Time] // time of the last leader change; nil before the first
-	saver           saver
-	memory          memoryPeak
-	reloadMu        sync.Mutex // held by DEBUG RELOAD
+	runID              string // 40 random hex digits per process
+	replies            commandReplies
+	leader             lastLeader
+	leaderChangedAt    atomic.Pointer[time.Time] // time of the last leader change; nil before the first
+	saver              saver
+	dataPeak, heapPeak memoryPeak
+	reloadMu           sync.Mutex // held by DEBUG RELOAD
 }
 
 // New returns a Server. The caller must set its other exported fields.
@@ -62,9 +62,7 @@ func New(p Process, c Cluster) *Server {
 	p.SentinelName = cmp.Or(p.SentinelName, DefaultSentinelName)
 	id := make([]byte, 20)
 	_, _ = rand.Read(id) // never fails
-	srv := &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, runID: hex.EncodeToString(id)}
-	srv.memory.startup = usedMemory()
-	return srv
+	return &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, runID: hex.EncodeToString(id)}
 }
 
 // Process describes the running process and provides hooks to control it.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -85,6 +87,13 @@ func TestDiagnose(t *testing.T) {
 		{"nearly short of memory", 3, func(c *Cluster) {
 			c.node(2).Memory = Memory{Data: 78, Limit: 100, Room: 2}
 		}, Healthy, 1, []Code{MemoryFull}, "will soon be rejected"},
+		{"full of client buffers", 3, func(c *Cluster) {
+			c.node(2).Memory = Memory{Data: 10, Limit: 100, Room: -1, Usage: api.MemoryUsage{Data: 10, Clients: 80, Other: 3}}
+		}, Degraded, 1, []Code{MemoryFull}, "with 80 B of client buffers, 10 B of data: writes are rejected"},
+		{"cache at a follower's memory limit", 3, func(c *Cluster) {
+			c.node(1).Memory, c.node(1).Load.Evictions = Memory{Data: 50, Max: 70, Policy: "allkeys-lru", Limit: 900, Room: 700, CacheSize: 700}, 5
+			c.node(2).Memory = Memory{Data: 50, Limit: 100, Room: -1, CacheSize: 50, Usage: api.MemoryUsage{Data: 50, Overhead: 35}}
+		}, Healthy, 1, []Code{MemoryFull}, "35 B of data overhead: allkeys-lru is evicting 5 keys"},
 		{"learner short of memory", 4, func(c *Cluster) {
 			c.Members[3].Voter, c.node(4).Memory = false, Memory{Data: 80, Limit: 100, Room: -1}
 		}, Healthy, 1, nil, ""},

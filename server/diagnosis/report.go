@@ -6,7 +6,11 @@
 // added but not renamed.
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
 
 // A Verdict summarizes the state of the cluster.
 type Verdict string
@@ -148,6 +152,12 @@ type Memory struct {
 	Room int64 `json:"room_bytes,omitempty"`
 	// SafeMax is the largest recommended maxmemory.
 	SafeMax int64 `json:"safe_maxmemory,omitempty"`
+	// CacheSize is the size of the data at which the limit makes a cache evict.
+	CacheSize int64 `json:"cache_size_bytes,omitempty"`
+	// Critical is set if memory is so short that a cache's writes are slowed.
+	Critical bool `json:"critical,omitempty"`
+	// Usage is zero from older binaries.
+	Usage api.MemoryUsage `json:"held_bytes,omitzero"`
 }
 
 // Clients counts client connections.

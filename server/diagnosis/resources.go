@@ -105,7 +105,7 @@ func (r *Report) checkMemory() {
 			mem = m.Node.Memory
 		}
 	}
-	if r.checkMemoryLimits(mem.Max) || mem.Max == 0 {
+	if r.checkMemoryLimits(mem, rejected, evicted) || mem.Max == 0 {
 		return
 	}
 	f := Finding{
@@ -128,9 +128,9 @@ func (r *Report) checkMemory() {
 	r.add(f)
 }
 
-// checkMemoryLimits reports the voter with the least room, if it is short of memory or will be
-// before the data reaches maxMemory. It returns true if it adds a finding.
-func (r *Report) checkMemoryLimits(maxMemory int64) bool {
+// checkMemoryLimits reports the voter with the least room, if its memory limit takes effect before
+// the leader's maxmemory. It returns true if it adds a finding.
+func (r *Report) checkMemoryLimits(leader Memory, rejected, evicted float64) bool {
 	var mem Memory
 	var id string
 	for _, m := range r.reporting() {
@@ -138,24 +138,70 @@ func (r *Report) checkMemoryLimits(maxMemory int64) bool {
 			mem, id = own, m.ID
 		}
 	}
-	capacity := mem.Data + mem.Room
+	nears := func(size int64) bool {
+		return float64(mem.Data) >= nearlyFull*float64(size) && (leader.Max == 0 || leader.Max > size)
+	}
+	// A leader that runs an older binary evicts only at maxmemory.
+	cache := leader.CacheSize != 0 && (strings.HasPrefix(leader.Policy, "allkeys-") || evicted > 0 && rejected == 0)
 	f := Finding{
-		Code: MemoryFull, Severity: Notice, Nodes: []string{id},
-		Cause: fmt.Sprintf("%s is near its memory limit of %s, with %s of data", id, bytes(mem.Limit), bytes(mem.Data)),
-		Next:  fmt.Sprintf("Delete keys or add memory. For a cache, set maxmemory to at most %s and a maxmemory-policy that evicts.", bytes(mem.SafeMax)),
+		Code: MemoryFull, Severity: Notice, Nodes: []string{id}, Next: mem.remedy(cache),
+		Cause: fmt.Sprintf("%s is near its memory limit of %s, with %s", id, bytes(mem.Limit), mem.holders()),
 	}
 	switch {
 	case id == "":
 		return false
+	case cache && mem.Critical:
+		f.Cause += ": writes are slowed."
+	case cache && evicted > 0 && mem.CacheSize != 0 && nears(mem.CacheSize):
+		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", leader.Policy, humanize.CommafWithDigits(evicted, 1))
+	case cache:
+		return false
 	case mem.Room < 0:
 		f.Severity, f.Cause = Warning, f.Cause+": writes are rejected with OOM."
-	case float64(mem.Data) >= nearlyFull*float64(capacity) && (maxMemory == 0 || maxMemory > capacity):
+	case nears(mem.Data + mem.Room):
 		f.Cause += ": writes will soon be rejected with OOM."
 	default:
 		return false
 	}
 	r.add(f)
 	return true
+}
+
+// holders lists what takes at least a twentieth of the limit, largest first.
+func (m Memory) holders() string {
+	var parts []string
+	for _, h := range m.Usage.Holders() {
+		if h.Bytes > m.Limit/20 {
+			parts = append(parts, bytes(h.Bytes)+" of "+strings.NewReplacer("_", " ", "other", "other memory").Replace(h.Name))
+		}
+	}
+	if parts == nil {
+		return bytes(m.Data) + " of data"
+	}
+	return strings.Join(parts, ", ")
+}
+
+// remedy addresses the largest holder besides the data, if it takes a tenth of the limit.
+func (m Memory) remedy(cache bool) string {
+	u := m.Usage
+	if largest := max(u.Clients, u.Snapshots, u.Backlog, u.Scripts, u.Fragmentation); largest > m.Limit/10 {
+		switch largest {
+		case u.Clients:
+			return "Find the clients with the largest tot-mem in CLIENT LIST, or add memory."
+		case u.Snapshots:
+			return "Wait for the snapshot or backup to end. If this recurs, lower maxmemory or add memory."
+		case u.Backlog:
+			return "Lower repl-backlog-size, or add memory."
+		case u.Scripts:
+			return "Remove unused scripts and functions, or add memory."
+		case u.Fragmentation:
+			return "Restart the node to compact its memory, or add memory."
+		}
+	}
+	if cache {
+		return "Nothing, if this is a cache. Otherwise add memory."
+	}
+	return "Delete keys or add memory. For a cache, set a maxmemory-policy that evicts."
 }
 
 // checkBackups reports failing backups and archiving. Any node may take a backup, so only the newest

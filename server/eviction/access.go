@@ -26,7 +26,8 @@ type row struct {
 }
 
 const (
-	rowSlots   = 8 // 8-byte words per row
+	slotSize   = 8
+	rowSlots   = 8
 	minRowBits = 9
 	tick       = 10 * time.Millisecond // 32 bits of ticks span more than a year
 )

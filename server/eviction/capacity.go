@@ -4,21 +4,51 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // maxCommandGrowth is about the most that one command or script adds to the keyspace, other than by
 // copying keys.
 const maxCommandGrowth = 2 << 30
 
-// WatchMemory sets the source of the limits that the members' memory imposes, whatever maxmemory
-// is. It must be called before the Evictor is used. limits must be cheap.
-func (e *Evictor) WatchMemory(limits func() api.MemoryLimits) { e.limits = limits }
+const (
+	// criticalWriteRate is the bytes per second to which a cache is slowed while a member is critical.
+	criticalWriteRate = 16 << 20
+	// minFrozenSize is the size that a cache may reach even then.
+	minFrozenSize = 4 << 20
+)
 
-func unlimited() api.MemoryLimits { return api.MemoryLimits{Capacity: math.MaxInt64} }
+// Memory supplies the limits that the members' memory imposes, whatever maxmemory is.
+type Memory interface {
+	// Limits must be cheap.
+	Limits() api.MemoryLimits
+	// Refresh is like Limits, but may read the keyspace to account for the latest entries.
+	Refresh() api.MemoryLimits
+}
 
-// Room returns the bytes by which the keyspace may grow before a member is short of memory, or a
-// negative number if a member is short now.
-func (e *Evictor) Room() int64 { return e.limits().Capacity - e.machine.Bytes() }
+// WatchMemory makes the Evictor respect m. It must be called before the Evictor is used.
+func (e *Evictor) WatchMemory(m Memory) { e.memory = m }
+
+// fixedMemory is a Memory whose limits never change.
+type fixedMemory api.MemoryLimits
+
+var unlimited = fixedMemory{Capacity: math.MaxInt64}
+
+// Limits implements Memory.
+func (m fixedMemory) Limits() api.MemoryLimits { return api.MemoryLimits(m) }
+
+// Refresh implements Memory.
+func (m fixedMemory) Refresh() api.MemoryLimits { return m.Limits() }
+
+// Room returns the bytes by which the keyspace may grow before a member is short of memory. It is
+// negative if writes must be rejected: a member is short now, and no key can be evicted.
+func (e *Evictor) Room() int64 {
+	room := e.memory.Limits().Capacity - e.machine.Bytes()
+	if room < 0 && e.CanEvict() {
+		return 0
+	}
+	return room
+}
 
 // Headroom is like Room, but also respects maxmemory unless the policy can evict any key.
 func (e *Evictor) Headroom() int64 {
@@ -29,27 +59,46 @@ func (e *Evictor) Headroom() int64 {
 }
 
 // WriteRate returns the bytes per second to which a member needs writes limited, or 0.
-func (e *Evictor) WriteRate() int64 { return e.limits().WriteRate }
+func (e *Evictor) WriteRate() int64 {
+	l := e.memory.Limits()
+	if l.Critical && e.CanEvict() {
+		return api.LowerLimit(l.WriteRate, criticalWriteRate)
+	}
+	return l.WriteRate
+}
 
-// restrict lowers an entry's budget to the members' capacity. It never causes an eviction.
+// cacheLimit returns the size to which the members' memory limits a cache, or 0. While a member is
+// critical, the cache keeps its size: writes evict as much as they add, and no more.
+func (e *Evictor) cacheLimit(l api.MemoryLimits, size int64) int64 {
+	if !l.Critical {
+		e.frozenSize = 0
+	} else if e.frozenSize == 0 {
+		e.frozenSize = max(size, minFrozenSize)
+	}
+	return api.LowerLimit(l.CacheSize, e.frozenSize)
+}
+
+// withinReach reports whether an entry's work could reach the capacity, so that Apply must check it.
+func withinReach(capacity, size int64, version uint64) bool {
+	if version >= feature.WorkingMemory { // nothing else bounds temporary memory
+		return capacity != unlimited.Capacity
+	}
+	// A transaction's step limit lets two commands through whatever they cost, and each may double
+	// the keyspace.
+	return capacity/4 <= size+maxCommandGrowth
+}
+
+// restrict lowers an entry's budget to the members' capacity. It never causes an eviction, and leaves
+// the threshold alone if the budget evicts.
 func restrict(b api.Budget, size, capacity int64, hasVictims bool) api.Budget {
-	room := max(capacity-size, 1)
-	// Spare Apply the checks while nothing can reach the capacity. A transaction's step limit lets two
-	// commands through whatever they cost, and each may double the keyspace.
-	if capacity/4 <= size+maxCommandGrowth {
-		b.Capacity = max(capacity, 1)
+	if b.Evicts {
+		capacity = max(capacity, size)
+	} else if b.MaxMemory == 0 || capacity < b.Threshold {
+		b.Threshold = capacity
 	}
-	if b.MaxMemory == 0 {
-		if b.Capacity == 0 {
-			return b
-		}
-		b.MaxMemory, b.Threshold = room, capacity
-	}
-	if capacity < b.Threshold {
-		b.Threshold, b.Evicts = capacity, false
-	}
+	b.Capacity = max(capacity, 1)
 	if !hasVictims { // MaxMemory then only limits the growth of a single command
-		b.MaxMemory = min(b.MaxMemory, room)
+		b.MaxMemory = api.LowerLimit(b.MaxMemory, max(capacity-size, 1))
 	}
 	return b
 }

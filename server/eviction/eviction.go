@@ -25,7 +25,7 @@ type Evictor struct {
 	policy   atomic.Pointer[policy]
 	cluster  Cluster     // nil before Join
 	queries  api.Queries // nil before Join
-	limits   func() api.MemoryLimits
+	memory   Memory
 
 	epoch      time.Time // the start of the clock that access and writes use
 	access     atomic.Pointer[accessTable]
@@ -34,10 +34,11 @@ type Evictor struct {
 	nextGrowth atomic.Uint32 // the earliest tick at which to start another
 
 	// The remaining fields are used only by Plan.
-	budget api.Budget // memory budget of the previous log entry
-	growth forecast
-	pool   pool
-	chosen map[uint64]bool // keys already chosen or protected from eviction, identified by version
+	budget     api.Budget // maxmemory and the threshold at the previous log entry, if it could evict
+	frozenSize int64      // see cacheLimit
+	growth     forecast
+	pool       pool
+	chosen     map[uint64]bool // keys already chosen or protected from eviction, identified by version
 }
 
 // policy is a parsed maxmemory-policy.
@@ -57,7 +58,7 @@ func parsePolicy(name string) *policy {
 
 // New returns an Evictor and registers it with m.
 func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
-	e := &Evictor{machine: m, settings: s, now: now, limits: unlimited, epoch: now(), chosen: make(map[uint64]bool)}
+	e := &Evictor{machine: m, settings: s, now: now, memory: unlimited, epoch: now(), chosen: make(map[uint64]bool)}
 	m.OnSettings(s.Adopt)
 	m.OnSettings(e.updatePolicy)
 	m.TrackAccess(e)
@@ -107,14 +108,15 @@ func (e *Evictor) CanEvict() bool {
 	return found
 }
 
-// excess returns the bytes by which the keyspace exceeds maxmemory, or 0 if eviction is disabled.
+// excess returns the bytes by which the keyspace exceeds maxmemory or what the members have memory for,
+// or 0 if eviction is disabled.
 func (e *Evictor) excess() int64 {
-	limit := e.settings.MaxMemory.Load()
+	limit := api.LowerLimit(e.settings.MaxMemory.Load(), e.memory.Limits().CacheSize)
 	if limit == 0 || !e.policy.Load().evicts {
 		return 0
 	}
 	return e.machine.Bytes() - limit
 }
 
-// Overfull reports whether the keyspace exceeds maxmemory and has evictable keys.
+// Overfull reports whether the keyspace exceeds either limit and has evictable keys.
 func (e *Evictor) Overfull() bool { return e.excess() > 0 && e.CanEvict() }

@@ -32,66 +32,78 @@ const (
 // victims. If the cluster version is below feature.Budgets, an entry evicts all its victims, so
 // Plan chooses only enough for the excess.
 //
-// The budget also keeps the keyspace within the members' memory; see WatchMemory.
+// The budget also keeps the keyspace within the members' memory, which takes the place of maxmemory
+// if it is the lower limit; see WatchMemory.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
-	capacity := e.limits().Capacity
-	b, victims = e.planMaxMemory(ps, capacity)
-	if e.machine.Version() >= feature.Budgets {
-		b = restrict(b, e.machine.Bytes(), capacity, len(victims) > 0)
+	e.growForRanking()
+	memory, maxMemory := e.memory.Refresh(), e.settings.MaxMemory.Load()
+	size, version := e.machine.Bytes(), e.machine.Version()
+	limit, near := maxMemory, withinReach(memory.Capacity, size, version)
+	if cache := e.cacheLimit(memory, size); near {
+		limit = api.LowerLimit(limit, cache)
+	}
+	b = api.Budget{MaxMemory: maxMemory, Threshold: maxMemory}
+	previous := e.budget
+	e.budget = api.Budget{}
+	if limit != 0 && e.policy.Load().evicts {
+		var freed int64
+		switch victims, freed = e.chooseFor(ps, limit); {
+		case len(victims) > 0:
+			// After the limit is lowered, eviction may need minutes to catch up. Writes continue
+			// meanwhile and may use half of what each entry frees, unless a member is critical.
+			threshold := size - freed/2
+			if memory.Critical {
+				threshold = limit
+			} else if previous.Evicts && previous.MaxMemory == maxMemory {
+				threshold = min(threshold, previous.Threshold)
+			}
+			b = api.Budget{MaxMemory: limit, Threshold: max(limit, threshold), Evicts: true}
+		case limit == maxMemory && limit <= memory.Capacity, size <= limit && (limit <= memory.Capacity || e.CanEvict()):
+			b.Threshold, b.Evicts = limit, true
+		}
+		e.budget = api.Budget{MaxMemory: maxMemory, Threshold: b.Threshold, Evicts: b.Evicts}
+	}
+	switch {
+	case version < feature.Budgets:
+		b = api.Budget{}
+	case near:
+		b = restrict(b, size, memory.Capacity, len(victims) > 0)
 	}
 	return b, victims
 }
 
-func (e *Evictor) planMaxMemory(ps []api.Content, capacity int64) (b api.Budget, victims []fsm.Victim) {
-	limit, evicts := e.settings.MaxMemory.Load(), e.policy.Load().evicts
-	if limit == 0 {
-		e.budget = api.Budget{}
-		e.choose(0, 0, nil)
-		return b, nil
-	}
-	size, budgeted := e.machine.Bytes(), e.machine.Version() >= feature.Budgets
+// chooseFor returns the victims that keep the keyspace within limit during an entry, and their total size.
+func (e *Evictor) chooseFor(ps []api.Content, limit int64) (victims []fsm.Victim, freed int64) {
 	commands := 0
 	for i := range ps {
 		commands += len(ps[i].Commands)
 	}
-	var need int64
-	if evicts {
-		need = size - limit
-		if budgeted && capacity >= limit { // otherwise the keyspace cannot grow to the limit
-			need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastDivisor)
-		}
+	excess := e.machine.Bytes() - limit
+	need := excess
+	if e.machine.Version() >= feature.Budgets {
+		need += min(e.growth.expect(e.machine.BytesBeforeEviction(), commands), limit/maxForecastDivisor)
 	}
 	if e.growth.last < limit/largeGrowthDivisor {
 		ps = nil
 	}
 	maxKeys := maxVictims + victimsPerCommand*commands
-	victims, freed := e.choose(need, maxKeys, ps)
-	if len(victims) == 0 && ps != nil && evicts {
-		victims, freed = e.choose(size-limit, maxKeys, nil)
+	if victims, freed = e.choose(need, maxKeys, ps); len(victims) == 0 && ps != nil {
+		return e.choose(excess, maxKeys, nil)
 	}
-	if !budgeted {
-		return b, victims
+	return victims, freed
+}
+
+// growForRanking makes room for the access statistics of all keys, if the policy needs them.
+func (e *Evictor) growForRanking() {
+	if e.RanksByAccess() && e.growing.CompareAndSwap(false, true) {
+		e.grow()
+		e.growing.Store(false)
 	}
-	b = api.Budget{MaxMemory: limit, Threshold: limit, Evicts: evicts}
-	if len(victims) > 0 {
-		// After maxmemory is lowered, eviction may need minutes to catch up. Writes continue
-		// meanwhile and may use half of what each entry frees.
-		b.Threshold = max(limit, size-freed/2)
-		if e.budget.MaxMemory == limit && e.budget.Evicts {
-			b.Threshold = min(b.Threshold, e.budget.Threshold)
-		}
-	}
-	e.budget = b
-	return b, victims
 }
 
 // choose returns up to maxKeys victims, enough to free the needed number of bytes, and their total
 // size. It never chooses a key that a proposal in spared accesses.
 func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
-	if e.RanksByAccess() && e.growing.CompareAndSwap(false, true) {
-		e.grow()
-		e.growing.Store(false)
-	}
 	if need <= 0 {
 		return nil, 0
 	}

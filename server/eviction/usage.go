@@ -149,6 +149,9 @@ func (e *Evictor) growSoon(at uint32) {
 	}()
 }
 
+// StatsMemory returns the bytes that the access statistics take.
+func (e *Evictor) StatsMemory() int64 { return slotSize * int64(e.access.Load().slots()) }
+
 // smallTable is the number of slots up to which the table's memory does not matter.
 const smallTable = 1 << 18
 
@@ -167,6 +170,11 @@ func (e *Evictor) grow() {
 	}
 	u := e.access.Load()
 	if slots <= u.slots() {
+		return
+	}
+	// The new table has up to twice that many slots, and is allocated at once. Where it might not fit,
+	// the old table forgets the least recently used keys instead.
+	if slots > smallTable && 2*slotSize*int64(slots) > e.memory.Limits().Capacity-e.machine.Bytes() {
 		return
 	}
 	next, began := newAccessTable(slots, u.since), e.ticks(e.now())

@@ -15,8 +15,11 @@ import (
 
 // Thresholds, in percent of Config.Usable.
 const (
+	cachePercent    = 88 // a cache evicts if data and fixed overhead take this much
 	fullPercent     = 92 // writes that need memory are rejected
 	criticalPercent = 97 // snapshots are abandoned
+	minDataPercent  = 10 // what data may take however large the fixed overhead is
+	driftPercent    = 2  // the keyspace is sampled whenever its size has changed by this much
 	refillPercent   = 2  // how far above fullPercent new data may replace deleted data
 	clientsPercent  = 2  // what client buffers may keep when clients are disconnected
 	marginPercent   = 1  // smaller amounts are measurement noise
@@ -32,6 +35,8 @@ const (
 	// drainSeconds, so the rate falls with the room.
 	drainSeconds = 3
 	minWriteRate = 4 << 20
+	// snapshotBuffers is what writing a snapshot may take even if no data changes.
+	snapshotBuffers = 16 << 20
 	// requestCopies is how many times its size a large request may take in memory.
 	requestCopies = 4
 	// The process is checked every nearInterval if less than a quarter of its memory is left.
@@ -50,6 +55,7 @@ type Heap struct {
 	Objects int64  // all objects, including garbage
 	Holes   int64  // free slots between objects, which only objects of the same size can use
 	Runtime int64  // stacks and the runtime's own structures
+	Stacks  int64  // part of Runtime
 }
 
 // Config connects a Budget to the node. All fields are required.
@@ -59,8 +65,12 @@ type Config struct {
 	Log           *slog.Logger
 
 	Measure func() Heap
-	Collect func()       // runs a garbage collection and waits for it
-	Data    func() int64 // size of the keyspace, as maxmemory counts it
+	Collect func()        // runs a garbage collection and waits for it
+	Data    func() int64  // size of the keyspace, as maxmemory counts it
+	Sample  func() Sample // may wait for the entry that is being applied
+	Holders func() Holders
+	// Evicts reports whether maxmemory-policy can evict any key, so that no shortage rejects writes.
+	Evicts func() bool
 	// Snapshotting reports whether a snapshot, backup or export is being written.
 	Snapshotting func() bool
 	// Peers returns the limits that the other voters impose.
@@ -80,6 +90,7 @@ type Config struct {
 type Status struct {
 	Limit int64 // see Config; 0 before the first check
 	Used  int64 // memory in use, without garbage
+	Usage api.MemoryUsage
 	// Own is what this node reports to its peers.
 	Own api.Memory
 	// Cluster combines the limits of this node and the other voters.
@@ -88,15 +99,20 @@ type Status struct {
 	Requests int64
 	// Hurry is set if snapshots and backups must not be throttled.
 	Hurry bool
+
+	dataMemory, cacheMemory int64 // the footprints behind Own.MaxData and Own.CacheSize
 }
 
-// A Budget watches one process. Status and Limits are safe for concurrent use.
+// A Budget watches one process. Status, Limits and Refresh are safe for concurrent use.
 type Budget struct {
-	cfg    Config
-	status atomic.Pointer[Status]
+	cfg     Config
+	status  atomic.Pointer[Status]
+	sampler sampler
 
 	// The remaining fields belong to Check.
 	heap         Heap
+	sample       *Sample
+	holders      Holders
 	data         int64
 	dataAtCycle  int64 // size of the keyspace at the last collection
 	peakData     int64
@@ -107,12 +123,16 @@ type Budget struct {
 	collectedAt  time.Time
 	nextCollect  time.Time
 	fullSince    time.Time // zero unless this node is full
-	warned       bool      // the log says that writes are rejected
+	hasShed      bool      // clients were shed since fullSince
+	unexplained  int64     // see trackUnexplained
+	warned       bool      // the log says that memory is short
 }
 
 // New returns a Budget that imposes no limits until its first Check.
 func New(cfg Config) *Budget {
 	b := &Budget{cfg: cfg}
+	b.sampler.take, b.sampler.drift = cfg.Sample, b.percent(driftPercent)
+	b.sampler.latest.Store(new(Sample))
 	s := unlimited
 	b.status.Store(&s)
 	return b
@@ -129,6 +149,19 @@ func (b *Budget) Status() Status {
 // Limits returns Status().Cluster.
 func (b *Budget) Limits() api.MemoryLimits { return b.status.Load().Cluster }
 
+// Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
+// node between two checks. The caller must not hold the keyspace's lock.
+func (b *Budget) Refresh() api.MemoryLimits {
+	if b.sampler.outdated(b.cfg.Data()) {
+		b.sampler.update()
+	}
+	s, sample := b.status.Load(), b.sampler.latest.Load()
+	if s.Limit == 0 {
+		return s.Cluster
+	}
+	return s.Cluster.Combine(api.MemoryLimits{Capacity: sample.dataWithin(s.dataMemory), CacheSize: sample.dataWithin(s.cacheMemory)})
+}
+
 // SafeMaxMemory returns the largest maxmemory that is recommended under a memory limit.
 func SafeMaxMemory(limit int64) int64 {
 	const fixedOverhead = 128 << 20 // matters below 1 GiB
@@ -140,6 +173,7 @@ func SafeMaxMemory(limit int64) int64 {
 func (b *Budget) Run(ctx context.Context, tick func(time.Duration) <-chan struct{}, collected <-chan struct{}) {
 	for {
 		b.Check(time.Now())
+		b.sampler.updateInBackground(b.data, time.Now())
 		interval := farInterval
 		if b.Limits().Capacity-b.data < b.cfg.Usable/4 {
 			interval = nearInterval
@@ -162,16 +196,25 @@ func (b *Budget) Check(now time.Time) {
 		b.collectedAt, b.nextCollect = now, now.Add(max(minCollectPause, (1+collectPauseFactor)*time.Since(start)))
 		fresh = b.measure()
 	}
-	room, retained := b.room(), b.retained()
+	if fresh {
+		b.trackUnexplained()
+	}
+	room, retained := b.heapRoom(), b.retained()
 	b.slow = b.snapshotting && (b.slow || retained > max(room, b.percent(marginPercent)))
 	s := &Status{
-		Limit: b.cfg.Limit, Used: b.used(), Own: api.Memory{Room: room}, Hurry: b.slow || b.snapshotting && 3*retained > room,
-		Requests: min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
+		Limit: b.cfg.Limit, Used: b.used(), Usage: b.usage(), Hurry: b.slow || b.snapshotting && 3*retained > room,
+		Requests:   min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
+		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(),
 	}
+	s.Own = api.Memory{
+		MaxData: b.sample.dataWithin(s.dataMemory), CacheSize: b.sample.dataWithin(s.cacheMemory),
+		Critical: b.used() > min(b.percent(criticalPercent), b.cfg.Usable-b.heap.Holes),
+	}
+	s.Own.Room = min(room, s.Own.MaxData-b.data)
 	if b.slow {
 		s.Own.WriteRate = max(room/drainSeconds, minWriteRate)
 	}
-	s.Cluster = api.MemoryLimits{Capacity: b.data + room, WriteRate: s.Own.WriteRate}.Combine(b.cfg.Peers())
+	s.Cluster = s.Own.Limits("", b.data).Combine(b.cfg.Peers())
 	b.status.Store(s)
 	b.cfg.OnStatus(*s)
 	b.logChange(s)
@@ -183,6 +226,7 @@ func (b *Budget) measure() (fresh bool) {
 	heap, snapshotting := b.cfg.Measure(), b.cfg.Snapshotting()
 	fresh = heap.Cycles != b.heap.Cycles
 	b.heap, b.data = heap, b.cfg.Data()
+	b.sample, b.holders = b.sampler.latest.Load(), b.cfg.Holders()
 	b.peakData = max(b.peakData, b.data)
 	if fresh {
 		b.dataAtCycle, b.released = b.data, false
@@ -197,7 +241,7 @@ func (b *Budget) measure() (fresh bool) {
 
 // shouldCollect reports whether the last collection is too old to rely on.
 func (b *Budget) shouldCollect(now time.Time) bool {
-	switch room := b.room(); {
+	switch room := b.heapRoom(); {
 	case now.Before(b.nextCollect):
 		return false
 	case room > b.percent(marginPercent):
@@ -212,11 +256,11 @@ func (b *Budget) percent(n int64) int64 { return b.cfg.Usable / 100 * n }
 
 // used estimates the memory in use from the last collection and the keyspace's growth since.
 func (b *Budget) used() int64 {
-	return min(b.heap.Live+max(b.data-b.dataAtCycle, 0), b.heap.Objects) + b.heap.Runtime
+	return min(b.heap.Live+max(b.footprint(b.data)-b.footprint(b.dataAtCycle), 0), b.heap.Objects) + b.heap.Runtime
 }
 
-// overhead returns the live bytes beyond the keyspace's size at the last collection.
-func (b *Budget) overhead() int64 { return b.heap.Live - b.dataAtCycle }
+// overhead returns the live bytes beyond the keyspace's footprint at the last collection.
+func (b *Budget) overhead() int64 { return b.heap.Live - b.footprint(b.dataAtCycle) }
 
 // retained estimates the memory that the open snapshots keep alive.
 func (b *Budget) retained() int64 {
@@ -226,8 +270,8 @@ func (b *Budget) retained() int64 {
 	return b.overhead() - b.baseline
 }
 
-// room returns the bytes by which the keyspace may still grow, or a negative number.
-func (b *Budget) room() int64 {
+// heapRoom returns the bytes by which the heap may still grow, or a negative number.
+func (b *Budget) heapRoom() int64 {
 	// A deleted key leaves space in its page that no measurement shows, but that a new key can use.
 	refill := min(b.peakData-b.data, b.percent(refillPercent))
 	return min(b.percent(fullPercent)+refill, b.cfg.Usable-b.heap.Holes) - b.used()
@@ -236,8 +280,8 @@ func (b *Budget) room() int64 {
 // shed frees the memory that snapshots and clients hold, once they have kept the node full for the
 // grace period or are about to get it killed.
 func (b *Budget) shed(now time.Time, fresh bool) {
-	if b.room() >= 0 {
-		b.fullSince = time.Time{}
+	if b.heapRoom() >= 0 {
+		b.fullSince, b.hasShed = time.Time{}, false
 		return
 	}
 	if b.fullSince.IsZero() {
@@ -247,23 +291,32 @@ func (b *Budget) shed(now time.Time, fresh bool) {
 	if !fresh || !critical && now.Sub(b.fullSince) < gracePeriod {
 		return
 	}
+	b.hasShed = true
 	b.cfg.ShedClients(b.percent(clientsPercent))
 	if b.retained() > b.percent(marginPercent) { // a node that is full of data must still be able to save it
 		b.cfg.AbandonTransfers()
-		if critical {
+		if critical && b.retained() > snapshotBuffers {
 			b.cfg.AbandonSnapshots()
 		}
 	}
 }
 
-// logChange logs when writes begin to be rejected, and when there is clearly room again.
+// logChange logs when a shortage begins to affect writes, and when there is clearly room again.
 func (b *Budget) logChange(s *Status) {
-	switch room := s.Cluster.Capacity - b.data; {
-	case room < 0 && !b.warned && s.Cluster.Member != "":
-		b.cfg.Log.Warn("a member is short of memory; writes that need memory are rejected with OOM", "member", s.Cluster.Member, "data", b.data)
-	case room < 0 && !b.warned:
-		b.cfg.Log.Warn("this node is short of memory; writes that need memory are rejected with OOM. Delete keys or add memory",
-			"used", s.Used, "limit", s.Limit, "data", b.data, "snapshots", b.retained(), "fragmentation", b.heap.Holes)
+	room := s.Cluster.Capacity - b.data
+	short, effect := room < 0, "writes that need memory are rejected with OOM"
+	if b.cfg.Evicts() {
+		short, effect = short && s.Cluster.Critical, "writes are slowed"
+	}
+	switch {
+	case short && !b.warned && s.Cluster.Member != "":
+		b.cfg.Log.Warn("a member is short of memory; "+effect, "member", s.Cluster.Member, "data", b.data)
+	case short && !b.warned:
+		attrs := []any{"used", s.Used, "limit", s.Limit}
+		for _, h := range s.Usage.Holders() {
+			attrs = append(attrs, h.Name, h.Bytes)
+		}
+		b.cfg.Log.Warn("this node is short of memory; "+effect, attrs...)
 	case room > b.percent(marginPercent) && b.warned:
 		b.cfg.Log.Info("memory is no longer short", "used", s.Used, "limit", s.Limit, "data", b.data)
 	default:

@@ -22,6 +22,9 @@ type process struct {
 	log strings.Builder
 
 	data, other, garbage, holes int64 // in MB; other is live, but not data
+	overhead, clients           int64 // parts of other
+	objects                     int64
+	shared                      int64 // the part of data that takes no heap
 	heap                        Heap
 	snapshotting                bool
 	peers                       api.MemoryLimits
@@ -35,11 +38,16 @@ func newProcess(t *testing.T, data, other int64) *process {
 	p.Budget = New(Config{
 		Limit: 1100 * mb, Usable: 1000 * mb, Log: slog.New(slog.NewTextHandler(&p.log, nil)),
 		Measure: func() Heap {
-			p.heap.Objects, p.heap.Holes = (p.data+p.other+p.garbage)*mb, p.holes*mb
+			p.heap.Objects, p.heap.Holes = (p.data-p.shared+p.other+p.garbage)*mb, p.holes*mb
 			return p.heap
 		},
-		Collect:          func() { p.forced++; p.collect() },
-		Data:             func() int64 { return p.data * mb },
+		Collect: func() { p.forced++; p.collect() },
+		Data:    func() int64 { return p.data * mb },
+		Sample: func() Sample {
+			return Sample{Data: p.data * mb, Footprint: (p.data + p.overhead) * mb, Objects: p.objects}
+		},
+		Holders:          func() Holders { return Holders{Clients: p.clients * mb} },
+		Evicts:           func() bool { return false },
 		Snapshotting:     func() bool { return p.snapshotting },
 		Peers:            func() api.MemoryLimits { return p.peers },
 		OnStatus:         func(Status) {},
@@ -53,12 +61,13 @@ func newProcess(t *testing.T, data, other int64) *process {
 
 func (p *process) collect() {
 	p.heap.Cycles++
-	p.heap.Live, p.garbage = (p.data+p.other)*mb, 0
+	p.heap.Live, p.garbage = (p.data-p.shared+p.other)*mb, 0
 }
 
 // check runs a check after d. The pause after a forced collection follows real time, so check ends it.
 func (p *process) check(d time.Duration) Status {
 	p.now, p.nextCollect = p.now.Add(d), time.Time{}
+	p.sampler.update()
 	p.Check(p.now)
 	return p.Status()
 }
@@ -162,6 +171,7 @@ func TestShedding(t *testing.T) {
 		{"critical with buffers", 700, 180, false, []string{"clients"}, []string{"clients"}},
 		{"full with a snapshot", 700, 130, true, nil, []string{"clients", "transfers"}},
 		{"critical with a snapshot", 700, 180, true, []string{"clients", "transfers", "snapshots"}, []string{"clients", "transfers", "snapshots"}},
+		{"critical with only the buffers of a snapshot", 860, 15, true, []string{"clients", "transfers"}, []string{"clients", "transfers"}},
 		{"too much data to be helped by abandoning a snapshot", 880, 5, true, []string{"clients"}, []string{"clients"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -182,12 +192,12 @@ func TestShedding(t *testing.T) {
 
 func TestPeersLimitTheCluster(t *testing.T) {
 	p := newProcess(t, 500, 100)
-	p.peers = api.MemoryLimits{Capacity: 900 * mb, Member: "n2", WriteRate: 7}
-	if got, want := p.cycle().Cluster, (api.MemoryLimits{Capacity: 820 * mb, WriteRate: 7}); got != want {
+	p.peers = api.MemoryLimits{Capacity: 900 * mb, Member: "n2", WriteRate: 7, CacheSize: 300 * mb}
+	if got, want := p.cycle().Cluster, (api.MemoryLimits{Capacity: 820 * mb, WriteRate: 7, CacheSize: 300 * mb}); got != want {
 		t.Errorf("with a larger peer: got %+v, want %+v", got, want)
 	}
 	p.peers.Capacity = 400 * mb
-	if s := p.cycle(); s.Cluster != p.peers || s.Own != (api.Memory{Room: 320 * mb}) {
+	if s := p.cycle(); s.Cluster != p.peers || s.Own.Room != 320*mb {
 		t.Errorf("with a full peer: got %+v", s)
 	}
 	if log := p.log.String(); !strings.Contains(log, "member=n2") {
@@ -220,5 +230,63 @@ func TestSafeMaxMemory(t *testing.T) {
 		if got := SafeMaxMemory(limit<<20) >> 20; got != want {
 			t.Errorf("SafeMaxMemory(%d MiB) = %d MiB, want %d", limit, got, want)
 		}
+	}
+}
+
+func TestSharedCopiesCount(t *testing.T) {
+	p := newProcess(t, 20, 10)
+	p.data, p.shared = 950, 930
+	if s := p.cycle(); s.Own.Room >= 0 || s.Cluster.Capacity != 920*mb-baseOverhead || s.Own.Critical {
+		t.Errorf("got %+v", s)
+	}
+	if p.check(2 * gracePeriod); p.sheds != nil {
+		t.Errorf("shed %v, which frees no copy", p.sheds)
+	}
+}
+
+func TestRefreshSeesGrowthBetweenChecks(t *testing.T) {
+	p := newProcess(t, 1, 10)
+	p.data, p.overhead = 500, 500
+	if got := p.Refresh(); got.Capacity/mb != 453 || got.CacheSize/mb != 433 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// The process starts with 800 MB of data, and would evict at 867 MB.
+func TestCacheSize(t *testing.T) {
+	for _, tt := range []struct {
+		holder        string
+		change        func(*process)
+		early, waited int64 // at once, and after shedding has not helped
+	}{
+		{"data_overhead=150000000", func(p *process) { p.other, p.overhead = 160, 150 }, 730, 730},
+		{"client_buffers=150000000", func(p *process) { p.other, p.clients = 160, 150 }, 867, 867},
+		{"snapshots=150000000", func(p *process) { p.snapshotting = true; p.cycle(); p.other = 160 }, 867, 867},
+		{"fragmentation=200000000", func(p *process) { p.holes = 200 }, 790, 790},
+		{"other=160000000", func(p *process) { p.other = 160 }, 867, 720},
+		{"other=950000000", func(p *process) { p.data, p.other = 0, 950 }, 867, 867}, // loading
+	} {
+		p := newProcess(t, 800, 10)
+		tt.change(p)
+		early := p.cycle().Own.CacheSize / mb
+		p.check(gracePeriod)
+		if waited := p.cycle().Own.CacheSize / mb; early != tt.early || waited != tt.waited {
+			t.Errorf("%s: got %d and then %d MB, want %d and %d", tt.holder, early, waited, tt.early, tt.waited)
+		}
+		if !strings.Contains(p.log.String(), tt.holder) {
+			t.Errorf("the log lacks %s: %s", tt.holder, &p.log)
+		}
+		p.other, p.overhead, p.clients, p.holes = 10, 0, 0, 0
+		if got := p.cycle().Own.CacheSize / mb; got != 867 {
+			t.Errorf("%s: got %d MB after the shortage, want 867", tt.holder, got)
+		}
+	}
+}
+
+func TestCacheOfManyObjectsLeavesHeadroom(t *testing.T) {
+	p := newProcess(t, 590, 10)
+	p.objects = 10_000_000
+	if own := p.cycle().Own; own.CacheSize/mb != 758 || own.MaxData/mb != 907 {
+		t.Errorf("got %+v", own)
 	}
 }

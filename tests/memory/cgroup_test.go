@@ -5,6 +5,7 @@ package memory
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -21,13 +22,13 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 const sizeEnv = "RAFTKV_TEST_DATA_MB"
 
 // limitedNode returns an unstarted node that runs in a new cgroup with the given memory limit and
-// no swap. Where that is impossible, the node gets GOMEMLIMIT instead, unless sizeEnv is set.
+// no swap. Where that is impossible, the node gets GOMEMLIMIT instead, unless a size is set.
 func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.Node {
 	t.Helper()
 	group, err := newCgroup(t, limit)
 	n := proc.NewNode(t, id, flags...) // its cleanup must run before the cgroup's
 	if err != nil {
-		if os.Getenv(sizeEnv) != "" {
+		if os.Getenv(sizeEnv)+os.Getenv(limitEnv) != "" {
 			t.Fatalf("this run needs permission to create a memory cgroup: %v", err)
 		}
 		t.Logf("the kernel does not enforce the limit of %s: %v", id, err)
@@ -88,11 +89,24 @@ func takePeak(t *testing.T, n *proc.Node) (bytes int64) {
 }
 
 // memoryField returns a number from a node's INFO memory.
-func memoryField(t *testing.T, n *proc.Node, name string) (value int64) {
+func memoryField(t *testing.T, n *proc.Node, name string) int64 {
 	t.Helper()
-	_, rest, _ := strings.Cut(n.MustDo("INFO", "memory").(string), "\n"+name+":")
+	return infoField(t, n, "memory", name)
+}
+
+func infoField(t *testing.T, n *proc.Node, section, name string) (value int64) {
+	t.Helper()
+	_, rest, _ := strings.Cut(n.MustDo("INFO", section).(string), "\n"+name+":")
 	if _, err := fmt.Sscan(rest, &value); err != nil {
-		t.Fatalf("INFO memory has no %s: %v", name, err)
+		t.Fatalf("INFO has no %s: %v", name, err)
 	}
 	return value
+}
+
+// statusText returns the output of raftkv status, on one line.
+func statusText(t *testing.T, n *proc.Node) string {
+	cmd := exec.CommandContext(t.Context(), proc.Build(t), "status", "--node", n.RESP)
+	cmd.Env = proc.Environ()
+	out, _ := cmd.CombinedOutput() // the exit status is the verdict
+	return strings.Join(strings.Fields(string(out)), " ")
 }

@@ -139,3 +139,15 @@ func TestSnapshotOfOneLargeHash(t *testing.T) {
 	proc.Must(t, <-done)
 	t.Logf("peak %d of %d MiB; %d overwrites, %d rejected", takePeak(t, n)/mib, recommendedLimit(data)/mib, l.written.Load(), l.rejected.Load())
 }
+
+// Applications divide used_memory by maxmemory to tell how full the store is.
+func TestUsedMemoryExcludesGarbage(t *testing.T) {
+	n := proc.NewNode(t, "node1", "--maxmemory", "64mb").Start().WaitReady(proc.Timeout)
+	const keys = 27
+	for i := range 2 * keys {
+		n.MustDo("SET", i%keys, make([]byte, mib))
+	}
+	if used := memoryField(t, n, "used_memory"); used/mib != keys || memoryField(t, n, "used_memory_rss") <= used {
+		t.Errorf("with %d MiB of data, used_memory is %d MiB", keys, used/mib)
+	}
+}

@@ -28,6 +28,7 @@ type run struct {
 	*proc.Cluster
 	t           *testing.T
 	data, limit int64
+	network     string
 	leader      *proc.Node
 	term        int64
 	load        *load
@@ -36,12 +37,9 @@ type run struct {
 // With data at 70% of a hard memory limit, no node is killed and leadership does not change. At the
 // default size, a node's fixed overhead makes the share smaller.
 func TestSeventyPercent(t *testing.T) {
-	r := &run{t: t, data: int64(proc.EnvInt(t, sizeEnv, 64)) * mib}
+	r := &run{t: t, data: int64(proc.EnvInt(t, sizeEnv, 64)) * mib, network: network()}
 	r.limit = recommendedLimit(r.data)
-	r.Cluster = proc.StartClusterOf(t, r.newNode("node1"), r.newNode("node2"), r.newNode("node3"))
-	r.leader = r.Leader()
-	r.term, r.load = r.status(r.leader).Term, newLoad(t, r.leader)
-	t.Logf("maxmemory %d MiB, limit %d MiB; the peak is each node's resident size, as a share of the limit", r.data/mib, r.limit/mib)
+	r.start()
 
 	r.phase("fill", r.fill)
 	r.phase("overwrites", r.overwrite)
@@ -60,8 +58,16 @@ func TestSeventyPercent(t *testing.T) {
 // recommendedLimit returns the memory limit that the manual recommends for a maxmemory.
 func recommendedLimit(data int64) int64 { return max(data*10/7, data*5/4+128*mib) / mib * mib }
 
+func (r *run) start() {
+	t := r.t
+	r.Cluster = proc.StartClusterOf(t, r.newNode("node1"), r.newNode("node2"), r.newNode("node3"))
+	r.leader = r.Leader()
+	r.term, r.load = r.status(r.leader).Term, newLoad(t, r.leader)
+	t.Logf("maxmemory %d MiB, limit %d MiB; the peak is each node's resident size, as a share of the limit", r.data/mib, r.limit/mib)
+}
+
 func (r *run) newNode(id string) *proc.Node {
-	return limitedNode(r.t, id, r.limit, "--maxmemory", fmt.Sprint(r.data), "--network", network())
+	return limitedNode(r.t, id, r.limit, "--maxmemory", fmt.Sprint(r.data), "--network", r.network)
 }
 
 // network returns the default --network if the size is set, as it is for a run on a quiet machine.
@@ -89,8 +95,8 @@ func (r *run) phase(name string, fn func()) {
 	for _, n := range r.Nodes {
 		peaks += fmt.Sprintf(" %.1f%%", 100*float64(takePeak(r.t, n))/float64(r.limit))
 	}
-	r.t.Logf("%-11s %6.1f s  data %.1f%%  in use %.1f%%  peak%s  %d overwrites, %d rejected, slowest pipeline %v", name, took.Seconds(),
-		r.share("used_memory_dataset"), r.share("memory_limit_used"), peaks,
+	r.t.Logf("%-11s %6.1f s  data %.1f%%  in use %.1f%%  holes %.1f%%  peak%s  %d writes, %d rejected, slowest pipeline %v", name, took.Seconds(),
+		r.share("used_memory_dataset"), r.share("memory_limit_used"), r.share("memory_held_fragmentation"), peaks,
 		r.load.written.Swap(0), r.load.rejected.Swap(0), time.Duration(r.load.longest.Swap(0)).Round(time.Millisecond))
 	if s := r.status(r.leader); s.Role != "leader" || s.Term != r.term {
 		r.t.Fatalf("after the %s, %s is %s in term %d, want leader in term %d", name, r.leader.ID, s.Role, s.Term, r.term)
@@ -134,6 +140,13 @@ func (r *run) overwrite() {
 
 // snapshots makes all nodes write a snapshot at once.
 func (r *run) snapshots() {
+	results := r.startSnapshots()
+	for range r.Nodes {
+		proc.Must(r.t, <-results)
+	}
+}
+
+func (r *run) startSnapshots() <-chan error {
 	errs := make(chan error, len(r.Nodes))
 	for _, n := range r.Nodes {
 		go func() {
@@ -142,9 +155,7 @@ func (r *run) snapshots() {
 			errs <- client.Do(r.t.Context(), "RAFT.SNAPSHOT").Err()
 		}()
 	}
-	for range r.Nodes {
-		proc.Must(r.t, <-errs)
-	}
+	return errs
 }
 
 func (r *run) backup() {

@@ -28,7 +28,7 @@ func (l *Liveness) recordMemory(id string, p Progress, data int64) {
 	if l.memory == nil {
 		l.memory = make(map[string]api.MemoryLimits)
 	}
-	l.memory[id] = api.MemoryLimits{Capacity: data + p.Memory.Room, Member: id, WriteRate: p.Memory.WriteRate}
+	l.memory[id] = p.Memory.Limits(id, data)
 }
 
 func (l *Liveness) memoryLimits(ids []string) api.MemoryLimits {

@@ -30,7 +30,10 @@ func testMemoryLimits(t *testing.T) {
 
 	respond("n2", Progress{Memory: &api.Memory{Room: 50, WriteRate: 7}})
 	respond("n3", Progress{Memory: &api.Memory{Room: -10, WriteRate: 9}})
-	check("with two reports", api.MemoryLimits{Capacity: 990, Member: "n3", WriteRate: 7})
+	check("with two reports", api.MemoryLimits{Capacity: 990, Member: "n3", WriteRate: 7, Critical: true})
+
+	respond("n3", Progress{Memory: &api.Memory{Room: 900, MaxData: 950, CacheSize: 800}})
+	check("with a member that has yet to apply the data", api.MemoryLimits{Capacity: 950, Member: "n3", WriteRate: 7, CacheSize: 800})
 
 	respond("n3", Progress{Memory: &api.Memory{Room: -10}, Diverged: true})
 	check("with a diverged member", api.MemoryLimits{Capacity: 1050, Member: "n2", WriteRate: 7})

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/memory/headroom"
 )
@@ -27,6 +28,7 @@ func (p *process) newMemoryBudget() *memory.Budget {
 	return memory.New(memory.Config{
 		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: node.Limits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
+		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
 		Snapshotting: func() bool { return node.WritingSnapshot() || len(p.backups.source.Slots()) > 0 },
 		OnStatus: func(s memory.Status) {
 			node.Report(s.Own)
@@ -43,6 +45,19 @@ func (p *process) newMemoryBudget() *memory.Budget {
 	})
 }
 
+func (p *process) sampleMemory() memory.Sample {
+	scripts := p.machine.Scripts()
+	data, footprint := fsm.Footprint(p.machine)
+	return memory.Sample{Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Bytes + scripts.LibraryBytes}
+}
+
+func (p *process) memoryHolders() memory.Holders {
+	backlog := p.machine.Backlog().Stats()
+	return memory.Holders{
+		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
+	}
+}
+
 // watchMemory runs the memory budget until ctx is done.
 func (p *process) watchMemory(ctx context.Context) {
 	if p.memory == nil {
@@ -52,7 +67,7 @@ func (p *process) watchMemory(ctx context.Context) {
 	limit := p.memory.Status().Limit
 	p.server.Exports().LimitLag(limit / replicaLagDivisor)
 	if safe := memory.SafeMaxMemory(limit); int64(p.cfg.MaxMemory) > safe+limit/100 {
-		p.log.Warn("--maxmemory leaves too little of the memory limit; writes may be rejected with OOM before it is reached, and before any key is evicted",
+		p.log.Warn("--maxmemory leaves too little of the memory limit; keys may be evicted, or writes rejected with OOM, before it is reached",
 			"maxmemory", humanize.IBytes(uint64(p.cfg.MaxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
 	}
 	go p.memory.Run(ctx, ticker.Next, gctune.Cycles(ctx))

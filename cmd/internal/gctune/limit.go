@@ -67,6 +67,7 @@ type Heap struct {
 	Objects int64  // all objects, including garbage
 	Holes   int64  // free slots in spans that hold objects
 	Runtime int64  // everything outside the heap
+	Stacks  int64  // the part of Runtime that goroutines take
 }
 
 // Measure returns the current state of the heap.
@@ -79,10 +80,11 @@ func Measure() Heap {
 		{Name: "/memory/classes/heap/free:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"},
 		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/stacks:bytes"},
 	}
 	metrics.Read(samples)
 	n := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	return Heap{Cycles: uint64(n(0)), Live: n(1), Objects: n(2), Holes: n(3), Runtime: n(6) - n(5) - n(4) - n(3) - n(2)}
+	return Heap{Cycles: uint64(n(0)), Live: n(1), Objects: n(2), Holes: n(3), Runtime: n(6) - n(5) - n(4) - n(3) - n(2), Stacks: n(7)}
 }
 
 // Collect runs a GC cycle and waits for it.

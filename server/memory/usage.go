@@ -1,0 +1,73 @@
+package memory
+
+import "github.com/raftkv/raftkv/cluster/api"
+
+// baseOverhead is set aside for the log cache, buffers and other small users of the heap.
+const baseOverhead = 12 << 20
+
+// A cache leaves objectHeadroom bytes for garbage per Sample.Objects, up to a fraction of its memory.
+const objectHeadroom, maxHeadroomDivisor = 96, 8
+
+// Holders is the memory that the node's components account for, in bytes.
+type Holders struct {
+	Clients     int64 // connection buffers
+	Backlog     int64 // the replication backlog, including changes kept for slow readers
+	BacklogSize int64 // its configured size
+	AccessStats int64 // for eviction and OBJECT IDLETIME
+}
+
+// footprint estimates the keyspace's memory at the given size.
+func (b *Budget) footprint(data int64) int64 {
+	return b.sample.footprintAt(data, b.percent(cachePercent))
+}
+
+// fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
+func (b *Budget) fixed() int64 {
+	h := b.holders
+	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + b.sample.Scripts
+}
+
+// dataMemory returns the largest footprint that the node can hold and load.
+func (b *Budget) dataMemory() int64 {
+	return max(b.percent(fullPercent)-b.fixed(), b.percent(minDataPercent))
+}
+
+// cacheMemory returns the footprint at which a cache evicts. Buffers and snapshots have no part in it.
+func (b *Budget) cacheMemory() int64 {
+	memory := b.percent(cachePercent) - b.fixed()
+	// A cache stays at its limit, and the collector would never rest if it had to mark millions of objects
+	// to free a few percent.
+	memory -= min(b.sample.Objects*objectHeadroom, memory/maxHeadroomDivisor)
+	// Most holes are reused, and evicting a key makes more at first. They count only once they take the
+	// process over its limit.
+	unfragmented := b.cfg.Usable - b.heap.Holes - b.fixed() - min(b.unaccounted(), b.percent(100-fullPercent))
+	return max(min(memory-min(b.unexplained, memory/2), unfragmented), b.percent(minDataPercent))
+}
+
+// unaccounted returns the memory in use that no known holder explains. It may be negative.
+func (b *Budget) unaccounted() int64 {
+	// Deleted keys stay in used until the next collection.
+	return b.used() - b.footprint(max(b.data, b.dataAtCycle)) - b.fixed() - b.holders.Clients - b.retained()
+}
+
+// trackUnexplained updates b.unexplained after a collection. Memory of unknown origin counts against a
+// cache only once shedding has failed to end a shortage, and only while it stays in use.
+func (b *Budget) trackUnexplained() {
+	n := max(b.unaccounted(), 0)
+	// A node that is loading a snapshot has no keyspace yet that would explain its heap.
+	mostlyData := b.footprint(b.data)+b.heap.Holes > n
+	if n < b.unexplained || b.hasShed && b.heapRoom() < 0 && mostlyData {
+		b.unexplained = n
+	}
+}
+
+// usage attributes the memory in use.
+func (b *Budget) usage() api.MemoryUsage {
+	footprint, h := b.footprint(b.data), b.holders
+	u := api.MemoryUsage{
+		Data: min(b.data, footprint), Overhead: max(footprint-b.data, 0) + h.AccessStats, Scripts: b.sample.Scripts,
+		Clients: h.Clients + b.heap.Stacks, Snapshots: b.retained(), Backlog: h.Backlog, Fragmentation: b.heap.Holes,
+	}
+	u.Other = max(b.used()-u.Data-u.Overhead-u.Scripts-u.Clients-u.Snapshots-u.Backlog, 0)
+	return u
+}
