@@ -51,6 +51,7 @@ var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Reque
 // Heap is a measurement of the process's memory, in bytes.
 type Heap struct {
 	Cycles  uint64 // completed garbage collections
+	Allocs  int64  // all allocations so far
 	Live    int64  // objects that the last collection kept
 	Objects int64  // all objects, including garbage
 	Holes   int64  // free slots between objects, which only objects of the same size can use
@@ -115,6 +116,8 @@ type Budget struct {
 	holders      Holders
 	data         int64
 	dataAtCycle  int64 // size of the keyspace at the last collection
+	allocs       int64 // Heap.Allocs at the last collection
+	young        int64 // bytes allocated between the last two collections
 	peakData     int64
 	snapshotting bool
 	baseline     int64 // lowest overhead since the open snapshots began
@@ -230,6 +233,7 @@ func (b *Budget) measure() (fresh bool) {
 	b.peakData = max(b.peakData, b.data)
 	if fresh {
 		b.dataAtCycle, b.released = b.data, false
+		b.young, b.allocs = heap.Allocs-b.allocs, heap.Allocs
 	}
 	if !b.snapshotting || b.overhead() < b.baseline {
 		b.baseline = b.overhead()
@@ -295,7 +299,8 @@ func (b *Budget) shed(now time.Time, fresh bool) {
 	b.cfg.ShedClients(b.percent(clientsPercent))
 	if b.retained() > b.percent(marginPercent) { // a node that is full of data must still be able to save it
 		b.cfg.AbandonTransfers()
-		if critical && b.retained() > snapshotBuffers {
+		// A collection keeps all that is allocated while it runs, including the snapshot's own garbage.
+		if critical && b.retained()-b.young > snapshotBuffers {
 			b.cfg.AbandonSnapshots()
 		}
 	}

@@ -290,3 +290,16 @@ func TestCacheOfManyObjectsLeavesHeadroom(t *testing.T) {
 		t.Errorf("got %+v", own)
 	}
 }
+
+func TestSnapshotIsNotAbandonedForItsGarbage(t *testing.T) {
+	p := newProcess(t, 820, 100)
+	p.snapshotting = true
+	p.cycle()
+	p.other, p.heap.Allocs = 160, 60*mb
+	if p.cycle(); slices.Contains(p.sheds, "snapshots") {
+		t.Error("abandoned for memory that may be garbage")
+	}
+	if p.cycle(); !slices.Contains(p.sheds, "snapshots") {
+		t.Error("not abandoned for memory that has survived a whole collection")
+	}
+}

@@ -63,6 +63,7 @@ func limitMemory(log *slog.Logger) (prev int64) {
 // Heap is a measurement of the process's memory, in bytes.
 type Heap struct {
 	Cycles  uint64 // completed GC cycles
+	Allocs  int64  // all allocations so far
 	Live    int64  // objects marked by the last cycle
 	Objects int64  // all objects, including garbage
 	Holes   int64  // free slots in spans that hold objects
@@ -81,10 +82,11 @@ func Measure() Heap {
 		{Name: "/memory/classes/heap/released:bytes"},
 		{Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/stacks:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
 	}
 	metrics.Read(samples)
 	n := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	return Heap{Cycles: uint64(n(0)), Live: n(1), Objects: n(2), Holes: n(3), Runtime: n(6) - n(5) - n(4) - n(3) - n(2), Stacks: n(7)}
+	return Heap{Cycles: uint64(n(0)), Live: n(1), Objects: n(2), Holes: n(3), Runtime: n(6) - n(5) - n(4) - n(3) - n(2), Stacks: n(7), Allocs: n(8)}
 }
 
 // Collect runs a GC cycle and waits for it.
