@@ -7,14 +7,6 @@ import (
 	"testing"
 )
 
-func heapAfterGC() int64 {
-	var s runtime.MemStats
-	runtime.GC()
-	runtime.GC()
-	runtime.ReadMemStats(&s)
-	return int64(s.HeapAlloc)
-}
-
 // Footprint is close to the heap that the data takes, and covers the heap that it takes after a reload.
 func TestFootprint(t *testing.T) {
 	const size, tolerance = 4 << 20, 0.04
