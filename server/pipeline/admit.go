@@ -13,6 +13,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 		slotRouter{b}.separate(spansGroup(decl, args))
 	}
 	b.orderUsage(decl, args)
+	b.separateLargeReplies(db, decl, args)
 	reserved, err := b.memory.Admit(db, decl, args)
 	if err != nil && !b.isDuplicate(db, args, b.Credentials) && b.CheckQueued(decl, args) == nil { // a redirect needs no memory
 		return err

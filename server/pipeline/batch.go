@@ -45,6 +45,7 @@ type Batch struct {
 	buffered     *resp.Writer // replies to session commands that wait behind items
 	dataCount    int          // data commands, including those in transactions
 	reads        int          // read commands outside transactions
+	replyBytes   int64        // see separateLargeReplies
 	writes       bool
 	scriptReads  bool         // some item runs a read-only script
 	spansGroup   bool         // see slotRouter.separate

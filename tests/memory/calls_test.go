@@ -30,7 +30,7 @@ const (
 )
 
 // padding follows the number in each element.
-var padding = string(noise(tier.Size(400, 100)))
+var padding = string(noise(tier.Size(1000, 400)))
 
 // A section is a data set and the calls that run on it.
 type section struct {

@@ -43,7 +43,7 @@ func TestEveryCommandHasACall(t *testing.T) {
 func TestEveryCommand(t *testing.T) {
 	limit := tier.Size[int64](160*mib, 512*mib)
 	for _, s := range readSections(t) {
-		percents := tier.Size([]int64{100}, []int64{30, 100})
+		percents := tier.Size([]int64{100}, []int64{100, 30})
 		if s.fill == "" {
 			percents = []int64{0}
 		}
@@ -59,6 +59,42 @@ func TestEveryCommand(t *testing.T) {
 	}
 }
 
+// A transaction must not delete a value that it has no memory to return.
+func TestTransactionWithReplyTooLarge(t *testing.T) {
+	const size = 80 * mib
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", 192*mib)).Leader()
+	node.MustDo("SETRANGE", "k", size-1, "x")
+	proc.Eventually(t, proc.Timeout, "a measurement that includes the value", func() error {
+		if used, capacity := memoryField(t, node, "memory_limit_used"), memoryField(t, node, "memory_capacity"); min(used, capacity) <= size {
+			return fmt.Errorf("%d bytes are in use, and the capacity is %d", used, capacity)
+		}
+		return nil
+	})
+	for _, text := range []string{"MULTI ; GET k ; DEL k ; EXEC", "MULTI ; RENAME k out ; GET out ; DEL out ; EXEC"} {
+		c := parseCall(text)
+		if got := firstError(node.RESP, c.encode(0, 0, ""), len(c.commands)); !strings.HasPrefix(got, "EXECABORT") {
+			t.Fatalf("%s: got error %q, want EXECABORT", text, got)
+		}
+		if got := node.MustDo("STRLEN", "k"); got != int64(size) {
+			t.Fatalf("after %s: got length %v, want %d", text, got, size)
+		}
+	}
+}
+
+// The replies of pipelined writes are sent as they come, rather than held until the last one.
+func TestPipelineWithLargeReplies(t *testing.T) {
+	const limit = 160 * mib
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
+	node.MustDo("SETRANGE", "k", 2*mib, "x")
+	c := parseCall("GETEX k" + strings.Repeat(" ; GETEX k", 100))
+	if got := firstError(node.RESP, c.encode(0, 0, ""), len(c.commands)); got != "" {
+		t.Fatalf("got error %q", got)
+	}
+	if got := takePeak(t, node); got > limit {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+}
+
 // A commandRun runs the calls of one section on one node.
 type commandRun struct {
 	section
@@ -71,27 +107,28 @@ type commandRun struct {
 	filled   int64 // size of the data after the first fill
 }
 
+// A peak is a node's largest resident size during a call, without its binary.
 type peak struct {
 	bytes int64
 	text  string
 }
 
 func (r *commandRun) run() {
-	var peaks []peak
+	var worst peak
 	for _, c := range r.calls {
 		r.refill()
 		takePeak(r.t, r.node)
 		start, outcome := time.Now(), r.runLargest(c)
 		p := peak{takePeak(r.t, r.node) - r.mappedFiles(), fmt.Sprintf("%s (%s, %.1f s)", c.text, outcome, time.Since(start).Seconds())}
-		if peaks = append(peaks, p); p.bytes > r.limit+r.unlimitedBytes() {
+		r.t.Logf("%4d MiB  %s", p.bytes/mib, p.text)
+		if p.bytes > worst.bytes {
+			worst = p
+		}
+		if p.bytes > r.limit+r.unlimitedBytes() {
 			r.t.Errorf("%s took %d MiB of %d", p.text, p.bytes/mib, r.limit/mib)
 		}
 	}
-	slices.SortStableFunc(peaks, func(a, b peak) int { return cmp.Compare(b.bytes, a.bytes) })
-	r.t.Logf("%d MiB of data; peak resident size without the binary, by call:", r.filled/mib)
-	for _, p := range peaks {
-		r.t.Logf("%4d MiB  %s", p.bytes/mib, p.text)
-	}
+	r.t.Logf("%d MiB of data; the highest peak is %d MiB, for %s", r.filled/mib, worst.bytes/mib, worst.text)
 }
 
 // mappedFiles returns the resident part of the binary, which the kernel can drop and other processes share.
@@ -145,13 +182,13 @@ func (r *commandRun) runLargest(c call) string {
 	if r.fill == "" {
 		n = int(r.limit / 320)
 		if strings.Contains(c.text, "$n*") {
-			n = tier.Size(250_000, 1_048_000) // a command has at most 2^20 arguments
+			n = tier.Size(100_000, 1_048_000) // a command has at most 2^20 arguments
 		}
 	}
 	if r.name == "more arguments" {
 		n = tier.Size(10_000, n)
 	}
-	for ; r.refused(c, n); n /= tier.Size(8, 2) {
+	for ; r.refused(c, n); n /= tier.Size(16, 2) {
 		if n < minCount || !strings.Contains(c.text, "$n") && !strings.Contains(c.text, "$text") && !strings.Contains(c.text, "$zeros") {
 			return "refused"
 		}

@@ -30,8 +30,9 @@ type Heap struct {
 	p                    Process
 	maxUsed, maxResident int64
 
-	claimed    atomic.Int64 // granted, but perhaps not allocated yet
-	collecting sync.Mutex
+	claimed     atomic.Int64 // granted, but perhaps not allocated yet
+	collecting  sync.Mutex
+	collections atomic.Uint64 // started so far
 }
 
 // New returns a Heap without claims.
@@ -48,18 +49,20 @@ func (h *Heap) Claim(n int64) bool {
 	if h.try(n) {
 		return true
 	}
+	before := h.collections.Load()
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
-	full := func() bool { return h.p.Used()+h.claimed.Load()+n > h.maxUsed }
-	if full() {
-		if h.p.Collect(); full() {
-			return false
-		}
+	need := h.claimed.Load() + n
+	full := h.p.Used()+need > h.maxUsed
+	switch {
+	case full && h.collections.Load() != before: // callers that wait together share a collection
+	case h.p.Resident()+need > h.maxResident:
+		h.collections.Add(1)
+		h.p.Release()
+	case full:
+		h.collections.Add(1)
+		h.p.Collect()
 	}
-	if h.try(n) {
-		return true
-	}
-	h.p.Release()
 	return h.try(n)
 }
 

@@ -14,7 +14,7 @@ func TestClaim(t *testing.T) {
 		{"can never fit", 0, 0, 0, 961, false, ""},
 		{"claimed by another read", 0, 0, 300, 200, false, "c"},
 		{"garbage", 450, 0, 0, 20, true, "c"},
-		{"garbage whose pages stay resident", 450, 0, 0, 300, true, "cr"},
+		{"garbage whose pages stay resident", 450, 0, 0, 300, true, "r"},
 		{"free pages", 0, 450, 0, 300, true, "r"},
 	} {
 		const live = 500

@@ -23,7 +23,6 @@ func (e *env) logLargeReads(t *Transaction, cmds []api.Command) {
 
 // hasLargeReads reports whether t's reads may need a considerable part of the free memory.
 func (e *env) hasLargeReads(t *Transaction) bool {
-	const roomDivisor, minLarge = 16, 256 << 10 // the estimates are rough, and replies are copied
 	reads, words, fast := int64(0), int64(0), true
 	for _, q := range t.dataCommands {
 		if q.Decl.Kind == spec.Read {
@@ -33,7 +32,7 @@ func (e *env) hasLargeReads(t *Transaction) bool {
 	if reads == 0 {
 		return false
 	}
-	m, left := e.cfg.Machine, max(e.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
+	m, left := e.cfg.Machine, e.largeReply()
 	if fast && words*(m.Bytes()+int64(t.Size)) < left { // each argument selects at most one value
 		return false
 	}
@@ -48,4 +47,24 @@ func (e *env) hasLargeReads(t *Transaction) bool {
 		}
 	}
 	return false
+}
+
+// largeReply returns the size from which replies need a considerable part of the free memory.
+func (e *env) largeReply() int64 {
+	const roomDivisor, minLarge = 16, 256 << 10 // the estimates are rough, and replies are copied
+	return max(e.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
+}
+
+// separateLargeReplies runs the batch before a write that returns a string, if the strings that the batch
+// returns are large. The replies of a batch with writes stay in memory until its end.
+func (b *Batch) separateLargeReplies(db int, decl *spec.Command, args [][]byte) {
+	switch {
+	case len(b.items) == 0:
+		b.replyBytes = 0
+	case decl.Name == "GETEX", decl.Name == "GETSET", decl.Name == "GETDEL":
+		if b.replyBytes += b.cfg.Machine.ReplySize(db, args); b.replyBytes > b.largeReply() {
+			b.Flush()
+			b.replyBytes = 0
+		}
+	}
 }
