@@ -39,6 +39,10 @@ func newCeiling(b *budget, version uint16) ceiling {
 	return c
 }
 
+// followsCapacity reports whether raising maxmemory would gain next to nothing. The leader caps the growth
+// limit at the memory that was free before the entry.
+func (c ceiling) followsCapacity() bool { return c.capacity != 0 && c.capacity <= c.growth+c.growth/16 }
+
 // capacityAt returns the size to which work may grow a keyspace of the given size.
 func capacityAt(size, capacity int64, version uint16) int64 {
 	return max(capacity, size+allowance(max(capacity, size), version))

@@ -26,6 +26,7 @@ func TestCapacityLimitsCopies(t *testing.T) {
 	}{
 		{"two clients", []entry.Proposal{pipelineOf("BITOP NOT a large"), pipelineOf("BITOP NOT b large", "SET c v")}, []string{length, oom + " +OK"}},
 		{"zero fill after a copy", []entry.Proposal{pipelineOf("COPY large a", "SETRANGE b 69999999 x")}, []string{":1 " + oom}},
+		{"zero fill in a transaction", []entry.Proposal{execOf("SETRANGE a 199999999 x")}, []string{aborted(errTransactionMemory)}},
 		{"source made by the transaction", []entry.Proposal{execOf("COPY large a", "COPY a b")}, []string{aborted(errTransactionMemory)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

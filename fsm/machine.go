@@ -69,7 +69,7 @@ func New() *Machine {
 // keyspace, which may be large. The caller must hold mu.
 func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	hadKeys := m.keys.Counter() > 0
-	m.keys, m.receiver = keys, nil
+	m.keys, m.receiver, m.scripts.logMark = keys, nil, 0
 	keyspace.SlotsOf(keys).Assign(state.Shards())
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -96,7 +95,8 @@ func TestRedundantKeysCostNothing(t *testing.T) {
 		numbered("SUNIONSTORE d", "s", 10_000), numbered("SINTERSTORE d s", "t", 10_000), numbered("SDIFFSTORE d s", "t", 10_000),
 		numbered("ZDIFFSTORE d 10001 s", "t", 10_000), numbered("BITOP XOR d", "b", 10_000), numbered("PFMERGE e", "p", 10_000),
 	} {
-		budget := entry.Budget{Steps: 1_000_000}
+		budget := r.withRoom(100e6)
+		budget.Steps = 1_000_000
 		if got, cut := r.within(budget, pipelineOf(line, "INCR n")); cut.Set || got[0][0] == '-' {
 			t.Errorf("%.40s: got %q, cut %+v; want success within the entry's steps", line, got, cut)
 		}

@@ -63,7 +63,7 @@ func (a *applier) runAllOrNothing(i int, p *entry.Proposal, logged bool, w *resp
 		a.runQueued(i, p, j, w)
 	}
 	if err := a.endUnit(); err != nil {
-		if errors.Is(err, resp.ErrOOM) { // its text blames maxmemory, which admit has checked
+		if errors.Is(err, resp.ErrOOM) || errors.Is(err, resp.ErrGrowth) && a.budget.ceiling.followsCapacity() { // their texts blame maxmemory
 			err = errTransactionMemory
 		}
 		a.untrimmed = a.untrimmed[:0]

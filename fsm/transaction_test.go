@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -89,5 +90,27 @@ func TestAbortedImportStep(t *testing.T) {
 	r.step(2, greedyScript, "INCR n")
 	if got := r.imported(); got.Step != 2 || got.Failed != 2 || r.reads("GET n") != "$1 3" {
 		t.Errorf("got %+v and n = %s, want two steps, two failures and 3", got, r.reads("GET n"))
+	}
+}
+
+// A restore starts a new undo log, and leaves a stream without its empty table of groups.
+func TestAbortAfterRestore(t *testing.T) {
+	var usage [2]uint64
+	for restores := range usage {
+		r := newRig(t)
+		r.apply(execOf("SCRIPT LOAD return(1)", "XGROUP CREATE s g $ MKSTREAM", "XGROUP DESTROY s g"))
+		for range restores {
+			if err := r.m.Restore(bytes.NewReader(stream(t, r.m))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pinned := r.m.scripts.cache.PinnedBytes()
+		r.apply(execOf("SCRIPT FLUSH", "XGROUP CREATE s g $", greedyScript))
+		if usage[restores] = r.m.scripts.usageHash; r.m.scripts.cache.PinnedBytes() != pinned {
+			t.Errorf("after %d restores, SCRIPT FLUSH was not undone", restores)
+		}
+	}
+	if usage[0] != usage[1] {
+		t.Error("the size of the undo log depends on a restore")
 	}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -86,6 +87,9 @@ func (a *applier) WorkingMemory() int64 {
 // runRead runs a read in an entry. If the read is logged, every replica builds the reply, so that all
 // agree on whether it fits.
 func (a *applier) runRead(c *command, t *keyspace.Txn, cmd *entry.Command, w *resp.Writer) error {
+	if cmd.Caller != nil && cmd.Caller.Abort {
+		return errAbortedBefore
+	}
 	if cmd.Read || !a.limitsMemory() {
 		return c.read(&t.View, cmd.Args, w)
 	}
@@ -100,6 +104,8 @@ func (a *applier) runRead(c *command, t *keyspace.Txn, cmd *entry.Command, w *re
 	a.budget.steps += int64(t.Steps + reply.Mark()/bytesPerStep)
 	t.Steps = 0
 	switch {
+	case errors.Is(err, resp.Error(resp.ErrReplyTooLong)): // a limit here, because every replica has seen it
+		err = resp.ErrReplyTooLong
 	case err != nil:
 	case reply.TooLong() || !t.Memory.ReserveReply(reply.Mark()):
 		err = resp.ErrWorkingMemory

@@ -78,6 +78,8 @@ func TestWorkingMemoryFollowsTheRealNeed(t *testing.T) {
 		{3e6, pipelineOf("SUNIONSTORE out set set2 set3"), ":200"},
 		{1, pipelineOf("SDIFFSTORE out set set2"), ":0"},
 		{1, pipelineOf("COPY set set2 REPLACE"), ":1"},
+		{5e6, pipelineOf("XREADGROUP GROUP g d STREAMS stream stream > 0"), "-OOM"},
+		{5e6, pipelineOf("XREADGROUP GROUP g d STREAMS stream stream stream > > >"), "*1 "},
 		{1, pipelineOf("LPOP list 10"), "*10"},
 		{8e6, execOf("GETEX string"), "*1 $"},
 		{8e6, execOf("GETEX string", "GETEX string"), "-EXECABORT"},

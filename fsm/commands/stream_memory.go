@@ -1,6 +1,9 @@
 package commands
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
@@ -18,12 +21,39 @@ func reserveEntry(v *keyspace.View, e stream.Entry) bool {
 	return reserveReply(v, numberReply+e.Size()+2*e.Len()*bulkOverhead)
 }
 
-// reserve reserves the memory that read needs for one stream.
-func (o *readOptions) reserve(v *keyspace.View, s keyspace.StreamValue, g *stream.Group, after stream.ID) {
+// reserveAll reserves the memory for all streams of a valid call.
+func (o *readOptions) reserveAll(v *keyspace.View, after []stream.ID) {
+	order := make([]int, len(o.keys))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(i, j int) int { return bytes.Compare(o.keys[i], o.keys[j]) })
+	var last stream.ID
+	for n, i := range order {
+		if n > 0 && !bytes.Equal(o.keys[i], o.keys[order[n-1]]) {
+			last = stream.ID{}
+		}
+		last = o.reserve(v, o.keys[i], after[i], last)
+	}
+}
+
+// reserve reserves the memory that read needs for one mention of a stream. last is the newest entry
+// that earlier mentions deliver, or zero, and the result is the same for the next mention.
+func (o *readOptions) reserve(v *keyspace.View, key []byte, after, last stream.ID) stream.ID {
+	s := peekValue(v, key).(keyspace.StreamValue)
+	g, _ := s.Group(o.group)
+	if last.Less(g.Last()) {
+		last = g.Last()
+	}
 	taken := 0
 	take := func(e stream.Entry, bytes int) bool {
 		taken++
 		return v.Memory.Reserve(bytes) && reserveEntry(v, e) && o.limit(1, taken) > 0
+	}
+	if (after != stream.MaxID || o.claims && o.minIdle <= 0) && !o.noAck && g.Last().Less(last) { // those entries will be pending
+		from, _ := g.Last().Next()
+		s.Ascend(from, func(e stream.Entry) bool { return !last.Less(e.ID) && take(e, 0) })
+		taken = 0
 	}
 	if after != stream.MaxID {
 		if c, ok := g.Consumer(o.consumer); ok {
@@ -33,7 +63,7 @@ func (o *readOptions) reserve(v *keyspace.View, s keyspace.StreamValue, g *strea
 				return take(e, 0)
 			})
 		}
-		return
+		return last
 	}
 	if o.claims && v.Memory.Reserve(int(queueGrowth(g))) && o.minIdle <= v.Wall() {
 		g.AscendClaimable(v.Now()-o.minIdle, func(p stream.Pending) bool {
@@ -41,19 +71,20 @@ func (o *readOptions) reserve(v *keyspace.View, s keyspace.StreamValue, g *strea
 			return !ok || take(e, 2*claimedBytes)
 		})
 	}
-	if from, _ := g.Last().Next(); g.Last().Less(s.Top()) && o.limit(1, taken) > 0 {
+	if from, _ := last.Next(); last.Less(s.Top()) && o.limit(1, taken) > 0 {
 		pending := boolInt(!o.noAck) * (stream.PendingSize + boolInt(o.claims || g.HasQueue())*stream.QueuedSize)
-		s.Ascend(from, func(e stream.Entry) bool { return take(e, pending) })
+		s.Ascend(from, func(e stream.Entry) bool {
+			last = e.ID
+			return take(e, pending)
+		})
 	}
+	return last
 }
 
 // reserveInScript reserves for a stream just before it is read, so that a script's steps also bound
 // this pass. A refusal rolls the script back, together with the streams read so far.
 func (o *readOptions) reserveInScript(t *keyspace.Txn, key []byte, after stream.ID) bool {
-	e, _ := t.Peek(key)
-	s := e.Value().(keyspace.StreamValue)
-	g, _ := s.Group(o.group)
-	o.reserve(&t.View, s, g, after)
+	o.reserve(&t.View, key, after, stream.ID{})
 	return !t.Memory.Exceeded()
 }
 

@@ -226,9 +226,8 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		if err != nil {
 			return err
 		}
-		var g *stream.Group
 		if ok {
-			g, ok = s.Group(o.group)
+			_, ok = s.Group(o.group)
 		}
 		switch {
 		case !ok:
@@ -244,9 +243,9 @@ func cmdXReadGroup(t *keyspace.Txn, args Args, w *resp.Writer) error {
 				return err
 			}
 		}
-		if !t.Scripted { // see reserveInScript
-			o.reserve(&t.View, s, g, after[i])
-		}
+	}
+	if !t.Scripted { // see reserveInScript
+		o.reserveAll(&t.View, after)
 	}
 	if err := memoryError(&t.View); err != nil {
 		return err

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/internal/zset"
@@ -81,6 +82,8 @@ func (c *Command) ReplySize(v *keyspace.View, args Args) int64 {
 		}
 	case c.CallPattern != nil && c.CallPattern(args) != 0: // may name any values, any number of times
 		return math.MaxInt32
+	case c.Group == spec.Geo && slices.ContainsFunc(args, func(arg []byte) bool { return is(arg, "BYPOLYGON") }):
+		return math.MaxInt32 // has limits of its own, so it can fail like a read that is too large
 	case c.Group == spec.String || c.Group == spec.Bitmap:
 	case c.Flags&spec.Fast != 0:
 		selected = int64(len(args) - 2)

@@ -115,7 +115,7 @@ type Caller struct {
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
 	// that case the script must not run commands that need memory.
 	Full bool
-	// Abort fails a write, or rolls a script back at its first command. Recovery sets it to reproduce
+	// Abort fails the command, or rolls a script back at its first command. Recovery sets it to reproduce
 	// Command.RolledBack. It is not encoded.
 	Abort bool
 	// Observer, if set, receives the script's activity. It is not encoded.

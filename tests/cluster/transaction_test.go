@@ -65,7 +65,11 @@ func TestAbortedTransactionHasNoEffect(t *testing.T) {
 	for i := range 10 {
 		copies = append(copies, fmt.Sprint("BITOP NOT away:", i, " day"))
 	}
-	for setting, costly := range map[string][]string{"maxmemory": copies, "script-max-memory": {greedy}} {
+	for setting, costly := range map[string][]string{
+		"maxmemory": copies, "script-max-memory": {greedy},
+		"100000 vertices": {"GEOADD g 1 1 m", "GEOSEARCH g BYPOLYGON 100001" + strings.Repeat(" 1 1", 100_001)},
+		"512 MB":          {"SADD s m", "SRANDMEMBER s -100000000"},
+	} {
 		for _, n := range []*proc.Node{leader, c.Follower()} {
 			err := transact(t, n, slices.Concat([]string{"PUBLISH c early", "INCR n"}, costly, []string{"COPY src dst", "DEL src"})...)
 			if text := fmt.Sprint(err); !strings.HasPrefix(text, "EXECABORT ") || !strings.Contains(text, setting) {

@@ -26,7 +26,10 @@ func (t *Table[P]) Track(l *UndoLog) (first bool) {
 	if t == nil {
 		return false
 	}
-	if t.log, first = l, l.FirstChange(&t.logMark); first {
+	if t.log != l {
+		t.log, t.logMark = l, 0
+	}
+	if first = l.FirstChange(&t.logMark); first {
 		t.logged, t.oldAt = 0, 0
 	}
 	return first

@@ -211,6 +211,7 @@ func (s *Stream) Create(name []byte, last ID, read int64) bool {
 	}
 	if s.groups == nil {
 		s.groups = dict.New[Group]()
+		s.groups.Track(s.log) // a replica that was not restored may have an empty table instead
 	}
 	g := &Group{
 		epoch: s.epoch, last: last, read: read, bytes: GroupSize + len(name) + dict.RecordCost(len(name), 0),
