@@ -207,14 +207,15 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 		w.SetProto(int(cmd.Proto))
 	}
 	a.progress.proposal, a.progress.index = i, j
+	hint := a.prefetchHint(i, p, j)
 	if a.budget.enabled() && !cmd.Read {
-		if err := a.checkLimits(db, cmd); err != nil {
+		if err := a.checkLimits(db, cmd, hint); err != nil {
 			a.unit.limit = err
 			writeError(w, w.Mark(), err)
 			return
 		}
 	}
-	a.runCommand(db, cmd, w, a.prefetchHint(i, p, j))
+	a.runCommand(db, cmd, w, hint)
 }
 
 // prefetchHint returns the prefetch slot of command j of proposal i, or -1.

@@ -128,7 +128,7 @@ const (
 // memoryNeed returns the greatest need among the logged commands in p.Commands[from:to].
 func (a *applier) memoryNeed(p *entry.Proposal, from, to int) (need memoryNeed) {
 	for j := from; j < to; j++ {
-		switch c, _ := a.resolve(&p.Commands[j]); {
+		switch c, _ := a.resolve(&p.Commands[j], -1); {
 		case c == nil:
 		case c.Flags&spec.DenyOOM != 0:
 			if !a.isDuplicate(p.DBOf(j), &p.Commands[j]) {
@@ -142,11 +142,11 @@ func (a *applier) memoryNeed(p *entry.Proposal, from, to int) (need memoryNeed) 
 }
 
 // resolve returns a logged command without its prefixes, or nil if it is a read or invalid.
-func (a *applier) resolve(cmd *entry.Command) (*command, [][]byte) {
+func (a *applier) resolve(cmd *entry.Command, hint int) (*command, [][]byte) {
 	if cmd.Read {
 		return nil, nil
 	}
-	c, err := a.finder.find(cmd.Args, a.version())
+	c, err := a.m.prefetch.find(&a.finder, hint, cmd.Args, a.version())
 	args := cmd.Args
 	for err == nil && c.Words > 0 {
 		c, args, err = c.unwrap(args, a.version())
@@ -164,14 +164,14 @@ func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
 }
 
 // checkLimits returns an error if an admitted command would exceed a limit of its transaction or
-// the growth limit.
-func (a *applier) checkLimits(db int, cmd *entry.Command) (err error) {
+// the growth limit. hint is its prefetch slot, or -1.
+func (a *applier) checkLimits(db int, cmd *entry.Command, hint int) (err error) {
 	b := &a.budget
 	if a.atomic {
 		err = a.checkTransaction()
 	}
 	if err == nil && b.ceiling.growth != 0 && isDB(db) {
-		if c, args := a.resolve(cmd); c != nil {
+		if c, args := a.resolve(cmd, hint); c != nil {
 			v := &a.txnFor(db).View
 			err = a.checkCeiling(c, v, args, b.bytes)
 			b.steps += int64(v.Steps)

@@ -37,7 +37,7 @@ func (e *env) hasLargeReads(t *Transaction) bool {
 	if fast && words*(m.Bytes()+int64(t.Size)) < left { // each argument selects at most one value
 		return false
 	}
-	left = min(left, resp.MaxBulk/roomDivisor) // some replies have a fixed limit
+	left = min(left, resp.MaxBulk/16) // some replies have a fixed limit
 	for _, q := range t.dataCommands {
 		if q.Decl.Kind == spec.Read {
 			left -= m.ReplySize(q.DB, q.Args)

@@ -31,6 +31,15 @@ type Transaction struct {
 	scripts   bool // some data command runs a script
 	firstKey  []byte
 	watches   []api.Watch
+	small     smallStorage
+}
+
+// smallStorage holds the first commands of a transaction, so that a small one takes a single allocation.
+type smallStorage struct {
+	queue               [4]Queued
+	args                [16][]byte
+	bytes               [192]byte
+	usedArgs, usedBytes int
 }
 
 // A Queued is one command of a transaction. It owns its arguments.
@@ -57,7 +66,22 @@ type LocalCommand interface {
 }
 
 // NewTransaction returns an empty transaction that starts in database db.
-func NewTransaction(db int) *Transaction { return &Transaction{db: db, NextDB: db} }
+func NewTransaction(db int) *Transaction {
+	t := &Transaction{db: db, NextDB: db}
+	t.Queue = t.small.queue[:0]
+	return t
+}
+
+// Allocate returns empty slices with capacity for a command's arguments and for their bytes.
+func (t *Transaction) Allocate(args, bytes int) ([][]byte, []byte) {
+	s := &t.small
+	if args > len(s.args)-s.usedArgs || bytes > len(s.bytes)-s.usedBytes {
+		return make([][]byte, 0, args), make([]byte, 0, bytes)
+	}
+	i, j := s.usedArgs, s.usedBytes
+	s.usedArgs, s.usedBytes = i+args, j+bytes
+	return s.args[i:i:s.usedArgs], s.bytes[j:j:s.usedBytes]
+}
 
 // DB returns the database that was selected at MULTI.
 func (t *Transaction) DB() int { return t.db }
@@ -75,7 +99,8 @@ func (t *Transaction) Append(q Queued) {
 // Memory estimates the bytes that the queued commands take.
 func (t *Transaction) Memory() int {
 	const perCommand, perArgument = 128, 8 // a Queued, and the part of a slice header that Size omits
-	return t.Size + perCommand*cap(t.Queue) + perArgument*t.argCount
+	const fixed = 768                      // a Transaction without its queue
+	return fixed + t.Size + perCommand*cap(t.Queue) + perArgument*t.argCount
 }
 
 // Resummarize recomputes the summary fields after the caller has changed Queue.

@@ -298,15 +298,21 @@ func allowedWhileSubscribed(decl *spec.Command) bool {
 
 // cloneArgs copies args into a single backing array.
 func cloneArgs(args [][]byte) [][]byte {
-	n := 0
+	return copyArgs(make([][]byte, 0, len(args)), make([]byte, 0, argBytes(args)), args)
+}
+
+func argBytes(args [][]byte) (n int) {
 	for _, a := range args {
 		n += len(a)
 	}
-	flat := make([]byte, 0, n)
-	clones := make([][]byte, len(args))
-	for i, a := range args {
+	return n
+}
+
+// copyArgs appends copies of args to clones, and stores their bytes in flat.
+func copyArgs(clones [][]byte, flat []byte, args [][]byte) [][]byte {
+	for _, a := range args {
 		flat = append(flat, a...)
-		clones[i] = slices.Clip(flat[len(flat)-len(a):])
+		clones = append(clones, slices.Clip(flat[len(flat)-len(a):]))
 	}
 	return clones
 }

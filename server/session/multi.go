@@ -138,7 +138,8 @@ func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 		s.replyError(err)
 		return
 	}
-	q := pipeline.Queued{Args: cloneArgs(args), Decl: decl}
+	clones, flat := t.Allocate(len(args), argBytes(args))
+	q := pipeline.Queued{Args: copyArgs(clones, flat, args), Decl: decl}
 	if cmd != nil {
 		c := &queuedCommand{s: s, cmd: cmd}
 		q.Local = c
