@@ -39,9 +39,11 @@ func TestFootprint(t *testing.T) {
 		r := newRig(t)
 		r.do("SET first 1")
 		empty := heapAfterGC()
+		lines := func(i int) []string {
+			return strings.Split(strings.ReplaceAll(strings.ReplaceAll(tt.commands, "#", strconv.Itoa(i)), "@", strconv.Itoa(i/100)), ";")
+		}
 		for i := 0; r.m.Bytes() < size; i++ {
-			lines := strings.ReplaceAll(strings.ReplaceAll(tt.commands, "#", strconv.Itoa(i)), "@", strconv.Itoa(i/100))
-			r.do(strings.Split(lines, ";")...)
+			r.do(lines(i)...)
 		}
 		filled := heapAfterGC()
 		reloaded := r.copy()
@@ -52,6 +54,19 @@ func TestFootprint(t *testing.T) {
 		t.Logf("%s: estimated %.2f, live %.2f, reloaded %.2f times the size", tt.name, got/size, live/size, loaded/size)
 		if max(live-pools, loaded-tables) > got*(1+tolerance) || !tt.shares && live < got*(1-tolerance) {
 			t.Errorf("%s: the estimate is off by more than %.0f%%", tt.name, 100*tolerance)
+		}
+
+		unit := New().keys
+		unit.Begin()
+		unit.UndoLog().Charge(size) // skip the first changes, which cost more
+		for i := 0; unit.Bytes() < size; i++ {
+			for _, line := range lines(i) {
+				reply(unit, start, 1, words(line))
+			}
+		}
+		counted := float64(unit.UndoLog().Size())
+		if t.Logf("%s: a transaction counts %.2f", tt.name, counted/size); counted < 0.9*got {
+			t.Errorf("%s: a transaction that creates this data counts too little", tt.name)
 		}
 	}
 }

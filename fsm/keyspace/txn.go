@@ -216,6 +216,10 @@ func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	t.data().saveTotals()
 	t.data().bytes += int64(size - e.obj.size)
 	t.space.written += max(0, size-e.obj.size)
+	if t.space.isNew(e.obj) {
+		grown := object{value: e.obj.value, size: size}
+		t.space.log.Charge(grown.newOverhead() - e.obj.newOverhead())
+	}
 	e.obj.size = size
 	if h, is := e.obj.value.(HashValue); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
 		t.data().restamp(e, version)

@@ -146,16 +146,32 @@ func (o *sizeUndoer) Undo(c *dict.Change) { o.size = int(c.Pos) }
 // beforeReplace prepares the active log for a record whose object changes from old to next. Either may be
 // nil. The caller must pass the result to UndoLog.Resume once it has changed the record.
 func (s *Space) beforeReplace(old, next *object) (paused bool) {
-	if next != nil && !s.isNew(next) { // it was renamed, or stays in place
+	if s.isNew(next) {
+		s.log.Charge(next.newOverhead())
+	} else if next != nil { // it was renamed, or stays in place
 		s.log.Charge(-next.size)
 	}
 	if s.isNew(old) { // the log has the record that preceded it, and must not keep it alive
+		s.log.Charge(-old.newOverhead())
 		return s.log.Pause()
 	}
 	if old != nil {
 		s.log.Charge(old.size)
 	}
 	return false
+}
+
+// newOverhead bounds the headers and unused capacity that the size of a value leaves out. Nodes measure
+// them between entries, but one unit can create enough values to fill a node, so it is charged for them.
+func (o *object) newOverhead() int {
+	headers := 0 // of the tables that one long member or one deadline brings
+	switch o.kind() {
+	case Hash:
+		headers = min(o.size*7/4, 768)
+	case Set, ZSet:
+		headers = min(o.size*3/4, 384)
+	}
+	return headers + min(o.size, chunkSize)/4
 }
 
 // cloneSource returns the object that replaces the source of a copy.

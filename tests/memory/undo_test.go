@@ -31,3 +31,13 @@ func TestScriptOverAllKeys(t *testing.T) {
 		}
 	}
 }
+
+// An empty node cannot know yet how much more than their size small hashes take.
+func TestScriptThatFillsANode(t *testing.T) {
+	const limit = 192 * mib
+	n := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
+	_, err := n.Do("EVAL", "for i = 1, 1e6 do redis.call('HSET', i, 'a', 1, 'b', ARGV[1]) end", 0, strings.Repeat("x", 70))
+	if peak := takePeak(t, n); !strings.Contains(fmt.Sprint(err), "memory_capacity") || peak > limit {
+		t.Errorf("got error %v and a peak of %d MiB, want a refusal within the limit", err, peak/mib)
+	}
+}
