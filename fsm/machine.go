@@ -44,8 +44,7 @@ type Machine struct {
 	recorder  resp.Writer   // records replies for deduplication
 	memory    workmem.Meter // for the commands of an entry
 
-	openSnapshots int    // snapshots not yet released
-	revocations   uint64 // calls to RevokeSnapshots
+	revocations uint64 // calls to RevokeSnapshots
 
 	expired, evicted uint64
 	evictedBytes     int64 // see BytesBeforeEviction

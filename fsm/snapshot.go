@@ -44,7 +44,7 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.status.load()
-	m.openSnapshots++
+	m.status.addSnapshots(1)
 	return &Snapshot{m: m, revocations: m.revocations, state: snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
@@ -72,7 +72,7 @@ func (s *Snapshot) Release() {
 	s.state.Dedup.Release()
 	if !s.released {
 		s.released = true
-		s.m.openSnapshots--
+		s.m.status.addSnapshots(-1)
 	}
 }
 
@@ -109,8 +109,11 @@ func RevokeSnapshots(m *Machine) (open int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.revocations++
-	return m.openSnapshots
+	return OpenSnapshots(m)
 }
+
+// OpenSnapshots returns the number of m's snapshots that are not yet released, without waiting for Apply.
+func OpenSnapshots(m *Machine) int { return m.status.addSnapshots(0) }
 
 // Digest returns the SHA-256 of the serialized snapshot, which covers all replicated state.
 func (s *Snapshot) Digest() [32]byte {

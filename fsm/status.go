@@ -18,6 +18,7 @@ type status struct {
 	backlog      *backlog.Backlog // nil if disabled
 	seeds        uint64           // calls to nextSeed
 	hits, misses uint64           // see Stats
+	snapshots    int              // not yet released
 }
 
 // published is an immutable summary of the state after an entry.
@@ -39,6 +40,14 @@ func (s *status) load() *published {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current
+}
+
+// addSnapshots changes the number of open snapshots, and returns the result.
+func (s *status) addSnapshots(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.snapshots += n
+	return s.snapshots
 }
 
 // version returns the cluster version in effect.

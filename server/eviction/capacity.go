@@ -24,6 +24,8 @@ type Memory interface {
 	Limits() api.MemoryLimits
 	// Refresh is like Limits, but may read the keyspace to account for the latest entries.
 	Refresh() api.MemoryLimits
+	// Free returns the bytes that this node may still allocate. It must be cheap.
+	Free() int64
 }
 
 // WatchMemory makes the Evictor respect m. It must be called before the Evictor is used.
@@ -40,6 +42,9 @@ func (m fixedMemory) Limits() api.MemoryLimits { return api.MemoryLimits(m) }
 // Refresh implements Memory.
 func (m fixedMemory) Refresh() api.MemoryLimits { return m.Limits() }
 
+// Free implements Memory.
+func (fixedMemory) Free() int64 { return math.MaxInt64 }
+
 // Room returns the bytes by which the keyspace may grow before a member is short of memory. It is
 // negative if writes must be rejected: a member is short now, and no key can be evicted.
 func (e *Evictor) Room() int64 {
@@ -50,9 +55,13 @@ func (e *Evictor) Room() int64 {
 	return room
 }
 
-// Headroom is like Room, but also respects maxmemory unless the policy can evict any key.
+// Headroom is like Room, but also respects maxmemory and the cache size, unless the policy can evict any key.
 func (e *Evictor) Headroom() int64 {
-	if limit := e.settings.MaxMemory.Load(); limit > 0 && !e.EvictsAny() {
+	limit := e.settings.MaxMemory.Load()
+	if e.policy.Load().evicts {
+		limit = api.LowerLimit(limit, e.memory.Limits().CacheSize)
+	}
+	if limit > 0 && !e.EvictsAny() {
 		return min(e.Room(), limit-e.machine.Bytes())
 	}
 	return e.Room()
@@ -72,8 +81,9 @@ func (e *Evictor) WriteRate() int64 {
 func (e *Evictor) cacheLimit(l api.MemoryLimits, size int64) int64 {
 	if !l.Critical {
 		e.frozenSize = 0
-	} else if e.frozenSize == 0 {
-		e.frozenSize = max(size, minFrozenSize)
+	} else if term := e.machine.Applied().Term; e.frozenSize == 0 || term != e.frozenTerm {
+		// The cache may have grown under another leader.
+		e.frozenSize, e.frozenTerm = max(size, minFrozenSize), term
 	}
 	return api.LowerLimit(l.CacheSize, e.frozenSize)
 }

@@ -90,3 +90,31 @@ func TestNothingToEvict(t *testing.T) {
 		}
 	}
 }
+
+func TestFreezeEndsWithLeadership(t *testing.T) {
+	r := newRig(t, "allkeys-lru", 0)
+	r.e.WatchMemory(fixedMemory{Capacity: 1, CacheSize: 1 << 30, Critical: true})
+	r.log()
+	r.elections++ // another leader plans this entry
+	set := api.Command{Args: [][]byte{[]byte("SET"), []byte("k"), make([]byte, 2*minFrozenSize)}}
+	r.apply(api.Budget{}, api.Content{Commands: []api.Command{set}})
+	if b, victims := r.e.Plan(nil); len(victims) > 0 || b.Threshold != r.m.Bytes() {
+		t.Errorf("%d victims and threshold %d, want none and %d", len(victims), b.Threshold, r.m.Bytes())
+	}
+}
+
+func TestHeadroom(t *testing.T) {
+	for _, tt := range []struct {
+		policy          string
+		maxMemory, want int64
+	}{
+		{"volatile-lru", 0, 800}, {"volatile-lru", 850, 800}, {"volatile-lru", 700, 700},
+		{"noeviction", 0, 900}, {"noeviction", 850, 850}, {"allkeys-lru", 700, 900},
+	} {
+		r := newRig(t, tt.policy, tt.maxMemory)
+		r.e.WatchMemory(fixedMemory{Capacity: 900, CacheSize: 800})
+		if got := r.e.Headroom(); got != tt.want {
+			t.Errorf("%+v: got %d", tt, got)
+		}
+	}
+}

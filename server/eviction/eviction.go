@@ -36,6 +36,7 @@ type Evictor struct {
 	// The remaining fields are used only by Plan.
 	budget     api.Budget // maxmemory and the threshold at the previous log entry, if it could evict
 	frozenSize int64      // see cacheLimit
+	frozenTerm uint64     // the applied term when frozenSize was set
 	growth     forecast
 	pool       pool
 	chosen     map[uint64]bool // keys already chosen or protected from eviction, identified by version

@@ -19,12 +19,13 @@ import (
 
 // rig is a Machine that plans eviction before each entry, as a leader does.
 type rig struct {
-	t       testing.TB
-	m       *fsm.Machine
-	e       *Evictor
-	s       *settings.Settings
-	elapsed atomic.Int64 // the Evictor reads the clock in the background
-	index   uint64
+	t         testing.TB
+	m         *fsm.Machine
+	e         *Evictor
+	s         *settings.Settings
+	elapsed   atomic.Int64 // the Evictor reads the clock in the background
+	index     uint64
+	elections uint64
 }
 
 func newRig(t testing.TB, policy string, maxMemory int64) *rig {
@@ -84,7 +85,7 @@ func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
 		replies[i] = resp.NewWriter(2, nil)
 	}
 	b := &entry.Batch{Version: feature.Newest, ID: r.index, Now: r.now().UnixMilli(), Budget: budget, Proposals: ps}
-	cut := r.m.Apply(fsm.Position{Index: r.index, Term: 1}, b, replies)
+	cut := r.m.Apply(fsm.Position{Index: r.index, Term: 1 + r.elections}, b, replies)
 	for i := range replies {
 		if b := replies[i].Bytes(); len(b) > 0 && b[0] == '-' {
 			r.t.Fatalf("%q: %s", ps[i].Commands[0].Args, b)

@@ -2,6 +2,7 @@ package eviction
 
 import (
 	"math"
+	"math/bits"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -152,29 +153,45 @@ func (e *Evictor) growSoon(at uint32) {
 // StatsMemory returns the bytes that the access statistics take.
 func (e *Evictor) StatsMemory() int64 { return slotSize * int64(e.access.Load().slots()) }
 
+// StatsMemoryPerKey returns the bytes of access statistics that the policy needs for each key.
+func (e *Evictor) StatsMemoryPerKey() int64 {
+	if e.RanksByAccess() {
+		return rankingSlots * slotSize
+	}
+	return 0
+}
+
+// CountKeys returns the number of keys in all databases. It waits for the entry that is being applied.
+func CountKeys(m *fsm.Machine) int {
+	keys := 0
+	m.WithCandidates(func(c *fsm.Candidates) {
+		for db := range fsm.Databases {
+			keys += c.Len(db, false)
+		}
+	})
+	return keys
+}
+
+// rankingSlots is the number of slots per key that LRU and LFU ask for.
+const rankingSlots = 2
+
 // smallTable is the number of slots up to which the table's memory does not matter.
 const smallTable = 1 << 18
 
 // grow resizes the table to fit the keyspace. LRU and LFU get two to four slots per key, so that a
 // key that is deleted and soon recreated keeps its history. OBJECT IDLETIME alone gets one to two.
 func (e *Evictor) grow() {
-	keys := 0
-	e.machine.WithCandidates(func(c *fsm.Candidates) {
-		for db := range fsm.Databases {
-			keys += c.Len(db, false)
-		}
-	})
+	keys := CountKeys(e.machine)
 	slots := max(keys, min(4*keys, smallTable))
 	if e.RanksByAccess() {
-		slots = max(slots, 2*keys)
+		slots = max(slots, rankingSlots*keys)
 	}
+	// The new table is allocated at once, and its size is a power of two. A table that is smaller
+	// than wanted forgets the least used keys.
+	fits := max(e.memory.Free()/slotSize, smallTable)
+	slots = int(min(int64(slots), int64(1)<<(bits.Len64(uint64(fits))-1)))
 	u := e.access.Load()
 	if slots <= u.slots() {
-		return
-	}
-	// The new table has up to twice that many slots, and is allocated at once. Where it might not fit,
-	// the old table forgets the least recently used keys instead.
-	if slots > smallTable && 2*slotSize*int64(slots) > e.memory.Limits().Capacity-e.machine.Bytes() {
 		return
 	}
 	next, began := newAccessTable(slots, u.since), e.ticks(e.now())

@@ -93,6 +93,32 @@ func TestIdleTimeIsALowerBound(t *testing.T) {
 	}
 }
 
+// nodeMemory is a Memory with a given number of free bytes.
+type nodeMemory struct {
+	fixedMemory
+	free int64
+}
+
+func (m nodeMemory) Free() int64 { return m.free }
+
+// After a restart, a full cache has the smallest table, and the cluster has no room.
+func TestTableGrowsToWhatFits(t *testing.T) {
+	r := newRig(t, "allkeys-lru", 0)
+	r.apply(api.Budget{}, newKeys(0, smallTable+1))
+	for _, tt := range []struct{ free, want int64 }{{-1, 2 << 20}, {7 << 20, 4 << 20}, {0, 4 << 20}, {1 << 30, 8 << 20}} {
+		r.e.WatchMemory(nodeMemory{fixedMemory{Capacity: r.m.Bytes()}, tt.free})
+		r.e.Plan(nil)
+		if got := r.e.StatsMemory(); got != tt.want {
+			t.Errorf("with %d bytes free, the table takes %d, want %d", tt.free, got, tt.want)
+		}
+	}
+	for policy, want := range map[string]int64{"allkeys-lru": 16, "volatile-lfu": 16, "allkeys-random": 0} {
+		if r.policy(policy); r.e.StatsMemoryPerKey() != want {
+			t.Errorf("%s reserves %d bytes per key, want %d", policy, r.e.StatsMemoryPerKey(), want)
+		}
+	}
+}
+
 func FuzzUsageRequest(f *testing.F) {
 	f.Add([]byte("\x00\x01k\x0f\x00"))
 	f.Add([]byte("\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"))

@@ -13,6 +13,7 @@ type Sample struct {
 	Footprint int64
 	Objects   int64 // number of collections and long strings
 	Scripts   int64
+	Keys      int64
 }
 
 // growthCost returns the memory that a further byte of data is expected to take. The more of the

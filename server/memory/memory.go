@@ -46,7 +46,7 @@ const (
 )
 
 // unlimited is the Status of a node whose memory has not been measured.
-var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests}
+var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests, heapRoom: math.MaxInt64}
 
 // Heap is a measurement of the process's memory, in bytes.
 type Heap struct {
@@ -72,7 +72,7 @@ type Config struct {
 	Holders func() Holders
 	// Evicts reports whether maxmemory-policy can evict any key, so that no shortage rejects writes.
 	Evicts func() bool
-	// Snapshotting reports whether a snapshot, backup or export is being written.
+	// Snapshotting reports whether a snapshot is open, including that of a backup, export or audit.
 	Snapshotting func() bool
 	// Peers returns the limits that the other voters impose.
 	Peers func() api.MemoryLimits
@@ -102,9 +102,10 @@ type Status struct {
 	Hurry bool
 
 	dataMemory, cacheMemory int64 // the footprints behind Own.MaxData and Own.CacheSize
+	heapRoom                int64
 }
 
-// A Budget watches one process. Status, Limits and Refresh are safe for concurrent use.
+// A Budget watches one process. Status, Limits, Free and Refresh are safe for concurrent use.
 type Budget struct {
 	cfg     Config
 	status  atomic.Pointer[Status]
@@ -151,6 +152,9 @@ func (b *Budget) Status() Status {
 
 // Limits returns Status().Cluster.
 func (b *Budget) Limits() api.MemoryLimits { return b.status.Load().Cluster }
+
+// Free returns the bytes by which this node's heap may grow before it is full. It may be negative.
+func (b *Budget) Free() int64 { return b.status.Load().heapRoom }
 
 // Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
 // node between two checks. The caller must not hold the keyspace's lock.
@@ -207,7 +211,7 @@ func (b *Budget) Check(now time.Time) {
 	s := &Status{
 		Limit: b.cfg.Limit, Used: b.used(), Usage: b.usage(), Hurry: b.slow || b.snapshotting && 3*retained > room,
 		Requests:   min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
-		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(),
+		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(), heapRoom: room,
 	}
 	s.Own = api.Memory{
 		MaxData: b.sample.dataWithin(s.dataMemory), CacheSize: b.sample.dataWithin(s.cacheMemory),

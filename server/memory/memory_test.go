@@ -23,7 +23,8 @@ type process struct {
 
 	data, other, garbage, holes int64 // in MB; other is live, but not data
 	overhead, clients           int64 // parts of other
-	objects                     int64
+	stats                       int64 // part of other
+	keys, objects               int64
 	shared                      int64 // the part of data that takes no heap
 	heap                        Heap
 	snapshotting                bool
@@ -44,9 +45,11 @@ func newProcess(t *testing.T, data, other int64) *process {
 		Collect: func() { p.forced++; p.collect() },
 		Data:    func() int64 { return p.data * mb },
 		Sample: func() Sample {
-			return Sample{Data: p.data * mb, Footprint: (p.data + p.overhead) * mb, Objects: p.objects}
+			return Sample{Data: p.data * mb, Footprint: (p.data + p.overhead) * mb, Objects: p.objects, Keys: p.keys}
 		},
-		Holders:          func() Holders { return Holders{Clients: p.clients * mb} },
+		Holders: func() Holders {
+			return Holders{Clients: p.clients * mb, AccessStats: p.stats * mb, AccessStatsPerKey: 16}
+		},
 		Evicts:           func() bool { return false },
 		Snapshotting:     func() bool { return p.snapshotting },
 		Peers:            func() api.MemoryLimits { return p.peers },
@@ -261,6 +264,7 @@ func TestCacheSize(t *testing.T) {
 	}{
 		{"data_overhead=150000000", func(p *process) { p.other, p.overhead = 160, 150 }, 730, 730},
 		{"client_buffers=150000000", func(p *process) { p.other, p.clients = 160, 150 }, 867, 867},
+		{"client_buffers=140000000", func(p *process) { p.heap.Runtime, p.heap.Stacks = 140*mb, 140*mb }, 867, 867},
 		{"snapshots=150000000", func(p *process) { p.snapshotting = true; p.cycle(); p.other = 160 }, 867, 867},
 		{"fragmentation=200000000", func(p *process) { p.holes = 200 }, 790, 790},
 		{"other=160000000", func(p *process) { p.other = 160 }, 867, 720},
@@ -301,5 +305,16 @@ func TestSnapshotIsNotAbandonedForItsGarbage(t *testing.T) {
 	}
 	if p.cycle(); !slices.Contains(p.sheds, "snapshots") {
 		t.Error("not abandoned for memory that has survived a whole collection")
+	}
+}
+
+// Five million keys need 80 MB of statistics, whether or not the table has grown yet.
+func TestAccessStatsAreReserved(t *testing.T) {
+	for stats, want := range map[int64]int64{0: 787, 64: 787, 128: 739} {
+		p := newProcess(t, 700, 10+stats)
+		p.keys, p.stats = 5_000_000, stats
+		if got := p.cycle().Own.CacheSize / mb; got != want || p.Free() != (210-stats)*mb || p.unaccounted() != 10*mb-baseOverhead {
+			t.Errorf("table of %d MB: cache size %d MB, want %d; %d bytes free, %d unaccounted", stats, got, want, p.Free(), p.unaccounted())
+		}
 	}
 }

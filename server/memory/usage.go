@@ -14,6 +14,8 @@ type Holders struct {
 	Backlog     int64 // the replication backlog, including changes kept for slow readers
 	BacklogSize int64 // its configured size
 	AccessStats int64 // for eviction and OBJECT IDLETIME
+	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.
+	AccessStatsPerKey int64
 }
 
 // footprint estimates the keyspace's memory at the given size.
@@ -24,7 +26,12 @@ func (b *Budget) footprint(data int64) int64 {
 // fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
 func (b *Budget) fixed() int64 {
 	h := b.holders
-	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + b.sample.Scripts
+	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + b.reserved() + b.sample.Scripts
+}
+
+// reserved returns the part of fixed that is kept free for the access statistics to grow into.
+func (b *Budget) reserved() int64 {
+	return max(b.sample.Keys*b.holders.AccessStatsPerKey-b.holders.AccessStats, 0)
 }
 
 // dataMemory returns the largest footprint that the node can hold and load.
@@ -46,8 +53,9 @@ func (b *Budget) cacheMemory() int64 {
 
 // unaccounted returns the memory in use that no known holder explains. It may be negative.
 func (b *Budget) unaccounted() int64 {
+	held := b.fixed() - b.reserved() + b.holders.Clients + b.heap.Stacks + b.retained()
 	// Deleted keys stay in used until the next collection.
-	return b.used() - b.footprint(max(b.data, b.dataAtCycle)) - b.fixed() - b.holders.Clients - b.retained()
+	return b.used() - b.footprint(max(b.data, b.dataAtCycle)) - held
 }
 
 // trackUnexplained updates b.unexplained after a collection. Memory of unknown origin counts against a

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/memory/headroom"
 )
@@ -29,7 +30,7 @@ func (p *process) newMemoryBudget() *memory.Budget {
 		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: node.Limits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
-		Snapshotting: func() bool { return node.WritingSnapshot() || len(p.backups.source.Slots()) > 0 },
+		Snapshotting: p.snapshotting,
 		OnStatus: func(s memory.Status) {
 			node.Report(s.Own)
 			p.server.LimitRequests(s.Requests)
@@ -45,16 +46,26 @@ func (p *process) newMemoryBudget() *memory.Budget {
 	})
 }
 
+// snapshotting reports whether any snapshot of the Machine is open, or the buffers for writing one
+// may still be in use.
+func (p *process) snapshotting() bool {
+	return fsm.OpenSnapshots(p.machine) > 0 || p.node.Memory().WritingSnapshot() || len(p.backups.source.Slots()) > 0
+}
+
 func (p *process) sampleMemory() memory.Sample {
 	scripts := p.machine.Scripts()
 	data, footprint := fsm.Footprint(p.machine)
-	return memory.Sample{Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Bytes + scripts.LibraryBytes}
+	return memory.Sample{
+		Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Bytes + scripts.LibraryBytes,
+		Keys: int64(eviction.CountKeys(p.machine)),
+	}
 }
 
 func (p *process) memoryHolders() memory.Holders {
 	backlog := p.machine.Backlog().Stats()
 	return memory.Holders{
 		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
+		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(),
 	}
 }
 
