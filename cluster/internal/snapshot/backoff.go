@@ -3,6 +3,8 @@ package snapshot
 import (
 	"sync"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
 // Bounds on the backoff after a snapshot fails validation. Retrying with the same state would fail
@@ -48,4 +50,11 @@ func (u *validationBackoff) backingOff(now time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return now.Before(u.retryAt)
+}
+
+// spaceBackoff returns the pause after consecutive failures of a snapshot that should not fit. It
+// grows, because each attempt fills the volume.
+func spaceBackoff(failures int) time.Duration {
+	const maxDoublings = 5
+	return replica.AdminTimeout << min(max(failures-1, 0), maxDoublings)
 }

@@ -50,8 +50,9 @@ type Snapshotter struct {
 	wake           chan struct{} // makes Run check before the next tick
 
 	// Owned by Run.
-	failedAt time.Time
-	failures logadapter.Dedup
+	failedAt     time.Time
+	failedInARow int
+	failures     logadapter.Dedup
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
@@ -91,8 +92,12 @@ func (s *Snapshotter) writeIfDue(idleTicks int) {
 	backoff := replica.AdminTimeout
 	if forSpace && s.Disk.ClaimForSnapshot() {
 		backoff = s.Policy.Tick
+	} else if forSpace && !s.Disk.Low() { // a full node must not put off its recovery
+		backoff = spaceBackoff(s.failedInARow)
 	}
-	if s.Stats.failing.Load() && time.Since(s.failedAt) < backoff {
+	if !s.Stats.failing.Load() {
+		s.failedInARow = 0
+	} else if time.Since(s.failedAt) < backoff {
 		return
 	}
 	var err error
@@ -107,6 +112,7 @@ func (s *Snapshotter) writeIfDue(idleTicks int) {
 	case s.BackingOff(): // already logged by Persist
 	case s.Tasks.Ctx.Err() == nil:
 		s.failedAt = time.Now()
+		s.failedInARow++
 		if s.failures.Due(err.Error(), s.failedAt) { // warn only if it persists; a configuration change may be in progress
 			s.Log.Warn("cannot write a snapshot, so the log keeps growing; retrying", "error", err)
 		}

@@ -53,8 +53,8 @@ func (s *Snapshotter) Compacting() bool {
 	return s.wakeIfDue() || s.compacting.Load() && !s.Stats.failing.Load()
 }
 
-// Writing implements disk.Compactor.
-func (s *Snapshotter) Writing() bool { return s.Stats.Writing.Load() > 0 }
+// Writing implements disk.Compactor. Like Compacting, it ignores the retry of a failed snapshot.
+func (s *Snapshotter) Writing() bool { return s.Stats.Writing.Load() > 0 && !s.Stats.failing.Load() }
 
 // wakeIfDue wakes Run if it should take a snapshot for space, and reports whether it did. A small
 // volume can fill between two ticks.
