@@ -38,3 +38,29 @@ func testFullDiskRejectsJoin(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "nearly full")
 	})
 }
+
+// A leader with free space refuses the deletes that its full followers cannot store.
+func TestFullFollowersLimitDeletes(t *testing.T) { simulate(t, testFullFollowersLimitDeletes) }
+func testFullFollowersLimitDeletes(t *testing.T) {
+	nodes := trio(t)
+	leader := leaderOf(t, nodes)
+	fillFollowers := func() {
+		for _, n := range nodes {
+			if n != leader {
+				n.fillDisk(t)
+			}
+		}
+	}
+	eventually(t, "writes are rejected", func() bool {
+		fillFollowers()
+		return leader.disk.RejectsWrites()
+	})
+	expire := words("EXPIRE " + strings.Repeat("k", int(testSegmentSize)/2+128<<10) + " 100")
+	eventually(t, "a large delete is refused", func() bool {
+		fillFollowers()
+		_, err := leader.do(0, expire)
+		return errors.Is(err, api.ErrDiskFull)
+	})
+	leader.write(t, "DEL k")
+	leader.write(t, "FLUSHALL")
+}

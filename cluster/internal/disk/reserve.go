@@ -29,7 +29,7 @@ type Compactor interface {
 	SnapshotNeeds() int64
 	// Compacting reports whether a compaction is running, or is about to run for lack of space.
 	Compacting() bool
-	// Writing reports whether a snapshot file is being written.
+	// Writing reports whether a snapshot file is being written, and is expected to succeed.
 	Writing() bool
 }
 
@@ -122,14 +122,28 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 	return d.claim(appendCost*size, 0, keep)
 }
 
+// DeleteAllowance returns the bytes of deletes that a follower can store and still keep the space that
+// ClaimForDeletes keeps for FLUSHALL. unused is the space within the log's own files.
+func (d *Disk) DeleteAllowance(unused int64) int64 {
+	free := d.allocatable()
+	spare, largest := free+unused, max(free, unused)
+	if d.copyOnWrite {
+		spare, largest = free-cowMinFreeSmall, free-max(cowMinFree, d.Space().Base/2)
+	}
+	if d.hasBallast.Load() {
+		spare += d.ballastSize()
+	}
+	// A follower releases its ballast only for a small append.
+	return max(0, min(spare-d.ballastSize()/2, max(largest, maxSmallAppend))) / appendCost
+}
+
+// Appended returns the bytes that this process has added to the log.
+func (d *Disk) Appended() int64 { return d.appended.Load() }
+
 // claim reports whether size bytes can be allocated and still leave keep bytes, counting the ballast
 // and extra.
 func (d *Disk) claim(size, extra, keep int64) bool {
-	_, free := d.estimate()
-	if denied := d.deniedBytes.Load(); denied > 0 { // statfs ignores quotas
-		free = min(free, denied)
-	}
-	free = max(free, 0)
+	free := d.allocatable()
 	if d.hasBallast.Load() {
 		extra += d.ballastSize()
 	}
@@ -140,4 +154,13 @@ func (d *Disk) claim(size, extra, keep int64) bool {
 		d.Measure()
 	}
 	return true
+}
+
+// allocatable estimates the bytes that new files can take.
+func (d *Disk) allocatable() int64 {
+	_, free := d.estimate()
+	if denied := d.deniedBytes.Load(); denied > 0 { // statfs ignores quotas
+		free = min(free, denied)
+	}
+	return max(free, 0)
 }

@@ -76,3 +76,25 @@ func TestClaimForDeletes(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteAllowance(t *testing.T) {
+	for _, tt := range []struct {
+		free, unused, want int64
+		ballast            bool
+	}{
+		{free: 10 * mib, ballast: true, want: 5 * mib},
+		{unused: mib, ballast: true, want: mib / 2},
+		{ballast: true, want: maxSmallAppend / 2},
+		{free: 4 * mib, want: mib},
+		{free: mib, unused: mib},
+	} {
+		d := newTestDisk(t)
+		if d.measureAt(500*mib, 1024*mib); !tt.ballast {
+			d.dropBallast()
+		}
+		d.measureAt(tt.free, 1024*mib)
+		if got := d.DeleteAllowance(tt.unused); got != tt.want {
+			t.Errorf("%+v: got %d", tt, got)
+		}
+	}
+}

@@ -39,9 +39,10 @@ type peerInfo struct {
 
 // contact is a successful poll of a member.
 type contact struct {
-	at       time.Time
-	serves   bool // false for a diverged member
-	diskFull bool
+	at          time.Time
+	serves      bool // false for a diverged member
+	diskFull    bool
+	deleteLimit int64 // the local Disk.Appended at which a full member has no space for deletes
 }
 
 const (
@@ -62,7 +63,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	}
 	delete(l.errs, id)
 	delete(l.timeouts, id)
-	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull}
+	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
 	if p.Ports != nil {

@@ -74,6 +74,10 @@ type Progress struct {
 	Unreachable map[string]string `json:",omitempty"`
 	// Memory is nil from older binaries, and from a node that does not know its limit.
 	Memory *api.Memory `json:",omitempty"`
+	// DeleteAllowance is the bytes of deletes that the node can still store, if DiskFull is set.
+	DeleteAllowance int64 `json:",omitempty"`
+
+	appended int64 // the polling node's Disk.Appended before the poll
 }
 
 // Progress returns this node's own progress.
@@ -88,7 +92,9 @@ func (p *Monitor) Progress() Progress {
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
-	own.DiskFull = p.Disk.Low()
+	if own.DiskFull = p.Disk.Low(); own.DiskFull {
+		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
+	}
 	own.Memory = p.memory.Load()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
@@ -137,6 +143,7 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	if id == p.State.ID {
 		return p.Progress(), nil
 	}
+	progress.appended = p.Disk.Appended()
 	connected, start := p.Trans.Connected(id), time.Now()
 	text, err := p.Trans.Call(ctx, id, rpc.KindProgress, nil)
 	if err == nil && connected { // dialing takes several round trips

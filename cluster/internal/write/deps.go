@@ -42,3 +42,8 @@ type Audience interface {
 	BeginEntry() (subscribers bool)
 	EndEntry()
 }
+
+// Followers reports the other voters' disk space. It is implemented by peer.Monitor.
+type Followers interface {
+	DeleteAllowance() int64
+}

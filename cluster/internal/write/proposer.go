@@ -45,6 +45,7 @@ type Proposer struct {
 
 	Clock      *clock.Clock
 	Disk       *replica.DiskHealth
+	Followers  Followers
 	Leadership Leadership
 	Lifecycle  Lifecycle
 	Outbox     *Outbox

@@ -39,12 +39,13 @@ func (p *Proposer) awaitSpace() {
 // ErrDiskFull.
 func (p *Proposer) keepDeletes(items []*batch.Item) []*batch.Item {
 	claimed, unused := 0, p.State.Raft.Load().Logs.Unused()
+	allowance := p.Followers.DeleteAllowance()
 	return p.Outbox.Queue.RefuseIf(items, api.ErrDiskFull, func(it *batch.Item) bool {
 		if it.System {
 			return false
 		}
-		e := p.effectOf(&it.Proposal.Proposal)
-		if e == mayAdd || !p.Disk.ClaimForDeletes(int64(claimed+it.Size), unused, e == flushes) {
+		e, size := p.effectOf(&it.Proposal.Proposal), int64(claimed+it.Size)
+		if e == mayAdd || e == deletes && size > allowance || !p.Disk.ClaimForDeletes(size, unused, e == flushes) {
 			return true
 		}
 		claimed += it.Size
