@@ -2,6 +2,7 @@ package server
 
 import (
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -36,5 +37,68 @@ func TestClientBuffersAreBounded(t *testing.T) {
 			}
 			until(t, "an empty budget", func() bool { return s.shared.BufferBudget().Used() == 0 })
 		})
+	}
+}
+
+// holdLog keeps entries from being applied until release is called.
+func (s *testServer) holdLog() (release func()) {
+	gate := make(chan struct{})
+	s.fake.set(func(f *fake) { f.gate = gate })
+	release = sync.OnceFunc(func() { close(gate) })
+	s.t.Cleanup(release)
+	return release
+}
+
+func TestBurstOfWritersIsSlowed(t *testing.T) {
+	const clients, limit = 50, 30 << 20
+	set := []byte("*3\r\n" + bulk("SET") + bulk("k") + bulk(strings.Repeat("v", 900_000)))
+	for _, transport := range []string{"TCP", "TLS"} {
+		t.Run(transport, func(t *testing.T) {
+			s := newTestServer(t)
+			budget, dial := s.shared.BufferBudget(), s.dial
+			if transport == "TLS" {
+				addr, config := listenTLS(t, s)
+				dial = func() *client { return dialTLS(t, addr, config) }
+			}
+			budget.SetLimit(limit)
+			var all []*client
+			for range clients {
+				all = append(all, dial())
+			}
+			for range 2 { // the second burst starts with large buffers
+				release := s.holdLog()
+				for _, c := range all {
+					go func() { _, _ = c.conn.Write(set) }() // an error shows as a missing reply
+				}
+				until(t, "a backlog", func() bool { return budget.Used() > limit/3*2 })
+				for range 200 { // small commands pass, while the writers have time to overrun
+					c := s.dial()
+					c.roundTrip("PING\r\n", "+PONG\r\n")
+					c.conn.Close()
+				}
+				if used := budget.Used(); used > limit+limit/4 {
+					t.Errorf("buffers take %d bytes, with a limit of %d", used, limit)
+				}
+				release()
+				for _, c := range all {
+					c.expect("+OK\r\n")
+				}
+			}
+		})
+	}
+}
+
+func TestProposedWriteIsNotShed(t *testing.T) {
+	s := newTestServer(t)
+	c, release := s.dial(), s.holdLog()
+	s.fake.queue <- nil // waits at the gate, so that the write stays in the queue
+	until(t, "an empty queue", func() bool { return len(s.fake.queue) == 0 })
+	c.send("*3\r\n" + bulk("SET") + bulk("k") + bulk(strings.Repeat("v", 100_000)))
+	until(t, "the proposal", func() bool { return len(s.fake.queue) == 1 })
+	s.ShedClients(0)
+	release()
+	c.expect("+OK\r\n")
+	if n := s.shared.Stats.EvictedClients.Load(); n != 0 {
+		t.Errorf("%d clients evicted, want 0", n)
 	}
 }

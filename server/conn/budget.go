@@ -68,7 +68,7 @@ func (b *Budget) add(bytes int64) {
 	}
 }
 
-// enforce runs while the limit is exceeded. Messages and input cannot wait, so it sheds at once if the
+// enforce runs while the limit is exceeded. Messages cannot wait, so it sheds at once if the
 // excess reaches a quarter.
 func (b *Budget) enforce() {
 	for since := time.Now(); b.Exceeded(); time.Sleep(budgetPeriod) {

@@ -30,6 +30,7 @@ type ReaderConfig struct {
 	Settings *settings.Settings
 	Budget   *request.Budget // memory for large commands
 	Buffers  *Budget         // may be nil
+	Gate     *InputGate
 	Stopping context.Context // canceled when shutdown begins
 }
 
@@ -37,6 +38,7 @@ type ReaderConfig struct {
 // unless a method says otherwise.
 type Reader struct {
 	cfg           *ReaderConfig
+	ctx           context.Context // canceled when the client is killed
 	nc            net.Conn
 	socket        *socketReader // nil with TLS
 	guard         *request.Reader
@@ -46,17 +48,26 @@ type Reader struct {
 	drainDeadline time.Time    // set once shutdown is noticed
 	hasDeadline   bool         // a read deadline may be set
 	inNext        bool
+	wasLarge      bool   // the last pipeline was large, so the next starts with a large buffer
+	leaveGate     func() // set once this call of Next has had a turn
 	encrypted     bool
 	first         [1]byte // see readFirstByte
 	memory        Gauge
 	tlsMemory     Gauge
 }
 
-// NewReader returns a Reader for nc. The idle timeout is suspended while idleExempt returns true.
-// evict must close the connection; it is called when a large command arrives so slowly that its
-// memory is reclaimed for other clients.
-func NewReader(nc net.Conn, cfg *ReaderConfig, idleExempt func() bool, evict func()) *Reader {
-	r := &Reader{cfg: cfg, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(evict), idleExempt: idleExempt}
+// ReaderHooks are a Reader's callbacks to its session.
+type ReaderHooks struct {
+	// IdleExempt suspends the idle timeout while it returns true.
+	IdleExempt func() bool
+	// Evict must close the connection. It is called when a large command arrives so slowly that its
+	// memory is reclaimed for other clients.
+	Evict func()
+}
+
+// NewReader returns a Reader for nc. Canceling ctx ends its waits for memory.
+func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks ReaderHooks) *Reader {
+	r := &Reader{cfg: cfg, ctx: ctx, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(hooks.Evict), idleExempt: hooks.IdleExempt}
 	r.guard = request.NewReader((*source)(r))
 	r.guard.SetReservation(r.reservation)
 	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers
@@ -84,7 +95,13 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 			Unauthenticated: unauthenticated,
 		})
 		r.inNext = false
+		if r.leaveGate != nil {
+			r.leaveGate()
+			r.leaveGate = nil
+		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
+			used, _ := r.guard.Held()
+			r.wasLarge = used >= LargeBuffer
 			return frames, err
 		}
 		r.hasDeadline = true // woken, or the timeout setting changed
@@ -219,6 +236,7 @@ func (s *source) Read(b []byte) (int, error) {
 	if s.encrypted && 2*n > s.tlsMemory.Bytes() { // a read returns at most one record
 		s.tlsMemory.Set(2 * n)
 	}
+	s.awaitMemory(n == len(b) && (s.guard.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
 	(*Reader)(s).received(n)
 	return n, err
 }
@@ -231,7 +249,16 @@ func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err err
 	if s.socket == nil {
 		return 0, false, nil
 	}
+	if s.wasLarge && s.inNext {
+		buffers.Put()
+		if err := s.socket.awaitReadable(); err != nil {
+			return 0, true, err
+		}
+		s.awaitMemory(true)
+		(*Reader)(s).Touch() // the wait is not idle time
+	}
 	n, err = s.socket.read(buffers)
+	s.awaitMemory(n > 0 && !s.wasLarge && n == len(buffers.Get()))
 	(*Reader)(s).received(n)
 	return n, true, err
 }
@@ -244,4 +271,11 @@ func (s *source) readFirstByte(buffers request.BufferSource) (int, error) {
 		return 0, err
 	}
 	return copy(buffers.Get(), s.first[:]), nil
+}
+
+// awaitMemory waits at the InputGate if Next is about to take a larger buffer.
+func (s *source) awaitMemory(grows bool) {
+	if grows && s.inNext && s.leaveGate == nil {
+		s.leaveGate = s.cfg.Gate.enter(s.ctx)
+	}
 }

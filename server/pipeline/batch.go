@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -51,6 +52,7 @@ type Batch struct {
 	spansGroup   bool         // see slotRouter.separate
 	userTable    *users.Table // the user table that authorized the first data command
 	lastWrite    uint64
+	awaitsLog    atomic.Bool
 	flushBefore  uint64 // Events.LastFlush before the batch ran
 
 	// The state of the Flush in progress.
@@ -124,6 +126,10 @@ func (b *Batch) SetProto(proto int) {
 
 // LastWrite returns a log index at or after the client's last write, or 0 if it has not written.
 func (b *Batch) LastWrite() uint64 { return b.lastWrite }
+
+// AwaitsLog reports whether the batch is waiting for the outcome of its proposals, other than a
+// blocked command's. It is safe for concurrent use.
+func (b *Batch) AwaitsLog() bool { return b.awaitsLog.Load() }
 
 // Flush runs the batched commands and appends their replies to the client's output.
 func (b *Batch) Flush() {

@@ -133,8 +133,10 @@ func (b *Batch) propose(ps []api.Proposal) {
 func (b *Batch) submit(ps []api.Proposal, from int) []api.Proposal {
 	if b.results.expect(ps, from); from < len(ps) {
 		ps[len(ps)-1].Trace = &b.stamps.entry
+		b.awaitsLog.Store(true)
 		b.cfg.Log.Submit(ps[from:])
 		<-b.results.ready
+		b.awaitsLog.Store(false)
 	}
 	first, err := b.results.firstError()
 	if partial, ok := errors.AsType[*api.PartialError](err); ok {

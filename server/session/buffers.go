@@ -51,9 +51,13 @@ func (s *Session) gauges() [4]*conn.Gauge {
 func (sh *Shared) BufferBudget() *conn.Budget { return &sh.buffers }
 
 // ShedClients disconnects the clients with the largest buffers, until the other large buffers total
-// at most keep bytes.
+// at most keep bytes. It ignores clients that await the log: their commands may be applied, and
+// disconnecting them would free nothing.
 func (sh *Shared) ShedClients(keep int64) {
 	for _, h := range sh.largeHolders() {
+		if h.client.batch.AwaitsLog() {
+			continue
+		}
 		if keep -= h.bytes; keep < 0 {
 			sh.Log.Warn("Closing client whose buffers take memory that this node is short of", "client", h.client.Addr(), "bytes", h.bytes)
 			sh.Stats.EvictedClients.Add(1)
@@ -61,6 +65,10 @@ func (sh *Shared) ShedClients(keep int64) {
 			go h.client.Kill() // closing a TLS connection may block
 		}
 	}
+}
+
+func (sh *Shared) buffersAwaitLog() bool {
+	return slices.ContainsFunc(sh.largeHolders(), func(h holder) bool { return h.client.batch.AwaitsLog() })
 }
 
 func (sh *Shared) largestClient() int64 {

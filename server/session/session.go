@@ -89,7 +89,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	var id int64
 	if nc != nil {
 		id = sh.Clients.NextID()
-		s.in = conn.NewReader(nc, &sh.readerConfig, s.awaitsMessages, s.evict)
+		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict})
 		s.multi.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)

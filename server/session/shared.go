@@ -144,6 +144,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
 	sh.readerConfig.Buffers, sh.buffers.Largest, sh.buffers.Shed = &sh.buffers, sh.largestClient, sh.ShedClients
+	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
 	fsm.OnShards(sh.Machine, sh.keyWatcher.OnShards)
