@@ -275,6 +275,11 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	a.m.changes.endGroup()
 	err = a.endMetering(w, err)
 	a.m.timer.stop(cmd, began)
+	if a.unit.open {
+		a.m.relievePressure()
+	} else {
+		a.m.uncheckedWrites = 0
+	}
 	if a.lastErr = err; err != nil {
 		if a.isLimit(err) && (!cmd.Read || a.unit.readOnly) {
 			a.unit.limit = err

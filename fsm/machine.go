@@ -44,7 +44,10 @@ type Machine struct {
 	recorder  resp.Writer   // records replies for deduplication
 	memory    workmem.Meter // for the commands of an entry
 
-	revocations uint64 // calls to RevokeSnapshots
+	revocations uint64 // calls to RevokeSnapshots; changing it also needs status.mu
+
+	abandonable     []*Snapshot // the open snapshots, if heap is set; see relievePressure
+	uncheckedWrites int
 
 	expired, evicted uint64
 	evictedBytes     int64 // see BytesBeforeEviction
@@ -73,6 +76,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.observers.signalAll()
 	m.keys.SetLimits(encodingLimits(state))
 	m.keys.SetAccessLog(m.access)
+	m.keys.OnCopy(m.relievePressure)
 	m.cache = new(memo.Cache)
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)

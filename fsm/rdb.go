@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -206,12 +207,13 @@ func (t *RDBTotals) Target(requested RDBTarget) RDBTarget {
 func (r *RDB) WritePart(w io.Writer, all RDBTotals) error {
 	target, keys := all.Target(r.options.For), r.keys
 	keys.Guard = keys.Guard && target.HasOldListpacks()
-	return rdb.WritePart(revocableWriter{r.s, w}, target, func(f *rdb.File) {
+	err := rdb.WritePart(revocableWriter{r.s, w}, target, func(f *rdb.File) {
 		if r.options.Content&RDBLibraries != 0 {
 			r.writePreamble(f, all.Keys)
 		}
 		keys.Write(f)
 	})
+	return cmp.Or(err, r.s.err()) // an abandoned snapshot may have had nothing more to write
 }
 
 // JoinRDB writes one file from the parts that copyParts writes, which must have the same target and totals.

@@ -85,6 +85,20 @@ func (l *stateLock) lock(drain bool) {
 	l.locking = false
 }
 
+// hasOvertaken reports whether a view is pinned. The caller holds the exclusive lock.
+func (l *stateLock) hasOvertaken() bool { return len(l.pinned) > 0 }
+
+// awaitOvertaken waits for all overtaken reads. The caller holds the exclusive lock.
+func (l *stateLock) awaitOvertaken() {
+	l.views.Lock()
+	defer l.views.Unlock()
+	l.locking = true
+	for l.unpin(); len(l.pinned) > 0; l.unpin() {
+		l.readerLeft.Wait()
+	}
+	l.locking = false
+}
+
 // awaitReaders reports whether v's readers have left within the grace period. Waiting for a short
 // read costs less than copying a page for each write of the next entry.
 func (l *stateLock) awaitReaders(v *readView) bool {

@@ -239,6 +239,7 @@ func abortScript(err error) error {
 
 // chargeWrites charges the script for what its last command wrote.
 func (h *host) chargeWrites(m *lua.Meter) error {
+	h.a.m.relievePressure()
 	if h.a.countsMemory() {
 		m.LowerMemory(h.a.scriptMemory(), freeMemoryHint)
 	}

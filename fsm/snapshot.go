@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
@@ -29,6 +30,7 @@ type Snapshot struct {
 
 	revocations uint64 // m.revocations when the snapshot was taken
 	released    bool   // guarded by m.mu
+	failure     error  // set by revoke; guarded by m.status.mu
 }
 
 // ErrRevoked is returned when writing a snapshot after RevokeSnapshots.
@@ -45,7 +47,7 @@ func (m *Machine) Snapshot() *Snapshot {
 func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.status.load()
 	m.status.addSnapshots(1)
-	return &Snapshot{m: m, revocations: m.revocations, state: snapshot.Frozen{
+	snap := &Snapshot{m: m, revocations: m.revocations, state: snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
@@ -56,6 +58,10 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		APIs:      m.scripts.cache.Libraries.APIs(),
 		Dedup:     m.dedup.Freeze(),
 	}}
+	if m.heap != nil {
+		m.abandonable = append(m.abandonable, snap)
+	}
+	return snap
 }
 
 // SinglePass declares that the snapshot, or an RDB already created from it, will be written only
@@ -73,6 +79,7 @@ func (s *Snapshot) Release() {
 	if !s.released {
 		s.released = true
 		s.m.status.addSnapshots(-1)
+		s.m.abandonable = slices.DeleteFunc(s.m.abandonable, func(other *Snapshot) bool { return other == s })
 	}
 }
 
@@ -93,14 +100,27 @@ type revocableWriter struct {
 }
 
 func (r revocableWriter) Write(b []byte) (int, error) {
-	m := r.s.m
-	m.mu.RLock()
-	revoked := m.revocations != r.s.revocations
-	m.mu.RUnlock()
-	if revoked {
-		return 0, ErrRevoked
+	if err := r.s.err(); err != nil {
+		return 0, err
 	}
 	return r.w.Write(b)
+}
+
+// err returns why s can no longer be written, or nil. It does not wait for Apply, so that a writer lets go of
+// the value that it is at.
+func (s *Snapshot) err() error {
+	s.m.status.mu.Lock()
+	defer s.m.status.mu.Unlock()
+	if s.m.revocations != s.revocations {
+		return ErrRevoked
+	}
+	return s.failure
+}
+
+func (s *Snapshot) revoke(reason error) {
+	s.m.status.mu.Lock()
+	defer s.m.status.mu.Unlock()
+	s.failure = reason
 }
 
 // RevokeSnapshots makes every open snapshot of m fail with ErrRevoked when it is written, so that
@@ -108,7 +128,9 @@ func (r revocableWriter) Write(b []byte) (int, error) {
 func RevokeSnapshots(m *Machine) (open int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.status.mu.Lock()
 	m.revocations++
+	m.status.mu.Unlock()
 	return OpenSnapshots(m)
 }
 
@@ -262,11 +284,11 @@ var ErrUnloadable = errors.New("this state would not load from its snapshot")
 // It runs Restore's checks on the bytes as they are written, without building a second state. If a
 // check fails, the error wraps ErrUnloadable. After any error, the caller must discard the output.
 func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
-	compressed := *s
-	compressed.state.Compress = true
+	compressed := s.state
+	compressed.Compress = true
 	// The writer is a coroutine of the loader, so validation needs no extra CPU core and is
 	// throttled by w.
-	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = compressed.WriteTo(tee{w, yield}) })
+	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = snapshot.Write(revocableWriter{s, tee{w, yield}}, &compressed) })
 	defer stop()
 	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next})
 	if invalid == nil {

@@ -36,6 +36,7 @@ type message struct {
 
 func (a *applier) beginUnit() {
 	a.m.keys.Begin()
+	a.m.uncheckedWrites = 0
 	u := &a.unit
 	u.open, u.readOnly, u.limit = true, false, nil
 	u.changes, u.flushes, u.logged, u.capacity = a.m.changes.mark(), len(a.progress.flushes), a.logged, a.budget.ceiling.capacity

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -72,6 +73,21 @@ func (s *Snapshot) Release() {
 	}
 }
 
+// ErrAbandoned is the result of Each after Abandon.
+var ErrAbandoned = errors.New("the snapshot was abandoned because this node is short of memory")
+
+// Abandon frees the old data of a snapshot from SnapshotWith, which may have readers. Values that they have
+// already obtained stay valid until Release. Only the Space's writer may call Abandon.
+func (s *Snapshot) Abandon() {
+	for i := range s.dbs {
+		s.dbs[i].keys.Abandon()
+	}
+}
+
+// OnCopy sets a function that is called whenever a write to a collection copies a shared page. It may
+// abandon snapshots and clear Mirrors.
+func (s *Space) OnCopy(fn func()) { s.workspace.Cursor.OnCopy = fn }
+
 // checkLive panics if the snapshot was released, because its data may be changing.
 func (s *Snapshot) checkLive() {
 	if s.space == nil {
@@ -106,10 +122,13 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	if s.singlePass {
 		walk = s.dbs[db].keys.Drain
 	}
-	walk(func(_ uint64, r dict.Record[object]) bool {
+	ok := walk(func(_ uint64, r dict.Record[object]) bool {
 		err = fn(entryOf(r).item())
 		return err == nil
 	})
+	if !ok {
+		return ErrAbandoned
+	}
 	return err
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// A script that touches every key of a full store completes, unless the old values do not fit.
+// A script that touches every key of a full store completes, unless the old values do not fit. A snapshot
+// that would keep them too gives way.
 func TestScriptOverAllKeys(t *testing.T) {
 	const limit, keys, batch = 512 * mib, 270_000, 5000
 	n := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--maxmemory", "300mb")).Leader()
@@ -22,6 +23,7 @@ func TestScriptOverAllKeys(t *testing.T) {
 		{"'SETRANGE', k, 0, 'y'", "memory_capacity"},
 		{"'DEL', k", "<nil>"},
 	} {
+		_, _ = n.Do("BGSAVE") // it fails if a snapshot is running already
 		script := "for _, k in ipairs(redis.call('KEYS', 'sess:*')) do redis.call(" + tt.call + ") end return 1"
 		err := n.Client().WithTimeout(10*proc.Timeout).Eval(t.Context(), script, nil).Err()
 		peak := takePeak(t, n)

@@ -18,8 +18,9 @@ type Checkpoint[P any] struct {
 	before Table[P]
 	cursor Cursor[P] // cursor into before
 	// Records at positions below this one have been drained and no longer need to be preserved.
-	from     uint64
-	draining bool
+	from      uint64
+	draining  bool
+	abandoned bool
 }
 
 // Lock excludes a table's writer while held.
@@ -75,12 +76,22 @@ func (t *Table[P]) freeze(keep int) {
 func (c *Checkpoint[P]) Len() int { return c.size }
 
 // Ascend calls fn for each record in order, until fn returns false. fn runs without the lock. The
-// record's slices are valid only during the call.
-func (c *Checkpoint[P]) Ascend(fn func(pos uint64, r Record[P]) bool) { c.read(false, fn) }
+// record's slices are valid only during the call. ok is false if Abandon has cut the read short.
+func (c *Checkpoint[P]) Ascend(fn func(pos uint64, r Record[P]) bool) (ok bool) {
+	return c.read(false, fn)
+}
 
 // Drain is like Ascend but discards records once read, so the writer no longer has to preserve
 // them. There must be no concurrent readers, and any later read panics.
-func (c *Checkpoint[P]) Drain(fn func(pos uint64, r Record[P]) bool) { c.read(true, fn) }
+func (c *Checkpoint[P]) Drain(fn func(pos uint64, r Record[P]) bool) (ok bool) {
+	return c.read(true, fn)
+}
+
+// Abandon is like Release, but a checkpoint with a lock may have readers, which then fail.
+func (c *Checkpoint[P]) Abandon() {
+	c.Release()
+	c.abandoned = true
+}
 
 // Release frees the checkpoint, which must have no readers. Only the writer may call it. It is
 // idempotent.

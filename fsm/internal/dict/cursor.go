@@ -24,6 +24,8 @@ type Cursor[P any] struct {
 	pages pool // free pages, shared across tables
 
 	copied int64 // see Copied
+	// OnCopy, if set, is called before a shared page is copied. It must not use the table.
+	OnCopy func()
 }
 
 // step is an inner node on the path from the root, and the index of the child taken.
@@ -242,7 +244,9 @@ func (c *Cursor[P]) own() {
 		return
 	}
 	if !t.epochs.Owns(c.leaf.epoch) {
-		c.copied += int64(len(c.leaf.page))
+		if c.copied += int64(len(c.leaf.page)); c.OnCopy != nil {
+			c.OnCopy()
+		}
 	}
 	t.moves++
 	n := &t.root

@@ -40,18 +40,25 @@ type stride[P any] struct {
 	writes      uint64 // table.writes when the stride was copied
 }
 
-func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) {
+func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) (ok bool) {
 	s := stride[P]{first: true}
-	for c.fetch(&s, drain); s.merge(fn) && !s.last; c.fetch(&s, drain) {
+	for c.fetch(&s, drain) {
+		if !s.merge(fn) || s.last {
+			return true
+		}
 		// The successor of a key is the key plus a zero byte.
 		s.from, s.first = sortKey{s.end.pos, append(append(s.from.key[:0], s.end.key...), 0)}, false
 	}
+	return false
 }
 
-// fetch copies the stride that starts at s.from and sets its end.
-func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
+// fetch copies the stride that starts at s.from and sets its end, unless the checkpoint was abandoned.
+func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) (ok bool) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
+	if c.abandoned {
+		return false
+	}
 	if c.table == nil || s.first && c.draining {
 		panic("dict: read of a released or drained checkpoint")
 	}
@@ -71,6 +78,7 @@ func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) {
 		c.draining = true
 		c.discardBelow(s.end.pos)
 	}
+	return true
 }
 
 // merge calls fn for the stride's records as of the checkpoint and reports whether to continue.

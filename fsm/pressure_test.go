@@ -1,0 +1,61 @@
+package fsm
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// An abandoned snapshot keeps no old data, and no way of writing it succeeds.
+func TestLongWorkAbandonsSnapshots(t *testing.T) {
+	for _, line := range []string{
+		"EVAL for\ti=1,9999\tdo\tredis.call('EXPIRE',i,100)end 0",
+		numbered("HSET h", "#0 v", 999),
+	} {
+		for _, free := range []int64{0, 1 << 30} {
+			r := newRig(t)
+			r.m.SetHeap(&fixedHeap{free: free})
+			r.eval("for i = 1, 9999 do redis.call('SET', i, ('x'):rep(1000)) redis.call('HSET', 'h', i, ('x'):rep(1000)) end")
+			s, before := r.m.Snapshot(), heapAfterGC()
+			r.do("SET ordinary write")
+			if _, err := s.WriteTo(io.Discard); err != nil {
+				t.Fatal(err)
+			}
+			r.run(strings.Split(line, " ")...)
+			var want error
+			if grown := heapAfterGC() - before; free == 0 {
+				if want = ErrAbandoned; grown > 1<<20 {
+					t.Errorf("%.20s: the heap grew by %d bytes", line, grown)
+				}
+			}
+			file, _ := s.RDB(RDBOptions{Content: RDBKeys})
+			_, errSnapshot := s.WriteValidated(io.Discard)
+			_, errFile := file.WriteTo(io.Discard)
+			for i, err := range []error{errSnapshot, errFile, file.WritePart(io.Discard, file.Totals())} {
+				if !errors.Is(err, want) {
+					t.Errorf("%.20s with %d bytes free, form %d: got %v, want %v", line, free, i, err, want)
+				}
+			}
+			s.Release()
+		}
+	}
+}
+
+func TestLongWorkWaitsForOvertakenReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.m.SetHeap(new(fixedHeap))
+		r.do("SET n 0")
+		finish, done := r.pausedRead("GET n"), make(chan string, 1)
+		go func() { done <- r.eval("for i = 1, 999 do redis.call('INCR', 'n') end return redis.call('GET', 'n')") }()
+		if synctest.Wait(); len(done) > 0 {
+			t.Error("the script did not wait")
+		}
+		if got, _ := finish(); !strings.Contains(got, "$1 0") {
+			t.Errorf("the read got %q", got)
+		}
+		r.want("the script", <-done, "$3 999")
+	})
+}
