@@ -133,7 +133,8 @@ func (r *tableRun) Join(next Run) error {
 // Finish implements Run.
 func (r *tableRun) Finish(db int) int {
 	d := r.space.dbs[db]
-	d.keys, d.bytes, d.fieldsOnly = r.keys.Table(), r.bytes, r.fieldsOnly
+	d.keys, d.fieldsOnly = r.keys.Table(), r.fieldsOnly
+	d.grow(r.bytes - d.bytes)
 	d.keys.Track(&r.space.log)
 	var indexer dict.Indexer[object]
 	for i, kind := range indexKinds {

@@ -29,7 +29,7 @@ func (m *Mirror) Fill(s *Space) {
 	c := &m.space
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
 	c.counter, c.limits, c.offline, c.wallOffset, c.accessLog = s.counter, s.limits, s.offline, s.wallOffset, s.accessLog
-	c.mask = s.mask
+	c.mask, c.bytes = s.mask, s.bytes
 	for i, d := range s.dbs {
 		if d.keys.Len() == 0 {
 			if c.dbs[i] != m.empty { // usually unchanged, and a store needs a write barrier

@@ -100,7 +100,7 @@ func (d *database) purgePage(garbage span, budget int) int {
 		e := entryOf(r)
 		size := e.Size()
 		budget -= min(max(size, minPurgeCost), maxPurgeCost)
-		d.bytes -= int64(size)
+		d.grow(-int64(size))
 		d.reschedule(r.Key, e.meta(), meta{})
 		return true
 	})

@@ -31,6 +31,7 @@ type Instant struct {
 // Space holds all databases.
 type Space struct {
 	dbs    [Databases]*database
+	bytes  int64 // the sum over dbs
 	hasher dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
 	counter   uint64
@@ -226,12 +227,12 @@ func (d *database) liveExpiring(now int64, i int) Entry {
 
 // Bytes estimates the memory used by keys and values, including overhead. It is equal on every
 // replica.
-func (s *Space) Bytes() int64 {
-	var n int64
-	for _, d := range s.dbs {
-		n += d.bytes
-	}
-	return n
+func (s *Space) Bytes() int64 { return s.bytes }
+
+// grow adds n, which may be negative, to the size of d.
+func (d *database) grow(n int64) {
+	d.bytes += n
+	d.space.bytes += n
 }
 
 // firstByWall returns the key with the earliest wall-clock deadline, and that deadline in log time.
@@ -467,7 +468,7 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	} else {
 		d.cursor.Put(key, b, c.inline, c.obj)
 	}
-	d.bytes += added
+	d.grow(added)
 	if before.hasDeadline() || c.hasDeadline() {
 		d.reschedule(key, before, c.meta)
 	}
@@ -477,7 +478,8 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 // putLogged stores a record at the cursor. A string that only gets a new deadline is not copied into the
 // undo log.
 func (d *database) putLogged(key, head []byte, c *content, exists bool) {
-	if exists && len(c.inline) > 0 {
+	const minKept = 32 // copying a shorter string is cheaper than comparing it
+	if exists && len(c.inline) >= minKept {
 		if old := entryOf(d.cursor.Record()); old.obj == nil && bytes.Equal(old.inline(), c.inline) {
 			d.cursor.PutHead(key, head, c.inline, nil)
 			return
@@ -501,7 +503,7 @@ func (d *database) extend(key []byte, m meta, more []byte) {
 	var h header
 	old, _ := d.cursor.Data()
 	d.saveTotals()
-	d.bytes += int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil))
+	d.grow(int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil)))
 	d.cursor.Append(key, h.set(m), more)
 }
 
@@ -567,7 +569,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	}
 	old := entryOf(d.cursor.Record())
 	d.saveTotals()
-	d.bytes -= int64(old.Size())
+	d.grow(-int64(old.Size()))
 	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && was == Stream && !s.mask.hides(key) { // unblock XREADGROUP clients
 		s.signals.add(slices.Index(s.dbs[:], d), key)

@@ -214,7 +214,7 @@ func (t *Txn) changed(key []byte, e Entry) {
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	size := e.obj.value.Size()
 	t.data().saveTotals()
-	t.data().bytes += int64(size - e.obj.size)
+	t.data().grow(int64(size - e.obj.size))
 	t.space.written += max(0, size-e.obj.size)
 	if t.space.isNew(e.obj) {
 		grown := object{value: e.obj.value, size: size}
@@ -416,7 +416,7 @@ func (s *Space) flush(db int) {
 	s.written += databasesCost
 	fresh, old := s.newDatabase(), s.dbs[db]
 	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions
-	s.dbs[db] = fresh
+	s.dbs[db], s.bytes = fresh, s.bytes-old.bytes
 	s.log.Charge(int(old.bytes))
 	s.recordDBWrite(old)
 	if s.events != nil {

@@ -15,6 +15,7 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // savepoint is the state that Undo needs in addition to the undo log.
 type savepoint struct {
 	counter       uint64
+	bytes         int64
 	fieldExpiries int
 	// The lengths of the observers' lists.
 	signals, events, notified int
@@ -26,7 +27,7 @@ func (s *Space) Begin() {
 	s.epochs.Next()
 	s.epochs.Next()
 	b := &s.savepoint
-	b.fieldExpiries, b.counter = s.fieldExpiries, s.counter
+	b.fieldExpiries, b.counter, b.bytes = s.fieldExpiries, s.counter, s.bytes
 	if s.signals != nil {
 		b.signals = len(s.signals.list)
 	}
@@ -49,7 +50,7 @@ func (s *Space) Commit() { s.log.Commit() }
 func (s *Space) Undo() {
 	s.log.Undo()
 	b := &s.savepoint
-	s.fieldExpiries = b.fieldExpiries
+	s.fieldExpiries, s.bytes = b.fieldExpiries, b.bytes
 	if s.signals != nil {
 		s.signals.list = truncate(s.signals.list, b.signals)
 	}

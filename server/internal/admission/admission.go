@@ -122,10 +122,10 @@ type Transaction struct {
 // AdmitTransaction is like Admit, for a transaction.
 func (g *Gate) AdmitTransaction(t Transaction) (reserved int64, err error) {
 	switch measured := g.c.measured(); {
-	case !g.route.ProposesWrites():
-		return 0, nil
 	case g.short():
 		return 0, resp.ErrOOM
+	case measured && g.c.limit() == 0 && t.Size < minCheckedCopy, !g.route.ProposesWrites():
+		return 0, nil
 	case g.oversized(t.Largest), !measured && g.oversized(t.Size):
 		return 0, resp.ErrGrowth
 	case measured:

@@ -139,11 +139,14 @@ func (r *Route) ProposesWrites() bool {
 
 // RedirectTarget returns the leader if this node would redirect the given data command.
 func (r *Route) RedirectTarget(decl *spec.Command, args [][]byte) (leader system.Member, ok bool) {
-	if _, keyed := spec.FirstKey(decl, args); !keyed || r.ForwardsWrites() || decl.Kind != spec.Write && r.ReadsLocally() {
+	if r.ForwardsWrites() || decl.Kind != spec.Write && r.ReadsLocally() {
 		return leader, false
 	}
 	leader, self, known := r.cfg.Topology.Leader()
-	return leader, known && !self
+	if known && !self {
+		_, ok = spec.FirstKey(decl, args)
+	}
+	return leader, ok
 }
 
 // PosesAsMaster reports whether a follower presents itself to this client as a master. Many
