@@ -287,6 +287,8 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 		err = resp.ErrDBRange
 	case c.InMachine || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
 		err = errNotImportable
+	case a.importLacksMemory(c):
+		err, a.unit.limit = errTransactionMemory, errTransactionMemory
 	default:
 		a.runCommand(db, cmd, nil, hint)
 		err = a.lastErr
@@ -301,4 +303,14 @@ func (a *applier) applyImported(db int, cmd *entry.Command, hint int) {
 		}
 		a.activeImport.Failure += fmt.Sprintf(" in database %d: %.256s", db, err)
 	}
+}
+
+// importLacksMemory reports whether the step has used up the capacity before c. The leader admits a step by
+// its predicted size, which misses the undo log and the copies of keys that the step itself creates.
+func (a *applier) importLacksMemory(c *command) bool {
+	if a.countsMemory() {
+		return a.chargeUndoLog(a.m.keys.Bytes()) < 0
+	}
+	capacity := a.budget.ceiling.capacity
+	return a.batch.Version >= feature.WorkingMemory && capacity != 0 && a.m.keys.Bytes() > capacity && c.ReadsSourceKey()
 }

@@ -114,3 +114,18 @@ func TestAbortAfterRestore(t *testing.T) {
 		t.Error("the size of the undo log depends on a restore")
 	}
 }
+
+func TestImportStaysWithinTheCapacity(t *testing.T) {
+	r := newRig(t)
+	r.do("RAFT.IMPORT OPEN i me REPLICA")
+	lines := []string{"MULTI", "SETRANGE d 999999 x", "COPY d a", "COPY d b", "COPY d c", "COPY d e"}
+	run := func(lines []string) string {
+		args := append(words("RAFT.IMPORT RUN i me 1 at"), workOf(lines...))
+		got, _ := r.within(r.withRoom(2500e3), entry.Proposal{Commands: []entry.Command{{Args: args}}})
+		return got[0]
+	}
+	r.want("a transaction", run(lines)+r.reads("DBSIZE"), aborted(errTransactionMemory)+":0")
+	if run(lines[1:]); r.imported().Failed != 2 {
+		t.Errorf("single commands: got %+v, want two failures", r.imported())
+	}
+}

@@ -91,10 +91,9 @@ func isLimitError(err error) bool {
 	return is
 }
 
-// countsMemory reports whether the unit's own memory counts against a capacity. The leader admits
-// import steps by their predicted size instead.
+// countsMemory reports whether the unit's own memory counts against a capacity.
 func (a *applier) countsMemory() bool {
-	return a.unit.open && a.unit.capacity != 0 && a.batch.Version >= feature.WorkingMemory && a.activeImport == nil
+	return a.unit.open && a.unit.capacity != 0 && a.batch.Version >= feature.WorkingMemory
 }
 
 // chargeUndoLog lowers the capacity by the memory of the undo log, and returns what is left above a
