@@ -204,7 +204,7 @@ func (b *Budget) Check(now time.Time) {
 		fresh = b.measure()
 	}
 	if fresh {
-		b.trackUnexplained()
+		b.trackUnexplained(now)
 	}
 	room, retained := b.heapRoom(), b.retained()
 	b.slow = b.snapshotting && (b.slow || retained > max(room, b.percent(marginPercent)))

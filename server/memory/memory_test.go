@@ -260,7 +260,7 @@ func TestCacheSize(t *testing.T) {
 	for _, tt := range []struct {
 		holder        string
 		change        func(*process)
-		early, waited int64 // at once, and after shedding has not helped
+		early, waited int64 // after shedding has not helped, and much later
 	}{
 		{"data_overhead=150000000", func(p *process) { p.other, p.overhead = 160, 150 }, 730, 730},
 		{"client_buffers=150000000", func(p *process) { p.other, p.clients = 160, 150 }, 867, 867},
@@ -272,8 +272,10 @@ func TestCacheSize(t *testing.T) {
 	} {
 		p := newProcess(t, 800, 10)
 		tt.change(p)
-		early := p.cycle().Own.CacheSize / mb
+		p.cycle()
 		p.check(gracePeriod)
+		early := p.cycle().Own.CacheSize / mb
+		p.check(unexplainedDelay)
 		if waited := p.cycle().Own.CacheSize / mb; early != tt.early || waited != tt.waited {
 			t.Errorf("%s: got %d and then %d MB, want %d and %d", tt.holder, early, waited, tt.early, tt.waited)
 		}

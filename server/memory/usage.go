@@ -1,6 +1,14 @@
 package memory
 
-import "github.com/raftkv/raftkv/cluster/api"
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
+
+// unexplainedDelay outlasts the replay of a node that has restarted or joined, whose log entries are memory of
+// unknown origin.
+const unexplainedDelay = time.Minute
 
 // baseOverhead is set aside for the log cache, buffers and other small users of the heap.
 const baseOverhead = 12 << 20
@@ -59,12 +67,12 @@ func (b *Budget) unaccounted() int64 {
 }
 
 // trackUnexplained updates b.unexplained after a collection. Memory of unknown origin counts against a
-// cache only once shedding has failed to end a shortage, and only while it stays in use.
-func (b *Budget) trackUnexplained() {
+// cache only once a shortage has outlasted shedding and unexplainedDelay, and only while it stays in use.
+func (b *Budget) trackUnexplained(now time.Time) {
 	n := max(b.unaccounted(), 0)
 	// A node that is loading a snapshot has no keyspace yet that would explain its heap.
 	mostlyData := b.footprint(b.data)+b.heap.Holes > n
-	if n < b.unexplained || b.hasShed && b.heapRoom() < 0 && mostlyData {
+	if n < b.unexplained || b.hasShed && b.heapRoom() < 0 && mostlyData && now.Sub(b.fullSince) >= unexplainedDelay {
 		b.unexplained = n
 	}
 }
