@@ -32,15 +32,15 @@ func TestUndoLogSize(t *testing.T) {
 		maxCopies    int64  // of the data, that the change may need
 	}{
 		{"SET k# $", "EXPIRE k# 100", 0},
-		{"SET k# $", "DEL k#", 0},
+		{"SET k# $", "DEL k#", 1},
 		{"SET k# $", "EXPIRE k# 100; APPEND k# x; SET k# y$; INCR n", 1},
 		{"SETRANGE a 9999 x", "BITOP NOT a a; SETBIT a 1 1; RENAME a b; RENAME b a", 0},
 		{"APPEND a $", "SETRANGE a #00 $$$$", 2},
 		{"HSET k# f #", "HSET k# g 1", 5},
-		{"HSET h f# $", "HINCRBY h n 1; HDEL h f#", 0},
-		{"HSET h f# $", "HEXPIRE h 100 FIELDS 1 f#; HSET h f# x$", 1},
-		{"SADD s #$", "SPOP s", 0},
-		{"ZADD z # #$", "ZREMRANGEBYSCORE z 0 #", 0},
+		{"HSET h f# $", "HINCRBY h n 1; HDEL h f#", 1},
+		{"HSET h f# $", "HEXPIRE h 100 FIELDS 1 f#; HSET h f# x$", 2},
+		{"SADD s #$", "SPOP s", 1},
+		{"ZADD z # #$", "ZREMRANGEBYSCORE z 0 #", 1},
 		{"RPUSH l $", "LMOVE l l LEFT RIGHT; LSET l # x$$", 4},
 		{"RPUSH l $", "LTRIM l 500 -1; LREM l 50 $; LREM l -50 $; LREM l 1 $", 0},
 		{"XADD x # f $", "XADD x MINID # * f v; XDEL x #", 0},
@@ -112,7 +112,8 @@ func TestUnitsStayWithinTheCapacity(t *testing.T) {
 	for i := range 10_000 {
 		sets, dels = append(sets, "SETRANGE "+strconv.Itoa(i+1)+" 0 z"), append(dels, "DEL "+strconv.Itoa(i+1))
 	}
-	got, _ := r.within(r.withRoom(2e6), execOf(sets...), execOf(dels...))
+	got, _ := r.within(r.withRoom(2e6), execOf(sets...), execOf(dels...), execOf(dels[:1000]...))
 	r.want("overwriting all keys", got[0], aborted(errTransactionMemory))
-	r.want("after deleting all keys", r.do("DBSIZE"), ":0")
+	r.want("deleting all keys", got[1], aborted(errTransactionMemory))
+	r.want("after deleting some", r.do("DBSIZE"), ":9000")
 }

@@ -21,11 +21,12 @@ func TestScriptOverAllKeys(t *testing.T) {
 	for _, tt := range []struct{ call, want string }{
 		{"'EXPIRE', k, 86400", "<nil>"},
 		{"'SETRANGE', k, 0, 'y'", "memory_capacity"},
-		{"'DEL', k", "<nil>"},
+		{"'DEL', k", "memory_capacity"},
+		{"k:sub(-1) == '0' and 'DEL' or 'EXISTS', k", "<nil>"},
 	} {
 		_, _ = n.Do("BGSAVE") // it fails if a snapshot is running already
 		script := "for _, k in ipairs(redis.call('KEYS', 'sess:*')) do redis.call(" + tt.call + ") end return 1"
-		err := n.Client().WithTimeout(10*proc.Timeout).Eval(t.Context(), script, nil).Err()
+		err := n.Client().WithTimeout(3*proc.Timeout).Eval(t.Context(), script, nil).Err()
 		peak := takePeak(t, n)
 		t.Logf("%s: peak %d MiB", tt.call, peak/mib)
 		if !strings.Contains(fmt.Sprint(err), tt.want) || peak > limit {

@@ -229,7 +229,7 @@ func (t *Table[P]) needsOldRecords() bool { return t.checkpoints != nil || t.log
 // beforeWrite saves the record at the cursor in the undo log and the checkpoints. See logRecord for kept.
 func (c *Cursor[P]) beforeWrite(key []byte, kept int, deleting bool) {
 	if c.t.log.Active() {
-		c.logRecord(key, kept)
+		c.logRecord(key, kept, deleting)
 	}
 	c.preserve(key, deleting)
 }

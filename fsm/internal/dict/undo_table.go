@@ -37,9 +37,9 @@ func (t *Table[P]) Track(l *UndoLog) (first bool) {
 
 // logRecord logs the record at the cursor, or its absence. The last kept bytes of its data are not about
 // to change, and are left out.
-func (c *Cursor[P]) logRecord(key []byte, kept int) {
+func (c *Cursor[P]) logRecord(key []byte, kept int, deleting bool) {
 	var ref *P
-	r := oldRecord{c.pos, key, nil, absent}
+	r := oldRecord{c.pos, key, nil, absent, deleting}
 	if c.found {
 		r.data, ref = c.Data()
 		r.kept = kept
@@ -52,6 +52,7 @@ type oldRecord struct {
 	pos       uint64
 	key, data []byte
 	kept      int
+	deleting  bool
 }
 
 // head returns the part of the data that must be saved.
@@ -100,8 +101,7 @@ func (c *Cursor[P]) restore(t *Table[P], pos uint64, r Record[P], kept int) {
 	}
 }
 
-// oldRecords holds each changed record of a table once, however often it changes. A deleted record takes
-// no more memory here than it did in the table.
+// oldRecords holds each changed record of a table once, however often it changes.
 type oldRecords[P any] struct {
 	t      *Table[P]
 	saved  Table[P] // the data is the kept length as a varint, then the rest of the old data
@@ -121,7 +121,11 @@ func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
 	}
 	var buf [binary.MaxVarintLen64]byte
 	o.cursor.Put(r.key, binary.AppendVarint(buf[:0], int64(kept)), data, ref)
-	o.t.log.Charge(recordMemory(len(r.key), len(data)))
+	size := recordMemory(len(r.key), len(data))
+	if r.deleting { // the table's pages leave scattered holes in the heap, which the saved records cannot fill
+		size *= 2
+	}
+	o.t.log.Charge(size)
 }
 
 // Undo frees the saved records as it restores them.
@@ -153,7 +157,7 @@ func (t *Table[P]) logFirst(n int) (snapshot *Table[P]) {
 	size := 0
 	t.root.eachFirst(n, func(_ uint64, r Record[P]) { size += recordMemory(len(r.Key), len(r.Data)) })
 	if size <= maxCopiedDrop {
-		t.root.eachFirst(n, func(pos uint64, r Record[P]) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0}, r.Ref) })
+		t.root.eachFirst(n, func(pos uint64, r Record[P]) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0, true}, r.Ref) })
 		return nil
 	}
 	// Because of the snapshot, the drop copies the path to the first remaining record. The old root then
