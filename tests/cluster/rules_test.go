@@ -74,6 +74,10 @@ func TestUsersDuringUpgrade(t *testing.T) {
 	_, knows, err := versions(nodes)
 	proc.Must(t, err)
 	newest := []int64{knows[0], knows[0], knows[0]}
+	proc.Eventually(t, proc.Timeout, "the upgrade is finalized", func() error {
+		_, err := nodes[0].Do("RAFT.UPGRADE")
+		return err
+	})
 	awaitVersions(t, nodes, newest, newest)
 	nodes[0].MustDo("ACL", "SETUSER", "app", "-monitor", "+script|kill", "(+subscribe)")
 	usersWork("after the upgrade", "app", "new0", "new1", "new2")

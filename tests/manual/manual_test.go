@@ -70,6 +70,9 @@ func runPage(t *testing.T, path string, programs Programs) {
 		t.Fatal(err)
 	}
 	tools, dir := t.TempDir(), t.TempDir()
+	t.Cleanup(func() { // the nodes of run-local may still be shutting down
+		proc.Eventually(t, proc.Timeout, "the page's files are removed", func() error { return os.RemoveAll(dir) })
+	})
 	if err := moved.WriteTools(tools, programs); err != nil {
 		t.Fatal(err)
 	}
