@@ -36,6 +36,7 @@ type message struct {
 
 func (a *applier) beginUnit() {
 	a.m.keys.Begin()
+	a.m.keys.UndoLog().Unlimited = a.version() < feature.WorkingMemory
 	a.m.uncheckedWrites = 0
 	u := &a.unit
 	u.open, u.readOnly, u.limit = true, false, nil

@@ -10,6 +10,11 @@ import (
 // Limits are enforced on its Size, which must therefore be equal on every replica. What is charged may
 // depend on the changes and on a value's contents, but not on the shape of a tree or on snapshots.
 type UndoLog struct {
+	// Unlimited is set if nothing is enforced on Size. A mass deletion then snapshots its table, which Size
+	// cannot account for, but which fragments the heap less than copying the records.
+	Unlimited bool
+	releases  []func() // of those snapshots
+
 	on      bool
 	id      uint64
 	changes []Change // oldest first
@@ -145,6 +150,9 @@ func (l *UndoLog) Undo() {
 
 // Commit keeps all changes and deactivates the log.
 func (l *UndoLog) Commit() {
+	for ; len(l.releases) > 0; l.releases = l.releases[1:] {
+		l.releases[0]()
+	}
 	const maxRetained = 4096
 	if cap(l.changes) > maxRetained {
 		l.changes = nil

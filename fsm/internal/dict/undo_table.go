@@ -17,6 +17,13 @@ const (
 	maxCopiedDrop = 64 << 10
 )
 
+const (
+	// massDeletion is the size of an Unlimited log from which a deletion snapshots its table.
+	massDeletion = 16 << 20
+	// loggedAll is Table.logged after that.
+	loggedAll = maxListedChanges + 1
+)
+
 // absent is the kept length of a record that did not exist.
 const absent = -1
 
@@ -66,6 +73,11 @@ func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
 	switch {
 	case t.logged < maxListedChanges:
 		t.logged++
+	case t.logged == loggedAll:
+		return
+	case r.deleting && l.Unlimited && l.size > massDeletion:
+		t.logAll()
+		return
 	case t.oldAt == 0 && l.Large():
 		t.oldAt = uint32(len(l.changes))
 		l.Add(&oldRecords[P]{t: t})
@@ -78,6 +90,18 @@ func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
 	c := l.Add((*tableUndoer[P])(t))
 	c.Pos, c.N, c.M, c.Ref = r.pos, int32(len(r.key)), int32(r.kept), ref
 	c.Bytes = bigcopy.Append(bigcopy.Append(l.Allocate(len(r.key)+len(head)), r.key), head)
+}
+
+// logAll snapshots the whole table, so that later changes need not be logged.
+func (t *Table[P]) logAll() {
+	before := t.Snapshot()
+	t.logged, t.log.releases = loggedAll, append(t.log.releases, before.Release)
+	t.log.OnUndo(func() {
+		t.freeze(0)
+		t.root, t.size = before.root, before.size
+		t.writes++
+		t.moves++
+	})
 }
 
 // tableUndoer restores one record. Bytes holds N bytes of key and then the data, and M is the kept length.

@@ -43,6 +43,9 @@ func TestUndo(t *testing.T) {
 		if round%2 == 0 {
 			log.Charge(largeLog + 1)
 		}
+		if log.Unlimited = round%3 == 0; log.Unlimited {
+			log.Charge(massDeletion - largeLog*(1-round%2) - rnd.IntN(100_000))
+		}
 		for range rnd.IntN(3000) {
 			change()
 		}
@@ -70,4 +73,24 @@ func contents(t *Table[int]) string {
 		return true
 	})
 	return string(text)
+}
+
+func TestUnlimitedMassDeletionCopiesNoRecords(t *testing.T) {
+	tb, log := New[int](), &UndoLog{Unlimited: true}
+	tb.Track(log)
+	var c Cursor[int]
+	for pos := range uint64(10_000) {
+		c.Seek(tb, pos, nil, nil)
+		c.Put(nil, nil, make([]byte, 100), nil)
+	}
+	log.Begin()
+	log.Charge(massDeletion)
+	for pos := range uint64(10_000) {
+		c.Seek(tb, pos, nil, nil)
+		c.Delete()
+	}
+	logged := log.Size() - massDeletion
+	if log.Undo(); logged > 100_000 || tb.Len() != 10_000 {
+		t.Errorf("logged %d bytes, and restored %d records", logged, tb.Len())
+	}
 }
