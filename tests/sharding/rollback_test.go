@@ -5,6 +5,7 @@ package sharding
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -159,9 +160,11 @@ func (r *rollout) restore(binary string, until time.Time) *proc.Node {
 	proc.Eventually(r.t, proc.Timeout, "a restore", func() error {
 		cmd := exec.Command(binary, "restore", r.archive, "--until", until.Format(time.RFC3339Nano), "--node-id", n.ID, "--data-dir", n.Dir)
 		cmd.Env = proc.Environ()
-		if out, err := cmd.CombinedOutput(); err != nil {
+		// A time after the archive's end is only a warning, but this cluster is never idle.
+		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "the archive has nothing after") {
+			proc.Must(r.t, os.RemoveAll(n.Dir))
 			time.Sleep(300 * time.Millisecond)
-			return fmt.Errorf("%w: %s", err, out)
+			return fmt.Errorf("%v: %s", err, out)
 		}
 		return nil
 	})
