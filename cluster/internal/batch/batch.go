@@ -479,6 +479,13 @@ func (q *Queue) Len() int {
 	return len(q.items)
 }
 
+// Bytes returns about the total size of the queued proposals.
+func (q *Queue) Bytes() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return int64(q.bytes) + q.largeBytes.Load()
+}
+
 // Size returns the approximate size of p in a log entry. It excludes read-only commands, which are
 // not logged, and excludes the watched keys if all commands are read-only.
 func Size(p *entry.Proposal) int {

@@ -62,9 +62,10 @@ type Disk struct {
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
-	measured   atomic.Pointer[Space] // at the last Measure, or nil
-	appended   atomic.Int64          // bytes that this process has added to the log
-	hasBallast atomic.Bool
+	measured    atomic.Pointer[Space] // at the last Measure, or nil
+	appended    atomic.Int64          // bytes that this process has added to the log
+	hasBallast  atomic.Bool
+	remeasuring atomic.Bool
 
 	lowSpace    atomic.Bool  // free space is below the reserve
 	deniedBytes atomic.Int64 // bytes needed by the last write that found the disk full; 0 once there is space

@@ -110,6 +110,24 @@ func (d *Disk) Measure() {
 	}
 }
 
+// Remeasure runs Measure in a goroutine started by spawn, and waits for at most maxDelay, because the file system
+// may hang. It does nothing if the disk is known to be low.
+func (d *Disk) Remeasure(spawn func(func())) {
+	if d.Low() || !d.remeasuring.CompareAndSwap(false, true) {
+		return
+	}
+	done := make(chan struct{})
+	spawn(func() {
+		d.Measure()
+		d.remeasuring.Store(false)
+		close(done)
+	})
+	select {
+	case <-done:
+	case <-time.After(maxDelay):
+	}
+}
+
 // Free returns the number of free bytes.
 func (d *Disk) Free() (int64, error) {
 	var s unix.Statfs_t

@@ -20,9 +20,17 @@ const (
 	mayAdd
 )
 
+// minRemeasured is the size of the queued writes below which the log's spare file lasts until the disk monitor's
+// next check.
+const minRemeasured = 1 << 20
+
 // awaitSpace delays the next entry while a compaction frees disk space, or until the disk monitor has
 // decided between a leadership transfer and rejecting writes.
 func (p *Proposer) awaitSpace() {
+	// A log that cannot create a file costs the leader its term, and another process may just have filled the volume.
+	if size, r := p.Outbox.Queue.Bytes(), p.State.Raft.Load(); size > minRemeasured && r != nil && size > r.Logs.Unused() {
+		p.Disk.Remeasure(p.Tasks.Go)
+	}
 	waited := p.Disk.Delay(func() bool {
 		if p.Disk.RejectsWrites() || !p.Disk.AwaitsCompaction() && !p.Disk.NearReserve() {
 			return false
