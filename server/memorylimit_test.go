@@ -59,7 +59,8 @@ func TestLimitRequests(t *testing.T) {
 	c := s.dial()
 	set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size))
 	s.LimitRequests(size / 2)
-	c.roundTrip(set, "-TRYAGAIN Too many large commands at once\r\n")
+	c.roundTrip(set, "-TRYAGAIN The request takes over a quarter of this node's free memory "+
+		"(lower maxmemory, or raise GOMEMLIMIT or the node's memory)\r\n")
 	s.LimitRequests(4 * size)
 	s.dial().roundTrip(set, "+OK\r\n")
 }

@@ -41,9 +41,10 @@ func (r *Budget) SetLimit(limit int64) {
 // A Reservation is one connection's share of a Budget. It is not safe for concurrent use. A nil
 // Reservation is unlimited.
 type Reservation struct {
-	budget  *Budget
-	evict   func()
-	evicted bool // guarded by budget.mu
+	budget    *Budget
+	evict     func()
+	evicted   bool // guarded by budget.mu
+	oversized bool
 }
 
 // NewReservation returns an empty Reservation. On eviction, evict is called in a new goroutine and
@@ -68,7 +69,7 @@ func (p *Reservation) Resize(bytes int64) bool {
 		return true
 	}
 	for bytes > u.bytes && r.used-u.bytes+bytes > r.limit {
-		if !r.evictSlowestLocked(p) {
+		if p.oversized = bytes > r.limit; p.oversized || !r.evictSlowestLocked(p) {
 			return false
 		}
 	}
@@ -83,6 +84,9 @@ func (p *Reservation) Resize(bytes int64) bool {
 	r.usages[p] = u
 	return true
 }
+
+// Oversized reports whether the Resize that has just failed would fail even without the other reservations.
+func (p *Reservation) Oversized() bool { return p != nil && p.oversized }
 
 // Pin marks the command as complete, which protects it from eviction because it may now be running.
 // Pin returns false if the connection was already evicted; the command must not run in that case.

@@ -77,6 +77,8 @@ type Frame struct {
 	TooLarge bool
 	// NoMemory marks a command that was discarded because the Budget was exhausted. Raw is nil.
 	NoMemory bool
+	// Oversized is set with NoMemory if the command alone exceeds the Budget.
+	Oversized bool
 }
 
 // A Reader splits one stream into commands.
@@ -238,7 +240,7 @@ func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 			return f, false, err
 		}
 	}
-	f = Frame{TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory}
+	f = Frame{TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory, Oversized: r.noMemory && r.reservation.Oversized()}
 	if !r.skipping {
 		f.Raw = r.buf[r.start:r.pos:r.pos]
 		f.Args = r.splitValid(f.Raw)

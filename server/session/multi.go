@@ -167,7 +167,7 @@ func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) 
 	}
 	if size > largeTransactionBytes {
 		if !m.reservation.Resize(size) {
-			return errNoMemory
+			return memoryRefusal(m.reservation.Oversized())
 		}
 		m.large = true
 	}

@@ -26,7 +26,10 @@ const shortWaitThreshold = 50 * time.Millisecond
 const (
 	// errNoMemory refuses a large command while the budget for large commands is exhausted.
 	errNoMemory resp.Error = "TRYAGAIN Too many large commands at once"
-	errPanic    resp.Error = "ERR internal error, see the server's log"
+	// errOversized refuses a command or transaction that alone exceeds that budget.
+	errOversized resp.Error = "TRYAGAIN The request takes over a quarter of this node's free memory " +
+		"(lower maxmemory, or raise GOMEMLIMIT or the node's memory)"
+	errPanic resp.Error = "ERR internal error, see the server's log"
 )
 
 // Serve starts a session on the main port for a connection that did not come from a redcon.Server.
@@ -124,7 +127,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 		case f.NoMemory:
 			s.batch.Refusal = api.ErrOverloaded
 			s.markDirty()
-			s.replyError(errNoMemory)
+			s.replyError(memoryRefusal(f.Oversized))
 			continue
 		case parsed != nil:
 			args = conn.ClipArgs(parsed[i].Args)
@@ -237,4 +240,11 @@ func (s *Session) end() {
 	}
 	s.Clients.SocketClosed()
 	s.onEnd()
+}
+
+func memoryRefusal(oversized bool) resp.Error {
+	if oversized {
+		return errOversized
+	}
+	return errNoMemory
 }

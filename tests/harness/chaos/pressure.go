@@ -133,7 +133,8 @@ func expected(err error) bool {
 		return true
 	}
 	code, text, _ := strings.Cut(err.Error(), " ")
-	return code == "ERR" || code == "OOM" || code == "EXECABORT" || code == "WRONGTYPE" || text == "Too many large commands at once"
+	return code == "ERR" || code == "OOM" || code == "EXECABORT" || code == "WRONGTYPE" ||
+		text == "Too many large commands at once" || strings.HasPrefix(text, "The request takes over a quarter")
 }
 
 // skippedCommand returns the error of a command within an EXEC that exceeded a limit. The whole
