@@ -67,7 +67,7 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 		return errAbortedBefore
 	}
 	t.Steps = 0
-	err := c.write(t, args, w)
+	err := a.write(c, t, args, w)
 	a.budget.steps += int64(t.Steps)
 	if err == nil {
 		noteWrite(a, c, t, args)

@@ -339,7 +339,7 @@ func (h *host) run(c *command, v *keyspace.View, args [][]byte, w *resp.Writer) 
 	case c.Write == nil || h.a == nil:
 		err = c.read(v, args, w)
 	default:
-		if err = c.write(h.a.txn, args, w); err == nil {
+		if err = h.a.write(c, h.a.txn, args, w); err == nil {
 			noteWrite(h.a, c, h.a.txn, args)
 		}
 	}

@@ -58,7 +58,7 @@ func (a *applier) runAllOrNothing(i int, p *entry.Proposal, logged bool, w *resp
 	mark := w.Mark()
 	w.Array(len(p.Commands))
 	a.beginUnit()
-	a.unit.readOnly = !logged
+	a.unit.readOnly, a.unit.queued = !logged, p.Commands
 	for j := 0; j < len(p.Commands) && !a.unit.aborted(); j++ {
 		a.runQueued(i, p, j, w)
 	}
@@ -119,9 +119,10 @@ func (a *applier) checkTransaction() error {
 	switch steps := b.steps - b.spent.start - b.spent.largest; {
 	case !a.unit.open && steps > a.system.ScriptSteps():
 		return resp.ErrTransactionSteps
+	case a.unit.open && a.unit.certain:
 	case a.unit.open && a.system.ExceedsTransactionSteps(steps):
 		return errTransactionSteps
-	case a.countsMemory() && a.chargeUndoLog(b.bytes) < 0:
+	case a.countsMemory() && a.chargeUndoLog(b.bytes) < 0 && !a.dropUndoLog():
 		return errTransactionMemory
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -23,8 +24,22 @@ func heapAfterGC() int64 {
 	return int64(stats.HeapAlloc)
 }
 
+type interrupter struct{}
+
+func (interrupter) Overflow() { panic(interrupt{}) }
+
+func untilInterrupted(run func()) {
+	defer func() {
+		if r := recover(); r != nil && r != (interrupt{}) {
+			panic(r)
+		}
+	}()
+	run()
+}
+
 // The size of the undo log covers the memory that it really holds, grows only with what was overwritten,
-// and is the same on a replica whose trees have another shape and are shared with a snapshot.
+// and is the same on a replica whose trees have another shape and are shared with a snapshot. Undo also
+// reverts an interrupted command.
 func TestUndoLogSize(t *testing.T) {
 	const n, slack = 10_000, 2 << 20
 	for _, tt := range []struct {
@@ -74,6 +89,9 @@ func TestUndoLogSize(t *testing.T) {
 			if other := change(replica); other != counted {
 				t.Errorf("a replica counted %d", other)
 			}
+			replica.keys.Undo()
+			replica.keys.UndoLog().LimitWaste(300_000, interrupter{})
+			untilInterrupted(func() { change(replica) })
 			for _, m := range []*Machine{r.m, replica} {
 				m.keys.Undo()
 				if m.keys.SetCounter(counter); !bytes.Equal(stream(t, m), before) || m.keys.Bytes() != data {
@@ -108,12 +126,68 @@ func TestUnitsStayWithinTheCapacity(t *testing.T) {
 			t.Errorf("%s: got %q", tt.text, got[0])
 		}
 	}
-	var sets, dels []string
+	var sets []string
 	for i := range 10_000 {
-		sets, dels = append(sets, "SETRANGE "+strconv.Itoa(i+1)+" 0 z"), append(dels, "DEL "+strconv.Itoa(i+1))
+		sets = append(sets, "SETRANGE "+strconv.Itoa(i+1)+" 0 z")
 	}
-	got, _ := r.within(r.withRoom(2e6), execOf(sets...), execOf(dels...), execOf(dels[:1000]...))
+	got, _ := r.within(r.withRoom(2e6), execOf(sets...))
 	r.want("overwriting all keys", got[0], aborted(errTransactionMemory))
-	r.want("deleting all keys", got[1], aborted(errTransactionMemory))
-	r.want("after deleting some", r.do("DBSIZE"), ":9000")
+}
+
+// A nearly full node deletes everything in one unit, unless the keys are scattered and a rollback may follow.
+func TestMassDeletionInAUnit(t *testing.T) {
+	const n = 10_000
+	var keys, dels []string
+	for i := range n {
+		keys, dels = append(keys, strconv.Itoa(i+1)), append(dels, "DEL "+strconv.Itoa(i+1))
+	}
+	eval := func(text string) entry.Proposal {
+		p := pipelineOf("EVAL text 0")
+		p.Commands[0].Args[1] = []byte(text)
+		return p
+	}
+	const sweep = "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) end "
+	delAll := "DEL " + strings.Join(keys, " ")
+	for _, tt := range []struct {
+		name string
+		unit entry.Proposal
+		left int // n means that the unit is rolled back
+	}{
+		{"a script over KEYS", eval(sweep + "for i = 1, 500 do redis.call('SET', i, i) end"), 500},
+		{"a script that then hits a limit", eval(sweep + "redis.call('SETRANGE', 'k', 5e7, 'x')"), n},
+		{"one command in a script", eval("local t = {} for i = 1, 7000 do t[i] = i end redis.pcall('DEL', unpack(t))"), n},
+		{"deletions last", execOf(append([]string{"SET k v"}, dels...)...), 1},
+		{"one deletion last", execOf("SET k v", delAll), 1},
+		{"deletions first", execOf(append(dels[:n:n], "SET k v")...), n},
+		{"one deletion first", execOf(delAll, "SET k v"), n},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newRig(t)
+			r.eval("for i = 1, 10000 do redis.call('SET', i, ('x'):rep(1000), 'EX', 1000 + i) end")
+			r.m.EnableBacklog(1 << 20)
+			size := r.m.keys.Bytes()
+			got, _ := r.within(r.withRoom(5e6), tt.unit)
+			if refused := strings.Contains(got[0], "memory_capacity"); refused != (tt.left == n) || refused && r.m.keys.Bytes() != size {
+				t.Errorf("got %.200q, and %d of %d bytes are left", got[0], r.m.keys.Bytes(), size)
+			}
+			r.want("the keys left", r.do("DBSIZE"), ":"+strconv.Itoa(tt.left))
+			r.want("a later write", r.do("SET later v"), "+OK")
+		})
+	}
+}
+
+// New values are charged about the memory that they take.
+func TestNewValuesInAUnit(t *testing.T) {
+	for _, line := range []string{"HSET k# a 1 b #", "HSET k# a $", "SADD k# a b", "SADD k# $", "ZADD k# 1 a", "ZADD k# 1 $"} {
+		keys := newRig(t).m.keys
+		heap := heapAfterGC()
+		keys.Begin()
+		for i := range 20_000 {
+			reply(keys, start, 1, expandLine(line, i))
+		}
+		used := heapAfterGC() - heap
+		if counted := keys.Bytes() + int64(keys.UndoLog().Size()); counted > used*7/4 || used > counted*5/4 {
+			t.Errorf("%s: counted %d bytes, used %d", line, counted, used)
+		}
+	}
 }

@@ -18,6 +18,8 @@ type unit struct {
 	readOnly bool  // no command is logged, so this node may abort the unit alone
 	limit    error // the limit that was exceeded, or nil; meaningless unless open
 	messages []message
+	queued   []entry.Command // the commands, if the unit is a transaction
+	certain  bool            // see dropUndoLog
 
 	// The state at beginUnit that the undo log does not cover.
 	changes  backlog.Mark
@@ -34,13 +36,19 @@ type message struct {
 	channel, payload []byte
 }
 
+// defaultCopyLimit is UndoLog.CopyLimit if the entry does not say how much memory is free.
+const defaultCopyLimit = 16 << 20
+
 func (a *applier) beginUnit() {
 	a.m.keys.Begin()
-	a.m.keys.UndoLog().Unlimited = a.version() < feature.WorkingMemory
 	a.m.uncheckedWrites = 0
 	u := &a.unit
-	u.open, u.readOnly, u.limit = true, false, nil
+	u.open, u.readOnly, u.certain, u.limit, u.queued = true, false, false, nil, nil
 	u.changes, u.flushes, u.logged, u.capacity = a.m.changes.mark(), len(a.progress.flushes), a.logged, a.budget.ceiling.capacity
+	log := a.m.keys.UndoLog()
+	if log.CopyLimit = defaultCopyLimit; a.countsMemory() {
+		log.CopyLimit = int((u.capacity - a.m.keys.Bytes()) / 4)
+	}
 }
 
 // endUnit commits the unit, or rolls it back and returns the limit that it exceeded. After a commit, the
@@ -52,7 +60,7 @@ func (a *applier) endUnit() error {
 	if a.version() >= feature.WorkingMemory && !u.readOnly {
 		a.m.scripts.usageHash += uint64(a.m.keys.UndoLog().Size())
 	}
-	if u.limit == nil {
+	if u.limit == nil || u.certain {
 		a.m.keys.Commit()
 		return nil
 	}
@@ -64,7 +72,7 @@ func (a *applier) endUnit() error {
 }
 
 // aborted reports whether a unit is open and must stop.
-func (u *unit) aborted() bool { return u.open && u.limit != nil }
+func (u *unit) aborted() bool { return u.open && u.limit != nil && !u.certain }
 
 // publish sends the messages of the proposal's commands before the given index.
 func (u *unit) publish(before int) {

@@ -217,8 +217,9 @@ func (t *Txn) recount(key []byte, e Entry, version uint64) {
 	t.data().grow(int64(size - e.obj.size))
 	t.space.written += max(0, size-e.obj.size)
 	if t.space.isNew(e.obj) {
-		grown := object{value: e.obj.value, size: size}
-		t.space.log.Charge(grown.newOverhead() - e.obj.newOverhead())
+		t.space.log.Charge(-t.space.newOverhead(e.obj))
+		e.obj.size = size
+		t.space.chargeNew(e.obj)
 	}
 	e.obj.size = size
 	if h, is := e.obj.value.(HashValue); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {

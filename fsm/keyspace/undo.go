@@ -6,11 +6,12 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // Commit, tables and values therefore save their old contents in an undo log. A database's tables are
 // always attached to the log, and a collection or long string is attached on its first write.
 //
-// Begin starts two epochs, so that an object's epoch tells which of three kinds it is:
+// Begin starts three epochs, so that an object's epoch tells which of four kinds it is:
 //
 //	earlier     predates Begin, and is not attached
 //	the first   predates Begin, and is attached
-//	the second  was created since Begin; Undo discards it, so nothing about it is logged
+//	the third   was created since Begin; Undo discards it, so nothing about it is logged
+//	the second  the same, and the log has been charged for its tables
 
 // savepoint is the state that Undo needs in addition to the undo log.
 type savepoint struct {
@@ -24,6 +25,7 @@ type savepoint struct {
 // Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
 func (s *Space) Begin() {
 	s.log.Begin()
+	s.epochs.Next()
 	s.epochs.Next()
 	s.epochs.Next()
 	b := &s.savepoint
@@ -128,10 +130,12 @@ func (d *bucketUndoer) Undo(c *dict.Change) {
 }
 
 // attachedEpoch returns the epoch of objects that are attached to the active log.
-func (s *Space) attachedEpoch() uint64 { return s.epochs.Now() - 1 }
+func (s *Space) attachedEpoch() uint64 { return s.epochs.Now() - 2 }
 
 // isNew reports whether the log is active and o was created since Begin. o may be nil.
-func (s *Space) isNew(o *object) bool { return o != nil && s.log.Active() && o.epoch == s.epochs.Now() }
+func (s *Space) isNew(o *object) bool {
+	return o != nil && s.log.Active() && o.epoch > s.attachedEpoch()
+}
 
 // track attaches an object that predates Begin to the undo log.
 func (s *Space) track(o *object) {
@@ -147,13 +151,15 @@ func (o *sizeUndoer) Undo(c *dict.Change) { o.size = int(c.Pos) }
 // beforeReplace prepares the active log for a record whose object changes from old to next. Either may be
 // nil. The caller must pass the result to UndoLog.Resume once it has changed the record.
 func (s *Space) beforeReplace(old, next *object) (paused bool) {
+	if s.isNew(old) { // first, because next may be the same object
+		s.log.Charge(-s.newOverhead(old))
+	}
 	if s.isNew(next) {
-		s.log.Charge(next.newOverhead())
+		s.chargeNew(next)
 	} else if next != nil { // it was renamed, or stays in place
 		s.log.Charge(-next.size)
 	}
 	if s.isNew(old) { // the log has the record that preceded it, and must not keep it alive
-		s.log.Charge(-old.newOverhead())
 		return s.log.Pause()
 	}
 	if old != nil {
@@ -162,14 +168,28 @@ func (s *Space) beforeReplace(old, next *object) (paused bool) {
 	return false
 }
 
+// packable is implemented by the collections that use tables only once they are large.
+type packable interface{ Small() bool }
+
+// chargeNew charges the log for an object that was created since Begin.
+func (s *Space) chargeNew(o *object) {
+	if c, ok := o.value.(packable); ok && !c.Small() {
+		o.epoch = s.epochs.Now() - 1
+	}
+	s.log.Charge(s.newOverhead(o))
+}
+
 // newOverhead bounds the headers and unused capacity that the size of a value leaves out. Nodes measure
 // them between entries, but one unit can create enough values to fill a node, so it is charged for them.
-func (o *object) newOverhead() int {
+func (s *Space) newOverhead(o *object) int {
 	headers := 0 // of the tables that one long member or one deadline brings
-	switch o.kind() {
-	case Hash:
+	switch {
+	case o.epoch == s.epochs.Now():
+	case o.kind() == Hash:
 		headers = min(o.size*7/4, 768)
-	case Set, ZSet:
+	case o.kind() == ZSet:
+		headers = min(o.size*3/4, 640)
+	default:
 		headers = min(o.size*3/4, 384)
 	}
 	return headers + min(o.size, chunkSize)/4
@@ -183,7 +203,7 @@ func (s *Space) cloneSource(o *object) *object {
 	}
 	// The log keeps o alive, so what the clone overwrites counts as it would have for o.
 	clone.epoch = s.attachedEpoch() - 1
-	if c, ok := o.value.(interface{ Small() bool }); ok && c.Small() {
+	if c, ok := o.value.(packable); ok && c.Small() {
 		s.log.Charge(o.size)
 	} else { // a list of chunks, or one path of a tree
 		s.log.Charge(min(o.size, chunkSize+o.size/1024))

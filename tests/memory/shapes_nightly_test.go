@@ -145,3 +145,17 @@ func TestCacheChangesShape(t *testing.T) {
 		})
 	}
 }
+
+// The log entries that a restarted follower replays are not data, and must not make the cache evict.
+func TestFollowerRestartKeepsTheCache(t *testing.T) {
+	r := startShapeRun(t, func(l *load, key string) []any { return []any{"SET", key, l.slice(4000)} }, true)
+	r.leader.MustDo("CONFIG", "SET", "maxmemory", 0)
+	r.fill()
+	before := r.leader.MustDo("DBSIZE").(int64)
+	r.restart()
+	r.write()
+	after := r.leader.MustDo("DBSIZE").(int64)
+	if t.Logf("%d keys before the restart, %d after", before, after); after < before*9/10 {
+		t.Error("the restart has evicted over a tenth of the keys")
+	}
+}

@@ -27,8 +27,8 @@ type Table[P any] struct {
 
 	// logged and oldAt describe the changes since the log began, if logMark is current.
 	logMark uint64
-	oldAt   uint32 // index of the table's oldRecords in the log, or 0
-	logged  uint8  // up to maxListedChanges, or loggedAll
+	oldAt   uint32 // index of the table's oldRecords or oldPages in the log, or 0
+	logged  uint8  // up to maxListedChanges
 
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.

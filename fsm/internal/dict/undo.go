@@ -10,9 +10,9 @@ import (
 // Limits are enforced on its Size, which must therefore be equal on every replica. What is charged may
 // depend on the changes and on a value's contents, but not on the shape of a tree or on snapshots.
 type UndoLog struct {
-	// Unlimited is set if nothing is enforced on Size. A mass deletion then snapshots its table, which Size
-	// cannot account for, but which fragments the heap less than copying the records.
-	Unlimited bool
+	// CopyLimit is the Size above which a sweep of deletions snapshots its table. That is not done sooner,
+	// because every later change elsewhere in the table then costs whole pages.
+	CopyLimit int
 	releases  []func() // of those snapshots
 
 	on      bool
@@ -20,6 +20,16 @@ type UndoLog struct {
 	changes []Change // oldest first
 	buf     []byte   // the chunk that Allocate is filling
 	size    int
+
+	wasteLeft int64 // see LimitWaste
+	handler   OverflowHandler
+}
+
+// An OverflowHandler decides what happens when an UndoLog has used up its memory.
+type OverflowHandler interface {
+	// Overflow is called before a table changes a record. It must call Abandon or panic. After a panic, the
+	// logged values are inconsistent until Undo.
+	Overflow()
 }
 
 // Change is one entry of an UndoLog. Its Target defines the other fields. Frequent changes are logged
@@ -95,6 +105,17 @@ func (l *UndoLog) Charge(bytes int) {
 	}
 }
 
+// LimitWaste calls h once tables have needed the given bytes beyond the old records themselves. A nil h removes
+// the limit.
+func (l *UndoLog) LimitWaste(bytes int64, h OverflowHandler) { l.wasteLeft, l.handler = bytes, h }
+
+func (l *UndoLog) chargeWaste(bytes int) {
+	l.size += bytes
+	if l.wasteLeft -= int64(bytes); l.wasteLeft < 0 && l.handler != nil {
+		l.handler.Overflow()
+	}
+}
+
 // Add logs a change for target and returns it, for the caller to fill in before the next call.
 func (l *UndoLog) Add(target Undoer) *Change {
 	l.changes = append(l.changes, Change{Target: target})
@@ -148,15 +169,21 @@ func (l *UndoLog) Undo() {
 	l.Commit()
 }
 
+// Abandon stops logging. Only Commit may follow.
+func (l *UndoLog) Abandon() {
+	for _, release := range l.releases {
+		release()
+	}
+	l.on, l.releases = false, nil
+}
+
 // Commit keeps all changes and deactivates the log.
 func (l *UndoLog) Commit() {
-	for ; len(l.releases) > 0; l.releases = l.releases[1:] {
-		l.releases[0]()
-	}
+	l.Abandon()
 	const maxRetained = 4096
 	if cap(l.changes) > maxRetained {
 		l.changes = nil
 	}
 	clear(l.changes)
-	l.on, l.changes, l.buf, l.size = false, l.changes[:0], l.buf[:0], 0
+	l.changes, l.buf, l.size = l.changes[:0], l.buf[:0], 0
 }

@@ -17,13 +17,6 @@ const (
 	maxCopiedDrop = 64 << 10
 )
 
-const (
-	// massDeletion is the size of an Unlimited log from which a deletion snapshots its table.
-	massDeletion = 16 << 20
-	// loggedAll is Table.logged after that.
-	loggedAll = maxListedChanges + 1
-)
-
 // absent is the kept length of a record that did not exist.
 const absent = -1
 
@@ -62,6 +55,8 @@ type oldRecord struct {
 	deleting  bool
 }
 
+func (r *oldRecord) size() int { return recordMemory(len(r.key), len(r.data)) }
+
 // head returns the part of the data that must be saved.
 func (r *oldRecord) head() []byte { return r.data[:len(r.data)-max(r.kept, 0)] }
 
@@ -71,19 +66,20 @@ func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
 		t.logged, t.oldAt = 0, 0
 	}
 	switch {
+	case !l.on: // abandoned in the middle of DropFirst
+		return
 	case t.logged < maxListedChanges:
 		t.logged++
-	case t.logged == loggedAll:
-		return
-	case r.deleting && l.Unlimited && l.size > massDeletion:
-		t.logAll()
-		return
 	case t.oldAt == 0 && l.Large():
 		t.oldAt = uint32(len(l.changes))
 		l.Add(&oldRecords[P]{t: t})
 	}
-	if t.oldAt != 0 {
-		l.changes[t.oldAt].Target.(*oldRecords[P]).save(r, ref)
+	switch o := t.bulkLog().(type) {
+	case *oldRecords[P]:
+		o.save(r, ref)
+		return
+	case *oldPages[P]:
+		o.charge(r)
 		return
 	}
 	head := r.head()
@@ -92,16 +88,12 @@ func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
 	c.Bytes = bigcopy.Append(bigcopy.Append(l.Allocate(len(r.key)+len(head)), r.key), head)
 }
 
-// logAll snapshots the whole table, so that later changes need not be logged.
-func (t *Table[P]) logAll() {
-	before := t.Snapshot()
-	t.logged, t.log.releases = loggedAll, append(t.log.releases, before.Release)
-	t.log.OnUndo(func() {
-		t.freeze(0)
-		t.root, t.size = before.root, before.size
-		t.writes++
-		t.moves++
-	})
+// bulkLog returns the oldRecords or oldPages that t's changes go to, or nil if they are listed one by one.
+func (t *Table[P]) bulkLog() Undoer {
+	if t.oldAt == 0 {
+		return nil
+	}
+	return t.log.changes[t.oldAt].Target
 }
 
 // tableUndoer restores one record. Bytes holds N bytes of key and then the data, and M is the kept length.
@@ -130,9 +122,17 @@ type oldRecords[P any] struct {
 	t      *Table[P]
 	saved  Table[P] // the data is the kept length as a varint, then the rest of the old data
 	cursor Cursor[P]
+	sweep  sweep[P]
 }
 
 func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
+	l := o.t.log
+	if r.deleting {
+		if o.sweep.follow(o.t, r); l.size > l.CopyLimit && o.sweep.dense() {
+			o.t.logPages(o.sweep)
+			return
+		}
+	}
 	data, kept := r.head(), r.kept
 	if o.cursor.Seek(&o.saved, r.pos, r.key, nil) {
 		first, firstKept := decodeOld(o.cursor.Record())
@@ -140,16 +140,15 @@ func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
 			return
 		}
 		// Bytes that the first change kept are about to change.
-		o.t.log.Charge(-recordMemory(len(r.key), len(first.Data)))
+		l.Charge(-recordMemory(len(r.key), len(first.Data)))
 		data, ref, kept = slices.Concat(first.Data, r.data[len(r.data)-firstKept:]), first.Ref, 0
 	}
 	var buf [binary.MaxVarintLen64]byte
 	o.cursor.Put(r.key, binary.AppendVarint(buf[:0], int64(kept)), data, ref)
 	size := recordMemory(len(r.key), len(data))
-	if r.deleting { // the table's pages leave scattered holes in the heap, which the saved records cannot fill
-		size *= 2
+	if l.Charge(size); r.deleting { // the table's pages leave holes in the heap, which the saved records cannot fill
+		l.chargeWaste(size)
 	}
-	o.t.log.Charge(size)
 }
 
 // Undo frees the saved records as it restores them.
@@ -184,6 +183,11 @@ func (t *Table[P]) logFirst(n int) (snapshot *Table[P]) {
 		t.root.eachFirst(n, func(pos uint64, r Record[P]) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0, true}, r.Ref) })
 		return nil
 	}
+	t.log.Charge(size + maxCopiedDrop)
+	t.Track(t.log)
+	if _, retained := t.bulkLog().(*oldPages[P]); retained {
+		return nil
+	}
 	// Because of the snapshot, the drop copies the path to the first remaining record. The old root then
 	// reaches the dropped records only through nodes that the table no longer has.
 	root := t.root
@@ -191,7 +195,6 @@ func (t *Table[P]) logFirst(n int) (snapshot *Table[P]) {
 		var c Cursor[P]
 		root.eachFirst(n, func(pos uint64, r Record[P]) { c.restore(t, pos, r, 0) })
 	})
-	t.log.Charge(size + maxCopiedDrop)
 	t.oldAt = 0 // later changes must be undone before this one
 	return t.Snapshot()
 }

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/tier"
@@ -31,9 +34,10 @@ func TestUndo(t *testing.T) {
 			data, _ := c.Data()
 			c.PutHead(key, key, bytes.Clone(data[rnd.IntN(len(data)):]), &n)
 		default:
-			c.Put(key, nil, bytes.Repeat([]byte{byte(n), byte(pos)}, 1+rnd.IntN(200)), &n)
+			c.Put(key, nil, bytes.Repeat([]byte{byte(n), byte(pos)}, 1+rnd.IntN(500)), &n)
 		}
 	}
+	swept := false
 	for round := range tier.Size(40, 200) {
 		for range rnd.IntN(300) {
 			change()
@@ -43,8 +47,10 @@ func TestUndo(t *testing.T) {
 		if round%2 == 0 {
 			log.Charge(largeLog + 1)
 		}
-		if log.Unlimited = round%3 == 0; log.Unlimited {
-			log.Charge(massDeletion - largeLog*(1-round%2) - rnd.IntN(100_000))
+		if round%4 == 0 {
+			deleteInOrder(tb, func(int) bool { return rnd.IntN(10) > 0 })
+			_, is := tb.bulkLog().(*oldPages[int])
+			swept = swept || is
 		}
 		for range rnd.IntN(3000) {
 			change()
@@ -63,6 +69,9 @@ func TestUndo(t *testing.T) {
 		}
 		snap.Release()
 	}
+	if !swept {
+		t.Error("no round has snapshotted the table")
+	}
 }
 
 // contents formats the whole table.
@@ -75,22 +84,72 @@ func contents(t *Table[int]) string {
 	return string(text)
 }
 
-func TestUnlimitedMassDeletionCopiesNoRecords(t *testing.T) {
-	tb, log := New[int](), &UndoLog{Unlimited: true}
-	tb.Track(log)
+// deleteInOrder deletes the records whose rank is selected.
+func deleteInOrder(t *Table[int], selected func(rank int) bool) {
 	var c Cursor[int]
-	for pos := range uint64(10_000) {
-		c.Seek(tb, pos, nil, nil)
-		c.Put(nil, nil, make([]byte, 100), nil)
-	}
-	log.Begin()
-	log.Charge(massDeletion)
-	for pos := range uint64(10_000) {
-		c.Seek(tb, pos, nil, nil)
+	for rank, kept := 0, 0; kept < t.Len(); rank++ {
+		if !selected(rank) {
+			kept++
+			continue
+		}
+		pos, r, _ := t.At(kept)
+		c.Seek(t, pos, bytes.Clone(r.Key), nil)
 		c.Delete()
 	}
-	logged := log.Size() - massDeletion
-	if log.Undo(); logged > 100_000 || tb.Len() != 10_000 {
-		t.Errorf("logged %d bytes, and restored %d records", logged, tb.Len())
+}
+
+// A mass deletion is charged for the memory that it needs, including holes in the heap. In table order,
+// that is little more than the survivors.
+func TestMassDeletionMemory(t *testing.T) {
+	const data, slack = 24 << 20, 6 << 20
+	defer debug.SetGCPercent(debug.SetGCPercent(3)) // as near the memory limit
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapInuse)
+	}
+	for _, tt := range []struct {
+		order                         string
+		size, percent, chargedPercent int
+	}{
+		{"ascending", 1000, 100, 0},
+		{"descending", 200, 90, 10},
+		{"ascending", 1000, 40, 40},
+		{"random", 1000, 100, 100},
+		{"random", 200, 100, 100},
+		{"random", 200, 40, 40},
+	} {
+		rnd := rand.New(rand.NewPCG(4, 4))
+		tb, log, value, size := New[int](), &UndoLog{}, make([]byte, tt.size), recordMemory(0, tt.size)
+		tb.Track(log)
+		var c Cursor[int]
+		positions := make([]uint64, data/size)
+		for i := range positions {
+			positions[i] = rnd.Uint64()
+			c.Seek(tb, positions[i], nil, nil)
+			c.Put(nil, nil, value, nil)
+		}
+		doomed := positions[:len(positions)*tt.percent/100]
+		if tt.order != "random" {
+			slices.Sort(doomed)
+		}
+		if tt.order == "descending" {
+			slices.Reverse(doomed)
+		}
+		before, used := heap(), 0
+		log.Begin()
+		for i, pos := range doomed {
+			c.Seek(tb, pos, nil, nil)
+			if c.Delete(); (i+1)%(len(doomed)/16) == 0 {
+				used = max(used, heap()-before)
+			}
+		}
+		charged := log.Size() - len(doomed)*size
+		log.Undo()
+		t.Logf("%v: charged %d%% of the data, used %d%%", tt, charged*100/data, used*100/data)
+		if charged > data*tt.chargedPercent/100+slack || used > charged+slack || tb.Len() != len(positions) {
+			t.Errorf("%v: charged %d bytes, used %d, and has %d of %d records after Undo", tt, charged, used, tb.Len(), len(positions))
+		}
 	}
 }

@@ -1,0 +1,77 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Deleting many keys or members in a unit needs memory for the undo log, and one command can delete more than
+// fits. If nothing but deletions remains, nothing can fail any more, so the unit continues without its log.
+// Otherwise the command is interrupted and the unit rolled back.
+
+const errUndoMemory resp.LimitError = "OOM the deleted data must be kept for a rollback, which needs more memory than " +
+	"a node has free (see memory_capacity in INFO; raise GOMEMLIMIT or the nodes' memory)"
+
+// deletions lists the commands that no limit can fail, and whose total work is bounded by their arguments
+// and the data.
+var deletions = []string{"DEL", "UNLINK", "HDEL", "SREM", "ZREM", "ZREMRANGEBYLEX", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE"}
+
+// interrupt is the panic that stops a handler, so that its loops need no checks of their own.
+type interrupt struct{}
+
+// write runs a write command.
+func (a *applier) write(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if a.countsMemory() {
+		return a.writeInterruptibly(c, t, args, w)
+	}
+	return c.write(t, args, w)
+}
+
+func (a *applier) writeInterruptibly(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) (err error) {
+	log := a.m.keys.UndoLog()
+	log.LimitWaste(a.unit.capacity-a.m.keys.Bytes()-int64(log.Size()), a)
+	defer func() {
+		if log.LimitWaste(0, nil); a.unit.limit != errUndoMemory {
+			return // any other panic keeps its stack
+		}
+		_ = recover()
+		if effects := t.Effects(); effects != nil {
+			effects.Retract()
+			effects.End()
+		}
+		t.Memory.Finish()
+		err = errUndoMemory
+	}()
+	return c.write(t, args, w)
+}
+
+// Overflow implements dict.OverflowHandler.
+func (a *applier) Overflow() {
+	if !a.dropUndoLog() {
+		a.unit.limit = errUndoMemory
+		panic(interrupt{})
+	}
+}
+
+// dropUndoLog makes a transaction certain to commit, if the current command and all later ones are deletions. It
+// reports whether it did.
+func (a *applier) dropUndoLog() bool {
+	u := &a.unit
+	if u.queued == nil || slices.ContainsFunc(u.queued[a.progress.index:], a.mayHitLimit) {
+		return false
+	}
+	u.certain = true
+	a.m.keys.UndoLog().Abandon()
+	return true
+}
+
+func (a *applier) mayHitLimit(cmd entry.Command) bool {
+	if cmd.Read {
+		return false
+	}
+	c, err := find(cmd.Args, a.version())
+	return err != nil || cmd.Caller != nil && cmd.Caller.Abort || !slices.Contains(deletions, c.Name)
+}
