@@ -4,8 +4,9 @@ package dict
 // but may be read while the fork is written. Fork must not be called concurrently on the same
 // table.
 func (t *Table[P]) Fork() *Table[P] {
-	next := t.epochs.now + 1
-	return &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: next, ownedFrom: next}}
+	fork := &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: t.epochs.now}}
+	fork.epochs.Copy() // to the fork, t is a snapshot that is never released
+	return fork
 }
 
 // Rank returns the number of records below (pos, key) and whether that record exists, in O(log n).

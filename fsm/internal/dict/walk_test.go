@@ -80,3 +80,17 @@ func TestWriteToForkCopiesOnlyAPath(t *testing.T) {
 		}
 	}
 }
+
+func TestForkStaysSeparateAfterItsSnapshotIsReleased(t *testing.T) {
+	original := New[int]()
+	var c Cursor[int]
+	c.Seek(original, 1, nil, nil)
+	c.Put(nil, nil, []byte("old"), nil)
+	fork := original.Fork()
+	fork.Snapshot().Release()
+	c.Seek(fork, 1, nil, nil)
+	c.Put(nil, nil, []byte("new"), nil)
+	if r, _ := original.Get(1, nil); string(r.Data) != "old" {
+		t.Errorf("the original has %q after a write to its fork", r.Data)
+	}
+}
