@@ -154,6 +154,8 @@ func TestMassDeletionInAUnit(t *testing.T) {
 		left int // n means that the unit is rolled back
 	}{
 		{"a script over KEYS", eval(sweep + "for i = 1, 500 do redis.call('SET', i, i) end"), 500},
+		{"a script that also counts", eval("for i, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) redis.call('INCR', 'n' .. i % 10) end"), 10},
+		{"a script that also adds keys", eval("local k = redis.call('KEYS', '*') for i = 1, 3000 do redis.call('DEL', k[i]) redis.call('INCR', 'n' .. i % 2900) end"), 9900},
 		{"a script that then hits a limit", eval(sweep + "redis.call('SETRANGE', 'k', 5e7, 'x')"), n},
 		{"one command in a script", eval("local t = {} for i = 1, 7000 do t[i] = i end redis.pcall('DEL', unpack(t))"), n},
 		{"deletions last", execOf(append([]string{"SET k v"}, dels...)...), 1},

@@ -81,11 +81,13 @@ func (t *Table[P]) rangeSize(s span, limit int) (size int, ok bool) {
 type oldPages[P any] struct {
 	t, before *Table[P]
 	sweep     sweep[P]
+	scattered Table[None] // the records outside the sweep that were charged
+	cursor    Cursor[None]
 }
 
 // logPages switches t to oldPages.
 func (t *Table[P]) logPages(s sweep[P]) {
-	o, l := &oldPages[P]{t, t.Snapshot(), s}, t.log
+	o, l := &oldPages[P]{t: t, before: t.Snapshot(), sweep: s}, t.log
 	t.oldAt, l.releases = uint32(len(l.changes)), append(l.releases, o.before.Release)
 	l.Add(o)
 	size, _ := t.rangeSize(s.span, t.size)
@@ -94,8 +96,9 @@ func (t *Table[P]) logPages(s sweep[P]) {
 
 func (o *oldPages[P]) charge(r *oldRecord) {
 	added, near := o.sweep.follow(o.t, r)
-	if !near {
-		added = max(added, r.size()) + scatteredCost
+	if !near && !o.cursor.Seek(&o.scattered, r.pos, r.key, nil) {
+		o.cursor.Put(r.key, nil, nil, nil)
+		added = max(added, r.size()) + len(r.key) + scatteredCost
 	}
 	freed := 0
 	if r.deleting {

@@ -142,6 +142,8 @@ func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
 		// Bytes that the first change kept are about to change.
 		l.Charge(-recordMemory(len(r.key), len(first.Data)))
 		data, ref, kept = slices.Concat(first.Data, r.data[len(r.data)-firstKept:]), first.Ref, 0
+	} else if !r.deleting {
+		o.sweep.passed += scatteredCost // a snapshot would copy pages for such changes
 	}
 	var buf [binary.MaxVarintLen64]byte
 	o.cursor.Put(r.key, binary.AppendVarint(buf[:0], int64(kept)), data, ref)
