@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"math"
+	"runtime/debug"
 
 	"github.com/hashicorp/raft"
 
@@ -21,13 +22,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-const (
-	// maxAppendEntries caps the entries in one AppendEntries request; the transport also caps it at 4 MiB.
-	// Only a lagging follower gets more than one or two, but hashicorp/raft allocates for the
-	// maximum in three places, so 1,024 would produce 24 KiB of garbage per entry.
-	maxAppendEntries = 64
-	snapshotsKept    = 2
-)
+const snapshotsKept = 2
 
 // launcher opens the stores and starts hashicorp/raft.
 type launcher struct {
@@ -98,7 +93,8 @@ func (l *launcher) start() error {
 	machine := l.applier
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{pacedLog{store, l.state, l.tasks.Ctx}, l.trans}, stable, snaps, trans)
+	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{paced, l.trans}, stable, snaps, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}
@@ -227,7 +223,7 @@ func (l *launcher) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(l.state.ID)
 	l.timing.Configure(c)
-	c.MaxAppendEntries = maxAppendEntries
+	c.MaxAppendEntries = entriesPerBatch(debug.SetMemoryLimit(-1))
 	c.TrailingLogs = replica.TrailingLogs
 	// The snapshotter triggers by bytes. The entry count is only a backstop.
 	c.SnapshotThreshold = 1 << 20

@@ -137,13 +137,13 @@ func testReplayIsPaced(t *testing.T) {
 	}
 	state := new(replica.State) // has applied nothing
 	state.Raft.Store(tn.state.Raft.Load())
-	log := pacedLog{largeLog{}, state, t.Context()}
+	log := pacedLog{largeLog{}, state, t.Context(), maxBatch}
 	for _, tt := range []struct {
 		name           string
 		applied, index uint64
 		want           time.Duration
 	}{
-		{"first batch", 0, maxAppendEntries, 0},
+		{"first batch", 0, maxBatch, 0},
 		{"far ahead", 0, 100, maxPaceWait},
 		{"applier has caught up", 50, 100, 0},
 		{"uncommitted", 0, 1000, 0},
