@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // newCoordinator connects a groups.Coordinator to the node's log and transport.
@@ -59,14 +60,15 @@ func (r groupReplica) Clocks() (now, wall int64) {
 	return b.Now, b.Now + b.WallOffset
 }
 
-func (r groupReplica) Headroom() int64 {
+func (r groupReplica) Headroom() groups.Headroom {
+	e := r.proposer.Evictor
 	switch {
 	case r.Disk.RejectsWrites():
-		return 0
-	case r.proposer.Evictor == nil:
-		return math.MaxInt64
+		return groups.Headroom{}
+	case e == nil:
+		return groups.Headroom{Limit: math.MaxInt64, Memory: math.MaxInt64}
 	}
-	return r.proposer.Evictor.Headroom()
+	return groups.Headroom{Limit: e.Headroom(), Memory: e.Room(), Evicts: e.Policy() != system.NoEviction}
 }
 
 // HoldWrites returns a function that keeps n from proposing entries until its context is done. The function

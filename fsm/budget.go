@@ -29,6 +29,7 @@ type budget struct {
 
 	candidates    [][]byte // eviction candidates not yet used, from the entry's EVICT command
 	hadCandidates bool
+	purged        int // by shardApplier.reclaim
 
 	// The remaining fields describe the running command or transaction.
 	full    bool // the keyspace exceeds maxmemory, and nothing can be evicted
@@ -72,7 +73,7 @@ func (a *applier) chargedWrite(c *command, t *keyspace.Txn, args [][]byte, w *re
 	if err == nil {
 		noteWrite(a, c, t, args)
 		if a.guard.enabled && c.IsFlush() {
-			shardApplier{a}.abortMove()
+			shardApplier{a}.afterFlush()
 		}
 	}
 	return err
@@ -99,12 +100,17 @@ func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) 
 	}
 	if need != needsNothing {
 		grown := b.bytes > b.startBytes
-		a.evictTo(b.Threshold)
+		if reclaiming := a.evictTo(b.Threshold); reclaiming {
+			return a.awaitReclaim(deferrable), nil
+		}
 		// The leader chose the eviction candidates before this entry ran, so a later entry may
 		// bring more. It is certain that no key can be evicted only if the leader found none and
 		// the keyspace has not grown since.
 		if b.bytes > b.Threshold && b.Evicts && (b.hadCandidates || grown) && deferrable {
 			return false, nil
+		}
+		if (shardApplier{a}).dropArriving(b.Threshold) {
+			return a.awaitReclaim(deferrable), nil
 		}
 	}
 	b.full, b.ceiling = b.bytes > b.Threshold, newCeiling(b, a.batch.Version)
@@ -112,6 +118,12 @@ func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) 
 		return true, resp.ErrOOM
 	}
 	return true, nil
+}
+
+// awaitReclaim reports whether commands run although hidden keys are still being deleted to make room for them.
+func (a *applier) awaitReclaim(deferrable bool) (fits bool) {
+	a.budget.full, a.budget.ceiling = false, newCeiling(&a.budget, a.batch.Version)
+	return !deferrable
 }
 
 func isLogged(c entry.Command) bool { return !c.Read }

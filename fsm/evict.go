@@ -53,9 +53,13 @@ func (a *applier) evict(args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-// evictTo evicts the entry's candidates in order until the keyspace is no larger than size. While there
-// is garbage, it purges some in place of each candidate.
-func (a *applier) evictTo(size int64) {
+// evictTo evicts the entry's candidates in order until the keyspace is no larger than size. Hidden keys go
+// first, and it reports whether a later entry can delete more of them. Below feature.KeptCopies, it purges some
+// garbage in place of each candidate.
+func (a *applier) evictTo(size int64) (reclaiming bool) {
+	if (shardApplier{a}).reclaim(size) {
+		return true
+	}
 	b := &a.budget
 	client := a.m.observers.events.Client
 	a.m.observers.events.Client = 0 // eviction is not the client's own write, so NOLOOP must not suppress its invalidation
@@ -69,6 +73,7 @@ func (a *applier) evictTo(size int64) {
 		a.m.evictedBytes += before - b.bytes
 	}
 	a.m.observers.events.Client = client
+	return false
 }
 
 func (a *applier) evictKey(key, encodedStamp []byte) {

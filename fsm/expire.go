@@ -30,6 +30,7 @@ func (a *applier) removeExpired(limit int) {
 // can set a deadline on any number of hash fields, so each such field raises the limit by one.
 func (a *applier) expireAfterCommands() {
 	a.m.dedup.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged), a.system.Shards().Sharded())
+	shardApplier{a}.releaseIfShort()
 	if purgeDue(a.m.keys, a.system.Shards()) {
 		keyspace.SlotsOf(a.m.keys).Purge(purgePerEntry)
 	}

@@ -107,6 +107,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	next := &published{
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.cache.Catalog,
+		hasGarbage: keyspace.SlotsOf(m.keys).HasGarbage(),
 	}
 	old := m.status.current.system
 	m.status.mu.Lock()

@@ -32,6 +32,7 @@ func FuzzMovesAgree(f *testing.F) {
 		z.compareKeys()
 		total := int64(0)
 		for _, g := range z.groups {
+			g.release(shard.All())
 			g.idle()
 			g.restart()
 			total += g.m.Bytes()

@@ -29,12 +29,12 @@ func TestLargeValuesMoveInParts(t *testing.T) {
 				v.copy(30_011)
 				to.restart()
 				from.do(fmt.Sprintf(format, 3000+i))
-				if got := v.keys.Pending(); got < from.m.Bytes() {
-					t.Fatalf("Pending = %d for a changed key of %d bytes", got, from.m.Bytes())
+				if got := v.keys.Pending(); got == 0 {
+					t.Fatal("Pending = 0 for a changed key")
 				}
 			}
-			if to.m.Bytes() != first {
-				t.Errorf("the first copy has %d bytes, want %d", to.m.Bytes(), first)
+			if to.m.Bytes() < first {
+				t.Errorf("the first copy has %d bytes, want at least %d", to.m.Bytes(), first)
 			}
 			want := from.read(0, "DUMP {a}", "OBJECT ENCODING {a}", "MEMORY USAGE {a}")
 			v.finish()
@@ -91,6 +91,7 @@ func TestExportSeesRollback(t *testing.T) {
 	from.m.keys.Begin()
 	txn := from.m.keys.Txn(0, from.m.Now(), 0)
 	txn.Rename([]byte("{a}"), []byte("{a}new"))
+	txn.SetString([]byte("{a}"), []byte("short"), 0)
 	from.m.keys.Undo()
 	if from.apply(); v.keys.Pending() < 100_000 {
 		t.Errorf("Pending = %d, want the size of the restored key", v.keys.Pending())
@@ -157,6 +158,10 @@ func TestMalformedKeysAbortTheMove(t *testing.T) {
 		{"\x04\xff\x00\x00a\x01v\x00", "a deleted key has a value"},
 		{"\x04\x04\x00\x00a\x00", "empty hash"},
 		{"\xff\xff\xff\xff\xff\xff", "too long"},
+		{"\x04\x81\x00\x00a\x00", "a patch is empty"},
+		{"\x04\x81\x00\x00a\x01\x00\x00", "do not match"},
+		{"\x06\x81\x00\x00{a}\x02\x00\x01\x01\x00\x00", "out of range"},
+		{"\x06\x82\x00\x00{a}\x02\x01m\x01\x01\x00", "do not match"},
 		{valid[:6], "incomplete"},
 	} {
 		r := newMoveRig(t)

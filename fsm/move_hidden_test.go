@@ -116,13 +116,13 @@ func TestHiddenKeysAreInvisible(t *testing.T) {
 	}
 }
 
-func TestRebootstrapKeepsOnlyTheSealedCopy(t *testing.T) {
-	v, twins := hideInBoth(t, 5)
+func TestRebootstrapKeepsBothCopiesHidden(t *testing.T) {
+	_, twins := hideInBoth(t, 5)
 	for g, twin := range twins {
 		if err := g.m.Rebootstrap("recovered", []system.Member{{ID: "n1", Raft: "h:1"}}); err != nil {
 			t.Fatal(err)
 		}
-		if keys, stored := g.m.Stats().Databases[0].Keys, g.m.Bytes() > twin.m.Bytes(); keys != 8 || stored != (g == v.to) {
+		if keys, stored := g.m.Stats().Databases[0].Keys, g.m.Bytes() > twin.m.Bytes(); keys != 8 || !stored {
 			t.Errorf("group %s shows %d keys, want 8; hidden keys stored: %v", g.name, keys, stored)
 		}
 	}
@@ -173,6 +173,7 @@ func TestExpiryDuringMoveIsCountedOnce(t *testing.T) {
 func TestGarbageIsPurgedInSteps(t *testing.T) {
 	v, twins := hideInBoth(t, 4000)
 	v.take()
+	v.from.release(shard.All())
 	v.from.restart()
 	if entries := v.from.idle(); entries < 3 || entries > 5 || v.from.m.Bytes() != twins[v.from].m.Bytes() {
 		t.Errorf("%d bytes are left after %d entries, want %d after 3 to 5", v.from.m.Bytes(), entries, twins[v.from].m.Bytes())
@@ -191,8 +192,9 @@ func TestEvictionSparesFrozenKeys(t *testing.T) {
 	}
 }
 
-func TestEvictionPrefersGarbage(t *testing.T) {
+func TestEvictionPrefersKeptCopies(t *testing.T) {
 	v, _ := hideInBoth(t, 100)
+	v.take()
 	g, limit := v.from, v.from.m.Bytes()-500
 	g.budget = entry.Budget{Steps: 1 << 20, MaxMemory: limit, Threshold: limit, Evicts: true}
 	if g.apply(Evict(g.candidates())); g.m.Stats().Evicted != 0 || g.m.Bytes() > limit {

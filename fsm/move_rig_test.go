@@ -133,6 +133,10 @@ func (g *moveGroup) idle() (entries int) {
 	return 0
 }
 
+func (g *moveGroup) release(slots shard.Range) {
+	g.mustStep(shard.Step{Op: shard.Release, Move: shard.Move{Slots: slots}})
+}
+
 // slotMove is a move in progress.
 type slotMove struct {
 	shard.Move
@@ -147,6 +151,7 @@ func (g *moveGroup) open(to *moveGroup, slots shard.Range) *slotMove {
 	to.pull()
 	g.mustStep(shard.Step{Op: shard.Open, Move: shard.Move{ID: g.moves, Slots: slots, Target: to.name}})
 	out := Shards(g.m).Out
+	to.release(slots)
 	to.idle()
 	to.mustStep(shard.Step{Op: shard.Expect, Move: out.Move, Stamp: out.Stamp})
 	v := &slotMove{Move: out.Move, from: g, to: to, keys: ExportKeys(g.m, slots)}

@@ -79,6 +79,9 @@ func (a shardApplier) run(args [][]byte) error {
 // abortMove ends the group's move, unless it is committing.
 func (a shardApplier) abortMove() { a.set(a.system.Shards().AbortMove()) }
 
+// afterFlush forgets the hidden keys, which a flush deletes too.
+func (a shardApplier) afterFlush() { a.set(a.system.Shards().AbortMove().Release(shard.All())) }
+
 // set installs a new sharding state.
 func (a shardApplier) set(after *shard.State) {
 	if before := a.system.Shards(); after != before {

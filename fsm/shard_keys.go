@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -26,20 +27,29 @@ func MeasureSlots(m *Machine, r shard.Range, limit int64) (prefix shard.Range, b
 
 // ExportKeys returns a stream of the keys in r, from all databases. The stream fails after a flush, a restored
 // snapshot, or another call of ExportKeys.
-func ExportKeys(m *Machine, r shard.Range) shard.Stream {
+func ExportKeys(m *Machine, r shard.Range) *move.Sender {
+	s := Shards(m)
+	patches := s != nil && s.Out != nil && s.Out.Slots == r && s.Out.Version >= feature.MoveEdits
 	return move.NewSender(func(fn func(*keyspace.Space)) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		fn(m.keys)
-	}, r)
+	}, r, patches)
 }
 
-// storeKeys applies a payload of ExportKeys, which may be empty. If in is sealed, it is the last.
+// storeKeys applies a payload of ExportKeys, which may be empty. If in is sealed, it is the last. in must
+// not be published yet.
 func (a shardApplier) storeKeys(in *shard.Incoming, payload []byte) error {
 	if a.m.receiver == nil {
 		a.m.receiver = move.NewReceiver(a.m.keys, in.Offset)
 	}
-	return a.m.receiver.Add(payload, in.Sealed)
+	before := a.m.keys.Bytes()
+	err := a.m.receiver.Add(payload, in.Sealed)
+	if grown := a.m.keys.Bytes() - before; a.version() >= feature.KeptCopies {
+		in.Stored = max(in.Stored+grown, 0)
+		a.budget.exempt(grown)
+	}
+	return err
 }
 
 // storesKeys reports whether any key of r is stored.
@@ -55,5 +65,5 @@ func (a shardApplier) reconcileKeys(_, after *shard.State) {
 
 // purgeDue reports whether entries should purge garbage. They do not while clients wait for outgoing slots.
 func purgeDue(keys *keyspace.Space, s *shard.State) bool {
-	return s != nil && keyspace.SlotsOf(keys).HasGarbage() && (s.Out == nil || s.Out.Phase == shard.Copying)
+	return s != nil && keyspace.SlotsOf(keys).HasGarbage() && (s.Out == nil || s.Out.Phase == shard.Copying || len(s.Missing) > 0)
 }

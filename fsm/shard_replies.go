@@ -16,7 +16,7 @@ const (
 // ExportReplies returns a stream of the stored exactly-once replies that belong to the slots in r.
 func ExportReplies(m *Machine, r shard.Range) shard.Stream {
 	sel := dedup.Selection{Slots: r, Untagged: true}
-	if s := Shards(m); s != nil && s.Out != nil {
+	if s := Shards(m); s != nil && s.Out != nil && s.Out.Slots == r {
 		// Replies from before sharding may belong to any slot. A group gets them with its first slots.
 		target, _ := s.Group(s.Out.Target)
 		sel.Untagged = target.Replacement || len(s.Owners.Of(target.Name)) == 0

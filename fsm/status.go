@@ -33,6 +33,7 @@ type published struct {
 	scripts    script.Catalog
 
 	evictedBytes int64
+	hasGarbage   bool
 }
 
 // load returns the state after the last applied entry.

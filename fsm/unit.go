@@ -65,6 +65,9 @@ func (a *applier) endUnit() error {
 		return nil
 	}
 	a.m.keys.Undo()
+	if s := a.system.Shards(); s != nil { // undoing a flush brings back hidden keys, which are garbage by now
+		shardApplier{a}.reconcileKeys(s, s)
+	}
 	a.m.changes.undo(u.changes)
 	// Later commands get the random seeds that they would have without the unit, which recovery omits.
 	a.progress.flushes, a.logged, a.txn, u.messages = a.progress.flushes[:u.flushes], u.logged, nil, nil

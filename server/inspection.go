@@ -70,7 +70,7 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 	sh := s.shared
 	c := inspect.Counters{
 		Latency: sh.Stats.DataLatency(),
-		Memory:  diagnosis.Memory{Data: sh.Machine.Bytes(), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
+		Memory:  diagnosis.Memory{Data: fsm.OwnBytes(sh.Machine), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
 		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Blocked: s.blockedClients(), Max: sh.Settings.MaxClients.Load()},
 	}
 	if m := s.commands.Memory.Status(); m.Limit != 0 {

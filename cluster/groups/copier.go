@@ -3,10 +3,12 @@ package groups
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -15,24 +17,31 @@ const (
 	maxPayload = 256 << 10
 	// maxFrozenBytes is how much may be left to copy when writes are paused.
 	maxFrozenBytes = 128 << 10
-	// maxHotBytes replaces maxFrozenBytes for a single slot that never gets that far, such as a busy queue.
-	maxHotBytes = 8 << 20
 	// maxFreeze is how long writes wait for the last payloads before the move is canceled.
 	maxFreeze = time.Second
-	// A move fails with errHot after sending hotFactor times its initial size, plus hotSlack.
+	// A copy has stalled after sending hotFactor times its initial size, plus hotSlack, without gaining on the writes.
 	hotFactor = 3
 	hotSlack  = 4 << 20
 )
 
 // copier sends the data of one move.
 type copier struct {
-	m             *mover
-	move          shard.Move
-	force         bool
-	started       shard.Stamp // of EXPECT; see target.copyStamp
-	keys, replies shard.Stream
-	seq           uint64
-	sent          int64
+	m         *mover
+	move      shard.Move
+	force     bool
+	started   shard.Stamp // of EXPECT; see target.copyStamp
+	keys      keyStream
+	replies   shard.Stream
+	seq       uint64
+	sent      int64
+	tolerated int64         // the pending bytes with which catchUp last gave up gaining
+	busy      time.Duration // spent on sending, without the throttle
+}
+
+// keyStream is the result of fsm.ExportKeys.
+type keyStream interface {
+	shard.Stream
+	Lag() (bytes int64, ok bool)
 }
 
 // startCopy makes the target expect a move.
@@ -51,22 +60,72 @@ func (c *copier) close() {
 	c.replies.Close()
 }
 
-// catchUp copies while clients keep writing, until little is left.
+// catchUp copies while clients keep writing, until little is left. It continues for as long as it gains on them.
 func (c *copier) catchUp(ctx context.Context) error {
-	for limit := hotFactor*max(c.pending(), c.move.Bytes) + hotSlack; c.sent <= limit; {
-		if err := c.m.throttle.wait(ctx, c.m.rate); err != nil {
+	size := max(c.pending(), c.move.Bytes)
+	minLag, gainedAt := int64(math.MaxInt64), c.sent
+	defer c.m.update(func(p *progress) { p.stalled = "" })
+	for c.sent-gainedAt <= hotFactor*size+hotSlack {
+		if err := c.m.throttle.wait(ctx, c.rate); err != nil {
 			return err
 		}
 		step, err := c.next()
 		if err != nil || payloadSize(&step) == 0 {
 			return err
 		}
-		if err := c.send(ctx, step); err != nil || c.pending() <= maxFrozenBytes {
+		if err := c.send(ctx, step); err != nil {
 			return err
 		}
+		// The size of pending edits is unknown, so they must also be recent.
+		lag, known := c.lag()
+		if recent := len(step.Keys) < maxPayload || known && lag <= maxFrozenBytes; recent && c.pending() <= maxFrozenBytes {
+			return nil
+		}
+		switch {
+		case known && lag < minLag-minLag/100:
+			minLag, gainedAt = lag, c.sent
+			c.m.update(func(p *progress) { p.stalled = "" })
+		case (c.sent-gainedAt-maxPayload)/2 > minLag && !c.force && !c.fitsFreeze(lag):
+			c.m.update(func(p *progress) { p.stalled = slotsError(c.move.Slots, c.errHot()).Error() })
+		}
 	}
-	if c.force || c.move.Slots.Len() == 1 && c.pending() <= maxHotBytes {
+	if lag, _ := c.lag(); c.force || c.move.Slots.Len() == 1 && c.fitsFreeze(lag) {
+		c.tolerated = c.pending()
 		return nil
+	}
+	return c.errHot()
+}
+
+// rate returns the bytes per second at which to copy, or the reason to stop.
+func (c *copier) rate() (int64, error) {
+	for planned := range c.m.state().Plan.Within(c.move.Slots) {
+		if planned.Group != c.move.Target {
+			return 0, errSuperseded
+		}
+	}
+	if c.m.resends.request.Load() != nil {
+		return 0, errSuperseded
+	}
+	if rate := c.m.rate(); rate > 0 {
+		return rate, nil
+	}
+	return 0, errPaused
+}
+
+// lag estimates the bytes by which the target is behind. known is false during the first pass over the keys.
+func (c *copier) lag() (bytes int64, known bool) {
+	bytes, known = c.keys.Lag()
+	return bytes + c.replies.Pending(), known
+}
+
+// fitsFreeze reports whether the link, at the speed that it has shown, can carry the bytes within maxFreeze.
+func (c *copier) fitsFreeze(bytes int64) bool {
+	return c.busy/time.Duration(max(c.seq, 1))*time.Duration(bytes/maxPayload) < maxFreeze
+}
+
+func (c *copier) errHot() error {
+	if c.move.Version < feature.MoveEdits {
+		return fmt.Errorf("%w; a key that changes is sent again whole until you run raftkv upgrade", errHot)
 	}
 	return errHot
 }
@@ -77,8 +136,8 @@ func (c *copier) seal(ctx context.Context) error {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, maxFreeze)
 		defer cancel()
-		if c.pending() > maxHotBytes { // a large key was changed just before the freeze
-			return errHot
+		if !c.fitsFreeze(c.pending() - c.tolerated) { // a large key was replaced just before the freeze
+			return c.errHot()
 		}
 	}
 	sent := c.sent
@@ -104,17 +163,25 @@ func (c *copier) seal(ctx context.Context) error {
 func (c *copier) pending() int64 { return c.keys.Pending() + c.replies.Pending() }
 
 func (c *copier) next() (step shard.Step, err error) {
-	if out := c.m.state().Out; out == nil || out.ID != c.move.ID {
-		return step, shard.ErrCanceled
-	}
 	step.Op, step.Move = shard.Copy, c.move
 	if step.Keys, err = c.keys.Next(maxPayload); err == nil {
 		step.Replies, err = c.replies.Next(maxPayload)
+	}
+	if !c.isOpen() { // checked last, because the keys may be deleted from then on
+		return step, shard.ErrCanceled
 	}
 	if err != nil {
 		return step, fmt.Errorf("%w: %w", errRead, err)
 	}
 	return step, nil
+}
+
+func (c *copier) isOpen() bool {
+	s := c.m.state()
+	if c.move.Kept {
+		return keeps(s, &c.move)
+	}
+	return s.Out != nil && s.Out.ID == c.move.ID
 }
 
 func (c *copier) send(ctx context.Context, step shard.Step) error {
@@ -127,7 +194,10 @@ func (c *copier) send(ctx context.Context, step shard.Step) error {
 		p.sent += size
 		p.stats.Bytes += size
 	})
-	return c.m.sendStep(ctx, step)
+	start := time.Now()
+	err := c.m.sendStep(ctx, step)
+	c.busy += time.Since(start)
+	return err
 }
 
 func payloadSize(step *shard.Step) int64 { return int64(len(step.Keys) + len(step.Replies)) }
@@ -142,11 +212,11 @@ type throttle struct {
 func (t *throttle) add(bytes int64) { t.debt += bytes }
 
 // wait returns once the bytes sent so far are within the rate, which may change meanwhile.
-func (t *throttle) wait(ctx context.Context, bytesPerSecond func() int64) error {
+func (t *throttle) wait(ctx context.Context, bytesPerSecond func() (int64, error)) error {
 	for ctx.Err() == nil {
-		rate := bytesPerSecond()
-		if rate == 0 {
-			return errPaused
+		rate, err := bytesPerSecond()
+		if err != nil {
+			return err
 		}
 		left := float64(t.debt)/float64(rate) - time.Since(t.since).Seconds()
 		if left < time.Microsecond.Seconds() {

@@ -38,8 +38,7 @@ type Replica interface {
 	Barrier(context.Context) error
 	// Clocks returns the log time and wall-clock time that an entry would get now, in milliseconds.
 	Clocks() (now, wall int64)
-	// Headroom returns the bytes by which the keyspace may grow.
-	Headroom() int64
+	Headroom() Headroom
 }
 
 // Config configures a Coordinator.
@@ -85,6 +84,7 @@ func New(cfg Config) *Coordinator {
 	handleJSON(r, topicJoin, anyGroup, c.admin.handleJoin)
 	handleJSON(r, topicChange, membersOnly, c.admin.handleChange)
 	handleJSON(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
+	handleJSON(r, topicResend, membersOnly, c.mover.handleResend)
 	handleJSON(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
 	handleJSON(r, topicSupport, membersOnly, c.admin.handleSupport)
 	handleJSON(r, topicRaise, anyGroup, c.admin.handleRaise)
@@ -106,7 +106,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		c.await(ctx, func() bool { term = c.activeTerm(); return term != 0 })
 		termCtx, endTerm := context.WithCancel(ctx)
 		var wg sync.WaitGroup
-		for _, run := range []func(context.Context){c.gossip.run, c.mover.run, c.target.run, c.admin.run} {
+		for _, run := range []func(context.Context){c.gossip.run, c.mover.run, c.mover.releaseKept, c.target.run, c.admin.run} {
 			wg.Go(func() { run(termCtx) })
 		}
 		c.await(ctx, func() bool { return c.activeTerm() != term })

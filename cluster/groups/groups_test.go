@@ -120,25 +120,11 @@ func TestMovesRespectRateAndMemory(t *testing.T) {
 	})
 }
 
-func TestLargeHotSlotNeedsForce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSim(t, 1)
-		home, slot := s.groups[0], resp.Slot([]byte("foo"))
-		s.do("SET", "foo", strings.Repeat("v", maxHotBytes+1))
-		s.do("SET", "a", strings.Repeat("v", 1<<20)) // in slot 15495; hot too, but small enough
-		s.every(time.Millisecond, func() { s.do("APPEND", "foo", "v"); s.do("APPEND", "a", "v") })
-		g2 := s.add("g2")
-		s.eventually(func() error { return want(home.ownStatus(home.state()).Leaving, 1) })
-		s.awaitBlocked(home, fmt.Sprint(slot, ": the keys change faster"))
-		s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: shard.Range{First: slot, Last: slot}, Force: true})
-		s.eventually(func() error { return want(g2.state().Access(slot), shard.Served) })
-	})
-}
-
 // TestManyGroups measures the cost of one more group, of idleness and of an election. Run it with -v.
 func TestManyGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, n := newSim(t, 1), *groupCount
+		s.groups[0].set(system.MoveRetention, 86400) // releases would count as idle work
 		s.preset(n - 1)
 		time.Sleep(gossipInterval)
 		const keyCount = 20_000

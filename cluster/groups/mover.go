@@ -1,10 +1,12 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,6 +31,8 @@ const (
 	maxTakeBackoff = 200 * time.Millisecond
 	// slotBackoff is how long a slot that cannot move is skipped, unless its move is forced.
 	slotBackoff = 30 * time.Second
+	// maxStuck is how many failures a mover remembers.
+	maxStuck = 16
 	// warnAfter is how long moves must fail before that is logged.
 	warnAfter = 10 * time.Second
 )
@@ -38,6 +42,8 @@ var (
 	errRead     = errors.New("cannot read the data")
 	errSlowSeal = errors.New("the last changes took too long to copy")
 	errHot      = errors.New("the keys change faster than they are copied: raise " + system.MoveRate + ", or accept a longer pause with FORCE")
+	// errSuperseded ends a copy when the plan changes, or a recovered group needs the mover.
+	errSuperseded = errors.New("the move was superseded")
 )
 
 // mover is the sending side of moves.
@@ -49,6 +55,7 @@ type mover struct {
 
 	// completing is held from TAKE to DONE, so that a move that is reported as given is not about to end.
 	completing task.Mutex
+	resends    resends
 
 	// The remaining fields belong to run.
 	targets  map[string]retry  // by group
@@ -62,6 +69,37 @@ type progress struct {
 	stats   api.MoveStats
 	sent    int64  // by the current move
 	blocked string // why the last attempt failed
+	stalled string // why the current move does not gain on the writes
+	// stuck holds the failures that were due to their slots, which other moves do not resolve. It is immutable.
+	stuck []stuckSlots
+}
+
+type stuckSlots struct {
+	slots  shard.Range
+	reason string
+}
+
+// leaves reports whether any of the slots has yet to move.
+func (f stuckSlots) leaves(s *shard.State) bool {
+	for range leaving(&s.Map, s.Self).Within(f.slots) {
+		return true
+	}
+	return false
+}
+
+// problem returns why slots do not move, or "".
+func (p *progress) problem(s *shard.State) string {
+	reason := cmp.Or(p.stalled, p.blocked)
+	for _, f := range p.stuck {
+		if reason == "" && f.leaves(s) {
+			reason = f.reason
+		}
+	}
+	return reason
+}
+
+func (p *progress) forgetStuck(outdated func(stuckSlots) bool) {
+	p.stuck = slices.DeleteFunc(slices.Clone(p.stuck), outdated)
 }
 
 type retry struct {
@@ -88,6 +126,9 @@ func (m *mover) run(ctx context.Context) {
 	var failingSince time.Time
 	warn := rate.Sometimes{Interval: time.Minute}
 	for m.await(ctx, m.hasWork) {
+		if m.serveResend(ctx) && !m.hasMoves() {
+			continue
+		}
 		tried, err := m.advance(ctx)
 		switch {
 		case !tried:
@@ -95,7 +136,7 @@ func (m *mover) run(ctx context.Context) {
 			failingSince = time.Time{}
 			m.update(func(p *progress) { p.blocked = "" })
 			continue
-		case isRefusal(err, shard.ErrBusy): // sources take turns at a target
+		case isRefusal(err, shard.ErrBusy), errors.Is(err, errSuperseded): // sources take turns at a target
 			m.update(func(p *progress) { p.blocked = "" })
 		default:
 			m.update(func(p *progress) { p.blocked = err.Error() })
@@ -109,7 +150,19 @@ func (m *mover) run(ctx context.Context) {
 	}
 }
 
+// hasWork also forgets the failures of moves that are no longer planned.
 func (m *mover) hasWork() bool {
+	s := m.state()
+	m.update(func(p *progress) {
+		if p.forgetStuck(func(f stuckSlots) bool { return !f.leaves(s) }); s.Out == nil && len(leaving(&s.Map, s.Self)) == 0 {
+			p.blocked = ""
+			clear(m.skipped)
+		}
+	})
+	return m.hasMoves() || m.resends.request.Load() != nil
+}
+
+func (m *mover) hasMoves() bool {
 	s := m.state()
 	return s.Status == shard.Active && s.In == nil && (s.Out != nil || len(leaving(&s.Map, s.Self)) > 0)
 }
@@ -165,8 +218,15 @@ func (m *mover) advance(ctx context.Context) (tried bool, err error) {
 	if m.maxSlots = max(move.Slots.Len()/4, 1); move.Slots.Len() == 1 {
 		m.skipped[move.Slots.First] = time.Now().Add(slotBackoff)
 	}
-	return true, fmt.Errorf("slots %s: %w", move.Slots, err)
+	err = slotsError(move.Slots, err)
+	m.update(func(p *progress) {
+		p.forgetStuck(func(f stuckSlots) bool { return f.slots.Intersect(move.Slots).Valid() })
+		p.stuck = append(p.stuck[:min(len(p.stuck), maxStuck-1)], stuckSlots{move.Slots, err.Error()})
+	})
+	return true, err
 }
+
+func slotsError(slots shard.Range, err error) error { return fmt.Errorf("slots %s: %w", slots, err) }
 
 // dependsOnSlots reports whether a move of other or fewer slots could succeed.
 func dependsOnSlots(err error) bool {
@@ -330,5 +390,5 @@ func (m *mover) sendStep(ctx context.Context, step shard.Step) error {
 func (m *mover) handleIsOpen(ctx context.Context, _ header, id uint64) (bool, error) {
 	err := m.Replica.Barrier(ctx)
 	out := m.state().Out
-	return out != nil && out.ID == id, err
+	return out != nil && out.ID == id || m.resends.move.Load() == id, err
 }

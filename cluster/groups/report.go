@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -16,7 +17,7 @@ import (
 const listTimeout = time.Second
 
 type reportRequest struct {
-	Owners bool // include report.Owners and report.Given
+	Owners bool // include report.Owners, report.Given and report.Copies
 }
 
 // report is a group's state after a read barrier.
@@ -25,10 +26,11 @@ type report struct {
 	Cluster    string
 	Revision   uint64
 	Peer       shard.Peer
-	Moving     bool        // the group is the source or the target of a move
-	Forwarding string      // see forwardingNode
-	Owners     shard.Table `json:",omitempty"`
-	Given      *shard.Move `json:",omitempty"` // a move to the caller that waits for TAKE
+	Moving     bool             // the group is the source or the target of a move
+	Forwarding string           // see forwardingNode
+	Owners     shard.Table      `json:",omitempty"`
+	Given      *shard.Move      `json:",omitempty"` // a move to the caller that waits for TAKE
+	Copies     []shard.KeptCopy `json:",omitempty"`
 }
 
 // List implements api.Groups.
@@ -85,6 +87,9 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 		if r.Owners = s.Owners; s.Out != nil && s.Out.Phase == shard.Given && s.Out.Target == h.From {
 			r.Given = &s.Out.Move
 		}
+		if r.Version >= feature.KeptCopies {
+			r.Copies = s.Copies()
+		}
 	}
 	return r, c.checkNotAhead(h)
 }
@@ -105,7 +110,7 @@ func (c *Coordinator) knownStatus(s *shard.State, name string) api.GroupStatus {
 
 func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
 	status, stats, progress := c.knownStatus(s, s.Self), c.Machine.Stats(), c.mover.progress()
-	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), stats.Bytes, progress.stats
+	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), fsm.OwnBytes(c.Machine), progress.stats
 	for _, db := range stats.Databases {
 		status.Keys += int64(db.Keys)
 	}
@@ -113,7 +118,7 @@ func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
 		status.Move = &api.MoveStatus{Slots: out.Slots, Target: out.Target, Phase: out.Phase, Sent: progress.sent, Bytes: out.Bytes}
 	}
 	if status.Leaving > 0 || s.Out != nil {
-		status.Blocked = progress.blocked
+		status.Blocked = progress.problem(s)
 	}
 	return status
 }

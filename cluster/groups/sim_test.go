@@ -38,6 +38,8 @@ type sim struct {
 	version                  uint64      // of new groups
 	lossy                    atomic.Bool // messages are lost, or delivered again later
 	messages, bytes, entries atomic.Int64
+	// copyDelay is added to each message with a full payload, in nanoseconds.
+	copyDelay atomic.Int64
 
 	mu     sync.Mutex // serializes all logs, so that invariants across groups can be checked
 	rand   *rand.Rand
@@ -188,7 +190,7 @@ func (s *sim) send(ctx context.Context, addr string, message []byte) ([]byte, er
 	if s.lossy.Load() {
 		fault = s.intN(30)
 	}
-	time.Sleep(simDelay)
+	time.Sleep(simDelay + time.Duration(s.copyDelay.Load())*time.Duration(len(message)/maxPayload))
 	switch {
 	case g == nil || g.down.Load():
 		return nil, api.ErrNotSent
@@ -303,7 +305,10 @@ func (g *simGroup) Propose(ctx context.Context, cmd api.Command) error {
 func (g *simGroup) Serving() (uint64, bool)       { return g.term.Load(), !g.down.Load() }
 func (g *simGroup) Changed() <-chan struct{}      { return g.elected.C() }
 func (g *simGroup) Barrier(context.Context) error { return nil }
-func (g *simGroup) Headroom() int64               { return g.headroom.Load() }
+
+func (g *simGroup) Headroom() Headroom {
+	return Headroom{Limit: g.headroom.Load(), Memory: math.MaxInt64}
+}
 
 func (g *simGroup) Leader() (system.Member, bool, bool) {
 	return system.Member{ID: "node1", Raft: g.name}, true, true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -16,6 +17,13 @@ const maxFailedPolls = 8
 
 // noMemory ends the text of a refusal that smaller slots may avoid.
 const noMemory = "does not have the memory for these slots"
+
+// Headroom is how many bytes a group's keyspace may grow by.
+type Headroom struct {
+	Limit  int64 // before writes may be rejected
+	Memory int64 // before a member is short of memory, whatever maxmemory is
+	Evicts bool  // maxmemory-policy evicts keys
+}
 
 // target is the receiving side of moves.
 type target struct {
@@ -49,7 +57,7 @@ func (t *target) run(ctx context.Context) {
 			_ = t.commit(ctx, shard.Step{Op: shard.Abort, Move: in.Move}) // retried in the next round
 		}
 		// A recovered group may have lost the TAKE; Reinstate decides whether it keeps the copy.
-		if err == nil && !open && s.Status != shard.Recovered {
+		if err == nil && !open && (s.Status != shard.Recovered || in.Kept) {
 			_ = t.commit(ctx, shard.Step{Op: shard.Drop, Move: in.Move}) // retried in the next round
 		}
 	}
@@ -68,7 +76,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	case step.Move.Source != from:
 		err = errors.New("only the source of a move may send its steps")
 	case step.Op == shard.Expect:
-		err = t.checkMemory(2 * step.Move.Bytes) // a value is held twice until its last part arrives
+		err = t.prepare(ctx, &step.Move)
 		if !receiving {
 			t.copyStamp = step.Stamp
 		}
@@ -76,7 +84,8 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 		if stamped := step.Stamp != (shard.Stamp{}); !receiving || stamped && step.Stamp != t.copyStamp { // older binaries send none
 			return nil, shard.ErrCanceled
 		}
-		err = t.checkMemory(int64(len(step.Keys)))
+		size := max(int64(len(step.Keys)), min(fsm.ArrivingBytes(t.Machine), 1)) // what has arrived must fit too
+		err = t.makeRoom(ctx, &step.Move, size)
 	case step.Op == shard.Take:
 		t.awaitClocks(ctx, step)
 	case step.Op != shard.Drop:
@@ -88,11 +97,44 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	return nil, t.commit(ctx, *step)
 }
 
-func (t *target) checkMemory(bytes int64) error {
-	if bytes > 0 && bytes > t.Replica.Headroom() {
-		return fmt.Errorf("group %s %s", t.state().Self, noMemory)
+// prepare makes room for a move, and deletes any copy that the group has kept of its slots.
+func (t *target) prepare(ctx context.Context, move *shard.Move) error {
+	s := t.state()
+	if s.Status != shard.Active || s.In != nil || s.Out != nil || move.Epoch <= s.Owners.MaxEpoch(move.Slots) {
+		return nil // EXPECT decides
 	}
-	return nil
+	if s.Release(move.Slots) != s {
+		if err := t.release(ctx, move.Slots); err != nil {
+			return err
+		}
+	}
+	return t.makeRoom(ctx, move, move.Bytes)
+}
+
+// makeRoom returns an error unless more bytes of a move fit. If hidden keys are in the way, it has some deleted, and
+// the error is shard.ErrBusy.
+func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) error {
+	s, room := t.state(), t.Replica.Headroom()
+	excess := 2*bytes - room.Memory // a value is held twice until its last part arrives
+	if forced := room.Evicts && s.Plan.At(move.Slots.First).Force; !forced && !move.Kept {
+		excess = max(excess, bytes-room.Limit)
+	}
+	copies := s.Releasable()
+	switch {
+	case bytes == 0 || excess <= 0:
+		return nil
+	case fsm.HasGarbage(t.Machine) && s.In == nil:
+		return shard.ErrBusy
+	case len(copies) == 0 || room == Headroom{}: // a full disk would gain nothing
+		return fmt.Errorf("group %s %s", s.Self, noMemory)
+	}
+	for ; len(copies) > 0 && excess > 0; copies = copies[1:] {
+		if err := t.release(ctx, copies[0].Slots); err != nil {
+			return err
+		}
+		excess -= copies[0].Bytes
+	}
+	return shard.ErrBusy
 }
 
 // awaitClocks waits until a Take step would not fail with shard.ErrEarly.

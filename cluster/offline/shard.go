@@ -58,7 +58,7 @@ func (r *Recovery) checkShards(s *shardScan) error {
 		r.Group = state.Self
 	}
 	r.notef("This is group %s of a sharded cluster. The other groups are not rolled back: slots that left in lost entries stay with their new owners, "+
-		"and slots that arrived in lost entries lose their keys.", state.Self)
+		"and slots that arrived in lost entries return as their sources have kept them, or else lose their keys. The node logs both when the group is added again.", state.Self)
 	if len(s.omitted) > 0 {
 		r.notef("WARNING: SHARD steps are omitted, so slots that arrived from then on may have missing or outdated keys. Affected entries: %s.", listIndexes(s.omitted))
 	}

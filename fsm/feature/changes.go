@@ -13,6 +13,8 @@ var changes = []struct {
 }{
 	{AtomicLimits, "makes a transaction that exceeds a limit fail as a whole instead of in part"},
 	{AtomicLimits, "enables the setting transaction-max-steps"},
+	{MoveEdits, "lets slots with large, busy keys move between groups"},
+	{KeptCopies, "keeps moved slots for recoveries, and keeps unfinished moves from taking clients' memory"},
 	{ExactLimits, "bases limits on the work that a command really does"},
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
 }

@@ -86,6 +86,12 @@ const Sharding = 12
 // operator finalizes the upgrade, so nodes can return to the previous binary until then.
 const LastAutomatic = 12
 
+// Slot moves in version 13.
+const (
+	MoveEdits  = 13 // a move sends the edits to a key that changes, instead of the whole key
+	KeptCopies = 13 // a source keeps the slots that it gave away, and hidden keys give way to clients' writes
+)
+
 // Version 13.
 const (
 	AtomicLimits  = 13 // a transaction or script that exceeds a limit is rolled back as a whole

@@ -11,10 +11,14 @@ import (
 )
 
 const (
-	// maxChangedBytes caps the memory of an Export's set of changed keys.
+	// maxChangedBytes caps the memory of an Export's set of changed keys, and separately of its bases' names.
 	maxChangedBytes = 64 << 20
 	// exportBatch is about how many bytes one call of Export.Read visits. Larger values are detached.
 	exportBatch = 32 << 10
+	// minPatched is the size from which a value that has changed once gets a base.
+	minPatched = 1 << 10
+	// patchEstimate stands for the size of a key's edits, which is unknown until they are computed.
+	patchEstimate = 64
 	// positionBits is the width of a key's position. In a keySet, the database number precedes it.
 	positionBits = 53
 )
@@ -33,7 +37,18 @@ type Export struct {
 	// touched holds the keys that the current entry wrote. Settle moves them to changed, with their sizes.
 	touched, changed keySet
 	next             uint64 // position in changed; it rotates, so that a busy key cannot starve the others
+	// The walk is pass 0. Each later pass reads as many keys as had changed when it began.
+	pass, leftInPass int
 	err              error
+
+	patches bool
+	// bases holds the values that Read last returned, for the keys that have since only been edited in place.
+	bases      dict.Table[object]
+	baseCursor dict.Cursor[object]
+	baseMemory int // of the names
+	// undated holds the keys that Read returned without their deadlines, so that the copy of a base cannot
+	// expire. Read returns them again when the slots are frozen.
+	undated keySet
 }
 
 // Exported is the current state of a key.
@@ -44,13 +59,16 @@ type Exported struct {
 	// Detached is the size of an Item that never changes and may be read concurrently with writes. If it is 0,
 	// the Item is valid only during the callback.
 	Detached int
+	// Base, if not nil, is the value that was last returned for this detached key. See Diff.
+	Base Value
 }
 
-// Export starts an Export of r. An earlier Export fails.
-func (sl Slots) Export(r shard.Range) *Export {
+// Export starts an Export of r. An earlier Export fails. If patches is set, keys may have a Base, and the
+// Export is complete only once the slots are frozen.
+func (sl Slots) Export(r shard.Range, patches bool) *Export {
 	s := sl.space
 	s.export.fail(errExportReplaced)
-	s.export = &Export{space: s, walk: NewWalk(r)}
+	s.export = &Export{space: s, walk: NewWalk(r), patches: patches}
 	return s.export
 }
 
@@ -59,7 +77,9 @@ func (sl Slots) Settle() {
 	for x := sl.space.export; x != nil && x.touched.table.Len() > 0; {
 		id, key := x.touched.take(0)
 		size := len(key) + stampSize
-		if _, e, ok := x.find(id, key); ok {
+		if _, based := x.bases.Get(id, key); based {
+			size += patchEstimate
+		} else if _, e, ok := x.find(id, key); ok {
 			size = e.Size()
 		}
 		x.changed.put(id, key, size)
@@ -74,46 +94,87 @@ func (x *Export) Read(current *Space, fn func(*Exported)) (more bool, err error)
 	if x.err != nil {
 		return false, x.err
 	}
-	var large []Exported
-	var out Exported
-	left := exportBatch
-	visit := func(db int, e Entry) bool {
-		out = Exported{Item: e.item(), DB: db}
-		if e.obj != nil && e.obj.size > exportBatch {
-			out.Key, out.Detached = bigcopy.Clone(out.Key), e.Size()
-			large = append(large, out)
-		} else {
-			fn(&out)
-		}
-		left -= e.Size()
-		return left > 0
+	b := exportReader{Export: x, fn: fn, left: exportBatch}
+	if x.walk.Done() {
+		b.readChanged()
+	} else {
+		x.walk.advance(x.space, func(e Entry) bool { return b.visit(x.walk.db, e, nil) })
 	}
-	x.walk.advance(x.space, func(e Entry) bool { return visit(x.walk.db, e) })
-	for left > 0 && x.changed.table.Len() > 0 {
-		id, key := x.changed.take(x.next)
-		x.next = id + 1
-		if db, e, ok := x.find(id, key); ok {
-			visit(db, e)
-		} else {
-			out = Exported{Item: Item{Key: key}, DB: db, Deleted: true}
-			fn(&out)
-			left -= keySetCost(key)
-		}
+	for i := range b.detached {
+		x.detach(&b.detached[i])
+		fn(&b.detached[i])
 	}
-	for i := range large {
-		x.detach(large[i].DB, large[i].Key)
-		fn(&large[i])
-	}
-	return !x.walk.Done() || x.changed.table.Len() > 0, nil
+	return !x.walk.Done() || x.due().table.Len() > 0, nil
 }
 
-// Pending estimates the size of the keys that Read has yet to return. It is exact if it is below 1 MiB.
+// Pass returns the number of the pass that the last Read belonged to.
+func (x *Export) Pass() int { return x.pass }
+
+// due returns the set of keys to read next, after the walk.
+func (x *Export) due() *keySet {
+	if x.space.frozen && x.changed.table.Len() == 0 {
+		return &x.undated
+	}
+	return &x.changed
+}
+
+// exportReader is the state of one Read.
+type exportReader struct {
+	*Export
+	fn       func(*Exported)
+	left     int // bytes
+	out      Exported
+	detached []Exported
+}
+
+func (b *exportReader) readChanged() {
+	keys := b.due()
+	if b.leftInPass == 0 {
+		b.pass, b.leftInPass = b.pass+1, keys.table.Len()
+	}
+	for ; b.left > 0 && b.leftInPass > 0 && keys.table.Len() > 0; b.leftInPass-- {
+		id, key := keys.take(b.next)
+		b.next = id + 1
+		b.undated.remove(id, key)
+		base := b.takeBase(id, key)
+		if db, e, ok := b.find(id, key); ok {
+			b.visit(db, e, base)
+		} else {
+			b.out = Exported{Item: Item{Key: key}, DB: db, Deleted: true}
+			b.fn(&b.out)
+			b.left -= keySetCost(key)
+		}
+	}
+}
+
+// visit returns a key or queues it for detaching, and reports whether the batch has space for more.
+func (b *exportReader) visit(db int, e Entry, base Value) bool {
+	b.out = Exported{Item: e.item(), DB: db}
+	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.size >= minPatched && patchable(e.obj.value)
+	if busy && base != nil {
+		b.out.Base, cost = base, len(e.key)+patchEstimate
+	}
+	if busy || e.obj != nil && e.obj.size > exportBatch {
+		b.out.Key, b.out.Detached = bigcopy.Clone(e.key), e.Size()
+		b.detached = append(b.detached, b.out)
+	} else {
+		b.fn(&b.out)
+	}
+	b.left -= cost
+	return b.left > 0
+}
+
+// Pending estimates the size of the keys that Read has yet to return. Below 1 MiB, it is exact except for the
+// keys that have a base.
 func (x *Export) Pending() int64 {
 	const measured, maxMean, minUnmeasured = 2048, 1 << 10, 1 << 20
 	ahead := x.walk
 	bytes := ahead.Measure(x.space, measured)
 	if n := ahead.remaining(x.space); n > 0 { // any of these keys may be large
 		bytes += max(int64(n)*min(bytes/measured, maxMean), minUnmeasured)
+	}
+	if x.space.frozen {
+		bytes += x.undated.sizes
 	}
 	return bytes + x.changed.sizes
 }
@@ -125,17 +186,43 @@ func (x *Export) Close() { x.fail(errors.New("the export is closed")) }
 func (x *Export) fail(err error) {
 	if x != nil && x.err == nil {
 		x.err, x.space.export = err, nil
-		x.touched, x.changed = keySet{}, keySet{}
+		x.touched, x.changed, x.undated = keySet{}, keySet{}, keySet{}
+		x.bases, x.baseCursor = dict.Table[object]{}, dict.Cursor[object]{}
 	}
 }
 
-// detach gives a key a clone of its value, so that the original is never modified again.
-func (x *Export) detach(db int, key []byte) {
-	s, at := x.space, place{pos: x.space.position(key)}
-	r, _ := s.dbs[db].keys.Get(at.pos, key)
+// detach gives a key a clone of its value, so that the original is never modified again. If the key may still
+// change, the original becomes its base.
+func (x *Export) detach(k *Exported) {
+	s, at := x.space, place{pos: x.space.position(k.Key)}
+	r, _ := s.dbs[k.DB].keys.Get(at.pos, k.Key)
 	clone := &object{value: r.Ref.value.Clone(), epoch: s.epochs.Now(), size: r.Ref.size}
-	s.dbs[db].put(at, key, content{metaOf(r.Data), nil, clone})
+	s.dbs[k.DB].put(at, k.Key, content{metaOf(r.Data), nil, clone})
+	if !x.patches || s.frozen || !patchable(r.Ref.value) || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
+		return
+	}
+	id := keyID(k.DB, at.pos)
+	x.baseCursor.Seek(&x.bases, id, k.Key, nil)
+	x.baseCursor.Put(k.Key, nil, nil, r.Ref)
+	x.baseMemory += keySetCost(k.Key)
+	if k.ExpireAt != 0 {
+		k.ExpireAt = 0
+		x.undated.put(id, k.Key, len(k.Key)+stampSize+timeSize)
+	}
 }
+
+// takeBase removes and returns the base of a key, or nil.
+func (x *Export) takeBase(id uint64, key []byte) Value {
+	if x.bases.Len() == 0 || !x.baseCursor.Seek(&x.bases, id, key, nil) {
+		return nil
+	}
+	base := x.baseCursor.Record().Ref.value
+	x.baseCursor.Delete()
+	x.baseMemory -= keySetCost(key)
+	return base
+}
+
+func keyID(db int, pos uint64) uint64 { return uint64(db)<<positionBits | pos }
 
 func (x *Export) find(id uint64, key []byte) (db int, e Entry, ok bool) {
 	db = int(id >> positionBits)
@@ -153,7 +240,7 @@ func (x *Export) touch(db int, key []byte) {
 	case x.memoryWith(key) > maxChangedBytes:
 		x.fail(errExportOverflow)
 	default:
-		x.touched.put(uint64(db)<<positionBits|pos, key, 0)
+		x.touched.put(keyID(db, pos), key, 0)
 	}
 }
 
@@ -194,10 +281,15 @@ func (k *keySet) put(id uint64, key []byte, size int) {
 func (k *keySet) take(from uint64) (id uint64, key []byte) {
 	id, r, _ := k.table.At(k.table.CountRange(0, from) % k.table.Len())
 	key = bigcopy.Clone(r.Key)
-	k.subtract(r)
-	k.cursor.Seek(&k.table, id, key, nil)
-	k.cursor.Delete()
+	k.remove(id, key)
 	return id, key
+}
+
+func (k *keySet) remove(id uint64, key []byte) {
+	if k.cursor.Seek(&k.table, id, key, nil) {
+		k.subtract(k.cursor.Record())
+		k.cursor.Delete()
+	}
 }
 
 func (k *keySet) subtract(r dict.Record[dict.None]) {

@@ -13,8 +13,9 @@ import (
 type slotMask struct {
 	held            [resp.Slots / 64]uint64
 	visible, hidden []span // sorted
-	// Each hidden slot is either arriving or garbage.
+	// Each hidden slot is arriving, kept or garbage.
 	arriving span
+	keeps    bool
 	garbage  []span
 }
 
@@ -49,11 +50,19 @@ func newSlotMask(state *shard.State) *slotMask {
 		gap.from = s.to
 	}
 	m.hidden = appendSpan(m.hidden, gap)
-	for _, s := range m.hidden {
-		m.garbage = appendSpan(m.garbage, span{s.from, min(s.to, m.arriving.from)})
-		m.garbage = appendSpan(m.garbage, span{max(s.from, m.arriving.to), s.to})
+	m.garbage, m.keeps = subtractSpan(m.hidden, m.arriving), len(state.Kept) > 0
+	for _, k := range state.Kept {
+		m.garbage = subtractSpan(m.garbage, spanOf(k.Slots))
 	}
 	return m
+}
+
+func subtractSpan(spans []span, gap span) (rest []span) {
+	for _, s := range spans {
+		rest = appendSpan(rest, span{s.from, min(s.to, gap.from)})
+		rest = appendSpan(rest, span{max(s.from, gap.to), s.to})
+	}
+	return rest
 }
 
 func appendSpan(spans []span, s span) []span {

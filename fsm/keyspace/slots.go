@@ -29,7 +29,7 @@ type slotState struct {
 
 func (s *slotState) setGarbage(exists bool) {
 	s.hasGarbage, s.mask = exists, nil
-	if exists || s.layout != nil && !s.layout.arriving.empty() {
+	if exists || s.layout != nil && (s.layout.keeps || !s.layout.arriving.empty()) {
 		s.mask = s.layout
 	}
 }
@@ -39,7 +39,7 @@ func (sl Slots) Assign(state *shard.State) {
 	s := sl.space
 	s.layout = newSlotMask(state)
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
-	s.setGarbage(s.layout != nil && sl.stores(s.layout.garbage...))
+	s.setGarbage(sl.StoresGarbage())
 }
 
 // Stores reports whether any key of r is stored, even if it is hidden or expired.
@@ -57,14 +57,19 @@ func (sl Slots) stores(spans ...span) bool {
 // HasGarbage reports whether Purge has work to do.
 func (sl Slots) HasGarbage() bool { return sl.space.hasGarbage }
 
+// StoresGarbage is like HasGarbage, but slower and equal on every replica.
+func (sl Slots) StoresGarbage() bool {
+	return sl.space.layout != nil && sl.stores(sl.space.layout.garbage...)
+}
+
 // Purge counts each key at its size, within these bounds, because dropping a large value takes no longer.
 const (
 	minPurgeCost = 128
 	maxPurgeCost = 1024
 )
 
-// Purge removes about the given number of bytes of garbage: hidden keys that are not arriving. It reports
-// whether it removed any.
+// Purge removes about the given number of bytes of garbage: hidden keys that are neither arriving nor kept.
+// It reports whether it removed any.
 func (sl Slots) Purge(bytes int) (removed bool) {
 	s := sl.space
 	if !s.hasGarbage {
@@ -121,10 +126,7 @@ func (sl Slots) Put(db int, it Item, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if c.expireAt > 0 {
-		c.expireAt = Deadline(shiftDeadline(int64(c.expireAt), offset))
-	}
-	c.version = s.nextVersion()
+	c.version, c.expireAt = s.nextVersion(), c.expireAt.shift(offset)
 	s.dbs[db].put(at, it.Key, c)
 	return nil
 }
@@ -161,6 +163,14 @@ func (sl Slots) NewLoader(t Type, offset int64) (Loader, error) {
 		return wrapLoader(l, func(v *stream.Stream) Collection { return StreamValue{v} }), nil
 	}
 	return sl.space.NewLoader(t)
+}
+
+// shift adds offset to d if it is in log time.
+func (d Deadline) shift(offset int64) Deadline {
+	if d < 0 {
+		return d
+	}
+	return Deadline(shiftDeadline(int64(d), offset))
 }
 
 // shiftDeadline adds offset to a deadline in log time, where 0 means none.

@@ -109,6 +109,9 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
+	if x := t.space.export; x != nil {
+		x.takeBase(keyID(t.index, at.pos), key) // the new value does not descend from it
+	}
 	old, oldObj, replaced := t.data().put(at, key, content{m, inline, obj})
 	if t.space.signals != nil && (oldObj.canUnblock() || obj.canUnblock()) {
 		t.Signal(key)

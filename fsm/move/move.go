@@ -5,10 +5,12 @@
 //
 //	record: frame(header) frame(part)... frame()
 //	frame:  length (uvarint), bytes
-//	header: type or kindDeleted, database, deadline (varint), key
+//	header: type, kindPatch+type or kindDeleted, database, deadline (varint), key
 //
-// The parts are the chunks of a string, or the snapshot encoding of a collection. A record replaces its key,
-// so a key that changes is sent again in full.
+// The parts are the chunks of a string, or the snapshot encoding of a collection. Such a record replaces its key.
+//
+// From feature.MoveEdits, a large value that has changed is sent as patch records. Their parts are edits, and
+// then keyspace.Patch.Size as a uvarint. A patch record is short, and is applied when it ends.
 //
 // A Receiver builds a value as its parts arrive, which bounds the work per log entry. A half-built value has no
 // snapshot encoding. The replicated state is therefore the bytes of the unfinished record, from which a restored
@@ -25,6 +27,9 @@ import (
 // kindDeleted takes the place of the type in the record of a deleted key, which has no parts.
 const kindDeleted = 0xff
 
+// kindPatch is added to the type in a patch record.
+const kindPatch = 0x80
+
 func appendFrame(dst, data []byte) []byte {
 	return bigcopy.Append(binary.AppendUvarint(dst, uint64(len(data))), data)
 }
@@ -33,6 +38,8 @@ func appendHeader(dst []byte, k *keyspace.Exported) []byte {
 	buf := [2 + binary.MaxVarintLen64]byte{k.Type, byte(k.DB)}
 	if k.Deleted {
 		buf[0] = kindDeleted
+	} else if k.Base != nil {
+		buf[0] += kindPatch
 	}
 	head := binary.AppendVarint(buf[:2], int64(k.ExpireAt))
 	dst = binary.AppendUvarint(dst, uint64(len(head)+len(k.Key)))

@@ -25,6 +25,7 @@ type Receiver struct {
 	long    *keyspace.LongString
 	length  int // of the string so far
 	members keyspace.Loader
+	edits   [][]byte
 }
 
 // NewReceiver returns a Receiver that adds offset to all log times.
@@ -99,7 +100,7 @@ func (r *Receiver) begin(header []byte) (err error) {
 	r.open, r.db = true, int(header[1])
 	r.item.Type, r.item.ExpireAt = header[0], keyspace.Deadline(deadline)
 	r.item.Key, r.item.Value = bigcopy.Append(r.item.Key[:0], header[2+n:]), r.item.Value[:0]
-	if t := keyspace.Type(header[0]); t != keyspace.String && t != kindDeleted {
+	if t := keyspace.Type(header[0]); t != keyspace.String && t < kindPatch {
 		r.members, err = r.slots.NewLoader(t, r.offset)
 	}
 	return err
@@ -112,6 +113,9 @@ func (r *Receiver) addPart(part []byte) error {
 	switch r.length += len(part); {
 	case r.item.Type == kindDeleted:
 		return errors.New("a deleted key has a value")
+	case r.item.Type >= kindPatch:
+		r.edits = append(r.edits, bigcopy.Clone(part))
+		return nil
 	case r.length > keyspace.MaxString:
 		return errors.New("a string is too long")
 	case r.length <= keyspace.InlineMax:
@@ -132,6 +136,8 @@ func (r *Receiver) store() (err error) {
 	switch {
 	case it.Type == kindDeleted:
 		return r.slots.Delete(r.db, it.Key)
+	case it.Type >= kindPatch:
+		return r.patch()
 	case long != nil:
 		it.Value, it.Long = nil, long.Text()
 	case members != nil:
@@ -140,6 +146,19 @@ func (r *Receiver) store() (err error) {
 		}
 	}
 	return r.slots.Put(r.db, it, r.offset)
+}
+
+func (r *Receiver) patch() error {
+	parts, last := r.edits, len(r.edits)-1
+	if r.edits = nil; last < 0 {
+		return errors.New("a patch is empty")
+	}
+	size, n := binary.Uvarint(parts[last])
+	if n != len(parts[last]) {
+		return errors.New("a patch has no size")
+	}
+	p := keyspace.Patch{Key: r.item.Key, Type: keyspace.Type(r.item.Type - kindPatch), ExpireAt: r.item.ExpireAt, Edits: parts[:last], Size: int(size)}
+	return r.slots.Patch(r.db, &p, r.offset)
 }
 
 // frameReader reassembles frames. It allocates memory only as data arrives.

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"encoding/binary"
 	"errors"
 	"iter"
 
@@ -23,12 +24,16 @@ type Sender struct {
 	large []keyspace.Exported
 	pull  func() ([]byte, bool)
 	stop  func()
+
+	pass               int
+	thisPass, lastPass int64 // bytes returned
 }
 
-// NewSender returns a Sender of the keys in r. write must take the exclusive lock.
-func NewSender(write Access, r shard.Range) *Sender {
+// NewSender returns a Sender of the keys in r. write must take the exclusive lock. If patches is set, the
+// stream has patch records, and is complete only once the slots are frozen.
+func NewSender(write Access, r shard.Range, patches bool) *Sender {
 	s := &Sender{write: write}
-	write(func(keys *keyspace.Space) { s.export = keyspace.SlotsOf(keys).Export(r) })
+	write(func(keys *keyspace.Space) { s.export = keyspace.SlotsOf(keys).Export(r, patches) })
 	return s
 }
 
@@ -39,6 +44,7 @@ func (s *Sender) Next(limit int) (payload []byte, err error) {
 		case len(s.unsent) > 0:
 			n := min(len(s.unsent), limit-len(payload))
 			payload, s.unsent = append(payload, s.unsent[:n]...), s.unsent[n:]
+			s.thisPass += int64(n)
 		case len(s.large) > 0:
 			s.continueLarge()
 		case !more:
@@ -56,10 +62,14 @@ func (s *Sender) Next(limit int) (payload []byte, err error) {
 func (s *Sender) Pending() (bytes int64) {
 	s.write(func(*keyspace.Space) { bytes = s.export.Pending() })
 	for i := range s.large {
-		bytes += int64(max(s.large[i].Detached, 0))
+		bytes += int64(max(s.large[i].Detached, 1))
 	}
 	return bytes + int64(len(s.unsent))
 }
+
+// Lag returns the bytes of the latest pass over the changed keys. It falls from pass to pass while the stream
+// is read faster than the keys change. ok is false until every key has been sent once.
+func (s *Sender) Lag() (bytes int64, ok bool) { return max(s.thisPass, s.lastPass), s.pass > 0 }
 
 // Close implements shard.Stream.
 func (s *Sender) Close() {
@@ -85,6 +95,9 @@ func (s *Sender) readBatch() (more bool, err error) {
 			s.buf = appendHeader(s.buf, k)
 			_ = eachPart(&k.Item, addPart) // addPart never fails
 		})
+		if pass := s.export.Pass(); pass != s.pass {
+			s.pass, s.thisPass, s.lastPass = pass, 0, s.thisPass
+		}
 	})
 	s.unsent = s.buf
 	return more, err
@@ -103,11 +116,16 @@ func (s *Sender) continueLarge() {
 	s.large, s.pull, s.stop = s.large[1:], nil, nil
 }
 
+// minChunk is how much of a detached value is encoded at a time.
+const minChunk = 32 << 10
+
 var errStopped = errors.New("stopped")
 
 // encode yields the record of a key in chunks, each valid until the next.
 func encode(k *keyspace.Exported) iter.Seq[[]byte] {
-	const minChunk = 32 << 10
+	if k.Base != nil {
+		return encodePatches(k)
+	}
 	return func(yield func([]byte) bool) {
 		buf := appendHeader(nil, k)
 		_ = eachPart(&k.Item, func(part []byte) error { // the only error is errStopped
@@ -119,6 +137,26 @@ func encode(k *keyspace.Exported) iter.Seq[[]byte] {
 			}
 			return nil
 		})
+	}
+}
+
+// encodePatches yields the patch records of a key. Only the last has its deadline, so that the key cannot expire
+// between them.
+func encodePatches(k *keyspace.Exported) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		undated, more := *k, true
+		undated.ExpireAt = 0
+		var edits, buf []byte
+		flush := func(header *keyspace.Exported, size int) {
+			buf = appendHeader(buf[:0], header)
+			edits = appendFrame(appendFrame(edits, binary.AppendUvarint(nil, uint64(size))), nil)
+			more, edits = more && yield(buf) && yield(edits), edits[:0]
+		}
+		flush(k, k.Diff(func(edit []byte) {
+			if edits = appendFrame(edits, edit); len(edits) >= max(minChunk, len(k.Key)) {
+				flush(&undated, 0)
+			}
+		}))
 	}
 }
 

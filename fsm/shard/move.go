@@ -3,6 +3,8 @@ package shard
 import (
 	"errors"
 	"fmt"
+
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // MaxSkew is how far the wall clocks of two groups may differ in a move, in milliseconds.
@@ -26,6 +28,8 @@ type Move struct {
 	Epoch          uint64 // of the slots, after the move
 	// The target must have reached the source's directory revision, common revision and cluster version.
 	Revision, Common, Version uint64
+	// Kept marks the transfer of a KeptCopy to a recovered group. It changes no owner, and only the target logs it.
+	Kept bool `json:",omitempty"`
 }
 
 // Result returns the ownership that a committed move establishes.
@@ -65,22 +69,32 @@ type Incoming struct {
 	Term   uint64 // of Expect
 	Seq    uint64 // of the last payload
 	Sealed bool   // the copy is complete, and only the source can end the move
+	// Stored is how much the payloads have grown the keyspace. It is 0 below feature.KeptCopies.
+	Stored int64 `json:",omitempty"`
+}
+
+func newIncoming(expect *Step, env *Env) *Incoming {
+	return &Incoming{Move: expect.Move, Term: env.Term, Offset: env.Stamp.Now - expect.Stamp.Now}
 }
 
 // AbortMove returns s without its move, unless the group can no longer abort the move on its own. It
 // returns s itself if nothing changes.
 func (s *State) AbortMove() *State {
-	if s == nil || s.Out == nil && s.In == nil || s.Committing() {
+	if s == nil || (s.Out == nil || s.Out.Phase == Given) && (s.In == nil || s.In.Sealed) {
 		return s
 	}
 	next := *s
-	next.Out, next.In = nil, nil
+	if s.In != nil {
+		next.In = nil
+	} else {
+		next.Out = nil
+	}
 	return &next
 }
 
 // InTerm returns the state for an entry of the given term. A new leader aborts its predecessor's move.
 func (s *State) InTerm(term uint64) *State {
-	if s != nil && (s.Out != nil && s.Out.Term != term || s.In != nil && s.In.Term != term) {
+	if s != nil && (s.In == nil && s.Out != nil && s.Out.Term != term || s.In != nil && s.In.Term != term) {
 		return s.AbortMove()
 	}
 	return s
@@ -135,6 +149,9 @@ func (s *State) advanceSource(st *Step, env *Env) error {
 			return fmt.Errorf("the clock of group %s was changed during the move", s.Self)
 		}
 		out.Phase, out.Stamp = Given, env.Stamp
+		if env.Version >= feature.KeptCopies {
+			s.keep(KeptCopy{Slots: out.Slots, Target: out.Target, Epoch: out.Epoch, Move: out.ID, Bytes: out.Bytes, Stamp: env.Stamp})
+		}
 	case st.Op == Give && out.Phase == Given:
 	case st.Op == Done && out.Phase == Given:
 		s.Owners, s.Out = s.Owners.Set(out.Result()), nil
@@ -147,10 +164,14 @@ func (s *State) advanceSource(st *Step, env *Env) error {
 func (s *State) advanceTarget(st *Step, env *Env) error {
 	m := &st.Move
 	switch current := s.In != nil && s.In.ID == m.ID; {
-	case s.Status != Active:
+	case m.Kept && s.Status != Recovered:
+		return ErrCanceled
+	case !m.Kept && s.Status != Active:
 		return fmt.Errorf("group %s is %s", s.Self, s.Status)
 	case m.Target != s.Self || !s.Has(m.Source, m.SourceID):
 		return fmt.Errorf("group %s does not know this group %s", s.Self, m.Source)
+	case !current && st.Op == Expect && m.Kept:
+		return s.expectKept(st, env)
 	case !current && st.Op == Expect:
 		return s.expect(st, env)
 	case !current && st.Op == Take && s.Owners.MaxEpoch(m.Slots) >= m.Epoch: // the first confirmation was lost
@@ -186,10 +207,12 @@ func (s *State) expect(st *Step, env *Env) error {
 		return fmt.Errorf("group %s is at cluster version %d, but needs %d: upgrade its nodes", s.Self, env.Version, st.Move.Version)
 	case skewed(st.Stamp.Wall, env.Stamp.Wall):
 		return fmt.Errorf("the clocks of groups %s and %s differ by more than %d ms", st.Move.Source, s.Self, MaxSkew)
+	case env.Stores(st.Move.Slots) && env.Version >= feature.KeptCopies:
+		return ErrBusy // a released copy takes a moment to delete
 	case env.Stores(st.Move.Slots):
 		return fmt.Errorf("group %s is still deleting an earlier copy of these slots", s.Self)
 	}
-	s.In = &Incoming{Move: st.Move, Term: env.Term, Offset: env.Stamp.Now - st.Stamp.Now}
+	s.In, s.Kept = newIncoming(st, env), withoutSlots(s.Kept, st.Move.Slots)
 	return nil
 }
 
@@ -201,8 +224,11 @@ func (s *State) take(given Stamp, env *Env) error {
 		return ErrIncomplete
 	case since < 0, env.Stamp.Wall < given.Wall && since < 2*MaxSkew:
 		return ErrEarly
+	case s.In.Kept:
+		s.takeKept()
+	default:
+		s.Owners, s.In = s.Owners.Set(s.In.Result()), nil
 	}
-	s.Owners, s.In = s.Owners.Set(s.In.Result()), nil
 	return nil
 }
 

@@ -20,9 +20,13 @@ type State struct {
 	Map
 	// Common is the revision of the users, settings and functions that all groups share.
 	Common uint64 `json:",omitempty"`
-	// A group takes part in one move at a time, so at most one of Out and In is set.
+	// A group takes part in one move at a time, so at most one of Out and In is set, unless In is a kept copy.
 	Out *Outgoing `json:",omitempty"`
 	In  *Incoming `json:",omitempty"`
+	// Kept lists the copies of slots that the group has lost, oldest first. They do not overlap.
+	Kept []KeptCopy `json:",omitempty"`
+	// Missing assigns slots that a recovered group owns to the groups whose kept copies it waits for.
+	Missing Table `json:",omitempty"`
 
 	// owned has a bit for each of this group's slots in Owners. It only saves time, and may be nil.
 	owned *slotSet
@@ -94,15 +98,24 @@ func (s *State) Epoch(slot int) uint64 {
 }
 
 // Held returns the slots whose keys are this group's data. Stored keys of other slots are hidden:
-// they are either arriving (see In), or garbage.
+// they are arriving (see In), kept, or garbage.
 func (s *State) Held() Table {
-	switch {
-	case s == nil:
+	if s == nil {
 		return Table{{All(), Assignment{Group: Home}}}
-	case s.Out != nil && s.Out.Phase == Given:
-		return s.Owners.Set(s.Out.Result()).Of(s.Self)
 	}
-	return s.Owners.Of(s.Self)
+	return s.Holders().Of(s.Self)
+}
+
+// Holders returns Owners, except that slots whose keys are not this group's data belong to another.
+func (s *State) Holders() Table {
+	holders := s.Owners
+	if s.Out != nil && s.Out.Phase == Given {
+		holders = holders.Set(s.Out.Result())
+	}
+	for _, span := range s.Missing {
+		holders = holders.Set(span)
+	}
+	return holders
 }
 
 // WithCommon returns a copy of s with another revision of the common state.
@@ -144,15 +157,17 @@ func Decode(data []byte) (*State, error) {
 	return s, nil
 }
 
+var errInvalidRange = errors.New("invalid slot range")
+
 // validate runs after every step too, so each reachable state can be decoded.
 func (s *State) validate() error {
 	switch {
 	case !slices.Contains([]Status{Waiting, Active, Recovered, Retired}, s.Status):
 		return fmt.Errorf("unknown group status %q", s.Status)
-	case s.Out != nil && (s.In != nil || !s.Out.Slots.Valid()), s.In != nil && !s.In.Slots.Valid():
+	case s.Out != nil && (s.In != nil && !s.In.Kept || !s.Out.Slots.Valid()), s.In != nil && !s.In.Slots.Valid():
 		return errors.New("invalid slot move")
-	case !s.Owners.Valid():
-		return errors.New("invalid slot range")
+	case !s.Owners.Valid(), !s.Missing.Valid(), slices.ContainsFunc(s.Kept, func(k KeptCopy) bool { return !k.Slots.Valid() }):
+		return errInvalidRange
 	case s.Status != Waiting:
 		if err := s.Map.Validate(); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 // CommandName is the name of the system command that carries a Step.
@@ -38,6 +39,9 @@ const (
 	Abort  Op = "ABORT"  // target, if the source is silent; no effect after Seal
 )
 
+// Release turns the kept copies of Move.Slots into garbage.
+const Release Op = "RELEASE"
+
 // Step is a logged change to the State.
 type Step struct {
 	Op    Op     `json:"-"`
@@ -46,6 +50,8 @@ type Step struct {
 	Move  Move   `json:",omitzero"`  // the steps of a move
 	Seq   uint64 `json:",omitempty"` // Copy and Seal, counting from 1
 	Stamp Stamp  `json:",omitzero"`  // the source's, from Expect to Take; the minimum fencing token in Reinstate
+	// Missing is the next State.Missing, in Reinstate.
+	Missing Table `json:",omitempty"`
 	// Keys and Replies are the payloads of Copy and Seal. Each comes from a Stream, and may be empty.
 	Keys, Replies []byte `json:"-"`
 }
@@ -130,7 +136,14 @@ func (s *State) run(st *Step, env *Env) error {
 	case Learn:
 		return s.learn(&st.Map, env)
 	case Reinstate:
-		return s.reinstate(&st.Map, env)
+		before := *s
+		if err := s.reinstate(&st.Map, env); err != nil || env.Version < feature.KeptCopies {
+			return err
+		}
+		return s.reconcileCopies(&before, st.Missing, env)
+	case Release:
+		*s = *s.Release(st.Move.Slots)
+		return nil
 	case Open:
 		return s.open(st.Move, env)
 	case Freeze, Give, Done, Cancel:

@@ -24,6 +24,11 @@ func (r Range) Len() int { return r.Last - r.First + 1 }
 // Contains reports whether slot is in r.
 func (r Range) Contains(slot int) bool { return r.First <= slot && slot <= r.Last }
 
+// Intersect returns the slots in both ranges. The result is not valid if there are none.
+func (r Range) Intersect(other Range) Range {
+	return Range{max(r.First, other.First), min(r.Last, other.Last)}
+}
+
 // String formats r as CLUSTER NODES does.
 func (r Range) String() string {
 	if r.First == r.Last {
@@ -70,7 +75,7 @@ func (t Table) search(slot int) int {
 func (t Table) Within(r Range) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		for _, s := range t[t.search(r.First):] {
-			s.Slots = Range{max(s.Slots.First, r.First), min(s.Slots.Last, r.Last)}
+			s.Slots = s.Slots.Intersect(r)
 			if !s.Slots.Valid() || !yield(s) {
 				return
 			}

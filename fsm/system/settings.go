@@ -69,6 +69,7 @@ var settings = [...]Setting{
 	{Name: MaxMemoryPolicy, Default: 7, Max: 7, From: feature.Eviction},
 	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: MoveRate, Default: 32 << 20, Max: math.MaxInt64, Bytes: true, From: feature.Sharding},
+	{Name: MoveRetention, Default: 600, Max: 7 * 86400, From: feature.KeptCopies},
 	{Name: NotifyKeyspaceEvents, Max: 1<<15 - 1, From: feature.Notifications},
 	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},

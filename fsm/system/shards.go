@@ -24,6 +24,9 @@ var CrossSlotModes = []string{"allow", "count", "refuse"}
 // pauses all moves.
 const MoveRate = "move-rate"
 
+// MoveRetention names the setting for how many seconds a group keeps a copy of slots that it has given away.
+const MoveRetention = "move-retention"
+
 // Shards returns the sharding state, or nil if the cluster was never sharded.
 func (s *State) Shards() *shard.State {
 	if s == nil {

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -46,10 +47,10 @@ func (m fixedMemory) Refresh() api.MemoryLimits { return m.Limits() }
 func (fixedMemory) Free() int64 { return math.MaxInt64 }
 
 // Room returns the bytes by which the keyspace may grow before a member is short of memory. It is
-// negative if writes must be rejected: a member is short now, and no key can be evicted.
+// negative if writes must be rejected: a member is short now, and no key can be evicted or is hidden.
 func (e *Evictor) Room() int64 {
 	room := e.memory.Limits().Capacity - e.machine.Bytes()
-	if room < 0 && e.CanEvict() {
+	if room < 0 && (e.CanEvict() || fsm.HidesKeys(e.machine)) {
 		return 0
 	}
 	return room
@@ -85,7 +86,15 @@ func (e *Evictor) cacheLimit(l api.MemoryLimits, size int64) int64 {
 		// The cache may have grown under another leader.
 		e.frozenSize, e.frozenTerm = max(size, minFrozenSize), term
 	}
-	return api.LowerLimit(l.CacheSize, e.frozenSize)
+	return api.LowerLimit(e.plusArriving(l.CacheSize), e.frozenSize)
+}
+
+// plusArriving raises a limit, unless it is 0, by the keys of an unfinished slot move, which may yet be canceled.
+func (e *Evictor) plusArriving(limit int64) int64 {
+	if limit == 0 {
+		return 0
+	}
+	return limit + min(fsm.ArrivingBytes(e.machine), math.MaxInt64-limit)
 }
 
 // withinReach reports whether an entry's work could reach the capacity, so that Apply must check it.

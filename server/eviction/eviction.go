@@ -116,7 +116,7 @@ func (e *Evictor) excess() int64 {
 	if limit == 0 || !e.policy.Load().evicts {
 		return 0
 	}
-	return e.machine.Bytes() - limit
+	return e.machine.Bytes() - e.plusArriving(limit)
 }
 
 // Overfull reports whether the keyspace exceeds either limit and has evictable keys.

@@ -36,7 +36,7 @@ const (
 // if it is the lower limit; see WatchMemory.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 	e.growForRanking()
-	memory, maxMemory := e.memory.Refresh(), e.settings.MaxMemory.Load()
+	memory, maxMemory := e.memory.Refresh(), e.plusArriving(e.settings.MaxMemory.Load())
 	size, version := e.machine.Bytes(), e.machine.Version()
 	limit, near := maxMemory, withinReach(memory.Capacity, size, version)
 	if cache := e.cacheLimit(memory, size); near {

@@ -30,6 +30,10 @@ type Evictor interface {
 	Overfull() bool
 	// Headroom returns the bytes that can be added before writes are rejected.
 	Headroom() int64
+	// Room is like Headroom, but ignores maxmemory.
+	Room() int64
+	// Policy returns maxmemory-policy.
+	Policy() string
 	// WriteRate returns the bytes per second to which a member needs writes limited, or 0. It is cheap.
 	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.

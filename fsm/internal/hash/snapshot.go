@@ -42,16 +42,20 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 	var part pack.Seq
 	m.all(func(f Field) bool {
 		if err == nil {
-			part = part[:0].Append(f.Name, f.Value)
-			if f.Expires != 0 {
-				var buf [timeSize]byte
-				part = part.Append(encodeTime(f.Expires, &buf))
-			}
+			part = appendField(part[:0], f)
 			err = fn(part)
 		}
 		return err == nil
 	})
 	return err
+}
+
+func appendField(part pack.Seq, f Field) pack.Seq {
+	if part = part.Append(f.Name, f.Value); f.Expires != 0 {
+		var buf [timeSize]byte
+		part = part.Append(encodeTime(f.Expires, &buf))
+	}
+	return part
 }
 
 // Loader rebuilds a series of hashes from the output of Parts. It validates its input, and must not

@@ -193,9 +193,7 @@ func (e IdempotencyEditor) grow(n int) {
 // It evicts the producer's oldest IID if there are too many. It does not change Added.
 func (e IdempotencyEditor) Record(name, iid []byte, id ID) {
 	p := e.touch(name, id.MS)
-	if r, ok := e.byIID.Get(p.number, iid); ok {
-		e.forget(p, iid, [8]byte(r.Data[rawIDSize:]))
-	}
+	e.forgetIID(p, iid)
 	e.lastTicket++
 	var buf [rawIDSize + 8]byte
 	data := binary.BigEndian.AppendUint64(appendRawID(buf[:0], id), e.lastTicket)
@@ -236,6 +234,13 @@ func (e IdempotencyEditor) forget(p producer, iid []byte, ticket [8]byte) {
 	e.grow(-IIDSize(len(iid)))
 }
 
+// forgetIID removes an IID of p, if it is stored.
+func (e IdempotencyEditor) forgetIID(p producer, iid []byte) {
+	if r, ok := e.byIID.Get(p.number, iid); ok {
+		e.forget(p, iid, [8]byte(r.Data[rawIDSize:]))
+	}
+}
+
 // forgetOldest removes the oldest IID of p, which must have one.
 func (e IdempotencyEditor) forgetOldest(p producer) {
 	_, r, _ := e.byAge.At(e.byAge.CountRange(0, p.number))
@@ -258,18 +263,27 @@ func (e IdempotencyEditor) Sweep() (size int) {
 		e.forgetOldest(p)
 		return len(r.Key) + before - e.bytes
 	}
-	name := bigcopy.Clone(r.Key)
-	e.s.ws.DeleteAt(e.byNewest, p.newest, name)
-	e.s.ws.DeleteAt(e.producers, namePosition(name), name)
-	e.grow(-ProducerSize(len(name)))
+	e.dropProducer(bigcopy.Clone(r.Key), p)
 	return before - e.bytes
 }
 
-func (m *Idempotency) parts(fn func(part []byte) error) error {
-	b := []byte{partIdempotency}
+// dropProducer removes a producer that has no IIDs.
+func (e IdempotencyEditor) dropProducer(name []byte, p producer) {
+	e.s.ws.DeleteAt(e.byNewest, p.newest, name)
+	e.s.ws.DeleteAt(e.producers, namePosition(name), name)
+	e.grow(-ProducerSize(len(name)))
+}
+
+func (m *Idempotency) headerPart(b []byte) []byte {
+	b = append(b, partIdempotency)
 	for _, n := range [...]uint64{uint64(m.Seconds), uint64(m.Size), m.Added, m.Duplicates} {
 		b = binary.AppendUvarint(b, n)
 	}
+	return b
+}
+
+func (m *Idempotency) parts(fn func(part []byte) error) error {
+	b := m.headerPart(nil)
 	err := fn(b)
 	m.producers.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
 		p := readProducer(r.Data)

@@ -47,14 +47,14 @@ func (l *Loader) Add(part []byte) error {
 		l.group.CreateQueue()
 		l.group.queue.lastTicket, l.owner = l.lastTicket, nil
 	case partConsumer:
-		l.owner = l.group.Create(l.consumerName, l.shift(l.seen))
-		l.owner.Active = l.shift(l.active)
+		l.owner = l.group.Create(l.consumerName, shift(l.seen, l.Offset))
+		l.owner.Active = shift(l.active, l.Offset)
 	case partPending, partReleased:
 		if _, exists := l.group.Find(l.pending.ID); exists {
 			return errDuplicate
 		}
 		if part[0] == partPending {
-			l.pending.Time = l.shift(l.pending.Time)
+			l.pending.Time = shift(l.pending.Time, l.Offset)
 		}
 		l.group.transfer(l.pending, l.owner)
 	case partIdempotency:
@@ -72,11 +72,11 @@ func (l *Loader) Add(part []byte) error {
 	return nil
 }
 
-func (l *Loader) shift(ms int64) int64 {
+func shift(ms, offset int64) int64 {
 	if ms == Never {
 		return Never
 	}
-	return ms + l.Offset
+	return ms + offset
 }
 
 // Done returns the stream.
@@ -236,8 +236,7 @@ func (p *parser) finish() error {
 }
 
 func (p *parser) parseNode(r *reader) error {
-	n := node{first: r.id(), last: r.id(), total: r.count(math.MaxUint32), size: r.count(math.MaxInt64 / 2)}
-	n.n, _ = pack.Seq(r.b).Count() // 0 if the names are invalid
+	n := r.node()
 	p.data = r.b
 	return p.order.nextNode(n)
 }
@@ -340,3 +339,10 @@ func (r *reader) count(limit uint64) int {
 }
 
 func (r *reader) id() ID { return ID{r.uint(), r.uint()} }
+
+// node reads a node up to its names, which stay in r.b.
+func (r *reader) node() node {
+	n := node{first: r.id(), last: r.id(), total: r.count(math.MaxUint32), size: r.count(math.MaxInt64 / 2)}
+	n.n, _ = pack.Seq(r.b).Count() // 0 if the names are invalid
+	return n
+}

@@ -30,8 +30,8 @@ const (
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error.
 func (s *Stream) Parts(fn func(part []byte) error) error {
-	b := appendID(appendID([]byte{partStream}, s.last), s.maxDeleted)
-	err := fn(binary.AppendUvarint(b, s.added))
+	b := s.headerPart(nil)
+	err := fn(b)
 	at := 0
 	node := func(n node) bool {
 		if err == nil {
@@ -56,6 +56,10 @@ func (s *Stream) Parts(fn func(part []byte) error) error {
 		err = s.idempotency.parts(fn)
 	}
 	return err
+}
+
+func (s *Stream) headerPart(b []byte) []byte {
+	return binary.AppendUvarint(appendID(appendID(append(b, partStream), s.last), s.maxDeleted), s.added)
 }
 
 func (n *node) part(b []byte) []byte {

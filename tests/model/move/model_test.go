@@ -57,6 +57,14 @@ func TestRulesAreNeeded(t *testing.T) {
 	}
 }
 
+func TestKeptCopyArrivesWhole(t *testing.T) {
+	for rule, want := range map[Rule]string{"": "", ExpectNeedsPurge: TornSlot, SenderChecksCopy: TornSlot, MissingIsNotServed: TornSlot, AbandonNeedsPurge: TornSlot} {
+		if r := (Model{Without: rule}).ExploreRecovery(); r.Broken != want {
+			t.Errorf("without rule %q: got violation %q, want %q\n%s", rule, r.Broken, want, strings.Join(r.Trace, "\n"))
+		}
+	}
+}
+
 // expect explores m and checks that it violates the invariant want, or none if want is empty.
 func expect(t *testing.T, m Model, want string) {
 	t.Helper()

@@ -11,13 +11,13 @@ import (
 )
 
 // AddGroup adds g, whose nodes were started with --group name, to the home group r. It returns once the
-// slots are balanced.
+// slots are balanced. The sources keep no copies, so that their memory can be measured at once.
 func (r *Raft) AddGroup(ctx context.Context, name string, g *Raft) error {
 	addr, err := r.Addr(ctx)
 	if err != nil {
 		return err
 	}
-	for _, args := range [][]any{{"CONFIG", "SET", "cross-slot", "refuse"}, {"RAFT.GROUP", "ADD", name, g.addrs[0].raft}} {
+	for _, args := range [][]any{{"CONFIG", "SET", "cross-slot", "refuse", "move-retention", 0}, {"RAFT.GROUP", "ADD", name, g.addrs[0].raft}} {
 		if err := r.do(ctx, addr, args...).Err(); err != nil {
 			return err
 		}

@@ -1,0 +1,97 @@
+package groups
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+func slotOf(key string) shard.Range { return shard.Range{First: resp.Slot(key), Last: resp.Slot(key)} }
+
+// runQueue fills the list foo with jobs of 10 KB, and then replaces one in each period.
+func (s *sim) runQueue(jobs int, period time.Duration) {
+	n, padding := 0, strings.Repeat("j", 10_000)
+	push := func() bool {
+		n++
+		_, ok := s.do("RPUSH", "foo", fmt.Sprint(n, padding))
+		return ok
+	}
+	for range jobs {
+		push()
+	}
+	s.every(period, func() {
+		if push() {
+			s.do("LPOP", "foo")
+		}
+	})
+}
+
+func TestQueueMovesIfLinkOutrunsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		home := s.groups[0]
+		home.set(system.MoveRate, 1_100_000)
+		s.runQueue(1000, 10*time.Millisecond) // 91% of that
+		s.add("g2")
+		s.eventually(s.balanced)
+		if got := home.Stats(); got.Canceled > 0 || got.MaxPauseMicros > 10*simCommit.Microseconds() {
+			t.Errorf("got %+v, want no canceled move, and a pause of a few commits", got)
+		}
+	})
+}
+
+// Below feature.MoveEdits a busy key is sent whole, so it moves if that fits into a pause.
+func TestBusyKeyMovesBeforeUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimAt(t, 1, feature.Sharding)
+		s.runQueue(100, time.Millisecond)
+		s.add("g2")
+		s.eventually(s.balanced)
+	})
+}
+
+func TestSlotThatOutrunsLinkIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		s.copyDelay.Store(int64(500 * time.Millisecond))
+		home := s.groups[0]
+		s.runQueue(100, 10*time.Millisecond)
+		g2 := s.add("g2")
+		s.awaitBlocked(home, "the keys change faster")
+		s.eventually(func() error { return want(home.Stats().Canceled > 0, true) })
+		time.Sleep(time.Second)
+		s.eventually(func() error {
+			status := home.ownStatus(home.state())
+			if status.Blocked == "" {
+				t.Fatalf("the problem is no longer reported: %+v", status)
+			}
+			return want(status.Leaving, 1)
+		})
+		s.awaitBlocked(home, fmt.Sprintf("slots %s: the keys change faster", slotOf("foo")))
+		s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: slotOf("foo"), Force: true})
+		s.eventually(func() error { return want(g2.state().Access(resp.Slot("foo")), shard.Served) })
+	})
+}
+
+func TestNewPlanEndsCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		home := s.groups[0]
+		home.set(system.MoveRate, 1)
+		for i := range 100 {
+			s.do("SET", fmt.Sprint("{foo}", i), strings.Repeat("v", 10_000))
+		}
+		g2 := s.add("g2")
+		s.eventually(func() error { return want(g2.Machine.Bytes() > 0, true) })
+		s.change(api.GroupChange{Op: api.PinSlots, Name: shard.Home, Slots: slotOf("foo")})
+		s.eventually(func() error { return want(g2.Machine.Bytes(), 0) })
+	})
+}

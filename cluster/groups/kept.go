@@ -1,0 +1,130 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// topicResend asks a group for its kept copies of some slots.
+const topicResend = "resend"
+
+const (
+	// releaseInterval is how often a leader checks the age of the kept copies.
+	releaseInterval = time.Second
+	// maxOutage is how long a copy outlives system.MoveRetention while its new owner does not serve.
+	maxOutage = 24 * time.Hour
+)
+
+// releaseKept releases each kept copy when its time is over.
+func (m *mover) releaseKept(ctx context.Context) {
+	for m.await(ctx, func() bool { return len(m.state().Releasable()) > 0 }) {
+		s, serves := m.state(), make(map[string]bool)
+		retention := time.Duration(m.Machine.Setting(system.MoveRetention)) * time.Second
+		now, _ := m.Replica.Clocks()
+		for _, k := range s.Releasable() {
+			age := time.Duration(now-k.Stamp.Now) * time.Millisecond
+			if age < retention {
+				continue
+			}
+			if _, listed := s.Group(k.Target); listed && retention > 0 && age < retention+maxOutage {
+				if _, asked := serves[k.Target]; !asked {
+					r, err := ask[report](ctx, m.callOnce, jsonCall{k.Target, topicReport, reportRequest{}})
+					serves[k.Target] = err == nil && r.Status == shard.Active
+				}
+				if !serves[k.Target] {
+					continue
+				}
+			}
+			if slices.Contains(m.state().Kept, k) {
+				_ = m.release(ctx, k.Slots) // retried in the next round
+			}
+		}
+		task.Sleep(ctx, releaseInterval)
+	}
+}
+
+func (l *local) release(ctx context.Context, slots shard.Range) error {
+	return l.commit(ctx, shard.Step{Op: shard.Release, Move: shard.Move{Slots: slots}})
+}
+
+// resends is a mover's work for recovered groups. None of it is logged: a group asks until it has its slots.
+type resends struct {
+	request atomic.Pointer[resendRequest] // nil if there is none
+	move    atomic.Uint64                 // the ID of the copy in flight, or 0
+	failure atomic.Pointer[error]         // of the last request
+}
+
+type resendRequest struct {
+	target string
+	slots  shard.Table
+}
+
+// handleResend passes a request to the mover, unless it has one. It returns the error of the previous request.
+func (m *mover) handleResend(_ context.Context, h header, slots shard.Table) (struct{}, error) {
+	if !slots.Valid() {
+		return struct{}{}, errors.New("invalid slot range")
+	}
+	if m.resends.request.CompareAndSwap(nil, &resendRequest{h.From, slots}) {
+		m.changed.Broadcast()
+	}
+	if err := m.resends.failure.Swap(nil); err != nil {
+		return struct{}{}, fmt.Errorf("group %s cannot send its copy of the lost slots: %v", m.state().Self, *err)
+	}
+	return struct{}{}, nil
+}
+
+// serveResend runs the waiting request, and reports whether there was one.
+func (m *mover) serveResend(ctx context.Context) bool {
+	q := m.resends.request.Load()
+	if q == nil {
+		return false
+	}
+	defer m.resends.request.Store(nil)
+	for _, k := range m.state().Kept {
+		for span := range q.slots.Within(k.Slots) {
+			switch err := m.resend(ctx, q.target, span.Slots, k); {
+			case err == nil, isRefusal(err, shard.ErrCanceled): // the request may be outdated
+			case isRefusal(err, shard.ErrBusy):
+				return true
+			default:
+				m.resends.failure.Store(&err)
+				return true
+			}
+		}
+	}
+	return true
+}
+
+// resend sends a part of a kept copy at full speed.
+func (m *mover) resend(ctx context.Context, target string, slots shard.Range, k shard.KeptCopy) error {
+	move := shard.Move{
+		ID: rand.Uint64(), Slots: slots, Source: m.state().Self, SourceID: m.Machine.ClusterID(), Target: target, Epoch: k.Epoch, Kept: true,
+	}
+	m.resends.move.Store(move.ID)
+	defer m.resends.move.Store(0)
+	c, err := startCopy(ctx, m, move, true)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	if err := c.seal(ctx); err != nil {
+		return err
+	}
+	return m.sendStep(ctx, shard.Step{Op: shard.Take, Move: move, Stamp: k.Stamp})
+}
+
+// keeps reports whether s has a complete copy of the slots of a move.
+func keeps(s *shard.State, move *shard.Move) bool {
+	return slices.ContainsFunc(s.Kept, func(k shard.KeptCopy) bool {
+		return k.Epoch == move.Epoch && k.Slots.Intersect(move.Slots) == move.Slots
+	})
+}

@@ -1,0 +1,129 @@
+package sharding
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/tier"
+)
+
+// A queue moves while it is in use, and is sent about once. Set QUEUE_MB for other sizes.
+func TestBusyQueueMoves(t *testing.T) {
+	t.Parallel()
+	s, megabytes := proc.StartSharded(t, 2, 1), proc.EnvInt(t, "QUEUE_MB", tier.Size(20, 100))
+	const job = "%01000d"
+	source, client, slot := s.Home.Leader(), s.Client(), resp.Slot(largeKey)
+	runPages(t, source, megabytes, itemsOfPage("RPUSH", job))
+	s.Admin("RAFT.GROUP", "MOVE", slot, slot, "g2")
+	length, done, start := megabytes*pageItems, 0, time.Now()
+	for ; replyLacks(source, "MOVED", "LLEN", largeKey) != nil; done++ {
+		if time.Since(start) > 2*proc.Timeout {
+			t.Fatalf("the queue has not moved: %v", source.MustDo("RAFT.GROUP", "LIST"))
+		}
+		proc.Must(t, client.RPush(ctx, largeKey, fmt.Sprintf(job, length+done)).Err())
+		proc.Must(t, client.LPop(ctx, largeKey).Err())
+	}
+	took, home := time.Since(start), s.WaitBalanced()[1]
+	t.Logf("sent %d bytes in %s, with %d jobs and a longest pause of %d µs", home.MovedBytes, took, done, home.MaxPauseMicros)
+	if limit := int64(length+done) * 3000; home.MovedBytes > limit { // a busy machine may need a second attempt
+		t.Errorf("sent %d bytes, want at most %d", home.MovedBytes, limit)
+	}
+	jobs, err := s.Groups["g2"].Leader().Client().LRange(ctx, largeKey, 0, -1).Result()
+	if len(jobs) != length {
+		t.Fatalf("got %d jobs and %v, want %d", len(jobs), err, length)
+	}
+	for i, got := range jobs {
+		if got != fmt.Sprintf(job, done+i) {
+			t.Fatalf("job %d is %s, want %d", i, strings.TrimLeft(got, "0"), done+i)
+		}
+	}
+}
+
+// awaitData waits until the size of a node's keys, including hidden ones, is within a range.
+func awaitData(t *testing.T, n *proc.Node, from, to int) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, "the size of the data", func() error {
+		got, err := strconv.Atoi(n.Client().InfoMap(ctx, "memory").Item("Memory", "used_memory_dataset"))
+		if err == nil && (got < from || got > to) {
+			err = fmt.Errorf("got %d bytes, want %d to %d", got, from, to)
+		}
+		return err
+	})
+}
+
+// Clients have all of maxmemory, whether their group holds a part of a move that is then canceled, or the copy of
+// a finished one.
+func TestMovesTakeNoMemoryFromClients(t *testing.T) {
+	t.Parallel()
+	const maxMemory, own = 4 << 20, 4<<20 - 100_000
+	for _, policy := range []string{"noeviction", "allkeys-lru"} {
+		t.Run(policy, func(t *testing.T) {
+			s := proc.StartSharded(t, 2, 1, "--maxmemory", fmt.Sprint(maxMemory), "--maxmemory-policy", policy)
+			source, target, slot := s.Home.Leader(), s.Groups["g2"].Leader(), resp.Slot(largeKey)
+			fill := func(n *proc.Node, tag string) {
+				n.MustDo("SETRANGE", tag+"large", own, "x")
+				n.MustDo("SET", tag+"small", "x")
+				if got := n.MustDo("DBSIZE"); got != int64(2) {
+					t.Fatalf("got %v keys, want 2", got)
+				}
+			}
+			runPages(t, source, 2, keysOfPage("MSET", largeKey+"%d", "%01000d"))
+			s.Admin("CONFIG", "SET", "move-rate", 1) // one payload, and no more
+			s.Admin("RAFT.GROUP", "MOVE", slot, slot, "g2")
+			awaitData(t, target, 200_000, 400_000)
+			fill(target, "{foo}")
+			s.Move(slot, slot, "home")
+			replyHas(t, target, "2", "DEL", "{foo}large", "{foo}small")
+			awaitData(t, target, 0, 0)
+
+			s.Admin("CONFIG", "SET", "move-rate", "32mb")
+			s.Move(slot, slot, "g2")
+			replyHas(t, target, "1000", "DBSIZE")
+			fill(source, "{bar}")
+		})
+	}
+}
+
+// The target of a move is recovered from a copy of its directory that predates the move.
+func TestRecoveryTakesTheSourcesCopy(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string][]string{"target": {"g2"}, "both sides": {"home", "g2"}} {
+		t.Run(name, func(t *testing.T) {
+			s := proc.StartSharded(t, 1, len(lost)) // only a group of several nodes can be recovered
+			s.Add("g2", 2)
+			s.WaitBalanced()
+			target, old, slot := s.Groups["g2"].Nodes[0], filepath.Join(t.TempDir(), "old"), resp.Slot(largeKey)
+			s.Admin("SET", largeKey, "before the move")
+			target.Term()
+			proc.Must(t, os.CopyFS(old, os.DirFS(target.Dir)))
+			target.Start().WaitReady(proc.Timeout)
+			s.Move(slot, slot, "g2")
+			for _, group := range lost {
+				for _, n := range s.Groups[group].Nodes {
+					n.Kill()
+				}
+			}
+			target.Dir = old
+			for _, group := range lost {
+				n := s.Groups[group].Nodes[0]
+				proc.Must(t, runTool(t, "RAFT.GROUP ADD "+group, "recover", "--yes", "--data-dir", n.Dir))
+				n.Start().WaitReady(proc.Timeout)
+				s.Admin("RAFT.GROUP", "ADD", group, n.Raft, "FORCE")
+			}
+			s.WaitBalanced()
+			replyHas(t, target, "before the move", "GET", largeKey)
+			if log, want := target.LogTail(1000), fmt.Sprintf("slots=[%d] from=home as_of=2", slot); !strings.Contains(log, want) {
+				t.Fatalf("the log lacks %q", want)
+			}
+			s.Admin("CONFIG", "SET", "move-retention", 0)
+			awaitData(t, s.Home.Leader(), 0, 0)
+		})
+	}
+}
