@@ -66,6 +66,8 @@ type Config struct {
 	OnBatch func(proposals int)
 	// Tap, if set, receives the committed entries.
 	Tap LogTap
+	// AwaitsArchive is groups.Config.AwaitsArchive.
+	AwaitsArchive func() bool
 	// OnDiskWrite, if set, is called with the duration of each write to the Raft log or the vote
 	// store.
 	OnDiskWrite func(took time.Duration)

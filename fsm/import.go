@@ -198,6 +198,7 @@ func (a *applier) clearKeys(args [][]byte) error {
 	if err := checkImportClear(a.system.Shards(), shard.Range{First: int(first), Last: int(last)}); err != nil {
 		return err
 	}
+	noteClear(a, shard.Range{First: int(first), Last: int(last)}, args[3])
 	a.activeImport.Kept, a.activeImport.Failed, a.activeImport.Failure = 0, 0, ""
 	for db := range Databases {
 		switch {

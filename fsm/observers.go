@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -80,7 +81,8 @@ type Notice struct {
 	Replayed      bool // an earlier process may have applied the entry; see SuppressReplay
 }
 
-// Flush is a FLUSHALL, FLUSHDB or SWAPDB that took effect.
+// Flush is a FLUSHALL, FLUSHDB or SWAPDB that took effect, a command that removed functions, or the start
+// of an import's deletions.
 type Flush struct {
 	Text string
 	// Args is the client's command, which may be a script or a prefix such as RAFT.ONCE.
@@ -110,25 +112,54 @@ type progress struct {
 
 // noteWrite records a write that has succeeded, if it is destructive.
 func noteWrite(a *applier, c *command, t *keyspace.Txn, args [][]byte) {
-	if c.Categories&spec.CatDangerous != 0 && len(a.m.observers.onNotice) > 0 {
-		a.progress.addFlush(a.batch, c.Name, t, args)
+	if c.Categories&spec.CatDangerous == 0 {
+		return
+	}
+	text := c.Name
+	switch c.Name {
+	case "FLUSHALL":
+	case "FLUSHDB":
+		text += " of database " + strconv.Itoa(t.DB())
+	case "SWAPDB":
+		text += " " + string(args[1]) + " " + string(args[2])
+	default:
+		return
+	}
+	if t.Scripted {
+		text += " in a script"
+	}
+	noteFlush(a, text)
+}
+
+// noteFunctions records a FUNCTION command that has changed existing libraries, if it is destructive.
+func noteFunctions(a *applier, c *command, args [][]byte) {
+	switch {
+	case c.Name == "FLUSH":
+		noteFlush(a, "FUNCTION FLUSH")
+	case c.Name == "DELETE":
+		noteFlush(a, fmt.Sprintf("FUNCTION DELETE %.64q", args[2]))
+	case c.Name == "RESTORE" && isKeyword(args[len(args)-1], "FLUSH"):
+		noteFlush(a, "FUNCTION RESTORE FLUSH")
 	}
 }
 
-func (p *progress) addFlush(b *entry.Batch, name string, t *keyspace.Txn, args [][]byte) {
-	if name != "FLUSHALL" && name != "FLUSHDB" && name != "SWAPDB" || len(p.flushes) == maxFlushes {
+// noteClear records the first of the steps with which an import deletes keys one by one.
+func noteClear(a *applier, slots shard.Range, prefix []byte) {
+	switch held := a.system.Shards().Held(); {
+	case a.activeImport.Step > 0 && (len(held) == 0 || slots.First != held[0].Slots.First):
+	case len(prefix) > 0:
+		noteFlush(a, fmt.Sprintf("deletion of the keys with prefix %.64q by an import or restore", prefix))
+	case slots != shard.All(): // otherwise the step runs FLUSHDB
+		noteFlush(a, "deletion of the keys of some slots by an import")
+	}
+}
+
+func noteFlush(a *applier, text string) {
+	p, b := &a.progress, a.batch
+	if len(a.m.observers.onNotice) == 0 || len(p.flushes) == maxFlushes {
 		return
 	}
-	f := Flush{Text: name, Args: p.command.Args}
-	switch name {
-	case "FLUSHDB":
-		f.Text += " of database " + strconv.Itoa(t.DB())
-	case "SWAPDB":
-		f.Text += " " + string(args[1]) + " " + string(args[2])
-	}
-	if t.Scripted {
-		f.Text += " in a script"
-	}
+	f := Flush{Text: text, Args: p.command.Args}
 	for i := range b.Proposals[:p.proposal+1] {
 		q := &b.Proposals[i]
 		for j := range q.Commands {

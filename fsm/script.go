@@ -117,6 +117,9 @@ func (a *applier) runScript(c *command, db int, cmd *entry.Command, w *resp.Writ
 	}
 	if c.Container == "FUNCTION" && !c.canRead() {
 		a.m.changes.addLibraryChanges(db, libraries, s.cache.Libraries)
+		if err == nil && len(libraries.List()) > 0 {
+			noteFunctions(a, c, cmd.Args)
+		}
 	}
 	if brk.observe(err); isLimitError(err) {
 		a.noteRollback(w)

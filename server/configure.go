@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,8 +49,15 @@ func (s *Server) Configure(st Startup) error {
 			return fmt.Errorf("%s: %s: %w", d.Source, d.Name, err)
 		}
 	}
+	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.commands.Reported = st.Reported
 	return nil
+}
+
+// restrictsDefault reports whether u is a default user that needs a password or lacks a permission.
+func (s *Server) restrictsDefault(u system.User) bool {
+	user, err := s.shared.Users.Commands.Load(u.Name, strings.Split(u.Rules, "\n"))
+	return u.Name == "default" && (err != nil || !user.Open() || !user.All())
 }
 
 func (s *Server) renameCommands(list []Directive) error {

@@ -30,6 +30,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
 		Slowlog: o.Slowlog, Events: o.Events, Groups: o.Groups,
 		Sharding: func() diagnosis.Sharding { return s.sharding(o) },
+		Archive:  func() diagnosis.ArchiveCheck { return inspect.ArchiveCheck(o.Archiver.Status()) },
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()
@@ -43,6 +44,9 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 			}
 			if st := o.Archiver.Status(); st.Enabled {
 				n.Archive = &diagnosis.Archive{Index: st.Index, Last: st.Time, Lag: st.Lag.Seconds(), Error: st.Error}
+				if st.Writer == o.NodeID {
+					n.Archive.ArchiveCheck = inspect.ArchiveCheck(st)
+				}
 			}
 			if o.Describe != nil {
 				o.Describe(n)

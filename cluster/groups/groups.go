@@ -50,6 +50,8 @@ type Config struct {
 	// api.ErrNotSent if Serve was not called.
 	Send func(ctx context.Context, addr string, message []byte) ([]byte, error)
 	Log  *slog.Logger
+	// AwaitsArchive, if set, reports whether the group's archive is about to get its base snapshot.
+	AwaitsArchive func() bool
 	// LeaderWait is how long a call looks for a group's leader.
 	LeaderWait time.Duration
 	// Name, if set, makes an empty cluster wait to be added as a group. It requests admission at the Raft

@@ -75,6 +75,8 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	case err != nil:
 	case step.Move.Source != from:
 		err = errors.New("only the source of a move may send its steps")
+	case step.Op == shard.Expect && !step.Move.Kept && t.AwaitsArchive != nil && len(t.state().Held()) == 0 && t.AwaitsArchive():
+		err = shard.ErrBusy // until then, its first slots could not be restored
 	case step.Op == shard.Expect:
 		err = t.prepare(ctx, &step.Move)
 		if !receiving {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
@@ -82,4 +83,15 @@ func (r *Recovery) archiveIdentity() error {
 		old.StoresIn = ""
 	}
 	return datadir.WriteIdentity(filepath.Join(r.archiveDir(), datadir.IdentityFile), old)
+}
+
+// FormerClusters returns the IDs that the cluster in dir had before its recoveries, while their old stores remain.
+func FormerClusters(dir string) (ids []string) {
+	files, _ := os.ReadDir(dir) // the result is only a hint
+	for _, f := range files {
+		if id, is := strings.CutPrefix(f.Name(), archivePrefix); is {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

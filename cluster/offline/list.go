@@ -51,6 +51,18 @@ func List(out io.Writer, dir string, o ListOptions) error {
 	return errors.Join(err, p.out.Flush())
 }
 
+// ListEntries is like List, for the command entries that source passes to add in order.
+func ListEntries(out io.Writer, detail describe.Detail, source func(add func(index, term uint64, data []byte) error) error) error {
+	p := &printer{out: bufio.NewWriter(out), ListOptions: ListOptions{Detail: detail}}
+	err := source(func(index, term uint64, data []byte) error {
+		return p.entry(&raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data})
+	})
+	if err == nil && !p.printed {
+		err = errors.New("no log entries in that range")
+	}
+	return errors.Join(err, p.out.Flush())
+}
+
 // errEndOfRange stops the iteration after ListOptions.To.
 var errEndOfRange = errors.New("end of the range")
 

@@ -60,6 +60,14 @@ func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, er
 	return r, nil
 }
 
+// CheckRestore runs the checks of OpenRestore that change nothing.
+func CheckRestore(dir, nodeID, extraFile string) error {
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return (&Restore{dir: dir, extraFile: extraFile}).prepare(nodeID)
+}
+
 // prepare checks that the directory is usable and creates the new identity in memory.
 func (r *Restore) prepare(nodeID string) error {
 	old, err := datadir.ReadIdentity(filepath.Join(r.dir, datadir.IdentityFile))

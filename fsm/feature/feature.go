@@ -95,6 +95,7 @@ const (
 // Version 13.
 const (
 	AtomicLimits  = 13 // a transaction or script that exceeds a limit is rolled back as a whole
+	ProvenArchive = 13 // raftkv restore refuses a time that the archive does not cover
 	ExactLimits   = 13 // limits follow the work that a command really does
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
 )

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -49,6 +50,8 @@ type Source struct {
 	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
 	// Reserve returns the number of bytes that a backup leaves free on disk; see store.Dir.
 	Reserve func(total int64) int64
+	// LocalLogin is set if the node's own flags or files restrict the default user. Backups do not hold them.
+	LocalLogin atomic.Bool
 
 	groups api.GroupCalls // set by ServeGroups
 	slots  chan struct{}  // semaphore of MaxConcurrent slots
@@ -188,7 +191,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
 	extras := snap.Extras(o.Users)
-	file, err := snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: append(b.timeField(), extras.Aux()...)})
+	file, err := snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: append(s.originFields(b.Time), extras.Aux()...)})
 	if err != nil {
 		b.Release()
 		return nil, err
@@ -199,8 +202,13 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	return b, nil
 }
 
-func (s *Summary) timeField() []fsm.AuxField {
-	return []fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(s.Time.UnixMilli(), 10)}}
+// originFields returns the auxiliary fields that Origin reads.
+func (s *Source) originFields(taken time.Time) []fsm.AuxField {
+	fields := []fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(taken.UnixMilli(), 10)}}
+	if s.LocalLogin.Load() {
+		fields = append(fields, fsm.AuxField{Name: auxLocalLogin, Value: "yes"})
+	}
+	return fields
 }
 
 func (s *Summary) describe(c cut.Content, target fsm.RDBTarget) {

@@ -14,7 +14,11 @@ type Origin struct {
 	Index   uint64
 	Time    time.Time
 	Group   string // set if the file holds only one of several groups
+	// LocalLogin is Source.LocalLogin. Older binaries do not record it.
+	LocalLogin bool
 }
+
+const auxLocalLogin = "raftkv-local-login"
 
 // clusterID matches a well-formed cluster ID. The contents of an RDB file are untrusted.
 var clusterID = regexp.MustCompile(`^[0-9a-f-]{36}$`)
@@ -24,6 +28,8 @@ func (o *Origin) AddField(name, value string) {
 	switch name {
 	case "raftkv-cluster-id":
 		o.Cluster = clusterID.FindString(value)
+	case auxLocalLogin:
+		o.LocalLogin = true
 	case fsm.AuxGroup:
 		o.Group = value
 	case "raftkv-index":

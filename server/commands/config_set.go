@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -130,8 +131,14 @@ func (c *configChange) replicate(s caller, args [][]byte) error {
 		return err
 	}
 	if len(c.shared) > 0 {
+		claim := s.claim("")
+		claim.Kind, claim.After = events.Setting, s.Machine.Applied().Index
 		if err := s.changeSettings(c.shared); err != nil {
 			return err
+		}
+		for _, v := range c.shared {
+			claim.Subject = v.Name
+			s.Events.Attribute(claim)
 		}
 	}
 	for _, change := range c.replicated {

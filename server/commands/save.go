@@ -118,6 +118,7 @@ func (r *infoReport) archive(st archiver.Status) {
 	r.field("archive_last_error", strings.Join(strings.Fields(st.Error), " "))
 	r.field("archive_failures", st.Failures)
 	r.field("archive_gaps", st.Gaps)
+	r.field("archive_verified_time", st.History.Verified/1000)
 }
 
 var declBgsave = command{

@@ -24,6 +24,7 @@ func Diagnose(c Cluster) Report {
 	r.checkDiskLatency()
 	r.checkMemory()
 	r.checkBackups()
+	r.checkArchive()
 	r.checkCluster()
 	r.checkGroups()
 	r.checkUpgrade()

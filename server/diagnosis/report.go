@@ -53,6 +53,8 @@ type Cluster struct {
 	Members []Member `json:"members"` // sorted by ID
 	// HotKey is the most accessed key, if any key was accessed recently.
 	HotKey *HotKey `json:"-"`
+	// HomeArchive is set in the other groups. Only the home group checks the archive as a whole.
+	HomeArchive ArchiveCheck `json:"-"`
 	// In a sharded cluster, the fields above describe the reporter's group.
 	Sharding
 }
@@ -192,6 +194,7 @@ type Archive struct {
 	// Lag is the age of the oldest change that the node has yet to archive.
 	Lag   float64 `json:"lag_seconds"`
 	Error string  `json:"error,omitempty"`
+	ArchiveCheck
 }
 
 // A HotKey is a key and its access rate across the cluster.
@@ -224,6 +227,7 @@ const (
 	Snapshots    Code = "snapshot-failing"
 	Backups      Code = "backup-failing"
 	Archiving    Code = "archive-behind"
+	ArchiveGap   Code = "archive-gap"
 	ImportOpen   Code = "import-open"
 	MixedVersion Code = "mixed-versions"
 	FewVoters    Code = "few-voters"
@@ -238,6 +242,6 @@ const (
 // Codes lists every code.
 var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
-	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ImportOpen, MixedVersion, FewVoters,
+	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,
 }

@@ -1,5 +1,5 @@
 // Package events keeps a node's timeline: a bounded, in-memory list of elections, backups,
-// destructive commands, and changes to the members, groups and users.
+// destructive commands, and changes to the members, groups, users and settings.
 //
 // Every node records a replicated change when it applies the log entry, without knowing who sent it.
 // The node that served the client then adds the user and address with Timeline.Attribute. Events
@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -40,8 +41,9 @@ const (
 	Election    Kind = "election"
 	Membership  Kind = "membership"
 	ACL         Kind = "acl"
-	Destructive Kind = "destructive" // FLUSHALL, FLUSHDB or SWAPDB
-	Backup      Kind = "backup"      // includes the archive
+	Destructive Kind = "destructive" // see fsm.Flush
+	Setting     Kind = "setting"
+	Backup      Kind = "backup" // includes the archive
 	Sharding    Kind = "sharding"
 )
 
@@ -52,7 +54,7 @@ type Event struct {
 	Time time.Time `json:"time"`
 	Kind Kind      `json:"kind"`
 	Text string    `json:"text"`
-	// User and Address identify the client. They are set only on the node that served it.
+	// User and Address identify the client. The node that served it passes them to the others.
 	User    string `json:"user,omitempty"`
 	Address string `json:"address,omitempty"`
 	// Index is the log index of the change, or 0 if there is none.
@@ -67,6 +69,7 @@ type Timeline struct {
 	node      Node
 	lastFlush atomic.Uint64
 	toLog     chan Event
+	toShare   chan Event
 	limiter   *rate.Limiter
 	unlogged  atomic.Int64 // events omitted from the log since its last line
 
@@ -81,11 +84,17 @@ type Node struct {
 	Machine *fsm.Machine
 	// Barrier waits until the node has applied every acknowledged change.
 	Barrier func(ctx context.Context) (now int64, err error)
+	// Peers, if set, carries attributions between the members.
+	Peers api.Queries
 }
 
 // New returns a Timeline that records the changes that the node applies from now on.
 func New(n Node) *Timeline {
 	t := &Timeline{node: n, toLog: make(chan Event, logBurst), limiter: rate.NewLimiter(logRate, logBurst), byKind: make(map[Kind][]Event)}
+	if n.Peers != nil {
+		t.toShare = make(chan Event, logBurst)
+		n.Peers.Handle(topicAttribute, t.handleShared)
+	}
 	fsm.OnNotice(n.Machine, t.notice)
 	return t
 }
@@ -159,6 +168,10 @@ func (t *Timeline) Attribute(c Claim) (found bool) {
 			e.Seq, e.User, e.Address = t.seq, c.User, c.Address
 			found, index = true, e.Index
 			t.log(*e)
+			select {
+			case t.toShare <- *e:
+			default:
+			}
 		}
 	}
 	return found
@@ -203,6 +216,7 @@ func (t *Timeline) log(e Event) {
 
 // Run writes events to log until ctx is done.
 func (t *Timeline) Run(ctx context.Context, log *slog.Logger) {
+	go t.share(ctx)
 	for {
 		select {
 		case e := <-t.toLog:
@@ -223,6 +237,8 @@ func (t *Timeline) write(log *slog.Logger, e Event) {
 		msg, name = "destructive command", "command"
 	case ACL:
 		msg = "ACL change"
+	case Setting:
+		msg = "setting change"
 	case Sharding:
 		msg = "sharding change"
 	}

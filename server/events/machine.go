@@ -28,6 +28,7 @@ func (t *Timeline) notice(n *fsm.Notice) {
 		record(Destructive, Command(f.Args), f.Text)
 		t.lastFlush.Store(n.Index)
 	}
+	diffSettings(n.Before, n.After, func(name, text string) { record(Setting, name, text) })
 	diffMembers(n.Before, n.After, func(id, text string) { record(Membership, id, text) })
 	diffGroups(n.Before.Shards(), n.After.Shards(), func(text string) { record(Sharding, "", text) })
 	diffUsers(n.Before.Users(), n.After.Users(), func(name, text string) { record(ACL, name, text) })
@@ -42,6 +43,25 @@ func Command(args [][]byte) string {
 		fmt.Fprintf(h, "%d:%s", len(arg), arg[:min(len(arg), maxBytes)])
 	}
 	return string(h.Sum(nil))
+}
+
+// diffSettings reports the replicated settings, none of which is secret.
+func diffSettings(before, after *system.State, report func(name, text string)) {
+	for _, v := range after.Overrides() {
+		if old, set := before.Override(v.Name); set && old == v.N {
+			continue
+		}
+		value := fmt.Sprint(v.N)
+		switch v.Name {
+		case system.MaxMemoryPolicy:
+			value = system.Policies[v.N]
+		case system.CrossSlot:
+			value = system.CrossSlotModes[v.N]
+		case system.NotifyKeyspaceEvents:
+			value = fmt.Sprintf("%q", fsm.Class(v.N))
+		}
+		report(v.Name, v.Name+" set to "+value)
+	}
 }
 
 func diffMembers(before, after *system.State, report func(id, text string)) {

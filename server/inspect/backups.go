@@ -2,11 +2,15 @@ package inspect
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/archiver"
+	"github.com/raftkv/raftkv/server/diagnosis"
 )
 
 const (
@@ -79,10 +83,68 @@ func (r *ArchiveReport) listRanges(ctx context.Context, a *archiver.Archiver) er
 		if c.Cluster != cluster {
 			continue
 		}
-		ranges := c.Ranges()
+		ranges := verifiedRanges(c, a.Status())
 		for i := len(ranges) - 1; i >= 0 && len(r.Ranges) < maxListed; i-- {
 			r.Ranges = append(r.Ranges, Restorable{point(ranges[i].From), point(ranges[i].To)})
 		}
 	}
 	return err
+}
+
+// verifiedRanges returns the ranges of c, without what the writer has found to be lost.
+func verifiedRanges(c *archive.Catalog, st archiver.Status) []archive.Range {
+	if !st.Restorable { // only raftkv restore --list can tell how much is left
+		return nil
+	}
+	c.Exclude(func(f archive.File) bool {
+		return slices.ContainsFunc(st.History.Gaps, func(g archive.Gap) bool {
+			if f.Base {
+				return g.From.Index <= f.Last.Index && f.Last.Index < g.To.Index
+			}
+			return g.From.Index < f.Last.Index && f.Last.Index <= g.To.Index
+		})
+	})
+	ranges := c.Ranges()
+	for _, g := range st.History.Gaps {
+		if g.To.Index == 0 { // of another group
+			ranges = withoutPeriod(ranges, g)
+		}
+	}
+	return ranges
+}
+
+func withoutPeriod(ranges []archive.Range, g archive.Gap) (rest []archive.Range) {
+	for _, r := range ranges {
+		if r.To.Time <= g.From.Time || g.To.Time <= r.From.Time {
+			rest = append(rest, r)
+			continue
+		}
+		if r.From.Time < g.From.Time {
+			rest = append(rest, archive.Range{From: r.From, To: g.From})
+		}
+		if g.To.Time < r.To.Time {
+			rest = append(rest, archive.Range{From: g.To, To: r.To})
+		}
+	}
+	return rest
+}
+
+// ArchiveCheck converts the status of the archive's writer.
+func ArchiveCheck(st archiver.Status) diagnosis.ArchiveCheck {
+	c := diagnosis.ArchiveCheck{Broken: !st.HasBase && st.History.Oldest.Index != 0, Absent: st.History.Absent, Upkeep: st.Upkeep}
+	for _, g := range st.History.Gaps {
+		c.Gaps = append(c.Gaps, [2]time.Time{time.UnixMilli(g.From.Time), time.UnixMilli(g.To.Time)})
+	}
+	return c
+}
+
+// homeArchive asks the home group about the archive, from another group.
+func (in *Inspector) homeArchive() (c diagnosis.ArchiveCheck) {
+	if s := in.cfg.Sharding(); s.Group != shard.Home && s.GroupStatus == shard.Active {
+		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+		defer cancel()
+		body, err := in.cfg.Groups.Call(ctx, shard.Home, topicArchive, nil)
+		_ = decode(api.Answer{Body: body, Err: err}, &c) // an unreachable group has its own finding
+	}
+	return c
 }

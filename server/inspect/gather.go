@@ -133,7 +133,10 @@ func (in *Inspector) gather() diagnosis.Cluster {
 func (in *Inspector) gatherGroups() diagnosis.Cluster {
 	listed := make(chan []api.GroupStatus, 1)
 	go func() { listed <- in.cfg.Groups.List(context.Background()) }()
+	home := make(chan diagnosis.ArchiveCheck, 1)
+	go func() { home <- in.homeArchive() }()
 	c := in.gather()
+	c.HomeArchive = <-home
 	for _, g := range <-listed {
 		c.Groups = append(c.Groups, diagnosis.NewGroup(&g))
 	}

@@ -24,6 +24,7 @@ const (
 	topicHistory = "inspect.history"
 	topicHotKeys = "inspect.hotkeys"
 	topicEvents  = "inspect.events"
+	topicArchive = "inspect.archive" // between groups
 	topicSlow    = "inspect.slow"
 )
 
@@ -57,6 +58,8 @@ type Config struct {
 	// Sharding describes this node's own group. Groups is used only if the result names a group.
 	Sharding func() diagnosis.Sharding
 	Groups   api.Groups
+	// Archive, if set, returns what is known to be wrong with the archive.
+	Archive func() diagnosis.ArchiveCheck
 	// Counters returns the node's cumulative counters and its gauges.
 	Counters func() Counters
 	// Describe fills in the parts of the node's report that come from neither Cluster nor Counters.
@@ -98,6 +101,9 @@ func New(cfg Config) *Inspector {
 	handle(cfg.Queries, topicHotKeys, func(context.Context, struct{}) (topkeys.HotKeys, error) { return cfg.Hot.Top(time.Now()), nil })
 	handle(cfg.Queries, topicEvents, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
 	handle(cfg.Queries, topicSlow, in.handleSlow)
+	if cfg.Groups != nil && cfg.Archive != nil {
+		cfg.Groups.Handle(topicArchive, func(context.Context, string, []byte) ([]byte, error) { return encode(cfg.Archive()), nil })
+	}
 	return in
 }
 

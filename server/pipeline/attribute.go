@@ -46,12 +46,14 @@ func (b *Batch) awaitFlushes(it *item) {
 	}
 }
 
-// mayFlush reports whether a command is FLUSHALL, FLUSHDB or SWAPDB, or can run them.
+// mayFlush reports whether a command can cause an fsm.Flush.
 func mayFlush(decl *spec.Command) bool {
 	bare, _ := decl.Bare()
 	switch bare.Name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB":
 		return true
+	case "FLUSH", "DELETE", "RESTORE":
+		return bare.Container == "FUNCTION"
 	}
 	return bare.Container == "RAFT.IMPORT" || catalog.RunsScript(decl)
 }

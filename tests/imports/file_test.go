@@ -129,8 +129,9 @@ func testFileThatDoesNotFit(t *testing.T, source origin) {
 	n := node(t, "--maxmemory", "2mb")
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")
 	file := saved(t, source)
-	start(t, n, file).wantExit(1, "OOM", "only some of the keys")
-	run := start(t, n, "--replace", file).awaitOutput("Waiting for the cluster: OOM")
+	start(t, n, file).wantExit(1, "does not fit", "nothing was changed")
+	start(t, n, "--force", file).wantExit(1, "OOM", "only some of the keys")
+	run := start(t, n, "--force", "--replace", file).awaitOutput("Waiting for the cluster: OOM")
 	do(t, client(t, n.RESP, 0), "CONFIG SET maxmemory 0")
 	run.wantExit(0, "Loaded 20,000 keys")
 }

@@ -34,10 +34,8 @@ func TestPointInTimeAcrossMoves(t *testing.T) {
 		times = append(times, time.Now())
 	}
 	add := func(name string) *proc.Node {
-		s.Admin("CONFIG", "SET", "move-rate", 0) // until the group's archive has a base
-		n := s.Add(name, 1).Leader()
-		awaitReply(t, n, "archive_restorable:1", "INFO", "persistence")
-		rebalance("CONFIG", "SET", "move-rate", "32mb")
+		n := s.StartGroup(name, 1).Nodes[0]
+		rebalance("RAFT.GROUP", "ADD", name, n.Raft)
 		return n
 	}
 	first, g3 := add("g2"), add("g3")

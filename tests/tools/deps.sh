@@ -107,6 +107,8 @@ integration() {
 	# The browser and its driver, for tests/console.
 	debian chromium
 	node_packages tests/console/testdata console
+	# A real S3 server, for tests/harness/s3.
+	conda seaweedfs seaweedfs=4.18
 	conda actionlint actionlint
 }
 

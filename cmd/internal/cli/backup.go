@@ -24,6 +24,9 @@ const progressStep = 256 << 10
 
 func runBackup(args []string, env environment) error {
 	cfg, done, err := config.ParseBackup(args, env.stdout)
+	if err != nil && len(args) > 1 && args[0] == "verify" { // alone, the word is a file name
+		return runVerify(args[1:], env)
+	}
 	if err != nil || done {
 		return err
 	}

@@ -83,6 +83,7 @@ func subcommands() []subcommand {
 		{"import", runImport, new(config.Import)},
 		{"backup", runBackup, new(config.Backup)},
 		{"restore", runRestore, new(config.Restore)},
+		{"verify", runVerify, new(config.Verify)},
 		{"check", runCheck, new(config.Check)},
 		{"log", runLog, new(config.Log)},
 		{"recover", runRecover, new(config.Recover)},

@@ -30,7 +30,10 @@ func runImport(args []string, env environment) error {
 		return importLive(ctx, cfg, to, env)
 	}
 	load := &importer.Load{
-		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix,
+		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, Force: cfg.Force,
+	}
+	if cfg.DryRun && cfg.Node == "" && cfg.ConfigFile == "" {
+		load.To = nil
 	}
 	if cfg.DB != nil {
 		load.DB = *cfg.DB

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"cmp"
+
 	"github.com/raftkv/raftkv/cluster/describe"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/pitr"
 )
 
-// runLog lists the log entries of a stopped node.
+// runLog lists the log entries of a stopped node or an archive.
 func runLog(args []string, env environment) error {
 	cfg, done, err := config.ParseLog(args, env.stdout)
 	if err != nil || done {
@@ -19,5 +22,25 @@ func runLog(args []string, env environment) error {
 	case cfg.Values:
 		o.Detail = describe.Values
 	}
-	return offline.List(env.stdout, cfg.DataDir, o)
+	if cfg.Archive == "" {
+		return offline.List(env.stdout, cfg.DataDir, o)
+	}
+	ctx, stop := signalContext()
+	defer stop()
+	c, err := pitr.Log(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	return offline.ListEntries(env.stdout, o.Detail, func(add func(index, term uint64, data []byte) error) (incomplete error) {
+		for e, err := range c.Entries(ctx, cfg.From, cfg.To) {
+			if err != nil && ctx.Err() == nil {
+				incomplete = cmp.Or(incomplete, err)
+			} else if err := ctx.Err(); err != nil {
+				return err
+			} else if err := add(e.Index, e.Term, e.Data); err != nil {
+				return err
+			}
+		}
+		return incomplete
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,6 +37,8 @@ type restorer struct {
 	size int64
 	// fromArchive is set if in comes from package pitr, which describes the origin itself.
 	fromArchive bool
+	oldUsers    bool // see pitr.State
+	trial       bool // a dry run for a new cluster that has no directory
 
 	mu     sync.Mutex
 	origin backup.Origin // guarded by mu
@@ -49,34 +52,67 @@ func runRestore(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	r := &restorer{cfg: cfg, env: env}
-	r.load = importer.Load{
-		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, NoKeys: cfg.NoKeys, OnAux: r.aux,
-	}
-	if cfg.DB != nil {
-		r.load.DB = *cfg.DB
-	}
 	ctx, stop := signalContext()
 	defer stop()
 	context.AfterFunc(ctx, stop) // let a second signal kill the process if a read is blocked
 	if cfg.List {
-		return pitr.List(ctx, cfg, env.stdout)
+		return pitr.List(ctx, cfg, env.stdout, env.stderr)
+	}
+	return newRestorer(cfg, env).run(ctx)
+}
+
+func newRestorer(cfg *config.Restore, env environment) *restorer {
+	r := &restorer{cfg: cfg, env: env}
+	r.load = importer.Load{
+		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, NoKeys: cfg.NoKeys, OnAux: r.aux,
+		Force: cfg.Force,
+	}
+	if cfg.DB != nil {
+		r.load.DB = *cfg.DB
+	}
+	return r
+}
+
+func (r *restorer) run(ctx context.Context) error {
+	if r.cfg.NodeID != "" { // before a replay, which may take long
+		if err := offline.CheckRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile); err != nil {
+			return err
+		}
 	}
 	in, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	if r.in = in; cfg.NodeID != "" && !cfg.DryRun {
-		return r.intoDirectory(ctx)
+	switch r.in = in; {
+	case r.cfg.NodeID == "" && !r.trial:
+		return r.intoCluster(ctx)
+	case r.cfg.DryRun:
+		return r.tryNewCluster(ctx)
 	}
-	return r.intoCluster(ctx)
+	return r.intoDirectory(ctx)
+}
+
+// tryNewCluster is the dry run of intoDirectory.
+func (r *restorer) tryNewCluster(ctx context.Context) error {
+	m, err := fsm.Bootstrap("trial", system.Member{ID: "trial"})
+	if err == nil {
+		err = r.loadInto(ctx, m)
+	}
+	if err == nil {
+		r.printOrigin()
+	}
+	return err
 }
 
 func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 	if r.name = r.cfg.File; pitr.IsArchive(ctx, r.cfg) {
-		r.fromArchive = true
-		return pitr.Open(ctx, r.cfg, r.env.stdout, r.env.stderr)
+		state, err := pitr.Open(ctx, r.cfg, r.env.stdout, r.env.stderr)
+		if err != nil {
+			return nil, err
+		}
+		r.fromArchive, r.origin.LocalLogin, r.oldUsers = true, state.LocalLogin, state.OldUsers
+		return state, nil
 	}
 	if r.name == "-" {
 		if r.name = "standard input"; progress.IsTerminal(os.Stdin) {
@@ -161,8 +197,8 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	if r.cfg.NoKeys {
 		r.printf("It has no keys yet. Add the other groups, and then restore again with --node HOST:PORT --replace.")
 	}
-	if r.extras.UsersWithheld {
-		fmt.Fprintf(r.env.stderr, "Warning: %s. The new cluster has no users: set a password.\n", usersWithheldReason)
+	if !r.hasDefaultUser() {
+		r.printf("It has no password unless you start it with --requirepass or --aclfile.")
 	}
 	return nil
 }
@@ -190,13 +226,57 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 		fmt.Fprintf(r.env.stderr, "Warning: %v.\n", err)
 		err = nil
 	}
-	if err == nil && r.extras.UsersWithheld && !r.cfg.AllowLoss {
-		return fmt.Errorf("%s, so the new cluster would not require authentication (use --allow-loss to accept this)", usersWithheldReason)
+	if err != nil {
+		return err
 	}
-	if err == nil && r.err != nil {
-		err = fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)
+	if inherit(); r.err != nil { // a dry run has not called it yet
+		return fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)
 	}
-	return err
+	if r.trial {
+		return nil
+	}
+	return cmp.Or(r.checkAccess(), r.checkMaxMemory(m))
+}
+
+func (r *restorer) hasDefaultUser() bool {
+	return slices.ContainsFunc(r.extras.Users, func(u system.User) bool { return u.Name == users.Default })
+}
+
+// checkAccess requires confirmation if the new cluster admits clients that the old one did not.
+func (r *restorer) checkAccess() error {
+	var reason, effect, advice string
+	switch effect = "would not require authentication"; {
+	case r.extras.UsersWithheld:
+		reason, advice = usersWithheldReason, "The new cluster has no users: set a password"
+	case r.origin.LocalLogin && !r.hasDefaultUser():
+		reason = "the old cluster's logins came from --requirepass, --aclfile or its configuration file, which backups do not contain"
+		advice = "Start every new node with the same settings"
+	case r.oldUsers:
+		reason, effect = "users were changed or deleted after the restored moment", "would accept their old passwords and permissions"
+		advice = "Review ACL LIST before you admit clients"
+	default:
+		return nil
+	}
+	if !r.cfg.Accepts("weaker-access") {
+		return fmt.Errorf("%s, so the new cluster %s (confirm with --accept weaker-access)", reason, effect)
+	}
+	fmt.Fprintf(r.env.stderr, "Warning: %s. %s.\n", reason, advice)
+	return nil
+}
+
+// checkMaxMemory refuses data that the new node would evict at once, as when one node gets the keys of several
+// groups. A full cache may be slightly above its limit.
+func (r *restorer) checkMaxMemory(m *fsm.Machine) error {
+	size, limit := max(m.Bytes(), r.load.Memory()), m.Setting(system.MaxMemory)
+	if limit == 0 || size-limit <= limit/10 {
+		return nil
+	}
+	text := fmt.Sprintf("the keys use %s, but the restored maxmemory is %s", progress.Size(size), progress.Size(limit))
+	if system.Policies[m.Setting(system.MaxMemoryPolicy)] != system.NoEviction && !r.cfg.Force && !r.cfg.AllowLoss {
+		return fmt.Errorf("%s, so the node would evict keys: restore with --no-keys, raise maxmemory or add groups, and then restore with --node; or use --force", text)
+	}
+	fmt.Fprintf(r.env.stderr, "Warning: %s. The node will evict keys or refuse writes.\n", text)
+	return nil
 }
 
 // writeUsers writes the users file, so that the node enforces authentication while it loads its

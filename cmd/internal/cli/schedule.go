@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster"
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/faults"
+	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cluster/sys/statfs"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -88,7 +89,7 @@ func (b *backups) tap() cluster.LogTap {
 
 // startEvents creates the node's timeline. It must be called before the node replays its log.
 func (p *process) startEvents(ctx context.Context) {
-	p.events = events.New(events.Node{ID: p.cfg.NodeID, Machine: p.machine, Barrier: p.node.FollowerBarrier})
+	p.events = events.New(events.Node{ID: p.cfg.NodeID, Machine: p.machine, Barrier: p.node.FollowerBarrier, Peers: p.node.Queries})
 	go p.events.Run(ctx, p.log)
 	go p.events.WatchElections(ctx, p.node)
 }
@@ -116,7 +117,12 @@ func (p *process) initBackups() {
 		}
 	}
 	if b.tail != nil {
+		var spacing time.Duration
+		if store.IsS3(p.cfg.BackupTo) {
+			spacing = archiver.S3HeadSpacing
+		}
 		b.archiver = archiver.Start(archiver.Config{
+			Interval: p.cfg.BackupArchiveEvery, HeadSpacing: spacing, Group: p.cfg.Group, Replaces: offline.FormerClusters(p.cfg.DataDir),
 			Tail: b.tail, Source: b.source, Store: b.archive, Every: p.cfg.BackupEvery, KeepFor: time.Duration(p.cfg.BackupKeepFor),
 			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,
 		})

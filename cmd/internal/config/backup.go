@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +20,8 @@ type Backups struct {
 	BackupKeep    int           `group:"backups" default:"24" help:"Number of scheduled backups to keep; 0 keeps all."`
 	BackupKeepFor Age           `group:"backups" default:"24h" placeholder:"DURATION" help:"How far back the archive can restore any moment, such as 36h or 7d; 0 keeps everything. For as long, backups are not displaced by much smaller ones."`
 	BackupArchive string        `group:"backups" default:"yes" enum:"yes,no" help:"Archive every change to --backup-to, for point-in-time recovery: yes or no."`
+
+	BackupArchiveEvery time.Duration `group:"backups" default:"1s" help:"Interval at which changes are archived, from 1s to 10s. A longer interval needs fewer S3 requests, and can lose more."`
 	S3
 }
 
@@ -66,6 +70,8 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 		return Usagef("--backup-keep-for needs --backup-to")
 	case b.BackupEvery < time.Second || b.BackupEvery%time.Second != 0:
 		return Usagef("--backup-every must be a whole number of seconds and at least 1s, not %s", b.BackupEvery)
+	case b.BackupArchiveEvery < time.Second || b.BackupArchiveEvery > 10*time.Second:
+		return Usagef("--backup-archive-every must be between 1s and 10s, not %s", b.BackupArchiveEvery)
 	case b.BackupKeep < 0:
 		return Usagef("--backup-keep must be 0 (all) or more, not %d", b.BackupKeep)
 	}
@@ -116,16 +122,19 @@ type Restore struct {
 	ClientTLS
 	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
 
-	Until     *string `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a FLUSHALL, FLUSHDB or SWAPDB, the restore stops just before that command."`
-	List      bool    `group:"backups" help:"List the archive's restorable ranges and destructive commands, and exit."`
-	Cluster   string  `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
-	Flush     bool    `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
-	Replace   bool    `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
-	DB        *int    `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
-	Prefix    string  `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
-	NoKeys    bool    `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
-	DryRun    bool    `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. Needs no cluster."`
-	AllowLoss bool    `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup."`
+	Until     *string  `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a destructive command, such as FLUSHALL, the restore stops just before that command."`
+	List      bool     `group:"backups" help:"Verify the archive's files, list its restorable ranges and destructive commands, and exit."`
+	Quick     bool     `group:"backups" help:"With --list: go by the names of the files, without verifying them."`
+	Cluster   string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
+	Flush     bool     `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
+	Replace   bool     `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
+	DB        *int     `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
+	Prefix    string   `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
+	NoKeys    bool     `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
+	DryRun    bool     `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. With a destination, it also makes the checks of a real restore."`
+	AllowLoss bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup. It implies --force and every --accept."`
+	Force     bool     `group:"backups" help:"Do not check that the data fits. Keys may be evicted, or the restore may fail halfway."`
+	Accept    []string `group:"backups" placeholder:"RISK" enum:"weaker-access,archive-end" help:"Proceed despite a risk: weaker-access if the new cluster admits more clients than the old one, or archive-end if the archive ends before --until."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
@@ -143,15 +152,20 @@ func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err erro
 	return r, done, err
 }
 
+// Accepts reports whether the operator has accepted a risk that --accept can name.
+func (r *Restore) Accepts(risk string) bool { return r.AllowLoss || slices.Contains(r.Accept, risk) }
+
 // NeedsArchive reports whether a flag was given that applies only to an archive.
 func (r *Restore) NeedsArchive() bool { return r.Until != nil || r.List || r.Cluster != "" }
 
 func (r *Restore) check() error {
 	switch {
-	case r.List && *r != Restore{File: r.File, List: true, Cluster: r.Cluster, S3: r.S3}:
-		return Usagef("--list restores nothing, so it can be combined only with --cluster and --s3-endpoint")
+	case r.List && !reflect.DeepEqual(*r, Restore{File: r.File, List: true, Quick: r.Quick, Cluster: r.Cluster, S3: r.S3, Accept: r.Accept}):
+		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster and --s3-endpoint")
 	case r.List:
 		return nil
+	case r.Quick:
+		return Usagef("--quick needs --list")
 	case r.Node != "" && (r.NodeID != "" || r.DataDir != "" || r.LogStore != ""):
 		return Usagef("--node (for a running cluster) cannot be combined with --node-id, --data-dir or --log-store (for a new cluster)")
 	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
@@ -178,4 +192,25 @@ func (r *Restore) check() error {
 	}
 	r.DataDir = cmp.Or(r.DataDir, defaultDataDir(r.NodeID))
 	return checkLogStore(&r.LogStore)
+}
+
+// Verify is the configuration of raftkv verify.
+type Verify struct {
+	File    string `arg:"" type:"plain" help:"The directory given to --backup-to, or one backup, either also as s3://BUCKET/PATH."`
+	Cluster string `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to verify if the archive holds several: its ID, or the start of it."`
+	MaxAge  Age    `group:"backups" default:"5m" placeholder:"DURATION" help:"Fail if the nodes have not updated the archive for this long. Use 0 for a stopped cluster."`
+	S3
+	Help bool `group:"other" short:"h" help:"Print this help."`
+}
+
+const verifyDescription = "Reads every file of the archive, and restores its latest state and the newest scheduled backup in memory. It changes nothing, " +
+	"and needs as much memory as a node. Exit status: 0 if everything can be restored, 1 if not, 2 for a usage error. See raftkv help backup."
+
+// ParseVerify parses the arguments of raftkv verify. Its results are as for Parse.
+func ParseVerify(args []string, out io.Writer) (v *Verify, done bool, err error) {
+	v = &Verify{}
+	if done, err = parseSubcommand(v, subcommand{name: "raftkv verify", description: verifyDescription, out: out}, args); err == nil && !done {
+		err = v.checkFile(v.File)
+	}
+	return v, done, err
 }

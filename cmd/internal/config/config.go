@@ -120,6 +120,7 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
 	"    raftkv restore     restore a backup into a new or running cluster\n" +
+	"    raftkv verify      check that the backups and the archive can be restored\n" +
 	"    raftkv check       check the data of a stopped node\n" +
 	"    raftkv log         list the log entries of a stopped node\n" +
 	"    raftkv recover     recover from quorum loss or a poison log entry\n" +

@@ -38,7 +38,7 @@ func TestDefaults(t *testing.T) {
 		Backlog: 16 << 20, ExportTarget: "auto", DropFieldExpiry: "no",
 		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
 		Service: Service{Daemonize: "no", Supervised: "no"},
-		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24, BackupKeepFor: Age(24 * time.Hour), BackupArchive: "yes"},
+		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24, BackupKeepFor: Age(24 * time.Hour), BackupArchive: "yes", BackupArchiveEvery: time.Second},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

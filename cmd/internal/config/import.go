@@ -13,7 +13,8 @@ type Import struct {
 	Replace bool   `group:"import" help:"RDB only: overwrite existing keys. By default they are kept and counted."`
 	DB      *int   `group:"import" name:"db" placeholder:"N" help:"RDB only: import only this database. --flush then empties only this database."`
 	Prefix  string `group:"import" type:"plain" placeholder:"TEXT" help:"RDB only: import only keys with this prefix. --flush then deletes only those keys."`
-	DryRun  bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. Needs no cluster."`
+	DryRun  bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. With --node, also check that it fits."`
+	Force   bool   `group:"import" help:"Files only: do not check that the data fits. Keys may be evicted, or the import may fail halfway."`
 
 	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
 	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
@@ -50,6 +51,8 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	switch {
 	case c.Abort && (c.Source != "" || c.Flush || forFiles || forServers):
 		err = Usagef("--abort takes no source or import flags: it aborts any unfinished import on --node")
+	case c.Force && (c.Abort || c.Live()):
+		err = Usagef("--force works only with files")
 	case c.Abort:
 	case c.Source == "":
 		err = Usagef("the source is missing: specify redis://HOST:PORT, an RDB file or an AOF directory")

@@ -32,7 +32,10 @@ type Recover struct {
 
 // Log is the configuration of raftkv log.
 type Log struct {
-	DataDir string `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
+	DataDir string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
+	Archive string `group:"backups" placeholder:"PLACE" type:"plain" help:"List the archive in this --backup-to location instead."`
+	Cluster string `group:"backups" placeholder:"ID" type:"plain" help:"With --archive: the cluster or group, if there are several."`
+	S3
 	From    uint64 `group:"node" placeholder:"INDEX" help:"First entry to list."`
 	To      uint64 `group:"node" placeholder:"INDEX" help:"Last entry to list."`
 	Values  bool   `group:"other" help:"Print all arguments in full, including values and scripts, but no credentials of the cluster."`
@@ -54,7 +57,7 @@ const checkDescription = "Verifies the data directory of a stopped node and repo
 	"It loads the newest snapshot, so it needs as much memory as the node. " +
 	"Exit status: 0 if the directory is intact, 1 if it is damaged (one line per problem), 2 for a usage error."
 
-const logDescription = "Lists the log entries of a stopped node, one command per line: index, term, time, database, command and keys. " +
+const logDescription = "Lists the log entries of a stopped node or an archive, one command per line: index, term, time, database, command and keys. " +
 	"It does not apply or modify anything. See raftkv help poison."
 
 const recoverDescription = "Recovers a cluster that has permanently lost its quorum, by making one survivor the only voter of a new cluster " +
@@ -74,8 +77,16 @@ func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
 	done, err = parseSubcommand(l, subcommand{name: "raftkv log", description: logDescription, out: out}, args)
-	if err == nil && l.To > 0 && l.From > l.To {
+	switch {
+	case err != nil || done:
+	case (l.DataDir == "") == (l.Archive == ""):
+		err = Usagef("specify either --data-dir or --archive")
+	case l.Cluster != "" && l.Archive == "":
+		err = Usagef("--cluster needs --archive")
+	case l.To > 0 && l.From > l.To:
 		err = Usagef("--from %d is after --to %d", l.From, l.To)
+	default:
+		err = l.checkLocation("--archive", l.Archive)
 	}
 	return l, done, err
 }

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,11 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
+	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // Path loads an RDB file or an AOF. For an AOF, path may be its directory, its manifest or a single
@@ -57,12 +62,13 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	defer files.Close()
 	defer l.begin(files.Size())()
 	start := time.Now()
+	l.exclusive = true
 	if err := l.connect(ctx, "AOF"); err != nil {
 		return err
 	}
-	if l.changesCluster() {
+	if cluster, running := l.To.(*Cluster); running {
 		l.out.progress(func(line *progress.Line) { line.Set("Checking the files.") })
-		if err := verifyAOF(ctx, path, l.w.sharded()); err != nil {
+		if err := l.checkAOF(ctx, cluster, path); err != nil {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
@@ -70,7 +76,7 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 		return err
 	}
 	if err := l.replay(files); err != nil && l.changesCluster() {
-		return fmt.Errorf("%w; the import is partial and the cluster refuses writes: rerun this command, or run raftkv import --abort", err)
+		return fmt.Errorf("%w; %s", err, partialAOF)
 	} else if err != nil {
 		return err
 	}
@@ -80,37 +86,71 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	return l.finish(start)
 }
 
-// verifyAOF reads all files. For a sharded cluster, it also checks that each command can be routed.
-func verifyAOF(ctx context.Context, path string, sharded bool) error {
+const partialAOF = "the import is partial and the cluster refuses writes: rerun this command, or run raftkv import --abort"
+
+// maxTrialBytes limits the data that checkAOF holds. Beyond it, only the keys of an RDB preamble are measured.
+const maxTrialBytes = 256 << 20
+
+// checkAOF reads all files, and checks that each command can be routed and that the data fits.
+func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err error) {
+	if l.targets, err = findTargets(ctx, cluster, l.out); err != nil {
+		return err
+	}
 	files, err := aof.Open(path)
 	if err != nil {
 		return err
 	}
 	defer files.Close()
-	conv := converter{out: newReporter(io.Discard)}
-	for ctx.Err() == nil {
-		item, err := files.Next()
-		if err == io.EOF {
-			return nil
+	conv, trial, scale := converter{out: newReporter(io.Discard)}, fsm.New(), fsm.New()
+	var peak, untried int64
+	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
-		var translated [][][]byte
-		if err == nil && sharded && item.Record == nil {
-			translated, err = conv.command(item.Args)
-		}
-		for i := 0; i < len(translated) && err == nil; i++ {
-			_, err = translate.Split(nil, translated[i])
-		}
+		commands, err := convertItem(&conv, item.Record, item.Args, l.targets.sharded())
 		if err != nil {
 			return err
 		}
+		for _, c := range commands {
+			switch {
+			case l.Force:
+			case peak < maxTrialBytes:
+				applyLocally(trial, c.DB, c.Args)
+				peak = max(peak, trial.Bytes())
+			case item.Record != nil:
+				untried += measure(scale, c)
+			}
+		}
 	}
-	return ctx.Err()
+	for _, t := range l.targets { // the trial does not divide the keys, so assume an even spread
+		t.adds, t.frees = (peak+untried)*int64(t.Slots)/resp.Slots, t.used
+	}
+	return l.targets.checkMemory()
+}
+
+// convertItem returns the commands for a record of an AOF or, if that is nil, for its command args.
+func convertItem(conv *converter, r *rdb.Record, args [][]byte, sharded bool) (commands []importstep.Command, err error) {
+	if r != nil {
+		if r.What == rdb.Value {
+			if c, ok := conv.key(r); ok {
+				commands = append(commands, c)
+			}
+		}
+		return commands, nil
+	}
+	translated, err := conv.command(args)
+	for i := 0; i < len(translated) && err == nil; i++ {
+		if commands = append(commands, conv.inSelectedDB(translated[i])); sharded {
+			_, err = translate.Split(nil, translated[i])
+		}
+	}
+	return commands, err
 }
 
 // openExclusive starts an exclusive import and empties the cluster.
 func (l *Load) openExclusive() error {
 	if l.DryRun {
-		return l.open(system.SharedImport)
+		return l.w.open(system.SharedImport, false)
 	}
 	earlier, err := l.w.exclusiveImports()
 	others := slices.DeleteFunc(earlier, func(name string) bool { return name == l.w.name })

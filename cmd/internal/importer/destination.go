@@ -164,14 +164,16 @@ type Local func(args [][]byte) (reply []byte)
 // NewLocal returns a Local that applies each command to m as a separate log entry, stamped with the
 // local time.
 func NewLocal(m *fsm.Machine) Local {
-	return func(args [][]byte) []byte {
-		at, w := m.Applied(), resp.NewWriter(2, nil)
-		at.Index++
-		p := entry.Proposal{Commands: []entry.Command{{Args: args}}}
-		b := &entry.Batch{Version: feature.Newest, ID: rand.Uint64(), Now: time.Now().UnixMilli(), Proposals: []entry.Proposal{p}}
-		m.Apply(at, b, []*resp.Writer{w})
-		return w.Bytes()
-	}
+	return func(args [][]byte) []byte { return applyLocally(m, 0, args) }
+}
+
+func applyLocally(m *fsm.Machine, db int, args [][]byte) []byte {
+	at, w := m.Applied(), resp.NewWriter(2, nil)
+	at.Index++
+	p := entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}}
+	b := &entry.Batch{Version: feature.Newest, ID: rand.Uint64(), Now: time.Now().UnixMilli(), Proposals: []entry.Proposal{p}}
+	m.Apply(at, b, []*resp.Writer{w})
+	return w.Bytes()
 }
 
 func (run Local) connect(context.Context) (link, error) {

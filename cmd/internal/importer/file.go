@@ -22,13 +22,15 @@ import (
 // Load imports an RDB or AOF file into a destination. Each key is imported atomically. An
 // interrupted load cannot be resumed; it starts over.
 type Load struct {
-	To  Destination // unused in a dry run
+	To  Destination // may be nil in a dry run
 	Out io.Writer
 	// Existing keys are kept unless Replace is set. Flush first deletes the keys selected by DB and
 	// Prefix or, with no filter, all keys and functions.
 	Replace, Flush bool
 	// DryRun changes nothing and lists everything that would be skipped.
 	DryRun bool
+	// Force skips the check that the data fits into a running cluster.
+	Force bool
 	// DB restricts the import to one database unless it is client.AllDatabases. Prefix restricts it
 	// to keys with that prefix. With either filter, functions are not imported.
 	DB     int
@@ -38,34 +40,40 @@ type Load struct {
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
-	out      *reporter
-	w        *router
-	conv     converter
-	size     int64 // total size of the input, or 0 if unknown
-	expired  int64
-	commands int64
-	memory   int64 // memory that the keys would use; dry run only
+	out       *reporter
+	w         *router
+	conv      converter
+	size      int64   // total size of the input, or 0 if unknown
+	targets   targets // set by the checks of a running cluster
+	exclusive bool    // the import blocks other writes
+	matched   bool    // a key has passed the filters
+	expired   int64
+	commands  int64
+	memory    int64 // memory that the keys would use; dry run only
 }
 
 // ErrIncomplete means that the whole file was read and imported, except for the items that the
 // wrapping error lists.
 var ErrIncomplete = errors.New("import incomplete")
 
-// RDB loads an RDB file of the given size, which is 0 if unknown. If in is seekable, the whole file
-// is verified before a running cluster is modified.
+// RDB loads an RDB file of the given size, which is 0 if unknown. The whole file is checked before
+// a running cluster is modified. For that, input that cannot seek is copied to a temporary file, unless Force is set.
 func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) error {
 	defer l.begin(size)()
 	start := time.Now()
 	if err := l.connect(ctx, "file "+name); err != nil {
 		return err
 	}
-	if l.changesCluster() {
-		if err := l.verify(ctx, in); err != nil {
+	if cluster, running := l.To.(*Cluster); running {
+		rewound, done, err := l.checkRDB(ctx, cluster, in)
+		if err != nil {
 			return fmt.Errorf("%s: %w; nothing was changed", name, err)
 		}
+		defer done()
+		in = rewound
 	}
 	buffered := bufio.NewReaderSize(in, fileBuffer)
-	if l.Flush && l.w.sharded() && holdsOneGroup(buffered) {
+	if l.Flush && l.targets.sharded() && holdsOneGroup(buffered) {
 		return fmt.Errorf("%s holds only one group's keys, but --flush would empty all groups: use --replace; nothing was changed", name)
 	}
 	records, err := rdb.NewReader(buffered)
@@ -76,10 +84,16 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if _, l.conv.offline = l.To.(Local); l.conv.offline {
 		records.MaxValue = math.MaxInt
 	}
-	if err := l.open(system.SharedImport); err != nil {
+	if err := l.w.open(system.SharedImport, l.Flush); err != nil {
 		return err
 	}
-	if err = l.sendRecords(records); err == nil {
+	if l.Flush {
+		err = l.flush()
+	}
+	if err == nil {
+		err = l.sendRecords(records)
+	}
+	if err == nil {
 		err = rejectAOFTail(buffered)
 	}
 	if err != nil {
@@ -128,35 +142,6 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	return err
 }
 
-// verify reads a seekable file through to its checksum, then rewinds it.
-func (l *Load) verify(ctx context.Context, in io.Reader) error {
-	file, seeks := in.(io.Seeker)
-	if !seeks {
-		return nil
-	}
-	start, err := file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return nil // a pipe
-	}
-	l.out.progress(func(line *progress.Line) { line.Set("Checking the file.") })
-	buffered := bufio.NewReaderSize(in, fileBuffer)
-	records, err := rdb.NewReader(buffered)
-	for err == nil {
-		records.SkipValues = true
-		if _, err = records.Next(); err == nil {
-			err = ctx.Err()
-		}
-	}
-	if err != io.EOF {
-		return err
-	}
-	if err := rejectAOFTail(buffered); err != nil {
-		return err
-	}
-	_, err = file.Seek(start, io.SeekStart)
-	return err
-}
-
 const fileBuffer = 128 << 10
 
 // rejectAOFTail returns an error if commands follow the RDB data. Other trailing bytes are allowed,
@@ -175,20 +160,37 @@ func (l *Load) changesCluster() bool {
 
 func (l *Load) unfiltered() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
 
-// open starts the import and, if Flush is set, deletes the selected keys.
-func (l *Load) open(mode system.ImportMode) error {
-	if err := l.w.open(mode, l.Flush); err != nil || !l.Flush {
-		return err
-	}
-	return l.flush()
-}
-
-func (l *Load) flush() error {
+func (l *Load) scope() scope {
 	s := scope{databases: allDatabases, slots: allSlots, prefix: l.Prefix}
 	if l.DB != client.AllDatabases {
 		s.databases &= 1 << l.DB
 	}
-	if err := l.w.clear(s); err != nil || !l.unfiltered() {
+	return s
+}
+
+// selects reports whether r is a key that passes the filters.
+func (l *Load) selects(r *rdb.Record) bool {
+	switch {
+	case r.What != rdb.Value && r.What != rdb.Foreign, l.NoKeys:
+		return false
+	case !l.unfiltered() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
+		return false
+	}
+	l.matched = true
+	return true
+}
+
+// checkPrefix rejects a prefix that has matched nothing and looks like a pattern.
+func (l *Load) checkPrefix() error {
+	if i := strings.IndexAny(l.Prefix, "*?"); i >= 0 && !l.matched {
+		return fmt.Errorf("no key starts with %q: --prefix is not a pattern, so try %q", l.Prefix, l.Prefix[:i])
+	}
+	return nil
+}
+
+// flush deletes the selected keys.
+func (l *Load) flush() error {
+	if err := l.w.clear(l.scope()); err != nil || !l.unfiltered() {
 		return err
 	}
 	return l.w.home().put(flushFunctions)
@@ -237,9 +239,7 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 		return l.w.home().put(c)
 	}
 	switch {
-	case r.What != rdb.Value && r.What != rdb.Foreign, l.NoKeys:
-		return nil
-	case !l.unfiltered() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
+	case !l.selects(r):
 		return nil
 	case r.Expires != 0 && r.Expires <= now:
 		l.expired++
@@ -257,6 +257,15 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 func (l *Load) partialError(name string, err error) error {
 	if !l.changesCluster() {
 		return fmt.Errorf("%s: %w", name, err)
+	}
+	if !l.exclusive && !isTransient(err) { // an open import would delay moves
+		_ = l.w.abandon()
+	}
+	if l.Flush {
+		err = fmt.Errorf("%w; --flush may already have deleted the old keys", err)
+	}
+	if l.exclusive {
+		return fmt.Errorf("%s: %w; %s", name, err, partialAOF)
 	}
 	return fmt.Errorf("%s: %w; only some of the keys were imported, each completely: rerun with --replace or --flush", name, err)
 }
@@ -277,6 +286,9 @@ func (l *Load) finish(start time.Time) error {
 	if err != nil {
 		return l.partialError("the last step", err)
 	}
+	if err := l.checkPrefix(); err != nil {
+		return err
+	}
 	_, accepted := l.w.keyCounts()
 	what := plural(accepted-kept, "key")
 	if l.commands > 0 {
@@ -290,7 +302,17 @@ func (l *Load) finish(start time.Time) error {
 	if l.expired > 0 {
 		l.out.printf("Skipped %s that had expired.", plural(l.expired, "key"))
 	}
+	if l.Prefix != "" && !l.matched {
+		l.out.printf("No key starts with %q.", l.Prefix)
+	}
 	var missing []string
+	if l.changesCluster() {
+		if n := l.targets.evictions(l.w.home().ctx); n > 0 && l.Force {
+			l.out.printf("Warning: the cluster evicted %s meanwhile.", plural(n, "key"))
+		} else if n > 0 {
+			missing = append(missing, fmt.Sprintf("the cluster filled up meanwhile, and evicted %s", plural(n, "key")))
+		}
+	}
 	if lost := describeLosses(l.conv.skipped, failed, failure); lost != "" {
 		missing = append(missing, lost)
 	}
@@ -305,6 +327,9 @@ func (l *Load) finish(start time.Time) error {
 	}
 	return nil
 }
+
+// Memory returns the size of the keys, after a dry run.
+func (l *Load) Memory() int64 { return l.memory }
 
 // dryRunDestination returns a state machine that discards its keys after each step, adding their
 // memory usage to *memory.

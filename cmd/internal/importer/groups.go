@@ -16,6 +16,9 @@ type Group struct {
 	*Cluster
 	Name  string
 	Slots int // how many it owned when it was listed
+
+	ranges string // those slots, separated by spaces
+	bytes  int64  // of their keys
 }
 
 // Groups returns the groups of the cluster, starting with the home group, or nil if it has only one.
@@ -28,7 +31,7 @@ func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
 	defer conn.Close()
 	list, err := listGroups(conn)
 	for _, entry := range list {
-		g := Group{Cluster: c, Name: stringField(entry, "name"), Slots: int(intField(entry, "slots"))}
+		g := Group{Cluster: c, Name: stringField(entry, "name"), Slots: int(intField(entry, "slots")), ranges: stringField(entry, "ranges"), bytes: intField(entry, "bytes")}
 		if g.Slots == 0 && g.Name != shard.Home && stringField(entry, "status") != string(shard.Active) {
 			continue
 		}

@@ -193,6 +193,15 @@ func (r *router) closeImport(other *router) error {
 	return r.each(func(g *route) error { return g.closeImport(other.name, other.owner) })
 }
 
+// abandon closes the import without waiting for its pending steps.
+func (r *router) abandon() error {
+	for _, g := range r.routes {
+		g.disconnect()
+		g.calls, g.size = nil, 0
+	}
+	return r.closeImport(r)
+}
+
 // forceClose closes the named imports regardless of their owners.
 func (r *router) forceClose(names []string) error {
 	return r.each(func(g *route) error { return g.forceClose(names) })

@@ -35,8 +35,8 @@ type group struct {
 	gives    []archive.Give
 }
 
-// openGroups is Open for a sharded cluster, given the replayed home group.
-func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archive.Result) (io.ReadCloser, error) {
+// openGroups returns the function that writes a sharded cluster, given the replayed home group.
+func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archive.Result) (func(io.Writer) (int64, error), error) {
 	if s.target.Index != 0 {
 		return nil, fmt.Errorf("each group has its own log, so --until needs a time instead of an index; the home group's entry %d is from %s",
 			home.At.Index, archive.FormatTime(home.At.Time))
@@ -55,17 +55,14 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archi
 	}
 	// Only raftkv restore reads the file, so it can have the newest format whatever its content.
 	totals := fsm.RDBTotals{TimedHashes: 1, RefStreams: 1}
-	in, out := io.Pipe()
-	go func() {
-		_, err := fsm.JoinRDB(out, 0, totals, func(w io.Writer) (err error) {
+	return func(out io.Writer) (int64, error) {
+		return fsm.JoinRDB(out, 0, totals, func(w io.Writer) (err error) {
 			for i := 0; i < len(parts) && err == nil; i++ {
 				err = s.write(ctx, w, parts[i], totals)
 			}
 			return err
 		})
-		out.CloseWithError(err)
-	}()
-	return in, nil
+	}, nil
 }
 
 // summarize describes r, and drops its data.
@@ -110,11 +107,28 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 		return nil, cmp.Or(err, fmt.Errorf("%s has no archive with ID %q; copy the archive files of all groups there", s.store.Location(""), id))
 	}
 	runtime.GC() // free the previous group
-	r, err := s.replay(ctx, catalogs[0])
+	r, _, err := s.reach(ctx, catalogs[0])
+	if errors.Is(err, archive.ErrTooEarly) {
+		if g := beforeFirstSlots(ctx, catalogs[0]); g != nil {
+			return g, nil
+		}
+	}
 	if err != nil || fsm.Shards(r.Machine) == nil {
 		return nil, cmp.Or(err, errors.New("its archive ends before it became a group"))
 	}
 	return s.summarize(catalogs[0], r), nil
+}
+
+// beforeFirstSlots returns a group as of its first base, if it held no slots then. By the clock of a source,
+// a move may precede that base.
+func beforeFirstSlots(ctx context.Context, c *archive.Catalog) *group {
+	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, func(archive.Point) {})
+	if err != nil || len(fsm.Shards(r.Machine).Held()) > 0 {
+		return nil
+	}
+	state := *fsm.Shards(r.Machine)
+	state.Revision = 0 // its directory is from after the target
+	return &group{id: c.Cluster, catalog: c, state: &state}
 }
 
 // findEarlierGives replays each group from its previous base, in case a base was taken during a move.

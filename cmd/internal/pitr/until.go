@@ -54,17 +54,69 @@ func parseTime(text string, now time.Time) (t time.Time, ok bool) {
 	if ago, is := strings.CutPrefix(text, "-"); is {
 		return parseAgo(ago, now)
 	}
+	if text == "NOW" {
+		return now, true
+	}
 	if m := absolutePattern.FindStringSubmatch(text); m != nil && m[1]+m[2] != "" {
 		return parseAbsolute(m[1], m[2], m[3], now)
 	}
-	// The outputs of date and of Go's Time.String. An abbreviation is accepted only if its offset is known.
-	for _, layout := range []string{time.UnixDate, time.RFC1123Z, "2006-01-02 15:04:05 -0700 MST", "2006-01-02 15:04:05 MST", "2006-01-02 15:04 MST"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			name, _ := t.Zone()
-			return t, strings.Contains(layout, "-0700") || t.Location() == now.Location() || name == "UTC" || name == "GMT"
+	for _, layout := range []string{time.RFC1123Z, "2006-01-02 15:04:05 -0700 MST"} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, true
+		}
+	}
+	return parseWords(text, now)
+}
+
+// zoneHours holds the offsets of common zones. It omits ambiguous names, such as CST, IST and BST.
+var zoneHours = map[string]int{
+	"UTC": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3, "SGT": 8, "HKT": 8, "JST": 9, "KST": 9,
+	"AEST": 10, "AEDT": 11, "NZST": 12, "NZDT": 13, "EST": -5, "EDT": -4, "MST": -7, "MDT": -6, "PST": -8, "PDT": -7,
+}
+
+// parseWords parses a time with a named zone, weekday or month, or with AM or PM, as date, journalctl and
+// Redis's log print it. Without a year, it chooses the nearest date that is not over a month ahead.
+func parseWords(text string, now time.Time) (t time.Time, ok bool) {
+	var words []string
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ", ", " ")) {
+		if zone := zoneNamed(word, now); zone != nil {
+			now = now.In(zone)
+		} else if _, err := time.Parse("Mon", word); err != nil {
+			words = append(words, word)
+		}
+	}
+	for _, form := range []string{"%s", "2006-01-02 %s", "Jan 2 %s", "Jan 2 %s 2006", "Jan 2 2006 %s", "2 Jan %s", "2 Jan 2006 %s"} {
+		for _, clock := range []string{"15:04:05", "15:04", "3:04:05 PM", "3:04 PM", "3:04:05PM", "3:04PM"} {
+			t, err := time.Parse(fmt.Sprintf(form, clock), strings.Join(words, " "))
+			if err != nil {
+				continue
+			}
+			year, month, day := t.Date()
+			if form == "%s" {
+				year, month, day = now.Date()
+			} else if year == 0 {
+				if year = now.Year(); month > now.Month()+1 {
+					year--
+				}
+			}
+			t = time.Date(year, month, day, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), now.Location())
+			return t, t.Day() == day
 		}
 	}
 	return t, false
+}
+
+// zoneNamed returns the zone with the given abbreviation, or nil. The names of now's location come first.
+func zoneNamed(name string, now time.Time) *time.Location {
+	for months := 0; months < 12; months += 3 {
+		if own, offset := now.AddDate(0, -months, 0).Zone(); strings.EqualFold(own, name) {
+			return time.FixedZone(name, offset)
+		}
+	}
+	if hours, known := zoneHours[name]; known {
+		return time.FixedZone(name, hours*3600)
+	}
+	return nil
 }
 
 // parseAgo parses a duration such as "1H30M", "2 DAYS" or "5 MINUTES".

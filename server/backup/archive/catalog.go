@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"regexp"
 	"slices"
@@ -80,6 +81,7 @@ type Catalog struct {
 	Segments []File // by After; they may overlap
 
 	unfinished []File
+	excluded   []File // see Exclude
 }
 
 // List returns the catalogs of the clusters whose ID starts with prefix, sorted by ID. It reads no
@@ -89,6 +91,20 @@ func List(ctx context.Context, s store.Store, prefix string) ([]*Catalog, error)
 	if err != nil {
 		return nil, err
 	}
+	return catalogs(s, names), nil
+}
+
+// NewCatalog returns the catalog of one cluster, given the names of the files.
+func NewCatalog(s store.Store, cluster string, names []string) *Catalog {
+	for _, c := range catalogs(s, names) {
+		if c.Cluster == cluster {
+			return c
+		}
+	}
+	return &Catalog{Store: s, Cluster: cluster}
+}
+
+func catalogs(s store.Store, names []string) []*Catalog {
 	byID := make(map[string]*Catalog)
 	for _, name := range names {
 		name, unfinished := strings.CutSuffix(name, store.Unfinished)
@@ -114,11 +130,14 @@ func List(ctx context.Context, s store.Store, prefix string) ([]*Catalog, error)
 		slices.SortFunc(c.Bases, func(a, b File) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
 		slices.SortFunc(c.Segments, func(a, b File) int { return cmp.Compare(a.After, b.After) })
 	}
-	return slices.SortedFunc(maps.Values(byID), func(a, b *Catalog) int { return cmp.Compare(a.Cluster, b.Cluster) }), nil
+	return slices.SortedFunc(maps.Values(byID), func(a, b *Catalog) int { return cmp.Compare(a.Cluster, b.Cluster) })
 }
 
-// Group returns BaseHeader.Group of the newest readable base, or "".
+// Group returns the name of the group, or "" for a home group or if no file says.
 func (c *Catalog) Group(ctx context.Context) string {
+	if h, err := ReadHead(ctx, c.Store, c.Cluster); err == nil && h.Group != "" {
+		return h.Group
+	}
 	for _, f := range slices.Backward(c.Bases) {
 		if in, _, err := c.Store.Open(ctx, f.Name()); err == nil {
 			var b BaseHeader
@@ -159,7 +178,7 @@ func (c *Catalog) Ranges() (ranges []Range) {
 // End returns the newest point that the archive is known to have reached, restorable or not. The
 // head reveals that the last segments are missing. It is only a hint, so End works without it.
 func (c *Catalog) End(ctx context.Context) (end Point) {
-	for _, f := range slices.Concat(c.Bases, c.Segments) {
+	for _, f := range slices.Concat(c.Bases, c.Segments, c.excluded) {
 		if f.Last.Index > end.Index {
 			end = f.Last
 		}
@@ -193,27 +212,50 @@ func (c *Catalog) Marks(ctx context.Context) (marks []Mark, err error) {
 	return marks, err
 }
 
+// Entries yields the entries in the given range of indexes, each once. 0 means no bound. It yields an error
+// for an unreadable file or a gap, and continues.
+func (c *Catalog) Entries(ctx context.Context, from, to uint64) iter.Seq2[*Entry, error] {
+	files := slices.DeleteFunc(slices.Clone(c.Segments), func(f File) bool { return f.Last.Index < from || to != 0 && f.After >= to })
+	return func(yield func(*Entry, error) bool) {
+		seen := uint64(0)
+		for s, err := range readAhead(ctx, c.Store, files) {
+			if err == nil && seen != 0 && s.After.Index > seen {
+				err = fmt.Errorf("the archive lacks the entries %d to %d", seen+1, s.After.Index)
+			}
+			if err != nil && !yield(nil, err) {
+				return
+			}
+			for i := 0; s != nil && i < len(s.Entries); i++ {
+				e := &s.Entries[i]
+				if e.Index > seen && e.Index >= from && (to == 0 || e.Index <= to) && !yield(e, nil) {
+					return
+				}
+				seen = max(seen, e.Index)
+			}
+		}
+	}
+}
+
 // Prune removes the files that are not needed to restore any moment since cutoff, and unfinished
 // files that have been superseded. Bases go first, so an interrupted Prune leaves no base without
 // its segments. The Catalog is stale afterwards.
 func (c *Catalog) Prune(ctx context.Context, cutoff time.Time) error {
 	var keep, newestBase, newestSegment uint64
+	var old []string
 	for _, b := range c.Bases {
 		if newestBase = b.Last.Index; b.Last.Time <= cutoff.UnixMilli() {
 			keep = newestBase
 		}
 	}
-	for _, f := range slices.Concat(c.Bases, c.Segments) {
+	for _, f := range slices.Concat(c.Bases, c.Segments, c.excluded) {
 		if f.Last.Index < keep || f.Last.Index == keep && !f.Base {
-			if err := c.Store.Remove(ctx, f.Name()); err != nil {
-				return err
-			}
+			old = append(old, f.Name())
 		}
 		if !f.Base {
 			newestSegment = max(newestSegment, f.Last.Index)
 		}
 	}
-	var errs []error
+	errs := []error{c.Store.RemoveAll(ctx, old)}
 	for _, f := range c.unfinished {
 		if f.Last.Index <= newestBase || !f.Base && f.Last.Index <= newestSegment {
 			errs = append(errs, c.Store.Remove(ctx, f.Name()+store.Unfinished))

@@ -135,6 +135,8 @@ type BaseHeader struct {
 	At      Point  `json:"at"`
 	// Group names a group of a sharded cluster. It is empty for the home group, which stands for the cluster.
 	Group string `json:"group,omitempty"`
+	// LocalLogin is backup.Source.LocalLogin of the writer.
+	LocalLogin bool `json:"local_login,omitempty"`
 }
 
 // File returns the base's place in the archive.
@@ -144,41 +146,6 @@ func (b BaseHeader) File() File {
 
 // Encode returns the start of the base's file. The snapshot, which has its own checksums, follows.
 func (b BaseHeader) Encode() []byte { return appendHeader(nil, b) }
-
-// Head is a hint that saves the nodes from listing the archive. Everything up to Last is durable
-// before the head says so.
-type Head struct {
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"` // the writer
-	Last    Point  `json:"last"`
-	// Start is the index at which the current chain of segments starts.
-	Start uint64 `json:"start"`
-	// Base is the chain's newest base, and BaseSize its size. Base.Index is 0 if there is none yet.
-	Base     Point `json:"base"`
-	BaseSize int64 `json:"base_size"`
-	// Logged is the size of the segments that were written after Base.
-	Logged int64 `json:"logged"`
-}
-
-// Write replaces the head in s.
-func (h Head) Write(ctx context.Context, s store.Store) error {
-	return s.Put(ctx, h.Cluster+headSuffix, appendHeader(nil, h))
-}
-
-// ReadHead returns a cluster's head. If there is none, the error wraps fs.ErrNotExist.
-func ReadHead(ctx context.Context, s store.Store, cluster string) (h Head, err error) {
-	b, err := readFile(ctx, s, cluster+headSuffix)
-	if err != nil {
-		return h, err
-	}
-	if err = readHeader(bytes.NewReader(b), &h); err == nil && h.Cluster != cluster {
-		err = errMisnamed
-	}
-	if err != nil {
-		return Head{}, fmt.Errorf("%s: %w", s.Location(cluster+headSuffix), err)
-	}
-	return h, nil
-}
 
 var errMisnamed = fmt.Errorf("%w: content does not match the file name", ErrDamaged)
 

@@ -1,11 +1,11 @@
 package archive
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"slices"
 
@@ -32,6 +32,8 @@ type Result struct {
 	Skipped []error
 	// Gives holds the moves to other groups that were committed after Base.
 	Gives []Give
+	// LocalLogin is that of the base.
+	LocalLogin bool
 }
 
 // Give locates the commit point of a move. The state before Index has the final data of its slots.
@@ -100,33 +102,23 @@ func (r *replay) load(ctx context.Context, bases []File) error {
 }
 
 func (r *replay) loadBase(ctx context.Context, f File) error {
-	file, _, err := r.store.Open(ctx, f.Name())
+	m := fsm.New()
+	b, err := readBase(ctx, r.store, f, func(in io.Reader) (fsm.Position, error) {
+		err := m.Restore(in)
+		if err == nil && m.ClusterID() != f.Cluster {
+			err = errors.New("it belongs to another cluster")
+		}
+		return m.Applied(), err
+	})
 	if err != nil {
 		return err
-	}
-	defer file.Close()
-	defer context.AfterFunc(ctx, func() { file.Close() })()
-	var b BaseHeader
-	in, m := bufio.NewReaderSize(file, 256<<10), fsm.New()
-	if err = readHeader(in, &b); err == nil {
-		switch err = m.Restore(in); {
-		case fsm.IsNewerVersion(err):
-			err = fmt.Errorf("%w: %w", ErrNewer, err)
-		case err != nil:
-			err = fmt.Errorf("%w: %w", ErrDamaged, err)
-		case b.File() != f || m.ClusterID() != f.Cluster || m.Applied().Index != f.Last.Index:
-			err = errMisnamed
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", r.store.Location(f.Name()), err)
 	}
 	fsm.OnNotice(m, func(n *fsm.Notice) {
 		for _, f := range n.Flushes {
 			r.flushes = append(r.flushes, Mark{Point{Index: n.Index, Time: n.Time}, f.Text, f.Position})
 		}
 	})
-	r.Machine, r.Base, r.At = m, b.At, b.At
+	r.Machine, r.Base, r.At, r.LocalLogin = m, b.At, b.At, b.LocalLogin
 	return nil
 }
 
@@ -160,14 +152,16 @@ func (r *replay) run(ctx context.Context, segments []File) error {
 	for !r.reached() {
 		files, read := path(segments, r.At.Index, r.target), 0
 		if len(files) == 0 {
-			return fmt.Errorf("%w; pass --until %d to restore up to the last readable entry (%s)", cmp.Or(unreadable, errors.New("a file is missing")), r.At.Index, FormatTime(r.At.Time))
+			return r.explain(cmp.Or(unreadable, errMissing))
 		}
 		for s, err := range readAhead(ctx, r.store, files) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			if err != nil {
-				unreadable, r.Skipped = err, append(r.Skipped, err)
+				if r.Skipped = append(r.Skipped, err); unreadable == nil || IsLost(unreadable) { // a retry is the better advice
+					unreadable = err
+				}
 				segments = slices.DeleteFunc(segments, func(f File) bool { return f == files[read] })
 				break
 			}
@@ -179,6 +173,21 @@ func (r *replay) run(ctx context.Context, segments []File) error {
 	}
 	return nil
 }
+
+var errMissing = errors.New("a file is missing")
+
+// explain adds advice to the error that ends a replay. Only a lost file is a reason to give up changes.
+func (r *replay) explain(err error) error {
+	switch {
+	case errors.Is(err, ErrNewer):
+		return err
+	case err != errMissing && !IsLost(err):
+		return fmt.Errorf("%w; the file could not be read, but may be intact: check the storage and run this command again", err)
+	}
+	return fmt.Errorf("%w; pass --until %s to restore up to the last readable entry (%s)", err, r.until(), FormatTime(r.At.Time))
+}
+
+func (r *replay) until() string { return r.At.until(fsm.Shards(r.Machine).Sharded()) }
 
 func (r *replay) reached() bool {
 	return r.done || r.target.within(r.At) || r.end != 0 && r.At.Index >= r.end
@@ -212,7 +221,7 @@ func (r *replay) applySegment(s *Segment) error {
 func (r *replay) apply(e *Entry) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("log entry %d cannot be applied (%v); pass --until %d to restore up to the previous entry", e.Index, cause, r.At.Index)
+			err = fmt.Errorf("log entry %d cannot be applied (%v); pass --until %s to restore up to the previous entry", e.Index, cause, r.until())
 		}
 	}()
 	b, err := r.decoder.Decode(e.Data)

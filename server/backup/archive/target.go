@@ -25,6 +25,23 @@ func (t Target) includes(p Point) bool {
 // within reports whether the history up to p suffices to restore t.
 func (t Target) within(p Point) bool { return !t.includes(p) || t.Index != 0 && t.Index == p.Index }
 
+// until returns the argument of --until for p. An index has no meaning across groups.
+func (p Point) until(sharded bool) string {
+	if sharded {
+		return FormatTime(p.Time)
+	}
+	return fmt.Sprint(p.Index)
+}
+
+// sharded reports whether the archive is known to belong to one of several groups.
+func (c *Catalog) sharded(ctx context.Context) bool {
+	h, _ := ReadHead(ctx, c.Store, c.Cluster) // it only affects advice
+	return len(h.Groups) > 0 || c.Group(ctx) != ""
+}
+
+// ErrTooEarly means that a target precedes the archive's first base.
+var ErrTooEarly = errors.New("the requested point is before the oldest state in the archive")
+
 // resolve returns the range that holds t, with only the bases that can be used, best first.
 func (c *Catalog) resolve(ctx context.Context, t Target) (Range, error) {
 	ranges := c.Ranges()
@@ -36,15 +53,17 @@ func (c *Catalog) resolve(ctx context.Context, t Target) (Range, error) {
 		i--
 	}
 	if i < 0 {
-		return Range{}, fmt.Errorf("the requested point is before the oldest state in the archive, which is %s", ranges[0].From)
+		return Range{}, fmt.Errorf("%w, which is %s", ErrTooEarly, ranges[0].From)
 	}
 	r := ranges[i]
 	if !t.within(r.To) {
 		if i+1 < len(ranges) {
-			return r, fmt.Errorf("the archive has a gap between %s and %s; use --until %d or --until %d", r.To, ranges[i+1].From, r.To.Index, ranges[i+1].From.Index)
+			next, sharded := ranges[i+1].From, c.sharded(ctx)
+			after := Point{Index: next.Index, Time: next.Time + 1} // a time is exclusive
+			return r, fmt.Errorf("the archive has a gap between %s and %s; use --until %s or --until %s", r.To, next, r.To.until(sharded), after.until(sharded))
 		}
 		if end := c.End(ctx); end.Index > r.To.Index {
-			return r, fmt.Errorf("the archive has a gap: it once reached %s, but a file is missing after %s; --until %d restores up to the gap", end, r.To, r.To.Index)
+			return r, fmt.Errorf("the archive has a gap: it once reached %s, but a file is missing after %s; --until %s restores up to the gap", end, r.To, r.To.until(c.sharded(ctx)))
 		}
 		if t.Index != 0 {
 			return r, fmt.Errorf("the archive ends at %s; omit --until to restore that state", r.To)

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// interval is the time between segments, and between a standby's reads of the head.
+	// interval is the default and the minimum of Config.Interval.
 	interval = time.Second
 	// maxBackoff caps the delay between attempts after an error.
 	maxBackoff = 4 * time.Second
@@ -39,6 +39,14 @@ type Config struct {
 	Source *backup.Source
 	Store  store.Store
 	NodeID string
+	// Group is the name of this node's group, or empty for the home group.
+	Group string
+	// Replaces lists the IDs that the cluster had before it was recovered.
+	Replaces []string
+	// Interval is the time between segments, and between a standby's reads of the head.
+	Interval time.Duration
+	// HeadSpacing is the minimum time between the end of one write of the head and the start of the next.
+	HeadSpacing time.Duration
 	// Every is the minimum time between bases, and the time between prunings.
 	Every time.Duration
 	// KeepFor is how far back the state must be restorable; 0 means forever.
@@ -59,8 +67,12 @@ type Status struct {
 	// Index and Time describe the last archived entry. They are zero if there is none.
 	Index uint64
 	Time  time.Time
-	// Restorable reports that the current chain has a base, so the state at Index can be restored.
-	Restorable bool
+	// HasBase reports that the current chain has a verified base, and no known damage after it. Restorable
+	// also requires that no group is absent.
+	HasBase, Restorable bool
+	History             archive.History
+	// Upkeep is the reason why the Writer cannot verify or prune the archive, or "".
+	Upkeep string
 	// Lag is the age of the oldest change that is not known to be archived. It is 0 in an idle
 	// cluster, and may be a second too high on a node that is not the Writer.
 	Lag time.Duration
@@ -79,6 +91,7 @@ type Archiver struct {
 	stopped chan struct{}
 	chain   chain      // owned by run
 	jobs    background // owned by run
+	checker *checker
 
 	mu       sync.Mutex
 	status   Status    // guarded by mu
@@ -89,7 +102,7 @@ type Archiver struct {
 func Start(c Config) *Archiver {
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &Archiver{Config: c, cancel: cancel, stopped: make(chan struct{}), status: Status{Enabled: true}}
-	a.jobs.done = make(chan func(), 1)
+	a.Interval, a.checker, a.jobs.done = max(c.Interval, interval), newChecker(c.Store), make(chan func(), maxJobs)
 	go a.run(ctx)
 	return a
 }
@@ -104,9 +117,15 @@ func (a *Archiver) Status() Status {
 	a.mu.Unlock()
 	b := a.Tail.backlog()
 	if st.Pending = int64(b.bytes); !b.since.IsZero() {
-		st.Lag = time.Since(b.since)
+		st.Lag = max(time.Since(b.since), time.Millisecond) // INFO must not round it to 0
 	}
 	return st
+}
+
+// AwaitsBase reports whether changes cannot be restored yet, but soon can.
+func (a *Archiver) AwaitsBase() bool {
+	st := a.Status()
+	return st.Enabled && !st.HasBase && st.Error == ""
 }
 
 // Close archives the remaining entries, unless another node will, and stops. It gives up after
@@ -139,10 +158,10 @@ func (a *Archiver) run(ctx context.Context) {
 			backoff = min(backoff+interval, maxBackoff)
 			wait = backoff
 		}
+		a.startUpkeepIfDue(ctx, err != nil)
 		a.report(err)
-		// Prune after an error too, because the disk may be full.
-		if a.sleep(ctx, wait, pruning.C) && (err != nil || a.chain.head.Node == a.NodeID) {
-			a.startPrune(ctx)
+		if a.sleep(ctx, wait, pruning.C) {
+			a.jobs.pruneDue = true
 		}
 	}
 	limited, cancel := context.WithTimeout(context.Background(), CloseTimeout)
@@ -150,12 +169,12 @@ func (a *Archiver) run(ctx context.Context) {
 	if _, err := a.step(limited, true); err != nil {
 		a.Log.Warn("cannot archive the last changes before stopping", "error", err)
 	}
-	if a.jobs.running {
-		<-a.jobs.done
+	for a.jobs.writingBase || a.jobs.checking {
+		(<-a.jobs.done)()
 	}
 }
 
-// idle is the wait of an Archiver that has nothing to do until the next change.
+// idle is the wait of an Archiver that has nothing to do until the next change, head or check.
 const idle time.Duration = -1
 
 // sleep waits for the given time or until there is work. It reports whether pruning has fallen due.
@@ -163,7 +182,13 @@ func (a *Archiver) sleep(ctx context.Context, wait time.Duration, pruning <-chan
 	var timeout <-chan time.Time
 	var wake <-chan struct{}
 	if wait == idle {
-		wake = a.Tail.wake
+		if wake = a.Tail.wake; a.chain.head.Cluster != "" {
+			wait = time.Until(a.chain.dueAt)
+			if a.chain.writing && !a.jobs.checking {
+				wait = min(wait, time.Until(a.jobs.checkAt))
+			}
+			timeout = time.After(wait)
+		}
 	} else if timeout = time.After(wait); a.chain.writing {
 		wake = a.Tail.full
 	}
@@ -171,7 +196,6 @@ func (a *Archiver) sleep(ctx context.Context, wait time.Duration, pruning <-chan
 	case <-timeout:
 	case <-wake:
 	case finish := <-a.jobs.done:
-		a.jobs.running = false
 		finish()
 	case <-pruning:
 		return true
@@ -189,7 +213,11 @@ func (a *Archiver) report(stepErr error) {
 	a.mu.Lock()
 	st := &a.status
 	wasFailing := st.Error != ""
-	st.Writer, st.Index, st.Time, st.Restorable, st.Error = h.Node, h.Last.Index, time.Time{}, h.Base.Index != 0, text
+	st.Writer, st.Index, st.Time, st.HasBase, st.Error = h.Node, h.Last.Index, time.Time{}, h.Base.Index != 0, text
+	st.Restorable, st.History, st.Upkeep = st.HasBase && len(h.Absent) == 0, h.History, ""
+	if err := cmp.Or(a.jobs.checkErr, a.jobs.pruneErr); err != nil && a.chain.writing {
+		st.Upkeep = err.Error()
+	}
 	if h.Last.Time != 0 {
 		st.Time = time.UnixMilli(h.Last.Time).UTC()
 	}

@@ -27,12 +27,13 @@ const maxLag = 5 * time.Second
 
 // sim is a cluster in simulated time. Its nodes apply each entry at once.
 type sim struct {
-	t       *testing.T
-	id      string
-	nodes   []*node
-	log     []*entry.Batch // log[i] has index i+2
-	state   *fsm.Machine   // has applied the whole log
-	keepFor time.Duration
+	t        *testing.T
+	id       string
+	nodes    []*node
+	log      []*entry.Batch // log[i] has index i+2
+	state    *fsm.Machine   // has applied the whole log
+	keepFor  time.Duration
+	interval time.Duration
 	// applying is held while an entry is applied on some nodes and not on others.
 	applying sync.Mutex
 }
@@ -110,6 +111,7 @@ func (s *sim) restart(n *node, compacted int) {
 	n.link.down.Store(false)
 	n.Archiver = Start(Config{
 		Tail: tail, Source: backup.NewSource(n.m, s), Store: n.link, NodeID: n.id, Every: time.Minute, KeepFor: s.keepFor,
+		Interval: s.interval, HeadSpacing: S3HeadSpacing,
 		Wall: time.Now, Log: slog.New(slog.DiscardHandler), Members: func() (all []api.MemberStatus) {
 			for _, n := range s.nodes {
 				all = append(all, api.MemberStatus{Member: system.Member{ID: n.id}, Alive: n.alive.Load()})
@@ -317,19 +319,19 @@ func TestDeletedFiles(t *testing.T) {
 	}
 }
 
-func TestIdleClusterWritesNothing(t *testing.T) {
+func TestIdleClusterWritesOnlyItsHead(t *testing.T) {
 	simulate(t, func(s *sim) {
 		time.Sleep(maxLag)
 		b := s.nodes[0].link.bucket
-		var before int
-		b.with(func() { before = b.writes })
+		var files, writes int
+		b.with(func() { files, writes = len(b.files), b.writes })
 		for range 24 {
 			s.commit()
 			s.commit(entry.Proposal{System: true, Commands: []entry.Command{system.Audit("nonce", "")}})
-			time.Sleep(time.Hour)
+			time.Sleep(10 * time.Minute)
 		}
-		if b.with(func() { before -= b.writes }); before != 0 {
-			t.Errorf("%d files were written", -before)
+		if b.with(func() { files, writes = len(b.files)-files, b.writes-writes }); files != 0 || writes > int(4*time.Hour/maxIdleInterval)+10 {
+			t.Errorf("got %d new files and %d writes", files, writes)
 		}
 		s.write(1)
 		s.check(1, 0)

@@ -1,9 +1,11 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
+	"reflect"
 	"time"
 
 	"github.com/raftkv/raftkv/server/backup/archive"
@@ -19,8 +21,11 @@ const (
 
 // chain is what an Archiver knows about the archive.
 type chain struct {
-	head    archive.Head // Cluster is empty until the head has been read
-	movedAt time.Time    // when another node's change of the head was last seen
+	head      archive.Head // Cluster is empty until the head has been read
+	movedAt   time.Time    // when another node's change of the head was last seen
+	dueAt     time.Time    // head.Due by the local clock
+	savedAt   time.Time    // when the last attempt to write the head ended
+	segmentAt time.Time    // when the next segment may be written, unless it is full
 	// writing is set while this node knows that the head is its own and names the last segment.
 	writing bool
 	// delayed is set if the head took so long to write that it may have replaced a successor's.
@@ -48,25 +53,60 @@ func (a *Archiver) step(ctx context.Context, closing bool) (wait time.Duration, 
 		return idle, nil
 	}
 	if wait := a.standby(closing); wait > 0 {
-		return min(wait, interval), nil
+		return min(wait, a.Interval), nil
+	}
+	return a.update(ctx, began, closing)
+}
+
+// update is the writer's part of a step.
+func (a *Archiver) update(ctx context.Context, began time.Time, closing bool) (wait time.Duration, err error) {
+	c, through := &a.chain, a.confirmIdle(ctx, closing)
+	if through == 0 && !a.hasChanges(closing) {
+		return a.Interval, nil
 	}
 	if !c.writing || c.delayed {
+		if wait := a.untilSave(); wait > 0 && !closing {
+			return wait, nil
+		}
 		if err := a.claim(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if err := a.write(ctx, closing); err != nil {
-		return 0, err
+	if through != 0 {
+		c.head.Through, c.unsaved = through, true
 	}
-	if b := a.Tail.backlog(); b.bytes >= maxSegmentBytes {
+	if closing || !began.Before(c.segmentAt) || a.Tail.backlog().bytes >= maxSegmentBytes {
+		if err := a.write(ctx, closing); err != nil {
+			return 0, err
+		}
+	}
+	if c.appended {
+		c.segmentAt = began.Add(a.Interval)
+	}
+	if c.writing && (closing || c.unsaved && a.untilSave() <= 0) {
+		if err := a.save(ctx, c.head, closing); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case a.Tail.backlog().bytes >= maxSegmentBytes:
 		return 0, nil
+	case !c.appended && !a.hasWork(closing):
+		return idle, nil
+	case c.segmentAt.After(began):
+		return max(0, time.Until(c.segmentAt), a.untilSave()), nil
 	}
-	return max(0, interval-time.Since(began)), nil
+	return max(interval, a.untilSave()), nil
 }
 
 func (a *Archiver) hasWork(closing bool) bool {
+	return a.hasChanges(closing) || !closing && time.Until(a.chain.dueAt) <= 0
+}
+
+// hasChanges reports whether there is more to do than to confirm that the cluster is idle.
+func (a *Archiver) hasChanges(closing bool) bool {
 	h, b := &a.chain.head, a.Tail.backlog()
-	if h.Node == a.NodeID && (closing && b.last.Index > h.Last.Index || a.chain.unsaved) {
+	if h.Node == a.NodeID && (closing || a.chain.unsaved || h.Base.Index > h.Last.Index && b.last.Index > h.Last.Index) {
 		return true
 	}
 	return !b.since.IsZero() || h.Base.Index == 0 && !closing
@@ -83,6 +123,7 @@ func (a *Archiver) refresh(ctx context.Context, cluster string) (current bool, e
 		if h, err = a.rebuildHead(ctx, cluster); err != nil {
 			return false, err
 		}
+		h.History = c.head.History
 	case err != nil:
 		return false, err
 	case c.forked:
@@ -92,7 +133,7 @@ func (a *Archiver) refresh(ctx context.Context, cluster string) (current bool, e
 		c.unsaved = c.unsaved || h.Node != a.NodeID
 		a.Tail.trim(c.head.Last.Index)
 		return true, nil
-	case h != c.head:
+	case !reflect.DeepEqual(h, c.head):
 		c.movedAt = time.Now()
 	}
 	if c.writing, c.unsaved = false, false; h.Last.Index > a.Source.Machine.Applied().Index {
@@ -108,6 +149,9 @@ func (a *Archiver) refresh(ctx context.Context, cluster string) (current bool, e
 	}
 	if c.head.Cluster == cluster && h.Last.Index == 0 && c.head.Last.Index != 0 {
 		a.reportGap(c.head.Last, "its files were deleted")
+	}
+	if h.Due != c.head.Due || c.dueAt.IsZero() {
+		c.dueAt = time.Now().Add(min(max(-h.Overdue(a.Wall()), 0), maxIdleInterval))
 	}
 	c.head = h
 	a.Tail.trim(h.Last.Index)
@@ -135,6 +179,7 @@ func (a *Archiver) standby(closing bool) time.Duration {
 		return 0
 	}
 	var delay time.Duration
+	slack := 2 * (a.Interval - interval) // for the writer to write, and for this node to see it
 	writerAlive, others := false, false
 	for _, m := range a.Members() {
 		switch others = others || m.ID != a.NodeID; {
@@ -146,10 +191,10 @@ func (a *Archiver) standby(closing bool) time.Duration {
 		}
 	}
 	switch {
-	case writerAlive && (closing || b.since.IsZero()): // it may be writing the base
+	case writerAlive && (closing || b.since.IsZero() && c.head.Base.Index == 0): // it may be writing the base
 		return interval
 	case writerAlive:
-		delay += liveWriterDelay
+		delay += liveWriterDelay + slack
 	case closing || c.head.Node == a.NodeID:
 		delay = 0
 	case c.head.Node != "":
@@ -160,9 +205,12 @@ func (a *Archiver) standby(closing bool) time.Duration {
 	}
 	// The head moved up to an interval before this node saw it. Allowing for that keeps the standbys'
 	// deadlines in the order of their ranks.
-	since := c.movedAt.Add(-interval)
-	if b.since.After(since) {
-		since = b.since
+	since := c.movedAt.Add(-a.Interval)
+	if due := cmp.Or(b.since, c.dueAt); due.After(since) {
+		since = due
+	}
+	if delay == 0 {
+		return 0
 	}
 	return time.Until(since.Add(delay))
 }
@@ -189,7 +237,7 @@ func (a *Archiver) claim(ctx context.Context) error {
 		h = a.newChain()
 	}
 	h.Node = a.NodeID
-	if err := a.save(ctx, h); err != nil {
+	if err := a.save(ctx, h, false); err != nil {
 		return err
 	}
 	if a.chain.writing = true; first || previous != a.NodeID {
@@ -201,25 +249,20 @@ func (a *Archiver) claim(ctx context.Context) error {
 // newChain returns the head of a chain that starts at the last applied entry and awaits its base.
 func (a *Archiver) newChain() archive.Head {
 	last := a.Tail.backlog().last
-	return archive.Head{Cluster: a.chain.head.Cluster, Node: a.NodeID, Last: last, Start: last.Index}
+	return archive.Head{Cluster: a.chain.head.Cluster, Node: a.NodeID, Last: last, Start: last.Index, History: a.chain.head.History}
 }
 
-// write stores the next segment and then the head.
+// write stores the next segment, or starts a new chain. The caller saves the head.
 func (a *Archiver) write(ctx context.Context, closing bool) error {
 	c := &a.chain
 	h, b := c.head, a.Tail.backlog()
 	if h.Last.Index < b.after.Index {
-		if err := a.save(ctx, a.newChain()); err != nil {
-			return err
-		}
+		a.advance(a.newChain())
 		a.reportGap(h.Last, "the next entries are no longer available, because the store was unreachable or too slow, or this node was down")
 		return nil
 	}
 	s := a.Tail.segment(h.Cluster, h.Last)
 	if s == nil || b.since.IsZero() && !closing && h.Base.Index <= h.Last.Index {
-		if c.unsaved {
-			return a.save(ctx, h)
-		}
 		return nil
 	}
 	began, data := time.Now(), s.Encode()
@@ -233,16 +276,12 @@ func (a *Archiver) write(ctx context.Context, closing bool) error {
 			return nil
 		}
 	}
-	return a.save(ctx, h)
+	a.advance(h)
+	return nil
 }
 
-// save stores h and drops the entries that it covers.
-func (a *Archiver) save(ctx context.Context, h archive.Head) error {
-	began := time.Now()
-	if err := h.Write(ctx, a.Store); err != nil {
-		return err
-	}
-	a.chain.head, a.chain.unsaved, a.chain.delayed = h, false, time.Since(began) > interval
+// advance adopts h and drops the entries that it covers.
+func (a *Archiver) advance(h archive.Head) {
+	a.chain.head, a.chain.unsaved = h, true
 	a.Tail.trim(h.Last.Index)
-	return nil
 }

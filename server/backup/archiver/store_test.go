@@ -18,6 +18,7 @@ type bucket struct {
 	mu     sync.Mutex
 	files  map[string][]byte
 	writes int
+	reads  int // of bases and segments
 }
 
 func newBucket() *bucket { return &bucket{files: make(map[string][]byte)} }
@@ -57,7 +58,11 @@ func (l *link) Put(_ context.Context, name string, content []byte) error {
 
 func (l *link) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	var content []byte
-	err := l.do(func() { content = l.files[name] })
+	err := l.do(func() {
+		if content = l.files[name]; !strings.HasSuffix(name, ".head") {
+			l.reads++
+		}
+	})
 	if err == nil && content == nil {
 		err = fs.ErrNotExist
 	}
@@ -82,6 +87,21 @@ func (l *link) List(_ context.Context, prefix string) (names []string, err error
 
 func (l *link) Remove(_ context.Context, name string) error {
 	return l.do(func() { delete(l.files, name) })
+}
+
+func (l *link) Scan(ctx context.Context, prefix string) (files []store.Info, err error) {
+	names, err := l.List(ctx, prefix)
+	for _, name := range names {
+		l.with(func() { files = append(files, store.Info{Name: name, Size: int64(len(l.files[name]))}) })
+	}
+	return files, err
+}
+
+func (l *link) RemoveAll(ctx context.Context, names []string) (err error) {
+	for _, name := range names {
+		err = errors.Join(err, l.Remove(ctx, name))
+	}
+	return err
 }
 
 func (l *link) Location(name string) string { return name }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -33,6 +34,8 @@ type Tail struct {
 	wake  chan struct{} // signaled by an entry that must be archived
 	full  chan struct{} // signaled while there is enough for a segment
 
+	usersChanged atomic.Uint64 // see archive.History
+
 	mu sync.Mutex // guards the fields below
 	// items holds every entry with commands after the point called after.
 	after archive.Point
@@ -41,6 +44,8 @@ type Tail struct {
 	held  int            // bytes appended since the last item with a due time
 	marks []archive.Mark // of the entry being applied
 	lost  time.Time      // since when changes up to after may be unarchived, or zero
+	// owners holds the time at which a group got its first slots, by ID.
+	owners map[string]int64
 }
 
 type item struct {
@@ -55,15 +60,43 @@ func (it *item) size() int { return cap(it.Data) + itemOverhead + len(it.marks)*
 
 // NewTail returns an empty Tail for the entries that m applies.
 func NewTail(m *fsm.Machine) *Tail {
-	t := &Tail{limit: MaxTailBytes, wake: make(chan struct{}, 1), full: make(chan struct{}, 1)}
+	t := &Tail{limit: MaxTailBytes, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
 	fsm.OnNotice(m, func(n *fsm.Notice) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, f := range n.Flushes {
 			t.marks = append(t.marks, archive.Mark{Point: archive.Point{Index: n.Index, Time: n.Time}, Text: f.Text, Position: f.Position})
 		}
+		if altersUser(n.Before.Users(), n.After.Users()) {
+			t.usersChanged.Store(n.Index)
+		}
+		if n.Before.Shards() != n.After.Shards() {
+			before := otherOwners(n.Before.Shards())
+			for _, o := range otherOwners(n.After.Shards()) {
+				if t.owners[o.ID] == 0 && !slices.Contains(before, o) {
+					t.owners[o.ID] = n.Time
+				}
+			}
+		}
 	})
 	return t
+}
+
+// altersUser reports whether an existing user was changed or deleted. The default user always exists.
+func altersUser(before, after *system.Users) bool {
+	differs := func(u system.User) bool {
+		old, _ := before.Get(u.Name)
+		now, _ := after.Get(u.Name)
+		return old.Rules != now.Rules
+	}
+	return before != after && (differs(system.User{Name: "default"}) || before != nil && slices.ContainsFunc(before.List, differs))
+}
+
+// ownerSince returns when a group got its first slots, or 0 if this process did not see that.
+func (t *Tail) ownerSince(id string) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.owners[id]
 }
 
 // Append adds an entry. It retains data, which is the encoding of b.

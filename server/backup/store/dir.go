@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,6 +146,34 @@ func (d Dir) List(_ context.Context, prefix string) (names []string, err error) 
 		}
 	}
 	return names, err
+}
+
+// Scan implements Store.
+func (d Dir) Scan(ctx context.Context, prefix string) ([]Info, error) {
+	names, err := d.List(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	return uring.Isolated(func() (files []Info, _ error) {
+		for _, name := range names {
+			if info, err := os.Stat(d.Location(name)); err == nil {
+				files = append(files, Info{name, info.Size(), info.ModTime()})
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+		}
+		return files, nil
+	})
+}
+
+// RemoveAll implements Store.
+func (d Dir) RemoveAll(ctx context.Context, names []string) (err error) {
+	for _, name := range names {
+		if err = cmp.Or(err, d.Remove(ctx, name)); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return err
 }
 
 // Remove implements Store.

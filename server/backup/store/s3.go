@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +22,7 @@ import (
 
 const (
 	s3Scheme = "s3://"
-	// minPartSize is the minimum part size of a multipart upload; one part at a time is buffered in
+	// minPartSize is the minimum part size of a multipart upload; two parts are buffered in
 	// memory. S3 allows 10,000 parts and some servers require them to be equal in size, so Create
 	// picks a size that splits the file into at most about targetParts parts.
 	minPartSize = 8 << 20
@@ -33,6 +32,9 @@ const (
 	requestTimeout = 5 * time.Minute
 	abortTimeout   = 2 * time.Second
 	maxAttempts    = 4
+	// removeBatch is the limit of DeleteObjects. maxRefusals limits the failed single requests after a batch.
+	removeBatch = 1000
+	maxRefusals = 8
 )
 
 // S3 is a Store under a key prefix in a bucket.
@@ -100,7 +102,8 @@ func (s *S3) request(ctx context.Context, name string, fn func(ctx context.Conte
 
 // Create implements Store.
 func (s *S3) Create(ctx context.Context, name string, size int64) (File, error) {
-	f := &upload{ctx: ctx, s: s, name: name, partSize: int(max(minPartSize, size/targetParts))}
+	ctx, cancel := context.WithCancel(ctx)
+	f := &upload{ctx: ctx, cancel: cancel, s: s, name: name, partSize: int(max(minPartSize, size/targetParts))}
 	err := s.request(ctx, name, func(ctx context.Context) error {
 		_, err := s.client.PutObject(ctx, s.bucket, s.path+name+Unfinished, bytes.NewReader(nil), 0, checksum(nil), "", minio.PutObjectOptions{DisableContentSha256: true})
 		if err == nil {
@@ -123,16 +126,23 @@ func (s *S3) Put(ctx context.Context, name string, content []byte) error {
 	})
 }
 
-// Open implements Store.
+// Open implements Store. The file is an io.Seeker, and resumes after a broken or stalled connection.
 func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.path+name, minio.GetObjectOptions{})
+	ctx, cancel := context.WithCancel(ctx)
+	d := &download{ctx: ctx, cancel: cancel, s: s, name: name}
+	info, err := d.connect()
+	if errors.Is(err, errStalled) { // minio-go has retried all other errors
+		info, err = d.connect()
+	}
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
+		cancel()
 		return nil, 0, fmt.Errorf("%s: %w", s.Location(name), err)
 	}
-	return body, info.Size, nil
+	d.etag, d.size = info.ETag, info.Size
+	return d, info.Size, nil
 }
 
 // Size implements Store.
@@ -150,16 +160,25 @@ func (s *S3) Size(ctx context.Context, name string) (size int64, err error) {
 
 // List implements Store.
 func (s *S3) List(ctx context.Context, prefix string) (names []string, err error) {
+	files, err := s.Scan(ctx, prefix)
+	for _, f := range files {
+		names = append(names, f.Name)
+	}
+	return names, err
+}
+
+// Scan implements Store.
+func (s *S3) Scan(ctx context.Context, prefix string) (files []Info, err error) {
 	err = s.request(ctx, "", func(ctx context.Context) error {
 		for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.path + prefix}) {
 			if object.Err != nil {
 				return object.Err
 			}
-			names = append(names, strings.TrimPrefix(object.Key, s.path))
+			files = append(files, Info{strings.TrimPrefix(object.Key, s.path), object.Size, object.LastModified})
 		}
 		return ctx.Err()
 	})
-	return names, err
+	return files, err
 }
 
 // Remove implements Store.
@@ -175,71 +194,33 @@ func (s *S3) Remove(ctx context.Context, name string) error {
 	})
 }
 
-type upload struct {
-	ctx      context.Context
-	s        *S3
-	name, id string
-	partSize int
-	part     []byte
-	sent     []minio.CompletePart
-	done     bool
-}
-
-func (f *upload) Write(b []byte) (done int, err error) {
-	for done < len(b) {
-		if len(f.part) == f.partSize {
-			if err := f.send(); err != nil {
-				return done, err
+// RemoveAll implements Store with one request for each removeBatch files.
+func (s *S3) RemoveAll(ctx context.Context, names []string) (err error) {
+	for batch := range slices.Chunk(names, removeBatch) {
+		// Some servers lack DeleteObjects, so what is left is removed singly for as long as that works.
+		refusals := 0
+		for _, name := range s.removeBatch(ctx, batch) {
+			if refused := s.Remove(ctx, name); refused != nil {
+				if err, refusals = cmp.Or(err, refused), refusals+1; refusals == maxRefusals {
+					break
+				}
 			}
 		}
-		if f.part == nil {
-			f.part = make([]byte, 0, f.partSize)
-		}
-		n := min(len(b)-done, f.partSize-len(f.part))
-		f.part, done = append(f.part, b[done:done+n]...), done+n
 	}
-	return done, nil
+	return err
 }
 
-// send uploads the buffered part. The server verifies its MD5, so the signature need not cover the
-// payload.
-func (f *upload) send() error {
-	return f.s.request(f.ctx, f.name, func(ctx context.Context) error {
-		number := len(f.sent) + 1
-		part, err := f.s.client.PutObjectPart(ctx, f.s.bucket, f.s.path+f.name, f.id, number, bytes.NewReader(f.part), int64(len(f.part)),
-			minio.PutObjectPartOptions{Md5Base64: checksum(f.part), DisableContentSha256: true})
-		if err == nil {
-			f.sent, f.part = append(f.sent, minio.CompletePart{PartNumber: number, ETag: part.ETag}), f.part[:0]
-		}
-		return err
-	})
-}
-
-func checksum(b []byte) string {
-	sum := md5.Sum(b)
-	return base64.StdEncoding.EncodeToString(sum[:])
-}
-
-func (f *upload) Commit() error {
-	if err := f.send(); err != nil {
-		return err
-	}
-	return f.s.request(f.ctx, f.name, func(ctx context.Context) error {
-		if _, err := f.s.client.CompleteMultipartUpload(ctx, f.s.bucket, f.s.path+f.name, f.id, f.sent, minio.PutObjectOptions{}); err != nil {
-			return err
-		}
-		f.done = true
-		_ = f.s.client.RemoveObject(ctx, f.s.bucket, f.s.path+f.name+Unfinished, minio.RemoveObjectOptions{}) // the upload is complete regardless
-		return nil
-	})
-}
-
-// Abort keeps the placeholder if the upload cannot be aborted, so that a later cleanup can find it.
-func (f *upload) Abort() {
-	if f.done {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), abortTimeout)
+// removeBatch returns the names whose removal the server has not confirmed.
+func (s *S3) removeBatch(ctx context.Context, names []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_ = f.s.Remove(ctx, f.name+Unfinished)
+	objects, removed := make(chan minio.ObjectInfo, len(names)), make(map[string]bool)
+	for _, name := range names {
+		objects <- minio.ObjectInfo{Key: s.path + name}
+	}
+	close(objects)
+	for r := range s.client.RemoveObjectsWithResult(ctx, s.bucket, objects, minio.RemoveObjectsOptions{}) {
+		removed[r.ObjectName] = r.Err == nil
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return removed[s.path+name] })
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"time"
 )
 
 // Unfinished is the suffix of a file that is being written or whose writer crashed.
@@ -24,10 +25,21 @@ type Store interface {
 	Size(ctx context.Context, name string) (int64, error)
 	// List returns the names that start with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
+	// Scan is like List, and also describes the files.
+	Scan(ctx context.Context, prefix string) ([]Info, error)
+	// RemoveAll removes finished files, roughly in order. It continues past a file that cannot be removed.
+	RemoveAll(ctx context.Context, names []string) error
 	// Remove removes a finished or unfinished file. A missing file is not an error.
 	Remove(ctx context.Context, name string) error
 	// Location returns a file's path or URL, for display.
 	Location(name string) string
+}
+
+// Info describes a file.
+type Info struct {
+	Name     string
+	Size     int64
+	Modified time.Time
 }
 
 // File is a file being written.

@@ -46,18 +46,22 @@ func Start(tb testing.TB) *Server {
 	}))
 	tb.Cleanup(server.Close)
 	s.URL = server.URL
+	useEndpoint(tb, s.URL)
+	return s
+}
+
+func useEndpoint(tb testing.TB, url string) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
 			tb.Setenv(name, "")
 		}
 	}
 	for name, value := range map[string]string{
-		"AWS_ENDPOINT_URL": s.URL, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
+		"AWS_ENDPOINT_URL": url, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
 		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CONFIG_FILE": os.DevNull,
 	} {
 		tb.Setenv(name, value)
 	}
-	return s
 }
 
 // Uploads returns how many uploads were begun, and neither completed nor aborted.

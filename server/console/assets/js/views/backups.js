@@ -41,7 +41,7 @@ function render(report) {
 const shellQuote = (text) => (/^[\w/.:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 function recovery({ location, archive }) {
-  if (!archive.ranges.length) return empty('clock', 'Nothing can be restored yet', 'The archive needs a base snapshot first.');
+  if (!archive.ranges.length) return empty('clock', 'Nothing can be restored yet', 'The archive needs a verified base snapshot of every group. raftkv restore --list shows any earlier periods.');
   const command = `raftkv restore ${shellQuote(location)} --list`;
   const point = (p) => [format.date(p.time), ' ', h('span.muted', `index ${p.index}`)];
   return [

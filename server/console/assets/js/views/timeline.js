@@ -8,6 +8,7 @@ const kinds = {
   election: { label: 'Election', icon: 'crown' },
   membership: { label: 'Membership', icon: 'database' },
   sharding: { label: 'Sharding', icon: 'overview' },
+  setting: { label: 'Setting', icon: 'overview' },
   acl: { label: 'Access', icon: 'user' },
   destructive: { label: 'Destructive command', icon: 'trash', tone: 'bad' },
   backup: { label: 'Backup', icon: 'archive' },

@@ -1,0 +1,240 @@
+package importer
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+// checkRDB checks that a file is intact, and that the cluster can take it. It returns the file's content from
+// the start, and a function that releases it.
+func (l *Load) checkRDB(ctx context.Context, cluster *Cluster, in io.Reader) (_ io.Reader, done func(), err error) {
+	if l.targets, err = findTargets(ctx, cluster, l.out); err != nil {
+		return nil, nil, err
+	}
+	l.out.progress(func(line *progress.Line) { line.Set("Checking the file.") })
+	c, done := &fileCheck{Load: l, ctx: ctx}, func() {}
+	if file, seeks := in.(io.ReadSeeker); seeks {
+		if start, err := file.Seek(0, io.SeekCurrent); err == nil { // it fails for a pipe
+			c.file, c.start = file, start
+		}
+	}
+	if c.file == nil && l.Force {
+		return in, done, nil
+	}
+	if c.file == nil {
+		file, err := spool(in)
+		if err != nil {
+			return nil, nil, fmt.Errorf("cannot keep a copy to check it: %w; set TMPDIR, or use --force to skip the checks", err)
+		}
+		c.file, done = file, func() { file.Close() }
+	}
+	if err = c.run(); err == nil {
+		_, err = c.file.Seek(c.start, io.SeekStart)
+	}
+	if err != nil {
+		done()
+	}
+	return c.file, done, err
+}
+
+// spool copies in to a temporary file without a name.
+func spool(in io.Reader) (*os.File, error) {
+	file, err := os.CreateTemp("", "raftkv-")
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(file.Name()); err == nil {
+		_, err = io.Copy(file, in)
+	}
+	if err != nil {
+		file.Close()
+	}
+	return file, err
+}
+
+// fileCheck compares an RDB file with the cluster, without changing it.
+type fileCheck struct {
+	*Load
+	ctx   context.Context
+	file  io.ReadSeeker
+	start int64
+}
+
+// sizedKey is the command that stores a key, and the key's size in memory and in the file.
+type sizedKey struct {
+	importstep.Command
+	memory, stored int64
+}
+
+func (c *fileCheck) run() error {
+	var sample []byte // the first command of each kind, without its value
+	sampled := make(map[string]bool)
+	err := c.eachKey(func(t *target, k sizedKey) error {
+		if t.adds, t.stored = t.adds+k.memory, t.stored+k.stored; !sampled[string(k.Args[0])] {
+			args := slices.Clone(k.Args)
+			if args[2] = nil; is(args[0], "RESTORE") {
+				args[3] = nil
+			}
+			sample, sampled[string(args[0])] = importstep.Append(sample, importstep.Command{DB: k.DB, Args: args}), true
+		}
+		return nil
+	})
+	if err = cmp.Or(err, c.checkPrefix()); err != nil {
+		return err
+	}
+	if c.Flush && c.unfiltered() {
+		sample = importstep.Append(sample, flushFunctions)
+	}
+	for _, t := range c.targets {
+		if err := c.checkTarget(t, sample); err != nil {
+			return err
+		}
+	}
+	if c.targets.checkMemory() == nil { // even if no key is replaced
+		return nil
+	}
+	if err := c.credit(); isUnavailable(err) {
+		c.out.printf("Warning: cannot measure the keys that stay, so the data may not fit: %v.", err)
+		for _, t := range c.targets {
+			t.frees = t.used
+		}
+	} else if err != nil {
+		return err
+	}
+	return c.targets.checkMemory()
+}
+
+func (c *fileCheck) checkTarget(t *target, sample []byte) error {
+	err := t.checkStep(c.ctx, "RUN", string(sample))
+	if err == nil && c.DryRun { // otherwise OPEN checks it
+		err = t.checkImports(c.ctx)
+	}
+	if err == nil && c.Flush {
+		err = t.checkStep(c.ctx, "CLEAR", strconv.Itoa(c.scope().databases), "0", strconv.Itoa(allSlots[0].last), c.Prefix)
+	}
+	if err == nil && t.stored > 0 {
+		err = t.checkDisks(c.ctx)
+	}
+	return err
+}
+
+// eachKey reads the file through to its checksum. Unless Force is set, it calls fn for each key to be loaded.
+func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
+	if _, err := c.file.Seek(c.start, io.SeekStart); err != nil {
+		return err
+	}
+	buffered := bufio.NewReaderSize(c.file, fileBuffer)
+	records, err := rdb.NewReader(buffered)
+	if err != nil {
+		return err
+	}
+	records.MaxValue, records.SkipValues = maxStepSize, c.Force
+	conv, scale, now := converter{out: newReporter(io.Discard)}, fsm.New(), time.Now().UnixMilli()
+	for {
+		offset := records.Offset()
+		r, err := records.Next()
+		if err == io.EOF {
+			return rejectAOFTail(buffered)
+		}
+		if err = cmp.Or(err, c.ctx.Err()); err != nil {
+			return err
+		}
+		if !c.selects(r) || c.Force || r.Expires != 0 && r.Expires <= now {
+			continue
+		}
+		if cmd, ok := conv.key(r); ok {
+			if err := fn(c.targets.ownerOf(r.Key), sizedKey{cmd, measure(scale, cmd), records.Offset() - offset}); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+var wordDel = []byte("DEL")
+
+// measure returns the memory that the key of c uses. It leaves m empty.
+func measure(m *fsm.Machine, c importstep.Command) int64 {
+	applyLocally(m, 0, c.Args)
+	with := m.Bytes()
+	applyLocally(m, 0, [][]byte{wordDel, c.Args[1]})
+	return with - m.Bytes()
+}
+
+// credit accounts for the cluster's keys that the load deletes, replaces or keeps.
+func (c *fileCheck) credit() error {
+	if !c.Flush {
+		return c.creditExisting()
+	}
+	for _, t := range c.targets {
+		if c.unfiltered() {
+			t.frees = t.used
+			continue
+		}
+		for db := range fsm.Databases {
+			if c.scope().databases>>db&1 == 0 {
+				continue
+			}
+			err := t.with(c.ctx, func(conn *client.Conn) error {
+				n, err := prefixUsage(conn, db, c.Prefix)
+				t.frees += n
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keyBatch holds keys of one database, and their sizes according to the file.
+type keyBatch struct {
+	db    int
+	keys  []string
+	sizes []int64
+}
+
+// creditExisting asks the cluster about each key of the file.
+func (c *fileCheck) creditExisting() error {
+	pending := make(map[*target]keyBatch)
+	ask := func(t *target) error {
+		b := pending[t]
+		delete(pending, t)
+		return t.with(c.ctx, func(conn *client.Conn) error {
+			live, err := usage(conn, b.db, b.keys)
+			for i, size := range live {
+				if c.Replace {
+					t.frees += size
+				} else if size > 0 {
+					t.adds -= b.sizes[i]
+				}
+			}
+			return err
+		})
+	}
+	err := c.eachKey(func(t *target, k sizedKey) (err error) {
+		if b := pending[t]; b.db != k.DB || len(b.keys) == usageBatch {
+			err = ask(t)
+		}
+		b := pending[t]
+		pending[t] = keyBatch{k.DB, append(b.keys, string(k.Args[1])), append(b.sizes, k.memory)}
+		return err
+	})
+	for i := 0; i < len(c.targets) && err == nil; i++ {
+		err = ask(c.targets[i])
+	}
+	return err
+}

@@ -1,0 +1,256 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/diagnosis"
+)
+
+// target is a group's capacity, and what a file needs of it. Sizes are in bytes.
+type target struct {
+	Group // Name is empty unless the cluster is sharded
+	slots []slotRange
+
+	used, limit int64 // limit is 0 if there is none, or if it is unknown
+	limitName   string
+	node        client.Address // the source of evicted
+	evicted     int64
+
+	adds, frees int64 // of memory
+	stored      int64 // the size of its keys in the file
+}
+
+// targets holds all groups, starting with the home group.
+type targets []*target
+
+func findTargets(ctx context.Context, c *Cluster, out *reporter) (all targets, err error) {
+	groups, err := c.Groups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if groups == nil {
+		groups = []Group{{Cluster: c, Slots: resp.Slots}}
+	}
+	for _, g := range groups {
+		t := &target{Group: g}
+		for field := range strings.FieldsSeq(g.ranges) {
+			r, err := parseSlots(field)
+			if err != nil {
+				return nil, err
+			}
+			t.slots = append(t.slots, r)
+		}
+		if err := t.with(ctx, t.readLimits); isUnavailable(err) {
+			out.printf("Warning: cannot check that the data fits: %v.", err)
+		} else if err != nil {
+			return nil, err
+		}
+		all = append(all, t)
+	}
+	return all, nil
+}
+
+// isUnavailable reports whether a command is denied to this user, or disabled.
+func isUnavailable(err error) bool { return client.Code(err) == "NOPERM" || client.Code(err) == "ERR" }
+
+// askTimeout is how long a check retries, to outlast an election.
+const askTimeout = 30 * time.Second
+
+// with runs fn, which must be repeatable, on a connection to the group's leader.
+func (t *target) with(ctx context.Context, fn func(*client.Conn) error) error {
+	for began := time.Now(); ; sleep(ctx, retryInterval) {
+		conn, err := t.DialLeader(ctx)
+		if err == nil {
+			err = fn(conn)
+			conn.Close()
+		}
+		if err == nil {
+			return nil
+		}
+		if !isTransient(err) || ctx.Err() != nil || time.Since(began) > askTimeout {
+			return fmt.Errorf("%s: %w", t, err)
+		}
+	}
+}
+
+func (t *target) String() string {
+	if t.Name == "" {
+		return "the cluster"
+	}
+	return "group " + t.Name
+}
+
+func (t *target) readLimits(conn *client.Conn) error {
+	info, err := conn.Info("default")
+	if err != nil {
+		return err
+	}
+	number := func(name string) int64 {
+		n, _ := strconv.ParseInt(info[name], 10, 64) // a missing limit is none
+		return n
+	}
+	t.used, t.evicted, t.node = number("used_memory"), number("evicted_keys"), conn.Address
+	if t.Name != "" { // used_memory includes moved keys, which give way to writes
+		t.used = t.bytes
+	}
+	t.limit, t.limitName = number("memory_capacity"), "the nodes' memory"
+	if info["maxmemory_policy"] != system.NoEviction {
+		t.limit = api.LowerLimit(t.limit, number("memory_cache_size"))
+	}
+	if t.limit = api.LowerLimit(t.limit, number("maxmemory")); t.limit == number("maxmemory") {
+		t.limitName = "maxmemory"
+	}
+	return nil
+}
+
+func (all targets) sharded() bool { return len(all) > 0 && all[0].Name != "" }
+
+// ownerOf returns the group of a key. A slot in transit counts for the home group.
+func (all targets) ownerOf(key []byte) *target {
+	for _, t := range all[1:] {
+		slot := resp.Slot(key)
+		if slices.ContainsFunc(t.slots, func(r slotRange) bool { return r.first <= slot && slot <= r.last }) {
+			return t
+		}
+	}
+	return all[0]
+}
+
+func (all targets) checkMemory() error {
+	for _, t := range all {
+		if stays := max(t.used-t.frees, 0); t.limit > 0 && t.adds > 0 && stays+t.adds > t.limit {
+			return fmt.Errorf("the data does not fit: %s would hold %s from the file and %s of its own keys, but %s allows %s; "+
+				"raise that limit, or use --force to accept eviction or a partial load",
+				t, progress.Size(t.adds), progress.Size(stays), t.limitName, progress.Size(t.limit))
+		}
+	}
+	return nil
+}
+
+// checkDisks requires space for the file's keys on each member that reports its disk.
+func (t *target) checkDisks(ctx context.Context) error {
+	var report diagnosis.Report
+	err := t.with(ctx, func(conn *client.Conn) error {
+		v, err := conn.Do("RAFT.DOCTOR", "JSON")
+		return cmp.Or(err, json.Unmarshal([]byte(v.Text()), &report))
+	})
+	if isUnavailable(err) {
+		return nil
+	}
+	for _, m := range report.Members {
+		if n := m.Node; n != nil && n.Disk.Total > 0 && n.Disk.Free < t.stored {
+			return fmt.Errorf("the data does not fit: it has %s, but %s of %s has %s of free disk space; add space, or use --force",
+				progress.Size(t.stored), m.ID, t, progress.Size(n.Disk.Free))
+		}
+	}
+	return err
+}
+
+// checkStep sends a step of an import that does not exist. It has no effect, but is refused like a real step
+// for a lack of permissions or disk space.
+func (t *target) checkStep(ctx context.Context, sub string, args ...string) error {
+	return t.with(ctx, func(conn *client.Conn) error {
+		_, err := conn.Do(append([]string{"RAFT.IMPORT", sub, "check " + rand.Text(), "", "1", ""}, args...)...)
+		if code := client.Code(err); code == "NOPERM" || code == "MISCONF" {
+			return err
+		}
+		return nil
+	})
+}
+
+// checkImports returns an error if another import is known to block writes.
+func (t *target) checkImports(ctx context.Context) error {
+	return t.with(ctx, func(conn *client.Conn) error {
+		list, _ := conn.Do("RAFT.IMPORT", "LIST") // a file import needs no permission to list
+		if slices.ContainsFunc(list.Elems, func(e resp.Value) bool { return stringField(e, "mode") != system.ImportModes[system.SharedImport] }) {
+			return resp.ErrImporting
+		}
+		return nil
+	})
+}
+
+// evictions returns the number of keys that were evicted since findTargets, as far as the same nodes still answer.
+func (all targets) evictions(ctx context.Context) (n int64) {
+	for _, t := range all {
+		if t.node == (client.Address{}) {
+			continue
+		}
+		if conn, err := client.Dial(ctx, t.node); err == nil {
+			conn.SetTimeout(statusTimeout)
+			if now := new(target); now.readLimits(conn) == nil {
+				n += max(now.evicted-t.evicted, 0)
+			}
+			conn.Close()
+		}
+	}
+	return n
+}
+
+// usageBatch is the number of keys whose sizes are requested at once.
+const usageBatch = 10_000
+
+// usage returns the memory that each key uses, which is 0 if it does not exist.
+func usage(conn *client.Conn, db int, keys []string) (sizes []int64, err error) {
+	if db != 0 {
+		if _, err := conn.Do("SELECT", strconv.Itoa(db)); err != nil {
+			return nil, err
+		}
+	}
+	for batch := range slices.Chunk(keys, 500) { // the replies must fit into the socket's buffers
+		for _, key := range batch {
+			conn.Send(client.Args("MEMORY", "USAGE", key)...)
+		}
+		if err := conn.Flush(); err != nil {
+			return nil, err
+		}
+		for range batch {
+			v, err := conn.Receive()
+			if err != nil && client.Code(err) != "MOVED" { // then the key has left this group
+				return nil, err
+			}
+			sizes = append(sizes, v.Int)
+		}
+	}
+	return sizes, nil
+}
+
+var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
+
+// prefixUsage returns the memory that the keys with a prefix use.
+func prefixUsage(conn *client.Conn, db int, prefix string) (total int64, err error) {
+	if _, err := usage(conn, db, nil); err != nil { // selects the database
+		return 0, err
+	}
+	for cursor := ""; cursor != "0"; {
+		page, err := conn.Do("SCAN", cmp.Or(cursor, "0"), "MATCH", globEscaper.Replace(prefix)+"*", "COUNT", "1000")
+		if err != nil || len(page.Elems) != 2 {
+			return 0, cmp.Or[error](err, resp.Error("ERR invalid reply to SCAN"))
+		}
+		var keys []string
+		for _, key := range page.Elems[1].Elems {
+			keys = append(keys, key.Text())
+		}
+		sizes, err := usage(conn, db, keys)
+		if err != nil {
+			return 0, err
+		}
+		for _, n := range sizes {
+			total += n
+		}
+		cursor = page.Elems[0].Text()
+	}
+	return total, nil
+}

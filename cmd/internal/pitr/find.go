@@ -1,0 +1,159 @@
+package pitr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/backup/archive"
+	"github.com/raftkv/raftkv/server/backup/store"
+)
+
+// IsArchive reports whether cfg.File names a backup location rather than an RDB file.
+func IsArchive(ctx context.Context, cfg *config.Restore) bool {
+	if cfg.NeedsArchive() {
+		return true
+	}
+	if !store.IsS3(cfg.File) {
+		info, err := os.Stat(cfg.File)
+		return cfg.File != "-" && err == nil && info.IsDir()
+	}
+	dir, name := path.Split(cfg.File)
+	if name == "" || store.IsS3(dir) && !store.IsS3(strings.TrimSuffix(dir, "/")) { // a trailing slash, or only a bucket
+		return true
+	}
+	s, err := openStore(dir, cfg.S3)
+	if err != nil || path.Ext(name) == ".rdb" {
+		return false
+	}
+	in, size, err := s.Open(ctx, name)
+	if err == nil {
+		in.Close()
+	}
+	return errors.Is(err, fs.ErrNotExist) || err == nil && size == 0 // some servers show a prefix as an empty object
+}
+
+// find returns the catalogs that cfg selects, of which there is at least one. cfg.File may be the
+// --backup-to location or its archive subdirectory.
+func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) {
+	if !store.IsS3(cfg.File) {
+		if info, err := os.Stat(cfg.File); cfg.File == "-" || err == nil && !info.IsDir() {
+			return nil, config.Usagef("--until, --list and --cluster need the directory given to --backup-to, not a single file")
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	var s store.Store
+	for _, location := range []string{strings.TrimRight(cfg.File, "/") + "/" + archive.Subdirectory, cfg.File} {
+		var err error
+		if s, err = openStore(location, cfg.S3); err != nil {
+			return nil, err
+		}
+		catalogs, err := archive.List(ctx, s, cfg.Cluster)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("cannot read the archive: %w", err)
+		}
+		if len(catalogs) > 0 {
+			return catalogs, nil
+		}
+	}
+	if cfg.Cluster != "" {
+		return nil, fmt.Errorf("%s holds no archive of cluster %q; --list shows the clusters", cfg.File, cfg.Cluster)
+	}
+	names, _ := s.List(ctx, "") // only for a hint
+	if names = slices.DeleteFunc(names, func(name string) bool { return filepath.Ext(name) != ".rdb" }); len(names) > 0 {
+		return nil, fmt.Errorf("%s holds no archive, only backups: name one, such as %s", cfg.File, s.Location(slices.Max(names)))
+	}
+	return nil, fmt.Errorf("%s is not a backup file, and holds no archive", cfg.File)
+}
+
+func openStore(location string, s3 config.S3) (store.Store, error) {
+	if !store.IsS3(location) {
+		return store.Dir{Path: location}, nil
+	}
+	s, err := store.NewS3(location, s3.S3Endpoint)
+	if err != nil {
+		return nil, config.Usagef("%v", err)
+	}
+	return s, nil
+}
+
+// withoutGroups omits the archives of groups other than the home group, unless there are no others.
+func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catalog {
+	if homes := slices.DeleteFunc(slices.Clone(all), func(c *archive.Catalog) bool { return c.Group(ctx) != "" }); len(homes) > 0 {
+		return homes
+	}
+	return all
+}
+
+// successors maps the ID of each cluster or group that was recovered to an ID that it had later.
+func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
+	next := make(map[string]string)
+	for _, c := range all {
+		h, _ := archive.ReadHead(ctx, c.Store, c.Cluster) // without it, the operator must choose
+		for _, id := range h.Replaces {
+			next[id] = c.Cluster
+		}
+	}
+	return next
+}
+
+// choose returns the archive that holds t. The archives from before and after a recovery count as one
+// cluster's, except for an index that both contain.
+func choose(ctx context.Context, all []*archive.Catalog, t archive.Target) (*archive.Catalog, error) {
+	if all = withoutGroups(ctx, all); len(all) == 1 {
+		return all[0], nil
+	}
+	var ids []string
+	var current, matching []*archive.Catalog
+	next := successors(ctx, all)
+	for _, c := range all {
+		if ids = append(ids, c.Cluster); next[c.Cluster] == "" {
+			current = append(current, c)
+		}
+		if len(c.Bases) > 0 && (c.Bases[0].Last.Time < t.Time || c.Bases[0].Last.Index <= t.Index && t.Index <= c.End(ctx).Index) {
+			matching = append(matching, c)
+		}
+	}
+	switch {
+	case len(current) != 1 || t.Index != 0 && len(matching) > 1:
+		return nil, fmt.Errorf("%s holds the archives of %d clusters (%s): choose one with --cluster; --list describes them",
+			all[0].Store.Location(""), len(ids), strings.Join(ids, ", "))
+	case len(matching) == 0 || slices.Contains(matching, current[0]):
+		return current[0], nil
+	}
+	return slices.MaxFunc(matching, func(a, b *archive.Catalog) int { return int(a.Bases[0].Last.Time - b.Bases[0].Last.Time) }), nil
+}
+
+// Log returns the archive whose entries raftkv log lists. Each group has its own log.
+func Log(ctx context.Context, cfg *config.Log) (*archive.Catalog, error) {
+	all, err := find(ctx, &config.Restore{File: cfg.Archive, Cluster: cfg.Cluster, S3: cfg.S3})
+	if err != nil {
+		return nil, err
+	}
+	if len(all) > 1 {
+		return nil, fmt.Errorf("%s holds %d logs: choose one with --cluster; raftkv restore --list shows their IDs", cfg.Archive, len(all))
+	}
+	return all[0], nil
+}
+
+// NewestBackup returns the location of the newest scheduled backup of the cluster that cfg selects, or "".
+func NewestBackup(ctx context.Context, cfg *config.Restore) (string, error) {
+	s, err := openStore(cfg.File, cfg.S3)
+	if err != nil {
+		return "", err
+	}
+	names, err := s.List(ctx, "raftkv-"+cfg.Cluster)
+	const timeOffset = len("raftkv--") + 36 // after the cluster ID
+	if names = slices.DeleteFunc(names, func(n string) bool { return path.Ext(n) != ".rdb" || len(n) < timeOffset }); err != nil || len(names) == 0 {
+		return "", err
+	}
+	return s.Location(slices.MaxFunc(names, func(a, b string) int { return strings.Compare(a[timeOffset:], b[timeOffset:]) })), nil
+}

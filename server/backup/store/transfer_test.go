@@ -1,0 +1,91 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// mockServer answers every request itself.
+type mockServer func(r *http.Request, reply http.Header) io.Reader
+
+func (m mockServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	h := http.Header{"Etag": {`"1"`}, "Last-Modified": {time.Now().UTC().Format(http.TimeFormat)}}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(m(r, h)), Header: h, Request: r}, nil
+}
+
+func (m mockServer) run(t *testing.T, test func(*testing.T, *S3)) {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_REGION"} {
+		t.Setenv(name, "test")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, err := newS3("s3://bucket", "https://s3.test", m)
+		must(t, err)
+		test(t, s)
+	})
+}
+
+type readerFunc func() error
+
+func (f readerFunc) Read([]byte) (int, error) { return 0, f() }
+
+func TestDownloadResumes(t *testing.T) {
+	const content = "abcdefghijklmnopqrstuvwxyz"
+	for fault, want := range map[string]string{"cut": content, "stall": content, "dead": "failed after 2 bytes", "replaced": "was replaced"} {
+		mockServer(func(r *http.Request, h http.Header) io.Reader {
+			from, n := 0, 2
+			_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from)
+			if h.Set("Content-Length", fmt.Sprint(len(content)-from)); from > 0 && fault == "replaced" {
+				h.Set("Etag", `"2"`)
+			} else if from > 0 && fault == "dead" {
+				n = 0
+			}
+			return io.MultiReader(strings.NewReader(content[from:][:n]), readerFunc(func() error {
+				if fault == "stall" {
+					<-r.Context().Done()
+				}
+				return io.ErrUnexpectedEOF
+			}))
+		}).run(t, func(t *testing.T, s *S3) {
+			in, _, err := s.Open(t.Context(), "a")
+			must(t, err)
+			defer in.Close()
+			if got, err := io.ReadAll(in); !strings.Contains(fmt.Sprint(string(got), err), want) || errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("%s: got %q, %v; want %q", fault, got, err, want)
+			}
+		})
+	}
+}
+
+func TestSlowUploadReadsSteadily(t *testing.T) {
+	var got, want bytes.Buffer
+	mockServer(func(r *http.Request, _ http.Header) io.Reader {
+		for r.URL.Query().Has("partNumber") {
+			if _, err := io.CopyN(&got, r.Body, minUploadRate); err != nil {
+				break
+			}
+			time.Sleep(time.Second)
+		}
+		return strings.NewReader("<Result><Bucket>bucket</Bucket><UploadId>1</UploadId></Result>")
+	}).run(t, func(t *testing.T, s *S3) {
+		f, err := s.Create(t.Context(), "a", 0)
+		must(t, err)
+		defer f.Abort()
+		for i := range 3 * minPartSize / minUploadRate {
+			began := time.Now()
+			_, err := io.MultiWriter(f, &want).Write(bytes.Repeat([]byte{byte(i)}, minUploadRate))
+			if must(t, err); time.Since(began) > 2*time.Second {
+				t.Errorf("write %d took %v", i, time.Since(began))
+			}
+		}
+		if must(t, f.Commit()); !bytes.Equal(got.Bytes(), want.Bytes()) {
+			t.Error("the content differs")
+		}
+	})
+}

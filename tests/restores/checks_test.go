@@ -1,0 +1,115 @@
+//go:build integration
+
+package restores
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+func TestRestoreThatDoesNotFitChangesNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := start(t, "--backup-to", dir)
+	wantReply(t, n, "OK", "DEBUG POPULATE 5000 key 1000")
+	awaitArchived(t, n)
+	file, until, aof := backUp(t, n), moment(), filepath.Join(t.TempDir(), "big.aof")
+	content, err := os.ReadFile(file)
+	proc.Must(t, err)
+	proc.Must(t, os.WriteFile(aof, []byte("*4\r\n$8\r\nSETRANGE\r\n$1\r\nk\r\n$7\r\n5000000\r\n$1\r\nx\r\n"), 0o600))
+	wantReply(t, n, "OK", "FLUSHALL", "CONFIG SET maxmemory 2mb", "DEBUG POPULATE 100 live")
+	for _, policy := range []string{"allkeys-lru", "noeviction"} {
+		wantReply(t, n, "OK", "CONFIG SET maxmemory-policy "+policy)
+		for _, args := range [][]string{
+			{"restore", file}, {"restore", file, "--flush"}, {"restore", file, "--flush", "--dry-run"}, {"restore", "-", "--flush"},
+			{"restore", dir, "--until", until, "--replace"}, {"import", file, "--dry-run"}, {"import", aof, "--flush"},
+		} {
+			if err := match(tool(t, bytes.NewReader(content), append(args, "--node", n.RESP)...), "^1:.*does not fit.*nothing was changed"); err != nil {
+				t.Fatalf("%s, %q: %v", policy, args, err)
+			}
+			wantReply(t, n, "^100$", "DBSIZE")
+		}
+	}
+	proc.Must(t, match(tool(t, bytes.NewReader(content[:len(content)/2]), "restore", "-", "--flush", "--node", n.RESP), "^1:.*truncated"))
+	wantTool(t, `1:.*not a pattern, so try "key:"`, "restore", file, "--prefix", "key:*", "--node", n.RESP)
+	wantReply(t, n, "^100$", "CONFIG SET maxmemory-policy allkeys-lru", "DBSIZE")
+	wantTool(t, `0:.*evicted \d`, "restore", file, "--force", "--node", n.RESP)
+}
+
+// The keys that a restore deletes, replaces or keeps do not count twice.
+func TestRestoreThatJustFits(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	wantReply(t, n, "OK", "DEBUG POPULATE 5000 key 1000")
+	file := backUp(t, n)
+	used, _ := strconv.Atoi(regexp.MustCompile(`used_memory:(\d+)`).FindStringSubmatch(do(n, "INFO memory"))[1])
+	for _, policy := range []string{"allkeys-lru", "noeviction"} {
+		wantReply(t, n, "OK", fmt.Sprint("CONFIG SET maxmemory ", used+1000, " maxmemory-policy ", policy))
+		for flags, want := range map[string]string{"": "1:.*kept 5,000", "--replace": "0:", "--flush": "0:", "--flush --prefix key:1": "0:"} {
+			wantTool(t, want, append([]string{"restore", file, "--node", n.RESP}, strings.Fields(flags)...)...)
+			wantReply(t, n, "^5000$", "DBSIZE")
+		}
+	}
+	wantReply(t, n, "OK", fmt.Sprint("CONFIG SET maxmemory ", used-1000))
+	wantTool(t, "1:.*does not fit", "restore", file, "--node", n.RESP, "--flush")
+}
+
+func TestEachGroupMustFit(t *testing.T) {
+	t.Parallel()
+	source, s := start(t), proc.StartSharded(t, 2, 1)
+	home := s.Home.Leader()
+	s.Admin("CONFIG", "SET", "maxmemory", "2mb", "maxmemory-policy", "allkeys-lru")
+	wantReply(t, source, "OK", "DEBUG POPULATE 2800 {a} 1000")
+	wantTool(t, "1:.*does not fit: group ", "restore", backUp(t, source), "--node", home.RESP)
+	wantReply(t, source, "OK", "FLUSHALL", "DEBUG POPULATE 2800 spread 1000")
+	wantTool(t, "0:Loaded 2,800", "restore", backUp(t, source), "--node", home.RESP)
+	wantTool(t, "1:.*would evict keys", "restore", backUp(t, home), "--node-id", "one", "--data-dir", t.TempDir())
+}
+
+func TestDryRunMakesTheSameChecks(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	wantReply(t, n, "OK", "SET k v", "ACL SETUSER limited on >pw ~* +@all -raft.import|run")
+	file := backUp(t, n)
+	for _, flag := range []string{"--dry-run", "--db=0"} {
+		wantTool(t, "1:.*NOPERM.*nothing was changed", "restore", file, flag, "--flush", "--node", "redis://limited:pw@"+n.RESP)
+		wantTool(t, "1:.*already belongs", "restore", file, flag, "--node-id", n.ID, "--data-dir", n.Dir)
+	}
+	wantReply(t, n, "^v$", "GET k")
+}
+
+func TestMoreOpenRestoreNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	acl := filepath.Join(t.TempDir(), "users.acl")
+	proc.Must(t, os.WriteFile(acl, []byte("user default on >pw ~* &* +@all\n"), 0o600))
+	restore := func(want string, args ...string) {
+		t.Helper()
+		wantTool(t, want, append([]string{"restore", "--node-id", "new", "--data-dir", t.TempDir()}, args...)...)
+	}
+	for _, flags := range [][]string{{"--aclfile", acl}, {"--requirepass", "pw"}} {
+		dir := t.TempDir()
+		n := proc.NewNode(t, "n1", append(flags, "--backup-to", dir, "--leader-wait=30s")...)
+		n.Password = "pw"
+		wantReply(t, n.Start().WaitReady(proc.Timeout), "OK", "SET k v", "SAVE")
+		awaitArchived(t, n)
+		for _, source := range []string{filepath.Join(n.Dir, "dump.rdb"), dir} {
+			restore("1:.*would not require authentication", source)
+			restore("1:.*would not require authentication", source, "--dry-run")
+			restore("0:.*Warning.*same settings", source, "--accept", "weaker-access")
+			wantTool(t, "0:.*Verified", "verify", source)
+		}
+		wantReply(t, n, "OK", "ACL SETUSER default >second", "ACL SETUSER former on >pw")
+		before := moment()
+		wantReply(t, n, "^1$", "ACL DELUSER former")
+		restore("1:.*old passwords", dir, "--until", before)
+		restore("0:", dir, "--until", moment())
+	}
+}
