@@ -29,12 +29,18 @@ func (r *Recovery) Apply() (string, error) {
 	}
 	id := r.newIdentity()
 	stores := filepath.Join(r.dir, id.StoresIn)
+	orClean := func(err error) error { // partial stores would keep the disk full
+		if err != nil {
+			err = errors.Join(err, r.clean())
+		}
+		return err
+	}
 	steps := []step{
 		{"clean", r.clean},
-		{"vote", func() error { return r.writeVote(stores, id) }},
-		{"log", func() error { return writeLog(stores, id) }},
-		{"snapshot", func() error { return r.writeSnapshot(stores, id) }},
-		{"note", func() error { return r.saveOldIdentity(id.StoresIn) }},
+		{"vote", func() error { return orClean(r.writeVote(stores, id)) }},
+		{"log", func() error { return orClean(writeLog(stores, id)) }},
+		{"snapshot", func() error { return orClean(r.writeSnapshot(stores, id)) }},
+		{"note", func() error { return orClean(r.saveOldIdentity(id.StoresIn)) }},
 		{"sync", func() error {
 			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir))
 		}},

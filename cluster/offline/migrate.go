@@ -46,7 +46,7 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 	}
 	m := &Migration{From: r.id.LogKind(), To: to, Entries: r.Log.Entries}
 	if err := runSteps("migrate", m.steps(r), crash); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w (run migrate again)", err)
 	}
 	return m, nil
 }
@@ -67,7 +67,12 @@ func (m *Migration) steps(r *Report) []step {
 	id.LogStore = m.To
 	return []step{
 		{"clean", func() error { return m.To.Remove(stores) }},
-		{"copy", func() error { return m.copy(stores, r) }},
+		{"copy", func() error {
+			if err := m.copy(stores, r); err != nil { // a partial copy would keep the disk full
+				return errors.Join(fmt.Errorf("%w; the log keeps the format %q", err, m.From), m.To.Remove(stores))
+			}
+			return nil
+		}},
 		{"identity", func() error { return datadir.WriteIdentity(filepath.Join(r.DataDir, datadir.IdentityFile), id) }},
 		{"remove", func() error { return m.From.Remove(stores) }},
 	}

@@ -204,10 +204,19 @@ func (w *writer) add(name string, der []byte, key *ecdsa.PrivateKey) error {
 	return nil
 }
 
+// flush writes all files under temporary names before it renames any, so that a full disk cannot leave
+// a certificate without its key.
 func (w *writer) flush() (paths []string, err error) {
+	const staged = ".staged"
 	for _, f := range w.files {
-		if err := atomicfile.Write(f.name, f.text); err != nil {
-			return paths, err
+		defer os.Remove(f.name + staged) // fails after the rename
+		if err := atomicfile.Write(f.name+staged, f.text); err != nil {
+			return nil, fmt.Errorf("cannot write %s, so no file was changed: %w", f.name, err)
+		}
+	}
+	for _, f := range w.files {
+		if err := atomicfile.Rename(f.name+staged, f.name); err != nil {
+			return paths, fmt.Errorf("%w; only these files were written, so a certificate may not match its key: %q", err, paths)
 		}
 		paths = append(paths, f.name)
 	}
