@@ -70,6 +70,7 @@ func TestAccess(t *testing.T) {
 	const session, login = "/console/api/session", "/console/api/login"
 	own := func(more ...string) []string { return append([]string{sessionHeader, noSession}, more...) }
 	html := []string{"Accept", "text/html,*/*"}
+	const backup, firefox = "GET http://any.example/backup", "Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101 Firefox/140.0"
 	for _, c := range []struct {
 		name       string
 		o          Options
@@ -79,7 +80,7 @@ func TestAccess(t *testing.T) {
 	}{
 		{"a browser gets the page", locked, "GET http://any.example/", "", html, 200},
 		{"curl gets the API's answer", open, "GET http://localhost/", "", []string{"Accept", "*/*"}, passedOn},
-		{"a browser gets the API's routes", open, "GET http://any.example/status", "", html, passedOn},
+		{"a browser gets the API's routes", open, "GET http://localhost/status", "", html, passedOn},
 		{"an asset", locked, "GET http://localhost/console/js/main.js", "", nil, 200},
 		{"a directory", open, "GET http://localhost/console/js", "", nil, 404},
 		{"a path outside the assets", open, "GET http://localhost/console/../console.go", "", nil, 404},
@@ -98,6 +99,18 @@ func TestAccess(t *testing.T) {
 		{"nopass under an unknown name", open, "POST http://any.example" + login, `{"user":"guest","password":"x"}`, own(), 403},
 		{"the API once names are listed", listed, "GET http://any.example/key/k", "", nil, 403},
 		{"the API under a listed name", listed, "GET http://console.example/key/k", "", nil, passedOn},
+
+		{"a browser's read", open, backup, "", []string{"User-Agent", firefox}, 403},
+		{"a browser's write", open, "PUT http://any.example/key/a", "v", []string{"Origin", "http://any.example"}, 403},
+		{"fetch metadata", open, backup, "", []string{"Sec-Fetch-Site", "same-origin"}, 403},
+		{"a page that sets its agent", open, backup, "", []string{"User-Agent", "curl/8", "Accept-Language", "", "Accept-Encoding", "gzip"}, 403},
+		{"a browser as a nopass user", locked, backup, "", []string{"User-Agent", firefox, "Authorization", "Bearer guest:x"}, 403},
+		{"a browser with a password", locked, backup, "", []string{"User-Agent", firefox, "Authorization", "Bearer default:secret"}, passedOn},
+		{"a browser under a known name", open, "GET http://node1.internal/backup", "", []string{"User-Agent", firefox}, passedOn},
+		{"an uptime monitor", open, "GET http://any.example/readyz", "", []string{"User-Agent", firefox}, passedOn},
+		{"curl", open, backup, "", []string{"User-Agent", "curl/8", "Accept", "*/*"}, passedOn},
+		{"Node's fetch", open, backup, "", []string{"Accept-Language", "*", "Accept-Encoding", "gzip", "Sec-Fetch-Mode", "cors"}, passedOn},
+		{"PowerShell", open, backup, "", []string{"User-Agent", "Mozilla/5.0 (Windows NT 10.0) WindowsPowerShell/5.1"}, passedOn},
 
 		{"a form", open, "POST http://localhost" + session, "", nil, 403},
 		{"another site", open, "POST http://localhost" + session, "", own("Sec-Fetch-Site", "same-site"), 403},

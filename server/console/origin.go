@@ -15,7 +15,7 @@ const sessionHeader = "Console-Session"
 var (
 	errCrossOrigin = &apiError{http.StatusForbidden, "only the console's own pages may use this path"}
 	errUnknownHost = &apiError{http.StatusForbidden, "this node does not know the host name in this URL, so it refuses access without a password; " +
-		"use its IP address, add the name to --http-hosts, or log in as a user who has a password"}
+		"use its IP address, add the name to --http-hosts, or log in to the console as a user who has a password"}
 )
 
 // sameOrigin reports whether r cannot have come from another origin's page. It does not compare
@@ -55,8 +55,36 @@ func hostname(hostport string) string {
 	return strings.ToLower(strings.TrimSuffix((&url.URL{Host: hostport}).Hostname(), "."))
 }
 
-// rejectsAPIRequest extends the host check to the HTTP API of a node without a password. It does so
-// only if the operator has listed the node's names, because API clients may use any name.
+// rejectsAPIRequest extends the host check to the HTTP API. Other clients than browsers may use any
+// name, unless the operator has listed the node's names.
 func (c *Console) rejectsAPIRequest(r *http.Request) bool {
-	return len(c.Hosts) > 0 && c.mayBeRebound(r) && c.Users.Open()
+	switch path := r.URL.Path; {
+	case len(c.Hosts) > 0 && c.mayBeRebound(r) && c.Users.Open():
+		return true
+	case path == "/healthz", path == "/readyz", path == "/safe-to-stop": // public, and uptime monitors pose as browsers
+		return false
+	}
+	return fromBrowser(r) && c.mayBeRebound(r) && (c.Users.Open() || c.namesPasswordlessUser(r))
+}
+
+// fromBrowser reports whether r looks like a browser's request. Over plain HTTP, a page's GET to its own
+// origin has neither Origin nor Sec-Fetch headers, and some browsers let the page replace User-Agent. It
+// cannot remove Accept-Language and Accept-Encoding, or add Sec-Fetch-Mode, which Node's fetch sends.
+func fromBrowser(r *http.Request) bool {
+	has := func(name string) bool { return r.Header[name] != nil }
+	agent := r.UserAgent()
+	return has("Origin") || has("Sec-Fetch-Site") ||
+		has("Accept-Language") && has("Accept-Encoding") && !has("Sec-Fetch-Mode") ||
+		strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/") && !strings.Contains(agent, "(compatible;")
+}
+
+// namesPasswordlessUser reports whether r logs in to the API as a user who accepts any password.
+func (c *Console) namesPasswordlessUser(r *http.Request) bool {
+	user, _, named := r.BasicAuth()
+	if !named {
+		_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		user, _, named = strings.Cut(strings.TrimSpace(token), ":")
+	}
+	_, passwordless := c.Users.Fingerprint(user)
+	return named && passwordless
 }

@@ -68,6 +68,32 @@ func TestPages(t *testing.T) {
 	browse(t, "pages.js", map[string]any{"url": proxy.URL + "/db/", "members": members})
 }
 
+// The browser is in another time zone than the shell that runs the restore.
+func TestEditsAndRestore(t *testing.T) {
+	t.Parallel()
+	archive, out := t.TempDir(), filepath.Join(t.TempDir(), "out")
+	n := proc.NewNode(t, "node1", "--backup-to", archive).Start().WaitReady(proc.Timeout)
+	restores := func(want string, args ...string) {
+		t.Helper()
+		proc.Eventually(t, proc.Timeout, fmt.Sprint(args), func() error {
+			cmd := exec.Command(proc.Build(t), args...)
+			cmd.Dir, cmd.Env = t.TempDir(), append(proc.Environ(), "TZ=UTC")
+			if text, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(text), want) {
+				return fmt.Errorf("%v: %s", err, text)
+			}
+			return nil
+		})
+	}
+	n.MustDo("SET", "string", "100")
+	restores("1 key", "restore", archive, "--node-id", "restored")
+	browse(t, "edits.js", map[string]any{"url": n.URL("/"), "timezone": "America/New_York", "out": out})
+	text, err := os.ReadFile(out)
+	proc.Must(t, err)
+	command, shown, _ := strings.Cut(string(text), "\n")
+	restores("5 keys", strings.Fields(command)[1:]...)
+	restores(" key", "restore", archive, "--node-id", "restored", "--until", shown)
+}
+
 // The script kills the leader, then the other follower, and then its own node.
 func TestFailover(t *testing.T) {
 	t.Parallel()

@@ -9,9 +9,10 @@ const settings = JSON.parse(process.argv[2]);
 async function browse(url, script) {
   const browser = await chromium.launch({
     executablePath: settings.chromium,
-    args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
+    args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync',
+      '--no-proxy-server', `--host-resolver-rules=MAP other.test ${new URL(url).hostname}`],
   });
-  const page = await browser.newPage({ reducedMotion: 'reduce', ignoreHTTPSErrors: Boolean(settings.privateCA) });
+  const page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: settings.timezone, ignoreHTTPSErrors: Boolean(settings.privateCA) });
   const problems = [];
   page.on('pageerror', (error) => problems.push(error.stack));
   page.on('console', (message) => /Content Security Policy|Trusted/i.test(message.text()) && problems.push(message.text()));

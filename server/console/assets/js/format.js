@@ -29,13 +29,19 @@ export function duration(seconds) {
 
 export const ago = (time, now = Date.now()) => `${duration((now - new Date(time)) / 1000)} ago`;
 
-const times = (options) => {
-  const format = new Intl.DateTimeFormat('en-US', { hourCycle: 'h23', hour: '2-digit', minute: '2-digit', ...options });
-  return (time) => format.format(new Date(time));
-};
-export const minute = times({});
-export const clock = times({ second: '2-digit' });
-export const date = times({ month: 'short', day: 'numeric', second: '2-digit' });
+const twoDigits = (n) => String(n).padStart(2, '0');
+
+/** date returns a local time with its offset from UTC, in a form that raftkv restore --until accepts. */
+export function date(time) {
+  const offset = -new Date(time).getTimezoneOffset();
+  const local = new Date(new Date(time).getTime() + offset * 60_000).toISOString();
+  const zone = `${offset < 0 ? '-' : '+'}${twoDigits(Math.floor(Math.abs(offset) / 60))}:${twoDigits(Math.abs(offset) % 60)}`;
+  return `${local.slice(0, 10)} ${local.slice(11, 19)} ${offset ? zone : 'UTC'}`;
+}
+
+export const clock = (time) => date(time).slice(11);
+/** minute has no zone, and is only for the axis of a chart. */
+export const minute = (time) => date(time).slice(11, 16);
 
 export const sum = (list, get = (x) => x) => list.reduce((total, item) => total + get(item), 0);
 export const max = (list, get = (x) => x) => list.reduce((largest, item) => Math.max(largest, get(item)), 0);

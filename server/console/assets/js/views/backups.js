@@ -38,7 +38,7 @@ function render(report) {
     card({ title: 'Backup files', note: report.location }, files.length ? table('Backup files', fileColumns, files) : empty('archive', 'No backups yet'))];
 }
 
-const shellQuote = (text) => (/^[\w/.:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+export const shellQuote = (text) => (/^[\w/.:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 function recovery({ location, archive }) {
   if (!archive.ranges.length) return empty('clock', 'Nothing can be restored yet', 'The archive needs a verified base snapshot of every group. raftkv restore --list shows any earlier periods.');

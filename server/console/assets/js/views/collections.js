@@ -7,6 +7,7 @@ import { fill, h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { button, bytesText, empty, failure, iconButton, loading, table, toast } from '../ui.js';
+import { changeIf, conflict } from './conditional.js';
 import { bytesField } from './editor.js';
 import { isLiteral, pageSize, pager, scanPage } from './pager.js';
 
@@ -36,7 +37,7 @@ const scanSortedSet = scanner('ZSCAN', pairs, 'ZSCORE');
 
 // For each type: columns are [title, class]; a row is an array of the columns' values. inputs label
 // the values that add takes. editable lists the columns that replace receives new values for, after
-// check has accepted them.
+// check has accepted them. conditions returns the argument of changeIf.
 export const collections = {
   hash: {
     length: 'HLEN',
@@ -47,9 +48,8 @@ export const collections = {
     inputs: ['Field', 'Value'],
     add: (key, [name, value]) => ['HSETNX', key, name, value],
     editable: [0, 1],
-    async check(run, key, [old], [name]) {
-      if (name !== old && await run(['HEXISTS', key, name])) throw new Error('A field with this name exists.');
-    },
+    conditions: (key, [old, value], [name]) => [
+      [['HGET', key, old], value, conflict('field')], ...name === old ? [] : [[['HEXISTS', key, name], 0, 'A field with this name exists.']]],
     replace: (key, [old], [name, value]) => [['HSET', key, name, value], ...name === old ? [] : [['HDEL', key, old]]],
     remove: (key, [name]) => ['HDEL', key, name],
   },
@@ -64,9 +64,7 @@ export const collections = {
     inputs: ['Value'],
     add: (key, [value]) => ['RPUSH', key, value],
     editable: [1],
-    async check(run, key, [index, value]) {
-      if (await run(['LINDEX', key, index]) !== value) throw new Error('The list has changed. Refresh it first.');
-    },
+    conditions: (key, [index, value]) => [[['LINDEX', key, index], value, conflict('list')]],
     replace: (key, [index], [value]) => [['LSET', key, index, value]],
     // By value, because the index may belong to another element by now.
     remove: (key, [, value]) => ['LREM', key, 1, value],
@@ -81,6 +79,7 @@ export const collections = {
     inputs: ['Member'],
     add: (key, [member]) => ['SADD', key, member],
     editable: [0],
+    conditions: (key, [old]) => [[['SISMEMBER', key, old], 1, conflict('set')]],
     replace: (key, [old], [member]) => [['SADD', key, member], ...member === old ? [] : [['SREM', key, old]]],
     remove: (key, [member]) => ['SREM', key, member],
   },
@@ -100,6 +99,11 @@ export const collections = {
     async check(run, key, _, [, score]) { // a transaction would remove the old member even if ZADD failed
       await run(['ZCOUNT', key, score, score]);
       if (/^$|^\(/.test(score)) throw new Error('The score must be a number.');
+    },
+    async conditions(key, [old, shown], [member], run) {
+      const current = await run(['ZSCORE', key, old]);
+      const score = parseFloat(current) === parseFloat(shown) ? current : shown; // ZSCAN may print more digits
+      return [[['ZSCORE', key, old], score, conflict('member')], ...member === old ? [] : [[['ZSCORE', key, member], null, 'This member exists.']]];
     },
     replace: (key, [old], [member, score]) => [['ZADD', key, score, member], ...member === old ? [] : [['ZREM', key, old]]],
     remove: (key, [member]) => ['ZREM', key, member],
@@ -147,7 +151,7 @@ export function collectionValue({ db, key, type, onChange }) {
     const submit = async () => {
       const values = fields.map((f) => f.read());
       await kind.check?.(run, key, row, values);
-      await change(kind.replace(key, row, values), { db });
+      await changeIf({ db, key }, await kind.conditions(key, row, values, run), kind.replace(key, row, values));
     };
     if (await form({ title: `Edit ${kind.noun[0]}`, action: 'Save', submit }, fields.map((f) => f.el))) await changed('Saved');
   }

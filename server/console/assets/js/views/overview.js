@@ -47,9 +47,10 @@ function headline(report, stale) {
       stat('Data', memory ? format.size(memory.data_bytes) : '–', memory?.maxmemory > 0 && `of ${format.size(memory.maxmemory)}`)));
 }
 
-function describe({ members, group, verdict, tolerated_failures: tolerated }) {
+function describe({ members, group, verdict, rejects_writes: rejects, tolerated_failures: tolerated }) {
   const up = `${members.filter((m) => m.up).length} of ${format.plural(members.length, 'node')} up${group ? ` in ${group}` : ''}`;
   if (verdict === 'unavailable') return `${up} · ${group ? 'some slots are not served' : 'cannot commit writes'}`;
+  if (rejects) return `${up} · rejects writes`;
   return `${up} · tolerates ${tolerated > 0 ? format.plural(tolerated, 'failure') : 'no further failure'}`;
 }
 

@@ -6,6 +6,7 @@ import { form } from '../dialog.js';
 import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { button, copy, failure, loading, segmented, toast } from '../ui.js';
+import { conflict } from './conditional.js';
 import { bytesField } from './editor.js';
 import { pager } from './pager.js';
 
@@ -45,9 +46,11 @@ export function stringValue({ db, key, onChange }) {
   }
 
   async function edit() {
-    const editor = bytesField('Value', await call(['GET', key], { db }) ?? '');
+    const old = await call(['GET', key], { db });
+    if (old === null) throw new Error('The key no longer exists.');
+    const editor = bytesField('Value', old);
     const submit = async () => {
-      if (await change([['SET', key, editor.read(), 'XX', 'KEEPTTL']], { db }) === null) throw new Error('The key no longer exists.');
+      if (await change([['SET', key, editor.read(), 'IFEQ', old, 'KEEPTTL']], { db }) === null) throw new Error(conflict('value'));
     };
     if (!await form({ title: 'Edit value', action: 'Save', submit }, editor.el)) return;
     toast('Value saved');

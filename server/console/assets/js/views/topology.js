@@ -58,7 +58,7 @@ function link(report, a, b) {
   }
   if (state(a, b)?.error || state(b, a)?.error) {
     if (!state(a, b)?.error) [a, b] = [b, a];
-    const oneWay = b.node && !state(b, a)?.error;
+    const oneWay = b.node ? !state(b, a)?.error : state(a, b).inbound;
     return { from: a, to: b, kind: 'broken', arrow: oneWay, label: oneWay ? 'blocked one way' : 'cut', title: `${a.id} cannot reach ${b.id}: ${state(a, b).error}` };
   }
   if (a.id !== report.leader) return { from: a, to: b, kind: 'idle', title: `${a.id} and ${b.id} reach each other` };
