@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -155,6 +156,9 @@ func (n *Node) ProbeMembers(ctx context.Context, secure func(host string) *tls.C
 // Transfer transfers leadership to the voter with the given ID, or to the best candidate if id is
 // empty.
 func (n *Node) Transfer(ctx context.Context, id string) error { return n.transferer.Transfer(ctx, id) }
+
+// LeaderPriority returns the variable that holds Config.LeaderPriority. It may be changed at any time.
+func (n *Node) LeaderPriority() *atomic.Int64 { return &n.peers.Priority }
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
 // result reports whether a transfer was attempted. Commands that arrive during the transfer wait

@@ -165,7 +165,8 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		m := &report.Nodes[i]
 		m.MatchIndex, m.LastContactMS, m.Knows = p.Last, p.LastContact, p.Knows
 		m.Lag = last - min(last, p.Last)
-		m.Voter = m.Voter && !p.Waits
+		m.Voter, m.Suspended = m.Voter && !p.Waits, m.Voter && p.Waits
+		m.Inbound = !m.Reachable && s.peers.Liveness.PollsUs(m.ID) && s.trans.HasInbound(m.ID)
 		if m.Reachable {
 			m.Problem = connectProblem(m.ID, report.Nodes, answers)
 		}
@@ -195,7 +196,10 @@ func connectProblem(id string, members []api.MemberStatus, answers []peer.Progre
 func (s *statusReporter) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now()), Timings: s.state.MemberTimings()}
 	space := s.disk.Space()
-	l.Disk = api.DiskSpace{Free: space.Free, Total: space.Total, Reserve: space.Reserve}
+	l.Disk = api.DiskSpace{
+		Free: space.Free, Total: space.Total, Reserve: space.Reserve,
+		Low: s.disk.Low(), Exhausted: s.disk.Exhausted(), RejectsWrites: s.disk.RejectsWrites(),
+	}
 	l.DiskHung = s.disk.Hung()
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()

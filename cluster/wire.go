@@ -112,13 +112,14 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.peers = &peer.Monitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
-		Network: n.cfg.Network, Ports: n.cfg.Ports, Priority: n.cfg.LeaderPriority, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
+		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
 		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)
 			n.publisher.hub.Drop(gone)
 		},
 	}
+	n.peers.Priority.Store(int64(n.cfg.LeaderPriority))
 	n.eventLog = &peer.EventLog{
 		State: n.state, Tasks: n.tasks, Log: n.log, Timing: n.timing, Leadership: n.leadership, Peers: n.peers,
 	}
@@ -129,9 +130,9 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 		Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
 	}
 	n.yielder = &leadership.Yielder{
-		State: n.state, Tasks: n.tasks, Log: n.log, Priority: n.cfg.LeaderPriority, Leadership: n.leadership,
+		State: n.state, Tasks: n.tasks, Log: n.log, Leadership: n.leadership,
 		Transferer: n.transferer, Peers: n.peers,
-		Outranked: func() bool { return n.peers.Liveness.Outranks(n.cfg.LeaderPriority) },
+		Outranked: func() bool { return n.peers.Liveness.Outranks(int(n.peers.Priority.Load())) },
 	}
 }
 

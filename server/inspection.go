@@ -34,6 +34,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()
+			n.Priority = s.commands.LeaderPriority.Load()
 			n.Loading = s.shared.Loader != nil && s.shared.Loader.Loading()
 			if o.Schedule != nil {
 				st := o.Schedule.Status()
@@ -73,7 +74,7 @@ func (s *Server) sharding(o *Options) diagnosis.Sharding {
 func (s *Server) counters(rep Replicator) inspect.Counters {
 	sh := s.shared
 	c := inspect.Counters{
-		Latency: sh.Stats.DataLatency(),
+		Latency: sh.Stats.DataLatency(), Commands: sh.Stats.DataCalls(),
 		Memory:  diagnosis.Memory{Data: fsm.OwnBytes(sh.Machine), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
 		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Blocked: s.blockedClients(), Max: sh.Settings.MaxClients.Load()},
 	}

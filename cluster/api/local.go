@@ -22,6 +22,11 @@ type DiskSpace struct {
 	Free, Total int64
 	// Reserve is the free space below which the disk counts as full.
 	Reserve int64
+	// Low is set while the disk counts as full, which a lack of inodes or a quota can cause too.
+	// Exhausted is set if the reserve is gone as well, so that the log has refused an entry.
+	Low, Exhausted bool
+	// RejectsWrites is set if this node, as the leader, answers writes with ErrDiskFull.
+	RejectsWrites bool
 }
 
 // Snapshots holds statistics about a node's own snapshots.

@@ -33,6 +33,10 @@ type MemberStatus struct {
 	Role Role
 	// Voter reports whether the node is a voter, even if it is down.
 	Voter bool
+	// Suspended is set instead of Voter for a voter that may not vote until a leader has caught it up.
+	Suspended bool
+	// Inbound reports that the node keeps polling this node, although this node cannot reach it.
+	Inbound bool
 	// Alive reports whether the node responded in the last few seconds. The value is cached.
 	Alive bool
 	// Missed reports that the last poll failed or the connection closed. The node may still be

@@ -52,6 +52,17 @@ type Recent struct {
 	Age         time.Duration // time since the latest sample
 }
 
+// SlowSync is the median duration of a log write from which a disk is slow. A network volume takes
+// about 1 to 5 ms.
+const SlowSync = 25 * time.Millisecond
+
+// IsSlowDisk reports whether r describes the writes of a slow disk. With few samples, such as those of
+// a start, the threshold is doubled.
+func (r Recent) IsSlowDisk() bool {
+	const manySyncs = 10
+	return r.Median >= 2*SlowSync || r.Median >= SlowSync && r.Count >= manySyncs
+}
+
 // Trace records how a log entry progressed on this node.
 type Trace struct {
 	Index uint64

@@ -66,6 +66,13 @@ type parameter struct {
 	parseShared func(value string) (system.Value, error)
 	sharedFrom  uint64
 	fixed       bool // check accepts only this node's current value, or nothing
+	perNode     bool // nodes are meant to differ, so even a standalone port changes only its own node
+}
+
+// perNode returns p with perNode set.
+func perNode(p parameter) parameter {
+	p.perNode = true
+	return p
 }
 
 // intParameter declares a mutable integer setting.
@@ -147,6 +154,7 @@ var parameters = allParameters(
 				return func() { s.Settings.Percentiles.Store(&shown) }, err
 			},
 		},
+		perNode(intParameter("leader-priority", 0, math.MaxUint8, func(s caller) settingField { return s.srv.LeaderPriority })),
 		{name: "loglevel", get: getLogLevel, check: checkLogLevel},
 		{name: "maxclients", get: maxClientsSetting.get, check: checkMaxClients},
 		minReplicas("min-replicas-to-write"),

@@ -38,10 +38,13 @@ func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 		if err == nil {
 			err = c.replicate(s, args)
 		}
-		if err == nil {
-			err = apply()
+		if err != nil {
+			return err
 		}
-		return err
+		for _, applyHere := range c.perNode {
+			applyHere()
+		}
+		return apply()
 	}))
 }
 
@@ -91,12 +94,15 @@ func (srv *Server) PrepareSetting(sh *session.Shared) clusterwide.PrepareFunc {
 }
 
 // spreads reports whether p is a node setting that a standalone port changes on all nodes.
-func (p *parameter) spreads() bool { return p.check != nil && p.parseShared == nil && !p.fixed }
+func (p *parameter) spreads() bool {
+	return p.check != nil && p.parseShared == nil && !p.fixed && !p.perNode
+}
 
 // configChange collects the validated changes of a CONFIG SET.
 type configChange struct {
 	local      []func()              // settings of this node
 	everywhere []clusterwide.Setting // those of local that other nodes can have too
+	perNode    []func()              // those of local that no other node gets
 	shared     []system.Value        // cluster-wide settings
 	replicated []func(caller) error  // other replicated changes, such as requirepass
 }
@@ -114,6 +120,8 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 		c.local = append(c.local, change)
 		if p.spreads() {
 			c.everywhere = append(c.everywhere, clusterwide.Setting{Name: p.name, Value: value})
+		} else if p.perNode {
+			c.perNode = append(c.perNode, change)
 		}
 		return err
 	default:

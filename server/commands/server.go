@@ -56,6 +56,9 @@ type Server struct {
 
 // New returns a Server. The caller must set its other exported fields.
 func New(p Process, c Cluster) *Server {
+	if p.LeaderPriority == nil {
+		p.LeaderPriority = new(atomic.Int64)
+	}
 	if p.Wall == nil {
 		p.Wall = time.Now
 	}
@@ -96,6 +99,8 @@ type Process struct {
 	// Await waits for at most d, or until ctx is done. Periodic tasks sleep through it so that
 	// their wakeups can be coalesced. If nil, a plain timer is used.
 	Await func(ctx context.Context, d time.Duration)
+	// LeaderPriority is changed by CONFIG SET leader-priority. It may be nil.
+	LeaderPriority *atomic.Int64
 	// LogLevel is changed by CONFIG SET loglevel. If nil, the level is fixed.
 	LogLevel *slog.LevelVar
 	Wall     func() time.Time // clock reported to clients; defaults to time.Now

@@ -24,7 +24,7 @@ func (r *Report) checkAvailability(t topology) {
 	}
 	var missing []string
 	for i := range r.Members {
-		if m := &r.Members[i]; m.Voter && !slices.Contains(t.working, m) {
+		if m := &r.Members[i]; (m.Voter || m.Suspended) && !slices.Contains(t.working, m) {
 			missing = append(missing, m.ID)
 		}
 	}
@@ -51,6 +51,30 @@ func (r *Report) checkAvailability(t topology) {
 	}
 }
 
+// checkDiskSpace reports full disks that stop writes.
+func (r *Report) checkDiskSpace(t topology) {
+	var full []string
+	following, storing := 0, 0
+	for _, m := range t.working {
+		if m.Node != nil && m.Node.Disk.Low {
+			full = append(full, m.ID)
+		}
+		if t.leader == nil || t.leader.linkError(m.ID) == "" {
+			if following++; m.Node == nil || !m.Node.Disk.Exhausted {
+				storing++
+			}
+		}
+	}
+	rejects := t.leader != nil && t.leader.Node != nil && t.leader.Node.Disk.RejectsWrites
+	if len(full) > 0 && following >= t.quorum() && (rejects || len(full) == len(t.working) || storing < t.quorum()) {
+		r.add(Finding{
+			Code: DiskFull, Severity: Critical, Nodes: full,
+			Cause: "No quorum has disk space, so writes that add data fail.",
+			Next:  "Free space or grow the volume on " + list(full) + ", or delete keys. Writes resume by themselves.",
+		})
+	}
+}
+
 // checkLinks reports running members that cannot reach each other.
 func (r *Report) checkLinks() {
 	for i := range r.Members {
@@ -66,7 +90,7 @@ func (r *Report) checkLinks() {
 			switch {
 			case b.linkError(a.ID) != "":
 				cause = fmt.Sprintf("%s and %s cannot reach each other", a.ID, b.ID)
-			case b.Node != nil:
+			case b.Node != nil, a.Node.Links[b.ID].Inbound:
 				cause = fmt.Sprintf("One-way partition: %s, but %s reaches %s", cause, b.ID, a.ID)
 			}
 			cause += " (" + a.ID + ": " + a.linkError(b.ID) + ")."
@@ -109,7 +133,13 @@ func (r *Report) checkMember(m *Member) {
 		add(Diverged, Warning, " holds different data from the other members, so it serves no reads", "Run RAFT.REBUILD "+m.ID+", and report the bug.")
 	}
 	n := m.Node
+	if m.Suspended && (n == nil || !n.Loading) {
+		add(Lagging, Warning, " has restarted, and may not vote until the other voters confirm that its data is current", "Wait before you restart another node.")
+	}
 	if n == nil {
+		if m.Error != "" && !m.Suspended && !slices.ContainsFunc(r.Members, func(other Member) bool { return other.linkError(m.ID) != "" }) {
+			add(Lagging, Notice, " sent no report ("+m.Error+"), so it does not count toward the tolerated failures", "If this lasts, check its CPU and network.")
+		}
 		return
 	}
 	// What stalls a follower only costs redundancy; on the leader it stalls every client.
@@ -125,7 +155,7 @@ func (r *Report) checkMember(m *Member) {
 	case n.SlowEntry > 0:
 		add(SlowEntry, stall, " has been applying one log entry for "+seconds(n.SlowEntry),
 			"Its log names the commands. If the entry never finishes, see raftkv help poison.")
-	case m.Lag > maxLag && m.Voter:
+	case m.Lag > maxLag && m.Voter && !m.Suspended:
 		add(Lagging, Warning, fmt.Sprintf(" is %d log entries behind the leader", m.Lag), "If the lag does not shrink, check its disk, CPU and network.")
 	}
 	checkResources(n, r.Time, add)

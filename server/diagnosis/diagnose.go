@@ -15,8 +15,8 @@ func Diagnose(c Cluster) Report {
 	r := Report{Cluster: c, Verdict: Healthy, Findings: []Finding{}}
 	r.findLeader()
 	t := newTopology(r.Members)
-	r.Tolerates = max(t.tolerates(), 0)
 	r.checkAvailability(t)
+	r.checkDiskSpace(t)
 	r.checkLinks()
 	for i := range r.Members {
 		r.checkMember(&r.Members[i])
@@ -29,12 +29,27 @@ func Diagnose(c Cluster) Report {
 	r.checkGroups()
 	r.checkUpgrade()
 
+	r.setTolerance(t)
 	rank := map[Severity]int{Critical: 0, Warning: 1, Notice: 2}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
 	if len(r.Findings) > 0 {
 		r.Verdict = []Verdict{Unavailable, Degraded, Healthy}[rank[r.Findings[0].Severity]]
 	}
 	return r
+}
+
+// setTolerance sets Tolerates and RejectsWrites, given all findings.
+func (r *Report) setTolerance(t topology) {
+	unavailable := false
+	for _, f := range r.Findings {
+		if f.Group == "" || f.Group == r.Group {
+			unavailable = unavailable || f.Severity == Critical
+			r.RejectsWrites = r.RejectsWrites || f.Severity == Warning && (f.Code == MemoryFull || f.Code == ImportOpen || f.Code == GroupInactive)
+		}
+	}
+	if !unavailable && !r.RejectsWrites {
+		r.Tolerates = t.tolerates(r.Time)
+	}
 }
 
 // findLeader sets the leader, the term and each member's role and lag. If two members claim to lead,
@@ -110,6 +125,8 @@ func (r *Report) Summary() string {
 	switch {
 	case r.Verdict == Unavailable:
 		return start + " cannot commit writes"
+	case r.RejectsWrites:
+		return start + " rejects writes"
 	case r.Tolerates == 0:
 		return start + " tolerates no further failure"
 	case r.Tolerates == 1:

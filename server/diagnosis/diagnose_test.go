@@ -40,6 +40,12 @@ func (c *Cluster) cut(from, to int) {
 
 func (c *Cluster) slowDisk(i int) { c.node(i).Disk = Disk{Syncs: 100, SyncP50: 61} }
 
+func (c *Cluster) fill(nodes ...int) {
+	for _, i := range nodes {
+		c.node(i).Disk.Low = true
+	}
+}
+
 func TestDiagnose(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
@@ -57,8 +63,8 @@ func TestDiagnose(t *testing.T) {
 		{"learner", 4, func(c *Cluster) { c.Members[3].Voter = false; c.stop(4) }, Degraded, 1, []Code{NodeDown}, ""},
 		{"dead node", 3, func(c *Cluster) { c.stop(3) }, Degraded, 0, []Code{NodeDown}, "n3 is down"},
 		{"no quorum", 3, func(c *Cluster) { c.stop(2); c.stop(3) }, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "Bring back n2 and n3"},
-		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 1, []Code{NoLeader}, ""},
-		{"one-way partition", 3, func(c *Cluster) { c.cut(3, 2) }, Degraded, 1, []Code{Partition}, "n3 cannot reach n2, but n2 reaches n3"},
+		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 0, []Code{NoLeader}, ""},
+		{"one-way partition", 3, func(c *Cluster) { c.cut(3, 2) }, Degraded, 0, []Code{Partition}, "n3 cannot reach n2, but n2 reaches n3"},
 		{"one-way partition from the leader", 3, func(c *Cluster) { c.cut(1, 3) }, Degraded, 0, []Code{Partition}, "n1 cannot reach n3"},
 		{"partition", 3, func(c *Cluster) { c.cut(3, 2); c.cut(2, 3) }, Degraded, 0, []Code{Partition}, "cannot reach each other"},
 		{"slow follower", 3, func(c *Cluster) { c.slowDisk(2) }, Degraded, 1, []Code{DiskSlow}, "Writes do not wait"},
@@ -74,22 +80,40 @@ func TestDiagnose(t *testing.T) {
 			c.node(1).Role = "follower"
 		}, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "n2 is down or cut off from n1 (connection refused).\n  Next: Start it, or read its log if it is running: it may be loading or cut off.\n"},
 		{"hung disk", 3, func(c *Cluster) { c.node(2).Disk.Hung = true }, Degraded, 0, []Code{DiskHung}, ""},
-		{"full disk", 3, func(c *Cluster) { c.node(2).Disk = Disk{Free: 1 << 20, Total: 1 << 30, Low: true} }, Degraded, 1, []Code{DiskFull}, "1.0 MiB of 1.0 GiB"},
-		{"stuck leader", 3, func(c *Cluster) { c.node(1).SlowEntry = 12 }, Unavailable, 1, []Code{SlowEntry}, "for 12s"},
-		{"lag", 3, func(c *Cluster) { c.node(2).LastIndex = 1 }, Degraded, 1, []Code{Lagging}, "49999 log entries"},
-		{"diverged", 3, func(c *Cluster) { c.node(2).Role = "diverged" }, Degraded, 1, []Code{Diverged}, "RAFT.REBUILD n2"},
+		{"full disk", 3, func(c *Cluster) { c.node(2).Disk = Disk{Free: 1 << 20, Total: 1 << 30, Low: true} }, Degraded, 0, []Code{DiskFull}, "1.0 MiB of 1.0 GiB"},
+		{"one of five full", 5, func(c *Cluster) { c.fill(2) }, Degraded, 1, []Code{DiskFull}, ""},
+		{"one of seventeen full", 17, func(c *Cluster) { c.fill(2) }, Degraded, 7, []Code{DiskFull}, ""},
+		{"all full", 3, func(c *Cluster) { c.fill(1, 2, 3) }, Unavailable, 0, []Code{DiskFull, DiskFull, DiskFull, DiskFull}, "No quorum has disk space"},
+		{"followers full", 3, func(c *Cluster) { c.fill(2, 3); c.node(1).Disk.RejectsWrites = true }, Unavailable, 0, []Code{DiskFull, DiskFull, DiskFull}, "on n2 and n3"},
+		{"writing to a reserve", 3, func(c *Cluster) { c.fill(2); c.stop(3) }, Degraded, 0, []Code{DiskFull, NodeDown}, ""},
+		{"reserve used up", 3, func(c *Cluster) { c.fill(2); c.stop(3); c.node(2).Disk.Exhausted = true }, Unavailable, 0, []Code{DiskFull, DiskFull, NodeDown}, ""},
+		{"space only behind a partition", 3, func(c *Cluster) { c.fill(2); c.cut(1, 3); c.node(2).Disk.Exhausted = true }, Unavailable, 0, []Code{DiskFull, Partition, DiskFull}, ""},
+		{"follower cannot reach the leader", 3, func(c *Cluster) { c.cut(3, 1) }, Degraded, 1, []Code{Partition}, ""},
+		{"blocked port", 3, func(c *Cluster) {
+			c.stop(3)
+			c.Members[2].Up, c.node(1).Links["n3"] = true, Link{Error: "timed out", Inbound: true}
+		}, Degraded, 0, []Code{Partition, Partition}, "n1 cannot reach n3, but n3 reaches n1"},
+		{"late report", 3, func(c *Cluster) { c.Members[2].Node, c.Members[2].Error = nil, "timed out" }, Healthy, 0, []Code{Lagging}, "sent no report"},
+		{"suspended voters", 5, func(c *Cluster) {
+			c.Members[3].Voter, c.Members[3].Suspended, c.Members[4].Voter, c.Members[4].Suspended = false, true, false, true
+		}, Degraded, 0, []Code{Lagging, Lagging}, "may not vote"},
+		{"stuck follower", 5, func(c *Cluster) { c.node(2).SlowEntry = 12 }, Degraded, 0, []Code{SlowEntry}, ""},
+		{"nothing to evict", 3, func(c *Cluster) { c.node(1).Memory = Memory{Data: 101, Max: 100, Policy: "volatile-lru"} }, Degraded, 0, []Code{MemoryFull}, "rejects writes"},
+		{"stuck leader", 3, func(c *Cluster) { c.node(1).SlowEntry = 12 }, Unavailable, 0, []Code{SlowEntry}, "for 12s"},
+		{"lag", 3, func(c *Cluster) { c.node(2).LastIndex = 1 }, Degraded, 0, []Code{Lagging}, "49999 log entries"},
+		{"diverged", 3, func(c *Cluster) { c.node(2).Role = "diverged" }, Degraded, 0, []Code{Diverged}, "RAFT.REBUILD n2"},
 		{"out of memory", 3, func(c *Cluster) {
 			c.node(1).Memory.Data, c.node(1).Memory.Max, c.node(2).Load.OOM = 99, 100, 1
-		}, Degraded, 1, []Code{MemoryFull}, "rejected with OOM"},
+		}, Degraded, 0, []Code{MemoryFull}, "rejected with OOM"},
 		{"short of memory", 3, func(c *Cluster) {
 			c.node(1).Memory, c.node(3).Memory = Memory{Data: 80, Limit: 900, Room: 700}, Memory{Data: 80, Limit: 100, Room: -1}
-		}, Degraded, 1, []Code{MemoryFull}, "n3 is near its memory limit"},
+		}, Degraded, 0, []Code{MemoryFull}, "n3 is near its memory limit"},
 		{"nearly short of memory", 3, func(c *Cluster) {
 			c.node(2).Memory = Memory{Data: 78, Limit: 100, Room: 2}
 		}, Healthy, 1, []Code{MemoryFull}, "will soon be rejected"},
 		{"full of client buffers", 3, func(c *Cluster) {
 			c.node(2).Memory = Memory{Data: 10, Limit: 100, Room: -1, Usage: api.MemoryUsage{Data: 10, Clients: 80, Other: 3}}
-		}, Degraded, 1, []Code{MemoryFull}, "with 80 B of client buffers, 10 B of data: writes are rejected"},
+		}, Degraded, 0, []Code{MemoryFull}, "with 80 B of client buffers, 10 B of data: writes are rejected"},
 		{"cache at a follower's memory limit", 3, func(c *Cluster) {
 			c.node(1).Memory, c.node(1).Load.Evictions = Memory{Data: 50, Max: 70, Policy: "allkeys-lru", Limit: 900, Room: 700, CacheSize: 700}, 5
 			c.node(2).Memory = Memory{Data: 50, Limit: 100, Room: -1, CacheSize: 50, Usage: api.MemoryUsage{Data: 50, Overhead: 35}}
@@ -106,14 +130,14 @@ func TestDiagnose(t *testing.T) {
 		{"certificate in weeks", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 20) }, Healthy, 1, []Code{Certificate}, ""},
 		{"certificate in days", 3, func(c *Cluster) { c.node(2).Certificate = now.AddDate(0, 0, 3) }, Degraded, 1, []Code{Certificate}, "expires in 3 days"},
 		{"certificate in 47 hours", 3, func(c *Cluster) { c.node(2).Certificate = now.Add(47 * time.Hour) }, Degraded, 1, []Code{Certificate}, "expires in 2 days"},
-		{"expired certificate", 3, func(c *Cluster) { c.node(2).Certificate = now.Add(-5 * time.Hour) }, Degraded, 1, []Code{Certificate}, "expired 5 hours ago"},
+		{"expired certificate", 3, func(c *Cluster) { c.node(2).Certificate = now.Add(-5 * time.Hour) }, Degraded, 0, []Code{Certificate}, "expired 5 hours ago"},
 		{"backup by one node", 3, func(c *Cluster) {
 			c.node(1).Backup, c.node(2).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)}, &Backup{Every: 60, Last: now}
 		}, Healthy, 1, nil, ""},
 		{"old backup", 3, func(c *Cluster) { c.node(1).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)} }, Degraded, 1, []Code{Backups}, "1h0m0s old"},
 		{"archive", 3, func(c *Cluster) { c.node(1).Archive = &Archive{Error: "denied"} }, Degraded, 1, []Code{Archiving}, "denied"},
 		{"snapshots", 3, func(c *Cluster) { c.node(3).SnapshotFailing = true }, Degraded, 1, []Code{Snapshots}, ""},
-		{"import", 3, func(c *Cluster) { c.node(1).ImportOpen = true }, Degraded, 1, []Code{ImportOpen}, ""},
+		{"import", 3, func(c *Cluster) { c.node(1).ImportOpen = true }, Degraded, 0, []Code{ImportOpen}, "the cluster rejects writes"},
 		{"older leader", 3, func(c *Cluster) { c.Members[0].Node, c.Members[0].Role = nil, "leader" }, Healthy, 1, []Code{MixedVersion}, "older release"},
 		{"removed", 1, func(c *Cluster) { c.node(1).Role, c.Members[0].Voter = "removed", false }, Unavailable, 0, []Code{NodeRemoved}, ""},
 	} {

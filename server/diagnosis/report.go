@@ -35,9 +35,12 @@ const (
 // A Report is one node's diagnosis of the cluster.
 type Report struct {
 	Verdict Verdict `json:"verdict"`
-	// Tolerates is the number of further voters that may fail, whichever they are.
-	Tolerates int       `json:"tolerated_failures"`
-	Findings  []Finding `json:"findings"` // most severe first
+	// Tolerates is the number of further voters that may fail, whichever they are, while writes continue.
+	// It is 0 if writes fail already.
+	Tolerates int `json:"tolerated_failures"`
+	// RejectsWrites is set if the log commits, but clients' writes are refused, as at maxmemory.
+	RejectsWrites bool      `json:"rejects_writes,omitempty"`
+	Findings      []Finding `json:"findings"` // most severe first
 	Cluster
 }
 
@@ -80,13 +83,15 @@ type Member struct {
 	RESP  string `json:"resp"`
 	HTTP  string `json:"http"`
 	Raft  string `json:"raft"`
-	// Up reports whether the reporter reached the member, directly or through another member.
+	// Suspended is set for a voter that may not vote until a leader has caught it up. Voter may then be false.
+	Suspended bool `json:"suspended,omitempty"`
+	// Up reports whether any reporting member reaches the member, or is polled by it.
 	Up bool `json:"up"`
-	// Error and SilentFor describe a member that is not up.
+	// Error is why the member's report did not arrive. SilentFor is set if the member is not up.
 	Error     string  `json:"error,omitempty"`
 	SilentFor float64 `json:"silent_seconds,omitempty"`
 	Lag       uint64  `json:"lag"` // log entries behind the leader
-	// Node is nil if the member is not up, or runs a binary that sends no report.
+	// Node is nil if the member did not answer, or runs a binary that sends no report.
 	Node *Node `json:"node"`
 }
 
@@ -104,6 +109,8 @@ type Node struct {
 	LastIndex    uint64 `json:"last_index"`
 	AppliedIndex uint64 `json:"applied_index"`
 	Loading      bool   `json:"loading"`
+	Suspended    bool   `json:"suspended,omitempty"` // see Member
+	Priority     int64  `json:"leader_priority,omitempty"`
 	// SlowEntry is how long the entry being applied has been running, if that is over a second.
 	SlowEntry float64 `json:"slow_entry_seconds,omitempty"`
 	// Links describes the node's connections to the other members, by their IDs.
@@ -127,6 +134,8 @@ type Link struct {
 	// Error is empty if the other member responds and accepts new connections.
 	Error     string  `json:"error,omitempty"`
 	RoundTrip float64 `json:"round_trip_ms"` // recent median; 0 if unknown
+	// Inbound is set if the other member does not respond, but keeps polling this member.
+	Inbound bool `json:"inbound,omitempty"`
 }
 
 // Disk describes the file system of the data directory.
@@ -137,8 +146,12 @@ type Disk struct {
 	Syncs   int64   `json:"recent_syncs"`
 	SyncP50 float64 `json:"sync_p50_ms"`
 	SyncP99 float64 `json:"sync_p99_ms"`
-	Low     bool    `json:"low"` // free space is below the reserve
+	Low     bool    `json:"low"` // the reserve is in use, or inodes or a quota have run out
 	Hung    bool    `json:"hung"`
+	// Exhausted is set if the log has refused an entry for lack of space.
+	Exhausted bool `json:"exhausted,omitempty"`
+	// RejectsWrites is set if the node, as the leader, answers writes with MISCONF.
+	RejectsWrites bool `json:"rejects_writes,omitempty"`
 }
 
 // Memory describes the node's memory use, in bytes.

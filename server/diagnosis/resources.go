@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 // Thresholds of the findings. The manual's runbook repeats them.
 const (
-	slowSyncMS     = 25 // median; a network volume takes about 1 to 5 ms
-	minSyncs       = 3  // fewer samples say little about a disk
-	manySyncs      = 10 // with fewer, such as those of a start, the threshold is doubled
+	minSyncs       = 3 // fewer samples say little about a disk
 	nearlyFull     = 0.9
 	certNotice     = 30 * 24 * time.Hour
 	certWarning    = 7 * 24 * time.Hour
@@ -28,7 +28,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 	free := fmt.Sprintf(" has %s of %s free on its disk", bytes(n.Disk.Free), bytes(n.Disk.Total))
 	switch {
 	case n.Disk.Low:
-		add(DiskFull, Warning, free+", less than its reserve; a leader in this state rejects writes", "Free space or grow the volume.")
+		add(DiskFull, Warning, free+", and lacks its reserve of space or inodes", "Free space or grow the volume.")
 	case n.Disk.Total > 0 && float64(n.Disk.Total-n.Disk.Free) > nearlyFull*float64(n.Disk.Total):
 		add(DiskFull, Notice, free, "Free space or grow the volume.")
 	}
@@ -92,7 +92,7 @@ func (r *Report) checkDiskLatency() {
 }
 
 func (d Disk) isSlow() bool {
-	return d.Syncs >= manySyncs && d.SyncP50 >= slowSyncMS || d.Syncs >= minSyncs && d.SyncP50 >= 2*slowSyncMS
+	return d.Syncs >= minSyncs && api.Recent{Count: d.Syncs, Median: time.Duration(d.SyncP50 * float64(time.Millisecond))}.IsSlowDisk()
 }
 
 // checkMemory reports maxmemory. The leader enforces it, but any node may have relayed the errors.
@@ -115,7 +115,8 @@ func (r *Report) checkMemory() {
 	}
 	full := float64(mem.Data) / float64(mem.Max)
 	switch evicts := mem.Policy != "noeviction"; {
-	case rejected > 0 && full >= nearlyFull, !evicts && full >= 1:
+	case rejected > 0 && full >= nearlyFull, !evicts && full >= 1,
+		strings.HasPrefix(mem.Policy, "volatile-") && full > 1 && evicted == 0: // no key has a TTL
 		f.Severity, f.Cause = Warning, f.Cause+": writes are rejected with OOM."
 	case evicted > 0:
 		f.Cause += fmt.Sprintf(": %s is evicting %s keys a second.", mem.Policy, humanize.CommafWithDigits(evicted, 1))
@@ -251,7 +252,7 @@ func (r *Report) checkCluster() {
 		switch {
 		case m.Node != nil:
 			versions, importing = append(versions, m.Node.Version), importing || m.Node.ImportOpen
-		case m.Up:
+		case m.Up && m.Error == "":
 			versions = append(versions, "an older release that sends no report")
 		}
 	}

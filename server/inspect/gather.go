@@ -50,7 +50,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
 		Disk: diagnosis.Disk{
 			Free: local.Disk.Free, Total: local.Disk.Total, Hung: local.DiskHung,
-			Low: local.Disk.Total > 0 && local.Disk.Free < local.Disk.Reserve,
+			Low: local.Disk.Low, Exhausted: local.Disk.Exhausted, RejectsWrites: local.Disk.RejectsWrites,
 		},
 	}
 	if sync := local.Timings.Fsync.Recent; sync.Age < maxSyncAge {
@@ -58,10 +58,10 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 	}
 	for _, m := range st.Nodes {
 		if m.ID == st.NodeID {
-			n.KnownVersion = m.Knows
+			n.KnownVersion, n.Suspended = m.Knows, m.Suspended
 			continue
 		}
-		link := diagnosis.Link{Error: strings.ReplaceAll(st.Unreachable[m.ID], context.DeadlineExceeded.Error(), "timed out")}
+		link := diagnosis.Link{Error: strings.ReplaceAll(st.Unreachable[m.ID], context.DeadlineExceeded.Error(), "timed out"), Inbound: m.Inbound}
 		if link.Error == "" && !m.Reachable {
 			link.Error = "no response"
 		}
@@ -109,12 +109,18 @@ func (in *Inspector) gather() diagnosis.Cluster {
 			if !up {
 				r, up = in.relay(reports, m.ID)
 			}
+			if up && m.Role == api.Down {
+				m.Role = configuredRole(&m, st.Leader.ID)
+			}
 			hot[i] = r.Hot
 			c.Members[i] = diagnosis.Member{
 				ID: m.ID, Role: string(m.Role), Voter: m.Voter, RESP: m.RESP, HTTP: m.HTTP, Raft: m.Raft, Lag: m.Lag, Up: up, Node: r.Node,
+				Suspended: m.Suspended || r.Node != nil && r.Node.Suspended,
 			}
 			if !up {
 				c.Members[i].Error, c.Members[i].SilentFor, c.Members[i].Lag = explain(errs[m.ID]), m.Heard.Ago.Seconds(), 0
+			} else if r.Node == nil && (!m.Reachable || errors.Is(errs[m.ID], context.DeadlineExceeded)) { // an older binary refuses the query
+				c.Members[i].Error, c.Members[i].Lag = explain(errs[m.ID]), 0
 			}
 		})
 	}
@@ -144,7 +150,7 @@ func (in *Inspector) gatherGroups() diagnosis.Cluster {
 }
 
 // relay fetches the report of the member id through a member that reaches it. up reports whether
-// there is such a member.
+// there is such a member, or one that id keeps polling.
 func (in *Inspector) relay(reports map[string]reportResponse, id string) (r reportResponse, up bool) {
 	for via, report := range reports {
 		if link, ok := report.Node.Links[id]; ok && link.Error == "" && via != in.cfg.NodeID {
@@ -153,8 +159,20 @@ func (in *Inspector) relay(reports map[string]reportResponse, id string) (r repo
 			_ = decode(in.cfg.Queries.Ask(ctx, via, topicReport, encode(reportRequest{Relay: id})), &r) // the member is then up, without a report
 			return r, true
 		}
+		up = up || report.Node.Links[id].Inbound
 	}
-	return r, false
+	return r, up
+}
+
+// configuredRole returns the role of a running member that this node cannot ask.
+func configuredRole(m *api.MemberStatus, leader string) api.Role {
+	switch {
+	case m.ID == leader:
+		return api.Leader
+	case m.Voter:
+		return api.Follower
+	}
+	return api.Learner
 }
 
 // explain describes why a member did not answer.

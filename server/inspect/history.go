@@ -21,8 +21,9 @@ const (
 
 // Counters is a snapshot of a node's cumulative counters and gauges.
 type Counters struct {
-	// Latency counts data commands by duration. Administrative commands would distort it.
+	// Latency counts data commands by how long the client waited. Administrative commands would distort it.
 	Latency     stats.Histogram
+	Commands    int64 // data commands
 	Errors, OOM int64
 	Evictions   int64 // negative if unknown, because the state machine is stuck
 	Memory      diagnosis.Memory
@@ -102,13 +103,12 @@ func loadBetween(from, to reading) diagnosis.Load {
 	if from.Evictions >= 0 && to.Evictions >= 0 {
 		evicted = to.Evictions - from.Evictions
 	}
-	latency, commands := to.Latency, int64(0)
+	latency := to.Latency
 	for i := range latency {
 		latency[i] -= from.Latency[i]
-		commands += latency[i]
 	}
 	return diagnosis.Load{
-		Commands: rate(commands), Errors: rate(to.Errors - from.Errors), OOM: rate(to.OOM - from.OOM), Evictions: rate(evicted),
+		Commands: rate(to.Commands - from.Commands), Errors: rate(to.Errors - from.Errors), OOM: rate(to.OOM - from.OOM), Evictions: rate(evicted),
 		LatencyP50: millis(latency.Percentile(50)), LatencyP99: millis(latency.Percentile(99)),
 	}
 }

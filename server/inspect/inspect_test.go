@@ -19,6 +19,7 @@ func TestHistoryKeepsAnHour(t *testing.T) {
 	for range 2 * maxSamples {
 		now = now.Add(SampleInterval)
 		c.Latency[200] += 100
+		c.Commands += 100
 		syncs.Count, syncs.Sum = syncs.Count+10, syncs.Sum+30*time.Millisecond
 		h.record(now, c, syncs)
 	}

@@ -25,7 +25,8 @@ type Stats struct {
 	errors            atomic.Int64 // error replies
 
 	commands commands
-	reads    Command // all reads, with the latency of their whole batch
+	reads    Command   // all reads, with the latency of their whole batch
+	writes   histogram // likewise
 	codes    errorCodes
 	rates    rates
 

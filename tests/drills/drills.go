@@ -154,6 +154,19 @@ func OneWayPartition(tb testing.TB, flags ...string) *Drill {
 	return d.blame(from, to)
 }
 
+// BlockedPort drops the connections to one follower's Raft port. Those that it opens keep working.
+func BlockedPort(tb testing.TB, flags ...string) *Drill {
+	tb.Helper()
+	nodes := newNodes(tb, flags)
+	network := newNetwork(tb, nodes)
+	d := start(tb, "partition", nodes)
+	blocked := d.others(d.Observer)[1]
+	for _, n := range d.others(blocked) {
+		network.drop(n, blocked)
+	}
+	return d.blame(d.Observer, blocked)
+}
+
 // CutOff drops all traffic between the observer, a follower, and the other nodes. The observer cannot
 // tell this from their failure.
 func CutOff(tb testing.TB, flags ...string) *Drill {

@@ -65,10 +65,11 @@ func TestStatusNamesTheCause(t *testing.T) {
 		{"dead-node", DeadNode, degraded, []string{"^DEGRADED: the cluster tolerates no further failure", "$1 down - -", `$1 is down.*connection refused.*members replace $1`}},
 		{"slow-follower-disk", slowDisks(1), degraded, []string{`Slow disk on $1 \(\d+ ms\), by`, "Writes do not wait for it"}},
 		{"slow-follower-disks", slowDisks(2), degraded, []string{`Slow disk on $1 \(\d+ ms\) and $2 \(\d+ ms\)`, "Every write waits for it"}},
-		{"maxmemory", MaxMemory, degraded, []string{`MiB \(1\d\d%\)`, "maxmemory is 4.0 MiB: writes are rejected with OOM"}},
+		{"maxmemory", MaxMemory, degraded, []string{"^DEGRADED: the cluster rejects writes", `MiB \(1\d\d%\)`, "maxmemory is 4.0 MiB: writes are rejected with OOM"}},
 		{"hot-key", HotKey, healthy, []string{"One hot key gets", `Key: "` + HotKeyName + `"`}},
 		{"expiring-certificate", ExpiringCertificate, degraded, []string{"$1 has a certificate that expires in 2 days", "certs --renew"}},
 		{"one-way-partition", OneWayPartition, degraded, []string{"One-way partition: $1 cannot reach $2, but $2 reaches $1", "$2 receives no writes"}},
+		{"blocked-port", BlockedPort, degraded, []string{"tolerates no further", "One-way partition: $1 cannot reach $2, but $2 reaches $1"}},
 		{"no-leader", NoLeader, unavailable, []string{"^UNAVAILABLE", "1 of 3 voters working", "Bring back $1 and $2", "connection refused"}},
 		{"cut-off", CutOff, unavailable, []string{"^UNAVAILABLE", `node\d is cut off: ask one of them`, "$1 is down.*timed out"}},
 		{"older-member", OlderMember, healthy, []string{`node1 \w+ older`, "an older release that sends no report"}},
@@ -93,7 +94,14 @@ func TestStatusNamesTheCause(t *testing.T) {
 				save(t, "-top", out)
 			case "older-member":
 				t.Run("asked", func(t *testing.T) { askOlderMember(t, d.Nodes[0]) })
+			case "blocked-port":
+				for _, n := range d.Nodes {
+					wantStatus(t, []string{"status", "--node", n.RESP}, degraded, "One-way partition", d.Culprits[1]+" (follower|candidate)")
+				}
 			case "dead-node":
+				for _, login := range []string{"", "redis://:secret@"} {
+					wantOutput(t, "status --node "+login+d.Observer.HTTP, 1, "is an HTTP port")
+				}
 				if code, out := raftkv(t, "status", "--node", d.Node(d.Culprits[0]).RESP); code != noAnswer || !strings.Contains(out, "connection refused") {
 					t.Errorf("status of the dead node: exit %d: %s", code, out)
 				}

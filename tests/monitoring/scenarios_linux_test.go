@@ -36,8 +36,8 @@ var scenarios = []scenario{
 	{name: "storage", start: startPlain, steps: []step{
 		{fillDisk(20 << 20), []string{"RaftKVDiskAlmostFull node3"}},
 		{fillDisk(4 << 20), []string{"RaftKVDiskFull node3"}},
-		{(*cluster).breakSnapshots, []string{"RaftKVDiskFull node3", "RaftKVSnapshotsFailing node2"}},
-		{(*cluster).breakBackups, []string{"RaftKVDiskFull node3", "RaftKVSnapshotsFailing node2", "RaftKVBackupsFailing"}},
+		{(*cluster).breakSnapshots, []string{"RaftKVDiskFull node3", "RaftKVSnapshotsFailing node3"}},
+		{(*cluster).breakBackups, []string{"RaftKVDiskFull node3", "RaftKVSnapshotsFailing node3", "RaftKVBackupsFailing"}},
 	}},
 
 	{name: "scraping", nightly: true, start: startPlain, steps: []step{
@@ -178,9 +178,9 @@ func (c *cluster) deleteSegments() {
 	})
 }
 
-// breakSnapshots leaves node2 without free inodes.
+// breakSnapshots leaves node3 without free inodes, which also counts as a full disk.
 func (c *cluster) breakSnapshots() {
-	n := c.Nodes[1]
+	n := c.Nodes[2]
 	var fs syscall.Statfs_t
 	proc.Must(c.t, syscall.Statfs(n.Dir, &fs))
 	proc.Must(c.t, syscall.Mount("", n.Dir, "", syscall.MS_REMOUNT, fmt.Sprint("nr_inodes=", fs.Files-fs.Ffree)))

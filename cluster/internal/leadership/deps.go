@@ -26,5 +26,6 @@ type Outbox interface {
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
+	Progress() peer.Progress
 	PollVoters(ctx context.Context) map[string]peer.Progress
 }

@@ -5,6 +5,8 @@ package leadership
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -163,9 +165,18 @@ func (t *Tracker) AwaitServing(ctx context.Context) error {
 	return nil
 }
 
-// AtLeader is like CallLeader for a request without a response body.
+// AtLeader is like CallLeader for a change without a response body. If the leader fails before it
+// responds, the error matches api.ErrUnknownOutcome.
 func (t *Tracker) AtLeader(ctx context.Context, k transport.Kind, req any, local func(context.Context) error) error {
-	return t.CallLeader(ctx, rpc.Request{Kind: k, Body: req}, local)
+	err := t.CallLeader(ctx, rpc.Request{Kind: k, Body: req}, local)
+	remote, isRemote := errors.AsType[*transport.RemoteError](err)
+	switch {
+	case isRemote && strings.HasPrefix(remote.Text, api.ErrUnknownOutcome.Error()):
+		return api.ErrUnknownOutcome
+	case errors.Is(err, transport.ErrConnLost):
+		return fmt.Errorf("%w: %w", api.ErrUnknownOutcome, err)
+	}
+	return err
 }
 
 // CallLeader runs a request on the leader: by calling the local function if this node is the

@@ -22,10 +22,9 @@ const (
 // A Yielder transfers leadership to a healthy voter with a higher priority. Elections ignore
 // priorities, so they never delay a failover.
 type Yielder struct {
-	State    *replica.State
-	Tasks    *task.Group
-	Log      *slog.Logger
-	Priority int // this node's
+	State *replica.State
+	Tasks *task.Group
+	Log   *slog.Logger
 
 	Leadership *Tracker
 	Transferer *Transferer
@@ -62,7 +61,8 @@ func (y *Yielder) Run() {
 	}
 }
 
-// preferred returns the fit voter with the highest priority above this leader's, or "".
+// preferred returns the fit voter with the highest priority above this leader's, or "". A slow disk
+// disqualifies a voter, unless this leader's disk is slow too.
 func (y *Yielder) preferred() (best string) {
 	if _, leading := y.Leadership.Serving(); !leading || !y.Outranked() {
 		return ""
@@ -71,9 +71,10 @@ func (y *Yielder) preferred() (best string) {
 	ctx, cancel := context.WithTimeout(y.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
 	voters := y.Peers.PollVoters(ctx)
-	highest := y.Priority
+	own := y.Peers.Progress()
+	highest := own.Priority
 	for _, id := range y.State.OtherVoters() {
-		if p, ok := voters[id]; ok && p.Priority > highest && fitToLead(p, voters, committed) {
+		if p, ok := voters[id]; ok && p.Priority > highest && fitToLead(p, voters, committed) && (!p.SlowDisk || own.SlowDisk) {
 			best, highest = id, p.Priority
 		}
 	}

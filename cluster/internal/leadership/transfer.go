@@ -56,12 +56,52 @@ func (t *Transferer) HandleTransfer(ctx context.Context, id string) error {
 	case id != "" && !slices.Contains(others, id):
 		return api.Refusef("no voter has the id %q", id)
 	}
-	if id != "" {
-		if p, err := t.Peers.FetchProgress(ctx, id); err == nil && p.Diverged {
+	target := id
+	if target == "" {
+		target = t.Successor(ctx)
+	}
+	if err := t.checkTarget(ctx, target); err != nil {
+		return err
+	}
+	if err := t.TransferTo(ctx, target); err != nil {
+		return err
+	}
+	switch leader, self, ok := t.Leadership.Leader(); {
+	case !ok:
+		return api.ErrUnknownOutcome
+	case self, id != "" && leader.ID != id:
+		return api.Refusef("leadership not transferred to %s: %s won the election", target, leader.ID)
+	}
+	return nil
+}
+
+var errNoSuccessor = api.Refusef("leadership not transferred: no voter that may lead answers")
+
+// checkTarget refuses a voter that would stall the cluster, or give leadership back at once. A voter
+// that is busy, as after a restart, gets LeaderWait to finish.
+func (t *Transferer) checkTarget(ctx context.Context, id string) error {
+	if id == "" {
+		return errNoSuccessor
+	}
+	for end := time.Now().Add(t.LeaderWait); ; task.Sleep(ctx, replica.RetryInterval) {
+		poll, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
+		p, err := t.Peers.FetchProgress(poll, id)
+		cancel()
+		switch {
+		case err != nil:
+			return api.Refusef("leadership not transferred: %s does not answer: %v", id, err)
+		case p.Diverged:
 			return api.Refusef("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
+		case p.Ending:
+			return api.Refusef("leadership not transferred: %s is shutting down", id)
+		case p.Short && !t.Peers.Progress().Short:
+			return api.Refusef("leadership not transferred: %s has a full or stalled disk", id)
+		case !p.Busy:
+			return nil
+		case time.Now().After(end):
+			return api.Refusef("leadership not transferred: %s is busy applying the log", id)
 		}
 	}
-	return t.TransferTo(ctx, id)
 }
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
@@ -85,7 +125,7 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 		id = t.Successor(ctx)
 	}
 	if id == "" {
-		return api.Refusef("leadership not transferred: no voter that may lead answers")
+		return errNoSuccessor
 	}
 	t.Outbox.SetPaused(true)
 	defer func() {
@@ -106,7 +146,7 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)
 	defer cancel()
-	_ = t.State.Changed.Until(wait, func() bool { // the transfer has succeeded even if this times out
+	_ = t.State.Changed.Until(wait, func() bool { // this node has stepped down even if this times out
 		_, _, ok := t.Leadership.Leader()
 		return ok && r.State() != raft.Leader
 	})

@@ -54,7 +54,12 @@ func (m *Admin) Init() {
 
 // Join adds a node at an operator's request.
 func (m *Admin) Join(ctx context.Context, r api.JoinRequest) error {
-	return m.admit(ctx, admission{r, false})
+	before, _ := m.Machine.Member(r.ID)
+	err := m.admit(ctx, admission{r, false})
+	if after, _ := m.Machine.Member(r.ID); errors.Is(err, api.ErrNoLeader) && after != before {
+		return api.ErrUnknownOutcome // the node was admitted, and the next leader may promote it
+	}
+	return err
 }
 
 // admit asks the leader to add a node.

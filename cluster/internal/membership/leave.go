@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -94,7 +95,10 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 	if !configured { // the node's join was interrupted before it reached the configuration
 		return nil
 	}
-	return m.removeServer(ctx, id)
+	if err := m.removeServer(ctx, id); err != nil {
+		return fmt.Errorf("%w: the next leader with a quorum and disk space completes the removal: %v", api.ErrUnknownOutcome, err)
+	}
+	return nil
 }
 
 // removeServer removes a departed node from the configuration. The caller must hold ChangeMu.

@@ -31,6 +31,8 @@ const (
 	surveyInterval = 50 * time.Millisecond
 )
 
+const diskProblem = "has a full or stalled disk"
+
 // allowRemoval returns a refusal if the voters other than id have no quorum.
 func (g *QuorumGuard) allowRemoval(ctx context.Context, id string) error {
 	voters := g.State.Voters()
@@ -104,9 +106,15 @@ func (g *QuorumGuard) survey(ctx context.Context, ids []string, stopped string, 
 			*commit = max(*commit, p.Commit)
 		}
 	}
+	// A full voter soon stores nothing, so it cannot stand in for a healthy voter that stops. It still
+	// counts for the restarts and membership changes that repair full disks.
+	needsSpace := stopped != "" && !g.Peers.Progress().Short
 	voters := make([]quorum.Voter, len(ids))
 	for i, id := range ids {
 		voters[i] = describeVoter(id, answers[i], errs[i], *commit)
+		if needsSpace && answers[i].Short {
+			voters[i].Unavailable = diskProblem
+		}
 		if id == stopped {
 			voters[i].Unavailable = "would be stopped"
 		}
@@ -135,7 +143,7 @@ func describeVoter(id string, p peer.Progress, err error, commit uint64) quorum.
 	case p.Busy:
 		v.CannotLead = "is busy applying the log"
 	case p.Short:
-		v.CannotLead = "has a full or stalled disk"
+		v.CannotLead = diskProblem
 	}
 	return v
 }

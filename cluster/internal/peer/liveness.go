@@ -35,6 +35,7 @@ type peerInfo struct {
 	ports     api.Ports
 	priority  int
 	oldBinary bool
+	polledUs  time.Time // the member's latest poll of this node since it stopped responding
 }
 
 // contact is a successful poll of a member.
@@ -122,6 +123,24 @@ func (l *Liveness) RecordFailure(id string, why error, down bool) {
 	} else {
 		l.timeouts[id]++
 	}
+}
+
+// recordInbound records a poll by a member. It counts only while the member does not respond, so that
+// the last poll before a crash is no sign of life.
+func (l *Liveness) recordInbound(id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t, ok := l.info[id]; ok && l.errs[id] != nil && !errors.As(l.errs[id], new(*OldBinaryError)) {
+		t.polledUs = time.Now()
+		l.info[id] = t
+	}
+}
+
+// PollsUs reports whether an unresponsive member keeps polling this node.
+func (l *Liveness) PollsUs(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.info[id].polledUs) < livenessTTL
 }
 
 // hung reports whether a member has been unresponsive for livenessTTL. It requires two consecutive

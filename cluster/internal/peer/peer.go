@@ -36,7 +36,7 @@ type Monitor struct {
 	Watchdog *poison.Watchdog
 	Network  replica.Network
 	Ports    api.Ports
-	Priority int
+	Priority atomic.Int64 // for leadership
 
 	Disk          *replica.DiskHealth
 	Divergence    Divergence
@@ -70,6 +70,8 @@ type Progress struct {
 	Priority    int        `json:",omitempty"` // for leadership
 	// Busy indicates that the node is applying a slow entry or replaying its log.
 	Busy bool `json:",omitempty"`
+	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
+	SlowDisk bool `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
 	// Memory is nil from older binaries, and from a node that does not know its limit.
@@ -87,7 +89,7 @@ func (p *Monitor) Progress() Progress {
 		return Progress{Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion, Ports: &p.Ports}
 	}
 	own := Progress{
-		Priority: p.Priority, Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
+		Priority: int(p.Priority.Load()), Ports: &p.Ports, Ending: p.Liveness.shuttingDown.Load(), Role: p.Role(), Network: p.Network, Knows: p.State.MaxVersion,
 		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Low() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
@@ -95,6 +97,7 @@ func (p *Monitor) Progress() Progress {
 	if own.DiskFull = p.Disk.Low(); own.DiskFull {
 		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
 	}
+	own.SlowDisk = p.State.Timings.RecentFsync(time.Now()).IsSlowDisk()
 	own.Memory = p.memory.Load()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
@@ -190,12 +193,12 @@ func (p *Monitor) BestSuccessor(ctx context.Context) (id string, progress Progre
 	return PickSuccessor(p.PollVoters(ctx))
 }
 
-// PickSuccessor picks a voter that has not diverged, preferring free disk space, then the
-// highest priority, then the longest log.
+// PickSuccessor picks a voter that has not diverged, preferring the best health, then the highest
+// priority, then the longest log.
 func PickSuccessor(voters map[string]Progress) (best string, bestProgress Progress) {
 	for id, p := range voters {
-		better := best == "" || bestProgress.Short && !p.Short || bestProgress.Short == p.Short &&
-			cmp.Or(cmp.Compare(p.readyPriority(), bestProgress.readyPriority()), cmp.Compare(p.Last, bestProgress.Last)) > 0
+		better := best == "" || cmp.Or(cmp.Compare(p.health(), bestProgress.health()),
+			cmp.Compare(p.Priority, bestProgress.Priority), cmp.Compare(p.Last, bestProgress.Last)) > 0
 		if !p.Diverged && better {
 			best, bestProgress = id, p
 		}
@@ -203,12 +206,17 @@ func PickSuccessor(voters map[string]Progress) (best string, bestProgress Progre
 	return best, bestProgress
 }
 
-// readyPriority is the node's priority, or 0 while a transfer to it would be slow.
-func (p *Progress) readyPriority() int {
-	if p.Busy || p.Waits {
+// health ranks how well the node would lead. Higher is better.
+func (p *Progress) health() int {
+	switch {
+	case p.Short:
 		return 0
+	case p.Busy, p.Waits:
+		return 1
+	case p.SlowDisk:
+		return 2
 	}
-	return p.Priority
+	return 3
 }
 
 // PollAll polls all other members concurrently and records the results.
@@ -294,6 +302,7 @@ func (p *Monitor) HandleProgress(from string, text []byte) ([]byte, error) {
 	if len(text) > 0 && json.Unmarshal(text, &q) == nil && q.Ending {
 		p.update(from, func() { p.Liveness.recordResponse(from, q) })
 	}
+	p.Liveness.recordInbound(from)
 	return json.Marshal(p.Progress())
 }
 

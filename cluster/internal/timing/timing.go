@@ -85,6 +85,13 @@ func (r *Recorder) Retain(isMember func(id string) bool) {
 	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return !isMember(p.id) })
 }
 
+// RecentFsync summarizes the latest durable writes.
+func (r *Recorder) RecentFsync(now time.Time) api.Recent {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fsync.summary(now).Recent
+}
+
 // Timings returns a copy of the timings.
 func (r *Recorder) Timings(now time.Time) api.Timings {
 	r.mu.Lock()

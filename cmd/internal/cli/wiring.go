@@ -64,7 +64,7 @@ func (p *process) newServers() {
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
-			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)

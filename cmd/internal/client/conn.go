@@ -80,6 +80,8 @@ func (c *Conn) login() (err error) {
 	switch {
 	case err == nil:
 		return nil
+	case Code(err) == "" && strings.Contains(err.Error(), "unknown type 'H'"): // the reply begins with HTTP/
+		return fmt.Errorf("%s is an HTTP port: give the address of the Redis port, which is a node's --resp-addr", c.Address)
 	case isRefusal(err) && strings.Contains(err.Error(), "TLS"):
 		return fmt.Errorf("%s accepts only TLS: use rediss://%[1]s, or --cacert", c.Address)
 	case isRefusal(err):

@@ -120,6 +120,22 @@ func (c *change) add(ctx context.Context, n newNode) error {
 	})
 	if err == nil {
 		c.log.Printf("%s is a %s.", n.id, role)
+	} else if ctx.Err() != nil {
+		return c.describeUnfinishedJoin(ctx, n, err)
+	}
+	return err
+}
+
+// describeUnfinishedJoin adds to err what remains of a join that timed out or was interrupted.
+func (c *change) describeUnfinishedJoin(ctx context.Context, n newNode, err error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admin.QueryTimeout)
+	defer cancel()
+	c.session.Close()
+	switch r, failure := c.session.Report(ctx); {
+	case failure != nil:
+		return fmt.Errorf("%w; %s may have been added: see raftkv members", err, n.id)
+	case r.Member(n.id) != nil:
+		return fmt.Errorf("%w; %s is a member already: repeat the command to finish, or run raftkv members remove %[2]s", err, n.id)
 	}
 	return err
 }
@@ -156,6 +172,8 @@ func (c *change) remove(ctx context.Context, id string, force bool) error {
 		c.log.Printf("Removed %s. You can stop it now.", id)
 	} else if err == nil {
 		c.log.Printf("Removed %s.", id)
+	} else if ctx.Err() != nil {
+		return fmt.Errorf("%w; %s may still be removed: see raftkv members", err, id)
 	}
 	return err
 }
@@ -209,8 +227,19 @@ func (c *change) transfer(ctx context.Context, id string) error {
 	})
 	if err == nil {
 		c.log.Printf("%s is the leader.", c.report.Leader)
+		c.warnOfPriority()
 	}
 	return err
+}
+
+// warnOfPriority names the voters to which the leader will yield.
+func (c *change) warnOfPriority() {
+	leader := c.report.Member(c.report.Leader)
+	for _, m := range c.report.Members {
+		if leader != nil && leader.Node != nil && m.Node != nil && m.Voter && m.Node.Priority > leader.Node.Priority {
+			c.log.Printf("%s has a higher priority, and takes over whenever it is healthy. To prevent that, send it CONFIG SET leader-priority %d.", m.ID, leader.Node.Priority)
+		}
+	}
 }
 
 // checkQuorum refuses a change that the cluster cannot commit.

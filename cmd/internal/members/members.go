@@ -124,7 +124,7 @@ func (f *Flags) apply(ctx context.Context, c *change) error {
 		return c.transfer(ctx, id)
 	}
 	old := c.report.Member(id)
-	next := newNode{old.ID, old.Raft, !old.Voter}
+	next := newNode{old.ID, old.Raft, !old.Voter && !old.Suspended}
 	if len(f.Args) == 3 {
 		next.id, next.raft = f.Args[1], f.Args[2]
 	}

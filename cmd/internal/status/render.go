@@ -75,7 +75,7 @@ func Source(r *admin.Report) string {
 	if r.Group != "" {
 		leader += " in group " + r.Group
 	}
-	return fmt.Sprintf("%s, term %d. Reported by %s at %s.", leader, r.Term, r.Reporter, r.Time.Local().Format(time.TimeOnly))
+	return fmt.Sprintf("%s, term %d. Reported by %s at %s.", leader, r.Term, r.Reporter, r.Time.Local().Format(time.TimeOnly+"Z07:00"))
 }
 
 // Label returns a finding's severity and code.
@@ -118,7 +118,7 @@ func nodeTable(r *admin.Report) *terminal.Table {
 		}
 		none := terminal.Dim.Text("-")
 		version, lag, sync, free, memory, clients := none, none, none, none, none, none
-		if m.Up && r.Leader != "" {
+		if m.Up && m.Error == "" && r.Leader != "" {
 			lag = figure(humanize.Comma(int64(m.Lag)), diagnosis.Lagging)
 		}
 		if n := m.Node; n != nil {
@@ -129,7 +129,7 @@ func nodeTable(r *admin.Report) *terminal.Table {
 			if n.Disk.Total > 0 {
 				free = figure(Bytes(n.Disk.Free), diagnosis.DiskFull)
 			}
-		} else if m.Up && (!r.Limited || m.ID == r.Reporter) {
+		} else if m.Up && m.Error == "" && (!r.Limited || m.ID == r.Reporter) {
 			version = terminal.Dim.Text("older")
 		}
 		t.Add(terminal.Bold.Text(m.ID), Role(&m), version, lag, sync, free, memory, clients, terminal.Dim.Text(m.RESP))

@@ -40,7 +40,10 @@ func (r *Recorder) DataCalls(decl *spec.Command, n int, each, total time.Duratio
 	u.Ran(n, each)
 	if !u.Write {
 		r.Stats.Read(n, total)
-	} else if r.OnWrite != nil {
+		return
+	}
+	r.Stats.Wrote(n, total)
+	if r.OnWrite != nil {
 		for range n {
 			r.OnWrite(total)
 		}
