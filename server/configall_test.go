@@ -24,7 +24,8 @@ func (m *mesh) setting(name string) string {
 	return strings.Join(values, ",")
 }
 
-// Every setting that accepts a new value is either cluster-wide or changes on all nodes.
+// Every setting that accepts a new value is either cluster-wide or changes on all nodes, except
+// leader-priority, which exists to differ.
 func TestConfigSetCoversAllNodes(t *testing.T) { simulate(t, testConfigSetCoversAllNodes) }
 
 func testConfigSetCoversAllNodes(t *testing.T) {
@@ -43,7 +44,11 @@ func testConfigSetCoversAllNodes(t *testing.T) {
 				continue
 			}
 			changed++
-			if got := strings.Split(m.setting(name), ","); got[0] != got[1] || got[2] != got[1] {
+			if got := strings.Split(m.setting(name), ","); name == "leader-priority" {
+				if m.setting(name) != "0,7,0" {
+					t.Errorf("after CONFIG SET %s %s the nodes have %q, want a change on one", name, value, got)
+				}
+			} else if got[0] != got[1] || got[2] != got[1] {
 				t.Errorf("after CONFIG SET %s %s the nodes have %q", name, value, got)
 			}
 			c.call(fmt.Sprintf("CONFIG SET %s %q", name, old))

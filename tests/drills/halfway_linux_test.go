@@ -16,12 +16,12 @@ import (
 	"github.com/raftkv/raftkv/tests/cluster/proc"
 )
 
-// files returns the contents of the files below dir.
+// files returns the contents of the files below dir, except the record of crashes, which every replay updates.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	proc.Must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || d.Name() == "crashes" {
 			return err
 		}
 		text, err := os.ReadFile(path)
