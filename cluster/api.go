@@ -94,6 +94,9 @@ func (n *Node) SetPubSubCallbacks(deliver func([]api.Message), listening func() 
 	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
 }
 
+// OnMembership calls fn with this node's membership, and again after each change. fn must not block.
+func (n *Node) OnMembership(fn func(api.Membership)) { n.lifecycle.OnChange(fn) }
+
 // Settled reports whether this leader has applied everything acknowledged before its term.
 func (n *Node) Settled() bool { return n.leadership.Settled() }
 

@@ -33,6 +33,8 @@ func newCoordinator(n *Node) *groups.Coordinator {
 	n.trans.HandleGroups(rpc.KindGroup, func(ctx context.Context, _ transport.Peer, message []byte) ([]byte, error) {
 		return c.Serve(ctx, message), nil
 	})
+	c.HandleTokens(n.tokens.HandleGroup)
+	n.tokens.AskHome = c.AskTokens
 	return c
 }
 

@@ -24,7 +24,7 @@ func testUnloadableSnapshotKeepsTheLog(t *testing.T) {
 	// No command can produce a user without rules, so the test reaches into the state.
 	var users *system.Users
 	tn.machine.OnUsers(func(u *system.Users) { users = u })
-	users.List[0].Rules = ""
+	users.List()[0].Rules = ""
 	value := strings.Repeat("v", 20<<10)
 	tn.write(t, "SET k "+value)
 

@@ -147,6 +147,9 @@ func (m *Machine) CheckSupported(args [][]byte) error {
 // HasAccess reports whether the cluster version supports users and join tokens.
 func (m *Machine) HasAccess() bool { return m.status.load().system.HasAccess() }
 
+// Users returns the users of m, or nil if no user was ever changed.
+func Users(m *Machine) *system.Users { return m.status.load().system.Users() }
+
 // UsersRevision returns the number of changes made to the users.
 func (m *Machine) UsersRevision() uint64 { return m.status.load().system.Users().Rev() }
 

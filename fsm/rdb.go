@@ -302,9 +302,9 @@ func (s *Snapshot) Extras(withUsers bool) Extras {
 	e := Extras{Settings: state.Overrides(), Fence: max(s.state.Dedup.Fence(), s.state.Index)}
 	_, e.NeedsToken = state.Tokens()
 	if users := state.Users(); users != nil && withUsers {
-		e.Users = users.List
+		e.Users = users.List()
 	} else if users != nil {
-		e.UsersWithheld = len(users.List) > 0
+		e.UsersWithheld = users.Len() > 0
 	}
 	for _, sc := range s.state.Scripts.List {
 		if sc.Loaded {
@@ -368,7 +368,7 @@ func (e *Extras) ParseAux(name, value string) error {
 // applyTo returns state with e's users, settings and join-token requirement.
 func (e Extras) applyTo(state *system.State) (_ *system.State, err error) {
 	if len(e.Users) > 0 {
-		state, err = state.WithUsers(&system.Users{Revision: 1, List: e.Users})
+		state, err = state.WithUsers(system.NewUsers(1, e.Users))
 	}
 	if err == nil { // a DEBUG switch should not survive a restore
 		state, err = state.WithSettings(slices.DeleteFunc(slices.Clone(e.Settings), func(v system.Value) bool { return v.Name == system.ActiveExpire }))

@@ -32,6 +32,16 @@ func Common(m *Machine) *global.State {
 	return s
 }
 
+// UsersPatch calls global.UsersPatch for the home group's Machine m. It returns nil unless users alone have changed
+// since the common state had the given revision, with the users from.
+func UsersPatch(m *Machine, revision uint64, from *system.Users, term uint64) *global.Patch {
+	s := m.status.load().system
+	if s.Shards().Common-revision != s.Users().Rev()-from.Rev() { // each change to the users raises both by one
+		return nil
+	}
+	return global.UsersPatch(s, from, term)
+}
+
 // nextSystem applies a system command, which may be a global.Step, and returns the next system state.
 func (a shardApplier) nextSystem(args [][]byte) (next *system.State, err error) {
 	if len(args) > 0 && string(args[0]) == system.CmdCommon && a.system.Shards() != nil {

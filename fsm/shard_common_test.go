@@ -112,7 +112,7 @@ func TestCommonStateOfRecoveredHomeWins(t *testing.T) {
 	next.Put(shard.Group{Name: shard.Home, ID: "recovered"})
 	home.mustStep(shard.Step{Op: shard.Configure, Map: next})
 	b.pull()
-	if users := Common(b.m).System.Users(); len(users.List) > 0 || users.Revision <= 3 {
+	if users := Common(b.m).System.Users(); users.Len() > 0 || users.Revision <= 3 {
 		t.Errorf("got %+v, want no users and a higher revision", users)
 	}
 	home.restart()

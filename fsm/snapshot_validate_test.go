@@ -48,7 +48,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"PING", func(r *rig) { r.m.dedup.Open(1, nil, 5, r.now); r.m.dedup.Put(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
 		{"PING", func(r *rig) {
 			r.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"}))
-			r.m.status.load().system.Users().List[0].Rules = ""
+			r.m.status.load().system.Users().List()[0].Rules = ""
 		}, "has no rules"},
 		{"PING", func(r *rig) {
 			r.run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")

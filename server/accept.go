@@ -72,8 +72,7 @@ func (s *Server) addListener(ln net.Listener) bool {
 	if s.listeners = append(s.listeners, ln); len(s.listeners) == 1 {
 		s.work.Go(func() { s.commands.Watch(s.shared.Stopping, s.shared.Machine.Bytes) })
 		s.work.Go(func() { s.commands.PublishSentinelEvents(s.shared) })
-		initial := s.shared.Users.Table()
-		s.work.Go(func() { s.watchUsers(initial) })
+		s.work.Go(s.watchUsers)
 		s.work.Go(func() { s.shared.Home.Run(s.shared.Stopping) })
 		if schedule := s.commands.Schedule; schedule != nil {
 			s.work.Go(func() { schedule.Run(s.shared.Stopping) })

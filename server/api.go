@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/eviction"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -79,6 +80,19 @@ func (s *Server) Permits(user string, words ...string) error {
 		err = s.shared.Auth.Check(user, args)
 	}
 	return err
+}
+
+// Author waits until this node has every acknowledged change to the users, and returns a context for a request of
+// user that affects other nodes. The caller must authorize the request afterwards.
+func (s *Server) Author(ctx context.Context, user string) (context.Context, error) {
+	if err := s.shared.Auth.AwaitLatest(ctx); err != nil {
+		return nil, err
+	}
+	a := s.shared.Users.Table().Get(user)
+	if a == nil {
+		return nil, auth.ErrUserDeleted
+	}
+	return api.WithAuthor(ctx, a.Stamp()), nil
 }
 
 // Connections returns the number of open client connections, and the totals accepted and rejected

@@ -91,8 +91,8 @@ func (s *Server) proposeInitialSettings() {
 
 // proposeInitialSetting retries through elections, and until an upgrade has enabled the setting.
 func (s *Server) proposeInitialSetting(v system.Value) {
-	const maxBackoff = 30 * time.Second
-	for backoff := catchUpInterval; s.shared.Home.AwaitCopy(s.shared.Stopping); backoff = min(2*backoff, maxBackoff) {
+	const minBackoff, maxBackoff = 200 * time.Millisecond, 30 * time.Second
+	for backoff := minBackoff; s.shared.Home.AwaitCopy(s.shared.Stopping); backoff = min(2*backoff, maxBackoff) {
 		var err error
 		switch current := s.shared.Machine.Setting(v.Name); {
 		case current == v.N:
@@ -100,7 +100,7 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 			s.shared.Log.Warn("configured value is ignored because the cluster already has one; change it with CONFIG SET",
 				"setting", v.Name, "configured", v.N, "cluster", current)
 		default:
-			if err = s.proposeSetting(v); err != nil && backoff == catchUpInterval {
+			if err = s.proposeSetting(v); err != nil && backoff == minBackoff {
 				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}
 		}

@@ -4,10 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // Exports returns the registry of Redis replicas and change feeds.
@@ -21,12 +24,24 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 	dump, functions := [][]byte{[]byte("DUMP"), nil}, [][]byte{[]byte("FUNCTION"), []byte("DUMP")}
 	declDump, _ := s.shared.Catalog.Lookup(dump)
 	declFunctions, _ := s.shared.Catalog.Lookup(functions)
-	first := s.shared.Users.Table().Get(user)
+	first, loginValid := s.shared.Users.Table().Get(user), api.LoginCheck(ctx)
+	if s.shared.Auth.AwaitLatest(ctx) != nil {
+		return nil, export.ErrStale
+	}
+	var checked *users.Table
 	q.Permissions = func() (export.Permissions, error) {
-		a := s.shared.Users.Table().Get(user)
+		t := s.shared.Users.Table()
+		if err := auth.StandingError(t); err != nil {
+			return export.Permissions{}, err
+		}
+		a := t.Get(user)
 		if first == nil || !first.Same(a) || a.Check(declDump, dump).Reason == acl.DeniedCommand {
 			return export.Permissions{}, errFeedDenied
 		}
+		if t != checked && !loginValid() {
+			return export.Permissions{}, resp.ErrNoAuth
+		}
+		checked = t
 		reads := func(key []byte) bool {
 			return a.All() || a.Check(declDump, [][]byte{dump[0], key}).Reason == acl.Allowed
 		}

@@ -28,7 +28,7 @@ func TestProtectedModeWhileLoading(t *testing.T) {
 	s := New(Options{NodeID: node1.ID, RequirePass: "secret"}, f, f.machine)
 	s.shared.Settings.Protected.Store(true)
 	s.ServeWhile(changedUsers{sync.OnceFunc(func() {
-		s.shared.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass"}}})
+		s.shared.Users.Update(system.NewUsers(1, []system.User{{Name: "default", Rules: "on\nnopass"}}))
 		s.shared.Users.MarkCaughtUp()
 	})})
 	if !s.ProtectedModeRejects("192.0.2.1:1") {

@@ -48,6 +48,8 @@ type Options struct {
 	Settings *settings.Settings // nil means the default settings
 	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
+	// OnMembership subscribes to the node's membership. nil means that the server belongs to no node.
+	OnMembership func(func(api.Membership))
 	// Describe, if set, adds what only the process knows to the node's report.
 	Describe func(*diagnosis.Node)
 	// Events is the node's timeline, or nil.
@@ -155,7 +157,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
 	s.shared.Declare(s.commands.Commands())
-	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Logger: o.Logger})
+	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Group: o.Group, Logger: o.Logger})
 	if o.SentinelPass != "" || o.SentinelNoPass {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
@@ -165,7 +167,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	}
 	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 }, s.commands.PrepareSetting(s.shared))
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
-	m.OnUsers(s.shared.Users.Update)
+	s.trackUsers(&o)
 	started := time.Now()
 	m.SetClock(func() int64 { return int64(time.Since(started)) })
 	return s

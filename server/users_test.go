@@ -77,10 +77,9 @@ func TestDeleteUser(t *testing.T) {
 // A client stays connected if its user was created just after the server loaded the user table.
 func TestUserCreatedConcurrently(t *testing.T) {
 	s := newTestServer(t)
-	before := s.shared.Users.Table()
 	c := s.dial()
 	c.roundTrip(inline("ACL SETUSER u on nopass +@all", "AUTH u x"), ok+ok)
-	s.killDeletedUsers(before)
+	s.shared.EnforceUsers()
 	c.roundTrip("ACL WHOAMI\r\n", "$1\r\nu\r\n")
 }
 
@@ -365,16 +364,14 @@ func TestRestartedNode(t *testing.T) {
 	if s.Open() {
 		t.Error("log replay restored an outdated ACL")
 	}
-	s.shared.Users.Update(&system.Users{Revision: 3, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
+	s.shared.Users.Update(system.NewUsers(3, []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}))
 	if s.accepts("u", "pw") || !s.accepts("v", "") {
 		t.Error("newer ACL was not applied")
 	}
 	// A client admitted early must authenticate as soon as the node learns of a password.
 	early := s.dialPipe()
 	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n")
-	s.shared.Users.Update(&system.Users{Revision: 4, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 4}}})
-	early.roundTrip("ACL WHOAMI\r\n", "$7\r\ndefault\r\n") // before the ACL is confirmed
-	s.shared.Users.MarkCaughtUp()
+	s.shared.Users.Update(system.NewUsers(4, []system.User{{Name: "default", Rules: "on\n+@all", Born: 4}}))
 	early.send("PING\r\n")
 	early.expect("-" + string(resp.ErrNoAuth) + "\r\n")
 }
@@ -393,7 +390,7 @@ func TestUnreadableUsers(t *testing.T) {
 		t.Errorf("log: %s", log.String())
 	}
 	s.shared.Started = s.shared.Started.Add(-time.Hour)
-	s.shared.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\nnopass\n+@all", Born: 1}}})
+	s.shared.Users.Update(system.NewUsers(1, []system.User{{Name: "default", Rules: "on\nnopass\n+@all", Born: 1}}))
 	c := (&testServer{Server: s, fake: f, t: t}).dialPipe()
 	c.send("PING\r\n")
 	c.expect("-" + string(resp.ErrNoAuth) + "\r\n")
@@ -405,7 +402,7 @@ func TestUnreadableUsers(t *testing.T) {
 	if !s.Open() {
 		t.Error("the cluster's ACL was not applied")
 	}
-	s.shared.Users.Persist(s.shared.Users.Table())
+	s.shared.Users.Persist(false)
 	if kept, err := os.ReadFile(path); err != nil || !bytes.Contains(kept, []byte(`"Revision":1`)) {
 		t.Errorf("the file: %s, %v", kept, err)
 	}

@@ -1,81 +1,71 @@
 package server
 
 import (
-	"slices"
-	"time"
+	"crypto/sha256"
+	"fmt"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/diagnosis"
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// catchUpInterval is the delay between attempts to catch up with the log.
-const catchUpInterval = 200 * time.Millisecond
-
-// watchUsers waits for the state machine to catch up with the Raft log. Then, until shutdown, it
-// enforces ACL changes on open connections and keeps the users file up to date. previous holds the
-// users that the first clients log in with.
-func (s *Server) watchUsers(previous *users.Table) {
-	for settled := false; ; {
-		if !settled {
-			if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Stopping); err == nil {
-				settled = true
-				s.shared.Users.MarkCaughtUp()
-				s.background(s.proposeInitialSettings)
-			} else if !s.sleep(catchUpInterval) {
-				return
-			}
+// trackUsers connects the users to what changes them or the node's standing.
+func (s *Server) trackUsers(o *Options) {
+	sh := s.shared
+	sh.Machine.OnUsers(sh.Users.Update)
+	fsm.OnShards(sh.Machine, func(_, after *shard.State) { sh.Users.SetShards(after) })
+	sh.Machine.OnSettings(func(state *system.State) {
+		if state.ClusterID() != "" {
+			sh.Users.SetShards(state.Shards())
 		}
-		if settled {
-			select {
-			case <-s.shared.Users.Changed():
-			case <-s.shared.Stopping.Done():
-				return
-			}
-		}
-		t := s.shared.Users.Table()
-		if previous.Revision() == 0 && t.Revision() > 0 && !fsm.Shards(s.shared.Machine).IsHome() {
-			s.killEarlyClients(previous, t)
-		}
-		previous = t
-		s.killDeletedUsers(t)
-		s.killDeniedSubscribers(t)
-		s.shared.RecheckBlocked()
-		if settled {
-			s.shared.Users.Persist(t)
-		}
+	})
+	if sh.Auth.Isolated = o.OnMembership == nil; !sh.Auth.Isolated {
+		o.OnMembership(sh.Auth.SetMembership)
 	}
 }
 
-// killEarlyClients disconnects the clients that may have logged in to a new group without the cluster's password.
-func (s *Server) killEarlyClients(configured, copied *users.Table) {
-	for _, client := range s.shared.Clients.All() {
-		name := client.Account().Name
-		if old, now := configured.Get(name), copied.Get(name); old != nil && now != nil && !slices.Equal(old.Rules(), now.Rules()) {
-			client.Kill()
+// watchUsers enforces ACL changes on open connections and keeps the users file up to date, until shutdown.
+func (s *Server) watchUsers() {
+	sh := s.shared
+	s.background(func() { sh.Auth.Run(sh.Stopping) })
+	s.background(func() {
+		if sh.Users.Await(sh.Stopping); sh.Users.CaughtUp() {
+			s.proposeInitialSettings()
 		}
+	})
+	unsaved := make(chan struct{}, 1) // a slow disk must not delay enforcement
+	defer close(unsaved)
+	s.background(func() {
+		for range unsaved {
+			sh.Users.Persist(false)
+		}
+		sh.Users.Persist(true)
+	})
+	for {
+		select {
+		case <-sh.Users.Changed():
+		case <-sh.Stopping.Done():
+			return
+		}
+		select {
+		case unsaved <- struct{}{}:
+		default:
+		}
+		sh.EnforceUsers()
 	}
 }
 
-// killDeletedUsers disconnects clients whose user is not in t. It also checks the latest table,
-// because a client may have authenticated as a user created after t.
-func (s *Server) killDeletedUsers(t *users.Table) {
-	for _, client := range s.shared.Clients.All() {
-		a := client.Account()
-		if !a.Same(t.Get(a.Name)) && !a.Same(s.shared.Users.Table().Get(a.Name)) && !client.Spared() {
-			client.Kill()
-		}
+// describeAccess reports who may log in to this node, or nil if it serves no data.
+func (s *Server) describeAccess() *diagnosis.Access {
+	t := s.shared.Users.Table()
+	if t.Standing() != users.Serving {
+		return nil
 	}
-}
-
-// killDeniedSubscribers disconnects clients subscribed to channels that their user may no longer
-// access, as Redis does.
-func (s *Server) killDeniedSubscribers(t *users.Table) {
-	if s.shared.PubSub.Clients() == 0 {
-		return
-	}
-	for _, client := range s.shared.Clients.All() {
-		if !client.SubscriptionsAllowed(t) {
-			client.Kill()
-		}
+	own := t.Unlogged()
+	return &diagnosis.Access{
+		Revision: t.Revision(), Open: t.Default().Open(), OwnUsers: len(own), Copy: t.IsCopy(),
+		Digest: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, own))), StaleFor: s.shared.Home.Silence().Seconds(),
 	}
 }

@@ -3,7 +3,10 @@
 // neither imports the other.
 package api
 
-import "github.com/raftkv/raftkv/fsm/entry"
+import (
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+)
 
 // Aliases for packages that build proposals but do not encode them.
 type (
@@ -26,9 +29,9 @@ type Proposal struct {
 	// Forward makes a follower send the proposal to the leader. The follower replies to the client
 	// once it has applied the entry itself. Without Forward, a follower returns a NotLeaderError.
 	Forward bool
-	// Users is the ACL revision that authorized a forwarded proposal. If the leader has a newer
-	// revision, the outcome is ErrOutdated.
-	Users uint64
+	// Users is the ACL revision that authorized a forwarded proposal. If its user has changed since,
+	// the outcome is ErrOutdated. UserTag is the system.Tag of that user, or 0 to stand for any user.
+	Users, UserTag uint64
 	// Done is called exactly once and must not block. It receives either the concatenated RESP
 	// replies, valid only during the call, or one of this package's errors. ErrUnknownOutcome means
 	// that the proposal may or may not take effect, and a PartialError means that its first
@@ -61,6 +64,8 @@ type JoinRequest struct {
 	Force bool `json:",omitempty"`
 	// Token is the join token presented by a node that requests its own admission.
 	Token string `json:",omitempty"`
+	// Author is set from the context of an operator's request; see WithAuthor.
+	Author *system.Stamp `json:",omitempty"`
 }
 
 // Caller is the connection state that a forwarded command needs.

@@ -12,7 +12,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // The topics of this package.
@@ -35,6 +37,8 @@ type header struct {
 	From, FromID string // the caller's group and its UUID
 	ToID         string // the UUID of the receiving group, or "" for any
 	Version      uint64 // the caller's cluster version; 0 from binaries that support only feature.Sharding
+
+	Author *system.Stamp `json:",omitempty"` // the user behind a request to the home group; see api.WithAuthor
 }
 
 // A response is one of these bytes and a body.
@@ -145,7 +149,11 @@ func (r *router) at(addrs ...string) callFunc {
 
 // callNodes tries each node of d once, and follows redirects. The empty address is this node.
 func (r *router) callNodes(ctx context.Context, d *destination, topic string, request []byte) ([]byte, error) {
-	head, err := json.Marshal(header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id, Version: r.Machine.Version()})
+	h := header{Topic: topic, From: r.state().Self, FromID: r.Machine.ClusterID(), ToID: d.id, Version: r.Machine.Version()}
+	if d.name == shard.Home {
+		h.Author = api.AuthorOf(ctx)
+	}
+	head, err := json.Marshal(h)
 	if err != nil {
 		return nil, err
 	}
@@ -216,6 +224,8 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the leader of group %s runs an older binary", s.Self)
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
 		return nil, errUnknownGroup(s, h)
+	case h.Author != nil && (h.FromID == id || s.Has(h.From, h.FromID)) && !fsm.Users(r.Machine).Matches(*h.Author):
+		return nil, api.ErrAuthorChanged
 	default:
 		if s.Has(h.From, h.FromID) { // once one group has risen, all follow
 			r.Upgrader.Allow(h.Version)

@@ -19,7 +19,7 @@ func unloadable(t *testing.T) *fsm.Machine {
 	m, err := fsm.Bootstrap(oldCluster, system.Member{ID: "n1"})
 	must(t, err)
 	must(t, m.Inherit(fsm.Extras{Users: []system.User{{Name: "u", Rules: "on"}}}, 1))
-	m.OnUsers(func(u *system.Users) { u.List[0].Rules = "" })
+	m.OnUsers(func(u *system.Users) { u.List()[0].Rules = "" })
 	return m
 }
 

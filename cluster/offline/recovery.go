@@ -18,6 +18,7 @@ type Recovery struct {
 	Alive  []string // other voters that answered, as "id at address"
 	// Notes describe, for the operator, what the plan omits.
 	Notes []string
+	Risks []Risk
 	// Unfinished is the old cluster's UUID if an earlier recovery was interrupted after switching
 	// the directory to the new cluster. Apply then only finishes that recovery.
 	Unfinished string
@@ -76,6 +77,9 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	}
 	probed := r.votersByAddr(peers.Ask)
 	if err := r.replay(); err != nil {
+		return nil, err
+	}
+	if err := r.checkAccess(); err != nil {
 		return nil, err
 	}
 	if maps.Equal(probed, r.votersByAddr(peers.Ask)) {

@@ -104,7 +104,7 @@ func (s *State) items(yield func(Item)) {
 	if logged {
 		user(first)
 	}
-	for _, u := range usersOf(s.System) {
+	for _, u := range s.System.Users().List() {
 		if u != first {
 			user(u)
 		}
@@ -157,11 +157,4 @@ func (s *State) Diff(m Manifest) *Patch {
 		}
 	}
 	return p
-}
-
-func usersOf(s *system.State) []system.User {
-	if u := s.Users(); u != nil {
-		return u.List
-	}
-	return nil
 }

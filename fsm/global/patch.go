@@ -20,6 +20,26 @@ type Patch struct {
 	Settings []system.Value
 	Remove   [][]byte `json:",omitempty"` // sorted keys, including those of the items that Add replaces
 	Add      []Item   `json:",omitempty"`
+	// OnlyUsers, if set, holds the names behind Remove, and promises that the patch has no other items. It only
+	// saves hashing all names, so binaries that ignore it reach the same state.
+	OnlyUsers [][]byte `json:",omitempty"`
+}
+
+// UsersPatch returns the Patch for a group whose common state differs from that of home only in having the users
+// from. It returns nil if the difference is too large for one patch.
+func UsersPatch(home *system.State, from *system.Users, term uint64) *Patch {
+	p, size := &Patch{Term: term, Revision: home.Shards().Common, Users: home.Users().Rev(), Settings: home.Overrides()}, 0
+	for u := range from.Diff(home.Users()) {
+		if size += len(u.Name) + len(u.Rules); size > maxPatchBytes || len(p.Remove) == maxPatchItems {
+			return nil
+		}
+		name := []byte(u.Name)
+		if p.OnlyUsers, p.Remove = append(p.OnlyUsers, name), append(p.Remove, keyOf(User, name)); u.Rules != "" {
+			p.Add = append(p.Add, Item{Kind: User, Name: name, Text: []byte(u.Rules), N: u.Born})
+		}
+	}
+	slices.SortFunc(p.Remove, bytes.Compare)
+	return p
 }
 
 // Apply changes cache and returns the next system state. After an error, only loaded scripts may have changed.
@@ -30,6 +50,9 @@ func (p *Patch) Apply(s *system.State, cache *script.Cache, term uint64) (*syste
 	next, err := s.ReplaceSettings(p.Settings)
 	if err != nil {
 		return nil, err
+	}
+	if len(p.Remove) == len(p.OnlyUsers) && len(p.Add) <= len(p.OnlyUsers) && !p.Partial && p.Users > s.Users().Rev() {
+		return p.applyUsers(next)
 	}
 	if users := p.users(s); !users.Equal(s.Users()) {
 		if next, err = next.WithUsers(users); err != nil {
@@ -52,15 +75,27 @@ func (p *Patch) Apply(s *system.State, cache *script.Cache, term uint64) (*syste
 	return next, nil
 }
 
+// applyUsers applies a result of UsersPatch, or a patch without items.
+func (p *Patch) applyUsers(s *system.State) (*system.State, error) {
+	var changes []system.User
+	for _, name := range p.OnlyUsers {
+		changes = append(changes, system.User{Name: string(name)})
+	}
+	for _, it := range p.Add {
+		changes = append(changes, system.User{Name: string(it.Name), Rules: string(it.Text), Born: it.N})
+	}
+	return s.WithShards(s.Shards().WithCommon(p.Revision)).WithChangedUsers(p.Users, changes)
+}
+
 func (p *Patch) users(s *system.State) *system.Users {
-	list := slices.DeleteFunc(slices.Clone(usersOf(s)), func(u system.User) bool { return p.removes(User, u.Name) })
+	list := slices.DeleteFunc(slices.Clone(s.Users().List()), func(u system.User) bool { return p.removes(User, u.Name) })
 	for _, it := range p.added(User) {
 		list = append(list, system.User{Name: string(it.Name), Rules: string(it.Text), Born: it.N})
 	}
 	if p.Partial { // an outdated user may have a later Born
-		return &system.Users{Revision: max(p.Users, s.Users().Rev()), List: list}
+		return system.NewUsers(max(p.Users, s.Users().Rev()), list)
 	}
-	return &system.Users{Revision: p.Users, List: list}
+	return system.NewUsers(p.Users, list)
 }
 
 func (p *Patch) libraries(l script.Libraries, newest script.API) (script.Libraries, error) {
@@ -107,16 +142,16 @@ func NewAdoption(users []system.User) *Adoption {
 // Apply adds the users that s lacks. Their Born stays 0, so they keep their sessions and idempotency keys.
 // Afterwards the revision of the users is never 0, by which a group's nodes recognize their first copy.
 func (a *Adoption) Apply(s *system.State) (*system.State, error) {
-	list := slices.Clone(usersOf(s))
+	list := slices.Clone(s.Users().List())
 	for _, it := range a.Users {
 		if _, logged := s.Users().Get(string(it.Name)); !logged {
 			list = append(list, system.User{Name: string(it.Name), Rules: string(it.Text)})
 		}
 	}
-	if len(list) == len(usersOf(s)) && s.Users().Rev() > 0 {
+	if len(list) == s.Users().Len() && s.Users().Rev() > 0 {
 		return s, nil
 	}
-	return s.WithUsers(&system.Users{Revision: s.Users().Rev() + 1, List: list})
+	return s.WithUsers(system.NewUsers(s.Users().Rev()+1, list))
 }
 
 // Revise returns s with the next revision of the common state, if s belongs to a home group.
@@ -138,6 +173,6 @@ func AfterConfigure(s *system.State, before *shard.State, wall int64) *system.St
 	}
 	// The group was recovered. The time in microseconds exceeds the revisions that it has lost.
 	revision := max(uint64(wall)*1000, before.Common+1, s.Users().Rev())
-	s, _ = s.WithUsers(&system.Users{Revision: revision, List: usersOf(s)}) // the users stay valid
+	s, _ = s.WithUsers(system.NewUsers(revision, s.Users().List())) // the users stay valid
 	return s.WithShards(s.Shards().WithCommon(revision))
 }

@@ -8,6 +8,7 @@ package importstep
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 )
@@ -84,6 +85,18 @@ func (r *Reader) Next(limit int) bool {
 		r.Commands, r.IfAbsent = append(r.Commands, c), append(r.IfAbsent, head&1 == 1)
 	}
 	return len(r.Commands) > 0
+}
+
+// All yields the commands of b, which must be Valid. Each command's Args are valid until the next.
+func All(b []byte) iter.Seq[Command] {
+	return func(yield func(Command) bool) {
+		for r := NewReader(b); r.Next(1); {
+			p := entry.Proposal{Commands: r.Commands}
+			if !yield(Command{DB: p.DBOf(0), IfAbsent: r.IfAbsent[0], Args: r.Commands[0].Args}) {
+				return
+			}
+		}
+	}
 }
 
 func (r *Reader) number() uint64 {

@@ -45,7 +45,7 @@ func (r *Permissions) checkPrefixed(decl *spec.Command, args [][]byte) Denial {
 		prefix, words := decl.Prefix, args[skip:]
 		skip += prefix.Words
 		if prefix.Flags&spec.NoAuth == 0 && !slices.ContainsFunc(r.Selectors, func(s Selector) bool { return s.Commands.allow(prefix, words) }) {
-			return Denial{DeniedCommand, skip}
+			return Denial{Reason: DeniedCommand, Arg: skip}
 		}
 	}
 	d := r.Check(decl, args[skip:])
@@ -65,28 +65,28 @@ func (s *Selector) check(decl *spec.Command, args [][]byte, keys []spec.KeyPos, 
 	if !s.AllKeys {
 		for _, k := range keys {
 			if !s.allowsKey(args[k.Pos], requiredAccess(k.Flags)) {
-				return Denial{DeniedKey, k.Pos}
+				return Denial{Reason: DeniedKey, Arg: k.Pos}
 			}
 		}
 		if !keysKnown { // unknown keys require access to all keys
-			return Denial{DeniedKey, len(args) - 1}
+			return Denial{Reason: DeniedKey, Arg: len(args) - 1}
 		}
 	}
 	if !s.AllChannels {
 		if at, ok := s.channelDenied(decl, args); ok {
-			return Denial{DeniedChannel, at}
+			return Denial{Reason: DeniedChannel, Arg: at}
 		}
 	}
-	if decl.CallPattern != nil && !s.readsAll() {
+	if decl.CallPattern != nil && !s.ReadsAll() {
 		if at := decl.CallPattern(args); at > 0 {
-			return Denial{DeniedPattern, at}
+			return Denial{Reason: DeniedPattern, Arg: at}
 		}
 	}
 	return Denial{}
 }
 
-// readsAll mirrors acl.c:ACLSelectorHasUnrestrictedKeyAccess (7.0) for reads.
-func (s *Selector) readsAll() bool {
+// ReadsAll mirrors acl.c:ACLSelectorHasUnrestrictedKeyAccess (7.0) for reads.
+func (s *Selector) ReadsAll() bool {
 	return s.AllKeys || slices.ContainsFunc(s.Keys, func(p KeyPattern) bool { return p.Text == "*" && p.May&Reading != 0 })
 }
 

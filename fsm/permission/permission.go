@@ -89,10 +89,15 @@ func (r Reason) String() string {
 type Denial struct {
 	Reason Reason
 	Arg    int // index of the denied key, channel or option; for a denied prefix, the index after it
+	// Implied, if set, is the denied command, which the call would have carried out.
+	Implied *spec.Command
 }
 
 // command returns the name of the denied command or prefix.
 func (d Denial) command(decl *spec.Command) string {
+	if d.Implied != nil {
+		return d.Implied.FullName()
+	}
 	for skip := 0; decl.Inner != nil; decl = decl.Inner {
 		if skip += decl.Prefix.Words; skip == d.Arg {
 			return decl.Prefix.FullName()

@@ -176,10 +176,12 @@ func (l *loader) readDeparted() {
 }
 
 func (l *loader) readUsers() {
-	l.users = &system.Users{Revision: l.uvarint()}
+	revision := l.uvarint()
+	var list []system.User
 	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
-		l.users.List = append(l.users.List, system.User{Name: l.string(), Rules: l.string(), Born: l.uvarint()})
+		list = append(list, system.User{Name: l.string(), Rules: l.string(), Born: l.uvarint()})
 	}
+	l.users = system.NewUsers(revision, list)
 }
 
 func (l *loader) readSettings() {

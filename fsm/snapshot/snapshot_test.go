@@ -34,7 +34,7 @@ func sample(t testing.TB) *Frozen {
 		state, err = state.WithTokens([]system.Token{{Hash: system.HashToken("a"), Expires: now}, {Hash: system.HashToken("b"), Expires: -1}}, true)
 	}
 	if err == nil {
-		state, err = state.WithUsers(&system.Users{Revision: 7, List: []system.User{{Name: "", Rules: "on", Born: 7}, {Name: "bob", Rules: "off\n+get", Born: 1}}})
+		state, err = state.WithUsers(system.NewUsers(7, []system.User{{Name: "", Rules: "on", Born: 7}, {Name: "bob", Rules: "off\n+get", Born: 1}}))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestFormat(t *testing.T) {
 		state, err = state.WithTokens([]system.Token{{Hash: system.HashToken("t"), Expires: 1}}, true)
 	}
 	if err == nil {
-		state, err = state.WithUsers(&system.Users{Revision: 9, List: []system.User{{Name: "b", Rules: "on", Born: 8}}})
+		state, err = state.WithUsers(system.NewUsers(9, []system.User{{Name: "b", Rules: "on", Born: 8}}))
 	}
 	if err != nil {
 		t.Fatal(err)

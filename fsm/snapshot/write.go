@@ -210,8 +210,8 @@ func (c *chunkWriter) users(s *Frozen) {
 	}
 	c.begin(secUsers)
 	c.uvarint(users.Revision)
-	c.uvarint(uint64(len(users.List)))
-	for _, u := range users.List {
+	c.uvarint(uint64(users.Len()))
+	for _, u := range users.List() {
 		put(c, u.Name)
 		put(c, u.Rules)
 		c.uvarint(u.Born)

@@ -50,6 +50,9 @@ func TokenAdd(t Token, now int64) entry.Command {
 	return command(cmdTokenAdd, t.Hash, strconv.FormatInt(t.Expires, 10), strconv.FormatInt(now, 10))
 }
 
+// IsTokenAdd reports whether args is a TokenAdd command.
+func IsTokenAdd(args [][]byte) bool { return len(args) == 4 && string(args[0]) == cmdTokenAdd }
+
 // TokensOff returns a command that drops all join tokens and stops requiring them.
 func TokensOff() entry.Command { return command(cmdTokensOff) }
 

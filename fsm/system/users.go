@@ -1,11 +1,11 @@
 package system
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 )
@@ -23,12 +23,6 @@ type User struct {
 // Login holds a client's credentials.
 type Login struct{ User, Password string }
 
-// Users is an immutable list of the ACL users that were created or changed.
-type Users struct {
-	Revision uint64 // incremented by each change
-	List     []User // ordered by name
-}
-
 // These limits bound memory use and snapshot size.
 const (
 	maxUsers     = 1 << 16
@@ -40,33 +34,6 @@ const (
 // is sent as the command's reply.
 var ErrUsersChanged = errors.New("the users were changed meanwhile")
 
-// Get returns the user with this name. A nil *Users has none.
-func (u *Users) Get(name string) (User, bool) {
-	if u == nil {
-		return User{}, false
-	}
-	if i, ok := findUser(u.List, name); ok {
-		return u.List[i], true
-	}
-	return User{}, false
-}
-
-// Rev returns the revision, or 0 if u is nil.
-func (u *Users) Rev() uint64 {
-	if u == nil {
-		return 0
-	}
-	return u.Revision
-}
-
-// Equal reports whether u and o have the same users and revision.
-func (u *Users) Equal(o *Users) bool {
-	if u == nil || o == nil {
-		return u.Rev() == o.Rev()
-	}
-	return u.Revision == o.Revision && slices.Equal(u.List, o.List)
-}
-
 // Users returns the users, or nil if no user was ever changed.
 func (s *State) Users() *Users {
 	if s == nil {
@@ -75,13 +42,12 @@ func (s *State) Users() *Users {
 	return s.users
 }
 
-// WithUsers validates the users of a snapshot, in any order, and returns a copy of s with them.
+// WithUsers validates the users of a snapshot and returns a copy of s with them.
 func (s *State) WithUsers(u *Users) (*State, error) {
 	if u == nil || s == nil {
 		return s, nil
 	}
-	list := slices.Clone(u.List)
-	slices.SortFunc(list, func(a, b User) int { return strings.Compare(a.Name, b.Name) })
+	list := u.List()
 	for i := range list {
 		if err := checkUser(list[i].Name, list[i].Rules); err != nil {
 			return nil, err
@@ -94,8 +60,27 @@ func (s *State) WithUsers(u *Users) (*State, error) {
 		return nil, fmt.Errorf("too many users: %d (limit %d)", len(list), maxUsers)
 	}
 	next := *s
-	next.users = &Users{Revision: u.Revision, List: list}
+	next.users = u
 	return &next, nil
+}
+
+// WithChangedUsers is like WithUsers for the result of Users.With, and validates only the changes.
+func (s *State) WithChangedUsers(revision uint64, changes []User) (*State, error) {
+	for _, u := range changes {
+		if err := checkUser(u.Name, u.Rules); err != nil {
+			return nil, err
+		}
+		if u.Born > revision {
+			return nil, fmt.Errorf("user %q has a future revision", u.Name)
+		}
+	}
+	next := s.Users().With(revision, changes...)
+	if revision < s.Users().Rev() || next.Len() > maxUsers {
+		return s.WithUsers(next)
+	}
+	state := s.clone()
+	state.users = next
+	return state, nil
 }
 
 const cmdUsersSet = "USERS-SET"
@@ -124,10 +109,7 @@ func (s *State) setUsers(words []string) (*State, error) {
 	if words[0] != strconv.FormatUint(have.Rev(), 10) {
 		return s, ErrUsersChanged
 	}
-	next := &Users{Revision: have.Rev() + 1}
-	if have != nil {
-		next.List = slices.Clone(have.List)
-	}
+	next := have.With(have.Rev() + 1)
 	for i := 1; i < len(words); i += 2 {
 		if err := next.change(words[i], words[i+1]); err != nil {
 			return s, err
@@ -143,19 +125,16 @@ func (u *Users) change(name, rules string) error {
 	if err := checkUser(name, rules); err != nil {
 		return err
 	}
-	i, known := findUser(u.List, name)
+	old, known := u.Get(name)
 	switch {
 	case rules == "" && name == "default":
 		return errors.New("the default user cannot be deleted")
-	case rules == "" && known:
-		u.List = slices.Delete(u.List, i, i+1)
-	case rules == "":
-	case known:
-		u.List[i].Rules = rules
-	case len(u.List) >= maxUsers:
+	case rules == "" || known:
+		u.put(User{Name: name, Rules: rules, Born: old.Born})
+	case u.Len() >= maxUsers:
 		return fmt.Errorf("there can be %d users at most", maxUsers)
 	default:
-		u.List = slices.Insert(u.List, i, User{Name: name, Rules: rules, Born: u.Revision})
+		u.put(User{Name: name, Rules: rules, Born: u.Revision})
 	}
 	return nil
 }
@@ -170,7 +149,8 @@ func checkUser(name, rules string) error {
 	return nil
 }
 
-// findUser returns the index at which name is or would be inserted.
-func findUser(users []User, name string) (int, bool) {
-	return slices.BinarySearchFunc(users, name, func(u User, name string) int { return strings.Compare(u.Name, name) })
+// Tag returns a nonzero hash of a user's name that is the same on all nodes.
+func Tag(name string) uint64 {
+	sum := sha256.Sum256([]byte(name))
+	return max(1, binary.LittleEndian.Uint64(sum[:]))
 }

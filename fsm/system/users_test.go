@@ -31,7 +31,7 @@ func TestUsers(t *testing.T) {
 		{"the cluster is founded later", []entry.Command{set(0, "a", "on"), ClusterInit("u")}, []User{{"a", "on", 1}}},
 	} {
 		s := apply(t, nil, tt.cmds...)
-		if got := s.Users().List; !reflect.DeepEqual(got, tt.want) {
+		if got := s.Users().List(); !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestUsers(t *testing.T) {
 func TestUsersHaveABound(t *testing.T) {
 	u := &Users{}
 	for i := range maxUsers {
-		u.List = append(u.List, User{Name: fmt.Sprintf("u%06d", i), Rules: "on"})
+		u.put(User{Name: fmt.Sprintf("u%06d", i), Rules: "on"})
 	}
 	if err := u.change("one more", "on"); err == nil {
 		t.Error("there is no bound")
@@ -77,15 +77,15 @@ func TestUsersHaveABound(t *testing.T) {
 func TestWithUsers(t *testing.T) {
 	s := apply(t, nil, ClusterInit("u"))
 	for name, u := range map[string]*Users{
-		"twice": {Revision: 1, List: []User{{"a", "on", 1}, {"a", "on", 1}}}, "no rules": {Revision: 1, List: []User{{"a", "", 1}}},
-		"not born yet": {Revision: 1, List: []User{{"a", "on", 2}}}, "long": {List: []User{{strings.Repeat("x", maxUserName+1), "on", 0}}},
+		"twice": NewUsers(1, []User{{"a", "on", 1}, {"a", "on", 1}}), "no rules": NewUsers(1, []User{{"a", "", 1}}),
+		"not born yet": NewUsers(1, []User{{"a", "on", 2}}), "long": NewUsers(0, []User{{strings.Repeat("x", maxUserName+1), "on", 0}}),
 	} {
 		if _, err := s.WithUsers(u); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	with, err := s.WithUsers(&Users{Revision: 3, List: []User{{"b", "on", 1}, {"a", "on", 3}}})
-	if err != nil || with.ClusterID() != "u" || with.Users().Rev() != 3 || with.Users().List[0].Name != "a" || s.Users() != nil {
+	with, err := s.WithUsers(NewUsers(3, []User{{"b", "on", 1}, {"a", "on", 3}}))
+	if err != nil || with.ClusterID() != "u" || with.Users().Rev() != 3 || with.Users().List()[0].Name != "a" || s.Users() != nil {
 		t.Errorf("%v, %v", with, err)
 	}
 }

@@ -15,6 +15,9 @@ import (
 // Commands is the table of commands that rules can name. It is immutable and safe for concurrent
 // use.
 type Commands struct {
+	// Lookup finds the declaration of a command that another command carries out. Set it before checking any.
+	Lookup func(args [][]byte) (*spec.Command, bool)
+
 	list          []commandInfo
 	byName        map[string]int  // full name ("get", "config|set") → index in list
 	ordered       []int           // indexes in list, sorted by command ID

@@ -211,8 +211,10 @@ var dummyHash = Hash{}
 
 // Matches reports whether password is valid for u, which may be nil for an unknown user. A wrong
 // password, an unknown user and a disabled user all cost one hash plus constant-time comparisons.
-func (u *User) Matches(password []byte) bool {
-	given := HashOf(password)
+func (u *User) Matches(password []byte) bool { return u.MatchesHash(HashOf(password)) }
+
+// MatchesHash is Matches for the hash of a password.
+func (u *User) MatchesHash(given Hash) bool {
 	if u == nil || len(u.passwords) == 0 {
 		subtle.ConstantTimeCompare(given[:], dummyHash[:])
 		return u != nil && u.Open()
@@ -249,7 +251,10 @@ func (u *User) Check(decl *spec.Command, args [][]byte) Denial {
 	if decl.Flags&spec.NoAuth == 0 && !u.commands.has(decl) {
 		return Denial{Reason: DeniedCommand}
 	}
-	return u.compiled.Check(decl, args)
+	if d := u.compiled.Check(decl, args); d.Reason != Allowed {
+		return d
+	}
+	return u.checkImplied(decl, args)
 }
 
 // Encoded returns the user's permissions encoded for a log entry. The caller must not modify the

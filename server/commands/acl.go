@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -342,13 +343,20 @@ type aclLogLength struct{ log *acl.Log }
 func (l aclLogLength) Load() int64   { return int64(l.log.Max()) }
 func (l aclLogLength) Store(n int64) { l.log.SetMax(int(n)) }
 
-// maxUserAttempts limits the retries of a user change that conflicts with concurrent changes.
-const maxUserAttempts = 16
-
 // changeUsers replicates the changes that edit derives from the current user table, if any. It
 // returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	err := s.Spare(func() error { return s.commitUserChanges(edit) })
+	if err := s.Home.Sync(s.Context()); err != nil {
+		return err
+	}
+	// A follower may lag, but a client must see its own earlier changes. And the logins so far must outlive their
+	// passwords.
+	if _, self, _ := s.Replicator.Leader(); !self || s.Auth.HasProvisional() {
+		if err := s.Auth.Confirm(s.Context()); err != nil {
+			return err
+		}
+	}
+	err := s.Spare(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
 	if err == nil {
 		s.view().SyncUsers()
 	}
@@ -356,44 +364,28 @@ func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, erro
 }
 
 func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	for range maxUserAttempts {
-		if err := s.Home.Sync(s.Context()); err != nil {
-			return err
-		}
-		// A follower may lag, but a client must see its own earlier changes.
-		if _, self, _ := s.Replicator.Leader(); !self {
-			if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
-				return err
-			}
-		}
-		t := s.Users.Table()
-		changes, err := edit(t)
-		if err != nil || len(changes) == 0 {
-			return err
-		}
-		claim := s.claim("") // now, because the change may delete the caller
-		claim.Kind, claim.After = events.ACL, s.Machine.Applied().Index
-		err = s.replicate(system.UsersSet(t.Revision(), changes...))
-		switch {
-		case err == nil:
-			// The change creates revision t.Revision()+1. If this node became leader in the
-			// meantime, it may not have applied that revision yet.
-			if s.Users.Revision() <= t.Revision() {
-				if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
-					return api.ErrUnknownOutcome // committed, but not applied here yet
-				}
-			}
-			for _, c := range changes {
-				claim.Subject = c.Name
-				s.Events.Attribute(claim)
-			}
-			return nil
-		case err != resp.Error("ERR "+system.ErrUsersChanged.Error()):
-			return err
-		}
+	t := s.Users.Table()
+	changes, err := edit(t)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	var stamps []system.Stamp
+	for _, c := range changes {
+		stamps = append(stamps, t.Record(c.Name).Stamp(t.Logged(c.Name)))
+	}
+	claim := s.claim("") // now, because the change may delete the caller
+	claim.Kind, claim.After = events.ACL, s.Machine.Applied().Index
+	if err := s.replicate(system.UsersSet(t.Revision(), changes...), stamps...); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(changes, func(c system.UserChange) bool { return s.Users.Table().Record(c.Name).Rules != c.Rules }) {
 		if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
-			return err
+			return api.ErrUnknownOutcome // committed, but not applied here yet
 		}
 	}
-	return api.ErrOverloaded
+	for _, c := range changes {
+		claim.Subject = c.Name
+		s.Events.Attribute(claim)
+	}
+	return nil
 }

@@ -2,9 +2,11 @@ package commands
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
@@ -31,7 +33,7 @@ func (s caller) awaitBulk(do func(ctx context.Context) error) error {
 
 func (s caller) awaitFor(timeout time.Duration, do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(s.Aborted, timeout)
+		ctx, cancel := context.WithTimeout(api.WithAuthor(s.Aborted, s.Account().Stamp()), timeout)
 		defer cancel()
 		err = do(ctx)
 	})
@@ -54,9 +56,31 @@ func clusterWide(run handler) handler {
 	}
 }
 
-// replicate commits a change of users or settings through the leader.
-func (s caller) replicate(change api.Command) error {
-	reply, err := s.CommitCommon(s.Context(), change)
+// conflictTimeout is how long a change is retried while the users that it depends on keep changing.
+const conflictTimeout = 10 * time.Second
+
+// retryConflicts calls attempt until it does not conflict with a change to the users.
+func (s caller) retryConflicts(attempt func() error) error {
+	for deadline := time.Now().Add(conflictTimeout); time.Now().Before(deadline); {
+		if err := attempt(); err != resp.Error("ERR "+system.ErrUsersChanged.Error()) {
+			return err
+		}
+		time.Sleep(rand.N(2 * time.Millisecond))
+		if err := s.Auth.Confirm(s.Context()); err != nil {
+			return err
+		}
+	}
+	return api.ErrOverloaded
+}
+
+// replicate commits a change of users or settings through the leader, provided that the caller's user and the
+// stamped users are unchanged.
+func (s caller) replicate(change api.Command, stamps ...system.Stamp) error {
+	author, err := s.Author()
+	if err != nil {
+		return err
+	}
+	reply, err := s.CommitCommon(s.Context(), change, append(stamps, author)...)
 	if err != nil {
 		return err
 	}

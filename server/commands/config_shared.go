@@ -165,7 +165,7 @@ func (s caller) changeSettings(values []system.Value) error {
 			return api.Refusef("%v", err)
 		}
 	}
-	if err := s.replicate(change); err != nil {
+	if err := s.retryConflicts(func() error { return s.replicate(change) }); err != nil {
 		return err
 	}
 	// If this node became leader in the meantime, it may not have applied the change yet.

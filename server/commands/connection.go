@@ -47,7 +47,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	switch {
 	case len(args) > 3:
 		return resp.ErrSyntax
-	case len(args) == 2 && s.Passwordless():
+	case len(args) == 2 && s.Passwordless() && (!s.SyncUsers() || s.Passwordless()): // another node may have just set one
 		return resp.ErrNoPassSet
 	}
 	user := []byte(users.Default)
@@ -58,7 +58,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	if !ok {
 		return s.WrongPassword(user, args[0])
 	}
-	s.SetAccount(a)
+	s.LogIn(a, args[len(args)-1])
 	w.OK()
 	return nil
 }
@@ -121,7 +121,7 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	if h.account != nil {
-		s.SetAccount(h.account)
+		s.LogIn(h.account, h.password)
 	}
 	if h.named {
 		s.SetName(string(h.name))
@@ -137,6 +137,7 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 type hello struct {
 	proto      int            // 0 if not given
 	account    *users.Account // the authenticated account; nil without AUTH
+	password   []byte         // that authenticated account
 	failedUser []byte         // the user name, if authentication failed
 	named      bool
 	name       []byte
@@ -178,7 +179,7 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 			h.failedUser = login[0]
 			return h, resp.ErrWrongPass
 		}
-		h.account = a
+		h.account, h.password = a, login[1]
 	}
 	if s.NeedsPassword() && h.account == nil {
 		return h, errHelloNoAuth

@@ -14,7 +14,7 @@ var declRaftAudit = command{
 		Cost: "O(N), where N is the size of the data", Tips: []string{"nondeterministic_output"},
 		Summary: "Compares the nodes' states at one log index. A node that differs stops serving until it is rebuilt.",
 	},
-	run: cmdRaftAudit,
+	run: clusterWide(cmdRaftAudit),
 }
 
 func cmdRaftAudit(s caller, _ [][]byte, w *resp.Writer) error {
@@ -57,7 +57,7 @@ var declRaftRebuild = command{
 		Cost:    "O(N), where N is the size of the data",
 		Summary: "Replaces a node's state with the leader's; by default, this node's. The node then resumes serving.",
 	},
-	run: cmdRaftRebuild,
+	run: clusterWide(cmdRaftRebuild),
 }
 
 func cmdRaftRebuild(s caller, args [][]byte, w *resp.Writer) error {

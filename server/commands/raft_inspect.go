@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // inspectFlags includes SkipSlowlog because these commands wait for other nodes, and the console
@@ -29,6 +30,9 @@ func cmdRaftDoctor(s caller, args [][]byte, w *resp.Writer) error {
 		return resp.ErrSyntax
 	}
 	report := s.srv.Inspect.Diagnose()
+	if s.UserTable().Standing() != users.Serving {
+		report.Findings = report.Redacted()
+	}
 	if len(args) == 2 {
 		return writeJSON(w, report)
 	}

@@ -182,6 +182,9 @@ func (h *handshakes) cmdPsync(s caller, args [][]byte, _ *resp.Writer) error {
 	case !ok:
 		return resp.ErrNotInteger
 	}
+	if err := s.AuthorizeLatest(args); err != nil {
+		return replyError("NOMASTERLINK", err)
+	}
 	conf, _ := h.get(s)
 	client, err := s.exportClient(conf, "PSYNC", "?", "-1")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -56,6 +57,7 @@ func (c *Console) run(r *http.Request) (out runResponse, err error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), runTimeout)
 	defer cancel()
+	ctx = api.WithLoginCheck(ctx, func() bool { _, err := c.authenticate(r); return err == nil })
 	values, err := c.Executor.Pipeline(ctx, user, in.DB, in.Commands)
 	if refused, ok := errors.AsType[resp.Error](err); ok {
 		return runResponse{}, &apiError{http.StatusConflict, string(refused)}

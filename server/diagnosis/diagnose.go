@@ -22,6 +22,7 @@ func Diagnose(c Cluster) Report {
 		r.checkMember(&r.Members[i])
 	}
 	r.checkDiskLatency()
+	r.checkAccess()
 	r.checkMemory()
 	r.checkBackups()
 	r.checkArchive()

@@ -116,6 +116,9 @@ type Node struct {
 	// Links describes the node's connections to the other members, by their IDs.
 	Links map[string]Link `json:"links"`
 
+	// Access is nil if the node serves no data, or runs an older binary.
+	Access *Access `json:"access,omitempty"`
+
 	Disk    Disk    `json:"disk"`
 	Memory  Memory  `json:"memory"`
 	Clients Clients `json:"clients"`
@@ -245,6 +248,9 @@ const (
 	MixedVersion Code = "mixed-versions"
 	FewVoters    Code = "few-voters"
 
+	UsersDiffer Code = "users-differ"
+	UsersStale  Code = "users-stale"
+
 	GroupUnreachable Code = "group-unreachable"
 	GroupInactive    Code = "group-inactive"
 	MovesBlocked     Code = "moves-blocked"
@@ -254,6 +260,7 @@ const (
 
 // Codes lists every code.
 var Codes = []Code{
+	UsersDiffer, UsersStale,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,

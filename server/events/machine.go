@@ -85,20 +85,11 @@ func diffMembers(before, after *system.State, report func(id, text string)) {
 }
 
 func diffUsers(before, after *system.Users, report func(name, text string)) {
-	if before == after || after == nil {
-		return
-	}
-	for _, u := range after.List {
-		if old, _ := before.Get(u.Name); old != u {
-			report(u.Name, "user "+u.Name+" set to "+redact(u.Rules))
-		}
-	}
-	if before == nil {
-		return
-	}
-	for _, u := range before.List {
-		if _, exists := after.Get(u.Name); !exists {
+	for u := range before.Diff(after) {
+		if u.Rules == "" {
 			report(u.Name, "user "+u.Name+" deleted")
+		} else {
+			report(u.Name, "user "+u.Name+" set to "+redact(u.Rules))
 		}
 	}
 }

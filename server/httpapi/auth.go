@@ -3,13 +3,13 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // Users checks passwords and permissions. *server.Server implements it.
@@ -22,6 +22,9 @@ type Users interface {
 	Authenticate(client string, logins ...system.Login) (user string, ok bool)
 	// Permits returns nil if user may run the command, or else the Redis error.
 	Permits(user string, words ...string) error
+	// Author waits until the node has the latest users, and returns a context for a request of user that affects
+	// other nodes.
+	Author(ctx context.Context, user string) (context.Context, error)
 }
 
 // protectedModeText is the error for remote clients in protected mode.
@@ -36,6 +39,14 @@ type userKey struct{}
 func userOf(r *http.Request) string {
 	user, _ := r.Context().Value(userKey{}).(string)
 	return user
+}
+
+// withUser returns r as a request that user has authenticated.
+func (s *Server) withUser(r *http.Request, user string) *http.Request {
+	return r.WithContext(api.WithLoginCheck(context.WithValue(r.Context(), userKey{}, user), func() bool {
+		again, ok := s.authenticate(r)
+		return ok && again == user
+	}))
 }
 
 // authenticate returns the request's user. A request without credentials runs as the default user,
@@ -76,15 +87,13 @@ func (s *Server) require(h http.HandlerFunc, words ...string) http.HandlerFunc {
 func (s *Server) requireLatest(h http.HandlerFunc, words ...string) http.HandlerFunc {
 	again := s.require(h, words...)
 	return s.require(func(w http.ResponseWriter, r *http.Request) {
-		if len(s.Cluster.Members()) > 1 { // a single node is always up to date
-			ctx, cancel := context.WithTimeout(r.Context(), commandTimeout)
-			defer cancel()
-			var other *api.NotLeaderError // a node that cannot serve reads falls back to its local ACL
-			if _, err := s.Cluster.FollowerBarrier(ctx); err != nil && !errors.As(err, &other) {
-				s.writeMemberError(w, err)
-				return
-			}
+		switch ctx, err := s.Users.Author(r.Context(), userOf(r)); {
+		case err != nil:
+			s.writeMemberError(w, err)
+		case !api.LoginCheck(ctx)():
+			s.fail(w, resp.ErrNoAuth)
+		default:
+			again(w, r.WithContext(ctx))
 		}
-		again(w, r)
 	}, words...)
 }

@@ -55,7 +55,7 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 	defer feed.Close()
 	out := beginEvents(w, sse)
 	out.end(endEventFor(feed.Run(ctx, out, func() error {
-		if user, ok := s.authenticate(r); !ok || user != userOf(r) {
+		if !api.LoginCheck(ctx)() {
 			return errLoginRevoked
 		}
 		return nil
@@ -147,8 +147,8 @@ func endEventFor(err error) endJSON {
 		end.Status = http.StatusConflict
 	case errors.Is(err, export.ErrBacklogDisabled):
 		end.Status = http.StatusNotImplemented
-	case errors.Is(err, errLoginRevoked):
-		end.Status = http.StatusUnauthorized
+	case errors.Is(err, errLoginRevoked), errors.Is(err, resp.ErrNoAuth):
+		end.Status, end.Error = http.StatusUnauthorized, errLoginRevoked.Error()
 	case errors.As(err, &denied):
 		end.Status = http.StatusForbidden
 	default:

@@ -68,6 +68,15 @@ func (n *node) Authenticate(_ string, logins ...system.Login) (string, bool) {
 	return "", false
 }
 
+func (n *node) Author(ctx context.Context, _ string) (_ context.Context, err error) {
+	if len(n.Members()) > 1 {
+		if _, err = n.FollowerBarrier(ctx); isMoved(err) {
+			err = nil
+		}
+	}
+	return ctx, err
+}
+
 func (n *node) Permits(name string, words ...string) error {
 	if u, ok := n.users[name]; ok && !slices.Contains(u.may, words[0]) {
 		return resp.Error("NOPERM no " + words[0])

@@ -85,6 +85,9 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 func (s *Server) failRedis(w http.ResponseWriter, e resp.Error) {
 	word, _, _ := strings.Cut(string(e), " ")
 	switch {
+	case word == "NOAUTH":
+		w.Header().Set("WWW-Authenticate", `Basic realm="raftkv"`)
+		writeError(w, http.StatusUnauthorized, string(e))
 	case word == "NOPERM":
 		writeError(w, http.StatusForbidden, string(e))
 	case e == resp.ErrKeyReused:

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -52,7 +51,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusUnauthorized, "user and password are required: send them as Basic (without a user name: \"default\"), or as Bearer user:password or Bearer password")
 		return
 	}
-	r = r.WithContext(context.WithValue(r.Context(), userKey{}, user))
+	r = s.withUser(r, user)
 	if key, ok := strings.CutPrefix(path, "/key/"); ok {
 		s.key(w, r, key)
 		return

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -211,15 +212,18 @@ func (b *Batch) modifies() bool {
 
 // awaitSettled waits until a new leader has applied the entries of earlier terms. It then
 // authorizes the batch again, because those entries may have changed the ACL.
-func (b *Batch) awaitSettled() error {
-	if b.Identity.Trusted() || b.cfg.Log.Settled() {
-		return nil
+func (b *Batch) awaitSettled() (err error) {
+	switch {
+	case b.Identity.Trusted():
+	case b.cfg.Log.Settled():
+		err = b.cfg.Auth.AwaitHome(b.Session.Context())
+	default:
+		_, err = b.readBarrier(b.Route.ForwardsWrites())
 	}
-	if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
-		return err
+	if err == nil {
+		b.reauthorizeFrom(0)
 	}
-	b.reauthorizeFrom(0)
-	return nil
+	return err
 }
 
 // usersChanged reports whether the users have changed since the batch was authorized, which can
@@ -254,6 +258,9 @@ func (b *Batch) reauthorize(it *item) error {
 		return err
 	}
 	for q, account := range it.txn.withAccounts(b.Identity.Account()) {
+		if err := auth.CheckStanding(b.Identity.UserTable(), q.Decl, q.Args); err != nil {
+			return err
+		}
 		if err := b.Identity.AuthorizeQueued(account, q.Decl, q.Args); err != nil {
 			return resp.Error("EXECABORT Transaction discarded because of: " + errorText(err))
 		}

@@ -16,7 +16,7 @@ type blockingState struct {
 	timeout   time.Duration  // 0 means forever
 	parked    []api.Proposal // the command, while it is waiting
 	wrongType bool           // one of its keys had the wrong type before the wait
-	attempts  int            // consecutive retries after a leader or ACL change
+	attempts  int            // consecutive retries after a leader change
 }
 
 // FlushBlocking is like Flush, for a batch whose only item is a blocking command. If Parked reports
@@ -111,7 +111,10 @@ func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool)
 		return false
 	}
 	p := &state.parked[0]
-	if p.Forward, p.Users = !isLeader, b.cfg.Users.Revision(); !wait.Allowed(b.cfg.Users.Table()) {
+	if p.Forward && p.Users < b.cfg.Users.Revision() { // however often the users change, the client keeps waiting
+		state.attempts = 0
+	}
+	if p.Forward, p.Users = !isLeader, b.cfg.Users.Revision(); !wait.Allowed() {
 		*reason = block.Denied
 		return false
 	}

@@ -95,6 +95,7 @@ type Config struct {
 	Notifier   Notifier
 	Machine    *fsm.Machine
 	Users      *users.Users
+	Auth       *auth.Authority
 	Evictor    *eviction.Evictor
 	Admission  *admission.Controller
 	KeyWatcher *block.KeyWatcher

@@ -19,7 +19,7 @@ const (
 	// maxProposalMicros limits the total expected run time of the scripts in one proposal.
 	maxProposalMicros = 20_000
 	// maxAttempts limits consecutive retries of the same commands. A retry happens only after a
-	// leader change or, for a blocked command, an ACL change.
+	// leader change.
 	maxAttempts = 16
 )
 
@@ -53,7 +53,7 @@ func (b *Batch) buildInScratch() []api.Proposal {
 // the batch's commands.
 func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
 	open := -1 // first item of the proposal that the next command may join
-	size := 0
+	size, tag := 0, b.Identity.Account().Tag()
 	for i := from; i < len(b.items); i++ {
 		it := &b.items[i]
 		switch {
@@ -65,6 +65,9 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			open = -1
 			if it.txn.empty() {
 				continue
+			}
+			if it.txn.HasLocal() { // it may switch users
+				tag = 0
 			}
 			p := b.transactionProposal(it)
 			p.Client = b.Info.ID()
@@ -100,7 +103,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 		}
 	}
 	for i := range ps {
-		ps[i].Forward, ps[i].Users = b.forwarded, b.revision
+		ps[i].Forward, ps[i].Users, ps[i].UserTag = b.forwarded, b.revision, tag
 	}
 	return ps
 }

@@ -136,9 +136,14 @@ func (e *env) awaitLevel(allowFollower bool) (now int64, err error) {
 // readBarrier waits until this node has applied everything acknowledged before the call.
 func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
 	if allowFollower {
-		return e.cfg.Barriers.FollowerBarrier(e.Session.Context())
+		now, err = e.cfg.Barriers.FollowerBarrier(e.Session.Context())
+	} else {
+		now, err = e.cfg.Barriers.ReadBarrier(e.Session.Context())
 	}
-	return e.cfg.Barriers.ReadBarrier(e.Session.Context())
+	if err == nil { // the group may have just regained its leader, and have missed changes to the users
+		err = e.cfg.Auth.AwaitHome(e.Session.Context())
+	}
+	return now, err
 }
 
 // readAtLevel reads at the time returned by awaitLevel. If a key has expired by then but the log

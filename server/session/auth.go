@@ -2,9 +2,8 @@ package session
 
 import (
 	"context"
-	"errors"
 
-	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -30,13 +29,22 @@ func (s *Session) Login(user, password []byte) (a *users.Account, ok bool) {
 // AuthorizeLatest checks a cluster-wide command against the latest users, so that a user whose
 // permission was revoked elsewhere cannot change the cluster through a lagging node.
 func (s *Session) AuthorizeLatest(args [][]byte) error {
-	replayingGroup := s.Group != "" && !s.Users.CaughtUp() // even its only member may not know the home group yet
-	if s.Trusted() || s.Auth.UsersCurrent() && !replayingGroup {
+	if s.Trusted() {
 		return nil
 	}
 	if err := awaitLatest(s); err != nil {
 		return err
 	}
+	return s.reauthorizeLine(args)
+}
+
+// Author authorizes the current command again, and returns the stamp of the user that allows it.
+func (s *Session) Author() (system.Stamp, error) {
+	err := s.reauthorizeLine(s.args)
+	return s.Account().Stamp(), err
+}
+
+func (s *Session) reauthorizeLine(args [][]byte) error {
 	decl, ok := s.Catalog.Lookup(args)
 	if !ok {
 		return resp.UnknownCommand(args)
@@ -45,13 +53,9 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 }
 
 // awaitLatest waits until this node has applied every acknowledged change.
-func awaitLatest(s *Session) error {
-	var err error
-	s.Block(func(ctx context.Context) { _, err = s.Auth.Cluster.FollowerBarrier(ctx) })
-	// A node whose state has diverged cannot run the barrier, so it uses the state that it has
-	// applied.
-	if _, diverged := errors.AsType[*api.NotLeaderError](err); err != nil && !diverged {
-		return err
+func awaitLatest(s *Session) (err error) {
+	if !s.Auth.IsLatest() {
+		s.Block(func(ctx context.Context) { err = s.Auth.AwaitLatest(ctx) })
 	}
-	return nil
+	return err
 }

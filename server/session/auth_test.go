@@ -16,11 +16,13 @@ import (
 func TestProvisionalLogin(t *testing.T) {
 	sh := newShared(t)
 	open, reset, given := newSession(sh, Port{}, nil), newSession(sh, Port{}, nil), newSession(sh, Port{}, nil)
-	reset.SetAccount(sh.Users.Table().Default())
+	reset.LogIn(sh.Users.Table().Default(), []byte("pw"))
 	reset.ResetUser() // RESET
-	given.SetAccount(sh.Users.Table().Default())
+	given.LogIn(sh.Users.Table().Default(), []byte("pw"))
+	guessed := newSession(sh, Port{}, nil)
+	guessed.LogIn(sh.Users.Table().Default(), []byte("guess"))
 	all := map[string]*Session{"open": open, "reset": reset, "given": given}
-	sh.Users.Update(&system.Users{Revision: 1, List: []system.User{{Name: "default", Rules: "on\n+@all", Born: 1}}})
+	sh.Users.Update(system.NewUsers(1, []system.User{{Name: "default", Rules: "on\n>pw\n+@all", Born: 1}}))
 	for name, session := range all {
 		if !session.RefreshUser() || session.NeedsPassword() {
 			t.Errorf("%s: rejected before the node caught up", name)
@@ -33,6 +35,9 @@ func TestProvisionalLogin(t *testing.T) {
 		if !session.RefreshUser() || session.NeedsPassword() != (name != "given") {
 			t.Errorf("%s: needs a password %v", name, session.NeedsPassword())
 		}
+	}
+	if guessed.RefreshUser() {
+		t.Error("a login with a wrong password has survived")
 	}
 	// An HTTP client has already authenticated and keeps its permissions.
 	if reply, err := local.Do(t.Context(), users.Default, []byte("DBSIZE")); err != nil || reply.Kind != resp.KindInt {
@@ -55,7 +60,7 @@ func BenchmarkPermission(b *testing.B) {
 			b.Fatal(err)
 		}
 		session := newSession(sh, Port{}, nil)
-		session.SetAccount(&users.Account{User: user})
+		session.LogIn(&users.Account{User: user}, nil)
 		b.Run(tt.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

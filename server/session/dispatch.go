@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 const (
@@ -73,6 +74,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 			s.dispatchDeclared(args) // start over: the users may have changed
 			return
 		}
+	}
+	if t := s.UserTable(); err == nil && (t.Standing() != users.Serving || !s.homeChecked && t.IsCopy()) && !s.checkStanding(decl) {
+		return
 	}
 	if err == nil && s.activePause(decl) != nil {
 		if s.batch.Failure = s.awaitUnpause(decl); s.batch.Failure != nil {

@@ -17,10 +17,8 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	if len(args) == 0 || c.DB < 0 || c.DB >= Databases {
 		return nil, &api.RefusedError{Reason: "the forwarded command is malformed"}
 	}
-	if system.ForClients(args) {
-		// Recheck blocked clients now, so the change is in force before the reply.
-		defer sh.RecheckBlocked()
-		return pipeline.SubmitSystem(sh.Replicator, args)
+	if stamps, change := cutCondition(args); system.ForClients(change) {
+		return sh.commitChange(ctx, stamps, change)
 	}
 	s := newSession(sh, Port{Mode: Cluster}, nil)
 	defer s.cancel()

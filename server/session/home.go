@@ -17,24 +17,12 @@ func newHomeLink(sh *Shared) *home.Link {
 	return home.New(home.Config{
 		Group: sh.Group, Groups: sh.Groups, Replica: sh.Replicator, Machine: sh.Machine, Users: sh.Users, Log: sh.Log,
 		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
-		Execute: sh.RunForwarded,
+		Execute: sh.RunForwarded, OnPoll: sh.Auth.RecordContact,
 		Submit: func(args [][]byte) ([]byte, error) {
-			before := sh.Users.Table()
-			reply, err := pipeline.SubmitSystem(sh.Replicator, args)
-			if !sh.Users.IsCurrent(before) {
-				sh.RecheckBlocked()
-			}
-			return reply, err
+			defer sh.EnforceUsers()
+			return pipeline.SubmitSystem(sh.Replicator, args)
 		},
 	})
-}
-
-// CommitCommon commits a change of users or settings in all groups, and returns the reply.
-func (sh *Shared) CommitCommon(ctx context.Context, change api.Command) ([]byte, error) {
-	if sh.Home.Sharded() {
-		return sh.Home.Change(ctx, home.Change{Args: change.Args})
-	}
-	return sh.Replicator.Forward(ctx, api.Caller{Proto: 2}, change.Args)
 }
 
 // involveHome does what an authorized data command needs from the home group of a sharded cluster. It returns the
@@ -48,7 +36,7 @@ func involveHome(s *Session, decl *spec.Command) (*Command, error) {
 	}
 	mayHaveGroups := s.ShardState() == nil && (s.Group != "" || !s.Users.CaughtUp()) // in entries that are not applied yet
 	if mayHaveGroups {
-		if err := s.batch.AtHome(func() error { return awaitLatest(s) }); err != nil {
+		if err := s.batch.AtHome(func() error { return s.AuthorizeLatest(s.args) }); err != nil {
 			s.batch.Refusal = err
 			return nil, s.WireError(err, nil)
 		}
@@ -71,7 +59,9 @@ func runAtHome(s *Session, decl *spec.Command, args [][]byte, w *resp.Writer) er
 	}
 	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
 	var reply []byte
-	s.Block(func(context.Context) { reply, err = s.Home.Change(s.Aborted, change) })
+	s.Block(func(context.Context) {
+		reply, err = s.Home.Change(api.WithAuthor(s.Aborted, s.Account().Stamp()), change)
+	})
 	if err == nil {
 		w.Raw(reply)
 	}

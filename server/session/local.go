@@ -48,7 +48,7 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 		return v, reading, ctx.Err()
 	}
 	s := l.idle.Get().(*Session)
-	if !s.SetUser(user) {
+	if !s.SetUser(user, api.LoginCheck(ctx)) {
 		l.idle.Put(s)
 		return v, reading, auth.ErrUserDeleted
 	}

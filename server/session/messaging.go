@@ -11,7 +11,6 @@ import (
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/tracking"
-	"github.com/raftkv/raftkv/server/users"
 )
 
 // maxPublishBatch is the number of pipelined messages that are published at once.
@@ -47,9 +46,7 @@ func (m *messaging) Subscribe(k pubsub.Kind, name []byte) {
 	s.out.FollowReply()
 	s.PubSub.Subscribe(&m.subscriber, k, name)
 	m.recheckSubscription(k, name)
-	if !s.Users.IsCurrent(s.UserTable()) && !m.SubscriptionsAllowed(s.Users.Table()) { // the ACL changed after authorization
-		s.Quit()
-	}
+	s.recheckMessages()
 }
 
 // AwaitSubscribed waits until the client's new subscriptions will receive everything published
@@ -76,26 +73,6 @@ func (m *messaging) Unsubscribe(k pubsub.Kind, name []byte) {
 	m.s.PubSub.Unsubscribe(&m.subscriber, k, name)
 }
 
-// SubscriptionsAllowed reports whether the user table t allows all of the client's subscriptions.
-// It is safe for concurrent use.
-func (m *messaging) SubscriptionsAllowed(t *users.Table) bool {
-	if !m.Subscribed() || m.s.IsGuest() {
-		return true
-	}
-	a := t.Get(m.s.Account().Name)
-	if a == nil || a.All() {
-		return true // clients of a deleted user are disconnected anyway
-	}
-	for _, k := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern, pubsub.Shard} {
-		for _, name := range m.SubscribedTo(k) {
-			if !a.CanSubscribe(name, k == pubsub.Pattern) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
 // MarkSentinelClient records that the client has sent SENTINEL, so its patterns match Sentinel events.
 func (m *messaging) MarkSentinelClient() { m.subscriber.AllEvents.Store(true) }
 
@@ -109,6 +86,7 @@ func (m *messaging) Monitor() bool {
 	}
 	m.s.out.HoldPushes() // the reply comes first
 	m.s.monitors.Add(m.s.out, m.s.SeesCluster())
+	m.s.recheckMessages()
 	return true
 }
 
@@ -123,7 +101,10 @@ func (m *messaging) stopMonitoring() {
 func (m *messaging) awaitsMessages() bool { return m.Subscribed() || m.s.Monitoring.Load() }
 
 // Track enables invalidation messages for the keys that the client reads.
-func (m *messaging) Track(mode tracking.Mode) { m.s.StartTracking(m.s, mode, m.s.executing) }
+func (m *messaging) Track(mode tracking.Mode) {
+	m.s.StartTracking(m.s, mode, m.s.executing)
+	m.s.recheckMessages()
+}
 
 // Push sends a complete RESP message. It never blocks and is safe for concurrent use.
 func (m *messaging) Push(message []byte) { m.s.out.Push(message) }

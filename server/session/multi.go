@@ -226,9 +226,12 @@ type queuedCommand struct {
 
 func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 	s := c.s
-	s.executing = true
-	defer func() { s.executing = false }()
+	defer func(exec [][]byte) { s.executing, s.args = false, exec }(s.args)
+	s.executing, s.args = true, q.Args
 	mark, err := w.Mark(), c.denial
+	if err == nil && s.NeedsPassword() && q.Decl.Flags&spec.NoAuth == 0 { // an earlier command found the login ended
+		err = resp.ErrNoAuth
+	}
 	if err == nil && !s.Account().All() {
 		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
 	}

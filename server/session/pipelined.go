@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/auth"
@@ -27,7 +28,7 @@ func (l *Local) Pipeline(ctx context.Context, user string, db int, commands [][]
 	}
 	s := newSession(l.sh, Port{Mode: Standalone}, nil)
 	defer s.cancel()
-	if !s.SetUser(user) {
+	if !s.SetUser(user, api.LoginCheck(ctx)) {
 		return nil, auth.ErrUserDeleted
 	}
 	s.SetProto(3)

@@ -52,7 +52,7 @@ func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
 // passed to serve.
 func (s *Session) start() bool {
 	s.AwaitUsers()
-	s.ResetUser()
+	s.Register()
 	return true
 }
 
@@ -108,6 +108,7 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 	}
 	s.LastActive.Store(s.Now().UnixMilli())
 	s.in.Touch()
+	s.homeChecked = false
 	size, argc, last := 0, 0, len(s.frames)-1
 	for i := range s.frames {
 		size += len(s.frames[i].Raw)
@@ -226,6 +227,7 @@ func (s *Session) end() {
 	s.stopMonitoring()
 	s.PubSub.Leave(&s.subscriber)
 	s.Tracker.Close()
+	s.Unregister()
 	s.Clients.Remove(s)
 	if s.ctx.Err() == nil && s.out.Err() == nil {
 		s.in.Linger()

@@ -77,6 +77,7 @@ type Session struct {
 	forceReply     bool     // send the reply whatever the reply mode
 	wrapped        bool     // RAFT.READ is running a command, and still needs its own arguments
 	nodeOnly       bool     // RAFT.NODE is running a command
+	homeChecked    bool     // awaitHome has run for this pipeline
 	flushed        bool     // the output was flushed while the command ran
 }
 

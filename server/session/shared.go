@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -119,7 +120,9 @@ type Shared struct {
 	blockConfig  block.Config
 	batchConfig  pipeline.Config
 
-	staleUsers       atomic.Bool // during loading, the leader reported a different ACL revision
+	enforceMu        sync.Mutex    // held while EnforceUsers cancels blocked commands
+	committing       chan struct{} // a lock; see commitChange
+	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
 	crossProtocolLog *rate.Limiter
 }
 
@@ -137,7 +140,9 @@ func (sh *Shared) Declare(list []Command) {
 
 // Init wires up the components. Call it after Declare and before the first session.
 func (sh *Shared) Init(rep Replicator) {
-	sh.Auth = auth.Authority{NodeID: sh.NodeID, Users: sh.Users, Catalog: sh.Catalog, Now: sh.Now}
+	sh.Auth = auth.Authority{NodeID: sh.NodeID, Users: sh.Users, Catalog: sh.Catalog, Now: sh.Now, Stopping: sh.Stopping}
+	sh.Auth.Init()
+	sh.Users.Commands.Lookup, sh.committing = sh.Catalog.Lookup, make(chan struct{}, 1)
 	sh.Admission = admission.Controller{Machine: sh.Machine, Settings: sh.Settings, Evictor: sh.Evictor}
 	sh.monitors = monitor.Hub{Now: sh.Now}
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
@@ -151,7 +156,7 @@ func (sh *Shared) Init(rep Replicator) {
 	fsm.OnShards(sh.Machine, sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
 	sh.batchConfig = pipeline.Config{
-		Machine: sh.Machine, Users: sh.Users, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
+		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
 		Events: sh.Events, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
@@ -159,6 +164,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
 	sh.Home = newHomeLink(sh)
+	sh.Auth.SyncHome = sh.Home.Sync
 }
 
 // SetReplicator gives each component its view of the cluster. No command may be running.
@@ -209,15 +215,6 @@ func (sh *Shared) Waits() (waits []*block.Wait) {
 		}
 	}
 	return waits
-}
-
-// RecheckBlocked cancels the blocked commands that the current users no longer allow. None of them
-// can consume an element after it returns.
-func (sh *Shared) RecheckBlocked() {
-	t := sh.Users.Table()
-	for _, w := range sh.Waits() {
-		w.Recheck(t)
-	}
 }
 
 // warnCrossProtocol logs Redis's warning, rate-limited so that an attacker cannot fill the log.

@@ -2,6 +2,7 @@ package users
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,62 +21,82 @@ func (u *Users) Define(name string, rules []string) error {
 	if err != nil {
 		return err
 	}
-	u.buildMu.Lock()
-	defer u.buildMu.Unlock()
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
 	if u.defined[name] != nil {
 		return errors.New("the user is defined twice")
 	}
-	if u.defined == nil {
-		u.defined = make(map[string]*Account)
-	}
-	u.defined[name], u.table = &Account{User: user, defined: true}, nil
+	u.defined[name] = configuredAccount(user)
+	u.defined[name].defined = true
+	u.Table().defaultAccount.Store(nil)
 	return nil
 }
 
-// Unlogged returns the users that --requirepass or Define has configured, and that the state machine lacks.
-func (u *Users) Unlogged() (list []system.User) {
-	u.mu.Lock()
-	logged := u.machineUsers
-	u.mu.Unlock()
-	add := func(user *acl.User) {
-		if _, ok := logged.Get(user.Name); !ok {
-			list = append(list, system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")})
-		}
-	}
-	u.buildMu.Lock()
-	defer u.buildMu.Unlock()
-	if u.requirePass != nil && u.defined[Default] == nil {
-		add(u.defaultUser())
-	}
-	for _, a := range u.defined {
-		add(a.User)
-	}
-	return list
-}
-
-// defaultUser returns the default user that applies unless the log or Define has one.
-func (u *Users) defaultUser() *acl.User {
-	user := u.Commands.DefaultUser()
-	if u.requirePass != nil {
-		user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
-	}
-	return user
+func configuredAccount(user *acl.User) *Account {
+	return &Account{User: user, record: system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")}, tag: system.Tag(user.Name)}
 }
 
 // Defined reports whether the node's configuration defines the user. Such a user cannot be deleted,
 // because the definition would apply again.
 func (a *Account) Defined() bool { return a != nil && a.defined }
 
-// addDefinedLocked adds the configured users that the log has no record of. The caller holds
-// u.buildMu.
-func (u *Users) addDefinedLocked(t *Table) {
-	for name, configured := range u.defined {
-		logged := t.byName[name]
-		if logged == nil {
-			t.byName[name] = configured
-		} else if key := "definition of " + name; !u.warned[key] && !slices.Equal(logged.Rules(), configured.Rules()) {
-			u.warned[key] = true
-			u.logger.Warn("configured user is ignored because the cluster already defines it; change it with ACL SETUSER", "user", name)
+// Unlogged is Table.Unlogged for the effective users.
+func (u *Users) Unlogged() []system.User { return u.Table().Unlogged() }
+
+// Unlogged returns the users that only --requirepass or Define has configured, ordered by name.
+func (t *Table) Unlogged() (list []system.User) {
+	u := t.owner
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	names := slices.Collect(maps.Keys(u.defined))
+	if u.requirePass != nil && u.defined[Default] == nil {
+		names = append(names, Default)
+	}
+	names = slices.DeleteFunc(names, t.Logged)
+	slices.Sort(names)
+	for _, name := range names {
+		if a := t.configuredLocked(name); a != nil {
+			list = append(list, a.record)
+		} else if t.raw != denyAll {
+			u.warnLocked("configured user is ignored because the home group does not have it; create it with ACL SETUSER", name)
 		}
+	}
+	return list
+}
+
+// configuredLocked returns the account that applies unless the log has the user, or nil. A group other than the
+// home group has no users of its own. Its configuration can still restrict an open default user.
+func (t *Table) configuredLocked(name string) *Account {
+	u := t.owner
+	switch a := u.defined[name]; {
+	case name != Default && (t.IsCopy() || t.raw == denyAll):
+		return nil
+	case name != Default || a != nil:
+		return a
+	case u.initialDefault == nil:
+		user := u.Commands.DefaultUser()
+		if u.requirePass != nil {
+			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
+		}
+		u.initialDefault = configuredAccount(user)
+	}
+	return u.initialDefault
+}
+
+// warnIfOverriddenLocked warns if a logged user contradicts the node's configuration.
+func (u *Users) warnIfOverriddenLocked(logged *Account) {
+	if a := u.defined[logged.Name]; a != nil && !slices.Equal(logged.Rules(), a.Rules()) {
+		u.warnLocked("configured user is ignored because the cluster already defines it; change it with ACL SETUSER", a.Name)
+	}
+	if logged.Name == Default && u.requirePass != nil && !slices.Contains(logged.Passwords(), *u.requirePass) {
+		u.warnLocked("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default", Default)
+	}
+}
+
+// warnLocked logs a message once per user.
+func (u *Users) warnLocked(message, user string, attrs ...any) {
+	if !u.warned[message+user] {
+		u.warned[message+user] = true
+		u.logger.With("user", user).Warn(message, attrs...)
 	}
 }

@@ -28,7 +28,7 @@ func TestDefinedUserYieldsToTheLog(t *testing.T) {
 		{"with an unreadable users file", func() {}, false},
 		{"after catching up", u.MarkCaughtUp, true},
 		{"with a record in the log", func() {
-			u.Update(&system.Users{Revision: 1, List: []system.User{{Name: "app", Rules: "off", Born: 1}}})
+			u.Update(system.NewUsers(1, []system.User{{Name: "app", Rules: "off", Born: 1}}))
 		}, false},
 	} {
 		step.do()

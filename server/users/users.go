@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -33,25 +32,27 @@ type Users struct {
 	requirePass *acl.Hash // --requirepass, or nil
 	logger      *slog.Logger
 
-	// raw is the user list in effect. As long as this pointer is unchanged, a cached Table is still
-	// valid, so commands need no lock.
-	raw     atomic.Pointer[system.Users]
+	// table holds the users in effect. As long as this pointer is unchanged, a session's account is still valid,
+	// so commands need no lock. It is written under mu.
+	table   atomic.Pointer[Table]
 	changed chan struct{} // signaled after a change; capacity 1
 
-	caughtUpCh chan struct{} // closed when the state machine has caught up
+	caughtUpCh chan struct{} // closed, under mu, when the state machine has caught up
 
 	mu           sync.Mutex
-	machineUsers *system.Users // the state machine's users; guarded by mu
-	caughtUp     bool          // the state machine has caught up; guarded by mu
+	machineUsers *system.Users   // the state machine's users; guarded by mu
+	position     position        // guarded by mu
+	changedNames map[string]bool // see TakeChanged; guarded by mu
+	changedAll   bool            // guarded by mu
 
-	// buildMu is separate from mu so that the state machine never waits for a table to be built.
-	buildMu sync.Mutex
-	table   *Table              // the latest table; guarded by buildMu
-	warned  map[string]bool     // warnings already logged; guarded by buildMu
-	defined map[string]*Account // see Define; guarded by buildMu
+	// cacheMu is separate from mu so that the state machine never waits for rules to be parsed.
+	cacheMu        sync.Mutex
+	cache          map[string]*Account // the logged users; guarded by cacheMu
+	warned         map[string]bool     // warnings already logged; guarded by cacheMu
+	defined        map[string]*Account // see Define; guarded by cacheMu
+	initialDefault *Account            // the default user unless it is logged or defined; guarded by cacheMu
 
-	file      string        // path for Persist; empty disables it
-	persisted *system.Users // content of the file; owned by Persist
+	file file // owned by Persist
 }
 
 // Options configures New.
@@ -60,14 +61,16 @@ type Options struct {
 	// Password is the default user's password until the log defines that user. Empty means none.
 	Password string
 	// File caches the last effective users across restarts. Empty disables the cache.
-	File   string
+	File string
+	// Group is the name that the node is configured to bootstrap its group with, if any.
+	Group  string
 	Logger *slog.Logger
 }
 
 // New returns a Users initialized from o.File.
 func New(o Options) *Users {
 	u := &Users{
-		Commands: acl.NewCommands(o.Commands), Log: acl.NewLog(), logger: o.Logger, file: o.File,
+		Commands: acl.NewCommands(o.Commands), Log: acl.NewLog(), logger: o.Logger, cache: make(map[string]*Account), defined: make(map[string]*Account),
 		changed: make(chan struct{}, 1), caughtUpCh: make(chan struct{}), warned: make(map[string]bool),
 	}
 	u.Trusted = &Account{User: u.Commands.Everything()}
@@ -75,13 +78,14 @@ func New(o Options) *Users {
 		hash := acl.HashOf([]byte(o.Password))
 		u.requirePass = &hash
 	}
-	last, err := read(o.File)
+	last, err := Read(o.File)
+	u.file, u.position = file{path: o.File, content: last}, position{known: last.Users != nil, group: o.Group}
 	if err != nil {
 		u.logger.Error("cannot read the users file; logins are refused until this node has caught up with the log", "file", o.File, "error", err)
-		last = denyAll
+		last.Users = denyAll
 	}
-	u.persisted = last
-	u.raw.Store(last)
+	u.table.Store(&Table{owner: u})
+	u.publishLocked(last.Users)
 	return u
 }
 
@@ -89,26 +93,52 @@ func New(o Options) *Users {
 // effect is recorded but does not take effect.
 func (u *Users) Update(from *system.Users) {
 	u.mu.Lock()
-	u.machineUsers = from
-	forward := u.caughtUp || from.Rev() >= u.raw.Load().Rev()
-	if forward {
-		u.raw.Store(from)
+	defer u.mu.Unlock()
+	if u.machineUsers = from; u.CaughtUp() || from.Rev() >= u.Revision() {
+		u.publishLocked(from)
 	}
-	u.mu.Unlock()
-	if forward {
+}
+
+// MarkCaughtUp makes the state machine's users authoritative. Call it after a read barrier.
+func (u *Users) MarkCaughtUp() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.position.known = true
+	if u.publishLocked(u.machineUsers); !u.CaughtUp() {
+		close(u.caughtUpCh)
 		u.notify()
 	}
 }
 
-// MarkCaughtUp makes the state machine's users authoritative. Call it once, when the state machine
-// has caught up.
-func (u *Users) MarkCaughtUp() {
-	u.mu.Lock()
-	u.caughtUp = true
-	u.raw.Store(u.machineUsers)
-	u.mu.Unlock()
-	close(u.caughtUpCh)
+// publishLocked puts raw and the node's standing into effect, if either has changed.
+func (u *Users) publishLocked(raw *system.Users) {
+	old, next := u.Table(), &Table{owner: u, raw: raw, standing: u.position.standing(raw.Rev()), group: u.position.group}
+	moved := old.standing != next.standing || old.group != next.group || old.IsCopy() != next.IsCopy()
+	if old.raw == raw && !moved {
+		return
+	}
+	if u.changedNames == nil {
+		u.changedNames = make(map[string]bool)
+	}
+	for user := range old.raw.Diff(raw) {
+		u.changedNames[user.Name] = true
+	}
+	u.changedAll = u.changedAll || moved
+	u.table.Store(next)
 	u.notify()
+}
+
+// TakeChanged returns the names of the users that have changed since the last call. all is set if the node's
+// standing has changed, which concerns every user.
+func (u *Users) TakeChanged() (names []string, all bool) {
+	u.mu.Lock()
+	names, all = slices.Collect(maps.Keys(u.changedNames)), u.changedAll
+	u.changedNames, u.changedAll = nil, false
+	u.mu.Unlock()
+	for _, name := range names {
+		u.Table().Get(name) // updates the cache, so that the time of a login does not reveal whether the user exists
+	}
+	return names, all
 }
 
 func (u *Users) notify() {
@@ -140,55 +170,13 @@ func (u *Users) Await(ctx context.Context) {
 func (u *Users) Changed() <-chan struct{} { return u.changed }
 
 // IsCurrent reports whether t is still the effective table.
-func (u *Users) IsCurrent(t *Table) bool { return u.raw.Load() == t.raw }
+func (u *Users) IsCurrent(t *Table) bool { return u.table.Load() == t }
 
 // Revision returns the revision of the effective users.
-func (u *Users) Revision() uint64 { return u.raw.Load().Rev() }
+func (u *Users) Revision() uint64 { return u.Table().Revision() }
 
 // Table returns the effective users.
-func (u *Users) Table() *Table {
-	u.buildMu.Lock()
-	defer u.buildMu.Unlock()
-	if raw := u.raw.Load(); u.table == nil || u.table.raw != raw {
-		u.table = u.buildLocked(raw)
-	}
-	return u.table
-}
-
-// buildLocked builds a table, reusing unchanged accounts. The caller holds u.buildMu.
-func (u *Users) buildLocked(raw *system.Users) *Table {
-	t := &Table{raw: raw, byName: make(map[string]*Account)}
-	if raw != nil {
-		for _, record := range raw.List {
-			if u.table != nil {
-				if have := u.table.byName[record.Name]; have != nil && have.record == record {
-					t.byName[record.Name] = have
-					continue
-				}
-			}
-			t.byName[record.Name] = u.loadLocked(record)
-		}
-	}
-	if raw != denyAll {
-		u.addDefinedLocked(t)
-	}
-	if t.byName[Default] == nil {
-		t.byName[Default] = &Account{User: u.defaultUser()}
-	} else if u.requirePass != nil && raw != denyAll && t.Logged(Default) && !slices.Contains(t.byName[Default].Passwords(), *u.requirePass) && !u.warned[Default] {
-		u.warned[Default] = true
-		u.logger.Warn("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default")
-	}
-	return t
-}
-
-func (u *Users) loadLocked(record system.User) *Account {
-	user, err := u.Commands.Load(record.Name, strings.Split(record.Rules, "\n"))
-	if err != nil && !u.warned["rules of "+record.Name] {
-		u.warned["rules of "+record.Name] = true
-		u.logger.Warn("user has ACL rules from a newer version; unknown rules grant no permissions", "user", record.Name, "error", err)
-	}
-	return &Account{User: user, record: record, defined: u.defined[record.Name] != nil}
-}
+func (u *Users) Table() *Table { return u.table.Load() }
 
 // Login checks a user name and password in constant time.
 func (u *Users) Login(user, password []byte) (*Account, bool) {
@@ -198,46 +186,4 @@ func (u *Users) Login(user, password []byte) (*Account, bool) {
 		known = a.User
 	}
 	return a, known.Matches(password)
-}
-
-// Table is an immutable set of users at one revision.
-type Table struct {
-	raw    *system.Users
-	byName map[string]*Account
-}
-
-// Get returns the named user, or nil.
-func (t *Table) Get(name string) *Account { return t.byName[name] }
-
-// Default returns the default user, which always exists.
-func (t *Table) Default() *Account { return t.byName[Default] }
-
-// Names returns the sorted user names.
-func (t *Table) Names() []string { return slices.Sorted(maps.Keys(t.byName)) }
-
-// Revision returns the table's revision.
-func (t *Table) Revision() uint64 { return t.raw.Rev() }
-
-// Logged reports whether the named user is defined in the replicated state.
-func (t *Table) Logged(name string) bool {
-	_, ok := t.raw.Get(name)
-	return ok
-}
-
-// Account is a user at one revision.
-type Account struct {
-	*acl.User
-	record  system.User
-	defined bool // see Defined
-}
-
-// With returns a copy of the account with different rules.
-func (a *Account) With(user *acl.User) *Account {
-	return &Account{User: user, record: a.record, defined: a.defined}
-}
-
-// Same reports whether a and b are revisions of the same user. A user that was deleted and
-// recreated is a different user. The default user and configured users are never deleted.
-func (a *Account) Same(b *Account) bool {
-	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default || a.defined)
 }

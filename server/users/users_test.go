@@ -12,16 +12,16 @@ import (
 // revision.
 func TestForeignFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
-	foreign := &system.Users{Revision: 1, List: []system.User{{Name: "theirs", Rules: "on\nnopass", Born: 1}}}
+	foreign := system.NewUsers(1, []system.User{{Name: "theirs", Rules: "on\nnopass", Born: 1}})
 	if err := Write(path, foreign); err != nil {
 		t.Fatal(err)
 	}
 	u := New(Options{File: path, Logger: slog.New(slog.DiscardHandler)})
-	u.Update(&system.Users{Revision: 1, List: []system.User{{Name: "ours", Rules: "on", Born: 1}}})
+	u.Update(system.NewUsers(1, []system.User{{Name: "ours", Rules: "on", Born: 1}}))
 	u.MarkCaughtUp()
-	u.Persist(u.Table())
-	kept, err := read(path)
-	if err != nil || len(kept.List) != 1 || kept.List[0].Name != "ours" {
+	u.Persist(false)
+	stored, err := Read(path)
+	if kept := stored.Users; err != nil || kept.Len() != 1 || kept.List()[0].Name != "ours" {
 		t.Errorf("kept %v, %v", kept, err)
 	}
 }
@@ -30,7 +30,7 @@ func TestForeignFile(t *testing.T) {
 // even with a lower revision, because the cluster may have been recovered.
 func TestMarkCaughtUp(t *testing.T) {
 	u := New(Options{Logger: slog.New(slog.DiscardHandler)})
-	u.Update(&system.Users{Revision: 4, List: []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}})
+	u.Update(system.NewUsers(4, []system.User{{Name: "v", Rules: "on\nnopass", Born: 3}}))
 	u.Update(&system.Users{Revision: 2})
 	if u.CaughtUp() || u.Revision() != 4 || u.Table().Get("v") == nil {
 		t.Errorf("settled %v, revision %d", u.CaughtUp(), u.Revision())

@@ -40,6 +40,9 @@ const (
 	codeRefused   // ticket and reason; also refuses the rest of the group
 	codeCanceled  // ticket of a blocking command canceled without effect
 	codeMore      // request for the next chunk
+
+	// Follower to leader, after acceptsTags.
+	codeTagged // codeGroups or codeWait, the length of the tags, 8 bytes of user tag per group, then the inner body
 )
 
 // refusals lists the errors that codeRefused can carry, by index. On any other error the leader

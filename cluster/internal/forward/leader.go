@@ -3,6 +3,7 @@ package forward
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"maps"
 	"slices"
@@ -32,8 +33,8 @@ type Log interface {
 
 // Leader receives proposals from followers. It is safe for concurrent use.
 type Leader struct {
-	log         Log
-	aclRevision atomic.Uint64 // ACL revision applied on this node
+	log   Log
+	users userRevisions
 
 	mu       sync.Mutex
 	sessions map[string]*session // guarded by mu; latest session by follower ID
@@ -49,7 +50,8 @@ type session struct {
 	wg      sync.WaitGroup // counts pending proposals, plus one for Serve
 
 	waitersMu sync.Mutex
-	waiters   map[uint64]*waiter // guarded by waitersMu; by ticket number
+	waiters   map[uint64]*waiter          // guarded by waitersMu; by ticket number
+	byUser    map[uint64]map[*waiter]bool // guarded by waitersMu; by user tag
 }
 
 // waiter is a follower's blocking command. Its fields are guarded by session.waitersMu.
@@ -72,7 +74,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	if err != nil || r.bad || code != codeHello {
 		return
 	}
-	sess := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}}
+	sess := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}, byUser: map[uint64]map[*waiter]bool{}}
 	sess.wg.Add(1)
 	defer sess.wg.Done()
 	l.replace(sess)
@@ -80,7 +82,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	defer cancel()
 	context.AfterFunc(ctx, feed.Close)
 	fence, err := l.log.Fence(ctx, term)
-	if err != nil || feed.Send(codeFence, uvarints(fence)) != nil {
+	if err != nil || feed.Send(codeFence, uvarints(fence, acceptsTags)) != nil {
 		return
 	}
 	for err == nil {
@@ -89,7 +91,7 @@ func (l *Leader) Serve(ctx context.Context, feed Feed) {
 		}
 	}
 	feed.Close()
-	sess.cancelAll(false)
+	sess.cancelAll()
 	sess.partial = nil // the session is retained until the follower reconnects
 }
 
@@ -129,15 +131,6 @@ func (l *Leader) Committed(term, index uint64) {
 	}
 }
 
-// SetACLRevision records an ACL change. It cancels all forwarded blocking commands, so that their
-// followers authorize them again.
-func (l *Leader) SetACLRevision(revision uint64) {
-	l.aclRevision.Store(revision)
-	for _, sess := range l.busy() {
-		sess.cancelAll(true)
-	}
-}
-
 // Drop closes the feeds of the followers for which gone returns true, which cancels their blocking
 // commands and frees partly received proposals. A follower that resumes opens a new feed and learns
 // from the fence what to resend.
@@ -165,17 +158,10 @@ func (sess *session) handle(code uint8, body []byte) error {
 	r := decoder{rest: body}
 	switch code {
 	case codeGroups, codeWait:
-		groups, err := readGroups(bytes.Clone(body))
-		switch {
-		case err != nil:
-			return err
-		case code == codeGroups:
-			sess.submit(groups)
-		case len(groups) == 1 && len(groups[0]) == 1 && len(groups[0][0].Commands) == 1 && len(groups[0][0].Commands[0].Args) > 0:
-			return sess.wait(groups[0][0])
-		default:
-			return errMalformed
-		}
+		return sess.handleGroups(code, nil, body)
+	case codeTagged:
+		inner, tags := r.uvarint(), r.bytes()
+		return sess.handleGroups(uint8(inner), tags, r.rest)
 	case codeChunk:
 		ps, err := readChunk(body, &sess.partial)
 		if err != nil {
@@ -203,12 +189,30 @@ func (sess *session) handle(code uint8, body []byte) error {
 	return nil
 }
 
+// handleGroups processes codeGroups or codeWait. tags is empty unless the message came in codeTagged.
+func (sess *session) handleGroups(code uint8, tags, body []byte) error {
+	groups, err := readGroups(bytes.Clone(body))
+	if err != nil {
+		return err
+	}
+	for i := range min(len(groups), len(tags)/8) {
+		groups[i][0].UserTag = binary.LittleEndian.Uint64(tags[8*i:])
+	}
+	switch {
+	case code == codeGroups:
+		sess.submit(groups)
+		return nil
+	case code == codeWait && len(groups) == 1 && len(groups[0]) == 1 && len(groups[0][0].Commands) == 1 && len(groups[0][0].Commands[0].Args) > 0:
+		return sess.wait(groups[0][0])
+	}
+	return errMalformed
+}
+
 // submit passes groups to the log, refusing any that were authorized under an outdated ACL
 // revision.
 func (sess *session) submit(groups [][]api.Proposal) {
-	users := sess.aclRevision.Load()
 	groups = slices.DeleteFunc(groups, func(ps []api.Proposal) bool {
-		if ps[0].Users < users {
+		if sess.users.outdates(&ps[0]) {
 			sess.refuse(ps[0].Ticket.Number, api.ErrOutdated)
 			return true
 		}
@@ -246,7 +250,7 @@ func (sess *session) refuse(number uint64, err error) {
 
 // wait submits a blocking command.
 func (sess *session) wait(p api.Proposal) error {
-	number, w := p.Ticket.Number, new(waiter)
+	number, tag, w := p.Ticket.Number, p.UserTag, new(waiter)
 	if sess.find(number) != nil { // a duplicate ticket would make the first command impossible to cancel
 		return errMalformed
 	}
@@ -254,6 +258,9 @@ func (sess *session) wait(p api.Proposal) error {
 	p.Done = func(reply []byte, err error) {
 		sess.waitersMu.Lock()
 		delete(sess.waiters, number)
+		if delete(sess.byUser[tag], w); len(sess.byUser[tag]) == 0 {
+			delete(sess.byUser, tag)
+		}
 		outdated := w.outdated
 		if w.timer != nil {
 			w.timer.Stop()
@@ -270,9 +277,12 @@ func (sess *session) wait(p api.Proposal) error {
 	}
 	sess.begin(1)
 	sess.waitersMu.Lock()
-	sess.waiters[number] = w
+	if sess.byUser[tag] == nil {
+		sess.byUser[tag] = map[*waiter]bool{}
+	}
+	sess.waiters[number], sess.byUser[tag][w] = w, true
 	sess.waitersMu.Unlock()
-	if p.Users < sess.aclRevision.Load() {
+	if sess.users.outdates(&p) {
 		p.Done(nil, api.ErrOutdated)
 		return nil
 	}
@@ -316,11 +326,11 @@ func (sess *session) cancelWait(number uint64) {
 }
 
 // cancelAll cancels all of the session's blocking commands.
-func (sess *session) cancelAll(outdated bool) {
+func (sess *session) cancelAll() {
 	var all []func()
 	sess.waitersMu.Lock()
 	for _, w := range sess.waiters {
-		if w.outdated = w.outdated || outdated; w.cancel != nil {
+		if w.cancel != nil {
 			all = append(all, w.cancel)
 		}
 	}

@@ -17,6 +17,7 @@ type link struct {
 	feed  Feed
 	term  uint64
 	close context.CancelFunc
+	tags  bool // the leader accepts codeTagged
 
 	large        *group          // guarded by mu; the group being sent in chunks
 	splitter     *chunk.Splitter // guarded by mu; splits the large group into chunks
@@ -86,6 +87,7 @@ func (l *link) handshake() (fence uint64, err error) {
 	if fence = r.uvarint(); r.bad || code != codeFence {
 		return 0, errMalformed
 	}
+	l.tags = r.uvarint() == acceptsTags
 	return fence, nil
 }
 
@@ -144,10 +146,14 @@ func (l *link) next() (code uint8) {
 	for _, g := range groups {
 		l.markSentLocked(g, now)
 	}
-	if l.body = appendGroups(l.body[:0], groups, uint16(l.o.Version())); groups[0].blocking {
-		return codeWait // sent alone, because the leader retains the message while the command blocks
+	if code = codeGroups; groups[0].blocking {
+		code = codeWait // sent alone, because the leader retains the message while the command blocks
 	}
-	return codeGroups
+	if l.body = l.body[:0]; l.tags {
+		l.body, code = appendTags(l.body, code, groups), codeTagged
+	}
+	l.body = appendGroups(l.body, groups, uint16(l.o.Version()))
+	return code
 }
 
 func (l *link) markSentLocked(g *group, now time.Time) {

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -54,8 +55,9 @@ func (m *Admin) Init() {
 
 // Join adds a node at an operator's request.
 func (m *Admin) Join(ctx context.Context, r api.JoinRequest) error {
+	r.Author = cmp.Or(r.Author, api.AuthorOf(ctx))
 	before, _ := m.Machine.Member(r.ID)
-	err := m.admit(ctx, admission{r, false})
+	err := m.admit(ctx, admission{JoinRequest: r})
 	if after, _ := m.Machine.Member(r.ID); errors.Is(err, api.ErrNoLeader) && after != before {
 		return api.ErrUnknownOutcome // the node was admitted, and the next leader may promote it
 	}
@@ -84,7 +86,7 @@ func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return api.Refusef("%s is itself waiting to join a cluster", m.State.ID)
 	}
-	return m.admit(ctx, admission{r, true})
+	return m.admit(ctx, admission{JoinRequest: r, selfRequested: true})
 }
 
 // addNode runs on the leader. It invites the node, adds it as a learner, and waits for its
@@ -142,10 +144,11 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 	// If the node is in the member list but not in the Raft configuration, its earlier join was
 	// interrupted.
 	known, ok := m.Machine.Member(r.ID)
-	if err := m.Tokens.check(r, at >= 0 || ok); err != nil {
+	r.known = at >= 0 || ok
+	if err := m.Tokens.check(ctx, r); err != nil {
 		return err
 	}
-	member, err := m.Invite(ctx, r.JoinRequest, at >= 0 || ok)
+	member, err := m.Invite(ctx, r.JoinRequest, r.known)
 	if err != nil {
 		return err
 	}
@@ -163,7 +166,7 @@ func (m *Admin) addLearner(ctx context.Context, r admission) error {
 	}
 	member.Learner = r.Learner
 	m.Book.Learn(member.ID, member.Raft)
-	if err := m.Proposer.ProposeSystem(ctx, m.Tokens.admitCommand(r, member)); err != nil {
+	if err := m.Tokens.admit(ctx, r, member); err != nil {
 		return err
 	}
 	if at < 0 {

@@ -105,5 +105,6 @@ func (l *Lifecycle) recordCaller(by transport.Peer) {
 		l.Log.Warn("cannot save the address of the member that contacted this node; it will be lost on restart", "error", err)
 		l.Dir.SetUnsaved(id)
 	}
+	l.report(id)
 	l.State.Changed.Broadcast()
 }

@@ -12,19 +12,21 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // LeaveRequest asks the leader to remove a node.
 type LeaveRequest struct {
-	ID    string
-	Force bool `json:",omitempty"` // remove the node even if no quorum remains
+	ID     string
+	Force  bool          `json:",omitempty"` // remove the node even if no quorum remains
+	Author *system.Stamp `json:",omitempty"`
 }
 
 // Leave removes a node, by default this one. It may be called on any member.
 func (m *Admin) Leave(ctx context.Context, r LeaveRequest) error {
-	if r.ID == "" {
+	if r.Author = api.AuthorOf(ctx); r.ID == "" {
 		r.ID = m.State.ID
 	}
 	if m.State.Identity().State == datadir.Uninitialized {
@@ -71,6 +73,9 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 		return err
 	}
 	defer m.ChangeMu.Unlock()
+	if err := api.CheckAuthor(fsm.Users(m.Machine), r.Author); err != nil {
+		return err
+	}
 	_, known := m.Machine.Member(id)
 	configured := m.State.InConfig(id)
 	if !known && !configured {

@@ -32,12 +32,41 @@ type Lifecycle struct {
 
 	Disk      *replica.DiskHealth
 	Former    FormerCluster
-	StartRaft func() error // called with mu held
+	StartRaft func() error         // called with mu held
+	onChange  func(api.Membership) // may be nil; called with mu held
 
 	mu          sync.Mutex    // held during state transitions
 	inviting    string        // guarded by mu; the node that this uninitialized node is inviting
 	invitations atomic.Uint64 // accepted invitations, including repeats
 	Discovery   discovery
+}
+
+// OnChange calls fn with the node's membership, and again after each change, before a new cluster can send the
+// node anything. fn must not block.
+func (l *Lifecycle) OnChange(fn func(api.Membership)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.onChange = fn
+	if id := l.Dir.Identity(); id.State == datadir.Joiner { // an earlier process joined
+		fn(api.IsMember)
+	} else {
+		l.report(id)
+	}
+}
+
+// report calls the OnChange callback. The caller must hold mu.
+func (l *Lifecycle) report(id datadir.Identity) {
+	switch {
+	case l.onChange == nil:
+	case id.State == datadir.Left:
+		l.onChange(api.IsRemoved)
+	case id.State == datadir.Bootstrapper:
+		l.onChange(api.IsMember)
+	case id.State == datadir.Joiner || l.shouldJoin(id):
+		l.onChange(api.IsJoining)
+	default:
+		l.onChange(api.IsStandalone)
+	}
 }
 
 // Start starts Raft, unless the node is uninitialized.
@@ -78,6 +107,7 @@ func (l *Lifecycle) transition(id datadir.Identity) error {
 	if err := l.Dir.Save(id); err != nil {
 		return fmt.Errorf("data dir: %w", err)
 	}
+	l.report(id)
 	l.State.Changed.Broadcast()
 	l.Trans.SetIdentity(l.State.WireIdentity())
 	return nil
@@ -283,6 +313,7 @@ func (l *Lifecycle) markRemoved(o replica.View, invitations uint64) error {
 	if err := l.Dir.Save(id); err != nil {
 		return err
 	}
+	l.report(id)
 	l.State.Changed.Broadcast()
 	l.Tasks.Go(func() { r.Stop() })
 	return nil

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -31,19 +33,23 @@ type Tokens struct {
 	Lifecycle  *Lifecycle
 	Proposer   Proposer
 	Reader     Reader
+	// AskHome sends a request to HandleGroup in the home group.
+	AskHome func(ctx context.Context, request []byte) ([]byte, error)
 
+	claimMu      task.Mutex     // held from checking a token until its receipt is applied
 	warnRejected rate.Sometimes // rate-limits warnings about rejected nodes
 }
 
 // TokenRequest asks the leader to add a token hash, or to drop all tokens.
 type TokenRequest struct {
-	Hash string
-	TTL  int64 // milliseconds
-	Off  bool
+	Hash   string
+	TTL    int64 // milliseconds
+	Off    bool
+	Author *system.Stamp `json:",omitempty"`
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
-func (t *Tokens) Init() { t.warnRejected.Interval = time.Minute }
+func (t *Tokens) Init() { t.claimMu, t.warnRejected.Interval = task.NewMutex(), time.Minute }
 
 // Create creates a join token. Only its hash leaves this node.
 func (t *Tokens) Create(ctx context.Context, ttl time.Duration) (string, error) {
@@ -62,10 +68,14 @@ func (t *Tokens) Drop(ctx context.Context) error {
 
 // List returns the stored token hashes and reports whether a token is required.
 func (t *Tokens) List(ctx context.Context) (open []system.Token, required bool, err error) {
+	if home, _, err := t.askHome(ctx, homeRequest{}); err != nil || home.Required {
+		return home.Unspent, home.Required, err
+	}
 	if _, err := t.Reader.FollowerBarrier(ctx); err != nil {
 		return nil, false, err
 	}
 	open, required = t.Machine.Tokens()
+	open = system.Unspent(open)
 	for i := range open { // convert from the log clock to wall time
 		open[i].Expires += t.Machine.Clocks().WallOffset
 	}
@@ -74,6 +84,11 @@ func (t *Tokens) List(ctx context.Context) (open []system.Token, required bool, 
 
 func (t *Tokens) send(ctx context.Context, r TokenRequest) error {
 	if err := t.Leadership.CheckRemoved(); err != nil {
+		return err
+	}
+	r.Author = api.AuthorOf(ctx)
+	// A group may also have tokens of its own, from before it was added. Off drops those too.
+	if _, asked, err := t.askHome(ctx, homeRequest{Change: &r}); err != nil || asked && !r.Off {
 		return err
 	}
 	return t.Leadership.AtLeader(ctx, rpc.KindToken, r, func(ctx context.Context) error { return t.HandleToken(ctx, r) })
@@ -92,6 +107,13 @@ func (t *Tokens) HandleToken(ctx context.Context, r TokenRequest) error {
 	}
 	if _, ok := t.Leadership.Serving(); !ok {
 		return api.ErrNoLeader
+	}
+	if err := t.claimMu.Lock(ctx); err != nil { // a receipt after Off would require tokens again
+		return err
+	}
+	defer t.claimMu.Unlock()
+	if err := api.CheckAuthor(fsm.Users(t.Machine), r.Author); err != nil {
+		return err
 	}
 	if r.Off {
 		return t.Proposer.ProposeSystem(ctx, system.TokensOff())
@@ -122,18 +144,28 @@ type admission struct {
 	// selfRequested is set if the node itself asked to join, and so may need a token. Operators
 	// need none, since they could create one anyway.
 	selfRequested bool
+	// known is set for a member, which has already used its token and is retrying an interrupted join.
+	known bool
 }
 
-// check rejects a node's own join request if it lacks a valid token. Existing members are exempt:
-// they have already used their token and are retrying an interrupted join.
-func (t *Tokens) check(a admission, member bool) error {
-	if !a.selfRequested || member {
-		return nil
+func (a admission) needsToken() bool { return a.selfRequested && !a.known }
+
+// check rejects a node's own join request if it lacks a valid token, and an operator's request if the operator's
+// user has changed.
+func (t *Tokens) check(ctx context.Context, a admission) error {
+	if !a.selfRequested {
+		return api.CheckAuthor(fsm.Users(t.Machine), a.Author)
 	}
-	err := t.Machine.CheckToken(a.hash(), t.Clock.Now())
-	if err == nil {
-		return nil
+	if granted, err := t.claim(ctx, a, ""); err != nil || granted || a.known {
+		return err
 	}
+	if err := t.Machine.CheckToken(a.hash(), t.Clock.Now()); err != nil {
+		return t.reject(a, err)
+	}
+	return nil
+}
+
+func (t *Tokens) reject(a admission, err error) error {
 	t.warnRejected.Do(func() {
 		t.Log.Warn("rejected a join request", "node", a.ID, "raft", a.Raft, "reason", err)
 	})
@@ -148,11 +180,14 @@ func (a admission) hash() string {
 	return system.HashToken(a.Token)
 }
 
-// admitCommand returns the command that adds a member. The same command consumes the join token, so
-// two nodes cannot both be admitted with one token.
-func (t *Tokens) admitCommand(a admission, m system.Member) api.Command {
-	if _, required := t.Machine.Tokens(); a.selfRequested && (required || t.Machine.HasAccess()) {
-		return system.MemberAdmit(m, a.hash(), t.Clock.Now())
+// admit adds a member and spends its join token, so that two nodes cannot both be admitted with one token.
+func (t *Tokens) admit(ctx context.Context, a admission, m system.Member) error {
+	spent, err := t.claim(ctx, a, cmp.Or(m.Dir, m.ID))
+	if err != nil {
+		return err
 	}
-	return system.MemberSet(m)
+	if _, required := t.Machine.Tokens(); a.selfRequested && !spent && (required || t.Machine.HasAccess()) {
+		return t.Proposer.ProposeSystem(ctx, system.MemberAdmit(m, a.hash(), t.Clock.Now()))
+	}
+	return t.Proposer.ProposeSystem(ctx, system.MemberSet(m))
 }

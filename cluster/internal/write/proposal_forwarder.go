@@ -37,7 +37,15 @@ type ProposalForwarder struct {
 // Init creates the leader side. It must be called once, after the exported fields are set.
 func (pf *ProposalForwarder) Init() {
 	pf.Leader = forward.NewLeader(pf)
-	pf.Machine.OnUsers(func(u *system.Users) { pf.Leader.SetACLRevision(u.Rev()) })
+	var previous *system.Users
+	pf.Machine.OnUsers(func(next *system.Users) {
+		var changed []uint64
+		for u := range previous.Diff(next) {
+			changed = append(changed, system.Tag(u.Name))
+		}
+		previous = next
+		pf.Leader.SetACLRevision(next.Rev(), changed...)
+	})
 }
 
 // checkForwardable returns an error if this node cannot forward proposals.

@@ -9,10 +9,13 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // runRecover makes a surviving node the only voter of a new cluster.
@@ -37,10 +40,15 @@ func runRecover(args []string, env environment) error {
 	if r.Unfinished != "" {
 		return finishRecovery(env, r)
 	}
+	checkUsersFiles(cfg, r)
 	explainLoss(env, r, plan.Until)
+	answers := bufio.NewReader(os.Stdin)
+	if err := confirmRisks(cfg, r.Risks, answers, env.stdout); err != nil {
+		return err
+	}
 	if !cfg.Yes {
 		fmt.Fprintf(env.stdout, "\nTo continue, type the old cluster's ID (%s): ", r.Report.ClusterID)
-		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
+		line, err := answers.ReadString('\n')
 		if strings.TrimSpace(line) != r.Report.ClusterID {
 			return errors.Join(errors.New("not confirmed; nothing was changed (--yes skips this question)"), ignoreEOF(err))
 		}
@@ -53,6 +61,51 @@ func runRecover(args []string, env environment) error {
 		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
 	printGroupHint(env, r)
 	return nil
+}
+
+// confirmRisks prints the risks, and returns an error unless the operator accepts each of them.
+func confirmRisks(cfg *config.Recover, risks []offline.Risk, answers *bufio.Reader, out io.Writer) error {
+	for _, risk := range risks {
+		fmt.Fprintf(out, "- WARNING (%s): %s\n", risk.Name, risk.Text)
+	}
+	accepted := slices.Clone(cfg.Accept)
+	for _, risk := range risks {
+		if !cfg.Yes && !slices.Contains(accepted, risk.Name) {
+			fmt.Fprintf(out, "\nTo accept this risk, type %s: ", risk.Name)
+			line, _ := answers.ReadString('\n') // no answer is a refusal
+			accepted = append(accepted, strings.TrimSpace(line))
+		}
+		if !slices.Contains(accepted, risk.Name) {
+			return fmt.Errorf("not confirmed; nothing was changed (--accept %s accepts the risk)", risk.Name)
+		}
+	}
+	return nil
+}
+
+// checkUsersFiles compares who may log in after the recovery with the users files of the surviving nodes. Those also
+// show passwords that were only configured, and changes whose log entries are gone.
+func checkUsersFiles(cfg *config.Recover, r *offline.Recovery) {
+	kept, own := r.Users()
+	if !own {
+		return
+	}
+	_, loggedDefault := kept.Get(users.Default)
+	mine, _ := users.Read(filepath.Join(cfg.DataDir, usersFile)) // a damaged file shows nothing
+	for _, dir := range append([]string{cfg.DataDir}, cfg.Compare...) {
+		var text string
+		switch theirs, _ := users.Read(filepath.Join(dir, usersFile)); {
+		case theirs.Users.Rev() > kept.Rev() && len(slices.Collect(kept.Diff(theirs.Users))) > 0:
+			text = "The node in " + dir + " had newer users than the new cluster will have. Check ACL LIST after the recovery."
+		case theirs.OwnDefault && !mine.OwnDefault && !loggedDefault:
+			text = "The node in " + dir + " required a password, but this node did not. Start it with the same --requirepass or --aclfile."
+		default:
+			continue
+		}
+		r.Risks = append(r.Risks, offline.Risk{Name: offline.WeakerAccess, Text: text})
+	}
+	if mine.OwnDefault && !loggedDefault {
+		r.Notes = append(r.Notes, "The password is only in this node's configuration. Start it with the same --requirepass or --aclfile, or it will require none.")
+	}
 }
 
 // printGroupHint explains how a recovered group rejoins its sharded cluster.
@@ -112,7 +165,7 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	for _, note := range r.Notes {
 		fmt.Fprintf(env.stdout, "- %s\n", note)
 	}
-	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them.\n", last.Index)
+	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them. So are changes to users and passwords.\n", last.Index)
 	if known, kept := knownCommitted(rep), cmp.Or(until, last.Index); known < kept {
 		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
 	}

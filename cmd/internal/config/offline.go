@@ -25,9 +25,10 @@ type Recover struct {
 	Until      *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
 	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
 	TLSPaths
-	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory and certificates are read from it, or from the node's environment variables."`
-	Yes        bool   `group:"other" help:"Do not ask for confirmation."`
-	Help       bool   `group:"other" short:"h" help:"Print this help."`
+	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory and certificates are read from it, or from the node's environment variables."`
+	Yes        bool     `group:"other" help:"Do not ask for confirmation."`
+	Accept     []string `group:"other" placeholder:"RISK" help:"Accept a risk that recover has named, such as weaker-access. --yes accepts none."`
+	Help       bool     `group:"other" short:"h" help:"Print this help."`
 }
 
 // Log is the configuration of raftkv log.

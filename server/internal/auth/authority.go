@@ -5,7 +5,6 @@ package auth
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -21,8 +20,8 @@ import (
 // maxLoggedName is the number of bytes of a key or user name that ACL LOG keeps.
 const maxLoggedName = 1024
 
-// ErrUserDeleted is returned for an HTTP request whose user has just been deleted.
-var ErrUserDeleted = errors.New("the user was deleted")
+// ErrUserDeleted is returned for an HTTP request whose user has just been deleted or has lost its password.
+const ErrUserDeleted resp.Error = "NOAUTH the user was deleted, or its password was changed"
 
 // Cluster is used to find out whether this node's users are current, and to catch up if not.
 type Cluster interface {
@@ -37,16 +36,31 @@ type Cluster interface {
 
 // An Authority is the authorization state shared by all sessions. It is safe for concurrent use.
 type Authority struct {
-	NodeID  string
-	Users   *users.Users
-	Catalog *catalog.Catalog
-	Cluster Cluster
-	Now     func() time.Time
+	NodeID   string
+	Users    *users.Users
+	Catalog  *catalog.Catalog
+	Cluster  Cluster
+	Now      func() time.Time
+	Stopping context.Context // canceled when shutdown begins
+	// SyncHome waits until this node's group has the home group's users.
+	SyncHome func(context.Context) error
+	// Isolated is set if the server belongs to no node, so its users cannot be stale once it has caught up.
+	Isolated bool
+
+	logins  registry
+	contact homeContact
+	woken   chan struct{} // wakes Run; capacity 1
 }
+
+// Init prepares the internal state. It must be called once, before any other method.
+func (au *Authority) Init() { au.woken, au.contact.epoch = make(chan struct{}, 1), time.Now() }
 
 // UsersCurrent reports whether this node is known to have applied every acknowledged ACL change. A
 // follower or a new leader may be behind.
 func (au *Authority) UsersCurrent() bool {
+	if au.Users.Table().Standing() == users.Unknown { // a joining node lists only itself
+		return false
+	}
 	if _, self, _ := au.Cluster.Leader(); self && au.Cluster.Settled() {
 		return true
 	}
@@ -61,13 +75,15 @@ func (au *Authority) SyncUsers(ctx context.Context) (waited bool) {
 	if au.UsersCurrent() {
 		return false
 	}
-	_, _ = au.Cluster.FollowerBarrier(ctx) // without a leader, fall back on the local users
+	_, _ = au.catchUp(ctx) // without a leader, fall back on the local users
 	return true
 }
 
-// Check returns Redis's error, or ErrUserDeleted, if user may not run the command line.
+// Check returns Redis's error, or ErrUserDeleted, if user may not run the command line. It also
+// applies CheckStanding.
 func (au *Authority) Check(user string, args [][]byte) error {
-	a := au.Users.Table().Get(user)
+	t := au.Users.Table()
+	a := t.Get(user)
 	if a == nil {
 		return ErrUserDeleted
 	}
@@ -78,7 +94,7 @@ func (au *Authority) Check(user string, args [][]byte) error {
 	if d := a.Check(decl, args); d.Reason != acl.Allowed {
 		return denialError(a, d, decl, args)
 	}
-	return nil
+	return CheckStanding(t, decl, args)
 }
 
 // LogDenial timestamps e, truncates its names and adds it to ACL LOG.

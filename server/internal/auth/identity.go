@@ -30,12 +30,15 @@ type Identity struct {
 	authority     *Authority
 	session       Session
 	account       atomic.Pointer[users.Account]
-	guest         *users.Account // see SetGuest; nil on most ports
-	table         *users.Table   // the table that account came from
-	authenticated bool           // the client gave a password, or none was required when it connected
-	provisional   bool           // admitted without a password before the node had caught up
-	trusted       bool           // see Trust
-	spared        atomic.Bool    // see Spare
+	guest         *users.Account        // see SetGuest; nil on most ports
+	table         *users.Table          // the table that account came from
+	authenticated bool                  // the client gave a password, or none was required when it connected
+	login         atomic.Pointer[login] // nil for a guest, over HTTP, and before the client has authenticated
+	recheck       func() bool           // see SetUser
+	expired       bool                  // recheck has failed
+	registered    bool                  // see Register
+	trusted       bool                  // see Trust
+	spared        atomic.Bool           // see Spare
 }
 
 // Init binds id to a session and makes it the default user.
@@ -44,31 +47,63 @@ func (id *Identity) Init(au *Authority, s Session) {
 	id.ResetUser()
 }
 
+// Register makes the session of a connection known to Authority.Affected, until Unregister.
+func (id *Identity) Register() {
+	id.registered = true
+	id.ResetUser()
+}
+
+// Unregister undoes Register.
+func (id *Identity) Unregister() {
+	r := &id.authority.logins
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	id.registered = false
+	r.removeLocked(id)
+}
+
 // ResetUser switches to the default user, authenticated if that user needs no password.
 func (id *Identity) ResetUser() {
-	caughtUp := id.authority.Users.CaughtUp() // read first, so the table is at least as recent
 	id.table = id.authority.Users.Table()
 	account := id.initialAccount()
-	id.account.Store(account)
 	id.authenticated = account.Open()
-	id.provisional = id.authenticated && !caughtUp && id.guest == nil
+	id.setLogin(account, nil)
 }
 
-// SetAccount switches to a user whose password has been verified.
-func (id *Identity) SetAccount(account *users.Account) {
-	id.account.Store(account)
-	id.authenticated, id.provisional = true, false
+// LogIn switches to a user for whom password has been verified.
+func (id *Identity) LogIn(account *users.Account, password []byte) {
+	hash := acl.HashOf(password)
+	id.authenticated = true
+	id.setLogin(account, &hash)
 }
 
-// SetUser switches to a user who was authenticated elsewhere, and reports whether the user exists.
-func (id *Identity) SetUser(name string) bool {
+func (id *Identity) setLogin(account *users.Account, password *acl.Hash) {
+	au := id.authority
+	var l *login
+	if id.authenticated && account != id.guest {
+		if l = (&login{user: account.Name, password: password}); au.Isolated && au.Users.CaughtUp() {
+			l.state.Store(confirmed)
+		}
+	}
+	if !id.registered {
+		id.account.Store(account)
+		id.login.Store(l)
+	} else if au.logins.set(id, account, l); l != nil {
+		au.wake()
+	}
+}
+
+// SetUser switches a session without a connection to a user who was authenticated elsewhere. valid repeats that
+// check, now and whenever the users change. SetUser reports whether the user exists and the check holds.
+func (id *Identity) SetUser(name string, valid func() bool) bool {
 	t := id.authority.Users.Table()
 	account := t.Get(name)
-	if account == nil {
+	if account == nil || !valid() {
 		return false
 	}
-	id.table = t
-	id.SetAccount(account)
+	id.table, id.authenticated, id.recheck, id.expired = t, true, valid, false
+	id.account.Store(account)
+	id.login.Store(nil)
 	return true
 }
 
@@ -88,29 +123,42 @@ func (id *Identity) Account() *users.Account { return id.account.Load() }
 func (id *Identity) UserTable() *users.Table { return id.table }
 
 // NeedsPassword reports whether the client must authenticate before it runs other commands.
-func (id *Identity) NeedsPassword() bool { return !id.authenticated && !id.initialAccount().Open() }
+func (id *Identity) NeedsPassword() bool {
+	return !id.authenticated && (id.expired || !id.initialAccount().Open())
+}
 
 // RefreshUser reloads the session's user if the user table has changed. It returns false if the
-// user was deleted.
+// connection must be closed; see Latest.
 func (id *Identity) RefreshUser() bool {
-	return id.trusted || !id.provisional && id.authority.Users.IsCurrent(id.table) || id.reload()
+	return id.trusted || id.authority.Users.IsCurrent(id.table) || id.reload()
 }
 
 func (id *Identity) reload() bool {
-	caughtUp := id.authority.Users.CaughtUp()
-	id.table = id.authority.Users.Table()
-	if id.IsGuest() {
-		return true
+	t := id.authority.Users.Table()
+	if id.recheck != nil && (id.expired || !id.recheck()) {
+		id.authenticated, id.expired = false, true
+	} else if !id.IsGuest() {
+		latest, loggedIn := id.Latest()
+		if latest == nil {
+			return false
+		}
+		id.account.Store(latest)
+		id.authenticated = id.authenticated && (loggedIn || id.recheck != nil && id.login.Load() == nil)
 	}
-	if id.provisional && caughtUp { // the node now knows whether a password is required
-		id.provisional, id.authenticated = false, id.table.Default().Open()
-	}
-	latest := id.table.Get(id.Account().Name)
-	if !id.Account().Same(latest) {
-		return false
-	}
-	id.account.Store(latest)
+	id.table = t
 	return true
+}
+
+// Latest returns the session's user according to the current users, and whether the client counts as logged in. The
+// account is nil if the user was deleted, or the client gave a password that turned out to be revoked. It is safe
+// for concurrent use.
+func (id *Identity) Latest() (latest *users.Account, loggedIn bool) {
+	u, a, l := id.authority.Users, id.Account(), id.login.Load()
+	loggedIn = l != nil && l.holds(u)
+	if latest = u.Table().Get(a.Name); !a.Same(latest) || l != nil && l.password != nil && !loggedIn {
+		return nil, false
+	}
+	return latest, loggedIn || latest.Open()
 }
 
 // Revalidate refreshes the user and returns NOAUTH if the session is no longer authenticated. If
@@ -142,12 +190,15 @@ func (id *Identity) Authorize(decl *spec.Command, args [][]byte) error {
 	return denialError(a, d, decl, args)
 }
 
-// Reauthorize is like Authorize but calls Revalidate first.
+// Reauthorize is like Authorize but calls Revalidate first, and also applies CheckStanding.
 func (id *Identity) Reauthorize(decl *spec.Command, args [][]byte) error {
 	if err := id.Revalidate(); err != nil {
 		return err
 	}
-	return id.Authorize(decl, args)
+	if err := id.Authorize(decl, args); err != nil {
+		return err
+	}
+	return CheckStanding(id.table, decl, args)
 }
 
 // AuthorizeQueued is like Authorize, for a queued command that EXEC is about to run as account a.

@@ -102,7 +102,7 @@ func (w *Waiter) Begin(b *Wait, timeout time.Duration, register RegisterFunc) {
 	b.cancel = register(func() { b.End(Served) })
 	w.current.Store(b)
 	if !w.cfg.Users.IsCurrent(w.identity.UserTable()) { // the ACL changed after the command was authorized
-		b.Recheck(w.cfg.Users.Table())
+		b.Recheck()
 	}
 }
 
@@ -165,19 +165,19 @@ func (b *Wait) End(reason Reason) bool {
 	return true
 }
 
-// Recheck cancels the blocked command if the user table t no longer allows it, so that the command
+// Recheck cancels the blocked command if the current users no longer allow it, so that the command
 // cannot consume an element after Recheck returns. It is safe for concurrent use.
-func (b *Wait) Recheck(t *users.Table) {
-	if b.Decl != nil && !b.Allowed(t) && b.End(Denied) {
+func (b *Wait) Recheck() {
+	if b.Decl != nil && !b.Allowed() && b.End(Denied) {
 		b.cancel()
 	}
 }
 
-// Allowed reports whether the user table t allows the blocked data command.
-func (b *Wait) Allowed(t *users.Table) bool {
-	a := b.waiter.identity.Account()
-	latest := t.Get(a.Name)
-	return a.Same(latest) && latest.Check(b.Decl, b.Args).Reason == acl.Allowed
+// Allowed reports whether the current users allow the blocked data command.
+func (b *Wait) Allowed() bool {
+	t := b.waiter.cfg.Users.Table()
+	a, loggedIn := b.waiter.identity.Latest()
+	return loggedIn && a.Check(b.Decl, b.Args).Reason == acl.Allowed && auth.CheckStanding(t, b.Decl, b.Args) == nil
 }
 
 // Counts summarizes the blocked clients for INFO.

@@ -24,6 +24,8 @@ type Change struct {
 	Args [][]byte
 	// Prefix precedes Args in the call of Config.Execute.
 	Prefix [][]byte `json:",omitempty"`
+	// Condition precedes both. Older binaries ignore it.
+	Condition [][]byte `json:",omitempty"`
 }
 
 // Change runs c in the home group, and returns its RESP2 reply once all groups and this node have the result. An
@@ -66,7 +68,7 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 			return nil, api.Refusef("The user %q is defined in the home group's configuration: remove it there first, or disable it with ACL SETUSER", c.Args[i])
 		}
 	}
-	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Prefix, c.Args))
+	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Condition, c.Prefix, c.Args))
 	if err != nil || replyError(reply) != nil {
 		return reply, err
 	}

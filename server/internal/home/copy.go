@@ -2,7 +2,10 @@ package home
 
 import (
 	"context"
+	"errors"
+	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -47,11 +50,38 @@ func (l *Link) AwaitCopy(ctx context.Context) bool {
 	}
 }
 
+// Silence returns how long this node, as the leader of another group, has failed to poll the home group.
+func (l *Link) Silence() time.Duration {
+	if since := l.silentSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
+// refresh is a leader's periodic work on the common state.
+func (l *Link) refresh(ctx context.Context) (err error) {
+	began := time.Now()
+	switch {
+	case !l.Leads():
+	case !l.state().IsHome():
+		if err = l.poll(ctx); !l.Leads() {
+			break
+		}
+		if err != nil {
+			l.silentSince.CompareAndSwap(nil, &began)
+			l.OnPoll(time.Time{}, err) // the failure may be this group's own, so it does not count as an attempt
+			return err
+		}
+		l.OnPoll(began, nil)
+	case len(l.Users.Unlogged()) > 0: // the node has restarted with more users, or has just become the leader
+		err = l.adoptOwnUsers(ctx)
+	}
+	l.silentSince.Store(nil)
+	return err
+}
+
 // poll copies the changes that this group has missed. Unless there are any, it does not wake an idle group.
 func (l *Link) poll(ctx context.Context) error {
-	if l.state().IsHome() || !l.Leads() {
-		return nil
-	}
 	revision, err := topicRevision.retry(ctx, l, shard.Home, none{})
 	if err != nil {
 		return err
@@ -68,18 +98,29 @@ func (l *Link) handleSync(ctx context.Context, r syncRequest) (none, error) {
 }
 
 // pull logs patches until this group has the given revision, or the latest if it is 0.
-func (l *Link) pull(ctx context.Context, revision uint64) error {
+func (l *Link) pull(ctx context.Context, revision uint64) (err error) {
+	called := time.Now()
 	select {
 	case l.pulling <- struct{}{}:
 		defer func() { <-l.pulling }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if revision == 0 {
+		if l.pulled.After(called) { // another caller has asked on this one's behalf
+			return nil
+		}
+		defer func(began time.Time) {
+			if err == nil {
+				l.pulled = began
+			}
+		}(time.Now())
+	}
 	for revision == 0 || l.state().Common < revision {
 		if _, err := l.Replica.ReadBarrier(ctx); err != nil {
 			return err
 		}
-		patch, err := topicDiff.retry(ctx, l, shard.Home, fsm.Common(l.Machine).Manifest())
+		patch, err := l.nextPatch(ctx)
 		if err != nil || patch.Revision <= l.state().Common {
 			return err
 		}
@@ -88,6 +129,17 @@ func (l *Link) pull(ctx context.Context, revision uint64) error {
 		}
 	}
 	return nil
+}
+
+func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
+	limited, cancel := context.WithTimeout(ctx, groupTimeout)
+	defer cancel()
+	request := usersRequest{Term: l.Machine.Applied().Term, Common: l.state().Common, Users: l.Machine.UsersRevision()}
+	patch, err := topicUsers.call(limited, l, shard.Home, request)
+	if _, olderBinary := errors.AsType[*api.RefusedError](err); patch != nil || err != nil && !olderBinary {
+		return patch, err
+	}
+	return topicDiff.retry(ctx, l, shard.Home, fsm.Common(l.Machine).Manifest())
 }
 
 func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {
@@ -104,6 +156,7 @@ func (l *Link) adoptOwnUsers(ctx context.Context) error {
 		if _, err := l.Replica.ReadBarrier(ctx); err != nil {
 			return err
 		}
+		l.Users.MarkCaughtUp()
 		unlogged := l.Users.Unlogged()
 		if len(unlogged) == 0 && l.Machine.UsersRevision() > 0 {
 			return nil

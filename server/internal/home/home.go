@@ -66,11 +66,16 @@ type Config struct {
 	// Execute runs a forwarded command, and Submit a system command, if this node leads. Both return the reply.
 	Execute func(context.Context, api.Caller, [][]byte) ([]byte, error)
 	Submit  func(args [][]byte) ([]byte, error)
+	// OnPoll is called on the leader of another group, when it has polled the home group.
+	OnPoll func(began time.Time, err error)
 }
 
 // Link is a node's access to the home group, which may be its own. It is safe for concurrent use.
 type Link struct {
 	Config
+	recent       recentUsers
+	silentSince  atomic.Pointer[time.Time] // see Silence
+	pulled       time.Time                 // guarded by pulling; start of the last pull of the latest revision
 	changed      chan struct{}             // signaled when the sharding state changes
 	pulling      chan struct{}             // a lock, held from reading a manifest until its patch is applied
 	borrowFailed atomic.Pointer[time.Time] // when the home group last failed to lend a session
@@ -82,6 +87,7 @@ func New(cfg Config) *Link {
 	if cfg.Groups == nil {
 		return l
 	}
+	cfg.Machine.OnUsers(l.recordUsers)
 	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) {
 		select {
 		case l.changed <- struct{}{}:
@@ -91,6 +97,7 @@ func New(cfg Config) *Link {
 	topicRun.handle(l, l.handleRun)
 	topicRevision.handle(l, func(context.Context, none) (uint64, error) { return l.state().Common, nil })
 	topicDiff.handle(l, l.handleDiff)
+	topicUsers.handle(l, l.handleUsers)
 	topicLend.handle(l, l.handleLend)
 	topicSync.handle(l, l.handleSync)
 	topicBorrow.handle(l, l.handleBorrow)
@@ -111,7 +118,7 @@ func (l *Link) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { l.repeat(ctx, dedup.ReportInterval*time.Millisecond, l.reportSessions) })
-	l.repeat(ctx, pollInterval, l.poll)
+	l.repeat(ctx, pollInterval, l.refresh)
 	wg.Wait()
 }
 

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// Membership is a node's relation to its cluster.
+type Membership uint8
+
+// The kinds of membership.
+const (
+	IsMember     Membership = iota
+	IsStandalone            // uninitialized and serving alone; it may still be invited
+	IsJoining               // asked or invited to join since the process started; it may have caught up by now
+	IsRemoved
+)
+
+// ErrAuthorChanged refuses a request whose user has changed since another node authorized the request.
+var ErrAuthorChanged = Refusef("your user was changed or deleted meanwhile; nothing was done")
+
+type (
+	authorKey     struct{}
+	loginCheckKey struct{}
+)
+
+// WithAuthor returns a context for a client's request to change the cluster. The leader that commits the change
+// refuses it unless the user still matches the stamp.
+func WithAuthor(ctx context.Context, user system.Stamp) context.Context {
+	return context.WithValue(ctx, authorKey{}, &user)
+}
+
+// AuthorOf returns the stamp that WithAuthor has set, or nil.
+func AuthorOf(ctx context.Context) *system.Stamp {
+	author, _ := ctx.Value(authorKey{}).(*system.Stamp)
+	return author
+}
+
+// CheckAuthor returns ErrAuthorChanged if a request has an author that does not match users.
+func CheckAuthor(users *system.Users, author *system.Stamp) error {
+	if author != nil && !users.Matches(*author) {
+		return ErrAuthorChanged
+	}
+	return nil
+}
+
+// WithLoginCheck returns a context for an HTTP request. valid reports whether the request's credentials still hold,
+// and is called again if the node's users change while the request runs.
+func WithLoginCheck(ctx context.Context, valid func() bool) context.Context {
+	return context.WithValue(ctx, loginCheckKey{}, valid)
+}
+
+// LoginCheck returns the function that WithLoginCheck has set, or one that returns true.
+func LoginCheck(ctx context.Context) (valid func() bool) {
+	if valid, ok := ctx.Value(loginCheckKey{}).(func() bool); ok {
+		return valid
+	}
+	return func() bool { return true }
+}

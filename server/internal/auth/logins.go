@@ -1,0 +1,135 @@
+package auth
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// The states of a login. As in Redis, a login outlives its password. But the node's users may have been stale when
+// it accepted the login, so the password must stay valid until the node has next caught up.
+const (
+	provisional int32 = iota
+	confirmed
+	ended
+)
+
+// A login is the credentials that a connection was admitted with.
+type login struct {
+	user     string
+	password *acl.Hash // nil if none was required
+	state    atomic.Int32
+}
+
+// holds reports whether the login is still valid. Once it has returned false, it always does.
+func (l *login) holds(u *users.Users) bool {
+	// A joining node passes through every earlier password.
+	if t := u.Table(); l.state.Load() == provisional && t.Standing() != users.Unknown {
+		a := t.Get(l.user)
+		if a == nil || !a.Open() && (l.password == nil || !a.MatchesHash(*l.password)) {
+			l.state.CompareAndSwap(provisional, ended)
+		}
+	}
+	return l.state.Load() != ended
+}
+
+// registry indexes the connections by user, and tracks their provisional logins.
+type registry struct {
+	mu      sync.Mutex
+	byUser  map[string]map[*Identity]struct{}
+	pending map[*Identity]uint64 // the value of round at the login
+	round   uint64               // counts the attempts to catch up
+	joined  uint64               // the last round that began before the node joined a cluster
+}
+
+// set gives id another account and login, which may be nil.
+func (r *registry) set(id *Identity, a *users.Account, l *login) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.removeLocked(id)
+	id.account.Store(a)
+	id.login.Store(l)
+	if r.byUser == nil {
+		r.byUser, r.pending = make(map[string]map[*Identity]struct{}), make(map[*Identity]uint64)
+	}
+	if r.byUser[a.Name] == nil {
+		r.byUser[a.Name] = make(map[*Identity]struct{})
+	}
+	r.byUser[a.Name][id] = struct{}{}
+	if l != nil && l.state.Load() == provisional {
+		r.pending[id] = r.round
+	}
+}
+
+func (r *registry) removeLocked(id *Identity) {
+	name := id.Account().Name
+	if delete(r.byUser[name], id); len(r.byUser[name]) == 0 {
+		delete(r.byUser, name)
+	}
+	delete(r.pending, id)
+}
+
+// begin starts a round, which can confirm the logins so far.
+func (r *registry) begin() (round uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.round++
+	return r.round
+}
+
+// confirm settles the logins that preceded a round, in which u has caught up.
+func (r *registry) confirm(round uint64, u *users.Users) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	later := make(map[*Identity]uint64) // a new map, because the old one keeps the size of the largest burst
+	for id, at := range r.pending {
+		if l := id.login.Load(); at >= round {
+			later[id] = at
+		} else if l.holds(u) {
+			l.state.CompareAndSwap(provisional, confirmed)
+		}
+	}
+	r.pending = later
+}
+
+// resetLocked makes all logins provisional again, and voids the rounds in flight.
+func (r *registry) resetLocked() {
+	r.joined = r.round
+	for _, ids := range r.byUser {
+		for id := range ids {
+			if l := id.login.Load(); l != nil {
+				l.state.CompareAndSwap(confirmed, provisional)
+				r.pending[id] = r.round
+			}
+		}
+	}
+}
+
+// HasProvisional reports whether any login awaits Confirm.
+func (au *Authority) HasProvisional() bool {
+	au.logins.mu.Lock()
+	defer au.logins.mu.Unlock()
+	return len(au.logins.pending) > 0
+}
+
+// Affected returns the connections of the users that have changed since the last call.
+func (au *Authority) Affected() (list []Session) {
+	names, all := au.Users.TakeChanged()
+	r := &au.logins
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if all {
+		names = slices.Collect(maps.Keys(r.byUser))
+		au.wake()
+	}
+	for _, name := range names {
+		for id := range r.byUser[name] {
+			list = append(list, id.session)
+		}
+	}
+	return list
+}

@@ -1,0 +1,74 @@
+package session
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/internal/home"
+	"github.com/raftkv/raftkv/server/pipeline"
+)
+
+// ifUsers and a JSON array of stamps precede a forwarded change that depends on those users.
+const ifUsers = "IF-USERS"
+
+// commitTimeout is how long a change of users or settings waits for its turn on the leader.
+const commitTimeout = 10 * time.Second
+
+// CommitCommon commits a change of users or settings in all groups, and returns the reply. The leader answers
+// system.ErrUsersChanged unless the stamped users are unchanged.
+func (sh *Shared) CommitCommon(ctx context.Context, change api.Command, stamps ...system.Stamp) ([]byte, error) {
+	text, err := json.Marshal(stamps)
+	if err != nil {
+		return nil, err
+	}
+	condition := [][]byte{[]byte(ifUsers), text}
+	if sh.Home.Sharded() {
+		return sh.Home.Change(ctx, home.Change{Args: change.Args, Condition: condition})
+	}
+	reply, err := sh.Replicator.Forward(ctx, api.Caller{Proto: 2}, slices.Concat(condition, change.Args))
+	if bytes.HasPrefix(reply, []byte("-ERR unknown command")) { // an older leader checks only the revision
+		return sh.Replicator.Forward(ctx, api.Caller{Proto: 2}, change.Args)
+	}
+	return reply, err
+}
+
+// cutCondition separates the stamps that CommitCommon has put before a change, if any.
+func cutCondition(args [][]byte) (stamps []system.Stamp, change [][]byte) {
+	if len(args) < 3 || string(args[0]) != ifUsers || json.Unmarshal(args[1], &stamps) != nil {
+		return nil, args
+	}
+	return stamps, args[2:]
+}
+
+// commitChange runs on the leader. It commits one change at a time, so that the stamps still match when the change
+// is applied. A change to the users then takes the current revision, and so conflicts only on the stamped users.
+func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args [][]byte) ([]byte, error) {
+	defer sh.EnforceUsers() // so that the change is in force before the reply
+	select {
+	case sh.committing <- struct{}{}:
+		defer func() { <-sh.committing }()
+	case <-time.After(commitTimeout):
+		return nil, api.ErrOverloaded
+	}
+	if !sh.Replicator.Settled() {
+		if _, err := sh.Replicator.ReadBarrier(ctx); err != nil {
+			return nil, err
+		}
+	}
+	current := fsm.Users(sh.Machine)
+	if slices.ContainsFunc(stamps, func(s system.Stamp) bool { return !current.Matches(s) }) {
+		return []byte("-ERR " + system.ErrUsersChanged.Error() + "\r\n"), nil
+	}
+	if len(stamps) > 0 && system.IsUsersSet(args) {
+		args = slices.Clone(args)
+		args[1] = strconv.AppendUint(nil, current.Rev(), 10)
+	}
+	return pipeline.SubmitSystem(sh.Replicator, args)
+}

@@ -1,0 +1,69 @@
+package session
+
+import (
+	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// EnforceUsers applies the changes to the users so far to the connections of those users. It cancels the blocked
+// commands that are no longer allowed, so none of them can consume an element after it returns, and disconnects the
+// clients that may not stay.
+func (sh *Shared) EnforceUsers() {
+	var denied []*Session
+	sh.enforceMu.Lock()
+	for _, affected := range sh.Auth.Affected() {
+		s := affected.(*Session)
+		if w := s.waiter.Current(); w != nil {
+			w.Recheck()
+		}
+		if !s.mayStay() && (!s.Spared() || s.awaitsMessages()) {
+			denied = append(denied, s)
+		}
+	}
+	sh.enforceMu.Unlock()
+	for _, s := range denied {
+		s.Kill()
+	}
+}
+
+// mayStay reports whether the current users allow the connection, and all that it receives without asking. It is
+// safe for concurrent use.
+func (s *Session) mayStay() bool {
+	if s.IsGuest() {
+		return true
+	}
+	a, loggedIn := s.Latest()
+	if a == nil {
+		return false
+	}
+	serving := s.Users.Table().Standing() == users.Serving
+	if loggedIn && serving && a.All() {
+		return true
+	}
+	if _, tracks := s.Tracking.Info(s.ID()); !tracks && !s.awaitsMessages() && !s.Replicating.Load() {
+		return true
+	}
+	if !loggedIn || !serving && s.Port().Mode != Sentinel {
+		return false
+	}
+	if monitor := [][]byte{[]byte("MONITOR")}; s.Monitoring.Load() && a.Check(s.Catalog.Find(monitor), monitor).Reason != acl.Allowed {
+		return false
+	}
+	for _, k := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern, pubsub.Shard} {
+		for _, name := range s.SubscribedTo(k) {
+			if !a.CanSubscribe(name, k == pubsub.Pattern) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// recheckMessages follows a command that has made the client receive messages. EnforceUsers may have run between
+// its authorization and now.
+func (s *Session) recheckMessages() {
+	if !s.Users.IsCurrent(s.UserTable()) && !s.mayStay() {
+		s.Quit()
+	}
+}

@@ -1,0 +1,69 @@
+package users
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// Standing reports whether a node's users are those of its cluster, and if not, why.
+type Standing uint8
+
+// The standings. Only a Serving node serves data.
+const (
+	Serving       Standing = iota // the users are the cluster's, although they may be stale
+	Unknown                       // the node has never had its cluster's users
+	Waiting                       // its group has not been added
+	RecoveredHome                 // its group is the home group, and has not been added again
+	Recovered                     // its group is another one, and has not been added again
+	Retired                       // its group was removed or replaced
+	Removed                       // the node was removed
+)
+
+// position is what determines a node's Standing.
+type position struct {
+	known      bool // the node has caught up with this cluster, in this process or an earlier one
+	membership api.Membership
+	shards     *shard.State
+	group      string // "" in the home group; the value of --group until the state is loaded
+}
+
+func (p *position) standing(revision uint64) Standing {
+	switch s := p.shards; {
+	case p.membership == api.IsRemoved:
+		return Removed
+	case s != nil && s.Status == shard.Retired:
+		return Retired
+	case !p.known:
+		return Unknown
+	case s == nil && (p.group == "" || revision > 0): // a group's first copy has a revision
+		return Serving
+	case s == nil || s.Status == shard.Waiting:
+		return Waiting
+	case s.Status == shard.Recovered && s.IsHome():
+		return RecoveredHome
+	case s.Status == shard.Recovered:
+		return Recovered
+	case s.Common == 0 && !s.IsHome():
+		return Unknown
+	}
+	return Serving
+}
+
+// SetMembership records the node's membership. A joining node does not know the users until MarkCaughtUp.
+func (u *Users) SetMembership(m api.Membership) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.position.membership, u.position.known = m, u.position.known && m != api.IsJoining
+	u.publishLocked(u.Table().raw)
+	u.notify() // a node that has bootstrapped must persist its users
+}
+
+// SetShards records the sharding state of an initialized state machine.
+func (u *Users) SetShards(s *shard.State) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.position.shards, u.position.group = s, ""; !s.IsHome() {
+		u.position.group = s.Self
+	}
+	u.publishLocked(u.Table().raw)
+}

@@ -1,0 +1,123 @@
+package users
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/acl"
+)
+
+// Table is an immutable set of users at one revision, with the node's standing at that time.
+type Table struct {
+	owner    *Users
+	raw      *system.Users
+	standing Standing
+	group    string
+
+	defaultAccount atomic.Pointer[Account] // caches Default
+}
+
+// Standing returns the node's standing.
+func (t *Table) Standing() Standing { return t.standing }
+
+// Group returns the name of the node's group, or "" for the home group.
+func (t *Table) Group() string { return t.group }
+
+// IsCopy reports whether the users are a copy of the home group's.
+func (t *Table) IsCopy() bool { return t.group != "" && t.Revision() > 0 }
+
+// Revision returns the table's revision.
+func (t *Table) Revision() uint64 { return t.raw.Rev() }
+
+// Get returns the named user, or nil.
+func (t *Table) Get(name string) *Account {
+	if name == Default {
+		return t.Default()
+	}
+	return t.load(name)
+}
+
+// Default returns the default user, which always exists.
+func (t *Table) Default() *Account {
+	a := t.defaultAccount.Load()
+	if a == nil {
+		a = t.load(Default)
+		t.defaultAccount.Store(a)
+	}
+	return a
+}
+
+// load parses a user's rules, unless the owner has cached the result.
+func (t *Table) load(name string) *Account {
+	u := t.owner
+	record, logged := t.raw.Get(name)
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	a, configured := u.cache[name], t.configuredLocked(name)
+	switch {
+	case !logged:
+		delete(u.cache, name)
+		return configured
+	case a == nil || a.record != record || a.defined != configured.Defined():
+		user, err := u.Commands.Load(name, strings.Split(record.Rules, "\n"))
+		if err != nil {
+			u.warnLocked("user has ACL rules from a newer version; unknown rules grant no permissions", name, "error", err)
+		}
+		a = &Account{User: user, record: record, tag: system.Tag(name), logged: true, defined: configured.Defined()}
+		if u.IsCurrent(t) && t.raw != denyAll {
+			u.cache[name] = a
+			u.warnIfOverriddenLocked(a)
+		}
+	}
+	return a
+}
+
+// Names returns the sorted user names.
+func (t *Table) Names() []string {
+	names := []string{Default}
+	for _, user := range slices.Concat(t.raw.List(), t.Unlogged()) {
+		names = append(names, user.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Record returns the named user as the replicated state has it. Its Rules are empty if it is not there.
+func (t *Table) Record(name string) system.User {
+	record, _ := t.raw.Get(name)
+	record.Name = name
+	return record
+}
+
+// Logged reports whether the named user is defined in the replicated state.
+func (t *Table) Logged(name string) bool { return t.Record(name).Rules != "" }
+
+// Account is a user at one revision.
+type Account struct {
+	*acl.User
+	record  system.User // for a configured user, the record that adopting it would create
+	tag     uint64
+	logged  bool
+	defined bool // see Defined
+}
+
+// With returns a copy of the account with different rules.
+func (a *Account) With(user *acl.User) *Account {
+	next := *a
+	next.User = user
+	return &next
+}
+
+// Same reports whether a and b are revisions of the same user. A user that was deleted and
+// recreated is a different user. The default user and configured users are never deleted.
+func (a *Account) Same(b *Account) bool {
+	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default || a.defined)
+}
+
+// Stamp identifies this revision of the user to the leader.
+func (a *Account) Stamp() system.Stamp { return a.record.Stamp(a.logged) }
+
+// Tag returns the system.Tag of the user.
+func (a *Account) Tag() uint64 { return a.tag }
