@@ -44,6 +44,29 @@ func (g *moveGroup) doWords(words ...string) string {
 	return g.apply(entry.Proposal{Commands: []entry.Command{cmd}})
 }
 
+// Older binaries ignore Patch.OnlyUsers, so it must not affect the result.
+func TestUsersPatchWithAndWithoutNames(t *testing.T) {
+	for _, names := range []bool{true, false} {
+		r := newMoveRig(t)
+		home, b := r.groups[0], r.groups[1]
+		home.system(system.UsersSet(0, system.UserChange{Name: "changed", Rules: "on"}, system.UserChange{Name: "deleted", Rules: "on"}))
+		b.pull()
+		home.system(system.UsersSet(1, system.UserChange{Name: "changed", Rules: "off"}, system.UserChange{Name: "deleted"}, system.UserChange{Name: "new", Rules: "on"}))
+		next := func() *global.Patch { return UsersPatch(home.m, Shards(b.m).Common, Users(b.m), Common(b.m).Term) }
+		p := next()
+		if !names {
+			p.OnlyUsers = nil
+		}
+		r.wantPrefix(b.common(global.Step{Patch: p}), "+OK")
+		if !Users(b.m).Equal(Users(home.m)) || Shards(b.m).Common != Shards(home.m).Common {
+			t.Errorf("with names %v: got %v, want %v", names, Users(b.m), Users(home.m))
+		}
+		if home.do("SCRIPT LOAD return"); next() != nil {
+			t.Error("a patch of the users would skip a script")
+		}
+	}
+}
+
 func TestCommonStateIsCopiedInPatches(t *testing.T) {
 	r := newMoveRig(t)
 	home, b := r.groups[0], r.groups[1]

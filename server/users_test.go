@@ -385,6 +385,7 @@ func TestUnreadableUsers(t *testing.T) {
 	}
 	var log bytes.Buffer
 	f := newFake(t)
+	f.set(func(f *fake) { f.barrierErr = api.ErrNoLeader })
 	s := New(Options{UsersFile: path, RequirePass: "flag", Logger: slog.New(slog.NewTextHandler(&log, nil))}, f, f.machine)
 	if !strings.Contains(log.String(), "cannot read the users") {
 		t.Errorf("log: %s", log.String())

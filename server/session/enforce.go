@@ -1,6 +1,8 @@
 package session
 
 import (
+	"bytes"
+
 	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/pubsub"
 	"github.com/raftkv/raftkv/server/users"
@@ -41,13 +43,18 @@ func (s *Session) mayStay() bool {
 	if loggedIn && serving && a.All() {
 		return true
 	}
-	if _, tracks := s.Tracking.Info(s.ID()); !tracks && !s.awaitsMessages() && !s.Replicating.Load() {
+	_, tracks := s.Tracking.Info(s.ID())
+	if !tracks && !s.awaitsMessages() && !s.Replicating.Load() {
 		return true
 	}
 	if !loggedIn || !serving && s.Port().Mode != Sentinel {
 		return false
 	}
-	if monitor := [][]byte{[]byte("MONITOR")}; s.Monitoring.Load() && a.Check(s.Catalog.Find(monitor), monitor).Reason != acl.Allowed {
+	denies := func(line string) bool {
+		args := bytes.Fields([]byte(line))
+		return a.Check(s.Catalog.Find(args), args).Reason != acl.Allowed
+	}
+	if s.Monitoring.Load() && denies("MONITOR") || tracks && denies("CLIENT TRACKING ON") {
 		return false
 	}
 	for _, k := range []pubsub.Kind{pubsub.Channel, pubsub.Pattern, pubsub.Shard} {

@@ -3,6 +3,7 @@ package users
 import (
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/system"
@@ -38,5 +39,22 @@ func TestMarkCaughtUp(t *testing.T) {
 	u.MarkCaughtUp()
 	if !u.CaughtUp() || u.Revision() != 2 || u.Table().Get("v") != nil || !u.Table().Default().Open() {
 		t.Errorf("settled %v, revision %d", u.CaughtUp(), u.Revision())
+	}
+}
+
+func TestLargeFileTakesChanges(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.json")
+	u := New(Options{File: path, Logger: slog.New(slog.DiscardHandler)})
+	u.MarkCaughtUp()
+	want := system.NewUsers(1, []system.User{{Name: "large", Rules: "~" + strings.Repeat("x", minLargeFile)}})
+	changes := []system.User{{Name: "a", Rules: "on"}, {Name: "b", Rules: "on"}, {Name: "a"}, {Name: "b", Rules: "off"}}
+	for i, change := range changes {
+		want = want.With(want.Rev()+1, change)
+		final := i == len(changes)-1
+		u.Update(want)
+		u.Persist(final)
+		if got, err := Read(path); err != nil || !got.Users.Equal(want) || (u.file.appended > 0) != (i > 0 && !final) {
+			t.Errorf("change %d: got revision %d with %d appended bytes, %v", i, got.Users.Rev(), u.file.appended, err)
+		}
 	}
 }

@@ -124,6 +124,31 @@ func TestACLChange(t *testing.T) {
 	}
 }
 
+func TestACLChangeSparesOtherUsers(t *testing.T) {
+	l, d := newTestLeader()
+	follower, _ := openFeed(t, l)
+	follower.expect(t, codeFence)
+	send := func(code uint8, number, tag uint64) {
+		_ = follower.Send(codeTagged, append(appendTags(nil, code, []*group{{ps: []api.Proposal{{UserTag: tag}}}}), ticketed(number, 0)...))
+	}
+	const spared, changed = 7, 8
+	send(codeWait, 1, spared)
+	send(codeWait, 2, changed)
+	<-d.got
+	<-d.got
+	l.SetACLRevision(1, changed)
+	send(codeGroups, 3, changed)
+	send(codeGroups, 4, spared)
+	for _, want := range []byte{2, 3} {
+		if got := follower.expect(t, codeRefused)[0]; got != want {
+			t.Errorf("ticket %d was refused, want %d", got, want)
+		}
+	}
+	if p := await(t, "a proposal", d.got); p.Ticket.Number != 4 {
+		t.Errorf("ticket %d reached the log", p.Ticket.Number)
+	}
+}
+
 func TestWaiterEndsAtItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := fakeLog{got: make(chan api.Proposal, 1), timeout: 2 * time.Second}

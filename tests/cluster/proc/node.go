@@ -186,6 +186,12 @@ func (n *Node) Client() *redis.Client {
 	return n.client
 }
 
+// SetPassword makes Client and Do log in with another password.
+func (n *Node) SetPassword(password string) {
+	n.Password = password
+	n.closeClient()
+}
+
 func (n *Node) closeClient() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -21,6 +21,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9/logging"
@@ -82,6 +83,8 @@ type run struct {
 	began      time.Time
 	setupMoves int // the moves that distributed the slots before the clients started
 
+	refusedIntrusions atomic.Int64
+
 	mu         sync.Mutex
 	violations []string         // guarded by mu
 	faults     map[string]int   // guarded by mu; by kind
@@ -125,7 +128,7 @@ func newRun(opts Options) (r *run, err error) {
 	if opts.Planted != "" {
 		env = append(env, "RAFTKV_FAULT="+opts.Planted)
 	}
-	if r.fleet, err = fleet.New(r.net, fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags}); err != nil {
+	if r.fleet, err = fleet.New(r.net, fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags, Password: password}); err != nil {
 		r.close()
 		return nil, err
 	}
@@ -200,7 +203,7 @@ func (r *run) newPlaces() (all []workload.Place) {
 		names[n.RESPAddr()], names[n.ForwardAddr()] = n.Name, n.Name
 	}
 	for _, n := range f.Nodes {
-		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs(), Sharded: r.sharded()})
+		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs(), Sharded: r.sharded(), Password: password})
 	}
 	return all
 }
@@ -220,6 +223,10 @@ func (r *run) work(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.lockOut(); err != nil {
+		return err
+	}
+	defer r.startIntruders()()
 	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
 	watching, unwatch := context.WithCancel(context.Background())

@@ -92,7 +92,7 @@ func (p *pressure) load(ctx context.Context, leader *fleet.Node) {
 
 func forwardingClient(n *fleet.Node) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: n.ForwardAddr(), MaxRetries: -1, Protocol: 2, DisableIdentity: true, ReadTimeout: 2 * settleTimeout,
+		Addr: n.ForwardAddr(), Password: password, MaxRetries: -1, Protocol: 2, DisableIdentity: true, ReadTimeout: 2 * settleTimeout,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
 	})

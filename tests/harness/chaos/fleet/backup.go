@@ -20,7 +20,7 @@ const restoredPortOffset = 200
 func (n *Node) Run(limit time.Duration, args ...string) error {
 	var out bytes.Buffer
 	cmd := exec.Command(n.opts.Binary, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &out, proc.Environ()
+	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &out, append(proc.Environ(), "REDISCLI_AUTH="+n.opts.Password)
 	if err := n.Side.Start(cmd); err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ type Options struct {
 	Dir    string   // for data, logs and clocks; must exist
 	Env    []string // added to the nodes' environment
 	Flags  []string // added to the nodes' command lines
+	// Password is what the fleet's clients log in with. A node without a password accepts it too.
+	Password string
 }
 
 // Fleet is a cluster's nodes, one on each side of the network.

@@ -254,6 +254,7 @@ func (n *Node) client(addr, name string) *redis.Client {
 		Addr: addr, ClientName: name, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
+		Password:                 n.opts.Password,
 		ReadTimeout:              -1, // bounded by the context
 	})
 }

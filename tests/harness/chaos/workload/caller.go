@@ -43,12 +43,13 @@ const (
 
 // Place is the clients' location in the network and the addresses they use.
 type Place struct {
-	Side    *network.Side
-	Own     string            // RESP address of the side's node
-	Forward string            // that node's forwarding address
-	Names   map[string]string // of the nodes, by either address
-	Addrs   []string          // all RESP addresses
-	Sharded bool              // the cluster has several groups, and no forwarding ports
+	Side     *network.Side
+	Own      string            // RESP address of the side's node
+	Forward  string            // that node's forwarding address
+	Names    map[string]string // of the nodes, by either address
+	Addrs    []string          // all RESP addresses
+	Sharded  bool              // the cluster has several groups, and no forwarding ports
+	Password string            // of the default user, if any
 }
 
 // supported returns mode, or Follower if the place does not have that mode.
@@ -83,7 +84,7 @@ func newCaller(p Place, mode Mode) *caller {
 	c := &caller{place: p, mode: p.supported(mode), clients: map[string]*redis.Client{}}
 	if mode == Cluster {
 		c.cluster = redis.NewClusterClient(&redis.ClusterOptions{
-			Addrs: p.Addrs, MaxRedirects: -1, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true,
+			Addrs: p.Addrs, Password: p.Password, MaxRedirects: -1, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 			Dialer:                   c.dial, DialTimeout: dialTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true, PoolSize: 4,
 			ClusterStateReloadInterval: 500 * time.Millisecond,
@@ -132,7 +133,7 @@ func (c *caller) client(addr string) *redis.Client {
 		return have
 	}
 	opts := &redis.Options{
-		Addr: addr, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, PoolSize: 2,
+		Addr: addr, Password: c.place.Password, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, PoolSize: 2,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		Dialer:                   c.dial, DialTimeout: dialTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true,
 	}

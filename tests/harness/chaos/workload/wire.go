@@ -36,9 +36,9 @@ type wire struct {
 
 // openWire connects to p's node in the given mode and reads frames until close is called.
 func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	dialing, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
-	conn, err := p.Side.Dial(ctx, p.home(mode))
+	conn, err := p.Side.Dial(dialing, p.home(mode))
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +54,12 @@ func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 			w.frames <- f
 		}
 	}()
+	if p.Password != "" {
+		if reply, _ := w.exchange(ctx, "AUTH", "default", p.Password); reply != "OK" {
+			w.close()
+			return nil, fmt.Errorf("AUTH: got %v", reply)
+		}
+	}
 	return w, nil
 }
 
