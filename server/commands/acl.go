@@ -346,18 +346,15 @@ func (l aclLogLength) Store(n int64) { l.log.SetMax(int(n)) }
 // changeUsers replicates the changes that edit derives from the current user table, if any. It
 // returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	if err := s.Home.Sync(s.Context()); err != nil {
+	if err := s.awaitUsers(); err != nil { // a client must see its own earlier changes
 		return err
 	}
-	// A follower may lag, but a client must see its own earlier changes. And the logins so far must outlive their
-	// passwords.
-	if _, self, _ := s.Replicator.Leader(); !self || s.Auth.HasProvisional() {
-		if err := s.Auth.Confirm(s.Context()); err != nil {
-			return err
-		}
+	if s.Auth.HasProvisional() { // the logins so far should outlive their passwords
+		_ = s.Auth.Confirm(s.Context()) // otherwise they end, which is safe
 	}
 	err := s.Spare(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
 	if err == nil {
+		s.EnforceUsers()
 		s.view().SyncUsers()
 	}
 	return err

@@ -66,11 +66,20 @@ func (s caller) retryConflicts(attempt func() error) error {
 			return err
 		}
 		time.Sleep(rand.N(2 * time.Millisecond))
-		if err := s.Auth.Confirm(s.Context()); err != nil {
+		if err := s.awaitUsers(); err != nil {
 			return err
 		}
 	}
 	return api.ErrOverloaded
+}
+
+// awaitUsers waits until this node has the users that the committing leader has.
+func (s caller) awaitUsers() error {
+	err := s.Home.Sync(s.Context())
+	if err == nil && !s.Auth.UsersCurrent() {
+		_, err = s.Replicator.FollowerBarrier(s.Context())
+	}
+	return err
 }
 
 // replicate commits a change of users or settings through the leader, provided that the caller's user and the

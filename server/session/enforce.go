@@ -12,20 +12,16 @@ import (
 // commands that are no longer allowed, so none of them can consume an element after it returns, and disconnects the
 // clients that may not stay.
 func (sh *Shared) EnforceUsers() {
-	var denied []*Session
 	sh.enforceMu.Lock()
+	defer sh.enforceMu.Unlock()
 	for _, affected := range sh.Auth.Affected() {
 		s := affected.(*Session)
 		if w := s.waiter.Current(); w != nil {
 			w.Recheck()
 		}
 		if !s.mayStay() && (!s.Spared() || s.awaitsMessages()) {
-			denied = append(denied, s)
+			s.Kill()
 		}
-	}
-	sh.enforceMu.Unlock()
-	for _, s := range denied {
-		s.Kill()
 	}
 }
 

@@ -120,7 +120,7 @@ type Shared struct {
 	blockConfig  block.Config
 	batchConfig  pipeline.Config
 
-	enforceMu        sync.Mutex    // held while EnforceUsers cancels blocked commands
+	enforceMu        sync.Mutex    // makes EnforceUsers wait for the changes that another call has taken
 	committing       chan struct{} // a lock; see commitChange
 	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
 	crossProtocolLog *rate.Limiter

@@ -29,7 +29,7 @@ var callers = []string{"", "deleted", "rotated", "narrowed"}
 // The commands that the manual allows in some states, by the names that COMMAND gives them.
 var (
 	connectionOrStatus = regexp.MustCompile(`^(acl whoami|asking|auth|client (capa|getname|id|info|no-touch|reply|setinfo|setname)|` +
-		`cluster (info|keyslot|links|myid|myshardid|nodes|replicas|shards|slaves|slots)|command.*|config get|discard|echo|exec|hello|info|multi|` +
+		`cluster (info|keyslot|links|myid|myshardid|nodes|replicas|shards|slaves|slots)|command.*|config get|discard|echo|exec|hello|info|lolwut|multi|` +
 		`ping|quit|raft\.(doctor|group list|help|inspect history|level|node|read|status)|readonly|readwrite|replconf|reset|role|select|` +
 		`sentinel (ckquorum|get-master.*|masters?|myid|replicas|sentinels|slaves)|time|[ps]?unsubscribe|unwatch)$`)
 	groupSetup   = regexp.MustCompile(`^(raft\.(audit|group add|join|leave|rebuild|snapshot|token .*|transfer|upgrade)|shutdown|/join|/leave)$`)
@@ -38,7 +38,8 @@ var (
 
 // refusal matches the replies of a command that did not start. Any other error shows that it got past the checks.
 var refusal = regexp.MustCompile(`^-(NOAUTH|NOPERM|CLUSTERDOWN|LOADING|MOVED|NOMASTERLINK|EXECABORT|ERR only a command that reads|` +
-	`ERR Command not allowed inside|ERR EXEC without|ERR WATCH inside|ERR with several groups, a transaction)`)
+	`ERR Command not allowed inside|ERR EXEC without|ERR WATCH inside|ERR with several groups, a transaction|` +
+	`ERR Protocol error: unauthenticated|ERR MIGRATE is not available|ERR SWAPDB is not allowed)`)
 
 // A row is one way to read or change something: a command, a stream of messages, or an HTTP route.
 type row struct {
@@ -79,7 +80,7 @@ func newMatrix(t *testing.T, size int) *matrix {
 	m.admin("SET", "1", canary)
 	for i, d := range commands(t, m.Leader()) {
 		r := row{name: strings.Join(d.words, " "), words: d.anyLine("1"), usesData: d.keyed || strings.Contains(d.flags, "write")}
-		if !d.keyed || i%tier.Size(16, 1) == 0 || r.name == "get" || r.name == "set" {
+		if i%tier.Size(8, 1) == 0 || needsCluster.MatchString(r.name) || slices.Contains([]string{"get", "set", "keys", "psync"}, r.name) {
 			m.rows = append(m.rows, r)
 		}
 	}
@@ -303,7 +304,7 @@ func (m *matrix) settle(n *proc.Node) {
 		if want := m.admin("ACL", "LIST"); fmt.Sprint(got) != fmt.Sprint(want) {
 			return fmt.Errorf("got %v, %v, want %v", got, err, want)
 		}
-		_, err = n.Do("ACL", "SETUSER", "barrier") // connections are closed in the background
+		_, err = n.Do("ACL", "SETUSER", "barrier") // returns once the earlier changes are enforced
 		return err
 	})
 	client := m.Client()

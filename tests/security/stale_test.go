@@ -110,6 +110,17 @@ func twoGroups(t *testing.T, g2Flags ...string) (home, g2 *proc.Node) {
 	return s.Home.Nodes[0], g2
 }
 
+// recoverGroup gives the group of n a second voter, loses it, and recovers n, which stays stopped.
+func recoverGroup(t *testing.T, n *proc.Node) {
+	t.Helper()
+	lost := proc.NewNode(t, "lost", "--join", n.Raft)
+	lost.Password = password
+	proc.ClusterOf(t, n, lost.Start()).WaitVoters(2)
+	lost.Kill()
+	n.Kill()
+	mustRun(t, "recover", "--yes", "--data-dir", n.Dir)
+}
+
 const recreateBoss = "ACL SETUSER boss on >pw ~* &* +@all"
 
 func TestJoiningNodeFailsClosed(t *testing.T) {
@@ -184,9 +195,8 @@ func TestDeletedUserCannotReturnThroughAPausedGroup(t *testing.T) {
 func TestRecoveredGroupServesNothing(t *testing.T) {
 	t.Parallel()
 	home, g2 := twoGroups(t)
-	g2.Term()
+	recoverGroup(t, g2)
 	awaitReply(t, home, "catch up later", "ACL", "DELUSER", "boss")
-	mustRun(t, "recover", "--yes", "--data-dir", g2.Dir)
 	g2.Start().WaitReady(proc.Timeout)
 	for _, command := range []string{"SYNC", "KEYS *", recreateBoss} {
 		wantOnlyErrors(t, dialAs(t, g2, "boss", "pw").last(command)())

@@ -16,8 +16,7 @@ import (
 )
 
 // TestAccessMatrix tries every command and HTTP route against a node in each state, as callers who have no access, on
-// connections from before and after they lost it. The short tier has the first states, and a sample of the commands
-// with keys.
+// connections from before and after they lost it. The short tier has the first states, and a sample of the commands.
 func TestAccessMatrix(t *testing.T) {
 	t.Parallel()
 	states := []struct {
@@ -131,7 +130,7 @@ func (m *matrix) rebuilding() {
 	proc.Must(m.t, os.WriteFile(filepath.Join(n.Dir, "diverged.json"), []byte("{}"), 0o600))
 	before, early := keptLogins(m.open(n.Start())), keptLogins(m.open(n))
 	m.revoke(m.Leader())
-	m.WaitCaughtUp(n)
+	awaitReply(m.t, n, fmt.Sprint(m.admin("ACL", "LIST")), "ACL", "LIST")
 	m.try("diverged", before)
 	during := m.dial(n)
 	var trying sync.WaitGroup
@@ -170,8 +169,7 @@ func (m *matrix) secondGroup() (*proc.Sharded, *proc.Node) {
 
 func (m *matrix) recovered() {
 	s, n := m.secondGroup()
-	n.Term()
-	mustRun(m.t, "recover", "--yes", "--data-dir", n.Dir)
+	recoverGroup(m.t, n)
 	before, early := m.open(n.Start()), m.open(n)
 	m.revoke(m.Leader())
 	m.try("recovered", append(before, m.dial(n)...))

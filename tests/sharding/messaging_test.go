@@ -109,10 +109,12 @@ func TestPublishReachesAllGroups(t *testing.T) {
 	nodes := slices.Concat(s.Home.Nodes, g2.Nodes)
 	var subscribers []*textConn
 	for _, n := range nodes {
+		if n == g2.Nodes[0] { // the home group's subscriptions precede the second group, which accepts none while it waits
+			s.Admin("RAFT.GROUP", "ADD", "g2", n.Raft)
+			s.WaitBalanced()
+		}
 		subscribers = append(subscribers, dialText(t, n.RESP).send("SUBSCRIBE c").want("[subscribe c :1]"))
 	}
-	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Nodes[0].Raft)
-	s.WaitBalanced()
 	awaitFeeds(t, "PUBLISH c", nodes, subscribers)
 
 	const each = 50

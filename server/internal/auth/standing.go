@@ -66,9 +66,9 @@ func StandingError(t *users.Table) error {
 	case users.Unknown:
 		return &api.SlotDownError{Reason: "This node has not received its cluster's users yet"}
 	case users.Waiting:
-		reason = "is waiting, and cannot run this command until RAFT.GROUP ADD has added it"
+		reason = "has not been added to the cluster yet; it is waiting for RAFT.GROUP ADD"
 	case users.Recovered, users.RecoveredHome:
-		reason = "is recovered, and cannot run this command until RAFT.GROUP ADD in the home group has added it again"
+		reason = "was recovered, and cannot run this command until RAFT.GROUP ADD in the home group has added it again"
 	case users.Retired:
 		reason = "was removed from the cluster; connect to another group"
 	}
