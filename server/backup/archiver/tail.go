@@ -84,12 +84,12 @@ func NewTail(m *fsm.Machine) *Tail {
 
 // altersUser reports whether an existing user was changed or deleted. The default user always exists.
 func altersUser(before, after *system.Users) bool {
-	differs := func(u system.User) bool {
-		old, _ := before.Get(u.Name)
-		now, _ := after.Get(u.Name)
-		return old.Rules != now.Rules
+	for u := range before.Diff(after) {
+		if old, existed := before.Get(u.Name); old.Rules != u.Rules && (existed || u.Name == "default") {
+			return true
+		}
 	}
-	return before != after && (differs(system.User{Name: "default"}) || before != nil && slices.ContainsFunc(before.List, differs))
+	return false
 }
 
 // ownerSince returns when a group got its first slots, or 0 if this process did not see that.
