@@ -78,7 +78,7 @@ func TestTokenOnFreshNode(t *testing.T) {
 	refused(t, joiner(t, "node2", n1.Raft, ""), "a join token is needed")
 	// A node with a pending join must not create a token, because that would bootstrap a new
 	// cluster.
-	waits := joiner(t, "node3", ports.Free(t), "").Start()
+	waits := joiner(t, "node3", ports.Free(t), "").Start("--leader-wait", "1s")
 	proc.Eventually(t, proc.Timeout, "node3 refuses to make a token", func() error {
 		_, err := waits.Do("RAFT.TOKEN", "CREATE")
 		if err == nil || !strings.Contains(err.Error(), "waiting to join") {

@@ -64,7 +64,7 @@ func StandingError(t *users.Table) error {
 	case users.Removed:
 		return api.ErrRemoved
 	case users.Unknown:
-		return &api.SlotDownError{Reason: "This node has not received its cluster's users yet"}
+		return &api.SlotDownError{Reason: "This node lacks its cluster's users; it is waiting to join or to catch up"}
 	case users.Waiting:
 		reason = "has not been added to the cluster yet; it is waiting for RAFT.GROUP ADD"
 	case users.Recovered, users.RecoveredHome:
