@@ -48,6 +48,7 @@ type Machine struct {
 
 	abandonable     []*Snapshot // the open snapshots, if heap is set; see relievePressure
 	uncheckedWrites int
+	shrunkPages     int64 // see paceDeletion
 
 	expired, evicted uint64
 	evictedBytes     int64 // see BytesBeforeEviction
@@ -77,6 +78,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.keys.SetLimits(encodingLimits(state))
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.relievePressure)
+	m.keys.OnShrink(m.paceDeletion)
 	m.cache = new(memo.Cache)
 	m.observers.attachEvents(keys)
 	m.observers.attachNotifications(keys, state)

@@ -34,6 +34,16 @@ func (m *Machine) relievePressure() {
 	}
 }
 
+// paceDeletion counts a replaced page. A long deletion produces garbage faster than the collector of a full
+// node frees it, so it regularly claims memory, which waits for a collection if necessary.
+func (m *Machine) paceDeletion() {
+	const minPages, dataPerPage = 2048, 256 << 10 // about 1% of the data between two claims
+	if m.shrunkPages++; m.shrunkPages >= max(minPages, m.keys.Bytes()/dataPerPage) {
+		m.shrunkPages = 0
+		m.shortOfMemory()
+	}
+}
+
 func (m *Machine) shortOfMemory() bool {
 	if m.heap == nil {
 		return false

@@ -59,3 +59,21 @@ func TestLongWorkWaitsForOvertakenReads(t *testing.T) {
 		r.want("the script", <-done, "$3 999")
 	})
 }
+
+type countingHeap struct{ claims int }
+
+func (h *countingHeap) Claim(int64) bool { h.claims++; return true }
+func (h *countingHeap) Unclaim(int64)    {}
+
+func TestLongDeletionWaitsForMemory(t *testing.T) {
+	r, heap := newRig(t), new(countingHeap)
+	r.m.SetHeap(heap)
+	r.eval("for i = 1, 10000 do redis.call('ZADD', 'z', i, i .. ('x'):rep(500)) end")
+	heap.claims = 0
+	if r.want("a short deletion", r.do("ZREMRANGEBYRANK z 1 100"), ":100"); heap.claims != 0 {
+		t.Errorf("a short deletion made %d claims", heap.claims)
+	}
+	if r.want("a long deletion", r.do("ZREMRANGEBYRANK z 1 -2"), ":9898"); heap.claims == 0 {
+		t.Error("a long deletion made no claim")
+	}
+}

@@ -88,6 +88,15 @@ func (s *Snapshot) Abandon() {
 // abandon snapshots and clear Mirrors.
 func (s *Space) OnCopy(fn func()) { s.workspace.Cursor.OnCopy = fn }
 
+// OnShrink sets a function that is called whenever a deletion replaces a page by a smaller one. It must not
+// use s.
+func (s *Space) OnShrink(fn func()) {
+	s.workspace.Cursor.OnShrink = fn
+	for _, d := range s.dbs {
+		d.cursor.OnShrink = fn
+	}
+}
+
 // checkLive panics if the snapshot was released, because its data may be changing.
 func (s *Snapshot) checkLive() {
 	if s.space == nil {

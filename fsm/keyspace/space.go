@@ -113,6 +113,7 @@ func (s *Space) newDatabase() *database {
 	for _, t := range [...]*dict.Table[object]{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
 		t.Track(&s.log)
 	}
+	d.cursor.OnShrink = s.workspace.Cursor.OnShrink
 	return d
 }
 

@@ -26,6 +26,8 @@ type Cursor[P any] struct {
 	copied int64 // see Copied
 	// OnCopy, if set, is called before a shared page is copied. It must not use the table.
 	OnCopy func()
+	// OnShrink, if set, is called when a deletion has replaced a page. It must not use the table.
+	OnShrink func()
 }
 
 // step is an inner node on the path from the root, and the index of the child taken.

@@ -36,8 +36,10 @@ func (c *Cursor[P]) DeleteWhile(fn func(pos uint64, r Record[P]) bool) {
 
 // shrink rebalances underfull nodes from the leaf up.
 func (c *Cursor[P]) shrink() {
-	n := c.leaf
-	n.trim(&c.pages)
+	n, size := c.leaf, len(c.leaf.page)
+	if n.trim(&c.pages); len(n.page) != size && c.OnShrink != nil {
+		c.OnShrink()
+	}
 	d := c.depth - 1
 	if d >= 0 && n.used() < minPage {
 		c.t.moves++
