@@ -5,6 +5,7 @@ package security
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,7 +54,7 @@ func TestRestoreNeedsThePermissionsOfItsWrites(t *testing.T) {
 func TestGroupHasNoUsersOfItsOwn(t *testing.T) {
 	t.Parallel()
 	home, g2 := twoGroups(t, "--aclfile", aclFile(t, "hidden", "boss"))
-	awaitReply(t, home, "<nil>", "ACL", "DELUSER", "boss")
+	awaitReply(t, home, " <nil>", "ACL", "DELUSER", "boss")
 	for range 2 {
 		for _, user := range []string{"hidden", "boss"} {
 			wantOnlyErrors(t, dialAs(t, g2, "", "").last("AUTH "+user+" pw", "ACL SETUSER more")())
@@ -110,5 +111,54 @@ func TestRecoveryThatOpensNeedsConfirmation(t *testing.T) {
 			t.Fatalf("without %v: got %v, %s", change, err, out)
 		}
 		mustRun(t, append(args, "--accept", "weaker-access")...)
+	}
+}
+
+func TestRecoveryFromAnOpenMemberNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	open, closed := proc.NewNode(t, "node1", longTimeouts...), proc.NewNode(t, "node2", append([]string{"--requirepass", password}, longTimeouts...)...)
+	closed.Password = password
+	proc.StartClusterOf(t, open, closed)
+	awaitReply(t, closed, "[default]", "ACL", "USERS")
+	open.Kill() // first, so that no election makes the other log newer
+	closed.Term()
+	if out, err := runTool(t, "recover", "--yes", "--data-dir", open.Dir, "--compare", closed.Dir); err == nil || !strings.Contains(out, "required a password, but") {
+		t.Errorf("got %v, %s", err, out)
+	}
+}
+
+// During an upgrade, users change through every node, whichever binary leads each group, and replicas stay identical.
+func TestUserChangesAcrossBinaries(t *testing.T) {
+	t.Parallel()
+	start := func(flags ...string) *proc.Cluster {
+		flags = append(flags, longTimeouts...)
+		old := proc.NewNode(t, "old", flags...)
+		old.Binary = proc.BuildPrevious(t)
+		return proc.StartClusterOf(t, old, proc.NewNode(t, "new", flags...))
+	}
+	home, g2 := start(), start("--group", "g2")
+	home.Node("new").MustDo("ACL", "SETUSER", "first")
+	s := proc.ShardedOf(t, home)
+	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Nodes[0].Raft)
+	s.WaitBalanced()
+	previous := "first"
+	for round, leaders := range [][2]string{{"old", "new"}, {"new", "new"}, {"new", "old"}} {
+		for i, group := range []*proc.Cluster{home, g2} {
+			if leader := group.Leader(); leader.ID != leaders[i] {
+				awaitReply(t, leader, "OK", "RAFT.TRANSFER", leaders[i])
+			}
+		}
+		for i, n := range slices.Concat(home.Nodes, g2.Nodes) {
+			user := fmt.Sprint("user", round, "-", i)
+			awaitReply(t, n, "OK", "ACL", "SETUSER", user, "on")
+			awaitReply(t, n, " <nil>", "ACL", "DELUSER", previous)
+			previous = user
+		}
+		for _, n := range g2.Nodes {
+			awaitReply(t, n, "[default "+previous+"]", "ACL", "USERS")
+		}
+		if got := fmt.Sprint(g2.Leader().MustDo("RAFT.AUDIT")); strings.Contains(got, "differs") {
+			t.Fatalf("with the leaders %v: %s", leaders, got)
+		}
 	}
 }

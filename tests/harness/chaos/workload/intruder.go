@@ -34,12 +34,12 @@ func Intrude(ctx context.Context, p Place, user string) (refused int64, err erro
 		}
 		connected := true
 		if user != "" { // a joining node replays the user's whole life, so the login itself may succeed
-			_, connected = w.exchange(ctx, "AUTH", user, password)
+			_, connected = w.roundTrip(ctx, "AUTH", user, password)
 		}
 		for i := 0; connected && i <= turn%40; i++ {
 			var reply any
 			command := intrusions[(turn+i)%len(intrusions)]
-			reply, connected = w.exchange(ctx, strings.Fields(command)...)
+			reply, connected = w.roundTrip(ctx, strings.Fields(command)...)
 			if text, isError := reply.(errorReply); isError && !strings.HasPrefix(string(text), "UNKNOWN") {
 				refused++
 			} else if connected {
@@ -53,8 +53,8 @@ func Intrude(ctx context.Context, p Place, user string) (refused int64, err erro
 	return refused, nil
 }
 
-// exchange sends a command and returns its reply. After ok is false, the connection must be closed.
-func (w *wire) exchange(ctx context.Context, args ...string) (reply any, ok bool) {
+// roundTrip sends a command and returns its reply. After ok is false, the connection must be closed.
+func (w *wire) roundTrip(ctx context.Context, args ...string) (reply any, ok bool) {
 	if w.send(args...) != nil {
 		return nil, false
 	}

@@ -55,7 +55,7 @@ func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 		}
 	}()
 	if p.Password != "" {
-		if reply, _ := w.exchange(ctx, "AUTH", "default", p.Password); reply != "OK" {
+		if reply, _ := w.roundTrip(ctx, "AUTH", "default", p.Password); reply != "OK" {
 			w.close()
 			return nil, fmt.Errorf("AUTH: got %v", reply)
 		}
