@@ -47,6 +47,7 @@ type groupReplica struct {
 }
 
 func (r groupReplica) Members() []api.MemberStatus { return r.status.members() }
+func (r groupReplica) DiskFull() bool              { return r.Disk.RejectsWrites() }
 func (r groupReplica) Changed() <-chan struct{}    { return r.State.Changed.C() }
 
 func (r groupReplica) Propose(ctx context.Context, cmd api.Command) error {

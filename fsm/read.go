@@ -24,8 +24,14 @@ var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not 
 //
 // The only errors are ErrTickNeeded and ErrUnserved, and both leave w unchanged.
 func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
-	r, scheduler := newReader(m, w), m.mu.scheduler
+	r := newReader(m, w)
 	defer r.release()
+	return r.schedule(p, now)
+}
+
+// schedule runs p, after waiting for the ReadScheduler if p is likely to take long.
+func (r *reader) schedule(p *entry.Proposal, now int64) error {
+	scheduler := r.m.mu.scheduler
 	r.mustBeShort = scheduler != nil
 	if err := r.run(p, now); err == nil || !errors.Is(err, errLongRead) {
 		return err

@@ -42,6 +42,14 @@ func UsersPatch(m *Machine, revision uint64, from *system.Users, term uint64) *g
 	return global.UsersPatch(s, from, term)
 }
 
+// HasLoadedScript reports whether SCRIPT LOAD has stored a script with the given text.
+func HasLoadedScript(m *Machine, text []byte) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	sc := m.scripts.cache.FindText(text)
+	return sc != nil && sc.Loaded
+}
+
 // nextSystem applies a system command, which may be a global.Step, and returns the next system state.
 func (a shardApplier) nextSystem(args [][]byte) (next *system.State, err error) {
 	if len(args) > 0 && string(args[0]) == system.CmdCommon && a.system.Shards() != nil {

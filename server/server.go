@@ -151,6 +151,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if o.Memory != nil {
 		s.shared.Evictor.WatchMemory(o.Memory)
 	}
+	if o.Groups != nil {
+		serveResources(&o, rep, s.shared.Evictor.Policy)
+	}
 	s.commands = commands.New(o.Process, rep)
 	s.commands.Exports = export.New(m, rep, o.Settings)
 	s.commands.Exports.ShareFiles(o.Backups.Slots())

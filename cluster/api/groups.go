@@ -3,6 +3,9 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -12,7 +15,8 @@ import (
 // state (fsm.Shards).
 type Groups interface {
 	GroupCalls
-	// Change returns once the home group has committed the new plan. Slots then move in the background.
+	// Change returns once the home group has committed the new plan. Slots then move in the background. It
+	// refuses, and changes nothing, if the groups lack what the moves need.
 	Change(ctx context.Context, c GroupChange) error
 	// List asks each group's leader for its status, and returns the groups sorted by name. An unsharded
 	// cluster has the one group shard.Home.
@@ -22,6 +26,30 @@ type Groups interface {
 	Upgrade(ctx context.Context, dryRun bool) (Upgrade, error)
 	// Stats returns this process's counters without blocking.
 	Stats() MoveStats
+	// Down returns the groups that have not answered this group's leader for a few seconds. A follower may
+	// wait briefly for its leader.
+	Down(ctx context.Context) []string
+	// HoldMoves keeps all slots with their owners for a few seconds, as far as possible. Call it before each
+	// command that clients send to every group in turn. It may wait for a move that is committing.
+	HoldMoves()
+	// OnResources sets the function that describes this group before it is assigned slots.
+	OnResources(func(context.Context) Resources)
+}
+
+// Resources describes what a group has for receiving slots. It is encoded as JSON.
+type Resources struct {
+	// MaxMemory is the setting, and Capacity the largest keyspace that all members can hold. 0 means no limit.
+	MaxMemory, Capacity int64
+	Evicts              bool
+	Members             []MemberResources // of the members that answered
+}
+
+// MemberResources describes one member's disk and archive.
+type MemberResources struct {
+	ID           string
+	Disk         DiskSpace
+	Archive      string // its location, or "" if the member does not archive
+	ArchiveError string `json:",omitempty"`
 }
 
 // GroupCalls sends requests to the leaders of groups. Requests and responses are opaque and limited to
@@ -55,14 +83,17 @@ const (
 	UnpinSlots  GroupOp = "unpin"
 )
 
+// CancelChanges plans every slot for its current owner, and ends all removals. Finished moves stay.
+const CancelChanges GroupOp = "cancel"
+
 // GroupChange is an operator's request to change the groups or the plan.
 type GroupChange struct {
 	Op    GroupOp
-	Name  string      // not for UnpinSlots
+	Name  string      // not for UnpinSlots and CancelChanges
 	Raft  string      // AddGroup: the Raft address of any of the group's nodes
 	Slots shard.Range // PinSlots and UnpinSlots
-	// Force lets AddGroup replace a lost group with an empty one. Otherwise it accepts a long pause for
-	// slots that change faster than they can be copied.
+	// Force lets AddGroup replace a lost group with an empty one. It also accepts evictions, a long pause for
+	// busy slots, and every failed check that does not prove the change impossible.
 	Force bool
 }
 
@@ -77,6 +108,8 @@ type GroupStatus struct {
 	Slots    []shard.Range
 	Planned  int // slots that the group will own when all moves are done
 	Leaving  int // slots that it has yet to give to other groups
+	// Moved has the slots that the latest change has taken from the group so far, with their owners.
+	Moved shard.Table `json:",omitempty"`
 
 	Unreachable string // why its leader did not answer
 
@@ -85,7 +118,23 @@ type GroupStatus struct {
 	Keys, Bytes int64
 	Move        *MoveStatus // its outgoing move, or nil
 	Blocked     string      // why slots that should leave do not; normally empty
+	Canceled    bool        // only for the home group: a cancellation has left the slots uneven
+	DiskFull    bool        // its leader rejects writes for lack of disk space
+	Held        bool        // its moves wait for clients that scan the groups
 	Stats       MoveStats   // of its leader
+}
+
+// DescribeMoved formats Moved as in "0-99 120 to g2, 200-299 to g3".
+func (s *GroupStatus) DescribeMoved() string {
+	var targets, parts []string
+	for _, span := range s.Moved {
+		if slices.Contains(targets, span.Group) {
+			continue
+		}
+		ranges := strings.Trim(fmt.Sprint(s.Moved.Of(span.Group).Ranges()), "[]")
+		targets, parts = append(targets, span.Group), append(parts, ranges+" to "+span.Group)
+	}
+	return strings.Join(parts, ", ")
 }
 
 // MoveStatus describes a move in progress.

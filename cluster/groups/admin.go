@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -26,7 +27,7 @@ func (c *Coordinator) Change(ctx context.Context, change api.GroupChange) error 
 	if s.Status != shard.Active && !s.IsHome() {
 		return api.Refusef("group %s is %s: run this command on a node of the home group", s.Self, s.Status)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*callTimeout+c.LeaderWait)
+	ctx, cancel := context.WithTimeout(ctx, 5*callTimeout+c.LeaderWait)
 	defer cancel()
 	request, err := json.Marshal(change)
 	if err != nil {
@@ -36,7 +37,11 @@ func (c *Coordinator) Change(ctx context.Context, change api.GroupChange) error 
 	if revision := uint64(0); err == nil && json.Unmarshal(response, &revision) == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		c.await(ctx, func() bool { return c.state().Revision >= revision }) // so that List shows the change
+		c.await(ctx, func() bool { // so that List shows the change, and no longer a removed group that had no slots
+			s := c.state()
+			g, _ := s.Group(change.Name)
+			return s.Revision >= revision && (!isLeaving(g) || len(s.Owners.Of(g.Name)) > 0)
+		})
 	}
 	return err
 }
@@ -73,9 +78,14 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 		err = a.add(ctx, c, &next)
 	case !s.Sharded():
 		err = errors.New("the cluster has only one group")
+	case c.Op == api.CancelChanges:
+		a.cancel(ctx, s, &next.Directory)
 	default:
 		if err = reassign(s, c, &next.Directory); err == nil && c.Op == api.RemoveGroup {
 			err = a.checkRemoval(ctx, c.Name)
+		}
+		if err == nil {
+			err = a.replan(ctx, c, &next.Directory)
 		}
 	}
 	if err != nil {
@@ -88,11 +98,43 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 	return next.Revision + 1, nil
 }
 
-// configure rebalances an edited directory, and commits it unless the revision has changed.
+// configure commits an edited directory, unless the revision has changed.
 func (a *admin) configure(ctx context.Context, next shard.Map) error {
 	next.Revision++
-	next.Plan = rebalance(&next.Directory)
 	return a.commit(ctx, shard.Step{Op: shard.Configure, Map: next})
+}
+
+// replan rebalances an edited directory, and checks the result. FORCE extends to the moves that it adds.
+func (a *admin) replan(ctx context.Context, c api.GroupChange, d *shard.Directory) error {
+	s, balanced := a.state(), rebalance(d)
+	d.Plan = nil
+	for _, span := range balanced {
+		for old := range s.Plan.Within(span.Slots) {
+			part := shard.Span{Slots: old.Slots, Assignment: span.Assignment}
+			part.Force = part.Force || c.Force && (old.Group != span.Group || c.Op == api.AddGroup && span.Group == c.Name)
+			d.Plan = d.Plan.Append(part)
+		}
+	}
+	if a.Machine.Version() >= feature.MoveOrigins {
+		d.Origin = origins(&s.Map, d.Plan)
+	}
+	return a.checkPlan(ctx, c, d)
+}
+
+// cancel plans every slot for its owner. It first stops the moves, or one that finished meanwhile would be undone.
+// That can still happen in a group that does not answer, or has an older binary.
+func (a *admin) cancel(ctx context.Context, s *shard.State, d *shard.Directory) {
+	eachGroup(s.Groups, func(i int) error {
+		_, err := ask[struct{}](ctx, a.callOnce, jsonCall{s.Groups[i].Name, topicStop, s.Revision})
+		return err
+	})
+	d.Plan = withdraw(d.Plan, a.takeCensus(ctx, s, "").owners, func(string) bool { return true })
+	for _, g := range s.Groups {
+		if isLeaving(g) || len(d.Plan.Of(g.Name)) > 0 {
+			g.Draining = false
+			d.Put(g)
+		}
+	}
 }
 
 // add admits a new group, cancels a removal, or replaces a group.
@@ -110,7 +152,7 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 		}
 		old.Draining = false
 		next.Put(old)
-		return nil
+		return a.replan(ctx, c, &next.Directory)
 	}
 	r, err := ask[report](ctx, a.at(c.Raft), jsonCall{c.Name, topicReport, reportRequest{}})
 	g := shard.Group{Name: c.Name, ID: r.ID, Replacement: exists && (old.ID != r.ID || old.Replacement)}
@@ -130,11 +172,16 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 	case !a.state().Sharded():
 		err = a.awaitMembers(ctx)
 	}
+	next.Put(g)
+	next.Peers = []shard.Peer{r.Peer}
+	if exists && old.ID != r.ID { // no check may hold up a recovery
+		next.Plan = rebalance(&next.Directory)
+	} else if err == nil {
+		err = a.replan(ctx, c, &next.Directory)
+	}
 	if err == nil {
 		err = a.raiseNewGroup(ctx, c, &r)
 	}
-	next.Put(g)
-	next.Peers = []shard.Peer{r.Peer}
 	return err
 }
 
@@ -186,6 +233,7 @@ func reassign(s *shard.State, c api.GroupChange, d *shard.Directory) error {
 	default:
 		g.Draining = true
 		d.Put(g)
+		d.Plan = withdraw(d.Plan, s.Owners, func(target string) bool { return target == g.Name })
 		d.Plan = rebalance(d)
 		for _, r := range s.Owners.Of(g.Name).Ranges() {
 			d.Plan = amend(d.Plan, r, func(a *shard.Assignment) { a.Force = c.Force })

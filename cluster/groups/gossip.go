@@ -2,12 +2,14 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -23,6 +25,7 @@ const (
 // gossip spreads the directory, and hints about owners and leaders.
 type gossip struct {
 	*router
+	liveness liveness
 
 	mu   sync.Mutex
 	self shard.Peer // the last result of announcement; guarded by mu
@@ -75,6 +78,7 @@ func gained(before, after *shard.State) bool {
 
 // keepInformed exchanges maps with one group until wake is closed.
 func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan struct{}) {
+	defer g.liveness.record(group, true) // nothing would correct it later
 	backoff := announceInterval
 	for open := true; open && ctx.Err() == nil; {
 		period := gossipInterval * time.Duration(max(len(g.state().Groups)-1, 1))
@@ -105,6 +109,7 @@ func (g *gossip) exchange(ctx context.Context, group string) error {
 	s := g.state()
 	other, _ := s.Group(group)
 	answer, err := ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(s.Revision)})
+	g.liveness.record(group, !errors.Is(err, api.ErrNoLeader) && !errors.Is(err, api.ErrUnknownOutcome))
 	if err == nil && answer.Revision < s.Revision {
 		answer, err = ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(answer.Revision)})
 	}
@@ -125,6 +130,9 @@ func (g *gossip) fetchHomeMap(ctx context.Context) {
 }
 
 func (g *gossip) handleMap(ctx context.Context, h header, m mapMessage) (mapMessage, error) {
+	if g.state().Has(h.From, h.FromID) {
+		g.liveness.record(h.From, true)
+	}
 	err := g.learn(ctx, shard.Group{Name: h.From, ID: h.FromID}, &m)
 	return g.message(m.Revision), err
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -39,6 +40,8 @@ type Replica interface {
 	// Clocks returns the log time and wall-clock time that an entry would get now, in milliseconds.
 	Clocks() (now, wall int64)
 	Headroom() Headroom
+	// DiskFull reports whether writes are rejected for lack of disk space.
+	DiskFull() bool
 }
 
 // Config configures a Coordinator.
@@ -67,6 +70,9 @@ type Coordinator struct {
 	mover  *mover
 	target *target
 	admin  *admin
+	holder holder
+	// resources is set by OnResources, possibly after requests have begun to arrive.
+	resources atomic.Pointer[func(context.Context) api.Resources]
 }
 
 // New returns a Coordinator that answers requests, but starts no work until Run.
@@ -90,6 +96,11 @@ func New(cfg Config) *Coordinator {
 	handleJSON(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
 	handleJSON(r, topicSupport, membersOnly, c.admin.handleSupport)
 	handleJSON(r, topicRaise, anyGroup, c.admin.handleRaise)
+	c.mover.gate = &gate{local: l, freezing: task.NewMutex()}
+	handleJSON(r, topicHold, membersOnly, c.mover.gate.handleHold)
+	handleJSON(r, topicStop, membersOnly, c.mover.gate.handleStop)
+	handleJSON(r, topicSurvey, anyGroup, c.handleSurvey)
+	handleJSON(r, topicDown, membersOnly, g.liveness.handleDown)
 	r.Handle(topicStep, c.target.handleStep)
 	return c
 }

@@ -87,7 +87,7 @@ func TestMovesContinueWithoutHome(t *testing.T) {
 		s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: shard.All()})
 		s.eventually(s.balanced)
 		g3.setDown(true)
-		s.change(api.GroupChange{Op: api.PinSlots, Name: "g3", Slots: shard.All()})
+		s.change(api.GroupChange{Op: api.PinSlots, Name: "g3", Slots: shard.All(), Force: true})
 		s.awaitBlocked(g2, "group g3 has no leader")
 		home.setDown(true)
 		g3.setDown(false)

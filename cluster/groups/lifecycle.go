@@ -26,9 +26,13 @@ func (a *admin) run(ctx context.Context) {
 	started, warn := time.Now(), rate.Sometimes{Interval: time.Minute}
 	var work func(context.Context) error
 	for a.await(ctx, func() bool { work = a.pendingWork(); return work != nil }) {
+		began := time.Now()
 		err := work(ctx)
 		if starting := errors.Is(err, api.ErrNoLeader) && time.Since(started) < callTimeout; err != nil && ctx.Err() == nil && !starting {
 			warn.Do(func() { a.Log.Warn("a change to the groups is waiting", "reason", err) })
+		}
+		if _, refused := errors.AsType[*api.RefusedError](err); refused { // checking an admission is costly
+			task.Sleep(ctx, min(10*time.Since(began), 10*maxMeasureTime))
 		}
 		task.Sleep(ctx, pollInterval)
 	}
@@ -55,16 +59,15 @@ func (a *admin) requestAdmission(ctx context.Context) error {
 	return err
 }
 
-// removeDrained deletes the groups that have given away all their slots. A group that knows of its removal
-// accepts no new move, so its report stays true.
+// removeDrained deletes the groups that have given away all their slots.
 func (a *admin) removeDrained(ctx context.Context) (failure error) {
 	s := a.state()
 	for _, g := range s.Groups {
 		if !isLeaving(g) || len(s.Owners.Of(g.Name)) > 0 {
 			continue
 		}
-		r, err := ask[report](ctx, a.callOnce, jsonCall{g.Name, topicReport, reportRequest{Owners: true}})
-		if err != nil || r.Status != shard.Active || r.Revision != s.Revision || r.Moving || len(r.Slots) > 0 {
+		owners, err := a.ownersWithout(ctx, s, g.Name)
+		if owners == nil {
 			failure = errors.Join(failure, err)
 			continue
 		}
@@ -75,7 +78,7 @@ func (a *admin) removeDrained(ctx context.Context) (failure error) {
 		if a.state().Revision != s.Revision {
 			return nil
 		}
-		next := shard.Map{Directory: s.Directory, Owners: r.Owners}
+		next := shard.Map{Directory: s.Directory, Owners: owners}
 		next.Delete(g.Name)
 		if err = a.configure(ctx, next); err == nil {
 			a.Log.Info("removed a group; its nodes can be stopped", "group", g.Name)
@@ -83,6 +86,23 @@ func (a *admin) removeDrained(ctx context.Context) (failure error) {
 		return err
 	}
 	return failure
+}
+
+// ownersWithout returns the owners once a draining group has no slots and can get none, and nil until then. A group
+// that knows of its removal accepts no new move, so its own report suffices. Otherwise all owners must agree.
+func (a *admin) ownersWithout(ctx context.Context, s *shard.State, name string) (shard.Table, error) {
+	r, err := ask[report](ctx, a.callOnce, jsonCall{name, topicReport, reportRequest{Owners: true}})
+	if err == nil {
+		if r.Status != shard.Active || r.Revision != s.Revision || r.Moving || len(r.Slots) > 0 {
+			return nil, nil
+		}
+		return r.Owners, nil
+	}
+	c := a.takeCensus(ctx, s, name)
+	if err := c.checkEmpty(name); err != nil || !c.staysEmpty(name, s.Revision) {
+		return nil, err
+	}
+	return c.owners, nil
 }
 
 // checkReplacement returns an error unless the group that sent r may replace the group of the same name.
@@ -96,10 +116,14 @@ func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *repo
 	return nil
 }
 
-// checkRemoval returns an error while a recovered group may need to receive a copy again, which a draining
-// group would refuse.
+// checkRemoval returns an error if a group is down and may own slots, and while a recovered group may need to
+// receive a copy again, which a draining group would refuse.
 func (a *admin) checkRemoval(ctx context.Context, name string) error {
 	s := a.state()
+	if _, err := ask[report](ctx, a.callUnlessDown, jsonCall{name, topicReport, reportRequest{}}); err != nil {
+		c := a.takeCensus(ctx, s, name)
+		return c.checkEmpty(name)
+	}
 	if g, _ := s.Group(name); !g.Replacement || g.Draining {
 		return nil
 	}
@@ -136,6 +160,7 @@ func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.
 		}
 	}
 	next.Put(shard.Group{Name: shard.Home, ID: a.Machine.ClusterID(), Replacement: true})
+	next.Plan = rebalance(&next.Directory)
 	next.Revision += recoveryGap
 	return nil
 }

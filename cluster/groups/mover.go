@@ -49,6 +49,7 @@ var (
 // mover is the sending side of moves.
 type mover struct {
 	*router
+	gate *gate
 
 	mu     sync.Mutex
 	status progress // guarded by mu
@@ -275,11 +276,11 @@ func (m *mover) give(ctx context.Context, move shard.Move, force bool) error {
 		return err
 	}
 	defer c.close()
-	if err := c.catchUp(ctx); err != nil {
-		return err
+	freeze := func() error {
+		m.frozenAt = time.Now()
+		return m.commit(ctx, shard.Step{Op: shard.Freeze, Move: move})
 	}
-	m.frozenAt = time.Now()
-	if err := m.commit(ctx, shard.Step{Op: shard.Freeze, Move: move}); err != nil {
+	if err := m.gate.pass(ctx, &move, c.catchUp, freeze); err != nil {
 		return err
 	}
 	if err := c.seal(ctx); err != nil {

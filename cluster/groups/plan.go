@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // rebalance returns a plan that divides the unpinned slots evenly among the groups that are not draining,
@@ -77,4 +78,58 @@ func leaving(m *shard.Map, group string) (spans shard.Table) {
 		}
 	}
 	return spans
+}
+
+// withdraw returns the plan without the moves that drop selects by their targets. Their slots stay with their owners.
+func withdraw(plan, owners shard.Table, drop func(target string) bool) (next shard.Table) {
+	for _, planned := range plan {
+		for owned := range owners.Within(planned.Slots) {
+			a := planned.Assignment
+			if owned.Group != a.Group && drop(a.Group) {
+				a = shard.Assignment{Group: owned.Group}
+			}
+			next = next.Append(shard.Span{Slots: owned.Slots, Assignment: a})
+		}
+	}
+	return next
+}
+
+// origins returns Directory.Origin for a new plan. A change that interrupts another counts as part of it.
+func origins(m *shard.Map, plan shard.Table) shard.Table {
+	from, owners, planned := assignmentsOf(m.Owners), assignmentsOf(m.Owners), assignmentsOf(plan)
+	if unfinished := !slices.Equal(owners, assignmentsOf(m.Plan)); unfinished || slices.Equal(owners, planned) {
+		from.set(m.Origin...)
+	}
+	for slot := range from {
+		if from[slot] == owners[slot] && from[slot] == planned[slot] {
+			from[slot] = ""
+		}
+	}
+	return from.table()
+}
+
+// assignments has a group's name, or "", for each slot.
+type assignments []string
+
+func assignmentsOf(t shard.Table) assignments {
+	a := make(assignments, resp.Slots)
+	a.set(t...)
+	return a
+}
+
+func (a assignments) set(spans ...shard.Span) {
+	for _, s := range spans {
+		for slot := s.Slots.First; slot <= s.Slots.Last && s.Slots.Valid(); slot++ {
+			a[slot] = s.Group
+		}
+	}
+}
+
+func (a assignments) table() (t shard.Table) {
+	for slot, group := range a {
+		if group != "" {
+			t = t.Append(shard.Span{Slots: shard.Range{First: slot, Last: slot}, Assignment: shard.Assignment{Group: group}})
+		}
+	}
+	return t
 }

@@ -57,7 +57,22 @@ func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
 		})
 	}
 	wg.Wait()
+	addMoved(list, s)
 	return list
+}
+
+// addMoved sets GroupStatus.Moved. The groups' own reports may be newer than the hints in s.
+func addMoved(list []api.GroupStatus, s *shard.State) {
+	owners := assignmentsOf(s.Owners)
+	for _, g := range list {
+		for i := 0; i < len(g.Slots) && g.Status == shard.Active; i++ {
+			owners.set(shard.Span{Slots: g.Slots[i], Assignment: shard.Assignment{Group: g.Name}})
+		}
+	}
+	current := owners.table()
+	for i := range list {
+		list[i].Moved = leaving(&shard.Map{Owners: s.Origin, Directory: shard.Directory{Plan: current}}, list[i].Name)
+	}
 }
 
 // Stats implements api.Groups.
@@ -114,11 +129,14 @@ func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
 	for _, db := range stats.Databases {
 		status.Keys += int64(db.Keys)
 	}
+	status.DiskFull = c.Replica.DiskFull()
+	status.Canceled = s.IsHome() && !slices.Equal(s.Plan, rebalance(&s.Directory))
 	if out := s.Out; out != nil {
 		status.Move = &api.MoveStatus{Slots: out.Slots, Target: out.Target, Phase: out.Phase, Sent: progress.sent, Bytes: out.Bytes}
 	}
 	if status.Leaving > 0 || s.Out != nil {
 		status.Blocked = progress.problem(s)
+		status.Held = c.mover.gate.held()
 	}
 	return status
 }

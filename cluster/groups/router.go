@@ -26,6 +26,11 @@ const (
 	topicStep   = "step"
 	topicIsOpen = "is-open"
 
+	topicSurvey = "survey"
+	topicHold   = "hold"
+	topicStop   = "stop"
+	topicDown   = "down"
+
 	topicUpgrade = "upgrade"
 	topicSupport = "version-support"
 	topicRaise   = "raise-version"
@@ -221,7 +226,7 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	case !self:
 		return nil, &api.NotLeaderError{Leader: leader}
 	case !known:
-		return nil, fmt.Errorf("the leader of group %s runs an older binary", s.Self)
+		return nil, errOlderBinary(s.Self)
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
 		return nil, errUnknownGroup(s, h)
 	case h.Author != nil && (h.FromID == id || s.Has(h.From, h.FromID)) && !fsm.Users(r.Machine).Matches(*h.Author):
@@ -232,6 +237,11 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		}
 		return topic.serve(ctx, h, request)
 	}
+}
+
+// errOlderBinary refuses an unknown topic. Callers recognize its text.
+func errOlderBinary(group string) error {
+	return fmt.Errorf("the leader of group %s runs an older binary", group)
 }
 
 func errUnknownGroup(s *shard.State, h header) error {

@@ -58,6 +58,8 @@ type simGroup struct {
 	headroom atomic.Int64
 	knows    atomic.Uint64 // the newest version that its binary supports
 	elected  task.Signal
+
+	resources atomic.Pointer[api.Resources]
 }
 
 func newSim(t *testing.T, seed uint64) *sim { return newSimAt(t, seed, feature.Newest) }
@@ -82,6 +84,8 @@ func (s *sim) start(name string) *simGroup {
 	g.knows.Store(feature.Newest)
 	g.headroom.Store(math.MaxInt64)
 	g.Coordinator = New(Config{Replica: g, Upgrader: g, Machine: fsm.New(), Send: s.send, Log: slog.New(slog.DiscardHandler), LeaderWait: time.Second})
+	g.resources.Store(new(api.Resources))
+	g.OnResources(func(context.Context) api.Resources { return *g.resources.Load() })
 	cmds := []entry.Command{system.ClusterInit(fmt.Sprint("id-", len(s.groups))), system.ClusterVersion(s.version)}
 	if name != shard.Home {
 		cmds = append(cmds, (&shard.Step{Op: shard.Await, Name: name}).Command())
@@ -303,6 +307,7 @@ func (g *simGroup) Propose(ctx context.Context, cmd api.Command) error {
 }
 
 func (g *simGroup) Serving() (uint64, bool)       { return g.term.Load(), !g.down.Load() }
+func (g *simGroup) DiskFull() bool                { return false }
 func (g *simGroup) Changed() <-chan struct{}      { return g.elected.C() }
 func (g *simGroup) Barrier(context.Context) error { return nil }
 

@@ -70,14 +70,14 @@ func (a *admin) handleUpgrade(ctx context.Context, _ header, dryRun bool) (u api
 	a.Log.Info("finalizing the upgrade", "from", u.From, "to", u.To)
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
-	u.Unfinished = eachGroup(s, func(i int) error { return a.raiseGroup(ctx, s.Groups[i].Name, u.To) })
+	u.Unfinished = eachGroup(s.Groups, func(i int) error { return a.raiseGroup(ctx, s.Groups[i].Name, u.To) })
 	return u, nil
 }
 
 // planUpgrade finds the newest version that any node supports. It fails unless all nodes do.
 func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, error) {
 	support := make([]api.VersionSupport, len(s.Groups))
-	if failures := eachGroup(s, func(i int) (err error) {
+	if failures := eachGroup(s.Groups, func(i int) (err error) {
 		support[i], err = ask[api.VersionSupport](ctx, a.Call, jsonCall{s.Groups[i].Name, topicSupport, struct{}{}})
 		return err
 	}); failures != "" {
@@ -116,11 +116,11 @@ func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (fa
 	return cmp.Or(failure, ctx.Err())
 }
 
-// eachGroup calls do concurrently with each index of s.Groups, and returns the errors as one line.
-func eachGroup(s *shard.State, do func(i int) error) string {
-	failures := make([]string, len(s.Groups))
+// eachGroup calls do concurrently with each index of groups, and returns the errors as one line.
+func eachGroup(groups []shard.Group, do func(i int) error) string {
+	failures := make([]string, len(groups))
 	var wg sync.WaitGroup
-	for i := range s.Groups {
+	for i := range groups {
 		wg.Go(func() {
 			if err := do(i); err != nil {
 				failures[i] = err.Error()

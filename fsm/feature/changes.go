@@ -16,6 +16,7 @@ var changes = []struct {
 	{MoveEdits, "lets slots with large, busy keys move between groups"},
 	{KeptCopies, "keeps moved slots for recoveries, and keeps unfinished moves from taking clients' memory"},
 	{ProvenArchive, "makes raftkv restore refuse a time that the archive does not cover"},
+	{MoveOrigins, "lists the finished moves of a change to the groups"},
 	{ExactLimits, "bases limits on the work that a command really does"},
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
 }

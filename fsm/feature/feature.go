@@ -88,8 +88,9 @@ const LastAutomatic = 12
 
 // Slot moves in version 13.
 const (
-	MoveEdits  = 13 // a move sends the edits to a key that changes, instead of the whole key
-	KeptCopies = 13 // a source keeps the slots that it gave away, and hidden keys give way to clients' writes
+	MoveEdits   = 13 // a move sends the edits to a key that changes, instead of the whole key
+	KeptCopies  = 13 // a source keeps the slots that it gave away, and hidden keys give way to clients' writes
+	MoveOrigins = 13 // the directory records where the slots of a change were
 )
 
 // Version 13.

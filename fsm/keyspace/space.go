@@ -395,6 +395,9 @@ func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 // cursor.
 const hashBits = 39
 
+// PositionsPerSlot is the number of consecutive positions that belong to each slot.
+const PositionsPerSlot = 1 << hashBits
+
 // position returns a key's position in its database's table.
 func (s *Space) position(key []byte) uint64 {
 	return slotStart(resp.Slot(key)) | s.hasher.Hash(key)>>(64-hashBits)

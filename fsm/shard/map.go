@@ -34,6 +34,9 @@ type Directory struct {
 	Revision uint64  `json:",omitempty"`
 	Groups   []Group `json:",omitempty"` // sorted by name
 	Plan     Table   `json:",omitempty"`
+	// Origin has the owners from before the latest change, for the slots that it concerns. It only serves to name
+	// the finished moves, and is empty below feature.MoveOrigins.
+	Origin Table `json:",omitempty"`
 }
 
 // Group is an entry of the Directory.
@@ -122,7 +125,7 @@ func (m *Map) findPeer(name string) (int, bool) {
 
 // Validate returns an error unless m is a complete map.
 func (m *Map) Validate() error {
-	if _, ok := m.Group(Home); !ok || m.Cluster == "" || !m.Owners.complete() || !m.Plan.complete() {
+	if _, ok := m.Group(Home); !ok || m.Cluster == "" || !m.Owners.complete() || !m.Plan.complete() || !m.Origin.Valid() {
 		return errors.New("the slot map is incomplete")
 	}
 	if len(m.Groups) > MaxGroups {

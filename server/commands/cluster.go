@@ -18,7 +18,7 @@ import (
 // clusterCommands returns the CLUSTER command, which presents the nodes as a Redis Cluster with a
 // shard for each group. Its leader is the master and its other nodes are the replicas.
 func clusterCommands() []command {
-	return []command{declCluster()}
+	return []command{declCluster(), declClusterScan}
 }
 
 func declCluster() command {
@@ -69,12 +69,14 @@ var declClusterInfo = command{
 // may be served, because ioredis does not connect otherwise.
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	v := currentLayout(s)
-	var assigned, failed, nodes, size, term int64
+	var assigned, leaderless, down, nodes, size, term int64
 	for _, sh := range v.shards {
 		for _, r := range sh.slots {
 			assigned += int64(r.Len())
 			if sh.leaderless {
-				failed += int64(r.Len())
+				leaderless += int64(r.Len())
+			} else if sh.down {
+				down += int64(r.Len())
 			}
 		}
 		nodes += int64(len(sh.nodes))
@@ -82,7 +84,7 @@ func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 		term = max(term, int64(sh.term))
 	}
 	state := "ok"
-	if failed == assigned {
+	if leaderless+down == assigned {
 		state = "fail"
 	}
 	var b strings.Builder
@@ -91,9 +93,9 @@ func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	}
 	b.WriteString("cluster_state:" + state + "\r\n")
 	field("cluster_slots_assigned", assigned)
-	field("cluster_slots_ok", assigned-failed)
-	field("cluster_slots_pfail", failed)
-	field("cluster_slots_fail", 0)
+	field("cluster_slots_ok", assigned-leaderless-down)
+	field("cluster_slots_pfail", leaderless)
+	field("cluster_slots_fail", down)
 	field("cluster_known_nodes", nodes)
 	field("cluster_size", size)
 	field("cluster_current_epoch", term)

@@ -16,7 +16,7 @@ import (
 )
 
 // layout is the cluster as the CLUSTER command shows it to one client, with a shard for each
-// group. Building it contacts no other node, so a group that is down appears as it was last known.
+// group. Building it contacts no other group. One that is down keeps its last known master and slots.
 type layout struct {
 	shards  []*shardView // sorted by group name
 	own     *shardView
@@ -31,6 +31,7 @@ type shardView struct {
 	master     string // the master's name, or "" if there is none
 	reachable  bool   // nodes[0] is the master, and the client can use its address
 	leaderless bool   // known only for this node's group
+	down       bool   // another group that does not answer
 	nodes      []nodeView
 }
 
@@ -82,12 +83,15 @@ func newLayout(s caller, t topology) *layout {
 	if state.Status != shard.Retired { // otherwise the name may belong to this group's replacement
 		v.own.slots = state.Owners.Of(state.Self).Ranges()
 	}
-	if v.own.leaderless && !v.own.reachable {
-		// Some clients reject a map with gaps. Any member will redirect them once there is a leader.
-		v.own.setMaster(v.own.nodes[0].ID)
+	if v.own.leaderless { // some clients reject a map with gaps
+		v.own.setMaster(v.own.likelyMaster())
+	}
+	var down []string
+	if s.Groups != nil {
+		down = s.Groups.Down(s.Context())
 	}
 	for _, p := range state.Peers {
-		if other := peerShard(s.Port(), p); len(other.nodes) > 0 {
+		if other := peerShard(s.Port(), p, slices.Contains(down, p.Name)); len(other.nodes) > 0 {
 			other.slots = state.Owners.Of(p.Name).Ranges()
 			v.shards = append(v.shards, other)
 		}
@@ -109,16 +113,39 @@ func ownShard(s caller, t *topology, group string) *shardView {
 }
 
 // peerShard describes another group, without the nodes that have no address for clients of the port.
-func peerShard(via route.Port, p shard.Peer) *shardView {
-	v := &shardView{group: p.Name, term: p.Term}
+func peerShard(via route.Port, p shard.Peer, down bool) *shardView {
+	v := &shardView{group: p.Name, term: p.Term, down: down}
 	for _, n := range p.Nodes {
-		m := api.MemberStatus{Member: system.Member{ID: n.ID, Raft: n.Raft, RESP: n.RESP}, Alive: !n.Down}
+		m := api.MemberStatus{Member: system.Member{ID: n.ID, Raft: n.Raft, RESP: n.RESP}, Alive: !n.Down && !down}
 		if host, port := via.Endpoint(m.Member, api.Ports{Outside: n.Outside}); port != 0 {
 			v.nodes = append(v.nodes, nodeView{MemberStatus: m, name: groupNodeName(p.Name, n.ID), host: host, port: port})
 		}
 	}
 	v.setMaster(p.Leader)
 	return v
+}
+
+// likelyMaster returns the member to name while this node knows no leader. Clients keep that name for up to a
+// minute, so it should be a member that can redirect them. If this node reaches no quorum, only the members that it
+// cannot reach may have a leader.
+func (v *shardView) likelyMaster() string {
+	voters, reached := 0, 0
+	for _, n := range v.nodes {
+		voters += boolToInt(n.Voter)
+		reached += boolToInt(n.Voter && (n.myself || !isDown(&n.MemberStatus)))
+	}
+	rank := func(n nodeView) int {
+		switch {
+		case n.port == 0:
+			return 0
+		case n.myself:
+			return 1
+		case !n.Voter || isDown(&n.MemberStatus) == (2*reached > voters):
+			return 2
+		}
+		return 3
+	}
+	return slices.MaxFunc(v.nodes, func(a, b nodeView) int { return rank(a) - rank(b) }).ID
 }
 
 func (v *shardView) setMaster(id string) {

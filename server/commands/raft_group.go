@@ -30,11 +30,12 @@ func declRaftGroup() command {
 			Summary: "A container for commands about the groups of a sharded cluster.",
 		},
 		sub: []command{
-			sub("ADD", "name raft-address [FORCE]", "Adds a group and rebalances the slots. With FORCE, an empty group may replace a lost one.", clusterWide(cmdGroupAdd)),
+			sub("ADD", "name raft-address [FORCE]", "Adds a group and rebalances the slots. FORCE accepts risks, and lets an empty group replace a lost one.", clusterWide(cmdGroupAdd)),
+			sub("CANCEL", "", "Cancels the moves and removals that have not finished. LIST names the finished moves, which stay.", clusterWide(cmdGroupCancel)),
 			helpCommand("RAFT.GROUP", spec.RaftGroup, spec.Stale, "7.2.0"),
 			sub("LIST", "", "Lists the groups with their nodes, slots and moves.", cmdGroupList),
-			sub("MOVE", "first last name [FORCE]", "Moves slots to a group and pins them there; the name * unpins them. FORCE accepts a long pause.", clusterWide(cmdGroupMove)),
-			sub("REMOVE", "name [FORCE]", "Moves a group's slots away, then removes the group. FORCE accepts a long pause.", clusterWide(cmdGroupRemove)),
+			sub("MOVE", "first last name [FORCE]", "Moves slots to a group and pins them there; the name * unpins them. FORCE accepts risks and a long pause.", clusterWide(cmdGroupMove)),
+			sub("REMOVE", "name [FORCE]", "Moves a group's slots away, then removes the group. FORCE accepts risks and a long pause.", clusterWide(cmdGroupRemove)),
 		},
 	}
 }
@@ -47,6 +48,10 @@ func cmdGroupAdd(s caller, args [][]byte, w *resp.Writer) error {
 	return changeGroups(s, c, args[4:], w)
 }
 
+func cmdGroupCancel(s caller, _ [][]byte, w *resp.Writer) error {
+	return changeGroups(s, api.GroupChange{Op: api.CancelChanges}, nil, w)
+}
+
 func cmdGroupRemove(s caller, args [][]byte, w *resp.Writer) error {
 	return changeGroups(s, api.GroupChange{Op: api.RemoveGroup, Name: string(args[2])}, args[3:], w)
 }
@@ -55,7 +60,7 @@ func cmdGroupMove(s caller, args [][]byte, w *resp.Writer) error {
 	first, ok1 := decimal.ParseInt(args[2])
 	last, ok2 := decimal.ParseInt(args[3])
 	if !ok1 || !ok2 || first < 0 || first > last || last >= resp.Slots {
-		return resp.Error("ERR Invalid or out of range slot")
+		return errSlotRange
 	}
 	c := api.GroupChange{Op: api.PinSlots, Name: string(args[4]), Slots: shard.Range{First: int(first), Last: int(last)}}
 	if c.Name == "*" {
@@ -65,11 +70,11 @@ func cmdGroupMove(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func changeGroups(s caller, c api.GroupChange, options [][]byte, w *resp.Writer) error {
-	c.Force = len(options) == 1 && strings.EqualFold(string(options[0]), "FORCE") && c.Op != api.UnpinSlots
+	c.Force = len(options) == 1 && strings.EqualFold(string(options[0]), "FORCE")
 	switch err := shard.CheckName(c.Name); {
 	case len(options) > 0 && !c.Force:
 		return resp.ErrSyntax
-	case err != nil && c.Op != api.UnpinSlots:
+	case err != nil && c.Op != api.UnpinSlots && c.Op != api.CancelChanges:
 		return resp.Error("ERR " + err.Error())
 	case s.Groups == nil:
 		return errNoGroups
@@ -96,13 +101,15 @@ func writeGroup(w *resp.Writer, g *api.GroupStatus) {
 	status, problem := string(g.Status), g.Blocked
 	if g.Unreachable != "" {
 		status, problem = "unreachable", g.Unreachable
+	} else if problem != "" && (g.Move == nil || g.Move.Phase != shard.Given) {
+		problem += "; RAFT.GROUP CANCEL cancels the change"
 	}
 	var ranges []string
 	slots := 0
 	for _, r := range g.Slots {
 		ranges, slots = append(ranges, r.String()), slots+r.Len()
 	}
-	w.Map(18)
+	w.Map(20)
 	text("name", g.Name)
 	text("id", g.ID)
 	text("status", status)
@@ -140,4 +147,6 @@ func writeGroup(w *resp.Writer, g *api.GroupStatus) {
 		text("raft", n.Raft)
 		text("down", yesNo(n.Down))
 	}
+	text("moved", g.DescribeMoved())
+	text("held", yesNo(g.Held))
 }

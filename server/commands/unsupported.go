@@ -43,14 +43,12 @@ const (
 	hintReset      = "a node's identity never changes; use RAFT.LEAVE"
 	hintSlotStats  = "one group of nodes serves all slots; use INFO and CLUSTER COUNTKEYSINSLOT"
 	hintFlushSlots = "keys are not indexed by slot; use SCAN and UNLINK, or FLUSHALL"
-	hintScan       = "one group of nodes serves all slots; use SCAN"
 )
 
 // shardedHints replaces the hints that are true only of a single group.
 var shardedHints = map[string]string{
 	hintSlots:     "the cluster moves slots by itself; use RAFT.GROUP ADD, REMOVE, MOVE and LIST",
 	hintSlotStats: "use RAFT.GROUP LIST and CLUSTER COUNTKEYSINSLOT",
-	hintScan:      "use SCAN on each master",
 }
 
 // Errors for Valkey's options of commands that are otherwise available.
@@ -82,7 +80,6 @@ func unsupportedCommands() []command {
 	}
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
-		unsupported(server("CLUSTERSCAN", "cursor [option ...]", "9.1.0", 0), hintScan),
 		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
 		unsupported(failover, hintFailover),
 		unsupported(server("HOTKEYS", "subcommand [argument ...]", "8.6.0", spec.Admin|spec.NoScript), "use RAFT.INSPECT HOTKEYS"),

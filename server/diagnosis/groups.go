@@ -40,6 +40,11 @@ type Group struct {
 	Bytes   int64       `json:"bytes"`
 	Version uint64      `json:"cluster_version,omitempty"`
 	Move    *Move       `json:"move,omitempty"`
+	// Moved names the slots that the latest change has taken from the group so far, and their owners.
+	Moved string `json:"moved,omitempty"`
+	Held  bool   `json:"held,omitempty"` // its moves wait for clients that scan the groups
+	// Canceled is set for the home group if a cancellation has left the slots uneven.
+	Canceled bool `json:"canceled,omitempty"`
 }
 
 // A GroupNode is a member of a group, as the group's leader sees it.
@@ -65,6 +70,7 @@ func NewGroup(s *api.GroupStatus) Group {
 	g := Group{
 		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Leader: s.Leader, Nodes: []GroupNode{},
 		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes, Version: s.Version,
+		Moved: s.DescribeMoved(), Held: s.Held, Canceled: s.Canceled,
 	}
 	if s.Unreachable != "" {
 		g.Status, g.Problem = Unreachable, s.Unreachable
@@ -112,6 +118,8 @@ func (s *Sharding) Balanced() bool {
 	return !slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Leaving > 0 || g.Slots != g.Planned || g.Move != nil })
 }
 
+const cancelAdvice = " To cancel the change, run raftkv group cancel; finished moves stay."
+
 // checkGroups reports the problems of a sharded cluster.
 func (r *Report) checkGroups() {
 	own := Group{Name: r.Group, Status: r.GroupStatus}
@@ -129,14 +137,20 @@ func (r *Report) checkGroups() {
 			r.add(Finding{
 				Code: MovesBlocked, Severity: Warning, Group: g.Name,
 				Cause: fmt.Sprintf("Group %s cannot move its slots: %s.", g.Name, g.Problem),
-				Next:  "Remove the cause. The move is retried automatically, and raftkv group list shows its progress.",
+				Next:  "Remove the cause. The move is retried automatically, and raftkv group list shows its progress." + cancelAdvice,
+			})
+		} else if g.Held && !r.MovesPaused {
+			r.add(Finding{
+				Code: MovesBlocked, Severity: Notice, Group: g.Name,
+				Cause: fmt.Sprintf("Group %s delays its moves, because clients are running SCAN, KEYS, DBSIZE or a flush.", g.Name),
+				Next:  "Nothing: moves wait for at most a minute at a time. CLUSTERSCAN does not delay them.",
 			})
 		}
 	}
 	if r.MovesPaused && r.SlotsToMove() > 0 {
 		r.add(Finding{
 			Code: MovesBlocked, Severity: Notice,
-			Cause: "Slots are waiting to move, because move-rate is 0.", Next: "To resume, run CONFIG SET move-rate 32mb.",
+			Cause: "Slots are waiting to move, because move-rate is 0.", Next: "To resume, run CONFIG SET move-rate 32mb." + cancelAdvice,
 		})
 	}
 }
@@ -180,6 +194,12 @@ func (r *Report) checkGroupNodes(g *Group) {
 		}
 		f.Code, f.Cause = GroupUnreachable, fmt.Sprintf("Group %s, with %d of the slots, does not answer %s (%s).", g.Name, g.Slots, r.Reporter, g.Problem)
 		f.Next += ". If they are down, start them. If they are healthy, check the network between the groups' Raft ports."
+		if g.Slots == 0 && !g.Draining && g.Name != shard.Home {
+			f.Next += " If they are gone, run raftkv group remove " + g.Name + "."
+		}
+		if g.Leaving > 0 || g.Slots != g.Planned {
+			f.Cause, f.Next = f.Cause+" A change to the groups is waiting for it.", f.Next+cancelAdvice
+		}
 	case len(down) > 0:
 		f.Code, f.Cause, f.Next = NodeDown, fmt.Sprintf("The leader of group %s cannot reach %s.", g.Name, list(down)), f.Next+"."
 	default:

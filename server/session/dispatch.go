@@ -89,6 +89,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 	if err == nil && cmd == nil && (s.ShardState() != nil || fsm.RunsAtHome(decl)) {
 		cmd, err = involveHome(s, decl)
 	}
+	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.Groups != nil {
+		s.Groups.HoldMoves()
+	}
 	switch {
 	case err != nil:
 		s.reject(decl, err)
@@ -263,6 +266,11 @@ func (s *Session) reject(decl *spec.Command, err error) {
 		err = resp.ExecAbort(err)
 	}
 	s.replyError(err)
+}
+
+// visitsEachGroup reports whether clients send a command to every master in turn, to cover all keys.
+func visitsEachGroup(decl *spec.Command) bool {
+	return len(decl.Keys) == 0 && (decl.Name == "SCAN" || decl.Name == "KEYS" || decl.Name == "DBSIZE" || decl.IsFlush())
 }
 
 // debugAllowed reports whether enable-debug-command lets the client at addr run DEBUG.

@@ -192,7 +192,7 @@ var owners = []struct {
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
 	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/monitoring", "tests/packaging"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/gctune"}},
-	{"github.com/dustin/go-humanize", []string{"cmd/**", "server/diagnosis"}},
+	{"github.com/dustin/go-humanize", []string{"cmd/**", "cluster/groups", "server/diagnosis"}},
 	{"github.com/mattn/go-isatty", []string{"cmd/internal/progress"}},
 	{"golang.org/x/time", []string{"cluster/**", "server/**", "cmd/**"}},
 	{"github.com/minio/minio-go", []string{"server/backup/store"}},

@@ -18,12 +18,17 @@ const (
 	// sendTimeout limits how long a change is retried while the home group has no leader.
 	sendTimeout = 30 * time.Second
 	barWidth    = 30
+	// maxIdleReports is how many reports in a row may show neither work nor the result of a change.
+	maxIdleReports = 10
 )
+
+var errCanceled = errors.New("the change was canceled or replaced by another; finished moves stay")
 
 // A change is a change to the groups in progress.
 type change struct {
 	session *admin.Session
 	log     terminal.Log
+	cancels bool // the change is itself a cancellation
 }
 
 // send runs a RAFT.GROUP command, and retries it during an election. Repeating a change is harmless.
@@ -47,11 +52,12 @@ func (c *change) send(ctx context.Context, request []string) error {
 	}
 }
 
-// watch shows the progress until a report is complete, and returns that report. It prints an obstacle when
+// watch shows the progress until a report is complete, and returns the last report. It prints an obstacle when
 // two reports in a row contain it, which hides most elections.
-func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (*admin.Report, error) {
+func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (last *admin.Report, _ error) {
 	defer c.log.SetStatus("")
 	p := progress{started: time.Now()}
+	idle := 0
 	var seen map[string]int // the number of consecutive reports with each obstacle
 	for terminal.Await(ctx, time.After(admin.PollInterval)) {
 		r, err := c.session.Report(ctx)
@@ -67,9 +73,16 @@ func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (
 			note("", "Waiting for a node to answer.")
 		case err != nil:
 			return nil, err
+		case !c.cancels && isCanceled(r):
+			return r, errCanceled
 		case complete(r):
 			return r, nil
 		default:
+			if last, idle = r, idle+1; !isIdle(r) {
+				idle = 0
+			} else if idle == maxIdleReports {
+				return r, errCanceled
+			}
 			for _, f := range obstacles(r) {
 				note(f.Group+" "+string(f.Code), f.Cause+" "+f.Next)
 			}
@@ -77,7 +90,7 @@ func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (
 		}
 		seen = current
 	}
-	return nil, fmt.Errorf("%v; the change continues in the background, and raftkv group list shows its progress", context.Cause(ctx))
+	return last, fmt.Errorf("%v; the change continues in the background: raftkv group list shows its progress, and raftkv group cancel cancels it", context.Cause(ctx))
 }
 
 // show redraws the progress bar. Without a terminal, it prints a line for each tenth of the slots.

@@ -25,10 +25,10 @@ const anyGroup = "*"
 
 // Flags is the command line of raftkv group.
 type Flags struct {
-	Action string   `arg:"" optional:"" default:"list" enum:"list,add,remove,move" help:"list (the default), add, remove or move."`
+	Action string   `arg:"" optional:"" default:"list" enum:"list,add,remove,move,cancel" help:"list (the default), add, remove, move or cancel."`
 	Args   []string `arg:"" optional:"" name:"argument" help:"A group's name, a Raft address or slots, as shown above."`
 	config.Remote
-	Force bool          `group:"other" help:"With remove or move: accept a long pause for slots that change faster than they are copied. With add: replace a lost group with an empty one, and give up its keys."`
+	Force bool          `group:"other" help:"Accept the risks that the checks name, and a long pause for slots that change faster than they are copied. With add, also replace a lost group with an empty one, and give up its keys."`
 	Wait  time.Duration `group:"other" default:"24h" help:"How long to wait for the slots to move."`
 	JSON  bool          `group:"other" name:"json" help:"With list: print JSON, with all slot ranges."`
 	Help  bool          `group:"other" short:"h" help:"Print this help."`
@@ -45,8 +45,9 @@ func (*Flags) Describe() (name, description string) {
 		"    add NAME RAFT-ADDR    add a group whose nodes were started with --group NAME\n" +
 		"    remove NAME           move a group's slots away, then remove it\n" +
 		"    move FIRST LAST NAME  move slots to a group, and pin them there\n" +
-		"    move FIRST LAST '*'   unpin slots\n\n" +
-		"Each change rebalances the slots and shows the progress. Slots keep moving if you interrupt it; " +
+		"    move FIRST LAST '*'   unpin slots\n" +
+		"    cancel                cancel unfinished moves and removals\n\n" +
+		"Each change is first checked against memory, disks, archives and versions. It then rebalances the slots and shows the progress. Slots keep moving if you interrupt it; " +
 		"CONFIG SET move-rate 0 pauses them. See raftkv help sharding.\n\n" +
 		"Exit status: 0 if the change is complete, 1 if it was refused or is unfinished, 2 for a usage error, 7 if the node does not answer."
 }
@@ -59,13 +60,13 @@ func (f *Flags) Check() error {
 		return config.Usagef("move takes %s; to unpin slots, write '*' with the quotes", want)
 	case len(f.Args) != len(strings.Fields(want)):
 		return config.Usagef("%s takes %s (see raftkv group --help)", f.Action, cmp.Or(want, "no arguments"))
-	case f.Force && (f.Action == "list" || slices.Contains(f.Args, anyGroup)):
-		return config.Usagef("--force applies only to add, remove, and a move to a group")
+	case f.Force && (f.Action == "list" || f.Action == "cancel"):
+		return config.Usagef("--force applies only to add, remove and move")
 	case f.JSON && f.Action != "list":
 		return config.Usagef("--json applies only to list")
 	case f.Wait <= 0:
 		return config.Usagef("--wait must be positive, not %s", f.Wait)
-	case f.Action == "list":
+	case len(f.Args) == 0:
 		return nil
 	}
 	if err := f.parseArgs(); err != nil {
@@ -109,15 +110,22 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 	if f.Force {
 		request = append(request, "FORCE")
 	}
-	c := &change{session: s, log: terminal.Log{Out: out}}
+	c := &change{session: s, log: terminal.Log{Out: out}, cancels: f.Action == "cancel"}
 	if err := c.send(ctx, request); err != nil {
 		return err
 	}
-	c.log.Printf("The change is committed. Slots move in the background, even if you interrupt this command.")
-	if r, err = c.watch(ctx, f.complete); err != nil {
+	if f.Action != "cancel" {
+		c.log.Printf("The change is committed. Slots move in the background, even if you interrupt this command.")
+	}
+	if r, err = c.watch(ctx, f.complete); r != nil && (err != nil || f.Action == "cancel") {
+		err = errors.Join(err, out.Print(status.FinishedMoves(r.Groups, out.Width())...))
+	}
+	if err != nil {
 		return err
 	}
-	if f.Action == "remove" && f.name == shard.Home {
+	if f.Action == "cancel" {
+		c.log.Printf("Canceled. Finished moves stay, and each group keeps the slots below.")
+	} else if f.Action == "remove" && f.name == shard.Home {
 		c.log.Printf("The home group has no slots now. Keep it running: it holds the users, settings and list of groups.")
 	} else if f.Action == "remove" {
 		c.log.Printf("Removed group %s. You can stop its nodes now.", f.name)
@@ -129,17 +137,33 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 // reporter may not know of the change yet.
 func (f *Flags) complete(r *admin.Report) bool {
 	switch g := r.FindGroup(f.name); {
-	case !r.Balanced() || r.Leader == "" || isLoading(r):
+	case !isSettled(r):
 		return false
 	case f.Action == "remove":
 		return g == nil || g.Name == shard.Home && g.Slots == 0
-	case f.name == anyGroup:
+	case f.name == anyGroup, f.Action == "cancel":
 		return true
 	case g == nil || g.Status != shard.Active || g.Draining:
 		return false
 	default:
 		return f.Action == "add" || slices.ContainsFunc(g.Ranges, func(r [2]int) bool { return r[0] <= f.slots.First && f.slots.Last <= r[1] })
 	}
+}
+
+// isSettled reports whether no slots are left to move.
+func isSettled(r *admin.Report) bool { return r.Balanced() && r.Leader != "" && !isLoading(r) }
+
+// isIdle reports whether all groups answer, and none has work left.
+func isIdle(r *admin.Report) bool {
+	return isSettled(r) && !slices.ContainsFunc(r.Groups, func(g diagnosis.Group) bool {
+		return g.Status != shard.Active || g.Draining && g.Name != shard.Home
+	})
+}
+
+// isCanceled reports whether the home group has stopped rebalancing. Unlike the reporter, it knows the latest plan.
+func isCanceled(r *admin.Report) bool {
+	home := r.FindGroup(shard.Home)
+	return home != nil && home.Canceled && isSettled(r)
 }
 
 // isLoading reports whether the reporter may not have loaded the list of groups yet.

@@ -44,7 +44,20 @@ func Groups(groups []diagnosis.Group, columns int) []terminal.Line {
 			moves = append(moves, terminal.Wrap(nil, terminal.Cyan.Text(line), columns)...)
 		}
 	}
+	if s := (diagnosis.Sharding{Groups: groups}); !s.Balanced() {
+		moves = append(moves, FinishedMoves(groups, columns)...)
+	}
 	return append(t.Lines(columns), moves...)
+}
+
+// FinishedMoves names the slots that the latest change has moved.
+func FinishedMoves(groups []diagnosis.Group, columns int) (lines []terminal.Line) {
+	for _, g := range groups {
+		if g.Moved != "" {
+			lines = append(lines, terminal.Wrap(nil, terminal.Plain.Text("Moved from "+g.Name+": slots "+g.Moved+"."), columns)...)
+		}
+	}
+	return lines
 }
 
 func groupStatus(g *diagnosis.Group) terminal.Line {

@@ -45,7 +45,7 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		allowed = slices.Contains(setupCommands, decl.FullName())
 	case users.Retired: // it has no slots, so it redirects every key
 		_, keyed := spec.FirstKey(decl, args)
-		allowed = keyed || decl.Name == "SHUTDOWN"
+		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
 	case users.Removed: // it can neither read nor propose, so it redirects
 		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN"
 	}

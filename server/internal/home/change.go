@@ -34,6 +34,13 @@ func (l *Link) Change(ctx context.Context, c Change) ([]byte, error) {
 	if err := l.checkEnrolled(); err != nil {
 		return nil, err
 	}
+	if isScriptLoad(c.Args) {
+		return l.loadScript(ctx, c)
+	}
+	return l.run(ctx, c)
+}
+
+func (l *Link) run(ctx context.Context, c Change) ([]byte, error) {
 	const overhead = 8
 	size := 0
 	for _, arg := range c.Args {
@@ -68,6 +75,9 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 			return nil, api.Refusef("The user %q is defined in the home group's configuration: remove it there first, or disable it with ACL SETUSER", c.Args[i])
 		}
 	}
+	if reply, ok := l.reloadLibrary(ctx, c.Args); ok {
+		return reply, nil
+	}
 	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Condition, c.Prefix, c.Args))
 	if err != nil || replyError(reply) != nil {
 		return reply, err
@@ -78,10 +88,7 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 		return reply, nil
 	}
 	request := syncRequest{Revision: l.state().Common, FlushEval: name == "SCRIPT" && spec.Upper(c.Args[1]) == "FLUSH"}
-	failed := l.eachGroup(func(group string) error {
-		_, err := topicSync.retry(ctx, l, group, request)
-		return err
-	})
+	failed := l.spread(ctx, request, isScriptLoad(c.Args))
 	if len(failed) > 0 {
 		reply = []byte("-UNKNOWN the home group has applied the change, but these groups have not confirmed it and will catch up later: " + strings.Join(failed, ", ") + "\r\n")
 	}

@@ -82,7 +82,7 @@ func (l *Link) refresh(ctx context.Context) (err error) {
 
 // poll copies the changes that this group has missed. Unless there are any, it does not wake an idle group.
 func (l *Link) poll(ctx context.Context) error {
-	revision, err := topicRevision.retry(ctx, l, shard.Home, none{})
+	revision, err := topicRevision.retry(ctx, l, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
 	if err != nil {
 		return err
 	}

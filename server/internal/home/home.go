@@ -37,7 +37,7 @@ const (
 // The topics that the home group answers.
 const (
 	topicRun      topic[Change, []byte]                 = "common.run"
-	topicRevision topic[none, uint64]                   = "common.revision"
+	topicRevision topic[confirmation, uint64]           = "common.revision"
 	topicDiff     topic[global.Manifest, *global.Patch] = "common.diff"
 	topicLend     topic[[]dedup.Use, []dedup.Loan]      = "session.lend"
 )
@@ -57,7 +57,7 @@ type Replica interface {
 // Config configures a Link.
 type Config struct {
 	Group   string // the name that the node is configured to bootstrap its group with, if any
-	Groups  api.GroupCalls
+	Groups  api.Groups
 	Replica Replica
 	Machine *fsm.Machine
 	Users   *users.Users
@@ -79,6 +79,7 @@ type Link struct {
 	changed      chan struct{}             // signaled when the sharding state changes
 	pulling      chan struct{}             // a lock, held from reading a manifest until its patch is applied
 	borrowFailed atomic.Pointer[time.Time] // when the home group last failed to lend a session
+	confirmed    sync.Map                  // in the home group: the last confirmation of each group, by name
 }
 
 // New returns a Link that answers requests. cfg.Groups may be nil if the cluster cannot be sharded.
@@ -95,7 +96,7 @@ func New(cfg Config) *Link {
 		}
 	})
 	topicRun.handle(l, l.handleRun)
-	topicRevision.handle(l, func(context.Context, none) (uint64, error) { return l.state().Common, nil })
+	topicRevision.handle(l, l.handleRevision)
 	topicDiff.handle(l, l.handleDiff)
 	topicUsers.handle(l, l.handleUsers)
 	topicLend.handle(l, l.handleLend)

@@ -287,8 +287,8 @@ func (n *Node) Ready() error {
 	if err := conn.ReadOnly(ctx).Err(); err != nil {
 		return err
 	}
-	if n.group != "" { // any key may belong to another group
-		return conn.DBSize(ctx).Err()
+	if n.group != "" { // any key may belong to another group, and DBSIZE would delay moves
+		return conn.ClusterCountKeysInSlot(ctx, 0).Err()
 	}
 	return conn.Exists(ctx, "ready").Err()
 }

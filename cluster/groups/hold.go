@@ -1,0 +1,165 @@
+package groups
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+const (
+	// A hold lasts for holdTime, and a node renews it at most every holdRenewal.
+	holdTime    = 4 * time.Second
+	holdRenewal = time.Second
+	// holdTimeout is how long a command waits for a hold. Clients time out later.
+	holdTimeout = 2 * time.Second
+	// maxHeld is how long moves wait for holds. They then ignore holds for as long.
+	maxHeld = time.Minute
+	// stopTime is how long moves wait for the plan of a cancellation.
+	stopTime = 3 * callTimeout
+	// gateInterval is how often a waiting move copies the latest changes.
+	gateInterval = 50 * time.Millisecond
+)
+
+// holder remembers a node's last request for a hold.
+type holder struct {
+	mu      sync.Mutex
+	sent    time.Time       // guarded by mu
+	granted *sync.WaitGroup // guarded by mu; the requests that commands wait for
+}
+
+// HoldMoves implements api.Groups. It informs all groups, because the plan may change during a scan, but waits
+// only for those that have slots to give.
+func (c *Coordinator) HoldMoves() {
+	h := &c.holder
+	h.mu.Lock()
+	if time.Since(h.sent) >= holdRenewal {
+		h.sent, h.granted = time.Now(), new(sync.WaitGroup)
+		s, down := c.state(), c.gossip.liveness.down()
+		for _, g := range s.Groups {
+			request := func() {
+				ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
+				defer cancel()
+				_, _ = ask[struct{}](ctx, c.callOnce, jsonCall{g.Name, topicHold, struct{}{}}) // the command runs regardless
+			}
+			if len(leaving(&s.Map, g.Name)) > 0 && !slices.Contains(down, g.Name) {
+				h.granted.Go(request)
+			} else {
+				go request()
+			}
+		}
+	}
+	granted := h.granted
+	h.mu.Unlock()
+	granted.Wait()
+}
+
+// gate delays the FREEZE of this group's moves, for scans and for cancellations.
+type gate struct {
+	*local
+	freezing task.Mutex // held from finding the gate open until FREEZE is applied
+
+	mu           sync.Mutex // guards the fields below
+	heldUntil    time.Time
+	ignoredUntil time.Time // holds have no effect before
+	// repaidAt is when moves will have run for as long as holds have delayed them.
+	repaidAt time.Time
+	// No move freezes before stoppedUntil, unless the directory is newer than stoppedRevision.
+	stoppedUntil    time.Time
+	stoppedRevision uint64
+}
+
+// pass calls catchUp until the gate is open, and then freeze.
+func (g *gate) pass(ctx context.Context, move *shard.Move, catchUp func(context.Context) error, freeze func() error) error {
+	for waitingSince := (time.Time{}); ; task.Sleep(ctx, gateInterval) {
+		if err := catchUp(ctx); err != nil {
+			return err
+		}
+		if !waitingSince.IsZero() {
+			g.charge(time.Since(waitingSince))
+		}
+		if closed, err := g.tryFreeze(ctx, move, freeze); !closed {
+			return err
+		}
+		waitingSince = time.Now()
+	}
+}
+
+func (g *gate) tryFreeze(ctx context.Context, move *shard.Move, freeze func() error) (closed bool, err error) {
+	if err := g.freezing.Lock(ctx); err != nil {
+		return false, err
+	}
+	defer g.freezing.Unlock()
+	s := g.state()
+	for planned := range s.Plan.Within(move.Slots) {
+		if planned.Group != move.Target {
+			return false, shard.ErrCanceled
+		}
+	}
+	if g.held() || g.stopped(s.Revision) {
+		return ctx.Err() == nil, ctx.Err()
+	}
+	return false, freeze()
+}
+
+// charge accounts for a wait that has just ended.
+func (g *gate) charge(waited time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	debt := max(g.repaidAt.Sub(now.Add(-waited)), 0) + waited
+	if g.repaidAt = now.Add(debt); debt >= maxHeld {
+		g.ignoredUntil = g.repaidAt
+	}
+}
+
+func (g *gate) held() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	return now.Before(g.heldUntil) && !now.Before(g.ignoredUntil)
+}
+
+func (g *gate) stopped(revision uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return revision <= g.stoppedRevision && time.Now().Before(g.stoppedUntil)
+}
+
+func (g *gate) handleHold(ctx context.Context, _ header, none struct{}) (struct{}, error) {
+	g.mu.Lock()
+	g.heldUntil = time.Now().Add(holdTime)
+	g.mu.Unlock()
+	if g.held() {
+		g.awaitCommit(ctx)
+	}
+	return none, nil
+}
+
+// handleStop keeps the group's slots in place until it has a directory that is newer than the given revision.
+func (g *gate) handleStop(ctx context.Context, _ header, revision uint64) (struct{}, error) {
+	g.mu.Lock()
+	g.stoppedUntil, g.stoppedRevision = time.Now().Add(stopTime), max(revision, g.stoppedRevision)
+	g.mu.Unlock()
+	g.awaitCommit(ctx)
+	return struct{}{}, nil
+}
+
+// awaitCommit waits for the end of a move that has passed the gate. It gives up on a move that has stalled,
+// without delaying every caller.
+func (g *gate) awaitCommit(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
+	defer cancel()
+	if g.freezing.Lock(ctx) != nil {
+		return
+	}
+	defer g.freezing.Unlock()
+	g.await(ctx, func() bool {
+		out := g.state().Out
+		now, _ := g.Replica.Clocks()
+		return out == nil || out.Phase == shard.Copying || out.Phase == shard.Given && now-out.Stamp.Now > holdTimeout.Milliseconds()
+	})
+}

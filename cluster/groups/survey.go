@@ -1,0 +1,105 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// maxMeasureTime is how long a group measures its slots. It estimates the rest.
+const maxMeasureTime = time.Second
+
+// survey is what a plan means for one group, and what the group has for it.
+type survey struct {
+	api.Resources
+	Status  shard.Status
+	Version uint64
+	// Bytes is the size of the group's slots, by the group that they are planned for.
+	Bytes map[string]int64
+
+	estimated bool // Resources is unknown
+}
+
+func (s *survey) owned() (total int64) {
+	for _, n := range s.Bytes {
+		total += n
+	}
+	return total
+}
+
+// archives returns the locations that the members archive to.
+func (s *survey) archives() (locations []string) {
+	for _, m := range s.Members {
+		if m.Archive != "" {
+			locations = append(locations, m.Archive)
+		}
+	}
+	return locations
+}
+
+// OnResources implements api.Groups.
+func (c *Coordinator) OnResources(fn func(context.Context) api.Resources) { c.resources.Store(&fn) }
+
+// handleSurvey serves the cluster's groups. A waiting group knows none yet, so it serves any caller.
+func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Table) (survey, error) {
+	s, resources := c.state(), c.resources.Load()
+	switch {
+	case s.Status != shard.Waiting && !s.Has(h.From, h.FromID):
+		return survey{}, errUnknownGroup(s, h)
+	case resources == nil: // the node is starting
+		return survey{}, api.ErrNoLeader
+	case !plan.Valid():
+		return survey{}, fmt.Errorf("group %s got an invalid plan", s.Self)
+	}
+	return survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Resources: (*resources)(ctx)}, nil
+}
+
+// measure returns survey.Bytes. It samples the slots evenly, and divides what it has no time for equally.
+func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
+	const stride = 10007 // odd, so that it reaches every slot
+	bytes, skipped := make(map[string]int64), make(map[string]int64)
+	rest, restSlots, start := fsm.OwnBytes(l.Machine), int64(0), time.Now()
+	for i := range resp.Slots {
+		slot := i * stride % resp.Slots
+		switch target := plan.At(slot).Group; {
+		case s.Owners.At(slot).Group != s.Self:
+		case time.Since(start) > maxMeasureTime:
+			skipped[target]++
+			restSlots++
+		default:
+			_, size := fsm.MeasureSlots(l.Machine, shard.Range{First: slot, Last: slot}, math.MaxInt64)
+			bytes[target] += size
+			rest -= size
+		}
+	}
+	for target, slots := range skipped {
+		bytes[target] += max(rest, 0) / restSlots * slots
+	}
+	return bytes
+}
+
+// surveyGroup asks one group. For a leader with an older binary, it estimates the sizes from its report.
+func surveyGroup(ctx context.Context, call callFunc, group string, plan shard.Table) (*survey, error) {
+	s, err := ask[survey](ctx, call, jsonCall{group, topicSurvey, plan})
+	if !isRefusal(err, errOlderBinary(group)) {
+		return &s, err
+	}
+	r, err := ask[report](ctx, call, jsonCall{group, topicReport, reportRequest{}})
+	s = survey{Status: r.Status, Version: r.Version, Bytes: make(map[string]int64), estimated: true}
+	for _, owned := range r.Slots {
+		for planned := range plan.Within(owned) {
+			s.Bytes[planned.Group] += int64(planned.Slots.Len())
+		}
+	}
+	slots := s.owned()
+	for target, n := range s.Bytes {
+		s.Bytes[target] = r.Bytes * n / slots
+	}
+	return &s, err
+}

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/inspect"
+)
+
+const topicResources = "group.resources"
+
+// serveResources reports the group's memory, disks and archive to the check that precedes a change of the groups.
+func serveResources(o *Options, rep Replicator, policy func() string) {
+	o.Queries.Handle(topicResources, func(context.Context, []byte) ([]byte, error) {
+		m := api.MemberResources{ID: o.NodeID, Disk: rep.Local().Disk}
+		if archive := o.Archiver.Status(); archive.Enabled {
+			m.Archive, m.ArchiveError = o.Archiver.Store.Location(""), archive.Error
+		}
+		return json.Marshal(m)
+	})
+	o.Groups.OnResources(func(ctx context.Context) api.Resources {
+		r := api.Resources{MaxMemory: o.Settings.MaxMemory.Load(), Evicts: policy() != "noeviction"}
+		if o.Memory != nil {
+			limits := o.Memory.Limits()
+			if r.Capacity = max(limits.Capacity, 1); r.Evicts {
+				r.Capacity = api.LowerLimit(r.Capacity, limits.CacheSize)
+			}
+		}
+		members := inspect.AskLive[api.MemberResources](ctx, o.Queries, topicResources, nil)
+		for _, id := range slices.Sorted(maps.Keys(members)) {
+			r.Members = append(r.Members, members[id])
+		}
+		return r
+	})
+}

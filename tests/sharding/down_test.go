@@ -1,0 +1,71 @@
+package sharding
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/cluster/proc"
+)
+
+func TestApplicationStartsWhileAGroupIsDown(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 3, 1)
+	home, g2 := s.Home.Leader(), s.Groups["g2"].Leader()
+	load := func(n *proc.Node, text string) { replyHas(t, n, redis.NewScript(text).Hash(), "SCRIPT", "LOAD", text) }
+	start := func(n *proc.Node) {
+		load(n, "return 'old'")
+		n.MustDo("FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('f', function() end)")
+		n.MustDo("CONFIG", "SET", "notify-keyspace-events", "Ex")
+	}
+	start(home)
+	g3 := s.Groups["g3"].Leader()
+	g3.Kill()
+	start(home)
+	start(g2)
+	awaitReply(t, home, "master,fail", "CLUSTER", "NODES")
+	load(g2, "return 'new'")
+	g3.Start().WaitReady(proc.Timeout)
+	awaitReply(t, g3, "new", "EVALSHA", redis.NewScript("return 'new'").Hash(), 0)
+	home.Kill()
+	load(g2, "return 'old'")
+}
+
+func TestDeadGroupIsShownAsFailed(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 2)
+	g2 := s.Add("g2", 1).Leader()
+	s.WaitBalanced()
+	g2.Kill()
+	for _, n := range s.Home.Nodes {
+		dialText(t, n.RESP).await("CLUSTER INFO", "cluster_slots_ok:8192\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:8192").
+			await("CLUSTER NODES", "disconnected 8192-16383").await("CLUSTER SHARDS", "health fail").await("CLUSTER SLOTS", ":8192 :16383")
+	}
+	g2.Start()
+	for _, n := range s.Home.Nodes {
+		dialText(t, n.RESP).await("CLUSTER INFO", "cluster_slots_ok:16384")
+	}
+}
+
+// To a leader, followers that hang look the same as a partition.
+func TestIsolatedFormerLeaderNamesAnotherMaster(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 1)
+	g2 := s.Add("g2", 3)
+	s.WaitBalanced()
+	former := g2.Leader()
+	for _, n := range g2.Nodes {
+		if n != former {
+			n.Signal(syscall.SIGSTOP)
+			defer n.Signal(syscall.SIGCONT)
+		}
+	}
+	c := dialText(t, former.RESP).await("CLUSTER INFO", "cluster_slots_pfail:8192")
+	_, master, listed := strings.Cut(c.send("CLUSTER SLOTS").next(), ":8192 :16383 ")
+	if !listed || strings.HasPrefix(master, slotsNode(former.RESP, former.MustDo("CLUSTER", "MYID"))) {
+		t.Errorf("got %q, want another node than %s first", master, former.RESP)
+	}
+	c.send("CLUSTER NODES").want("myself,slave")
+}
