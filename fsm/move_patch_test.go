@@ -2,10 +2,12 @@ package fsm
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/tests/tier"
 )
@@ -61,6 +63,14 @@ func randomLines(r *rand.Rand, choices []string) []string {
 		words[i] = w
 	}
 	return strings.Split(strings.Join(words, " "), ";")
+}
+
+// rollBack runs commands in a transaction that then exceeds the growth limit.
+func (g *moveGroup) rollBack(lines []string) {
+	g.budget = entry.Budget{Steps: 1 << 40, MaxMemory: 32 << 20, Threshold: 32 << 20}
+	if got := g.apply(entry.Proposal{Atomic: true, Commands: writes(append(lines, "SETRANGE {a}huge 500000000 x")...)}); got[0] != '-' {
+		g.t.Fatalf("got %.100q, want the transaction to fail", got)
+	}
 }
 
 // finishAndCompare completes a move, which must not change the key {a}.
@@ -120,6 +130,8 @@ func FuzzEditsAgree(f *testing.F) {
 					v.from.do(randomLines(random, anyValueLines)...)
 				case n < 15+4*i && value.rare != nil:
 					v.from.do(randomLines(random, value.rare)...)
+				case n > 94:
+					v.from.rollBack(randomLines(random, slices.Concat(value.small, value.rare, anyValueLines)))
 				default:
 					v.from.do(randomLines(random, value.small)...)
 				}
