@@ -9,6 +9,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
+// OtherGroups names the Risk that groups were added after the end of the log. The first ADD needs every member to
+// have applied cross-slot refuse, so a member without that setting knows that there are none.
+const OtherGroups = "other-groups"
+
 // shardScan is what a logScan learns from the sharding steps.
 type shardScan struct {
 	// joined is the entry since which the unedited log has had other groups, or 0 if it does not show that.
@@ -49,8 +53,8 @@ func (r *Recovery) checkShards(s *shardScan) error {
 				"keep that entry, or restore a backup; nothing was changed", s.joined)
 		}
 		if r.machine.Setting(system.CrossSlot) == system.CrossSlotRefuse {
-			r.notef("WARNING: this node knows of no other groups, but cross-slot is refuse. If groups were added after its last entry, " +
-				"it would serve their slots too: stop them first, or recover from a newer node.")
+			r.Risks = append(r.Risks, Risk{OtherGroups, "This node knows of no other groups, but cross-slot is refuse. If groups were added after its last entry, " +
+				"it would serve their slots too: stop them first, or recover from a newer node."})
 		}
 		return nil
 	}

@@ -84,5 +84,6 @@ func TestFirstGroupNeedsAllMembers(t *testing.T) {
 	for _, n := range s.Home.Nodes {
 		n.Kill()
 	}
-	proc.Must(t, runTool(t, "knows of no other groups", "recover", "--yes", "--data-dir", stale.Dir))
+	proc.Must(t, runTool(t, "nothing was changed (--accept other-groups", "recover", "--yes", "--data-dir", stale.Dir))
+	proc.Must(t, runTool(t, "is now the only voter", "recover", "--yes", "--accept", "other-groups", "--data-dir", stale.Dir))
 }
