@@ -28,6 +28,7 @@ type Group struct {
 	Name     string       `json:"name"`
 	Status   shard.Status `json:"status"`
 	Draining bool         `json:"draining"`
+	DiskFull bool         `json:"disk_full,omitempty"` // its leader answers writes with MISCONF
 	// Problem is why the group is unreachable, or why its slots do not move.
 	Problem string      `json:"problem,omitempty"`
 	Leader  string      `json:"leader"`
@@ -69,7 +70,7 @@ type Move struct {
 func NewGroup(s *api.GroupStatus) Group {
 	g := Group{
 		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Leader: s.Leader, Nodes: []GroupNode{},
-		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes, Version: s.Version,
+		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes, Version: s.Version, DiskFull: s.DiskFull,
 		Moved: s.DescribeMoved(), Held: s.Held, Canceled: s.Canceled,
 	}
 	if s.Unreachable != "" {
@@ -200,6 +201,11 @@ func (r *Report) checkGroupNodes(g *Group) {
 		if g.Leaving > 0 || g.Slots != g.Planned {
 			f.Cause, f.Next = f.Cause+" A change to the groups is waiting for it.", f.Next+cancelAdvice
 		}
+	case g.DiskFull:
+		if g.Slots > 0 {
+			f.Severity = Critical
+		}
+		f.Code, f.Cause, f.Next = DiskFull, fmt.Sprintf("No quorum of group %s has disk space, so writes that add data fail.", g.Name), f.Next+"."
 	case len(down) > 0:
 		f.Code, f.Cause, f.Next = NodeDown, fmt.Sprintf("The leader of group %s cannot reach %s.", g.Name, list(down)), f.Next+"."
 	default:

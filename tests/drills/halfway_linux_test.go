@@ -104,3 +104,12 @@ func TestUnfinishedJoinIsNamed(t *testing.T) {
 	joiner.Kill()
 	wantOutput(t, "members add --wait 1s node2 "+joiner.Raft+" --node "+leader.RESP, 1, "node2 is a member already.*members remove node2")
 }
+
+func TestFullDiskOfAnotherGroup(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	other := s.Groups["g2"].Leader()
+	other.Kill()
+	other.Start("--disk-reserve", "1000000gb")
+	wantStatus(t, []string{"status", "--node", s.Home.Leader().RESP}, unavailable, "^UNAVAILABLE: group g2", "No quorum of group g2 has disk space")
+}
