@@ -87,7 +87,7 @@ model: ## visit every state of large models of the commit rule and of slot moves
 	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
-chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap
+chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap|lifecycle
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
 soak: build ## run mixed traffic with regular failovers, and check for lost writes and leaks; DURATION=1h EVERY=1m DATA=DIR
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) -data "$(DATA)"

@@ -165,8 +165,9 @@ var rules = []rule{
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
 	{"tests/compat/gen", []string{"resp/spec"}},
 	{"tests/compat/scripts", []string{"tests/**", "resp/spec"}},
-	{"tests/harness/bench", []string{"tests/**", "resp"}}, // these three need the hash slots
+	{"tests/harness/bench", []string{"tests/**", "resp"}}, // these need the hash slots
 	{"tests/harness/clients", []string{"tests/**", "resp"}},
+	{"tests/harness/chaos/workload", []string{"tests/**", "resp"}},
 	{"tests/harness/hashtag", []string{"resp"}},
 	{"tests/**", []string{"tests/**"}},
 }

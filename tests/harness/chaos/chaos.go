@@ -61,6 +61,7 @@ type Options struct {
 	Out     io.Writer
 
 	flags, env []string // extra flags and environment for the nodes
+	lifecycle  bool     // set by Lifecycle
 }
 
 // Result is the result of a run.
@@ -110,7 +111,7 @@ func Run(ctx context.Context, opts Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.close()
-	if err := r.work(ctx); err != nil {
+	if err := r.work(ctx, r.injectFaults); err != nil {
 		return nil, err
 	}
 	r.finish()
@@ -209,7 +210,7 @@ func (r *run) newPlaces() (all []workload.Place) {
 }
 
 // work runs clients and faults until the time is up.
-func (r *run) work(ctx context.Context) error {
+func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, schedule *nemesis.Schedule) error) error {
 	kinds := r.opts.Faults
 	if len(kinds) == 0 {
 		kinds = r.defaultFaults()
@@ -239,14 +240,23 @@ func (r *run) work(ctx context.Context) error {
 	}
 	defer watchers.Wait()
 	defer unwatch()
+	places := r.places
+	if r.opts.lifecycle { // the last group comes and goes
+		places = places[:len(places)-r.opts.Nodes]
+	}
 	pool := workload.Start(r.rec, workload.Options{
-		Seed: r.opts.Seed, Places: r.places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(len(r.places)) * 14 * time.Millisecond,
+		Seed: r.opts.Seed, Places: places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(len(r.places)) * 14 * time.Millisecond,
 		LowLimits: r.testsLimits(),
 	})
 	defer pool.Stop()
 	defer r.startBackups()()
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
 	defer r.setNow("")
+	return inject(ctx, timed, schedule)
+}
+
+// injectFaults follows the schedule until timed is done.
+func (r *run) injectFaults(ctx, timed context.Context, schedule *nemesis.Schedule) error {
 	if r.sharded() && len(r.opts.Faults) == 0 {
 		return r.stepWithKills(ctx, timed, schedule)
 	}
@@ -259,7 +269,9 @@ func (r *run) work(ctx context.Context) error {
 }
 
 // testsLimits reports whether the run has transactions that exceed the cluster's limits.
-func (r *run) testsLimits() bool { return slices.Contains(r.opts.Workloads, check.ListAppend) }
+func (r *run) testsLimits() bool {
+	return !r.opts.lifecycle && slices.Contains(r.opts.Workloads, check.ListAppend)
+}
 
 // defaultFaults returns all kinds of faults that this binary supports.
 func (r *run) defaultFaults() []string {

@@ -56,6 +56,9 @@ func (r *run) startGroups() error {
 // startGroup starts a group with wrong clocks and then corrects them. Log time never jumps, so the groups'
 // log times stay hours apart, and every move must convert its deadlines.
 func (r *run) startGroup(g *fleet.Fleet) error {
+	if r.opts.lifecycle { // the archive needs the right time
+		return g.Start(settleTimeout)
+	}
 	setClocks := func(offset time.Duration) (err error) {
 		for _, n := range g.Nodes {
 			err = errors.Join(err, n.SetClock(offset))
@@ -71,21 +74,28 @@ func (r *run) startGroup(g *fleet.Fleet) error {
 func (r *run) moveSlots(ctx context.Context) {
 	const maxSlots, timeout = 3, time.Second
 	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0x510f))
-	for wait(ctx, time.Duration(rnd.Int64N(int64(2*movePace)))) {
+	pace, options := movePace, []any(nil)
+	if r.opts.lifecycle {
+		pace, options = lifecycleMovePace, []any{"FORCE"} // the home group is full
+	}
+	for wait(ctx, time.Duration(rnd.Int64N(int64(2*pace)))) {
 		first := rnd.IntN(workload.Slots)
 		last := min(first+rnd.IntN(maxSlots), workload.Slots-1)
 		n, to := r.fleet.Nodes[rnd.IntN(len(r.fleet.Nodes))], r.groups[rnd.IntN(len(r.groups))]
 		// Let the request finish, so that the plan does not change during the final reads.
 		request, cancel := context.WithTimeout(context.Background(), timeout)
-		_, _ = n.Do(request, "RAFT.GROUP", "MOVE", first, last, to.Group) // may fail during a fault; see checkMoves
+		_, _ = n.Do(request, append([]any{"RAFT.GROUP", "MOVE", first, last, to.Group}, options...)...) // may fail during a fault; see checkMoves
 		cancel()
 	}
 }
 
 // pickEnv returns the group that suffers the next fault.
-func (r *run) pickEnv(rnd *rand.Rand) *nemesis.Env {
+func (r *run) pickEnv(rnd *rand.Rand, kind string) *nemesis.Env {
 	if !r.sharded() {
 		return r.envs[0]
+	}
+	if r.opts.lifecycle && nemesis.SendsCommands(kind) { // which the last group refuses once it is removed
+		return r.envs[rnd.IntN(len(r.envs)-1)]
 	}
 	return r.envs[rnd.IntN(len(r.envs))]
 }

@@ -106,7 +106,7 @@ func plantedRun(t *testing.T, opts Options) (violations, summary string) {
 	}
 	defer r.close()
 	r.settle = 10 * time.Second // a cluster with these bugs may never settle
-	if err := r.work(context.Background()); err != nil {
+	if err := r.work(context.Background(), r.injectFaults); err != nil {
 		t.Fatal(err)
 	}
 	r.finish()

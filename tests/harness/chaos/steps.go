@@ -29,7 +29,7 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 		if i > 0 {
 			wait(ctx, s.Gap)
 		}
-		f, err := r.pickEnv(rnd).Inject(kind, rnd)
+		f, err := r.pickEnv(rnd, kind).Inject(kind, rnd)
 		if err != nil {
 			r.logf("cannot inject %s: %v", kind, err)
 			r.locked(func() { r.skipped++ })
@@ -90,6 +90,9 @@ func (r *run) awaitService(s nemesis.Step) bool {
 	errs := make([]error, len(r.places)+1) // the last is for pub/sub
 	var asking sync.WaitGroup
 	for i, place := range r.places {
+		if r.opts.lifecycle && i >= len(r.places)-r.opts.Nodes { // the last group may have been removed
+			continue
+		}
 		asking.Go(func() {
 			session := workload.NewSession(r.rec, place, workload.Plain)
 			defer session.Close()

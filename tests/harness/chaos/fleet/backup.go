@@ -32,15 +32,15 @@ func (n *Node) Run(limit time.Duration, args ...string) error {
 }
 
 // Restored starts a single-node cluster from a backup on this node's host and waits until it
-// serves. Only one may run at a time.
-func (n *Node) Restored(file string, limit time.Duration) (*Node, error) {
+// serves. Only one may run at a time. The flags are for raftkv restore.
+func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Node, error) {
 	opts := n.opts
-	opts.Env = nil // planted bugs apply only to the cluster under test
+	opts.Env, opts.Flags = nil, nil // planted bugs and limits apply only to the cluster under test
 	restored := &Node{
 		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", portOffset: restoredPortOffset,
 		log: filepath.Join(opts.Dir, "restored.log"),
 	}
-	if err := n.Run(limit, "restore", file, "--node-id", restored.id, "--data-dir", restored.dir); err != nil {
+	if err := n.Run(limit, append([]string{"restore", file, "--node-id", restored.id, "--data-dir", restored.dir}, flags...)...); err != nil {
 		return nil, err
 	}
 	err := restored.Start()

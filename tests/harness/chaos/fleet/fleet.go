@@ -56,7 +56,11 @@ func (f *Fleet) Start(limit time.Duration) error {
 	if err := f.Nodes[0].Start(); err != nil {
 		return err
 	}
-	if err := proc.Poll(limit, f.Nodes[0].Ready); err != nil {
+	started := f.Nodes[0].Ready
+	if f.Group != "" { // a group serves no reads until it is added
+		started = (&Fleet{Nodes: f.Nodes[:1]}).CheckVoters
+	}
+	if err := proc.Poll(limit, started); err != nil {
 		return fmt.Errorf("%s: %w", f.Nodes[0].Name, err)
 	}
 	for _, n := range f.Nodes[1:] {

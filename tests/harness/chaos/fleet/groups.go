@@ -117,3 +117,14 @@ func (f *Fleet) MovePauses() (pauses []time.Duration, err error) {
 	slices.Sort(pauses)
 	return pauses, nil
 }
+
+// Recreate stops the group's nodes, and starts them as a new, empty group.
+func (f *Fleet) Recreate(limit time.Duration) error {
+	for _, n := range f.Nodes {
+		n.Kill()
+		if err := n.Wipe(); err != nil {
+			return err
+		}
+	}
+	return f.Start(limit)
+}

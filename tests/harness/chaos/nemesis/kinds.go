@@ -72,6 +72,11 @@ func WithoutClocks() (names []string) {
 	return names
 }
 
+// SendsCommands reports whether a fault may need more than the status of the group that it hits.
+func SendsCommands(name string) bool {
+	return find(name).group == alone || find(name).group == requests || name == "swap"
+}
+
 func find(name string) *kind {
 	for _, k := range slices.Concat(kinds, groupKinds, moveKills) {
 		if k.name == name {

@@ -64,6 +64,12 @@ func ShardedNames() []string {
 	return slices.DeleteFunc(kindNames(slices.Concat(kinds, groupKinds)), func(name string) bool { return name == "hang-follower" })
 }
 
+// LifecycleNames returns the faults for a cluster whose groups change. A point in time needs the right clocks, and
+// pause-stale needs a slot that stays in each group.
+func LifecycleNames() []string {
+	return slices.DeleteFunc(append(ShardedNames(), MoveKills()...), func(name string) bool { return find(name).group == clocks || name == "pause-stale" })
+}
+
 // isolateGroup cuts a group and its clients off from all other groups.
 func isolateGroup(e *Env, _ *rand.Rand) (*Fault, error) {
 	var others []*fleet.Node

@@ -29,15 +29,20 @@ import (
 // dirEnv tells the isolated process where to write.
 const dirEnv = "RAFTKV_CHAOS_DIR"
 
-// pressure selects chaos.Pressure in the list of faults.
-const pressure = "pressure"
+// These select chaos.Pressure and chaos.Lifecycle in the list of faults.
+const (
+	pressure  = "pressure"
+	lifecycle = "lifecycle"
+)
 
 // settings holds the command-line flags.
 type settings struct {
 	chaos.Options
 	keep bool
-	// Without -faults there are two runs: one with faults, then one with expensive commands.
-	withFaults, withPressure bool
+	// Without -faults there are two runs: one with faults, then one with expensive commands or, from
+	// three groups on, with changing groups.
+	withFaults, withPressure, withLifecycle bool
+	queueMB                                 int
 }
 
 func main() {
@@ -60,10 +65,11 @@ func parse() (*settings, error) {
 	flag.Uint64Var(&s.Seed, "seed", 0, "seed for the fault schedule and the clients; 0 for a random seed")
 	flag.DurationVar(&s.Duration, "duration", time.Minute, "duration of the fault phase")
 	flag.StringVar(&workloads, "workloads", "", fmt.Sprintf("comma-separated, some of %v; all if empty", workload.All))
-	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+"; all if empty")
+	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+","+lifecycle+"; all if empty")
 	flag.StringVar(&s.Dir, "dir", "", "new directory for data, logs and results; a temporary one if empty")
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")
+	flag.IntVar(&s.queueMB, "queue", 100, "size of the busy queue in the lifecycle run, in MB")
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
@@ -79,8 +85,9 @@ func parse() (*settings, error) {
 		return nil, err
 	}
 	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
-	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure })
-	s.withFaults = faults == "" || len(s.Faults) > 0
+	s.withLifecycle = faults == "" && s.Groups > 2 || slices.Contains(s.Faults, lifecycle)
+	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure || name == lifecycle })
+	s.withFaults = faults == "" || len(s.Faults) > 0 && !s.withLifecycle
 	s.Workloads = workload.All
 	if workloads != "" {
 		s.Workloads = nil
@@ -99,6 +106,9 @@ func (s *settings) checkGroupsAndFaults() error {
 	known := append(nemesis.Names(), pressure)
 	if s.Groups > 1 {
 		known = append(nemesis.ShardedNames(), nemesis.MoveKills()...)
+	}
+	if s.Groups > 2 && slices.Contains(s.Faults, lifecycle) {
+		known = append(nemesis.LifecycleNames(), lifecycle)
 	}
 	for _, name := range s.Faults {
 		if !slices.Contains(known, name) {
@@ -163,6 +173,16 @@ func (s *settings) inside() (code int, err error) {
 		if code, err = s.report(chaos.Run(ctx, s.Options)); code != 0 || err != nil {
 			return code, err
 		}
+	}
+	if s.withLifecycle && ctx.Err() == nil {
+		s.Dir = filepath.Join(s.Dir, lifecycle)
+		if err := os.Mkdir(s.Dir, 0o700); err != nil {
+			return 0, err
+		}
+		fmt.Printf("\nlifecycle: changing groups with an archive, evictions and a queue of %d MB\n", s.queueMB)
+		return s.report(chaos.Lifecycle(ctx, s.Options, max(s.queueMB, 1)<<20))
+	}
+	if s.withFaults {
 		s.Duration /= 4
 	}
 	if !s.withPressure || ctx.Err() != nil {

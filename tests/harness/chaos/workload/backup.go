@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
@@ -17,6 +18,9 @@ var inBackups = []check.Workload{check.Register, check.Counter, check.Appends, c
 type Backup struct {
 	Node         string
 	Call, Return int64
+	// Archived marks a point in time, which includes the writes that had reached a log but were not yet visible.
+	// Each slot is then a read of its own, which lasts until the slot's writes in flight have ended.
+	Archived bool
 }
 
 // BackupReader records the contents of backups in a history, as reads that span the backup. It is
@@ -47,7 +51,7 @@ func (r *BackupReader) Read(b Backup, ask func(args ...any) (any, error)) (recor
 	if err != nil || len(values) != len(keys) {
 		return 0, fmt.Errorf("MGET has %d values for %d keys: %w", len(values), len(keys), err)
 	}
-	txn := check.Op{Workload: check.ListAppend, Kind: check.Txn}
+	spans, txns := r.spans(b), make([][]check.Step, Slots)
 	for i, key := range keys {
 		v := value(values[i])
 		if last, known := r.last[key]; known && last.Nil == v.Nil && last.Text == v.Text && r.rec.lastUse(key) < r.before {
@@ -55,17 +59,40 @@ func (r *BackupReader) Read(b Backup, ask func(args ...any) (any, error)) (recor
 		}
 		r.last[key] = v
 		recorded++
+		slot := resp.Slot(key) % len(spans)
 		if workloads[key] == check.ListAppend {
-			txn.Steps = append(txn.Steps, check.Step{Kind: check.Get, Key: key, Result: v})
+			txns[slot] = append(txns[slot], check.Step{Kind: check.Get, Key: key, Result: v})
 		} else {
-			r.record(b, check.Op{Workload: workloads[key], Kind: check.Get, Key: key, Result: v})
+			r.record(spans[slot], check.Op{Workload: workloads[key], Kind: check.Get, Key: key, Result: v})
 		}
 	}
-	if txn.Steps != nil {
-		r.record(b, txn)
+	for slot, steps := range txns {
+		if steps != nil {
+			r.record(spans[slot], check.Op{Workload: check.ListAppend, Kind: check.Txn, Steps: steps})
+		}
 	}
 	r.before = b.Call
 	return recorded, nil
+}
+
+// spans returns the interval of the reads: one for all slots, or one for each.
+func (r *BackupReader) spans(b Backup) []Backup {
+	if !b.Archived {
+		return []Backup{b}
+	}
+	spans := slices.Repeat([]Backup{b}, Slots)
+	for _, op := range r.rec.History.Ops() {
+		if len(op.Steps) > 0 {
+			op.Key = op.Steps[0].Key
+		}
+		if op.Outcome == check.Unknown { // it may commit after its client has given up
+			op.Return = op.Call + int64(2*callTime)
+		}
+		if span := &spans[resp.Slot(op.Key)%Slots]; op.Call <= b.Return && op.Kind != check.Get && op.Outcome != check.Failed && slices.Contains(inBackups, op.Workload) {
+			span.Return = max(span.Return, op.Return)
+		}
+	}
+	return spans
 }
 
 // record gives each read its own client ID, because the reads overlap.
