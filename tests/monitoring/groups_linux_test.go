@@ -52,4 +52,4 @@ func killInGroup(node int) func(*cluster) {
 	return func(c *cluster) { c.sharded.Groups["g2"].Nodes[node].Kill() }
 }
 
-func (c *cluster) moveToDeadGroup() { c.sharded.Admin("RAFT.GROUP", "MOVE", 0, 0, "g2") }
+func (c *cluster) moveToDeadGroup() { c.sharded.Admin("RAFT.GROUP", "MOVE", 0, 0, "g2", "FORCE") }
