@@ -101,7 +101,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 		return err
 	}
 	defer files.Close()
-	conv, trial, scale := converter{out: newReporter(io.Discard)}, fsm.New(), fsm.New()
+	conv, trial, sizes := converter{out: newReporter(io.Discard)}, fsm.New(), newSizer()
 	var peak, untried int64
 	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -118,7 +118,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 				applyLocally(trial, c.DB, c.Args)
 				peak = max(peak, trial.Bytes())
 			case item.Record != nil:
-				untried += measure(scale, c)
+				untried += sizes.exact(c)
 			}
 		}
 	}

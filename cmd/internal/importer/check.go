@@ -71,6 +71,7 @@ type fileCheck struct {
 	ctx   context.Context
 	file  io.ReadSeeker
 	start int64
+	size  func(importstep.Command) int64 // a method of sizer
 }
 
 // sizedKey is the command that stores a key, and the key's size in memory and in the file.
@@ -80,6 +81,8 @@ type sizedKey struct {
 }
 
 func (c *fileCheck) run() error {
+	sizes := newSizer()
+	c.size = sizes.bound
 	var sample []byte // the first command of each kind, without its value
 	sampled := make(map[string]bool)
 	err := c.eachKey(func(t *target, k sizedKey) error {
@@ -105,6 +108,21 @@ func (c *fileCheck) run() error {
 	}
 	if c.targets.checkMemory() == nil { // even if no key is replaced
 		return nil
+	}
+	c.size = sizes.exact
+	return c.checkExactly()
+}
+
+func (c *fileCheck) checkExactly() error {
+	for _, t := range c.targets {
+		t.adds = 0
+	}
+	err := c.eachKey(func(t *target, k sizedKey) error {
+		t.adds += k.memory
+		return nil
+	})
+	if err != nil || c.targets.checkMemory() == nil {
+		return err
 	}
 	if err := c.credit(); isUnavailable(err) {
 		c.out.printf("Warning: cannot measure the keys that stay, so the data may not fit: %v.", err)
@@ -142,7 +160,7 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 		return err
 	}
 	records.MaxValue, records.SkipValues = maxStepSize, c.Force
-	conv, scale, now := converter{out: newReporter(io.Discard)}, fsm.New(), time.Now().UnixMilli()
+	conv, now := converter{out: newReporter(io.Discard)}, time.Now().UnixMilli()
 	for {
 		offset := records.Offset()
 		r, err := records.Next()
@@ -156,21 +174,11 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 			continue
 		}
 		if cmd, ok := conv.key(r); ok {
-			if err := fn(c.targets.ownerOf(r.Key), sizedKey{cmd, measure(scale, cmd), records.Offset() - offset}); err != nil {
+			if err := fn(c.targets.ownerOf(r.Key), sizedKey{cmd, c.size(cmd), records.Offset() - offset}); err != nil {
 				return err
 			}
 		}
 	}
-}
-
-var wordDel = []byte("DEL")
-
-// measure returns the memory that the key of c uses. It leaves m empty.
-func measure(m *fsm.Machine, c importstep.Command) int64 {
-	applyLocally(m, 0, c.Args)
-	with := m.Bytes()
-	applyLocally(m, 0, [][]byte{wordDel, c.Args[1]})
-	return with - m.Bytes()
 }
 
 // credit accounts for the cluster's keys that the load deletes, replaces or keeps.
