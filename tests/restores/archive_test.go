@@ -50,8 +50,9 @@ func TestGroupWithoutArchive(t *testing.T) {
 	wantTool(t, "0:.*intact from.*group g2.*no usable archive", "restore", dir, "--list")
 	wantTool(t, "1:", "verify", dir)
 
+	time.Sleep(1500 * time.Millisecond) // a gap of up to a second could be clock skew
+	proc.Fill(t, s.Client(), "key", 100)
 	g2.Term()
-	time.Sleep(time.Second) // a shorter gap could be clock skew
 	awaitArchived(t, g2.Start("--backup-to", dir).WaitReady(proc.Timeout))
 	wantTool(t, "0:.*has 100 keys", "restore", dir, "--dry-run", "--until", moment())
 	wantTool(t, "0:.*with all groups: gap.*with all groups: restorable", "restore", dir, "--list")
