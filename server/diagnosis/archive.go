@@ -9,6 +9,8 @@ import (
 
 // ArchiveCheck is what the node that writes an archive has found by verifying it. It is zero on other nodes.
 type ArchiveCheck struct {
+	// Off is set in the answer of a home group that keeps no archive.
+	Off bool `json:"off,omitempty"`
 	// Broken is set from the loss of a needed file until a new base is verified.
 	Broken bool `json:"broken,omitempty"`
 	// Gaps holds the start and end of the periods that cannot be restored, oldest first.
@@ -24,6 +26,9 @@ func (r *Report) checkArchive() {
 	for _, m := range r.reporting() {
 		if a := m.Node.Archive; a != nil {
 			r.addArchiveFindings(a.ArchiveCheck, Finding{Nodes: []string{m.ID}})
+			if r.HomeArchive.Off {
+				r.HomeArchive.Absent = []string{shard.Home}
+			}
 		}
 	}
 	r.addArchiveFindings(r.HomeArchive, Finding{Group: shard.Home})

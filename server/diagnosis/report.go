@@ -145,6 +145,8 @@ type Link struct {
 type Disk struct {
 	Free  int64 `json:"free_bytes"`
 	Total int64 `json:"total_bytes"`
+	// Reserve is the part of Free that writes may not use. Older binaries do not report it.
+	Reserve int64 `json:"reserve_bytes,omitempty"`
 	// Syncs is the number of recent log writes, from which the percentiles are computed.
 	Syncs   int64   `json:"recent_syncs"`
 	SyncP50 float64 `json:"sync_p50_ms"`

@@ -49,7 +49,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		Memory: counters.Memory, Clients: counters.Clients, Load: in.history.recent(time.Now(), counters),
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
 		Disk: diagnosis.Disk{
-			Free: local.Disk.Free, Total: local.Disk.Total, Hung: local.DiskHung,
+			Free: local.Disk.Free, Total: local.Disk.Total, Reserve: local.Disk.Reserve, Hung: local.DiskHung,
 			Low: local.Disk.Low, Exhausted: local.Disk.Exhausted, RejectsWrites: local.Disk.RejectsWrites,
 		},
 	}

@@ -82,7 +82,7 @@ func TestImportWithFewPermissions(t *testing.T) {
 	do(t, client(t, source.RESP, 0), "SET a 1", "ACL SETUSER bare on >pw +psync +replconf", "ACL SETUSER reader on >pw +psync +replconf +info +config|get")
 	ours := client(t, n.RESP, 0)
 	do(t, ours, "ACL SETUSER default -raft.group -cluster -info -raft.import|list")
-	start(t, n, saved(t, nodeOrigin(t))).wantExit(0, "cannot check that the data fits", "'info'")
+	start(t, n, saved(t, nodeOrigin(t))).wantExit(0)
 	if denials := n.MustDo("ACL", "LOG").([]any); len(denials) != 1 {
 		t.Errorf("got ACL denials other than that of INFO: %v", denials)
 	}

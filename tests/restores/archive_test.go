@@ -60,6 +60,20 @@ func TestGroupWithoutArchive(t *testing.T) {
 	wantTool(t, "1:.*gap in another group", "verify", dir)
 }
 
+func TestHomeStopsArchiving(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := proc.StartSharded(t, 2, 1, "--backup-to", dir)
+	home := s.Home.Leader()
+	awaitArchived(t, home)
+	home.Term()
+	home.Start("--backup-archive=no").WaitReady(proc.Timeout)
+	until := moment()
+	proc.Fill(t, s.Client(), "key", 20)
+	awaitReply(t, s.Groups["g2"].Leader(), "^degraded.*lacks the latest changes of group home", "RAFT.DOCTOR")
+	wantTool(t, "1:.*of group home, and later changes may be missing", "restore", dir, "--dry-run", "--until", until)
+}
+
 func TestTimeAfterTheArchive(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "backups")
@@ -78,6 +92,9 @@ func TestTimeAfterTheArchive(t *testing.T) {
 	wantTool(t, "0:.*Warning.*has 2 keys", "restore", dir+".old", "--dry-run", "--until", until, "--accept", "archive-end")
 	wantTool(t, "1:.*not updated since", "verify", dir+".old", "--max-age", "1s")
 	wantTool(t, "0:.*Verified", "verify", dir+".old", "--max-age", "0")
+	heads, _ := filepath.Glob(dir + ".old/archive/*.head")
+	proc.Must(t, os.Truncate(heads[0], 0))
+	wantTool(t, "1:.*head file is missing or damaged", "verify", dir+".old")
 }
 
 func TestArchiveAcrossRecovery(t *testing.T) {

@@ -62,6 +62,18 @@ func TestRestoreThatJustFits(t *testing.T) {
 	wantTool(t, "1:.*does not fit", "restore", file, "--node", n.RESP, "--flush")
 }
 
+func TestNoCreditForUncertainSavings(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	wantReply(t, n, "OK", "DEBUG POPULATE 1500 key 1000")
+	file := backUp(t, n)
+	wantReply(t, n, "OK", "FLUSHALL", "SETRANGE key:1 1000000 x", "CONFIG SET maxmemory 2mb maxmemory-policy allkeys-lru")
+	for _, rule := range []string{"", "-info", "-memory"} {
+		wantReply(t, n, "OK", "ACL SETUSER loader on >pw ~* +@all "+rule)
+		wantTool(t, "1:.*does not fit.*nothing was changed", "restore", file, "--replace", "--node", "redis://loader:pw@"+n.RESP)
+	}
+}
+
 func TestEachGroupMustFit(t *testing.T) {
 	t.Parallel()
 	source, s := start(t), proc.StartSharded(t, 2, 1)

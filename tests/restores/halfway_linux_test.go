@@ -76,6 +76,16 @@ func TestSaveFillsTheDisk(t *testing.T) {
 	})
 }
 
+func TestRestoreLeavesTheDiskReserve(t *testing.T) {
+	t.Parallel()
+	source, n := start(t), proc.NewNode(t, "small", "--leader-wait=30s", "--disk-reserve=200mb")
+	proc.SmallDisk(t, n, "size=256m")
+	wantReply(t, n.Start().WaitReady(proc.Timeout), "OK", "SET k v")
+	fill(source, 30)
+	wantTool(t, "1:.*beyond its reserve.*nothing was changed", "restore", backUp(t, source), "--flush", "--node", n.RESP)
+	wantReply(t, n, "^v$", "GET k")
+}
+
 // No way of downloading the data ends like a complete file if the node stops.
 func TestSourceStopsHalfway(t *testing.T) {
 	t.Parallel()

@@ -125,10 +125,7 @@ func (c *fileCheck) checkExactly() error {
 		return err
 	}
 	if err := c.credit(); isUnavailable(err) {
-		c.out.printf("Warning: cannot measure the keys that stay, so the data may not fit: %v.", err)
-		for _, t := range c.targets {
-			t.frees = t.used
-		}
+		c.out.printf("Assuming that the cluster's keys stay, because they cannot be measured: %v.", err)
 	} else if err != nil {
 		return err
 	}
@@ -144,7 +141,7 @@ func (c *fileCheck) checkTarget(t *target, sample []byte) error {
 		err = t.checkStep(c.ctx, "CLEAR", strconv.Itoa(c.scope().databases), "0", strconv.Itoa(allSlots[0].last), c.Prefix)
 	}
 	if err == nil && t.stored > 0 {
-		err = t.checkDisks(c.ctx)
+		err = t.checkDisks(c.ctx, c.Flush && c.unfiltered())
 	}
 	return err
 }
@@ -225,7 +222,7 @@ func (c *fileCheck) creditExisting() error {
 			live, err := usage(conn, b.db, b.keys)
 			for i, size := range live {
 				if c.Replace {
-					t.frees += size
+					t.frees += min(size, b.sizes[i]) // a key that shrinks may come last
 				} else if size > 0 {
 					t.adds -= b.sizes[i]
 				}

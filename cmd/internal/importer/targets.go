@@ -95,6 +95,9 @@ func (t *target) String() string {
 
 func (t *target) readLimits(conn *client.Conn) error {
 	info, err := conn.Info("default")
+	if isUnavailable(err) {
+		info, err = infoFromDiagnosis(conn)
+	}
 	if err != nil {
 		return err
 	}
@@ -103,6 +106,9 @@ func (t *target) readLimits(conn *client.Conn) error {
 		return n
 	}
 	t.used, t.evicted, t.node = number("used_memory"), number("evicted_keys"), conn.Address
+	if info["evicted_keys"] == "" {
+		t.node = client.Address{}
+	}
 	if t.Name != "" { // used_memory includes moved keys, which give way to writes
 		t.used = t.bytes
 	}
@@ -114,6 +120,27 @@ func (t *target) readLimits(conn *client.Conn) error {
 		t.limitName = "maxmemory"
 	}
 	return nil
+}
+
+// infoFromDiagnosis returns the memory fields of INFO for a user who may not run it.
+func infoFromDiagnosis(conn *client.Conn) (map[string]string, error) {
+	var report diagnosis.Report
+	var capacity, cache int64
+	info, err := make(map[string]string), diagnose(conn, &report)
+	for _, member := range report.Members {
+		if member.Node == nil {
+			continue
+		}
+		m := &member.Node.Memory
+		if m.Limit != 0 {
+			capacity, cache = api.LowerLimit(capacity, max(m.Data+m.Room, 1)), api.LowerLimit(cache, m.CacheSize)
+		}
+		if member.ID == report.Reporter {
+			info["used_memory"], info["maxmemory"], info["maxmemory_policy"] = fmt.Sprint(m.Data), fmt.Sprint(m.Max), m.Policy
+		}
+	}
+	info["memory_capacity"], info["memory_cache_size"] = fmt.Sprint(capacity), fmt.Sprint(cache)
+	return info, err
 }
 
 func (all targets) sharded() bool { return len(all) > 0 && all[0].Name != "" }
@@ -133,27 +160,34 @@ func (all targets) checkMemory() error {
 	for _, t := range all {
 		if stays := max(t.used-t.frees, 0); t.limit > 0 && t.adds > 0 && stays+t.adds > t.limit {
 			return fmt.Errorf("the data does not fit: %s would hold %s from the file and %s of its own keys, but %s allows %s; "+
-				"raise that limit, or use --force to accept eviction or a partial load",
-				t, progress.Size(t.adds), progress.Size(stays), t.limitName, progress.Size(t.limit))
+				"raise that limit by %s bytes, or use --force to accept eviction or a partial load",
+				t, progress.Size(t.adds), progress.Size(stays), t.limitName, progress.Size(t.limit), progress.Count(stays+t.adds-t.limit))
 		}
 	}
 	return nil
 }
 
-// checkDisks requires space for the file's keys on each member that reports its disk.
-func (t *target) checkDisks(ctx context.Context) error {
+func diagnose(conn *client.Conn, report *diagnosis.Report) error {
+	v, err := conn.Do("RAFT.DOCTOR", "JSON")
+	return cmp.Or(err, json.Unmarshal([]byte(v.Text()), report))
+}
+
+// checkDisks requires space for the file's keys in the log and in a snapshot, on each member that reports its
+// disk. The reserve already covers a snapshot of the keys that are replaced.
+func (t *target) checkDisks(ctx context.Context, replacesAll bool) error {
+	needed := 2 * t.stored
+	if replacesAll {
+		needed -= min(t.stored, t.used)
+	}
 	var report diagnosis.Report
-	err := t.with(ctx, func(conn *client.Conn) error {
-		v, err := conn.Do("RAFT.DOCTOR", "JSON")
-		return cmp.Or(err, json.Unmarshal([]byte(v.Text()), &report))
-	})
+	err := t.with(ctx, func(conn *client.Conn) error { return diagnose(conn, &report) })
 	if isUnavailable(err) {
 		return nil
 	}
 	for _, m := range report.Members {
-		if n := m.Node; n != nil && n.Disk.Total > 0 && n.Disk.Free < t.stored {
-			return fmt.Errorf("the data does not fit: it has %s, but %s of %s has %s of free disk space; add space, or use --force",
-				progress.Size(t.stored), m.ID, t, progress.Size(n.Disk.Free))
+		if n := m.Node; n != nil && n.Disk.Total > 0 && n.Disk.Free-n.Disk.Reserve < needed {
+			return fmt.Errorf("the data does not fit: it needs %s, but %s of %s has %s of disk space beyond its reserve; add space, or use --force",
+				progress.Size(needed), m.ID, t, progress.Size(max(n.Disk.Free-n.Disk.Reserve, 0)))
 		}
 	}
 	return err

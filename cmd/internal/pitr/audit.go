@@ -153,8 +153,10 @@ func (a *auditor) printFiles(d *audit) {
 	if d.end.Index > last.Index {
 		a.problem("not restorable up to %s: a file is missing or damaged, or a base snapshot is still being written", d.end)
 	}
-	if d.head.Due == 0 && d.group == "" {
-		a.printf("the archive does not say whether the cluster has other groups, or is up to date; raftkv verify tries a restore")
+	if d.head.Cluster == "" {
+		a.problem("the head file is missing or damaged, so newer files may be missing too")
+	} else if d.head.Due == 0 && d.group == "" {
+		a.printf("an older release wrote the archive, so it does not say whether there are other groups, or whether it is up to date")
 	}
 }
 

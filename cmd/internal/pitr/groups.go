@@ -45,6 +45,9 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archi
 	if err := s.survey(ctx); err != nil {
 		return nil, err
 	}
+	if s.running && s.excused != nil {
+		return nil, s.excused
+	}
 	parts, err := divide(s.groups)
 	if errors.Is(err, errInTransit) {
 		s.findEarlierGives(ctx)

@@ -39,7 +39,7 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 	if target.Time != 0 {
 		fmt.Fprintf(out, "Restoring the state just before %s.\n", archive.FormatTime(target.Time))
 	}
-	in, err := restore(ctx, cfg, c, &job{target, cfg.Accepts("archive-end"), out, warnings})
+	in, err := restore(ctx, cfg, c, &job{target: target, acceptsEnd: cfg.Accepts("archive-end"), out: out, warnings: warnings})
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -78,6 +78,10 @@ type job struct {
 	target        archive.Target
 	acceptsEnd    bool // the archive may end before the target
 	out, warnings io.Writer
+
+	// A group that shut down before the target is excused, unless another group was still running then.
+	excused error
+	running bool
 }
 
 func (j *job) replay(ctx context.Context, c *archive.Catalog) (*archive.Result, error) {
@@ -127,11 +131,22 @@ func (j *job) reach(ctx context.Context, c *archive.Catalog) (*archive.Result, a
 	}
 	r, err := j.replay(ctx, c)
 	if err != nil || !r.AtEnd || j.target.Time == 0 || j.target.Time <= head.Complete() && head.Last.Index <= r.At.Index {
+		j.running = j.running || err == nil
 		return r, head, err
 	}
 	end := archive.FormatTime(max(head.Complete(), r.At.Time))
-	if !j.acceptsEnd && !head.Stopped && r.Machine.Version() >= feature.ProvenArchive {
-		return nil, head, fmt.Errorf("the archive has nothing after %s, and later changes may be missing: restore what it has with --accept archive-end, or without --until", end)
+	s := fsm.Shards(r.Machine)
+	if s.Sharded() {
+		end += " of group " + s.Self
+	}
+	if !j.acceptsEnd && r.Machine.Version() >= feature.ProvenArchive {
+		err := fmt.Errorf("the archive has nothing after %s, and later changes may be missing: restore what it has with --accept archive-end, or without --until", end)
+		if !head.Stopped {
+			return nil, head, err
+		}
+		if len(s.Held()) > 0 {
+			j.excused = err
+		}
 	}
 	cause := "Either the nodes were idle until the requested time, or later changes were not archived"
 	if head.Stopped {

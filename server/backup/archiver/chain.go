@@ -198,7 +198,7 @@ func (a *Archiver) standby(closing bool) time.Duration {
 	case closing || c.head.Node == a.NodeID:
 		delay = 0
 	case c.head.Node != "":
-		delay += deadWriterDelay
+		delay += deadWriterDelay + slack
 	}
 	if others && c.head.Last.Index != 0 && c.head.Last.Index < b.after.Index {
 		delay += gapDelay
