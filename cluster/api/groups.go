@@ -97,6 +97,9 @@ type GroupChange struct {
 	Force bool
 }
 
+// GroupOutdated is the reported status of an active group whose log lacks slots that it is known to have taken.
+const GroupOutdated shard.Status = "outdated"
+
 // GroupStatus describes a group. If Unreachable is set, only the fields above it are valid, and they are
 // the last known values.
 type GroupStatus struct {

@@ -95,3 +95,33 @@ func TestNewPlanEndsCopy(t *testing.T) {
 		s.eventually(func() error { return want(g2.Machine.Bytes(), 0) })
 	})
 }
+
+// The target turns out to be too small after the change was accepted.
+func TestMovesStopBeforeTheTargetIsFull(t *testing.T) {
+	const limit = 1 << 20
+	for _, tt := range []struct {
+		force    bool
+		ttl      []string
+		maxBytes int64 // 0 if all slots move
+	}{{false, nil, limit * 96 / 100}, {true, nil, limit}, {true, []string{"EX", "100000"}, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSim(t, 1)
+			s.preset(2)
+			home, g2 := s.groups[0], s.groups[1]
+			for i := range 1300 {
+				s.do(append([]string{"SET", fmt.Sprint("key", i), strings.Repeat("v", 1000)}, tt.ttl...)...)
+			}
+			home.headroom.Store(limit)
+			s.change(api.GroupChange{Op: api.RemoveGroup, Name: "g2", Force: tt.force})
+			if tt.maxBytes == 0 {
+				s.eventually(s.balanced)
+				return
+			}
+			time.Sleep(time.Minute)
+			s.awaitBlocked(g2, "does not have the memory")
+			if bytes, ranges := home.Machine.Bytes(), home.state().Held().Ranges(); bytes > tt.maxBytes || len(ranges) > 1 {
+				t.Errorf("%+v: the target has %d bytes in %d ranges", tt, bytes, len(ranges))
+			}
+		})
+	}
+}

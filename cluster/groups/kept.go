@@ -37,7 +37,7 @@ func (m *mover) releaseKept(ctx context.Context) {
 			}
 			if _, listed := s.Group(k.Target); listed && retention > 0 && age < retention+maxOutage {
 				if _, asked := serves[k.Target]; !asked {
-					r, err := ask[report](ctx, m.callOnce, jsonCall{k.Target, topicReport, reportRequest{}})
+					r, err := ask[report](ctx, m.callOnce, jsonCall{k.Target, topicReport, reportRequest{Taken: s.Owners.Of(k.Target)}})
 					serves[k.Target] = err == nil && r.Status == shard.Active
 				}
 				if !serves[k.Target] {

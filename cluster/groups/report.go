@@ -18,6 +18,8 @@ const listTimeout = time.Second
 
 type reportRequest struct {
 	Owners bool // include report.Owners, report.Given and report.Copies
+	// Taken lists slots that the caller knows the group to have taken. See api.GroupOutdated.
+	Taken shard.Table `json:",omitempty"`
 }
 
 // report is a group's state after a read barrier.
@@ -45,7 +47,7 @@ func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
 	var wg sync.WaitGroup
 	for i, g := range s.Groups {
 		wg.Go(func() {
-			r, err := ask[report](ctx, c.callOnce, jsonCall{g.Name, topicReport, reportRequest{}})
+			r, err := ask[report](ctx, c.callOnce, jsonCall{g.Name, topicReport, reportRequest{Taken: s.Owners.Of(g.Name)}})
 			known := c.knownStatus(s, g.Name)
 			switch list[i] = r.GroupStatus; {
 			case err != nil:
@@ -98,6 +100,9 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 		GroupStatus: c.ownStatus(s), Cluster: s.Cluster, Revision: s.Revision, Peer: c.gossip.announcement(),
 		Moving: s.Out != nil || s.In != nil, Forwarding: c.forwardingNode(),
 	}
+	if s.Status == shard.Active && lacksEpochs(s, q.Taken) {
+		r.Status = api.GroupOutdated
+	}
 	if q.Owners {
 		if r.Owners = s.Owners; s.Out != nil && s.Out.Phase == shard.Given && s.Out.Target == h.From {
 			r.Given = &s.Out.Move
@@ -107,6 +112,22 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 		}
 	}
 	return r, c.checkNotAhead(h)
+}
+
+// lacksEpochs reports whether any slot has a higher epoch in known than in s.
+func lacksEpochs(s *shard.State, known shard.Table) bool {
+	owners := s.Owners
+	if s.In != nil && !s.In.Sealed { // see mover.copyAgain
+		owners = owners.Merge(shard.Table{s.In.Result()})
+	}
+	for _, span := range known {
+		for own := range owners.Within(span.Slots) {
+			if own.Epoch < span.Epoch {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // knownStatus describes a group without contacting it.

@@ -312,7 +312,7 @@ func (g *simGroup) Changed() <-chan struct{}      { return g.elected.C() }
 func (g *simGroup) Barrier(context.Context) error { return nil }
 
 func (g *simGroup) Headroom() Headroom {
-	return Headroom{Limit: g.headroom.Load(), Memory: math.MaxInt64}
+	return Headroom{Limit: g.headroom.Load() - g.Machine.Bytes(), Memory: math.MaxInt64, Evicts: true}
 }
 
 func (g *simGroup) Leader() (system.Member, bool, bool) {

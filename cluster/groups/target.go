@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -14,6 +16,10 @@ import (
 
 // maxFailedPolls is how often a source may be unreachable before its target turns to other moves.
 const maxFailedPolls = 8
+
+// Unless they are forced, moves leave 1/reserveDivisor of a group's memory to its clients. The check before a change
+// asks for twice that, so an accepted change ends unless the data grows.
+const reserveDivisor = 20
 
 // noMemory ends the text of a refusal that smaller slots may avoid.
 const noMemory = "does not have the memory for these slots"
@@ -118,8 +124,9 @@ func (t *target) prepare(ctx context.Context, move *shard.Move) error {
 func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) error {
 	s, room := t.state(), t.Replica.Headroom()
 	excess := 2*bytes - room.Memory // a value is held twice until its last part arrives
-	if forced := room.Evicts && s.Plan.At(move.Slots.First).Force; !forced && !move.Kept {
-		excess = max(excess, bytes-room.Limit)
+	free, limit := t.freeBelowLimit(room, s.Plan.At(move.Slots.First).Force)
+	if !move.Kept {
+		excess = max(excess, bytes-free)
 	}
 	copies := s.Releasable()
 	switch {
@@ -127,6 +134,8 @@ func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) er
 		return nil
 	case fsm.HasGarbage(t.Machine) && s.In == nil:
 		return shard.ErrBusy
+	case len(copies) == 0 && free <= limit/100: // moving the smallest slots would only fragment the map
+		return fmt.Errorf("group %s does not have the memory for more slots", s.Self)
 	case len(copies) == 0 || room == Headroom{}: // a full disk would gain nothing
 		return fmt.Errorf("group %s %s", s.Self, noMemory)
 	}
@@ -137,6 +146,33 @@ func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) er
 		excess -= copies[0].Bytes
 	}
 	return shard.ErrBusy
+}
+
+// freeBelowLimit returns the bytes that moves may still add, and the size at which writes may be rejected. A forced
+// move may use the clients' reserve, and the memory of the keys that can be evicted.
+func (t *target) freeBelowLimit(room Headroom, forced bool) (free, limit int64) {
+	free = min(room.Limit, math.MaxInt64/2)
+	switch limit = free + t.Machine.Bytes(); {
+	case !forced:
+		free -= limit / reserveDivisor
+	case room.Evicts && room.Limit < room.Memory: // otherwise room.Limit assumes that any key can go
+		free += volatileBytes(t.Machine)
+	}
+	return free, limit
+}
+
+// volatileBytes estimates the size of the keys that have a deadline.
+func volatileBytes(m *fsm.Machine) (bytes int64) {
+	const samples = 256
+	m.WithCandidates(func(c *fsm.Candidates) {
+		c.Draw = rand.Uint64
+		for db := range fsm.Databases {
+			if n := int64(c.Len(db, true)); n > 0 {
+				c.Sample(db, samples, true, func(key fsm.Candidate) { bytes += key.Size * n })
+			}
+		}
+	})
+	return bytes / samples
 }
 
 // awaitClocks waits until a Take step would not fail with shard.ErrEarly.

@@ -79,6 +79,9 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if err := r.replay(); err != nil {
 		return nil, err
 	}
+	if err := r.checkSoleVoter(); err != nil {
+		return nil, err
+	}
 	if err := r.checkAccess(); err != nil {
 		return nil, err
 	}

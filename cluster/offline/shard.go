@@ -2,6 +2,7 @@ package offline
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -67,4 +68,19 @@ func (r *Recovery) checkShards(s *shardScan) error {
 		r.notef("WARNING: SHARD steps are omitted, so slots that arrived from then on may have missing or outdated keys. Affected entries: %s.", listIndexes(s.omitted))
 	}
 	return nil
+}
+
+// checkSoleVoter returns an error if the node can simply be started. That is not so for a group's directory, which
+// may be an older copy that the other groups have moved past.
+func (r *Recovery) checkSoleVoter() error {
+	me, s := r.Report.NodeID, fsm.Shards(r.machine)
+	isGroup := s.Sharded() && (s.Status == shard.Active || s.Status == shard.Waiting)
+	if isGroup || r.plan.Edits() || !slices.Equal(r.Report.Configuration.Voters, []string{me}) {
+		return nil
+	}
+	var warning string
+	if i := slices.IndexFunc(r.Risks, func(risk Risk) bool { return risk.Name == OtherGroups }); i >= 0 {
+		warning = ". " + r.Risks[i].Text
+	}
+	return fmt.Errorf("%s is the only voter of its cluster, so there is nothing to recover from; start it normally; nothing was changed%s", me, warning)
 }

@@ -124,10 +124,8 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 			remedy = "; " + remedy
 		}
 		return fmt.Errorf("other voters are still running (%s): stop all nodes first%s; nothing was changed", strings.Join(r.Alive, ", "), remedy)
-	case r.plan.Edits(), votes < quorum:
+	case r.plan.Edits(), votes < quorum, len(alive) == 0: // for the last, see checkSoleVoter
 		return nil
-	case len(alive) == 0:
-		return fmt.Errorf("%s is the only voter of its cluster, so there is nothing to recover from; start it normally; nothing was changed", me)
 	case remedy != "":
 		return fmt.Errorf("a quorum may still be available: this node and the peers that answered are a majority of %d voters (%s); %s; nothing was changed",
 			len(voters), strings.Join(r.Alive, "; "), remedy)

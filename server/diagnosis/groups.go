@@ -171,6 +171,9 @@ func (r *Report) checkGroupStatus(g *Group) {
 		add(Warning, " is waiting to be added, and serves no keys.", admit+" If the group is refused, the reply gives the reason.")
 	case shard.Recovered:
 		add(Critical, " was recovered or replaced, and serves no keys until it has learned which slots it owns.", admit+" All other groups must be running.")
+	case api.GroupOutdated:
+		add(Critical, " runs on an old copy of its data, and does not serve slots that it has taken since.",
+			"Stop its nodes, run raftkv recover on one, start it, and add the group again. It then takes the copies that other groups have kept.")
 	case shard.Retired:
 		add(Warning, " was removed or replaced, and serves no keys.", "Stop its nodes. To add it again, empty their data directories first.")
 	}

@@ -96,23 +96,22 @@ func TestRecoveryTakesTheSourcesCopy(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string][]string{"target": {"g2"}, "both sides": {"home", "g2"}} {
 		t.Run(name, func(t *testing.T) {
-			s := proc.StartSharded(t, 1, len(lost)) // only a group of several nodes can be recovered
-			s.Add("g2", 2)
-			s.WaitBalanced()
+			s := proc.StartSharded(t, 2, 1)
 			target, old, slot := s.Groups["g2"].Nodes[0], filepath.Join(t.TempDir(), "old"), resp.Slot(largeKey)
 			s.Admin("SET", largeKey, "before the move")
 			target.Term()
 			proc.Must(t, os.CopyFS(old, os.DirFS(target.Dir)))
 			target.Start().WaitReady(proc.Timeout)
 			s.Move(slot, slot, "g2")
-			for _, group := range lost {
-				for _, n := range s.Groups[group].Nodes {
-					n.Kill()
-				}
-			}
+			target.Kill()
 			target.Dir = old
+			if len(lost) == 1 { // the operator first tries to just start it
+				target.Start().WaitReady(proc.Timeout)
+				awaitTool(t, "runs on an old copy", "status", "--node", s.Home.Leader().RESP)
+			}
 			for _, group := range lost {
 				n := s.Groups[group].Nodes[0]
+				n.Kill()
 				proc.Must(t, runTool(t, "RAFT.GROUP ADD "+group, "recover", "--yes", "--data-dir", n.Dir))
 				n.Start().WaitReady(proc.Timeout)
 				s.Admin("RAFT.GROUP", "ADD", group, n.Raft, "FORCE")
