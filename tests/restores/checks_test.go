@@ -91,6 +91,12 @@ func TestDryRunMakesTheSameChecks(t *testing.T) {
 	n := start(t)
 	wantReply(t, n, "OK", "SET k v", "ACL SETUSER limited on >pw ~* +@all -raft.import|run")
 	file := backUp(t, n)
+	aof := filepath.Join(t.TempDir(), "incr.aof")
+	proc.Must(t, os.WriteFile(aof, []byte("*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"), 0o600))
+	wantReply(t, n, "OK", "ACL SETUSER narrow on >pw ~* +@all -incr -set")
+	for _, source := range []string{aof, file} {
+		wantTool(t, "1:.*NOPERM.*nothing was changed", "import", source, "--flush", "--node", "redis://narrow:pw@"+n.RESP)
+	}
 	for _, flag := range []string{"--dry-run", "--db=0"} {
 		wantTool(t, "1:.*NOPERM.*nothing was changed", "restore", file, flag, "--flush", "--node", "redis://limited:pw@"+n.RESP)
 		wantTool(t, "1:.*already belongs", "restore", file, flag, "--node-id", n.ID, "--data-dir", n.Dir)

@@ -102,6 +102,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 	}
 	defer files.Close()
 	conv, trial, sizes := converter{out: newReporter(io.Discard)}, fsm.New(), newSizer()
+	var sample sampleStep
 	var peak, untried int64
 	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -112,7 +113,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 			return err
 		}
 		for _, c := range commands {
-			switch {
+			switch sample.add(c); {
 			case l.Force:
 			case peak < maxTrialBytes:
 				applyLocally(trial, c.DB, c.Args)
@@ -124,6 +125,9 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 	}
 	for _, t := range l.targets { // the trial does not divide the keys, so assume an even spread
 		t.adds, t.frees = (peak+untried)*int64(t.Slots)/resp.Slots, t.used
+		if err := t.checkStep(ctx, "RUN", string(sample.step)); err != nil {
+			return err
+		}
 	}
 	return l.targets.checkMemory()
 }

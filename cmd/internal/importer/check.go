@@ -80,29 +80,44 @@ type sizedKey struct {
 	memory, stored int64
 }
 
+// sampleStep collects the first command of each name for target.checkStep.
+type sampleStep struct {
+	step  []byte
+	names map[string]bool
+}
+
+func (s *sampleStep) add(c importstep.Command) {
+	const maxArgs, maxArgSize = 256, 1 << 10
+	if s.names[string(c.Args[0])] || len(c.Args) > maxArgs {
+		return
+	}
+	if s.names == nil {
+		s.names = make(map[string]bool)
+	}
+	c.Args = slices.Clone(c.Args)
+	for i, arg := range c.Args {
+		c.Args[i] = arg[:min(len(arg), maxArgSize)]
+	}
+	s.step, s.names[string(c.Args[0])] = importstep.Append(s.step, c), true
+}
+
 func (c *fileCheck) run() error {
 	sizes := newSizer()
 	c.size = sizes.bound
-	var sample []byte // the first command of each kind, without its value
-	sampled := make(map[string]bool)
+	var sample sampleStep
 	err := c.eachKey(func(t *target, k sizedKey) error {
-		if t.adds, t.stored = t.adds+k.memory, t.stored+k.stored; !sampled[string(k.Args[0])] {
-			args := slices.Clone(k.Args)
-			if args[2] = nil; is(args[0], "RESTORE") {
-				args[3] = nil
-			}
-			sample, sampled[string(args[0])] = importstep.Append(sample, importstep.Command{DB: k.DB, Args: args}), true
-		}
+		t.adds, t.stored = t.adds+k.memory, t.stored+k.stored
+		sample.add(k.Command)
 		return nil
 	})
 	if err = cmp.Or(err, c.checkPrefix()); err != nil {
 		return err
 	}
 	if c.Flush && c.unfiltered() {
-		sample = importstep.Append(sample, flushFunctions)
+		sample.add(flushFunctions)
 	}
 	for _, t := range c.targets {
-		if err := c.checkTarget(t, sample); err != nil {
+		if err := c.checkTarget(t, sample.step); err != nil {
 			return err
 		}
 	}
