@@ -125,6 +125,7 @@ type GroupStatus struct {
 	DiskFull    bool        // its leader rejects writes for lack of disk space
 	Held        bool        // its moves wait for clients that scan the groups
 	Stats       MoveStats   // of its leader
+	Losses      []string    // of a recent recovery; each completes the sentence "The recovery ..."
 }
 
 // DescribeMoved formats Moved as in "0-99 120 to g2, 200-299 to g3".

@@ -18,7 +18,8 @@ import (
 // admin changes the directory. This file has the operator's requests, which run on the home group's leader.
 type admin struct {
 	*gossip
-	mu task.Mutex // serializes changes
+	mu     task.Mutex // serializes changes
+	losses lossList
 }
 
 // Change implements api.Groups.

@@ -3,7 +3,9 @@ package groups
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -58,7 +60,7 @@ func (a *admin) reinstate(ctx context.Context) error {
 	return failure
 }
 
-// reportLosses logs what a Reinstate step has decided about the slots that arrived in lost entries.
+// reportLosses records what a Reinstate step has decided about the slots that arrived in lost entries.
 func (a *admin) reportLosses(before *shard.State, step *shard.Step, reports []report) {
 	after, holders := *before, before.Holders()
 	after.Owners, after.Missing, after.Out = before.Owners.Merge(step.Map.Owners), step.Missing, a.state().Out
@@ -72,17 +74,49 @@ func (a *admin) reportLosses(before *shard.State, step *shard.Step, reports []re
 	}
 	if len(lost) > 0 {
 		a.Log.Warn("these slots arrived in log entries that were lost, so their keys may be missing or outdated", "slots", lost.Ranges())
+		a.losses.add(fmt.Sprintf("found no copy of slots %v, so their keys may be missing or outdated", lost.Ranges()))
 	}
 	for _, r := range reports {
 		slots := step.Missing.Of(r.Name)
 		if len(slots) > 0 {
 			a.Log.Warn("these slots arrived in log entries that were lost; taking another group's copy, which lacks all later writes",
 				"slots", slots.Ranges(), "from", r.Name, "as_of", oldestCopy(r.Copies, slots))
+			a.losses.add(fmt.Sprintf("takes slots %v from group %s as of %s; later writes and deletions are lost", slots.Ranges(), r.Name, oldestCopy(r.Copies, slots)))
 		}
 	}
 	if len(step.Missing) == 0 {
 		a.Log.Info("the recovered group serves its slots again", "group", before.Self)
 	}
+}
+
+// The leader that reinstated a group lists up to maxLosses in its status, for lossTime.
+const (
+	maxLosses = 16
+	lossTime  = 24 * time.Hour
+)
+
+// lossList holds api.GroupStatus.Losses.
+type lossList struct {
+	mu    sync.Mutex // guards the fields below
+	texts []string
+	until time.Time
+}
+
+func (l *lossList) add(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(l.texts, text) {
+		l.texts, l.until = append(l.texts[max(len(l.texts)+1-maxLosses, 0):], text), time.Now().Add(lossTime)
+	}
+}
+
+func (l *lossList) list() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Now().After(l.until) {
+		return nil
+	}
+	return slices.Clone(l.texts)
 }
 
 // oldestCopy describes the time up to which the copies of some slots have all writes.

@@ -147,6 +147,7 @@ func (c *Coordinator) knownStatus(s *shard.State, name string) api.GroupStatus {
 func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
 	status, stats, progress := c.knownStatus(s, s.Self), c.Machine.Stats(), c.mover.progress()
 	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), fsm.OwnBytes(c.Machine), progress.stats
+	status.Losses = c.admin.losses.list()
 	for _, db := range stats.Databases {
 		status.Keys += int64(db.Keys)
 	}

@@ -41,6 +41,7 @@ type Group struct {
 	Bytes   int64       `json:"bytes"`
 	Version uint64      `json:"cluster_version,omitempty"`
 	Move    *Move       `json:"move,omitempty"`
+	Losses  []string    `json:"losses,omitempty"` // see api.GroupStatus
 	// Moved names the slots that the latest change has taken from the group so far, and their owners.
 	Moved string `json:"moved,omitempty"`
 	Held  bool   `json:"held,omitempty"` // its moves wait for clients that scan the groups
@@ -69,7 +70,7 @@ type Move struct {
 // NewGroup converts a group's status.
 func NewGroup(s *api.GroupStatus) Group {
 	g := Group{
-		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Leader: s.Leader, Nodes: []GroupNode{},
+		Name: s.Name, Status: s.Status, Draining: s.Draining, Problem: s.Blocked, Losses: s.Losses, Leader: s.Leader, Nodes: []GroupNode{},
 		Ranges: [][2]int{}, Planned: s.Planned, Leaving: s.Leaving, Keys: s.Keys, Bytes: s.Bytes, Version: s.Version, DiskFull: s.DiskFull,
 		Moved: s.DescribeMoved(), Held: s.Held, Canceled: s.Canceled,
 	}
@@ -170,6 +171,9 @@ func (r *Report) checkGroupStatus(g *Group) {
 	case shard.Waiting:
 		add(Warning, " is waiting to be added, and serves no keys.", admit+" If the group is refused, the reply gives the reason.")
 	case shard.Recovered:
+		if len(g.Losses) > 0 {
+			admit = "Wait until it has the other groups' copies of its slots; its leader logs any obstacle."
+		}
 		add(Critical, " was recovered or replaced, and serves no keys until it has learned which slots it owns.", admit+" All other groups must be running.")
 	case api.GroupOutdated:
 		add(Critical, " runs on an old copy of its data, and does not serve slots that it has taken since.",

@@ -118,9 +118,7 @@ func TestRecoveryTakesTheSourcesCopy(t *testing.T) {
 			}
 			s.WaitBalanced()
 			replyHas(t, target, "before the move", "GET", largeKey)
-			if log, want := target.LogTail(1000), fmt.Sprintf("slots=[%d] from=home as_of=2", slot); !strings.Contains(log, want) {
-				t.Fatalf("the log lacks %q", want)
-			}
+			awaitTool(t, fmt.Sprintf("takes slots [%d] from group home", slot), "group", "list", "--node", target.RESP)
 			s.Admin("CONFIG", "SET", "move-retention", 0)
 			awaitData(t, s.Home.Leader(), 0, 0)
 		})

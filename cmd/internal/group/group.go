@@ -28,7 +28,7 @@ type Flags struct {
 	Action string   `arg:"" optional:"" default:"list" enum:"list,add,remove,move,cancel" help:"list (the default), add, remove, move or cancel."`
 	Args   []string `arg:"" optional:"" name:"argument" help:"A group's name, a Raft address or slots, as shown above."`
 	config.Remote
-	Force bool          `group:"other" help:"Accept the risks that the checks name, and a long pause for slots that change faster than they are copied. With add, also replace a lost group with an empty one, and give up its keys."`
+	Force bool          `group:"other" help:"Accept the risks that the checks name, and a long pause for slots that change faster than they are copied. With add, also replace a lost group with an empty one, which gets only the copies that other groups have kept of recent moves."`
 	Wait  time.Duration `group:"other" default:"24h" help:"How long to wait for the slots to move."`
 	JSON  bool          `group:"other" name:"json" help:"With list: print JSON, with all slot ranges."`
 	Help  bool          `group:"other" short:"h" help:"Print this help."`

@@ -15,7 +15,7 @@ import (
 // maxRanges is how many of a group's slot ranges its row shows.
 const maxRanges = 2
 
-// Groups returns a table of the groups, and a line for each move.
+// Groups returns a table of the groups, and a line for each move and each loss.
 func Groups(groups []diagnosis.Group, columns int) []terminal.Line {
 	t := terminal.Table{Columns: []terminal.Column{
 		{Title: "GROUP"}, {Title: "STATUS"}, {Title: "LEADER", Optional: 2}, {Title: "UP", Right: true}, {Title: "SLOTS", Right: true},
@@ -39,6 +39,9 @@ func Groups(groups []diagnosis.Group, columns int) []terminal.Line {
 			}
 		}
 		t.Add(terminal.Bold.Text(g.Name), groupStatus(&g), leader, up, text(slots), keys, data, address, terminal.Dim.Text(slotRanges(g.Ranges...)))
+		for _, loss := range g.Losses {
+			moves = append(moves, terminal.Wrap(nil, terminal.Yellow.Text("The recovery of "+g.Name+" "+loss+"."), columns)...)
+		}
 		if m := g.Move; m != nil {
 			line := fmt.Sprintf("Moving slots %s from %s to %s: %s, %s of about %s sent.", slotRanges(m.Range), g.Name, m.Target, m.Phase, Bytes(m.Sent), Bytes(m.Bytes))
 			moves = append(moves, terminal.Wrap(nil, terminal.Cyan.Text(line), columns)...)
