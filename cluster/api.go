@@ -97,6 +97,9 @@ func (n *Node) SetPubSubCallbacks(deliver func([]api.Message), listening func() 
 // OnMembership calls fn with this node's membership, and again after each change. fn must not block.
 func (n *Node) OnMembership(fn func(api.Membership)) { n.lifecycle.OnChange(fn) }
 
+// SetRequiresLogin records whether the node's configuration gives the default user a password. Call it before Start.
+func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = required }
+
 // Settled reports whether this leader has applied everything acknowledged before its term.
 func (n *Node) Settled() bool { return n.leadership.Settled() }
 

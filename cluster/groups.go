@@ -21,6 +21,7 @@ func newCoordinator(n *Node) *groups.Coordinator {
 	c := groups.New(groups.Config{
 		Replica: groupReplica{n.leadership, n.proposer, n.reader, n.status}, Upgrader: n.upgrader,
 		Machine: n.machine, Log: n.log, LeaderWait: n.cfg.LeaderWait, Name: n.cfg.Group, Home: n.cfg.Home,
+		CheckAuthor:   n.state.CheckAuthor,
 		AwaitsArchive: n.cfg.AwaitsArchive,
 		Send: func(ctx context.Context, addr string, message []byte) ([]byte, error) {
 			response, err := n.trans.CallGroup(ctx, addr, rpc.KindGroup, message)

@@ -59,7 +59,7 @@ func (n *Node) registerHandlers() {
 		return struct{}{}, n.lifecycle.RequireVersion(*version)
 	})
 	rpc.Handle(n.trans, rpc.KindTransfer, false, func(ctx context.Context, r *leadership.TransferRequest) (any, error) {
-		return struct{}{}, n.transferer.HandleTransfer(ctx, r.ID)
+		return struct{}{}, n.transferer.HandleTransfer(ctx, *r)
 	})
 	rpc.Handle(n.trans, rpc.KindAnnounce, false, func(ctx context.Context, m *system.Member) (any, error) {
 		return struct{}{}, n.announcer.HandleAnnounce(ctx, *m)

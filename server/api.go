@@ -68,6 +68,9 @@ func (s *Server) Open() bool {
 	return s.shared.Users.Table().Default().Open()
 }
 
+// RequiresLogin reports whether the node's configuration gives the default user a password.
+func (s *Server) RequiresLogin() bool { return !s.shared.Users.OwnDefault().Open() }
+
 // Permits returns Redis's permission error if user may not run the command line. It does not run
 // the command.
 func (s *Server) Permits(user string, words ...string) error {

@@ -37,10 +37,15 @@ func AuthorOf(ctx context.Context) *system.Stamp {
 	return author
 }
 
-// CheckAuthor returns ErrAuthorChanged if a request has an author that does not match users.
-func CheckAuthor(users *system.Users, author *system.Stamp) error {
-	if author != nil && !users.Matches(*author) {
+// CheckAuthor returns an error if a request has an author that a leader with these users must refuse. requiresLogin
+// reports whether the leader's configuration gives the default user a password.
+func CheckAuthor(users *system.Users, requiresLogin bool, author *system.Stamp) error {
+	switch {
+	case author == nil:
+	case !users.Matches(*author):
 		return ErrAuthorChanged
+	case author.Anonymous && requiresLogin:
+		return Refusef("the leader requires a password, but this node was started without one; send the command to the leader")
 	}
 	return nil
 }

@@ -57,6 +57,8 @@ type Config struct {
 	AwaitsArchive func() bool
 	// LeaderWait is how long a call looks for a group's leader.
 	LeaderWait time.Duration
+	// CheckAuthor refuses a request whose user this node does not accept; see api.CheckAuthor.
+	CheckAuthor func(*system.Stamp) error
 	// Name, if set, makes an empty cluster wait to be added as a group. It requests admission at the Raft
 	// addresses in Home.
 	Name string

@@ -12,7 +12,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -229,11 +228,14 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, errOlderBinary(s.Self)
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
 		return nil, errUnknownGroup(s, h)
-	case h.Author != nil && (h.FromID == id || s.Has(h.From, h.FromID)) && !fsm.Users(r.Machine).Matches(*h.Author):
-		return nil, api.ErrAuthorChanged
 	default:
 		if s.Has(h.From, h.FromID) { // once one group has risen, all follow
 			r.Upgrader.Allow(h.Version)
+		}
+		if h.Author != nil {
+			if err := r.CheckAuthor(h.Author); err != nil {
+				return nil, err
+			}
 		}
 		return topic.serve(ctx, h, request)
 	}

@@ -12,6 +12,8 @@ type Stamp struct {
 	Name   []byte
 	Digest []byte
 	Logged bool // false for a user that does not exist, or exists only in a node's configuration
+	// Anonymous marks a default user that is not logged, and needs no password on the sending node.
+	Anonymous bool `json:",omitempty"`
 }
 
 // Stamp returns the stamp of u.

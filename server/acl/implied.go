@@ -116,10 +116,18 @@ func (u *User) checkLine(p *permission.Permissions, args [][]byte) Denial {
 		return Denial{}
 	}
 	switch reason := p.Check(decl, args).Reason; {
-	case reason == DeniedCommand, decl.Group == spec.Scripting && decl.HasKeys(): // a script would run unchecked
+	case reason == DeniedCommand, decl.Group == spec.Scripting && decl.HasKeys() && !slices.ContainsFunc(p.Selectors, u.commands.coversData):
 		return Denial{Reason: DeniedCommand, Implied: decl}
 	case reason != Allowed:
 		return Denial{Reason: DeniedKey}
 	}
 	return Denial{}
+}
+
+// coversData reports whether a selector allows whatever a script can do to keys. An import runs its scripts unchecked.
+func (c *Commands) coversData(s permission.Selector) bool {
+	return s.AllKeys && !slices.ContainsFunc(c.list, func(info commandInfo) bool {
+		_, listed := slices.BinarySearch(s.Commands.List, info.id)
+		return listed == s.Commands.Except && info.categories&(spec.CatRead|spec.CatWrite) != 0 && info.categories&spec.CatScripting == 0
+	})
 }

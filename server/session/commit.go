@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -63,8 +64,12 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 		}
 	}
 	current := fsm.Users(sh.Machine)
-	if slices.ContainsFunc(stamps, func(s system.Stamp) bool { return !current.Matches(s) }) {
-		return []byte("-ERR " + system.ErrUsersChanged.Error() + "\r\n"), nil
+	for i := range stamps {
+		if err := api.CheckAuthor(current, !sh.Users.OwnDefault().Open(), &stamps[i]); errors.Is(err, api.ErrAuthorChanged) {
+			return []byte("-ERR " + system.ErrUsersChanged.Error() + "\r\n"), nil
+		} else if err != nil {
+			return nil, err
+		}
 	}
 	if len(stamps) > 0 && system.IsUsersSet(args) {
 		args = slices.Clone(args)

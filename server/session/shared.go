@@ -164,7 +164,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
 	sh.Home = newHomeLink(sh)
-	sh.Auth.SyncHome = sh.Home.Sync
+	sh.Auth.SyncHome = sh.Home.TrySync
 }
 
 // SetReplicator gives each component its view of the cluster. No command may be running.

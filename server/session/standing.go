@@ -49,7 +49,8 @@ func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
 // awaitHome lets a group update its users before the first command of a pipeline that depends on them.
 func (s *Session) awaitHome(decl *spec.Command) {
 	if s.Auth.ShouldAwaitHome() {
-		if s.Loading() || auth.IsHarmless(decl) && decl.Flags&spec.NoAuth == 0 && decl.Name != "EXEC" {
+		firstLogins := decl.Flags&spec.NoAuth != 0 && !s.Auth.HasAskedHome() // later ones are only provisional
+		if s.Loading() || auth.IsHarmless(decl) && !firstLogins && decl.Name != "EXEC" {
 			return
 		}
 		_ = s.Auth.AwaitHome(s.Aborted) // without a leader, the node uses the users that it has
@@ -61,6 +62,9 @@ func (s *Session) awaitHome(decl *spec.Command) {
 func (s *Session) standingError(decl *spec.Command) error {
 	t := s.UserTable()
 	if s.Port().Mode == Sentinel && (decl.Name == "SUBSCRIBE" || decl.Name == "PSUBSCRIBE") { // only Sentinel events
+		return nil
+	}
+	if (decl.Name == "SHUTDOWN" || decl.FullName() == "config|set") && s.IsOperator() { // AuthorizeLatest refuses cluster settings
 		return nil
 	}
 	err := auth.CheckStanding(t, decl, s.args)

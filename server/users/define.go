@@ -64,6 +64,13 @@ func (t *Table) Unlogged() (list []system.User) {
 	return list
 }
 
+// OwnDefault returns the default user of the node's configuration, whether or not the log overrides it.
+func (u *Users) OwnDefault() *Account {
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	return u.Table().configuredLocked(Default)
+}
+
 // configuredLocked returns the account that applies unless the log has the user, or nil. A group other than the
 // home group has no users of its own. Its configuration can still restrict an open default user.
 func (t *Table) configuredLocked(name string) *Account {

@@ -117,7 +117,11 @@ func (a *Account) Same(b *Account) bool {
 }
 
 // Stamp identifies this revision of the user to the leader.
-func (a *Account) Stamp() system.Stamp { return a.record.Stamp(a.logged) }
+func (a *Account) Stamp() system.Stamp {
+	s := a.record.Stamp(a.logged)
+	s.Anonymous = !a.logged && a.Name == Default && a.Open()
+	return s
+}
 
 // Tag returns the system.Tag of the user.
 func (a *Account) Tag() uint64 { return a.tag }

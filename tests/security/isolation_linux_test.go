@@ -138,7 +138,7 @@ func TestUserChangeCost(t *testing.T) {
 			empty := setUserCost(nodes)
 			tt.load(t, nodes)
 			loaded := setUserCost(nodes)
-			if t.Logf("CPU time per change: %s without and %s with them", empty, loaded); loaded > 5*empty {
+			if t.Logf("CPU time per change: %s without and %s with them", empty, loaded); loaded > tier.Size(5*empty, 3*empty) {
 				t.Error("the cost grows with them")
 			}
 		})

@@ -69,11 +69,13 @@ func TestStatusReportsAnOpenMember(t *testing.T) {
 	t.Parallel()
 	closed, open := proc.NewNode(t, "node1", "--requirepass", password), proc.NewNode(t, "node2")
 	closed.Password, open.Password = password, password
+	closed.Flags, open.Flags = append(closed.Flags, longTimeouts...), slices.Clone(longTimeouts)
 	proc.StartClusterOf(t, closed, open)
 	awaitReply(t, closed, "WARNING [users-differ] Clients need no password on node2", "RAFT.DOCTOR")
 	if got := fmt.Sprint(closed.MustDo("RAFT.DOCTOR", "JSON")); strings.Contains(got, `"digest"`) {
 		t.Errorf("the report has a digest of the passwords: %s", got)
 	}
+	wantOnlyErrors(t, dialAs(t, open, "", "").last(recreateBoss, "CONFIG SET maxmemory 1gb", "RAFT.TOKEN CREATE", "RAFT.TRANSFER", "RAFT.LEAVE node1")())
 	awaitReply(t, closed, "OK", "CONFIG", "SET", "requirepass", password)
 	proc.Eventually(t, proc.Timeout, "the finding ends", func() error {
 		if got := fmt.Sprint(closed.MustDo("RAFT.DOCTOR")); strings.Contains(got, "users-differ") {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/ports"
 )
 
 // setPassword sets the default user's password in the log, and makes the nodes' clients use it.
@@ -143,6 +144,16 @@ func TestJoiningNodeFailsClosed(t *testing.T) {
 		wantOnlyErrors(t, replies())
 	}
 	wantUsers(t, leader, "[default]")
+}
+
+func TestOperatorStopsAJoiningNode(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node2", "--join", ports.Free(t), "--requirepass", password, "--leader-wait", "1s").Start()
+	awaitListening(t, n)
+	got := dialAs(t, n, "default", password).last("CONFIG SET loglevel debug", "CONFIG SET requirepass other", "SHUTDOWN")()
+	if err := n.Wait(proc.Timeout); err != nil || !strings.HasPrefix(got, "+OK\r\n-CLUSTERDOWN") {
+		t.Errorf("got %q, and the exit %v", got, err)
+	}
 }
 
 func TestGroupMissesAPasswordChange(t *testing.T) {

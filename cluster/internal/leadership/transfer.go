@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // Transferer transfers leadership to another voter.
@@ -39,15 +40,19 @@ func (t *Transferer) Transfer(ctx context.Context, id string) error {
 	if t.State.Identity().State == datadir.Uninitialized {
 		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
 	}
-	return t.Leadership.AtLeader(ctx, rpc.KindTransfer, TransferRequest{id}, func(ctx context.Context) error { return t.HandleTransfer(ctx, id) })
+	r := TransferRequest{id, api.AuthorOf(ctx)}
+	return t.Leadership.AtLeader(ctx, rpc.KindTransfer, r, func(ctx context.Context) error { return t.HandleTransfer(ctx, r) })
 }
 
 // HandleTransfer validates the target and transfers leadership. It runs on the leader.
-func (t *Transferer) HandleTransfer(ctx context.Context, id string) error {
+func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) error {
 	if _, ok := t.Leadership.Serving(); !ok {
 		return api.ErrNoLeader
 	}
-	others := t.State.OtherVoters()
+	if err := t.State.CheckAuthor(r.Author); err != nil {
+		return err
+	}
+	id, others := r.ID, t.State.OtherVoters()
 	switch {
 	case id == t.State.ID:
 		return nil
@@ -178,7 +183,10 @@ func (t *Transferer) Successor(ctx context.Context) string {
 }
 
 // TransferRequest names the target of a leadership transfer; "" lets the leader choose.
-type TransferRequest struct{ ID string }
+type TransferRequest struct {
+	ID     string
+	Author *system.Stamp `json:",omitempty"`
+}
 
 // OfferedIn reports whether this node started a transfer in term.
 func (t *Transferer) OfferedIn(term uint64) bool { return t.LastTransferTerm.Load() == term }

@@ -107,7 +107,7 @@ func (t *Tokens) claim(ctx context.Context, a admission, dir string) (granted bo
 	if s.IsHome() {
 		response, err = t.handleClaim(ctx, c)
 	} else if response, _, err = t.askHome(ctx, homeRequest{Claim: &c}); err != nil {
-		err = api.Refusef("the home group decides which nodes may join (%v); wait for it, or add this node with RAFT.JOIN", err)
+		err = api.Refusef("the home group decides which nodes may join (%v); this node joins when it is back", err)
 	}
 	if response.Rejected != "" {
 		err = t.reject(a, errors.New(response.Rejected))

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -59,7 +59,7 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 		if len(m.State.OtherVoters()) == 0 {
 			return api.Refusef("%s is the last voter; a cluster cannot be left without one", id)
 		}
-		if err := m.checkRemoval(ctx, r); err != nil {
+		if err := cmp.Or(m.State.CheckAuthor(r.Author), m.checkRemoval(ctx, r)); err != nil {
 			return err
 		}
 		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
@@ -73,7 +73,7 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 		return err
 	}
 	defer m.ChangeMu.Unlock()
-	if err := api.CheckAuthor(fsm.Users(m.Machine), r.Author); err != nil {
+	if err := m.State.CheckAuthor(r.Author); err != nil {
 		return err
 	}
 	_, known := m.Machine.Member(id)

@@ -112,7 +112,7 @@ func (t *Tokens) HandleToken(ctx context.Context, r TokenRequest) error {
 		return err
 	}
 	defer t.claimMu.Unlock()
-	if err := api.CheckAuthor(fsm.Users(t.Machine), r.Author); err != nil {
+	if err := t.State.CheckAuthor(r.Author); err != nil {
 		return err
 	}
 	if r.Off {
@@ -154,7 +154,7 @@ func (a admission) needsToken() bool { return a.selfRequested && !a.known }
 // user has changed.
 func (t *Tokens) check(ctx context.Context, a admission) error {
 	if !a.selfRequested {
-		return api.CheckAuthor(fsm.Users(t.Machine), a.Author)
+		return t.State.CheckAuthor(a.Author)
 	}
 	if granted, err := t.claim(ctx, a, ""); err != nil || granted || a.known {
 		return err

@@ -32,6 +32,7 @@ type State struct {
 	RaftAddr, RESPAddr, HTTPAddr string // advertised addresses
 	Machine                      *fsm.Machine
 	Dir                          *datadir.Dir
+	RequiresLogin                bool // see api.CheckAuthor
 
 	Raft    atomic.Pointer[RaftNode] // nil while the node is uninitialized
 	Loading atomic.Bool              // the stored state has not been restored yet
@@ -64,6 +65,11 @@ func (a *Applied) truncated(from uint64) {
 // AwaitApplied waits until this node has applied index.
 func (s *State) AwaitApplied(ctx context.Context, index uint64) error {
 	return s.Applied.Until(ctx, func() bool { return s.Applied.Index.Load() >= index })
+}
+
+// CheckAuthor calls api.CheckAuthor for this node.
+func (s *State) CheckAuthor(author *system.Stamp) error {
+	return api.CheckAuthor(fsm.Users(s.Machine), s.RequiresLogin, author)
 }
 
 // Identity returns this node's identity and the state of its data directory.

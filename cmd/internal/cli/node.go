@@ -175,6 +175,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())
 		if err = p.server.Configure(startupOf(p.cfg)); err == nil {
+			p.node.SetRequiresLogin(p.server.RequiresLogin())
 			err = p.startAndServe()
 		}
 	}

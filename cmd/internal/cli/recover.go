@@ -112,7 +112,7 @@ func checkUsersFiles(cfg *config.Recover, r *offline.Recovery) {
 func printGroupHint(env environment, r *offline.Recovery) {
 	if r.Group != "" {
 		fmt.Fprintf(env.stdout, "Group %s serves no keys until you add it again. With all groups running, send this to a node of the home group:\n"+
-			"  RAFT.GROUP ADD %[1]s <Raft address of %s>\n", r.Group, r.Report.NodeID)
+			"  RAFT.GROUP ADD %[1]s <Raft address of %s>\nUntil then, add nodes with --join rather than RAFT.JOIN.\n", r.Group, r.Report.NodeID)
 	}
 }
 

@@ -101,3 +101,6 @@ func (au *Authority) AwaitHome(ctx context.Context) error {
 func (au *Authority) ShouldAwaitHome() bool {
 	return au.homeOverdue() && time.Duration(au.contact.now()-au.contact.noLeader.Load()) > maxContactAge
 }
+
+// HasAskedHome reports whether this process has ever finished an attempt to reach the home group.
+func (au *Authority) HasAskedHome() bool { return au.contact.asked.Load() != 0 }

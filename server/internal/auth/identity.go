@@ -161,6 +161,12 @@ func (id *Identity) Latest() (latest *users.Account, loggedIn bool) {
 	return latest, loggedIn || latest.Open()
 }
 
+// IsOperator reports whether the client has logged in with the password in the node's own configuration.
+func (id *Identity) IsOperator() bool {
+	l, own := id.login.Load(), id.authority.Users.OwnDefault()
+	return l != nil && l.user == users.Default && l.password != nil && !own.NoPass() && own.MatchesHash(*l.password)
+}
+
 // Revalidate refreshes the user and returns NOAUTH if the session is no longer authenticated. If
 // the user was deleted, it also ends the session.
 func (id *Identity) Revalidate() error {

@@ -16,6 +16,7 @@ import (
 type syncRequest struct {
 	Revision  uint64 // the revision that suffices, or 0 for the latest
 	FlushEval bool   `json:",omitempty"`
+	Quick     bool   `json:",omitempty"` // fail at once if the leader's polls are failing
 }
 
 // Sync waits until this node's group has all changes that the home group has committed.
@@ -30,6 +31,17 @@ func (l *Link) Sync(ctx context.Context) error {
 		return resp.ErrHomeDown
 	}
 	return nil
+}
+
+// TrySync is like Sync, but a follower does not wait for a home group that its leader knows to be unreachable.
+func (l *Link) TrySync(ctx context.Context) error {
+	if l.enrolled() && !l.state().IsHome() && !l.Leads() {
+		_, err := topicSync.call(ctx, l, l.state().Self, syncRequest{Quick: true})
+		if err == nil || err.Error() == resp.ErrHomeDown.Error() {
+			return err
+		}
+	}
+	return l.Sync(ctx)
 }
 
 // AwaitCopy waits until this node has the common state in the home group's latest revision, if it belongs to
@@ -90,6 +102,9 @@ func (l *Link) poll(ctx context.Context) error {
 }
 
 func (l *Link) handleSync(ctx context.Context, r syncRequest) (none, error) {
+	if r.Quick && l.Silence() > 0 {
+		return none{}, resp.ErrHomeDown
+	}
 	err := l.pull(ctx, r.Revision)
 	if err == nil && r.FlushEval {
 		err = l.commit(global.Step{FlushEval: true})
