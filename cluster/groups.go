@@ -35,7 +35,7 @@ func newCoordinator(n *Node) *groups.Coordinator {
 		return c.Serve(ctx, message), nil
 	})
 	c.HandleTokens(n.tokens.HandleGroup)
-	n.tokens.AskHome = c.AskTokens
+	n.tokens.AskGroup = c.AskTokens
 	return c
 }
 

@@ -27,7 +27,7 @@ func TestImpliedPermissions(t *testing.T) {
 		{"~*", clearing, true}, {"~* -flushdb", clearing, false}, {"~a:* (~* +get)", clearing, false},
 		{"~a:*", "RAFT.IMPORT,OPEN,i,o,SHARED", true}, {"~a:*", "RAFT.IMPORT,OPEN,i,o,EXCLUSIVE", false},
 		{"~a:*", "DEBUG,POPULATE,1,a", true}, {"~a:*", "DEBUG,POPULATE,1", false}, {"~* -@write", "DEBUG,POPULATE,1", false},
-		{"~a:*", "SYNC", false}, {"~a:*", "PSYNC,?,-1", false}, {"%R~*", "SYNC", true}, {"-@all +psync", "PSYNC,?,-1", true},
+		{"~a:*", "SYNC", false}, {"~a:*", "PSYNC,?,-1", false}, {"%R~*", "SYNC", true}, {"~* -@read", "SYNC", false}, {"(~* +ping)", "SYNC", false}, {"-@all +psync", "PSYNC,?,-1", true},
 	} {
 		admin.roundTrip("ACL SETUSER u reset on +@all "+tt.rules+"\r\n", ok)
 		if err := s.Permits("u", strings.Split(tt.line, ",")...); (err == nil) != tt.want {

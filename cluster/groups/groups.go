@@ -103,6 +103,7 @@ func New(cfg Config) *Coordinator {
 	handleJSON(r, topicStop, membersOnly, c.mover.gate.handleStop)
 	handleJSON(r, topicSurvey, anyGroup, c.handleSurvey)
 	handleJSON(r, topicDown, membersOnly, g.liveness.handleDown)
+	handleJSON(r, topicUsers, anyGroup, c.admin.handleUsers)
 	r.Handle(topicStep, c.target.handleStep)
 	return c
 }

@@ -159,6 +159,9 @@ func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.
 			return failure
 		}
 	}
+	if err := a.checkLostUsers(ctx, c.Force); err != nil {
+		return err
+	}
 	next.Put(shard.Group{Name: shard.Home, ID: a.Machine.ClusterID(), Replacement: true})
 	next.Plan = rebalance(&next.Directory)
 	next.Revision += recoveryGap

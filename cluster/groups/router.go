@@ -236,6 +236,7 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 			if err := r.CheckAuthor(h.Author); err != nil {
 				return nil, err
 			}
+			ctx = api.WithAuthor(ctx, *h.Author)
 		}
 		return topic.serve(ctx, h, request)
 	}

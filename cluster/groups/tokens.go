@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 // topicTokens carries the requests of package membership about join tokens. Any group may use it, because nodes
 // join a recovered group before it is added again.
 const topicTokens = "tokens"
 
-// HandleTokens sets the function that answers AskTokens in the home group. listed reports whether the directory
+// HandleTokens sets the function that answers AskTokens. listed reports whether the directory
 // has the calling group.
 func (c *Coordinator) HandleTokens(serve func(ctx context.Context, listed bool, request []byte) ([]byte, error)) {
 	c.handlers.Store(topicTokens, handler{anyGroup, func(ctx context.Context, h header, request []byte) ([]byte, error) {
@@ -21,12 +20,12 @@ func (c *Coordinator) HandleTokens(serve func(ctx context.Context, listed bool, 
 	}})
 }
 
-// AskTokens sends a request about join tokens to the home group. It returns api.ErrUnknownTopic if that group's
+// AskTokens sends a request about join tokens to a group. It returns api.ErrUnknownTopic if that group's
 // leader runs a binary in which each group has its own tokens.
-func (c *Coordinator) AskTokens(ctx context.Context, request []byte) ([]byte, error) {
+func (c *Coordinator) AskTokens(ctx context.Context, group string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := c.Call(ctx, shard.Home, topicTokens, request)
+	response, err := c.Call(ctx, group, topicTokens, request)
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && strings.HasSuffix(refused.Reason, "runs an older binary") {
 		err = api.ErrUnknownTopic
 	}

@@ -21,7 +21,8 @@ func (u *User) checkImplied(decl *spec.Command, args [][]byte) Denial {
 	switch name := decl.FullName(); name {
 	case "sync", "psync": // Redis's recipe for replicas names the command, and grants no keys
 		for i, s := range u.selectors {
-			if u.compiled.Selectors[i].ReadsAll() || slices.Contains(s.rules, "+"+name) {
+			one := permission.Permissions{Selectors: u.compiled.Selectors[i : i+1]}
+			if one.Selectors[0].ReadsAll() && u.checkLine(&one, [][]byte{[]byte("DUMP"), []byte("key")}).Reason == Allowed || slices.Contains(s.rules, "+"+name) {
 				return Denial{}
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -48,6 +49,9 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	case len(args) > 3:
 		return resp.ErrSyntax
 	case len(args) == 2 && s.Passwordless() && (!s.SyncUsers() || s.Passwordless()): // another node may have just set one
+		if t := s.Users.Table(); t.Standing() == users.Unknown {
+			return auth.StandingError(t)
+		}
 		return resp.ErrNoPassSet
 	}
 	user := []byte(users.Default)

@@ -83,7 +83,7 @@ func Read(path string) (Stored, error) {
 	if text, err = os.ReadFile(path + changesSuffix); errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]) { // a crash can leave an incomplete last line
 		var c usersJSON
 		if err := json.Unmarshal(line, &c); err != nil {
 			return Stored{}, err

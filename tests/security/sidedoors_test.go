@@ -30,6 +30,18 @@ func TestJoinTokensCoverAllGroups(t *testing.T) {
 	awaitReply(t, home, "required:no", "RAFT.TOKEN", "LIST")
 }
 
+func TestTokenOffReachesAllGroups(t *testing.T) {
+	t.Parallel()
+	s := proc.ShardedOf(t, proc.StartCluster(t, 1))
+	g2 := s.StartGroup("g2", 1).Nodes[0]
+	token(t, g2)
+	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Raft)
+	s.WaitBalanced()
+	awaitReply(t, g2, "required:yes", "RAFT.TOKEN", "LIST")
+	s.Admin("RAFT.TOKEN", "OFF")
+	awaitReply(t, g2, "required:no", "RAFT.TOKEN", "LIST")
+}
+
 func TestRestoreNeedsThePermissionsOfItsWrites(t *testing.T) {
 	t.Parallel()
 	n, file := proc.StartCluster(t, 1).Leader(), filepath.Join(t.TempDir(), "backup.rdb")

@@ -216,6 +216,22 @@ func TestRecoveredGroupServesNothing(t *testing.T) {
 	joiner(t, "node2", g2.Raft, token(t, home)).Start().WaitReady(proc.Timeout)
 }
 
+func TestRecoveredHomeGroupDoesNotReviveUsers(t *testing.T) {
+	t.Parallel()
+	home, g2 := twoGroups(t)
+	before, err := home.Status()
+	proc.Must(t, err)
+	awaitReply(t, home, " <nil>", "ACL", "DELUSER", "boss")
+	awaitReply(t, g2, "[default]", "ACL", "USERS")
+	home.Kill()
+	mustRun(t, "recover", "--yes", "--accept", "weaker-access", "--data-dir", home.Dir, "--until", fmt.Sprint(before.CommitIndex))
+	home.Start().WaitReady(proc.Timeout)
+	awaitReply(t, home, "g2 has newer users", "RAFT.GROUP", "ADD", "home", home.Raft)
+	wantOnlyErrors(t, dialAs(t, home, "boss", "pw").last("RAFT.GROUP ADD home "+home.Raft+" FORCE", "KEYS *", "SYNC")())
+	wantUsers(t, g2, "[default]")
+	awaitReply(t, home, "OK", "RAFT.GROUP", "ADD", "home", home.Raft, "FORCE")
+}
+
 // As in Redis, a client stays logged in when its password is changed, on whichever node.
 func TestLoginOutlivesItsPassword(t *testing.T) {
 	t.Parallel()

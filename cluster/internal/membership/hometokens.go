@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
@@ -31,7 +32,7 @@ func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeRespo
 	}
 	text, err := json.Marshal(r)
 	if err == nil {
-		text, err = t.AskHome(ctx, text)
+		text, err = t.AskGroup(ctx, shard.Home, text)
 	}
 	switch {
 	case errors.Is(err, api.ErrUnknownTopic):
@@ -42,7 +43,23 @@ func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeRespo
 	return response, true, err
 }
 
-// HandleGroup answers AskHome on the home group's leader. A group that is not listed may only make claims.
+// dropInOtherGroups drops the tokens that groups have of their own. A group that is down keeps requiring them.
+func (t *Tokens) dropInOtherGroups(ctx context.Context) {
+	s := fsm.Shards(t.Machine)
+	if !s.Sharded() {
+		return
+	}
+	text, _ := json.Marshal(homeRequest{Change: &TokenRequest{Off: true}}) // cannot fail for these types
+	var wg sync.WaitGroup
+	for _, g := range s.Groups {
+		if g.Name != s.Self && g.Name != shard.Home {
+			wg.Go(func() { _, _ = t.AskGroup(ctx, g.Name, text) })
+		}
+	}
+	wg.Wait()
+}
+
+// HandleGroup answers AskGroup on a leader. A group that is not listed may only make claims.
 func (t *Tokens) HandleGroup(ctx context.Context, listed bool, request []byte) ([]byte, error) {
 	var r homeRequest
 	var response homeResponse

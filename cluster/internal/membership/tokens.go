@@ -33,8 +33,8 @@ type Tokens struct {
 	Lifecycle  *Lifecycle
 	Proposer   Proposer
 	Reader     Reader
-	// AskHome sends a request to HandleGroup in the home group.
-	AskHome func(ctx context.Context, request []byte) ([]byte, error)
+	// AskGroup sends a request to HandleGroup in a group.
+	AskGroup func(ctx context.Context, group string, request []byte) ([]byte, error)
 
 	claimMu      task.Mutex     // held from checking a token until its receipt is applied
 	warnRejected rate.Sometimes // rate-limits warnings about rejected nodes
@@ -63,7 +63,11 @@ func (t *Tokens) Create(ctx context.Context, ttl time.Duration) (string, error) 
 
 // Drop deletes all join tokens and stops requiring them.
 func (t *Tokens) Drop(ctx context.Context) error {
-	return t.send(ctx, TokenRequest{Off: true})
+	err := t.send(ctx, TokenRequest{Off: true})
+	if err == nil {
+		t.dropInOtherGroups(ctx)
+	}
+	return err
 }
 
 // List returns the stored token hashes and reports whether a token is required.
@@ -186,6 +190,7 @@ func (t *Tokens) admit(ctx context.Context, a admission, m system.Member) error 
 	if err != nil {
 		return err
 	}
+	spent = spent && !fsm.Shards(t.Machine).IsHome() // MemberAdmit also spends it for binaries that ignore receipts
 	if _, required := t.Machine.Tokens(); a.selfRequested && !spent && (required || t.Machine.HasAccess()) {
 		return t.Proposer.ProposeSystem(ctx, system.MemberAdmit(m, a.hash(), t.Clock.Now()))
 	}

@@ -1,0 +1,46 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// topicUsers asks a group whether a recovered home group has lost changes to the users.
+const topicUsers = "lost-users"
+
+type usersRequest struct {
+	Revision uint64        // of the recovered users
+	Author   *system.Stamp // who asks to add the home group again
+}
+
+type usersResponse struct{ Newer, AuthorChanged bool }
+
+func (a *admin) handleUsers(_ context.Context, _ header, q usersRequest) (usersResponse, error) {
+	users := fsm.Users(a.Machine)
+	newer := users.Rev() > q.Revision && (q.Revision > 0 || users.Len() > 0) // the first copy has a revision even without users
+	return usersResponse{newer, newer && api.CheckAuthor(users, false, q.Author) != nil}, nil
+}
+
+// checkLostUsers refuses to add a recovered home group whose users would replace newer ones. FORCE accepts that,
+// but not from a user whom the lost changes concern. The caller deals with groups that do not answer.
+func (a *admin) checkLostUsers(ctx context.Context, force bool) error {
+	request := usersRequest{Revision: a.Machine.UsersRevision(), Author: api.AuthorOf(ctx)}
+	for _, g := range a.state().Groups {
+		if g.Name == shard.Home {
+			continue
+		}
+		switch r, _ := ask[usersResponse](ctx, a.callOnce, jsonCall{g.Name, topicUsers, request}); {
+		case r.AuthorChanged:
+			return fmt.Errorf("group %s knows of a change to your user that the home group has lost; log in as another user, or stop the other groups and add FORCE", g.Name)
+		case r.Newer && !force:
+			return fmt.Errorf("group %s has newer users than the recovered home group, so revoked users and passwords would work again; "+
+				"save its ACL LIST, add FORCE, and then repeat the lost changes", g.Name)
+		}
+	}
+	return nil
+}
