@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/inspect"
 )
 
@@ -22,10 +23,10 @@ func serveResources(o *Options, rep Replicator, policy func() string) {
 		return json.Marshal(m)
 	})
 	o.Groups.OnResources(func(ctx context.Context) api.Resources {
-		r := api.Resources{MaxMemory: o.Settings.MaxMemory.Load(), Evicts: policy() != "noeviction"}
+		r := api.Resources{MaxMemory: o.Settings.MaxMemory.Load(), Policy: policy()}
 		if o.Memory != nil {
 			limits := o.Memory.Limits()
-			if r.Capacity = max(limits.Capacity, 1); r.Evicts {
+			if r.Capacity = max(limits.Capacity, 1); r.Policy != system.NoEviction {
 				r.Capacity = api.LowerLimit(r.Capacity, limits.CacheSize)
 			}
 		}

@@ -31,16 +31,26 @@ type Groups interface {
 	Down(ctx context.Context) []string
 	// HoldMoves keeps all slots with their owners for a few seconds, as far as possible. Call it before each
 	// command that clients send to every group in turn. It may wait for a move that is committing.
-	HoldMoves()
+	HoldMoves(HoldKind)
 	// OnResources sets the function that describes this group before it is assigned slots.
 	OnResources(func(context.Context) Resources)
 }
+
+// HoldKind selects the time limit of a hold, so that monitors cannot use up the time of scans.
+type HoldKind uint8
+
+// The kinds of holds, and their number.
+const (
+	ScanHold HoldKind = iota
+	CountHold
+	HoldKinds
+)
 
 // Resources describes what a group has for receiving slots. It is encoded as JSON.
 type Resources struct {
 	// MaxMemory is the setting, and Capacity the largest keyspace that all members can hold. 0 means no limit.
 	MaxMemory, Capacity int64
-	Evicts              bool
+	Policy              string            // maxmemory-policy
 	Members             []MemberResources // of the members that answered
 }
 

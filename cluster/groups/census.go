@@ -11,6 +11,7 @@ import (
 // census is who owns the slots according to the groups that answer, rather than to this group's hints.
 type census struct {
 	owners  shard.Table        // a move past its commit point counts as complete
+	taken   shard.Table        // the same without those moves, so it may be spread as a hint
 	reports map[string]*report // of the active groups that answered
 }
 
@@ -23,13 +24,13 @@ func (a *admin) takeCensus(ctx context.Context, s *shard.State, except string) c
 		}
 		return err
 	})
-	c := census{owners: s.Owners, reports: make(map[string]*report)}
+	c := census{owners: s.Owners, taken: s.Owners, reports: make(map[string]*report)}
 	for i := range reports {
 		r := &reports[i]
 		if r.Status != shard.Active || !r.Owners.Valid() {
 			continue
 		}
-		c.reports[r.Name], c.owners = r, c.owners.Merge(r.Owners)
+		c.reports[r.Name], c.owners, c.taken = r, c.owners.Merge(r.Owners), c.taken.Merge(r.Owners)
 		if m := r.Move; m != nil && m.Phase == shard.Given && m.Slots.Valid() {
 			given := shard.Move{Slots: m.Slots, Target: m.Target, Epoch: r.Owners.MaxEpoch(m.Slots) + 1}
 			c.owners = c.owners.Merge(shard.Table{given.Result()})

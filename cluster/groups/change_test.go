@@ -47,7 +47,14 @@ func TestChangesAreChecked(t *testing.T) {
 	}{
 		{remove, func(s *sim) { s.groups[0].set(system.MaxMemory, 800_000) }, "and maxmemory is 781 KiB: raise", false},
 		{remove, with("home", api.Resources{Capacity: 1_080_000}), "less than 10%", true},
-		{remove, with("home", api.Resources{Capacity: 800_000, Evicts: true}), "would evict", true},
+		{remove, with("home", api.Resources{Capacity: 800_000, Policy: "allkeys-lru"}), "would evict", true},
+		{remove, with("home", api.Resources{Capacity: 800_000, Policy: "volatile-lru"}), "raise the limit", false},
+		{remove, func(s *sim) {
+			with("home", api.Resources{Capacity: 800_000, Policy: "volatile-lru"})(s)
+			for i := range 500 {
+				s.do("EXPIRE", fmt.Sprint("key", i), "1000")
+			}
+		}, "would evict", true},
 		{remove, with("home", smallDisk), "more disk space", true},
 		{remove, func(s *sim) { s.group("g2").setDown(true) }, "owns 8192 of the slots", false},
 		{remove, func(s *sim) { // an older binary
@@ -155,9 +162,13 @@ func TestHoldIsBounded(t *testing.T) {
 		s.eventually(s.balanced)
 		s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: shard.All()})
 		time.Sleep(100 * time.Millisecond)
-		g3.HoldMoves()
+		for range 3 { // a monitor uses up only its own time
+			g3.HoldMoves(api.CountHold)
+			time.Sleep(maxCountHeld/3 + gateInterval)
+		}
+		g3.HoldMoves(api.ScanHold)
 		before := g2.state().Held().Count()
-		stop := s.every(holdTime-holdRenewal, g3.HoldMoves)
+		stop := s.every(holdTime-holdRenewal, func() { g3.HoldMoves(api.ScanHold) })
 		time.Sleep(maxHeld - time.Second)
 		status := home.ownStatus(home.state())
 		if got := g2.state().Held().Count(); got != before || !status.Held || status.Blocked != "" {

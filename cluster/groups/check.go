@@ -108,7 +108,9 @@ func (p *planCheck) checkTarget(name string, target *survey) {
 		memory.MaxMemory = home.MaxMemory
 	}
 	memory.MaxMemory = cmp.Or(p.maxMemory, memory.MaxMemory)
-	memory.Evicts = memory.Evicts || home.Evicts && (target.estimated || target.Status == shard.Waiting)
+	if target.estimated || target.Status == shard.Waiting {
+		memory.Policy = home.Policy
+	}
 	growth := after - target.owned()
 	if growth > 0 {
 		p.checkMemory(name, after, memory)
@@ -129,11 +131,21 @@ func (p *planCheck) checkMemory(name string, after int64, r api.Resources) {
 	case limit == 0 || after <= limit/100*maxFillPercent:
 	case after <= limit:
 		p.risk("%s, which leaves less than %d%% for writes", text, 100-maxFillPercent)
-	case r.Evicts:
+	case strings.HasPrefix(r.Policy, "allkeys-"), strings.HasPrefix(r.Policy, "volatile-") && p.persistent(name) <= limit:
 		p.risk("%s, so it would evict keys", text)
 	default:
 		p.obstacles = append(p.obstacles, text+": raise the limit, delete keys or add a group")
 	}
+}
+
+// persistent estimates the size of the keys without a TTL that a group would hold.
+func (p *planCheck) persistent(name string) (total int64) {
+	for _, v := range p.surveys {
+		if owned := v.owned(); owned > v.Volatile {
+			total += int64(float64(v.Bytes[name]) * float64(owned-v.Volatile) / float64(owned))
+		}
+	}
+	return total
 }
 
 func (p *planCheck) checkArchive(name string, target *survey, locations []string) {

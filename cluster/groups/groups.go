@@ -68,11 +68,11 @@ type Config struct {
 // Coordinator implements api.Groups.
 type Coordinator struct {
 	*router
-	gossip *gossip
-	mover  *mover
-	target *target
-	admin  *admin
-	holder holder
+	gossip  *gossip
+	mover   *mover
+	target  *target
+	admin   *admin
+	holders [api.HoldKinds]holder
 	// resources is set by OnResources, possibly after requests have begun to arrive.
 	resources atomic.Pointer[func(context.Context) api.Resources]
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -17,7 +18,8 @@ const (
 	// holdTimeout is how long a command waits for a hold. Clients time out later.
 	holdTimeout = 2 * time.Second
 	// maxHeld is how long moves wait for holds. They then ignore holds for as long.
-	maxHeld = time.Minute
+	maxHeld      = time.Minute
+	maxCountHeld = 5 * time.Second // replaces maxHeld for api.CountHold
 	// stopTime is how long moves wait for the plan of a cancellation.
 	stopTime = 3 * callTimeout
 	// gateInterval is how often a waiting move copies the latest changes.
@@ -33,8 +35,8 @@ type holder struct {
 
 // HoldMoves implements api.Groups. It informs all groups, because the plan may change during a scan, but waits
 // only for those that have slots to give.
-func (c *Coordinator) HoldMoves() {
-	h := &c.holder
+func (c *Coordinator) HoldMoves(kind api.HoldKind) {
+	h := &c.holders[kind]
 	h.mu.Lock()
 	if time.Since(h.sent) >= holdRenewal {
 		h.sent, h.granted = time.Now(), new(sync.WaitGroup)
@@ -43,7 +45,7 @@ func (c *Coordinator) HoldMoves() {
 			request := func() {
 				ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
 				defer cancel()
-				_, _ = ask[struct{}](ctx, c.callOnce, jsonCall{g.Name, topicHold, struct{}{}}) // the command runs regardless
+				_, _ = ask[struct{}](ctx, c.callOnce, jsonCall{g.Name, topicHold, kind}) // the command runs regardless
 			}
 			if len(leaving(&s.Map, g.Name)) > 0 && !slices.Contains(down, g.Name) {
 				h.granted.Go(request)
@@ -62,14 +64,23 @@ type gate struct {
 	*local
 	freezing task.Mutex // held from finding the gate open until FREEZE is applied
 
-	mu           sync.Mutex // guards the fields below
-	heldUntil    time.Time
-	ignoredUntil time.Time // holds have no effect before
-	// repaidAt is when moves will have run for as long as holds have delayed them.
-	repaidAt time.Time
+	mu    sync.Mutex // guards the fields below
+	holds [api.HoldKinds]hold
 	// No move freezes before stoppedUntil, unless the directory is newer than stoppedRevision.
 	stoppedUntil    time.Time
 	stoppedRevision uint64
+}
+
+// hold is the state of one kind of holds.
+type hold struct {
+	until        time.Time
+	ignoredUntil time.Time // they have no effect before
+	repaidAt     time.Time // when moves will have run for as long as these holds have delayed them
+}
+
+func (h hold) active() bool {
+	now := time.Now()
+	return now.Before(h.until) && !now.Before(h.ignoredUntil)
 }
 
 // pass calls catchUp until the gate is open, and then freeze.
@@ -110,17 +121,20 @@ func (g *gate) charge(waited time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := time.Now()
-	debt := max(g.repaidAt.Sub(now.Add(-waited)), 0) + waited
-	if g.repaidAt = now.Add(debt); debt >= maxHeld {
-		g.ignoredUntil = g.repaidAt
+	for kind, limit := range [...]time.Duration{api.ScanHold: maxHeld, api.CountHold: maxCountHeld} {
+		if h := &g.holds[kind]; h.active() {
+			debt := max(h.repaidAt.Sub(now.Add(-waited)), 0) + waited
+			if h.repaidAt = now.Add(debt); debt >= limit {
+				h.ignoredUntil = h.repaidAt
+			}
+		}
 	}
 }
 
 func (g *gate) held() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := time.Now()
-	return now.Before(g.heldUntil) && !now.Before(g.ignoredUntil)
+	return slices.ContainsFunc(g.holds[:], hold.active)
 }
 
 func (g *gate) stopped(revision uint64) bool {
@@ -129,14 +143,14 @@ func (g *gate) stopped(revision uint64) bool {
 	return revision <= g.stoppedRevision && time.Now().Before(g.stoppedUntil)
 }
 
-func (g *gate) handleHold(ctx context.Context, _ header, none struct{}) (struct{}, error) {
+func (g *gate) handleHold(ctx context.Context, _ header, kind api.HoldKind) (struct{}, error) {
 	g.mu.Lock()
-	g.heldUntil = time.Now().Add(holdTime)
+	g.holds[min(kind, api.CountHold)].until = time.Now().Add(holdTime)
 	g.mu.Unlock()
 	if g.held() {
 		g.awaitCommit(ctx)
 	}
-	return none, nil
+	return struct{}{}, nil
 }
 
 // handleStop keeps the group's slots in place until it has a directory that is newer than the given revision.

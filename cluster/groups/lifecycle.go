@@ -102,7 +102,7 @@ func (a *admin) ownersWithout(ctx context.Context, s *shard.State, name string) 
 	if err := c.checkEmpty(name); err != nil || !c.staysEmpty(name, s.Revision) {
 		return nil, err
 	}
-	return c.owners, nil
+	return c.taken, nil
 }
 
 // checkReplacement returns an error unless the group that sent r may replace the group of the same name.

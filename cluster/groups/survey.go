@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -21,7 +22,8 @@ type survey struct {
 	Status  shard.Status
 	Version uint64
 	// Bytes is the size of the group's slots, by the group that they are planned for.
-	Bytes map[string]int64
+	Bytes    map[string]int64
+	Volatile int64 // estimated size of its keys with a TTL
 
 	estimated bool // Resources is unknown
 }
@@ -57,7 +59,7 @@ func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Tab
 	case !plan.Valid():
 		return survey{}, fmt.Errorf("group %s got an invalid plan", s.Self)
 	}
-	return survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Resources: (*resources)(ctx)}, nil
+	return survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: c.volatileBytes(), Resources: (*resources)(ctx)}, nil
 }
 
 // measure returns survey.Bytes. It samples the slots evenly, and divides what it has no time for equally.
@@ -84,6 +86,22 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	return bytes
 }
 
+// volatileBytes extrapolates from a sample.
+func (l *local) volatileBytes() (total int64) {
+	const samples = 512
+	for db := range fsm.Databases {
+		l.Machine.WithCandidates(func(keys *fsm.Candidates) {
+			var bytes, seen int64
+			if n := keys.Len(db, true); n > 0 {
+				keys.Draw = rand.Uint64
+				keys.Sample(db, samples, true, func(c fsm.Candidate) { bytes, seen = bytes+c.Size, seen+1 })
+				total += bytes / max(seen, 1) * int64(n)
+			}
+		})
+	}
+	return total
+}
+
 // surveyGroup asks one group. For a leader with an older binary, it estimates the sizes from its report.
 func surveyGroup(ctx context.Context, call callFunc, group string, plan shard.Table) (*survey, error) {
 	s, err := ask[survey](ctx, call, jsonCall{group, topicSurvey, plan})
@@ -91,7 +109,7 @@ func surveyGroup(ctx context.Context, call callFunc, group string, plan shard.Ta
 		return &s, err
 	}
 	r, err := ask[report](ctx, call, jsonCall{group, topicReport, reportRequest{}})
-	s = survey{Status: r.Status, Version: r.Version, Bytes: make(map[string]int64), estimated: true}
+	s = survey{Status: r.Status, Version: r.Version, Bytes: make(map[string]int64), Volatile: r.Bytes, estimated: true}
 	for _, owned := range r.Slots {
 		for planned := range plan.Within(owned) {
 			s.Bytes[planned.Group] += int64(planned.Slots.Len())

@@ -67,6 +67,10 @@ func cmdClusterScan(s caller, args [][]byte, w *resp.Writer) error {
 	if _, err := s.Author(); err != nil { // the barrier may have changed the users
 		return err
 	}
+	scan := [][]byte{[]byte("SCAN"), []byte("0")} // users who were denied SCAN must not see key names either
+	if err := s.Authorize(s.Catalog.Find(scan), scan); err != nil {
+		return err
+	}
 	if err := s.AwaitSlot(s.Context(), c.slots.First); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func declRaftGroup() command {
 			Summary: "A container for commands about the groups of a sharded cluster.",
 		},
 		sub: []command{
-			sub("ADD", "name raft-address [FORCE]", "Adds a group and rebalances the slots. FORCE accepts risks, and lets an empty group replace a lost one.", clusterWide(cmdGroupAdd)),
+			sub("ADD", "name raft-address [FORCE]", "Adds a group and rebalances the slots. FORCE accepts risks and a long pause, and lets an empty group replace a lost one.", clusterWide(cmdGroupAdd)),
 			sub("CANCEL", "", "Cancels the moves and removals that have not finished. LIST names the finished moves, which stay.", clusterWide(cmdGroupCancel)),
 			helpCommand("RAFT.GROUP", spec.RaftGroup, spec.Stale, "7.2.0"),
 			sub("LIST", "", "Lists the groups with their nodes, slots and moves.", cmdGroupList),

@@ -90,7 +90,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		cmd, err = involveHome(s, decl)
 	}
 	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.Groups != nil {
-		s.Groups.HoldMoves()
+		s.Groups.HoldMoves(holdKind(decl))
 	}
 	switch {
 	case err != nil:
@@ -271,6 +271,13 @@ func (s *Session) reject(decl *spec.Command, err error) {
 // visitsEachGroup reports whether clients send a command to every master in turn, to cover all keys.
 func visitsEachGroup(decl *spec.Command) bool {
 	return len(decl.Keys) == 0 && (decl.Name == "SCAN" || decl.Name == "KEYS" || decl.Name == "DBSIZE" || decl.IsFlush())
+}
+
+func holdKind(decl *spec.Command) api.HoldKind {
+	if decl.Name == "DBSIZE" {
+		return api.CountHold
+	}
+	return api.ScanHold
 }
 
 // debugAllowed reports whether enable-debug-command lets the client at addr run DEBUG.

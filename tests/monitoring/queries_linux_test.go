@@ -104,7 +104,7 @@ func showsVerdict(verdict string, codes ...string) func(*cluster) {
 					got = append(got, code)
 				}
 			}
-			if err != nil || !slices.Equal(got, codes) {
+			if err != nil || !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(codes))) {
 				return fmt.Errorf("got %v, error %v", samples, err)
 			}
 			return nil

@@ -51,7 +51,7 @@ var scenarios = []scenario{
 		{do: (*cluster).lintScrape},
 		{killInGroup(1), []string{"RaftKVUnavailable g2", "RaftKVNodeDown g2 node2"}},
 		{killInGroup(0), []string{"RaftKVGroupDown g2"}},
-		{showsVerdict("2", "few-voters", "few-voters"), []string{"RaftKVGroupDown g2"}},
+		{showsVerdict("2", "few-voters", "few-voters", "group-unreachable"), []string{"RaftKVGroupDown g2"}},
 		{(*cluster).moveToDeadGroup, []string{"RaftKVGroupDown g2", "RaftKVMovesBlocked home"}},
 	}},
 	{name: "gap", nightly: true, start: startPlain, steps: []step{

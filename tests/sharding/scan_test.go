@@ -116,5 +116,6 @@ func TestClusterScan(t *testing.T) {
 	s.Admin("RAFT.GROUP", "REMOVE", "g2")
 	dialText(t, s.Groups["g2"].Nodes[0].RESP).await("PUBLISH c m", "was removed").send("CLUSTERSCAN 0-{foo}-0").want("MOVED 12182")
 	c.send("SELECT 1", "SET {06S}other 1", "CLUSTERSCAN 0-{06S}-0").want("OK", "OK", " [{06S}other]]")
+	c.send("ACL SETUSER blind on nopass ~* +@all -scan", "AUTH blind x", "CLUSTERSCAN 0-{06S}-0").want("OK", "OK", "NOPERM")
 	c.send("ACL SETUSER writer on nopass ~* +@all -@read", "AUTH writer x", "CLUSTERSCAN 0").want("OK", "OK", "NOPERM")
 }

@@ -37,13 +37,12 @@ func (l *Link) isConfirmed(c confirmation) bool {
 }
 
 // spread brings the other groups up to a revision, and returns those that have not confirmed it. A command that
-// changes nothing therefore needs no other group. If skipDown is set, groups that are down do not count.
-func (l *Link) spread(ctx context.Context, request syncRequest, skipDown bool) (failed []string) {
-	skips := func(group string) bool { return skipDown && slices.Contains(l.Groups.Down(ctx), group) }
-	return slices.DeleteFunc(l.eachGroup(func(group string) error {
+// changes nothing therefore needs no other group. If optional is set, no group needs to answer.
+func (l *Link) spread(ctx context.Context, request syncRequest, optional bool) (failed []string) {
+	failed = l.eachGroup(func(group string) error {
 		g, _ := l.state().Group(group)
 		c := confirmation{group, g.ID, request.Revision}
-		if !request.FlushEval && l.isConfirmed(c) || skips(group) {
+		if !request.FlushEval && l.isConfirmed(c) || optional && slices.Contains(l.Groups.Down(ctx), group) {
 			return nil
 		}
 		_, err := topicSync.retry(ctx, l, group, request)
@@ -51,7 +50,11 @@ func (l *Link) spread(ctx context.Context, request syncRequest, skipDown bool) (
 			l.confirmed.Store(group, c)
 		}
 		return err
-	}), skips)
+	})
+	if optional {
+		return nil
+	}
+	return failed
 }
 
 func isScriptLoad(args [][]byte) bool {
