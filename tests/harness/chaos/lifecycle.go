@@ -27,11 +27,14 @@ const (
 	// spareMemory is by how much maxmemory exceeds the busy queue and its overhead.
 	spareMemory = 16 << 20
 	// cycleTimeout is how long a run continues past its duration until a group has been removed and added again.
-	cycleTimeout = 5 * time.Minute
+	cycleTimeout = 8 * time.Minute
 	// lifecycleMovePace replaces movePace, which would leave no time for the other slots.
 	lifecycleMovePace = 2 * time.Second
 	// cancelOdds is the mean number of faults between two cancellations.
 	cancelOdds = 5
+	// After faultsPerChange faults, a change gets up to quietTime without any, because each restarts the queue's copy.
+	faultsPerChange = 6
+	quietTime       = 2 * time.Minute
 )
 
 // Lifecycle is like Run, for several groups that archive their logs. The last group is removed and replaced again
@@ -106,9 +109,19 @@ func (l *lifecycle) inject(ctx, timed context.Context, schedule *nemesis.Schedul
 	defer stop()
 	overtime, cancel := context.WithTimeout(ctx, l.opts.Duration+cycleTimeout)
 	defer cancel()
-	l.from, l.to = time.Now(), time.Now().Add(time.Millisecond)
-	for {
-		if err := l.observe(); err != nil {
+	l.from = time.Now()
+	for faults := 0; ; faults++ {
+		finished := l.removals + l.additions
+		err := l.observe()
+		for start := time.Now(); err == nil && faults >= faultsPerChange && finished == l.removals+l.additions; err = l.observe() {
+			if !wait(overtime, time.Second) || time.Since(start) > quietTime {
+				break
+			}
+		}
+		if finished != l.removals+l.additions {
+			faults = 0
+		}
+		if l.to = time.Now(); err != nil {
 			l.violate("cannot replace group %s: %v", l.last.Group, err)
 			return nil
 		}
@@ -122,7 +135,6 @@ func (l *lifecycle) inject(ctx, timed context.Context, schedule *nemesis.Schedul
 		if !l.step(overtime, schedule.Next()) {
 			return nil
 		}
-		l.to = time.Now()
 	}
 	if l.additions == 0 && ctx.Err() == nil {
 		groups, _ := l.groups[0].Groups()

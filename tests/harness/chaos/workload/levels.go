@@ -92,6 +92,9 @@ func (r *reader) step(ctx context.Context) bool {
 	op.Call = r.rec.History.Now()
 	a, inStep := r.wire.exchange(ctx, r.requests(&op))
 	a.node = r.caller.place.Names[r.caller.place.Own]
+	if _, moved := movedTo(a.err); a.err != nil && !moved { // the error may have been that of RAFT.LEVEL
+		r.level = nil
+	}
 	reply := len(a.replies) - 1
 	if a.outcome == check.OK && op.Kind != check.Append {
 		reply--
