@@ -58,9 +58,7 @@ func Lifecycle(ctx context.Context, opts Options, queueBytes int) (*Result, erro
 		return nil, err
 	}
 	defer r.close()
-	session := workload.NewSession(r.rec, r.places[0], workload.Plain)
-	defer session.Close()
-	l := &lifecycle{run: r, ask: session.Ask, rnd: rand.New(rand.NewPCG(opts.Seed, 0x11fe)), last: r.groups[len(r.groups)-1]}
+	l := &lifecycle{run: r, rnd: rand.New(rand.NewPCG(opts.Seed, 0x11fe)), last: r.groups[len(r.groups)-1]}
 	if err := l.prepare(queueBytes, maxMemory); err != nil {
 		return nil, err
 	}
@@ -77,7 +75,6 @@ func Lifecycle(ctx context.Context, opts Options, queueBytes int) (*Result, erro
 // lifecycle is a run of Lifecycle.
 type lifecycle struct {
 	*run
-	ask    workload.Asker
 	rnd    *rand.Rand
 	last   *fleet.Fleet // the group that comes and goes
 	queue  *workload.BusyQueue
@@ -88,6 +85,13 @@ type lifecycle struct {
 }
 
 func (l *lifecycle) queueSlot() int { return fixedSlot(len(l.groups) - 1) }
+
+// ask uses new connections, because faults break idle ones.
+func (l *lifecycle) ask(args ...any) (any, error) {
+	session := workload.NewSession(l.rec, l.places[0], workload.Plain)
+	defer session.Close()
+	return session.Ask(args...)
+}
 
 // prepare creates the queue in the last group, fills the home group, and waits for the archives.
 func (l *lifecycle) prepare(queueBytes, maxMemory int) (err error) {
