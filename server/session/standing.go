@@ -68,9 +68,6 @@ func (s *Session) standingError(decl *spec.Command) error {
 		return nil
 	}
 	err := auth.CheckStanding(t, decl, s.args)
-	if _, isSession, _ := s.commands.find(s.args); isSession && decl.Kind != spec.Session && !auth.IsHarmless(decl) {
-		err = auth.StandingError(t) // a command such as CLUSTERSCAN reads keys without the batch that would redirect it
-	}
 	for i := 0; err == nil && s.txn != nil && !s.txn.Dirty && i < len(s.txn.Queue); i++ {
 		err = auth.CheckStanding(t, s.txn.Queue[i].Decl, s.txn.Queue[i].Args)
 	}

@@ -80,6 +80,9 @@ func newMatrix(t *testing.T, size int) *matrix {
 	m.admin("SET", "1", canary)
 	for i, d := range commands(t, m.Leader()) {
 		r := row{name: strings.Join(d.words, " "), words: d.anyLine("1"), usesData: d.keyed || strings.Contains(d.flags, "write")}
+		if r.name == "clusterscan" { // it parses its cursor before it redirects
+			r.words, r.usesData = d.anyLine("0-{1}-0"), true
+		}
 		if i%tier.Size(8, 1) == 0 || needsCluster.MatchString(r.name) || slices.Contains([]string{"get", "set", "keys", "psync"}, r.name) {
 			m.rows = append(m.rows, r)
 		}
