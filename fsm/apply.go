@@ -278,7 +278,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	if a.unit.open {
 		a.m.relievePressure()
 	} else {
-		a.m.uncheckedWrites, a.m.shrunkPages = 0, 0
+		a.m.uncheckedWrites = 0
 	}
 	if a.lastErr = err; err != nil {
 		if a.isLimit(err) && (!cmd.Read || a.unit.readOnly) {

@@ -34,13 +34,18 @@ func (m *Machine) relievePressure() {
 	}
 }
 
+// PaceAllocations calls Pace on the heap, if one is set. It is safe for concurrent use.
+func (m *Machine) PaceAllocations() {
+	if m.heap != nil {
+		m.heap.Pace()
+	}
+}
+
 // paceDeletion counts a replaced page. A long deletion produces garbage faster than the collector of a full
-// node frees it, so it regularly claims memory, which waits for a collection if necessary.
+// node frees it.
 func (m *Machine) paceDeletion() {
-	const minPages, dataPerPage = 2048, 256 << 10 // about 1% of the data between two claims
-	if m.shrunkPages++; m.shrunkPages >= max(minPages, m.keys.Bytes()/dataPerPage) {
-		m.shrunkPages = 0
-		m.shortOfMemory()
+	if m.shrunkPages++; m.shrunkPages%writesPerCheck == 0 {
+		m.PaceAllocations()
 	}
 }
 

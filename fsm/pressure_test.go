@@ -60,20 +60,22 @@ func TestLongWorkWaitsForOvertakenReads(t *testing.T) {
 	})
 }
 
-type countingHeap struct{ claims int }
+type pacedHeap struct {
+	fixedHeap
+	paced bool
+}
 
-func (h *countingHeap) Claim(int64) bool { h.claims++; return true }
-func (h *countingHeap) Unclaim(int64)    {}
+func (h *pacedHeap) Pace() { h.paced = true }
 
-func TestLongDeletionWaitsForMemory(t *testing.T) {
-	r, heap := newRig(t), new(countingHeap)
+func TestGarbageIsPaced(t *testing.T) {
+	r, heap := newRig(t), &pacedHeap{fixedHeap: fixedHeap{free: 1 << 30}}
 	r.m.SetHeap(heap)
-	r.eval("for i = 1, 10000 do redis.call('ZADD', 'z', i, i .. ('x'):rep(500)) end")
-	heap.claims = 0
-	if r.want("a short deletion", r.do("ZREMRANGEBYRANK z 1 100"), ":100"); heap.claims != 0 {
-		t.Errorf("a short deletion made %d claims", heap.claims)
+	r.eval("for i = 1, 2000 do redis.call('ZADD', 'z', i, i .. ('x'):rep(500)) end")
+	if r.want("the deletion", r.do("ZREMRANGEBYRANK z 1 -2"), ":1998"); !heap.paced {
+		t.Error("a long deletion is not paced")
 	}
-	if r.want("a long deletion", r.do("ZREMRANGEBYRANK z 1 -2"), ":9898"); heap.claims == 0 {
-		t.Error("a long deletion made no claim")
+	heap.paced = false
+	if stream(t, r.m); !heap.paced {
+		t.Error("a snapshot is not paced")
 	}
 }

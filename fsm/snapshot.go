@@ -103,6 +103,7 @@ func (r revocableWriter) Write(b []byte) (int, error) {
 	if err := r.s.err(); err != nil {
 		return 0, err
 	}
+	r.s.m.PaceAllocations()
 	return r.w.Write(b)
 }
 

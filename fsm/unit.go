@@ -41,7 +41,7 @@ const defaultCopyLimit = 16 << 20
 
 func (a *applier) beginUnit() {
 	a.m.keys.Begin()
-	a.m.uncheckedWrites, a.m.shrunkPages = 0, 0
+	a.m.uncheckedWrites = 0
 	u := &a.unit
 	u.open, u.readOnly, u.certain, u.limit, u.queued = true, false, false, nil, nil
 	u.changes, u.flushes, u.logged, u.capacity = a.m.changes.mark(), len(a.progress.flushes), a.logged, a.budget.ceiling.capacity

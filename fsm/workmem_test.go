@@ -14,6 +14,8 @@ import (
 // fixedHeap grants claims up to a total size.
 type fixedHeap struct{ free, claimed int64 }
 
+func (*fixedHeap) Pace() {}
+
 func (h *fixedHeap) Claim(n int64) bool {
 	if h.claimed+n > h.free {
 		return false

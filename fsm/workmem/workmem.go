@@ -17,6 +17,8 @@ type Heap interface {
 	Claim(n int64) bool
 	// Unclaim ends a claim whose bytes have been allocated or are not needed.
 	Unclaim(n int64)
+	// Pace waits for a collection if garbage has taken the process over its limit.
+	Pace()
 }
 
 // A Limit bounds logged commands.

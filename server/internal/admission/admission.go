@@ -29,6 +29,8 @@ const (
 	minCheckedCopy = 4 << 20
 	// Such a copy may exceed their capacity by 1/slackDivisor of it.
 	slackDivisor = 16
+	// pacedShortages is how many writes may be rejected for lack of memory between two checks of the heap.
+	pacedShortages = 64
 )
 
 // A Controller tracks the memory reserved by in-flight writes. It is safe for concurrent use.
@@ -37,7 +39,8 @@ type Controller struct {
 	Settings *settings.Settings
 	Evictor  *eviction.Evictor
 
-	reserved atomic.Int64
+	reserved  atomic.Int64
+	shortages atomic.Uint64 // writes that found a member short of memory
 }
 
 // Reserved returns the bytes that in-flight writes may still add to the keyspace.
@@ -190,6 +193,9 @@ func (g *Gate) short() bool {
 		return false
 	}
 	g.batch.Flush()
+	if g.c.shortages.Add(1)%pacedShortages == 0 { // no commit slows a client whose writes are rejected
+		g.c.Machine.PaceAllocations()
+	}
 	return g.exhausted()
 }
 

@@ -16,6 +16,9 @@ const (
 	residentPercent = 103
 )
 
+// pacePercent is the share of Process.Usable by which the process may grow before Pace waits.
+const pacePercent = 2
+
 // Process connects a Heap to the runtime. Sizes are in bytes.
 type Process struct {
 	Usable   int64        // the part of the memory limit that Go may use
@@ -33,6 +36,7 @@ type Heap struct {
 	claimed     atomic.Int64 // granted, but perhaps not allocated yet
 	collecting  sync.Mutex
 	collections atomic.Uint64 // started so far
+	remaining   atomic.Int64  // resident after the last collection by Pace
 }
 
 // New returns a Heap without claims.
@@ -68,6 +72,31 @@ func (h *Heap) Claim(n int64) bool {
 
 // Unclaim ends a claim.
 func (h *Heap) Unclaim(n int64) { h.claimed.Add(-n) }
+
+// Pace waits for a collection if the process has grown past its limit. Whoever produces much garbage must call it
+// regularly: once the collector takes half of the CPU, as it does on a full node, the runtime no longer slows
+// allocations.
+func (h *Heap) Pace() {
+	if !h.overrun() {
+		return
+	}
+	h.collecting.Lock()
+	defer h.collecting.Unlock()
+	if h.overrun() {
+		h.collections.Add(1)
+		h.p.Release()
+		h.remaining.Store(h.p.Resident())
+	}
+}
+
+// overrun allows for what the last collection could not free, so that collections do not follow each other.
+func (h *Heap) overrun() bool {
+	resident := h.p.Resident()
+	if resident < h.remaining.Load() {
+		h.remaining.Store(resident)
+	}
+	return resident > max(h.p.Usable, h.remaining.Load())+h.p.Usable/100*pacePercent
+}
 
 func (h *Heap) try(n int64) bool {
 	for {

@@ -32,3 +32,22 @@ func TestClaim(t *testing.T) {
 		}
 	}
 }
+
+func TestPace(t *testing.T) {
+	var live, garbage int64
+	h := New(Process{Usable: 1000, Resident: func() int64 { return live + garbage }, Release: func() { garbage = 0 }})
+	for i, step := range []struct{ live, garbage, want int64 }{
+		{900, 110, 110},
+		{900, 130, 0},
+		{1050, 10, 0},
+		{1050, 10, 10}, // a collection would free too little
+		{1050, 30, 0},
+		{900, 50, 50},
+		{900, 130, 0},
+	} {
+		live, garbage = step.live, step.garbage
+		if h.Pace(); garbage != step.want {
+			t.Errorf("step %d: got %d bytes of garbage, want %d", i, garbage, step.want)
+		}
+	}
+}
