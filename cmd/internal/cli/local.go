@@ -25,11 +25,8 @@ import (
 
 const (
 	// formTimeout limits how long the nodes may take to form a cluster.
-	formTimeout = time.Minute
-	// convergeTimeout limits how long the nodes of a formed cluster may take to learn each other's
-	// addresses, which may differ from the previous run.
-	convergeTimeout = 10 * time.Second
-	pollInterval    = 100 * time.Millisecond
+	formTimeout  = time.Minute
+	pollInterval = 100 * time.Millisecond
 	// stopTimeout limits how long the nodes may take to exit. It slightly exceeds a node's own
 	// shutdownTimeout.
 	stopTimeout = 12 * time.Second
@@ -83,7 +80,7 @@ func runLocal(args []string, env environment) error {
 		return fmt.Errorf("cannot use --data-dir %s: %w", cfg.DataDir, err)
 	}
 	err = r.supervise(signals)
-	if r.stop(signals); err == nil {
+	if err = cmp.Or(err, r.stop(signals)); err == nil {
 		r.printDataHint()
 	}
 	return err
@@ -291,7 +288,6 @@ func (r *localCluster) waitForCluster(signals <-chan os.Signal) (st *localStatus
 	defer timeout.Stop()
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
-	var formed time.Time
 	for {
 		select {
 		case <-signals:
@@ -302,14 +298,7 @@ func (r *localCluster) waitForCluster(signals <-chan os.Signal) (st *localStatus
 		case <-timeout.C:
 			return nil, false, fmt.Errorf("the nodes did not form a cluster within %s: see %s/node*.log", formTimeout, r.cfg.DataDir)
 		case <-poll.C:
-			st, err := fetchStatus(r.nodes[0])
-			if err != nil || !st.formed() {
-				continue
-			}
-			if formed.IsZero() {
-				formed = time.Now()
-			}
-			if r.converged() || time.Since(formed) > convergeTimeout {
+			if st, err := fetchStatus(r.nodes[0]); err == nil && st.formed() && r.converged() {
 				return st, false, nil
 			}
 		}
@@ -403,10 +392,10 @@ func (r *localCluster) alive() int {
 }
 
 // stop sends SIGTERM to the running nodes and waits for them. It kills them after stopTimeout or a
-// second signal.
-func (r *localCluster) stop(signals <-chan os.Signal) {
+// second signal. It returns an error if a node fails or times out.
+func (r *localCluster) stop(signals <-chan os.Signal) (err error) {
 	if r.alive() == 0 {
-		return
+		return nil
 	}
 	fmt.Fprintln(r.out, "\nStopping the nodes ...")
 	r.signal(syscall.SIGTERM)
@@ -419,10 +408,14 @@ func (r *localCluster) stop(signals <-chan os.Signal) {
 			if n.err != nil {
 				fmt.Fprintf(r.out, "%s: %v: %s\n", n.NodeID, n.err, lastLine(n.log))
 			}
+			if n.cmd.ProcessState.ExitCode() > 0 {
+				err = fmt.Errorf("%s did not stop cleanly: see %s", n.NodeID, n.log)
+			}
 		case <-signals:
 			r.signal(syscall.SIGKILL)
 		case <-timeout.C:
 			fmt.Fprintln(r.out, "Some nodes did not stop in time; killing them.")
+			err = errors.New("some nodes had to be killed")
 			r.signal(syscall.SIGKILL)
 		}
 	}
@@ -431,6 +424,7 @@ func (r *localCluster) stop(signals <-chan os.Signal) {
 		all += ", except nodes that you restarted manually"
 	}
 	fmt.Fprintln(r.out, all+".")
+	return err
 }
 
 // printDataHint prints how to reuse or delete the data. It must not be called after an error,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -169,5 +170,15 @@ func TestRunLocalGroups(t *testing.T) {
 	}
 	if code, text := start(t, dir, append(args, "1")...).wait(waitTimeout); code != exitError || !strings.Contains(text, "make run GROUPS=2") {
 		t.Errorf("with too few groups: exit code %d\n%s", code, text)
+	}
+}
+
+func TestStopReportsFailedNode(t *testing.T) {
+	n := &localNode{Config: &config.Config{NodeID: "node1"}, cmd: exec.Command("sh", "-c", "exit 1")}
+	n.err = n.cmd.Run()
+	r := &localCluster{nodes: []*localNode{n}, exits: make(chan *localNode, 1), out: io.Discard}
+	r.exits <- n
+	if err := r.stop(nil); err == nil || !strings.Contains(err.Error(), "node1 did not stop cleanly") {
+		t.Errorf("got %v", err)
 	}
 }
