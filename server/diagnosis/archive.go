@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -9,8 +10,6 @@ import (
 
 // ArchiveCheck is what the node that writes an archive has found by verifying it. It is zero on other nodes.
 type ArchiveCheck struct {
-	// Off is set in the answer of a home group that keeps no archive.
-	Off bool `json:"off,omitempty"`
 	// Broken is set from the loss of a needed file until a new base is verified.
 	Broken bool `json:"broken,omitempty"`
 	// Gaps holds the start and end of the periods that cannot be restored, oldest first.
@@ -23,15 +22,37 @@ type ArchiveCheck struct {
 
 // checkArchive reports what cannot be restored. A past gap has no remedy, so it is only a notice.
 func (r *Report) checkArchive() {
+	named := slices.Clone(r.HomeArchive.Absent)
 	for _, m := range r.reporting() {
 		if a := m.Node.Archive; a != nil {
 			r.addArchiveFindings(a.ArchiveCheck, Finding{Nodes: []string{m.ID}})
-			if r.HomeArchive.Off {
-				r.HomeArchive.Absent = []string{shard.Home}
-			}
+			named = append(named, a.Absent...)
 		}
 	}
 	r.addArchiveFindings(r.HomeArchive, Finding{Group: shard.Home})
+	for _, name := range r.unarchivedGroups() {
+		if !slices.Contains(named, name) {
+			r.addArchiveFindings(ArchiveCheck{Absent: []string{name}}, Finding{Group: name})
+		}
+	}
+}
+
+// unarchivedGroups returns the groups that a restore needs and that do not archive, if any group does.
+func (r *Report) unarchivedGroups() (names []string) {
+	archives := false
+	for _, g := range r.Groups {
+		if g.Name == r.Group {
+			g.Health = r.GroupHealth()
+		}
+		archives = archives || g.Health.ArchiveOn
+		if g.Health.ArchiveOff && (g.Slots > 0 || g.Name == shard.Home) {
+			names = append(names, g.Name)
+		}
+	}
+	if !archives {
+		return nil
+	}
+	return names
 }
 
 func (r *Report) addArchiveFindings(a ArchiveCheck, f Finding) {

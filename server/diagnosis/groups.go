@@ -47,6 +47,8 @@ type Group struct {
 	Held  bool   `json:"held,omitempty"` // its moves wait for clients that scan the groups
 	// Canceled is set for the home group if a cancellation has left the slots uneven.
 	Canceled bool `json:"canceled,omitempty"`
+	// Health is set for the other active groups.
+	Health GroupHealth `json:"-"`
 }
 
 // A GroupNode is a member of a group, as the group's leader sees it.
@@ -134,6 +136,13 @@ func (r *Report) checkGroups() {
 		if g.Name != r.Group { // the members' own reports say more
 			r.checkGroupStatus(g)
 			r.checkGroupNodes(g)
+		}
+		if g.Health.OOM {
+			r.add(Finding{
+				Code: MemoryFull, Severity: Warning, Group: g.Name,
+				Cause: fmt.Sprintf("Group %s is out of memory: writes are rejected with OOM.", g.Name),
+				Next:  "Run raftkv status against one of its nodes, which names the limit. Raise it, delete keys, or move slots to another group.",
+			})
 		}
 		if g.Status == shard.Active && g.Problem != "" && !r.MovesPaused {
 			r.add(Finding{

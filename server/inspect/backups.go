@@ -131,7 +131,7 @@ func withoutPeriod(ranges []archive.Range, g archive.Gap) (rest []archive.Range)
 
 // ArchiveCheck converts the status of the archive's writer.
 func ArchiveCheck(st archiver.Status) diagnosis.ArchiveCheck {
-	c := diagnosis.ArchiveCheck{Off: !st.Enabled, Broken: !st.HasBase && st.History.Oldest.Index != 0, Absent: st.History.Absent, Upkeep: st.Upkeep}
+	c := diagnosis.ArchiveCheck{Broken: !st.HasBase && st.History.Oldest.Index != 0, Absent: st.History.Absent, Upkeep: st.Upkeep}
 	for _, g := range st.History.Gaps {
 		c.Gaps = append(c.Gaps, [2]time.Time{time.UnixMilli(g.From.Time), time.UnixMilli(g.To.Time)})
 	}

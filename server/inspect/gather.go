@@ -137,15 +137,12 @@ func (in *Inspector) gather() diagnosis.Cluster {
 
 // gatherGroups is like gather, and also asks the leader of each group.
 func (in *Inspector) gatherGroups() diagnosis.Cluster {
-	listed := make(chan []api.GroupStatus, 1)
-	go func() { listed <- in.cfg.Groups.List(context.Background()) }()
+	listed := make(chan []diagnosis.Group, 1)
+	go func() { listed <- in.listGroups() }()
 	home := make(chan diagnosis.ArchiveCheck, 1)
 	go func() { home <- in.homeArchive() }()
 	c := in.gather()
-	c.HomeArchive = <-home
-	for _, g := range <-listed {
-		c.Groups = append(c.Groups, diagnosis.NewGroup(&g))
-	}
+	c.HomeArchive, c.Groups = <-home, <-listed
 	return c
 }
 

@@ -25,6 +25,7 @@ const (
 	topicHotKeys = "inspect.hotkeys"
 	topicEvents  = "inspect.events"
 	topicArchive = "inspect.archive" // between groups
+	topicHealth  = "inspect.health"  // between groups
 	topicSlow    = "inspect.slow"
 )
 
@@ -102,6 +103,7 @@ func New(cfg Config) *Inspector {
 	handle(cfg.Queries, topicEvents, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
 	handle(cfg.Queries, topicSlow, in.handleSlow)
 	if cfg.Groups != nil && cfg.Archive != nil {
+		cfg.Groups.Handle(topicHealth, in.handleHealth)
 		cfg.Groups.Handle(topicArchive, func(context.Context, string, []byte) ([]byte, error) { return encode(cfg.Archive()), nil })
 	}
 	return in

@@ -113,3 +113,14 @@ func TestFullDiskOfAnotherGroup(t *testing.T) {
 	other.Start("--disk-reserve", "1000000gb")
 	wantStatus(t, []string{"status", "--node", s.Home.Leader().RESP}, unavailable, "^UNAVAILABLE: group g2", "No quorum of group g2 has disk space")
 }
+
+func TestFullMemoryOfAnotherGroup(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	other, status := s.Groups["g2"].Leader(), []string{"status", "--node", s.Home.Leader().RESP}
+	other.MustDo("SETRANGE", "a", 3<<20, "x") // slot 15495
+	s.Admin("CONFIG", "SET", "maxmemory", "2mb")
+	wantStatus(t, status, degraded, "^DEGRADED", "Group g2 is out of memory")
+	other.MustDo("DEL", "a")
+	wantStatus(t, status, 0, "^HEALTHY")
+}

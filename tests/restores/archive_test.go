@@ -46,7 +46,7 @@ func TestGroupWithoutArchive(t *testing.T) {
 	s.WaitBalanced()
 	awaitReply(t, home, "^degraded.*lacks the latest changes of group g2", "RAFT.DOCTOR")
 	awaitReply(t, g2, "^degraded.*lacks the latest changes of group g2", "RAFT.DOCTOR")
-	wantReply(t, home, "archive_restorable:0", "INFO persistence")
+	awaitReply(t, home, "archive_restorable:0", "INFO persistence")
 	wantTool(t, "0:.*intact from.*group g2.*no usable archive", "restore", dir, "--list")
 	wantTool(t, "1:", "verify", dir)
 
@@ -71,6 +71,7 @@ func TestHomeStopsArchiving(t *testing.T) {
 	until := moment()
 	proc.Fill(t, s.Client(), "key", 20)
 	awaitReply(t, s.Groups["g2"].Leader(), "^degraded.*lacks the latest changes of group home", "RAFT.DOCTOR")
+	awaitReply(t, home, "^degraded.*lacks the latest changes of group home", "RAFT.DOCTOR")
 	wantTool(t, "1:.*of group home, and later changes may be missing", "restore", dir, "--dry-run", "--until", until)
 }
 
@@ -140,4 +141,19 @@ func TestRecordOfChanges(t *testing.T) {
 	}
 	n.Kill()
 	awaitReply(t, other, `"FUNCTION FLUSH","user":"default"`, "RAFT.INSPECT EVENTS")
+}
+
+func TestGroupStopsArchiving(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1, "--backup-to", t.TempDir())
+	home, g2 := s.Home.Leader(), s.Groups["g2"].Leader()
+	awaitArchived(t, g2)
+	awaitArchived(t, home)
+	g2.Term()
+	g2.Start("--backup-archive=no").WaitReady(proc.Timeout)
+	for _, n := range []*proc.Node{home, g2} {
+		proc.Eventually(t, proc.Timeout, "a finding before the group's head is overdue", func() error {
+			return match(do(n, "RAFT.DOCTOR"), "^degraded.*lacks the latest changes of group g2")
+		})
+	}
 }

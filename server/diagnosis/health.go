@@ -1,0 +1,20 @@
+package diagnosis
+
+import "slices"
+
+// GroupHealth is what a group reports about itself to the other groups. It is zero if unknown.
+type GroupHealth struct {
+	OOM        bool `json:"oom,omitempty"`         // it rejects writes for lack of memory
+	ArchiveOn  bool `json:"archive_on,omitempty"`  // a member is configured to archive
+	ArchiveOff bool `json:"archive_off,omitempty"` // its leader is not
+}
+
+// GroupHealth summarizes the reporter's own group.
+func (r *Report) GroupHealth() (h GroupHealth) {
+	h.OOM = slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Code == MemoryFull && f.Severity == Warning && f.Group == "" })
+	for _, m := range r.reporting() {
+		h.ArchiveOn = h.ArchiveOn || m.Node.Archive != nil
+		h.ArchiveOff = h.ArchiveOff || m.Node.Archive == nil && m.ID == r.Leader
+	}
+	return h
+}
