@@ -53,7 +53,7 @@ func TestRestoreThatJustFits(t *testing.T) {
 	used, _ := strconv.Atoi(regexp.MustCompile(`used_memory:(\d+)`).FindStringSubmatch(do(n, "INFO memory"))[1])
 	for _, policy := range []string{"allkeys-lru", "noeviction"} {
 		wantReply(t, n, "OK", fmt.Sprint("CONFIG SET maxmemory ", used+1000, " maxmemory-policy ", policy))
-		for flags, want := range map[string]string{"": "1:.*kept 5,000", "--replace": "0:", "--flush": "0:", "--flush --prefix key:1": "0:"} {
+		for flags, want := range map[string]string{"": "1:.*kept 5,000", "--keep-existing": "0:.*Kept 5,000", "--replace": "0:", "--flush": "0:", "--flush --prefix key:1": "0:"} {
 			wantTool(t, want, append([]string{"restore", file, "--node", n.RESP}, strings.Fields(flags)...)...)
 			wantReply(t, n, "^5000$", "DBSIZE")
 		}
@@ -130,4 +130,39 @@ func TestMoreOpenRestoreNeedsConfirmation(t *testing.T) {
 		restore("1:.*old passwords", dir, "--until", before)
 		restore("0:", dir, "--until", moment())
 	}
+}
+
+func TestConflictsAreRefusedFirst(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	load := func(name string) {
+		n.MustDo("FUNCTION", "FLUSH")
+		n.MustDo("FUNCTION", "LOAD", "#!lua name="+name+"\nredis.register_function('f', function() end)")
+	}
+	refused := func(why string, args ...string) {
+		t.Helper()
+		wantTool(t, "1:.*"+why+".*nothing was changed", append(args, "--node", n.RESP, "--dry-run")...)
+		wantTool(t, "1:.*"+why, append(args, "--node", n.RESP)...)
+		wantReply(t, n, "^0$", "EXISTS lost")
+	}
+	load("a")
+	wantReply(t, n, "OK", "MSET k old lost old")
+	file, aof := backUp(t, n), filepath.Join(t.TempDir(), "incr.aof")
+	proc.Must(t, os.WriteFile(aof, []byte("*2\r\n$4\r\nINCR\r\n$4\r\nlost\r\n"), 0o600))
+	wantReply(t, n, "OK", "FLUSHALL")
+	refused("Library 'a' already exists", "restore", file)
+	wantReply(t, n, "OK", "FUNCTION FLUSH", "SET k new")
+	refused("kept 1 key", "restore", file)
+	refused("kept 1 key", "import", file)
+	refused("--flush", "import", aof)
+	load("b")
+	refused("Function f already exists", "restore", file, "--replace")
+	wantTool(t, "1:.*Loaded.*kept 1 key", "restore", file, "--force", "--node", n.RESP)
+	wantReply(t, n, "new old", "MGET k lost")
+	load("a")
+	wantTool(t, "0:.*Kept 2 keys", "restore", file, "--keep-existing", "--node", n.RESP)
+	for _, command := range []string{"restore", "import"} {
+		wantTool(t, "[1-9].*cannot be combined", command, file, "--keep-existing", "--flush", "--node", n.RESP)
+	}
+	wantTool(t, "0:Loaded 2 keys", "restore", file, "--replace", "--node", n.RESP)
 }

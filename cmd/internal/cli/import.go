@@ -31,6 +31,7 @@ func runImport(args []string, env environment) error {
 	}
 	load := &importer.Load{
 		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, Force: cfg.Force,
+		KeepExisting: cfg.KeepExisting,
 	}
 	if cfg.DryRun && cfg.Node == "" && cfg.ConfigFile == "" {
 		load.To = nil

@@ -65,7 +65,8 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 	r := &restorer{cfg: cfg, env: env}
 	r.load = importer.Load{
 		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, NoKeys: cfg.NoKeys, OnAux: r.aux,
-		Force: cfg.Force,
+		Force:        cfg.Force,
+		KeepExisting: cfg.KeepExisting,
 	}
 	if cfg.DB != nil {
 		r.load.DB = *cfg.DB

@@ -122,19 +122,20 @@ type Restore struct {
 	ClientTLS
 	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
 
-	Until     *string  `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a destructive command, such as FLUSHALL, the restore stops just before that command."`
-	List      bool     `group:"backups" help:"Verify the archive's files, list its restorable ranges and destructive commands, and exit."`
-	Quick     bool     `group:"backups" help:"With --list: go by the names of the files, without verifying them."`
-	Cluster   string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
-	Flush     bool     `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
-	Replace   bool     `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
-	DB        *int     `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
-	Prefix    string   `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
-	NoKeys    bool     `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
-	DryRun    bool     `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. With a destination, it also makes the checks of a real restore."`
-	AllowLoss bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup. It implies --force and every --accept."`
-	Force     bool     `group:"backups" help:"Do not check that the data fits. Keys may be evicted, or the restore may fail halfway."`
-	Accept    []string `group:"backups" placeholder:"RISK" enum:"weaker-access,archive-end" help:"Proceed despite a risk: weaker-access if the new cluster admits more clients than the old one, or archive-end if the archive ends before --until."`
+	Until        *string  `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a destructive command, such as FLUSHALL, the restore stops just before that command."`
+	List         bool     `group:"backups" help:"Verify the archive's files, list its restorable ranges and destructive commands, and exit."`
+	Quick        bool     `group:"backups" help:"With --list: go by the names of the files, without verifying them."`
+	Cluster      string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
+	Flush        bool     `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
+	Replace      bool     `group:"backups" help:"With --node: overwrite existing keys. By default, nothing is loaded if one exists."`
+	KeepExisting bool     `group:"backups" help:"With --node: load only the keys that do not exist."`
+	DB           *int     `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
+	Prefix       string   `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
+	NoKeys       bool     `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
+	DryRun       bool     `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. With a destination, it also makes the checks of a real restore."`
+	AllowLoss    bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup. It implies --force and every --accept."`
+	Force        bool     `group:"backups" help:"Do not check that the data fits and has no conflicts. Keys may be evicted, or the restore may fail halfway."`
+	Accept       []string `group:"backups" placeholder:"RISK" enum:"weaker-access,archive-end" help:"Proceed despite a risk: weaker-access if the new cluster admits more clients than the old one, or archive-end if the archive ends before --until."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
@@ -174,6 +175,8 @@ func (r *Restore) check() error {
 		return Usagef("--no-keys needs --node-id, and cannot be combined with --db or --prefix")
 	case r.AllowLoss && r.NodeID == "":
 		return Usagef("--allow-loss needs --node-id: a restore into a running cluster always skips unsupported data")
+	case r.KeepExisting && (r.Node == "" || r.Replace || r.Flush):
+		return Usagef("--keep-existing needs --node, and cannot be combined with --replace or --flush")
 	case r.Node != "":
 		return nil
 	case r.ConfigFile != "":

@@ -9,12 +9,13 @@ import (
 type Import struct {
 	Source string `arg:"" optional:"" type:"plain" help:"A running server (redis://USER:PASSWORD@HOST:PORT, rediss:// for TLS, or unix://PATH; any node of a Redis Cluster), an RDB file (- for standard input), or an AOF directory or file."`
 
-	Flush   bool   `group:"import" help:"Delete the cluster's keys first. Without it, importing from a server or an AOF requires an empty cluster."`
-	Replace bool   `group:"import" help:"RDB only: overwrite existing keys. By default they are kept and counted."`
-	DB      *int   `group:"import" name:"db" placeholder:"N" help:"RDB only: import only this database. --flush then empties only this database."`
-	Prefix  string `group:"import" type:"plain" placeholder:"TEXT" help:"RDB only: import only keys with this prefix. --flush then deletes only those keys."`
-	DryRun  bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. With --node, also check that it fits."`
-	Force   bool   `group:"import" help:"Files only: do not check that the data fits. Keys may be evicted, or the import may fail halfway."`
+	Flush        bool   `group:"import" help:"Delete the cluster's keys first. Without it, importing from a server or an AOF requires an empty cluster."`
+	Replace      bool   `group:"import" help:"RDB only: overwrite existing keys. By default, nothing is loaded if one exists."`
+	KeepExisting bool   `group:"import" help:"RDB only: load only the keys that do not exist."`
+	DB           *int   `group:"import" name:"db" placeholder:"N" help:"RDB only: import only this database. --flush then empties only this database."`
+	Prefix       string `group:"import" type:"plain" placeholder:"TEXT" help:"RDB only: import only keys with this prefix. --flush then deletes only those keys."`
+	DryRun       bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. With --node, also check that it fits."`
+	Force        bool   `group:"import" help:"Files only: do not check that the data fits and has no conflicts. Keys may be evicted, or the import may fail halfway."`
 
 	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
 	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
@@ -46,13 +47,15 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	if done, err = parseSubcommand(c, subcommand{name: "raftkv import", description: importDescription, out: out}, args); err != nil || done {
 		return c, done, err
 	}
-	forFiles := c.Replace || c.DB != nil || c.Prefix != "" || c.DryRun
+	forFiles := c.Replace || c.KeepExisting || c.DB != nil || c.Prefix != "" || c.DryRun
 	forServers := c.Check || c.CutOver || c.AllowLoss || c.Scan || c.SourceTLS() != ClientTLS{}
 	switch {
 	case c.Abort && (c.Source != "" || c.Flush || forFiles || forServers):
 		err = Usagef("--abort takes no source or import flags: it aborts any unfinished import on --node")
 	case c.Force && (c.Abort || c.Live()):
 		err = Usagef("--force works only with files")
+	case c.KeepExisting && (c.Live() || c.Replace || c.Flush):
+		err = Usagef("--keep-existing is for RDB files, and cannot be combined with --replace or --flush")
 	case c.Abort:
 	case c.Source == "":
 		err = Usagef("the source is missing: specify redis://HOST:PORT, an RDB file or an AOF directory")

@@ -52,7 +52,7 @@ func isAOF(f *os.File) bool {
 // loadAOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive
 // import, like a live source.
 func (l *Load) loadAOF(ctx context.Context, path string) error {
-	if !l.unfiltered() || l.Replace && !l.Flush {
+	if !l.unfiltered() || l.KeepExisting || l.Replace && !l.Flush {
 		return errors.New("an AOF can only be imported in full, into an empty cluster or with --flush; to import a subset, use an RDB file")
 	}
 	files, err := aof.Open(path)
@@ -127,6 +127,11 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 		t.adds, t.frees = (peak+untried)*int64(t.Slots)/resp.Slots, t.used
 		if err := t.checkStep(ctx, "RUN", string(sample.step)); err != nil {
 			return err
+		}
+		if l.DryRun && !l.Flush {
+			if err := t.checkEmpty(ctx); err != nil {
+				return err
+			}
 		}
 	}
 	return l.targets.checkMemory()

@@ -72,6 +72,8 @@ type fileCheck struct {
 	file  io.ReadSeeker
 	start int64
 	size  func(importstep.Command) int64 // a method of sizer
+
+	libraries [][]byte // the code of those to be loaded; set by eachKey
 }
 
 // sizedKey is the command that stores a key, and the key's size in memory and in the file.
@@ -120,6 +122,9 @@ func (c *fileCheck) run() error {
 		if err := c.checkTarget(t, sample.step); err != nil {
 			return err
 		}
+	}
+	if err := c.checkConflicts(); err != nil {
+		return err
 	}
 	if c.targets.checkMemory() == nil { // even if no key is replaced
 		return nil
@@ -172,6 +177,7 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 		return err
 	}
 	records.MaxValue, records.SkipValues = maxStepSize, c.Force
+	c.libraries = nil
 	conv, now := converter{out: newReporter(io.Discard)}, time.Now().UnixMilli()
 	for {
 		offset := records.Offset()
@@ -181,6 +187,9 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 		}
 		if err = cmp.Or(err, c.ctx.Err()); err != nil {
 			return err
+		}
+		if r.What == rdb.Library && c.unfiltered() {
+			c.libraries = append(c.libraries, slices.Clone(r.Value))
 		}
 		if !c.selects(r) || c.Force || r.Expires != 0 && r.Expires <= now {
 			continue
@@ -227,20 +236,26 @@ type keyBatch struct {
 	sizes []int64
 }
 
-// creditExisting asks the cluster about each key of the file.
 func (c *fileCheck) creditExisting() error {
+	return c.askEachKey(memoryUsage, func(t *target, live, size int64) {
+		if c.Replace {
+			t.frees += min(live, size) // a key that shrinks may come last
+		} else if live > 0 {
+			t.adds -= size
+		}
+	})
+}
+
+// askEachKey runs a command on each key of the file, and calls fn with the reply and the key's size according to the file.
+func (c *fileCheck) askEachKey(command []string, fn func(t *target, reply, size int64)) error {
 	pending := make(map[*target]keyBatch)
 	ask := func(t *target) error {
 		b := pending[t]
 		delete(pending, t)
 		return t.with(c.ctx, func(conn *client.Conn) error {
-			live, err := usage(conn, b.db, b.keys)
-			for i, size := range live {
-				if c.Replace {
-					t.frees += min(size, b.sizes[i]) // a key that shrinks may come last
-				} else if size > 0 {
-					t.adds -= b.sizes[i]
-				}
+			replies, err := askKeys(conn, command, b.db, b.keys)
+			for i, reply := range replies {
+				fn(t, reply, b.sizes[i])
 			}
 			return err
 		})

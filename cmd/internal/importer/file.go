@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,12 +25,14 @@ import (
 type Load struct {
 	To  Destination // may be nil in a dry run
 	Out io.Writer
-	// Existing keys are kept unless Replace is set. Flush first deletes the keys selected by DB and
+	// Replace overwrites existing keys. Flush first deletes the keys selected by DB and
 	// Prefix or, with no filter, all keys and functions.
 	Replace, Flush bool
+	// KeepExisting skips the keys and libraries that exist, which are otherwise an error.
+	KeepExisting bool
 	// DryRun changes nothing and lists everything that would be skipped.
 	DryRun bool
-	// Force skips the check that the data fits into a running cluster.
+	// Force skips the checks that the data fits into a running cluster, and has no conflicts with its data.
 	Force bool
 	// DB restricts the import to one database unless it is client.AllDatabases. Prefix restricts it
 	// to keys with that prefix. With either filter, functions are not imported.
@@ -50,6 +53,8 @@ type Load struct {
 	expired   int64
 	commands  int64
 	memory    int64 // memory that the keys would use; dry run only
+
+	keptLibraries []string // the code of the file's libraries that KeepExisting skips
 }
 
 // ErrIncomplete means that the whole file was read and imported, except for the items that the
@@ -232,7 +237,7 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
-	if c, is := loadCodeCommand(r, l.Replace || l.Flush); is && l.unfiltered() {
+	if c, is := loadCodeCommand(r, l.Replace || l.Flush); is && l.unfiltered() && !slices.Contains(l.keptLibraries, string(r.Value)) {
 		if err := l.w.flushKeys(); err != nil {
 			return err
 		}
@@ -319,7 +324,9 @@ func (l *Load) finish(start time.Time) error {
 	if !l.conv.offline && strings.HasSuffix(failure, string(resp.ErrBadFormat)) {
 		missing = append(missing, fmt.Sprintf("that value is corrupt, or expands to more than %d GB: %s", rdb.MaxDecoded>>30, offlineHint))
 	}
-	if kept > 0 {
+	if kept > 0 && l.KeepExisting {
+		l.out.printf("Kept %s that already existed.", plural(kept, "key"))
+	} else if kept > 0 {
 		missing = append(missing, fmt.Sprintf("kept %s that already existed in the cluster (use --replace to overwrite)", plural(kept, "key")))
 	}
 	if missing != nil {

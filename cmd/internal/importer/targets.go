@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/diagnosis"
@@ -28,6 +29,8 @@ type target struct {
 	limitName   string
 	node        client.Address // the source of evicted
 	evicted     int64
+
+	empty, hasKeys bool // both are false without INFO
 
 	adds, frees int64 // of memory
 	stored      int64 // the size of its keys in the file
@@ -95,6 +98,10 @@ func (t *target) String() string {
 
 func (t *target) readLimits(conn *client.Conn) error {
 	info, err := conn.Info("default")
+	for db := range fsm.Databases {
+		t.hasKeys = t.hasKeys || info["db"+strconv.Itoa(db)] != ""
+	}
+	t.empty = err == nil && !t.hasKeys
 	if isUnavailable(err) {
 		info, err = infoFromDiagnosis(conn)
 	}
@@ -236,8 +243,10 @@ func (all targets) evictions(ctx context.Context) (n int64) {
 // usageBatch is the number of keys whose sizes are requested at once.
 const usageBatch = 10_000
 
-// usage returns the memory that each key uses, which is 0 if it does not exist.
-func usage(conn *client.Conn, db int, keys []string) (sizes []int64, err error) {
+var memoryUsage = []string{"MEMORY", "USAGE"}
+
+// askKeys returns a command's integer reply for each key, which is 0 if the key does not exist.
+func askKeys(conn *client.Conn, command []string, db int, keys []string) (replies []int64, err error) {
 	if db != 0 {
 		if _, err := conn.Do("SELECT", strconv.Itoa(db)); err != nil {
 			return nil, err
@@ -245,7 +254,7 @@ func usage(conn *client.Conn, db int, keys []string) (sizes []int64, err error) 
 	}
 	for batch := range slices.Chunk(keys, 500) { // the replies must fit into the socket's buffers
 		for _, key := range batch {
-			conn.Send(client.Args("MEMORY", "USAGE", key)...)
+			conn.Send(append(client.Args(command...), []byte(key))...)
 		}
 		if err := conn.Flush(); err != nil {
 			return nil, err
@@ -255,17 +264,17 @@ func usage(conn *client.Conn, db int, keys []string) (sizes []int64, err error) 
 			if err != nil && client.Code(err) != "MOVED" { // then the key has left this group
 				return nil, err
 			}
-			sizes = append(sizes, v.Int)
+			replies = append(replies, v.Int)
 		}
 	}
-	return sizes, nil
+	return replies, nil
 }
 
 var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 
 // prefixUsage returns the memory that the keys with a prefix use.
 func prefixUsage(conn *client.Conn, db int, prefix string) (total int64, err error) {
-	if _, err := usage(conn, db, nil); err != nil { // selects the database
+	if _, err := askKeys(conn, nil, db, nil); err != nil { // selects the database
 		return 0, err
 	}
 	for cursor := ""; cursor != "0"; {
@@ -277,7 +286,7 @@ func prefixUsage(conn *client.Conn, db int, prefix string) (total int64, err err
 		for _, key := range page.Elems[1].Elems {
 			keys = append(keys, key.Text())
 		}
-		sizes, err := usage(conn, db, keys)
+		sizes, err := askKeys(conn, memoryUsage, db, keys)
 		if err != nil {
 			return 0, err
 		}
