@@ -3,8 +3,11 @@
 package drills
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
+	"syscall"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/cluster/proc"
@@ -21,6 +24,8 @@ func TestToleratedFailuresOfDrills(t *testing.T) {
 		"hot-key": {HotKey, 1}, "certificate": {ExpiringCertificate, 1}, "mixed-versions": {OlderMember, 1},
 		"backup-failing": {lostDestination, 1}, "archive-behind": {lostDestination, 1}, "upgrade-pending": {upgraded, 1},
 		"moves-blocked": {pausedMove, 1}, "group-inactive": {waitingGroup, 0}, "group-unreachable": {deadGroup, 1},
+		"no-leader": {unjoinedNode, 0}, "snapshot-failing": {failingSnapshots, 1}, "archive-gap": {emptiedBase, 1},
+		"users-differ": {differingUsers, 1}, "users-stale": {deadHome, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -89,5 +94,69 @@ func deadGroup(tb testing.TB, flags ...string) *Drill {
 
 func waitingGroup(tb testing.TB, flags ...string) *Drill {
 	c := proc.ShardedOf(tb, proc.StartCluster(tb, 1), flags...).StartGroup("g2", 3)
+	return &Drill{Cluster: c, Observer: c.Leader()}
+}
+
+func unjoinedNode(tb testing.TB, flags ...string) *Drill {
+	nodes := newNodes(tb, flags)
+	n := nodes[0].Start("--join", nodes[1].Raft)
+	return &Drill{Cluster: proc.ClusterOf(tb, n), Observer: n}
+}
+
+func failingSnapshots(tb testing.TB, flags ...string) *Drill {
+	d := start(tb, "", newNodes(tb, flags))
+	n := d.Follower()
+	dir := filepath.Join(n.Dir, "snapshots")
+	proc.Must(tb, syscall.Mount(dir, dir, "", syscall.MS_BIND, ""))
+	tb.Cleanup(func() { proc.Must(tb, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	n.Term() // so that it opens the directory through the new mount
+	n.Start().WaitReady(proc.Timeout)
+	proc.Must(tb, syscall.Mount("", dir, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, ""))
+	proc.Eventually(tb, proc.Timeout, "a failed snapshot", func() error {
+		d.Observer.MustDo("INCR", "counter")
+		if _, err := n.Do("RAFT.SNAPSHOT"); err == nil {
+			return errors.New("it succeeded")
+		}
+		return nil
+	})
+	return d.blame(n)
+}
+
+func emptiedBase(tb testing.TB, flags ...string) *Drill {
+	dir := tb.TempDir()
+	d := start(tb, "", newNodes(tb, append(flags, "--backup-to", dir)))
+	archived := regexp.MustCompile(`(?s)archive_restorable:1.*archive_lag_ms:0`)
+	for range 2 {
+		d.Observer.MustDo("INCR", "counter")
+		proc.Eventually(tb, proc.Timeout, "an archived write", func() error {
+			if info := d.Observer.Client().Info(tb.Context(), "persistence").Val(); !archived.MatchString(info) {
+				return errors.New(info)
+			}
+			return nil
+		})
+	}
+	bases, _ := filepath.Glob(filepath.Join(dir, "archive", "*.base-*"))
+	for _, base := range bases {
+		proc.Must(tb, os.Truncate(base, 0))
+	}
+	d.Observer.Term() // the next writer verifies the archive
+	d.Observer.Start().WaitReady(proc.Timeout)
+	return d
+}
+
+func differingUsers(tb testing.TB, flags ...string) *Drill {
+	nodes, file := newNodes(tb, flags), filepath.Join(tb.TempDir(), "users.acl")
+	proc.Must(tb, os.WriteFile(file, []byte("user extra on >pw ~* +get\n"), 0o600))
+	nodes[2].Flags = append(nodes[2].Flags, "--aclfile", file)
+	return start(tb, "", nodes)
+}
+
+func deadHome(tb testing.TB, flags ...string) *Drill {
+	s := proc.ShardedOf(tb, proc.StartCluster(tb, 1), flags...)
+	c := s.Add("g2", 3)
+	s.WaitBalanced()
+	s.Admin("RAFT.GROUP", "MOVE", 3300, 3300, "g2")
+	s.WaitBalanced()
+	s.Home.Leader().Kill()
 	return &Drill{Cluster: c, Observer: c.Leader()}
 }
