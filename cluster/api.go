@@ -97,6 +97,13 @@ func (n *Node) SetPubSubCallbacks(deliver func([]api.Message), listening func() 
 // OnMembership calls fn with this node's membership, and again after each change. fn must not block.
 func (n *Node) OnMembership(fn func(api.Membership)) { n.lifecycle.OnChange(fn) }
 
+// LoadsAsMember reports whether the node is restoring its own snapshot at startup, and s lists its data directory as
+// a member. It does not call the Machine.
+func (n *Node) LoadsAsMember(s *system.State) bool {
+	m, listed := s.Member(n.state.ID)
+	return listed && m.Dir == n.state.Identity().DirName() && n.state.Loading.Load()
+}
+
 // SetRequiresLogin records whether the node's configuration gives the default user a password. Call it before Start.
 func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = required }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/commands"
@@ -50,6 +51,8 @@ type Options struct {
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
 	// OnMembership subscribes to the node's membership. nil means that the server belongs to no node.
 	OnMembership func(func(api.Membership))
+	// LoadsAsMember, if set, reports whether a state is the node's stored snapshot, and was taken after it joined.
+	LoadsAsMember func(*system.State) bool
 	// Describe, if set, adds what only the process knows to the node's report.
 	Describe func(*diagnosis.Node)
 	// Events is the node's timeline, or nil.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/diagnosis"
@@ -19,6 +20,9 @@ func (s *Server) trackUsers(o *Options) {
 	sh.Machine.OnSettings(func(state *system.State) {
 		if state.ClusterID() != "" {
 			sh.Users.SetShards(state.Shards())
+		}
+		if state.Version() <= feature.LastAutomatic && o.LoadsAsMember != nil && o.LoadsAsMember(state) {
+			sh.Users.MarkEstablished()
 		}
 	})
 	if sh.Auth.Isolated = o.OnMembership == nil; !sh.Auth.Isolated {

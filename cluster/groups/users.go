@@ -27,14 +27,16 @@ func (a *admin) handleUsers(_ context.Context, _ header, q usersRequest) (usersR
 }
 
 // checkLostUsers refuses to add a recovered home group whose users would replace newer ones. FORCE accepts that,
-// but not from a user whom the lost changes concern. The caller deals with groups that do not answer.
+// but not from a user whom the lost changes concern. A group with an older binary cannot be checked.
 func (a *admin) checkLostUsers(ctx context.Context, force bool) error {
 	request := usersRequest{Revision: a.Machine.UsersRevision(), Author: api.AuthorOf(ctx)}
 	for _, g := range a.state().Groups {
 		if g.Name == shard.Home {
 			continue
 		}
-		switch r, _ := ask[usersResponse](ctx, a.callOnce, jsonCall{g.Name, topicUsers, request}); {
+		switch r, err := ask[usersResponse](ctx, a.callOnce, jsonCall{g.Name, topicUsers, request}); {
+		case err != nil && !force && err.Error() != errOlderBinary(g.Name).Error():
+			return fmt.Errorf("cannot compare the users with those of group %s (%v); try again, or add FORCE", g.Name, err)
 		case r.AuthorChanged:
 			return fmt.Errorf("group %s knows of a change to your user that the home group has lost; log in as another user, or stop the other groups and add FORCE", g.Name)
 		case r.Newer && !force:

@@ -16,7 +16,7 @@ import (
 
 // After a restart, a node must not admit clients that it rejected before, even while it is still
 // replaying the log. It therefore caches the last effective users in a file. The log remains the
-// source of truth. A node without the file has never known its cluster's users.
+// source of truth. A node without the file has never known its cluster's users; but see MarkEstablished.
 //
 // A large file is not rewritten for each change. The changes are appended to a second file, one line each, until
 // that is as large as the first.
@@ -124,6 +124,14 @@ type file struct {
 	content  Stored
 	size     int // of the main file; 0 unless this process has written it
 	appended int // size of the changes
+}
+
+func newFile(path string, content Stored) file {
+	f := file{path: path, content: content}
+	if changes, err := os.Stat(path + changesSuffix); err == nil { // left by a crash
+		f.appended = int(changes.Size())
+	}
+	return f
 }
 
 func (f *file) store(s Stored, final bool) error {

@@ -58,6 +58,17 @@ func (u *Users) SetMembership(m api.Membership) {
 	u.notify() // a node that has bootstrapped must persist its users
 }
 
+// MarkEstablished records that the node was already a member, possibly under an older binary. Those write no users
+// file until a user is logged, so a node without logged users then needs no file to serve.
+func (u *Users) MarkEstablished() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.Revision() == 0 { // excludes denyAll
+		u.position.known = true
+		u.publishLocked(u.Table().raw)
+	}
+}
+
 // SetShards records the sharding state of an initialized state machine.
 func (u *Users) SetShards(s *shard.State) {
 	u.mu.Lock()

@@ -79,7 +79,7 @@ func New(o Options) *Users {
 		u.requirePass = &hash
 	}
 	last, err := Read(o.File)
-	u.file, u.position = file{path: o.File, content: last}, position{known: last.Users != nil, group: o.Group}
+	u.file, u.position = newFile(o.File, last), position{known: last.Users != nil, group: o.Group}
 	if err != nil {
 		u.logger.Error("cannot read the users file; logins are refused until this node has caught up with the log", "file", o.File, "error", err)
 		last.Users = denyAll

@@ -2,6 +2,7 @@ package users
 
 import (
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -55,6 +56,47 @@ func TestLargeFileTakesChanges(t *testing.T) {
 		u.Persist(final)
 		if got, err := Read(path); err != nil || !got.Users.Equal(want) || (u.file.appended > 0) != (i > 0 && !final) {
 			t.Errorf("change %d: got revision %d with %d appended bytes, %v", i, got.Users.Rev(), u.file.appended, err)
+		}
+	}
+}
+
+// A crash during an append loses only that change. The next shutdown merges the others, for older binaries.
+func TestTornChange(t *testing.T) {
+	o := Options{File: filepath.Join(t.TempDir(), "users.json"), Logger: slog.New(slog.DiscardHandler)}
+	u := New(o)
+	u.MarkCaughtUp()
+	list := system.NewUsers(1, []system.User{{Name: "large", Rules: "~" + strings.Repeat("x", minLargeFile)}})
+	for _, name := range []string{"base", "appended", "torn"} {
+		list = list.With(list.Rev()+1, system.User{Name: name, Rules: "on"})
+		u.Update(list)
+		u.Persist(false)
+	}
+	for _, size := range []int{u.file.appended - 5, 0} {
+		if err := os.Truncate(o.File+changesSuffix, int64(size)); err != nil {
+			t.Fatal(err)
+		}
+		u = New(o)
+		if got, want := strings.Join(u.Table().Names(), " "), "appended base default large"; got != want || u.Table().Standing() != Serving {
+			t.Fatalf("with %d bytes of changes: got %q in standing %d, want %q", size, got, u.Table().Standing(), want)
+		}
+		u.Persist(true)
+	}
+}
+
+func TestMarkEstablished(t *testing.T) {
+	for _, tt := range []struct {
+		name, file string
+		logged     *system.Users
+		want       Standing
+	}{
+		{"no user was logged", "", nil, Serving},
+		{"the file was lost", "", &system.Users{Revision: 1}, Unknown},
+		{"the file is unreadable", t.TempDir(), nil, Unknown},
+	} {
+		u := New(Options{File: tt.file, Logger: slog.New(slog.DiscardHandler)})
+		u.Update(tt.logged)
+		if u.MarkEstablished(); u.Table().Standing() != tt.want {
+			t.Errorf("%s: got standing %d, want %d", tt.name, u.Table().Standing(), tt.want)
 		}
 	}
 }

@@ -156,6 +156,40 @@ func TestOperatorStopsAJoiningNode(t *testing.T) {
 	}
 }
 
+// The cluster may have a password, so the error must be one that clients retry.
+func TestAuthOnAJoiningNode(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node2", "--join", ports.Free(t), "--leader-wait", "1s").Start()
+	awaitListening(t, n)
+	for _, login := range []string{"AUTH pw", "AUTH app pw", "HELLO 3 AUTH app pw"} {
+		if got := dialAs(t, n, "", "").last(login)(); !strings.HasPrefix(got, "-CLUSTERDOWN This node lacks its cluster's users") {
+			t.Errorf("%s: got %q, want CLUSTERDOWN", login, got)
+		}
+	}
+}
+
+// The previous release writes no users file until a user is logged.
+func TestUpgradedMemberServesWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	var nodes []*proc.Node
+	for _, id := range []string{"node1", "node2"} {
+		n := proc.NewNode(t, id, append([]string{"--requirepass", password}, longTimeouts...)...)
+		n.Binary, n.Password = proc.BuildPrevious(t), password
+		nodes = append(nodes, n)
+	}
+	c := proc.StartClusterOf(t, nodes...)
+	n := c.Follower()
+	awaitReply(t, c.Leader(), "OK", "SET", "k", "stored")
+	awaitReply(t, n, "stored", "RAFT.READ", "LOCAL", "GET", "k")
+	n.MustDo("RAFT.SNAPSHOT")
+	for _, n := range nodes {
+		n.Kill()
+	}
+	n.Binary = proc.Build(t)
+	awaitReply(t, n.Start(), "stored", "RAFT.READ", "LOCAL", "GET", "k")
+	wantOnlyErrors(t, dialAs(t, n, "", "").last("RAFT.READ LOCAL GET k")())
+}
+
 func TestGroupMissesAPasswordChange(t *testing.T) {
 	t.Parallel()
 	home, g2 := twoGroups(t)

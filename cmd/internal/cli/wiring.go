@@ -60,7 +60,7 @@ func (p *process) newServers() {
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
 		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
-		Events: p.events, Group: p.cfg.Group, OnMembership: p.node.OnMembership,
+		Events: p.events, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },

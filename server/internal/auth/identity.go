@@ -230,6 +230,9 @@ func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [
 // a wrong password, so the reply does not reveal which users exist.
 func (id *Identity) WrongPassword(user, command []byte) error {
 	id.LogDenial(acl.Entry{Reason: acl.DeniedAuth, User: string(user), Object: string(command)})
+	if t := id.authority.Users.Table(); t.Standing() == users.Unknown { // the password may be right, so let the client retry
+		return StandingError(t)
+	}
 	return resp.ErrWrongPass
 }
 
