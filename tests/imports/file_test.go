@@ -43,7 +43,7 @@ func testChoosingWhatAFileReplaces(t *testing.T, source origin) {
 		status int
 		want   string
 	}{
-		{"", 1, "0 a:1=own 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
+		{"", 1, "0 a:1=own 0 a:2=file 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
 		{"--keep-existing", 0, "0 a:1=own 0 a:2=file 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
 		{"--dry-run --flush", 0, "0 a:1=own 0 a:3=own 0 a:list=own 0 b:1=own 1 a:1=own 1 c=own"},
 		{"--replace", 0, "0 a:1=file 0 a:2=file 0 a:3=own 0 a:list=[file] 0 b:1=file 1 a:1=file 1 c=own"},

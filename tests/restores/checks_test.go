@@ -132,32 +132,35 @@ func TestMoreOpenRestoreNeedsConfirmation(t *testing.T) {
 	}
 }
 
-func TestConflictsAreRefusedFirst(t *testing.T) {
+func TestDryRunPredictsConflicts(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	load := func(name string) {
 		n.MustDo("FUNCTION", "FLUSH")
 		n.MustDo("FUNCTION", "LOAD", "#!lua name="+name+"\nredis.register_function('f', function() end)")
 	}
-	refused := func(why string, args ...string) {
+	fails := func(why string, args ...string) {
 		t.Helper()
 		wantTool(t, "1:.*"+why+".*nothing was changed", append(args, "--node", n.RESP, "--dry-run")...)
-		wantTool(t, "1:.*"+why, append(args, "--node", n.RESP)...)
 		wantReply(t, n, "^0$", "EXISTS lost")
+		wantTool(t, "1:.*"+why, append(args, "--node", n.RESP)...)
+		n.MustDo("DEL", "lost")
 	}
 	load("a")
 	wantReply(t, n, "OK", "MSET k old lost old")
 	file, aof := backUp(t, n), filepath.Join(t.TempDir(), "incr.aof")
 	proc.Must(t, os.WriteFile(aof, []byte("*2\r\n$4\r\nINCR\r\n$4\r\nlost\r\n"), 0o600))
 	wantReply(t, n, "OK", "FLUSHALL")
-	refused("Library 'a' already exists", "restore", file)
+	fails("Library 'a' already exists", "restore", file)
 	wantReply(t, n, "OK", "FUNCTION FLUSH", "SET k new")
-	refused("kept 1 key", "restore", file)
-	refused("kept 1 key", "import", file)
-	refused("--flush", "import", aof)
+	fails("kept 1 key", "restore", file)
+	wantReply(t, n, "OK", "FUNCTION FLUSH")
+	fails("kept 1 key", "import", file)
+	fails("--flush", "import", aof)
 	load("b")
-	refused("Function f already exists", "restore", file, "--replace")
-	wantTool(t, "1:.*Loaded.*kept 1 key", "restore", file, "--force", "--node", n.RESP)
+	fails("Function f already exists", "restore", file, "--replace")
+	wantReply(t, n, "OK", "SET k new")
+	wantTool(t, "1:.*Loaded.*kept 1 key", "restore", file, "--node", n.RESP)
 	wantReply(t, n, "new old", "MGET k lost")
 	load("a")
 	wantTool(t, "0:.*Kept 2 keys", "restore", file, "--keep-existing", "--node", n.RESP)

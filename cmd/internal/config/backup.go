@@ -127,14 +127,14 @@ type Restore struct {
 	Quick        bool     `group:"backups" help:"With --list: go by the names of the files, without verifying them."`
 	Cluster      string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
 	Flush        bool     `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
-	Replace      bool     `group:"backups" help:"With --node: overwrite existing keys. By default, nothing is loaded if one exists."`
-	KeepExisting bool     `group:"backups" help:"With --node: load only the keys that do not exist."`
+	Replace      bool     `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
+	KeepExisting bool     `group:"backups" help:"With --node: succeed although existing keys were kept."`
 	DB           *int     `group:"backups" name:"db" placeholder:"N" help:"Restore only this database. --flush then empties only this database."`
 	Prefix       string   `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
 	NoKeys       bool     `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
 	DryRun       bool     `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. With a destination, it also makes the checks of a real restore."`
 	AllowLoss    bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as module keys or users missing from the backup. It implies --force and every --accept."`
-	Force        bool     `group:"backups" help:"Do not check that the data fits and has no conflicts. Keys may be evicted, or the restore may fail halfway."`
+	Force        bool     `group:"backups" help:"Do not check that the data fits. Keys may be evicted, or the restore may fail halfway."`
 	Accept       []string `group:"backups" placeholder:"RISK" enum:"weaker-access,archive-end" help:"Proceed despite a risk: weaker-access if the new cluster admits more clients than the old one, or archive-end if the archive ends before --until."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`

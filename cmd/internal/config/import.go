@@ -10,12 +10,12 @@ type Import struct {
 	Source string `arg:"" optional:"" type:"plain" help:"A running server (redis://USER:PASSWORD@HOST:PORT, rediss:// for TLS, or unix://PATH; any node of a Redis Cluster), an RDB file (- for standard input), or an AOF directory or file."`
 
 	Flush        bool   `group:"import" help:"Delete the cluster's keys first. Without it, importing from a server or an AOF requires an empty cluster."`
-	Replace      bool   `group:"import" help:"RDB only: overwrite existing keys. By default, nothing is loaded if one exists."`
-	KeepExisting bool   `group:"import" help:"RDB only: load only the keys that do not exist."`
+	Replace      bool   `group:"import" help:"RDB only: overwrite existing keys. By default they are kept and counted."`
+	KeepExisting bool   `group:"import" help:"RDB only: succeed although existing keys were kept."`
 	DB           *int   `group:"import" name:"db" placeholder:"N" help:"RDB only: import only this database. --flush then empties only this database."`
 	Prefix       string `group:"import" type:"plain" placeholder:"TEXT" help:"RDB only: import only keys with this prefix. --flush then deletes only those keys."`
 	DryRun       bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. With --node, also check that it fits."`
-	Force        bool   `group:"import" help:"Files only: do not check that the data fits and has no conflicts. Keys may be evicted, or the import may fail halfway."`
+	Force        bool   `group:"import" help:"Files only: do not check that the data fits. Keys may be evicted, or the import may fail halfway."`
 
 	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
 	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`

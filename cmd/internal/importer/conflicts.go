@@ -13,9 +13,10 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// checkConflicts returns an error if the cluster's keys or functions would keep a part of the file out.
+// checkConflicts returns an error if the cluster's keys or functions would keep a part of the file out. A real
+// load then stores the rest and names what it skipped, which is how deleted keys are recovered.
 func (c *fileCheck) checkConflicts() error {
-	if c.Flush || c.Force {
+	if c.Flush || c.Force || !c.DryRun && !c.KeepExisting {
 		return nil
 	}
 	for _, check := range []func() error{c.checkExistingKeys, c.checkFunctions} {
@@ -35,7 +36,7 @@ func (c *fileCheck) checkExistingKeys() error {
 	var existing int64
 	err := c.askEachKey([]string{"EXISTS"}, func(_ *target, found, _ int64) { existing += found })
 	if existing > 0 {
-		return fmt.Errorf("the load would have kept %s that already existed in the cluster: use --replace to overwrite, or --keep-existing to load only the other keys",
+		return fmt.Errorf("the load would have kept %s that already existed in the cluster: use --replace to overwrite, or --keep-existing if that is intended",
 			plural(existing, "key"))
 	}
 	return err
@@ -64,7 +65,7 @@ func (c *fileCheck) checkFunctions() error {
 		if c.KeepExisting && bytes.HasPrefix(reply, []byte("-ERR Library '")) {
 			c.keptLibraries = append(c.keptLibraries, string(code))
 		} else if bytes.HasSuffix(reply, []byte(" already exists\r\n")) {
-			return fmt.Errorf("a library conflicts with the cluster's (%s): remove that with FUNCTION DELETE, use --replace or --keep-existing if their names are equal, or --force to load the rest",
+			return fmt.Errorf("a library conflicts with the cluster's (%s): remove that with FUNCTION DELETE, or use --replace or --keep-existing if their names are equal",
 				bytes.TrimSpace(reply[1:]))
 		}
 	}
