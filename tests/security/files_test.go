@@ -33,6 +33,7 @@ func TestFilesArePrivate(t *testing.T) {
 				_, err := os.Stat(filepath.Join(n.Dir, "users.json"))
 				return err
 			})
+			n.Kill() // temporary files must not vanish during the walk
 			seen := map[string]bool{}
 			look := func(path string, d fs.DirEntry, err error) error {
 				if err != nil {

@@ -117,7 +117,7 @@ func (m *matrix) addRoutes() {
 // admin runs an idempotent command. A group that is down may miss it.
 func (m *matrix) admin(args ...any) (reply any) {
 	m.t.Helper()
-	proc.Eventually(m.t, proc.Timeout, fmt.Sprint(args), func() (err error) {
+	proc.Eventually(m.t, proc.Timeout, fmt.Sprintf("%v", args), func() (err error) {
 		if reply, err = m.Leader().Do(args...); err != nil && strings.Contains(err.Error(), "will catch up later") {
 			return nil
 		}

@@ -27,7 +27,7 @@ func TestAdminUsage(t *testing.T) {
 		"group remove G2":                   "invalid group name",
 		"group move 5 4 g2":                 "not a range of slots",
 		"group move 0 16384 g2":             "not a range of slots",
-		"group move 0 1 * --force":          "--force applies only",
+		"group cancel --force":              "--force applies only",
 		"group remove g2 --json":            "--json applies only to list",
 		"completion csh":                    "must be one of",
 		"health --node a:1 --http-addr a:2": "cannot be combined",

@@ -33,8 +33,9 @@ type chain struct {
 	// unsaved is set if head has a change that the store lacks.
 	unsaved bool
 	// appended is set if the last step wrote a segment.
-	appended bool
-	forked   bool // the head is not part of this node's history
+	appended   bool
+	forked     bool // the head is not part of this node's history
+	unreadable bool // the last attempt to read the head failed
 }
 
 // step reads the head and, if it is this node's turn, writes a segment. It returns how long to wait
@@ -46,7 +47,12 @@ func (a *Archiver) step(ctx context.Context, closing bool) (wait time.Duration, 
 	}
 	began := time.Now()
 	defer func() { c.writing = c.writing && err == nil }() // a failed request may still take effect
-	if current, err := a.refresh(ctx, cluster); err != nil || !current {
+	current, err := a.refresh(ctx, cluster)
+	if c.unreadable && err == nil {
+		// An outage must not count against the writer, or all nodes would take over at once when it ends.
+		c.movedAt = time.Now().Add(maxBackoff)
+	}
+	if c.unreadable = err != nil; err != nil || !current {
 		return interval, err
 	}
 	if !a.hasWork(closing) {
