@@ -32,7 +32,9 @@ func (a *applier) write(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writ
 
 func (a *applier) writeInterruptibly(c *command, t *keyspace.Txn, args [][]byte, w *resp.Writer) (err error) {
 	log := a.m.keys.UndoLog()
-	log.LimitWaste(a.unit.capacity-a.m.keys.Bytes()-int64(log.Size()), a)
+	// Half of the free memory is left for the arguments and effects of so large a command, and for the rollback.
+	a.unit.spare = (a.unit.capacity - a.m.keys.Bytes() - int64(log.Size())) / 2
+	log.LimitWaste(0, a) // a log that is not needed should not fill the node first
 	defer func() {
 		if log.LimitWaste(0, nil); a.unit.limit != errUndoMemory {
 			return // any other panic keeps its stack
@@ -50,8 +52,13 @@ func (a *applier) writeInterruptibly(c *command, t *keyspace.Txn, args [][]byte,
 
 // Overflow implements dict.OverflowHandler.
 func (a *applier) Overflow() {
-	if !a.dropUndoLog() {
-		a.unit.limit = errUndoMemory
+	switch u := &a.unit; {
+	case a.dropUndoLog():
+	case u.spare > 0:
+		a.m.keys.UndoLog().LimitWaste(u.spare, a)
+		u.spare = 0
+	default:
+		u.limit = errUndoMemory
 		panic(interrupt{})
 	}
 }
@@ -60,7 +67,10 @@ func (a *applier) Overflow() {
 // reports whether it did.
 func (a *applier) dropUndoLog() bool {
 	u := &a.unit
-	if u.queued == nil || slices.ContainsFunc(u.queued[a.progress.index:], a.mayHitLimit) {
+	for len(u.queued) > 0 && !a.mayHitLimit(&u.queued[len(u.queued)-1]) {
+		u.queued = u.queued[:len(u.queued)-1]
+	}
+	if u.queued == nil || a.progress.index < len(u.queued) {
 		return false
 	}
 	u.certain = true
@@ -68,7 +78,7 @@ func (a *applier) dropUndoLog() bool {
 	return true
 }
 
-func (a *applier) mayHitLimit(cmd entry.Command) bool {
+func (a *applier) mayHitLimit(cmd *entry.Command) bool {
 	if cmd.Read {
 		return false
 	}

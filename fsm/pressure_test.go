@@ -13,6 +13,8 @@ func TestLongWorkAbandonsSnapshots(t *testing.T) {
 	for _, line := range []string{
 		"EVAL for\ti=1,9999\tdo\tredis.call('EXPIRE',i,100)end 0",
 		numbered("HSET h", "#0 v", 999),
+		numbered("DEL", "#", 9999),
+		numbered("MSET", "# v", 9999),
 	} {
 		for _, free := range []int64{0, 1 << 30} {
 			r := newRig(t)

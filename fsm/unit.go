@@ -18,7 +18,8 @@ type unit struct {
 	readOnly bool  // no command is logged, so this node may abort the unit alone
 	limit    error // the limit that was exceeded, or nil; meaningless unless open
 	messages []message
-	queued   []entry.Command // the commands, if the unit is a transaction
+	queued   []entry.Command // nil unless the unit is a transaction; dropUndoLog trims the final deletions
+	spare    int64           // the free memory that the running command has not yet given to the log
 	certain  bool            // see dropUndoLog
 
 	// The state at beginUnit that the undo log does not cover.

@@ -84,9 +84,15 @@ func (s *Snapshot) Abandon() {
 	}
 }
 
-// OnCopy sets a function that is called whenever a write to a collection copies a shared page. It may
-// abandon snapshots and clear Mirrors.
+// OnCopy sets a function that is called whenever a write to a collection copies a shared page, and before
+// a key is replaced or deleted while a snapshot is open. It may abandon snapshots and clear Mirrors.
 func (s *Space) OnCopy(fn func()) { s.workspace.Cursor.OnCopy = fn }
+
+func (s *Space) beforeKeyWrite() {
+	if !s.epochs.Owns(0) && s.workspace.Cursor.OnCopy != nil {
+		s.workspace.Cursor.OnCopy()
+	}
+}
 
 // OnShrink sets a function that is called whenever a deletion replaces a page by a smaller one. It must not
 // use s.

@@ -104,6 +104,7 @@ func (t *Txn) newObject(v Value) *object {
 }
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
+	t.space.beforeKeyWrite()
 	t.emit(Changed, key)
 	t.recordWrite(key, obj.kind())
 	t.space.written += len(inline)
@@ -302,6 +303,7 @@ func (t *Txn) Delete(key []byte) bool {
 
 // drop removes a live key.
 func (t *Txn) drop(key []byte) {
+	t.space.beforeKeyWrite()
 	t.emit(Removed, key)
 	_, was, _ := t.data().remove(t.place(key), key)
 	t.recordWrite(key, was)

@@ -49,7 +49,6 @@ func TestScriptOverAllKeys(t *testing.T) {
 // One command of a transaction may delete more than the undo log can hold.
 func TestTransactionThatDeletesAllKeys(t *testing.T) {
 	const limit = 512 * mib
-	n := sessionStore(t, limit)
 	keys := make([]string, sessions)
 	for i := range keys {
 		keys[i] = fmt.Sprint("sess:", i+1)
@@ -57,16 +56,25 @@ func TestTransactionThatDeletesAllKeys(t *testing.T) {
 	for _, tt := range []struct {
 		next, want string
 		left       int64
-	}{{"INCR", "EXECABORT", sessions}, {"DEL", "<nil>", 0}} {
-		tx := n.Client().WithTimeout(3 * proc.Timeout).TxPipeline()
-		tx.Del(t.Context(), keys...)
-		tx.Do(t.Context(), tt.next, "counter")
-		_, err := tx.Exec(t.Context())
-		peak, left := limitedPeak(t, n, limit), n.MustDo("DBSIZE")
-		t.Logf("before %s: peak %d MiB", tt.next, peak/mib)
-		if !strings.Contains(fmt.Sprint(err), tt.want) || left != tt.left || peak > limit {
-			t.Errorf("before %s: got error %v and %v keys, want %s and %d within the limit", tt.next, err, left, tt.want, tt.left)
-		}
+	}{{"INCR", "memory_capacity", sessions}, {"DEL", "<nil>", 0}} {
+		t.Run("before "+tt.next, func(t *testing.T) {
+			n := sessionStore(t, limit)
+			var err error
+			proc.Eventually(t, 3*proc.Timeout, "memory for the request", func() error {
+				tx := n.Client().WithTimeout(3 * proc.Timeout).TxPipeline()
+				tx.Del(t.Context(), keys...)
+				tx.Do(t.Context(), tt.next, "counter")
+				if _, err = tx.Exec(t.Context()); strings.Contains(fmt.Sprint(err), "previous errors") {
+					return err
+				}
+				return nil
+			})
+			peak, left := limitedPeak(t, n, limit), n.MustDo("DBSIZE")
+			t.Logf("peak %d MiB", peak/mib)
+			if !strings.Contains(fmt.Sprint(err), tt.want) || left != tt.left || peak > limit {
+				t.Errorf("got error %v and %v keys, want %s and %d within the limit", err, left, tt.want, tt.left)
+			}
+		})
 	}
 }
 

@@ -27,8 +27,8 @@ type UndoLog struct {
 
 // An OverflowHandler decides what happens when an UndoLog has used up its memory.
 type OverflowHandler interface {
-	// Overflow is called before a table changes a record. It must call Abandon or panic. After a panic, the
-	// logged values are inconsistent until Undo.
+	// Overflow is called before a table changes a record. It must call Abandon or LimitWaste, or panic. After
+	// a panic, the logged values are inconsistent until Undo.
 	Overflow()
 }
 
