@@ -85,5 +85,6 @@ func TestFirstGroupNeedsAllMembers(t *testing.T) {
 		n.Kill()
 	}
 	proc.Must(t, runTool(t, "nothing was changed (--accept other-groups", "recover", "--yes", "--data-dir", stale.Dir))
+	proc.Must(t, runTool(t, "will serve all slots", "recover", "--data-dir", stale.Dir))
 	proc.Must(t, runTool(t, "is now the only voter", "recover", "--yes", "--accept", "other-groups", "--data-dir", stale.Dir))
 }
